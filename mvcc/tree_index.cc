@@ -68,7 +68,9 @@ void TreeIndex::Prefetch(absl::Span<const std::string_view> keys, bool whole) co
   ETCDD_CHECK(keys.size() <= kPrefetchKeysMax);
   constexpr size_t kLineBytes = 64;
   const LeafNode* leaves[kPrefetchKeysMax];
-  const KeySlot* slots[kPrefetchKeysMax];
+  constexpr size_t kGuessesMax = 2;  // neighbours often have the same head
+  const KeySlot* slots[kPrefetchKeysMax * kGuessesMax];
+  size_t guesses = 0;
   // Each step reads what the one before has asked for.
   for (size_t i = 0; i < keys.size(); ++i) {
     const void* node = root_;
@@ -82,15 +84,13 @@ void TreeIndex::Prefetch(absl::Span<const std::string_view> keys, bool whole) co
     }
   }
   for (size_t i = 0; i < keys.size(); ++i) {
-    slots[i] = leaves[i]->Guess(keys[i]);
-    __builtin_prefetch(slots[i]);
+    for (const KeySlot& slot : leaves[i]->Guess(keys[i]).subspan(0, kGuessesMax)) {
+      slots[guesses++] = &slot;
+      __builtin_prefetch(&slot);
+    }
   }
-  for (size_t i = 0; i < keys.size(); ++i) {
-    if (slots[i] != nullptr) slots[i]->PrefetchHistory();
-  }
-  for (size_t i = 0; i < keys.size(); ++i) {
-    if (slots[i] != nullptr) slots[i]->PrefetchRecord(whole);
-  }
+  for (size_t i = 0; i < guesses; ++i) slots[i]->PrefetchHistory();
+  for (size_t i = 0; i < guesses; ++i) slots[i]->PrefetchRecord(whole);
 }
 
 bool TreeIndex::Locate(std::string_view key, Path* path) {

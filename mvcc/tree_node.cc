@@ -7,16 +7,26 @@
 #include "server/base/check.h"
 
 namespace etcdd::mvcc {
+namespace {
+
+// std::partition_point without a branch on the heads, which the processor would guess wrong every
+// second time.
+template <typename Head, typename Predicate>
+uint32_t CountLeading(const Head* heads, uint32_t size, Predicate is_before) {
+  if (size == 0) return 0;
+  uint32_t low = 0;
+  while (size > 1) {
+    const uint32_t half = size / 2;
+    low += half * static_cast<uint32_t>(is_before(heads[low + half - 1]));
+    size -= half;
+  }
+  return low + static_cast<uint32_t>(is_before(heads[low]));
+}
+
+}  // namespace
 
 void LeafNode::HeadRange(uint16_t head, uint32_t* first, uint32_t* last) const {
-  uint32_t low = 0;
-  uint32_t size = count;
-  while (size > 0) {
-    const uint32_t half = size / 2;
-    const bool below = heads[low + half] < head;
-    low = below ? low + half + 1 : low;
-    size = below ? size - half - 1 : half;
-  }
+  uint32_t low = CountLeading(heads, count, [head](uint16_t other) { return other < head; });
   *first = low;
   while (low < count && heads[low] == head) ++low;
   *last = low;
@@ -57,11 +67,11 @@ uint32_t LeafNode::Find(std::string_view key) const {
   return count;
 }
 
-const KeySlot* LeafNode::Guess(std::string_view key) const {
+absl::Span<const KeySlot> LeafNode::Guess(std::string_view key) const {
   uint32_t first;
   uint32_t last;
   HeadRange(HeadOf(key), &first, &last);
-  return first < last ? &slots[first] : nullptr;
+  return {slots + first, last - first};
 }
 
 void LeafNode::Insert(uint32_t position, KeySlot slot) {
@@ -151,8 +161,8 @@ uint32_t InnerNode::ChildFor(std::string_view key) const {
     if (order > 0) return count - 1;
   }
   const uint64_t head = KeyHead<uint64_t>(key, prefix);
-  const uint64_t* const end = heads + (count - 1);
-  auto position = static_cast<uint32_t>(std::upper_bound(heads, end, head) - heads);
+  uint32_t position =
+      CountLeading(heads, count - 1, [head](uint64_t other) { return other <= head; });
   while (position > 0 && heads[position - 1] == head && key < separators[position - 1]) --position;
   return position;
 }

@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/types/span.h"
 #include "mvcc/key_slot.h"
 #include "server/base/coding.h"
 
@@ -62,8 +63,8 @@ struct LeafNode {
   uint32_t LowerBound(std::string_view key, bool* found) const;
   // The slot with this key, or count. Touches fewer keys than LowerBound.
   uint32_t Find(std::string_view key) const;
-  // The first slot that may hold this key, told by heads alone; null when none does.
-  const KeySlot* Guess(std::string_view key) const;
+  // The slots that may hold this key, told by heads alone.
+  absl::Span<const KeySlot> Guess(std::string_view key) const;
 
   // Requires: room, and `position` is the place of the key.
   void Insert(uint32_t position, KeySlot slot);

@@ -3,12 +3,17 @@
 #include <string>
 #include <vector>
 
+#include "absl/synchronization/mutex.h"
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcdd/proxy_commands.h"
 #include "server/base/uncaught.h"
 #include "server/daemon/daemon.h"
 
 int main(int argc, char** argv) {
+#ifdef NDEBUG
+  // Debian builds Abseil with its deadlock detector, which takes a global lock with every mutex.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+#endif
   etcdd::base::LogUncaughtExceptions();
   const std::vector<std::string> arguments(argv, argv + argc);
   if (etcdd::cmd::IsProxyCommand(arguments)) return etcdd::cmd::RunProxyCommand(arguments);

@@ -165,6 +165,16 @@ char* WriteBytesField(uint32_t field, std::string_view value, char* out) {
 
 }  // namespace
 
+std::string_view FirstComparedKey(std::string_view txn) {
+  const auto first = [](std::string_view message, uint32_t field) {
+    for (FieldReader in(message); in.Next();) {
+      if (in.field() == field && in.is_bytes()) return in.bytes();
+    }
+    return std::string_view();
+  };
+  return first(first(txn, /*field=*/1), /*field=*/3);
+}
+
 std::optional<PutView> ParsePut(std::string_view bytes) {
   PutView put;
   FieldReader in(bytes);

@@ -50,6 +50,9 @@ struct DeleteRangeView {
   bool prev_kv = false;
 };
 
+// The key of the first compare of a TxnRequest; empty when there is none.
+std::string_view FirstComparedKey(std::string_view txn);
+
 // nullopt when the bytes are no such message.
 std::optional<PutView> ParsePut(std::string_view bytes);
 std::optional<RangeView> ParseRange(std::string_view bytes);

@@ -25,17 +25,22 @@ std::string EncodeBigEndian(uint64_t value) {
   return bytes;
 }
 
-// Tells the store of the puts at the front of `entries`.
-void ForeseePuts(absl::Span<const raft::Entry> entries, const mvcc::Store& store) {
+// Has the store prefetch the keys of the puts and Txns at the front of `entries`.
+void ForeseeKeys(absl::Span<const raft::Entry> entries, const mvcc::Store& store) {
   constexpr size_t kWorthIt = 4;
   if (entries.size() < kWorthIt) return;
   std::string_view keys[mvcc::Store::kForeseenKeysMax];
   size_t count = 0;
-  for (const raft::Entry& entry : entries.subspan(0, std::size(keys))) {
+  entries = entries.subspan(0, std::size(keys));
+  for (const raft::Entry& entry : entries) __builtin_prefetch(entry.data.view().data());
+  for (const raft::Entry& entry : entries) {
     const auto request = apply::ParseInternalRequest(entry.data.view());
-    if (!request || request->kind != apply::RequestKind::kPut) continue;
-    const auto put = apply::ParsePut(request->body);
-    if (put) keys[count++] = put->key;
+    if (!request) continue;
+    if (request->kind == apply::RequestKind::kTxn) {
+      keys[count++] = apply::FirstComparedKey(request->body);
+    } else if (request->kind == apply::RequestKind::kPut) {
+      if (const auto put = apply::ParsePut(request->body)) keys[count++] = put->key;
+    }
   }
   store.Foresee({keys, count}, mvcc::Store::Access::kChange);
 }
@@ -71,7 +76,7 @@ size_t EtcdServer::Apply(absl::Span<const raft::Entry> entries) {
   results_.clear();
   size_t count = 0;
   for (; count < entries.size(); ++count) {
-    if (count % mvcc::Store::kForeseenKeysMax == 0) ForeseePuts(entries.subspan(count), *store_);
+    if (count % mvcc::Store::kForeseenKeysMax == 0) ForeseeKeys(entries.subspan(count), *store_);
     const raft::Entry& entry = entries[count];
     ETCDD_CHECK_MSG(entry.index == applied_ + 1,
                     absl::StrCat("entry ", entry.index, " follows ", applied_));

@@ -27,6 +27,8 @@ namespace {
 constexpr uint64_t kKeyBytes = 100;
 // Of a reply.
 constexpr size_t kHeaderBytesMax = 48;
+// A reply with one short pair needs one allocation.
+constexpr size_t kShortReplyBytes = 511;
 
 // About what a key takes on disk. Old revisions are in it, so a few keys that change all the time
 // seem large; no value is longer than a request.
@@ -161,6 +163,7 @@ absl::StatusOr<base::Reply> EtcdServer::ReadRange(const apply::RangeView& range,
   while (true) {
     const int64_t revision = store_->revision();
     base::Reply reply;
+    reply.Reserve(0, kShortReplyBytes);
     apply::AppendHeader(identity_, revision, raft_term, &reply.text());
     auto result = store_->Range(options, &reply);
     if (absl::IsResourceExhausted(result.status())) {

@@ -29,6 +29,13 @@ std::string Around(std::string_view unknown) {
   return std::string(kKey) + std::string(unknown) + std::string(kValue);
 }
 
+TEST(FirstComparedKeyTest, IsEmptyWithoutAWholeCompare) {
+  const std::string compare = "\x0a\x05\x10\x02\x1a\x01k";  // target MOD, key "k"
+  EXPECT_EQ(FirstComparedKey(compare + "\x0a\x03\x1a\x01z"), "k");
+  EXPECT_EQ(FirstComparedKey(compare.substr(0, 6)), "");
+  EXPECT_EQ(FirstComparedKey(kValue), "");
+}
+
 TEST(WireTest, UnknownFieldsOfEveryKindAreSkipped) {  // newer fields are ignored
   ExpectPut(Around(""));
   ExpectPut(Around(std::string_view("\xf8\x07\x01", 3)));                           // varint

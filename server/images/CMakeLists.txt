@@ -1,11 +1,13 @@
 etcdd_library(
   NAME etcdd_images
   SOURCES
+    image_installer.cc
     image_sender.cc
     image_transfer.cc
     install_image.cc
     snapshot_policy.cc
   HEADERS
+    image_installer.h
     image_sender.h
     image_transfer.h
     install_image.h

@@ -209,6 +209,8 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
       ImageSender::Parts{parts_.strand, parts_.clock, cluster_.get(), raft_.get(),
                          [this] { return StateToSend(); }},
       options_.snapshot_catchup_entries);
+  installer_ = std::make_unique<ImageInstaller>(ImageInstaller::Parts{
+      parts_.strand, parts_.background, store_.get(), parts_.save_image, parts_.install_image});
   MakeCompactionRunner();
 }
 
@@ -281,6 +283,7 @@ void EtcdServer::EndService(const absl::Status& status) {
   for (Done& done : waiter_.TakeAll()) done(status, {});
   for (auto& [id, reply] : std::exchange(replies_being_read_, {})) reply.done(status, {});
   images_->Stop();
+  installer_->Stop();
   leadership_->OnStop();
 }
 

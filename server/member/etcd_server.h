@@ -8,7 +8,7 @@
 //   (*server)->SetNetwork(transport, peer_client);              // a member of a cluster
 //   (*server)->Start([] { ...this member is part of a working quorum: serve clients... });
 //   (*server)->Put(body, [](absl::Status status, base::Reply reply) { ... });
-//   (*server)->Stop(status);   // answers everybody who waits, with `server stopped`
+//   (*server)->Stop(status);   // answers all waiting requests with `server stopped`
 //
 // Requests arrive as serialized messages that passed rpc/validation; replies are serialized too.
 // Bytes given to a method must stay valid until it returns, except where said otherwise.
@@ -44,6 +44,7 @@
 #include "server/base/strand.h"
 #include "server/consensus/raft_loop.h"
 #include "server/consensus/transport.h"
+#include "server/images/image_installer.h"
 #include "server/images/image_sender.h"
 #include "server/images/snapshot_policy.h"
 #include "server/lease/lessor.h"
@@ -79,7 +80,7 @@ namespace etcdd::server {
 struct TxnToRead {
   const etcdserverpb::TxnRequest* request = nullptr;
   bool serializable = false;
-  const std::atomic<bool>* cancelled = nullptr;  // true: nobody waits for it any more
+  const std::atomic<bool>* cancelled = nullptr;  // true: its client has given up
 };
 
 class EtcdServer final : public MemberCore,
@@ -204,8 +205,9 @@ class EtcdServer final : public MemberCore,
 
   // --- consensus::TransportEvents ---
   void OnMessage(raft::Message message) override;
-  absl::StatusOr<std::unique_ptr<consensus::ImageSink>> OnImage(
-      const raft::Message& message) override;
+  ImageInstaller::Sink OnImage(const raft::Message& message) override {
+    return installer_->Receive(message);
+  }
   void OnUnreachable(raft::NodeId id) override;
   void OnSnapshotSent(raft::NodeId id, bool ok) override { images_->OnSent(id, ok); }
   void OnRemovedByOthers() override;
@@ -278,13 +280,7 @@ class EtcdServer final : public MemberCore,
   // An error while the backend is ahead of applied_, or being replaced.
   absl::StatusOr<SnapshotPoint> StateToSend() const;
   void MaybeSnapshot();
-  // What arrives at InstallSnapshot's end: the image is the backend, and read.
-  struct NewContent {
-    std::shared_ptr<mvcc::Backend> backend;
-    std::shared_ptr<mvcc::StoreContent> content;
-  };
-  absl::StatusOr<NewContent> ReadImage(uint64_t index) const;
-  absl::Status SwitchTo(const raft::Snapshot& snapshot, const NewContent& fresh);
+  absl::Status SwitchTo(const raft::Snapshot& snapshot, InstalledImage fresh);
 
   // --- Writes ---
 
@@ -372,6 +368,7 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<Leadership> leadership_;
   std::unique_ptr<Versions> versions_;
   std::unique_ptr<ImageSender> images_;
+  std::unique_ptr<ImageInstaller> installer_;
   uint64_t told_auth_revision_ = 0;
   std::vector<std::function<void()>> on_auth_changed_;
   std::unique_ptr<apply::Quota> quota_;
@@ -413,7 +410,6 @@ class EtcdServer final : public MemberCore,
   int64_t strand_time_left_ = mvcc::MemoryReads::kNanosecondsMax;
   bool strand_time_comes_ = false;
   bool kick_compaction_ = false;
-  bool installing_ = false;
   bool no_space_pending_ = false;
   absl::AnyInvocable<void()> on_ready_;
   base::TimerId housekeeping_timer_ = 0;

@@ -40,7 +40,7 @@ void EtcdServer::AddGauges() {
         [=, this] { return number(quota_->limit_bytes()); });
   gauge("etcd_server_snapshot_apply_in_progress_total",
         "1 while a snapshot from the leader is being taken in, else 0.",
-        [=, this] { return number(installing_); });
+        [=, this] { return number(installer_->installing()); });
 
   gauge("etcd_debugging_auth_revision", "How often users, roles or permissions have changed.",
         [=, this] { return number(auth_->revision()); });

@@ -5,7 +5,6 @@
 #include "absl/strings/str_cat.h"
 #include "mvcc/store_history.h"
 #include "server/base/check.h"
-#include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/member/etcd_server.h"
@@ -17,8 +16,8 @@ namespace etcdd::server {
 SnapshotPoint EtcdServer::PresentState() const {
   snap::Membership document;
   for (const membership::Member& member : cluster_->members()) {
-    document.members.push_back({member.id, member.peer_urls, member.is_learner, member.name,
-                                member.client_urls});
+    document.members.push_back(
+        {member.id, member.peer_urls, member.is_learner, member.name, member.client_urls});
   }
   document.removed_ids = cluster_->removed_ids();
   document.cluster_version = cluster_->version();
@@ -26,7 +25,7 @@ SnapshotPoint EtcdServer::PresentState() const {
 }
 
 absl::StatusOr<SnapshotPoint> EtcdServer::StateToSend() const {
-  if (stopped_ || installing_ || long_change_ != nullptr) {
+  if (stopped_ || installer_->installing() || long_change_ != nullptr) {
     return absl::UnavailableError("this member cannot send an image now");
   }
   return PresentState();
@@ -36,25 +35,6 @@ void EtcdServer::MaybeSnapshot() {
   if (!stopped_ && snapshots_->Due(applied_)) snapshots_->Start(PresentState());
 }
 
-absl::StatusOr<std::unique_ptr<consensus::ImageSink>> EtcdServer::OnImage(
-    const raft::Message& message) {
-  if (stopped_ || message.snapshot == nullptr || parts_.save_image == nullptr) {
-    return absl::UnavailableError("this member takes no images now");
-  }
-  return parts_.save_image(*message.snapshot);
-}
-
-absl::StatusOr<EtcdServer::NewContent> EtcdServer::ReadImage(uint64_t index) const {
-  NewContent fresh;
-  ETCDD_FAILPOINT(applyBeforeOpenSnapshot);
-  ETCDD_ASSIGN_OR_RETURN(fresh.backend, parts_.install_image(index));
-  ETCDD_FAILPOINT(applyAfterOpenSnapshot);
-  ETCDD_ASSIGN_OR_RETURN(fresh.content, store_->ReadContent(fresh.backend));
-  return fresh;
-}
-
-// The slow part runs on the background strand, behind whatever flush or compaction step is under
-// way there; reads of the old state go on meanwhile.
 void EtcdServer::InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapshot,
                                  absl::AnyInvocable<void()> done) {
   ETCDD_LOG(kInfo, "applying snapshot",
@@ -63,35 +43,28 @@ void EtcdServer::InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapshot,
              {"incoming-leader-snapshot-term", snapshot->term}});
   ETCDD_CHECK_MSG(snapshot->index > applied_,
                   absl::StrCat("snapshot ", snapshot->index, " is behind ", applied_));
-  installing_ = true;
   compactions_->Stop();
-  parts_.background->Post([this, alive = alive_, snapshot = std::move(snapshot),
-                           done = std::move(done)]() mutable {
-    auto fresh = ReadImage(snapshot->index);
-    parts_.strand->Post([this, alive, snapshot = std::move(snapshot), fresh = std::move(fresh),
-                         done = std::move(done)]() mutable {
-      if (!*alive || stopped_) return;
-      absl::Status status = fresh.status();
-      if (status.ok()) status = SwitchTo(*snapshot, *fresh);
-      if (!status.ok()) return Fail(status);
-      done();
-    });
+  installer_->Install(snapshot->index, [this, snapshot, done = std::move(done)](
+                                           absl::StatusOr<InstalledImage> image) mutable {
+    const absl::Status status =
+        image.ok() ? SwitchTo(*snapshot, *std::move(image)) : image.status();
+    if (!status.ok()) return Fail(status);
+    done();
+    members_->Publish([this] { BecomeReady(); });
   });
 }
 
 void EtcdServer::MakeCompactionRunner() {
   compactions_ = std::make_unique<CompactionRunner>(
-      CompactionRunner::Parts{parts_.strand, parts_.background, parts_.clock, store_.get(),
-                              backend_.get(), metrics_,
-                              [this](const absl::Status& status) { Fail(status); },
-                              [this](mvcc::Batch* batch) {
-                                PutAppliedRevision(applied_, *store_, batch);
-                              }},
+      CompactionRunner::Parts{
+          parts_.strand, parts_.background, parts_.clock, store_.get(), backend_.get(), metrics_,
+          [this](const absl::Status& status) { Fail(status); },
+          [this](mvcc::Batch* batch) { PutAppliedRevision(applied_, *store_, batch); }},
       options_.compaction_pause_max, options_.compaction_pause);
 }
 
-// All parts change over within one turn of the strand: nobody sees a mix.
-absl::Status EtcdServer::SwitchTo(const raft::Snapshot& snapshot, const NewContent& fresh) {
+// All parts change over within one turn of the strand: no request sees a mix.
+absl::Status EtcdServer::SwitchTo(const raft::Snapshot& snapshot, InstalledImage fresh) {
   const std::vector<membership::Member> former = cluster_->members();
   const std::unique_ptr<mvcc::View> view = fresh.backend->NewView();
   ETCDD_RETURN_IF_ERROR(lessor_->Restore(*view));  // before the store, which attaches keys to it
@@ -104,9 +77,9 @@ absl::Status EtcdServer::SwitchTo(const raft::Snapshot& snapshot, const NewConte
   metrics_->SetClusterVersion(version, cluster_->version());
   store_->Restore(fresh.content);
   ETCDD_RETURN_IF_ERROR(CheckAppliedRevision(*view, snapshot.index, *store_));
-  // The former index and backend are destroyed where that takes nobody's time.
-  parts_.background->Post([content = fresh.content, old = backend_] {});
-  backend_ = fresh.backend;
+  // Destroying the previous index and backend takes too long for the strand.
+  parts_.background->Post(
+      [content = std::move(fresh.content), old = std::exchange(backend_, fresh.backend)] {});
   quota_->SetBackend(*backend_);
   batch_ = backend_->NewBatch();
   applied_ = snapshot.index;
@@ -121,7 +94,6 @@ absl::Status EtcdServer::SwitchTo(const raft::Snapshot& snapshot, const NewConte
   compactions_->Kick();
   snapshots_->OnInstalled(snapshot.index);
   members_->Connect(former);
-  installing_ = false;
   ETCDD_LOG(kInfo, "applied snapshot",
             {{"current-snapshot-index", snapshot.index},
              {"current-applied-index", applied_},

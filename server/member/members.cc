@@ -56,8 +56,8 @@ std::vector<std::string> Sorted(std::vector<std::string> urls) {
 }  // namespace
 
 void Members::Publish(std::function<void()> done) {
-  if (publishing_ || parts_.member->stopped()) return;
-  publishing_ = true;
+  if (published_ || parts_.member->stopped()) return;
+  const uint64_t attempt = ++publish_attempts_;
   ETCDD_FAILPOINT(beforePublishing);
   membershippb::ClusterMemberAttrSetRequest request;
   request.set_member_id(self());
@@ -69,21 +69,21 @@ void Members::Publish(std::function<void()> done) {
                                               absl::StrJoin(options_.client_urls, " "), "]}");
   parts_.member->Propose(
       apply::RequestKind::kClusterMemberAttrSet, request.SerializeAsString(),
-      [this, attributes, done = std::move(done)](const absl::Status& status, const base::Reply&) {
-        if (parts_.member->stopped()) return;
+      [this, attempt, attributes, done = std::move(done)](const absl::Status& status,
+                                                          const base::Reply&) {
+        if (published_ || parts_.member->stopped()) return;
         if (!status.ok()) {
           ETCDD_LOG(kWarn, "failed to publish local member to cluster through raft",
                     {{"local-member-id", base::LogId(self())},
                      {"local-member-attributes", attributes},
                      base::LogField(status)});
           // Later: a proposal can be refused at once, and again and again.
-          parts_.strand->PostAfter(kPublishRetryInterval, [this, alive = alive_, done] {
-            if (!*alive) return;
-            publishing_ = false;
-            Publish(done);
+          parts_.strand->PostAfter(kPublishRetryInterval, [this, alive = alive_, attempt, done] {
+            if (*alive && attempt == publish_attempts_) Publish(done);
           });
           return;
         }
+        published_ = true;
         ETCDD_LOG(kInfo, "published local member to cluster through raft",
                   {{"local-member-id", base::LogId(self())},
                    {"local-member-attributes", attributes},

@@ -54,7 +54,9 @@ class Members {
   Members(const Parts& parts, Options options) : parts_(parts), options_(std::move(options)) {}
   ~Members() { *alive_ = false; }
 
-  // Tells the cluster this member's name and client URLs, once. `done` when they are committed.
+  // Tells the cluster this member's name and client URLs. One `done` runs, when they are committed.
+  // Until then each call proposes them again: a new leader may lack the previous proposal, and an
+  // image may contain it, so that it is never applied here.
   void Publish(std::function<void()> done);
 
   // --- Changes. OK once the change is applied here; the reply is empty. ---
@@ -96,7 +98,8 @@ class Members {
 
   const Parts parts_;
   const Options options_;
-  bool publishing_ = false;  // or done
+  uint64_t publish_attempts_ = 0;
+  bool published_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

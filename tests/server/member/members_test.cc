@@ -126,7 +126,6 @@ TEST_F(MembersTest, ItPublishesItselfUntilThatIsCommitted) {
   int published = 0;
   const auto publish = [&] { members_.Publish([&published] { ++published; }); };
   publish();
-  publish();
   ASSERT_EQ(core_.proposals.size(), 1u);
   core_.Take().done(absl::DeadlineExceededError("no leader"), {});
   clock_.AdvanceBy(absl::Seconds(1));
@@ -141,6 +140,17 @@ TEST_F(MembersTest, ItPublishesItselfUntilThatIsCommitted) {
   publish();
   EXPECT_EQ(published, 1);
   EXPECT_TRUE(core_.proposals.empty());
+}
+
+TEST_F(MembersTest, ItPublishesItselfAgainWithoutWaitingForALostProposal) {
+  int published = 0;
+  for (int i = 0; i < 3; ++i) members_.Publish([&published] { ++published; });
+  core_.Take().done(absl::DeadlineExceededError("lost"), {});
+  clock_.AdvanceBy(absl::Seconds(1));
+  ASSERT_EQ(core_.proposals.size(), 2u) << "only the newest proposal is repeated";
+  core_.Take().done(absl::OkStatus(), {});
+  core_.Take().done(absl::OkStatus(), {});
+  EXPECT_EQ(published, 1);
 }
 
 }  // namespace

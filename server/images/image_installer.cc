@@ -1,0 +1,36 @@
+#include "server/images/image_installer.h"
+
+#include "server/base/failpoint.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::server {
+
+ImageInstaller::Sink ImageInstaller::Receive(const raft::Message& message) const {
+  if (*stopped_ || message.snapshot == nullptr || parts_.save == nullptr) {
+    return absl::UnavailableError("this member takes no images now");
+  }
+  return parts_.save(*message.snapshot);
+}
+
+void ImageInstaller::Install(uint64_t index, Done done) {
+  installing_ = true;
+  // A flush or a step of a compaction that is under way there ends first.
+  parts_.background->Post([this, stopped = stopped_, index, done = std::move(done)]() mutable {
+    parts_.strand->Post([this, stopped, image = Load(index), done = std::move(done)]() mutable {
+      if (*stopped) return;
+      installing_ = false;
+      done(std::move(image));
+    });
+  });
+}
+
+absl::StatusOr<InstalledImage> ImageInstaller::Load(uint64_t index) const {
+  InstalledImage image;
+  ETCDD_FAILPOINT(applyBeforeOpenSnapshot);
+  ETCDD_ASSIGN_OR_RETURN(image.backend, parts_.install(index));
+  ETCDD_FAILPOINT(applyAfterOpenSnapshot);
+  ETCDD_ASSIGN_OR_RETURN(image.content, parts_.store->ReadContent(image.backend));
+  return image;
+}
+
+}  // namespace etcdd::server

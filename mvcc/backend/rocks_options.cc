@@ -1,10 +1,15 @@
 #include "mvcc/backend/rocks_options.h"
 
+#include <cstdarg>
+#include <cstdio>
+#include <string_view>
 #include <utility>
 
+#include "rocksdb/env.h"
 #include "rocksdb/table.h"
 #include "rocksdb/write_buffer_manager.h"
 #include "server/base/crc32c.h"
+#include "server/base/log.h"
 
 // RocksDB's CRC-32C, by the processor's instruction. RocksDB decides at compile time whether it may
 // use the instruction, and distributions build it for processors without. The table it falls back
@@ -31,10 +36,23 @@ constexpr int kMemtablesMax = 4;
 constexpr uint64_t kArenaBlockBytes = 64ull << 10;
 // Files are handed to the disk in steps while they are written, not all at the end.
 constexpr uint64_t kSyncStepBytes = 1ull << 20;
-constexpr uint64_t kInfoLogBytes = 1ull << 20;
+constexpr size_t kLogLineBytesMax = 1024;
 constexpr uint64_t kBlobReadaheadBytes = 512ull << 10;
 // A part of the cache must have room for the index of a large file.
 constexpr int kCachePartsLog2 = 3;
+
+// RocksDB's warnings go to the member's log. With its own file LOG, the line after a failed write
+// ends the process by an assertion. Most are harmless; failures reach us as statuses.
+class MembersLog final : public rocksdb::Logger {
+ public:
+  MembersLog() : Logger(rocksdb::WARN_LEVEL) {}
+  using Logger::Logv;
+  void Logv(const char* format, va_list arguments) override {
+    char text[kLogLineBytesMax];
+    std::vsnprintf(text, sizeof(text), format, arguments);
+    ETCDD_LOG(kDebug, "warning from RocksDB", {{"text", std::string_view(text)}});
+  }
+};
 
 }  // namespace
 
@@ -59,9 +77,7 @@ rocksdb::DBOptions MakeDbOptions(const BackendMemory& ours,
   // each value of a scan alone.
   options.advise_random_on_open = false;
   options.bytes_per_sync = kSyncStepBytes;
-  options.info_log_level = rocksdb::WARN_LEVEL;
-  options.keep_log_file_num = 2;
-  options.max_log_file_size = kInfoLogBytes;
+  options.info_log = std::make_shared<MembersLog>();
   options.stats_dump_period_sec = 0;
   options.stats_persist_period_sec = 0;
   options.skip_stats_update_on_db_open = true;
@@ -91,6 +107,9 @@ FamilyOptions MakeFamilyOptions(const BackendMemory& ours) {
   key.min_blob_size = kBlobBytesMin;
   key.blob_compression_type = rocksdb::kLZ4Compression;
   key.blob_compaction_readahead_size = kBlobReadaheadBytes;
+  // Each compaction of the other family writes the whole index again, and only a start reads it.
+  options.level0_file_num_compaction_trigger = 24;
+  options.level0_slowdown_writes_trigger = 64;
   return {options, key, table.block_cache};
 }
 

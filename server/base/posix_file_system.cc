@@ -88,7 +88,9 @@ class PosixFile final : public File {
       if (got < 0) {
         const int error = errno;
         out->clear();
-        return SystemError(error, "read", path_);
+        const absl::Status failed = SystemError(error, "read", path_);
+        // A block that the disk cannot read is as lost as one with a wrong checksum.
+        return error == EIO ? absl::DataLossError(failed.message()) : failed;
       }
       if (got == 0) break;
       done += static_cast<size_t>(got);

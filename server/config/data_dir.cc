@@ -7,6 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "server/base/crc32c.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/version.h"
@@ -59,6 +60,11 @@ bool HasWal(const std::vector<std::string>& names) {
 
 // Of a cluster of etcd 3.4, when that was the only one to join.
 constexpr char kLevelOfEmptyFile[] = "3.4";
+
+// The checksum comes first, so that a file that was cut does not look like one without it.
+std::string WithChecksum(const std::string& release) {
+  return absl::StrCat(absl::Hex(base::Crc32c(0, release), absl::kZeroPad8), " ", release);
+}
 
 // In the place of etcd's database file; for people who look for that.
 constexpr char kNotEtcdName[] = "README";
@@ -181,6 +187,12 @@ absl::Status CheckUsable(const DataDirFindings& findings, const DataDir& dir) {
   return absl::InternalError("unknown kind of data directory");
 }
 
+absl::Status WriteVersionFile(base::FileSystem& fs, const DataDir& dir) {
+  return WriteWhole(fs, dir.VersionFile(),
+                    absl::StrCat("{\"format\":", kDataDirFormat, ",\"created-by\":\"etcdd ",
+                                 std::string(kEtcddVersion), "\"}\n"));
+}
+
 absl::Status InitDataDir(base::FileSystem& fs, const DataDir& dir) {
   // A name is durable once its directory is synced: remember which directories get a new one.
   std::vector<std::string> to_sync;
@@ -188,12 +200,7 @@ absl::Status InitDataDir(base::FileSystem& fs, const DataDir& dir) {
     to_sync.push_back(ParentOf(path));
   }
   ETCDD_RETURN_IF_ERROR(fs.CreateDirs(dir.MemberDir()));
-  if (!fs.Exists(dir.VersionFile())) {
-    ETCDD_RETURN_IF_ERROR(
-        WriteWhole(fs, dir.VersionFile(),
-                   absl::StrCat("{\"format\":", kDataDirFormat, ",\"created-by\":\"etcdd ",
-                                std::string(kEtcddVersion), "\"}\n")));
-  }
+  if (!fs.Exists(dir.VersionFile())) ETCDD_RETURN_IF_ERROR(WriteVersionFile(fs, dir));
   ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir.MemberDir()));
   ETCDD_RETURN_IF_ERROR(fs.CreateDirs(dir.SnapDir()));
   ETCDD_RETURN_IF_ERROR(KeepEtcdAway(fs, dir));
@@ -205,17 +212,22 @@ absl::Status InitDataDir(base::FileSystem& fs, const DataDir& dir) {
 
 absl::StatusOr<std::string> ClusterRelease(base::FileSystem& fs, const DataDir& dir) {
   if (!fs.Exists(dir.EtcdClusterFile())) return "";
-  ETCDD_ASSIGN_OR_RETURN(std::string release, base::ReadFile(fs, dir.EtcdClusterFile()));
-  if (release.empty()) return kLevelOfEmptyFile;
-  return release;
+  ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(fs, dir.EtcdClusterFile()));
+  if (text.empty()) return kLevelOfEmptyFile;
+  const std::string release = text.substr(text.find(' ') + 1);
+  const bool has_no_checksum =
+      text.starts_with("3.") && text.find_first_not_of("0123456789.") == std::string::npos;
+  if (has_no_checksum || text == WithChecksum(release)) return release;
+  return absl::DataLossError(absl::StrCat(dir.EtcdClusterFile(), " is damaged"));
 }
 
 absl::Status SetClusterRelease(base::FileSystem& fs, const DataDir& dir,
                                const std::string& release) {
-  ETCDD_ASSIGN_OR_RETURN(const std::string now, ClusterRelease(fs, dir));
-  if (now == release) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(release.empty() ? fs.RemoveFile(dir.EtcdClusterFile())
-                                        : WriteWhole(fs, dir.EtcdClusterFile(), release));
+  const absl::StatusOr<std::string> now = ClusterRelease(fs, dir);
+  if (now.ok() && *now == release) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(release.empty()
+                            ? fs.RemoveFile(dir.EtcdClusterFile())
+                            : WriteWhole(fs, dir.EtcdClusterFile(), WithChecksum(release)));
   return fs.SyncDir(dir.MemberDir());
 }
 

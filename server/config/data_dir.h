@@ -3,9 +3,9 @@
 // Where a member keeps its files: every path in one place, and the question what a directory holds
 // before anything in it is touched.
 //
-//   <data-dir>/member/etcdd.version   which program and format (JSON); written first, never changed
+//   <data-dir>/member/etcdd.version   which program and format (JSON); written first
 //   <data-dir>/member/etcdd.lock      locked while a member runs
-//   <data-dir>/member/etcd-cluster    there while the cluster lives by an older etcd's rules: "3.6"
+//   <data-dir>/member/etcd-cluster    there while the cluster lives by an older etcd's rules
 //   <data-dir>/member/wal/            write-ahead log, or --wal-dir
 //   <data-dir>/member/snap/           raft snapshots (.snap) and received images (.snap.db)
 //   <data-dir>/member/snap/etcdd.db/  the backend (RocksDB), until it is replaced: backend_dir.h
@@ -29,6 +29,8 @@
 namespace etcdd::server {
 
 // The format this build reads and writes. A later format is refused, an earlier one does not exist.
+// A later format must change the backend's format record too: that record decides when the version
+// file is damaged.
 inline constexpr int kDataDirFormat = 1;
 
 // Of the directory that keeps etcd's files after a take-over.
@@ -85,6 +87,9 @@ absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataD
 // the directory holds and what to do.
 absl::Status CheckUsable(const DataDirFindings& findings, const DataDir& dir);
 
+// Replaces the version file; InitDataDir makes that durable.
+absl::Status WriteVersionFile(base::FileSystem& fs, const DataDir& dir);
+
 // Makes the member and snap directories (0700), the version file and what keeps etcd away, durably.
 // Does nothing to what is there already. The version file comes first, so that a crash at any point
 // leaves either an empty directory or one that is known as ours. The WAL and the backend make their
@@ -94,7 +99,8 @@ absl::Status InitDataDir(base::FileSystem& fs, const DataDir& dir);
 // The etcd of the cluster that this member joined, "3.6.17"; empty: its rules were etcdd's own
 // (membership/etcd_release.h). The log that it shares with members of etcd must never hold what
 // they do not know, whatever flags the member is started with later; so it is kept here, and
-// durable before the member says anything. Requires: the member directory is there.
+// durable before the member says anything. The file holds the CRC-32C of the text in hex, a blank
+// and the text; DataLoss when they do not fit. Requires: the member directory is there.
 absl::StatusOr<std::string> ClusterRelease(base::FileSystem& fs, const DataDir& dir);
 absl::Status SetClusterRelease(base::FileSystem& fs, const DataDir& dir,
                                const std::string& release);

@@ -45,11 +45,11 @@
 #include "server/healing/member_log.h"
 #include "server/member/etcd_server.h"
 #include "server/membership/cluster.h"
-#include "server/membership/cluster_version.h"
 #include "server/membership/etcd_release.h"
 #include "server/metrics/server_metrics.h"
 #include "server/net/event_loop.h"
 #include "server/start/bootstrap.h"
+#include "server/start/cluster_release.h"
 #include "server/start/damage.h"
 #include "server/start/join.h"
 
@@ -148,6 +148,7 @@ class Daemon {
     damage_->found = std::string(status.message());
     if (rejoins_.has_value()) {
       damage_->former_id = rejoins_->new_id;
+      damage_->stays_learner = rejoins_->stays_learner;
       damage_->others = rejoins_->others;
     }
     if (server_ == nullptr) return status;
@@ -285,52 +286,18 @@ class Daemon {
     return bootstrapped;
   }
 
-  // An etcd of this cluster may be running only where this member knows of it.
-  absl::Status CheckOthers(const Bootstrapped& bootstrapped) {
-    ETCDD_ASSIGN_OR_RETURN(const std::string release, ClusterRelease(*fs_, dir_));
-    if (!bootstrapped.restarted || config_.force_new_cluster || !release.empty()) {
-      return absl::OkStatus();
-    }
-    membership::Cluster cluster(bootstrapped.cluster_id, bootstrapped.member_id);
-    ETCDD_RETURN_IF_ERROR(cluster.Restore(*storage_.backend()->NewView()));
-    const auto version = membership::ParseVersion(cluster.version());
-    if (!version || *version >= membership::kOwnLevel) return absl::OkStatus();
-    std::vector<membership::Member> others = cluster.members();
-    std::erase_if(others, [&](const auto& one) { return one.id == bootstrapped.member_id; });
-    ETCDD_ASSIGN_OR_RETURN(const auto running, FindRunningRelease(others, AskPeers()));
-    if (running.level == membership::kOwnLevel) return absl::OkStatus();
-    return SetClusterRelease(*fs_, dir_, membership::ReleaseText(running));
-  }
-
-  // EtcdServerOptions::joined_release, as it was kept when this member joined. It is forgotten once
-  // the storage says that the cluster has risen above it: nothing from before is applied again.
-  absl::StatusOr<std::optional<membership::Release>> JoinedRelease(
-      const Bootstrapped& bootstrapped) const {
-    ETCDD_ASSIGN_OR_RETURN(const std::string text, ClusterRelease(*fs_, dir_));
-    if (text.empty()) return std::nullopt;
-    const auto level = membership::ParseVersion(text);
-    if (!level.has_value()) {
-      return absl::DataLossError(
-          absl::StrCat(dir_.EtcdClusterFile(), " holds no version: \"", text, "\""));
-    }
-    // Former members of etcdd noted the level alone.
-    const auto release =
-        membership::ParseRelease(text).value_or(membership::NewestRelease(*level));
-    membership::Cluster cluster(bootstrapped.cluster_id, bootstrapped.member_id);
-    ETCDD_RETURN_IF_ERROR(cluster.Restore(*storage_.backend()->NewView()));
-    if (membership::NamedRelease(cluster, release) == release) return release;
-    ETCDD_RETURN_IF_ERROR(SetClusterRelease(*fs_, dir_, ""));
-    return std::nullopt;
-  }
-
   // Who this member says it is, and what it may do, where the others are etcd's.
-  absl::StatusOr<EtcdServerOptions> MakeServerOptions(const Bootstrapped& bootstrapped) const {
+  absl::StatusOr<EtcdServerOptions> MakeServerOptions(const Bootstrapped& bootstrapped) {
     EtcdServerOptions options = ServerOptions(config_);
     options.memory = memory_.budget();
     options.store.resident_bytes_max = options.memory.values_bytes_max;
     options.store.full_scan_bytes_max =
         std::min(options.store.full_scan_bytes_max, options.memory.values_bytes_max / 4);
-    ETCDD_ASSIGN_OR_RETURN(options.joined_release, JoinedRelease(bootstrapped));
+    membership::Cluster cluster(bootstrapped.cluster_id, bootstrapped.member_id);
+    ETCDD_RETURN_IF_ERROR(cluster.Restore(*storage_.backend()->NewView()));
+    ETCDD_ASSIGN_OR_RETURN(
+        options.joined_release,
+        ReleaseToFollow(*fs_, config_, cluster, bootstrapped.restarted, AskPeers()));
     if (options.joined_release && options.joined_release->level == membership::kEtcd34) {
       ETCDD_LOG(kWarn,
                 "this member is in a cluster of etcd's members, which is experimental; it follows "
@@ -346,7 +313,6 @@ class Daemon {
               {{"cluster-id", base::LogId(bootstrapped.cluster_id)},
                {"local-member-id", base::LogId(bootstrapped.member_id)},
                {"commit-index", bootstrapped.storage->hard_state().commit}});
-    ETCDD_RETURN_IF_ERROR(CheckOthers(bootstrapped));
     ETCDD_ASSIGN_OR_RETURN(EtcdServerOptions options, MakeServerOptions(bootstrapped));
     peers_.Open({bootstrapped.member_id, bootstrapped.cluster_id,
                  UrlTexts(config_.initial_advertise_peer_urls),
@@ -417,9 +383,16 @@ class Daemon {
       upkeep_->Start();
       clients_.Serve();
       TellReady();
+      if (rejoins_.has_value() && rejoins_->stays_learner) EndRejoin();
       if (rejoins_.has_value()) AskForVote();
     });
     loop_.Run();
+  }
+
+  void EndRejoin() {
+    const absl::Status removed = healing::RemoveNote(*fs_, dir_);
+    if (!removed.ok()) ETCDD_LOG(kWarn, "failed to remove a note", {base::LogField(removed)});
+    rejoins_.reset();
   }
 
   // This member had a vote before its log was damaged.
@@ -433,9 +406,7 @@ class Daemon {
         });
         return;
       }
-      const absl::Status removed = healing::RemoveNote(*fs_, dir_);
-      if (!removed.ok()) ETCDD_LOG(kWarn, "failed to remove a note", {base::LogField(removed)});
-      rejoins_.reset();
+      EndRejoin();
       ETCDD_LOG(kInfo, "this member has its vote again",
                 {{"local-member-id", base::LogId(server_->identity().member_id)}});
     });

@@ -81,7 +81,7 @@ absl::Status DaemonHealing::Run() {
     absl::Status healed = HealStorage();
     if (PartDamagedBy(healed) != DamagedPart::kLog) return healed;
     damage_.part = DamagedPart::kLog;
-    damage_.found = std::string(healed.message());
+    absl::StrAppend(&damage_.found, "; ", healed.message());
   }
   return HealLog();
 }
@@ -227,7 +227,7 @@ absl::Status DaemonHealing::HealLog() {
   return absl::OkStatus();
 }
 
-absl::StatusOr<bool> DaemonHealing::IsMember() {
+absl::StatusOr<std::optional<membership::Member>> DaemonHealing::FindSelf() {
   std::vector<std::string> own = UrlTexts(config_.initial_advertise_peer_urls);
   std::sort(own.begin(), own.end());
   absl::Status last = absl::UnavailableError("no member answers");
@@ -236,22 +236,25 @@ absl::StatusOr<bool> DaemonHealing::IsMember() {
     if (!reply.ok() || reply->status != 200) continue;
     auto members = membership::MembersFromJson(reply->body);
     if (!members.ok() || members->empty()) continue;
-    return std::any_of(members->begin(), members->end(), [&own](membership::Member& member) {
+    for (membership::Member& member : *members) {
       std::sort(member.peer_urls.begin(), member.peer_urls.end());
-      return member.peer_urls == own;
-    });
+      if (member.peer_urls == own) return member;
+    }
+    return std::nullopt;
   }
   return last;
 }
 
 absl::StatusOr<uint64_t> DaemonHealing::AskToJoin() {
   if (!damage_.asked_to_join) {
-    ETCDD_ASSIGN_OR_RETURN(const bool is_member, IsMember());
-    if (!is_member) {  // by an operator
+    ETCDD_ASSIGN_OR_RETURN(const auto self, FindSelf());
+    if (!self.has_value()) {  // by an operator
       return absl::FailedPreconditionError(absl::StrCat(
           damage_.found, ". No member of the cluster has this one's peer URLs any more: to bring ",
           "it back, remove its data directory and add it to the cluster"));
     }
+    // With a former id it is a learner because of a repair that has not ended.
+    if (damage_.former_id == 0) damage_.stays_learner = self->is_learner;
     damage_.asked_to_join = true;
     ETCDD_RETURN_IF_ERROR(healing::WriteNote(*fs_, dir_, damage_));
   }

@@ -33,6 +33,7 @@
 #include "server/healing/damage_note.h"
 #include "server/healing/image_receiver.h"
 #include "server/healing/member_log.h"
+#include "server/membership/member.h"
 #include "server/net/event_loop.h"
 #include "snap/db_file.h"
 
@@ -67,8 +68,8 @@ class DaemonHealing {
   // Until the image is complete, or nothing of it has come for a while.
   void WaitForState();
 
-  // Whether the others still know this member; an error when none of them says.
-  absl::StatusOr<bool> IsMember();
+  // This member as the others list it, if they do; an error when none of them answers.
+  absl::StatusOr<std::optional<membership::Member>> FindSelf();
   // Its new id. Unavailable: the others cannot do it now.
   absl::StatusOr<uint64_t> AskToJoin();
 

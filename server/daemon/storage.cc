@@ -54,8 +54,24 @@ absl::StatusOr<std::unique_ptr<mvcc::Backend>> DaemonStorage::OpenBackend(
   return healing::WatchForDamage(std::move(backend), on_damage_);
 }
 
+absl::Status DaemonStorage::RepairVersionFile() const {
+  const absl::StatusOr<DataDirFindings> findings = InspectDataDir(fs_, dir_);
+  const bool lost = findings.ok() ? findings->kind == DataDirKind::kUnknown
+                                  : absl::IsDataLoss(findings.status());
+  if (!lost) return absl::OkStatus();
+  ETCDD_ASSIGN_OR_RETURN(const BackendDir current, CurrentBackendDir(fs_, dir_.SnapDir()));
+  // A backend opens only if its own record names this format.
+  if (!fs_.Exists(base::JoinPath(current.path, "CURRENT")) || !OpenBackend(current.path).ok()) {
+    return absl::OkStatus();
+  }
+  ETCDD_RETURN_IF_ERROR(WriteVersionFile(fs_, dir_));
+  ETCDD_LOG(kWarn, "repaired a damaged file", {{"path", dir_.VersionFile()}});
+  return absl::OkStatus();
+}
+
 absl::StatusOr<DataDirFindings> DaemonStorage::Inspect(std::function<bool()> stop_asked) const {
   ETCDD_RETURN_IF_ERROR(backup::FinishTakeOver(fs_, dir_));
+  ETCDD_RETURN_IF_ERROR(RepairVersionFile());
   ETCDD_ASSIGN_OR_RETURN(const DataDirFindings findings, InspectDataDir(fs_, dir_));
   if (findings.kind != DataDirKind::kEtcd ||
       !(config_.take_over_etcd_data || backup::IsFreshlyRestored(fs_, dir_))) {

@@ -59,6 +59,8 @@ class DaemonStorage {
   void PurgeFiles();
 
  private:
+  // Writes a damaged or missing version file again, if the backend shows the format.
+  absl::Status RepairVersionFile() const;
   absl::StatusOr<std::unique_ptr<mvcc::Backend>> OpenBackend(const std::string& path) const;
   InstallOptions Installing() const;
   snap::Snapshotter NewSnapshotter() const;

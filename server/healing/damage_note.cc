@@ -18,6 +18,7 @@ constexpr char kLog[] = "log";
 
 constexpr char kFormerId[] = "former-member-id";
 constexpr char kAskedToJoin[] = "asked-to-join";
+constexpr char kStaysLearner[] = "stays-learner";
 constexpr char kNewId[] = "new-member-id";
 constexpr char kCleared[] = "cleared";
 
@@ -62,6 +63,7 @@ absl::StatusOr<std::optional<Damage>> ReadNote(base::FileSystem& fs, const serve
   damage.others = ParseUrls(note.value("others", nlohmann::json()));
   damage.former_id = ParseId(note, kFormerId);
   damage.asked_to_join = note.value(kAskedToJoin, nlohmann::json()) == true;
+  damage.stays_learner = note.value(kStaysLearner, nlohmann::json()) == true;
   damage.new_id = ParseId(note, kNewId);
   damage.cleared = note.value(kCleared, nlohmann::json()) == true;
   return damage;
@@ -74,6 +76,7 @@ absl::Status WriteNote(base::FileSystem& fs, const server::DataDir& dir, const D
   note["others"] = damage.others;
   if (damage.former_id != 0) note[kFormerId] = base::LogId(damage.former_id);
   if (damage.asked_to_join) note[kAskedToJoin] = true;
+  if (damage.stays_learner) note[kStaysLearner] = true;
   if (damage.new_id != 0) note[kNewId] = base::LogId(damage.new_id);
   if (damage.cleared) note[kCleared] = true;
   const std::string draft = NotePath(dir) + ".tmp";

@@ -27,6 +27,7 @@ struct Damage {
   // A member with a damaged log joins its cluster anew; how far that is.
   uint64_t former_id = 0;      // under which it must not come back; 0: that is not known
   bool asked_to_join = false;  // the others may have removed it already
+  bool stays_learner = false;  // it had no vote before the damage
   uint64_t new_id = 0;         // 0: they have not given it one
   bool cleared = false;        // nothing of the former member's files is left
 };

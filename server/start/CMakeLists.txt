@@ -3,11 +3,13 @@ etcdd_library(
   SOURCES
     applied_revision.cc
     bootstrap.cc
+    cluster_release.cc
     damage.cc
     join.cc
   HEADERS
     applied_revision.h
     bootstrap.h
+    cluster_release.h
     damage.h
     first_log.h
     join.h

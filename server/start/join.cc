@@ -291,14 +291,16 @@ absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, ui
       absl::StrCat("member ", base::LogId(id), " is not in the cluster any more"));
 }
 
-absl::StatusOr<Release> FindRunningRelease(const std::vector<Member>& others, AskPeer ask) {
+absl::StatusOr<std::optional<Release>> FindRunningRelease(const std::vector<Member>& others,
+                                                          AskPeer ask) {
   std::vector<OtherMember> running;
   for (const Member& member : others) {
     auto version = AskVersion(member, kBootstrappedTimeout, ask);
     if (version.has_value()) running.push_back({member, std::move(version)});
   }
+  if (running.empty()) return std::nullopt;
   absl::StatusOr<Release> release = FindRelease(running);
-  if (release.ok() && release->level != membership::kEtcd34) return release;
+  if (release.ok() && release->level != membership::kEtcd34) return *release;
   return absl::FailedPreconditionError(absl::StrCat(
       release.ok() ? absl::StrCat(Describe(running.front().member), " still runs etcd ",
                                 running.front().version->release)

@@ -7,6 +7,7 @@
 // Blocks; runs before the server's strand does.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -45,8 +46,8 @@ absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, ui
 
 // A restart on what may be etcd's data: the etcd by whose rules `others` live. An error when one of
 // them runs an etcd with which etcdd cannot be: what this member says in their log would end them
-// for good. Others that do not answer count as stopped.
-absl::StatusOr<membership::Release> FindRunningRelease(
+// for good. Others that do not answer count as stopped; nullopt: none answers.
+absl::StatusOr<std::optional<membership::Release>> FindRunningRelease(
     const std::vector<membership::Member>& others, AskPeer ask);
 
 }  // namespace etcdd::server

@@ -215,9 +215,9 @@ class History:
         self.revisions = []   # (revision, events)
         self.keys = {}        # key -> (create revision, version) of the living
 
-    def read_on(self, client):
+    def read_on(self, client, serializable):
         """Reads what is new, checks it for itself, and returns it."""
-        current = client.get(b"\0").header.revision
+        current = client.get(b"\0", serializable=serializable).header.revision
         last = self.last()
         assert current >= last, f"revision went back from {last} to {current}"
         new = client.history(last + 1, current)
@@ -247,17 +247,18 @@ def as_sent(events):
             for event in events]
 
 
-def check_round(client, history, slots):
+def check_round(client, history, slots, serializable=False):
+    """`serializable`: the member is known to be up to date, and an election must not disturb."""
     leases = client.leases()
     by_prefix = {slot.prefix: [] for slot in slots}
-    for revision, events in history.read_on(client):
+    for revision, events in history.read_on(client, serializable):
         owners = {event.kv.key[:event.kv.key.index(b"/") + 1] for event in events}
         assert len(owners) == 1, f"revision {revision} mixes requests: {owners}"
         by_prefix[owners.pop()].append((revision, as_sent(events)))
     for slot in slots:
         slot.check(by_prefix[slot.prefix], leases)
     live = {kv.key: (kv.value, kv.lease) for kv in
-            client.get(b"\0", range_end=b"\0").kvs}
+            client.get(b"\0", range_end=b"\0", serializable=serializable).kvs}
     wanted = {key: pair for slot in slots for key, pair in slot.state.items()}
     assert live == wanted, "the keys of now differ from the history's outcome"
 

@@ -5,7 +5,7 @@ import shutil
 
 FLIP, ZERO, CUT, REMOVE, OLD = "flipped", "zeroed", "cut", "removed", "replaced by an older copy"
 KINDS = (FLIP, ZERO, CUT, REMOVE, OLD)
-PARTS = ("wal", "sst", "blob", "CURRENT", "MANIFEST", "snap")
+PARTS = ("wal", "sst", "blob", "CURRENT", "MANIFEST", "snap", "version")
 _BLOCK = 4096
 
 
@@ -14,7 +14,7 @@ def part_of(name):
     base = os.path.basename(name)
     if name.startswith("wal/"):
         return "wal" if base.endswith(".wal") else None
-    for ending in (".sst", ".blob"):
+    for ending in (".sst", ".blob", ".version"):
         if base.endswith(ending):
             return ending[1:]
     if base == "CURRENT" or base.startswith("MANIFEST-"):

@@ -295,18 +295,32 @@ class ForeignTest(DataDirTest):
         version = os.path.join(m.data_dir, "member", "etcdd.version")
         with open(version, encoding="utf-8") as file:
             own = file.read()
-        for text, told in (('{"format":2,"created-by":"etcdd 9.9"}\n', "newer etcdd"),
-                           ("", "damaged"), ("{}", "damaged"), ('{"format":"x"}', "damaged")):
-            with self.subTest(text):
-                with open(version, "w", encoding="utf-8") as file:
-                    file.write(text)
-                self.assert_refused(m, told, keep=m.data_dir)
-        os.remove(version)
-        self.assert_refused(m, "holds a member's files", keep=m.data_dir)
+        with open(version, "w", encoding="utf-8") as file:
+            file.write('{"format":2,"created-by":"etcdd 9.9"}\n')
+        self.assert_refused(m, "newer etcdd", keep=m.data_dir)
         with open(version, "w", encoding="utf-8") as file:
             file.write(own)
         m.start()
         self.assert_filled(m)
+
+    def test_damaged_version_file_is_repaired_if_the_storage_shows_the_format(self):
+        m = self.member().start()
+        self.fill(m)
+        version = os.path.join(m.data_dir, "member", "etcdd.version")
+        aside = os.path.join(m.scratch, "aside")
+        for text in "", "{}", '{"format":"x"}', None:
+            with self.subTest(text):
+                self.assertEqual(m.terminate(), 0)
+                os.remove(version)
+                if text is not None:
+                    with open(version, "w", encoding="utf-8") as file:
+                        file.write(text)
+                os.rename(m.backend_dir(), aside)
+                self.assert_refused(m, "etcdd.version", keep=m.data_dir)
+                os.rename(aside, m.backend_dir())
+                m.start()
+                self.assertIn("repaired a damaged file", m.messages())
+                self.assert_filled(m)
 
     def test_data_dir_is_a_file(self):
         m = self.member()

@@ -135,6 +135,8 @@ class HealingTest(case.ProcessesTest):
             if not paths:
                 continue
             kind = self.rng.choice(damaged_files.KINDS)
+            if (part, kind) == ("version", damaged_files.FLIP):
+                kind = damaged_files.CUT  # one bit can name a newer format, which is refused
             done = damaged_files.damage(directory, kind, self.rng.choice(paths), self.rng,
                                         self.copies[m])
             if done:
@@ -222,6 +224,19 @@ class HealingTest(case.ProcessesTest):
         self.renew(m)
         self.assertEqual(self.outcome(m), "took an image")
         self.same_hashes_under_load()
+
+    def test_a_learner_with_a_damaged_log_stays_a_learner(self):
+        voter = self.clients[self.cluster_.members[0]]
+        m = self.cluster_.joiner()
+        self.until("member add", lambda: voter.MemberAdd(api.message("MemberAddRequest")(
+            peerURLs=[m.peer_url], isLearner=True), timeout=20))
+        self.assertEqual(m.start().terminate(), 0)
+        os.remove(m.wal_segments()[0])
+        m.start()
+        self.assertEqual(self.outcome(m), "joined again")
+        note = os.path.join(m.data_dir, "member", "etcdd.damaged")
+        self.until("the end of the repair", lambda: not os.path.exists(note))
+        self.assertTrue(self.client(m).status().isLearner)
 
     def test_damaged_while_running(self):
         """Twice the one that leads: it gives its place away. The damage is found when the place is

@@ -166,14 +166,14 @@ TEST_F(JoinTest, NobodyGoesOnWithEtcdsDataWhileOthersRunEtcd) {
     return FindRunningRelease(
         others, [this](auto urls, auto request, auto) { return Ask(urls, request); });
   };
-  EXPECT_EQ(check()->level, membership::kOwnLevel) << "all are stopped";
+  EXPECT_EQ(check().value(), std::nullopt) << "all are stopped";
   ServeCluster("3.4.0");
-  EXPECT_EQ(check()->level, membership::kOwnLevel) << "they were taken over as well";
+  EXPECT_EQ(check().value()->level, membership::kOwnLevel) << "they were taken over as well";
   Serve("http://h:2", "/version", R"({"etcdserver":"3.4.23","etcdcluster":"3.4.0"})");
   EXPECT_TRUE(absl::StrContains(check().status().message(), "Stop all members of etcd first"));
   Serve("http://h:1", "/version", R"({"etcdserver":"3.6.17","etcdcluster":"3.6.0"})");
   Serve("http://h:2", "/version", R"({"etcdserver":"3.6.17","etcdcluster":"3.6.0"})");
-  EXPECT_EQ(check()->level, membership::kEtcd36) << "it can be with them";
+  EXPECT_EQ(check().value()->level, membership::kEtcd36) << "it can be with them";
 }
 
 TEST_F(JoinTest, ReleasesOfEtcdThatCanBeJoined) {

@@ -1,0 +1,210 @@
+"""A member is killed, loses power, finds the disk full or gets an I/O error at a chosen call on its
+files, RocksDB's included. It must go on or say why it ends, and the next start must have every
+acknowledged write once, without a repair.
+
+A first run without a fault lists the sites: each kind of call on each kind of file.
+
+  disk_faults_test.py                 30 faults in each test, always the same
+  disk_faults_test.py --faults 0      every fault at every site, each at its first and last call and
+                                      at one between them that --seed chooses
+  disk_faults_test.py --only 'full sync .*MANIFEST'    those that match
+"""
+
+import argparse
+import collections
+import os
+import random
+import re
+import signal
+import subprocess
+import sys
+import unittest
+
+import grpc
+
+import api
+import case
+import faulty_disk
+import member
+from faulty_disk import Fault, FaultyDisk
+
+_FLAGS = ("--snapshot-count", "10", "--snapshot-catchup-entries", "2", "--max-snapshots", "1",
+          "--heartbeat-interval", "10", "--election-timeout", "50", "--strict-reconfig-check=false")
+_KEYS = 7
+_CAUSES = {faulty_disk.FULL: "No space left on device", faulty_disk.ERROR: "Input/output error"}
+
+
+def pair_at(revision):
+    """The put that makes this revision. Every third value goes to a blob file."""
+    return (b"k%d" % (revision % _KEYS),
+            random.Random(revision).randbytes(5000 if revision % 3 == 0 else 100))
+
+
+class Writer:
+    """The only client that writes, so the revision tells what a member must hold."""
+
+    def __init__(self, revision=1):
+        self.revision = revision  # acknowledged
+
+    def write(self, client, count):
+        for _ in range(count):
+            made = client.put(*pair_at(self.revision + 1)).header.revision
+            assert made == self.revision + 1, f"revision {made} follows {self.revision}"
+            self.revision = made
+
+    def check(self, client, **how):
+        reply = client.get(b"k", range_end=b"l", **how)
+        last = reply.header.revision
+        assert last >= self.revision, f"acknowledged writes are lost: {last} < {self.revision}"
+        assert last <= self.revision + 1, f"a write was applied twice: {last} > {self.revision}"
+        wanted = sorted((*pair_at(revision), revision, (revision - 2) // _KEYS + 1)
+                        for revision in range(max(2, last - _KEYS + 1), last + 1))
+        found = [(kv.key, kv.value, kv.mod_revision, kv.version) for kv in reply.kvs]
+        assert found == wanted, f"other pairs at revision {last}"
+        self.revision = last
+
+    def work(self, client):
+        """Makes a member read, flush, take snapshots, compact and remove files."""
+        self.check(client)
+        self.write(client, 25)
+        client.compact(self.revision - 3)
+        client.Defragment(api.message("DefragmentRequest")(), timeout=client.timeout_seconds)
+        client.hash_kv()
+        self.write(client, 5)
+
+
+class DiskFaultsTest(case.ProcessesTest):
+    options = None
+
+    def faults_for(self, sites):
+        faults = [Fault(kind, site, call) for site, calls in sites.items()
+                  for kind in faulty_disk.kinds_at(site)
+                  for call in {1, self.chance(kind, site).randint(1, calls), calls}
+                  if re.search(self.options.only, f"{kind} {site}")]
+        faults.sort(key=lambda fault: self.chance(*fault).random())
+        return faults[:self.options.faults or None]
+
+    def chance(self, *about):
+        """The same for a fault whatever other sites a run has."""
+        return random.Random(repr((self.options.seed, about)))
+
+    def try_all(self, trial):
+        """`trial(fault)` returns the sites without a fault, else whether it struck."""
+        sites = trial(None)
+        self.assertTrue(any(site.endswith(".sst") for site in sites), "RocksDB is not seen")
+        faults = self.faults_for(sites)
+        struck = collections.Counter()
+        for fault in faults:
+            with self.subTest(fault):
+                struck[fault.kind] += trial(fault)
+        print(f"{self._testMethodName}: {len(sites)} sites, {struck.total()} of {len(faults)} "
+              f"faults struck: {dict(struck)}", flush=True)
+        self.assertGreaterEqual(struck.total(), len(faults) / 2)
+
+    def live_through(self, disk, fault, work):
+        """The member starts on the faulty disk, does `work(client)` as far as it can, and ends."""
+        m = disk.member
+        disk.launch(fault)
+
+        def hit():
+            return fault is not None and disk.struck()
+        self.until("the start", lambda: not m.alive() or m.ready in m.messages() or
+                   (hit() and _CAUSES.get(fault.kind, "\0") in m.log_text()))
+        try:
+            if m.ready in m.messages():
+                with api.Client(m.endpoint) as client:
+                    work(client)
+        except grpc.RpcError as error:
+            self.assertNotEqual(error.code(), grpc.StatusCode.DEADLINE_EXCEEDED, m.log_text())
+            self.assertTrue(hit(), error)
+        code = m.terminate()
+        disk.restore_power()
+        said = m.log_text()[-2000:]
+        if not hit():
+            self.assertEqual(code, 0, said)
+        elif fault.kind in faulty_disk.CRASHES:
+            self.assertEqual(code, -signal.SIGKILL, said)
+        elif code != 0:
+            self.assertEqual(code, 1, said)
+            # RocksDB blames direct I/O if CURRENT opens only at the second try.
+            self.assertRegex(str(m.errors()), _CAUSES[fault.kind] + "|Direct I/O", said)
+        return disk.struck() if fault else disk.sites()
+
+    def start_again(self, m, fault):
+        before, had_log = m.log(), os.path.exists(m.wal_dir())
+        repairs = [line for line in before + m.start().log() if "is damaged" in line["msg"]]
+        # An I/O error counts as damage, but one in the storage must not cost the member its log.
+        if fault is not None and fault.kind == faulty_disk.ERROR:
+            repairs = [line for line in repairs if "log is damaged" in line["msg"] and had_log and
+                       not fault.site.endswith(".wal")]
+        self.assertFalse(repairs)
+
+    def alone(self, fault, *flags, sample=None, revision=1):
+        with member.Member(*_FLAGS, *flags) as m:
+            disk = FaultyDisk(m)
+            if sample:
+                subprocess.run(["cp", "-a", "--sparse=always", sample, m.data_dir], check=True)
+            writer = Writer(revision)
+            result = self.live_through(disk, fault, writer.work)
+            self.start_again(m, fault)
+            with api.Client(m.endpoint) as client:
+                writer.check(client)
+                client.hash_kv()  # reads every record
+                writer.write(client, 1)
+            return result
+
+    def test_a_new_member(self):
+        self.try_all(self.alone)
+
+    def test_a_member_that_starts_after_a_crash(self):
+        sample = self.member(*_FLAGS).start()
+        writer = Writer()
+        writer.work(self.client(sample))
+        sample.kill()
+        self.try_all(lambda fault: self.alone(fault, sample=sample.data_dir,
+                                              revision=writer.revision))
+
+    def test_a_member_that_receives_an_image(self):
+        """It is a learner, so that the leader goes on without it."""
+        cluster = self.started(1, *_FLAGS)
+        leader = cluster.members[0]
+        learner = cluster.joiner()
+        disk = FaultyDisk(learner)
+        self.clients[leader].MemberAdd(api.message("MemberAddRequest")(
+            peerURLs=[learner.peer_url], isLearner=True), timeout=20)
+        learner.start()
+        writer = Writer()
+
+        def check(client):
+            writer.check(client, serializable=True)
+
+        def trial(fault):
+            learner.kill()
+            # A restart makes the leader forget the entries that it kept for the learner.
+            leader.kill()
+            with api.Client(leader.start().endpoint) as client:
+                writer.work(client)
+            self.until("a short log", lambda: "saved snapshot" in leader.messages())
+            result = self.live_through(disk, fault, check)
+            if fault is None:
+                self.assertIn("applied snapshot", learner.messages())
+            self.start_again(learner, fault)
+            with api.Client(learner.endpoint) as client:
+                check(client)
+            return result
+        self.try_all(trial)
+
+    def test_the_disk_loses_what_was_not_synced(self):
+        """Otherwise the other tests would prove nothing."""
+        fault = Fault(faulty_disk.POWER, "write ./data/member/wal/N-N.wal", 15)
+        with self.assertRaisesRegex(AssertionError, "acknowledged writes are lost|damaged"):
+            self.alone(fault, "--unsafe-no-fsync", "--snapshot-count", "1000")
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--faults", type=int, default=30)
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--only", default="")
+    DiskFaultsTest.options, rest = parser.parse_known_args()
+    unittest.main(argv=[sys.argv[0], *rest])

@@ -1,0 +1,206 @@
+// The C library's functions on files, each with a fault on request (tests/e2e/faulty_disk.py).
+
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstdarg>
+#include <cstdio>
+#include <cstdlib>
+#include <fstream>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "tests/faulty_disk/synced_tree.h"
+
+namespace etcdd::testing {
+namespace {
+
+std::string Variable(const char* name) {
+  const char* const value = std::getenv(name);
+  return value == nullptr ? "" : value;
+}
+
+// Numbers in names differ from run to run: each becomes "N".
+std::string WithoutNumbers(std::string_view path) {
+  std::string result;
+  while (!path.empty()) {
+    const bool is_number = path[0] >= '0' && path[0] <= '9';
+    result += is_number ? 'N' : path[0];
+    path.remove_prefix(is_number ? std::min(path.size(), path.find_first_not_of("0123456789abcdef"))
+                                 : 1);
+  }
+  return result;
+}
+
+// Calls of this library itself go straight to the C library.
+thread_local bool inside = false;
+
+class Disk {
+ public:
+  Disk() {
+    if (fault_.starts_with("power")) tree_.emplace(root_, root_ + ".kept");
+  }
+
+  // Runs `real`, or returns -1 with errno, or ends the process. Calls on the disk take turns.
+  template <typename Real>
+  auto Call(std::string_view act, const std::string& path, Real real) -> decltype(real(nullptr)) {
+    if (!(path + "/").starts_with(root_ + "/")) return real(nullptr);
+    const std::lock_guard lock(mutex_);
+    inside = true;
+    const int error = Decide(act, path);
+    const auto result = error == 0 ? real(tree_ ? &*tree_ : nullptr) : -1;
+    inside = false;
+    if (error != 0) errno = error;
+    return result;
+  }
+
+ private:
+  // The errno of this call, or 0.
+  int Decide(std::string_view act, const std::string& path) {
+    const std::string site = std::string(act) + " ." + WithoutNumbers(path.substr(root_.size()));
+    if (fault_.empty()) trace_ << site << std::endl;
+    if (site == site_ && --calls_left_ == 0) return Strike(path);
+    if (is_full_ && (act == "write" || act == "reserve" || act == "mkdir")) return ENOSPC;
+    return 0;
+  }
+
+  int Strike(const std::string& path) {
+    trace_ << path << std::endl;
+    if (fault_ == "error") return EIO;
+    if (fault_ == "full") {
+      is_full_ = true;
+      return ENOSPC;
+    }
+    if (tree_) {
+      const bool torn = fault_ == "power-torn";
+      if (torn) tree_->SyncAllNames();
+      tree_->LosePower(root_ + ".after", torn);
+    }
+    return raise(SIGKILL);
+  }
+
+  const std::string root_ = Variable("FAULTY_DISK_ROOT");
+  const std::string fault_ = Variable("FAULTY_DISK_FAULT");
+  const std::string site_ = Variable("FAULTY_DISK_SITE");
+  int calls_left_ = std::atoi(Variable("FAULTY_DISK_CALL").c_str());
+  std::ofstream trace_{root_ + ".trace"};
+  std::mutex mutex_;
+  std::optional<SyncedTree> tree_;
+  bool is_full_ = false;
+};
+
+// Null while the libraries before this one start. Never destroyed: threads outlive main.
+Disk* const disk = new Disk();
+
+std::string PathOf(const char* path) { return path; }
+std::string PathOf(int fd) {
+  std::error_code ignored;
+  return std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(fd), ignored);
+}
+
+template <typename File, typename Real>
+auto OnDisk(std::string_view act, File file, Real real) {
+  return disk == nullptr || inside ? real(nullptr) : disk->Call(act, PathOf(file), real);
+}
+
+template <typename Real>
+ssize_t Write(int fd, std::optional<off_t> offset, size_t size, Real real) {
+  return OnDisk("write", fd, [&](SyncedTree* tree) {
+    if (tree != nullptr) {
+      tree->BeforeChange(PathOf(fd), offset.value_or(lseek(fd, 0, SEEK_CUR)), size);
+    }
+    return real();
+  });
+}
+
+// Only the model of the disk is synced: the machine itself does not lose power.
+int Sync(int fd) {
+  return OnDisk("sync", fd, [&](SyncedTree* tree) {
+    if (tree != nullptr) tree->Sync(PathOf(fd));
+    return 0;
+  });
+}
+
+}  // namespace
+
+// The C library's own function.
+#define REAL(name)                                          \
+  [] {                                                      \
+    static void* const function = dlsym(RTLD_NEXT, #name);  \
+    return reinterpret_cast<decltype(&(::name))>(function); \
+  }()
+
+extern "C" {
+
+int open(const char* path, int flags, ...) {
+  if ((flags & O_CREAT) == 0) {
+    return OnDisk("open", path, [&](auto) { return openat(AT_FDCWD, path, flags); });
+  }
+  va_list more;
+  va_start(more, flags);
+  const mode_t mode = va_arg(more, mode_t);
+  va_end(more);
+  return OnDisk("create", path, [&](SyncedTree* tree) {
+    if (tree != nullptr && (flags & O_TRUNC) != 0) tree->BeforeChange(path, 0, UINT64_MAX);
+    return openat(AT_FDCWD, path, flags, mode);
+  });
+}
+ssize_t pread(int fd, void* bytes, size_t size, off_t offset) {
+  return OnDisk("read", fd, [&](auto) { return REAL(pread)(fd, bytes, size, offset); });
+}
+// RocksDB reads CURRENT and the manifest with it. The parentheses keep a macro of that name away.
+size_t(fread_unlocked)(void* bytes, size_t size, size_t count, FILE* file) {
+  if (OnDisk("read", fileno(file), [](auto) { return 0; }) != 0) return 0;
+  return fread(bytes, size, count, file);
+}
+ssize_t write(int fd, const void* bytes, size_t size) {
+  return Write(fd, std::nullopt, size, [&] { return REAL(write)(fd, bytes, size); });
+}
+ssize_t pwrite(int fd, const void* bytes, size_t size, off_t offset) {
+  return Write(fd, offset, size, [&] { return REAL(pwrite)(fd, bytes, size, offset); });
+}
+ssize_t pwritev(int fd, const iovec* pieces, int count, off_t offset) {
+  size_t size = 0;
+  for (int i = 0; i < count; ++i) size += pieces[i].iov_len;
+  return Write(fd, offset, size, [&] { return REAL(pwritev)(fd, pieces, count, offset); });
+}
+int fallocate(int fd, int mode, off_t offset, off_t size) {
+  return OnDisk("reserve", fd, [&](auto) { return REAL(fallocate)(fd, mode, offset, size); });
+}
+int ftruncate(int fd, off_t size) noexcept {
+  return OnDisk("truncate", fd, [&](SyncedTree* tree) {
+    if (tree != nullptr) tree->BeforeChange(PathOf(fd), size, UINT64_MAX);
+    return REAL(ftruncate)(fd, size);
+  });
+}
+int fsync(int fd) { return Sync(fd); }
+int fdatasync(int fd) { return Sync(fd); }
+int mkdir(const char* path, mode_t mode) noexcept {
+  return OnDisk("mkdir", path, [&](auto) { return REAL(mkdir)(path, mode); });
+}
+int rename(const char* from, const char* to) noexcept {
+  return OnDisk("rename", to, [&](auto) { return REAL(rename)(from, to); });
+}
+int link(const char* from, const char* to) noexcept {
+  return OnDisk("link", to, [&](auto) { return REAL(link)(from, to); });
+}
+int unlink(const char* path) noexcept {
+  return OnDisk("remove", path, [&](auto) { return REAL(unlink)(path); });
+}
+int remove(const char* path) noexcept {
+  return OnDisk("remove", path, [&](auto) { return REAL(remove)(path); });
+}
+// std::filesystem::remove_all empties a directory with it.
+int unlinkat(int directory, const char* name, int flags) noexcept {
+  return OnDisk("remove", directory, [&](auto) { return REAL(unlinkat)(directory, name, flags); });
+}
+
+}  // extern "C"
+}  // namespace etcdd::testing

@@ -1,0 +1,91 @@
+// A member of a cluster of etcd 3.5.16 restarts; the file that names that release may be damaged.
+
+#include "server/start/cluster_release.h"
+
+#include <memory>
+#include <string>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "mvcc/backend/mem_backend.h"
+#include "server/config/data_dir.h"
+#include "tests/support/fault_file_system.h"
+
+namespace etcdd::server {
+namespace {
+
+class ClusterReleaseTest : public ::testing::Test {
+ protected:
+  ClusterReleaseTest() {
+    config_.data_dir = dir_.root();
+    for (uint64_t id : {1, 2}) {
+      membership::Member member;
+      member.id = id;
+      member.peer_urls = {"http://h:" + std::to_string(id)};
+      cluster_.Add(member, *batch_);
+    }
+    cluster_.SetVersion("3.5.0", *batch_);
+    EXPECT_TRUE(InitDataDir(fs_, dir_).ok());
+    EXPECT_TRUE(SetClusterRelease(fs_, dir_, "3.5.16").ok());
+  }
+  std::string Read() { return base::ReadFile(fs_, dir_.EtcdClusterFile()).value(); }
+  void Write(const std::string& text) {
+    const auto file = fs_.Open(dir_.EtcdClusterFile(), base::OpenMode::kTruncate);
+    ASSERT_TRUE((*file)->WriteAt(0, text).ok());
+  }
+  // The release, "own", or the error's text.
+  std::string Restart(bool other_is_up) {
+    const auto release = ReleaseToFollow(
+        fs_, config_, cluster_, true, [&](auto, auto, auto) -> absl::StatusOr<PeerReply> {
+          if (!other_is_up) return absl::UnavailableError("connection refused");
+          PeerReply reply;
+          reply.status = 200;
+          reply.body = R"({"etcdserver":"3.5.16","etcdcluster":"3.5.0"})";
+          return reply;
+        });
+    if (!release.ok()) return std::string(release.status().message());
+    return release->has_value() ? membership::ReleaseText(**release) : "own";
+  }
+
+  etcdd::testing::FaultFileSystem fs_;
+  const DataDir dir_{"/data"};
+  Config config_;
+  mvcc::MemBackend backend_;
+  const std::unique_ptr<mvcc::Batch> batch_ = backend_.NewBatch();
+  membership::Cluster cluster_{7, 1};
+};
+
+TEST_F(ClusterReleaseTest, NeedsNoOtherMemberWhileTheFileIsWhole) {
+  EXPECT_EQ(Restart(/*other_is_up=*/false), "3.5.16");
+  Write("3.5.16");  // without a checksum
+  EXPECT_EQ(Restart(/*other_is_up=*/false), "3.5.16");
+}
+
+// One bit tells 3.5.16 from 3.5.36, which has other rules.
+TEST_F(ClusterReleaseTest, EveryFlippedBitAndEveryCutIsRepaired) {
+  const std::string whole = Read();
+  for (size_t bit = 0; bit < 8 * whole.size(); ++bit) {
+    std::string flipped = whole;
+    flipped[bit / 8] = static_cast<char>(whole[bit / 8] ^ (1 << bit % 8));
+    for (const std::string& damaged : {flipped, whole.substr(0, bit / 8)}) {
+      Write(damaged);
+      ASSERT_EQ(Restart(/*other_is_up=*/true), "3.5.16") << damaged;
+      ASSERT_EQ(Read(), whole);
+    }
+  }
+}
+
+TEST_F(ClusterReleaseTest, ADamagedFileStaysUntilAnotherMemberAnswers) {
+  Write("garbage");
+  EXPECT_THAT(Restart(/*other_is_up=*/false), ::testing::HasSubstr("etcd-cluster is damaged"));
+  EXPECT_EQ(Read(), "garbage");
+}
+
+TEST_F(ClusterReleaseTest, TheFileGoesWhenTheClusterHasRisen) {
+  cluster_.SetVersion("3.7.0", *batch_);
+  EXPECT_EQ(Restart(/*other_is_up=*/true), "own");
+  EXPECT_FALSE(fs_.Exists(dir_.EtcdClusterFile()));
+}
+
+}  // namespace
+}  // namespace etcdd::server

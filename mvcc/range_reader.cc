@@ -144,7 +144,7 @@ Pair RangeReader::MakePair(const KeySlot& slot, const KeyRevision& revision, boo
   }
   // Replaced in the open batch: found by the revision that came next.
   const Revision next = slot.revision_at(slot.CountUpTo(revision.revision)).revision;
-  const auto& superseded = state_->superseded_;
+  const auto superseded = absl::MakeConstSpan(state_->superseded_);
   const auto known =
       std::lower_bound(superseded.begin(), superseded.end(), next,
                        [](const auto& entry, const Revision& by) { return entry.first < by; });

@@ -179,7 +179,7 @@ void StoreState::EvictSlice(uint64_t* keys_left, std::vector<Bytes>* freed) {
     ++values;
     // What is above `visible` is not in the backend yet.
     if (slot.current().revision.main > visible_) continue;
-    index_->Update(&path, [&](KeySlot& changed) {
+    index_->Update(&path, [&](KeySlot& changed) ABSL_NO_THREAD_SAFETY_ANALYSIS {  // holds mu_
       if (changed.TestAndClearTouched()) return;
       const SplitRecord split = SplitValue(changed.record());
       if (split.size() + kEvictedBytesMin > changed.record().size()) return;

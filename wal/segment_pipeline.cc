@@ -77,7 +77,10 @@ SegmentPipeline::SegmentPipeline(base::FileSystem& fs, std::string dir, base::St
 SegmentPipeline::~SegmentPipeline() {
   State& state = *state_;
   absl::MutexLock lock(&state.mutex);
-  const auto settled = [&state] { return state.phase != State::Phase::kMaking; };
+  const auto settled = [&state] {
+    state.mutex.AssertReaderHeld();
+    return state.phase != State::Phase::kMaking;
+  };
   state.mutex.Await(absl::Condition(&settled));
   const bool ready = state.phase == State::Phase::kReady;
   state.phase = State::Phase::kClosed;
@@ -137,7 +140,10 @@ absl::StatusOr<SegmentPipeline::Prepared> SegmentPipeline::TakeNext() {
   }
   state.Make();
   absl::MutexLock lock(&state.mutex);
-  const auto ready = [&state] { return state.phase == State::Phase::kReady; };
+  const auto ready = [&state] {
+    state.mutex.AssertReaderHeld();
+    return state.phase == State::Phase::kReady;
+  };
   state.mutex.Await(absl::Condition(&ready));
   state.phase = State::Phase::kIdle;
   return std::exchange(state.result, absl::UnavailableError("taken"));

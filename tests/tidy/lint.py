@@ -4,7 +4,7 @@
 
 clang-format, shellcheck and flake8 read single files. clang-tidy reads sources of a folder
 together, since most of its time goes into headers; BUILD_DIRECTORY has their compile_commands.json
-and the generated headers.
+and the generated headers. clang's analysis of locks reads old and new sources of the product.
 """
 
 import argparse
@@ -37,6 +37,15 @@ def is_shell(path):
     return path.endswith(".sh") or re.match(rb"#!.*\b(ba)?sh\b", first) is not None
 
 
+def sources_with_locks():
+    """Of the product: those that have an annotation about a lock, or include a header with one."""
+    def containing(patterns, *paths):
+        options = [word for pattern in patterns for word in ("-e", pattern)]
+        return run(["git", "grep", "-lF", *options, "--", *paths, ":!tests"])[1].split()
+    words = ["GUARDED_BY", "LOCKS_REQUIRED", "MutexLock"]
+    return containing(words + containing(words, "*.h"), "*.cc")
+
+
 def run(command):
     """(whether it passed, what it said)."""
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
@@ -44,7 +53,7 @@ def run(command):
 
 
 class Tidy:
-    """clang-tidy on sources that are compiled together."""
+    """clang and clang-tidy on sources that are compiled together."""
 
     def __init__(self, build):
         commands = json.loads((build / "compile_commands.json").read_text())
@@ -81,9 +90,20 @@ class Tidy:
         for paths in groups.values():
             yield from (paths[i:i + JOINED] for i in range(0, len(paths), JOINED))
 
-    def check(self, paths):
-        joined = self._folder / (paths[0].replace("/", "_"))
+    def _join(self, purpose, paths):
+        joined = self._folder / f"{purpose}_{paths[0].replace('/', '_')}"
         joined.write_text("".join(f'#include "{path}"\n' for path in paths))
+        return joined
+
+    def check_locks(self, paths):
+        passed, said = run(["clang++", "-fsyntax-only", "-Wno-everything", "-Werror=thread-safety",
+                            f"-I{ROOT}", *self._flags[paths[0]], str(self._join("locks", paths))])
+        if not passed and len(paths) > 1:
+            return self._together([self.check_locks([path]) for path in paths])
+        return passed, said
+
+    def check(self, paths):
+        joined = self._join("tidy", paths)
         own = "|".join(re.escape(re.sub(r"\.cc$", "", path)) for path in paths)
         passed, said = run(["clang-tidy", "--quiet", f"--header-filter=({own})\\.(h|cc)$",
                             f"--config-file={ROOT}/.clang-tidy", str(joined), "--", "-x", "c++",
@@ -102,9 +122,11 @@ def checks(files, build):
     sources = [f for f in files if f.endswith((".cc", ".h"))]
     python = [f for f in files if f.endswith(".py")]
     shell = [f for f in files if is_shell(f)]
+    tidy = Tidy(build)
+    for batch in tidy.batches(sources_with_locks()):
+        yield lambda batch=batch: tidy.check_locks(batch)
     if sources:
         yield lambda: run(["clang-format", "--dry-run", "--Werror", *sources])
-        tidy = Tidy(build)
         for batch in tidy.batches(f for f in sources if f.endswith(".cc")):
             yield lambda batch=batch: tidy.check(batch)
     if python:

@@ -3,6 +3,7 @@
 Every member has a fresh temporary directory and a free port of its own, both gone after stop().
 """
 
+import fcntl
 import json
 import os
 import random
@@ -32,18 +33,22 @@ def installed(name):
     return shutil.which(name)
 
 
+# Tests that run at the same time must not take the port of a member that is down for a moment: a
+# test locks the byte of this file that has the port's number.
+_port_locks = open(os.path.join(tempfile.gettempdir(), f"etcdd-e2e-ports-{os.getuid()}"), "ab")
 _ports_given = set()
 
 
 def free_port():
-    """A TCP port of the loopback interface that nobody listens on, another one each time."""
+    """A free TCP port of the loopback interface, which no other test gets while this one runs."""
     while True:
-        port = _rng.randrange(20000, 32000)
+        port = _rng.randrange(10000, 32000)
         if port in _ports_given:
             continue
         _ports_given.add(port)
         with socket.socket() as probe:
             try:
+                fcntl.lockf(_port_locks, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
                 probe.bind(("127.0.0.1", port))
                 return port
             except OSError:

@@ -70,7 +70,8 @@ class MixedCase(ChaosCase):
                                          data=json.dumps({"revision": revision}).encode())
         try:
             with urllib.request.urlopen(request, timeout=20) as reply:
-                return json.load(reply)["hash"]
+                answer = json.load(reply)
+                return answer["hash"], answer.get("compact_revision")
         except urllib.error.HTTPError:  # it has not got there yet
             return None
 
@@ -80,7 +81,8 @@ class MixedCase(ChaosCase):
 
         def hashes():
             found = [self.hash_at(m, last) for m in members]
-            return None not in found and found
+            # A compaction reaches the members one after the other.
+            return None not in found and len({compacted for _, compacted in found}) == 1 and found
         found = self.until(f"revision {last} everywhere", hashes)
         self.assertEqual(len(set(found)), 1, f"{found} at {last}")
 

@@ -4,6 +4,7 @@ same, and answer the same.
   mixed_requests_test.py                          etcd 3.7; some seconds
   mixed_requests_test.py --seconds 600 3.5 3.6    so long for each of these releases
   mixed_requests_test.py --seed 7 --trace 3.5     prints every request
+  mixed_requests_test.py --pause-ms 100           waits between requests, to leave room for others
 
 What changes something goes to one member. What only reads, and what that member refuses, goes to
 all of them at once, and the answers must be equal. Every few requests HashKV is compared, now and
@@ -26,6 +27,7 @@ from mixed_requests import NOBODY, ROOT, Request, masks, rpc, wire
 
 _SECONDS = mixed_case.option("--seconds", 20)
 _SEED = mixed_case.option("--seed", random.SystemRandom().randrange(1 << 20))
+_PAUSE_MS = mixed_case.option("--pause-ms", 0)
 _TRACE = "--trace" in sys.argv
 # Passwords are hashed often here, no token may end by itself, and nobody is killed.
 _FLAGS = ("--bcrypt-cost", "4", "--auth-token-ttl", "100000", "--unsafe-no-fsync")
@@ -71,6 +73,7 @@ class MixedRequestsTest(MixedCase):
     def go_on(self, until):
         sent = 0
         while time.monotonic() < until:
+            time.sleep(_PAUSE_MS / 1000)
             sent += 1
             if self.rng.random() < 0.03:
                 self.burst()

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """The Debian packages on a fresh machine: a container of Debian with nothing but its package
-manager. No systemd runs there, so the test starts the member as the unit says."""
+manager and systemd."""
 
+import lzma
 import os
 import pathlib
 import re
@@ -12,30 +13,23 @@ import uuid
 import case
 import image
 import member
+from released_test import PROGRAMS
 
-# Starts the service, stops it: the program, user, variables and file of variables of the unit.
-_SERVICE = r"""
-unit=/usr/lib/systemd/system/etcdd.service
-value() { sed -n "s/^$1=//p" $unit; }
-case $1 in
-  start)
-    set -a
-    for setting in $(value Environment | sed "s/%H/$(hostname)/"); do export "$setting"; done
-    . "$(value EnvironmentFile | tr -d -)"
-    cd /
-    setpriv --reuid "$(value User)" --regid "$(value Group)" --clear-groups --no-new-privs \
-      $(value ExecStart) >>/tmp/log 2>&1 &
-    echo $! >/tmp/pid
-    until grep -q 'ready to serve client requests' /tmp/log; do
-      kill -0 "$(cat /tmp/pid)" || { cat /tmp/log; exit 1; }
-      sleep 0.1
-    done ;;
-  stop)
-    kill "$(cat /tmp/pid)"
-    while kill -0 "$(cat /tmp/pid)" 2>/dev/null; do sleep 0.1; done
-    rm /tmp/log ;;
-esac
+# The first process of the machine. systemd needs to write to the container's own control group.
+_BOOT = """
+if ! command -v systemctl; then
+  apt-get update -qq
+  apt-get install -qq --no-install-recommends systemd
+  rm -f /usr/sbin/policy-rc.d  # Debian's image forbids packages to start services
+  systemctl mask systemd-binfmt.service proc-sys-fs-binfmt_misc.automount systemd-sysctl.service
+fi
+umount --recursive /sys/fs/cgroup
+mount -t cgroup2 none /sys/fs/cgroup
+exec /lib/systemd/systemd
 """
+_FOR_SYSTEMD = ("--cap-add", "SYS_ADMIN", "--security-opt", "apparmor=unconfined", "--cgroupns",
+                "private", "--tmpfs", "/run", "--env", "container=docker", "--stop-signal",
+                "SIGRTMIN+3")
 _OLD_VERSION = "0.0.1"
 
 
@@ -49,14 +43,16 @@ class PackageTest(case.ClusterTest):
         for path in pathlib.Path(cls.folder).glob("*.deb"):
             path.rename(path.with_name(re.sub("_.*", ".deb", path.name)))
         cls.make_older()
-        with open(os.path.join(cls.folder, "service"), "w", encoding="utf-8") as script:
-            script.write(_SERVICE)
 
     @classmethod
     def make_older(cls):
-        """old.deb: the package with an earlier version and an earlier text of the settings."""
+        """old.deb: the package with an earlier version, an earlier text of the settings, and the
+        released program where there is one."""
         tree = os.path.join(cls.folder, "old")
         image.run("dpkg-deb", "-R", os.path.join(cls.folder, "etcdd.deb"), tree)
+        if PROGRAMS:
+            pathlib.Path(tree, "usr/bin/etcdd").write_bytes(
+                lzma.decompress(PROGRAMS[0].read_bytes()))
         control = pathlib.Path(tree, "DEBIAN", "control")
         control.write_text(re.sub("(?m)^Version: .*", f"Version: {_OLD_VERSION}",
                                   control.read_text("utf-8")), "utf-8")
@@ -66,12 +62,14 @@ class PackageTest(case.ClusterTest):
 
     def setUp(self):
         self.machine = "etcdd-test-" + uuid.uuid4().hex[:8]
-        base = image.run(str(image.ROOT / "docker" / "base-image.sh"))
         self.addCleanup(image.run, "docker", "rm", "--force", self.machine)
-        image.run("docker", "run", "--init", "--detach", "--name", self.machine, "--volume",
-                  f"{self.folder}:/packages:ro", "--env", "DEBIAN_FRONTEND=noninteractive", base,
-                  "sleep", "infinity")
-        self.on_machine("apt-get update -qq")
+        image.run("docker", "run", *_FOR_SYSTEMD, "--detach", "--name", self.machine, "--volume",
+                  f"{self.folder}:/packages:ro", "--env", "DEBIAN_FRONTEND=noninteractive",
+                  image.base(), "sh", "-ec", _BOOT)
+        self.wait_for_boot()
+
+    def wait_for_boot(self):
+        self.on_machine("until systemctl -q is-active multi-user.target; do sleep 0.2; done")
 
     def on_machine(self, command):
         return image.run("docker", "exec", self.machine, "bash", "-ec", command)
@@ -79,36 +77,34 @@ class PackageTest(case.ClusterTest):
     def apt(self, arguments):
         return self.on_machine(f"apt-get -qq --no-install-recommends {arguments} 2>&1")
 
-    def service(self, action):
-        # Detached, since what it starts goes on.
-        self.on_machine(f"bash -e /packages/service {action} </dev/null >/tmp/said 2>&1 || "
-                        "{ cat /tmp/said; exit 1; }")
+    def main_pid(self):
+        return self.on_machine("systemctl show --value -p MainPID etcdd")
 
     def test_from_installation_to_purge(self):
         self.apt("install /packages/old.deb etcd-client")
-        self.service("start")
         self.on_machine("etcdctl put k v")
         self.assertEqual(self.on_machine("stat -c '%U %a' /var/lib/etcdd"), "etcdd 700")
-        self.service("stop")
+        old_pid = self.main_pid()
 
         # With a setting of the administrator's own, which an upgrade keeps.
         self.on_machine("echo ETCD_LOG_LEVEL=debug >>/etc/default/etcdd")
         self.apt("-o Dpkg::Options::=--force-confold install /packages/etcdd.deb")
         self.assertNotEqual(self.on_machine("dpkg-query -W -f '${Version}' etcdd"), _OLD_VERSION)
         self.assertIn("ETCD_LOG_LEVEL=debug", self.on_machine("cat /etc/default/etcdd"))
-        for _ in range(2):
-            self.service("start")
-            self.assertEqual(self.on_machine("etcdctl get k"), "k\nv")
-            self.service("stop")
+        self.assertNotEqual(self.main_pid(), old_pid)
+        self.assertEqual(self.on_machine("etcdctl get k"), "k\nv")
+
+        image.run("docker", "restart", self.machine)
+        self.wait_for_boot()
+        self.assertEqual(self.on_machine("etcdctl get k"), "k\nv")
 
         self.apt("remove etcdd")
+        self.assertEqual(self.main_pid(), "0")
         self.on_machine("! command -v etcdd && test -e /etc/default/etcdd")
         self.apt("install /packages/etcdd.deb")
-        self.service("start")
         self.assertEqual(self.on_machine("etcdctl get k"), "k\nv")
-        self.service("stop")
 
-        # Without somebody to ask the data stays; with a yes it goes.
+        # Without an answer the data stays; with a yes it goes.
         self.apt("purge etcdd")
         self.on_machine("test -e /var/lib/etcdd/member && test ! -e /etc/default/etcdd")
         self.apt("install /packages/etcdd.deb")
@@ -118,7 +114,8 @@ class PackageTest(case.ClusterTest):
 
     def test_names_of_etcd_and_the_unit(self):
         self.apt("install /packages/etcdd.deb etcd-server")
-        self.apt("install /packages/etcd-is-etcdd.deb systemd")
+        self.apt("install /packages/etcd-is-etcdd.deb")
+        self.on_machine("systemctl restart etcd && systemctl is-active etcdd")
         self.assertIn("etcdd Version", self.on_machine("etcd --version"))
         self.assertIn("etcdutl version", self.on_machine("etcdutl version"))
         self.on_machine("! dpkg-query -W -f '${Status}' etcd-server | grep -q '^install ok'")

@@ -11,11 +11,14 @@ import pathlib
 import tarfile
 import unittest
 
+import image
 from case import MemberTest
 from sample import hash_of
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SAMPLES = pathlib.Path(os.environ.get("ETCDD_RELEASED", ROOT.parent / "shared" / "released"))
+# They need the libraries of Debian 12.
+PROGRAMS = sorted(SAMPLES.glob("*/etcdd.xz")) if image.OWN_RELEASE == "bookworm" else []
 
 
 class ReleasedTest(MemberTest):

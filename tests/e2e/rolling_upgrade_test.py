@@ -8,13 +8,12 @@ import unittest
 
 import member
 from chaos_case import SLOW, ChaosCase
-from released_test import SAMPLES
+from released_test import PROGRAMS, SAMPLES
 
-PROGRAMS = sorted(SAMPLES.glob("*/etcdd.xz"))
 FLAGS = ("--snapshot-count", "300", "--snapshot-catchup-entries", "50")
 
 
-@unittest.skipUnless(PROGRAMS, f"no programs in {SAMPLES}")
+@unittest.skipUnless(PROGRAMS, f"no programs for this system in {SAMPLES}")
 class RollingUpgradeTest(ChaosCase):
 
     def test_up_and_down(self):

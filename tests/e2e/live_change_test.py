@@ -1,0 +1,106 @@
+"""The procedure of docs/operations.md, "Live, member by member", with authentication on and at
+1,000 puts a second: three members of etcd become members of etcdd in place, and are replaced by
+etcd again. Prints the pauses of writes beside those of etcd's own rolling restart.
+
+  live_change_test.py --rounds 10 3.5 3.6 3.7
+
+Exit code 77: etcd cannot be built here (build_etcd.sh).
+"""
+
+import collections
+import os
+import shutil
+import statistics
+import tempfile
+
+import api
+import logins
+import mixed_case
+from mixed_case import ETCD_FLAGS, MixedCase, kind_of
+from steady_load import SteadyLoad
+
+_ROUNDS = mixed_case.option("--rounds", 1)
+# One of twenty is a Txn.
+_WRITES_PER_SECOND = 1100
+# etcd's defaults, so that the pauses are those that users see.
+_TIMES = ("--heartbeat-interval", "100", "--election-timeout", "1000")
+
+
+class LiveChangeTest(MixedCase):
+    def setUp(self):
+        super().setUp()
+        secret = self.enterContext(tempfile.NamedTemporaryFile(buffering=0))
+        secret.write(os.urandom(32).hex().encode())
+        # Signed tokens hold on every member, whichever program made them.
+        self.flags = (*ETCD_FLAGS, *_TIMES, "--snapshot-count", "2000", "--auth-token",
+                      f"jwt,priv-key={secret.name},sign-method=HS256,ttl=10h")
+        self.etcd = kind_of(self.release)
+        self.three = self.started(3, *self.flags, kind=self.etcd)
+        first = self.clients[self.three.members[0]]
+        logins.turn_on(first, "alice")
+        self.root = logins.log_in(first, "root")
+        self.load = SteadyLoad(self.three.members, self.root, logins.log_in(first, "alice"),
+                               _WRITES_PER_SECOND)
+        self.addCleanup(self.load.stop)
+        for m in self.three.members:
+            self.renew(m)
+
+    def renew(self, m):
+        self.clients[m] = self.client(m, timeout_seconds=10, metadata=self.root)
+
+    def stop(self, m):
+        self.load.members.remove(m)
+        self.assertEqual(m.terminate(), 0, m.log_text()[-4000:])
+        self.no_panic(m)
+        self.clients.pop(m).close()
+
+    def serve(self, m):
+        self.renew(m.start())
+        self.load.members.append(m)
+
+    def restart_etcd(self, m):
+        self.stop(m)
+        self.serve(m)
+
+    def to_etcdd(self, old):
+        self.stop(old)
+        heir = self.heir(old)
+        heir.args += self.flags
+        self.three.members[self.three.members.index(old)] = heir
+        self.serve(heir)
+
+    def back_to_etcd(self, old):
+        self.load.members.append(self.add(self.three, self.etcd, self.flags, self.root))
+        remove = api.message("MemberRemoveRequest")(ID=self.clients[old].status().header.member_id)
+        self.stop(old)
+        self.three.forget(old)
+        shutil.rmtree(old.data_dir)
+        self.through_any(self.three.members, "member remove",
+                         lambda client: client.MemberRemove(remove, timeout=10))
+
+    def each_member(self, step):
+        """Returns the longest pause."""
+        for m in list(self.three.members):
+            step(m)
+            enough = self.load.acknowledged() + 200
+            self.until("writes", lambda enough=enough: self.load.acknowledged() > enough)
+            with self.load.comparing:
+                self.until("hashes", lambda: self.compare(self.three.members) or True)
+        return self.load.take_longest_pause()
+
+    def test_there_and_back(self):
+        pauses = collections.defaultdict(list)
+        for _ in range(_ROUNDS):
+            for step in self.restart_etcd, self.to_etcdd, self.back_to_etcd:
+                pauses[step.__name__].append(self.each_member(step))
+            self.load.check(self.until)
+        self.assertGreater(self.load.compactions, 0)
+        print(f"\netcd {self.release}, {_ROUNDS} rounds: {self.load.acknowledged()} writes, "
+              f"{self.load.per_second():.0f} a second, {self.load.compactions} compactions")
+        for name, seconds in pauses.items():
+            print(f"{name}: longest pause of a round: median {statistics.median(seconds):.2f} s, "
+                  f"at most {max(seconds):.2f} s", flush=True)
+
+
+if __name__ == "__main__":
+    mixed_case.main(LiveChangeTest)

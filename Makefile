@@ -2,6 +2,10 @@
 
 PACKAGES := $(shell packaging/packages.sh packages.txt)
 TEST_PACKAGES := $(shell packaging/packages.sh packages-test.txt)
+# The same package for every processor.
+HEADER_PACKAGES := libcli11-dev nlohmann-json3-dev
+ARM64_PACKAGES := $(patsubst %-dev,%-dev:arm64,$(filter-out $(HEADER_PACKAGES),$(PACKAGES))) \
+                  $(HEADER_PACKAGES) dpkg-dev file g++-aarch64-linux-gnu qemu-user
 SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 JOBS ?= $(shell nproc)
 # Where `make run` and `make cluster` keep their data.
@@ -26,7 +30,7 @@ endef
 
 .PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
 .PHONY: lint test-ecosystem deps deps-test install-test-packages build release image
-.PHONY: install install-names package
+.PHONY: install install-names package deps-arm64 package-arm64 test-arm64
 
 help:
 	@echo 'make run       build and start a member on port 2379, data in ./$(DATA_DIR)'
@@ -82,6 +86,22 @@ package: release
 	$(call install_missing,dpkg-dev file)
 	cpack --config build/release/CPackConfig.cmake -B build/packages
 
+# Some libraries for arm64 replace the machine's own: run these through packaging/in_debian.sh.
+deps-arm64:
+	$(SUDO) dpkg --add-architecture arm64
+	$(call install_missing,$(ARM64_PACKAGES))
+
+package-arm64: deps-arm64
+	@$(call configure,arm64)
+	cmake --build --preset arm64 --target etcdd etcdd-bench etcddutl etcdd_pages -j $(JOBS)
+	cpack --config build/arm64/CPackConfig.cmake -B build/packages
+
+test-arm64: deps-arm64
+	$(call install_missing,curl openssl python3 python3-grpcio)
+	@$(call configure,arm64)
+	cmake --build --preset arm64 -j $(JOBS)
+	ctest --preset arm64 -j $(JOBS)
+
 image:
 	base=$$(docker/base-image.sh) && docker build --build-arg BASE_IMAGE="$$base" \
 	  --build-arg JOBS=$(JOBS) -f docker/Dockerfile -t etcdd .
@@ -93,11 +113,9 @@ compose: image
 compose-down:
 	$(COMPOSE) down --volumes
 
-# Tests of real clusters get a second try, which the output shows: on a busy machine an election can
-# come in a moment for which a test was not made. That is still a fault of the test, to be mended.
 test: build
 	ctest --preset dev -j $(JOBS) -LE 'slow|ecosystem|e2e|conformance'
-	ctest --preset dev -j $(JOBS) -L 'e2e|conformance' -LE 'slow|ecosystem' --repeat until-pass:2
+	ctest --preset dev -j $(JOBS) -L 'e2e|conformance' -LE 'slow|ecosystem'
 
 # clang-format, clang-tidy, shellcheck and flake8 on files that are new since the first promises.
 lint: build

@@ -1,6 +1,5 @@
 # Generates C++ from the .proto files into ${CMAKE_BINARY_DIR}/gen, so that includes read
-# "proto/rpc.pb.h". etcdd_proto is the messages; etcdd_proto_grpc adds gRPC's client and server
-# stubs, for tests and tools only: the server speaks gRPC through server/net.
+# "proto/rpc.pb.h". There are no stubs of gRPC: the server speaks it through server/net.
 set(gen ${CMAKE_BINARY_DIR}/gen)
 file(MAKE_DIRECTORY ${gen})
 
@@ -27,23 +26,3 @@ add_library(etcdd_proto STATIC ${message_sources})
 target_include_directories(etcdd_proto SYSTEM PUBLIC ${gen})
 target_link_libraries(etcdd_proto PUBLIC protobuf::libprotobuf Threads::Threads)
 target_compile_options(etcdd_proto PRIVATE -w)
-
-find_package(gRPC CONFIG)
-if(gRPC_FOUND)
-  set(service_sources)
-  foreach(name health rpc v3election v3lock)
-    set(outputs ${gen}/proto/${name}.grpc.pb.cc ${gen}/proto/${name}.grpc.pb.h)
-    add_custom_command(
-      OUTPUT ${outputs}
-      COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --grpc_out=${gen}
-              --plugin=protoc-gen-grpc=$<TARGET_FILE:gRPC::grpc_cpp_plugin> proto/${name}.proto
-      WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
-      DEPENDS ${proto_files}
-      VERBATIM)
-    list(APPEND service_sources ${outputs})
-  endforeach()
-  add_library(etcdd_proto_grpc STATIC EXCLUDE_FROM_ALL ${service_sources})
-  target_include_directories(etcdd_proto_grpc SYSTEM PUBLIC ${gen})
-  target_link_libraries(etcdd_proto_grpc PUBLIC etcdd_proto gRPC::grpc++)
-  target_compile_options(etcdd_proto_grpc PRIVATE -w)
-endif()

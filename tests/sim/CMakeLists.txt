@@ -94,7 +94,7 @@ function(etcdd_forbid_links target)
   endwhile()
   foreach(name ${seen})
     if(name MATCHES "gRPC::|RocksDB::|nghttp2" OR
-       name MATCHES "^etcdd_(net|transport|daemon|rocks_backend|proto_grpc)$")
+       name MATCHES "^etcdd_(net|transport|daemon|rocks_backend)$")
       message(FATAL_ERROR "${target} must not depend on ${name}")
     endif()
   endforeach()

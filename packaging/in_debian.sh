@@ -1,0 +1,30 @@
+#!/usr/bin/env bash
+# in_debian.sh RELEASE TARGET...: runs `make TARGET...` on a fresh Debian, in a container.
+#
+#   packaging/in_debian.sh trixie test package
+#   packaging/in_debian.sh bookworm test-arm64 package-arm64
+#
+# The container cannot change the sources. Its build directory is build/RELEASE, so packages end up
+# in build/RELEASE/packages. Tests that need Go, a Docker engine or mounts are skipped there.
+set -euo pipefail
+
+if [ $# -lt 2 ]; then
+  echo "usage: in_debian.sh bookworm|trixie TARGET..." >&2
+  exit 2
+fi
+release=$1
+shift
+root=$(cd "$(dirname "$0")/.." && pwd)
+image=$("$root/docker/base-image.sh" "$release")
+mkdir -p "$root/build/$release"
+volumes=(--volume "$root:/src/etcdd:ro" --volume "$root/build/$release:/src/etcdd/build")
+# Samples that some tests read.
+[ ! -d "$root/../shared" ] || volumes+=(--volume "$root/../shared:/src/shared:ro")
+
+exec docker run --rm --init "${volumes[@]}" --workdir /src/etcdd \
+  --env CCACHE_DIR=/src/etcdd/build/ccache --env DEBIAN_FRONTEND=noninteractive \
+  --env OWNER="$(id -u):$(id -g)" "$image" sh -ec '
+    trap "chown -hR $OWNER build" EXIT
+    apt-get update -qq
+    apt-get install -y -qq --no-install-recommends make
+    make "$@"' make "$@"

@@ -101,6 +101,10 @@ class KeptRevisions {
     if (known == 0) return;
     const KeyRevision newest = slot.revision_at(known - 1);
     if (newest.tombstone) return;
+    // MAINT-027: a key that this very revision deleted and put again does not count as alive.
+    for (size_t i = known - 1; i > 0 && slot.revision_at(i - 1).revision.main == revision_; --i) {
+      if (slot.revision_at(i - 1).tombstone && revision_ > compact_) return;
+    }
     any_ = true;
     if (newest.revision.main > compact_ || newest.revision <= behind_) return;
     if (more_ && newest.revision > last_) return;

@@ -122,6 +122,12 @@ class MixedCase(ChaosCase):
         add = api.message("MemberAddRequest")(peerURLs=[new.peer_url], isLearner=True)
         new.id = self.through_any(there, "member add", lambda client: client.MemberAdd(
             add, timeout=10, metadata=login)).member.ID
+
+        # It ends at its start if the member that it asks does not list it yet.
+        def lists_it(m):
+            with urllib.request.urlopen(f"{m.peer_url}/members", timeout=20) as reply:
+                return any(one["id"] == new.id for one in json.load(reply))
+        self.until("all know the new member", lambda: all(lists_it(m) for m in there if m.alive()))
         return new
 
     def promote(self, there, new, login=None):

@@ -167,9 +167,10 @@ class Source:
         return Request("LeaseLeases", rpc.LeaseLeasesRequest(), self._who())
 
     def _compact(self):
+        # After a compaction at revision 0, a leader of etcd takes all its followers for corrupt.
+        revision = self._shapes.compact_revision() or 1
         return Request("Compact", rpc.CompactionRequest(
-            revision=self._shapes.compact_revision(), physical=self._random.random() < 0.5),
-                       self._who())
+            revision=revision, physical=self._random.random() < 0.5), self._who())
 
     def _hash(self):
         store = self.store

@@ -66,6 +66,9 @@ class MixedRequestsTest(MixedCase):
             self.go_on(time.monotonic() + _SECONDS)
         except BaseException:
             print("\n".join(self.last), f"\nseed {self.seed}", flush=True)
+            for m in self.all:  # why a member raised the alarm CORRUPT, if one did
+                print(m.name, [line for line in m.log() if line["level"] != "info" and
+                               "corrupt" in line.get("caller", "")][-3:])
             raise
         for m in self.all:
             self.no_panic(m)
@@ -143,6 +146,8 @@ class MixedRequestsTest(MixedCase):
                 self.source.learn(request, answer.reply)
                 if request.name in ("AuthEnable", "AuthDisable"):
                     self.tokens = {}
+                if request.name == "UserChangePassword":
+                    self.tokens.pop(request.body.name, None)
                 return
             if "invalid auth token" in answer.text:
                 self.tokens.pop(request.who, None)
@@ -274,6 +279,8 @@ class MixedRequestsTest(MixedCase):
         for role in self.ask_all(Request("RoleList", rpc.AuthRoleListRequest()),
                                  self.all).reply.roles:
             self.ask_all(Request("RoleGet", rpc.AuthRoleGetRequest(role=role)), self.all)
+        alarms = self.as_root(self.all[0], "Alarm", rpc.AlarmRequest()).alarms
+        self.assertNotIn(rpc.CORRUPT, [each.alarm for each in alarms], "a member raised it")
         self.same_events()
 
     def same_events(self):

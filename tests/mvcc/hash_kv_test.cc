@@ -107,6 +107,18 @@ TEST_F(HashKvTest, VectorC) {
   EXPECT_EQ(Hash().compact_revision, -1);
 }
 
+// The hash is etcd 3.7.4's.
+TEST_F(HashKvTest, Maint027AKeyThatTheRevisionDeletedAndPutAgainIsNotAlive) {
+  Put("a", "1");
+  ASSERT_TRUE(Schedule(Put("b", "2")).ok());
+  ASSERT_TRUE(Remove());
+  InTxn([](WriteTxn& txn) {
+    EXPECT_TRUE(txn.DeleteRange(kZeroByte, kZeroByte).ok());
+    EXPECT_TRUE(txn.Put("a", "3").ok());
+  });
+  EXPECT_EQ(Hash().hash, 2469020438u);
+}
+
 TEST_F(HashKvTest, Maint028ChecksTheRevision) {
   for (int i = 0; i < 8; ++i) Put("k", std::to_string(i));
   ASSERT_TRUE(Schedule(5).ok());

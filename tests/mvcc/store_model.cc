@@ -120,13 +120,15 @@ std::optional<uint32_t> StoreModel::HashKv(int64_t rev, int64_t compact_revision
   bool any = false;
   for (const auto& [key, versions] : keys_) {
     const Version* newest = nullptr;
+    bool just_deleted = false;
     for (const Version& v : versions) {
       records[v.revision] = {&v, false};
+      just_deleted |= v.tombstone && v.revision.main == rev;
       if (v.revision.main <= rev) newest = &v;
     }
     if (newest == nullptr || newest->tombstone) continue;
     records[newest->revision].kept = true;
-    any = true;
+    any |= !just_deleted;
   }
   if (!any) return std::nullopt;
   std::string bytes = "key";

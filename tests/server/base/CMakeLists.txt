@@ -37,3 +37,11 @@ etcdd_test(NAME huge_pages_test SOURCES huge_pages_test.cc DEPENDS etcdd_base)
 if(NOT ETCDD_SANITIZE)
   target_link_libraries(huge_pages_test PRIVATE PkgConfig::jemalloc)
 endif()
+
+if(CMAKE_CROSSCOMPILING)
+  # qemu-user shows no memory in /proc/self/stat. Death tests fork only: it cannot start a program.
+  set(environment GTEST_FILTER=-Metrics.ProcessMetricsAreThisProcess)
+else()
+  set(environment GTEST_DEATH_TEST_STYLE=threadsafe)
+endif()
+set_property(TEST base_test APPEND PROPERTY ENVIRONMENT ${environment})

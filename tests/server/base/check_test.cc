@@ -19,7 +19,6 @@ TEST(Check, HoldsQuietly) {
 }
 
 TEST(CheckDeathTest, FailureNamesConditionAndPlace) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
   EXPECT_DEATH(ETCDD_CHECK(1 + 1 == 3),
                "\"level\":\"panic\".*base/check_test.cc:[0-9]+.*check failed.*1 \\+ 1 == 3");
   EXPECT_DEATH(ETCDD_CHECK_MSG(false, "term 4 went back"), "check failed.*term 4 went back");

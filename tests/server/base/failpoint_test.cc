@@ -88,7 +88,6 @@ TEST_F(Failpoint, SeveralAreArmedTogether) {
 }
 
 TEST_F(Failpoint, PanicAborts) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
   EXPECT_DEATH(
       {
         ArmFailpoint(kTestedName, "panic").IgnoreError();

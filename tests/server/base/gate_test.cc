@@ -91,7 +91,6 @@ TEST(Gate, DrainsExactlyOnceWhenManyThreadsLeave) {
 }
 
 TEST(GateDeathTest, LeavingWithoutEnteringIsAMistake) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
   Gate gate;
   EXPECT_DEATH(gate.Leave(), "check failed");
 }

@@ -166,7 +166,6 @@ TEST(Metrics, HandlesMayBeUsedByManyThreads) {
 }
 
 TEST(MetricsDeathTest, OurMistakesAreNamed) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
   Metrics metrics;
   metrics.AddCounter("a_total", "A.", {{"k", "v"}});
   EXPECT_DEATH(metrics.AddGauge("a_total", "A.", {{"k", "v"}}), "check failed");

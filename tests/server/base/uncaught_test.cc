@@ -18,7 +18,6 @@ void RunInThread(Action action) {
 }
 
 TEST(UncaughtDeathTest, ALineNamesTheException) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
   EXPECT_DEATH(RunInThread([] { std::string().reserve(std::string::npos); }),
                "\"level\":\"panic\".*uncaught exception.*std::length_error.*basic_string");
   EXPECT_DEATH(RunInThread([] { (void)std::pmr::null_memory_resource()->allocate(1); }),
@@ -26,7 +25,6 @@ TEST(UncaughtDeathTest, ALineNamesTheException) {
 }
 
 TEST(UncaughtDeathTest, AnEndWithoutAnExceptionIsToldToo) {
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
   EXPECT_DEATH(RunInThread([] { std::get_terminate()(); }),
                "uncaught exception.*std::terminate was called");
 }

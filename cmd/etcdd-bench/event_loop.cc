@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -108,7 +109,12 @@ absl::Status EventLoop::Turn(uint64_t wake_ns) {
     timeout.tv_nsec = static_cast<long>(wait % kSecond);
     timeout_pointer = &timeout;
   }
-  const int n = epoll_pwait2(epoll_, events.data(), kEventsMax, timeout_pointer, nullptr);
+  int n = epoll_pwait2(epoll_, events.data(), kEventsMax, timeout_pointer, nullptr);
+  if (n < 0 && errno == ENOSYS) {  // Linux before 5.11, and qemu-user
+    pollfd any{epoll_, POLLIN, 0};
+    n = ppoll(&any, 1, timeout_pointer, nullptr);
+    if (n > 0) n = epoll_wait(epoll_, events.data(), kEventsMax, 0);
+  }
   UpdateNow();
   if (n < 0) return errno == EINTR ? absl::OkStatus() : SystemError("epoll_wait");
   for (int i = 0; i < n; ++i) {

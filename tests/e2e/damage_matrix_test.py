@@ -23,6 +23,7 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 
 import api
+import damaged_files
 import member
 from case import MemberTest
 
@@ -101,8 +102,7 @@ def damage(rng, sample, root):
     there = os.path.join(root, path)
     size = os.path.getsize(there)
     # Behind the data there are zeros, where nothing can be damaged.
-    with open(there, "rb") as file:
-        data = max(1, len(file.read().rstrip(b"\0"))) if size else 0
+    data = max(1, damaged_files.data_end(there))
     kind = rng.choice(("flip", "zero", "cut", "remove", "older") if size else ("remove", "older"))
     if kind == "older":
         older = os.path.join(sample.before, path)

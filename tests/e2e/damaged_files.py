@@ -42,9 +42,9 @@ def data_end(path):
         while end > 0:
             begin = max(0, end - (1 << 20))
             file.seek(begin)
-            kept = file.read(end - begin).rstrip(b"\0")
-            if kept:
-                return begin + len(kept)
+            piece = file.read(end - begin)
+            if piece != bytes(len(piece)):
+                return begin + len(piece.rstrip(b"\0"))
             end = begin
     return 0
 

@@ -44,6 +44,7 @@ class Ledger:
         self.members = members
         self.acknowledged = set()
         self.next = 0
+        self.aim = 0  # the writers hurry up to so many acknowledged writes
         self.lock = threading.Lock()
         self.over = threading.Event()
         self.threads = [threading.Thread(target=self._write, args=(i,)) for i in range(_WRITERS)]
@@ -60,7 +61,7 @@ class Ledger:
                 client.put(key_of(number), value_of(number), timeout=2)
                 with self.lock:
                     self.acknowledged.add(number)
-                time.sleep(0.01)
+                time.sleep(0.005 if len(self.acknowledged) < self.aim else 0.1)
             except grpc.RpcError:
                 place += 1
                 client.close()
@@ -71,9 +72,9 @@ class Ledger:
 
     def wait_for(self, more):
         """Waits until so many more writes were acknowledged."""
-        aim = len(self.acknowledged) + more
+        self.aim = len(self.acknowledged) + more
         over = member.deadline()
-        while len(self.acknowledged) < aim:
+        while len(self.acknowledged) < self.aim:
             assert not over(), "the cluster takes no writes"
             time.sleep(0.01)
 

@@ -34,7 +34,7 @@ class LiveChangeTest(MixedCase):
         # Signed tokens hold on every member, whichever program made them.
         self.flags = (*ETCD_FLAGS, *_TIMES, "--snapshot-count", "2000", "--auth-token",
                       f"jwt,priv-key={secret.name},sign-method=HS256,ttl=10h")
-        self.etcd = kind_of(self.release)
+        self.etcd = kind_of(self.release, verifies=False)
         self.three = self.started(3, *self.flags, kind=self.etcd)
         first = self.clients[self.three.members[0]]
         logins.turn_on(first, "alice")

@@ -4,6 +4,7 @@ Every member has a fresh temporary directory and a free port of its own, both go
 """
 
 import fcntl
+import functools
 import json
 import os
 import random
@@ -21,6 +22,12 @@ PATIENCE_SECONDS = 60
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 _rng = random.SystemRandom()
+
+
+@functools.lru_cache(maxsize=20000)
+def _parse_line(text):
+    """Tests that wait for a line read the whole log again and again."""
+    return json.loads(text)
 
 
 def etcdd_binary():
@@ -180,7 +187,7 @@ class Member:
         for text in self.log_text().splitlines():
             if text.startswith("{") and text.endswith("}"):
                 try:
-                    lines.append(json.loads(text))
+                    lines.append(_parse_line(text))
                 except ValueError:
                     pass
         return lines

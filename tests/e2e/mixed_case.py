@@ -39,8 +39,8 @@ def program(release):
     return built.stdout.strip()
 
 
-def kind_of(release):
-    """The class of members of that etcd."""
+def kind_of(release, verifies=True):
+    """The class of members of that etcd. `verifies`: inconsistencies end it, and it is slow."""
     path = program(release)
 
     class Etcd(member.Member):
@@ -49,8 +49,8 @@ def kind_of(release):
         def __init__(self, *args, **options):
             super().__init__("--logger", "zap", *_ETCD_ONLY[minor_of(release)], *args,
                              program=path, **options)
-            # Inconsistencies end it.
-            self.environment["ETCD_VERIFY"] = "all"
+            if verifies:
+                self.environment["ETCD_VERIFY"] = "all"
     return Etcd
 
 

@@ -39,8 +39,8 @@ class KeptTables {
 // The same for the files that older releases made. The directory may be absent.
 absl::Status TakeFromOthers(rocksdb::Env* env, const std::string& directory);
 
-// ResourceExhausted when too little space is free around `directory`. RocksDB as distributions
-// build it ends the process by an assertion when it finds none while it opens.
+// ResourceExhausted when too little space is free around `directory`. The text says how much a
+// start needs, which RocksDB would not.
 absl::Status CheckSpaceToOpen(rocksdb::Env* env, const std::string& directory);
 
 }  // namespace etcdd::mvcc

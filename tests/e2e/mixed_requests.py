@@ -21,6 +21,8 @@ PASSWORD = "one"
 # Names, so that one word stands for a request in what a failed test prints.
 ROOT, NOBODY = "root", None
 _USERS = ["u0", "u1", "u2", "u3"]
+# etcd sorts more permissions of a role in another order (docs/compatibility.md).
+_GRANTS_MAX = 12
 
 
 class Request:
@@ -82,6 +84,7 @@ class Source:
         self.members = []     # ids of those that run
         self.auth_on = False
         self._ranges = {}     # (role, key) -> where the range that it may get ends
+        self._grants = {}     # role -> how many it got
         self._made = 0
         self._kinds = [
             (24, self._put), (20, self._range), (8, self._delete), (26, self._txn),
@@ -121,6 +124,10 @@ class Source:
             self.extras[reply.member.ID] = body.isLearner
         elif isinstance(body, rpc.MemberRemoveRequest):
             self.extras.pop(body.ID, None)
+        elif isinstance(body, rpc.AuthRoleGrantPermissionRequest):
+            self._grants[body.name] = self._grants.get(body.name, 0) + 1
+        elif isinstance(body, rpc.AuthRoleDeleteRequest):
+            self._grants.pop(body.role, None)
         elif isinstance(body, rpc.AuthEnableRequest):
             self.auth_on = True
         elif isinstance(body, rpc.AuthDisableRequest):
@@ -218,6 +225,8 @@ class Source:
             # Beside 3.7 a role gets one range from each key (AUTH-016).
             body.perm.range_end = self._ranges.setdefault((body.name, body.perm.key),
                                                           body.perm.range_end)
+        elif name == "RoleGrantPermission" and self._grants.get(body.name) == _GRANTS_MAX:
+            name, body = "RoleDelete", rpc.AuthRoleDeleteRequest(role=body.name)
         return Request(name, body, self._who())
 
     def _question(self):

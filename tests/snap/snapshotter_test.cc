@@ -10,6 +10,7 @@
 #include "server/base/random.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fault_file_system.h"
+#include "tests/support/hex.h"
 
 namespace etcdd::snap {
 namespace {
@@ -39,7 +40,7 @@ TEST(SnapshotFile, NameIsTermThenIndex) {
 
 TEST(SnapshotFile, BytesAreAChecksumAroundTheMessage) {
   const Snapshot snapshot = {{2, 21}, "C", "J"};
-  const std::string message = absl::HexStringToBytes("0a014a" "1207" "0a0143" "1015" "1802");
+  const std::string message = Unhex("0a014a" "1207" "0a0143" "1015" "1802");
   std::string expected = "\x08";
   for (uint32_t crc = base::Crc32c(0, message); true; crc >>= 7) {
     expected += static_cast<char>((crc & 0x7f) | (crc > 0x7f ? 0x80 : 0));
@@ -72,8 +73,8 @@ TEST(SnapshotFile, CutOrFlippedItIsNeverTakenForAnother) {
 }
 
 TEST(SnapshotFile, AZeroChecksumIsRefused) {
-  EXPECT_FALSE(DecodeSnapshotFile(absl::HexStringToBytes("0800" "120512031001" "1801")).ok());
-  EXPECT_FALSE(DecodeSnapshotFile(absl::HexStringToBytes("0805" "1200")).ok());
+  EXPECT_FALSE(DecodeSnapshotFile(Unhex("0800" "120512031001" "1801")).ok());
+  EXPECT_FALSE(DecodeSnapshotFile(Unhex("0805" "1200")).ok());
 }
 
 class SnapshotterTest : public ::testing::Test {

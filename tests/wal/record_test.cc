@@ -9,13 +9,10 @@
 
 #include "absl/strings/escaping.h"
 #include "server/base/crc32c.h"
+#include "tests/support/hex.h"
 
 namespace etcdd::wal {
 namespace {
-
-std::string Unhex(std::string_view hex) {
-  return absl::HexStringToBytes(absl::string_view(hex.data(), hex.size()));
-}
 
 std::string Encoded(RecordEncoder& encoder) {
   std::string bytes;

@@ -12,6 +12,7 @@
 #include "server/auth/token_options.h"
 #include "server/base/api_error.h"
 #include "tests/support/fake_clock.h"
+#include "tests/support/hex.h"
 #include "tests/support/temp_dir.h"
 
 namespace etcdd::auth {
@@ -61,7 +62,7 @@ std::string Base64(std::string_view part) {
 // A public key in PEM form, of the bytes before it in its ASN.1 form and its own.
 std::string PublicPem(const std::string& asn1_hex, const std::string& key) {
   return absl::StrCat("-----BEGIN PUBLIC KEY-----\n",
-                      absl::Base64Escape(absl::HexStringToBytes(asn1_hex) + key),
+                      absl::Base64Escape(Unhex(asn1_hex) + key),
                       "\n-----END PUBLIC KEY-----\n");
 }
 

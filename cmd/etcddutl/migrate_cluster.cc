@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <filesystem>
 #include <iostream>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -45,6 +46,7 @@ constexpr absl::Duration kTurnMax = absl::Milliseconds(10);
 struct MigrationFlags {
   std::vector<std::string> peer_urls;
   net::TlsConfig tls;
+  std::string data_dir;
   bool finish = false;
   bool yes = false;
 };
@@ -99,6 +101,7 @@ PeerRequest Get(std::string path, std::string body = "") {
 struct Hash {
   int64_t revision = 0;  // that the member has
   uint32_t hash = 0;
+  int64_t compact_revision = 0;
 };
 
 absl::StatusOr<Hash> AskHash(Questioner& ask, const membership::Member& member, int64_t revision) {
@@ -109,7 +112,8 @@ absl::StatusOr<Hash> AskHash(Questioner& ask, const membership::Member& member, 
   if (!object.is_object() || !object.contains("header") || !object["header"].is_object()) {
     return absl::DataLossError("no hash in the answer");
   }
-  return Hash{object["header"].value("revision", int64_t{0}), object.value("hash", uint32_t{0})};
+  return Hash{object["header"].value("revision", int64_t{0}), object.value("hash", uint32_t{0}),
+              object.value("compact_revision", int64_t{0})};
 }
 
 // At the newest revision that all have, as far as they answer.
@@ -124,7 +128,10 @@ void CompareHashes(Questioner& ask, ClusterFacts* cluster) {
   for (MemberFacts& one : cluster->members) {
     while (one.version.has_value()) {
       const auto found = AskHash(ask, one.member, common);
-      if (found.ok()) one.hash = found->hash;
+      if (found.ok()) {
+        one.hash = found->hash;
+        one.compact_revision = found->compact_revision;
+      }
       if (found.ok() || ask.now() > until) break;
       ask.Pause();
     }
@@ -159,8 +166,24 @@ absl::StatusOr<ClusterFacts> LookAt(Questioner& ask, const std::vector<std::stri
   return cluster;
 }
 
+absl::StatusOr<DiskFacts> LookAtDisk(const std::string& data_dir) {
+  DiskFacts disk{data_dir};
+  const std::string member_dir = base::JoinPath(data_dir, "member");
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator it(member_dir, error), end;
+       !error && it != end; it.increment(error)) {
+    std::error_code no_file;  // a directory, or the member has just removed it
+    const uint64_t bytes = it->file_size(no_file);
+    if (!no_file) disk.used_bytes += bytes;
+  }
+  if (!error) disk.free_bytes = std::filesystem::space(data_dir, error).available;
+  if (!error) return disk;
+  return absl::InvalidArgumentError(
+      absl::StrCat("cannot read ", member_dir, ": ", error.message()));
+}
+
 void Print(const ClusterFacts& cluster) {
-  for (const auto& [member, version, hash, health] : cluster.members) {
+  for (const auto& [member, version, hash, health, compact_revision] : cluster.members) {
     std::string runs = "does not answer";
     if (version.has_value()) {
       runs = absl::StrCat(version->is_etcdd ? "etcdd, as etcd " : "etcd ", version->release);
@@ -195,7 +218,10 @@ absl::Status Confirm(const std::string& warning) {
 
 absl::Status Run(const MigrationFlags& flags) {
   ETCDD_ASSIGN_OR_RETURN(const auto ask, Questioner::Create(flags.tls));
-  ETCDD_ASSIGN_OR_RETURN(const ClusterFacts cluster, LookAt(*ask, flags.peer_urls));
+  ETCDD_ASSIGN_OR_RETURN(ClusterFacts cluster, LookAt(*ask, flags.peer_urls));
+  if (!flags.data_dir.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(cluster.disk, LookAtDisk(flags.data_dir));
+  }
   Print(cluster);
   const NextStep next = PlanNextStep(cluster);
   if (!next.may_go_on) return absl::FailedPreconditionError(next.text);
@@ -222,6 +248,8 @@ void AddMigrateCluster(CLI::App& app, std::function<absl::Status()>& run) {
       .add_option("--peer-urls", flags->peer_urls, "Peer URLs of members, such as http://h:2380")
       ->delimiter(',')
       ->required();
+  command.add_option("--data-dir", flags->data_dir,
+                     "Data directory of the next member: check that its disk has room");
   command.add_option("--cert", flags->tls.cert_file, "Certificate to show to members");
   command.add_option("--key", flags->tls.key_file, "Key of --cert");
   command.add_option("--cacert", flags->tls.trusted_ca_file,

@@ -45,6 +45,9 @@ std::string FindDoubt(const ClusterFacts& cluster) {
       return absl::StrCat(name, " has not come to revision ", cluster.revision,
                           " yet. Wait, and ask again");
     }
+    if (one.compact_revision != first->compact_revision) {
+      return "a compaction came between the hashes of two members. Ask again";
+    }
     if (*one.hash != *first->hash) {
       return absl::StrCat("the data of ", name, " differs from that of ", NameOf(first->member),
                           " at revision ", cluster.revision,
@@ -72,6 +75,12 @@ NextStep PlanNextStep(const ClusterFacts& cluster) {
     if (!one.version->is_etcdd) of_etcd.push_back(NameOf(one.member));
   }
   if (!of_etcd.empty()) {
+    // A take-over copies the database and the log, and keeps etcd's files.
+    if (cluster.disk.has_value() && cluster.disk->free_bytes < cluster.disk->used_bytes) {
+      return Stop(absl::StrCat("the take-over of ", cluster.disk->data_dir, " needs about ",
+                               cluster.disk->used_bytes, " bytes, and ", cluster.disk->free_bytes,
+                               " are free. Make room, or add a member on another disk"));
+    }
     return {true, false,
             absl::StrCat(of_etcd.size(), " of ", cluster.members.size(),
                          " members run etcd. Next: stop ", of_etcd.front(),

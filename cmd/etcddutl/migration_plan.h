@@ -20,12 +20,21 @@ struct MemberFacts {
   std::optional<membership::PeerVersion> version;  // nullopt: it does not answer
   std::optional<uint32_t> hash;                    // of its data at the revision all were asked for
   std::string health;                              // what is wrong; empty: nothing that it knows of
+  int64_t compact_revision = 0;                    // the hash depends on it
+};
+
+// Of the member that is to be changed next.
+struct DiskFacts {
+  std::string data_dir;
+  uint64_t used_bytes = 0;  // by the member's files
+  uint64_t free_bytes = 0;
 };
 
 struct ClusterFacts {
   std::vector<MemberFacts> members;
   int64_t revision = 0;  // of the hashes
   bool downgrade = false;
+  std::optional<DiskFacts> disk;  // members of etcd do not tell; the operator names a directory
 };
 
 struct NextStep {

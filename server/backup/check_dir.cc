@@ -51,6 +51,8 @@ class DirCheck {
       ETCDD_RETURN_IF_ERROR(CheckUsable(*findings, dir_));
       return absl::NotFoundError(absl::StrCat(dir_.root(), " holds no member's data"));
     }
+    const absl::Status release = server::ClusterRelease(fs_, dir_).status();
+    if (absl::IsDataLoss(release)) Add(dir_.EtcdClusterFile(), std::string(release.message()));
     return absl::OkStatus();
   }
 

@@ -49,8 +49,8 @@ absl::StatusOr<int> ReadFormat(base::FileSystem& fs, const std::string& path) {
     }
   }
   return absl::DataLossError(
-      absl::StrCat(path, " is damaged: it does not name the format of the data directory. Restore ",
-                   "it from a backup of the directory"));
+      absl::StrCat(path, " is damaged: it does not name the format of the data directory. A start ",
+                   "repairs it if the storage opens; else use `etcddutl check` and `salvage`"));
 }
 
 bool HasWal(const std::vector<std::string>& names) {

@@ -56,6 +56,7 @@ absl::StatusOr<std::optional<Damage>> ReadNote(base::FileSystem& fs, const serve
   const auto note = nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);
   Damage damage;
   damage.part = DamagedPart::kLog;
+  damage.found = NotePath(dir) + ", the note about an unfinished repair, is damaged";
   if (!note.is_object()) return damage;
   if (note.value("part", nlohmann::json()) == kStorage) damage.part = DamagedPart::kStorage;
   const auto found = note.find("found");

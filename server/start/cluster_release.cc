@@ -28,6 +28,12 @@ std::vector<membership::Member> OthersOf(const membership::Cluster& cluster, con
   return others;
 }
 
+std::optional<membership::Version> RunningLevel(const std::vector<membership::Member>& others,
+                                                AskPeer ask) {
+  const auto running = FindRunningRelease(others, ask).value_or(std::nullopt);
+  return running.has_value() ? std::optional(running->level) : std::nullopt;
+}
+
 }  // namespace
 
 absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
@@ -35,14 +41,19 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     AskPeer ask) {
   const DataDir dir(config.data_dir, config.wal_dir);
   const absl::StatusOr<std::string> text = ClusterRelease(fs, dir);
-  const bool damaged = absl::IsDataLoss(text.status());
-  if (!damaged) {
-    ETCDD_RETURN_IF_ERROR(text.status());
-    const auto named = ReleaseNamedBy(*text);
-    if (named.has_value() && membership::NamedRelease(cluster, named) == *named) return named;
+  if (!absl::IsDataLoss(text.status())) ETCDD_RETURN_IF_ERROR(text.status());
+  const auto named = ReleaseNamedBy(text.value_or(""));
+  const auto version = membership::ParseVersion(cluster.version());
+  bool damaged = !text.ok();
+  // An empty file means etcd 3.4, unless it was cut: then the storage or the others know better.
+  if (restarted && named.has_value() && named->level == membership::kEtcd34) {
+    const auto level = version.has_value() ? version : RunningLevel(OthersOf(cluster, config), ask);
+    damaged = level > membership::kEtcd34 && level < membership::kOwnLevel;
+  }
+  if (!damaged && named.has_value() && membership::NamedRelease(cluster, named) == *named) {
+    return named;
   }
 
-  const auto version = membership::ParseVersion(cluster.version());
   const bool may_be_older = version.has_value() ? *version < membership::kOwnLevel : damaged;
   std::optional<membership::Release> running;
   if (restarted && !config.force_new_cluster && may_be_older) {
@@ -50,7 +61,7 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     ETCDD_ASSIGN_OR_RETURN(running, FindRunningRelease(others, ask));
     if (damaged && !others.empty() && !running.has_value()) {
       return absl::FailedPreconditionError(absl::StrCat(
-          text.status().message(), ", and no other member answers. Start another member first"));
+          dir.EtcdClusterFile(), " is damaged, and no other member answers. Start one first"));
     }
     if (running.has_value() && running->level == membership::kOwnLevel) running.reset();
   }

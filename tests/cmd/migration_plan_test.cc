@@ -33,6 +33,19 @@ class MigrationPlanTest : public ::testing::Test {
   ClusterFacts facts_;
 };
 
+TEST_F(MigrationPlanTest, TheDiskMustHaveRoomForACopy) {
+  facts_.disk = {"m1.etcd", 1000, 999};
+  Expect(false, "m1.etcd needs about 1000 bytes, and 999 are free");
+  facts_.disk->free_bytes = 1000;
+  Expect(true, "Next: stop m1,");
+}
+
+TEST_F(MigrationPlanTest, HashesBeforeAndAfterACompactionAreNotCompared) {
+  facts_.members[2].hash = 8;
+  facts_.members[2].compact_revision = 5;
+  Expect(false, "a compaction came between");
+}
+
 TEST_F(MigrationPlanTest, OneMemberAfterTheOther) {
   Expect(true, "3 of 3 members run etcd. Next: stop m1,");
   Run(0, "3.6.17", true);

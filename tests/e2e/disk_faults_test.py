@@ -4,7 +4,7 @@ acknowledged write once, without a repair.
 
 A first run without a fault lists the sites: each kind of call on each kind of file.
 
-  disk_faults_test.py                 30 faults in each test, always the same
+  disk_faults_test.py                 30 faults in each test
   disk_faults_test.py --faults 0      every fault at every site, each at its first and last call and
                                       at one between them that --seed chooses
   disk_faults_test.py --only 'full sync .*MANIFEST'    those that match

@@ -7,7 +7,7 @@ import shutil
 
 KILL = "kill"              # the process dies before the call
 POWER = "power"            # and all that was not synced is lost
-POWER_TORN = "power-torn"  # but names stay, and half of what was appended
+POWER_TORN = "power-torn"  # but names stay, and half of a write
 FULL = "full"              # this call and all later writes fail with ENOSPC
 ERROR = "error"            # this one call fails with EIO
 CRASHES = (KILL, POWER, POWER_TORN)

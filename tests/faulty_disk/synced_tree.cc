@@ -11,6 +11,8 @@ namespace etcdd::testing {
 
 namespace fs = std::filesystem;
 
+constexpr uint64_t kSectorBytes = 512;
+
 SyncedTree::SyncedTree(Path root, Path kept) : root_(std::move(root)), kept_(std::move(kept)) {
   fs::create_directory(kept_);
   Sync(root_);
@@ -78,7 +80,12 @@ void SyncedTree::RollBack(const Node& file, bool torn) {
   fs::resize_file(file.link, file.size + (torn ? appended / 2 : 0));
   std::fstream stream(file.link);
   for (auto old = file.overwritten.rbegin(); old != file.overwritten.rend(); ++old) {
-    stream.seekp(static_cast<std::streamoff>(old->offset)) << old->bytes;
+    uint64_t kept = 0;  // of the oldest write, up to the end of a sector
+    if (torn && old + 1 == file.overwritten.rend()) {
+      const uint64_t middle = (old->offset + old->bytes.size() / 2) / kSectorBytes * kSectorBytes;
+      kept = std::max(middle, old->offset) - old->offset;
+    }
+    stream.seekp(static_cast<std::streamoff>(old->offset + kept)) << old->bytes.substr(kept);
   }
 }
 

@@ -30,7 +30,7 @@ class SyncedTree {
   void SyncAllNames();
 
   // Makes `result`; the files below `root` are of no use afterwards. `torn`: half of what was
-  // appended since the last sync has reached the disk.
+  // appended since the last sync has reached the disk, and half of the first overwrite.
   void LosePower(const Path& result, bool torn);
 
  private:

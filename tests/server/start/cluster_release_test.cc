@@ -76,9 +76,18 @@ TEST_F(ClusterReleaseTest, EveryFlippedBitAndEveryCutIsRepaired) {
 }
 
 TEST_F(ClusterReleaseTest, ADamagedFileStaysUntilAnotherMemberAnswers) {
-  Write("garbage");
-  EXPECT_THAT(Restart(/*other_is_up=*/false), ::testing::HasSubstr("etcd-cluster is damaged"));
-  EXPECT_EQ(Read(), "garbage");
+  for (const char* text : {"garbage", ""}) {
+    Write(text);
+    EXPECT_THAT(Restart(/*other_is_up=*/false), ::testing::HasSubstr("etcd-cluster is damaged"));
+    EXPECT_EQ(Read(), text);
+  }
+}
+
+TEST_F(ClusterReleaseTest, AnEmptyFileMeansEtcd34UnlessOthersRunANewerOne) {
+  cluster_.SetVersion("", *batch_);
+  Write("");
+  EXPECT_EQ(Restart(/*other_is_up=*/false), "3.4.23");
+  EXPECT_EQ(Restart(/*other_is_up=*/true), "3.5.16");
 }
 
 TEST_F(ClusterReleaseTest, TheFileGoesWhenTheClusterHasRisen) {

@@ -31,7 +31,8 @@ class Request:
     def __init__(self, name, body, who=ROOT, only_etcdd=False):
         self.name = name
         self.body = body
-        self.who = who
+        # Whether etcd permits these to others is a matter of chance (docs/compatibility.md).
+        self.who = ROOT if _has_inverted_range(body) else who
         self.only_etcdd = only_etcdd
 
     def __str__(self):
@@ -48,6 +49,14 @@ class Request:
             return body.action == rpc.DowngradeRequest.VALIDATE
         return self.name in ("Range", "LeaseTimeToLive", "LeaseLeases", "HashKV", "MemberList",
                              "UserGet", "UserList", "RoleGet", "RoleList", "AuthStatus")
+
+
+def _has_inverted_range(message):
+    if isinstance(message, rpc.TxnRequest):
+        ops = [value for op in (*message.success, *message.failure) for _, value in op.ListFields()]
+        return any(map(_has_inverted_range, (*message.compare, *ops)))
+    end = getattr(message, "range_end", b"")
+    return end not in (b"", b"\0") and end <= message.key
 
 
 def _ranges(txn):

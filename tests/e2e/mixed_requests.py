@@ -230,6 +230,8 @@ class Source:
 
     def _account(self):
         name, body = self._accounts.change()
+        if name in ("UserAdd", "UserChangePassword") and body.name == ROOT:
+            body.password = body.password or PASSWORD  # with none, root could not log in again
         if name == "RoleGrantPermission" and self._is_37:
             # Beside 3.7 a role gets one range from each key (AUTH-016).
             body.perm.range_end = self._ranges.setdefault((body.name, body.perm.key),

@@ -109,7 +109,8 @@ FamilyOptions MakeFamilyOptions(const BackendMemory& ours) {
   key.blob_compaction_readahead_size = kBlobReadaheadBytes;
   // Each compaction of the other family writes the whole index again, and only a start reads it.
   options.level0_file_num_compaction_trigger = 24;
-  options.level0_slowdown_writes_trigger = 64;
+  options.level0_slowdown_writes_trigger = 128;
+  options.level0_stop_writes_trigger = 256;
   return {options, key, table.block_cache};
 }
 

@@ -153,7 +153,9 @@ class Source:
         return Request("Put", self._shapes.put(), self._who())
 
     def _range(self):
-        return Request("Range", self._shapes.range(allow_unknown_order=True), self._who())
+        # etcd 3.5 does not check the order, so it would name another reason to refuse others.
+        who = self._who()
+        return Request("Range", self._shapes.range(allow_unknown_order=who == ROOT), who)
 
     def _delete(self):
         return Request("DeleteRange", self._shapes.delete(), self._who())

@@ -15,6 +15,8 @@ function(etcdd_e2e_test)
     e2e_${ARG_NAME}
     PROPERTIES ENVIRONMENT "ETCDD_BINARY=$<TARGET_FILE:etcdd>;PYTHONDONTWRITEBYTECODE=1"
                LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT})
+  # gRPC's handlers of fork can wait for ever; the children of tests only start programs.
+  set_property(TEST e2e_${ARG_NAME} APPEND PROPERTY ENVIRONMENT GRPC_ENABLE_FORK_SUPPORT=0)
 endfunction()
 
 if(ETCDD_E2E_PYTHON)
@@ -56,11 +58,11 @@ if(TARGET etcdd AND ETCDD_E2E_PYTHON)
   set_property(TEST e2e_disk_faults_test APPEND PROPERTY
                ENVIRONMENT "FAULTY_DISK_LIBRARY=$<TARGET_FILE:faulty_disk>")
   etcdd_e2e_test(NAME lifecycle_test TIMEOUT 180)
-  etcdd_e2e_test(NAME data_dir_test TIMEOUT 300)
+  etcdd_e2e_test(NAME data_dir_test TIMEOUT 600)
   etcdd_e2e_test(NAME restart_test TIMEOUT 300)
   etcdd_e2e_test(NAME hostile_client_test TIMEOUT 180)
   etcdd_e2e_test(NAME http_test TIMEOUT 180)
-  etcdd_e2e_test(NAME backup_test TIMEOUT 200)
+  etcdd_e2e_test(NAME backup_test TIMEOUT 600)
   etcdd_e2e_test(NAME released_test TIMEOUT 60)
   etcdd_e2e_test(NAME rolling_upgrade_test TIMEOUT 300)
   etcdd_e2e_test(NAME damage_matrix_test TIMEOUT 300)

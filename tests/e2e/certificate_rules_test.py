@@ -52,7 +52,10 @@ class Workshop:
         signed_by = ["-key", key] if signer is None else [
             "-CA", self.path(signer.name, "ca"), "-CAkey", self.path(signer.key, "key"),
             "-force_pubkey", self.path(wanted.key, "pub")]
-        self.run("x509", "-new", *signed_by, "-out", path, "-days", str(wanted.days),
+        valid = ["-days", str(wanted.days)]
+        if wanted.days < 0 and ssl.OPENSSL_VERSION_INFO >= (3, 4):  # it refuses negative days
+            valid = ["-not_before", "20200101000000Z", "-not_after", "20210101000000Z"]
+        self.run("x509", "-new", *signed_by, "-out", path, *valid,
                  "-subj", wanted.subject or f"/CN={wanted.name}", "-set_serial", wanted.serial,
                  "-extfile", extensions, *wanted.options.split())
         if not is_authority:

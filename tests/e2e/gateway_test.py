@@ -135,7 +135,7 @@ class GatewayTest(MemberTest):
                 answer = post(ours, path, body)
                 expected = json.loads(theirs[2])
                 if theirs[0] != 200:
-                    expected.pop("error")  # only in releases before 3.7
+                    expected.pop("error", None)  # only in older releases
                 self.assertEqual(masked(json.loads(answer[2])), masked(expected))
                 # 3.4 answers FailedPrecondition with 412.
                 self.assertEqual(answer[0], 400 if theirs[0] == 412 else theirs[0])

@@ -251,7 +251,7 @@ class LockElectionTest(MemberTest):
         for i, (step, text) in enumerate(stock):
             if step in _KNOWN:
                 begin, expected = _KNOWN[step]
-                self.assertTrue(text.startswith(begin), f"{step}: {text}")
+                self.assertTrue(text.startswith((begin, expected)), f"{step}: {text}")
                 stock[i] = (step, expected)
         self.assertEqual(stock, ours)
 

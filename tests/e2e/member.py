@@ -42,7 +42,8 @@ def installed(name):
 
 # Tests that run at the same time must not take the port of a member that is down for a moment: a
 # test locks the byte of this file that has the port's number.
-_port_locks = open(os.path.join(tempfile.gettempdir(), f"etcdd-e2e-ports-{os.getuid()}"), "ab")
+_port_locks = os.open(os.path.join(tempfile.gettempdir(), f"etcdd-e2e-ports-{os.getuid()}"),
+                      os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW, 0o600)
 _ports_given = set()
 
 

@@ -64,7 +64,7 @@ class TcpGatewayTest(ProxyTest):
                 arguments = [each.replace(name, address) for each in arguments]
             ended = subprocess.run([program, "gateway", "start", *arguments], capture_output=True,
                                    text=True, timeout=member.PATIENCE_SECONDS, check=False)
-            said = [line for line in (ended.stdout + ended.stderr).splitlines()
+            said = [line for line in ended.stdout.splitlines() + ended.stderr.splitlines()
                     if line and not line.startswith("{")]
             return ended.returncode, said[0]
 

@@ -15,8 +15,6 @@ function(etcdd_e2e_test)
     e2e_${ARG_NAME}
     PROPERTIES ENVIRONMENT "ETCDD_BINARY=$<TARGET_FILE:etcdd>;PYTHONDONTWRITEBYTECODE=1"
                LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT})
-  # gRPC's handlers of fork can wait for ever; the children of tests only start programs.
-  set_property(TEST e2e_${ARG_NAME} APPEND PROPERTY ENVIRONMENT GRPC_ENABLE_FORK_SUPPORT=0)
 endfunction()
 
 if(ETCDD_E2E_PYTHON)

@@ -17,6 +17,8 @@ import certificate_table as table
 import member
 from case import MemberTest
 
+_OPENSSL = ssl.OPENSSL_VERSION_INFO
+
 
 class Workshop:
     """Makes keys, authorities and certificates; a folder lasts as long as `scratch`."""
@@ -52,8 +54,13 @@ class Workshop:
         signed_by = ["-key", key] if signer is None else [
             "-CA", self.path(signer.name, "ca"), "-CAkey", self.path(signer.key, "key"),
             "-force_pubkey", self.path(wanted.key, "pub")]
+        if is_authority and not (signer or wanted.extensions) and _OPENSSL >= (3, 2):
+            # Version 1, which its command x509 does not make.
+            self.run("req", "-new", "-x509v1", "-config", os.devnull, *signed_by, "-out", path,
+                     "-subj", f"/CN={wanted.name}")
+            return path, key
         valid = ["-days", str(wanted.days)]
-        if wanted.days < 0 and ssl.OPENSSL_VERSION_INFO >= (3, 4):  # it refuses negative days
+        if wanted.days < 0 and _OPENSSL >= (3, 4):  # it refuses negative days
             valid = ["-not_before", "20200101000000Z", "-not_after", "20210101000000Z"]
         self.run("x509", "-new", *signed_by, "-out", path, *valid,
                  "-subj", wanted.subject or f"/CN={wanted.name}", "-set_serial", wanted.serial,

@@ -134,7 +134,8 @@ class HostileClientTest(MemberTest):
         snapshots and new files meanwhile, and takes connections again as soon as some are gone."""
         m = self.member("--snapshot-count", "20", "--listen-metrics-urls",
                         f"http://127.0.0.1:{member.free_port()}")
-        m.start(preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (300, 300)))
+        m.prefix = ["prlimit", "--nofile=300"]  # a preexec_fn can hang in gRPC's fork handler
+        m.start()
         client = self.client(m)
         client.put(b"k", b"v")
         held = [socket.create_connection(("127.0.0.1", m.port), timeout=20) for _ in range(400)]

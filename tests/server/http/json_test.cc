@@ -185,7 +185,7 @@ TEST(Base64, BothAlphabetsWithAndWithoutPadding) {
   EXPECT_EQ(DecodeBase64("Zg=="), "f");
   EXPECT_EQ(DecodeBase64("Zm9v"), "foo");
   for (const char* text : {"Z", "Zg=", "Z===", "Zg===", "=", "Zg==Zg==", "+-AA", "Zm 9v", "Zm9v!",
-                           "Zm9vZ", "Zg\n=="}) {
+                           "Zm9vZ", "Zg\n==", "Zg..", "Zm\t9v", "Zg\r\n"}) {
     EXPECT_EQ(DecodeBase64(text), std::nullopt) << text;
   }
 }

@@ -97,10 +97,8 @@ class LimitedServer:
             *flags]
         with open(self.log, "ab") as log:
             began = time.time_ns()
-            # The child does nothing but enter its group before it becomes the server.
-            # pylint: disable-next=subprocess-popen-preexec-fn
-            self._process = subprocess.Popen(arguments, stdout=log, stderr=log,
-                                             preexec_fn=self._group.enter)
+            self._process = subprocess.Popen([*self._group.prefix(), *arguments], stdout=log,
+                                             stderr=log)
         return began
 
     def stop(self, how=signal.SIGTERM):

@@ -1,7 +1,6 @@
 """Starting, stopping, pausing and restarting a member."""
 
 import os
-import resource
 import signal
 import socket
 import subprocess
@@ -232,19 +231,15 @@ class StartRefusedTest(MemberTest):
                                         "address already in use")
 
     def test_too_few_descriptors(self):
-        m = self.member()
-        limit = (100, 100)
-        self.assertEqual(m.run_to_end(
-            preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, limit)), 1)
+        m = self.member(prefix=["prlimit", "--nofile=100"])
+        self.assertEqual(m.run_to_end(), 1)
         self.assertIn("file descriptor limit of etcd process is too low; please set higher",
                       m.log()[-1]["error"])
 
     def test_an_exception_that_ends_the_process_is_logged(self):
         """No address space is large enough for the stack of its first thread."""
-        m = self.member()
-        limit = (1 << 47, resource.RLIM_INFINITY)
-        self.assertEqual(m.run_to_end(
-            preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_STACK, limit)), -signal.SIGABRT)
+        m = self.member(prefix=["prlimit", f"--stack={1 << 47}:unlimited"])
+        self.assertEqual(m.run_to_end(), -signal.SIGABRT)
         last = m.log()[-1]
         self.assertEqual((last["level"], last["msg"]), ("panic", "uncaught exception"))
         self.assertTrue(last["type"].startswith("std::") and last["error"], last)

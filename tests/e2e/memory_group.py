@@ -75,9 +75,9 @@ class MemoryGroup:
     def _write(self, name, text):
         _write(os.path.join(self._path, name), text)
 
-    def enter(self):
-        """Moves the calling process into the group; for preexec_fn."""
-        self._write("cgroup.procs", str(os.getpid()))
+    def prefix(self):
+        """Words that run a command in the group. A preexec_fn can hang in gRPC's fork handler."""
+        return ["sh", "-c", 'echo $$ > "$0" && exec "$@"', os.path.join(self._path, "cgroup.procs")]
 
     def anonymous_bytes(self):
         """Memory that cannot be given back."""

@@ -124,8 +124,8 @@ class MemoryTest(ClusterTest):
         except memory_group.GroupError as error:
             self.skipTest(str(error))
         self.addCleanup(group.remove)
-        self.running = self.member("--enable-pprof")
-        self.running.start(preexec_fn=group.enter)
+        self.running = self.member("--enable-pprof", prefix=group.prefix())
+        self.running.start()
 
         def put(client, number):
             client.put(b"key%d" % number, value(number, 0))

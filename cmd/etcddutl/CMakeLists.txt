@@ -1,9 +1,9 @@
 # Targets of cmd/etcddutl/.
 etcdd_library(
   NAME etcdd_utl
-  SOURCES advice.cc lowered_view.cc migration_plan.cc output.cc read_commands.cc source.cc
-    write_commands.cc
-  HEADERS commands.h lowered_view.h migration_plan.h output.h source.h
+  SOURCES advice.cc lowered_view.cc migration_plan.cc migration_run.cc output.cc read_commands.cc
+    source.cc write_commands.cc
+  HEADERS commands.h lowered_view.h migration_plan.h migration_run.h output.h source.h
   DEPENDS etcdd_backup etcdd_base absl::status absl::statusor absl::strings
   PRIVATE_DEPENDS etcdd_config etcdd_membership etcdd_mvcc etcdd_proto etcdd_raft
     etcdd_rocks_backend etcdd_member etcdd_wal)

@@ -1,5 +1,9 @@
 #include "cmd/etcddutl/migrate_cluster.h"
 
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
@@ -18,6 +22,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/time.h"
 #include "cmd/etcddutl/migration_plan.h"
+#include "cmd/etcddutl/migration_run.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
 #include "server/base/log.h"
@@ -41,12 +46,15 @@ constexpr absl::Duration kAnswerTimeout = absl::Seconds(5);
 constexpr absl::Duration kHashTimeout = absl::Minutes(5);
 constexpr absl::Duration kCatchUpTimeout = absl::Seconds(10);
 constexpr absl::Duration kPause = absl::Milliseconds(200);
+constexpr absl::Duration kLookInterval = absl::Seconds(1);
 constexpr absl::Duration kTurnMax = absl::Milliseconds(10);
 
 struct MigrationFlags {
   std::vector<std::string> peer_urls;
   net::TlsConfig tls;
   std::string data_dir;
+  std::string run;
+  int step_timeout_seconds = 600;
   bool finish = false;
   bool yes = false;
 };
@@ -73,9 +81,9 @@ class Questioner {
     return *std::move(answer);
   }
 
-  void Pause() {
+  void Pause(absl::Duration length = kPause) {
     bool over = false;
-    loop_.PostAfter(kPause, [&over] { over = true; });
+    loop_.PostAfter(length, [&over] { over = true; });
     while (!over) loop_.RunTurn(kTurnMax);
   }
   absl::Duration now() const { return loop_.now(); }
@@ -126,7 +134,7 @@ void CompareHashes(Questioner& ask, ClusterFacts* cluster) {
   cluster->revision = common;
   const absl::Duration until = ask.now() + kCatchUpTimeout;
   for (MemberFacts& one : cluster->members) {
-    while (one.version.has_value()) {
+    while (true) {
       const auto found = AskHash(ask, one.member, common);
       if (found.ok()) {
         one.hash = found->hash;
@@ -162,7 +170,11 @@ absl::StatusOr<ClusterFacts> LookAt(Questioner& ask, const std::vector<std::stri
   }
   const auto downgrade = ask.Ask(urls, Get("/downgrade/enabled"), kAnswerTimeout);
   cluster.downgrade = downgrade.ok() && downgrade->body == "true";
-  CompareHashes(ask, &cluster);
+  // A hash reads the whole store: members are spared it while one of them is away.
+  const bool all_answer =
+      std::all_of(cluster.members.begin(), cluster.members.end(),
+                  [](const MemberFacts& one) { return one.version.has_value(); });
+  if (all_answer) CompareHashes(ask, &cluster);
   return cluster;
 }
 
@@ -216,6 +228,49 @@ absl::Status Confirm(const std::string& warning) {
   return absl::CancelledError("nothing was changed: --finish needs a yes, or the flag --yes");
 }
 
+// The member's name and URL come from the cluster: they are variables, never part of the command.
+absl::Status RunCommand(const std::string& command, const membership::Member& member) {
+  const std::string name = "MEMBER_NAME=" + member.name;
+  const std::string url = "MEMBER_PEER_URL=" + member.peer_urls.front();
+  const char* words[] = {"env", name.c_str(),    url.c_str(), "/bin/sh",
+                         "-c",  command.c_str(), nullptr};
+  pid_t child = 0;
+  int ended = 0;
+  const int error =
+      posix_spawn(&child, "/usr/bin/env", nullptr, nullptr, const_cast<char**>(words), environ);
+  if (error != 0) return absl::ErrnoToStatus(error, "cannot start the command of --run");
+  if (waitpid(child, &ended, 0) != child)
+    return absl::ErrnoToStatus(errno, "cannot wait for the command of --run");
+  if (ended == 0) return absl::OkStatus();
+  return absl::AbortedError(
+      absl::StrCat("the command of --run ended with ", WIFEXITED(ended) ? "exit code " : "signal ",
+                   WIFEXITED(ended) ? WEXITSTATUS(ended) : WTERMSIG(ended), " for ", member.name,
+                   ". Make sure that this member runs, then repeat migrate-cluster"));
+}
+
+absl::StatusOr<ClusterFacts> ChangeAll(Questioner& ask, const ClusterFacts& cluster,
+                                       const MigrationFlags& flags) {
+  // The member that --peer-urls names will be away, too.
+  std::vector<std::string> urls;
+  for (const MemberFacts& one : cluster.members) {
+    urls.insert(urls.end(), one.member.peer_urls.begin(), one.member.peer_urls.end());
+  }
+  MigrationSteps steps;
+  steps.look = [&] { return LookAt(ask, urls); };
+  steps.change = [&](const membership::Member& member) {
+    absl::Status ran = RunCommand(flags.run, member);
+    ask.Pause();  // the loop's clock and connections catch up
+    return ran;
+  };
+  steps.report = [](const std::string& text) {
+    std::printf("%s.\n", text.c_str());
+    std::fflush(stdout);
+  };
+  steps.pause = [&] { ask.Pause(kLookInterval); };
+  steps.now = [&] { return ask.now(); };
+  return ChangeAllMembers(cluster, steps, absl::Seconds(flags.step_timeout_seconds));
+}
+
 absl::Status Run(const MigrationFlags& flags) {
   ETCDD_ASSIGN_OR_RETURN(const auto ask, Questioner::Create(flags.tls));
   ETCDD_ASSIGN_OR_RETURN(ClusterFacts cluster, LookAt(*ask, flags.peer_urls));
@@ -223,6 +278,10 @@ absl::Status Run(const MigrationFlags& flags) {
     ETCDD_ASSIGN_OR_RETURN(cluster.disk, LookAtDisk(flags.data_dir));
   }
   Print(cluster);
+  if (!flags.run.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(cluster, ChangeAll(*ask, cluster, flags));
+    Print(cluster);
+  }
   const NextStep next = PlanNextStep(cluster);
   if (!next.may_go_on) return absl::FailedPreconditionError(next.text);
   if (!flags.finish) {
@@ -243,20 +302,33 @@ void AddMigrateCluster(CLI::App& app, std::function<absl::Status()>& run) {
   flags->tls.for_peers = true;
   flags->tls.alpn_protocols = {"http/1.1"};
   CLI::App& command = *app.add_subcommand(
-      "migrate-cluster", "Print the steps from a running cluster of etcd to one of etcdd");
+      "migrate-cluster",
+      "Check a running cluster of etcd, and change it to etcdd member by member");
   command
       .add_option("--peer-urls", flags->peer_urls, "Peer URLs of members, such as http://h:2380")
       ->delimiter(',')
       ->required();
   command.add_option("--data-dir", flags->data_dir,
                      "Data directory of the next member: check that its disk has room");
+  command
+      .add_option("--run", flags->run,
+                  "Shell command that restarts the member $MEMBER_NAME ($MEMBER_PEER_URL) as "
+                  "etcdd. Without it, the next step is only printed")
+      ->excludes("--data-dir");
+  command
+      .add_option("--step-timeout", flags->step_timeout_seconds,
+                  "With --run: seconds to wait for a restarted member")
+      ->check(CLI::Range(1, 86400))
+      ->capture_default_str();
   command.add_option("--cert", flags->tls.cert_file, "Certificate to show to members");
   command.add_option("--key", flags->tls.key_file, "Key of --cert");
   command.add_option("--cacert", flags->tls.trusted_ca_file,
                      "CA certificates that sign member certificates");
-  command.add_flag("--finish", flags->finish,
-                   "Take etcdd's own version, once all members run etcdd. Members of an older etcd "
-                   "cannot come back then. Asks first");
+  command
+      .add_flag("--finish", flags->finish,
+                "Take etcdd's own version, once all members run etcdd. Members of an older etcd "
+                "cannot come back then. Asks first")
+      ->excludes("--run");
   command.add_flag("--yes", flags->yes, "With --finish: do not ask");
   command.callback([flags, &run] { run = [flags] { return Run(*flags); }; });
 }

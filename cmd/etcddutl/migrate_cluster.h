@@ -1,7 +1,7 @@
 #pragma once
 
 // `etcddutl migrate-cluster`: looks at a running cluster that changes from etcd to etcdd, and says
-// what to do next.
+// what to do next, or does it.
 
 #include <CLI/CLI.hpp>
 #include <functional>

@@ -18,52 +18,57 @@ std::string NameOf(const membership::Member& member) {
 
 NextStep Stop(std::string text) { return {false, false, std::move(text)}; }
 
-// What speaks against any change now; empty: nothing.
-std::string FindDoubt(const ClusterFacts& cluster) {
+NextStep Wait(std::string text) { return {.text = std::move(text), .may_pass = true}; }
+
+// What speaks against any change now.
+std::optional<NextStep> FindDoubt(const ClusterFacts& cluster) {
   std::optional<Release> common;
   const MemberFacts* first = nullptr;
   for (const MemberFacts& one : cluster.members) {
     const std::string name = NameOf(one.member);
     if (!one.version.has_value()) {
-      return absl::StrCat(name, " does not answer. Start it, or remove it from the cluster");
+      return Wait(absl::StrCat(name, " does not answer. Start it, or remove it from the cluster"));
     }
     const auto release = membership::ParseRelease(one.version->release);
-    if (!release.ok()) return absl::StrCat(name, ": ", release.status().message());
+    if (!release.ok()) return Stop(absl::StrCat(name, ": ", release.status().message()));
     if (release->level == membership::kEtcd34) {
-      return absl::StrCat(name,
-                          " runs etcd 3.4, beside which members of etcdd never lead. Upgrade "
-                          "to etcd 3.5 first, or stop all members and take over their data");
+      return Stop(absl::StrCat(name,
+                               " runs etcd 3.4, beside which members of etcdd never lead. Upgrade "
+                               "to etcd 3.5 first, or stop all members and take over their data"));
     }
     if (common.has_value() && *common != *release) {
-      return absl::StrCat(name, " runs etcd ", one.version->release, " and ", NameOf(first->member),
-                          " etcd ", first->version->release, ". Bring all members to one release");
+      return Stop(absl::StrCat(name, " runs etcd ", one.version->release, " and ",
+                               NameOf(first->member), " etcd ", first->version->release,
+                               ". Bring all members to one release"));
     }
     common = *release;
     if (first == nullptr) first = &one;
-    if (!one.health.empty()) return absl::StrCat(name, " is not healthy: ", one.health);
+    if (!one.health.empty()) return Wait(absl::StrCat(name, " is not healthy: ", one.health));
+  }
+  for (const MemberFacts& one : cluster.members) {
+    const std::string name = NameOf(one.member);
     if (!one.hash.has_value()) {
-      return absl::StrCat(name, " has not come to revision ", cluster.revision,
-                          " yet. Wait, and ask again");
+      return Wait(absl::StrCat(name, " has not come to revision ", cluster.revision,
+                               " yet. Wait, and ask again"));
     }
     if (one.compact_revision != first->compact_revision) {
-      return "a compaction came between the hashes of two members. Ask again";
+      return Wait("a compaction came between the hashes of two members. Ask again");
     }
     if (*one.hash != *first->hash) {
-      return absl::StrCat("the data of ", name, " differs from that of ", NameOf(first->member),
-                          " at revision ", cluster.revision,
-                          ". Find out which is right, remove the other and add it anew");
+      return Stop(absl::StrCat("the data of ", name, " differs from that of ",
+                               NameOf(first->member), " at revision ", cluster.revision,
+                               ". Find out which is right, remove the other and add it anew"));
     }
   }
-  if (cluster.downgrade) return "the cluster is being downgraded. End or cancel that first";
-  return "";
+  if (cluster.downgrade) return Stop("the cluster is being downgraded. End or cancel that first");
+  return std::nullopt;
 }
 
 }  // namespace
 
 NextStep PlanNextStep(const ClusterFacts& cluster) {
-  const std::string doubt = FindDoubt(cluster);
-  if (!doubt.empty()) return Stop(doubt);
-  std::vector<std::string> of_etcd;
+  if (std::optional<NextStep> doubt = FindDoubt(cluster)) return *std::move(doubt);
+  std::vector<membership::Member> of_etcd;
   for (const MemberFacts& one : cluster.members) {
     if (one.member.is_learner) {
       return {true, false,
@@ -72,7 +77,7 @@ NextStep PlanNextStep(const ClusterFacts& cluster) {
                            "promote ",
                            base::LogId(one.member.id))};
     }
-    if (!one.version->is_etcdd) of_etcd.push_back(NameOf(one.member));
+    if (!one.version->is_etcdd) of_etcd.push_back(one.member);
   }
   if (!of_etcd.empty()) {
     // A take-over copies the database and the log, and keeps etcd's files.
@@ -81,10 +86,11 @@ NextStep PlanNextStep(const ClusterFacts& cluster) {
                                cluster.disk->used_bytes, " bytes, and ", cluster.disk->free_bytes,
                                " are free. Make room, or add a member on another disk"));
     }
-    return {true, false,
-            absl::StrCat(of_etcd.size(), " of ", cluster.members.size(),
-                         " members run etcd. Next: stop ", of_etcd.front(),
-                         ", and start etcdd with its flags and --take-over-etcd-data")};
+    return {.may_go_on = true,
+            .text = absl::StrCat(of_etcd.size(), " of ", cluster.members.size(),
+                                 " members run etcd. Next: stop ", NameOf(of_etcd.front()),
+                                 ", and start etcdd with its flags and --take-over-etcd-data"),
+            .to_change = of_etcd.front()};
   }
   const membership::Version level =
       membership::ParseRelease(cluster.members.front().version->release)->level;

@@ -42,6 +42,8 @@ struct NextStep {
   bool can_finish = false;  // all run etcdd, and the cluster still lives by an older etcd's rules
   std::string text;         // for the operator
   std::string finish_warning = "";  // what cannot be undone, where can_finish
+  std::optional<membership::Member> to_change = std::nullopt;  // the next take-over
+  bool may_pass = false;  // the doubt can end without the operator
 };
 
 NextStep PlanNextStep(const ClusterFacts& cluster);

@@ -9,4 +9,5 @@ etcdd_test(
     flags_refused_test.cc
     flags_test.cc
   DEPENDS etcdd_flags etcdd_test_support)
-etcdd_test(NAME migration_plan_test SOURCES migration_plan_test.cc DEPENDS etcdd_utl)
+etcdd_test(NAME migration_plan_test SOURCES migration_plan_test.cc migration_run_test.cc
+  DEPENDS etcdd_utl)

@@ -28,7 +28,7 @@ auto Decoded(Done done) {
 void Read(EtcdServer* server, const auth::AuthInfo& who,
           std::shared_ptr<const etcdserverpb::RangeRequest> request, server::Done done) {
   const apply::RangeView view = apply::ToRangeView(*request);
-  server->Range(
+  server->reads().Range(
       view,
       [request = std::move(request), done = std::move(done)](absl::Status status,
                                                              base::Reply reply) mutable {
@@ -58,8 +58,8 @@ void EnsureLease(EtcdServer* server, const auth::AuthInfo& who, int64_t lease, L
 
 void RunTxn(EtcdServer* server, const auth::AuthInfo& who, const etcdserverpb::TxnRequest& request,
             TxnDone done) {
-  server->Txn(request, request.SerializeAsString(),
-              Decoded<etcdserverpb::TxnResponse>(std::move(done)), who);
+  server->writes().Txn(request, request.SerializeAsString(),
+                       Decoded<etcdserverpb::TxnResponse>(std::move(done)), who);
 }
 
 void ReadRange(EtcdServer* server, const auth::AuthInfo& who, etcdserverpb::RangeRequest request,
@@ -93,8 +93,8 @@ void DeleteKey(EtcdServer* server, const auth::AuthInfo& who, std::string_view k
   if (key.empty()) return done(AsUnknown(base::ApiError(base::ErrorId::kEmptyKey)));
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(std::string(key));
-  server->DeleteRange(request.SerializeAsString(),
-                      Decoded<etcdserverpb::DeleteRangeResponse>(std::move(done)), who);
+  server->writes().DeleteRange(request.SerializeAsString(),
+                               Decoded<etcdserverpb::DeleteRangeResponse>(std::move(done)), who);
 }
 
 }  // namespace etcdd::concurrency

@@ -7,24 +7,27 @@ etcdd_library(
     etcd_server_long_changes.cc
     etcd_server_memory.cc
     etcd_server_metrics.cc
-    etcd_server_reads.cc
     etcd_server_requests.cc
     etcd_server_snapshot.cc
     index_guard.cc
+    late_replies.cc
     lease_exchange.cc
     leadership.cc
     leases.cc
     linearizable_reader.cc
     members.cc
     read_gate.cc
+    reads.cc
     users.cc
     versions.cc
+    writes.cc
   HEADERS
     bcrypt_queue.h
     etcd_server.h
     etcd_server_limits.h
     etcd_server_options.h
     index_guard.h
+    late_replies.h
     lease_exchange.h
     leadership.h
     leases.h
@@ -35,10 +38,12 @@ etcdd_library(
     network.h
     raft_log.h
     read_gate.h
+    reads.h
     request_id.h
     request_waiter.h
     users.h
     versions.h
+    writes.h
   DEPENDS
     absl::any_invocable
     absl::flat_hash_map

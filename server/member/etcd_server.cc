@@ -123,6 +123,7 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
 
   const uint64_t snapshot_index = bootstrapped.snapshot_index;
   ETCDD_RETURN_IF_ERROR(MakeRaft(std::move(bootstrapped)));
+  MakeRequestPath();
   MakePolicies(snapshot_index);
   AddGauges();
   return absl::OkStatus();
@@ -188,7 +189,7 @@ void EtcdServer::MakeWatchHub() {
   store_->SetObserver(watch_hub_.get());
 }
 
-void EtcdServer::MakePolicies(uint64_t snapshot_index) {
+void EtcdServer::MakeRequestPath() {
   reader_ = std::make_unique<LinearizableReader>(
       request_ids_.Next(), parts_.strand, parts_.clock, options_.RequestTimeout(), metrics_,
       [this](base::Bytes context) { raft_->ReadIndex(std::move(context)); });
@@ -199,6 +200,20 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
   read_gate_ = std::make_unique<ReadGate>(
       parts_.strand, parts_.clients,
       ReadGate::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
+  reads_ = std::make_unique<Reads>(
+      Reads::Parts{&parts_, &options_, metrics_, store_.get(), auth_.get(), lessor_.get(),
+                   reader_.get(), read_gate_.get(), this, &applied_term_},
+      identity_);
+  writes_ = std::make_unique<Writes>(
+      Writes::Parts{store_.get(), auth_.get(), lessor_.get(), &index_guard_, &memory_, reads_.get(),
+                    versions_.get(), this, parts_.process_bytes},
+      options_.deletions_at_once_max);
+  late_replies_ = std::make_unique<LateReplies>(LateReplies::Parts{
+      parts_.strand, parts_.txn_reader, read_gate_.get(), metrics_,
+      [this] { compactions_->Kick(); }, [this](const absl::Status& status) { Fail(status); }});
+}
+
+void EtcdServer::MakePolicies(uint64_t snapshot_index) {
   snapshots_ = std::make_unique<SnapshotPolicy>(
       SnapshotPolicy::Parts{parts_.strand, parts_.background, parts_.save_snapshot,
                             parts_.purge_files,
@@ -281,7 +296,7 @@ void EtcdServer::EndService(const absl::Status& status) {
   users_->Stop(status);
   store_->EndReads();
   for (Done& done : waiter_.TakeAll()) done(status, {});
-  for (auto& [id, reply] : std::exchange(replies_being_read_, {})) reply.done(status, {});
+  late_replies_->Stop(status);
   images_->Stop();
   installer_->Stop();
   leadership_->OnStop();

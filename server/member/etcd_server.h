@@ -1,13 +1,13 @@
 #pragma once
 
 // EtcdServer: the facade over one member. It makes the parts of the member and owns their order of
-// life, applies what is committed, and has a method for each kind of write and read. Requests about
-// leases, users, members and versions go to classes of their own.
+// life, proposes entries and applies what is committed. Requests about keys, leases, users, members
+// and versions go to classes of their own.
 //
 //   auto server = EtcdServer::Create(parts, options, std::move(bootstrapped));   // blocks: restore
 //   (*server)->SetNetwork(transport, peer_client);              // a member of a cluster
 //   (*server)->Start([] { ...this member is part of a working quorum: serve clients... });
-//   (*server)->Put(body, [](absl::Status status, base::Reply reply) { ... });
+//   (*server)->writes().Put(put, body, [](absl::Status status, base::Reply reply) { ... });
 //   (*server)->Stop(status);   // answers all waiting requests with `server stopped`
 //
 // Requests arrive as serialized messages that passed rpc/validation; replies are serialized too.
@@ -16,7 +16,6 @@
 // Confined to the server strand (construction and destruction: while no strand runs). It links
 // neither a network library nor RocksDB, so the simulator runs this very code.
 
-#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -25,14 +24,12 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "mvcc/backend/backend.h"
 #include "mvcc/backend_history.h"
-#include "mvcc/memory_reads.h"
 #include "mvcc/store.h"
 #include "mvcc/watch_hub.h"
 #include "server/apply/alarm_store.h"
@@ -51,6 +48,7 @@
 #include "server/member/etcd_server_limits.h"
 #include "server/member/etcd_server_options.h"
 #include "server/member/index_guard.h"
+#include "server/member/late_replies.h"
 #include "server/member/leadership.h"
 #include "server/member/leases.h"
 #include "server/member/linearizable_reader.h"
@@ -59,29 +57,19 @@
 #include "server/member/members.h"
 #include "server/member/network.h"
 #include "server/member/read_gate.h"
+#include "server/member/reads.h"
 #include "server/member/request_id.h"
 #include "server/member/request_waiter.h"
 #include "server/member/users.h"
 #include "server/member/versions.h"
+#include "server/member/writes.h"
 #include "server/membership/cluster.h"
-#include "server/membership/etcd_release.h"
 #include "server/membership/peer_client.h"
 #include "server/metrics/server_metrics.h"
 #include "server/start/bootstrap.h"
 #include "server/upkeep/compaction_runner.h"
 
-namespace etcdserverpb {
-class TxnRequest;
-}
-
 namespace etcdd::server {
-
-// A Txn that only reads. What it points to must stay valid until it is answered.
-struct TxnToRead {
-  const etcdserverpb::TxnRequest* request = nullptr;
-  bool serializable = false;
-  const std::atomic<bool>* cancelled = nullptr;  // true: its client has given up
-};
 
 class EtcdServer final : public MemberCore,
                          private consensus::Application,
@@ -101,40 +89,10 @@ class EtcdServer final : public MemberCore,
   // be joined before the server is destroyed.
   void Stop(const absl::Status& status);
 
-  // `who`, of these and of reads, is in whose name: while authentication is on, kNobody is refused.
+  // --- Requests ---
 
-  // --- Writes: through raft. `body` is the serialized request. ---
-
-  ProposalId Put(const apply::PutView& put, std::string_view body, Done done,
-                 const auth::AuthInfo& who = auth::kNobody);
-  ProposalId DeleteRange(std::string_view body, Done done,
-                         const auth::AuthInfo& who = auth::kNobody);
-  // A write Txn.
-  ProposalId Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
-                 const auth::AuthInfo& who = auth::kNobody);
-  ProposalId Compact(std::string_view body, Done done);
-  ProposalId Alarm(std::string_view body, Done done);
-  // The client has given up: its write is answered with Canceled, and not made if it still waits
-  // for a leader (SRV-023). Later it may happen all the same.
-  void Withdraw(ProposalId id);
-
-  // --- Reads ---
-
-  // Views must stay valid until `done` runs.
-  void Range(const apply::RangeView& range, Done done, const auth::AuthInfo& who = auth::kNobody);
-  void ReadOnlyTxn(const TxnToRead& txn, Done done, const auth::AuthInfo& who = auth::kNobody);
-  // OK once a read of local state is linearizable.
-  void LinearizableRead(LinearizableReader::Ready ready) override {
-    reader_->Read(std::move(ready));
-  }
-  // A range of this member's store as it is: no wait for consensus, no question for permission.
-  // `done` runs at once when all is in memory. What `options` points to stays valid until then.
-  using StoreRangeDone =
-      absl::AnyInvocable<void(absl::StatusOr<mvcc::RangeResult> result, base::Reply kvs)>;
-  void ReadStore(const mvcc::RangeOptions& options, StoreRangeDone done);
-
-  // --- Classes of their own ---
-
+  Reads& reads() const { return *reads_; }
+  Writes& writes() const { return *writes_; }
   Leases& leases() const { return *leases_; }
   Users& users() const { return *users_; }
   Members& members() const { return *members_; }
@@ -142,6 +100,13 @@ class EtcdServer final : public MemberCore,
   Versions& versions() const { return *versions_; }
   ImageSender& images() const { return *images_; }
   auth::AuthStore& auth() const { return *auth_; }
+  // The client has given up: its write is answered with Canceled, and not made if it still waits
+  // for a leader (SRV-023). Later it may happen all the same.
+  void Withdraw(ProposalId id);
+  // OK once a read of local state is linearizable.
+  void LinearizableRead(LinearizableReader::Ready ready) override {
+    reader_->Read(std::move(ready));
+  }
   // OK unless there is no memory for another watch.
   absl::Status CheckRoomForWatch() const { return index_guard_.CheckLeaseOrWatch(); }
   // `tell` runs after each change of users, roles or permissions.
@@ -153,6 +118,8 @@ class EtcdServer final : public MemberCore,
 
   // --- Maintenance ---
 
+  ProposalId Compact(std::string_view body, Done done);
+  ProposalId Alarm(std::string_view body, Done done);
   MemberStatus Status() const;
   using HashDone = absl::AnyInvocable<void(absl::StatusOr<uint32_t>)>;
   void Hash(HashDone done);
@@ -178,10 +145,6 @@ class EtcdServer final : public MemberCore,
   bool has_leader() const override { return leader() != raft::kNoNode; }
   bool is_leader() const override { return raft_->node().state() == raft::StateType::kLeader; }
   const membership::Cluster& cluster() const { return *cluster_; }
-  // membership/etcd_release.h.
-  membership::Version level() const {
-    return membership::ReleaseOf(*cluster_, options_.joined_release).level;
-  }
   const apply::AlarmStore& alarms() const { return alarms_; }
   mvcc::Store& store() { return *store_; }
   mvcc::WatchHub& watch_hub() { return *watch_hub_; }
@@ -221,6 +184,7 @@ class EtcdServer final : public MemberCore,
   absl::Status Restore(Bootstrapped bootstrapped);
   absl::Status MakeRaft(Bootstrapped bootstrapped);
   void MakeWatchHub();
+  void MakeRequestPath();
   void MakePolicies(uint64_t snapshot_index);
   void MakeCompactionRunner();
   void FastForwardElection();
@@ -282,9 +246,8 @@ class EtcdServer final : public MemberCore,
   void MaybeSnapshot();
   absl::Status SwitchTo(const raft::Snapshot& snapshot, InstalledImage fresh);
 
-  // --- Writes ---
+  // --- Proposals, and the rest of MemberCore ---
 
-  // The rest of MemberCore.
   ProposalId Propose(apply::RequestKind kind, std::string_view body, Done done,
                      Proposer proposer = Proposer::kAnyone,
                      const auth::AuthInfo& who = auth::kNobody) override;
@@ -301,44 +264,6 @@ class EtcdServer final : public MemberCore,
   bool is_only_voter() const override { return cluster_->Voters().size() == 1; }
   double LogPartOf(uint64_t id) const override;
   void RaiseNoSpace(absl::AnyInvocable<void()> then);
-  // OK unless so many keys cannot be deleted together for want of memory.
-  absl::Status CheckDeletion(int64_t keys) const;
-  // OK unless a change would be answered with more than there is memory for: asked before it is
-  // made. About; what goes beyond all the same is answered with an error that says so.
-  absl::Status CheckReply(uint64_t bytes_expected) const;
-  absl::Status CheckReplyOf(const apply::RangeView& range) const;
-  absl::Status CheckReplyOf(const etcdserverpb::TxnRequest& request) const;
-
-  using ReplyReader = decltype(apply::ApplyResult::read_reply);
-  void ReadReply(uint64_t id, ReplyReader read, Done done);
-  void PostReplyReader(uint64_t id, std::shared_ptr<std::atomic<bool>> cancelled, ReplyReader read,
-                       ReadGate::Pass pass);
-  void FinishReply(uint64_t id, absl::StatusOr<base::Reply> reply);
-
-  // --- Reads ---
-
-  void DoRange(const apply::RangeView& range, Done done);
-  absl::StatusOr<base::Reply> ReadRange(const apply::RangeView& range, uint64_t raft_term) const;
-  // Counts and logs it; from any thread.
-  void LogSlowRange(const apply::RangeView& range, absl::Duration took) const;
-  void PostRange(base::Executor* reader, const apply::RangeView& range, Done done);
-  absl::StatusOr<base::Reply> RunReadOnlyTxn(const TxnToRead& txn, uint64_t raft_term) const;
-  void DoReadOnlyTxn(const TxnToRead& txn, Done done);
-  // What they do once the gate has let them in.
-  void AnswerRange(const apply::RangeView& range, Done done);
-  void AnswerReadOnlyTxn(const TxnToRead& txn, Done done);
-
-  // What reads of many keys may still take on the strand until others have had their turn.
-  void SpendStrandTime(int64_t nanoseconds);
-  // Runs `read` if nobody has to wait for it. Else what came of it counts for nothing, and it is to
-  // be done by the threads that are returned: `long_reader` when it takes long.
-  template <typename Read>
-  base::Executor* TryOnStrand(base::Executor* long_reader, const Read& read);
-
-  // The same reads while authentication is on.
-  void RangeAs(const auth::AuthInfo& who, const apply::RangeView& range, Done done);
-  void ReadOnlyTxnAs(const auth::AuthInfo& who, const TxnToRead& txn, Done done);
-  Done UnlessAuthChanges(Done done);
 
   // --- What it is made of ---
 
@@ -378,6 +303,9 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<consensus::RaftLoop> raft_;
   std::unique_ptr<LinearizableReader> reader_;
   std::unique_ptr<ReadGate> read_gate_;
+  std::unique_ptr<Reads> reads_;
+  std::unique_ptr<Writes> writes_;
+  std::unique_ptr<LateReplies> late_replies_;
   std::unique_ptr<SnapshotPolicy> snapshots_;
   std::unique_ptr<CompactionRunner> compactions_;
 
@@ -401,14 +329,6 @@ class EtcdServer final : public MemberCore,
   bool next_in_turns_ = false;         // the next entry is a LongChange; ended the batch
   std::shared_ptr<LongChange> long_change_;  // a type that only its file knows
   std::optional<absl::Duration> deciding_since_;  // or making a long change
-  // Of Txns that are carried out, by the id of the proposal.
-  struct ReplyBeingRead {
-    Done done;
-    std::shared_ptr<std::atomic<bool>> cancelled;
-  };
-  absl::flat_hash_map<uint64_t, ReplyBeingRead> replies_being_read_;
-  int64_t strand_time_left_ = mvcc::MemoryReads::kNanosecondsMax;
-  bool strand_time_comes_ = false;
   bool kick_compaction_ = false;
   bool no_space_pending_ = false;
   absl::AnyInvocable<void()> on_ready_;

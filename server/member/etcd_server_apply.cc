@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/apply/disputed.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/failpoint.h"
@@ -43,6 +44,15 @@ void ForeseeKeys(absl::Span<const raft::Entry> entries, const mvcc::Store& store
     }
   }
   store.Foresee({keys, count}, mvcc::Store::Access::kChange);
+}
+
+void WarnIfDisputed(const apply::InternalRequest& request, membership::Version level,
+                    auth::AuthStore& auth) {
+  const auth::AuthInfo who{std::string(request.username), request.auth_revision};
+  const absl::Status agreed = apply::CheckUndisputed(level, request.kind, request.body, who, auth);
+  if (agreed.ok()) return;
+  ETCDD_LOG(kWarn, "members of etcd may apply a request differently",
+            {{"user-name", who.username}, base::LogField(agreed)});
 }
 
 std::string_view ConfChangeName(raft::ConfChangeType type) {
@@ -140,6 +150,7 @@ void EtcdServer::ApplyEntry(const raft::Entry& entry) {
     ETCDD_LOG(kError, "skipped a log entry that is no request", {{"index", entry.index}});
     return;
   }
+  if (versions_->beside_etcd()) WarnIfDisputed(*request, versions_->level(), *auth_);
   const bool awaited = waiter_.Contains(request->id);
   apply::ApplyResult result =
       applier_->Apply(*request, {entry.index, entry.term, awaited}, *batch_);
@@ -178,7 +189,7 @@ void EtcdServer::PutProgress(uint64_t index, uint64_t term) {
   applied_term_ = term;
   batch_->Put(mvcc::Bucket::kMeta, kTermKey, EncodeBigEndian(term));
   // A member of etcd that gets this storage does not start on one of a newer version.
-  if (level() < kFirstStorageVersion) {
+  if (versions_->level() < kFirstStorageVersion) {
     batch_->Delete(mvcc::Bucket::kMeta, kStorageVersionKey);
   } else {
     batch_->Put(mvcc::Bucket::kMeta, kStorageVersionKey, membership::StorageVersion(*cluster_));
@@ -213,7 +224,7 @@ void EtcdServer::FinishRequest(uint64_t id, apply::ApplyResult result, absl::Dur
       done(std::move(status), {});
     });
   } else if (result.read_reply) {
-    ReadReply(id, std::move(result.read_reply), std::move(done));
+    late_replies_->Read(id, std::move(result.read_reply), std::move(done));
   } else if (result.wait_for_compaction > 0) {
     const int64_t revision = result.wait_for_compaction;
     compactions_->WhenFinished(revision,

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/config/version.h"
@@ -100,20 +99,6 @@ void EtcdServer::MeasureApply(absl::Span<const raft::Entry> entries, absl::Durat
              {"prefix", ""},
              {"request", absl::StrCat("entries:", entries.size(), " first_index:",
                                       entries.front().index, " size:", bytes)},
-             {"response", ""}});
-}
-
-void EtcdServer::LogSlowRange(const apply::RangeView& range, absl::Duration took) const {
-  metrics_->slow_applies.Add();
-  ETCDD_LOG(kWarn, "apply request took too long",
-            {{"took", base::LogDuration(took)},
-             {"expected-duration", base::LogDuration(options_.warning_apply_duration)},
-             {"prefix", "read-only range "},
-             {"request", absl::StrCat("key:\"", absl::CHexEscape(absl::string_view(
-                                          range.key.data(), range.key.size())),
-                                      "\" range_end:\"", absl::CHexEscape(absl::string_view(
-                                          range.range_end.data(), range.range_end.size())),
-                                      "\" limit:", range.limit, " revision:", range.revision)},
              {"response", ""}});
 }
 

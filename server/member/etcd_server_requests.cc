@@ -3,11 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/functional/function_ref.h"
 #include "proto/rpc.pb.h"
-#include "server/apply/access.h"
+#include "server/apply/disputed.h"
 #include "server/apply/etcd_log.h"
-#include "server/apply/txn.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
@@ -45,14 +43,6 @@ int TimedKind(RequestKind kind) {
   ETCDD_CHECK_MSG(false, "this server does not propose such requests");
 }
 
-// Why there is no room tells of keys that exist. Whoever may not do what is asked for hears that
-// instead, as without the refusal.
-absl::Status RefusalFor(absl::Status refusal, const apply::Access& access,
-                        absl::FunctionRef<absl::Status(const apply::Access&)> may) {
-  absl::Status allowed = may(access);
-  return allowed.ok() ? refusal : allowed;
-}
-
 }  // namespace
 
 // --- Writes --------------------------------------------------------------------------------------
@@ -71,9 +61,16 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
     return refuse(ErrorId::kTooManyRequests);
   }
   if (who.unknown_token) return refuse(ErrorId::kInvalidAuthToken);
+  if (versions_->beside_etcd()) {
+    absl::Status agreed = apply::CheckUndisputed(versions_->level(), kind, body, who, *auth_);
+    if (!agreed.ok()) {
+      done(std::move(agreed), {});
+      return 0;
+    }
+  }
   const uint64_t id = request_ids_.Next();
   const apply::RequestHeader header{id, who.username, who.revision};
-  auto encoded = apply::EncodeForLog(level(), header, kind, body);
+  auto encoded = apply::EncodeForLog(versions_->level(), header, kind, body);
   if (!encoded.ok()) {
     done(encoded.status(), {});
     return 0;
@@ -108,54 +105,7 @@ void EtcdServer::ProposeMemberChange(raft::ConfChangeType type, uint64_t id, std
 void EtcdServer::Withdraw(ProposalId id) {
   std::optional<RequestWaiter::Waiter> waiter = waiter_.Take(id);
   if (waiter) waiter->done(absl::CancelledError("context canceled"), {});
-  // Or it was carried out, and its answer is being read.
-  const auto reply = replies_being_read_.find(id);
-  if (reply != replies_being_read_.end()) *reply->second.cancelled = true;
-}
-
-// What a Txn changed is done; what it asked for is read while other requests go on.
-void EtcdServer::ReadReply(uint64_t id, ReplyReader read, Done done) {
-  auto cancelled = std::make_shared<std::atomic<bool>>(false);
-  replies_being_read_[id] = {std::move(done), cancelled};
-  // Its length is known only when it has been read.
-  const uint64_t bytes_expected = memory_.replies_bytes_max / 4;
-  read_gate_->Ask(bytes_expected, [this, id, cancelled, read = std::move(read)](
-                                      absl::StatusOr<ReadGate::Pass> pass) mutable {
-    if (!pass.ok()) return replies_being_read_.extract(id).mapped().done(pass.status(), {});
-    PostReplyReader(id, std::move(cancelled), std::move(read), *std::move(pass));
-  });
-}
-
-void EtcdServer::PostReplyReader(uint64_t id, std::shared_ptr<std::atomic<bool>> cancelled,
-                                 ReplyReader read, ReadGate::Pass pass) {
-  metrics_->long_reads.Add(1);
-  parts_.txn_reader->Post([this, alive = alive_, id, cancelled = std::move(cancelled),
-                           read = std::move(read), pass = std::move(pass)]() mutable {
-    absl::StatusOr<base::Reply> reply =
-        read({.bytes_max = read_gate_->limits().reply_bytes_max, .cancelled = cancelled.get()});
-    if (absl::IsResourceExhausted(reply.status())) reply = ReadGate::TooLongAfterChange();
-    read = nullptr;  // compactions may go on
-    metrics_->long_reads.Add(-1);
-    parts_.strand->Post([this, alive = std::move(alive), id, reply = std::move(reply),
-                         pass = std::move(pass)]() mutable {
-      if (*alive && !stopped_) FinishReply(id, std::move(reply));
-    });
-  });
-}
-
-void EtcdServer::FinishReply(uint64_t id, absl::StatusOr<base::Reply> reply) {
-  Done done = std::move(replies_being_read_.extract(id).mapped().done);
-  compactions_->Kick();
-  if (reply.ok()) return done(absl::OkStatus(), *std::move(reply));
-  absl::Status status = reply.status();
-  if (base::IsApiError(status, ErrorId::kCompacted)) {
-    // Another member's content has taken the place of what was to be read: as after any request
-    // whose outcome is not known, the client has to look.
-    status = ApiError(ErrorId::kTimeout);
-  } else if (!absl::IsCancelled(status) && !base::IsRequestError(status)) {
-    Fail(status);
-  }
-  done(std::move(status), {});
+  late_replies_->Cancel(id);
 }
 
 ProposalId EtcdServer::ProposeWithinQuota(RequestKind kind, std::string_view body, int64_t cost,
@@ -189,79 +139,6 @@ void EtcdServer::RaiseNoSpace(absl::AnyInvocable<void()> then) {
           });
 }
 
-ProposalId EtcdServer::Put(const apply::PutView& put, std::string_view body, Done done,
-                           const auth::AuthInfo& who) {
-  if (absl::Status room = index_guard_.CheckPut(put.key, *store_); !room.ok()) {
-    if (auth_->enabled()) {
-      room = RefusalFor(std::move(room), {auth_.get(), lessor_.get(), who},
-                        [&](const apply::Access& access) { return access.Put(put); });
-    }
-    done(std::move(room), {});
-    return 0;
-  }
-  return ProposeWithinQuota(RequestKind::kPut, body,
-                            apply::PutCost(put.key.size(), put.value.size()), std::move(done), who);
-}
-
-absl::Status EtcdServer::CheckDeletion(int64_t keys) const {
-  const uint64_t limit = memory_.limit_bytes;
-  if (keys <= options_.deletions_at_once_max || limit == 0 || !parts_.process_bytes) {
-    return absl::OkStatus();
-  }
-  const uint64_t usable = UsableBytes(limit);
-  return IndexGuard::CheckDeletion(keys, usable - std::min(usable, parts_.process_bytes()));
-}
-
-ProposalId EtcdServer::DeleteRange(std::string_view body, Done done, const auth::AuthInfo& who) {
-  const auto request = apply::ParseDeleteRange(body);
-  if (request && !request->range_end.empty()) {
-    const auto keys = apply::KeysIn(request->key, request->range_end, store_->NewReadTxn());
-    absl::Status room = CheckDeletion(keys.value_or(0));
-    if (room.ok() && request->prev_kv) {
-      room = CheckReplyOf({.key = request->key, .range_end = request->range_end});
-    }
-    if (!room.ok()) {
-      if (auth_->enabled()) {
-        room = RefusalFor(std::move(room), {auth_.get(), lessor_.get(), who},
-                          [&](const apply::Access& a) { return a.DeleteRange(*request); });
-      }
-      done(std::move(room), {});
-      return 0;
-    }
-  }
-  return Propose(RequestKind::kDeleteRange, body, std::move(done), Proposer::kAnyone, who);
-}
-
-ProposalId EtcdServer::Txn(const etcdserverpb::TxnRequest& request, std::string_view body,
-                           Done done, const auth::AuthInfo& who) {
-  if (absl::Status fits = apply::CheckTxnForLog(level(), request); !fits.ok()) {
-    done(std::move(fits), {});
-    return 0;
-  }
-  if (level() <= membership::kEtcd36 && auth_->enabled()) {
-    // The others would not ask who may read its ranges, and carry it out.
-    absl::Status may = apply::Access(auth_.get(), lessor_.get(), who).Txn(request);
-    if (!may.ok()) {
-      done(std::move(may), {});
-      return 0;
-    }
-  }
-  absl::Status room = index_guard_.CheckTxn(request, *store_);
-  if (room.ok()) {
-    room = CheckDeletion(apply::KeysDeletedAtMost(request, store_->NewReadTxn()));
-  }
-  if (room.ok()) room = CheckReplyOf(request);
-  if (!room.ok()) {
-    if (auth_->enabled()) {
-      room = RefusalFor(std::move(room), {auth_.get(), lessor_.get(), who},
-                        [&](const apply::Access& access) { return access.Txn(request); });
-    }
-    done(std::move(room), {});
-    return 0;
-  }
-  return ProposeWithinQuota(RequestKind::kTxn, body, apply::TxnCost(request), std::move(done), who);
-}
-
 ProposalId EtcdServer::Compact(std::string_view body, Done done) {
   return Propose(RequestKind::kCompaction, body, std::move(done));
 }
@@ -291,6 +168,10 @@ MemberStatus EtcdServer::Status() const {
     status.errors.push_back(apply::AlarmText(alarm));
   }
   return status;
+}
+
+void EtcdServer::WhenApplied(uint64_t index, LinearizableReader::Ready done) {
+  reader_->WhenApplied(index, kCatchUpTimeout, std::move(done));
 }
 
 void EtcdServer::Hash(HashDone done) {

@@ -1,5 +1,6 @@
 #include "server/member/versions.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -29,7 +30,9 @@ void Versions::Start() {
 }
 
 void Versions::Ask() {
-  if (!parts_.member->is_leader() || parts_.member->stopped() || asking_) return;
+  if (parts_.member->stopped() || asking_) return;
+  std::erase_if(etcd_members_, [this](uint64_t id) { return parts_.cluster->IsRemoved(id); });
+  if (!parts_.member->is_leader() && !HasNewConnection()) return;
   if (parts_.network->peers == nullptr && parts_.cluster->members().size() > 1) return;
   asking_ = true;
   AskOthers([this](const std::vector<Answer>& others) {
@@ -40,6 +43,28 @@ void Versions::Ask() {
     }
     Decide(versions);
   });
+}
+
+// A member changes its program only by a restart, which makes a new connection.
+bool Versions::HasNewConnection() const {
+  const auto& members = parts_.cluster->members();
+  return std::any_of(members.begin(), members.end(), [this](const membership::Member& member) {
+    if (member.id == parts_.cluster->local_member_id()) return false;
+    const auto since = parts_.network->ActiveSince(member.id);
+    const auto known = answered_on_.find(member.id);
+    return since.has_value() && (known == answered_on_.end() || known->second != since);
+  });
+}
+
+void Versions::Remember(const Answer& answer) {
+  if (!answer.version.has_value()) return;
+  const uint64_t id = answer.member.id;
+  answered_on_[id] = parts_.network->ActiveSince(id);
+  if (answer.version->is_etcdd) {
+    etcd_members_.erase(id);
+  } else {
+    etcd_members_.insert(id);
+  }
 }
 
 void Versions::AskOthers(AnswersDone done) {
@@ -67,6 +92,7 @@ void Versions::AskOthers(AnswersDone done) {
                        base::LogField(reply.status())});
           } else {
             answer.version = membership::ParsePeerVersion(*reply);
+            Remember(answer);
           }
           if (--round->unanswered == 0) round->done(round->answers);
         });

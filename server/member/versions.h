@@ -5,8 +5,10 @@
 //
 // Confined to the server strand.
 
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -38,13 +40,21 @@ class Versions {
   // The leader asks every few seconds, from here on until Stop.
   void Start();
   void Stop() { parts_.strand->Cancel(timer_); }
-  // At once. Without effect on others than the leader.
+  // At once. A follower asks only when a member has connected anew.
   void Ask();
 
   // What this member names to others.
   membership::Release named_release() const {
     return membership::NamedRelease(*parts_.cluster, joined_);
   }
+
+  // The version by whose rules the log is written and applied.
+  membership::Version level() const {
+    return membership::ReleaseOf(*parts_.cluster, joined_).level;
+  }
+  // Whether a member ran etcd when it last answered. Members learn this at different times, so it
+  // must not decide what an entry does.
+  bool beside_etcd() const { return !etcd_members_.empty(); }
 
   // The answer is the cluster's version, "3.7".
   using DowngradeDone = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
@@ -62,12 +72,17 @@ class Versions {
     std::optional<membership::PeerVersion> version;  // nullopt: it does not answer
   };
   using AnswersDone = absl::AnyInvocable<void(const std::vector<Answer>&)>;
+  bool HasNewConnection() const;
+  void Remember(const Answer& answer);
   void AskOthers(AnswersDone done);
   void Decide(const std::vector<std::optional<membership::Version>>& versions);
   std::string ShortClusterVersion() const;
 
   const Parts parts_;
   const std::optional<membership::Release> joined_;
+  std::set<uint64_t> etcd_members_;
+  // By member: when the connection began that stood at its last answer.
+  std::map<uint64_t, std::optional<absl::Duration>> answered_on_;
   base::TimerId timer_ = 0;
   bool asking_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

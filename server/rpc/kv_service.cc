@@ -32,15 +32,17 @@ void Range(EtcdServer* server, std::shared_ptr<Call> call) {
     return call->Finish(base::ApiError(base::ErrorId::kNotSupportedForLearner), {});
   }
   const auth::AuthInfo& who = call->who();
-  if (range->range_end.empty()) return server->Range(*range, FinishWith(std::move(call)), who);
+  if (range->range_end.empty())
+    return server->reads().Range(*range, FinishWith(std::move(call)), who);
   auto cancelled = CancelFlag(call.get());
   range->cancelled = cancelled.get();
-  server->Range(*range,
-                [call = std::move(call), cancelled = std::move(cancelled)](
-                    absl::Status answer, base::Reply reply) {
-                  call->Finish(std::move(answer), std::move(reply));
-                },
-                who);
+  server->reads().Range(
+      *range,
+      [call = std::move(call), cancelled = std::move(cancelled)](absl::Status answer,
+                                                                 base::Reply reply) {
+        call->Finish(std::move(answer), std::move(reply));
+      },
+      who);
 }
 
 void Put(EtcdServer* server, std::shared_ptr<Call> call) {
@@ -50,8 +52,9 @@ void Put(EtcdServer* server, std::shared_ptr<Call> call) {
   absl::Status status = CheckPut(*put);
   if (!status.ok()) return call->Finish(std::move(status), {});
   const auth::AuthInfo& who = call->who();
-  AnswerWrite(server, std::move(call),
-              [&](server::Done done) { return server->Put(*put, body, std::move(done), who); });
+  AnswerWrite(server, std::move(call), [&](server::Done done) {
+    return server->writes().Put(*put, body, std::move(done), who);
+  });
 }
 
 void DeleteRange(EtcdServer* server, std::shared_ptr<Call> call) {
@@ -61,8 +64,9 @@ void DeleteRange(EtcdServer* server, std::shared_ptr<Call> call) {
   absl::Status status = CheckDeleteRange(*request);
   if (!status.ok()) return call->Finish(std::move(status), {});
   const auth::AuthInfo& who = call->who();
-  AnswerWrite(server, std::move(call),
-              [&](server::Done done) { return server->DeleteRange(body, std::move(done), who); });
+  AnswerWrite(server, std::move(call), [&](server::Done done) {
+    return server->writes().DeleteRange(body, std::move(done), who);
+  });
 }
 
 void Txn(EtcdServer* server, std::shared_ptr<Call> call) {
@@ -77,17 +81,20 @@ void Txn(EtcdServer* server, std::shared_ptr<Call> call) {
   if (!IsReadOnlyTxn(*request)) {
     return AnswerWrite(
         server, std::move(call),
-        [&](server::Done done) { return server->Txn(*request, body, std::move(done), who); },
+        [&](server::Done done) {
+          return server->writes().Txn(*request, body, std::move(done), who);
+        },
         /*long_answer=*/true);
   }
   auto cancelled = CancelFlag(call.get());
   const server::TxnToRead txn{request.get(), IsSerializableTxn(*request), cancelled.get()};
-  server->ReadOnlyTxn(txn,
-                      [call = std::move(call), request = std::move(request),
-                       cancelled = std::move(cancelled)](absl::Status answer, base::Reply reply) {
-                        call->Finish(std::move(answer), std::move(reply));
-                      },
-                      who);
+  server->reads().ReadOnlyTxn(
+      txn,
+      [call = std::move(call), request = std::move(request), cancelled = std::move(cancelled)](
+          absl::Status answer, base::Reply reply) {
+        call->Finish(std::move(answer), std::move(reply));
+      },
+      who);
 }
 
 void Compact(EtcdServer* server, std::shared_ptr<Call> call) {

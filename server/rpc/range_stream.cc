@@ -80,7 +80,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     apply::RangeView range = range_;
     range.serializable = true;  // Begin has waited
     range.cancelled = &cancelled_;
-    server_->Range(
+    server_->reads().Range(
         range,
         [self = shared_from_this()](absl::Status status, base::Reply reply) {
           if (!status.ok()) return self->Finish(std::move(status));
@@ -123,7 +123,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     options.page_bytes = kChunkBytesMaxShares * server_->options().request_bytes_max;
     options.limits.cancelled = &cancelled_;
     reading_ = true;
-    server_->ReadStore(
+    server_->reads().ReadStore(
         options,
         [self = shared_from_this()](absl::StatusOr<mvcc::RangeResult> result, base::Reply kvs) {
           self->reading_ = false;

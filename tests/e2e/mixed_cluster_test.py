@@ -113,7 +113,10 @@ class MixedClusterTest(MixedCase):
     def test_in_place(self):
         """Each member goes on as etcdd with its own data; then the cluster leaves etcd's rules."""
         cluster, load = self.chaos(3, *ETCD_FLAGS, kind=kind_of(self.release))
-        for old in list(cluster.members):
+        self.assertIn("3 of 3 members run etcd", self.next_step(cluster.members))
+        self.until("a failed command stops the tool", lambda: "exit code 3" in self.migrate(
+            cluster.members, "--run", "exit 3").stderr)
+        for old in self.named_by_the_tool(cluster.members):
             load.progress(50)
             self.assertEqual(old.terminate(), 0)
             heir = self.heir(old)
@@ -143,6 +146,21 @@ class MixedClusterTest(MixedCase):
             self.restart(m)
         self.assertIn("It is done", self.next_step(cluster.members))
         self.finish(cluster, load)
+
+    def named_by_the_tool(self, members):
+        """Yields the members that `--run` names; its command ends when the caller goes on."""
+        by_line = {f"{m.name} {m.peer_url}\n": m for m in members}
+        over = member.deadline()
+        while len(by_line) == len(members) and not over():  # it does not begin during an election
+            with subprocess.Popen(
+                    [backup_case.utl_binary(), "migrate-cluster", "--peer-urls",
+                     members[0].peer_url, "--run", 'echo "$MEMBER_NAME $MEMBER_PEER_URL"; read ok'],
+                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8") as tool:
+                for line in tool.stdout:
+                    if " http://" in line:
+                        yield by_line.pop(line)
+                        print(file=tool.stdin, flush=True)
+        self.assertEqual((tool.returncode, by_line), (0, {}))
 
     def next_step(self, members, *flags, answer=""):
         """What the operator's tool says, once it has no doubts."""
@@ -180,6 +198,7 @@ class MixedClusterTest(MixedCase):
         logins.turn_on(self.clients[members[2]], "alice")
         for m in members:
             self.use_as_alice(m, members)
+        self.send_disputed(etcd=members[0], ours=members[2])
         self.change_users(members)
         for m in members:
             self.no_error(m)
@@ -192,6 +211,20 @@ class MixedClusterTest(MixedCase):
         facts = [self.clients[m].get(b"\0", range_end=b"\0") for m in members]
         self.assertEqual(len({reply.header.revision for reply in facts}), 1)
         self.assertEqual(len({len(self.clients[m].leases()) for m in members}), 1)
+
+    def send_disputed(self, etcd, ours):
+        """etcdd refuses a Txn that etcd might deny, and warns when etcd proposes it."""
+        token = self.until("a login", lambda: logins.log_in(self.clients[ours], "alice"))
+        txn = api.message("TxnRequest")(
+            success=[dict(request_delete_range=dict(key=b"alice2", range_end=b"a"))])
+
+        def refused():
+            call = self.clients[ours].Txn.future(txn, timeout=10, metadata=token)
+            return call.code() == grpc.StatusCode.FAILED_PRECONDITION and call.details()
+        self.assertIn("ends before its key", self.until("a refusal", refused))
+        self.until("etcd takes it", lambda: self.clients[etcd].Txn(txn, timeout=10, metadata=token))
+        warning = ours.wait_for_log("members of etcd may apply a request differently")
+        self.assertEqual(warning["user-name"], "alice")
 
     def change_users(self, members):
         """Users, roles and passwords change through all members; all know the same in the end."""

@@ -180,27 +180,27 @@ void Client::ExecuteKv(SimMember* member, PendingPointer pending) {
   const bool single = txn.compare().empty() && txn.success_size() == 1 && txn.failure().empty();
   if (!single) {
     if (operation.read_only) {
-      return server.ReadOnlyTxn({&txn, operation.serializable}, std::move(done));
+      return server.reads().ReadOnlyTxn({&txn, operation.serializable}, std::move(done));
     }
     pending->body = txn.SerializeAsString();
-    server.Txn(txn, pending->body, std::move(done));
+    server.writes().Txn(txn, pending->body, std::move(done));
     return;
   }
   const auto& op = txn.success(0);
   if (op.has_request_put()) {
     pending->body = op.request_put().SerializeAsString();
-    server.Put(*apply::ParsePut(pending->body), pending->body, std::move(done));
+    server.writes().Put(*apply::ParsePut(pending->body), pending->body, std::move(done));
     return;
   }
   if (op.has_request_delete_range()) {
     pending->body = op.request_delete_range().SerializeAsString();
-    server.DeleteRange(pending->body, std::move(done));
+    server.writes().DeleteRange(pending->body, std::move(done));
     return;
   }
   pending->body = op.request_range().SerializeAsString();
   pending->range = *apply::ParseRange(pending->body);
   pending->range.serializable |= settings_.planted.stale_reads;
-  server.Range(pending->range, std::move(done));
+  server.reads().Range(pending->range, std::move(done));
 }
 
 void Client::Finish(PendingPointer pending, const absl::Status& status,

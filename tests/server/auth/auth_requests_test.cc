@@ -192,10 +192,10 @@ TEST_F(AuthRequestsTest, WhoComesWithAnOldRevision) {  // AUTH-044, AUTH-045, AU
   const auto into = [](absl::Status* out) {
     return [out](absl::Status status, std::string) { *out = std::move(status); };
   };
-  member_.server->Put(*apply::ParsePut(body), body, into(&written), old);
+  member_.server->writes().Put(*apply::ParsePut(body), body, into(&written), old);
   apply::RangeView range;
   range.key = "k";
-  member_.server->Range(range, into(&read), old);
+  member_.server->reads().Range(range, into(&read), old);
   member_.Run();
   EXPECT_THAT(written, Fails(ErrorId::kAuthOldRevision));
   EXPECT_THAT(read, Fails(ErrorId::kAuthOldRevision));

@@ -42,12 +42,12 @@ class ColdReadTest : public ::testing::Test {
   OutcomePointer Range(const etcdserverpb::RangeRequest& request) {
     auto outcome = std::make_shared<Outcome>();
     request_ = request.SerializeAsString();
-    member_.server->Range(*apply::ParseRange(request_), Record(outcome));
+    member_.server->reads().Range(*apply::ParseRange(request_), Record(outcome));
     return outcome;
   }
   OutcomePointer DeleteRange(const etcdserverpb::DeleteRangeRequest& request) {
     auto outcome = std::make_shared<Outcome>();
-    member_.server->DeleteRange(request.SerializeAsString(), Record(outcome));
+    member_.server->writes().DeleteRange(request.SerializeAsString(), Record(outcome));
     return outcome;
   }
   static Done Record(OutcomePointer outcome) {
@@ -117,7 +117,7 @@ TEST_F(ColdReadTest, ReadOnlyTxn) {
   txn.mutable_compare(0)->set_value(Value('a'));
   txn.add_success()->mutable_request_range()->set_key("c");
   auto outcome = std::make_shared<Outcome>();
-  member_.server->ReadOnlyTxn({&txn, false, nullptr}, Record(outcome));
+  member_.server->reads().ReadOnlyTxn({&txn, false, nullptr}, Record(outcome));
   const auto reply = AnsweredLater<etcdserverpb::TxnResponse>(outcome);
   EXPECT_TRUE(reply.succeeded());
   EXPECT_EQ(reply.responses(0).response_range().kvs(0).value(), Value('c'));
@@ -177,7 +177,7 @@ TEST_F(ColdReadTest, OldPairOfAPut) {
   request.set_prev_kv(true);
   request_ = request.SerializeAsString();
   auto outcome = std::make_shared<Outcome>();
-  member_.server->Put(*apply::ParsePut(request_), request_, Record(outcome));
+  member_.server->writes().Put(*apply::ParsePut(request_), request_, Record(outcome));
   const auto reply = AnsweredLater<etcdserverpb::PutResponse>(outcome);
   EXPECT_EQ(reply.prev_kv().value(), Value('b'));
   EXPECT_EQ(member_.Get("b"), "new");
@@ -194,7 +194,8 @@ TEST(LongReplyTest, IsRefused) {
     range.key = "a";
     range.range_end = end;
     absl::Status answer = absl::UnknownError("not answered");
-    member.server->Range(range, [&answer](absl::Status status, std::string) { answer = status; });
+    member.server->reads().Range(range,
+                                 [&answer](absl::Status status, std::string) { answer = status; });
     member.Run();
     const bool is_short = std::string_view(end) == "b";
     EXPECT_EQ(answer.code(),

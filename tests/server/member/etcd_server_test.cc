@@ -82,11 +82,11 @@ TEST_F(EtcdServerTest, LongRangesOfAReadOnlyTxnAreReadOffTheStrand) {
   request.add_success()->mutable_request_range()->set_key("k");
   request.mutable_success(0)->mutable_request_range()->set_range_end("l");
   std::optional<std::string> reply;
-  member_.server->ReadOnlyTxn({&request, /*serializable=*/true},
-                              [&](absl::Status status, std::string text) {
-                                EXPECT_TRUE(status.ok()) << status;
-                                reply = std::move(text);
-                              });
+  member_.server->reads().ReadOnlyTxn({&request, /*serializable=*/true},
+                                      [&](absl::Status status, std::string text) {
+                                        EXPECT_TRUE(status.ok()) << status;
+                                        reply = std::move(text);
+                                      });
   EXPECT_FALSE(reply.has_value()) << "a short one would be answered at once";
   member_.Run();
   ASSERT_TRUE(reply.has_value());

@@ -80,7 +80,7 @@ TEST_F(LongChangesTest, OthersHaveTheirTurnsMeanwhile) {
     ++turns;
     apply::RangeView range;
     range.key = "k10999";  // the last one to go
-    member_.server->Range(range, [&](const absl::Status& status, const base::Reply&) {
+    member_.server->reads().Range(range, [&](const absl::Status& status, const base::Reply&) {
       if (status.ok() && !revoked) ++gets;
     });
     member_.server->strand().Post(others);

@@ -93,7 +93,7 @@ OutcomePointer MemberFixture::PutLater(std::string_view key, std::string_view va
   request.set_lease(lease);
   const std::string body = request.SerializeAsString();
   auto outcome = std::make_shared<Outcome>();
-  server->Put(*apply::ParsePut(body), body, Record(outcome));
+  server->writes().Put(*apply::ParsePut(body), body, Record(outcome));
   return outcome;
 }
 
@@ -107,14 +107,14 @@ Outcome MemberFixture::Delete(std::string_view key) {
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(std::string(key));
   auto outcome = std::make_shared<Outcome>();
-  server->DeleteRange(request.SerializeAsString(), Record(outcome));
+  server->writes().DeleteRange(request.SerializeAsString(), Record(outcome));
   Run();
   return *outcome;
 }
 
 OutcomePointer MemberFixture::TxnLater(const etcdserverpb::TxnRequest& request) {
   auto outcome = std::make_shared<Outcome>();
-  server->Txn(request, request.SerializeAsString(), Record(outcome));
+  server->writes().Txn(request, request.SerializeAsString(), Record(outcome));
   return outcome;
 }
 
@@ -167,10 +167,10 @@ OutcomePointer MemberFixture::RangeLater(std::string_view key, bool serializable
   apply::RangeView range;
   range.key = *held;
   range.serializable = serializable;
-  server->Range(range, [held, record = Record(outcome)](absl::Status status,
-                                                        std::string reply) mutable {
-    record(std::move(status), std::move(reply));
-  });
+  server->reads().Range(
+      range, [held, record = Record(outcome)](absl::Status status, std::string reply) mutable {
+        record(std::move(status), std::move(reply));
+      });
   return outcome;
 }
 

@@ -62,7 +62,7 @@ TEST_F(VersionsTest, NothingIsRaisedWhileAMemberDoesNotAnswer) {
   EXPECT_EQ(Decide(), "");
 }
 
-TEST_F(VersionsTest, OnlyALeaderAsksAndAsksAgainEveryFourSeconds) {
+TEST_F(VersionsTest, OnlyALeaderAsksEveryFourSeconds) {
   core_.leads = false;
   versions_.Start();
   clock_.AdvanceBy(absl::Seconds(9));
@@ -73,6 +73,25 @@ TEST_F(VersionsTest, OnlyALeaderAsksAndAsksAgainEveryFourSeconds) {
   versions_.Stop();
   clock_.AdvanceBy(absl::Seconds(8));
   EXPECT_EQ(peers_.requests.size(), 4u);
+}
+
+TEST_F(VersionsTest, AFollowerLearnsWhoRunsEtcdOnceForEachConnection) {
+  core_.leads = false;
+  network_.transport = &transport_;
+  Answer(Says("3.7.1"), Says("3.7.4", /*is_etcdd=*/false));
+  versions_.Start();
+  clock_.AdvanceBy(absl::Seconds(20));
+  EXPECT_TRUE(versions_.beside_etcd());
+  EXPECT_EQ(peers_.requests.size(), 2u);
+
+  peers_.answers.clear();
+  transport_.active_since = absl::Seconds(20);
+  clock_.AdvanceBy(absl::Seconds(20));
+  EXPECT_TRUE(versions_.beside_etcd()) << "a silent member may come back as it was";
+  Answer(Says("3.7.1"), Says("3.7.1"));
+  clock_.AdvanceBy(absl::Seconds(20));
+  EXPECT_FALSE(versions_.beside_etcd());
+  EXPECT_TRUE(core_.proposals.empty());
 }
 
 TEST_F(VersionsTest, ADowngradeIsOverOnceAllRunItsTarget) {

@@ -1,20 +1,17 @@
-// The reads of EtcdServer: ranges and Txns that change nothing, of this member's own state.
-//
-// What is short and in memory is answered at once. Long ones go to the threads for them, and so do
-// short ones that meet a value which is only on disk, to others: nobody waits for the disk on the
-// strand, and a get does not wait behind a range of all keys.
+#include "server/member/reads.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "mvcc/memory_reads.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/access.h"
 #include "server/apply/txn.h"
 #include "server/apply/wire.h"
 #include "server/base/api_error.h"
+#include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/member/etcd_server.h"
 
 namespace etcdd::server {
 
@@ -92,7 +89,7 @@ Done WithPass(Done done, ReadGate::Pass pass) {
   };
 }
 
-base::Executor* ColdReader(const EtcdServer::Parts& parts) {
+base::Executor* ColdReader(const EtcdServerParts& parts) {
   return parts.cold_reader != nullptr ? parts.cold_reader : parts.reader;
 }
 
@@ -101,37 +98,37 @@ constexpr int64_t kCountedNanoseconds = 10'000;
 
 }  // namespace
 
-absl::Status EtcdServer::CheckReply(uint64_t bytes_expected) const {
-  const uint64_t most = read_gate_->limits().reply_bytes_max;
+absl::Status Reads::CheckReply(uint64_t bytes_expected) const {
+  const uint64_t most = parts_.gate->limits().reply_bytes_max;
   if (bytes_expected <= most) return absl::OkStatus();
   return absl::ResourceExhaustedError(absl::StrCat(
       "etcdserver: nothing is changed: the reply would take about ", bytes_expected,
       " bytes, and this member has memory for ", most, "; ask for fewer keys at a time"));
 }
 
-absl::Status EtcdServer::CheckReplyOf(const apply::RangeView& range) const {
-  return CheckReply(ExpectedBytes(range, *store_, options_.request_bytes_max));
+absl::Status Reads::CheckReplyOf(const apply::RangeView& range) const {
+  return CheckReply(ExpectedBytes(range, *parts_.store, parts_.options->request_bytes_max));
 }
 
-absl::Status EtcdServer::CheckReplyOf(const etcdserverpb::TxnRequest& request) const {
-  return CheckReply(ExpectedBytes(request, *store_, options_.request_bytes_max));
+absl::Status Reads::CheckReplyOf(const etcdserverpb::TxnRequest& request) const {
+  return CheckReply(ExpectedBytes(request, *parts_.store, parts_.options->request_bytes_max));
 }
 
-void EtcdServer::SpendStrandTime(int64_t nanoseconds) {
+void Reads::SpendStrandTime(int64_t nanoseconds) {
   if (nanoseconds < kCountedNanoseconds) return;
   strand_time_left_ -= nanoseconds;
-  if (std::exchange(strand_time_comes_, true)) return;
+  if (std::exchange(refill_posted_, true)) return;
   // What is posted comes after the requests that have arrived by now.
-  parts_.strand->Post([this, alive = alive_] {
+  parts_.process->strand->Post([this, alive = alive_] {
     if (!*alive) return;
-    strand_time_comes_ = false;
+    refill_posted_ = false;
     strand_time_left_ = mvcc::MemoryReads::kNanosecondsMax;
   });
 }
 
 template <typename Read>
-base::Executor* EtcdServer::TryOnStrand(base::Executor* long_reader, const Read& read) {
-  if (ColdReader(parts_) == nullptr) {
+base::Executor* Reads::TryOnStrand(base::Executor* long_reader, const Read& read) {
+  if (ColdReader(*parts_.process) == nullptr) {
     read();
     return nullptr;
   }
@@ -139,14 +136,14 @@ base::Executor* EtcdServer::TryOnStrand(base::Executor* long_reader, const Read&
   read();
   SpendStrandTime(memory.spent());
   if (!memory.missed()) return nullptr;
-  return memory.too_long() && long_reader != nullptr ? long_reader : ColdReader(parts_);
+  return memory.too_long() && long_reader != nullptr ? long_reader : ColdReader(*parts_.process);
 }
 
-void EtcdServer::Range(const apply::RangeView& range, Done done, const auth::AuthInfo& who) {
-  if (stopped_) return done(ApiError(ErrorId::kStopped), {});
-  if (auth_->enabled()) return RangeAs(who, range, std::move(done));
+void Reads::Range(const apply::RangeView& range, Done done, const auth::AuthInfo& who) {
+  if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped), {});
+  if (parts_.auth->enabled()) return RangeAs(who, range, std::move(done));
   if (range.serializable) return DoRange(range, std::move(done));
-  reader_->Read(
+  parts_.linearizable->Read(
       [this, range, done = std::move(done)](absl::Status status) mutable {
         if (!status.ok()) return done(std::move(status), {});
         DoRange(range, std::move(done));
@@ -154,123 +151,123 @@ void EtcdServer::Range(const apply::RangeView& range, Done done, const auth::Aut
       range.range_end.empty() ? range.key : std::string_view());
 }
 
-absl::StatusOr<base::Reply> EtcdServer::ReadRange(const apply::RangeView& range,
-                                                  uint64_t raft_term) const {
+absl::StatusOr<base::Reply> Reads::ReadRange(const apply::RangeView& range,
+                                             uint64_t raft_term) const {
   mvcc::RangeOptions options = apply::ToRangeOptions(range);
-  options.limits.bytes_max = read_gate_->limits().reply_bytes_max;
+  options.limits.bytes_max = parts_.gate->limits().reply_bytes_max;
   // The header comes first and needs the revision that is read; on the strand it cannot change,
   // elsewhere it seldom does between two lines.
   while (true) {
-    const int64_t revision = store_->revision();
+    const int64_t revision = parts_.store->revision();
     base::Reply reply;
     reply.Reserve(0, kShortReplyBytes);
     apply::AppendHeader(identity_, revision, raft_term, &reply.text());
-    auto result = store_->Range(options, &reply);
+    auto result = parts_.store->Range(options, &reply);
     if (absl::IsResourceExhausted(result.status())) {
-      return read_gate_->TooLong(reply.size());
+      return parts_.gate->TooLong(reply.size());
     }
     if (!result.ok()) return result.status();
     if (result->revision != revision) continue;
     apply::AppendRangeBody({}, *result, &reply);
-    ETCDD_RETURN_IF_ERROR(read_gate_->CheckReply(reply.size()));
+    ETCDD_RETURN_IF_ERROR(parts_.gate->CheckReply(reply.size()));
     return reply;
   }
 }
 
-void EtcdServer::DoRange(const apply::RangeView& range, Done done) {
+void Reads::DoRange(const apply::RangeView& range, Done done) {
   if (range.cancelled != nullptr && *range.cancelled) {
     return done(absl::CancelledError("context canceled"), {});
   }
-  metrics_->ranges.Add();
-  const uint64_t bytes = ExpectedBytes(range, *store_, options_.request_bytes_max);
+  parts_.metrics->ranges.Add();
+  const uint64_t bytes = ExpectedBytes(range, *parts_.store, parts_.options->request_bytes_max);
   if (bytes <= kFreeReadBytes) return AnswerRange(range, std::move(done));
-  read_gate_->Ask(Possible(bytes, *read_gate_), [this, range, done = std::move(done)](
-                                                    absl::StatusOr<ReadGate::Pass> pass) mutable {
+  parts_.gate->Ask(Possible(bytes, *parts_.gate), [this, range, done = std::move(done)](
+                                                      absl::StatusOr<ReadGate::Pass> pass) mutable {
     if (!pass.ok()) return done(pass.status(), {});
     AnswerRange(range, WithPass(std::move(done), *std::move(pass)));
   });
 }
 
-void EtcdServer::AnswerRange(const apply::RangeView& range, Done done) {
+void Reads::AnswerRange(const apply::RangeView& range, Done done) {
   const bool is_long =
-      !range.range_end.empty() && parts_.reader != nullptr &&
-      apply::IsLongRange(range, options_.short_range_keys_max, store_->NewReadTxn());
-  base::Executor* reader = parts_.reader;
+      !range.range_end.empty() && parts_.process->reader != nullptr &&
+      apply::IsLongRange(range, parts_.options->short_range_keys_max, parts_.store->NewReadTxn());
+  base::Executor* reader = parts_.process->reader;
   if (!is_long) {
     absl::StatusOr<base::Reply> reply;
-    reader = TryOnStrand(reader, [&] { reply = ReadRange(range, applied_term_); });
+    reader = TryOnStrand(reader, [&] { reply = ReadRange(range, *parts_.applied_term); });
     if (reader == nullptr) return Answer(std::move(reply), std::move(done));
   }
   if (!range.range_end.empty()) return PostRange(reader, range, std::move(done));
   // One value that is only on disk. Ranges have asked the gate before.
-  const uint64_t bytes = StoredBytesOfKey(*store_, options_.request_bytes_max);
+  const uint64_t bytes = StoredBytesOfKey(*parts_.store, parts_.options->request_bytes_max);
   if (bytes <= kFreeReadBytes) return PostRange(reader, range, std::move(done));
-  read_gate_->Ask(Possible(bytes, *read_gate_), [this, reader, range, done = std::move(done)](
-                                                    absl::StatusOr<ReadGate::Pass> pass) mutable {
+  parts_.gate->Ask(Possible(bytes, *parts_.gate), [this, reader, range, done = std::move(done)](
+                                                      absl::StatusOr<ReadGate::Pass> pass) mutable {
     if (!pass.ok()) return done(pass.status(), {});
     PostRange(reader, range, WithPass(std::move(done), *std::move(pass)));
   });
 }
 
-void EtcdServer::PostRange(base::Executor* reader, const apply::RangeView& range, Done done) {
-  metrics_->long_reads.Add(1);
+void Reads::PostRange(base::Executor* reader, const apply::RangeView& range, Done done) {
+  parts_.metrics->long_reads.Add(1);
   // `done` travels with the work and back: what it holds belongs to the strand's thread.
-  reader->Post([this, range, done = std::move(done), term = applied_term_]() mutable {
-    const absl::Duration begin = parts_.clock->Monotonic();
+  reader->Post([this, range, done = std::move(done), term = *parts_.applied_term]() mutable {
+    const absl::Duration begin = parts_.process->clock->Monotonic();
     auto reply = ReadRange(range, term);
-    const absl::Duration took = parts_.clock->Monotonic() - begin;
-    metrics_->long_reads.Add(-1);
-    if (took > options_.warning_apply_duration) LogSlowRange(range, took);
-    parts_.strand->Post([done = std::move(done), reply = std::move(reply)]() mutable {
+    const absl::Duration took = parts_.process->clock->Monotonic() - begin;
+    parts_.metrics->long_reads.Add(-1);
+    if (took > parts_.options->warning_apply_duration) LogSlowRange(range, took);
+    parts_.process->strand->Post([done = std::move(done), reply = std::move(reply)]() mutable {
       Answer(std::move(reply), std::move(done));
     });
   });
 }
 
-void EtcdServer::ReadStore(const mvcc::RangeOptions& options, StoreRangeDone done) {
+void Reads::ReadStore(const mvcc::RangeOptions& options, StoreRangeDone done) {
   base::Reply kvs;
   absl::StatusOr<mvcc::RangeResult> at_once;
   base::Executor* const reader =
-      TryOnStrand(parts_.reader, [&] { at_once = store_->Range(options, &kvs); });
+      TryOnStrand(parts_.process->reader, [&] { at_once = parts_.store->Range(options, &kvs); });
   if (reader == nullptr) return done(std::move(at_once), std::move(kvs));
   reader->Post([this, options, done = std::move(done)]() mutable {
     base::Reply read;
-    auto result = store_->Range(options, &read);
-    parts_.strand->Post(
+    auto result = parts_.store->Range(options, &read);
+    parts_.process->strand->Post(
         [done = std::move(done), result = std::move(result), read = std::move(read)]() mutable {
           done(std::move(result), std::move(read));
         });
   });
 }
 
-void EtcdServer::ReadOnlyTxn(const TxnToRead& txn, Done done, const auth::AuthInfo& who) {
-  if (stopped_) return done(ApiError(ErrorId::kStopped), {});
-  if (auth_->enabled()) return ReadOnlyTxnAs(who, txn, std::move(done));
+void Reads::ReadOnlyTxn(const TxnToRead& txn, Done done, const auth::AuthInfo& who) {
+  if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped), {});
+  if (parts_.auth->enabled()) return ReadOnlyTxnAs(who, txn, std::move(done));
   if (txn.serializable) return DoReadOnlyTxn(txn, std::move(done));
-  reader_->Read([this, txn, done = std::move(done)](absl::Status status) mutable {
+  parts_.linearizable->Read([this, txn, done = std::move(done)](absl::Status status) mutable {
     if (!status.ok()) return done(std::move(status), {});
     DoReadOnlyTxn(txn, std::move(done));
   });
 }
 
-absl::StatusOr<base::Reply> EtcdServer::RunReadOnlyTxn(const TxnToRead& wanted,
-                                                       uint64_t raft_term) const {
+absl::StatusOr<base::Reply> Reads::RunReadOnlyTxn(const TxnToRead& wanted,
+                                                  uint64_t raft_term) const {
   while (true) {
-    const mvcc::ReadTxn txn = store_->NewReadTxn();
+    const mvcc::ReadTxn txn = parts_.store->NewReadTxn();
     base::Reply body;
     apply::TxnCounts counts;
     const absl::Status status = apply::RunReadOnlyTxn(
         *wanted.request, txn,
-        {.bytes_max = read_gate_->limits().reply_bytes_max, .cancelled = wanted.cancelled}, &body,
+        {.bytes_max = parts_.gate->limits().reply_bytes_max, .cancelled = wanted.cancelled}, &body,
         &counts);
-    if (absl::IsResourceExhausted(status)) return read_gate_->TooLong(body.size());
+    if (absl::IsResourceExhausted(status)) return parts_.gate->TooLong(body.size());
     // Off the strand a compaction may overtake the pinned revision: pin a newer one.
     if (base::IsApiError(status, ErrorId::kCompacted) &&
-        store_->compact_revision() > txn.compact_revision()) {
+        parts_.store->compact_revision() > txn.compact_revision()) {
       continue;
     }
     if (!status.ok()) return status;
-    metrics_->ranges.Add(counts.ranges);
+    parts_.metrics->ranges.Add(counts.ranges);
     base::Reply reply;
     reply.Reserve(body.records().size(), body.text().size() + kHeaderBytesMax);
     apply::AppendHeader(identity_, txn.revision(), raft_term, &reply.text());
@@ -279,72 +276,85 @@ absl::StatusOr<base::Reply> EtcdServer::RunReadOnlyTxn(const TxnToRead& wanted,
   }
 }
 
-void EtcdServer::DoReadOnlyTxn(const TxnToRead& txn, Done done) {
+void Reads::DoReadOnlyTxn(const TxnToRead& txn, Done done) {
   if (txn.cancelled != nullptr && *txn.cancelled) {
     return done(absl::CancelledError("context canceled"), {});
   }
-  const uint64_t bytes = ExpectedBytes(*txn.request, *store_, options_.request_bytes_max);
+  const uint64_t bytes =
+      ExpectedBytes(*txn.request, *parts_.store, parts_.options->request_bytes_max);
   if (bytes <= kFreeReadBytes) return AnswerReadOnlyTxn(txn, std::move(done));
-  read_gate_->Ask(Possible(bytes, *read_gate_),
-                  [this, txn, done = std::move(done)](absl::StatusOr<ReadGate::Pass> pass) mutable {
-                    if (!pass.ok()) return done(pass.status(), {});
-                    AnswerReadOnlyTxn(txn, WithPass(std::move(done), *std::move(pass)));
-                  });
+  parts_.gate->Ask(Possible(bytes, *parts_.gate), [this, txn, done = std::move(done)](
+                                                      absl::StatusOr<ReadGate::Pass> pass) mutable {
+    if (!pass.ok()) return done(pass.status(), {});
+    AnswerReadOnlyTxn(txn, WithPass(std::move(done), *std::move(pass)));
+  });
 }
 
-void EtcdServer::AnswerReadOnlyTxn(const TxnToRead& txn, Done done) {
-  const bool is_long =
-      parts_.txn_reader != nullptr &&
-      apply::HasLongPart(*txn.request, options_.short_range_keys_max, store_->NewReadTxn());
-  base::Executor* reader = parts_.txn_reader;
+void Reads::AnswerReadOnlyTxn(const TxnToRead& txn, Done done) {
+  const bool is_long = parts_.process->txn_reader != nullptr &&
+                       apply::HasLongPart(*txn.request, parts_.options->short_range_keys_max,
+                                          parts_.store->NewReadTxn());
+  base::Executor* reader = parts_.process->txn_reader;
   if (!is_long) {
     absl::StatusOr<base::Reply> reply;
-    reader = TryOnStrand(reader != nullptr ? reader : ColdReader(parts_),
-                         [&] { reply = RunReadOnlyTxn(txn, applied_term_); });
+    reader = TryOnStrand(reader != nullptr ? reader : ColdReader(*parts_.process),
+                         [&] { reply = RunReadOnlyTxn(txn, *parts_.applied_term); });
     if (reader == nullptr) return Answer(std::move(reply), std::move(done));
   }
-  reader->Post([this, txn, done = std::move(done), term = applied_term_]() mutable {
+  reader->Post([this, txn, done = std::move(done), term = *parts_.applied_term]() mutable {
     auto reply = RunReadOnlyTxn(txn, term);
-    parts_.strand->Post([done = std::move(done), reply = std::move(reply)]() mutable {
+    parts_.process->strand->Post([done = std::move(done), reply = std::move(reply)]() mutable {
       Answer(std::move(reply), std::move(done));
     });
   });
 }
 
-void EtcdServer::WhenApplied(uint64_t index, LinearizableReader::Ready done) {
-  reader_->WhenApplied(index, kCatchUpTimeout, std::move(done));
+void Reads::LogSlowRange(const apply::RangeView& range, absl::Duration took) const {
+  parts_.metrics->slow_applies.Add();
+  ETCDD_LOG(
+      kWarn, "apply request took too long",
+      {{"took", base::LogDuration(took)},
+       {"expected-duration", base::LogDuration(parts_.options->warning_apply_duration)},
+       {"prefix", "read-only range "},
+       {"request",
+        absl::StrCat(
+            "key:\"", absl::CHexEscape(absl::string_view(range.key.data(), range.key.size())),
+            "\" range_end:\"",
+            absl::CHexEscape(absl::string_view(range.range_end.data(), range.range_end.size())),
+            "\" limit:", range.limit, " revision:", range.revision)},
+       {"response", ""}});
 }
 
 // --- While authentication is on ------------------------------------------------------------------
 
 // Permissions count at the moment of the read, in the same turn of the strand.
-void EtcdServer::RangeAs(const auth::AuthInfo& who, const apply::RangeView& range, Done done) {
+void Reads::RangeAs(const auth::AuthInfo& who, const apply::RangeView& range, Done done) {
   auto read = [this, who, range, done = std::move(done)](absl::Status status) mutable {
     if (status.ok()) {
-      status = apply::Access(auth_.get(), lessor_.get(), who).Range(range.key, range.range_end);
+      status = apply::Access(parts_.auth, parts_.lessor, who).Range(range.key, range.range_end);
     }
     if (!status.ok()) return done(std::move(status), {});
     DoRange(range, UnlessAuthChanges(std::move(done)));
   };
   if (range.serializable) return read(absl::OkStatus());
-  reader_->Read(std::move(read));
+  parts_.linearizable->Read(std::move(read));
 }
 
-void EtcdServer::ReadOnlyTxnAs(const auth::AuthInfo& who, const TxnToRead& txn, Done done) {
+void Reads::ReadOnlyTxnAs(const auth::AuthInfo& who, const TxnToRead& txn, Done done) {
   auto read = [this, who, txn, done = std::move(done)](absl::Status status) mutable {
-    if (status.ok()) status = apply::Access(auth_.get(), lessor_.get(), who).Txn(*txn.request);
+    if (status.ok()) status = apply::Access(parts_.auth, parts_.lessor, who).Txn(*txn.request);
     if (!status.ok()) return done(std::move(status), {});
     DoReadOnlyTxn(txn, UnlessAuthChanges(std::move(done)));
   };
   if (txn.serializable) return read(absl::OkStatus());
-  reader_->Read(std::move(read));
+  parts_.linearizable->Read(std::move(read));
 }
 
 // AUTH-046: a read that took a while may show what its asker has lost the right to see.
-Done EtcdServer::UnlessAuthChanges(Done done) {
-  return [this, revision = auth_->revision(), done = std::move(done)](absl::Status status,
-                                                                      base::Reply reply) mutable {
-    if (status.ok() && auth_->revision() != revision) {
+Done Reads::UnlessAuthChanges(Done done) const {
+  return [this, revision = parts_.auth->revision(), done = std::move(done)](
+             absl::Status status, base::Reply reply) mutable {
+    if (status.ok() && parts_.auth->revision() != revision) {
       return done(ApiError(ErrorId::kAuthOldRevision), {});
     }
     done(std::move(status), std::move(reply));

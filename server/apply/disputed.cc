@@ -1,0 +1,81 @@
+#include "server/apply/disputed.h"
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "proto/rpc.pb.h"
+#include "server/apply/auth_requests.h"
+#include "server/membership/etcd_release.h"
+
+namespace etcdd::apply {
+namespace {
+
+// Go sorts so many elements stably.
+constexpr size_t kStablySortedMax = 12;
+
+// AUTH-016: etcd replaces the type only of the first range from a key.
+absl::Status CheckGrant(membership::Version level, std::string_view body,
+                        const auth::AuthStore& auth) {
+  etcdserverpb::AuthRoleGrantPermissionRequest request;
+  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) return absl::OkStatus();
+  const auto held = auth.RoleGet(request.name());
+  if (!held.ok() || (level <= membership::kEtcd36 && held->size() <= kStablySortedMax)) {
+    return absl::OkStatus();
+  }
+  const authpb::Permission& wanted = request.perm();
+  int from_key = 0;
+  bool changes_type = false;
+  for (const authpb::Permission& one : *held) {
+    if (one.key() != wanted.key()) continue;
+    ++from_key;
+    changes_type |= one.range_end() == wanted.range_end() && one.permtype() != wanted.permtype();
+  }
+  if (from_key < 2 || !changes_type) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("etcdserver: role \"", absl::CHexEscape(request.name()),
+                   "\" has several ranges from key \"", absl::CHexEscape(wanted.key()),
+                   "\", and members of etcd in this cluster may keep the previous type: revoke the "
+                   "permission, then grant it"));
+}
+
+// etcd never permits an inverted range that etcdd denies, so only permitted ones count.
+bool HasPermittedInvertedRange(const etcdserverpb::TxnRequest& request, const auth::AuthInfo& who,
+                               auth::AuthStore& auth) {
+  const auto is_one = [&](const auto& range, auth::Access access) {
+    const std::string& end = range.range_end();
+    return !end.empty() && end != mvcc::kToTheEnd && end < range.key() &&
+           auth.CheckPermission(who, access, {range.key(), end}).ok();
+  };
+  for (const auto& compare : request.compare()) {
+    if (is_one(compare, auth::Access::kRead)) return true;
+  }
+  for (const auto* ops : {&request.success(), &request.failure()}) {
+    for (const etcdserverpb::RequestOp& op : *ops) {
+      if (is_one(op.request_range(), auth::Access::kRead) ||
+          is_one(op.request_delete_range(), auth::Access::kWrite) ||
+          (op.has_request_txn() && HasPermittedInvertedRange(op.request_txn(), who, auth))) {
+        return true;
+      }
+    }
+  }
+  return false;
+}
+
+}  // namespace
+
+absl::Status CheckUndisputed(membership::Version level, RequestKind kind, std::string_view body,
+                             const auth::AuthInfo& who, auth::AuthStore& auth) {
+  if (kind == ToRequestKind(AuthRequestKind::kRoleGrantPermission) && auth.CheckAdmin(who).ok()) {
+    return CheckGrant(level, body, auth);
+  }
+  if (kind != RequestKind::kTxn || auth.MayEverything(who)) return absl::OkStatus();
+  etcdserverpb::TxnRequest request;
+  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())) ||
+      !HasPermittedInvertedRange(request, who, auth)) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(
+      "etcdserver: a range of this transaction ends before its key, and members of etcd in this "
+      "cluster may deny it: leave the range out");
+}
+
+}  // namespace etcdd::apply

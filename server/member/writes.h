@@ -1,0 +1,59 @@
+#pragma once
+
+// Clients' changes of keys, on their way to the log. A committed entry must be applied, so a write
+// that would not fit in memory or in the quota is refused here, before it is proposed.
+//
+// Confined to the server strand.
+
+#include <cstdint>
+#include <functional>
+#include <string_view>
+#include <utility>
+
+#include "absl/functional/function_ref.h"
+#include "server/apply/access.h"
+#include "server/member/index_guard.h"
+#include "server/member/member_core.h"
+#include "server/member/reads.h"
+#include "server/member/versions.h"
+#include "server/memory/memory_budget.h"
+
+namespace etcdd::server {
+
+class Writes {
+ public:
+  // Borrowed, outliving this.
+  struct Parts {
+    const mvcc::Store* store = nullptr;
+    auth::AuthStore* auth = nullptr;
+    const lease::Lessor* lessor = nullptr;
+    IndexGuard* index_guard = nullptr;
+    const MemoryBudget* memory = nullptr;
+    const Reads* reads = nullptr;
+    const Versions* versions = nullptr;
+    MemberCore* member = nullptr;
+    std::function<uint64_t()> process_bytes;  // null: not known
+  };
+  // A deletion of up to `small_deletion_keys` always fits.
+  Writes(Parts parts, int64_t small_deletion_keys)
+      : parts_(std::move(parts)), small_deletion_keys_(small_deletion_keys) {}
+
+  // `body` is the serialized request; it must stay valid until these return. While authentication
+  // is on, kNobody is refused.
+  ProposalId Put(const apply::PutView& put, std::string_view body, Done done,
+                 const auth::AuthInfo& who = auth::kNobody);
+  ProposalId DeleteRange(std::string_view body, Done done,
+                         const auth::AuthInfo& who = auth::kNobody);
+  ProposalId Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
+                 const auth::AuthInfo& who = auth::kNobody);
+
+ private:
+  absl::Status CheckDeletion(int64_t keys) const;
+  using MayDo = absl::FunctionRef<absl::Status(const apply::Access&)>;
+  absl::Status DenialOr(absl::Status otherwise, const auth::AuthInfo& who, MayDo may) const;
+
+  const Parts parts_;
+  const int64_t small_deletion_keys_;
+};
+
+}  // namespace etcdd::server

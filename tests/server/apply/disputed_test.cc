@@ -1,0 +1,85 @@
+// Requests that members of etcd may decide otherwise, and their harmless neighbours.
+
+#include "server/apply/disputed.h"
+
+#include "proto/rpc.pb.h"
+#include "server/apply/auth_requests.h"
+#include "server/membership/etcd_release.h"
+#include "tests/server/auth/auth_fixture.h"
+
+namespace etcdd::apply {
+namespace {
+
+using authpb::Permission;
+
+class DisputedTest : public auth::AuthFixture {
+ protected:
+  void SetUp() override {
+    EnableWithRoot();
+    ASSERT_TRUE(UserAdd("u").ok() && RoleAdd("r").ok() && GrantRole("u", "r").ok());
+    ASSERT_TRUE(Grant("r", {"m", "p"}).ok());
+  }
+  bool Disputed(RequestKind kind, const google::protobuf::Message& request, const char* user) {
+    return absl::IsFailedPrecondition(
+        CheckUndisputed(level_, kind, request.SerializeAsString(), As(user), store_));
+  }
+  bool GrantIsDisputed(const char* end, Permission::Type type, const char* user = "root") {
+    etcdserverpb::AuthRoleGrantPermissionRequest request;
+    request.set_name("r");
+    request.mutable_perm()->set_key("m");
+    request.mutable_perm()->set_range_end(end);
+    request.mutable_perm()->set_permtype(type);
+    return Disputed(ToRequestKind(AuthRequestKind::kRoleGrantPermission), request, user);
+  }
+  // Of a compare, a read and a nested deletion with this range.
+  int DisputedTxns(const char* key, const std::string& end, const char* user = "u") {
+    etcdserverpb::TxnRequest txns[3];
+    const auto fill = [&](auto* range) {
+      range->set_key(key);
+      range->set_range_end(end);
+    };
+    fill(txns[0].add_compare());
+    fill(txns[1].add_success()->mutable_request_range());
+    fill(txns[2]
+             .add_failure()
+             ->mutable_request_txn()
+             ->add_success()
+             ->mutable_request_delete_range());
+    int count = 0;
+    for (const auto& txn : txns) count += Disputed(RequestKind::kTxn, txn, user) ? 1 : 0;
+    return count;
+  }
+
+  membership::Version level_ = membership::kOwnLevel;
+};
+
+TEST_F(DisputedTest, ANewTypeForOneOfSeveralRangesFromAKey) {
+  EXPECT_FALSE(GrantIsDisputed("p", Permission::READ));
+  ASSERT_TRUE(Grant("r", {"m"}).ok());
+  EXPECT_TRUE(GrantIsDisputed("p", Permission::READ));
+  EXPECT_FALSE(GrantIsDisputed("p", Permission::READWRITE));
+  EXPECT_FALSE(GrantIsDisputed("q", Permission::READ));
+  EXPECT_FALSE(GrantIsDisputed("p", Permission::READ, "u")) << "only admins learn about roles";
+}
+
+TEST_F(DisputedTest, BesideOlderReleasesOnlyInRolesWithOverTwelvePermissions) {
+  level_ = membership::kEtcd36;
+  ASSERT_TRUE(Grant("r", {"m"}).ok());
+  for (int i = 0; i < 10; ++i) ASSERT_TRUE(Grant("r", {std::to_string(i)}).ok());
+  EXPECT_FALSE(GrantIsDisputed("p", Permission::READ));
+  ASSERT_TRUE(Grant("r", {"a"}).ok());
+  EXPECT_TRUE(GrantIsDisputed("p", Permission::READ));
+}
+
+TEST_F(DisputedTest, AnInvertedRangeThatOnlyEtcdMayDeny) {
+  EXPECT_EQ(DisputedTxns("n", "a"), 3);
+  EXPECT_EQ(DisputedTxns("n", "a", "root"), 0);
+  EXPECT_EQ(DisputedTxns("z", "a"), 0);
+  ASSERT_TRUE(Grant("r", {"n", mvcc::kToTheEnd}).ok());
+  for (const std::string& end : {std::string(), std::string("n"), std::string(1, '\0')}) {
+    EXPECT_EQ(DisputedTxns("n", end), 0);
+  }
+}
+
+}  // namespace
+}  // namespace etcdd::apply

@@ -126,15 +126,17 @@ class Member:
     def wait_for_log(self, message, seconds=PATIENCE_SECONDS):
         """Waits for a log line with this message and returns it; fails if the process ends."""
         deadline = time.monotonic() + seconds
+        size = 0
         while time.monotonic() < deadline:
             ended = self.process.poll() is not None
-            for line in self.log():
+            previous, size = size, os.path.getsize(self.log_path)
+            for line in self.log() if size != previous else ():
                 if line.get("msg") == message:
                     return line
             if ended:
                 raise AssertionError(f"exit {self.process.returncode} before {message!r}:\n"
                                      + self.log_text())
-            time.sleep(0.005)
+            time.sleep(0.01)
         raise AssertionError(f"no {message!r} within {seconds} s:\n" + self.log_text())
 
     def alive(self):

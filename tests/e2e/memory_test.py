@@ -140,7 +140,8 @@ class MemoryTest(ClusterTest):
             except OSError:  # version 1 refuses what cannot be done at once
                 return False
 
-        for limit in (400 * MIB, 300 * MIB, 200 * MIB):
+        # A member keeps only an eighth of its limit free, so no step may be larger.
+        for limit in (int(512 * 0.92 ** step) * MIB for step in range(1, 12)):
             self.until("a lower limit", lambda limit=limit: lower(limit))
             self.until("a new division", lambda limit=limit: json.loads(
                 fetch(self.running.port, "/debug/vars")[2])["memory"]["limit"] == limit)

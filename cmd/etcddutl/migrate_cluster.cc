@@ -124,12 +124,12 @@ absl::StatusOr<Hash> AskHash(Questioner& ask, const membership::Member& member, 
               object.value("compact_revision", int64_t{0})};
 }
 
-// At the newest revision that all have, as far as they answer.
+// At the highest revision of any member: at a lower one, a skipped write would not show.
 void CompareHashes(Questioner& ask, ClusterFacts* cluster) {
   int64_t common = 0;
   for (const MemberFacts& one : cluster->members) {
     const auto now = AskHash(ask, one.member, 0);
-    if (now.ok()) common = common == 0 ? now->revision : std::min(common, now->revision);
+    if (now.ok()) common = std::max(common, now->revision);
   }
   cluster->revision = common;
   const absl::Duration until = ask.now() + kCatchUpTimeout;
@@ -156,9 +156,16 @@ std::string AskHealth(Questioner& ask, const membership::Member& member) {
   return reply->body;
 }
 
-absl::StatusOr<ClusterFacts> LookAt(Questioner& ask, const std::vector<std::string>& urls) {
-  ETCDD_ASSIGN_OR_RETURN(const PeerReply listed, ask.Ask(urls, Get("/members"), kAnswerTimeout));
-  ETCDD_ASSIGN_OR_RETURN(const auto members, membership::MembersFromJson(listed.body));
+// `changed`: the id of a member that is expected to run etcdd, or 0.
+absl::StatusOr<ClusterFacts> LookAt(Questioner& ask, const std::vector<std::string>& urls,
+                                    uint64_t changed = 0) {
+  const auto listed = ask.Ask(urls, Get("/members"), kAnswerTimeout);
+  if (!listed.ok()) {
+    return absl::UnavailableError(absl::StrCat(
+        "cannot list the members: ", absl::StripAsciiWhitespace(listed.status().message()),
+        ". --peer-urls must name a running member, as in http://host:2380"));
+  }
+  ETCDD_ASSIGN_OR_RETURN(const auto members, membership::MembersFromJson(listed->body));
   ClusterFacts cluster;
   for (const membership::Member& member : members) {
     MemberFacts facts;
@@ -170,11 +177,14 @@ absl::StatusOr<ClusterFacts> LookAt(Questioner& ask, const std::vector<std::stri
   }
   const auto downgrade = ask.Ask(urls, Get("/downgrade/enabled"), kAnswerTimeout);
   cluster.downgrade = downgrade.ok() && downgrade->body == "true";
-  // A hash reads the whole store: members are spared it while one of them is away.
-  const bool all_answer =
-      std::all_of(cluster.members.begin(), cluster.members.end(),
-                  [](const MemberFacts& one) { return one.version.has_value(); });
-  if (all_answer) CompareHashes(ask, &cluster);
+  // A hash reads the whole store, so it is the last check.
+  const auto is_ready = [changed](const MemberFacts& one) {
+    return one.version.has_value() && one.health.empty() &&
+           (one.member.id != changed || one.version->is_etcdd);
+  };
+  if (std::all_of(cluster.members.begin(), cluster.members.end(), is_ready)) {
+    CompareHashes(ask, &cluster);
+  }
   return cluster;
 }
 
@@ -195,6 +205,7 @@ absl::StatusOr<DiskFacts> LookAtDisk(const std::string& data_dir) {
 }
 
 void Print(const ClusterFacts& cluster) {
+  std::printf("%-16s %-20s %-12s %s\n", "NAME", "ID", "HASH", "PROGRAM");
   for (const auto& [member, version, hash, health, compact_revision] : cluster.members) {
     std::string runs = "does not answer";
     if (version.has_value()) {
@@ -204,6 +215,7 @@ void Print(const ClusterFacts& cluster) {
                 hash.has_value() ? absl::StrCat(*hash).c_str() : "-", runs.c_str(),
                 member.is_learner ? ", learner" : "");
   }
+  std::fflush(stdout);
 }
 
 // Only the leader does it, and who that is they do not say here.
@@ -256,7 +268,7 @@ absl::StatusOr<ClusterFacts> ChangeAll(Questioner& ask, const ClusterFacts& clus
     urls.insert(urls.end(), one.member.peer_urls.begin(), one.member.peer_urls.end());
   }
   MigrationSteps steps;
-  steps.look = [&] { return LookAt(ask, urls); };
+  steps.look = [&](uint64_t changed) { return LookAt(ask, urls, changed); };
   steps.change = [&](const membership::Member& member) {
     absl::Status ran = RunCommand(flags.run, member);
     ask.Pause();  // the loop's clock and connections catch up
@@ -284,7 +296,7 @@ absl::Status Run(const MigrationFlags& flags) {
   }
   const NextStep next = PlanNextStep(cluster);
   if (!next.may_go_on) return absl::FailedPreconditionError(next.text);
-  if (!flags.finish) {
+  if (!flags.finish || next.is_done) {
     std::printf("%s.\n", next.text.c_str());
     return absl::OkStatus();
   }
@@ -314,10 +326,11 @@ void AddMigrateCluster(CLI::App& app, std::function<absl::Status()>& run) {
       .add_option("--run", flags->run,
                   "Shell command that restarts the member $MEMBER_NAME ($MEMBER_PEER_URL) as "
                   "etcdd. Without it, the next step is only printed")
+      ->check([](const std::string& text) { return text.empty() ? "the command is empty" : ""; })
       ->excludes("--data-dir");
   command
       .add_option("--step-timeout", flags->step_timeout_seconds,
-                  "With --run: seconds to wait for a restarted member")
+                  "With --run: seconds to wait for a member after the command has ended")
       ->check(CLI::Range(1, 86400))
       ->capture_default_str();
   command.add_option("--cert", flags->tls.cert_file, "Certificate to show to members");

@@ -43,13 +43,17 @@ std::optional<NextStep> FindDoubt(const ClusterFacts& cluster) {
     }
     common = *release;
     if (first == nullptr) first = &one;
-    if (!one.health.empty()) return Wait(absl::StrCat(name, " is not healthy: ", one.health));
+    if (!one.health.empty()) {
+      return Wait(absl::StrCat(name, " is not healthy: ", one.health,
+                               ". Check `etcdctl alarm list` and its log, then ask again"));
+    }
   }
   for (const MemberFacts& one : cluster.members) {
     const std::string name = NameOf(one.member);
     if (!one.hash.has_value()) {
       return Wait(absl::StrCat(name, " has not come to revision ", cluster.revision,
-                               " yet. Wait, and ask again"));
+                               " yet. Ask again; if it stays behind, it has skipped a write: "
+                               "remove it and add it anew"));
     }
     if (one.compact_revision != first->compact_revision) {
       return Wait("a compaction came between the hashes of two members. Ask again");
@@ -94,7 +98,9 @@ NextStep PlanNextStep(const ClusterFacts& cluster) {
   }
   const membership::Version level =
       membership::ParseRelease(cluster.members.front().version->release)->level;
-  if (level == membership::kOwnLevel) return {true, false, "All members run etcdd. It is done"};
+  if (level == membership::kOwnLevel) {
+    return {.may_go_on = true, .text = "All members run etcdd. It is done", .is_done = true};
+  }
   const std::string etcd = absl::StrCat("etcd ", membership::ShortText(level));
   return {true, true,
           absl::StrCat("All members run etcdd, and members of ", etcd,

@@ -44,6 +44,7 @@ struct NextStep {
   std::string finish_warning = "";  // what cannot be undone, where can_finish
   std::optional<membership::Member> to_change = std::nullopt;  // the next take-over
   bool may_pass = false;  // the doubt can end without the operator
+  bool is_done = false;
 };
 
 NextStep PlanNextStep(const ClusterFacts& cluster);

@@ -1,6 +1,7 @@
 #include "cmd/etcddutl/migration_run.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/status_macros.h"
@@ -14,21 +15,21 @@ bool RunsEtcdd(const MemberFacts& one) { return one.version.has_value() && one.v
 std::string ReasonToWait(const absl::StatusOr<ClusterFacts>& cluster,
                          const membership::Member& changed) {
   if (!cluster.ok()) return std::string(cluster.status().message());
-  const NextStep next = PlanNextStep(*cluster);
-  if (!next.may_go_on) return next.may_pass ? next.text : "";
   for (const MemberFacts& one : cluster->members) {
-    if (one.member.id == changed.id && !RunsEtcdd(one)) {
+    if (one.member.id == changed.id && one.version.has_value() && !one.version->is_etcdd) {
       return absl::StrCat(changed.name, " still runs etcd. Check the command of --run");
     }
   }
-  return "";
+  const NextStep next = PlanNextStep(*cluster);
+  return next.may_pass ? next.text : "";
 }
 
 absl::StatusOr<ClusterFacts> Await(const membership::Member& changed, const MigrationSteps& steps,
                                    absl::Duration timeout) {
   const absl::Duration until = steps.now() + timeout;
+  std::string reported;
   while (true) {
-    absl::StatusOr<ClusterFacts> cluster = steps.look();
+    absl::StatusOr<ClusterFacts> cluster = steps.look(changed.id);
     const std::string reason = ReasonToWait(cluster, changed);
     if (reason.empty()) return cluster;
     if (steps.now() >= until) {
@@ -36,6 +37,9 @@ absl::StatusOr<ClusterFacts> Await(const membership::Member& changed, const Migr
                                                       " did not end within ",
                                                       absl::FormatDuration(timeout), ": ", reason));
     }
+    // The advice after the first sentence applies only once the time is over.
+    const std::string fact = reason.substr(0, reason.find(". "));
+    if (std::exchange(reported, fact) != fact) steps.report("Waiting: " + fact);
     steps.pause();
   }
 }
@@ -49,6 +53,11 @@ absl::StatusOr<ClusterFacts> ChangeAllMembers(ClusterFacts cluster, const Migrat
     const auto done = std::count_if(cluster.members.begin(), cluster.members.end(), RunsEtcdd);
     if (next.may_go_on && done == std::ssize(cluster.members)) return cluster;
     if (!next.to_change.has_value()) return absl::FailedPreconditionError(next.text);
+    if (cluster.members.size() < 3) {
+      return absl::FailedPreconditionError(
+          "a cluster of fewer than three members does not serve while one restarts. Add a member, "
+          "or change them without --run");
+    }
     steps.report(absl::StrCat("All members are healthy and equal at revision ", cluster.revision,
                               ". Changing ", next.to_change->name, " (", done + 1, " of ",
                               cluster.members.size(), ")"));

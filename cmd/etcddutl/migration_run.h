@@ -13,7 +13,8 @@
 namespace etcdd::utl {
 
 struct MigrationSteps {
-  std::function<absl::StatusOr<ClusterFacts>()> look;
+  // May leave out the hashes until the member with this id runs etcdd.
+  std::function<absl::StatusOr<ClusterFacts>(uint64_t changed)> look;
   // Restarts the member as etcdd. It need not serve yet when this returns.
   std::function<absl::Status(const membership::Member&)> change;
   std::function<void(const std::string&)> report;

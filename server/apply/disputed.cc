@@ -4,36 +4,30 @@
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/auth_requests.h"
-#include "server/membership/etcd_release.h"
 
 namespace etcdd::apply {
 namespace {
 
-// Go sorts so many elements stably.
-constexpr size_t kStablySortedMax = 12;
-
-// AUTH-016: etcd replaces the type only of the first range from a key.
-absl::Status CheckGrant(membership::Version level, std::string_view body,
-                        const auth::AuthStore& auth) {
+// AUTH-016: etcd replaces only the first range from a key, in an order that etcdd cannot predict.
+// Otherwise it adds a duplicate. That matters also with the same type: it survives a later grant.
+absl::Status CheckGrant(std::string_view body, const auth::AuthStore& auth) {
   etcdserverpb::AuthRoleGrantPermissionRequest request;
   if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) return absl::OkStatus();
   const auto held = auth.RoleGet(request.name());
-  if (!held.ok() || (level <= membership::kEtcd36 && held->size() <= kStablySortedMax)) {
-    return absl::OkStatus();
-  }
+  if (!held.ok()) return absl::OkStatus();
   const authpb::Permission& wanted = request.perm();
   int from_key = 0;
-  bool changes_type = false;
+  bool is_held = false;
   for (const authpb::Permission& one : *held) {
     if (one.key() != wanted.key()) continue;
     ++from_key;
-    changes_type |= one.range_end() == wanted.range_end() && one.permtype() != wanted.permtype();
+    is_held |= one.range_end() == wanted.range_end();
   }
-  if (from_key < 2 || !changes_type) return absl::OkStatus();
+  if (from_key < 2 || !is_held) return absl::OkStatus();
   return absl::FailedPreconditionError(
       absl::StrCat("etcdserver: role \"", absl::CHexEscape(request.name()),
                    "\" has several ranges from key \"", absl::CHexEscape(wanted.key()),
-                   "\", and members of etcd in this cluster may keep the previous type: revoke the "
+                   "\", and members of etcd in this cluster may keep this one twice: revoke the "
                    "permission, then grant it"));
 }
 
@@ -62,10 +56,10 @@ bool HasPermittedInvertedRange(const etcdserverpb::TxnRequest& request, const au
 
 }  // namespace
 
-absl::Status CheckUndisputed(membership::Version level, RequestKind kind, std::string_view body,
-                             const auth::AuthInfo& who, auth::AuthStore& auth) {
+absl::Status CheckUndisputed(RequestKind kind, std::string_view body, const auth::AuthInfo& who,
+                             auth::AuthStore& auth) {
   if (kind == ToRequestKind(AuthRequestKind::kRoleGrantPermission) && auth.CheckAdmin(who).ok()) {
-    return CheckGrant(level, body, auth);
+    return CheckGrant(body, auth);
   }
   if (kind != RequestKind::kTxn || auth.MayEverything(who)) return absl::OkStatus();
   etcdserverpb::TxnRequest request;

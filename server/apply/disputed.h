@@ -11,13 +11,12 @@
 #include "absl/status/status.h"
 #include "server/apply/wire.h"
 #include "server/auth/auth_store.h"
-#include "server/membership/cluster_version.h"
 
 namespace etcdd::apply {
 
-// FailedPrecondition, with advice for the client, if members at `level` can disagree about the
+// FailedPrecondition, with advice for the client, if members can disagree about the
 // request. `auth` is the state before it. OK also for a request that all members would refuse.
-absl::Status CheckUndisputed(membership::Version level, RequestKind kind, std::string_view body,
-                             const auth::AuthInfo& who, auth::AuthStore& auth);
+absl::Status CheckUndisputed(RequestKind kind, std::string_view body, const auth::AuthInfo& who,
+                             auth::AuthStore& auth);
 
 }  // namespace etcdd::apply

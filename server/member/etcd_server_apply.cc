@@ -46,10 +46,9 @@ void ForeseeKeys(absl::Span<const raft::Entry> entries, const mvcc::Store& store
   store.Foresee({keys, count}, mvcc::Store::Access::kChange);
 }
 
-void WarnIfDisputed(const apply::InternalRequest& request, membership::Version level,
-                    auth::AuthStore& auth) {
+void WarnIfDisputed(const apply::InternalRequest& request, auth::AuthStore& auth) {
   const auth::AuthInfo who{std::string(request.username), request.auth_revision};
-  const absl::Status agreed = apply::CheckUndisputed(level, request.kind, request.body, who, auth);
+  const absl::Status agreed = apply::CheckUndisputed(request.kind, request.body, who, auth);
   if (agreed.ok()) return;
   ETCDD_LOG(kWarn, "members of etcd may apply a request differently",
             {{"user-name", who.username}, base::LogField(agreed)});
@@ -150,7 +149,7 @@ void EtcdServer::ApplyEntry(const raft::Entry& entry) {
     ETCDD_LOG(kError, "skipped a log entry that is no request", {{"index", entry.index}});
     return;
   }
-  if (versions_->beside_etcd()) WarnIfDisputed(*request, versions_->level(), *auth_);
+  if (versions_->beside_etcd()) WarnIfDisputed(*request, *auth_);
   const bool awaited = waiter_.Contains(request->id);
   apply::ApplyResult result =
       applier_->Apply(*request, {entry.index, entry.term, awaited}, *batch_);

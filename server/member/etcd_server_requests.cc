@@ -62,7 +62,7 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
   }
   if (who.unknown_token) return refuse(ErrorId::kInvalidAuthToken);
   if (versions_->beside_etcd()) {
-    absl::Status agreed = apply::CheckUndisputed(versions_->level(), kind, body, who, *auth_);
+    absl::Status agreed = apply::CheckUndisputed(kind, body, who, *auth_);
     if (!agreed.ok()) {
       done(std::move(agreed), {});
       return 0;

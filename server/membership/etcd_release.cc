@@ -78,7 +78,7 @@ absl::StatusOr<Release> ParseRelease(std::string_view text) {
   return absl::FailedPreconditionError(
       absl::StrCat("etcd ", name,
                    " decides some requests otherwise than later releases, and the members' data "
-                   "would part: first upgrade it to ",
+                   "would differ: first upgrade it to ",
                    ShortText(newest->level), ".", newest->patch_min,
                    newest->patch_max == kAnyPatch ? " or later" : ""));
 }

@@ -30,7 +30,7 @@ class MigrationRunTest : public ::testing::Test {
   // A changed member is away for three seconds; then `spoil` may alter it. Returns the error.
   std::string Migrate(const std::function<void(MemberFacts&)>& spoil = [](MemberFacts&) {}) {
     MigrationSteps steps;
-    steps.look = [&] { return facts_; };
+    steps.look = [&](uint64_t) { return facts_; };
     steps.change = [&](const membership::Member& member) {
       changes_.emplace_back(member.id, seconds_);
       facts_.members[member.id].version.reset();
@@ -65,6 +65,12 @@ TEST_F(MigrationRunTest, DoesNotBeginWithADoubtOrALearner) {
   EXPECT_THAT(Migrate(), HasSubstr("member promote"));
   facts_.members[1].health = "ALARM NOSPACE";
   EXPECT_THAT(Migrate(), HasSubstr("m1 is not healthy"));
+  EXPECT_THAT(changes_, IsEmpty());
+}
+
+TEST_F(MigrationRunTest, NeverTakesTheMajorityAway) {
+  facts_.members.pop_back();
+  EXPECT_THAT(Migrate(), HasSubstr("fewer than three"));
   EXPECT_THAT(changes_, IsEmpty());
 }
 

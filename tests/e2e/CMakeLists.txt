@@ -65,7 +65,9 @@ if(TARGET etcdd AND ETCDD_E2E_PYTHON)
   etcdd_e2e_test(NAME rolling_upgrade_test TIMEOUT 300)
   etcdd_e2e_test(NAME damage_matrix_test TIMEOUT 300)
   etcdd_e2e_test(NAME salvage_test TIMEOUT 200)
+  etcdd_e2e_test(NAME migrate_cluster_test TIMEOUT 120)
   set_property(TEST e2e_backup_test e2e_released_test e2e_damage_matrix_test
+               e2e_migrate_cluster_test
                e2e_salvage_test e2e_mixed_cluster_test e2e_rolling_upgrade_test APPEND PROPERTY
                ENVIRONMENT "ETCDDUTL_BINARY=$<TARGET_FILE:etcddutl>")
   etcdd_e2e_test(NAME front_door_test TIMEOUT 180)

@@ -144,7 +144,7 @@ class MixedClusterTest(MixedCase):
         for m in cluster.members:
             self.assertEqual(m.terminate(), 0)
             self.restart(m)
-        self.assertIn("It is done", self.next_step(cluster.members))
+        self.assertIn("It is done", self.next_step(cluster.members, "--finish"))
         self.finish(cluster, load)
 
     def named_by_the_tool(self, members):

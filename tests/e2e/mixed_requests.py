@@ -21,7 +21,7 @@ PASSWORD = "one"
 # Names, so that one word stands for a request in what a failed test prints.
 ROOT, NOBODY = "root", None
 _USERS = ["u0", "u1", "u2", "u3"]
-# etcd sorts more permissions of a role in another order (docs/compatibility.md).
+# etcd sorts more permissions of a role in another order, which RoleGet shows.
 _GRANTS_MAX = 12
 
 

@@ -152,6 +152,8 @@ class MixedRequestsTest(MixedCase):
             if "invalid auth token" in answer.text:
                 self.tokens.pop(request.who, None)
                 return
+            if "revoke the permission, then grant it" in answer.text:
+                return  # only etcdd refuses it (docs/compatibility.md)
             self.barrier()
         if request.name != "MoveLeader" and not any(word in answer.text for word in _LOCAL):
             self.ask_all(request, able)

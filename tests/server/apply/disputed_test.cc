@@ -4,7 +4,6 @@
 
 #include "proto/rpc.pb.h"
 #include "server/apply/auth_requests.h"
-#include "server/membership/etcd_release.h"
 #include "tests/server/auth/auth_fixture.h"
 
 namespace etcdd::apply {
@@ -21,7 +20,7 @@ class DisputedTest : public auth::AuthFixture {
   }
   bool Disputed(RequestKind kind, const google::protobuf::Message& request, const char* user) {
     return absl::IsFailedPrecondition(
-        CheckUndisputed(level_, kind, request.SerializeAsString(), As(user), store_));
+        CheckUndisputed(kind, request.SerializeAsString(), As(user), store_));
   }
   bool GrantIsDisputed(const char* end, Permission::Type type, const char* user = "root") {
     etcdserverpb::AuthRoleGrantPermissionRequest request;
@@ -49,26 +48,15 @@ class DisputedTest : public auth::AuthFixture {
     for (const auto& txn : txns) count += Disputed(RequestKind::kTxn, txn, user) ? 1 : 0;
     return count;
   }
-
-  membership::Version level_ = membership::kOwnLevel;
 };
 
-TEST_F(DisputedTest, ANewTypeForOneOfSeveralRangesFromAKey) {
+TEST_F(DisputedTest, ARepeatedGrantOfOneOfSeveralRangesFromAKey) {
   EXPECT_FALSE(GrantIsDisputed("p", Permission::READ));
   ASSERT_TRUE(Grant("r", {"m"}).ok());
   EXPECT_TRUE(GrantIsDisputed("p", Permission::READ));
-  EXPECT_FALSE(GrantIsDisputed("p", Permission::READWRITE));
+  EXPECT_TRUE(GrantIsDisputed("p", Permission::READWRITE));
   EXPECT_FALSE(GrantIsDisputed("q", Permission::READ));
   EXPECT_FALSE(GrantIsDisputed("p", Permission::READ, "u")) << "only admins learn about roles";
-}
-
-TEST_F(DisputedTest, BesideOlderReleasesOnlyInRolesWithOverTwelvePermissions) {
-  level_ = membership::kEtcd36;
-  ASSERT_TRUE(Grant("r", {"m"}).ok());
-  for (int i = 0; i < 10; ++i) ASSERT_TRUE(Grant("r", {std::to_string(i)}).ok());
-  EXPECT_FALSE(GrantIsDisputed("p", Permission::READ));
-  ASSERT_TRUE(Grant("r", {"a"}).ok());
-  EXPECT_TRUE(GrantIsDisputed("p", Permission::READ));
 }
 
 TEST_F(DisputedTest, AnInvertedRangeThatOnlyEtcdMayDeny) {

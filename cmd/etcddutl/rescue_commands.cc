@@ -13,6 +13,7 @@
 #include "server/backup/progress.h"
 #include "server/backup/salvage.h"
 #include "server/base/status_macros.h"
+#include "server/healing/damage_note.h"
 
 namespace etcdd::utl {
 namespace {
@@ -60,9 +61,13 @@ void PrintJson(const Json& reply) {
 
 absl::Status Check(const DirFlags& flags, const std::string& form) {
   ETCDD_RETURN_IF_ERROR(CheckForm(form));
-  ETCDD_ASSIGN_OR_RETURN(
-      const backup::DirReport report,
-      backup::CheckDir(ThisMachine({}), server::DataDir(flags.dir, flags.wal_dir)));
+  const server::DataDir dir(flags.dir, flags.wal_dir);
+  ETCDD_ASSIGN_OR_RETURN(backup::DirReport report, backup::CheckDir(ThisMachine({}), dir));
+  ETCDD_ASSIGN_OR_RETURN(const auto note, healing::ReadNote(*base::NewPosixFileSystem(), dir));
+  if (note.has_value()) {
+    report.findings.push_back(
+        {healing::NotePath(dir), "a repair has not ended; the member found: " + note->found, ""});
+  }
   const size_t damaged = report.findings.size();
   if (form == "json") {
     PrintJson({{"whole", damaged == 0},

@@ -56,6 +56,14 @@ class SalvageTest(ProcessesTest):
         self.assertEqual(self.keys(new), 190)
         self.assertEqual({path: os.stat(path).st_mtime_ns for path in self.files(m)}, before)
 
+    def test_an_unfinished_repair_is_not_whole(self):
+        m = self.killed()
+        with open(os.path.join(m.data_dir, "member", "etcdd.damaged"), "w") as note:
+            json.dump({"part": "storage", "found": "a wrong checksum"}, note)
+        checked = utl("check", m.data_dir)
+        self.assertEqual(checked.returncode, 1)
+        self.assertIn("a repair has not ended; the member found: a wrong checksum", checked.stdout)
+
     def files(self, m):
         return [os.path.join(folder, name) for folder, _, names in os.walk(m.data_dir)
                 for name in names]

@@ -122,7 +122,18 @@ class Client:
     def __init__(self, endpoint, timeout_seconds=20, metadata=None):
         self.metadata = metadata
         self.timeout_seconds = timeout_seconds
-        self.channel = grpc.insecure_channel(endpoint, options=_OPTIONS)
+        self._endpoint = endpoint
+        self._channels = []
+        self._connect()
+
+    def reconnect(self):
+        """A channel that was refused fails calls until its backoff ends. Running calls keep it."""
+        if self._channels:
+            self._connect()
+
+    def _connect(self):
+        self.channel = grpc.insecure_channel(self._endpoint, options=_OPTIONS)
+        self._channels.append(self.channel)
         for method in METHODS.values():
             setattr(self, method.name, self._stub(method))
 
@@ -136,7 +147,8 @@ class Client:
         return functools.partial(stub, metadata=self.metadata) if self.metadata else stub
 
     def close(self):
-        self.channel.close()
+        while self._channels:
+            self._channels.pop().close()
 
     def __enter__(self):
         return self

@@ -20,6 +20,8 @@ class MemberTest(unittest.TestCase):
     def client(self, of, **options):
         made = api.Client(of.endpoint, **options)
         self.addCleanup(made.close)
+        if isinstance(of, member.Member):
+            of.clients.append(made)
         return made
 
     def assert_code(self, code, text, call, *args, **fields):

@@ -26,7 +26,7 @@ class ChaosCase(case.ProcessesTest):
         return cluster, load
 
     def renew(self, m):
-        """A fresh connection: the old one may be waiting before it tries again."""
+        """A fresh client, also for a member that has none yet."""
         if m in self.clients:
             self.clients[m].close()
         self.clients[m] = self.client(m, timeout_seconds=10)

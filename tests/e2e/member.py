@@ -96,6 +96,8 @@ class Member:
         self.prefix = list(prefix)
         self.environment = {}  # more variables
         self.process = None
+        self.clients = []  # api.Client; they connect anew when a restarted member serves
+        self._served_by = None
         self.log_path = os.path.join(self.scratch, "log")
 
     # --- processes
@@ -132,12 +134,20 @@ class Member:
             previous, size = size, os.path.getsize(self.log_path)
             for line in self.log() if size != previous else ():
                 if line.get("msg") == message:
+                    if message == self.ready:
+                        self._reconnect_clients()
                     return line
             if ended:
                 raise AssertionError(f"exit {self.process.returncode} before {message!r}:\n"
                                      + self.log_text())
             time.sleep(0.01)
         raise AssertionError(f"no {message!r} within {seconds} s:\n" + self.log_text())
+
+    def _reconnect_clients(self):
+        previous, self._served_by = self._served_by, self.process
+        if previous not in (None, self.process):
+            for client in self.clients:
+                client.reconnect()
 
     def alive(self):
         return self.process is not None and self.process.poll() is None

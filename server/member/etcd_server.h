@@ -317,7 +317,7 @@ class EtcdServer final : public MemberCore,
   uint64_t applied_term_ = 0;
   raft::ConfState conf_state_;
   uint64_t others_know_up_to_ = 0;  // former members and their clients, at most
-  bool version_set_ = false;  // the cluster's, in the batch being applied
+  bool version_set_ = false;        // the cluster's, in the batch being applied
   // The batch being applied.
   std::unique_ptr<mvcc::Batch> batch_;
   struct Result {
@@ -325,9 +325,9 @@ class EtcdServer final : public MemberCore,
     apply::ApplyResult result;
   };
   std::vector<Result> results_;
-  absl::AnyInvocable<void()> decide_;  // what the next entry does; ended the batch
-  bool next_in_turns_ = false;         // the next entry is a LongChange; ended the batch
-  std::shared_ptr<LongChange> long_change_;  // a type that only its file knows
+  absl::AnyInvocable<void()> decide_;             // what the next entry does; ended the batch
+  bool next_in_turns_ = false;                    // the next entry is a LongChange; ended the batch
+  std::shared_ptr<LongChange> long_change_;       // a type that only its file knows
   std::optional<absl::Duration> deciding_since_;  // or making a long change
   bool kick_compaction_ = false;
   bool no_space_pending_ = false;

@@ -194,6 +194,23 @@ class DiskFaultsTest(case.ProcessesTest):
             return result
         self.try_all(trial)
 
+    def test_a_member_replaces_a_log_that_it_cannot_read(self):
+        cluster = self.cluster(3)
+        m = cluster.members[0]
+        disk = FaultyDisk(m)
+        cluster.start()
+        writer = Writer()
+        client = self.client(m)
+        writer.write(client, 10)
+        old_id = client.status().header.member_id
+        m.terminate()
+        disk.launch(Fault(faulty_disk.ERROR, "read ./data/member/wal/N-N.wal", 1))
+        m.wait_for_log(m.ready)
+        self.assertRegex(m.log_text(), "the log is damaged.*Input/output error")
+        self.until("its vote", lambda: not client.status().isLearner)
+        self.assertNotEqual(client.status().header.member_id, old_id)
+        writer.check(client)
+
     def test_the_disk_loses_what_was_not_synced(self):
         """Otherwise the other tests would prove nothing."""
         fault = Fault(faulty_disk.POWER, "write ./data/member/wal/N-N.wal", 15)

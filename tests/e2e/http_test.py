@@ -63,11 +63,12 @@ class HttpTest(MemberTest):
         requests = 1000
         m = self.member().start()
         with socket.create_connection(("127.0.0.1", m.port), member.PATIENCE_SECONDS) as lazy:
-            lazy.sendall(b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n" * requests)
+            lazy.sendall(b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n" * (requests - 1) +
+                         b"POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 14\r\n\r\n"
+                         b'{"key":"aw=="}')
             time.sleep(0.5)
-            began = time.monotonic()
             page = fetch(m.port, "/metrics")[2]
-            self.assertLess(time.monotonic() - began, 2)
+            self.assertEqual(metric(page, "etcd_mvcc_put_total"), 0)
             self.assertLess(metric(page, "process_resident_memory_bytes"), 100 << 20)
             # All of them are answered once the client reads.
             answers, tail = 0, b""
@@ -76,6 +77,7 @@ class HttpTest(MemberTest):
                 self.assertTrue(piece, "closed too early")
                 answers += (tail + piece).count(STATUS_LINE)
                 tail = (tail + piece)[-len(STATUS_LINE) + 1:]
+        self.assertEqual(metric(fetch(m.port, "/metrics")[2], "etcd_mvcc_put_total"), 1)
 
     def test_metrics_port_in_use(self):
         first = self.member().start()

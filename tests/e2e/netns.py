@@ -17,6 +17,13 @@ def _run(*words):
     subprocess.run(words, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
 
 
+def _free_subnet():
+    """A part of the range for tests of networks (RFC 2544) that no other test uses."""
+    routes = subprocess.check_output(["ip", "route"], text=True)
+    subnets = (f"198.18.{number}" for number in range(256))
+    return random.SystemRandom().choice([one for one in subnets if f"{one}." not in routes])
+
+
 def usable():
     """None, or why there can be no such network here."""
     if os.geteuid() != 0:
@@ -39,8 +46,7 @@ class Network:
 
     def __init__(self, size):
         self.name = f"ed{os.getpid() % 100_000}x{next(_serial)}"
-        # 198.18.0.0/15 is set aside for tests of networks (RFC 2544).
-        self.net = f"198.18.{random.SystemRandom().randrange(256)}"
+        self.net = _free_subnet()
         self.spaces = []
         self.hosts = [f"{self.net}.{10 + i}" for i in range(size)]
         try:

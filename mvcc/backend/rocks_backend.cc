@@ -338,9 +338,6 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& dir
   auto backend = std::make_unique<RocksBackend>(
       std::unique_ptr<rocksdb::DB>(db), families, db_options.write_buffer_manager,
       family_options.cache, std::move(listener), keeps_tables);
-  // Compaction yields to everything; flushes do not, since writes would have to wait for them.
-  (void)env->LowerThreadPoolCPUPriority(rocksdb::Env::LOW, rocksdb::CpuPriority::kLow);
-  env->LowerThreadPoolIOPriority(rocksdb::Env::LOW);
   ETCDD_RETURN_IF_ERROR(CheckBlobFiles(db, families));
   ETCDD_RETURN_IF_ERROR(CheckFormat(db, families, directory));
   if (!exists) ETCDD_RETURN_IF_ERROR(SyncParent(env, directory));

@@ -1,5 +1,8 @@
 #include "mvcc/backend/rocks_options.h"
 
+#include <sys/resource.h>
+#include <unistd.h>
+
 #include <cstdarg>
 #include <cstdio>
 #include <string_view>
@@ -29,7 +32,9 @@ uint32_t Extend(uint32_t seed, const char* data, size_t size) {
 namespace etcdd::mvcc {
 namespace {
 
-constexpr int kBackgroundThreads = 2;
+// One flushes, one compacts. The third keeps level 0 small during a long compaction.
+constexpr int kBackgroundThreads = 3;
+constexpr int kCompactionNice = 5;
 constexpr int kOpenFilesMax = 512;
 constexpr int kMemtablesMax = 4;
 // Memory grows in steps of this, so that a nearly empty store is small.
@@ -37,7 +42,6 @@ constexpr uint64_t kArenaBlockBytes = 64ull << 10;
 // Files are handed to the disk in steps while they are written, not all at the end.
 constexpr uint64_t kSyncStepBytes = 1ull << 20;
 constexpr size_t kLogLineBytesMax = 1024;
-constexpr uint64_t kBlobReadaheadBytes = 512ull << 10;
 // A part of the cache must have room for the index of a large file.
 constexpr int kCachePartsLog2 = 3;
 
@@ -51,6 +55,16 @@ class MembersLog final : public rocksdb::Logger {
     char text[kLogLineBytesMax];
     std::vsnprintf(text, sizeof(text), format, arguments);
     ETCDD_LOG(kDebug, "warning from RocksDB", {{"text", std::string_view(text)}});
+  }
+};
+
+// RocksDB itself offers only nice 19 and the idle class of I/O. Both starve compactions on a busy
+// machine, and then writes stall.
+class LowerCompactionPriority final : public rocksdb::EventListener {
+ public:
+  // Called on the thread that compacts. If the kernel refuses, the thread keeps its priority.
+  void OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& /*job*/) override {
+    (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), kCompactionNice);
   }
 };
 
@@ -82,6 +96,7 @@ rocksdb::DBOptions MakeDbOptions(const BackendMemory& ours,
   options.stats_persist_period_sec = 0;
   options.skip_stats_update_on_db_open = true;
   options.listeners.push_back(std::move(listener));
+  options.listeners.push_back(std::make_shared<LowerCompactionPriority>());
   return options;
 }
 
@@ -106,7 +121,6 @@ FamilyOptions MakeFamilyOptions(const BackendMemory& ours) {
   key.enable_blob_files = true;
   key.min_blob_size = kBlobBytesMin;
   key.blob_compression_type = rocksdb::kLZ4Compression;
-  key.blob_compaction_readahead_size = kBlobReadaheadBytes;
   // Each compaction of the other family writes the whole index again, and only a start reads it.
   options.level0_file_num_compaction_trigger = 24;
   options.level0_slowdown_writes_trigger = 128;

@@ -18,8 +18,8 @@ import time
 from limited_server import MIB, LimitedServer, disk_bytes
 
 _ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-_STEPS = ["load", "get", "page", "put", "compact", "backup", "restart", "join", "together",
-          "verify"]
+_STEPS = ["load", "get", "page", "put", "compact", "defrag", "backup", "restart", "join",
+          "together", "verify"]
 _START_TIMEOUT_S = 600
 _CALL_TIMEOUT_S = 900
 _REMOVE_TIMEOUT_S = 300
@@ -151,6 +151,13 @@ class Life:
         self.note_memory("compact")
         self.note("disk after compaction, MiB", disk_bytes(self.server.data) / MIB)
 
+    def defrag(self):
+        """etcdctl defrag."""
+        began = time.monotonic()
+        self.etcdctl("defrag")
+        self.note("defrag, s", time.monotonic() - began)
+        self.note_memory("defrag")
+
     def backup(self):
         """etcdctl snapshot save."""
         path = os.path.join(self.directory, "backup.db")
@@ -230,7 +237,8 @@ class Life:
         seconds = ["--seconds", 3600, "--warmup", 0]
         loads = {
             "get": ["--op", "range", "--outstanding", 16],
-            "put": ["--op", "put", "--outstanding", 16, "--journal", self.journal],
+            # More writers fill the disk before the joining member has its image.
+            "put": ["--op", "put", "--outstanding", 2, "--journal", self.journal],
             "page": ["--op", "page", "--page-keys", self.args.page_keys, "--outstanding", 1]}
         clock = subprocess.Popen(["sleep", "infinity"])
         running = {name: self.begin_bench(*load, *seconds, background=clock.pid)
@@ -238,6 +246,7 @@ class Life:
         try:
             time.sleep(1)  # a compaction needs a revision later than the last one's
             self.compact()
+            self.defrag()
             self.backup()
             self.join()
         finally:

@@ -25,10 +25,14 @@ def value(number, turn):
     return random.Random(number * 1000 + turn).randbytes(VALUE_BYTES)
 
 
+def status_bytes(pid, field):
+    with open(f"/proc/{pid}/status", encoding="ascii") as status:
+        return int(re.search(field + r":\s+(\d+) kB", status.read()).group(1)) * 1024
+
+
 def anonymous_bytes(pid):
     """Memory of the process that the kernel cannot take away."""
-    with open(f"/proc/{pid}/status", encoding="ascii") as status:
-        return int(re.search(r"RssAnon:\s+(\d+) kB", status.read()).group(1)) * 1024
+    return status_bytes(pid, "RssAnon")
 
 
 class MemoryTest(ClusterTest):
@@ -69,6 +73,20 @@ class MemoryTest(ClusterTest):
             self.running.kill()
             self.running.start()
         self.assertLess(anonymous_bytes(self.running.process.pid), limit)
+
+    def test_a_defragmentation_of_many_files(self):
+        """Each snapshot makes a file of values, and each file has a value that is replaced."""
+        limit = 192 * MIB
+        self.running = self.member("--memory-limit-bytes", str(limit), "--snapshot-count", "4")
+        client = self.client(self.running.start(), timeout_seconds=100)
+        for number in range(4000):
+            reply = client.put(b"key%d" % (number if number % 5 else 0), value(number, 0))
+        before = client.status().dbSize
+        client.compact(reply.header.revision)
+        client.Defragment(api.message("DefragmentRequest")(), timeout=100)
+        self.assertLess(client.status().dbSize, 0.9 * before)
+        pid = self.running.process.pid
+        self.assertLess(status_bytes(pid, "VmHWM") - status_bytes(pid, "RssFile"), limit)
 
     def test_watchers_that_do_not_read(self):
         """Each wants all history, from another place; others write."""

@@ -6,7 +6,7 @@
 
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/daemon/system.h"
+#include "server/process/system.h"
 
 namespace etcdd::proxy {
 

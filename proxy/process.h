@@ -13,9 +13,9 @@
 #include "server/base/clock.h"
 #include "server/base/random.h"
 #include "server/base/strand.h"
-#include "server/daemon/signals.h"
 #include "server/net/dialer.h"
 #include "server/net/event_loop.h"
+#include "server/process/signals.h"
 
 namespace etcdd::proxy {
 

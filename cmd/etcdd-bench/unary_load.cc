@@ -68,7 +68,6 @@ void UnaryLoad::NotePut(const Slot& slot) {
 
 void UnaryLoad::OnEnd(Connection& connection, uint64_t tag, const CallEnd& end) {
   Slot& slot = slots_[tag];
-  ++completed_;
   if (end.grpc_status == 0 && ReplyMatches(slot.expected, slot.reply)) {
     meter_->Record(loop_->now() - slot.start_ns);
     NotePut(slot);

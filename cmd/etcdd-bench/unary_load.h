@@ -56,7 +56,6 @@ class UnaryLoad : public ConnectionListener {
   void Stop() { stopping_ = true; }
   // Every slot is idle: the source was empty or Stop was called.
   bool idle() const { return busy_ == 0; }
-  uint64_t completed() const { return completed_; }
 
   void OnData(Connection& connection, uint64_t tag, std::string_view data) override;
   void OnEnd(Connection& connection, uint64_t tag, const CallEnd& end) override;
@@ -85,7 +84,6 @@ class UnaryLoad : public ConnectionListener {
   std::vector<Connection*> connections_;
   std::vector<std::deque<uint64_t>> without_room_;  // slots by connection, first come first
   uint64_t busy_ = 0;
-  uint64_t completed_ = 0;
   bool stopping_ = false;
 };
 

@@ -91,8 +91,7 @@ absl::Status CheckListenerFlags(const FlagValues& values) {
     }
   }
   if (values.Given("listen-client-urls") && !values.Given("advertise-client-urls")) {
-    return Invalid("--advertise-client-urls is required when --listen-client-urls is set "
-                   "explicitly");
+    return AdvertiseUrlsMissing();
   }
   return absl::OkStatus();
 }
@@ -289,6 +288,10 @@ absl::Status FillCluster(const FlagValues& values, Config* config) {
 }
 
 }  // namespace
+
+absl::Status AdvertiseUrlsMissing() {
+  return Invalid("--advertise-client-urls is required when --listen-client-urls is set explicitly");
+}
 
 absl::Status CheckFlagRules(const FlagValues& values) {
   ETCDD_RETURN_IF_ERROR(CheckBootstrapFlags(values));

@@ -76,9 +76,9 @@ std::string ValueError(bool is_switch, const std::string& text, const std::strin
                                   reason.message());
 }
 
-// The command line as assignments, or the first thing that is wrong with it.
+// The command line as values, or the first thing that is wrong with it.
 struct ScannedLine {
-  std::vector<std::pair<const FlagRow*, std::string>> assignments;
+  FlagValues values;
   std::vector<std::pair<const OldFlag*, std::string>> old;
   std::string error;  // of the flag library: exit code 2
   bool help = false;
@@ -123,17 +123,20 @@ ScannedLine ScanLine(const std::vector<std::string>& arguments) {
       scanned.error = "flag needs an argument: -" + name;
       return scanned;
     }
-    if (old == nullptr) {
-      scanned.assignments.emplace_back(row, *std::move(value));
-      continue;
-    }
     FlagValues checked;
-    if (const absl::Status status = TakeOldFlag(*old, *value, &checked); !status.ok()) {
-      scanned.error = ValueError(is_switch, *value, "flag -" + name, status);
+    const absl::Status status =
+        old == nullptr ? CheckText(*row, *value) : TakeOldFlag(*old, *value, &checked);
+    if (!status.ok()) {
+      const bool is_bool = old == nullptr ? row->type == FlagType::kBool : is_switch;
+      scanned.error = ValueError(is_bool, *value, "flag -" + name, status);
       return scanned;
     }
-    // The last one first: it counts.
-    scanned.old.insert(scanned.old.begin(), {old, *std::move(value)});
+    if (old == nullptr) {
+      scanned.values.Set(*row, *value);
+    } else {
+      // The last one first: it counts.
+      scanned.old.insert(scanned.old.begin(), {old, *std::move(value)});
+    }
   }
   return scanned;
 }
@@ -156,40 +159,19 @@ std::string TypeLabel(const FlagRow& row) {
   return "TEXT";
 }
 
-// One option of the parser for each row of the table. Values land in `values`, the first bad one in
-// `error`.
-void AddOptions(CLI::App* app, FlagValues* values, std::string* error) {
+// CLI11 only lays out the text; it cannot read a line by Go's rules.
+std::string HelpText() {
+  CLI::App app("etcdd: a key-value store that speaks etcd's API.", "etcdd");
+  app.set_help_flag();
+  app.get_formatter()->column_width(51);
   for (const FlagRow& row : AllFlags()) {
-    const auto take = [&row, values, error](const CLI::results_t& results) {
-      // Without the sign that ToParser put in front.
-      const std::string text = results.back().substr(1);
-      if (const absl::Status status = CheckText(row, text); !status.ok()) {
-        *error = ValueError(row.type == FlagType::kBool, text,
-                            absl::StrCat("flag -", std::string(row.name)), status);
-        return false;
-      }
-      values->Set(row, text);
-      return true;
-    };
-    app->add_option("--" + std::string(row.name), take, std::string(row.help))
+    app.add_option("--" + std::string(row.name))
+        ->description(std::string(row.help))
         ->group(std::string(GroupTitle(row.group)))
         ->type_name(TypeLabel(row))
-        ->default_str(std::string(row.default_text))
-        ->multi_option_policy(CLI::MultiOptionPolicy::TakeLast)
-        ->trigger_on_parse();
+        ->default_str(std::string(row.default_text));
   }
-}
-
-// "--name==text". The second sign keeps the parser from seeing a meaning in an empty value, in
-// quotes or in brackets.
-std::vector<std::string> ToParser(const ScannedLine& scanned) {
-  std::vector<std::string> lines;
-  for (const auto& [row, text] : scanned.assignments) {
-    lines.push_back(absl::StrCat("--", std::string(row->name), "==", text));
-  }
-  // CLI11 takes its arguments from the back.
-  std::reverse(lines.begin(), lines.end());
-  return lines;
+  return app.help();
 }
 
 ParsedFlags LibraryError(const std::string& error) {
@@ -308,7 +290,7 @@ void AddRefusal(const absl::Status& status, ParsedFlags* parsed) {
   parsed->exit_code = 1;
   parsed->notices.push_back(
       {base::LogLevel::kWarn, "failed to verify flags", {base::LogField(status)}});
-  if (absl::StartsWith(status.message(), "--advertise-client-urls is required")) {
+  if (status == AdvertiseUrlsMissing()) {
     parsed->notices.push_back(
         {base::LogLevel::kWarn, "advertise client URLs are not set", {}});
   }
@@ -419,20 +401,10 @@ std::string VariableName(std::string_view flag) {
 
 ParsedFlags ParseFlags(const std::vector<std::string>& arguments,
                        const std::vector<std::string>& environment) {
-  const ScannedLine scanned = ScanLine(arguments);
-  FlagValues values;
-  std::string value_error;
-  CLI::App app("etcdd: a key-value store that speaks etcd's API.", "etcdd");
-  app.set_help_flag();
-  app.get_formatter()->column_width(51);
-  AddOptions(&app, &values, &value_error);
-  try {
-    app.parse(ToParser(scanned));
-  } catch (const CLI::ParseError& error) {
-    return LibraryError(value_error.empty() ? error.what() : value_error);
-  }
+  ScannedLine scanned = ScanLine(arguments);
   if (!scanned.error.empty()) return LibraryError(scanned.error);
 
+  FlagValues& values = scanned.values;
   ParsedFlags parsed;
   for (const auto& [old, text] : scanned.old) {
     ETCDD_CHECK(TakeOldFlag(*old, text, &values).ok());  // checked when the line was read
@@ -443,7 +415,7 @@ ParsedFlags ParseFlags(const std::vector<std::string>& arguments,
   }
   if (scanned.help) {
     parsed.standard_error = kUsage;
-    parsed.standard_output = app.help();
+    parsed.standard_output = HelpText();
     return parsed;
   }
   if (values.Bool("version")) {

@@ -61,6 +61,8 @@ std::string VariableName(std::string_view flag);
 // etcd's refusals that need to know which flags were given, or that concern flags which fill no
 // field of Config.
 absl::Status CheckFlagRules(const FlagValues& values);
+// One of its errors; etcd logs a line of its own for it.
+absl::Status AdvertiseUrlsMissing();
 
 // Fills a Config. Errors: texts that make no sense (--log-level, --auto-compaction-retention), and
 // those of Config::Validate.

@@ -104,7 +104,7 @@ NextStep PlanNextStep(const ClusterFacts& cluster) {
   const std::string etcd = absl::StrCat("etcd ", membership::ShortText(level));
   return {true, true,
           absl::StrCat("All members run etcdd, and members of ", etcd,
-                       " can still come back. To end that, give --finish"),
+                       " can still come back. To make the change final, add --finish"),
           absl::StrCat("This cannot be undone: no member of ", etcd,
                        " can join this cluster again. The only way back to ", etcd,
                        " will be a backup, restored into a new cluster")};

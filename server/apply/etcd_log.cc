@@ -100,8 +100,8 @@ absl::Status CheckAlarm(std::string_view body) {
                       request.alarm() == etcdserverpb::CORRUPT);
   if (known) return absl::OkStatus();
   return absl::FailedPreconditionError(
-      "etcdserver: an alarm needs a known action and a type: there may be members of etcd in this "
-      "cluster that end otherwise");
+      "etcdserver: an alarm needs a known action and a type: members of etcd in this cluster "
+      "would crash on any other");
 }
 
 absl::Status CheckPermission(std::string_view body) {

@@ -272,9 +272,7 @@ void AppendRangeBody(base::Reply kvs, const mvcc::RangeResult& result, base::Rep
 
 bool IsLongRange(const RangeView& range, int64_t keys_max, const mvcc::ReadTxn& txn) {
   if (range.range_end.empty()) return false;
-  const bool plain = range.sort_order == 0 && range.min_mod_revision == 0 &&
-                     range.max_mod_revision == 0 && range.min_create_revision == 0 &&
-                     range.max_create_revision == 0;
+  const bool plain = range.sort_order == 0 && !range.has_filters();
   const bool newest = range.revision <= 0 || range.revision == txn.revision();
   // Counting at the newest revision costs O(log n), but for while many keys are being deleted.
   if (plain && newest && range.count_only) return false;

@@ -42,6 +42,11 @@ struct RangeView {
   int64_t max_create_revision = 0;
   // Not of the message: true once nobody waits for the answer, from any thread. Null: never.
   const std::atomic<bool>* cancelled = nullptr;
+
+  bool has_filters() const {
+    return min_mod_revision != 0 || max_mod_revision != 0 || min_create_revision != 0 ||
+           max_create_revision != 0;
+  }
 };
 
 struct DeleteRangeView {

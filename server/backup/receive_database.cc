@@ -96,7 +96,7 @@ class StateSink final : public consensus::ImageSink {
   }
 
   absl::Status Commit() override {
-    if (sink_ == nullptr) return absl::DataLossError("the state ends before it has begun");
+    if (sink_ == nullptr) return absl::DataLossError("the received database is empty");
     return sink_->Commit();
   }
 

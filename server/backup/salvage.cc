@@ -105,7 +105,7 @@ class Salvager {
         [](const mvcc::Damage& damage) { return damage.hides == mvcc::Damage::Hides::kOthers; });
     if (applies_log_) return absl::OkStatus();
     report_.lost.push_back(
-        {from_.WalDir(), "it cannot be told which entries the storage has",
+        {from_.WalDir(), "cannot tell which entries the storage holds",
          absl::StrCat("what only entries ", facts_.index + 1, " to ", log_.last_index, " held")});
     return absl::OkStatus();
   }

@@ -9,6 +9,7 @@ etcdd_library(
     file_system.cc
     huge_pages.cc
     journal.cc
+    json_string.cc
     log.cc
     log_rotation.cc
     metrics.cc
@@ -36,6 +37,7 @@ etcdd_library(
     held_records.h
     huge_pages.h
     journal.h
+    json_string.h
     log.h
     log_rotation.h
     log_time.h

@@ -18,10 +18,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "server/base/journal.h"
+#include "server/base/json_string.h"
 #include "server/base/log_rotation.h"
 #include "server/base/log_time.h"
 #include "server/base/status_macros.h"
-#include "server/base/utf8.h"
 
 namespace etcdd::base {
 namespace {
@@ -47,35 +47,9 @@ std::string_view LevelText(LogLevel level) {
   return "unknown";
 }
 
-// Appends `text` as a JSON string. '<', '>' and '&' stay; a byte that is not UTF-8 becomes U+FFFD.
+// etcd's log writes U+FFFD as an escape.
 void AppendString(std::string_view text, std::string* out) {
-  static constexpr char kHex[] = "0123456789abcdef";
-  out->push_back('"');
-  while (!text.empty()) {
-    const char c = text.front();
-    size_t length = 1;
-    if (c == '"' || c == '\\') {
-      out->push_back('\\');
-      out->push_back(c);
-    } else if (c == '\n') {
-      out->append("\\n");
-    } else if (c == '\r') {
-      out->append("\\r");
-    } else if (c == '\t') {
-      out->append("\\t");
-    } else if (static_cast<uint8_t>(c) < 0x20) {
-      out->append("\\u00");
-      out->push_back(kHex[static_cast<uint8_t>(c) >> 4]);
-      out->push_back(kHex[static_cast<uint8_t>(c) & 0xf]);
-    } else if ((length = Utf8Length(text)) == 0) {
-      out->append("\\ufffd");
-      length = 1;
-    } else {
-      out->append(text.substr(0, length));
-    }
-    text.remove_prefix(length);
-  }
-  out->push_back('"');
+  AppendJsonString(text, out, "\\ufffd");
 }
 
 void AppendDouble(double value, std::string* out) {

@@ -125,10 +125,6 @@ absl::Status CheckLimits(const Config& config) {
 
 }  // namespace
 
-absl::Status NotSupportedYet(const std::string& what) {
-  return absl::UnimplementedError(what + " is not supported yet by this version of etcdd");
-}
-
 Url Config::DefaultUrl(uint16_t port) {
   Url url;
   url.scheme = "http";

@@ -210,7 +210,4 @@ absl::StatusOr<std::vector<InitialMember>> ParseInitialCluster(const std::string
 // ask: it ignores --initial-cluster (behaviour BOOT-001, BOOT-002). URLs are compared as texts.
 absl::Status CheckInitialCluster(const Config& config);
 
-// What one says about something that etcd can do and this version of etcdd cannot.
-absl::Status NotSupportedYet(const std::string& what);
-
 }  // namespace etcdd::server

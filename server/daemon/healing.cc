@@ -9,8 +9,8 @@
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/version.h"
-#include "server/daemon/signals.h"
 #include "server/membership/member.h"
+#include "server/process/signals.h"
 
 namespace etcdd::server {
 namespace {

@@ -40,7 +40,7 @@ void ReturnFreedSoon() {
   ssize_t decay = kReadersDecayMilliseconds;
   const std::string name = absl::StrCat("arena.", arena, ".dirty_decay_ms");
   if (mallctl(name.c_str(), nullptr, nullptr, &decay, sizeof(decay)) != 0) {
-    ETCDD_LOG(kDebug, "failed to have freed memory given back sooner");
+    ETCDD_LOG(kDebug, "failed to set the allocator's decay time");
   }
 }
 

@@ -25,7 +25,8 @@ AutoCompactor::Parts CompactorParts(const DaemonUpkeep::Parts& given) {
   parts.compact = [server](int64_t revision, absl::AnyInvocable<void(absl::Status)> done) {
     std::string request;
     base::AppendVarintField(1, static_cast<uint64_t>(revision), &request);
-    server->Compact(request, [done = std::move(done)](absl::Status status, std::string) mutable {
+    server->maintenance().Compact(request, [done = std::move(done)](absl::Status status,
+                                                                    std::string) mutable {
       done(std::move(status));
     });
   };
@@ -42,7 +43,7 @@ void RaiseCorrupt(EtcdServer* server, uint64_t member_id) {
   base::AppendVarintField(2, member_id, &request);
   base::AppendVarintField(3, uint64_t{apply::kAlarmCorrupt}, &request);
   // If it fails, the next check finds the same.
-  server->Alarm(request, [](absl::Status, std::string) {});
+  server->maintenance().Alarm(request, [](absl::Status, std::string) {});
 }
 
 CorruptionChecker::Parts CheckerParts(const DaemonUpkeep::Parts& given) {
@@ -62,7 +63,7 @@ CorruptionChecker::Parts CheckerParts(const DaemonUpkeep::Parts& given) {
     return others;
   };
   parts.hash_kv = [server](int64_t revision, CorruptionChecker::HashDone done) {
-    server->HashKv(revision, std::move(done));
+    server->maintenance().HashKv(revision, std::move(done));
   };
   parts.compaction_hashes = [server] { return server->store().compaction_hashes(); };
   parts.compact_revision = [server] { return server->store().compact_revision(); };

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/json_string.h"
 #include "server/base/status_macros.h"
 #include "server/http/json_codec.h"
 
@@ -40,7 +41,7 @@ int HttpStatusOf(absl::StatusCode code) {
 
 std::string ErrorJson(const absl::Status& status) {
   std::string body = absl::StrCat("{\"code\":", static_cast<int>(status.code()), ",\"message\":");
-  AppendJsonString({status.message().data(), status.message().size()}, &body);
+  base::AppendJsonString({status.message().data(), status.message().size()}, &body);
   body.push_back('}');
   return body;
 }

@@ -1,6 +1,6 @@
 #include "server/http/health_text.h"
 
-#include "server/http/json_codec.h"
+#include "server/base/json_string.h"
 
 namespace etcdd::http {
 
@@ -8,7 +8,7 @@ std::string HealthText(std::string_view reason) {
   std::string body = R"({"health":")";
   body += reason.empty() ? "true" : "false";
   body += R"(","reason":)";
-  AppendJsonString(reason, &body);
+  base::AppendJsonString(reason, &body);
   body += '}';
   return body;
 }

@@ -27,7 +27,4 @@ absl::Status MessageFromJson(std::string_view json, google::protobuf::Message* m
 
 void AppendJson(const google::protobuf::Message& message, std::string* out);
 
-// `text` in quotes; bytes that are no UTF-8 become U+FFFD.
-void AppendJsonString(std::string_view text, std::string* out);
-
 }  // namespace etcdd::http

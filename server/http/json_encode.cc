@@ -4,7 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
 #include "server/base/check.h"
-#include "server/base/utf8.h"
+#include "server/base/json_string.h"
 #include "server/http/json_codec.h"
 
 namespace etcdd::http {
@@ -56,7 +56,7 @@ class ValueWriter {
         field_->is_repeated()
             ? reflection_.GetRepeatedStringReference(message_, field_, index, &scratch)
             : reflection_.GetStringReference(message_, field_, &scratch);
-    if (field_->type() == FieldDescriptor::TYPE_STRING) return AppendJsonString(text, out_);
+    if (field_->type() == FieldDescriptor::TYPE_STRING) return base::AppendJsonString(text, out_);
     absl::StrAppend(out_, "\"", absl::Base64Escape(text), "\"");
   }
 
@@ -91,32 +91,6 @@ void AppendJson(const Message& message, std::string* out) {
   }
   if (separator == '{') out->push_back('{');
   out->push_back('}');
-}
-
-void AppendJsonString(std::string_view text, std::string* out) {
-  out->push_back('"');
-  while (!text.empty()) {
-    const size_t length = base::Utf8Length(text);
-    const char c = text.front();
-    if (length == 0) {
-      out->append("\xef\xbf\xbd");
-    } else if (c == '"' || c == '\\') {
-      out->push_back('\\');
-      out->push_back(c);
-    } else if (c == '\n') {
-      out->append("\\n");
-    } else if (c == '\r') {
-      out->append("\\r");
-    } else if (c == '\t') {
-      out->append("\\t");
-    } else if (static_cast<unsigned char>(c) < 0x20) {
-      absl::StrAppend(out, "\\u", absl::Hex(c, absl::kZeroPad4));
-    } else {
-      absl::StrAppend(out, Abseil(text.substr(0, length)));
-    }
-    text.remove_prefix(length == 0 ? 1 : length);
-  }
-  out->push_back('"');
 }
 
 }  // namespace etcdd::http

@@ -142,7 +142,7 @@ void PeerPages::ServeHashKv(Exchange exchange) const {
   if (auto found = body.find("revision"); found != body.end() && found->is_number_integer()) {
     revision = found->get<int64_t>();
   }
-  server_->HashKv(revision, [this, own, exchange = std::move(exchange)](
+  server_->maintenance().HashKv(revision, [this, own, exchange = std::move(exchange)](
                                 absl::StatusOr<mvcc::HashKvResult> result) {
     if (!result.ok()) {
       const char* text = IsApiError(result.status(), ErrorId::kCompacted)

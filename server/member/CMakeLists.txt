@@ -15,6 +15,7 @@ etcdd_library(
     leadership.cc
     leases.cc
     linearizable_reader.cc
+    maintenance.cc
     members.cc
     read_gate.cc
     reads.cc
@@ -32,6 +33,7 @@ etcdd_library(
     leadership.h
     leases.h
     linearizable_reader.h
+    maintenance.h
     member_core.h
     member_status.h
     members.h

@@ -208,6 +208,8 @@ void EtcdServer::MakeRequestPath() {
       Writes::Parts{store_.get(), auth_.get(), lessor_.get(), &index_guard_, &memory_, reads_.get(),
                     versions_.get(), this, parts_.process_bytes},
       options_.deletions_at_once_max);
+  maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
+      parts_.strand, parts_.hasher, parts_.clock, metrics_, store_.get(), &backend_, this});
   late_replies_ = std::make_unique<LateReplies>(LateReplies::Parts{
       parts_.strand, parts_.txn_reader, read_gate_.get(), metrics_,
       [this] { compactions_->Kick(); }, [this](const absl::Status& status) { Fail(status); }});

@@ -1,8 +1,7 @@
 #pragma once
 
-// EtcdServer: the facade over one member. It makes the parts of the member and owns their order of
-// life, proposes entries and applies what is committed. Requests about keys, leases, users, members
-// and versions go to classes of their own.
+// EtcdServer: the facade over one member. It makes, starts and stops the parts of the member,
+// proposes entries and applies what is committed. Each kind of request has a class of its own.
 //
 //   auto server = EtcdServer::Create(parts, options, std::move(bootstrapped));   // blocks: restore
 //   (*server)->SetNetwork(transport, peer_client);              // a member of a cluster
@@ -52,6 +51,7 @@
 #include "server/member/leadership.h"
 #include "server/member/leases.h"
 #include "server/member/linearizable_reader.h"
+#include "server/member/maintenance.h"
 #include "server/member/member_core.h"
 #include "server/member/member_status.h"
 #include "server/member/members.h"
@@ -93,6 +93,7 @@ class EtcdServer final : public MemberCore,
 
   Reads& reads() const { return *reads_; }
   Writes& writes() const { return *writes_; }
+  Maintenance& maintenance() const { return *maintenance_; }
   Leases& leases() const { return *leases_; }
   Users& users() const { return *users_; }
   Members& members() const { return *members_; }
@@ -116,24 +117,12 @@ class EtcdServer final : public MemberCore,
   // has it, and stops (Parts::on_fatal).
   void OnDamage(const absl::Status& status) { Fail(status); }
 
-  // --- Maintenance ---
-
-  ProposalId Compact(std::string_view body, Done done);
-  ProposalId Alarm(std::string_view body, Done done);
-  MemberStatus Status() const;
-  using HashDone = absl::AnyInvocable<void(absl::StatusOr<uint32_t>)>;
-  void Hash(HashDone done);
-  // Nothing needs to be rewritten here; runs `done` once the space of the compactions so far has
-  // been given back, so that a quota is judged by it afterwards.
-  void Defragment(absl::AnyInvocable<void()> done);
-  using HashKvDone = absl::AnyInvocable<void(absl::StatusOr<mvcc::HashKvResult>)>;
-  void HashKv(int64_t revision, HashKvDone done);
-
   // OK once everything up to `index` is applied; kTimeout when that takes longer than a second.
   void WhenApplied(uint64_t index, LinearizableReader::Ready done);
 
   // --- Facts ---
 
+  MemberStatus Status() const;
   // Appends a reply's header field with the newest visible revision.
   void AppendHeader(std::string* out) const override { AppendHeader(store_->revision(), out); }
   void AppendHeader(int64_t revision, std::string* out) const {
@@ -179,7 +168,7 @@ class EtcdServer final : public MemberCore,
  private:
   EtcdServer(Parts parts, EtcdServerOptions options);
 
-  // --- Its life ---
+  // --- Start and stop ---
 
   absl::Status Restore(Bootstrapped bootstrapped);
   absl::Status MakeRaft(Bootstrapped bootstrapped);
@@ -191,7 +180,7 @@ class EtcdServer final : public MemberCore,
   void BecomeReady();
   void Housekeeping();
   void WatchIndex();
-  // For another response of the past to a watch.
+  // Whether a watch that is behind may get another response.
   bool HasRoomForEvents() const;
   void TellAuthChanged();
   void OnSelfRemoved();
@@ -200,7 +189,7 @@ class EtcdServer final : public MemberCore,
   // All of Stop but raft.
   void EndService(const absl::Status& status);
 
-  // What is asked for when a page of metrics is made, which happens on the strand.
+  // Gauges are read on the strand, for each request of /metrics.
   void AddGauges();
   void AddMemoryGauges();
   void ShowAlarms(bool active);
@@ -227,7 +216,7 @@ class EtcdServer final : public MemberCore,
   void WriteLongChange();
   void FinishLongChange(const raft::Entry& entry);
   void ApplyEntry(const raft::Entry& entry);
-  // What came of it; `id` is the request's.
+  // Keeps the result of request `id` until its batch is written.
   void TakeResult(uint64_t id, bool awaited, apply::ApplyResult result);
   void ApplyConfChange(const raft::Entry& entry);
   void PutProgress(uint64_t index, uint64_t term);
@@ -305,6 +294,7 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<ReadGate> read_gate_;
   std::unique_ptr<Reads> reads_;
   std::unique_ptr<Writes> writes_;
+  std::unique_ptr<Maintenance> maintenance_;
   std::unique_ptr<LateReplies> late_replies_;
   std::unique_ptr<SnapshotPolicy> snapshots_;
   std::unique_ptr<CompactionRunner> compactions_;

@@ -1,4 +1,4 @@
-// The requests of EtcdServer: what goes through raft, and maintenance.
+// The requests of EtcdServer: proposals, the quota and the status.
 
 #include <algorithm>
 #include <utility>
@@ -139,15 +139,7 @@ void EtcdServer::RaiseNoSpace(absl::AnyInvocable<void()> then) {
           });
 }
 
-ProposalId EtcdServer::Compact(std::string_view body, Done done) {
-  return Propose(RequestKind::kCompaction, body, std::move(done));
-}
-
-ProposalId EtcdServer::Alarm(std::string_view body, Done done) {
-  return Propose(RequestKind::kAlarm, body, std::move(done));
-}
-
-// --- Maintenance ---------------------------------------------------------------------------------
+// --- Status --------------------------------------------------------------------------------------
 
 MemberStatus EtcdServer::Status() const {
   const raft::RawNode& node = raft_->node();
@@ -172,34 +164,6 @@ MemberStatus EtcdServer::Status() const {
 
 void EtcdServer::WhenApplied(uint64_t index, LinearizableReader::Ready done) {
   reader_->WhenApplied(index, kCatchUpTimeout, std::move(done));
-}
-
-void EtcdServer::Hash(HashDone done) {
-  parts_.hasher->Post([this, done = std::move(done), backend = backend_]() mutable {
-    const absl::Duration begin = parts_.clock->Monotonic();
-    auto hash = mvcc::HashBackend(*backend->NewView());
-    metrics_->hash_seconds.Observe(absl::ToDoubleSeconds(parts_.clock->Monotonic() - begin));
-    parts_.strand->Post([done = std::move(done), hash = std::move(hash)]() mutable {
-      done(std::move(hash));
-    });
-  });
-}
-
-void EtcdServer::Defragment(absl::AnyInvocable<void()> done) {
-  backend_->WhenCompacted([strand = parts_.strand, done = std::move(done)]() mutable {
-    strand->Post(std::move(done));
-  });
-}
-
-void EtcdServer::HashKv(int64_t revision, HashKvDone done) {
-  parts_.hasher->Post([this, revision, done = std::move(done)]() mutable {
-    const absl::Duration begin = parts_.clock->Monotonic();
-    auto hash = store_->HashKv(revision);
-    metrics_->hash_kv_seconds.Observe(absl::ToDoubleSeconds(parts_.clock->Monotonic() - begin));
-    parts_.strand->Post([done = std::move(done), hash = std::move(hash)]() mutable {
-      done(std::move(hash));
-    });
-  });
 }
 
 }  // namespace etcdd::server

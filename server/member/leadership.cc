@@ -164,7 +164,7 @@ void Leadership::GiveUp(absl::AnyInvocable<void()> done) {
   given_up_ = std::move(done);
   const uint64_t target = SteadiestVoter();
   if (target == 0) return FinishGivingUp();
-  ETCDD_LOG(kInfo, "giving the leadership away before the storage is healed",
+  ETCDD_LOG(kInfo, "transferring leadership before the storage is repaired",
             {{"transferee-member-id", base::LogId(target)}});
   parts_.member->TransferLeader(target);
   parts_.strand->PostAfter(options_.election_timeout, [this, alive = alive_] {

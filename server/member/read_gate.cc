@@ -25,8 +25,8 @@ absl::Status ReadGate::TooLong(uint64_t bytes) const {
 
 absl::Status ReadGate::TooLongAfterChange() {
   return base::RequestError(absl::StatusCode::kResourceExhausted,
-                            "etcdserver: the request is carried out, but this member has no memory "
-                            "for so long a reply");
+                            "etcdserver: the request was applied, but its reply is too large for "
+                            "this member's memory");
 }
 
 void ReadGate::SetLimits(const Limits& limits) {

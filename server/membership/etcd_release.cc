@@ -77,7 +77,7 @@ absl::StatusOr<Release> ParseRelease(std::string_view text) {
   }
   return absl::FailedPreconditionError(
       absl::StrCat("etcd ", name,
-                   " decides some requests otherwise than later releases, and the members' data "
+                   " applies some requests differently from later releases, so the members' data "
                    "would differ: first upgrade it to ",
                    ShortText(newest->level), ".", newest->patch_min,
                    newest->patch_max == kAnyPatch ? " or later" : ""));

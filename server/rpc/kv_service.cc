@@ -103,8 +103,9 @@ void Compact(EtcdServer* server, std::shared_ptr<Call> call) {
   if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
     return call->Finish(MalformedRequest(), {});
   }
-  AnswerWrite(server, std::move(call),
-              [&](server::Done done) { return server->Compact(body, std::move(done)); });
+  AnswerWrite(server, std::move(call), [&](server::Done done) {
+    return server->maintenance().Compact(body, std::move(done));
+  });
 }
 
 }  // namespace

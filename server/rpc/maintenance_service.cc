@@ -57,12 +57,13 @@ void Alarm(EtcdServer* server, std::shared_ptr<Call> call) {
     if (!may.ok()) return call->Finish(std::move(may), {});
   }
   const std::string_view body = call->request();
-  AnswerWrite(server, std::move(call),
-              [&](server::Done done) { return server->Alarm(body, std::move(done)); });
+  AnswerWrite(server, std::move(call), [&](server::Done done) {
+    return server->maintenance().Alarm(body, std::move(done));
+  });
 }
 
 void Hash(EtcdServer* server, std::shared_ptr<Call> call) {
-  server->Hash([server, call = std::move(call)](absl::StatusOr<uint32_t> hash) {
+  server->maintenance().Hash([server, call = std::move(call)](absl::StatusOr<uint32_t> hash) {
     if (!hash.ok()) return call->Finish(hash.status(), {});
     etcdserverpb::HashResponse response;
     FillHeader(*server, server->store().revision(), response.mutable_header());
@@ -74,16 +75,17 @@ void Hash(EtcdServer* server, std::shared_ptr<Call> call) {
 void HashKv(EtcdServer* server, std::shared_ptr<Call> call) {
   etcdserverpb::HashKVRequest request;
   if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
-  server->HashKv(request.revision(),
-                 [server, call = std::move(call)](absl::StatusOr<mvcc::HashKvResult> result) {
-                   if (!result.ok()) return call->Finish(result.status(), {});
-                   etcdserverpb::HashKVResponse response;
-                   FillHeader(*server, result->revision, response.mutable_header());
-                   response.set_hash(result->hash);
-                   response.set_compact_revision(result->compact_revision);
-                   response.set_hash_revision(result->hash_revision);
-                   call->Finish(absl::OkStatus(), response.SerializeAsString());
-                 });
+  server->maintenance().HashKv(
+      request.revision(),
+      [server, call = std::move(call)](absl::StatusOr<mvcc::HashKvResult> result) {
+        if (!result.ok()) return call->Finish(result.status(), {});
+        etcdserverpb::HashKVResponse response;
+        FillHeader(*server, result->revision, response.mutable_header());
+        response.set_hash(result->hash);
+        response.set_compact_revision(result->compact_revision);
+        response.set_hash_revision(result->hash_revision);
+        call->Finish(absl::OkStatus(), response.SerializeAsString());
+      });
 }
 
 // Chaos tools stop etcd in the middle of it.
@@ -102,7 +104,8 @@ void Defragment(EtcdServer* server, std::shared_ptr<Call> call) {
     return call->Finish(std::move(status), {});
   }
   ETCDD_LOG(kInfo, "defragmentation is not needed: freed space is returned in the background");
-  server->Defragment([call = std::move(call)] { call->Finish(absl::OkStatus(), {}); });
+  server->maintenance().Defragment(
+      [call = std::move(call)] { call->Finish(absl::OkStatus(), {}); });
 }
 
 void MoveLeader(EtcdServer* server, std::shared_ptr<Call> call) {

@@ -52,8 +52,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     if (range_.sort_order != 0 && !by_key) {
       return Finish(absl::UnimplementedError("RangeStream does not support custom sort orders"));
     }
-    if (range_.min_mod_revision != 0 || range_.max_mod_revision != 0 ||
-        range_.min_create_revision != 0 || range_.max_create_revision != 0) {
+    if (range_.has_filters()) {
       return Finish(absl::UnimplementedError("RangeStream does not support revision filters"));
     }
     if (range_.serializable) return Begin(absl::OkStatus());

@@ -254,7 +254,7 @@ class HealingTest(case.ProcessesTest):
             with self.assertRaises(grpc.RpcError):
                 while True:
                     self.clients[m].hash_kv()
-            m.wait_for_log("giving the leadership away before the storage is healed")
+            m.wait_for_log("transferring leadership before the storage is repaired")
             m.wait_for_log("received the state of another member; the damaged storage is removed")
             self.until("it serves", lambda: m.messages().count(m.ready) == 2)
             self.renew(m)

@@ -147,7 +147,7 @@ void Client::Execute(SimMember* member, PendingPointer pending) {
       etcdserverpb::CompactionRequest request;
       request.set_revision(operation.compact_revision);
       request.set_physical(operation.id % 2 == 0);
-      server.Compact(request.SerializeAsString(), std::move(done));
+      server.maintenance().Compact(request.SerializeAsString(), std::move(done));
       return;
     }
     case OperationKind::kLeaseGrant:

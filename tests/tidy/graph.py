@@ -38,6 +38,7 @@ OURS = {
     "server/healing/": _MEMBER,
     "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/"],
     "server/net/": ["server/base/", "server/rpc/call.h"],
+    "server/process/": ["server/base/", "server/net/"],
     "server/transport/": _FLOOR + [
         "raft/", "server/consensus/transport.h", "server/membership/peer_client.h", "server/net/"],
     "server/discovery/": _FLOOR + [
@@ -46,8 +47,8 @@ OURS = {
     "server/http/": _FLOOR + ["server/member/", "server/rpc/", "server/net/http1/http1.h"],
     "server/daemon/": ["raft/", "wal/", "snap/", "mvcc/", "proto/", "server/"],
     "proxy/": [
-        "proto/", "server/base/", "server/daemon/signals.h", "server/daemon/system.h",
-        "server/discovery/", "server/http/health_text.h", "server/net/", "server/rpc/call.h"],
+        "proto/", "server/base/", "server/discovery/", "server/http/health_text.h", "server/net/",
+        "server/process/", "server/rpc/call.h"],
     "cmd/etcdd/": ["server/", "proxy/"],
     "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/"],
     "cmd/etcdd-bench/": ["server/base/", "proto/"],
@@ -55,8 +56,8 @@ OURS = {
     "tests/support/": _FLOOR,
 }
 
-_RIM = ["server/net/", "server/http/", "server/transport/", "server/discovery/", "server/daemon/",
-        "proxy/", "cmd/", "tests/"]
+_RIM = ["server/net/", "server/http/", "server/transport/", "server/discovery/", "server/process/",
+        "server/daemon/", "proxy/", "cmd/", "tests/"]
 
 # Header name pattern -> where it may be included, and what to do instead.
 THIRD_PARTY = [
@@ -69,12 +70,10 @@ THIRD_PARTY = [
     (r"grpc\+\+/|grpcpp/|grpc/", ["tests/"], "the server does not use the gRPC library"),
     (r"gtest/|gmock/|benchmark/", ["tests/"], "test libraries stay in tests/"),
     (r"CLI/|yaml-cpp/", ["cmd/", "server/daemon/", "tests/"], "configuration is read in cmd/"),
-    (r"google/protobuf/",
-     ["raft/", "wal/", "snap/", "mvcc/", "server/", "proxy/", "cmd/", "tests/"],
-     "write by hand with server/base/coding.h"),
+    (r"google/protobuf/", ["server/http/", "server/rpc/", "proxy/", "cmd/", "tests/"],
+     "use the messages of proto/, or write by hand with server/base/coding.h"),
 ]
 _THIRD_PARTY = [(re.compile(name), places, advice) for name, places, advice in THIRD_PARTY]
-_PROTOBUF_FREE = ["server/base/", "server/net/"]
 
 # raft/ is a pure state machine: it must not even be able to reach a thread, clock, file or socket.
 _IMPURE = re.compile(
@@ -119,11 +118,7 @@ def own_include_allowed(path, target):
 def third_party_advice(path, target):
     """None when path may include target, else what to do instead."""
     for name, places, advice in _THIRD_PARTY:
-        if not name.match(target):
-            continue
-        if not inside(path, places):
-            return advice
-        if name.pattern.startswith("google") and inside(path, _PROTOBUF_FREE):
+        if name.match(target) and not inside(path, places):
             return advice
     return None
 

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "proto/rpc.pb.h"
+#include "server/base/json_string.h"
 #include "server/http/base64.h"
 #include "server/http/health_text.h"
 #include "server/http/json_codec.h"
@@ -173,7 +174,7 @@ TEST(JsonEncode, EnumsOneofsAndPlainNumbers) {
 
 TEST(JsonEncode, BytesThatAreNoText) {
   std::string out;
-  AppendJsonString("a\xff\xc3z\r\t", &out);
+  base::AppendJsonString("a\xff\xc3z\r\t", &out);
   EXPECT_EQ(out, "\"a\xef\xbf\xbd\xef\xbf\xbdz\\r\\t\"");
 }
 

@@ -353,7 +353,8 @@ TEST_F(EtcdServerTest, InterruptedCompactionGoesOnAfterACrash) {
   etcdserverpb::CompactionRequest request;
   request.set_revision(revision);
   bool answered = false;
-  member_.server->Compact(request.SerializeAsString(), [&](absl::Status status, std::string) {
+  member_.server->maintenance().Compact(request.SerializeAsString(), [&](absl::Status status,
+                                                                         std::string) {
     answered = true;
     EXPECT_TRUE(status.ok());
   });

@@ -114,7 +114,8 @@ TEST_F(LongChangesTest, ACompactionEndsBehindIt) {
   member_.reader.held = true;
   etcdserverpb::CompactionRequest compaction;
   compaction.set_revision(revision);
-  member_.server->Compact(compaction.SerializeAsString(), [](absl::Status, const base::Reply&) {});
+  member_.server->maintenance().Compact(compaction.SerializeAsString(),
+                                        [](absl::Status, const base::Reply&) {});
   const OutcomePointer deleted = DeleteAll();
   member_.clock.AdvanceBy(absl::Seconds(1));
   EXPECT_FALSE(deleted->done);

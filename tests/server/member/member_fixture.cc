@@ -129,7 +129,7 @@ Outcome MemberFixture::Compact(int64_t revision, bool physical) {
   request.set_revision(revision);
   request.set_physical(physical);
   auto outcome = std::make_shared<Outcome>();
-  server->Compact(request.SerializeAsString(), Record(outcome));
+  server->maintenance().Compact(request.SerializeAsString(), Record(outcome));
   Run();
   return *outcome;
 }
@@ -155,7 +155,7 @@ Outcome MemberFixture::Alarm(etcdserverpb::AlarmRequest::AlarmAction action,
   request.set_memberid(server->identity().member_id);
   request.set_alarm(type);
   auto outcome = std::make_shared<Outcome>();
-  server->Alarm(request.SerializeAsString(), Record(outcome));
+  server->maintenance().Alarm(request.SerializeAsString(), Record(outcome));
   Run();
   return *outcome;
 }

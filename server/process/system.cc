@@ -1,4 +1,4 @@
-#include "server/daemon/system.h"
+#include "server/process/system.h"
 
 #include <linux/capability.h>
 #include <sys/mman.h>

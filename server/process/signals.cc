@@ -1,4 +1,4 @@
-#include "server/daemon/signals.h"
+#include "server/process/signals.h"
 
 #include <sys/signalfd.h>
 #include <unistd.h>

@@ -1,0 +1,56 @@
+#pragma once
+
+// Operators' requests about the store: compactions, alarms, hashes and defragmentation.
+//
+// Confined to the server strand. Hashes read the whole store, so they run on a thread of their own.
+
+#include <cstdint>
+#include <memory>
+#include <string_view>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/statusor.h"
+#include "mvcc/backend/backend.h"
+#include "mvcc/store.h"
+#include "server/base/clock.h"
+#include "server/base/strand.h"
+#include "server/member/member_core.h"
+#include "server/metrics/server_metrics.h"
+
+namespace etcdd::server {
+
+class Maintenance {
+ public:
+  // Borrowed, outliving this.
+  struct Parts {
+    base::Strand* strand = nullptr;
+    base::Strand* hasher = nullptr;
+    const base::Clock* clock = nullptr;
+    ServerMetrics* metrics = nullptr;
+    mvcc::Store* store = nullptr;
+    const std::shared_ptr<mvcc::Backend>* backend = nullptr;  // an installed image replaces it
+    MemberCore* member = nullptr;
+  };
+  explicit Maintenance(const Parts& parts) : parts_(parts) {}
+
+  // `body` is the serialized request; it must stay valid until these return.
+  ProposalId Compact(std::string_view body, Done done);
+  ProposalId Alarm(std::string_view body, Done done);
+
+  using HashDone = absl::AnyInvocable<void(absl::StatusOr<uint32_t>)>;
+  void Hash(HashDone done);
+  using HashKvDone = absl::AnyInvocable<void(absl::StatusOr<mvcc::HashKvResult>)>;
+  void HashKv(int64_t revision, HashKvDone done);
+
+  // Runs `done` once the storage has given back the space of all compactions so far, so that the
+  // quota sees the smaller size.
+  void Defragment(absl::AnyInvocable<void()> done);
+
+ private:
+  template <typename Work, typename Answer>
+  void RunOnHasher(base::Histogram* seconds, Work work, Answer done);
+
+  const Parts parts_;
+};
+
+}  // namespace etcdd::server

@@ -1,0 +1,15 @@
+# What any program that serves asks of the system.
+etcdd_library(
+  NAME etcdd_process
+  SOURCES
+    signals.cc
+    system.cc
+  HEADERS
+    signals.h
+    system.h
+  DEPENDS
+    absl::any_invocable
+    absl::status
+    absl::statusor
+    absl::time
+    etcdd_net)

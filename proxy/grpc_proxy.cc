@@ -51,6 +51,13 @@ Request Parse(const std::string& body) {
   return request;
 }
 
+// A write that no request names: keys go with their lease, and with the lock or the candidate.
+bool MayWriteAnything(std::string_view method) {
+  return method == "/etcdserverpb.Lease/LeaseRevoke" || method == "/etcdserverpb.KV/Compact" ||
+         method.starts_with("/v3lockpb.") || method.starts_with("/v3electionpb.") ||
+         method.starts_with("/etcdserverpb.Auth/");
+}
+
 std::vector<KeyRange> WritesOf(std::string_view method, const std::string& body) {
   std::vector<KeyRange> writes;
   if (method == "/etcdserverpb.KV/Put") {
@@ -62,15 +69,10 @@ std::vector<KeyRange> WritesOf(std::string_view method, const std::string& body)
     const auto request = Parse<etcdserverpb::TxnRequest>(body);
     AddWrites(request.success(), &writes);
     AddWrites(request.failure(), &writes);
+  } else if (MayWriteAnything(method)) {
+    writes.push_back({"", std::string(kToTheEnd)});
   }
   return writes;
-}
-
-// A write that no request names: keys go with their lease, and with the lock or the candidate.
-bool MayWriteAnything(std::string_view method) {
-  return method == "/etcdserverpb.Lease/LeaseRevoke" || method == "/etcdserverpb.KV/Compact" ||
-         method.starts_with("/v3lockpb.") || method.starts_with("/v3electionpb.") ||
-         method.starts_with("/etcdserverpb.Auth/");
 }
 
 // Who asks, and what.
@@ -191,7 +193,6 @@ void GrpcProxy::Dispatch(std::shared_ptr<rpc::Call> call) {
   Ask(call, body, [this, call, body](absl::Status status, std::string reply) {
     const int64_t revision = status.ok() ? HeaderOf(reply).revision() : 0;
     for (const KeyRange& write : WritesOf(call->method(), body)) cache_.OnWrite(write, revision);
-    if (MayWriteAnything(call->method())) cache_.Clear();
     call->Finish(std::move(status), std::move(reply));
   });
 }
@@ -204,24 +205,22 @@ void GrpcProxy::Range(std::shared_ptr<rpc::Call> call, std::string body) {
   request.set_serializable(true);
   std::string question = QuestionOf(MetadataOf(*call), request.SerializeAsString());
   if (serializable && !options_.ordered_reads) {
-    if (const std::string* const known = cache_.Find(question, upstream_->loop().now())) {
+    if (const std::string* const cached = cache_.Find(question, upstream_->loop().now())) {
       cache_hits_.Add();
-      return call->Finish(absl::OkStatus(), *known);
+      return call->Finish(absl::OkStatus(), *cached);
     }
     cache_misses_.Add();
   }
   KeyRange range{request.key(), request.range_end()};
-  const int64_t seen = serializable && options_.ordered_reads ? seen_revision_ : 0;
+  const int64_t known = options_.ordered_reads ? seen_revision_ : cache_.written_revision();
+  const int64_t seen = serializable ? known : 0;
   Ask(call, body,
       [this, call, request = std::move(request), question = std::move(question),
        range = std::move(range), seen](absl::Status status, std::string reply) mutable {
         const int64_t revision = status.ok() ? HeaderOf(reply).revision() : 0;
         if (status.ok() && revision < seen) {
-          // That member is behind what a client has seen; a linearizable read is not.
           request.set_serializable(false);
-          return Ask(call, request.SerializeAsString(), [call](absl::Status s, std::string r) {
-            call->Finish(std::move(s), std::move(r));
-          });
+          return RangeAgain(call, request.SerializeAsString(), seen);
         }
         if (status.ok() && !options_.ordered_reads) {
           cache_.Add(std::move(question), std::move(range), reply, revision,
@@ -229,6 +228,17 @@ void GrpcProxy::Range(std::shared_ptr<rpc::Call> call, std::string body) {
         }
         call->Finish(std::move(status), std::move(reply));
       });
+}
+
+void GrpcProxy::RangeAgain(const std::shared_ptr<rpc::Call>& call, std::string body, int64_t seen) {
+  Ask(call, std::move(body), [this, call, seen](absl::Status status, std::string reply) {
+    const int64_t revision = HeaderOf(reply).revision();
+    if (status.ok() && revision < seen) {  // the cluster was restored from a backup
+      seen_revision_ = revision;
+      cache_.Clear();
+    }
+    call->Finish(std::move(status), std::move(reply));
+  });
 }
 
 void GrpcProxy::Ask(const std::shared_ptr<rpc::Call>& call, std::string body,

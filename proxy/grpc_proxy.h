@@ -46,6 +46,9 @@ class GrpcProxy final : public rpc::Dispatcher {
   class PassedStream;
 
   void Range(std::shared_ptr<rpc::Call> call, std::string body);
+  // A member has answered from before revision `seen`, which a client knows. `body` is the same
+  // read as a linearizable one.
+  void RangeAgain(const std::shared_ptr<rpc::Call>& call, std::string body, int64_t seen);
   // `answer` gets the reply as the client knows its keys.
   void Ask(const std::shared_ptr<rpc::Call>& call, std::string body, Upstream::Answer answer);
   void NoteHeader(const etcdserverpb::ResponseHeader& header);

@@ -67,6 +67,7 @@ void JoinedWatches::RemoveClient(Client* client) {
 
 void JoinedWatches::Open() {
   answered_ = false;
+  creating_.clear();
   request_ = upstream_->Start(start_, this);
   const auto former = std::exchange(shared_, {});
   for (const auto& [id, shared] : former) {
@@ -95,6 +96,7 @@ void JoinedWatches::Create(std::unique_ptr<SharedWatch> shared) {
   if (shared->spec.no_delete) create.add_filters(etcdserverpb::WatchCreateRequest::NODELETE);
   create.set_progress_notify(true);
   create.set_watch_id(shared->id);
+  creating_.push_back(shared->id);
   shared_.emplace(shared->id, std::move(shared));
   Send(request);
 }
@@ -143,7 +145,7 @@ void JoinedWatches::OnMessage(std::string_view message) {
     if (event.has_prev_kv()) space_->Leave(event.mutable_prev_kv()->mutable_key());
   }
   if (response.created()) {
-    if (SharedWatch* const shared = FindCreating(response.watch_id())) OnCreated(shared, response);
+    if (SharedWatch* const shared = TakeCreating(response.watch_id())) OnCreated(shared, response);
     return;
   }
   const auto found = shared_.find(response.watch_id());
@@ -157,13 +159,14 @@ void JoinedWatches::OnMessage(std::string_view message) {
 }
 
 // A refusal names no watch; the member answers in the order in which it was asked.
-SharedWatch* JoinedWatches::FindCreating(int64_t id) {
-  if (const auto found = shared_.find(id); found != shared_.end()) return found->second.get();
-  if (id != -1) return nullptr;
-  for (const auto& [each, shared] : shared_) {
-    if (!shared->created) return shared.get();
-  }
-  return nullptr;
+// Null if the watch was dropped meanwhile.
+SharedWatch* JoinedWatches::TakeCreating(int64_t id) {
+  const auto asked =
+      id == -1 ? creating_.begin() : std::find(creating_.begin(), creating_.end(), id);
+  if (asked == creating_.end()) return nullptr;
+  const auto found = shared_.find(*asked);
+  creating_.erase(asked);
+  return found == shared_.end() ? nullptr : found->second.get();
 }
 
 void JoinedWatches::OnCreated(SharedWatch* shared, const WatchResponse& response) {

@@ -15,6 +15,7 @@
 // Confined to the loop.
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -151,7 +152,7 @@ class JoinedWatches final : private AnswerHandler {
   void CreateAgain(const SharedWatch& shared, int64_t start_revision);
   void Send(const etcdserverpb::WatchRequest& request);
   void SendCancel(int64_t id);
-  SharedWatch* FindCreating(int64_t id);
+  SharedWatch* TakeCreating(int64_t id);
   void OnCreated(SharedWatch* shared, const etcdserverpb::WatchResponse& response);
   void OnEvents(SharedWatch* shared, const etcdserverpb::WatchResponse& response);
   void OnProgress(SharedWatch* shared, const etcdserverpb::ResponseHeader& header);
@@ -176,6 +177,7 @@ class JoinedWatches final : private AnswerHandler {
   int64_t last_id_ = 0;
   std::map<int64_t, std::unique_ptr<SharedWatch>> shared_;  // by the id at the member
   std::map<WatchSpec, std::vector<SharedWatch*>> by_spec_;  // created ones
+  std::deque<int64_t> creating_;  // ids that the member has not answered yet, dropped ones too
   std::vector<Client*> clients_;
   std::vector<Asking> asking_;
   net::Timer progress_timer_;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
+#include "server/base/api_error.h"
 #include "server/http/health_text.h"
 #include "server/net/http1/http1_client.h"
 
@@ -90,8 +91,10 @@ void Pages::ServeHealth(std::shared_ptr<net::Http1Exchange> exchange) {
   upstream_->Ask(
       std::move(start), request.SerializeAsString(), true,
       [exchange = std::move(exchange)](const absl::Status& status, const auto&) {
-        // Who is not let in has been answered all the same.
-        const bool healthy = status.ok() || absl::IsPermissionDenied(status);
+        // With authentication on, a member refuses the proxy's read, which is an answer too.
+        const bool healthy =
+            status.ok() || absl::IsPermissionDenied(status) ||
+            status.message() == base::ApiError(base::ErrorId::kUserEmpty).message();
         if (healthy) return Answer(*exchange, 200, http::HealthText(""));
         const std::string reason = absl::IsDeadlineExceeded(status) ? "context deadline exceeded"
                                                                     : std::string(status.message());

@@ -52,6 +52,7 @@ void ReplyCache::Clear() {
   by_question_.clear();
   entries_.clear();
   bytes_ = 0;
+  written_revision_ = 0;
 }
 
 void ReplyCache::Erase(Entries::iterator entry) {

@@ -38,8 +38,11 @@ class ReplyCache {
            absl::Duration now);
   // A write of this range has been answered, with `revision`, or may have been done: 0.
   void OnWrite(const KeyRange& range, int64_t revision);
+  // Forgets all replies and writes.
   void Clear();
 
+  // A reply of an earlier revision may lack a write that went through this proxy.
+  int64_t written_revision() const { return written_revision_; }
   size_t size() const { return entries_.size(); }
 
  private:

@@ -44,6 +44,12 @@ absl::Status CheckCommand(const GrpcProxyCommand& command) {
   if (!command.resolver_prefix.empty() && command.advertised.empty()) {
     return absl::InvalidArgumentError("invalid advertise-client-url \"\"");
   }
+  const bool checks_clients = !command.trusted_ca_file.empty() || !command.crl_file.empty();
+  if (checks_clients && command.cert_file.empty() && !command.auto_tls) {
+    return absl::InvalidArgumentError(
+        "--trusted-ca-file and --client-crl-file need TLS: add --cert-file and --key-file, or "
+        "--auto-tls");
+  }
   if (command.auto_tls && command.self_signed_years == 0) {
     return absl::InvalidArgumentError(
         "selfSignedCertValidity is invalid,it should be greater than 0");

@@ -277,6 +277,8 @@ WatchService::WatchService(Upstream* upstream, const KeySpace* space, const int6
   metrics->AddGaugeFunction(
       "etcd_grpc_proxy_watchers_coalescing_total", "Total number of current watchers coalescing",
       {}, [this] { return static_cast<double>(watchers_) - static_cast<double>(watches()); });
+  metrics->AddGaugeFunction("etcdd_grpc_proxy_watchers", "Watches of clients", {},
+                            [this] { return static_cast<double>(watchers_); });
 }
 
 void WatchService::Dispatch(std::shared_ptr<rpc::Stream> stream) {

@@ -109,7 +109,10 @@ absl::Status CommandFlags::Parse(absl::Span<const std::string> arguments) {
   for (size_t i = 0; i < arguments.size(); ++i) {
     const std::string& argument = arguments[i];
     if (argument == "--") return absl::OkStatus();
-    if (argument.size() < 2 || argument[0] != '-') continue;  // words mean nothing
+    if (argument.size() < 2 || argument[0] != '-') {
+      if (first_word_.empty()) first_word_ = argument;
+      continue;
+    }
     if (argument == "-h" || argument == "--help") {
       help_wanted_ = true;
       return absl::OkStatus();

@@ -34,6 +34,8 @@ class CommandFlags {
   // InvalidArgument: the first mistake.
   absl::Status Parse(absl::Span<const std::string> arguments);
   bool help_wanted() const { return help_wanted_; }
+  // The first argument that is neither a flag nor its value: the subcommand.
+  const std::string& first_word() const { return first_word_; }
 
   // Requires: there is a flag of that name and type.
   std::string Text(std::string_view name) const;
@@ -52,6 +54,7 @@ class CommandFlags {
 
   const absl::Span<const CommandFlag> flags_;
   std::map<std::string, std::string, std::less<>> given_;
+  std::string first_word_;
   bool help_wanted_ = false;
 };
 

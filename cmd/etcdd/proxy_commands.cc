@@ -22,7 +22,7 @@ constexpr CommandFlag kGatewayFlags[] = {
     {"insecure-discovery", Type::kBool, "false", "take SRV records of members without TLS"},
     {"listen-addr", Type::kString, "127.0.0.1:23790", "address to listen on"},
     {"retry-delay", Type::kDuration, "1m0s",
-     "time until a member that could not be reached is tried again"},
+     "time until a member that could not be reached is tried again; 0: five minutes"},
     {"trusted-ca-file", Type::kString, "",
      "CA certificates that sign the certificates of members found by SRV records"},
 };
@@ -36,6 +36,7 @@ absl::Status StartGateway(const CommandFlags& flags) {
   command.srv.insecure = flags.Bool("insecure-discovery");
   command.srv.trusted_ca_file = flags.Text("trusted-ca-file");
   command.retry_delay = flags.Duration("retry-delay");
+  if (command.retry_delay <= absl::ZeroDuration()) command.retry_delay = absl::Minutes(5);
   return proxy::RunGateway(command);
 }
 
@@ -186,16 +187,16 @@ bool IsProxyCommand(const std::vector<std::string>& arguments) {
 
 int RunProxyCommand(const std::vector<std::string>& arguments) {
   const Command& command = *FindCommand(arguments);
-  if (arguments.size() < 3 || arguments[2] != "start") {
-    std::fputs(CommandHelp(command).c_str(), stdout);
-    return 0;
-  }
   CommandFlags flags(command.flags);
-  const absl::Status parsed = flags.Parse(absl::MakeSpan(arguments).subspan(3));
+  const absl::Status parsed = flags.Parse(absl::MakeSpan(arguments).subspan(2));
   if (!parsed.ok()) {
     std::fprintf(stderr, "Error: %s\n%s\n", std::string(parsed.message()).c_str(),
                  StartUsage(command, flags).c_str());
     return 1;
+  }
+  if (flags.first_word() != "start") {
+    std::fputs(CommandHelp(command).c_str(), stdout);
+    return 0;
   }
   if (flags.help_wanted()) {
     std::fprintf(stdout, "%s\n\n%s", command.start_help, StartUsage(command, flags).c_str());

@@ -16,7 +16,7 @@ import grpc
 import api
 import certificates
 import member
-from proxies import ProxyTest
+from proxies import Proxy, ProxyTest
 
 
 def page(address, path, scheme="http", context=None):
@@ -213,6 +213,30 @@ class GrpcProxyTest(ProxyTest):
 
         self.assertEqual(talk(through), talk(direct))
 
+    def test_a_refusal_for_a_client_that_has_left_ends_no_other_watch(self):
+        m = self.member().start()
+        proxy, through = self.in_front_of(m)
+        self.addCleanup(Watching(through, key=b"keeps the stream open").cancel)
+
+        def ask(**create):
+            stream = api.Stream(through.Watch)
+            stream.send(api.WatchRequest(create_request=create))
+            self.await_watchers(proxy, 2)
+            return stream
+
+        m.signal(signal.SIGSTOP)
+        ask(key=b"z", range_end=b"a").cancel()
+        self.await_watchers(proxy, 1)
+        good = ask(key=b"good")
+        m.signal(signal.SIGCONT)
+        self.assertFalse(next(good).canceled)
+        through.put(b"good", b"v")
+        self.assertEqual(next(good).events[0].kv.key, b"good")
+
+    def await_watchers(self, proxy, count):
+        self.until(f"{count} watches", lambda: count == metric(
+            proxy.address, "etcdd_grpc_proxy_watchers", "/proxy/metrics"))
+
     def test_options_stay_apart(self):
         m = self.member().start()
         _, through = self.in_front_of(m)
@@ -322,6 +346,13 @@ class GrpcProxyTest(ProxyTest):
         self.until("what others wrote", lambda: read() == b"4")
         self.assertEqual(through.get(b"k").kvs[0].value, b"4")
 
+    def test_a_write_is_seen_at_once_although_members_are_behind(self):
+        _, through = self.in_front_of(*self.started(3).members)
+        for number in range(500):
+            through.put(b"k", b"%d" % number)
+            self.assertEqual([pair.value for pair in through.get(b"k", serializable=True).kvs],
+                             [b"%d" % number])
+
     def test_a_namespace_is_all_there_is(self):
         m = self.member().start()
         _, through = self.in_front_of(m, arguments=["--namespace", "ns/"])
@@ -400,6 +431,7 @@ class GrpcProxyTest(ProxyTest):
         self.assertTrue(refused.canceled)
         self.assertIn("permission denied", refused.cancel_reason)
         self.assert_code(grpc.StatusCode.INVALID_ARGUMENT, "user name is empty", through.get, b"k")
+        self.assertEqual(page(proxy.address, "/health")[0], 200)
 
     def test_tls_on_both_sides(self):
         authority = certificates.Authority(self.member().scratch)
@@ -419,6 +451,30 @@ class GrpcProxyTest(ProxyTest):
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # the authority names no key usage
         self.assertEqual(page(proxy.address, "/health", "https", context)[0], 200)
         self.assertEqual(page(proxy.address, "/metrics", "https", context)[0], 200)
+
+    def test_only_clients_with_a_valid_certificate_are_served(self):
+        m = self.member().start()
+        authority = certificates.Authority(m.scratch)
+        valid, revoked = authority.issue("valid"), authority.issue("revoked")
+        authority.revoke(f"{m.scratch}/crl", revoked[0])
+        checks = [f"--trusted-ca-file={authority.ca}", f"--client-crl-file={m.scratch}/crl"]
+        proxy = self.proxy(m.endpoint, "grpc-proxy", "--auto-tls", *checks)
+
+        def health(*certificate):
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # self-signed
+            if certificate:
+                context.load_cert_chain(*certificate)
+            return page(proxy.address, "/health", "https", context)[0]
+
+        self.assertEqual(health(*valid), 200)
+        self.assertRaises(OSError, health)
+        self.assertRaises(OSError, health, *revoked)
+        for check in checks:
+            plain = Proxy(member.etcdd_binary(), "grpc-proxy", m.endpoint, check)
+            self.addCleanup(plain.stop)
+            self.assertEqual(plain.process.wait(member.PATIENCE_SECONDS), 1)
+            self.assertIn("need TLS", plain.log_text())
 
     # --- pages and ends
 

@@ -23,7 +23,7 @@ class Proxy:
         self.log_path = os.path.join(self.scratch.name, "log")
         with open(self.log_path, "wb") as log:
             self.process = subprocess.Popen(
-                [program, command, "start", f"--endpoints={endpoints}",
+                [program, command, f"--endpoints={endpoints}", "start",  # flags may come first
                  f"--listen-addr={self.address}", *arguments],
                 cwd=self.scratch.name, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 

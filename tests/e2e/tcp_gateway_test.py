@@ -1,6 +1,7 @@
 """`etcdd gateway start`: connections passed on to members that live, die and return."""
 
 import signal
+import socket
 import subprocess
 import unittest
 
@@ -53,6 +54,13 @@ class TcpGatewayTest(ProxyTest):
                        lambda m=killed: f'"activated","address":"{m.endpoint}"' in
                        gateway.log_text())
         self.assertEqual(through.run("get", "k").out, f"k\n{cluster.members[-1].name}\n")
+
+    def test_no_retry_delay_means_the_longest(self):
+        m = self.member()
+        gateway = self.proxy(m.endpoint, "gateway", "--retry-delay=0")
+        with socket.create_connection(gateway.address.split(":")):
+            self.until("the member is tried", lambda: "deactivated endpoint" in gateway.log_text())
+        self.assertIn('"interval":"5m0s"', gateway.log_text())
 
     def test_mistakes_are_those_of_etcd(self):
         """Exit codes and texts; only where they are printed may differ."""

@@ -1,5 +1,7 @@
 #include "cmd/etcddutl/command_line.h"
 
+#include <utility>
+
 #include "absl/strings/match.h"
 
 namespace etcdd::utl {
@@ -17,12 +19,12 @@ const CLI::App* Meant(const CLI::App& parent, const std::string& word) {
   return meant;
 }
 
-bool TakesNextWord(const CLI::App& command, const std::string& flag) {
+bool TakesValue(const CLI::App& command, const std::string& flag) {
   for (const CLI::App* app = &command; app != nullptr; app = app->get_parent()) {
     const CLI::Option* const option = app->get_option_no_throw(flag);
     if (option != nullptr) return option->get_type_size() > 0;
   }
-  return false;  // unknown, or with its value behind =
+  return false;
 }
 
 }  // namespace
@@ -38,13 +40,20 @@ std::vector<std::string> WriteOut(const CLI::App& app, std::vector<std::string> 
     std::string& word = words[i];
     if (word.empty()) continue;
     if (word[0] == '-') {
-      if (TakesNextWord(*command, word)) ++i;
+      const size_t equals = word.find('=');
+      const std::string flag = word.substr(0, equals);
+      if (!TakesValue(*command, flag)) continue;
+      if (equals != std::string::npos) {
+        std::string value = std::exchange(word, flag).substr(equals + 1);
+        words.insert(words.begin() + static_cast<std::ptrdiff_t>(i) + 1, std::move(value));
+      }
+      ++i;
     } else if (!command->get_subcommands({}).empty()) {
       const CLI::App* const meant = Meant(*command, word);
       if (meant == nullptr) break;  // a mistake, which the parser finds
       if (!meant->check_name(word)) word = meant->get_name();
       command = meant;
-    } else if (!command->get_prefix_command() && Meant(app, word) != nullptr) {
+    } else if (Meant(app, word) != nullptr) {
       word.insert(0, "./");
     }
   }

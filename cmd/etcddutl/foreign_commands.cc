@@ -14,9 +14,8 @@ struct Advice {
 
 constexpr Advice kInsteadOfBbolt[] = {
     {" check surgery ",
-     "etcdd's data is not in a bbolt file. `etcddutl hashkv PATH` reads all of a backup or of a "
-     "stopped member, and fails where it is damaged; `etcddutl snapshot restore` makes a member of "
-     "a backup"},
+     "etcdd's data is not in a bbolt file. `etcddutl check DATA-DIR` checks a stopped member, and "
+     "`etcddutl salvage` saves its undamaged data. `etcddutl hashkv FILE` reads all of a backup"},
     {" compact ",
      "etcdd's storage gives space back while a member runs: nothing is to be compacted"},
     {" buckets dump get inspect keys page page-item pages ",
@@ -25,11 +24,10 @@ constexpr Advice kInsteadOfBbolt[] = {
 };
 constexpr char kInsteadOfOthers[] =
     "etcdd's data is not in a bbolt file. `etcddutl snapshot status PATH` says what a backup or "
-    "the "
-    "data directory of a stopped member holds";
+    "the data directory of a stopped member holds";
 
-absl::Status BboltAdvice(const std::vector<std::string>& words) {
-  const std::string command = " " + (words.empty() ? "" : words.front()) + " ";
+absl::Status BboltAdvice(const std::string& word) {
+  const std::string command = " " + word + " ";
   for (const Advice& advice : kInsteadOfBbolt) {
     if (advice.commands.find(command) != std::string_view::npos) {
       return absl::FailedPreconditionError(advice.text);
@@ -40,22 +38,13 @@ absl::Status BboltAdvice(const std::vector<std::string>& words) {
 
 }  // namespace
 
-void AddForeignCommands(CLI::App& app, std::function<absl::Status()>& run) {
-  app.add_subcommand("backup", "Replaced by `snapshot export`")
-      ->group("")
-      ->fallthrough(false)
-      ->prefix_command()
-      ->callback([&run] {
-        run = [] {
-          return absl::FailedPreconditionError(
-              "there is no v2 data to back up. Use `etcdctl snapshot save FILE` with a running "
-              "member, "
-              "`etcddutl snapshot export DATA-DIR FILE` with a stopped one");
-        };
-      });
-  CLI::App& bbolt = *app.add_subcommand("bbolt", "Print what replaces bbolt's commands");
-  bbolt.group("")->fallthrough(false)->prefix_command()->callback(
-      [&run, &bbolt] { run = [&bbolt] { return BboltAdvice(bbolt.remaining()); }; });
+absl::Status RefuseForeignCommand(const std::vector<std::string>& words) {
+  if (words.empty()) return absl::OkStatus();
+  if (words.front() == "bbolt") return BboltAdvice(words.size() > 1 ? words[1] : "");
+  if (words.front() != "backup") return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "there is no v2 data to back up. Use `etcdctl snapshot save FILE` with a running member, "
+      "`etcddutl snapshot export DATA-DIR FILE` with a stopped one");
 }
 
 }  // namespace etcdd::utl

@@ -164,6 +164,14 @@ void AddOtherCommands(CLI::App& app, Flags& flags, Command& run) {
   });
 }
 
+// Prints the error, if there is one; returns the exit code.
+int Exit(const absl::Status& status) {
+  if (status.ok()) return 0;
+  std::fprintf(stderr, "Error: %s\n", std::string(status.message()).c_str());
+  if (absl::IsInvalidArgument(status)) return kBadArguments;
+  return absl::IsUnimplemented(status) ? kBadFeature : kFailed;
+}
+
 int Main(int argc, char** argv) {
   base::SetLogFormat(base::LogFormat::kConsole);
   Flags flags;
@@ -171,6 +179,7 @@ int Main(int argc, char** argv) {
   const std::string name = CalledAs(argv[0]);
   CLI::App app("Work on backups and data directories of etcdd and etcd.", name);
   app.fallthrough();
+  app.option_defaults()->take_last();
   app.add_option("-w,--write-out", flags.form, "simple, json, fields or table")
       ->capture_default_str();
   app.add_option("--timeout", flags.ignored, "No effect: a locked directory is refused at once");
@@ -179,7 +188,6 @@ int Main(int argc, char** argv) {
   AddRescueCommands(app, flags.form, run);
   AddMigrateCluster(app, run);
   AddCompletionCommands(app, run);
-  AddForeignCommands(app, run);
   std::vector<std::string> words(argv + 1, argv + argc);
   if (name == "bbolt") {
     words.insert(words.begin(), name);
@@ -187,6 +195,7 @@ int Main(int argc, char** argv) {
     words.erase(words.begin());
     words.push_back("--help");
   }
+  if (const absl::Status foreign = RefuseForeignCommand(words); !foreign.ok()) return Exit(foreign);
   words = WriteOut(app, std::move(words));
   std::reverse(words.begin(), words.end());  // as the parser wants them
   try {
@@ -198,11 +207,7 @@ int Main(int argc, char** argv) {
     std::fputs(app.help().c_str(), stdout);  // of the command that lacks another one
     return 0;
   }
-  const absl::Status status = run();
-  if (status.ok()) return 0;
-  std::fprintf(stderr, "Error: %s\n", std::string(status.message()).c_str());
-  if (absl::IsInvalidArgument(status)) return kBadArguments;
-  return absl::IsUnimplemented(status) ? kBadFeature : kFailed;
+  return Exit(run());
 }
 
 }  // namespace

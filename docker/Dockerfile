@@ -20,7 +20,8 @@ RUN apt-get update -qq \
  && rm -rf /usr/lib/*/gconv /var/lib/apt /var/cache/* /var/log/* \
  && echo 'etcdd:x:2379:2379:etcdd:/var/lib/etcd:/usr/sbin/nologin' >> /etc/passwd \
  && echo 'etcdd:x:2379:' >> /etc/group \
- && install -d -o 2379 -g 2379 -m 700 /var/lib/etcd \
+ # Group 0 is that of root without capabilities, and of users that the image does not know.
+ && install -d -o 2379 -g 0 -m 770 /var/lib/etcd \
  # Where members of earlier images kept their data.
  && ln -s etcd /var/lib/etcdd \
  && ln -s /usr/bin/etcdctl /usr/local/bin/etcdctl \

@@ -1,8 +1,8 @@
 #!/bin/bash
 # The image's health check: succeeds if the member answers GET /readyz with 200, which takes a
 # quorum behind it. bash alone, so that the image needs no HTTP client. It asks where the member
-# listens for HTTP, by flags, variables or the file of --config-file. Of a port with TLS it learns
-# only that connections are accepted; --listen-metrics-urls with plain HTTP tells more.
+# listens for HTTP, by flags, variables or the file of --config-file. Of a proxy or a TLS port it
+# learns only that connections are accepted; --listen-metrics-urls with plain HTTP tells more.
 # ETCDD_READY_ADDRESS=HOST:PORT overrules all of it.
 
 # find_member: sets `arguments` and `variables` to those of the member in this container.
@@ -52,11 +52,15 @@ if [[ -z ${ETCDD_READY_ADDRESS:-} ]]; then
     [[ -z $url ]] || break
   done
   url=${url:-http://127.0.0.1:2379}
+  if [[ ${arguments[1]:-} == gateway || ${arguments[1]:-} == grpc-proxy ]]; then
+    url=$(first_url listen-addr)
+    url=tcp://${url:-127.0.0.1:23790}
+  fi
 fi
 address=${url#*://}
 host=${address%:*}
 case $host in
-  0.0.0.0 | localhost) host=127.0.0.1 ;;
+  '' | 0.0.0.0 | localhost) host=127.0.0.1 ;;
   '[::]') host=::1 ;;
   '['*) host=${host:1:-1} ;;
 esac

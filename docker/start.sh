@@ -3,9 +3,10 @@
 # variables change it as they change any member; only what none of them says is filled in here.
 set -eu
 
-if [ -n "${ETCD_ROOT_PASSWORD:-}" ]; then
-  echo "etcdd-start: this image does not set ETCD_ROOT_PASSWORD, and would serve without it." \
-    "Leave it out, start the member, and run: etcdctl user add root; etcdctl auth enable" >&2
+if [ -n "${ETCD_ROOT_PASSWORD:-}${ETCD_ROOT_PASSWORD_FILE:-}" ]; then
+  echo "etcdd-start: this image does not set ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE, and" \
+    "would serve without a password. Leave them out, start the member, and run:" \
+    "etcdctl user add root; etcdctl auth enable" >&2
   exit 1
 fi
 if [ -z "${ETCD_CONFIG_FILE:-}" ]; then

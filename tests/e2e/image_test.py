@@ -5,11 +5,13 @@ for etcd work when only the image's name is changed."""
 import json
 import os
 import tempfile
+import unittest
 import uuid
 
 import backup_case
 import certificates
 import image
+import member
 
 # Of docker/Dockerfile; what a registry would store is less.
 _MAX_BYTES = 100_000_000
@@ -60,8 +62,40 @@ class ImageTest(backup_case.BackupTest):
         self.assertIn(", 3, 1, ", self.in_container(name, "sh", "-c", saved))
 
     def test_password_that_would_not_count_is_refused(self):
-        with self.assertRaisesRegex(AssertionError, "does not set ETCD_ROOT_PASSWORD"):
-            image.run("docker", "run", "--rm", "--env", "ETCD_ROOT_PASSWORD=x", self.name)
+        for variable in "ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE":
+            with self.assertRaisesRegex(AssertionError, "does not set ETCD_ROOT_PASSWORD"):
+                image.run("docker", "run", "--rm", "--env", f"{variable}=x", self.name)
+
+    def test_other_users_and_root_without_capabilities(self):
+        for name in [self.container(options=[option])
+                     for option in ("--user=1001", "--cap-drop=ALL")]:
+            self.await_healthy(name)
+
+    def test_proxies_are_healthy(self):
+        for name in (self.container("etcd", "gateway", "start"),
+                     self.container("etcd", "grpc-proxy", "start", "--listen-addr=0.0.0.0:2379")):
+            self.await_healthy(name)
+
+    def test_command_line_of_milvus(self):
+        name = self.container(
+            "etcd", "-advertise-client-urls=http://127.0.0.1:2379", "-listen-client-urls",
+            "http://0.0.0.0:2379", "--data-dir", "/etcd",
+            options=["--env=ETCD_AUTO_COMPACTION_MODE=revision", "--env=ETCD_SNAPSHOT_COUNT=50000",
+                     "--env=ETCD_AUTO_COMPACTION_RETENTION=1000"])
+        self.await_healthy(name)
+        self.in_container(name, "etcdctl", "endpoint", "health")
+
+    @unittest.skipUnless(member.installed("etcd"), "etcd is not installed")
+    def test_a_volume_with_etcd_s_data(self):
+        stock = self.stock().start()
+        self.client(stock).put(b"from", b"etcd")
+        stock.terminate()
+        volume = ["--volume", f"{stock.data_dir}:/var/lib/etcd"]
+        with self.assertRaisesRegex(AssertionError, "take-over-etcd-data"):
+            image.run("docker", "run", "--rm", *volume, self.name)
+        name = self.container(options=[*volume, "--env=ETCD_TAKE_OVER_ETCD_DATA=true"])
+        self.await_healthy(name)
+        self.assertEqual(self.in_container(name, "etcdctl", "get", "from"), "from\netcd")
 
     def test_command_line_of_etcd_s_container_guide(self):
         name = self.container(
@@ -91,6 +125,8 @@ class ImageTest(backup_case.BackupTest):
                 f"--peer-cert-file={pair[0]}", "--peer-client-cert-auth=true",
                 f"--peer-key-file={pair[1]}", "--peer-trusted-ca-file=/pki/ca.crt",
                 "--snapshot-count=10000", "--trusted-ca-file=/pki/ca.crt",
+                "--experimental-initial-corrupt-check=true",
+                "--experimental-watch-progress-notify-interval=5s",
                 options=["--volume", f"{authority.folder}:/pki:ro"])
             self.await_healthy(name)
             self.put_and_get(name, "--cacert=/pki/ca.crt", f"--cert={pair[0]}", f"--key={pair[1]}")

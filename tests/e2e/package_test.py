@@ -30,7 +30,7 @@ exec /lib/systemd/systemd
 _FOR_SYSTEMD = ("--cap-add", "SYS_ADMIN", "--security-opt", "apparmor=unconfined", "--cgroupns",
                 "private", "--tmpfs", "/run", "--env", "container=docker", "--stop-signal",
                 "SIGRTMIN+3")
-_OLD_VERSION = "0.0.1"
+_OLD_VERSION = "0.1.0-1~deb12"
 
 
 class PackageTest(case.ClusterTest):
@@ -111,6 +111,18 @@ class PackageTest(case.ClusterTest):
         self.on_machine("echo etcdd etcdd/remove-data boolean true | debconf-set-selections")
         self.apt("purge etcdd")
         self.on_machine("test ! -e /var/lib/etcdd")
+
+    def test_the_page_s_way_from_debian_s_etcd(self):
+        self.apt("install etcd-server etcd-client")
+        self.on_machine("etcdctl put k v")
+        self.apt("install /packages/etcdd.deb")
+        page = pathlib.Path(__file__).parents[2].joinpath("docs/install.md").read_text("utf-8")
+        commands = re.search(r"### From Debian's.*?\n\n(    .*?)\n\n", page, re.DOTALL).group(1)
+        self.on_machine(commands)
+        image.run("docker", "restart", self.machine)
+        self.wait_for_boot()
+        self.on_machine("systemctl is-active etcdd && ! systemctl is-active etcd")
+        self.assertEqual(self.on_machine("etcdctl get k"), "k\nv")
 
     def test_names_of_etcd_and_the_unit(self):
         self.apt("install /packages/etcdd.deb etcd-server")

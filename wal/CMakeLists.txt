@@ -11,6 +11,7 @@ etcdd_library(
     segment.cc
     segment_pipeline.cc
     segment_reader.cc
+    synced_end.cc
     wal.cc
   HEADERS
     entry_reader.h
@@ -21,6 +22,7 @@ etcdd_library(
     segment.h
     segment_pipeline.h
     segment_reader.h
+    synced_end.h
     types.h
     wal.h
   DEPENDS

@@ -12,6 +12,7 @@
 #include "wal/repair.h"
 #include "wal/replay.h"
 #include "wal/segment.h"
+#include "wal/synced_end.h"
 #include "wal/wal.h"
 
 namespace etcdd::wal {
@@ -91,10 +92,11 @@ absl::StatusOr<FirstSegment> WriteFirstSegment(base::FileSystem& fs, const Optio
 }
 
 // Locks the segments, replays them and cuts a torn tail.
-absl::StatusOr<Replayed> ReplayAndRepair(base::FileSystem& fs, const std::string& dir,
-                                         const SnapshotRecord& start,
+absl::StatusOr<Replayed> ReplayAndRepair(base::FileSystem& fs, const Options& options,
+                                         const std::string& dir, const SnapshotRecord& start,
                                          std::vector<Segment>& segments, EntryVisitor visit) {
   ETCDD_ASSIGN_OR_RETURN(Replayed replayed, ReplaySegments(segments, dir, start, visit));
+  ETCDD_RETURN_IF_ERROR(CheckSyncedEnd(fs, options.synced_end_path, dir, replayed.summary.end));
   if (!replayed.end.torn) return replayed;
   ETCDD_RETURN_IF_ERROR(CutTornTail(fs, segments.back(), replayed.end.offset));
   ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir));
@@ -219,7 +221,11 @@ absl::StatusOr<std::unique_ptr<Wal>> Wal::Create(base::FileSystem& fs, Options o
       new Wal(fs, std::move(options), dir, std::string(metadata), std::move(position)));
   absl::Status status = fs.SyncDir(ParentOf(dir));
   if (status.ok()) status = wal->StartBackgroundWork();
-  if (status.ok()) return wal;
+  if (status.ok()) {
+    // Last, since the note must not outlive a log that is set aside below.
+    ETCDD_RETURN_IF_ERROR(wal->OpenSyncedEnd());
+    return wal;
+  }
 
   // The name is there but may not be durable: out of the way, or the next start takes it for real.
   const std::string aside = absl::StrCat(
@@ -243,7 +249,7 @@ absl::StatusOr<Wal::Opened> Wal::Open(base::FileSystem& fs, Options options,
   ETCDD_ASSIGN_OR_RETURN(position.segments,
                          OpenFrom(fs, dir, start.index, SegmentAccess::kAppend));
   ETCDD_ASSIGN_OR_RETURN(Replayed replayed,
-                         ReplayAndRepair(fs, dir, start, position.segments, visit));
+                         ReplayAndRepair(fs, options, dir, start, position.segments, visit));
   ETCDD_RETURN_IF_ERROR(
       PrepareTail(options, *position.segments.back().file, replayed.end.offset));
   position.offset = replayed.end.offset;
@@ -254,6 +260,7 @@ absl::StatusOr<Wal::Opened> Wal::Open(base::FileSystem& fs, Options options,
   Opened opened;
   opened.wal.reset(new Wal(fs, std::move(options), dir, replayed.summary.metadata,
                            std::move(position)));
+  ETCDD_RETURN_IF_ERROR(opened.wal->OpenSyncedEnd());
   ETCDD_RETURN_IF_ERROR(opened.wal->StartBackgroundWork());
   opened.summary = std::move(replayed.summary);
   return opened;

@@ -164,6 +164,7 @@ absl::StatusOr<Replayed> ReplaySegments(std::vector<Segment>& segments, const st
   }
   replayed.last_index = replayer.last_index();
   replayed.summary = replayer.TakeSummary();
+  replayed.summary.end = {segments.back().name, replayed.end.offset, replayed.end.crc};
   return replayed;
 }
 

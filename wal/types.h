@@ -60,6 +60,7 @@ struct Summary {
   HardState hard_state;     // the last one recorded; commit may lag behind what was applied
   SnapshotRecord snapshot;  // the mark
   uint64_t last_index = 0;  // of the last entry behind the mark; the mark's own if there is none
+  Place end;                // behind the last valid record
 };
 
 // Hears of the entries behind a snapshot mark in the order in which they were saved, and where each

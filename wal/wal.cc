@@ -12,6 +12,7 @@
 #include "wal/record.h"
 #include "wal/segment.h"
 #include "wal/segment_pipeline.h"
+#include "wal/synced_end.h"
 
 namespace etcdd::wal {
 namespace {
@@ -41,6 +42,16 @@ Wal::~Wal() {
   if (absl::Status status = StopBackgroundWork(); !status.ok()) {
     ETCDD_LOG(kWarn, "failed to pre-write a WAL segment", {base::LogField(status)});
   }
+}
+
+absl::Status Wal::OpenSyncedEnd() {
+  if (options_.synced_end_path.empty() || options_.unsafe_no_fsync) return absl::OkStatus();
+  ETCDD_ASSIGN_OR_RETURN(synced_end_, fs_.Open(options_.synced_end_path, base::OpenMode::kCreate));
+  return NoteSyncedEnd();
+}
+
+absl::Status Wal::NoteSyncedEnd() {
+  return synced_end_ == nullptr ? absl::OkStatus() : WriteSyncedEnd(*synced_end_, end());
 }
 
 absl::Status Wal::StartBackgroundWork() {
@@ -139,10 +150,9 @@ absl::Status Wal::WriteEncoded() {
 
 absl::Status Wal::Sync() {
   ETCDD_RETURN_IF_ERROR(failed_);
-  if (absl::Status status = SyncFile(*segments_.back().file); !status.ok()) {
-    return Poison(std::move(status));
-  }
-  return absl::OkStatus();
+  absl::Status status = SyncFile(*segments_.back().file);
+  if (status.ok()) status = NoteSyncedEnd();
+  return status.ok() ? status : Poison(std::move(status));
 }
 
 absl::Status Wal::SyncFile(base::File& file) {
@@ -205,7 +215,7 @@ absl::Status Wal::Cut() {
   prewriter_ = std::move(next.prewriter);
   if (prewriter_ != nullptr) prewriter_->Start();
   pipeline_->Prepare();
-  return absl::OkStatus();
+  return NoteSyncedEnd();
 }
 
 absl::Status Wal::ReleaseTo(uint64_t index) {

@@ -56,6 +56,10 @@ struct Options {
   // Pre-writing rests when it is so far ahead of the appends.
   uint64_t prewrite_ahead_bytes = 8 << 20;
 
+  // Where the log notes how far it is synced (synced_end.h); empty: nowhere. Open refuses a log
+  // that ends before that. The directory must exist.
+  std::string synced_end_path;
+
   // Skips file syncs (not those of directories): a power failure may then lose acknowledged data.
   bool unsafe_no_fsync = false;
   // A sync that takes longer is logged as `slow fdatasync`.
@@ -90,9 +94,9 @@ class Wal {
   // gets each one and the place from which it can be read back (entry_reader.h).
   // A torn tail is repaired once: the last segment is copied to NAME.wal.broken and cut behind its
   // last valid record.
-  // Errors: NotFound (no log, or no mark at `start`), DataLoss (damage, or a gap in segments or
-  // entries; names file and offset), FailedPrecondition (a segment is locked by another process, or
-  // the mark has another term).
+  // Errors: NotFound (no log, or no mark at `start`), DataLoss (damage, a gap in segments or
+  // entries, or a missing end; names file and offset), FailedPrecondition (a segment is locked by
+  // another process, or the mark has another term).
   static absl::StatusOr<Opened> Open(base::FileSystem& fs, Options options, const std::string& dir,
                                      const SnapshotRecord& start, EntryVisitor visit);
 
@@ -151,6 +155,9 @@ class Wal {
   // Appends what the encoder holds to the tail.
   absl::Status WriteEncoded();
   absl::Status SyncFile(base::File& file);
+  // Both require: the tail is durable.
+  absl::Status OpenSyncedEnd();
+  absl::Status NoteSyncedEnd();
   // Ends the tail and begins the next segment.
   absl::Status Cut();
   // Remembers the first failure; returns `status`.
@@ -167,6 +174,7 @@ class Wal {
   HardState hard_state_;  // the last one saved
   absl::Status failed_;   // not OK: poisoned or closed
   bool closed_ = false;
+  std::unique_ptr<base::File> synced_end_;  // null: not noted
   std::unique_ptr<RecordEncoder> encoder_;
   std::unique_ptr<SegmentPipeline> pipeline_;
   std::shared_ptr<Prewriter> prewriter_;  // of the tail; shared with its task on the strand

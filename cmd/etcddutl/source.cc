@@ -9,6 +9,7 @@
 #include "server/config/backend_dir.h"
 #include "server/config/data_dir.h"
 #include "server/start/bootstrap.h"
+#include "wal/synced_end.h"
 #include "wal/wal.h"
 
 namespace etcdd::utl {
@@ -23,6 +24,7 @@ absl::Status CheckComplete(base::FileSystem& fs, const server::DataDir& dir,
   ETCDD_ASSIGN_OR_RETURN(const auto start, wal::NewestSnapshotRecord(fs, dir.WalDir()));
   ETCDD_ASSIGN_OR_RETURN(const wal::Summary log,
                          wal::ReadLog(fs, dir.WalDir(), start, wal::IgnoreEntries));
+  ETCDD_RETURN_IF_ERROR(wal::CheckSyncedEnd(fs, dir.WalEndFile(), dir.WalDir(), log.end));
   if (contained >= log.last_index) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "the member in ", dir.root(), " was not stopped in order: its log goes to index ",

@@ -111,7 +111,7 @@ class DirCheck {
 
   absl::Status CheckLog() {
     const absl::StatusOr<DamagedLog> log = ReadDamagedLog(
-        fs_, dir_.WalDir(), report_.index, [](const wal::EntryView&) { return absl::OkStatus(); });
+        fs_, dir_, report_.index, [](const wal::EntryView&) { return absl::OkStatus(); });
     if (absl::IsNotFound(log.status())) {
       Add(dir_.WalDir(), "the log is missing",
           absl::StrCat("what was written behind index ", report_.index));
@@ -120,9 +120,9 @@ class DirCheck {
     ETCDD_RETURN_IF_ERROR(log.status());
     report_.last_index = log->last_index;
     for (const DamagedLog::Damage& damage : log->damages) {
+      const bool hides = log->first_behind_gap != 0 || log->lacks_end;
       Add(JoinPath(dir_.WalDir(), damage.file), damage.what,
-          log->first_behind_gap == 0 ? ""
-                                     : absl::StrCat("entries from ", log->last_index + 1, " on"));
+          hides ? absl::StrCat("entries from ", log->last_index + 1, " on") : "");
     }
     if (log->newest.index > report_.index) {
       Add(dir_.WalDir(),

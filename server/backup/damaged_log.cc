@@ -9,20 +9,22 @@
 #include "wal/record.h"
 #include "wal/replay.h"
 #include "wal/segment.h"
+#include "wal/synced_end.h"
 
 namespace etcdd::backup {
 namespace {
 
 class LogReader {
  public:
-  LogReader(base::FileSystem& fs, const std::string& dir, uint64_t after,
+  LogReader(base::FileSystem& fs, const server::DataDir& dir, uint64_t after,
             absl::FunctionRef<absl::Status(const wal::EntryView& entry)> visit)
-      : fs_(fs), dir_(dir), after_(after), visit_(visit) {
+      : fs_(fs), dir_(dir.WalDir()), end_file_(dir.WalEndFile()), after_(after), visit_(visit) {
     log_.last_index = after;
   }
 
   absl::StatusOr<DamagedLog> Read() {
     ETCDD_ASSIGN_OR_RETURN(const auto names, wal::ListSegments(fs_, dir_));
+    if (names.empty()) return absl::NotFoundError(absl::StrCat(dir_, ": no WAL segments"));
     for (size_t i = 0; i < names.size(); ++i) {
       // Entries that were lost before this file are behind `after`.
       const bool wanted_before = names[i].index > after_ + 1;
@@ -35,6 +37,7 @@ class LogReader {
       }
       ETCDD_RETURN_IF_ERROR(ReadSegment(names[i], i + 1 == names.size()));
     }
+    ETCDD_RETURN_IF_ERROR(CheckEnd());
     for (wal::SnapshotRecord& mark : marks_) {
       if (mark.index <= log_.hard_state.commit) log_.newest = std::move(mark);
     }
@@ -42,6 +45,16 @@ class LogReader {
   }
 
  private:
+  absl::Status CheckEnd() {
+    log_.lacks_end = !end_.has_value();
+    if (log_.lacks_end) return absl::OkStatus();  // the damage of the last segment is noted
+    absl::Status status = wal::CheckSyncedEnd(fs_, end_file_, dir_, *end_);
+    if (!absl::IsDataLoss(status)) return status;
+    log_.lacks_end = true;
+    log_.damages.push_back({wal::FormatSegmentName(end_->segment), std::string(status.message())});
+    return absl::OkStatus();
+  }
+
   // The error of the visitor, if any; damage is noted.
   absl::Status ReadSegment(const wal::SegmentName& name, bool last) {
     absl::Status visited;
@@ -54,7 +67,7 @@ class LogReader {
                             [&](const wal::Record& record, const wal::RecordPlace& place) {
                               return visited = Visit(record, place);
                             }));
-      log_.torn = end.torn;
+      if (last) end_ = {name, end.offset};
       return absl::OkStatus();
     };
     const absl::Status status = read();
@@ -110,11 +123,13 @@ class LogReader {
   }
 
   base::FileSystem& fs_;
-  const std::string& dir_;
+  const std::string dir_;
+  const std::string end_file_;
   const uint64_t after_;
   const absl::FunctionRef<absl::Status(const wal::EntryView& entry)> visit_;
   // What was lost may have replaced entries that were read.
   bool broken_ = false;
+  std::optional<wal::Place> end_;  // of the last segment, unless that is damaged
   std::vector<wal::SnapshotRecord> marks_;
   DamagedLog log_;
 };
@@ -122,7 +137,7 @@ class LogReader {
 }  // namespace
 
 absl::StatusOr<DamagedLog> ReadDamagedLog(
-    base::FileSystem& fs, const std::string& dir, uint64_t after,
+    base::FileSystem& fs, const server::DataDir& dir, uint64_t after,
     absl::FunctionRef<absl::Status(const wal::EntryView& entry)> visit) {
   return LogReader(fs, dir, after, visit).Read();
 }

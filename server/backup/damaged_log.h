@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "server/base/file_system.h"
+#include "server/config/data_dir.h"
 #include "wal/types.h"
 
 namespace etcdd::backup {
@@ -21,8 +22,7 @@ struct DamagedLog {
     std::string what;
   };
   std::vector<Damage> damages;
-  // The last record was cut while it was written, as a crash leaves it: nothing is lost by that.
-  bool torn = false;
+  bool lacks_end = false;  // records that were synced are missing at the end
 
   std::string metadata;        // empty: no file could be read
   wal::HardState hard_state;   // the last one
@@ -38,7 +38,7 @@ struct DamagedLog {
 // Hands the entries behind index `after` to `visit`, as far as they follow each other, in the order
 // in which they were saved. One that is not beyond the one before it replaces what was there.
 absl::StatusOr<DamagedLog> ReadDamagedLog(
-    base::FileSystem& fs, const std::string& dir, uint64_t after,
+    base::FileSystem& fs, const server::DataDir& dir, uint64_t after,
     absl::FunctionRef<absl::Status(const wal::EntryView& entry)> visit);
 
 }  // namespace etcdd::backup

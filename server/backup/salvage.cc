@@ -53,7 +53,7 @@ class Salvager {
     ETCDD_ASSIGN_OR_RETURN(rescue_, mvcc::Rescue::Open(current.path));
     ETCDD_ASSIGN_OR_RETURN(facts_, ReadFacts(*rescue_));
     absl::StatusOr<DamagedLog> log = ReadDamagedLog(
-        fs_, from_.WalDir(), facts_.index, [](const wal::EntryView&) { return absl::OkStatus(); });
+        fs_, from_, facts_.index, [](const wal::EntryView&) { return absl::OkStatus(); });
     if (!log.ok() && !absl::IsNotFound(log.status())) return log.status();
     if (log.ok()) {
       log_ = *std::move(log);
@@ -199,7 +199,7 @@ class Salvager {
       return log->Save({}, absl::MakeConstSpan(&entry, 1)).status();
     };
     if (applies_log_) {
-      ETCDD_RETURN_IF_ERROR(ReadDamagedLog(fs_, from_.WalDir(), index_, save).status());
+      ETCDD_RETURN_IF_ERROR(ReadDamagedLog(fs_, from_, index_, save).status());
     }
     if (log_.hard_state.term >= state.term) {
       state.term = log_.hard_state.term;
@@ -234,6 +234,10 @@ class Salvager {
     }
     for (const DamagedLog::Damage& damage : log_.damages) {
       report_.lost.push_back({base::JoinPath(from_.WalDir(), damage.file), damage.what, ""});
+    }
+    if (log_.lacks_end) {
+      report_.lost.push_back({from_.WalDir(), "the end of the log cannot be read",
+                              absl::StrCat("entries behind ", log_.last_index, ", if any")});
     }
     if (log_.first_behind_gap > 0) {
       report_.lost.push_back(

@@ -125,6 +125,7 @@ std::string DataDir::WalDir() const {
   return dedicated_wal_dir_.empty() ? JoinPath(MemberDir(), "wal") : dedicated_wal_dir_;
 }
 std::string DataDir::SnapDir() const { return JoinPath(MemberDir(), "snap"); }
+std::string DataDir::WalEndFile() const { return JoinPath(SnapDir(), "wal-end"); }
 std::string DataDir::BackendDir() const { return BackendDirPath(SnapDir(), 0); }
 std::string DataDir::LockFile() const { return JoinPath(MemberDir(), "etcdd.lock"); }
 std::string DataDir::VersionFile() const { return JoinPath(MemberDir(), "etcdd.version"); }

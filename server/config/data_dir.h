@@ -9,6 +9,7 @@
 //   <data-dir>/member/wal/            write-ahead log, or --wal-dir
 //   <data-dir>/member/snap/           raft snapshots (.snap) and received images (.snap.db)
 //   <data-dir>/member/snap/etcdd.db/  the backend (RocksDB), until it is replaced: backend_dir.h
+//   <data-dir>/member/snap/wal-end    how far the WAL is synced: wal/synced_end.h
 //   <data-dir>/member/snap/db/        says that this is no data directory of etcd
 //
 // etcd keeps a bbolt file at member/snap/db, which tells the two apart. It would make a new one
@@ -45,6 +46,7 @@ class DataDir {
   std::string MemberDir() const;
   std::string WalDir() const;
   std::string SnapDir() const;
+  std::string WalEndFile() const;
   // Of a member that has never taken in another one's image.
   std::string BackendDir() const;
   std::string LockFile() const;

@@ -151,12 +151,25 @@ class Daemon {
       damage_->stays_learner = rejoins_->stays_learner;
       damage_->others = rejoins_->others;
     }
+    if (*part == DamagedPart::kLog) damage_->stored = StoredMembers();
     if (server_ == nullptr) return status;
     damage_->others.clear();
     for (const membership::Member& member : server_->cluster().members()) {
       if (member.id != server_->identity().member_id) damage_->others.push_back(member.peer_urls);
     }
     return status;
+  }
+
+  // None if the storage cannot be read.
+  healing::KnownMembers StoredMembers() const {
+    const std::shared_ptr<mvcc::Backend>& backend = storage_.backend();
+    if (backend == nullptr) return {};
+    membership::Cluster cluster(0, 0);
+    const absl::StatusOr<uint64_t> index = ReadConsistentIndex(*backend);
+    if (!index.ok() || !cluster.Restore(*backend->NewView()).ok()) return {};
+    healing::KnownMembers known{{}, *index};
+    for (const membership::Member& one : cluster.members()) known.urls[one.id] = one.peer_urls;
+    return known;
   }
 
   bool IsStopAsked(absl::Duration at_most) {
@@ -176,7 +189,7 @@ class Daemon {
                                                    : "server has already been initialized",
               {{"data-dir", dir_.root()},
                {"dir-type", findings.kind == DataDirKind::kEmpty ? "empty" : "member"}});
-    if (!HasWal() && !discovery::Wanted(config_) && !fs_->Exists(healing::NotePath(dir_))) {
+    if (!HadWal() && !discovery::Wanted(config_) && !fs_->Exists(healing::NotePath(dir_))) {
       ETCDD_RETURN_IF_ERROR(CheckInitialCluster(config_));
     }
     ETCDD_RETURN_IF_ERROR(InitDataDir(*fs_, dir_));
@@ -208,7 +221,10 @@ class Daemon {
     return clients_.Listen(fs_.get(), config_, connections_max_, &memory_.clients());
   }
 
-  bool HasWal() const { return wal::Wal::Exists(*fs_, dir_.WalDir()); }
+  // Also if the log is lost: such a member must not start as a new one.
+  bool HadWal() const {
+    return wal::Wal::Exists(*fs_, dir_.WalDir()) || fs_->Exists(dir_.WalEndFile());
+  }
 
   auto AskPeers() {
     return [this](std::vector<std::string> urls, PeerRequest request, absl::Duration timeout) {
@@ -242,7 +258,7 @@ class Daemon {
   // Its answer takes the place of --initial-cluster.
   absl::Status DiscoverCluster() {
     if (!discovery::Wanted(config_) || rejoins_.has_value()) return absl::OkStatus();
-    if (HasWal()) {
+    if (HadWal()) {
       ETCDD_LOG(kWarn,
                 "discovery token is ignored since cluster already initialized; "
                 "valid logs are found",
@@ -267,6 +283,7 @@ class Daemon {
     bootstrap.backend_existed = storage_.backend_existed();
     bootstrap.backend_path = storage_.backend_path();
     bootstrap.wal.clock = &clock_;
+    bootstrap.wal.synced_end_path = dir_.WalEndFile();
     bootstrap.wal.background = wal_background_.get();
     bootstrap.wal.unsafe_no_fsync = config_.unsafe_no_fsync;
     bootstrap.wal.on_sync = [this](absl::Duration took) {
@@ -277,7 +294,7 @@ class Daemon {
                                                memory_.budget().apply_bytes_max);
     // With data and no log there is nothing to ask: Bootstrap says what is wrong.
     ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ReadConsistentIndex(*storage_.backend()));
-    if (!HasWal() && applied == 0) ETCDD_RETURN_IF_ERROR(AskOthers(&bootstrap));
+    if (!HadWal() && applied == 0) ETCDD_RETURN_IF_ERROR(AskOthers(&bootstrap));
     auto bootstrapped = Bootstrap(*fs_, bootstrap, *storage_.backend());
     if (bootstrapped.ok() && bootstrapped->restarted && config_.force_new_cluster) {
       // Not before: the others are out of its log only now.
@@ -380,6 +397,7 @@ class Daemon {
     server_->Start([this] {
       if (stop_signal_ != 0) return;  // asked to stop before it was ready
       ETCDD_LOG(kInfo, "ready to serve client requests");
+      WarnIfAlone();
       upkeep_->Start();
       clients_.Serve();
       TellReady();
@@ -387,6 +405,15 @@ class Daemon {
       if (rejoins_.has_value()) AskForVote();
     });
     loop_.Run();
+  }
+
+  // Members that each ran alone first are separate clusters, whatever their flags say later.
+  void WarnIfAlone() const {
+    if (config_.initial_cluster.size() < 2 || server_->cluster().members().size() > 1) return;
+    ETCDD_LOG(kWarn,
+              "--initial-cluster names other members, but the data directory holds a cluster of "
+              "one; the flag counts only with an empty data directory",
+              {{"data-dir", dir_.root()}});
   }
 
   void EndRejoin() {

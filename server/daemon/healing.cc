@@ -88,8 +88,11 @@ absl::Status DaemonHealing::Run() {
 
 void DaemonHealing::AddFormerOthers() {
   const std::vector<std::string> own = UrlTexts(config_.initial_advertise_peer_urls);
-  AddNew(healing::OthersInSnapshots(*fs_, dir_, 0), own, &damage_.others);
-  AddNew(OthersIn(config_), own, &damage_.others);
+  const auto known = healing::OthersInDamagedFiles(*fs_, dir_, own, damage_.stored);
+  if (known.has_value()) AddNew(*known, own, &damage_.others);
+  // After --force-new-cluster the flags may name the members of another cluster.
+  const bool known_alone = known.has_value() && damage_.others.empty();
+  if (!known_alone) AddNew(OthersIn(config_), own, &damage_.others);
 }
 
 absl::Status DaemonHealing::Alone() const {
@@ -114,7 +117,7 @@ absl::Status DaemonHealing::HealStorage() {
     return RemoveStorage();
   }
   AddNew(log.others, UrlTexts(config_.initial_advertise_peer_urls), &damage_.others);
-  if (damage_.others.empty()) AddFormerOthers();  // the newest snapshot is damaged as well
+  if (!log.knows_all_others) AddFormerOthers();
   if (damage_.others.empty()) return Alone();
   ETCDD_LOG(kWarn, "the storage is damaged; it is replaced by the state of another member",
             {{"error", damage_.found},

@@ -6,6 +6,7 @@
 // Thread-safe: no state.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,11 +19,18 @@
 
 namespace etcdd::healing {
 
+// The members as of a log index, this one included.
+struct KnownMembers {
+  std::map<uint64_t, std::vector<std::string>> urls;  // peer URLs, by id
+  uint64_t index = 0;
+};
+
 struct Damage {
   server::DamagedPart part = server::DamagedPart::kStorage;
   std::string found;  // the error's text
   // Peer URLs of each other member, as far as known.
   std::vector<std::vector<std::string>> others;
+  KnownMembers stored;  // in the storage, if it could be read; not part of the note
 
   // A member with a damaged log joins its cluster anew; how far that is.
   uint64_t former_id = 0;      // under which it must not come back; 0: that is not known

@@ -16,6 +16,8 @@
 #include "server/start/damage.h"
 #include "snap/snapshot_file.h"
 #include "snap/snapshotter.h"
+#include "wal/replay.h"
+#include "wal/synced_end.h"
 #include "wal/wal.h"
 
 namespace etcdd::healing {
@@ -77,6 +79,52 @@ void Follow(const raft::ConfChange& change, bool committed, UrlsById* members) {
   }
 }
 
+KnownMembers MembersInNewestSnapshot(base::FileSystem& fs, const server::DataDir& dir) {
+  std::vector<snap::SnapshotId> ids;
+  for (const std::string& name : fs.List(dir.SnapDir()).value_or(std::vector<std::string>())) {
+    if (const auto id = snap::ParseSnapshotName(name)) ids.push_back(*id);
+  }
+  std::sort(ids.rbegin(), ids.rend());
+  for (const snap::SnapshotId& id : ids) {
+    auto members = ReadMembers(fs, dir, id);
+    if (members.ok()) return {*std::move(members), id.index};
+  }
+  return {};
+}
+
+// Reads each segment up to its first damage. Returns this member's id; 0: not known.
+uint64_t FollowDamagedLog(base::FileSystem& fs, const server::DataDir& dir, KnownMembers* known) {
+  uint64_t self = 0;
+  std::map<uint64_t, raft::ConfChange> changes;  // by index
+  uint64_t commit = 0;
+  const auto visit = [&](const wal::Record& record, const wal::RecordPlace& /*place*/) {
+    etcdserverpb::Metadata metadata;
+    if (record.type == wal::RecordType::kMetadata &&
+        metadata.ParseFromString(std::string(record.data))) {
+      self = metadata.nodeid();
+    } else if (record.type == wal::RecordType::kState) {
+      commit = std::max(commit, wal::ParseHardState(record.data).value_or(wal::HardState()).commit);
+    } else if (record.type == wal::RecordType::kEntry) {
+      const wal::EntryView entry = wal::ParseEntry(record.data).value_or(wal::EntryView());
+      if (entry.index <= known->index) return absl::OkStatus();
+      changes.erase(changes.lower_bound(entry.index), changes.end());
+      if (entry.type != static_cast<int32_t>(raft::EntryType::kConfChange)) return absl::OkStatus();
+      auto change = raft::DecodeConfChange(entry.data);
+      if (change.ok()) changes.emplace(entry.index, *std::move(change));
+    }
+    return absl::OkStatus();
+  };
+  const auto names = wal::ListSegments(fs, dir.WalDir());
+  if (!names.ok()) return self;
+  for (const wal::SegmentName& name : *names) {
+    auto segment = wal::OpenSegments(fs, dir.WalDir(), {name}, wal::SegmentAccess::kRead);
+    if (!segment.ok()) continue;
+    wal::ScanSegments(absl::MakeSpan(*segment), /*ends_log=*/true, visit).IgnoreError();
+  }
+  for (const auto& [index, change] : changes) Follow(change, index <= commit, &known->urls);
+  return self;
+}
+
 }  // namespace
 
 absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDir& dir) {
@@ -91,6 +139,8 @@ absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDi
         if (change.ok()) changes.emplace_back(entry.index, *std::move(change));
       });
   if (!log.ok()) return LogDamage(log.status());
+  ETCDD_RETURN_IF_ERROR(
+      LogDamage(wal::CheckSyncedEnd(fs, dir.WalEndFile(), dir.WalDir(), log->end)));
   etcdserverpb::Metadata metadata;
   if (!metadata.ParseFromString(log->metadata) || metadata.nodeid() == 0) {
     return LogDamage(absl::DataLossError(
@@ -103,6 +153,7 @@ absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDi
   UrlsById members;
   if (start->index > 0) {
     auto known = ReadMembers(fs, dir, {start->term, start->index});
+    facts.knows_all_others = known.ok() && !known->empty();
     if (known.ok()) members = *std::move(known);
   }
   for (const auto& [index, change] : changes) {
@@ -112,19 +163,18 @@ absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDi
   return facts;
 }
 
-PeerUrls OthersInSnapshots(base::FileSystem& fs, const server::DataDir& dir, uint64_t self) {
-  const auto names = fs.List(dir.SnapDir());
-  if (!names.ok()) return {};
-  std::vector<snap::SnapshotId> ids;
-  for (const std::string& name : *names) {
-    if (const auto id = snap::ParseSnapshotName(name)) ids.push_back(*id);
-  }
-  std::sort(ids.rbegin(), ids.rend());
-  for (const snap::SnapshotId& id : ids) {
-    auto members = ReadMembers(fs, dir, id);
-    if (members.ok()) return Without(*std::move(members), self);
-  }
-  return {};
+std::optional<PeerUrls> OthersInDamagedFiles(base::FileSystem& fs, const server::DataDir& dir,
+                                             const std::vector<std::string>& own_urls,
+                                             const KnownMembers& stored) {
+  KnownMembers known = MembersInNewestSnapshot(fs, dir);
+  if (stored.index > known.index) known = stored;
+  const uint64_t self = FollowDamagedLog(fs, dir, &known);
+  if (known.urls.empty()) return std::nullopt;
+  std::erase_if(known.urls, [&](const auto& member) {
+    return std::is_permutation(member.second.begin(), member.second.end(), own_urls.begin(),
+                               own_urls.end());
+  });
+  return Without(std::move(known.urls), self);
 }
 
 absl::Status ContinueLogBehind(base::FileSystem& fs, const base::Clock& clock,
@@ -143,6 +193,7 @@ absl::Status ContinueLogBehind(base::FileSystem& fs, const base::Clock& clock,
       {{snapshot.term, snapshot.index}, conf_state, std::string(snapshot.data.view())}));
   wal::Options options;
   options.clock = &clock;
+  options.synced_end_path = dir.WalEndFile();
   ETCDD_ASSIGN_OR_RETURN(auto opened,
                          wal::Wal::Open(fs, options, dir.WalDir(), start, wal::IgnoreEntries));
   ETCDD_RETURN_IF_ERROR(opened.wal->SaveSnapshot({snapshot.index, snapshot.term, conf_state}));

@@ -6,6 +6,7 @@
 // Blocks; no member runs on the directory.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,7 @@
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
 #include "server/config/data_dir.h"
+#include "server/healing/damage_note.h"
 
 namespace etcdd::healing {
 
@@ -27,13 +29,17 @@ struct LogFacts {
   uint64_t begin_index = 0;
   // Of the other members.
   PeerUrls others;
+  bool knows_all_others = true;  // false: the .snap file at begin_index cannot be read
 };
 
 // Reads the whole log. An error for which PartDamagedBy says kLog when it is damaged.
 absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDir& dir);
 
-// The members but `self` in the newest .snap file that is whole; none without one.
-PeerUrls OthersInSnapshots(base::FileSystem& fs, const server::DataDir& dir, uint64_t self);
+// The other members, as far as damaged files tell: `stored` or those of the newest whole .snap
+// file, and the later changes in the readable parts of the log. Nullopt: no member is known at all.
+std::optional<PeerUrls> OthersInDamagedFiles(base::FileSystem& fs, const server::DataDir& dir,
+                                             const std::vector<std::string>& own_urls,
+                                             const KnownMembers& stored);
 
 // Records that the state as of `snapshot`, which is committed, is on the disk: from the next start
 // on the log counts behind it. What the log has beyond stays, unless it contradicts the snapshot;

@@ -143,7 +143,7 @@ void PeerPages::ServeHashKv(Exchange exchange) const {
     revision = found->get<int64_t>();
   }
   server_->maintenance().HashKv(revision, [this, own, exchange = std::move(exchange)](
-                                absl::StatusOr<mvcc::HashKvResult> result) {
+                                              absl::StatusOr<mvcc::HashKvResult> result) {
     if (!result.ok()) {
       const char* text = IsApiError(result.status(), ErrorId::kCompacted)
                              ? "mvcc: required revision has been compacted"

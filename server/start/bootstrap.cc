@@ -297,6 +297,11 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
               "; the member's log was lost or moved: restore it, or start with an empty "
               "data-dir")));
     }
+    if (!options.wal.synced_end_path.empty() && fs.Exists(options.wal.synced_end_path)) {
+      return LogDamage(absl::DataLossError(
+          absl::StrCat("there is no WAL in ", options.wal_dir, ", but ",
+                       options.wal.synced_end_path, " shows that this member had one")));
+    }
     ETCDD_RETURN_IF_ERROR(CreateFirstLog(fs, options));
   }
 

@@ -1,6 +1,6 @@
-"""Files of a stopped member are damaged at random places: the next start refuses and names the
-file, or the member serves exactly what was stored. `etcddutl check` finds what makes it refuse, and
-`etcddutl salvage` makes a directory that a member starts on, with nothing in it that never was.
+"""Files of a stopped or killed member are damaged at random places: the next start refuses and
+names the file, or the member serves exactly what was stored. `etcddutl check` finds what makes it
+refuse, and `etcddutl salvage` makes a directory that a member starts on, and says what is lost.
 
   damage_matrix_test.py --places N [--seed S] [--at-once N] [--minutes M]
 
@@ -72,12 +72,13 @@ def facts(client):
 
 
 class Sample:
-    """A stopped member's directory, one of the same member from before, and what it holds."""
+    """A stopped member's directory, one of the same member from before, and what it holds. If the
+    member is `killed`, its last writes are in the log alone."""
 
-    def __init__(self, scratch, seed):
+    def __init__(self, scratch, seed, killed):
         rng = random.Random(seed)
-        self.now = os.path.join(scratch, "now")
-        self.before = os.path.join(scratch, "before")
+        self.now = os.path.join(scratch, f"now-{killed}")
+        self.before = os.path.join(scratch, f"before-{killed}")
         with member.Member("--snapshot-count", "150", data_dir=self.now) as m:
             for path in (self.before, None):
                 m.start()
@@ -85,14 +86,18 @@ class Sample:
                     fill(client, rng, 400)
                     self.facts = facts(client)
                     self.history = {kv for kv in self.facts["pairs"]}
-                assert m.terminate() == 0, m.log_text()
+                if killed and not path:
+                    m.kill()
+                else:
+                    assert m.terminate() == 0, m.log_text()
                 if path:
                     copy(self.now, path)
         self.files = collections.defaultdict(list)  # by kind
         for folder, _, names in os.walk(self.now):
             for name in names:
                 path = os.path.relpath(os.path.join(folder, name), self.now)
-                kind = os.path.splitext(name)[1] or name.split("-")[0]
+                # Files whose content does not matter are one kind.
+                kind = damaged_files.part_of(os.path.relpath(path, "member")) or "other"
                 self.files[kind].append(path)
 
 
@@ -212,10 +217,11 @@ class Outcome:
 
 def run(scratch, places, seed, at_once):
     """Yields the outcomes as they come."""
-    sample = Sample(scratch, seed)
+    samples = [Sample(scratch, seed, killed) for killed in (False, True)]
     pool = ThreadPoolExecutor(at_once)
     try:
-        yield from pool.map(lambda i: Outcome(sample, seed * 1_000_000 + i), range(places))
+        yield from pool.map(lambda i: Outcome(samples[i % 2], seed * 1_000_000 + i),
+                            range(places))
     finally:
         pool.shutdown(cancel_futures=True)
 

@@ -5,7 +5,7 @@ import shutil
 
 FLIP, ZERO, CUT, REMOVE, OLD = "flipped", "zeroed", "cut", "removed", "replaced by an older copy"
 KINDS = (FLIP, ZERO, CUT, REMOVE, OLD)
-PARTS = ("wal", "sst", "blob", "CURRENT", "MANIFEST", "snap", "version")
+PARTS = ("wal", "sst", "blob", "CURRENT", "MANIFEST", "snap", "version", "wal-end")
 _BLOCK = 4096
 
 
@@ -17,6 +17,8 @@ def part_of(name):
     for ending in (".sst", ".blob", ".version"):
         if base.endswith(ending):
             return ending[1:]
+    if base == "wal-end":
+        return base
     if base == "CURRENT" or base.startswith("MANIFEST-"):
         return base.split("-", 1)[0]
     if base.endswith(".snap"):

@@ -152,8 +152,28 @@ class WalTest(DataDirTest):
         """The offset of the record of the last put."""
         return [offset for offset, record in wal_file.records(path) if b"key0049" in record][-1]
 
-    def test_torn_tail_is_cut(self):
+    def torn(self):
+        """The same after a power failure, which also took the note of the log's synced end."""
         m, path = self.killed()
+        os.remove(m.wal_end_file())
+        return m, path
+
+    def test_a_killed_member_misses_no_acknowledged_end_in_silence(self):
+        m, path = self.killed()
+        with open(path, "rb") as file:
+            whole = file.read(wal_file.end(path))
+        for what, content in (("a zeroed block", whole[:512] + bytes(512) + whole[1024:]),
+                              ("cut", whole[:self.last_put(path) + 20]),
+                              ("an older copy", whole[:self.last_put(path)])):
+            with self.subTest(what):
+                with open(path, "wb") as file:
+                    file.write(content)
+                self.assert_refused(m, path, "etcddutl salvage")
+        os.remove(path)
+        self.assert_refused(m, "there is no WAL in", "etcddutl salvage")
+
+    def test_torn_tail_is_cut(self):
+        m, path = self.torn()
         os.truncate(path, self.last_put(path) + 20)
         m.start()
         self.assertIn("repaired", m.messages())
@@ -166,7 +186,7 @@ class WalTest(DataDirTest):
 
     def test_tail_of_zeros_is_cut(self):
         """A crash of the machine: the file has its length, the last sectors were not written."""
-        m, path = self.killed()
+        m, path = self.torn()
         at = (self.last_put(path) + 8 + 511) // 512 * 512
         end = wal_file.end(path)
         if at < end:
@@ -184,6 +204,7 @@ class WalTest(DataDirTest):
         with open(path, "rb") as file:
             whole = file.read()
         os.truncate(path, self.last_put(path) - 300)
+        os.remove(m.wal_end_file())
         self.assertEqual(m.run_to_end(), 1, m.log_text())
         self.assertIn("is ahead of the WAL", m.log()[-1]["error"])
         with open(path, "wb") as file:

@@ -6,6 +6,7 @@ healing_test.py --rounds 1000 --seed 7 is the long form.
 
 import argparse
 import collections
+import glob
 import os
 import random
 import sys
@@ -18,10 +19,11 @@ import api
 import case
 import damaged_files
 import member
+import wal_file
 from http_test import fetch
 
-_FLAGS = ("--heartbeat-interval", "50", "--election-timeout", "500", "--snapshot-count", "300",
-          "--snapshot-catchup-entries", "100")
+_TICKS = ("--heartbeat-interval", "50", "--election-timeout", "500")
+_FLAGS = (*_TICKS, "--snapshot-count", "300", "--snapshot-catchup-entries", "100")
 _WRITERS = 4
 _LARGE = 5000  # goes to a blob file
 _COMPACT_EVERY = 5  # rounds
@@ -102,7 +104,7 @@ class Ledger:
 
 
 class HealingTest(case.ProcessesTest):
-    rounds = 7
+    rounds = len(damaged_files.PARTS)
     seed = None
 
     def setUp(self):
@@ -264,6 +266,75 @@ class HealingTest(case.ProcessesTest):
         self.ledger.stop()
         for m in self.cluster_.members:
             self.ledger.check(self.clients[m])
+
+
+class WithoutSnapshotsTest(case.ProcessesTest):
+    """Young clusters: all that a killed member has is in its log."""
+
+    def fill(self, m, count=200):
+        for number in range(count):
+            self.until("a put", lambda n=number: self.clients[m].put(key_of(n), value_of(n)))
+
+    def assert_all_there(self, members, count=200):
+        self.same_hashes(members)
+        self.assertEqual(self.clients[members[0]].get(b"n", range_end=b"o").count, count)
+
+    def zero_a_block(self, m):
+        path = m.wal_segments()[-1]
+        wal_file.overwrite(path, damaged_files.data_end(path) // 2 // 4096 * 4096, bytes(4096))
+
+    def test_a_member_with_a_hole_in_its_log_elects_no_leader_that_is_behind(self):
+        damaged, whole, behind = members = self.started(3, *_TICKS).members
+        behind.terminate()
+        self.fill(whole)
+        damaged.kill()
+        whole.kill()
+        self.zero_a_block(damaged)
+        behind.launch()
+        damaged.launch().wait_for_log(
+            "the other members cannot add this member again now; trying again")
+        whole.launch()
+        for m in members:
+            m.wait_for_log(m.ready)
+        self.assert_all_there(members)
+
+    def test_a_removed_log(self):
+        members = self.started(3, *_TICKS).members
+        self.fill(members[1])
+        members[0].kill()
+        os.remove(members[0].wal_segments()[0])
+        members[0].start()
+        self.assert_all_there(members)
+
+    def test_the_first_member_of_a_cluster_that_has_grown(self):
+        cluster = self.started(1, *_TICKS, "--strict-reconfig-check=false")
+        first = cluster.members[0]
+        for m in (cluster.joiner() for _ in range(2)):
+            self.until("member add", lambda m=m: self.clients[first].MemberAdd(
+                api.message("MemberAddRequest")(peerURLs=[m.peer_url]), timeout=20))
+            self.clients[m] = self.client(m.start())
+        self.fill(first)
+        first.kill()
+        self.zero_a_block(first)
+        first.start()
+        self.assert_all_there(cluster.members)
+
+    def test_a_member_that_was_forced_to_be_alone_does_not_wait_for_the_former_others(self):
+        m, *others = self.started(3, *_TICKS, "--snapshot-count", "50").members
+        for one in (m, *others):
+            one.kill()
+        m.args.append("--force-new-cluster")
+        m.start().terminate()
+        m.args.pop()
+        self.fill(m.start())
+        m.terminate()
+        for path in glob.glob(os.path.join(m.backend_dir(), "*.sst")):
+            os.truncate(path, 10)
+        self.assertEqual(m.run_to_end(), 1)
+        self.assertIn("etcddutl salvage", m.log()[-1]["error"])
+        self.zero_a_block(m)
+        self.assertEqual(m.run_to_end(), 1)
+        self.assertIn("etcddutl salvage", m.log()[-1]["error"])
 
 
 if __name__ == "__main__":

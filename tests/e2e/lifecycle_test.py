@@ -263,6 +263,15 @@ class StartRefusedTest(MemberTest):
          "couldn't find local name \\\"default\\\" in the initial cluster configuration"),
     ]
 
+    def test_a_member_that_ran_alone_warns_that_it_ignores_the_initial_cluster(self):
+        m = self.member().start()
+        self.assertNotIn("holds a cluster of one", m.log_text())
+        m.terminate()
+        m.args += ["--initial-cluster",
+                   f"default=http://localhost:2380,other=http://127.0.0.1:{member.free_port()}"]
+        self.client(m.start()).status()
+        self.assertIn("holds a cluster of one", m.log_text())
+
     def test_wrong_flags(self):
         for arguments, code, text in self.FLAGS:
             with self.subTest(arguments):

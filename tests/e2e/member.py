@@ -217,6 +217,9 @@ class Member:
     def wal_dir(self):
         return os.path.join(self.data_dir, "member", "wal")
 
+    def wal_end_file(self):
+        return os.path.join(self.data_dir, "member", "snap", "wal-end")
+
     def backend_dir(self):
         return os.path.join(self.data_dir, "member", "snap", "etcdd.db")
 

@@ -55,6 +55,7 @@ server::BootstrapOptions SimMember::BootstrapOptions() const {
   bootstrap.cluster_token = "simulated";
   bootstrap.join = join_;
   bootstrap.wal.clock = &clock_;
+  bootstrap.wal.synced_end_path = base::JoinPath(kSnapDir, "wal-end");
   bootstrap.wal.segment_bytes = settings_.segment_bytes;
   bootstrap.log = settings_.log;
   return bootstrap;

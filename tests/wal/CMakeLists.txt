@@ -8,6 +8,7 @@ etcdd_test(
     entry_reader_test.cc
     prewriter_test.cc
     record_test.cc
+    synced_end_test.cc
     wal_test.cc
   DEPENDS
     etcdd_whole_log

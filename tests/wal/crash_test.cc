@@ -99,6 +99,7 @@ class CrashTest : public LogTest {
   Options options() override {
     Options options = LogTest::options();
     options.background = strand_.get();
+    options.synced_end_path = "/member/wal-end";  // no crash may look like damage
     options.prewrite_chunk_bytes = 4096;
     options.prewrite_pause = absl::ZeroDuration();
     return options;

@@ -239,7 +239,9 @@ TEST_F(MemberLogTest, TheLogKnowsTheMembers) {
   EXPECT_EQ(facts->begin_index, 15u);
   const PeerUrls others = {{"http://a:1"}, {"http://b:1", "http://b:2"}};
   EXPECT_EQ(facts->others, others);
-  EXPECT_EQ(OthersInSnapshots(fs_, dir_, kSelf), others);
+  EXPECT_EQ(OthersInDamagedFiles(fs_, dir_, {}, {}), others);
+  const KnownMembers alone{{{kSelf, {"http://self:1"}}}, 16};
+  EXPECT_EQ(OthersInDamagedFiles(fs_, dir_, {}, alone), PeerUrls()) << "the storage is newer";
 }
 
 TEST_F(MemberLogTest, ADamagedLogSaysSo) {

@@ -117,7 +117,7 @@ test: build
 	ctest --preset dev -j $(JOBS) -LE 'slow|ecosystem|e2e|conformance'
 	ctest --preset dev -j $(JOBS) -L 'e2e|conformance' -LE 'slow|ecosystem'
 
-# clang-format, clang-tidy, shellcheck and flake8 on files that are new since the first promises.
+# clang-format, clang-tidy, shellcheck and flake8 on files that are new since 7bcdc80.
 lint: build
 	python3 tests/tidy/lint.py
 

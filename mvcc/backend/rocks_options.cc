@@ -64,7 +64,8 @@ class LowerCompactionPriority final : public rocksdb::EventListener {
  public:
   // Called on the thread that compacts. If the kernel refuses, the thread keeps its priority.
   void OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& /*job*/) override {
-    (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), kCompactionNice);
+    const int of_process = getpriority(PRIO_PROCESS, static_cast<id_t>(getpid()));
+    (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), of_process + kCompactionNice);
   }
 };
 

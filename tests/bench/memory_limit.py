@@ -9,7 +9,6 @@ import argparse
 import json
 import os
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
@@ -107,7 +106,7 @@ class Life:
             if not server.alive():
                 probe.kill()
                 probe.communicate()
-                reason = "killed by the kernel" if server.kills() else server.log_end(1)[-200:]
+                reason = "killed by the kernel" if server.kills() else server.last_log_line()
                 raise Failed(f"FAILED: does not start: {reason}")
             time.sleep(0.01)
         out, err = probe.communicate()
@@ -124,7 +123,7 @@ class Life:
                             self.journal, "--times", self.args.times, *order)
         self.note("load, s", report["seconds"])
         self.note_load("load", report)
-        self.note("disk after load, MiB", disk_bytes(self.server.data) / MIB)
+        self.note("disk after load, MiB", disk_bytes(self.server.data_dir) / MIB)
 
     def measure(self, what, *arguments):
         """A step that does one thing for a while."""
@@ -149,7 +148,7 @@ class Life:
         self.note("compact, s", report["elapsed_ms"] / 1000)
         self.note("compact, server CPU s", report["server_cpu_s"])
         self.note_memory("compact")
-        self.note("disk after compaction, MiB", disk_bytes(self.server.data) / MIB)
+        self.note("disk after compaction, MiB", disk_bytes(self.server.data_dir) / MIB)
 
     def defrag(self):
         """etcdctl defrag."""
@@ -174,9 +173,9 @@ class Life:
 
     def restart(self):
         """kill -9 and start again."""
-        self.server.stop(signal.SIGKILL)
+        self.server.kill()
         self.server.memory()
-        seconds = self.wait_ready(self.server, self.server.start())
+        seconds = self.wait_ready(self.server, self.server.launch_in())
         self.note("kill -9 to first get, s", seconds)
         self.note("kill -9 to first get, server CPU s", self.server.cpu_seconds())
         present, peak = self.server.memory()
@@ -191,7 +190,7 @@ class Life:
                                   joiner.peer_url)
             member = listed.split()[1]
             cluster = f"{self.server.name}={self.server.peer_url},{joiner.name}={joiner.peer_url}"
-            joiner.start(cluster)
+            joiner.launch_in(cluster)
             try:
                 self.promote(member, joiner)
                 self.note("joining to voter, s", time.monotonic() - began)
@@ -219,7 +218,7 @@ class Life:
         deadline = time.monotonic() + _CALL_TIMEOUT_S
         while True:
             if not joiner.alive():
-                reason = "killed by the kernel" if joiner.kills() else joiner.log_end(1)[-200:]
+                reason = "killed by the kernel" if joiner.kills() else joiner.last_log_line()
                 raise Failed(f"FAILED: the joining member ended: {reason}")
             try:
                 self.etcdctl("member", "promote", member, timeout=10)
@@ -278,7 +277,7 @@ class Life:
         """The whole life."""
         with self.server:
             try:
-                self.wait_ready(self.server, self.server.start())
+                self.wait_ready(self.server, self.server.launch_in())
                 for number, step in enumerate(self.args.steps):
                     before = self.args.steps[:number].count(step)
                     self.prefix = f"{before + 1}. " if before else ""
@@ -302,10 +301,10 @@ class Life:
         if not self.server.ends(within_s=2):  # its connections close before it is gone
             return True
         self.note(f"{step}, then", "the server has ended; " + (
-            "the kernel killed it" if self.server.kills() else self.server.log_end(1)[-200:]))
+            "the kernel killed it" if self.server.kills() else self.server.last_log_line()))
         try:
             self.note(f"{step}, started again in s",
-                      self.wait_ready(self.server, self.server.start()))
+                      self.wait_ready(self.server, self.server.launch_in()))
             return step != "load"
         except Failed as error:
             self.note(f"{step}, started again", str(error))

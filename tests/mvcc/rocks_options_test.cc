@@ -51,7 +51,7 @@ TEST(RocksOptionsTest, WritesAndFlushesDoNotWaitForALongCompaction) {
     how.exclusive_manual_compaction = false;
     EXPECT_TRUE(db->CompactRange(how, nullptr, nullptr).ok());
   });
-  compaction->began.WaitForNotification();
+  EXPECT_TRUE(compaction->began.WaitForNotificationWithTimeout(absl::Minutes(1)));
   for (int key = 1; key <= options.level0_stop_writes_trigger; ++key) WriteTable(*db, key);
   compaction->may_end.Notify();
   compactor.join();

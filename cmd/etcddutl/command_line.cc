@@ -22,7 +22,7 @@ const CLI::App* Meant(const CLI::App& parent, const std::string& word) {
 bool TakesValue(const CLI::App& command, const std::string& flag) {
   for (const CLI::App* app = &command; app != nullptr; app = app->get_parent()) {
     const CLI::Option* const option = app->get_option_no_throw(flag);
-    if (option != nullptr) return option->get_type_size() > 0;
+    if (option != nullptr) return option->get_items_expected_min() > 0;
   }
   return false;
 }

@@ -84,11 +84,6 @@ class MemoryGroup:
         stat = _fields(os.path.join(self._path, "memory.stat"))
         return stat["anon"] if self._version2 else stat["total_rss"]
 
-    def total_bytes(self):
-        """With the page cache that the group's processes brought in."""
-        name = "memory.current" if self._version2 else "memory.usage_in_bytes"
-        return int(_read(os.path.join(self._path, name)))
-
     def kills(self):
         """How many processes the kernel has killed here because of the limit."""
         name = "memory.events" if self._version2 else "memory.oom_control"

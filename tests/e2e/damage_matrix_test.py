@@ -190,8 +190,13 @@ class Outcome:
         text = fatal[-1].get("error", "") if fatal else m.log_text()[-1000:]
         if m.process.returncode != 1 or not fatal:
             self.problems.append(f"exit {m.process.returncode}: {text}")
-        elif os.path.basename(self.path) not in text and " WAL in" not in text:
+        elif not any(name in text for name in self.names()):
             self.problems.append(f"the error does not name the file: {text}")
+
+    def names(self):
+        """What an error may say. A manifest that was cut can be an older one, which is whole."""
+        name = os.path.basename(self.path)
+        return [name, " WAL in", *(["etcdd.db index"] if name.startswith("MANIFEST") else [])]
 
     def salvage(self, m):
         saved = os.path.join(m.scratch, "saved")

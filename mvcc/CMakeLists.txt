@@ -18,9 +18,9 @@ etcdd_library(NAME etcdd_mvcc
 # The watch hub.
 etcdd_library(NAME etcdd_watch
   SOURCES watch_codec.cc event_ring.cc history_chunk.cc backend_history.cc store_history.cc
-          watch_state.cc watch_stream.cc catch_up.cc watch_hub.cc
+          event_bodies.cc watch_state.cc watch_stream.cc catch_up.cc watch_hub.cc
   HEADERS interval_tree.h watcher_group.h watch_codec.h event_ring.h history_reader.h
           history_chunk.h backend_history.h store_history.h watch_state.h watch_stream.h
-          catch_up.h watch_hub.h
+          event_matcher.h event_bodies.h catch_up.h watch_hub.h
   DEPENDS etcdd_mvcc etcdd_backend etcdd_base absl::flat_hash_map absl::function_ref absl::hash
           absl::span absl::status absl::statusor absl::strings absl::time)

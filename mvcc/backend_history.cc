@@ -1,6 +1,5 @@
 #include "mvcc/backend_history.h"
 
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -16,21 +15,21 @@ BackendHistory::BackendHistory(BackendHistorySources sources) : sources_(std::mo
 int64_t BackendHistory::CompactRevision() const { return sources_.compact_revision(); }
 
 absl::Status BackendHistory::Scan(
-    int64_t from, int64_t to,
+    Revision from, int64_t to,
     absl::FunctionRef<bool(Revision revision, bool is_delete, std::string_view record)> visit)
     const {
   const std::shared_ptr<Backend> backend = sources_.backend();
   const std::unique_ptr<View> view = backend->NewView();
   // Asked for after the view was taken: a compaction that begins later cannot reach into it.
-  if (from < CompactRevision()) return base::ApiError(base::ErrorId::kCompacted);
+  if (from.main < CompactRevision()) return base::ApiError(base::ErrorId::kCompacted);
   absl::Status broken;
   ETCDD_RETURN_IF_ERROR(view->Scan(
-      Bucket::kKey, EncodeRevision({std::max<int64_t>(from, 0), 0}), EncodeRevision({to + 1, 0}),
+      Bucket::kKey, EncodeRevision(from), EncodeRevision({to + 1, 0}),
       [&](std::string_view key, std::string_view value) {
         const std::optional<DecodedRevision> decoded = DecodeRevision(key);
         if (!decoded.has_value()) {
           broken = absl::DataLossError(
-              absl::StrCat("a record near revision ", from, " has a malformed revision"));
+              absl::StrCat("a record near revision ", from.main, " has a malformed revision"));
           return false;
         }
         return visit(decoded->revision, decoded->tombstone, value);

@@ -27,7 +27,7 @@ class BackendHistory : public HistoryReader {
   explicit BackendHistory(BackendHistorySources sources);
 
   int64_t CompactRevision() const override;
-  absl::Status Scan(int64_t from, int64_t to,
+  absl::Status Scan(Revision from, int64_t to,
                     absl::FunctionRef<bool(Revision revision, bool is_delete,
                                            std::string_view record)>
                         visit) const override;

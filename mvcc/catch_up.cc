@@ -12,11 +12,19 @@ namespace {
 
 using Place = Watcher::Place;
 
-bool SameBlocks(absl::Span<const base::Bytes> a, absl::Span<const base::Bytes> b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [](const base::Bytes& x, const base::Bytes& y) {
-                      return x.view().data() == y.view().data();
-                    });
+// They are at the same place, and want the same from there on.
+bool Alike(const Watcher& a, const Watcher& b) {
+  return a.next_revision == b.next_revision && a.next_sub == b.next_sub && a.filter == b.filter &&
+         a.fragment == b.fragment && a.range == b.range;
+}
+
+// A shared read has ended inside its first revision. Those with most of it read it apart, so that
+// the others can share the next read. A null watcher has gone meanwhile.
+void SetApart(absl::Span<Watcher* const> watchers, absl::Span<const size_t> wished_bytes) {
+  const size_t most = *std::max_element(wished_bytes.begin(), wished_bytes.end());
+  for (size_t i = 0; i < watchers.size(); ++i) {
+    if (watchers[i] != nullptr && wished_bytes[i] > most / 2) watchers[i]->reads_apart = true;
+  }
 }
 
 }  // namespace
@@ -28,10 +36,11 @@ CatchUp::~CatchUp() = default;
 void CatchUp::Add(Watcher* watcher) {
   ETCDD_CHECK(watcher->next_revision <= state_->current_revision);
   std::list<Watcher*>* queue = &recent_;
-  if (!watcher->stream->writable()) {
+  if (!watcher->stream->WritableFor(*watcher)) {
     watcher->place = Place::kParked;
     queue = &watcher->stream->parked();
-  } else if (watcher->next_revision >= state_->ring.first() && !watcher->needs_history) {
+  } else if (watcher->next_revision >= state_->ring.first() && !watcher->needs_history &&
+             !watcher->reads_apart) {
     watcher->place = Place::kRecent;
   } else {
     watcher->place = Place::kOld;
@@ -78,7 +87,7 @@ void CatchUp::SchedulePump() {
 }
 
 size_t CatchUp::WatchersMax() {
-  if (HasRoom()) {
+  if (state_->HasRoom()) {
     looks_for_room_ = 0;
     return state_->options.catch_up_watchers_max;
   }
@@ -106,20 +115,21 @@ void CatchUp::Pump() {
   if (!recent_.empty() || (!old_.empty() && !read_in_flight_)) SchedulePump();
 }
 
-// Everybody in the queue whose next revision is in [from, from + catch_up_revisions_max).
-std::vector<Watcher*> CatchUp::TakeNear(std::list<Watcher*>* queue, int64_t from,
-                                        size_t watchers_max) {
+std::vector<Watcher*> CatchUp::TakeWithFirst(std::list<Watcher*>* queue, size_t watchers_max) {
+  const Watcher& first = *queue->front();
+  const int64_t from = first.next_revision;
   const int64_t end = from + static_cast<int64_t>(state_->options.catch_up_revisions_max);
   std::vector<Watcher*> taken;
   for (auto it = queue->begin(); it != queue->end() && taken.size() < watchers_max;) {
     Watcher* const watcher = *it;
     const bool near = from <= watcher->next_revision && watcher->next_revision < end;
-    if (!near) {
+    const bool shares = first.reads_apart ? Alike(first, *watcher) : near && !watcher->reads_apart;
+    if (!shares) {
       ++it;
       continue;
     }
     it = queue->erase(it);
-    if (watcher->stream->writable()) {
+    if (watcher->stream->WritableFor(*watcher)) {
       taken.push_back(watcher);
     } else {
       Add(watcher);  // parks it
@@ -138,19 +148,20 @@ void CatchUp::ServeFromRing(size_t watchers_max) {
   }
   if (recent_.empty()) return;
   const int64_t from = recent_.front()->next_revision;
-  std::vector<Watcher*> watchers = TakeNear(&recent_, from, watchers_max);
+  std::vector<Watcher*> watchers = TakeWithFirst(&recent_, watchers_max);
   if (watchers.empty()) return;
   const int64_t next =
       std::min(from + static_cast<int64_t>(state_->options.catch_up_revisions_max), ring.next());
-  std::vector<EncodedRevision*> revisions;
+  std::vector<const RevisionEvents*> revisions;
   bool lacks_prev = false;
   for (int64_t revision = from; revision < next; ++revision) {
-    revisions.push_back(&ring.At(revision));
-    lacks_prev |= revisions.back()->lacks_prev();
+    const EventRing::Entry& entry = ring.At(revision);
+    revisions.push_back(&entry.events);
+    lacks_prev |= entry.lacks_prev;
   }
   if (lacks_prev) {
     std::erase_if(watchers, [this](Watcher* watcher) {
-      if (!watcher->prev_kv) return false;
+      if (!watcher->filter.prev_kv) return false;
       watcher->needs_history = true;
       Add(watcher);
       return true;
@@ -171,57 +182,101 @@ void CatchUp::StartReading(size_t watchers_max) {
     watcher->stream->EndCompacted(watcher);
   }
   if (old_.empty()) return;
-  HistoryRequest request;
-  request.from = old_.front()->next_revision;
-  reading_ = TakeNear(&old_, request.from, watchers_max);
+  reading_ = TakeWithFirst(&old_, watchers_max);
   if (reading_.empty()) return;
-  request.to = state_->current_revision;
-  request.revisions_max = state_->options.catch_up_revisions_max;
-  request.bytes_max = state_->options.history_read_bytes_max;
   for (size_t i = 0; i < reading_.size(); ++i) {
     reading_[i]->place = Place::kReading;
     reading_[i]->reading_index = i;
-    request.wishes.push_back({reading_[i]->range, reading_[i]->prev_kv});
   }
   read_in_flight_ = true;
   state_->world.worker->Post([this, alive = std::weak_ptr<Alive>(alive_),
                               apply = state_->world.apply, history = state_->world.history,
-                              request = std::move(request)] {
+                              request = RequestFor(reading_)] {
     HistoryChunk chunk = ReadHistory(*history, request);
-    apply->Post([this, alive, chunk = std::move(chunk)]() mutable {
-      if (!alive.expired()) FinishReading(std::move(chunk));
+    const bool alike = request.wishes.size() == 1;
+    apply->Post([this, alive, alike, chunk = std::move(chunk)]() mutable {
+      if (!alive.expired()) FinishReading(std::move(chunk), alike);
     });
   });
 }
 
-void CatchUp::FinishReading(HistoryChunk chunk) {
-  read_in_flight_ = false;
-  std::vector<Watcher*> watchers = std::move(reading_);
-  reading_.clear();
-  watchers.erase(std::remove(watchers.begin(), watchers.end(), nullptr), watchers.end());
-  if (!chunk.status.ok()) {
-    const bool compacted = base::IsApiError(chunk.status, base::ErrorId::kCompacted);
-    if (!compacted) {
-      failed_ = true;
-      state_->world.on_failure(chunk.status);
-    }
-    // StartReading tells those who wait for what is gone.
-    for (Watcher* watcher : watchers) Add(watcher);
-    return;
+// It has one wish when all watchers are alike, else one for each.
+HistoryRequest CatchUp::RequestFor(absl::Span<Watcher* const> watchers) const {
+  const Watcher& first = *watchers.front();
+  HistoryRequest request;
+  request.from = {first.next_revision, first.next_sub};
+  request.to = first.next_sub > 0 ? first.next_revision : state_->current_revision;
+  request.revisions_max = state_->options.catch_up_revisions_max;
+  request.bytes_max = state_->options.history_read_bytes_max;
+  const bool alike = std::all_of(watchers.begin(), watchers.end(),
+                                 [&first](const Watcher* other) { return Alike(first, *other); });
+  request.first_revision_bytes_max =
+      alike && !first.fragment ? state_->RevisionBytesMax(/*copies=*/1) : state_->PartBytes();
+  for (const Watcher* watcher : alike ? watchers.first(1) : watchers) {
+    request.from.main = std::min(request.from.main, watcher->next_revision);
+    request.wishes.push_back({watcher->range, watcher->filter, watcher->next_revision});
   }
-  std::vector<EncodedRevision> encoded;
-  encoded.reserve(chunk.revisions.size());
-  for (RevisionEvents& revision : chunk.revisions) encoded.emplace_back(std::move(revision));
-  for (Watcher* watcher : watchers) watcher->needs_history = false;
-  std::vector<EncodedRevision*> revisions;
-  for (EncodedRevision& revision : encoded) revisions.push_back(&revision);
-  Deliver(revisions, chunk.next, watchers);
-  if (!old_.empty()) SchedulePump();
+  return request;
 }
 
-void CatchUp::Deliver(absl::Span<EncodedRevision* const> revisions, int64_t next,
-                      absl::Span<Watcher* const> watchers) {
+void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
+  read_in_flight_ = false;
+  std::vector<Watcher*> watchers = std::exchange(reading_, {});
+  const bool needs_split = chunk.status.ok() && chunk.cut() && !alike;
+  if (needs_split) SetApart(watchers, chunk.wished_bytes);
+  std::erase(watchers, nullptr);
+  if (!chunk.status.ok() && !base::IsApiError(chunk.status, base::ErrorId::kCompacted)) {
+    failed_ = true;
+    state_->world.on_failure(chunk.status);
+  }
+  if (!old_.empty()) SchedulePump();
+  if (watchers.empty()) return;
+  if (!chunk.status.ok() || needs_split) {
+    // StartReading tells those who wait for what is gone.
+    for (Watcher* watcher : watchers) Add(watcher);
+  } else if (chunk.cut() && !watchers.front()->fragment) {
+    for (Watcher* watcher : watchers) {
+      watcher->stream->EndTooLong(watcher, chunk.next.main, chunk.wished_bytes.front());
+    }
+  } else if (chunk.cut() || watchers.front()->next_sub > 0) {
+    DeliverPart(chunk, watchers);
+  } else {
+    for (Watcher* watcher : watchers) watcher->needs_history = watcher->reads_apart = false;
+    std::vector<const RevisionEvents*> revisions;
+    for (const RevisionEvents& revision : chunk.revisions) revisions.push_back(&revision);
+    Deliver(revisions, chunk.next.main, watchers);
+  }
+}
+
+void CatchUp::BeginPiece() {
   has_sent_ = false;
+  header_field_ = state_->HeaderField(state_->current_revision);
+  compact_revision_ = state_->world.history->CompactRevision();
+}
+
+void CatchUp::DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers) {
+  BeginPiece();
+  EventMatch match;
+  for (const RevisionEvents& revision : chunk.revisions) {
+    for (uint32_t i = 0; i < revision.events.size(); ++i) match.Add(revision, i);
+  }
+  const OutgoingEvents events{match.runs(), match.SizeFor(watchers.front()->filter),
+                              compact_revision_, chunk.cut()};
+  for (Watcher* watcher : watchers) {
+    if (TrySend(watcher, events)) {
+      watcher->next_revision = chunk.next.main;
+      watcher->next_sub = chunk.next.sub;
+      watcher->needs_history = false;
+      watcher->reads_apart = chunk.cut();
+    }
+    Settle(watcher);
+  }
+  state_->bodies.Forget();
+}
+
+void CatchUp::Deliver(absl::Span<const RevisionEvents* const> revisions, int64_t next,
+                      absl::Span<Watcher* const> watchers) {
+  BeginPiece();
   std::vector<Participant> participants(watchers.size());
   WatcherGroup<Participant> group;
   for (size_t i = 0; i < watchers.size(); ++i) {
@@ -229,70 +284,70 @@ void CatchUp::Deliver(absl::Span<EncodedRevision* const> revisions, int64_t next
     participants[i].next = watchers[i]->next_revision;
     group.Add(watchers[i]->range, &participants[i]);
   }
-  const std::string header_field = state_->HeaderField(state_->current_revision);
-  std::vector<Participant*> touched;
-  for (EncodedRevision* revision : revisions) {
-    touched.clear();
-    Collect(revision, &group, &touched);
-    for (Participant* participant : touched) {
-      // Between two revisions only: the events of one stay together (WATCH-026).
-      if (participant->pending_bytes < state_->options.catch_up_response_bytes_max) continue;
-      Flush(participant, header_field);
-      if (!participant->stopped) participant->next = revision->revision() + 1;
+  EventMatcher<Participant> matcher;
+  for (const RevisionEvents* revision : revisions) {
+    for (const auto& found : matcher.Match(*revision, &group)) {
+      Collect(found.member, revision->revision, matcher.match(found));
     }
   }
   for (Participant& participant : participants) {
-    if (!participant.stopped) {
-      Flush(&participant, header_field);
-      if (!participant.stopped) participant.next = std::max(participant.next, next);
+    Watcher* const watcher = participant.watcher;
+    if (participant.too_long_bytes > 0) {
+      watcher->stream->EndTooLong(watcher, participant.next, participant.too_long_bytes);
+      continue;
     }
-    participant.watcher->next_revision = participant.next;
-    Settle(participant.watcher);
+    Flush(&participant);
+    watcher->next_revision =
+        participant.stopped ? participant.next : std::max(participant.next, next);
+    Settle(watcher);
   }
-  last_parts_.clear();
-  last_joined_ = {};
+  state_->bodies.Forget();
 }
 
-void CatchUp::Collect(EncodedRevision* revision, WatcherGroup<Participant>* group,
-                      std::vector<Participant*>* touched) {
-  const int64_t number = revision->revision();
-  const std::vector<Event>& events = revision->events();
+void CatchUp::Collect(Participant* participant, int64_t revision, const EventMatch& match) {
+  if (participant->stopped || revision < participant->next) return;
+  const Watcher& watcher = *participant->watcher;
+  EventFilter filter = watcher.filter;
   // The pair before the compact revision is compacted, even where memory still has it (WATCH-029).
-  const bool prev_readable = number > state_->world.history->CompactRevision();
-  for (size_t i = 0; i < events.size(); ++i) {
-    group->VisitWatching(events[i].key, [&](Participant& participant) {
-      const Watcher& watcher = *participant.watcher;
-      if (participant.stopped || number < participant.next) return;
-      if (!watcher.Wants(events[i].is_delete)) return;
-      const base::Bytes& encoded = revision->Encoded(i, watcher.prev_kv && prev_readable, *state_);
-      participant.pending.push_back(encoded);
-      participant.pending_bytes += encoded.size();
-      if (participant.touched_revision != number) {
-        participant.touched_revision = number;
-        touched->push_back(&participant);
-      }
-    });
+  filter.prev_kv &= revision > compact_revision_;
+  const EventsSize size = match.SizeFor(filter);
+  if (size.count == 0) return;
+  if (watcher.stream->IsTooLong(watcher, size)) {
+    Flush(participant);
+    if (participant->stopped) return;
+    participant->stopped = true;
+    participant->next = revision;
+    participant->too_long_bytes = size.bytes;
+    return;
   }
+  participant->pending.insert(participant->pending.end(), match.runs().begin(), match.runs().end());
+  participant->pending_size.count += size.count;
+  participant->pending_size.bytes += size.bytes;
+  // Between two revisions only: the events of one stay together (WATCH-026).
+  if (participant->pending_size.bytes < state_->options.catch_up_response_bytes_max) return;
+  Flush(participant);
+  if (!participant->stopped) participant->next = revision + 1;
 }
 
-// Sends what is pending, or drops it and stops when the stream takes no more.
-void CatchUp::Flush(Participant* participant, std::string_view header_field) {
-  Watcher* const watcher = participant->watcher;
-  std::vector<base::Bytes>& parts = participant->pending;
-  if (parts.empty()) return;
-  if (!watcher->stream->writable() || (has_sent_ && !HasRoom())) {
-    participant->stopped = true;
-  } else {
-    has_sent_ = true;
-    if (!SameBlocks(parts, last_parts_)) {
-      last_joined_ = JoinBytes(parts);
-      last_parts_ = parts;
-    }
-    watcher->stream->SendEvents(watcher, header_field, last_joined_, parts.size(),
-                                [&parts](size_t index) { return parts[index]; });
-  }
-  parts.clear();
-  participant->pending_bytes = 0;
+// Sends what is pending, or drops it and stops.
+void CatchUp::Flush(Participant* participant) {
+  if (participant->pending.empty()) return;
+  participant->stopped = !TrySend(
+      participant->watcher, {participant->pending, participant->pending_size, compact_revision_});
+  participant->pending.clear();
+  participant->pending_size = {};
+}
+
+bool CatchUp::TrySend(Watcher* watcher, const OutgoingEvents& events) {
+  if (!watcher->stream->WritableFor(*watcher)) return false;
+  // The first response of a piece goes without room, so that no watch waits for ever. A long
+  // revision does not: a few clients that do not read would take all memory that way.
+  const bool long_revision =
+      !watcher->fragment && events.size.count > 1 && events.size.bytes > 2 * state_->PartBytes();
+  if ((has_sent_ || long_revision) && !state_->HasRoom()) return false;
+  has_sent_ = true;
+  watcher->stream->SendEvents(watcher, header_field_, events);
+  return true;
 }
 
 void CatchUp::Settle(Watcher* watcher) {

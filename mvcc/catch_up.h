@@ -5,6 +5,9 @@
 // by all watches near the same revision. Both queues are first come, first served, and a watch that
 // needs another piece goes to the end, so none starves another.
 //
+// A revision that is too long for a shared read is read apart, for the watches that want the same
+// of it: in parts when they take fragments, else whole, as far as a response may be long.
+//
 // A watch whose stream takes no more is parked with its stream until the stream is writable; it
 // costs nothing meanwhile. Each stream may hold a response that its client does not read: when
 // these have filled the memory there is for them, all who are behind wait, but for one in a while.
@@ -19,10 +22,9 @@
 
 #include "absl/time/time.h"
 #include "absl/types/span.h"
-#include "mvcc/event_ring.h"
+#include "mvcc/event_matcher.h"
 #include "mvcc/history_chunk.h"
 #include "mvcc/watch_state.h"
-#include "server/base/bytes.h"
 
 namespace etcdd::mvcc {
 
@@ -52,33 +54,37 @@ class CatchUp {
   struct Participant {
     Watcher* watcher;
     int64_t next;  // next_revision as this piece moves it
-    std::vector<base::Bytes> pending;
-    size_t pending_bytes = 0;
+    std::vector<EventRun> pending;
+    EventsSize pending_size;
     bool stopped = false;  // its stream takes no more, or there is no memory
+    size_t too_long_bytes = 0;  // above 0: it is stopped before a revision with so many for it
     size_t group_index = 0;
     int64_t touched_revision = 0;
+    size_t touched_index = 0;
   };
   // Ends what is in flight when the owner goes.
   struct Alive {};
 
-  bool HasRoom() const {
-    return state_->world.has_room == nullptr || state_->world.has_room();
-  }
   // How many watches a piece of work may serve; 0: it has to wait.
   size_t WatchersMax();
   void SchedulePump();
   void Pump();
   void ServeFromRing(size_t watchers_max);
   void StartReading(size_t watchers_max);
-  void FinishReading(HistoryChunk chunk);
-  // Takes watchers out of the queue that can share a piece beginning at `from`.
-  std::vector<Watcher*> TakeNear(std::list<Watcher*>* queue, int64_t from, size_t watchers_max);
-  // Hands the events over. The revisions are all with events for anybody in [.., next).
-  void Deliver(absl::Span<EncodedRevision* const> revisions, int64_t next,
+  HistoryRequest RequestFor(absl::Span<Watcher* const> watchers) const;
+  void FinishReading(HistoryChunk chunk, bool alike);
+  // Takes the watchers out of the queue that can share a piece with its first one.
+  std::vector<Watcher*> TakeWithFirst(std::list<Watcher*>* queue, size_t watchers_max);
+  // Hands the events over. The revisions are all with events for these watchers in [.., next).
+  void Deliver(absl::Span<const RevisionEvents* const> revisions, int64_t next,
                absl::Span<Watcher* const> watchers);
-  void Collect(EncodedRevision* revision, WatcherGroup<Participant>* group,
-               std::vector<Participant*>* touched);
-  void Flush(Participant* participant, std::string_view header_field);
+  // Hands over a part of one revision, all of which the watchers want.
+  void DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers);
+  void Collect(Participant* participant, int64_t revision, const EventMatch& match);
+  void Flush(Participant* participant);
+  void BeginPiece();
+  // False when the stream takes no more, or there is no memory.
+  bool TrySend(Watcher* watcher, const OutgoingEvents& events);
   // Where the watcher goes next.
   void Settle(Watcher* watcher);
 
@@ -92,10 +98,10 @@ class CatchUp {
   bool failed_ = false;
   bool waits_for_memory_ = false;
   int looks_for_room_ = 0;  // in vain, since the last response
-  bool has_sent_ = false;   // in this piece of work
-  // The last joined response of Deliver; watchers of one range want the same.
-  std::vector<base::Bytes> last_parts_;
-  base::Bytes last_joined_;
+  // Of the present piece of work.
+  bool has_sent_ = false;
+  std::string header_field_;
+  int64_t compact_revision_ = 0;
   // Shared so that tasks in flight can tell whether this object still exists.
   std::shared_ptr<Alive> alive_;
 };

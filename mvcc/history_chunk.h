@@ -1,7 +1,7 @@
 #pragma once
 
-// A bounded piece of history with the events that somebody waits for. Reading it blocks on the
-// disk, so it happens on a worker strand; see catch_up.h.
+// A bounded piece of history with the events that watches wait for. Reading it blocks on the disk,
+// so it happens on a worker strand; see catch_up.h.
 
 #include <cstddef>
 #include <cstdint>
@@ -9,7 +9,9 @@
 
 #include "absl/status/status.h"
 #include "mvcc/event.h"
+#include "mvcc/event_matcher.h"
 #include "mvcc/history_reader.h"
+#include "mvcc/revision.h"
 #include "mvcc/watcher_group.h"
 
 namespace etcdd::mvcc {
@@ -17,16 +19,20 @@ namespace etcdd::mvcc {
 // What one watcher wants of it.
 struct HistoryWish {
   KeyRange range;
-  bool prev_kv = false;
+  EventFilter filter;
+  int64_t from = 0;
 };
 
 struct HistoryRequest {
-  int64_t from = 0;
+  Revision from;
   int64_t to = 0;  // inclusive
-  // At most so many revisions with changes, and so many bytes of records; whole revisions only,
-  // and at least one.
+  // The chunk ends between two revisions once it has looked at so many with changes, or has looked
+  // at or holds so many bytes. Previous pairs count.
   size_t revisions_max = 0;
   size_t bytes_max = 0;
+  // It ends inside the revision of `from` once it holds so many bytes of it. A later revision that
+  // is too long is left to the next chunk.
+  size_t first_revision_bytes_max = 0;
   std::vector<HistoryWish> wishes;
 };
 
@@ -36,7 +42,11 @@ struct HistoryChunk {
   // Revisions with wanted events, in order; previous pairs are filled in where wanted.
   std::vector<RevisionEvents> revisions;
   // Everything in [request.from, next) is covered.
-  int64_t next = 0;
+  Revision next;
+  // It ends inside its only revision, before a wanted event.
+  bool cut() const { return next.sub > 0; }
+  // When cut: how many of the bytes that it holds each wish has asked for.
+  std::vector<size_t> wished_bytes;
 };
 
 HistoryChunk ReadHistory(const HistoryReader& history, const HistoryRequest& request);

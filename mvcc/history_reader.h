@@ -22,12 +22,12 @@ class HistoryReader {
   // Below it history is gone; -1 when never compacted. Only grows.
   virtual int64_t CompactRevision() const = 0;
 
-  // Visits the changes with from <= main revision <= to in revision order: `record` is the stored
+  // Visits the changes from `from` to the end of revision `to` in order: `record` is the stored
   // KeyValue (of a deletion only the key). Stops early when `visit` says false. Never leaves a
-  // change out: kCompacted when from < CompactRevision(), before anything was visited. Other errors
-  // mean the store is broken. Blocks on the disk.
+  // change out: kCompacted when from.main < CompactRevision(), before anything was visited. Other
+  // errors mean the store is broken. Blocks on the disk.
   virtual absl::Status Scan(
-      int64_t from, int64_t to,
+      Revision from, int64_t to,
       absl::FunctionRef<bool(Revision revision, bool is_delete, std::string_view record)> visit)
       const = 0;
 

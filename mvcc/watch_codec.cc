@@ -1,7 +1,5 @@
 #include "mvcc/watch_codec.h"
 
-#include <cstring>
-
 #include "server/base/check.h"
 #include "server/base/coding.h"
 
@@ -25,34 +23,36 @@ constexpr char kTypeDelete = 1;
 // All tags of the two messages are below 16 and so one byte long.
 static_assert(base::BytesTag(kResponseEvents) < 0x80);
 
-size_t BytesFieldSize(std::string_view content) {
-  return 1 + base::VarintSize(content.size()) + content.size();
+size_t BytesFieldSize(size_t content) { return 1 + base::VarintSize(content) + content; }
+
+size_t EventContentSize(bool is_delete, size_t kv_bytes, size_t prev_bytes) {
+  return (is_delete ? 2 : 0) + BytesFieldSize(kv_bytes) +
+         (prev_bytes == 0 ? 0 : BytesFieldSize(prev_bytes));
 }
 
-char* WriteBytesField(uint32_t field, std::string_view content, char* out) {
-  *out++ = static_cast<char>(base::BytesTag(field));
-  out = base::WriteVarint(content.size(), out);
-  std::memcpy(out, content.data(), content.size());
-  return out + content.size();
+void AppendFieldHead(uint32_t field, size_t content, std::string* out) {
+  out->push_back(static_cast<char>(base::BytesTag(field)));
+  base::AppendVarint(content, out);
 }
 
 }  // namespace
 
-base::Bytes EncodeWatchEvent(bool is_delete, std::string_view kv, std::string_view prev_kv) {
-  ETCDD_CHECK(!kv.empty());
-  size_t size = BytesFieldSize(kv);
-  if (is_delete) size += 2;
-  if (!prev_kv.empty()) size += BytesFieldSize(prev_kv);
-  return base::Bytes::Build(1 + base::VarintSize(size) + size, [&](char* out) {
-    *out++ = static_cast<char>(base::BytesTag(kResponseEvents));
-    out = base::WriteVarint(size, out);
-    if (is_delete) {
-      *out++ = static_cast<char>(base::VarintTag(kEventType));
-      *out++ = kTypeDelete;
-    }
-    out = WriteBytesField(kEventKv, kv, out);
-    if (!prev_kv.empty()) WriteBytesField(kEventPrevKv, prev_kv, out);
-  });
+size_t WatchEventBytes(bool is_delete, size_t kv_bytes, size_t prev_bytes) {
+  return BytesFieldSize(EventContentSize(is_delete, kv_bytes, prev_bytes));
+}
+
+void AppendBeforeKv(bool is_delete, size_t kv_bytes, size_t prev_bytes, std::string* out) {
+  ETCDD_CHECK(kv_bytes > 0);
+  AppendFieldHead(kResponseEvents, EventContentSize(is_delete, kv_bytes, prev_bytes), out);
+  if (is_delete) {
+    out->push_back(static_cast<char>(base::VarintTag(kEventType)));
+    out->push_back(kTypeDelete);
+  }
+  AppendFieldHead(kEventKv, kv_bytes, out);
+}
+
+void AppendBeforePrevKv(size_t prev_bytes, std::string* out) {
+  AppendFieldHead(kEventPrevKv, prev_bytes, out);
 }
 
 std::string EncodeHeaderField(std::string_view header) {

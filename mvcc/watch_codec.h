@@ -3,17 +3,19 @@
 // WatchResponse on the wire, written by hand: a response is a head of its own (fields 1 to 7)
 // followed by event bytes that are shared (field 11, repeated). Field numbers: proto-messages.tsv.
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
 
-#include "server/base/bytes.h"
-
 namespace etcdd::mvcc {
 
-// One element of WatchResponse.events with its tag and length: Event{type, kv, prev_kv}. An empty
-// `prev_kv` is left out.
-base::Bytes EncodeWatchEvent(bool is_delete, std::string_view kv, std::string_view prev_kv);
+// One element of WatchResponse.events with its tag and length, Event{type, kv, prev_kv}, is what
+// AppendBeforeKv writes and the record. Unless `prev_bytes` is 0, what AppendBeforePrevKv writes
+// and the previous record follow.
+size_t WatchEventBytes(bool is_delete, size_t kv_bytes, size_t prev_bytes);
+void AppendBeforeKv(bool is_delete, size_t kv_bytes, size_t prev_bytes, std::string* out);
+void AppendBeforePrevKv(size_t prev_bytes, std::string* out);
 
 // Field 1 of a WatchResponse, made of an encoded ResponseHeader.
 std::string EncodeHeaderField(std::string_view header);

@@ -4,15 +4,23 @@
 #include <utility>
 
 #include "mvcc/catch_up.h"
+#include "mvcc/event_matcher.h"
 #include "mvcc/event_ring.h"
 #include "mvcc/watch_state.h"
 #include "server/base/check.h"
 
 namespace etcdd::mvcc {
+namespace {
+
+// From this length on a live response waits for memory, as those of the past do.
+constexpr size_t kLongResponseBytes = 64u << 10;
+
+}  // namespace
 
 WatchHub::WatchHub(WatchWorld world, const WatchHubOptions& options, int64_t revision)
     : state_(std::make_unique<WatchState>(std::move(world), options, revision)),
-      catch_up_(std::make_unique<CatchUp>(state_.get())) {}
+      catch_up_(std::make_unique<CatchUp>(state_.get())),
+      matcher_(std::make_unique<EventMatcher<Watcher>>()) {}
 
 WatchHub::~WatchHub() { ETCDD_CHECK(state_->streams.empty()); }
 
@@ -34,70 +42,37 @@ void WatchHub::OnRevision(RevisionEvents events) {
   ETCDD_CHECK(events.revision == state_->current_revision + 1);
   if (state_->watchers == 0) return OnSilentRevisions(events.revision);
   state_->current_revision = events.revision;
-  EncodedRevision& revision = state_->ring.Push(std::move(events));
-  if (!state_->synced.empty()) Distribute(&revision);
+  const EventRing::Entry& entry = state_->ring.Push(std::move(events));
+  if (!state_->synced.empty()) Distribute(entry.events, entry.lacks_prev);
+  state_->ring.Trim();
 }
 
-void WatchHub::Distribute(EncodedRevision* revision) {
-  if (revision->events().size() == 1) {
-    DistributeOne(revision);
-  } else {
-    DistributeMany(revision);
-  }
-}
-
-void WatchHub::DistributeOne(EncodedRevision* revision) {
-  const Event& event = revision->events()[0];
-  matches_.clear();
-  state_->synced.VisitWatching(event.key, [&](Watcher& watcher) {
-    if (watcher.next_revision > revision->revision() || !watcher.Wants(event.is_delete)) return;
-    matches_.push_back(&watcher);
-  });
-  if (matches_.empty()) return;
-  const std::string header_field = state_->HeaderField(revision->revision());
-  for (Watcher* watcher : matches_) {
-    if (!watcher->stream->writable() || (watcher->prev_kv && revision->lacks_prev())) {
+void WatchHub::Distribute(const RevisionEvents& revision, bool lacks_prev) {
+  const auto all_found = matcher_->Match(revision, &state_->synced);
+  if (all_found.empty()) return;
+  const std::string header_field = state_->HeaderField(revision.revision);
+  for (const auto& found : all_found) {
+    Watcher* const watcher = found.member;
+    WatchStream* const stream = watcher->stream;
+    const EventMatch& match = matcher_->match(found);
+    const EventsSize size = match.SizeFor(watcher->filter);
+    if (size.count == 0 || watcher->next_revision > revision.revision) continue;
+    const bool is_long = size.bytes >= std::min(kLongResponseBytes, state_->options.fragment_bytes);
+    if (is_long && stream->IsTooLong(*watcher, size)) {
+      state_->synced.Remove(watcher->range, watcher);
+      stream->EndTooLong(watcher, revision.revision, size.bytes);
+    } else if (is_long && watcher->fragment && size.count > 1 && size.bytes > state_->PartBytes()) {
+      // From history, so that a slow client keeps nothing of the revision in memory.
+      watcher->reads_apart = true;
       FallBehind(watcher);
-      continue;
-    }
-    const base::Bytes& encoded = revision->Encoded(0, watcher->prev_kv, *state_);
-    watcher->stream->SendEvents(watcher, header_field, encoded, 1,
-                                [&encoded](size_t) { return encoded; });
-  }
-}
-
-void WatchHub::DistributeMany(EncodedRevision* revision) {
-  const std::vector<Event>& events = revision->events();
-  const int64_t number = revision->revision();
-  matches_.clear();
-  for (uint32_t i = 0; i < events.size(); ++i) {
-    state_->synced.VisitWatching(events[i].key, [&](Watcher& watcher) {
-      if (watcher.next_revision > number || !watcher.Wants(events[i].is_delete)) return;
-      if (watcher.touched_revision != number) {
-        watcher.touched_revision = number;
-        watcher.touched_index = matches_.size();
-        matches_.push_back(&watcher);
-        if (match_indices_.size() < matches_.size()) match_indices_.emplace_back();
-        match_indices_[watcher.touched_index].clear();
-      }
-      match_indices_[watcher.touched_index].push_back(i);
-    });
-  }
-  if (matches_.empty()) return;
-  const std::string header_field = state_->HeaderField(number);
-  for (size_t i = 0; i < matches_.size(); ++i) {
-    Watcher* const watcher = matches_[i];
-    if (!watcher->stream->writable() || (watcher->prev_kv && revision->lacks_prev())) {
+    } else if (!stream->writable() || (watcher->filter.prev_kv && lacks_prev) ||
+               (is_long && !state_->HasRoom())) {
       FallBehind(watcher);
-      continue;
+    } else {
+      stream->SendEvents(watcher, header_field, {match.runs(), size});
     }
-    const std::vector<uint32_t>& indices = match_indices_[i];
-    const base::Bytes& joined = revision->Joined(indices, watcher->prev_kv, *state_);
-    watcher->stream->SendEvents(
-        watcher, header_field, joined, indices.size(), [&](size_t index) {
-          return revision->Encoded(indices[index], watcher->prev_kv, *state_);
-        });
   }
+  state_->bodies.Forget();
 }
 
 void WatchHub::FallBehind(Watcher* watcher) {
@@ -124,6 +99,8 @@ void WatchHub::OnRestore(int64_t revision) {
 
 void WatchHub::SetRingBytesMax(size_t bytes) { state_->ring.SetBytesMax(bytes); }
 
+void WatchHub::SetResponseBytesMax(size_t bytes) { state_->response_bytes_max = bytes; }
+
 WatchStats WatchHub::stats() const {
   WatchStats stats;
   stats.streams = state_->streams.size();
@@ -144,6 +121,7 @@ void WatchHub::CheckInvariants() const {
       ETCDD_CHECK(watcher->id == id && watcher->stream == stream);
       if (watcher->place == Watcher::Place::kDead) continue;
       ++watchers;
+      ETCDD_CHECK((watcher->next_sub > 0) == stream->IsInParts(*watcher));
       if (watcher->place == Watcher::Place::kSynced) {
         ++synced;
       } else {

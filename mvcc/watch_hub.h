@@ -4,10 +4,11 @@
 // shared by all who watch it. A watch is a cursor. One whose stream takes no more for now, or which
 // starts in the past, falls behind and catches up from the ring of recent revisions, or further
 // back from history, in bounded pieces. No watch is dropped silently, none holds more than a few
-// named limits of memory, and none holds up a write.
+// named limits of memory, and none holds up a write. A long revision leaves in fragments as the
+// client takes them; a watch without fragments is canceled when its response cannot be held.
 //
 // How it is built: watch_state.h (what is shared), watch_stream.h (one client), catch_up.h (those
-// behind), event_ring.h, history_chunk.h.
+// behind), event_matcher.h, event_bodies.h, event_ring.h, history_chunk.h.
 //
 // Confined to the apply strand, which in this build is the connections' loop as well.
 
@@ -16,7 +17,6 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -29,7 +29,8 @@
 namespace etcdd::mvcc {
 
 class CatchUp;
-class EncodedRevision;
+template <typename Member>
+class EventMatcher;
 struct Watcher;
 struct WatchState;
 
@@ -41,12 +42,14 @@ struct WatchHubOptions {
   // that takes it over so many bytes. The first also bounds one piece of work on the apply strand.
   size_t catch_up_revisions_max = 1000;
   size_t catch_up_response_bytes_max = 512u << 10;
-  // Bytes of records looked at in one read of history (whole revisions).
+  // Bytes of records looked at or held in one read of history, previous pairs included.
   size_t history_read_bytes_max = 4u << 20;
   // Watches served together by one piece of work.
   size_t catch_up_watchers_max = 512;
   // Where fragments begin: max-request-bytes + 512 KiB (WATCH-040).
   size_t fragment_bytes = 1572864 + (512u << 10);
+  // A watch without fragments is canceled at a revision that has more bytes of events for it.
+  size_t response_bytes_max = SIZE_MAX;
   // WATCH-035; each stream adds up to a tenth at random.
   absl::Duration progress_interval = absl::Minutes(10);
 };
@@ -60,7 +63,7 @@ struct WatchWorld {
   const HistoryReader* history = nullptr;
   // An encoded ResponseHeader with this revision; cluster, member and term are the server's.
   std::function<std::string(int64_t revision)> header;
-  // Whether there is memory for another response of the past; null: always.
+  // Whether there is memory for another response of the past, or a long one; null: always.
   std::function<bool()> has_room;
   // History cannot be read: the store is broken and the member must stop.
   std::function<void(absl::Status status)> on_failure;
@@ -95,23 +98,20 @@ class WatchHub : public EventObserver {
 
   // What the recent revisions may take, from the next one on.
   void SetRingBytesMax(size_t bytes);
+  // WatchHubOptions::response_bytes_max.
+  void SetResponseBytesMax(size_t bytes);
 
   WatchStats stats() const;
   // Aborts when a watch is not where it should be. Walks all watches.
   void CheckInvariants() const;
 
  private:
-  void Distribute(EncodedRevision* revision);
-  void DistributeOne(EncodedRevision* revision);
-  void DistributeMany(EncodedRevision* revision);
+  void Distribute(const RevisionEvents& revision, bool lacks_prev);
   void FallBehind(Watcher* watcher);
 
   const std::unique_ptr<WatchState> state_;
   const std::unique_ptr<CatchUp> catch_up_;
-
-  // Scratch of Distribute, kept for its memory.
-  std::vector<Watcher*> matches_;
-  std::vector<std::vector<uint32_t>> match_indices_;
+  const std::unique_ptr<EventMatcher<Watcher>> matcher_;
 };
 
 }  // namespace etcdd::mvcc

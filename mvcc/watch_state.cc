@@ -1,5 +1,6 @@
 #include "mvcc/watch_state.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "mvcc/watch_codec.h"
@@ -10,6 +11,7 @@ WatchState::WatchState(WatchWorld the_world, const WatchHubOptions& the_options,
     : world(std::move(the_world)),
       options(the_options),
       current_revision(revision),
+      response_bytes_max(options.response_bytes_max),
       ring(options.ring_revisions_max, options.ring_bytes_max) {
   ring.Reset(revision + 1);
 }
@@ -18,13 +20,12 @@ std::string WatchState::HeaderField(int64_t revision) const {
   return EncodeHeaderField(world.header(revision));
 }
 
-base::Bytes WatchState::PrevKv(std::string_view key, int64_t revision) {
-  auto pair = world.history->PairAt(key, revision);
-  if (!pair.ok()) {
-    world.on_failure(pair.status());
-    return {};
-  }
-  return *std::move(pair);
+size_t WatchState::PartBytes() const {
+  return std::max(options.history_read_bytes_max, options.fragment_bytes);
+}
+
+size_t WatchState::RevisionBytesMax(size_t copies) const {
+  return std::max(response_bytes_max / copies, PartBytes());
 }
 
 }  // namespace etcdd::mvcc

@@ -8,11 +8,12 @@
 #include <map>
 #include <string>
 
-#include "absl/status/status.h"
+#include "absl/types/span.h"
+#include "mvcc/event_bodies.h"
+#include "mvcc/event_matcher.h"
 #include "mvcc/event_ring.h"
 #include "mvcc/watch_hub.h"
 #include "mvcc/watcher_group.h"
-#include "server/base/bytes.h"
 
 namespace etcdd::mvcc {
 
@@ -27,7 +28,6 @@ struct Watcher {
     kDead,     // ended by a compaction; only its id is still taken (WATCH-020)
   };
 
-  bool Wants(bool is_delete) const { return is_delete ? !no_delete : !no_put; }
   // WATCH-035, WATCH-036: nothing at or below the current revision is still to come.
   bool MayProgress(int64_t current_revision) const {
     return place == Place::kSynced && start_revision <= current_revision;
@@ -38,40 +38,57 @@ struct Watcher {
   int64_t id = 0;
   KeyRange range;
   int64_t start_revision = 0;  // as asked for; 0: from now on
-  bool prev_kv = false;
+  EventFilter filter;
   bool progress_notify = false;
   bool fragment = false;
-  bool no_put = false;
-  bool no_delete = false;
 
   Place place = Place::kSynced;
   // No event below it is still to be sent. Only grows. While synced it does not move along: then
   // it is the smaller bound of what may be sent at all.
   int64_t next_revision = 0;
+  // Above 0: the events of next_revision before this sub revision have left in fragments.
+  int64_t next_sub = 0;
   // Behind for previous pairs that are only on disk: served from history, whatever the ring has.
   bool needs_history = false;
+  // Much of next_revision is for it: it reads that from history, only with watchers that are alike.
+  bool reads_apart = false;
   // An event was sent since the last progress tick.
   bool had_event = false;
 
   size_t group_index = 0;                    // kSynced
   std::list<Watcher*>::iterator queue_place;  // kParked, kRecent, kOld
   size_t reading_index = 0;                  // kReading
-  // Where the hub collects this watcher's events of the revision it is distributing.
+  // EventMatcher's.
   int64_t touched_revision = 0;
   size_t touched_index = 0;
 };
 
-struct WatchState final : public PrevKvLookup {
+// Events on their way to one watcher.
+struct OutgoingEvents {
+  absl::Span<const EventRun> runs;  // before its filter
+  EventsSize size;                  // after it
+  int64_t compact_revision = 0;     // see EventBodies::Form
+  bool more = false;                // they end inside a revision; for watches with fragments only
+};
+
+struct WatchState {
   WatchState(WatchWorld the_world, const WatchHubOptions& the_options, int64_t revision);
 
   // Field 1 of a WatchResponse at `revision`.
   std::string HeaderField(int64_t revision) const;
-  base::Bytes PrevKv(std::string_view key, int64_t revision) override;
+  bool HasRoom() const { return world.has_room == nullptr || world.has_room(); }
+  // A watch with fragments gets a longer revision in parts of about this length, each when its
+  // client has taken the one before.
+  size_t PartBytes() const;
+  // The events of one revision in one response, for a sink that holds them `copies` times.
+  size_t RevisionBytesMax(size_t copies) const;
 
   const WatchWorld world;
   const WatchHubOptions options;
   int64_t current_revision;  // the last one distributed; only grows
+  size_t response_bytes_max;
   EventRing ring;
+  EventBodies bodies;
   WatcherGroup<Watcher> synced;
   // By number, in the order they were opened.
   std::map<uint64_t, WatchStream*> streams;

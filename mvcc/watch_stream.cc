@@ -4,8 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "mvcc/catch_up.h"
-#include "mvcc/event_ring.h"
+#include "mvcc/event_bodies.h"
 #include "mvcc/watch_codec.h"
 #include "mvcc/watch_state.h"
 #include "server/base/api_error.h"
@@ -20,6 +21,10 @@ constexpr int64_t kNoWatchId = -1;
 constexpr std::string_view kEmptyRangeReason = "mvcc: watcher range is empty";
 constexpr std::string_view kDuplicateIdReason =
     "mvcc: duplicate watch ID provided on the WatchStream";
+// How a status begins in a cancel_reason (WATCH-006).
+constexpr char kExhausted[] = "rpc error: code = ResourceExhausted desc = ";
+// So many responses may wait for the last fragment of a revision.
+constexpr size_t kDeferredMax = 10'000;
 // As a range end it means "all keys from here on" (KV-012).
 constexpr std::string_view kZeroByte("\0", 1);
 
@@ -50,6 +55,7 @@ WatchStream::~WatchStream() {
 }
 
 std::optional<int64_t> WatchStream::Create(const WatchCreate& create) {
+  LimitDeferred();
   if (create.start_revision < 0) {
     RejectCreate(base::ApiErrorText(base::ErrorId::kCompacted));  // WATCH-005
     return std::nullopt;
@@ -68,16 +74,14 @@ std::optional<int64_t> WatchStream::Create(const WatchCreate& create) {
   watcher->id = create.watch_id != 0 ? create.watch_id : TakeAutomaticId();
   watcher->range = std::move(range);
   watcher->start_revision = create.start_revision;
-  watcher->prev_kv = create.prev_kv;
+  watcher->filter = {create.no_put, create.no_delete, create.prev_kv};
   watcher->progress_notify = create.progress_notify;
   watcher->fragment = create.fragment;
-  watcher->no_put = create.no_put;
-  watcher->no_delete = create.no_delete;
 
   WatchHead head;
   head.watch_id = watcher->id;
   head.created = true;
-  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head), {});
+  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
   Watcher* const started = watcher.get();
   watchers_.emplace(started->id, std::move(watcher));
   const int64_t id = started->id;
@@ -119,27 +123,49 @@ int64_t WatchStream::TakeAutomaticId() {
 }
 
 void WatchStream::RejectCreate(std::string_view reason) {
+  LimitDeferred();
   WatchHead head;
   head.watch_id = kNoWatchId;
   head.created = true;
   head.canceled = true;
   head.cancel_reason = reason;
-  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head), {});
+  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
 }
 
 void WatchStream::Cancel(int64_t watch_id, std::string_view reason) {
   const auto it = watchers_.find(watch_id);
   if (it == watchers_.end()) return;
+  const bool was_in_parts = IsInParts(*it->second);
+  if (was_in_parts) in_parts_ = nullptr;
   Stop(it->second.get());
   watchers_.erase(it);
   WatchHead head;
   head.watch_id = watch_id;
   head.canceled = true;
   head.cancel_reason = reason;
-  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head), {});
+  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
+  if (was_in_parts) EndParts();
+}
+
+bool WatchStream::IsTooLong(const Watcher& watcher, const EventsSize& size) const {
+  // One event is as long as two requests at most, and fragments would not make it shorter.
+  return !watcher.fragment && size.count > 1 &&
+         size.bytes > state_->RevisionBytesMax(sink_->copies());
+}
+
+void WatchStream::EndTooLong(Watcher* watcher, int64_t revision, size_t bytes) {
+  watcher->place = Watcher::Place::kDead;
+  --state_->watchers;
+  Cancel(watcher->id,
+         absl::StrCat(kExhausted, "the events of revision ", revision, " take at least ", bytes,
+                      " bytes, and this member has memory for ",
+                      state_->RevisionBytesMax(sink_->copies()),
+                      " in one response; watch with fragment, or from a later revision"));
 }
 
 void WatchStream::EndCompacted(Watcher* watcher) {
+  const bool was_in_parts = IsInParts(*watcher);
+  if (was_in_parts) in_parts_ = nullptr;
   watcher->place = Watcher::Place::kDead;
   --state_->watchers;
   WatchHead head;
@@ -147,7 +173,8 @@ void WatchStream::EndCompacted(Watcher* watcher) {
   head.canceled = true;
   head.compact_revision = state_->world.history->CompactRevision();
   // The header's revision is 0 here and only here (WATCH-017).
-  Send(EncodeWatchHead(state_->HeaderField(0), head), {});
+  Send(EncodeWatchHead(state_->HeaderField(0), head));
+  if (was_in_parts) EndParts();
 }
 
 void WatchStream::RequestProgress() {
@@ -159,10 +186,10 @@ void WatchStream::RequestProgress() {
     if (!watcher->MayProgress(state_->current_revision)) return;
     any = true;
   }
-  if (!any || !writable_) return;
+  if (!any || !writable()) return;
   WatchHead head;
   head.watch_id = kNoWatchId;
-  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head), {});
+  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
 }
 
 void WatchStream::OnWritable() {
@@ -172,46 +199,71 @@ void WatchStream::OnWritable() {
 }
 
 void WatchStream::SendEvents(Watcher* watcher, std::string_view header_field,
-                             const base::Bytes& events, size_t count,
-                             absl::FunctionRef<base::Bytes(size_t index)> part) {
+                             const OutgoingEvents& events) {
   watcher->had_event = true;
-  state_->events_sent += count;
+  state_->events_sent += events.size.count;
   WatchHead head;
   head.watch_id = watcher->id;
   std::string encoded = EncodeWatchHead(header_field, head);
-  if (watcher->fragment && count > 1 &&
-      encoded.size() + events.size() >= state_->options.fragment_bytes) {
-    SendFragments(*watcher, header_field, count, part);
+  if (watcher->fragment && (events.more || IsInParts(*watcher) ||
+                            encoded.size() + events.size.bytes >= state_->options.fragment_bytes)) {
+    SendFragments(watcher, header_field, events);
     return;
   }
-  Send(std::move(encoded), events);
+  Send(std::move(encoded),
+       state_->bodies.Encode(events.runs, {watcher->filter, events.compact_revision}).front());
 }
 
-void WatchStream::SendFragments(const Watcher& watcher, std::string_view header_field, size_t count,
-                                absl::FunctionRef<base::Bytes(size_t index)> part) {
+void WatchStream::SendFragments(Watcher* watcher, std::string_view header_field,
+                                const OutgoingEvents& events) {
+  const bool was_in_parts = IsInParts(*watcher);
+  if (!was_in_parts) parts_header_field_ = header_field;
   WatchHead head;
-  head.watch_id = watcher.id;
+  head.watch_id = watcher->id;
   head.fragment = true;
-  const std::string more_head = EncodeWatchHead(header_field, head);
-  std::vector<base::Bytes> piece;
-  size_t bytes = more_head.size();
-  for (size_t i = 0; i < count; ++i) {
-    base::Bytes event = part(i);
-    if (!piece.empty() && bytes + event.size() >= state_->options.fragment_bytes) {
-      Send(more_head, JoinBytes(piece));
-      piece.clear();
-      bytes = more_head.size();
-    }
-    bytes += event.size();
-    piece.push_back(std::move(event));
+  const size_t fragment_bytes = state_->options.fragment_bytes;
+  const size_t head_bytes = EncodeWatchHead(parts_header_field_, head).size();
+  const absl::Span<const base::Reply> bodies =
+      state_->bodies.Encode(events.runs, {watcher->filter, events.compact_revision,
+                                          fragment_bytes - std::min(head_bytes, fragment_bytes)});
+  for (const base::Reply& body : bodies) {
+    head.fragment = events.more || &body != &bodies.back();
+    Send(EncodeWatchHead(parts_header_field_, head), body);
   }
-  head.fragment = false;
-  Send(EncodeWatchHead(header_field, head), JoinBytes(piece));
+  in_parts_ = events.more ? watcher : nullptr;
+  if (was_in_parts && !events.more) EndParts();
 }
 
-void WatchStream::Send(std::string head, base::Bytes events) {
+void WatchStream::EndParts() {
+  for (std::string& response : std::exchange(deferred_, {})) Send(std::move(response));
+  catch_up_->OnWritable(this);
+}
+
+void WatchStream::LimitDeferred() {
+  if (deferred_.size() < kDeferredMax) return;
+  Cancel(in_parts_->id,
+         absl::StrCat(kExhausted, deferred_.size(), " responses wait for the last fragment of ",
+                      "revision ", in_parts_->next_revision, "; watch again from that revision"));
+}
+
+void WatchStream::Send(std::string response) {
+  if (in_parts_ != nullptr) return deferred_.push_back(std::move(response));
+  Send(std::move(response), base::Reply());
+}
+
+void WatchStream::Send(std::string head, const base::Reply& body) {
+  const std::vector<base::Reply::Record>& records = body.records();
   sending_ = true;
-  if (!sink_->Send(std::move(head), std::move(events))) writable_ = false;
+  if (records.empty()) {
+    writable_ &= sink_->Send(std::move(head), {});
+  } else if (records.size() == 1 && records.front().at == body.text().size()) {
+    if (!body.text().empty()) head.append(body.text());
+    writable_ &= sink_->Send(std::move(head), records.front().bytes);
+  } else {
+    base::Reply response(std::move(head));
+    response.Append(body);
+    writable_ &= sink_->SendReply(std::move(response));
+  }
   sending_ = false;
 }
 
@@ -232,10 +284,10 @@ void WatchStream::OnProgressTick() {
     if (!watcher->progress_notify || watcher->place == Watcher::Place::kDead) continue;
     any = true;
     const bool quiet = !std::exchange(watcher->had_event, false);
-    if (!quiet || !writable_ || !watcher->MayProgress(state_->current_revision)) continue;
+    if (!quiet || !writable() || !watcher->MayProgress(state_->current_revision)) continue;
     WatchHead head;
     head.watch_id = id;
-    Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head), {});
+    Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
   }
   if (any) ArmProgressTimer();
 }

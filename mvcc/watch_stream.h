@@ -6,6 +6,7 @@
 //
 // Confined to the apply strand.
 
+#include <cstddef>
 #include <cstdint>
 #include <list>
 #include <map>
@@ -13,14 +14,18 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
-#include "absl/functional/function_ref.h"
 #include "server/base/bytes.h"
+#include "server/base/reply.h"
 #include "server/base/strand.h"
 
 namespace etcdd::mvcc {
 
 class CatchUp;
+struct EventsSize;
+struct OutgoingEvents;
 struct Watcher;
 struct WatchState;
 
@@ -32,6 +37,10 @@ class WatchSink {
   // not copied. Returns false when enough is queued: the message is queued all the same, but the
   // sender should call again only after WatchStream::OnWritable, small control responses excepted.
   virtual bool Send(std::string head, base::Bytes events) = 0;
+  // The same for a response of any number of pieces.
+  virtual bool SendReply(base::Reply response) { return Send(std::move(response), {}); }
+  // How many times the length of a response it takes to send one.
+  virtual size_t copies() const { return 1; }
 };
 
 // WatchCreateRequest.
@@ -71,12 +80,20 @@ class WatchStream {
 
   // ---- For the other parts of the hub ----
 
-  bool writable() const { return writable_; }
+  bool writable() const { return writable_ && in_parts_ == nullptr; }
+  // The same for the one watcher that may go on while its revision leaves in parts.
+  bool WritableFor(const Watcher& watcher) const {
+    return writable_ && (in_parts_ == nullptr || IsInParts(watcher));
+  }
+  bool IsInParts(const Watcher& watcher) const { return in_parts_ == &watcher; }
   // Sends events of `watcher` in one response, or in several when it asked for fragments and the
-  // response is long (WATCH-040). `events` is all `count` of them joined; part(i) is one.
-  // Requires: the events are the next ones of this watcher.
-  void SendEvents(Watcher* watcher, std::string_view header_field, const base::Bytes& events,
-                  size_t count, absl::FunctionRef<base::Bytes(size_t index)> part);
+  // response is long (WATCH-040).
+  // Requires: WritableFor(*watcher), and the events are its next ones.
+  void SendEvents(Watcher* watcher, std::string_view header_field, const OutgoingEvents& events);
+  // Whether these events of one revision cannot be held for the watcher.
+  bool IsTooLong(const Watcher& watcher, const EventsSize& size) const;
+  // Cancels the watch for that, and destroys the watcher. Requires: it is in no list.
+  void EndTooLong(Watcher* watcher, int64_t revision, size_t bytes);
   // Ends the watch because its events are compacted (WATCH-017, WATCH-019).
   // Requires: the watcher is in no list.
   void EndCompacted(Watcher* watcher);
@@ -89,9 +106,13 @@ class WatchStream {
   int64_t TakeAutomaticId();
   void Start(Watcher* watcher);
   void Stop(Watcher* watcher);
-  void SendFragments(const Watcher& watcher, std::string_view header_field, size_t count,
-                     absl::FunctionRef<base::Bytes(size_t index)> part);
-  void Send(std::string head, base::Bytes events);
+  void SendFragments(Watcher* watcher, std::string_view header_field, const OutgoingEvents& events);
+  // Sends what has waited for the last fragment, and lets the other watchers go on.
+  void EndParts();
+  void LimitDeferred();
+  // A response without events.
+  void Send(std::string response);
+  void Send(std::string head, const base::Reply& body);
   void ArmProgressTimer();
   void OnProgressTick();
 
@@ -105,6 +126,11 @@ class WatchStream {
   std::list<Watcher*> parked_;
   bool writable_ = true;
   bool sending_ = false;  // within WatchSink::Send
+  // The watcher that is between two fragments. Clients join the fragments of a stream, not those of
+  // a watch, so all other responses wait for its last one.
+  Watcher* in_parts_ = nullptr;
+  std::string parts_header_field_;     // all fragments have the same
+  std::vector<std::string> deferred_;  // created and canceled responses
   // Smallest id not yet handed out by itself; only grows (WATCH-003).
   int64_t next_automatic_id_ = 0;
   base::TimerId progress_timer_ = 0;

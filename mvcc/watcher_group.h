@@ -32,6 +32,7 @@ struct KeyRange {
     if (single) return other == key;
     return key <= other && (end.empty() || other < end);
   }
+  friend bool operator==(const KeyRange&, const KeyRange&) = default;
 };
 
 template <typename Member>
@@ -64,13 +65,15 @@ class WatcherGroup {
   // Calls visit(Member&) for each member that watches `key`. The group must not change meanwhile.
   template <typename Visit>
   void VisitWatching(std::string_view key, Visit&& visit) {
-    if (const auto it = keys_.find(key); it != keys_.end()) {
-      for (Member* member : it->second) visit(*member);
-    }
-    if (ranges_.empty()) return;
-    ranges_.VisitHolding(key, [&visit](List& list) {
+    VisitLists(key, [&visit](const List& list) {
       for (Member* member : list) visit(*member);
     });
+  }
+  // The same with one call for all members of a key or range: visit(const std::vector<Member*>&).
+  template <typename Visit>
+  void VisitLists(std::string_view key, Visit&& visit) {
+    if (const auto it = keys_.find(key); it != keys_.end()) visit(it->second);
+    if (!ranges_.empty()) ranges_.VisitHolding(key, visit);
   }
 
   size_t size() const { return size_; }

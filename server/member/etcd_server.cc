@@ -185,6 +185,9 @@ void EtcdServer::MakeWatchHub() {
   // Each client that does not read holds one response.
   options.catch_up_response_bytes_max = std::min<size_t>(
       options.catch_up_response_bytes_max, options_.memory.replies_bytes_max / 128);
+  options.history_read_bytes_max = std::clamp<size_t>(
+      options_.memory.replies_bytes_max / 8, 1, options.history_read_bytes_max);
+  options.response_bytes_max = WatchResponseBytesMax(options_.memory);
   watch_hub_ = std::make_unique<mvcc::WatchHub>(std::move(world), options, store_->revision());
   store_->SetObserver(watch_hub_.get());
 }

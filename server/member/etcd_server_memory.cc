@@ -26,6 +26,7 @@ void EtcdServer::SetMemory(const MemoryBudget& memory) {
   index_guard_.set_bytes_max(memory.index_bytes_max);
   read_gate_->SetLimits({memory.replies_bytes_max, memory.reply_bytes_max});
   watch_hub_->SetRingBytesMax(memory.watch_ring_bytes_max);
+  watch_hub_->SetResponseBytesMax(WatchResponseBytesMax(memory));
   raft_->SetLogLimits(
       consensus::LogLimitsWithin(memory.raft_entries_bytes_max, memory.apply_bytes_max));
   backend_->SetMemory({memory.block_cache_bytes, memory.write_buffer_bytes});

@@ -68,6 +68,11 @@ MemoryBudget DivideMemory(uint64_t limit_bytes,
 // its behalf: buffers of sockets, page tables, and the files that are read and written.
 uint64_t UsableBytes(uint64_t limit_bytes);
 
+// The events of one revision in one response. They exist twice while it is made from history.
+inline uint64_t WatchResponseBytesMax(const MemoryBudget& budget) {
+  return budget.reply_bytes_max / 2;
+}
+
 // Of RocksDB.
 uint64_t StorageBytesMax(const MemoryBudget& budget);
 

@@ -168,6 +168,9 @@ class Stream : public CallContext {
   bool Send(std::string message) { return Send(std::move(message), base::Bytes()); }
   // The same for a message of any number of pieces.
   virtual bool SendReply(base::Reply message) { return Send(std::string(std::move(message))); }
+  virtual bool PushReply(base::Reply message) { return SendReply(std::move(message)); }
+  // How many times the length of a message it takes to send one.
+  virtual size_t copies() const { return 1; }
   // True when Send would still say true.
   virtual bool writable() const = 0;
   // Ends the stream with this status after everything queued.

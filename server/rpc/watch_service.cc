@@ -72,6 +72,11 @@ class WatchSession final : public mvcc::WatchSink,
     return events.empty() ? stream_->Send(std::move(head))
                           : stream_->Push(std::move(head), std::move(events));
   }
+  bool SendReply(base::Reply response) override {
+    ETCDD_FAILPOINT(beforeSendWatchResponse);
+    return stream_->PushReply(std::move(response));
+  }
+  size_t copies() const override { return stream_->copies(); }
 
  private:
   void OnMessage(std::string_view message) {

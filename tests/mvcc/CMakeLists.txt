@@ -35,7 +35,7 @@ etcdd_test(NAME interval_tree_test
   DEPENDS etcdd_watch)
 
 etcdd_test(NAME watch_hub_test
-  SOURCES watch_hub_test.cc watch_catch_up_test.cc watch_store_test.cc
+  SOURCES watch_hub_test.cc watch_catch_up_test.cc watch_memory_test.cc watch_store_test.cc
   DEPENDS etcdd_watch etcdd_proto etcdd_test_support absl::strings)
 
 etcdd_test(NAME watch_model_test

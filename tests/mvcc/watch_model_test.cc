@@ -54,6 +54,12 @@ class CheckedClient {
   bool ReadOne() {
     if (client_->waiting() == 0) return false;
     const etcdserverpb::WatchResponse response = client_->Read();
+    // Clients join the fragments of a stream, not those of a watch.
+    if (in_fragments_.has_value()) {
+      EXPECT_EQ(response.watch_id(), *in_fragments_);
+      EXPECT_TRUE(response.canceled() || response.events_size() > 0);
+    }
+    in_fragments_ = response.fragment() ? std::optional(response.watch_id()) : std::nullopt;
     if (response.created()) {
       TakeCreated(response);
     } else if (response.canceled()) {
@@ -93,6 +99,7 @@ class CheckedClient {
   }
   uint64_t events() const { return events_; }
   uint64_t compacted() const { return compacted_; }
+  uint64_t too_long() const { return too_long_; }
   uint64_t progress() const { return progress_; }
   uint64_t fragments() const { return fragments_; }
   size_t queue_max() const { return client_->queue_max(); }
@@ -131,7 +138,10 @@ class CheckedClient {
       EXPECT_LT(watch.next, response.compact_revision());
       ++compacted_;
     }
-    EXPECT_TRUE(watch.fragments.empty());
+    if (!response.cancel_reason().empty()) {
+      EXPECT_FALSE(watch.create.fragment);
+      ++too_long_;
+    }
     watch.ended = true;
   }
 
@@ -222,11 +232,13 @@ class CheckedClient {
   std::unique_ptr<Client> client_;
   std::deque<WatchCreate> requested_;
   std::map<int64_t, Expectation> watches_;
-  uint64_t events_ = 0, compacted_ = 0, progress_ = 0, fragments_ = 0;
+  std::optional<int64_t> in_fragments_;  // the watch whose last fragment is still to come
+  uint64_t events_ = 0, compacted_ = 0, progress_ = 0, fragments_ = 0, too_long_ = 0;
 };
 
 struct Totals {
   uint64_t events = 0, compacted = 0, progress = 0, fragments = 0, resumed = 0, restores = 0;
+  uint64_t too_long = 0;
 };
 
 class Scenario {
@@ -261,7 +273,8 @@ class Scenario {
     options.ring_bytes_max = 1000 + Below(100000);
     options.catch_up_revisions_max = 1 + Below(20);
     options.catch_up_response_bytes_max = 1 + Below(2000);
-    options.history_read_bytes_max = 1 + Below(4000);
+    options.history_read_bytes_max = 1 + Below(Below(2) == 0 ? 4000 : 200);
+    if (Below(3) == 0) options.response_bytes_max = 300 + Below(200);
     options.catch_up_watchers_max = 1 + Below(20);
     options.fragment_bytes = 100 + Below(400);
     options.progress_interval = absl::Milliseconds(100);
@@ -401,6 +414,7 @@ class Scenario {
     const CheckedClient& client = *clients_[index];
     totals_->events += client.events();
     totals_->compacted += client.compacted();
+    totals_->too_long += client.too_long();
     totals_->progress += client.progress();
     totals_->fragments += client.fragments();
     clients_.erase(clients_.begin() + static_cast<int64_t>(index));
@@ -415,7 +429,7 @@ class Scenario {
 
 TEST(WatchModelTest, GuaranteesHoldUnderRandomUse) {
   Totals totals;
-  for (uint64_t seed = 1; seed <= 25 && !HasFailure(); ++seed) {
+  for (uint64_t seed = 1; seed <= 40 && !HasFailure(); ++seed) {
     SCOPED_TRACE(absl::StrCat("seed ", seed));
     Scenario(seed, &totals).Run(4000);
   }
@@ -424,6 +438,7 @@ TEST(WatchModelTest, GuaranteesHoldUnderRandomUse) {
   EXPECT_GT(totals.compacted, 100u);
   EXPECT_GT(totals.progress, 100u);
   EXPECT_GT(totals.fragments, 100u);
+  EXPECT_GT(totals.too_long, 10u);
   EXPECT_GT(totals.resumed, 100u);
   EXPECT_GT(totals.restores, 30u);
   RecordProperty("events", absl::StrCat(totals.events));

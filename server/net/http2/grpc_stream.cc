@@ -276,6 +276,15 @@ bool StreamCall::Push(std::string head, base::Bytes tail) {
   return more;
 }
 
+bool StreamCall::PushReply(base::Reply message) {
+  Http2Session* const session = session_;
+  if (session == nullptr) return false;
+  session->set_pushing(true);
+  const bool more = SendReply(std::move(message));
+  session->set_pushing(false);
+  return more;
+}
+
 void StreamCall::Take(size_t count, OutputBuffer* out) {
   queue_.Take(count, out);
   session_->CountStreamQueue(-static_cast<int64_t>(count));

@@ -207,6 +207,7 @@ class StreamCall final : public GrpcStream, public rpc::Stream {
   bool Send(std::string head, base::Bytes tail) override;
   bool SendReply(base::Reply message) override;
   bool Push(std::string head, base::Bytes tail) override;
+  bool PushReply(base::Reply message) override;
   bool writable() const override;
   void Finish(absl::Status status) override;
 

@@ -1,0 +1,276 @@
+// What long revisions and long records make the hub hold.
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "mvcc/catch_up.h"
+#include "mvcc/history_chunk.h"
+#include "mvcc/watch_hub.h"
+#include "server/base/reply.h"
+#include "tests/mvcc/watch_fixture.h"
+
+namespace etcdd::mvcc {
+namespace {
+
+using etcdserverpb::WatchResponse;
+using ::testing::Contains;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+constexpr int kKeys = 100;
+constexpr size_t kValueBytes = 1000;
+constexpr size_t kPartBytes = 5000;
+constexpr size_t kResponseBytes = 50'000;
+
+// Keeps what it is sent as it comes.
+class PieceSink : public WatchSink {
+ public:
+  bool Send(std::string head, base::Bytes events) override {
+    base::Reply response(std::move(head));
+    if (!events.empty()) response.AppendPiece(std::move(events));
+    return SendReply(std::move(response));
+  }
+  bool SendReply(base::Reply response) override {
+    last = std::move(response);
+    return true;
+  }
+  size_t copies() const override { return copies_made; }
+
+  std::vector<const void*> Pieces() const {
+    std::vector<const void*> pieces;
+    pieces.reserve(last.records().size());
+    for (const auto& record : last.records()) pieces.push_back(record.bytes.view().data());
+    return pieces;
+  }
+  WatchResponse Parsed() const {
+    WatchResponse response;
+    EXPECT_TRUE(response.ParseFromString(last.ToString()));
+    return response;
+  }
+
+  base::Reply last;
+  size_t copies_made = 1;
+};
+
+class WatchMemoryTest : public WatchHubTest {
+ protected:
+  WatchMemoryTest() : WatchHubTest(Options()) {
+    for (int i = 0; i < kKeys; ++i) Put(Key(i), Value(i));
+  }
+  static WatchHubOptions Options() {
+    WatchHubOptions options;
+    options.ring_bytes_max = 20'000;
+    options.history_read_bytes_max = kPartBytes;
+    options.fragment_bytes = kPartBytes;
+    options.response_bytes_max = kResponseBytes;
+    return options;
+  }
+  static std::string Key(int number) { return absl::StrCat("k", 1000 + number); }
+  static std::string Value(int number) { return Key(number) + std::string(kValueBytes, 'v'); }
+
+  // The first `keys`, with previous pairs.
+  static WatchCreate WithPrev(int keys, bool fragment, int64_t start = 0) {
+    WatchCreate create = WatchRange(Key(0), Key(keys), start);
+    create.prev_kv = true;
+    create.fragment = fragment;
+    return create;
+  }
+  int64_t DeleteAll(bool prev_in_memory = true) {
+    std::vector<ModelStore::Op> ops;
+    ops.reserve(kKeys);
+    for (int i = 0; i < kKeys; ++i) ops.push_back({Key(i), std::nullopt});
+    const int64_t revision = Txn(ops, prev_in_memory);
+    RunAll();
+    return revision;
+  }
+  WatchResponse Next(Client& client) {
+    RunAll();
+    return client.Read();
+  }
+  // Reads the deletion of the first `keys`, whole or in fragments.
+  void ExpectDeletion(Client& client, int keys) {
+    int next = 0;
+    std::optional<int64_t> header;
+    for (bool more = true; more;) {
+      const WatchResponse response = Next(client);
+      if (!header.has_value()) header = response.header().revision();
+      EXPECT_EQ(response.header().revision(), header);
+      for (const mvccpb::Event& event : response.events()) {
+        EXPECT_EQ(event.prev_kv().value(), Value(next++));
+      }
+      more = response.fragment();
+    }
+    EXPECT_EQ(next, keys);
+  }
+  static void ExpectTooLong(const WatchResponse& response, int64_t revision, size_t most) {
+    EXPECT_TRUE(response.canceled());
+    EXPECT_THAT(response.cancel_reason(), HasSubstr(absl::StrCat("revision ", revision, " take")));
+    EXPECT_THAT(response.cancel_reason(), HasSubstr(absl::StrCat("memory for ", most, " in")));
+  }
+};
+
+TEST_F(WatchMemoryTest, FragmentsAreMadeAsTheClientTakesThem) {
+  auto client = NewClient(1);
+  Watch(*client, WithPrev(kKeys, /*fragment=*/true));
+  DeleteAll();
+  EXPECT_EQ(hub->stats().ring_bytes, 0U);
+  Put(Key(0), "later");
+  ExpectDeletion(*client, kKeys);
+  EXPECT_LE(client->queue_max(), 2U);
+  EXPECT_EQ(Next(*client).events(0).kv().value(), "later");
+}
+
+TEST_F(WatchMemoryTest, NothingComesBetweenFragments) {
+  auto client = NewClient(1);
+  Watch(*client, WithPrev(kKeys, /*fragment=*/true));
+  const int64_t other = Watch(*client, WatchKey("other"));
+  DeleteAll();
+  Put("other", "1");
+  client->stream->Create(WatchKey("third"));
+  ExpectDeletion(*client, kKeys);
+  EXPECT_TRUE(Next(*client).created());
+  EXPECT_EQ(Next(*client).watch_id(), other);
+}
+
+TEST_F(WatchMemoryTest, CompactionBetweenFragmentsEndsTheWatchAndFreesTheStream) {
+  auto client = NewClient(1);
+  Watch(*client, WithPrev(kKeys, /*fragment=*/true));
+  const int64_t other = Watch(*client, WatchKey("other"));
+  DeleteAll();
+  const int64_t compacted = Put("other", "1");
+  Compact(compacted);
+  WatchResponse response = Next(*client);
+  while (response.fragment()) response = Next(*client);
+  EXPECT_EQ(response.compact_revision(), compacted);
+  EXPECT_EQ(Next(*client).watch_id(), other);
+}
+
+TEST_F(WatchMemoryTest, ResponsesDoNotPileUpBehindFragments) {
+  auto client = NewClient(1);
+  Watch(*client, WithPrev(kKeys, /*fragment=*/true));
+  DeleteAll();
+  for (int i = 0; i <= 10'000; ++i) client->stream->RejectCreate("no");
+  WatchResponse response = Next(*client);
+  while (response.fragment()) response = Next(*client);
+  EXPECT_THAT(response.cancel_reason(), HasSubstr("10000 responses wait"));
+  EXPECT_EQ(client->waiting(), 10'001U);
+}
+
+// The parameter says whether the previous pairs are in memory.
+class LongRevisionTest : public WatchMemoryTest, public ::testing::WithParamInterface<bool> {};
+INSTANTIATE_TEST_SUITE_P(Prev, LongRevisionTest, ::testing::Bool());
+
+TEST_P(LongRevisionTest, CancelsOnlyWatchesThatCannotHoldIt) {
+  const int64_t revision = store.revision() + 1;
+  for (const int64_t start : {int64_t{0}, revision}) {
+    auto all = NewClient();
+    auto fragments = NewClient();
+    auto some = NewClient();
+    auto one = NewClient();
+    auto plain = NewClient();
+    Watch(*all, WithPrev(kKeys, /*fragment=*/false, start));
+    Watch(*fragments, WithPrev(kKeys, /*fragment=*/true, start));
+    Watch(*some, WithPrev(30, /*fragment=*/false, start));
+    Watch(*one, WithPrev(1, /*fragment=*/false, start));
+    Watch(*plain, WatchRange("k", "l", start));
+    if (start == 0) DeleteAll(GetParam());
+    ExpectTooLong(Next(*all), revision, kResponseBytes);
+    ExpectDeletion(*fragments, kKeys);
+    ExpectDeletion(*some, 30);
+    ExpectDeletion(*one, 1);
+    EXPECT_EQ(Next(*plain).events_size(), kKeys);
+    EXPECT_EQ(hub->stats().watchers, 4U);
+    EXPECT_EQ(hub->stats().slow_watchers, 0U);
+  }
+}
+
+TEST_F(WatchMemoryTest, EventsBeforeTheLongRevisionComeFirst) {
+  const int64_t revision = DeleteAll();
+  auto client = NewClient();
+  Watch(*client, WithPrev(kKeys, /*fragment=*/false, revision - 2));
+  EXPECT_THAT(RevisionsOf(Next(*client)), ElementsAre(revision - 2, revision - 1));
+  ExpectTooLong(Next(*client), revision, kResponseBytes);
+}
+
+TEST_F(WatchMemoryTest, SinkThatCopiesGetsLess) {
+  PieceSink sink;
+  sink.copies_made = 4;
+  const auto stream = hub->NewStream(&sink);
+  stream->Create(WithPrev(30, /*fragment=*/false));
+  const int64_t revision = DeleteAll();
+  ExpectTooLong(sink.Parsed(), revision, kResponseBytes / 4);
+}
+
+TEST_F(WatchMemoryTest, LongLiveResponsesWaitForMemory) {
+  auto client = NewClient();
+  Watch(*client, WithPrev(30, /*fragment=*/false));
+  has_room = false;
+  DeleteAll();
+  clock.AdvanceBy(kCatchUpRoomInterval * kCatchUpRoomLooks * 3);
+  EXPECT_EQ(client->waiting(), 0U);
+  has_room = true;
+  clock.AdvanceBy(kCatchUpRoomInterval);
+  ExpectDeletion(*client, 30);
+}
+
+TEST_F(WatchMemoryTest, PreviousPairsCountInAChunk) {
+  HistoryRequest request;
+  request.from = {store.revision() + 1, 0};
+  for (int i = 0; i < kKeys; ++i) request.to = Delete(Key(i));
+  request.revisions_max = 1000;
+  request.bytes_max = request.first_revision_bytes_max = kPartBytes;
+  request.wishes.push_back({{"k", "l", false}, {.prev_kv = true}});
+  const HistoryChunk chunk = ReadHistory(history, request);
+  EXPECT_EQ(chunk.revisions.size(), kPartBytes / kValueBytes);
+  EXPECT_EQ(chunk.next.main, chunk.revisions.back().revision + 1);
+  EXPECT_FALSE(chunk.cut());
+}
+
+TEST_F(WatchHubTest, LongRevisionOfShortEventsComesWholeFromHistory) {
+  constexpr int kMany = 30'000;
+  std::vector<ModelStore::Op> ops;
+  ops.reserve(kMany);
+  for (int i = 0; i < kMany; ++i) ops.push_back({absl::StrCat("k", i), "v"});
+  const int64_t revision = Txn(ops);
+  auto client = NewClient();
+  Watch(*client, WatchRange("k", "l", revision));
+  RunAll();
+  const WatchResponse response = client->Read();
+  ASSERT_EQ(response.events_size(), kMany);
+  for (int i = 0; i < kMany; ++i) ASSERT_EQ(response.events(i).kv().key(), absl::StrCat("k", i));
+}
+
+TEST_F(WatchHubTest, LongRecordsAreReferredToAndShortOnesEncodedOnce) {
+  PieceSink first;
+  PieceSink second;
+  const auto first_stream = hub->NewStream(&first);
+  const auto second_stream = hub->NewStream(&second);
+  WatchCreate create = WatchKey("a");
+  create.prev_kv = true;
+  first_stream->Create(create);
+  second_stream->Create(create);
+  Put("a", "short");
+  EXPECT_EQ(first.Pieces().size(), 1U);
+  EXPECT_EQ(first.Pieces(), second.Pieces());
+
+  const std::string value(base::Reply::kSharedBytesMin, 'v');
+  Put("a", value);
+  EXPECT_THAT(EventsOf(first.Parsed()), ElementsAre("PUT a=" + value + "@3 was short"));
+  const RevisionEvents revision = store.Apply({{"a", value + "2"}});
+  hub->OnRevision(revision);
+  for (const base::Bytes& record : {revision.events[0].kv, revision.events[0].prev_kv}) {
+    EXPECT_THAT(second.Pieces(), Contains(static_cast<const void*>(record.view().data())));
+  }
+  EXPECT_THAT(EventsOf(second.Parsed()), ElementsAre("PUT a=" + value + "2@4 was " + value));
+}
+
+}  // namespace
+}  // namespace etcdd::mvcc

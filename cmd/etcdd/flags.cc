@@ -124,8 +124,9 @@ ScannedLine ScanLine(const std::vector<std::string>& arguments) {
       return scanned;
     }
     FlagValues checked;
-    const absl::Status status =
+    absl::Status status =
         old == nullptr ? CheckText(*row, *value) : TakeOldFlag(*old, *value, &checked);
+    if (old != nullptr) status.Update(CheckHarmless(*old, *value));
     if (!status.ok()) {
       const bool is_bool = old == nullptr ? row->type == FlagType::kBool : is_switch;
       scanned.error = ValueError(is_bool, *value, "flag -" + name, status);

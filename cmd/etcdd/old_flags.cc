@@ -11,7 +11,16 @@ namespace {
 
 constexpr char kGateFlag[] = "feature-gates";
 
+constexpr char kOff[] = "false";
+
 constexpr OldFlag kOldFlags[] = {
+    {"discovery", "", "", "",
+     "etcdd has no v2 discovery. Remove the setting: a member that has data does not need it, and "
+     "a new cluster can use --discovery-token"},
+    {"discovery-proxy", "", ""},
+    {"enable-v2", "", "", kOff,
+     "etcdd has no v2 API and does not take over its keys. Move its clients to the v3 API, then "
+     "remove the setting"},
     {"experimental-backend-bbolt-freelist-type", "backend-bbolt-freelist-type", ""},
     {"experimental-bootstrap-defrag-threshold-megabytes", "bootstrap-defrag-threshold-megabytes",
      ""},
@@ -40,6 +49,12 @@ constexpr OldFlag kOldFlags[] = {
     {"experimental-warning-apply-duration", "warning-apply-duration", ""},
     {"experimental-warning-unary-request-duration", "warning-unary-request-duration", ""},
     {"experimental-watch-progress-notify-interval", "watch-progress-notify-interval", ""},
+    {"proxy", "", "", "off", "etcdd has no v2 proxy. Use `etcdd gateway` or `etcdd grpc-proxy`"},
+    {"proxy-dial-timeout", "", ""},
+    {"proxy-failure-wait", "", ""},
+    {"proxy-read-timeout", "", ""},
+    {"proxy-refresh-interval", "", ""},
+    {"proxy-write-timeout", "", ""},
 };
 
 }  // namespace
@@ -53,8 +68,17 @@ const OldFlag* FindOldFlag(std::string_view name) {
 }
 
 bool IsSwitch(const OldFlag& old) {
-  if (!old.gate.empty()) return true;
+  if (!old.gate.empty() || old.harmless == kOff) return true;
   return !old.flag.empty() && FindFlag(old.flag)->type == FlagType::kBool;
+}
+
+absl::Status CheckHarmless(const OldFlag& old, const std::string& text) {
+  if (old.refusal.empty() || text.empty() || text == old.harmless) return absl::OkStatus();
+  if (old.harmless == kOff) {
+    ETCDD_ASSIGN_OR_RETURN(const bool is_on, ParseBool(text));
+    if (!is_on) return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(std::string(old.refusal));
 }
 
 absl::Status TakeOldFlag(const OldFlag& old, const std::string& text, FlagValues* values) {

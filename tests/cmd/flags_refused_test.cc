@@ -26,8 +26,16 @@ const std::vector<Refusal>& Refusals() {
       {{"--no-such"}, {}, 2, "flag provided but not defined: -no-such"},
       {{"-x"}, {}, 2, "flag provided but not defined: -x"},
       {{"--x=1"}, {}, 2, "flag provided but not defined: -x"},
-      {{"--discovery", "http://d"}, {}, 2, "flag provided but not defined: -discovery"},
-      {{"--discovery-proxy="}, {}, 2, "flag provided but not defined: -discovery-proxy"},
+      {{"--discovery", "http://d"}, {}, 2,
+       "invalid value \"http://d\" for flag -discovery: etcdd has no v2 discovery. Remove the "
+       "setting: a member that has data does not need it, and a new cluster can use "
+       "--discovery-token"},
+      {{"--enable-v2"}, {}, 2,
+       "invalid boolean value \"true\" for -enable-v2: etcdd has no v2 API and does not take over "
+       "its keys. Move its clients to the v3 API, then remove the setting"},
+      {{"--proxy=on"}, {}, 2,
+       "invalid value \"on\" for flag -proxy: etcdd has no v2 proxy. Use `etcdd gateway` or "
+       "`etcdd grpc-proxy`"},
       {{"---name=a"}, {}, 2, "bad flag syntax: ---name=a"},
       {{"-=a"}, {}, 2, "bad flag syntax: -=a"},
       {{"--name"}, {}, 2, "flag needs an argument: -name"},

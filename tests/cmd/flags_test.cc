@@ -162,6 +162,9 @@ const std::vector<Meaning>& Meanings() {
       {{"--experimental-compact-hash-check-enabled=true", "--feature-gates=LeaseCheckpoint=true"},
        {}, FIELD(features.compact_hash_check), "true"},
       {{"--experimental-enable-v2v3", "prefix", "--name=a"}, {}, FIELD(name), "a"},
+      {{"--enable-v2=0", "--proxy", "off", "--proxy-dial-timeout", "9", "--discovery=",
+        "--discovery-proxy=", "--name=a"}, {}, FIELD(name), "a"},
+      {{"--name=a"}, {"ETCD_ENABLE_V2=true", "ETCD_DISCOVERY=http://d"}, FIELD(name), "a"},
 
       // Gates.
       {{}, {}, FIELD(features.fast_lease_keep_alive), "true"},

@@ -402,6 +402,7 @@ ApplyResult Applier::ApplyClusterVersion(std::string_view body, mvcc::Batch& bat
   membershippb::ClusterVersionSetRequest request;
   if (!Parse(body, &request)) return Unreadable("cluster version");
   SetClusterVersion(request.ver(), batch);
+  if (body.ends_with(membership::kFinishesMigration)) parts_.cluster->FinishMigration(batch);
   return {};
 }
 

@@ -4,6 +4,10 @@
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/auth_requests.h"
+#include "server/apply/etcd_log.h"
+#include "server/apply/quota.h"
+#include "server/base/status_macros.h"
+#include "server/membership/etcd_release.h"
 
 namespace etcdd::apply {
 namespace {
@@ -70,6 +74,22 @@ absl::Status CheckUndisputed(RequestKind kind, std::string_view body, const auth
   return absl::FailedPreconditionError(
       "etcdserver: a range of this transaction ends before its key, and members of etcd in this "
       "cluster may deny it: leave the range out");
+}
+
+absl::Status CheckAlikeInAllReleases(RequestKind kind, std::string_view body,
+                                     const Access& access) {
+  etcdserverpb::TxnRequest request;
+  if (kind != RequestKind::kTxn ||
+      !request.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
+    return absl::OkStatus();
+  }
+  ETCDD_RETURN_IF_ERROR(access.Txn(request));
+  ETCDD_RETURN_IF_ERROR(CheckTxnForLog(membership::kEtcd36, request));
+  // Also without the NOSPACE alarm: it may be raised before this entry is applied.
+  if (OuterTxnCost(request) > 0 || TxnCost(request) == 0) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "etcdserver: members of this cluster run releases that can disagree about a transaction "
+      "whose puts are all nested: bring all members to one release");
 }
 
 }  // namespace etcdd::apply

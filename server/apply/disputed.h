@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "server/apply/access.h"
 #include "server/apply/wire.h"
 #include "server/auth/auth_store.h"
 
@@ -18,5 +19,9 @@ namespace etcdd::apply {
 // request. `auth` is the state before it. OK also for a request that all members would refuse.
 absl::Status CheckUndisputed(RequestKind kind, std::string_view body, const auth::AuthInfo& who,
                              auth::AuthStore& auth);
+
+// The same for Txns that releases of etcd decide differently (membership/etcd_release.h). A Txn
+// that `access` denies gets that error: some releases would carry it out.
+absl::Status CheckAlikeInAllReleases(RequestKind kind, std::string_view body, const Access& access);
 
 }  // namespace etcdd::apply

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "mvcc/bolt/file_view.h"
+#include "proto/wal_metadata.pb.h"
 #include "raft/conf_change.h"
 #include "raft/types.h"
 #include "server/backup/data_dir_draft.h"
@@ -234,6 +235,30 @@ absl::Status TakeOverEtcd(const Offline& offline, const DataDir& dir) {
   ETCDD_RETURN_IF_ERROR(fs.Rename(dir.MemberDir(), kept));
   ETCDD_RETURN_IF_ERROR(fs.Rename(ready, dir.MemberDir()));
   return fs.SyncDir(dir.root());
+}
+
+absl::StatusOr<membership::Cluster> ReadEtcdCluster(base::FileSystem& fs, const DataDir& dir) {
+  ETCDD_ASSIGN_OR_RETURN(Source source, OpenSource(fs, dir));
+  const auto skip = [](const wal::EntryView&, const wal::Place&) {};
+  ETCDD_ASSIGN_OR_RETURN(const wal::Summary log, wal::ReadLog(fs, dir.WalDir(), source.mark, skip));
+  etcdserverpb::Metadata ids;
+  if (!ids.ParseFromString(log.metadata)) {
+    return absl::DataLossError(
+        absl::StrCat("the WAL in ", dir.WalDir(), " names no member it belongs to"));
+  }
+  std::unique_ptr<const mvcc::View> view = std::move(source.database);
+  ETCDD_ASSIGN_OR_RETURN(const bool may_be_old, MayHaveOldMembers(*view));
+  std::vector<membership::Member> members;
+  if (IsFreshlyRestored(fs, dir)) {
+    ETCDD_ASSIGN_OR_RETURN(members, MembersOfLog(fs, dir));
+  } else if (may_be_old) {
+    ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ConsistentIndex(*view));
+    ETCDD_ASSIGN_OR_RETURN(members, MembersAt(fs, dir, applied));
+  }
+  if (!members.empty()) view = WithMembers(std::move(view), members);
+  membership::Cluster cluster(ids.clusterid(), ids.nodeid());
+  ETCDD_RETURN_IF_ERROR(cluster.Restore(*view));
+  return cluster;
 }
 
 bool IsFreshlyRestored(base::FileSystem& fs, const DataDir& dir) {

@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "server/backup/offline.h"
 #include "server/config/data_dir.h"
+#include "server/membership/cluster.h"
 
 namespace etcdd::backup {
 
@@ -26,6 +27,10 @@ absl::Status ImportEtcd(const Offline& offline, const server::DataDir& from,
 // a dedicated WAL directory the log goes on there, and a copy is put into what is kept. A crash
 // leaves etcd's directory or the new one; see FinishTakeOver.
 absl::Status TakeOverEtcd(const Offline& offline, const server::DataDir& dir);
+
+// The cluster as a directory of etcd records it. Changes nothing; the errors are ImportEtcd's.
+absl::StatusOr<membership::Cluster> ReadEtcdCluster(base::FileSystem& fs,
+                                                    const server::DataDir& dir);
 
 // Whether a member's directory is as `etcdutl snapshot restore` or `etcdctl snapshot restore`
 // leaves it: no member of etcd has run on it yet. False when that cannot be read.

@@ -1,6 +1,7 @@
 #include "server/backup/offline.h"
 
 #include "server/base/status_macros.h"
+#include "server/membership/cluster.h"
 
 namespace etcdd::backup {
 
@@ -12,6 +13,9 @@ absl::Status MakeBackend(const Offline& offline, const bolt::FileView& from,
     ETCDD_RETURN_IF_ERROR(bolt::CopyView(from, *backend, [&] {
       return offline.progress(from.reader().bytes_read(), from.reader().data_bytes());
     }));
+    const std::unique_ptr<mvcc::Batch> batch = backend->NewBatch();
+    batch->Delete(mvcc::Bucket::kCluster, membership::kMigrationFinishedKey);
+    ETCDD_RETURN_IF_ERROR(backend->Write(*batch));
     ETCDD_RETURN_IF_ERROR(amend(*backend));
     ETCDD_RETURN_IF_ERROR(backend->Flush());
   }

@@ -11,9 +11,36 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/images/image_transfer.h"
+#include "server/membership/cluster.h"
 
 namespace etcdd::backup {
 namespace {
+
+// A cluster of etcd that was restored from a backup of etcdd may hold kMigrationFinishedKey.
+class UnfinishedView final : public mvcc::View {
+ public:
+  explicit UnfinishedView(std::unique_ptr<const mvcc::View> view) : view_(std::move(view)) {}
+
+  absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
+    if (IsLeftOut(bucket, key)) return absl::NotFoundError("no such record");
+    return view_->Get(bucket, key);
+  }
+
+  absl::Status Scan(
+      mvcc::Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
+    return view_->Scan(bucket, begin, end, [&](std::string_view key, std::string_view value) {
+      return IsLeftOut(bucket, key) || visit(key, value);
+    });
+  }
+
+ private:
+  static bool IsLeftOut(mvcc::Bucket bucket, std::string_view key) {
+    return bucket == mvcc::Bucket::kCluster && key == membership::kMigrationFinishedKey;
+  }
+
+  const std::unique_ptr<const mvcc::View> view_;
+};
 
 class DatabaseSink final : public consensus::ImageSink {
  public:
@@ -48,7 +75,7 @@ class DatabaseSink final : public consensus::ImageSink {
       ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfSnapshot(snapshot_.data.view()));
       view = WithMembers(std::move(view), members);
     }
-    mvcc::ImageReader image(std::move(view));
+    mvcc::ImageReader image(std::make_unique<UnfinishedView>(std::move(view)));
     ETCDD_ASSIGN_OR_RETURN(const auto sink, server::ReceiveImage(files_, snapshot_.index));
     while (true) {
       ETCDD_ASSIGN_OR_RETURN(const std::string piece, image.Next());

@@ -8,6 +8,7 @@ etcdd_library(
     memory.cc
     options.cc
     peers.cc
+    release.cc
     services.cc
     start_line.cc
     storage.cc
@@ -22,6 +23,7 @@ etcdd_library(
     memory.h
     options.h
     peers.h
+    release.h
     services.h
     start_line.h
     storage.h

@@ -33,6 +33,7 @@
 #include "server/daemon/memory.h"
 #include "server/daemon/options.h"
 #include "server/daemon/peers.h"
+#include "server/daemon/release.h"
 #include "server/daemon/services.h"
 #include "server/daemon/start_line.h"
 #include "server/daemon/storage.h"
@@ -49,7 +50,6 @@
 #include "server/process/signals.h"
 #include "server/process/system.h"
 #include "server/start/bootstrap.h"
-#include "server/start/cluster_release.h"
 #include "server/start/damage.h"
 #include "server/start/join.h"
 
@@ -178,7 +178,9 @@ class Daemon {
   }
 
   absl::Status OpenDataDir() {
-    ETCDD_ASSIGN_OR_RETURN(const auto findings, storage_.Inspect([&] { return IsStopAsked({}); }));
+    ETCDD_ASSIGN_OR_RETURN(const auto findings,
+                           storage_.Inspect([&] { return release_.AskBeforeTakeOver(); },
+                                            [&] { return IsStopAsked({}); }));
     for (const std::string& name : findings.unknown_names) {
       ETCDD_LOG(kWarn, "found invalid file under data directory",
                 {{"filename", name}, {"data-dir", dir_.root()}});
@@ -215,8 +217,6 @@ class Daemon {
   }
 
   absl::Status OpenListeners() {
-    ETCDD_LOG(kInfo, "configuring peer listeners",
-              {{"listen-peer-urls", UrlTexts(config_.listen_peer_urls)}});
     ETCDD_RETURN_IF_ERROR(peers_.Listen(fs_.get(), config_, clock_.Wall()));
     return clients_.Listen(fs_.get(), config_, connections_max_, &memory_.clients());
   }
@@ -310,17 +310,8 @@ class Daemon {
     options.store.resident_bytes_max = options.memory.values_bytes_max;
     options.store.full_scan_bytes_max =
         std::min(options.store.full_scan_bytes_max, options.memory.values_bytes_max / 4);
-    membership::Cluster cluster(bootstrapped.cluster_id, bootstrapped.member_id);
-    ETCDD_RETURN_IF_ERROR(cluster.Restore(*storage_.backend()->NewView()));
-    ETCDD_ASSIGN_OR_RETURN(
-        options.joined_release,
-        ReleaseToFollow(*fs_, config_, cluster, bootstrapped.restarted, AskPeers()));
-    if (options.joined_release && options.joined_release->level == membership::kEtcd34) {
-      ETCDD_LOG(kWarn,
-                "this member is in a cluster of etcd's members, which is experimental; it follows "
-                "and votes, but never leads",
-                {{"tested-etcd-version", kTestedEtcd34}});
-    }
+    ETCDD_ASSIGN_OR_RETURN(options.joined_release,
+                           release_.ToFollow(bootstrapped, *storage_.backend()->NewView()));
     return options;
   }
 
@@ -514,6 +505,8 @@ class Daemon {
   std::unique_ptr<base::Strand> resolver_ = base::NewThreadStrand("etcdd-resolver");
   std::unique_ptr<base::Strand> images_ = NewPatientStrand("etcdd-images");
   DaemonPeers peers_{{&loop_, resolver_.get(), images_.get(), &metrics_}};
+  DaemonRelease release_{
+      {&config_, &dir_, fs_.get(), &clock_, &peers_, [this] { return IsStopAsked({}); }}};
   std::unique_ptr<base::File> lock_;
   size_t connections_max_ = 0;
   std::unique_ptr<auth::TokenProvider> tokens_;

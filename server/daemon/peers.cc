@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/daemon/tls.h"
 #include "server/http/response.h"
@@ -26,7 +27,7 @@ DaemonPeers::DaemonPeers(Parts parts)
       client_(&dialer_),
       handler_([this](std::shared_ptr<net::Http1Exchange> exchange) {
         if (raft_pages_.has_value()) return (*raft_pages_->handler())(std::move(exchange));
-        exchange->Respond(http::ErrorText(503, "this member is starting"));
+        exchange->Respond(http::ErrorText(503, starting_text_));
       }),
       body_policy_([this](const net::Http1Request& request) {
         if (raft_pages_.has_value()) return (*raft_pages_->body_policy())(request);
@@ -35,6 +36,9 @@ DaemonPeers::DaemonPeers(Parts parts)
 }
 
 absl::Status DaemonPeers::Listen(base::FileSystem* fs, const Config& config, absl::Time now) {
+  if (door_.has_value()) return absl::OkStatus();
+  ETCDD_LOG(kInfo, "configuring peer listeners",
+            {{"listen-peer-urls", UrlTexts(config.listen_peer_urls)}});
   timeouts_ = {config.raft_read_timeout, config.raft_write_timeout};
   dialer_.SetLocalAddress(config.PeerLocalAddress());
   ETCDD_ASSIGN_OR_RETURN(listen_tls_, NewPeerListenerTls(fs, config, now));
@@ -69,6 +73,13 @@ absl::StatusOr<PeerReply> DaemonPeers::AskNow(std::vector<std::string> urls, Pee
               [&answer](absl::StatusOr<PeerReply> reply) { answer = std::move(reply); });
   while (!answer.has_value()) parts_.loop->RunTurn(kTurnMax);
   return *std::move(answer);
+}
+
+void DaemonPeers::WaitSaying(std::string_view text, absl::Duration length) {
+  starting_text_ = text;
+  bool over = false;
+  parts_.loop->PostAfter(length, [&over] { over = true; });
+  while (!over) parts_.loop->RunTurn(kTurnMax);
 }
 
 void DaemonPeers::Open(transport::Identity self) {

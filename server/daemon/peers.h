@@ -15,6 +15,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -50,10 +51,14 @@ class DaemonPeers {
   explicit DaemonPeers(Parts parts);
 
   // Reads what peer URLs need of TLS and binds --listen-peer-urls. `fs` outlives this object.
+  // A second call does nothing.
   absl::Status Listen(base::FileSystem* fs, const Config& config, absl::Time now);
   // Turns the loop until the answer is there.
   absl::StatusOr<PeerReply> AskNow(std::vector<std::string> urls, PeerRequest request,
                                    absl::Duration timeout);
+
+  // Turns the loop for so long. Others hear `text` meanwhile, and until Open, whatever they ask.
+  void WaitSaying(std::string_view text, absl::Duration length);
 
   void Open(transport::Identity self);
   consensus::Transport* transport() { return &*transport_; }
@@ -71,6 +76,7 @@ class DaemonPeers {
   const Parts parts_;
   const net::CallerNames caller_names_;
   transport::StreamTimeouts timeouts_;
+  std::string starting_text_ = "this member is starting";
   std::unique_ptr<net::TlsServerContext> listen_tls_;  // null: plain
   std::unique_ptr<net::TlsClientContext> dial_tls_;
   net::Dialer dialer_;

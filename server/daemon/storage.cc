@@ -69,7 +69,8 @@ absl::Status DaemonStorage::RepairVersionFile() const {
   return absl::OkStatus();
 }
 
-absl::StatusOr<DataDirFindings> DaemonStorage::Inspect(std::function<bool()> stop_asked) const {
+absl::StatusOr<DataDirFindings> DaemonStorage::Inspect(
+    const std::function<absl::Status()>& may_take_over, std::function<bool()> stop_asked) const {
   ETCDD_RETURN_IF_ERROR(backup::FinishTakeOver(fs_, dir_));
   ETCDD_RETURN_IF_ERROR(RepairVersionFile());
   ETCDD_ASSIGN_OR_RETURN(const DataDirFindings findings, InspectDataDir(fs_, dir_));
@@ -77,6 +78,7 @@ absl::StatusOr<DataDirFindings> DaemonStorage::Inspect(std::function<bool()> sto
       !(config_.take_over_etcd_data || backup::IsFreshlyRestored(fs_, dir_))) {
     return findings;
   }
+  ETCDD_RETURN_IF_ERROR(may_take_over());
   const absl::Duration begin = clock_.Monotonic();
   ETCDD_LOG(kInfo, "taking over an etcd data directory", {{"data-dir", dir_.root()}});
   backup::Offline offline;

@@ -39,8 +39,10 @@ class DaemonStorage {
   void OnDamage(std::function<void(const absl::Status&)> tell) { on_damage_ = std::move(tell); }
 
   // What the data directory holds. One of etcd's is taken over first, when the config says so;
-  // `stop_asked` is asked now and then, and true gives up (Cancelled).
-  absl::StatusOr<DataDirFindings> Inspect(std::function<bool()> stop_asked) const;
+  // an error of `may_take_over` leaves it as it is. `stop_asked` is asked now and then, and true
+  // gives up (Cancelled).
+  absl::StatusOr<DataDirFindings> Inspect(const std::function<absl::Status()>& may_take_over,
+                                          std::function<bool()> stop_asked) const;
   // Removes what interrupted work left, opens the backend, and brings it to where the WAL's newest
   // snapshot is. Requires: the data directory is locked by this process.
   absl::Status Open();

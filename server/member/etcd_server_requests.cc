@@ -73,12 +73,14 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
     return refuse(ErrorId::kTooManyRequests);
   }
   if (who.unknown_token) return refuse(ErrorId::kInvalidAuthToken);
-  if (versions_->beside_etcd()) {
-    absl::Status agreed = apply::CheckUndisputed(kind, body, who, *auth_);
-    if (!agreed.ok()) {
-      done(std::move(agreed), {});
-      return 0;
-    }
+  absl::Status agreed;
+  if (versions_->beside_etcd()) agreed = apply::CheckUndisputed(kind, body, who, *auth_);
+  if (agreed.ok() && versions_->beside_other_rules()) {
+    agreed = apply::CheckAlikeInAllReleases(kind, body, {auth_.get(), lessor_.get(), who});
+  }
+  if (!agreed.ok()) {
+    done(std::move(agreed), {});
+    return 0;
   }
   const uint64_t id = request_ids_.Next();
   const apply::RequestHeader header{id, who.username, who.revision};

@@ -19,6 +19,15 @@ using membership::Version;
 // How often the leader asks all members for their versions.
 constexpr absl::Duration kVersionInterval = absl::Seconds(4);
 
+bool HasOtherRules(const membership::PeerVersion& other, const membership::Release& own) {
+  // Members of etcdd reach the entry that finishes a migration one after the other.
+  const bool either_finished = own.level == membership::kOwnLevel ||
+                               membership::ParseVersion(other.release) >= membership::kOwnLevel;
+  if (other.is_etcdd && either_finished) return false;
+  const auto release = membership::ParseRelease(other.release);
+  return !release.ok() || *release != own;
+}
+
 }  // namespace
 
 void Versions::Start() {
@@ -31,7 +40,9 @@ void Versions::Start() {
 
 void Versions::Ask() {
   if (parts_.member->stopped() || asking_) return;
-  std::erase_if(etcd_members_, [this](uint64_t id) { return parts_.cluster->IsRemoved(id); });
+  const auto is_removed = [this](uint64_t id) { return parts_.cluster->IsRemoved(id); };
+  std::erase_if(etcd_members_, is_removed);
+  std::erase_if(members_with_other_rules_, is_removed);
   if (!parts_.member->is_leader() && !HasNewConnection()) return;
   if (parts_.network->peers == nullptr && parts_.cluster->members().size() > 1) return;
   asking_ = true;
@@ -64,6 +75,16 @@ void Versions::Remember(const Answer& answer) {
     etcd_members_.erase(id);
   } else {
     etcd_members_.insert(id);
+  }
+  if (!HasOtherRules(*answer.version, named_release())) {
+    members_with_other_rules_.erase(id);
+  } else if (members_with_other_rules_.insert(id).second) {
+    ETCDD_LOG(kError,
+              "a member applies some requests differently from this one, so their data can "
+              "differ; run etcddutl migrate-cluster for advice",
+              {{"remote-member-id", base::LogId(id)},
+               {"remote-member-version", answer.version->release},
+               {"local-member-version", membership::ReleaseText(named_release())}});
   }
 }
 
@@ -143,7 +164,8 @@ void Versions::LeaveOldLevel(Done done) {
     }
     membershippb::ClusterVersionSetRequest request;
     request.set_ver(membership::ClusterVersionText(membership::kOwnLevel));
-    parts_.member->Propose(apply::RequestKind::kClusterVersionSet, request.SerializeAsString(),
+    parts_.member->Propose(apply::RequestKind::kClusterVersionSet,
+                           request.SerializeAsString().append(membership::kFinishesMigration),
                            std::move(done), Proposer::kLeaderOnly);
   });
 }
@@ -160,20 +182,34 @@ void Versions::ValidateDowngrade(std::string target, DowngradeDone done) {
       });
 }
 
+// A downgrade invites the operator to restart members with an older etcd, whose rules are not those
+// of this member.
 void Versions::EnableDowngrade(std::string target, DowngradeDone done) {
   ValidateDowngrade(
       target, [this, target, done = std::move(done)](absl::StatusOr<std::string> valid) mutable {
         if (!valid.ok()) return done(valid.status());
-        membershippb::DowngradeInfoSetRequest request;
-        request.set_enabled(true);
-        request.set_ver(membership::ClusterVersionText(*membership::ParseVersion(target)));
-        parts_.member->Propose(
-            apply::RequestKind::kDowngradeInfoSet, request.SerializeAsString(),
-            [this, done = std::move(done)](absl::Status status, const base::Reply&) mutable {
-              if (!status.ok()) return done(std::move(status));
-              Ask();
-              done(ShortClusterVersion());
-            });
+        AskOthers([this, target, done = std::move(done)](const auto& others) mutable {
+          for (const Answer& other : others) {
+            if (!etcd_members_.contains(other.member.id)) continue;
+            return done(absl::FailedPreconditionError(absl::StrCat(
+                "etcdserver: member ", base::LogId(other.member.id), " (", other.member.name,
+                ") runs etcd: a downgrade needs all members to run etcd, or all to run etcdd")));
+          }
+          ProposeDowngrade(target, std::move(done));
+        });
+      });
+}
+
+void Versions::ProposeDowngrade(const std::string& target, DowngradeDone done) {
+  membershippb::DowngradeInfoSetRequest request;
+  request.set_enabled(true);
+  request.set_ver(membership::ClusterVersionText(*membership::ParseVersion(target)));
+  parts_.member->Propose(
+      apply::RequestKind::kDowngradeInfoSet, request.SerializeAsString(),
+      [this, done = std::move(done)](absl::Status status, const base::Reply&) mutable {
+        if (!status.ok()) return done(std::move(status));
+        Ask();
+        done(ShortClusterVersion());
       });
 }
 

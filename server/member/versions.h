@@ -48,17 +48,19 @@ class Versions {
     return membership::NamedRelease(*parts_.cluster, joined_);
   }
 
-  // The version by whose rules the log is written and applied.
-  membership::Version level() const {
-    return membership::ReleaseOf(*parts_.cluster, joined_).level;
-  }
+  // The version by whose rules the log is written.
+  membership::Version level() const { return membership::WrittenLevel(*parts_.cluster, joined_); }
   // Whether a member ran etcd when it last answered. Members learn this at different times, so it
   // must not decide what an entry does.
   bool beside_etcd() const { return !etcd_members_.empty(); }
+  // Whether a member applied the log by other rules than this one when it last answered. The same
+  // caution holds.
+  bool beside_other_rules() const { return !members_with_other_rules_.empty(); }
 
   // The answer is the cluster's version, "3.7".
   using DowngradeDone = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
   void ValidateDowngrade(std::string target, DowngradeDone done);
+  // FailedPrecondition: a member runs etcd.
   void EnableDowngrade(std::string target, DowngradeDone done);
   void CancelDowngrade(DowngradeDone done);
   // The cluster lives by an older etcd's rules no more, and takes etcdd's own version; from there
@@ -75,12 +77,14 @@ class Versions {
   bool HasNewConnection() const;
   void Remember(const Answer& answer);
   void AskOthers(AnswersDone done);
+  void ProposeDowngrade(const std::string& target, DowngradeDone done);
   void Decide(const std::vector<std::optional<membership::Version>>& versions);
   std::string ShortClusterVersion() const;
 
   const Parts parts_;
   const std::optional<membership::Release> joined_;
   std::set<uint64_t> etcd_members_;
+  std::set<uint64_t> members_with_other_rules_;
   // By member: when the connection began that stood at its last answer.
   std::map<uint64_t, std::optional<absl::Duration>> answered_on_;
   base::TimerId timer_ = 0;

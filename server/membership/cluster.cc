@@ -61,8 +61,12 @@ absl::Status Cluster::Restore(const mvcc::View& view) {
   } else if (!absl::IsNotFound(version.status())) {
     return version.status();
   }
+  const absl::Status finished = view.Get(mvcc::Bucket::kCluster, kMigrationFinishedKey).status();
+  if (!finished.ok() && !absl::IsNotFound(finished)) return finished;
+  migration_finished_ = finished.ok();
   downgrade_ = {};
   auto downgrade = view.Get(mvcc::Bucket::kCluster, kDowngradeKey);
+  had_downgrade_ = downgrade.ok();
   if (absl::IsNotFound(downgrade.status())) return absl::OkStatus();
   ETCDD_RETURN_IF_ERROR(downgrade.status());
   ETCDD_ASSIGN_OR_RETURN(downgrade_, DowngradeFromJson(*downgrade));
@@ -165,7 +169,13 @@ void Cluster::SetVersion(std::string version, mvcc::Batch& batch) {
   batch.Put(mvcc::Bucket::kCluster, kClusterVersionKey, version_);
 }
 
+void Cluster::FinishMigration(mvcc::Batch& batch) {
+  migration_finished_ = true;
+  batch.Put(mvcc::Bucket::kCluster, kMigrationFinishedKey, "true");
+}
+
 void Cluster::SetDowngrade(Downgrade downgrade, mvcc::Batch& batch) {
+  had_downgrade_ = true;
   downgrade_ = std::move(downgrade);
   Json object;
   object["target-version"] = downgrade_.target_version;

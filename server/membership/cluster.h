@@ -24,6 +24,10 @@ struct Downgrade {
   std::string target_version;  // "3.6.0"; empty when not enabled
 };
 
+// The record in the cluster bucket for Cluster::migration_finished. etcd would carry it along
+// without knowing it, so it does not count in a database file of etcd's format.
+inline constexpr std::string_view kMigrationFinishedKey = "etcdd_migration_finished";
+
 class Cluster {
  public:
   // `learners_max`: --max-learners of this member.
@@ -48,6 +52,10 @@ class Cluster {
   // "3.7.0"; empty until decided.
   const std::string& version() const { return version_; }
   const Downgrade& downgrade() const { return downgrade_; }
+  // Whether a downgrade was ever enabled or cancelled.
+  bool had_downgrade() const { return had_downgrade_; }
+  // Whether the operator has ended the rules of an older etcd (`migrate-cluster --finish`).
+  bool migration_finished() const { return migration_finished_; }
 
   // --- Checks before a change is applied (CLUS-012, CLUS-013). ---
   absl::Status CheckAdd(const Member& member) const;
@@ -65,6 +73,7 @@ class Cluster {
                      mvcc::Batch& batch);
   void SetVersion(std::string version, mvcc::Batch& batch);
   void SetDowngrade(Downgrade downgrade, mvcc::Batch& batch);
+  void FinishMigration(mvcc::Batch& batch);
 
  private:
   void Write(const Member& member, mvcc::Batch& batch) const;
@@ -77,6 +86,8 @@ class Cluster {
   std::set<uint64_t> removed_;
   std::string version_;
   Downgrade downgrade_;
+  bool had_downgrade_ = false;
+  bool migration_finished_ = false;
 };
 
 }  // namespace etcdd::membership

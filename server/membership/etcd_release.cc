@@ -1,5 +1,6 @@
 #include "server/membership/etcd_release.h"
 
+#include <algorithm>
 #include <array>
 #include <string>
 
@@ -84,16 +85,21 @@ absl::StatusOr<Release> ParseRelease(std::string_view text) {
 }
 
 Release NamedRelease(const Cluster& cluster, std::optional<Release> joined) {
-  if (!joined.has_value()) return NewestRelease(kOwnLevel);
+  if (!joined.has_value() || cluster.migration_finished()) return NewestRelease(kOwnLevel);
   const std::optional<Version> now = ParseVersion(cluster.version());
   return now.has_value() && *now > joined->level ? NewestRelease(kOwnLevel) : *joined;
 }
 
 Release ReleaseOf(const Cluster& cluster, std::optional<Release> joined) {
   const Release named = NamedRelease(cluster, joined);
+  if (named.level != kOwnLevel || cluster.had_downgrade()) return named;
+  return NewestRelease(WrittenLevel(cluster, joined));
+}
+
+Version WrittenLevel(const Cluster& cluster, std::optional<Release> joined) {
+  const Version named = NamedRelease(cluster, joined).level;
   const std::optional<Version> now = ParseVersion(cluster.version());
-  if (named.level != kOwnLevel || !(now >= kEtcd35) || *now >= kOwnLevel) return named;
-  return NewestRelease(*now);
+  return named == kOwnLevel && now >= kEtcd35 ? std::min(named, *now) : named;
 }
 
 }  // namespace etcdd::membership

@@ -49,11 +49,19 @@ std::string ReleaseText(const Release& release);
 Release NewestRelease(Version level);
 
 // What members of etcdd in `cluster` name; its version does not rise above that. `joined`: what the
-// others were when this member joined.
+// others were when this member joined. It counts until the migration is finished.
 Release NamedRelease(const Cluster& cluster, std::optional<Release> joined);
 
-// By whose rules the log is applied and written. Older than the one that is named after a
-// downgrade, which lets members of an older etcd in.
+// By whose rules the log is applied. A downgrade does not change them: members of etcd keep the
+// rules of their program. Older than the one that is named for the part of the log that an older
+// etcd wrote before this member came.
 Release ReleaseOf(const Cluster& cluster, std::optional<Release> joined);
+
+// The oldest etcd that must understand a new entry. A downgrade lowers it.
+Version WrittenLevel(const Cluster& cluster, std::optional<Release> joined);
+
+// Follows the ClusterVersionSetRequest that finishes a migration. It is field 1000 with the value
+// 1, which other programs skip.
+inline constexpr std::string_view kFinishesMigration = "\xc0\x3e\x01";
 
 }  // namespace etcdd::membership

@@ -1,5 +1,6 @@
 #include "server/start/cluster_release.h"
 
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -34,11 +35,50 @@ std::optional<membership::Version> RunningLevel(const std::vector<membership::Me
   return running.has_value() ? std::optional(running->level) : std::nullopt;
 }
 
+// Whether this member and those with the peer URLs in `waiting` are more than one, and could elect
+// a leader.
+bool AreMajority(const membership::Cluster& cluster, const std::vector<membership::Member>& others,
+                 const std::set<std::vector<std::string>>& waiting) {
+  const membership::Member* const self = cluster.member(cluster.local_member_id());
+  int lead = self != nullptr && self->is_learner ? 0 : 1;
+  for (const membership::Member& other : others) {
+    if (!other.is_learner) lead += waiting.contains(other.peer_urls) ? 1 : -1;
+  }
+  return lead > 0 && !waiting.empty();
+}
+
+// The storage knows the minor version only, and the rules depend on the patch as well. So a member
+// that guessed could apply the log differently from the others.
+absl::StatusOr<std::optional<membership::Release>> AwaitRunningRelease(
+    const membership::Cluster& cluster, const std::vector<membership::Member>& others, AskPeer ask,
+    WaitForOthers wait) {
+  for (bool first = true; !others.empty(); first = false) {
+    std::set<std::vector<std::string>> waiting;
+    const auto ask_and_note = [&](const std::vector<std::string>& urls, PeerRequest request,
+                                  absl::Duration timeout) {
+      absl::StatusOr<PeerReply> reply = ask(urls, std::move(request), timeout);
+      if (reply.ok() && reply->body.starts_with(kWaitsForRelease)) waiting.insert(urls);
+      return reply;
+    };
+    ETCDD_ASSIGN_OR_RETURN(const auto running, FindRunningRelease(others, ask_and_note));
+    if (running.has_value()) return running;
+    if (AreMajority(cluster, others, waiting)) break;
+    if (first) {
+      ETCDD_LOG(kWarn,
+                "waiting for another member to say which release it runs; start the others, or "
+                "use --force-new-cluster if they are gone for good",
+                {{"cluster-version", cluster.version()}});
+    }
+    if (!wait()) return absl::CancelledError("stopped while waiting for the other members");
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     base::FileSystem& fs, const Config& config, const membership::Cluster& cluster, bool restarted,
-    AskPeer ask) {
+    AskPeer ask, WaitForOthers wait) {
   const DataDir dir(config.data_dir, config.wal_dir);
   const absl::StatusOr<std::string> text = ClusterRelease(fs, dir);
   if (!absl::IsDataLoss(text.status())) ETCDD_RETURN_IF_ERROR(text.status());
@@ -56,9 +96,12 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
 
   const bool may_be_older = version.has_value() ? *version < membership::kOwnLevel : damaged;
   std::optional<membership::Release> running;
-  if (restarted && !config.force_new_cluster && may_be_older) {
+  if (restarted && !config.force_new_cluster && may_be_older && !cluster.migration_finished()) {
     const std::vector<membership::Member> others = OthersOf(cluster, config);
-    ETCDD_ASSIGN_OR_RETURN(running, FindRunningRelease(others, ask));
+    // A cluster of etcdd has version 3.0 until all its members have answered once.
+    const bool must_know = !damaged && version >= membership::kEtcd34;
+    ETCDD_ASSIGN_OR_RETURN(running, must_know ? AwaitRunningRelease(cluster, others, ask, wait)
+                                              : FindRunningRelease(others, ask));
     if (damaged && !others.empty() && !running.has_value()) {
       return absl::FailedPreconditionError(absl::StrCat(
           dir.EtcdClusterFile(), " is damaged, and no other member answers. Start one first"));
@@ -68,6 +111,25 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
   ETCDD_RETURN_IF_ERROR(
       SetClusterRelease(fs, dir, running.has_value() ? membership::ReleaseText(*running) : ""));
   if (damaged) ETCDD_LOG(kWarn, "repaired a damaged file", {{"path", dir.EtcdClusterFile()}});
+  return running;
+}
+
+absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
+    const Config& config, const membership::Cluster& cluster, bool restored, AskPeer ask,
+    WaitForOthers wait) {
+  const std::vector<membership::Member> others = OthersOf(cluster, config);
+  if (others.empty()) return std::nullopt;
+  const bool must_know = membership::ParseVersion(cluster.version()) < membership::kOwnLevel;
+  ETCDD_ASSIGN_OR_RETURN(auto running, must_know ? AwaitRunningRelease(cluster, others, ask, wait)
+                                                 : FindRunningRelease(others, ask));
+  // The others know better: the downgrade may have begun or ended since this member stopped.
+  const std::optional<bool> said = running.has_value() ? AskDowngrade(others, ask) : std::nullopt;
+  if (!restored && said.value_or(cluster.downgrade().enabled)) {
+    return absl::FailedPreconditionError(
+        "the cluster is being downgraded, so the data was not taken over. Start etcd again, and "
+        "complete the downgrade or cancel it with `etcdctl downgrade cancel`");
+  }
+  if (running.has_value() && running->level == membership::kOwnLevel) running.reset();
   return running;
 }
 

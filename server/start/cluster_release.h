@@ -5,7 +5,9 @@
 // Blocks; runs before the server's strand does.
 
 #include <optional>
+#include <string_view>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "server/base/file_system.h"
 #include "server/config/config.h"
@@ -15,15 +17,31 @@
 
 namespace etcdd::server {
 
+// What a member answers, with status 503, while it waits to learn the release. When a majority says
+// so, the cluster was stopped as a whole and goes on by etcdd's own rules.
+inline constexpr std::string_view kWaitsForRelease =
+    "this member waits to learn which release the others run";
+
+// Lets some time pass and answers kWaitsForRelease meanwhile. False: the process is to stop.
+using WaitForOthers = absl::FunctionRef<bool()>;
+
 // The release that the data directory names (ClusterRelease); nullopt: etcdd's own. The name is
 // removed once `cluster`, as the storage has it, has risen above it: no entry from before is
 // applied again.
 //
 // A member that restarts asks the others, and keeps their answer, if the name is damaged, or if it
-// is missing while the cluster has an older version. FailedPrecondition: it is damaged and no other
-// member answers, or they run an etcd that etcdd cannot work with.
+// is missing while the cluster has an older version. In the second case it waits for an answer.
+// FailedPrecondition: the name is damaged and no other member answers, or they run an etcd that
+// etcdd cannot work with. Cancelled: `wait` gave up.
 absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     base::FileSystem& fs, const Config& config, const membership::Cluster& cluster, bool restarted,
-    AskPeer ask);
+    AskPeer ask, WaitForOthers wait);
+
+// The same for a directory of etcd that is not converted yet. FailedPrecondition also: the cluster
+// is being downgraded. `restored`: the directory was just made from a backup, whose downgrade was
+// that of another cluster.
+absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
+    const Config& config, const membership::Cluster& cluster, bool restored, AskPeer ask,
+    WaitForOthers wait);
 
 }  // namespace etcdd::server

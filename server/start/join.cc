@@ -197,24 +197,14 @@ absl::StatusOr<Release> FindRelease(const std::vector<OtherMember>& others) {
   return common.value_or(membership::NewestRelease(membership::kOwnLevel));
 }
 
-// Whether a downgrade is under way: the first member that says so or not.
-bool DowngradeEnabled(const std::vector<OtherMember>& others, AskPeer ask) {
-  for (const OtherMember& other : others) {
-    const auto reply =
-        ask(other.member.peer_urls, PeerRequest{"GET", "/downgrade/enabled", {}, {}, {}},
-            kJoinTimeout);
-    if (!reply.ok() || reply->status != 200) continue;
-    if (reply->body == "true") return true;
-    if (reply->body == "false") return false;
-  }
-  return false;
-}
-
 absl::Status CheckVersions(const std::vector<OtherMember>& others, AskPeer ask) {
   const Version own = *membership::ParseVersion(kEtcdVersion);
   Version lowest = membership::kMinClusterVersion;
   Version highest = own;
-  if (DowngradeEnabled(others, ask)) {
+  std::vector<Member> members;
+  members.reserve(others.size());
+  for (const OtherMember& other : others) members.push_back(other.member);
+  if (AskDowngrade(members, ask).value_or(false)) {
     ETCDD_LOG(kWarn, "the cluster is being downgraded; no member can join until that has ended");
     lowest = {own.major, own.minor + 1};
     highest = lowest;
@@ -307,6 +297,17 @@ absl::StatusOr<std::optional<Release>> FindRunningRelease(const std::vector<Memb
                  : std::string(release.status().message()),
       ". This member goes on with etcd's data, and together they would destroy the cluster. Stop "
       "all members of etcd first"));
+}
+
+std::optional<bool> AskDowngrade(const std::vector<Member>& members, AskPeer ask) {
+  for (const Member& member : members) {
+    const auto reply =
+        ask(member.peer_urls, PeerRequest{"GET", "/downgrade/enabled", {}, {}, {}}, kJoinTimeout);
+    if (!reply.ok() || reply->status != 200) continue;
+    if (reply->body == "true") return true;
+    if (reply->body == "false") return false;
+  }
+  return std::nullopt;
 }
 
 }  // namespace etcdd::server

@@ -50,4 +50,7 @@ absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, ui
 absl::StatusOr<std::optional<membership::Release>> FindRunningRelease(
     const std::vector<membership::Member>& others, AskPeer ask);
 
+// Whether a downgrade is under way, by the first member that tells. nullopt: none does.
+std::optional<bool> AskDowngrade(const std::vector<membership::Member>& members, AskPeer ask);
+
 }  // namespace etcdd::server

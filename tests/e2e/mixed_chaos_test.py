@@ -8,6 +8,7 @@ hold the same in the end, and each of them starts again.
 Exit code 77: etcd cannot be built here (build_etcd.sh). Networks and disks need root.
 """
 
+import math
 import os
 import signal
 import time
@@ -146,14 +147,16 @@ class MixedChaosTest(MixedCase):
         self.ended = {"etcd": 0, "etcdd": 0}
         cluster, load = self.chaos(3, *ETCD_FLAGS, kind=on_small_disk(kind_of(self.release)))
 
-        def trouble(members):
+        def trouble(members, to_the_end=False):
             victim = self.rng.choice(members)
-            ballast = small_disk.fill(victim.data_dir, self.rng.choice([0, 0, 64, 1024]))
-            enough = load.acknowledged() + _WRITES_ON_FULL_DISK
+            free_kib = 0 if to_the_end else self.rng.choice([0, 0, 64, 1024])
+            ballast = small_disk.fill(victim.data_dir, free_kib)
+            enough = math.inf if to_the_end else load.acknowledged() + _WRITES_ON_FULL_DISK
             self.until("the disk is noticed", lambda: victim.process.poll() is not None or
                        load.acknowledged() > enough, seconds=200)
             os.remove(ballast)
             if victim.process.poll() is not None:
+                self.assertIn("no space left", victim.log_text().lower())
                 self.ended["etcdd" if victim.program == member.etcdd_binary() else "etcd"] += 1
                 self.back_again(victim)
             load.progress(20)
@@ -166,11 +169,11 @@ class MixedChaosTest(MixedCase):
                 self.renew(new)
                 self.promote(there, new)
                 load.joined(new)
-                trouble([new])
+                trouble([new], to_the_end=True)
                 load.left(old)
                 self.remove(cluster, old)
                 self.compare(cluster.members)
-        print(f"ended for want of room: {self.ended}", flush=True)
+        self.assertNotIn(0, self.ended.values(), self.ended)
         self.finish(cluster, load)
 
     @staticmethod

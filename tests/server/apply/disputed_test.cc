@@ -69,5 +69,24 @@ TEST_F(DisputedTest, AnInvertedRangeThatOnlyEtcdMayDeny) {
   }
 }
 
+TEST_F(DisputedTest, TxnsThatReleasesDecideDifferently) {
+  const auto check = [this](const etcdserverpb::TxnRequest& txn) {
+    return CheckAlikeInAllReleases(RequestKind::kTxn, txn.SerializeAsString(),
+                                   {&store_, nullptr, As("u")})
+        .code();
+  };
+  etcdserverpb::TxnRequest txn;
+  txn.add_success()->mutable_request_txn()->add_success()->mutable_request_put()->set_key("n");
+  EXPECT_EQ(check(txn), absl::StatusCode::kFailedPrecondition);
+  txn.add_success()->mutable_request_put()->set_key("o");
+  EXPECT_EQ(check(txn), absl::StatusCode::kOk);
+  etcdserverpb::RangeRequest* const range = txn.add_success()->mutable_request_range();
+  range->set_key("n");
+  range->set_revision(1);
+  EXPECT_EQ(check(txn), absl::StatusCode::kFailedPrecondition);
+  range->set_key("z");
+  EXPECT_EQ(check(txn), absl::StatusCode::kPermissionDenied);
+}
+
 }  // namespace
 }  // namespace etcdd::apply

@@ -231,6 +231,31 @@ TEST(Progress, TheTimeLeftFollowsTheShareThatIsDone) {
   EXPECT_EQ(TimeLeft(absl::Seconds(10), 110, 100), "about 0s");
 }
 
+// etcd carries the record along from a backup of etcdd.
+TEST_F(BackupTest, AFinishedMigrationDoesNotComeFromEtcdsFiles) {
+  const auto batch = origin_->NewBatch();
+  batch->Put(Bucket::kCluster, "clusterVersion", "3.6.0");
+  batch->Put(Bucket::kCluster, membership::kMigrationFinishedKey, "true");
+  ASSERT_TRUE(origin_->Write(*batch).ok());
+  const auto has_it = [](const mvcc::Backend& backend) {
+    return backend.Get(Bucket::kCluster, membership::kMigrationFinishedKey).ok();
+  };
+  const DataDir dir("/etcd");
+  MakeEtcdDir(dir);
+  ASSERT_EQ(TakeOverEtcd(offline_, dir), absl::OkStatus());
+  EXPECT_FALSE(has_it(**disks_.Open(dir.BackendDir())));
+
+  snap::DbFiles files(fs_, dir.SnapDir());
+  raft::Snapshot snapshot;
+  snapshot.index = 1;
+  const auto sink = ReceiveState(fs_, dir.SnapDir(), files, snapshot);
+  ASSERT_TRUE(sink->Append(bolt::FileOf(*origin_)).ok() && sink->Commit().ok());
+  auto reader = files.Open(1);
+  mvcc::MemBackend copy;
+  ASSERT_EQ(mvcc::LoadImage([&reader] { return reader->Next(); }, copy), absl::OkStatus());
+  EXPECT_FALSE(has_it(copy));
+}
+
 // --- From a leader of etcd -----------------------------------------------------------------------
 
 TEST_F(BackupTest, AReceivedDatabaseBecomesAnImage) {

@@ -102,6 +102,7 @@ TEST_F(VersionsTest, ADowngradeIsOverOnceAllRunItsTarget) {
   EXPECT_TRUE(core_.proposals.empty());
 
   versions_.EnableDowngrade("3.6", [&](auto version) { enabled = std::move(version); });
+  clock_.RunReady();
   FakeCore::Proposal proposal = core_.Take();
   EXPECT_EQ(proposal.kind, RequestKind::kDowngradeInfoSet);
   cluster_.SetDowngrade({true, "3.6.0"}, *batch_);
@@ -109,6 +110,33 @@ TEST_F(VersionsTest, ADowngradeIsOverOnceAllRunItsTarget) {
   EXPECT_EQ(enabled.value_or(""), "3.7");
   Answer(Says("3.6.14"), Says("3.6.14"));
   EXPECT_EQ(Decide(), "3.6.0");
+}
+
+TEST_F(VersionsTest, NoDowngradeBesideEtcd) {
+  cluster_.SetVersion("3.7.0", *batch_);
+  Answer(Says("3.7.1"), Says("3.7.4", /*is_etcdd=*/false));
+  absl::StatusOr<std::string> enabled;
+  versions_.EnableDowngrade("3.6", [&](auto version) { enabled = std::move(version); });
+  clock_.RunReady();
+  EXPECT_TRUE(absl::IsFailedPrecondition(enabled.status())) << enabled.status();
+  EXPECT_TRUE(core_.proposals.empty());
+}
+
+TEST_F(VersionsTest, MembersOfAnotherLineOfPatchesAreNoticed) {
+  cluster_.SetVersion("3.5.0", *batch_);
+  Versions versions({&strand_, &cluster_, &network_, &core_},
+                    membership::Release{membership::kEtcd35, 16});
+  const auto differs = [&](const char* release, bool is_etcdd) {
+    Answer(Says("3.5.16"), Says(release, is_etcdd));
+    versions.Ask();
+    clock_.RunReady();
+    return versions.beside_other_rules();
+  };
+  EXPECT_TRUE(differs("3.5.36", false));
+  EXPECT_FALSE(differs("3.5.27", false));
+  EXPECT_TRUE(differs("3.5.30", false));
+  EXPECT_FALSE(differs("3.7.1", true)) << "it has applied the finish first";
+  EXPECT_TRUE(differs("3.5.36", true));
 }
 
 TEST_F(VersionsTest, ACancelSucceedsWhenThereIsNothingToCancel) {

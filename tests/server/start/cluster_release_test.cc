@@ -3,6 +3,7 @@
 #include "server/start/cluster_release.h"
 
 #include <memory>
+#include <set>
 #include <string>
 
 #include "gmock/gmock.h"
@@ -18,15 +19,16 @@ class ClusterReleaseTest : public ::testing::Test {
  protected:
   ClusterReleaseTest() {
     config_.data_dir = dir_.root();
-    for (uint64_t id : {1, 2}) {
-      membership::Member member;
-      member.id = id;
-      member.peer_urls = {"http://h:" + std::to_string(id)};
-      cluster_.Add(member, *batch_);
-    }
+    for (uint64_t id : {1, 2}) Add(id);
     cluster_.SetVersion("3.5.0", *batch_);
     EXPECT_TRUE(InitDataDir(fs_, dir_).ok());
     EXPECT_TRUE(SetClusterRelease(fs_, dir_, "3.5.16").ok());
+  }
+  void Add(uint64_t id) {
+    membership::Member member;
+    member.id = id;
+    member.peer_urls = {"http://h:" + std::to_string(id)};
+    cluster_.Add(member, *batch_);
   }
   std::string Read() { return base::ReadFile(fs_, dir_.EtcdClusterFile()).value(); }
   void Write(const std::string& text) {
@@ -36,13 +38,13 @@ class ClusterReleaseTest : public ::testing::Test {
   // The release, "own", or the error's text.
   std::string Restart(bool other_is_up) {
     const auto release = ReleaseToFollow(
-        fs_, config_, cluster_, true, [&](auto, auto, auto) -> absl::StatusOr<PeerReply> {
+        fs_, config_, cluster_, true,
+        [&](auto urls, auto, auto) -> absl::StatusOr<PeerReply> {
+          if (waiting_.contains(urls[0])) return PeerReply{503, std::string(kWaitsForRelease), ""};
           if (!other_is_up) return absl::UnavailableError("connection refused");
-          PeerReply reply;
-          reply.status = 200;
-          reply.body = R"({"etcdserver":"3.5.16","etcdcluster":"3.5.0"})";
-          return reply;
-        });
+          return PeerReply{200, R"({"etcdserver":"3.5.16","etcdcluster":"3.5.0"})", ""};
+        },
+        [] { return false; });
     if (!release.ok()) return std::string(release.status().message());
     return release->has_value() ? membership::ReleaseText(**release) : "own";
   }
@@ -50,6 +52,7 @@ class ClusterReleaseTest : public ::testing::Test {
   etcdd::testing::FaultFileSystem fs_;
   const DataDir dir_{"/data"};
   Config config_;
+  std::set<std::string> waiting_;  // peer URLs
   mvcc::MemBackend backend_;
   const std::unique_ptr<mvcc::Batch> batch_ = backend_.NewBatch();
   membership::Cluster cluster_{7, 1};
@@ -88,6 +91,34 @@ TEST_F(ClusterReleaseTest, AnEmptyFileMeansEtcd34UnlessOthersRunANewerOne) {
   Write("");
   EXPECT_EQ(Restart(/*other_is_up=*/false), "3.4.23");
   EXPECT_EQ(Restart(/*other_is_up=*/true), "3.5.16");
+}
+
+TEST_F(ClusterReleaseTest, WithoutTheFileItWaitsForAnAnswerOrAMajorityThatWaits) {
+  for (uint64_t id : {3, 4, 5}) Add(id);
+  ASSERT_TRUE(SetClusterRelease(fs_, dir_, "").ok());
+  for (const char* url : {"http://h:2", "http://h:3"}) {
+    EXPECT_EQ(Restart(/*other_is_up=*/false), "stopped while waiting for the other members");
+    waiting_.insert(url);
+  }
+  EXPECT_EQ(Restart(/*other_is_up=*/false), "own");
+  EXPECT_EQ(Restart(/*other_is_up=*/true), "3.5.16");
+}
+
+TEST_F(ClusterReleaseTest, TheOthersKnowBetterWhetherThereIsADowngrade) {
+  cluster_.SetVersion("3.7.0", *batch_);
+  const auto may_take_over = [this](const char* said, bool restored = false) {
+    const auto ask = [said](auto, const PeerRequest& request, auto) -> absl::StatusOr<PeerReply> {
+      if (said == nullptr) return absl::UnavailableError("connection refused");
+      return PeerReply{200, request.path == "/version" ? R"({"etcdserver":"3.7.4"})" : said, ""};
+    };
+    return ReleaseToTakeOver(config_, cluster_, restored, ask, [] { return false; }).ok();
+  };
+  EXPECT_TRUE(may_take_over(nullptr));
+  EXPECT_FALSE(may_take_over("true"));
+  cluster_.SetDowngrade({true, "3.6.0"}, *batch_);
+  EXPECT_FALSE(may_take_over(nullptr));
+  EXPECT_TRUE(may_take_over("false"));
+  EXPECT_TRUE(may_take_over(nullptr, /*restored=*/true));
 }
 
 TEST_F(ClusterReleaseTest, TheFileGoesWhenTheClusterHasRisen) {

@@ -1,0 +1,51 @@
+#include "server/daemon/release.h"
+
+#include "absl/functional/bind_front.h"
+#include "server/backup/import_etcd.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/config/version.h"
+#include "server/start/cluster_release.h"
+
+namespace etcdd::server {
+
+bool DaemonRelease::WaitForPeers() const {
+  constexpr absl::Duration kInterval = absl::Milliseconds(200);
+  parts_.peers->WaitSaying(kWaitsForRelease, kInterval);
+  return !parts_.stop_asked();
+}
+
+absl::Status DaemonRelease::AskBeforeTakeOver() {
+  if (parts_.config->force_new_cluster) return absl::OkStatus();
+  ETCDD_ASSIGN_OR_RETURN(const auto cluster, backup::ReadEtcdCluster(*parts_.fs, *parts_.dir));
+  ETCDD_RETURN_IF_ERROR(parts_.peers->Listen(parts_.fs, *parts_.config, parts_.clock->Wall()));
+  const bool restored = backup::IsFreshlyRestored(*parts_.fs, *parts_.dir);
+  ETCDD_ASSIGN_OR_RETURN(taken_over_,
+                         ReleaseToTakeOver(*parts_.config, cluster, restored,
+                                           absl::bind_front(&DaemonPeers::AskNow, parts_.peers),
+                                           [this] { return WaitForPeers(); }));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::optional<membership::Release>> DaemonRelease::ToFollow(
+    const Bootstrapped& member, const mvcc::View& storage) {
+  if (taken_over_.has_value()) {
+    ETCDD_RETURN_IF_ERROR(
+        SetClusterRelease(*parts_.fs, *parts_.dir, membership::ReleaseText(*taken_over_)));
+  }
+  membership::Cluster cluster(member.cluster_id, member.member_id);
+  ETCDD_RETURN_IF_ERROR(cluster.Restore(storage));
+  ETCDD_ASSIGN_OR_RETURN(const auto release,
+                         ReleaseToFollow(*parts_.fs, *parts_.config, cluster, member.restarted,
+                                         absl::bind_front(&DaemonPeers::AskNow, parts_.peers),
+                                         [this] { return WaitForPeers(); }));
+  if (release.has_value() && release->level == membership::kEtcd34) {
+    ETCDD_LOG(kWarn,
+              "this member is in a cluster of etcd's members, which is experimental; it follows "
+              "and votes, but never leads",
+              {{"tested-etcd-version", kTestedEtcd34}});
+  }
+  return release;
+}
+
+}  // namespace etcdd::server

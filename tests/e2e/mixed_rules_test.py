@@ -1,0 +1,122 @@
+"""Members of etcdd apply the log by the rules of the members of etcd beside them: after a take-over
+in a silent cluster, and during a downgrade. A refused take-over leaves etcd's directory usable.
+
+Exit code 77: etcd cannot be built here (build_etcd.sh).
+"""
+
+import json
+import os
+import signal
+import unittest
+import urllib.error
+import urllib.request
+
+import grpc
+
+import api
+import mixed_case
+from chaos_case import TICKS
+from mixed_case import ETCD_FLAGS, MixedCase, kind_of
+
+_WAITING = ("waiting for another member to say which release it runs; start the others, or use "
+            "--force-new-cluster if they are gone for good")
+_ENABLE, _CANCEL = 1, 2
+
+
+class MixedRulesTest(MixedCase):
+    def etcd(self, release):
+        members = self.started(3, *TICKS, *ETCD_FLAGS, kind=kind_of(release)).members
+        self.await_version(members, mixed_case.minor_of(release) + ".0")
+        return list(members)
+
+    def await_version(self, members, version):
+        self.until(version, lambda: {self.version_of(m) for m in members} == {version})
+
+    def stopped_for_etcdd(self, old):
+        self.assertEqual(old.terminate(), 0)
+        return self.heir(old)
+
+    def serving(self, members):
+        for m in members:
+            m.wait_for_log(m.ready)
+            self.renew(m)
+        return members
+
+    def release_of(self, m):
+        with urllib.request.urlopen(f"{m.peer_url}/version", timeout=20) as reply:
+            return json.load(reply)["etcdserver"]
+
+    def finishes(self, m):
+        try:
+            urllib.request.urlopen(f"{m.peer_url}/etcdd/own-version", b"", timeout=20).close()
+        except urllib.error.HTTPError:  # it does not lead
+            return False
+        return True
+
+    def downgrade(self, m, action, version=""):
+        return self.clients[m].Downgrade(
+            api.message("DowngradeRequest")(action=action, version=version), timeout=10)
+
+    def assert_not_converted(self, m):
+        self.assertTrue(os.path.isfile(os.path.join(m.data_dir, "member", "snap", "db")))
+
+    def test_a_downgrade_beside_etcd(self):
+        first, second, third = self.etcd("3.7.4")
+        ours, = self.serving([self.stopped_for_etcdd(third).launch()])
+        self.leader_among([first, second, ours])
+        self.assert_code(grpc.StatusCode.FAILED_PRECONDITION, "runs etcd",
+                         self.downgrade, ours, _ENABLE, "3.6")
+        self.downgrade(first, _ENABLE, "3.6")
+        self.await_version([first, second, ours], "3.6.0")
+        client = self.clients[first]
+        client.put(b"k", b"1")
+        client.compact(client.put(b"k", b"2").header.revision)
+        txn = api.message("TxnRequest")(success=[dict(request_put=dict(key=b"x")),
+                                                 dict(request_range=dict(key=b"k", revision=2))])
+        self.assert_code(grpc.StatusCode.OUT_OF_RANGE, "compacted", client.Txn, txn, timeout=10)
+        self.assertEqual(list(self.clients[ours].get(b"x").kvs), [])
+
+        refused = self.stopped_for_etcdd(second)
+        self.assertEqual(refused.run_to_end(), 1)
+        self.assertIn("the cluster is being downgraded", refused.log_text())
+        self.assert_not_converted(second)
+
+    def test_a_take_over_waits_for_silent_members(self):
+        *silent, third = self.etcd("3.5.36")
+        ours = self.stopped_for_etcdd(third)
+        for m in silent:
+            m.signal(signal.SIGSTOP)
+        ours.launch().wait_for_log(_WAITING)
+        self.assertEqual(ours.terminate(), 0)
+        self.assert_not_converted(third)
+        ours.launch().wait_for_log(_WAITING)
+        for m in silent:
+            m.signal(signal.SIGCONT)
+        self.serving([ours])
+        self.assertEqual(self.release_of(ours), "3.5.36")
+
+    def test_a_cluster_that_is_stopped_as_a_whole(self):
+        heirs = [self.stopped_for_etcdd(m) for m in self.etcd("3.5.36")]
+        heirs[0].launch().wait_for_log(_WAITING)
+        self.serving([heirs[0], heirs[1].launch()])
+        self.serving([heirs[2].launch()])
+        self.await_version(heirs, "3.7.0")
+
+    def test_a_downgrade_does_not_undo_the_finish(self):
+        heirs = [self.serving([self.stopped_for_etcdd(m).launch()])[0] for m in self.etcd("3.6.17")]
+        self.until("the finish", lambda: any(map(self.finishes, heirs)))
+        self.await_version(heirs, "3.7.0")
+        self.downgrade(heirs[0], _ENABLE, "3.6")
+        self.await_version(heirs, "3.6.0")
+        self.assertEqual(heirs[2].terminate(), 0)
+        self.restart(heirs[2])
+        self.assertEqual([self.release_of(m) for m in heirs], ["3.7.1"] * 3)
+        self.leader_among(heirs)
+        self.downgrade(heirs[0], _CANCEL)
+        self.await_version(heirs, "3.7.0")
+
+
+if __name__ == "__main__":
+    for needed in "3.5.36", "3.6.17", "3.7.4":
+        mixed_case.program(needed)
+    unittest.main()

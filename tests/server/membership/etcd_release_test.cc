@@ -1,0 +1,61 @@
+// By whose rules a member applies and writes the log.
+
+#include "server/membership/etcd_release.h"
+
+#include <memory>
+
+#include "gtest/gtest.h"
+#include "mvcc/backend/mem_backend.h"
+
+namespace etcdd::membership {
+namespace {
+
+class EtcdReleaseTest : public ::testing::Test {
+ protected:
+  // The same in a member that has restarted.
+  Release Rules(std::optional<Release> joined) {
+    EXPECT_TRUE(backend_.Write(*batch_).ok());
+    batch_ = backend_.NewBatch();
+    Cluster restored(7, 1);
+    EXPECT_TRUE(restored.Restore(*backend_.NewView()).ok());
+    EXPECT_EQ(ReleaseOf(restored, joined), ReleaseOf(cluster_, joined));
+    return ReleaseOf(cluster_, joined);
+  }
+  void Lower(const char* version) {
+    cluster_.SetDowngrade({true, version}, *batch_);
+    cluster_.SetVersion(version, *batch_);
+  }
+
+  const Release own_ = NewestRelease(kOwnLevel);
+  const Release lenient_{kEtcd36, 4};
+  mvcc::MemBackend backend_;
+  std::unique_ptr<mvcc::Batch> batch_ = backend_.NewBatch();
+  Cluster cluster_{7, 1};
+};
+
+TEST_F(EtcdReleaseTest, TheOldPartOfALogHasOldRules) {
+  cluster_.SetVersion("3.6.0", *batch_);
+  EXPECT_EQ(Rules(std::nullopt), NewestRelease(kEtcd36));
+  EXPECT_EQ(Rules(lenient_), lenient_);
+}
+
+TEST_F(EtcdReleaseTest, ADowngradeLimitsWhatIsWrittenAndNotHowItIsApplied) {
+  Lower("3.6.0");
+  EXPECT_EQ(Rules(std::nullopt), own_);
+  EXPECT_EQ(WrittenLevel(cluster_, std::nullopt), kEtcd36);
+  cluster_.SetDowngrade({}, *batch_);
+  EXPECT_EQ(Rules(std::nullopt), own_) << "cancelled, and the version has not risen yet";
+  EXPECT_EQ(Rules(lenient_), lenient_) << "completed, and this member has joined afterwards";
+}
+
+TEST_F(EtcdReleaseTest, AFinishedMigrationStaysFinished) {
+  cluster_.SetVersion("3.7.0", *batch_);
+  cluster_.FinishMigration(*batch_);
+  Lower("3.6.0");
+  EXPECT_EQ(Rules(lenient_), own_);
+  cluster_.SetDowngrade({}, *batch_);
+  EXPECT_EQ(Rules(lenient_), own_);
+}
+
+}  // namespace
+}  // namespace etcdd::membership

@@ -21,6 +21,9 @@ struct MemberFacts {
   std::optional<uint32_t> hash;                    // of its data at the revision all were asked for
   std::string health;                              // what is wrong; empty: nothing that it knows of
   int64_t compact_revision = 0;                    // the hash depends on it
+  std::string health_error;                        // why it could not be asked for its health
+  std::string hash_error;                          // why there is no hash; empty: it is behind
+  bool serves_v2 = false;
 };
 
 // Of the member that is to be changed next.
@@ -34,6 +37,7 @@ struct ClusterFacts {
   std::vector<MemberFacts> members;
   int64_t revision = 0;  // of the hashes
   bool downgrade = false;
+  std::string downgrade_error;    // why that is not known
   std::optional<DiskFacts> disk;  // members of etcd do not tell; the operator names a directory
 };
 
@@ -48,5 +52,9 @@ struct NextStep {
 };
 
 NextStep PlanNextStep(const ClusterFacts& cluster);
+// On the way from etcdd back to etcd.
+NextStep PlanStepBack(const ClusterFacts& cluster);
+
+int CountVoters(const ClusterFacts& cluster);
 
 }  // namespace etcdd::utl

@@ -53,9 +53,9 @@ absl::StatusOr<ClusterFacts> ChangeAllMembers(ClusterFacts cluster, const Migrat
     const auto done = std::count_if(cluster.members.begin(), cluster.members.end(), RunsEtcdd);
     if (next.may_go_on && done == std::ssize(cluster.members)) return cluster;
     if (!next.to_change.has_value()) return absl::FailedPreconditionError(next.text);
-    if (cluster.members.size() < 3) {
+    if (CountVoters(cluster) < 3) {
       return absl::FailedPreconditionError(
-          "a cluster of fewer than three members does not serve while one restarts. Add a member, "
+          "a cluster of fewer than three voters does not serve while one restarts. Add a member, "
           "or change them without --run");
     }
     steps.report(absl::StrCat("All members are healthy and equal at revision ", cluster.revision,

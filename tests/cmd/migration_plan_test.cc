@@ -60,9 +60,37 @@ TEST_F(MigrationPlanTest, OneMemberAfterTheOther) {
   EXPECT_FALSE(PlanNextStep(facts_).can_finish);
 }
 
-TEST_F(MigrationPlanTest, LearnersGetTheirVoteFirst) {
+TEST_F(MigrationPlanTest, ALearnerHoldsNothingUp) {
   facts_.members[2].member.is_learner = true;
-  Expect(true, "Next: etcdctl member promote a2");
+  Expect(true, "etcdctl member promote a2");
+  Expect(true, "Next: stop m1,");
+  for (size_t i = 0; i < 3; ++i) Run(i, "3.6.17", true);
+  EXPECT_TRUE(PlanNextStep(facts_).can_finish);
+}
+
+TEST_F(MigrationPlanTest, ASingleMemberIsWarned) {
+  facts_.members.resize(1);
+  Expect(true, "takes etcdd's own version at once");
+}
+
+TEST_F(MigrationPlanTest, AMemberOfEtcddCannotChangeItsRules) {
+  Run(0, "3.6.4", true);
+  Expect(false,
+         "m2 runs etcd 3.6.17, and m1 runs etcdd by the rules of etcd 3.6.4. Remove m1 and add it "
+         "anew as etcd 3.6.17");
+}
+
+TEST_F(MigrationPlanTest, TheWayBack) {
+  const auto says = [this](const char* text) {
+    return absl::StrContains(PlanStepBack(facts_).text, text);
+  };
+  EXPECT_TRUE(says("All members run etcd. It is done"));
+  Run(1, "3.6.17", true);
+  EXPECT_TRUE(says("1 of 3 members run etcdd. Next: replace m2:\n  etcdctl member remove a1\n"));
+  facts_.members[0].hash = 8;
+  EXPECT_FALSE(PlanStepBack(facts_).may_go_on);
+  facts_.members = {facts_.members[1]};
+  EXPECT_TRUE(says("m2 has the only vote"));
 }
 
 TEST_F(MigrationPlanTest, StopsAtTheFirstDoubt) {
@@ -73,11 +101,14 @@ TEST_F(MigrationPlanTest, StopsAtTheFirstDoubt) {
     Expect(false, text);
   };
   doubt("m2 does not answer", [](MemberFacts& m) { m.version.reset(); });
-  doubt("m2: etcd 3.6.3 decides", [](MemberFacts& m) { m.version->release = "3.6.3"; });
+  doubt("m2: etcd 3.6.3 applies", [](MemberFacts& m) { m.version->release = "3.6.3"; });
   doubt("one release", [](MemberFacts& m) { m.version->release = "3.7.4"; });
   doubt("etcd 3.4", [](MemberFacts& m) { m.version->release = "3.4.23"; });
   doubt("m2 is not healthy: ALARM", [](MemberFacts& m) { m.health = "ALARM NOSPACE"; });
   doubt("m2 has not come to revision", [](MemberFacts& m) { m.hash.reset(); });
+  doubt("cannot ask m2 for its health: 404", [](MemberFacts& m) { m.health_error = "404"; });
+  doubt("cannot get the hash of m2: timeout", [](MemberFacts& m) { m.hash_error = "timeout"; });
+  doubt("m2 serves the v2 API", [](MemberFacts& m) { m.serves_v2 = true; });
   doubt("the data of m2 differs from that of m1", [](MemberFacts& m) { m.hash = 8; });
   facts_ = good;
   facts_.downgrade = true;

@@ -60,15 +60,15 @@ TEST_F(MigrationRunTest, WaitsForEachMemberAndSkipsThoseThatAreDone) {
   EXPECT_THAT(changes_, ElementsAre(Change(0, 0), Change(2, 3)));
 }
 
-TEST_F(MigrationRunTest, DoesNotBeginWithADoubtOrALearner) {
-  facts_.members[2].member.is_learner = true;
-  EXPECT_THAT(Migrate(), HasSubstr("member promote"));
+TEST_F(MigrationRunTest, DoesNotBeginWithADoubt) {
   facts_.members[1].health = "ALARM NOSPACE";
   EXPECT_THAT(Migrate(), HasSubstr("m1 is not healthy"));
   EXPECT_THAT(changes_, IsEmpty());
 }
 
 TEST_F(MigrationRunTest, NeverTakesTheMajorityAway) {
+  facts_.members[2].member.is_learner = true;
+  EXPECT_THAT(Migrate(), HasSubstr("fewer than three"));
   facts_.members.pop_back();
   EXPECT_THAT(Migrate(), HasSubstr("fewer than three"));
   EXPECT_THAT(changes_, IsEmpty());

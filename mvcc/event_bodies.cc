@@ -1,14 +1,29 @@
 #include "mvcc/event_bodies.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "mvcc/watch_codec.h"
 #include "server/base/reply_pieces.h"
 
 namespace etcdd::mvcc {
 
+// A piece ends before the first record that does not fit, so a head may follow a full one.
+EventBodies::EventBodies()
+    : short_(base::kReplyPieceBytesMax + kEventHeadBytesMax), end_(short_.data()) {}
+
+// The next short body needs no new list of pieces.
+void EventBodies::Made::Clear() {
+  if (!std::exchange(valid, false)) return;
+  bodies.resize(1);
+  if (bodies.front().records().size() > 2) bodies = std::vector<base::Reply>(1);
+  bodies.front().clear();
+}
+
 absl::Span<const base::Reply> EventBodies::Encode(absl::Span<const EventRun> runs,
                                                   const Form& form) {
   Made& made = made_[(form.filter.prev_kv ? 1 : 0) + (form.split_bytes == kWhole ? 0 : 2)];
-  if (made.bodies.empty() || made.form != form || absl::MakeConstSpan(made.runs) != runs) {
+  if (!made.valid || made.form != form || absl::MakeConstSpan(made.runs) != runs) {
     made.runs.assign(runs.begin(), runs.end());
     made.form = form;
     Make(&made);
@@ -17,13 +32,14 @@ absl::Span<const base::Reply> EventBodies::Encode(absl::Span<const EventRun> run
 }
 
 void EventBodies::Forget() {
-  for (Made& made : made_) made.bodies.clear();
+  for (Made& made : made_) made.Clear();
 }
 
 void EventBodies::Make(Made* made) {
   const Form& form = made->form;
-  made->bodies.clear();
-  base::Reply* body = &made->bodies.emplace_back();
+  made->Clear();
+  made->valid = true;
+  base::Reply* body = &made->bodies.front();
   size_t body_bytes = 0;
   for (const EventRun& run : made->runs) {
     const bool with_prev = form.filter.prev_kv && run.revision->revision > form.compact_revision;
@@ -38,10 +54,10 @@ void EventBodies::Make(Made* made) {
         body_bytes = 0;
       }
       body_bytes += bytes;
-      AppendBeforeKv(event.is_delete, event.kv.size(), prev_bytes, &short_);
+      end_ = WriteBeforeKv(event.is_delete, event.kv.size(), prev_bytes, end_);
       AppendRecord(event.kv, body);
       if (prev_bytes == 0) continue;
-      AppendBeforePrevKv(prev_bytes, &short_);
+      end_ = WriteBeforePrevKv(prev_bytes, end_);
       AppendRecord(event.prev_kv, body);
     }
   }
@@ -54,24 +70,29 @@ void EventBodies::AppendRecord(const base::Bytes& record, base::Reply* body) {
     body->AppendPiece(record);
     return;
   }
-  if (short_.size() + record.size() > base::kReplyPieceBytesMax) EndPiece(body);
-  short_.append(record.view());
+  if (static_cast<size_t>(end_ - short_.data()) + record.size() > base::kReplyPieceBytesMax) {
+    EndPiece(body);
+  }
+  end_ = std::copy_n(record.view().data(), record.size(), end_);
+}
+
+std::string_view EventBodies::TakeShort() {
+  return {short_.data(), std::exchange(end_, short_.data())};
 }
 
 void EventBodies::EndPiece(base::Reply* body) {
-  if (short_.size() < base::Reply::kSharedBytesMin) {
-    body->text().append(short_);
+  const std::string_view piece = TakeShort();
+  if (piece.size() < base::Reply::kSharedBytesMin) {
+    body->text().append(piece);
   } else {
-    body->AppendPiece(base::Bytes::Copy(short_));
+    body->AppendPiece(base::Bytes::Copy(piece));
   }
-  short_.clear();
 }
 
 // Most bodies are one piece, which the sinks take without a copy.
 void EventBodies::EndBody(base::Reply* body) {
-  if (short_.empty()) return;
-  body->AppendPiece(base::Bytes::Copy(short_));
-  short_.clear();
+  const std::string_view piece = TakeShort();
+  if (!piece.empty()) body->AppendPiece(base::Bytes::Copy(piece));
 }
 
 }  // namespace etcdd::mvcc

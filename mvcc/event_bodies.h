@@ -8,7 +8,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/types/span.h"
@@ -32,6 +32,10 @@ class EventBodies {
     friend bool operator==(const Form&, const Form&) = default;
   };
 
+  EventBodies();
+  EventBodies(const EventBodies&) = delete;
+  EventBodies& operator=(const EventBodies&) = delete;
+
   // The wanted events as elements of WatchResponse.events; at least one body. Valid until the next
   // call. To ask for the same again costs nothing.
   absl::Span<const base::Reply> Encode(absl::Span<const EventRun> runs, const Form& form);
@@ -40,20 +44,25 @@ class EventBodies {
 
  private:
   struct Made {
+    void Clear();
+
     std::vector<EventRun> runs;
     Form form;
-    std::vector<base::Reply> bodies;
+    bool valid = false;
+    std::vector<base::Reply> bodies = std::vector<base::Reply>(1);
   };
 
   void Make(Made* made);
   void AppendRecord(const base::Bytes& record, base::Reply* body);
-  // Moves `short_` to the body.
+  std::string_view TakeShort();
   void EndPiece(base::Reply* body);
   void EndBody(base::Reply* body);
 
   // The last of each kind: with previous pairs or not, split or not.
   std::array<Made, 4> made_;
-  std::string short_;  // what follows the body that is being made
+  // What follows the body that is being made: the bytes of `short_` up to `end_`.
+  std::vector<char> short_;
+  char* end_;
 };
 
 }  // namespace etcdd::mvcc

@@ -64,12 +64,12 @@ class EventMatch {
   absl::Span<const EventRun> runs() const { return runs_; }
   EventsSize SizeFor(const EventFilter& filter) const {
     EventsSize size;
-    for (const bool is_delete : {false, true}) {
-      if (!filter.Wants(is_delete)) continue;
-      const Sum& sum = sums_[is_delete ? 1 : 0];
+    const auto add = [&](const Sum& sum) {
       size.count += sum.count;
       size.bytes += filter.prev_kv ? sum.bytes_with_prev : sum.bytes;
-    }
+    };
+    if (!filter.no_put) add(sums_[0]);
+    if (!filter.no_delete) add(sums_[1]);
     return size;
   }
 

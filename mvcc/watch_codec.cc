@@ -30,9 +30,9 @@ size_t EventContentSize(bool is_delete, size_t kv_bytes, size_t prev_bytes) {
          (prev_bytes == 0 ? 0 : BytesFieldSize(prev_bytes));
 }
 
-void AppendFieldHead(uint32_t field, size_t content, std::string* out) {
-  out->push_back(static_cast<char>(base::BytesTag(field)));
-  base::AppendVarint(content, out);
+char* WriteFieldHead(uint32_t field, size_t content, char* out) {
+  *out++ = static_cast<char>(base::BytesTag(field));
+  return base::WriteVarint(content, out);
 }
 
 }  // namespace
@@ -41,18 +41,18 @@ size_t WatchEventBytes(bool is_delete, size_t kv_bytes, size_t prev_bytes) {
   return BytesFieldSize(EventContentSize(is_delete, kv_bytes, prev_bytes));
 }
 
-void AppendBeforeKv(bool is_delete, size_t kv_bytes, size_t prev_bytes, std::string* out) {
+char* WriteBeforeKv(bool is_delete, size_t kv_bytes, size_t prev_bytes, char* out) {
   ETCDD_CHECK(kv_bytes > 0);
-  AppendFieldHead(kResponseEvents, EventContentSize(is_delete, kv_bytes, prev_bytes), out);
+  out = WriteFieldHead(kResponseEvents, EventContentSize(is_delete, kv_bytes, prev_bytes), out);
   if (is_delete) {
-    out->push_back(static_cast<char>(base::VarintTag(kEventType)));
-    out->push_back(kTypeDelete);
+    *out++ = static_cast<char>(base::VarintTag(kEventType));
+    *out++ = kTypeDelete;
   }
-  AppendFieldHead(kEventKv, kv_bytes, out);
+  return WriteFieldHead(kEventKv, kv_bytes, out);
 }
 
-void AppendBeforePrevKv(size_t prev_bytes, std::string* out) {
-  AppendFieldHead(kEventPrevKv, prev_bytes, out);
+char* WriteBeforePrevKv(size_t prev_bytes, char* out) {
+  return WriteFieldHead(kEventPrevKv, prev_bytes, out);
 }
 
 std::string EncodeHeaderField(std::string_view header) {

@@ -11,11 +11,12 @@
 namespace etcdd::mvcc {
 
 // One element of WatchResponse.events with its tag and length, Event{type, kv, prev_kv}, is what
-// AppendBeforeKv writes and the record. Unless `prev_bytes` is 0, what AppendBeforePrevKv writes
-// and the previous record follow.
+// WriteBeforeKv writes and the record. Unless `prev_bytes` is 0, what WriteBeforePrevKv writes and
+// the previous record follow. Each writes kEventHeadBytesMax at most, and returns where it ended.
+inline constexpr size_t kEventHeadBytesMax = 24;
 size_t WatchEventBytes(bool is_delete, size_t kv_bytes, size_t prev_bytes);
-void AppendBeforeKv(bool is_delete, size_t kv_bytes, size_t prev_bytes, std::string* out);
-void AppendBeforePrevKv(size_t prev_bytes, std::string* out);
+char* WriteBeforeKv(bool is_delete, size_t kv_bytes, size_t prev_bytes, char* out);
+char* WriteBeforePrevKv(size_t prev_bytes, char* out);
 
 // Field 1 of a WatchResponse, made of an encoded ResponseHeader.
 std::string EncodeHeaderField(std::string_view header);

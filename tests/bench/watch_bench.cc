@@ -34,6 +34,7 @@ class CountingSink : public WatchSink {
     }
     return true;
   }
+  bool SendReply(base::Reply /*response*/) override { return true; }
 
  private:
   std::string out_;

@@ -96,6 +96,13 @@ absl::Status ReadTxn::ForEach(std::string_view key, std::string_view range_end, 
   return absl::OkStatus();
 }
 
+uint64_t ReadTxn::CountNewest(std::string_view key, std::string_view range_end) const {
+  const std::string_view end = range_end == kToTheEnd ? std::string_view() : range_end;
+  if (!end.empty() && end <= key) return 0;
+  absl::ReaderMutexLock lock(&state_->mu_);
+  return state_->index_->CountLive(key, end);
+}
+
 WriteTxn::WriteTxn(StoreState* state, int64_t revision, int64_t compact_revision)
     : ReadTxn(state, revision, compact_revision, kReadLatest) {
   state_->txn_open_ = true;

@@ -59,6 +59,10 @@ class ReadTxn {
   absl::Status ForEach(std::string_view key, std::string_view range_end, bool want_value,
                        absl::FunctionRef<bool(const KeyState&)> visit) const;
 
+  // Live keys of [key, range_end) in the newest state, visible or not, in O(log n).
+  // Requires: `range_end` is not empty.
+  uint64_t CountNewest(std::string_view key, std::string_view range_end) const;
+
  protected:
   friend class Store;
   friend class WriteTxn;  // makes one of another state

@@ -105,6 +105,7 @@ WatchStats WatchHub::stats() const {
   WatchStats stats;
   stats.streams = state_->streams.size();
   stats.watchers = state_->watchers;
+  stats.watcher_bytes = state_->watcher_bytes;
   stats.slow_watchers = state_->watchers - state_->synced.size();
   stats.events_sent = state_->events_sent;
   stats.ring_bytes = state_->ring.bytes();

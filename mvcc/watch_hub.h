@@ -72,6 +72,7 @@ struct WatchWorld {
 struct WatchStats {
   size_t streams = 0;
   size_t watchers = 0;
+  size_t watcher_bytes = 0;  // with their keys; also of those that a compaction has ended
   size_t slow_watchers = 0;  // not synced
   uint64_t events_sent = 0;  // since start
   size_t ring_bytes = 0;     // of the recent revisions

@@ -94,6 +94,7 @@ struct WatchState {
   std::map<uint64_t, WatchStream*> streams;
   uint64_t last_stream_number = 0;
   size_t watchers = 0;  // all but dead ones
+  size_t watcher_bytes = 0;
   uint64_t events_sent = 0;
 };
 

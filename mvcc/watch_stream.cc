@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "mvcc/catch_up.h"
 #include "mvcc/event_bodies.h"
+#include "mvcc/record.h"
 #include "mvcc/watch_codec.h"
 #include "mvcc/watch_state.h"
 #include "server/base/api_error.h"
@@ -40,6 +41,13 @@ bool IsEmpty(const KeyRange& range) {
   return !range.single && !range.end.empty() && range.end <= range.key;
 }
 
+// Measured with a short key. The watcher has one copy of its range, and its group has another.
+size_t BytesOf(const Watcher& watcher) {
+  constexpr size_t kBytesPerWatcher = 256;
+  const KeyRange& range = watcher.range;
+  return kBytesPerWatcher + 2 * (HeapBytes(range.key.size()) + HeapBytes(range.end.size()));
+}
+
 }  // namespace
 
 WatchStream::WatchStream(WatchState* state, CatchUp* catch_up, WatchSink* sink)
@@ -50,7 +58,10 @@ WatchStream::WatchStream(WatchState* state, CatchUp* catch_up, WatchSink* sink)
 WatchStream::~WatchStream() {
   ETCDD_CHECK_MSG(!sending_, "a sink ended its stream from within Send");
   if (progress_timer_ != 0) state_->world.apply->Cancel(progress_timer_);
-  for (const auto& [id, watcher] : watchers_) Stop(watcher.get());
+  for (const auto& [id, watcher] : watchers_) {
+    Stop(watcher.get());
+    state_->watcher_bytes -= BytesOf(*watcher);
+  }
   state_->streams.erase(number_);
 }
 
@@ -83,6 +94,7 @@ std::optional<int64_t> WatchStream::Create(const WatchCreate& create) {
   head.created = true;
   Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
   Watcher* const started = watcher.get();
+  state_->watcher_bytes += BytesOf(*started);
   watchers_.emplace(started->id, std::move(watcher));
   const int64_t id = started->id;
   Start(started);
@@ -138,6 +150,7 @@ void WatchStream::Cancel(int64_t watch_id, std::string_view reason) {
   const bool was_in_parts = IsInParts(*it->second);
   if (was_in_parts) in_parts_ = nullptr;
   Stop(it->second.get());
+  state_->watcher_bytes -= BytesOf(*it->second);
   watchers_.erase(it);
   WatchHead head;
   head.watch_id = watch_id;

@@ -124,7 +124,8 @@ ApplyResult Applier::ApplyPut(const InternalRequest& request, LogPosition positi
   const bool wants_prev = put->prev_kv && position.awaited;
   std::optional<OldPairs> later;
   if (wants_prev && parts_.short_range_keys_max) {
-    later = OldPairsForLater(put->key, "", *parts_.short_range_keys_max, txn);
+    later = OldPairsForLater(put->key, "", *parts_.short_range_keys_max, position.reply_bytes_max,
+                             txn);
   }
   auto result = txn.Put(put->key, put->value,
                         {put->lease, put->ignore_value, put->ignore_lease, wants_prev && !later});
@@ -163,7 +164,8 @@ ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal, LogPositi
   const bool wants_prev = request->prev_kv && position.awaited;
   std::optional<OldPairs> later;
   if (wants_prev && parts_.short_range_keys_max) {
-    later = OldPairsForLater(request->key, request->range_end, *parts_.short_range_keys_max, txn);
+    later = OldPairsForLater(request->key, request->range_end, *parts_.short_range_keys_max,
+                             position.reply_bytes_max, txn);
   }
   auto result = txn.DeleteRange(request->key, request->range_end,
                                 wants_prev && !later ? &prev_kvs : nullptr);
@@ -221,7 +223,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, LogPosition posit
     txn.End();
     return InTurns();
   }
-  TxnAnswer answer(keys_max);
+  TxnAnswer answer(keys_max, position.reply_bytes_max);
   TxnCounts counts;
   absl::Status status = path.status();
   if (status.ok()) {

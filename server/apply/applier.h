@@ -84,6 +84,8 @@ struct LogPosition {
   uint64_t index = 0;
   uint64_t term = 0;
   bool awaited = false;  // by a client, on this member
+  // Pairs that would make the reply longer than this are left to ApplyResult::read_reply.
+  uint64_t reply_bytes_max = UINT64_MAX;
 };
 
 class Applier {

@@ -117,7 +117,10 @@ class TxnExecutor {
       }
       base::Reply response;
       ETCDD_RETURN_IF_ERROR(RunOp(op, &response));
-      if (answer_ != nullptr) answer_->responses_.push_back(std::move(response));
+      if (answer_ == nullptr) continue;
+      uint64_t& left = answer_->bytes_at_once_left_;
+      left -= std::min<uint64_t>(left, response.size());
+      answer_->responses_.push_back(std::move(response));
     }
     return absl::OkStatus();
   }
@@ -149,7 +152,7 @@ class TxnExecutor {
       const mvcc::MemoryReads memory(answer_->nanoseconds_left_);
       absl::Status status = AnswerRange(read_, range, answer_->Left(), out);
       answer_->nanoseconds_left_ -= memory.spent();
-      if (!memory.missed()) return status;
+      if (!memory.missed() && out->size() <= answer_->bytes_at_once_left_) return status;
       out->clear();
     }
     answer_->later_.push_back(
@@ -160,11 +163,12 @@ class TxnExecutor {
   absl::Status RunPut(const etcdserverpb::PutRequest& put, base::Reply* out) {
     ++counts_->puts;
     counts_->put_bytes += put.key().size() + put.value().size();
-    const bool later = put.prev_kv() && LeavePrev(kPutPrevKvField, put.key(), "");
+    const bool wants_prev =
+        put.prev_kv() && answer_ != nullptr && !LeavePrev(kPutPrevKvField, put.key(), "");
     ETCDD_ASSIGN_OR_RETURN(auto result,
                            write_->Put(put.key(), put.value(),
                                        {put.lease(), put.ignore_value(), put.ignore_lease(),
-                                        put.prev_kv() && !later}));
+                                        wants_prev}));
     AppendRevisionHeader(read_.revision(), &out->text());
     if (!result.prev_kv.empty()) out->AppendField(kPutPrevKvField, std::move(result.prev_kv));
     return absl::OkStatus();
@@ -187,8 +191,9 @@ class TxnExecutor {
 
   // Before a change whose response has the old pairs: true if they are read later.
   bool LeavePrev(uint32_t field, std::string_view key, std::string_view range_end) {
-    if (answer_ == nullptr || !answer_->keys_max_) return false;
-    auto pairs = OldPairsForLater(key, range_end, *answer_->keys_max_, *write_);
+    if (!answer_->keys_max_) return false;
+    auto pairs = OldPairsForLater(key, range_end, *answer_->keys_max_,
+                                  answer_->bytes_at_once_left_, *write_);
     if (!pairs) return false;
     answer_->later_prev_.push_back({answer_->responses_.size(), field, *std::move(pairs)});
     return true;
@@ -311,23 +316,6 @@ int64_t KeysDeleted(const TxnRequest& request, const TxnPath& path, size_t* posi
 
 }  // namespace
 
-int64_t KeysDeletedAtMost(const TxnRequest& request, const mvcc::ReadTxn& txn) {
-  int64_t most = 0;
-  for (const auto* ops : {&request.success(), &request.failure()}) {
-    int64_t keys = 0;
-    for (const RequestOp& op : *ops) {
-      if (op.has_request_txn()) {
-        keys += KeysDeletedAtMost(op.request_txn(), txn);
-      } else if (op.has_request_delete_range() && !op.request_delete_range().range_end().empty()) {
-        keys += KeysIn(op.request_delete_range().key(), op.request_delete_range().range_end(), txn)
-                    .value_or(0);
-      }
-    }
-    most = std::max(most, keys);
-  }
-  return most;
-}
-
 int64_t KeysDeleted(const TxnRequest& request, const TxnPath& path, const mvcc::ReadTxn& txn) {
   size_t position = 0;
   return KeysDeleted(request, path, &position, txn);
@@ -353,19 +341,21 @@ bool HasLongPart(const TxnRequest& request, int64_t keys_max, const mvcc::ReadTx
   return HasLongCompare(request, keys_max, txn) || HasLongRange(request, keys_max, txn);
 }
 
-bool IsInMemory(std::string_view key, std::string_view range_end, const mvcc::ReadTxn& txn) {
-  const mvcc::MemoryReads memory;
-  (void)txn.ForEach(key, range_end, /*want_value=*/true,
-                    [](const mvcc::KeyState&) { return true; });
-  return !memory.missed();
-}
-
 std::optional<OldPairs> OldPairsForLater(std::string_view key, std::string_view range_end,
-                                         int64_t keys_max, const mvcc::WriteTxn& txn) {
+                                         int64_t keys_max, uint64_t bytes_max,
+                                         const mvcc::WriteTxn& txn) {
   RangeView range;
   range.key = key;
   range.range_end = range_end;
-  if (!IsLongRange(range, keys_max, txn) && IsInMemory(key, range_end, txn)) return std::nullopt;
+  if (!IsLongRange(range, keys_max, txn)) {
+    const mvcc::MemoryReads memory;
+    uint64_t bytes = 0;
+    (void)txn.ForEach(key, range_end, /*want_value=*/true, [&](const mvcc::KeyState& pair) {
+      bytes += pair.key.size() + pair.value.size();
+      return bytes <= bytes_max;
+    });
+    if (!memory.missed() && bytes <= bytes_max) return std::nullopt;
+  }
   return OldPairs{txn.ForLater(0), std::string(key), std::string(range_end)};
 }
 

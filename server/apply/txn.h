@@ -52,9 +52,6 @@ bool HasLongPart(const etcdserverpb::TxnRequest& request, int64_t keys_max,
 std::optional<int64_t> KeysIn(std::string_view key, std::string_view range_end,
                               const mvcc::ReadTxn& txn);
 
-// Whether all values of the live pairs of the range (KV-012) are in memory. Requires: it is short.
-bool IsInMemory(std::string_view key, std::string_view range_end, const mvcc::ReadTxn& txn);
-
 // The pairs that a change replaces or deletes, read after it from the state before it: some are
 // only on disk, for which apply does not wait.
 struct OldPairs {
@@ -67,9 +64,11 @@ struct OldPairs {
   absl::Status AppendTo(uint32_t field, const mvcc::ReadLimits& limits,
                         base::Reply* response) const;
 };
-// For prev_kv of a put or of a deletion; nullopt when it costs nothing to take them at once.
+// For prev_kv of a put or of a deletion. nullopt when it costs nothing to take them at once: they
+// are few, in memory, and no longer than `bytes_max`.
 std::optional<OldPairs> OldPairsForLater(std::string_view key, std::string_view range_end,
-                                         int64_t keys_max, const mvcc::WriteTxn& txn);
+                                         int64_t keys_max, uint64_t bytes_max,
+                                         const mvcc::WriteTxn& txn);
 
 inline constexpr uint32_t kPutPrevKvField = 2;           // PutResponse.prev_kv
 inline constexpr uint32_t kDeleteRangePrevKvsField = 3;  // DeleteRangeResponse.prev_kvs
@@ -78,9 +77,6 @@ inline constexpr uint32_t kDeleteRangePrevKvsField = 3;  // DeleteRangeResponse.
 // looked at.
 int64_t KeysDeleted(const etcdserverpb::TxnRequest& request, const TxnPath& path,
                     const mvcc::ReadTxn& txn);
-
-// The same for whichever branches it will take.
-int64_t KeysDeletedAtMost(const etcdserverpb::TxnRequest& request, const mvcc::ReadTxn& txn);
 
 // Operations a Txn carried out.
 struct TxnCounts {
@@ -94,8 +90,10 @@ struct TxnCounts {
 class TxnAnswer {
  public:
   // Ranges of more keys than this are left for Complete, if the Txn writes, and so is what is not
-  // in memory. None: nothing is left.
-  explicit TxnAnswer(std::optional<int64_t> keys_max = std::nullopt) : keys_max_(keys_max) {}
+  // in memory or makes the answer longer than `bytes_max`. Without `keys_max` nothing is left.
+  explicit TxnAnswer(std::optional<int64_t> keys_max = std::nullopt,
+                     uint64_t bytes_max = UINT64_MAX)
+      : keys_max_(keys_max), bytes_at_once_left_(bytes_max) {}
 
   bool complete() const { return later_.empty() && later_prev_.empty(); }
   // Reads the pairs that were left, each in the state it had at its place in the Txn. On any
@@ -138,6 +136,7 @@ class TxnAnswer {
   mvcc::ReadLimits limits_;
   uint64_t bytes_ = 0;  // of responses_
   std::optional<int64_t> keys_max_;
+  uint64_t bytes_at_once_left_;
   int64_t nanoseconds_left_ = mvcc::MemoryReads::kNanosecondsMax;  // for ranges that are not left
   TxnPath path_;
   std::vector<base::Reply> responses_;  // of all but nested Txns, in the same order

@@ -154,9 +154,10 @@ void DaemonMemory::Govern(EtcdServer* server, base::Strand* loop) {
   MemoryGovernor::Levers levers;
   levers.budget = [this, server, loop] { return Renew(server, loop); };
   levers.process_bytes = [fs = &fs_] { return AnonymousBytes(*fs); };
-  levers.store_use = [store] {
+  levers.store_use = [server, store] {
     const mvcc::StoreStats stats = store->stats();
-    return MemoryGovernor::StoreUse{stats.key_bytes, stats.resident_bytes};
+    return MemoryGovernor::StoreUse{stats.key_bytes + server->bytes_beside_index(),
+                                    stats.resident_bytes};
   };
   levers.set_values_bytes_max = [store](uint64_t bytes) { store->SetResidentBytesMax(bytes); };
   levers.drop_values = [store] { return store->GiveBack(kKeysPerStep); };

@@ -242,13 +242,13 @@ void PeerPages::ServeLeaseInfo(Exchange exchange) const {
     ETCDD_FAILPOINT(beforeLookupWhenForwardLeaseTimeToLive);
     server_->leases().TimeToLiveHere(
         asked.id, asked.with_keys,
-        [this, id = asked.id, caught_up](const absl::StatusOr<server::LeaseInfo>& lease) {
+        [this, id = asked.id, caught_up](absl::StatusOr<server::LeaseInfo> lease) {
           if (!lease.ok()) return caught_up->Respond(ErrorText(500, Text(lease.status())));
           if (lease->ttl_seconds < 0) return caught_up->Respond(ErrorText(404, "lease not found"));
           std::string header;
           server_->AppendHeader(&header);
           caught_up->Respond(
-              Ok(kProtobuf, server::LeaseInfoReplyBody(std::move(header), id, *lease)));
+              Ok(kProtobuf, server::LeaseInfoReplyBody(std::move(header), id, *std::move(lease))));
         });
   });
 }

@@ -11,6 +11,22 @@
 #include "server/base/log.h"
 
 namespace etcdd::lease {
+namespace {
+
+// Measured: a lease without keys, and a key's place in the tree of its lease.
+constexpr uint64_t kBytesPerLease = 256;
+constexpr uint64_t kBytesPerKey = 48;
+// A string holds so many bytes without the heap.
+constexpr size_t kShortStringBytes = 15;
+// Revoked leases may leave so many entries in the queue, and one more for each lease.
+constexpr size_t kStaleExpiriesMax = 1024;
+
+uint64_t CopyBytes(std::string_view key) {
+  if (key.size() <= kShortStringBytes) return kBytesPerKey;
+  return kBytesPerKey + key.size() + key.size() / 8 + 16;  // the allocator rounds up
+}
+
+}  // namespace
 
 std::string LeaseRecordKey(int64_t id) {
   std::string key;
@@ -25,6 +41,8 @@ Lessor::~Lessor() = default;
 
 absl::Status Lessor::Restore(const mvcc::View& view) {
   leases_.clear();
+  large_.clear();
+  copies_bytes_ = 0;
   expiries_ = DueQueue();
   checkpoints_ = DueQueue();
   primary_ = false;
@@ -81,6 +99,9 @@ void Lessor::Remove(int64_t id, mvcc::Batch& batch) {
   ETCDD_CHECK(found != leases_.end());
   std::unique_ptr<Lease> lease = std::move(found->second);
   leases_.erase(found);
+  large_.erase(id);
+  for (const std::string& key : lease->keys) copies_bytes_ -= CopyBytes(key);
+  if (expiries_.size() > 2 * leases_.size() + kStaleExpiriesMax) DropStaleExpiries();
   batch.Delete(mvcc::Bucket::kLease, LeaseRecordKey(id));
   for (auto& done : lease->on_gone) done(true);
 }
@@ -106,12 +127,21 @@ void Lessor::Attach(int64_t id, std::string_view key) {
         static_cast<uint64_t>(id))}, {"error", "requested lease not found"}});
     return;
   }
-  lease->keys.emplace(key);
+  const bool was_large = lease->large();
+  if (!lease->keys.emplace(key).second) return;
+  lease->key_bytes += key.size();
+  copies_bytes_ += CopyBytes(key);
+  if (!was_large && lease->large()) large_.insert(id);
 }
 
 void Lessor::Detach(int64_t id, std::string_view key) {
-  if (id == 0) return;
-  if (Lease* lease = Find(id)) lease->keys.erase(std::string(key));
+  Lease* lease = Find(id);
+  if (lease == nullptr) return;
+  const bool was_large = lease->large();
+  if (lease->keys.erase(absl::string_view(key.data(), key.size())) == 0) return;
+  lease->key_bytes -= key.size();
+  copies_bytes_ -= CopyBytes(key);
+  if (was_large && !lease->large()) large_.erase(id);
 }
 
 void Lessor::Promote(absl::Duration extend) {
@@ -148,6 +178,12 @@ void Lessor::SpreadExpiries() {
     ++in_window;
     QueueExpiry(*lease, lease->expiry);
   }
+}
+
+// The entry of a revoked lease would stay until its TTL is over, which may be years.
+void Lessor::DropStaleExpiries() {
+  expiries_ = DueQueue();
+  for (const auto& [id, lease] : leases_) expiries_.emplace(lease->queued_at, id);
 }
 
 void Lessor::Demote() {
@@ -263,8 +299,26 @@ std::vector<int64_t> Lessor::List() const {
   return ids;
 }
 
+uint64_t Lessor::bytes() const {
+  const size_t stale = expiries_.size() - std::min(expiries_.size(), leases_.size());
+  return leases_.size() * kBytesPerLease + copies_bytes_ + stale * sizeof(Due);
+}
+
+LeaseSize Lessor::SizeOf(int64_t id) const {
+  const Lease* lease = Find(id);
+  return lease == nullptr ? LeaseSize() : LeaseSize{lease->keys.size(), lease->key_bytes};
+}
+
+std::vector<LeaseSize> Lessor::LargeLeases() const {
+  std::vector<LeaseSize> sizes;
+  sizes.reserve(large_.size());
+  for (const int64_t id : large_) sizes.push_back(SizeOf(id));
+  return sizes;
+}
+
 void Lessor::CheckInvariants() const {
   for (const auto& [id, lease] : leases_) {
+    ETCDD_CHECK(lease->large() == large_.contains(id));
     ETCDD_CHECK(id == lease->id);
     ETCDD_CHECK(id != 0);
     ETCDD_CHECK(lease->ttl_seconds >= options_.min_ttl_seconds);

@@ -18,6 +18,7 @@
 
 #include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -39,6 +40,16 @@ inline constexpr size_t kCheckpointsPerEntryMax = 1000;
 // on expiries are spread.
 inline constexpr size_t kSpreadFromLeases = 1000;
 inline constexpr size_t kSpreadPerSecondMax = 750;
+
+// A lease is large from so many keys on, or when they are so long together.
+inline constexpr uint64_t kLargeLeaseKeys = 1024;
+inline constexpr uint64_t kLargeLeaseKeyBytes = 128 << 10;
+
+// The keys of one lease.
+struct LeaseSize {
+  uint64_t keys = 0;
+  uint64_t key_bytes = 0;  // their lengths together
+};
 
 struct LessorOptions {
   int64_t min_ttl_seconds = 2;  // LEASE-003
@@ -124,6 +135,12 @@ class Lessor final : public mvcc::LeaseAttacher {
   // All ids, ordered by remaining time, then id (LEASE-013).
   std::vector<int64_t> List() const;
   size_t size() const { return leases_.size(); }
+  // The memory of all leases with their copies of their keys, about.
+  uint64_t bytes() const;
+  // Zero for an unknown lease.
+  LeaseSize SizeOf(int64_t id) const;
+  // In no order.
+  std::vector<LeaseSize> LargeLeases() const;
   void CheckInvariants() const;
 
  private:
@@ -137,7 +154,11 @@ class Lessor final : public mvcc::LeaseAttacher {
     absl::Duration queued_at = absl::InfiniteDuration();
     absl::Duration next_checkpoint = absl::InfiniteDuration();
     absl::btree_set<std::string> keys;
+    uint64_t key_bytes = 0;
     std::vector<GoneDone> on_gone;
+    bool large() const {
+      return keys.size() >= kLargeLeaseKeys || key_bytes >= kLargeLeaseKeyBytes;
+    }
     int64_t RemainingSeconds() const {
       return remaining_ttl_seconds > 0 ? remaining_ttl_seconds : ttl_seconds;
     }
@@ -151,6 +172,7 @@ class Lessor final : public mvcc::LeaseAttacher {
   void Start(Lease& lease, absl::Duration expiry);
   void QueueExpiry(Lease& lease, absl::Duration at);
   void SpreadExpiries();
+  void DropStaleExpiries();
   void WriteRecord(const Lease& lease, mvcc::Batch& batch) const;
   Renewal Extend(Lease& lease);
 
@@ -158,6 +180,8 @@ class Lessor final : public mvcc::LeaseAttacher {
   const LessorOptions options_;
   bool primary_ = false;
   absl::flat_hash_map<int64_t, std::unique_ptr<Lease>> leases_;
+  absl::flat_hash_set<int64_t> large_;
+  uint64_t copies_bytes_ = 0;  // the memory of all keys
   DueQueue expiries_;
   DueQueue checkpoints_;
 };

@@ -21,6 +21,7 @@ etcdd_library(
     reads.cc
     users.cc
     versions.cc
+    write_costs.cc
     writes.cc
   HEADERS
     bcrypt_queue.h
@@ -45,6 +46,7 @@ etcdd_library(
     request_waiter.h
     users.h
     versions.h
+    write_costs.h
     writes.h
   DEPENDS
     absl::any_invocable

@@ -100,9 +100,12 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
       apply::ApplierParts{store_.get(), lessor_.get(), &alarms_, cluster_.get(), quota_.get(),
                           metrics_, identity_, auth_.get(), keys_max, deletions_max,
                           options_.joined_release});
+  read_gate_ = std::make_unique<ReadGate>(
+      parts_.strand, parts_.clients,
+      ReadGate::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
   leases_ = std::make_unique<Leases>(
       Leases::Parts{parts_.strand, parts_.clock, parts_.random, metrics_, lessor_.get(),
-                    auth_.get(), this},
+                    auth_.get(), this, read_gate_.get()},
       Leases::Options{identity_.member_id, options_.tick_interval, options_.RequestTimeout(),
                       options_.fast_lease_keep_alive});
   members_ = std::make_unique<Members>(
@@ -200,9 +203,6 @@ void EtcdServer::MakeRequestPath() {
     store_->Foresee(keys, mvcc::Store::Access::kRead);
   });
   reader_->OnApplied(applied_);
-  read_gate_ = std::make_unique<ReadGate>(
-      parts_.strand, parts_.clients,
-      ReadGate::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
   reads_ = std::make_unique<Reads>(
       Reads::Parts{&parts_, &options_, metrics_, store_.get(), auth_.get(), lessor_.get(),
                    reader_.get(), read_gate_.get(), this, &applied_term_},
@@ -210,7 +210,7 @@ void EtcdServer::MakeRequestPath() {
   writes_ = std::make_unique<Writes>(
       Writes::Parts{store_.get(), auth_.get(), lessor_.get(), &index_guard_, &memory_, reads_.get(),
                     versions_.get(), this, parts_.process_bytes},
-      options_.deletions_at_once_max);
+      Writes::Options{options_.deletions_at_once_max, options_.request_bytes_max});
   maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
       parts_.strand, parts_.hasher, parts_.clock, metrics_, store_.get(), &backend_, this});
   late_replies_ = std::make_unique<LateReplies>(LateReplies::Parts{

@@ -15,6 +15,7 @@
 // Confined to the server strand (construction and destruction: while no strand runs). It links
 // neither a network library nor RocksDB, so the simulator runs this very code.
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -108,8 +109,8 @@ class EtcdServer final : public MemberCore,
   void LinearizableRead(LinearizableReader::Ready ready) override {
     reader_->Read(std::move(ready));
   }
-  // OK unless there is no memory for another watch.
-  absl::Status CheckRoomForWatch() const { return index_guard_.CheckLeaseOrWatch(); }
+  // OK unless there is no memory for another watch, whose key and range end are so long.
+  absl::Status CheckRoomForWatch(size_t key_bytes = 0) const;
   // `tell` runs after each change of users, roles or permissions.
   void OnAuthChanged(std::function<void()> tell) { on_auth_changed_.push_back(std::move(tell)); }
 
@@ -149,6 +150,8 @@ class EtcdServer final : public MemberCore,
   // the store's own matter (memory_governor.h).
   void SetMemory(const MemoryBudget& memory);
   const MemoryBudget& memory() const { return memory_; }
+  // What leases and watches take, or keep free. Values must give way to it. From any thread.
+  uint64_t bytes_beside_index() const { return bytes_beside_index_; }
   ServerMetrics& metrics() const { return *metrics_; }
   bool stopped() const override { return stopped_; }
   base::Strand& strand() const { return *parts_.strand; }
@@ -179,9 +182,14 @@ class EtcdServer final : public MemberCore,
   void FastForwardElection();
   void BecomeReady();
   void Housekeeping();
+  void MeasureIndex();
   void WatchIndex();
+  uint64_t WatchBytes() const;
+  // How much more clients may leave unread before events and long replies of writes wait.
+  uint64_t RoomForUnread() const;
+  uint64_t RoomForResults() const;
   // Whether a watch that is behind may get another response.
-  bool HasRoomForEvents() const;
+  bool HasRoomForEvents() const { return RoomForUnread() > 0; }
   void TellAuthChanged();
   void OnSelfRemoved();
   // This member cannot go on.
@@ -208,6 +216,9 @@ class EtcdServer final : public MemberCore,
   void OnFatal(const absl::Status& status) override;
 
   void FinishBatch(absl::Span<const raft::Entry> entries, absl::Duration began);
+  // The memory that the open batch takes, about.
+  uint64_t BatchBytes() const { return batch_->bytes() + batch_->count() * kBytesPerChange; }
+  void ContinueApplyLater();
   void DecideElsewhere();
   // An entry that takes turns with other requests (etcd_server_long_changes.cc).
   struct LongChange;
@@ -216,6 +227,7 @@ class EtcdServer final : public MemberCore,
   void WriteLongChange();
   void FinishLongChange(const raft::Entry& entry);
   void ApplyEntry(const raft::Entry& entry);
+  apply::LogPosition PositionOf(const raft::Entry& entry, bool awaited) const;
   // Keeps the result of request `id` until its batch is written.
   void TakeResult(uint64_t id, bool awaited, apply::ApplyResult result);
   void ApplyConfChange(const raft::Entry& entry);
@@ -287,6 +299,8 @@ class EtcdServer final : public MemberCore,
   std::vector<std::function<void()>> on_auth_changed_;
   std::unique_ptr<apply::Quota> quota_;
   IndexGuard index_guard_{memory_.index_bytes_max};
+  uint64_t bytes_unseen_by_guard_ = 0;  // of batches
+  std::atomic<uint64_t> bytes_beside_index_ = 0;
   std::unique_ptr<apply::Applier> applier_;
   std::unique_ptr<raft::Logger> raft_log_;
   std::unique_ptr<consensus::RaftLoop> raft_;
@@ -315,6 +329,7 @@ class EtcdServer final : public MemberCore,
     apply::ApplyResult result;
   };
   std::vector<Result> results_;
+  uint64_t room_for_results_ = 0;                 // bytes of their replies
   absl::AnyInvocable<void()> decide_;             // what the next entry does; ended the batch
   bool next_in_turns_ = false;                    // the next entry is a LongChange; ended the batch
   std::shared_ptr<LongChange> long_change_;       // a type that only its file knows

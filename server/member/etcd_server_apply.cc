@@ -1,5 +1,6 @@
 // Committed entries become changes of the member's state, and their requests are answered.
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -83,8 +84,11 @@ size_t EtcdServer::Apply(absl::Span<const raft::Entry> entries) {
   store_->BeginBatch(batch_.get());
   ETCDD_FAILPOINT(afterStartDBTxn);
   results_.clear();
+  room_for_results_ = RoomForResults();
   size_t count = 0;
-  for (; count < entries.size(); ++count) {
+  // Short entries can write much: they keep a long value, or delete many keys.
+  bool full = false;
+  for (; count < entries.size() && !full; ++count) {
     if (count % mvcc::Store::kForeseenKeysMax == 0) ForeseeKeys(entries.subspan(count), *store_);
     const raft::Entry& entry = entries[count];
     ETCDD_CHECK_MSG(entry.index == applied_ + 1,
@@ -93,6 +97,7 @@ size_t EtcdServer::Apply(absl::Span<const raft::Entry> entries) {
     if (stopped_) return entries.size();  // a member failure
     if (decide_ || next_in_turns_) break;
     applied_ = entry.index;
+    full = BatchBytes() >= memory_.apply_bytes_max;
   }
   if (count > 0) {
     FinishBatch(entries.subspan(0, count), began);
@@ -100,6 +105,7 @@ size_t EtcdServer::Apply(absl::Span<const raft::Entry> entries) {
     store_->FinishBatch();
   }
   if (stopped_) return count;
+  if (full && count < entries.size()) ContinueApplyLater();
   if (decide_) DecideElsewhere();
   if (std::exchange(next_in_turns_, false)) BeginLongChange(entries[count]);
   return count;
@@ -120,6 +126,13 @@ void EtcdServer::FinishBatch(absl::Span<const raft::Entry> entries, absl::Durati
   const absl::Duration now = parts_.clock->Monotonic();
   MeasureApply(entries, began, applied, now);
   FinishApply(now);
+}
+
+// Between two large batches replies leave, and other requests have a turn.
+void EtcdServer::ContinueApplyLater() {
+  parts_.strand->Post([this, alive = alive_] {
+    if (*alive) raft_->ContinueApply();
+  });
 }
 
 // Until the next entry's Txn has made up its mind nothing is applied; consensus goes on.
@@ -151,8 +164,7 @@ void EtcdServer::ApplyEntry(const raft::Entry& entry) {
   }
   if (versions_->beside_etcd()) WarnIfDisputed(*request, *auth_);
   const bool awaited = waiter_.Contains(request->id);
-  apply::ApplyResult result =
-      applier_->Apply(*request, {entry.index, entry.term, awaited}, *batch_);
+  apply::ApplyResult result = applier_->Apply(*request, PositionOf(entry, awaited), *batch_);
   if (result.decide) {
     decide_ = std::move(result.decide);
     return;
@@ -170,13 +182,21 @@ void EtcdServer::ApplyEntry(const raft::Entry& entry) {
   TakeResult(request->id, awaited, std::move(result));
 }
 
+apply::LogPosition EtcdServer::PositionOf(const raft::Entry& entry, bool awaited) const {
+  return {entry.index, entry.term, awaited, std::max(room_for_results_, kFreeWriteReplyBytes)};
+}
+
 void EtcdServer::TakeResult(uint64_t id, bool awaited, apply::ApplyResult result) {
   if (!result.status.ok() && !base::IsRequestError(result.status)) return Fail(result.status);
   if (result.compaction_scheduled) {
     kick_compaction_ = true;
     ETCDD_FAILPOINT(compactBeforeCommitScheduledCompact);
   }
-  if (awaited) results_.push_back({id, std::move(result)});
+  if (!awaited) return;
+  // An answer that is not complete may hold all that it was allowed to.
+  const uint64_t held = result.read_reply ? room_for_results_ : result.reply.size();
+  room_for_results_ -= std::min(room_for_results_, held);
+  results_.push_back({id, std::move(result)});
 }
 
 // CONS-011: progress is part of the batch whose data it describes.
@@ -207,6 +227,11 @@ void EtcdServer::FinishApply(absl::Duration now) {
     compactions_->Kick();
   }
   if (auth_->revision() != told_auth_revision_) TellAuthChanged();
+  const uint64_t written = BatchBytes();
+  // An emptied batch keeps its memory.
+  if (written > 2 * memory_.apply_bytes_max) batch_ = backend_->NewBatch();
+  bytes_unseen_by_guard_ += written;
+  if (bytes_unseen_by_guard_ > memory_.index_bytes_max / kIndexPartUnseenMax) MeasureIndex();
   MaybeSnapshot();
 }
 

@@ -32,6 +32,7 @@ void EtcdServer::BeginLongChange(const raft::Entry& entry) {
   store_->BeginBatch(batch_.get());
   ETCDD_FAILPOINT(afterStartDBTxn);
   results_.clear();
+  room_for_results_ = RoomForResults();
   long_change_ = std::make_shared<LongChange>();
   LongChange& change = *long_change_;
   change.entry = entry;
@@ -40,8 +41,7 @@ void EtcdServer::BeginLongChange(const raft::Entry& entry) {
     const auto request = apply::ParseInternalRequest(change.entry.data.view());
     change.request_id = request->id;
     change.awaited = waiter_.Contains(request->id);
-    change.result =
-        applier_->Apply(*request, {change.entry.index, change.entry.term, change.awaited}, *batch_);
+    change.result = applier_->Apply(*request, PositionOf(change.entry, change.awaited), *batch_);
   });
   ContinueLongChange();
 }

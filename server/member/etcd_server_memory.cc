@@ -11,6 +11,9 @@
 namespace etcdd::server {
 namespace {
 
+// Of a watch's keys. While authentication is on there is one more, to check its permission again.
+constexpr uint64_t kWatchKeyCopies = 2;
+
 // Without the keys, which are part of the records as well as of the index.
 uint64_t ValueBytes(const mvcc::StoreStats& store) {
   const uint64_t resident = store.keys - std::min(store.keys, store.evicted_values);
@@ -33,16 +36,39 @@ void EtcdServer::SetMemory(const MemoryBudget& memory) {
   if (!stopped_) WatchIndex();
 }
 
-bool EtcdServer::HasRoomForEvents() const {
-  if (parts_.clients == nullptr) return true;
+uint64_t EtcdServer::RoomForUnread() const {
   const uint64_t most =
       std::min(memory_.reply_bytes_max, kUnreadEventShares * memory_.replies_bytes_max);
-  return parts_.clients->unread() < static_cast<int64_t>(most);
+  const int64_t unread = parts_.clients == nullptr ? 0 : parts_.clients->unread();
+  return most - std::min(most, static_cast<uint64_t>(std::max<int64_t>(unread, 0)));
+}
+
+// Late replies that wait at the gate hold what they have read so far, and it is not counted.
+uint64_t EtcdServer::RoomForResults() const {
+  return read_gate_->waiting() > 0 ? 0 : RoomForUnread();
+}
+
+uint64_t EtcdServer::WatchBytes() const {
+  const uint64_t bytes = watch_hub_->stats().watcher_bytes;
+  return auth_->enabled() ? bytes + bytes / kWatchKeyCopies : bytes;
+}
+
+// Watches with long keys arrive faster than the guard is updated.
+absl::Status EtcdServer::CheckRoomForWatch(size_t key_bytes) const {
+  return index_guard_.CheckWatch(WatchBytes() + (kWatchKeyCopies + 1) * key_bytes);
+}
+
+void EtcdServer::MeasureIndex() {
+  const mvcc::StoreStats store = store_->stats();
+  index_guard_.Settle([this](uint64_t id) { return waiter_.Contains(id); });
+  index_guard_.Update(store, *lessor_, watch_hub_->stats().watchers, WatchBytes());
+  bytes_unseen_by_guard_ = 0;
+  bytes_beside_index_ = index_guard_.bytes() - store.key_bytes;
 }
 
 // A member with less memory than others must not be sent what it cannot hold.
 void EtcdServer::WatchIndex() {
-  index_guard_.Update(store_->stats(), lessor_->size(), watch_hub_->stats().watchers);
+  MeasureIndex();
   read_gate_->TakeAway(index_guard_.bytes_over());
   if (index_guard_.state() == IndexGuard::State::kFull) RaiseNoSpace([] {});
   if (parts_.clients != nullptr) {
@@ -60,6 +86,8 @@ std::vector<EtcdServer::MemoryPart> EtcdServer::MemoryParts() const {
   };
   return {{"values", ValueBytes(store), most.values_bytes_max},
           {"index", store.key_bytes, most.index_bytes_max},
+          {"leases", lessor_->bytes(), most.index_bytes_max},
+          {"watches", WatchBytes(), most.index_bytes_max},
           {"storage", backend_->MemoryBytes(), StorageBytesMax(most)},
           {"raft_entries", raft_->MemoryBytes(), most.raft_entries_bytes_max},
           {"requests", unsign(clients.arriving_bytes + clients.unanswered_bytes),

@@ -125,7 +125,7 @@ void EtcdServer::Withdraw(ProposalId id) {
 ProposalId EtcdServer::ProposeWithinQuota(RequestKind kind, std::string_view body, int64_t cost,
                                           Done done, const auth::AuthInfo& who) {
   if (kind == RequestKind::kLeaseGrant) {
-    if (absl::Status room = index_guard_.CheckLeaseOrWatch(); !room.ok()) {
+    if (absl::Status room = index_guard_.CheckLease(); !room.ok()) {
       done(std::move(room), {});
       return 0;
     }

@@ -1,6 +1,7 @@
 #include "server/member/index_guard.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -16,27 +17,37 @@ constexpr uint64_t kRefusing = 58;
 constexpr uint64_t kFull = 63;
 constexpr uint64_t kWhole = 64;
 
-// Measured, with the batch for the backend, what the backend makes of it, and the history.
-constexpr uint64_t kBytesPerDeletion = 300;
-
-// Measured, without the keys of a lease.
-constexpr uint64_t kBytesPerLease = 256;
-constexpr uint64_t kBytesPerWatch = 320;
+// A key in the index and in its lease, beside the two copies of its bytes.
+constexpr uint64_t kBytesPerAttachedKey = 128;
 
 using Operations = google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>;
 
-bool MakesKey(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store);
+// Whether the put makes a key, or attaches one to another lease.
+bool Grows(std::string_view key, int64_t lease, const mvcc::Store& store) {
+  if (!store.HasKey(key)) return true;
+  if (lease == 0) return false;
+  const auto found = store.NewReadTxn().Lookup(key, /*want_value=*/false);
+  return !found.ok() || found->state.lease != lease;
+}
 
-bool MakesKey(const Operations& operations, const mvcc::Store& store) {
-  for (const etcdserverpb::RequestOp& each : operations) {
-    if (each.has_request_put() && !store.HasKey(each.request_put().key())) return true;
-    if (each.has_request_txn() && MakesKey(each.request_txn(), store)) return true;
+bool Grows(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store) {
+  for (const Operations* operations : {&txn.success(), &txn.failure()}) {
+    for (const etcdserverpb::RequestOp& each : *operations) {
+      const etcdserverpb::PutRequest& put = each.request_put();
+      if (each.has_request_put() && Grows(put.key(), put.lease(), store)) return true;
+      if (each.has_request_txn() && Grows(each.request_txn(), store)) return true;
+    }
   }
   return false;
 }
 
-bool MakesKey(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store) {
-  return MakesKey(txn.success(), store) || MakesKey(txn.failure(), store);
+Deletion LargestLease(const lease::Lessor& lessor) {
+  Deletion largest;
+  for (const lease::LeaseSize& size : lessor.LargeLeases()) {
+    const Deletion deletion{size.keys, size.key_bytes};
+    if (deletion.bytes() > largest.bytes()) largest = deletion;
+  }
+  return largest;
 }
 
 }  // namespace
@@ -57,11 +68,14 @@ IndexGuard::State IndexGuard::StateAt(uint64_t bytes) const {
   return bytes >= kFilling * step ? State::kFilling : State::kRoom;
 }
 
-void IndexGuard::Update(const mvcc::StoreStats& stats, uint64_t leases, uint64_t watches) {
-  bytes_ = stats.key_bytes + leases * kBytesPerLease + watches * kBytesPerWatch;
+void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor,
+                        uint64_t watches, uint64_t watch_bytes) {
+  largest_lease_ = LargestLease(lessor);
+  bytes_ = stats.key_bytes + lessor.bytes() + largest_lease_.bytes() + watch_bytes;
   keys_ = stats.index_keys;
-  leases_ = leases;
+  leases_ = lessor.size();
   watches_ = watches;
+  watch_bytes_ = watch_bytes;
   State now = StateAt(bytes_);
   if (now < state_) now = std::min(state_, StateAt(bytes_ + bytes_max_ / kWhole));
   const State before = std::exchange(state_, now);
@@ -83,42 +97,86 @@ void IndexGuard::Update(const mvcc::StoreStats& stats, uint64_t leases, uint64_t
                {"leases", leases_},
                {"watches", watches_},
                {"index-bytes", bytes_},
-               {"index-bytes-max", bytes_max_}});
+               {"index-bytes-max", bytes_max_},
+               {"largest-lease-keys", largest_lease_.keys}});
   }
 }
 
-absl::Status IndexGuard::CheckRoom() const {
-  if (state_ < State::kRefusing) return absl::OkStatus();
-  return absl::ResourceExhaustedError(absl::StrCat(
-      "etcdserver: no memory for new keys: ", keys_, " keys, ", leases_, " leases and ", watches_,
-      " watches take ", bytes_, " of ", bytes_max_,
-      " bytes on this member; compact, delete keys in portions, or give the member more memory"));
+uint64_t IndexGuard::AttachedBytes(std::string_view key, int64_t lease) {
+  if (lease == 0) return 0;
+  return kBytesPerAttachedKey + 2 * key.size() + Deletion{1, key.size()}.bytes();
 }
 
-absl::Status IndexGuard::CheckLeaseOrWatch() const {
-  if (state_ < State::kRefusing) return absl::OkStatus();
+uint64_t IndexGuard::AttachedBytes(const etcdserverpb::TxnRequest& txn) {
+  uint64_t bytes = 0;
+  for (const Operations* operations : {&txn.success(), &txn.failure()}) {
+    for (const etcdserverpb::RequestOp& each : *operations) {
+      bytes += each.has_request_txn()
+                   ? AttachedBytes(each.request_txn())
+                   : AttachedBytes(each.request_put().key(), each.request_put().lease());
+    }
+  }
+  return bytes;
+}
+
+// Proposals are applied in about their order, so the last one speaks for those before it.
+void IndexGuard::Settle(absl::FunctionRef<bool(uint64_t proposal)> waits) {
+  if (waits(older_.last)) return;
+  older_ = std::exchange(newer_, {});
+  if (!waits(older_.last)) older_ = {};
+}
+
+uint64_t IndexGuard::BytesWith(uint64_t attached) const {
+  return attached == 0 ? bytes_ : bytes_ + older_.bytes + newer_.bytes + attached;
+}
+
+bool IndexGuard::HasRoom(uint64_t attached) const {
+  if (state_ >= State::kRefusing) return false;
+  return attached == 0 || StateAt(BytesWith(attached)) < State::kRefusing;
+}
+
+absl::Status IndexGuard::NoRoom(uint64_t attached) const {
+  std::string text = absl::StrCat("etcdserver: no memory for new keys: ", keys_, " keys, ", leases_,
+                                  " leases and ", watches_, " watches take ", bytes_, " of ",
+                                  bytes_max_, " bytes on this member");
+  if (largest_lease_.keys > 0) {
+    absl::StrAppend(&text, "; ", largest_lease_.bytes(), " of them are kept to delete the ",
+                    largest_lease_.keys, " keys of the largest lease");
+  }
+  if (state_ < State::kRefusing) {
+    absl::StrAppend(&text, "; keys on their way to leases need ", BytesWith(attached) - bytes_,
+                    " more");
+  }
+  return absl::ResourceExhaustedError(
+      absl::StrCat(text, "; compact, delete keys in portions, or give the member more memory"));
+}
+
+absl::Status IndexGuard::CheckWatch(uint64_t watch_bytes) const {
+  const State with_it = StateAt(bytes_ - watch_bytes_ + watch_bytes);
+  if (std::max(state_, with_it) < State::kRefusing) return absl::OkStatus();
   return absl::ResourceExhaustedError(
       "etcdserver: no memory for new leases and watches on this member; its log has the numbers");
 }
 
-absl::Status IndexGuard::CheckPut(std::string_view key, const mvcc::Store& store) const {
-  if (state_ < State::kRefusing || store.HasKey(key)) return absl::OkStatus();
-  return CheckRoom();
+absl::Status IndexGuard::CheckPut(std::string_view key, int64_t lease,
+                                  const mvcc::Store& store) const {
+  const uint64_t attached = AttachedBytes(key, lease);
+  return HasRoom(attached) || !Grows(key, lease, store) ? absl::OkStatus() : NoRoom(attached);
 }
 
 absl::Status IndexGuard::CheckTxn(const etcdserverpb::TxnRequest& txn,
                                   const mvcc::Store& store) const {
-  if (state_ < State::kRefusing || !MakesKey(txn, store)) return absl::OkStatus();
-  return CheckRoom();
+  const uint64_t attached = AttachedBytes(txn);
+  return HasRoom(attached) || !Grows(txn, store) ? absl::OkStatus() : NoRoom(attached);
 }
 
-absl::Status IndexGuard::CheckDeletion(int64_t keys, uint64_t bytes_free) {
-  const uint64_t possible = bytes_free / kBytesPerDeletion;
-  if (static_cast<uint64_t>(keys) <= possible) return absl::OkStatus();
+absl::Status IndexGuard::CheckDeletion(const Deletion& deletion, uint64_t bytes_free) {
+  if (deletion.bytes() <= bytes_free) return absl::OkStatus();
+  const uint64_t possible = bytes_free / (deletion.bytes() / deletion.keys);
   return absl::ResourceExhaustedError(
-      absl::StrCat("etcdserver: no memory to delete ", keys, " keys at once: this member has ",
-                   bytes_free, " bytes left, enough for about ", possible,
-                   "; delete fewer at a time and compact in between"));
+      absl::StrCat("etcdserver: no memory to delete ", deletion.keys,
+                   " keys at once: this member has ", bytes_free, " bytes left, enough for about ",
+                   possible, "; delete fewer at a time and compact in between"));
 }
 
 }  // namespace etcdd::server

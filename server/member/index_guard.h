@@ -5,6 +5,9 @@
 // member raises the NOSPACE alarm, which keeps other members from writing what this one cannot
 // hold.
 //
+// A lease that expires deletes all its keys at once, and that cannot be refused. So the memory for
+// deleting the largest lease counts as taken. One is enough: deletions are applied in turn.
+//
 // Decided where requests are proposed, never where they are applied: there all members must do the
 // same.
 //
@@ -14,9 +17,12 @@
 #include <cstdint>
 #include <string_view>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "mvcc/index_load.h"
 #include "mvcc/store.h"
+#include "server/lease/lessor.h"
+#include "server/member/write_costs.h"
 #include "server/memory/memory_budget.h"
 
 namespace etcdserverpb {
@@ -41,7 +47,16 @@ class IndexGuard {
   explicit IndexGuard(uint64_t bytes_max) : bytes_max_(bytes_max) {}
 
   // What there is now. Logs what has changed.
-  void Update(const mvcc::StoreStats& stats, uint64_t leases, uint64_t watches);
+  void Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor, uint64_t watches,
+              uint64_t watch_bytes);
+
+  // What keys take once a put, or the puts of a Txn, have attached them to a lease.
+  static uint64_t AttachedBytes(std::string_view key, int64_t lease);
+  static uint64_t AttachedBytes(const etcdserverpb::TxnRequest& txn);
+  // That is many times their request. So it counts from the proposal on, until Settle finds that
+  // the proposal waits no longer.
+  void Expect(uint64_t proposal, uint64_t bytes) { newer_ = {proposal, newer_.bytes + bytes}; }
+  void Settle(absl::FunctionRef<bool(uint64_t proposal)> waits);
 
   State state() const { return state_; }
   uint64_t bytes() const { return bytes_; }
@@ -52,20 +67,30 @@ class IndexGuard {
   // How much more there is than may be.
   uint64_t bytes_over() const { return bytes_ - std::min(bytes_, bytes_max_); }
 
-  // OK unless there is no room for another lease or watch. Says nothing of what the member holds:
-  // any client may ask for these.
-  absl::Status CheckLeaseOrWatch() const;
-  // OK unless the put would make a key and there is no room for it.
-  absl::Status CheckPut(std::string_view key, const mvcc::Store& store) const;
+  // OK unless there is no room for another lease. Says nothing of what the member holds: any client
+  // may ask for one.
+  absl::Status CheckLease() const { return CheckWatch(watch_bytes_); }
+  // The same for a watch, with which all watches would take `watch_bytes`.
+  absl::Status CheckWatch(uint64_t watch_bytes) const;
+  // OK unless the put would make a key, or attach one to `lease`, and there is no room for that.
+  absl::Status CheckPut(std::string_view key, int64_t lease, const mvcc::Store& store) const;
   // The same for all puts of a Txn, whichever branch it will take.
   absl::Status CheckTxn(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store) const;
 
-  // Refuses a deletion of so many keys that would take more than `bytes_free`: they are history
-  // until a compaction, and all go in one batch.
-  static absl::Status CheckDeletion(int64_t keys, uint64_t bytes_free);
+  // Refuses a deletion that would take more than `bytes_free`: its keys are history until a
+  // compaction, and all go in one batch.
+  static absl::Status CheckDeletion(const Deletion& deletion, uint64_t bytes_free);
 
  private:
-  absl::Status CheckRoom() const;
+  // Proposals up to `last`, and what they attach.
+  struct Expected {
+    uint64_t last = 0;
+    uint64_t bytes = 0;
+  };
+
+  uint64_t BytesWith(uint64_t attached) const;
+  bool HasRoom(uint64_t attached) const;
+  absl::Status NoRoom(uint64_t attached) const;
   State StateAt(uint64_t bytes) const;
 
   uint64_t bytes_max_;
@@ -74,6 +99,10 @@ class IndexGuard {
   uint64_t keys_ = 0;
   uint64_t leases_ = 0;
   uint64_t watches_ = 0;
+  uint64_t watch_bytes_ = 0;
+  Deletion largest_lease_;
+  Expected older_;
+  Expected newer_;
 };
 
 }  // namespace etcdd::server

@@ -12,6 +12,36 @@ namespace {
 constexpr int kHttpOk = 200;
 constexpr int kHttpNotFound = 404;
 
+// Fields of a LeaseTimeToLiveResponse.
+constexpr uint32_t kIdField = 2;
+constexpr uint32_t kTtlField = 3;
+constexpr uint32_t kGrantedTtlField = 4;
+constexpr uint32_t kKeysField = 5;
+// The one field of a LeaseInternalResponse.
+constexpr uint32_t kResponseField = 1;
+// All that comes before the keys.
+constexpr size_t kFrontBytesMax = 128;
+
+// A varint, or a run of bytes. Messages about leases have no other fields.
+struct Field {
+  uint64_t tag = 0;
+  uint64_t number = 0;
+  std::string_view bytes;
+};
+
+// Takes a field off the front of `rest`; nullopt at the end, or when it is malformed.
+std::optional<Field> TakeField(std::string_view* rest) {
+  const std::optional<uint64_t> tag = base::TakeVarint(rest);
+  const std::optional<uint64_t> number = tag ? base::TakeVarint(rest) : std::nullopt;
+  if (!number) return std::nullopt;
+  const uint64_t wire_type = *tag & 7;
+  if (wire_type == base::VarintTag(0)) return Field{*tag, *number, {}};
+  if (wire_type != base::BytesTag(0) || *number > rest->size()) return std::nullopt;
+  const Field field{*tag, 0, rest->substr(0, *number)};
+  rest->remove_prefix(*number);
+  return field;
+}
+
 PeerRequest Question(const char* path, std::string body) {
   return {"POST", path, "application/protobuf", std::move(body), {}};
 }
@@ -22,11 +52,34 @@ bool IsLeaseAnswer(const PeerReply& reply) {
   return reply.status == kHttpOk || reply.status == kHttpNotFound;
 }
 
-void AppendLeaseInfo(int64_t id, const LeaseInfo& info, std::string* out) {
-  base::AppendVarintField(2, static_cast<uint64_t>(id), out);
-  base::AppendVarintField(3, static_cast<uint64_t>(info.ttl_seconds), out);
-  base::AppendVarintField(4, static_cast<uint64_t>(info.granted_ttl_seconds), out);
-  for (const std::string& key : info.keys) base::AppendBytesField(5, key, out);
+// A key has a tag and its length before it; a longer length takes a byte more for each seven bits.
+uint64_t LeaseInfo::BytesOf(uint64_t keys, uint64_t key_bytes) {
+  return 2 * keys + key_bytes + key_bytes / 128;
+}
+
+void LeaseInfo::Reserve(uint64_t bytes) { key_fields.reserve(bytes + kFrontBytesMax); }
+
+void LeaseInfo::AddKey(std::string_view key) {
+  base::AppendBytesField(kKeysField, key, &key_fields);
+}
+
+absl::Status LeaseInfo::ForEachKey(
+    absl::FunctionRef<absl::Status(std::string_view key)> visit) const {
+  std::string_view rest = key_fields;
+  while (const std::optional<Field> field = TakeField(&rest)) {
+    if (absl::Status status = visit(field->bytes); !status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+std::string LeaseInfoResponse(std::string header, int64_t id, LeaseInfo info) {
+  std::string front = std::move(header);
+  base::AppendVarintField(kIdField, static_cast<uint64_t>(id), &front);
+  base::AppendVarintField(kTtlField, static_cast<uint64_t>(info.ttl_seconds), &front);
+  base::AppendVarintField(kGrantedTtlField, static_cast<uint64_t>(info.granted_ttl_seconds),
+                          &front);
+  info.key_fields.insert(0, front);
+  return std::move(info.key_fields);
 }
 
 PeerRequest RenewalRequest(int64_t id) {
@@ -68,19 +121,32 @@ std::optional<LeaseInfoQuestion> ParseLeaseInfoRequest(const std::string& body) 
   return LeaseInfoQuestion{asked.id(), asked.keys()};
 }
 
-std::string LeaseInfoReplyBody(std::string header, int64_t id, const LeaseInfo& info) {
-  std::string response = std::move(header);
-  AppendLeaseInfo(id, info, &response);
-  std::string body;
-  base::AppendBytesField(1, response, &body);
+std::string LeaseInfoReplyBody(std::string header, int64_t id, LeaseInfo info) {
+  std::string body = LeaseInfoResponse(std::move(header), id, std::move(info));
+  std::string front;
+  base::AppendVarint(base::BytesTag(kResponseField), &front);
+  base::AppendVarint(body.size(), &front);
+  body.insert(0, front);
   return body;
 }
 
+// The generated parser would make a string of each key.
 LeaseInfo ParseLeaseInfoReply(const PeerReply& reply) {
-  leasepb::LeaseInternalResponse response;
-  if (reply.status != kHttpOk || !response.ParseFromString(reply.body)) return {};
-  const auto& lease = response.leasetimetoliveresponse();
-  return {lease.ttl(), lease.grantedttl(), {lease.keys().begin(), lease.keys().end()}};
+  if (reply.status != kHttpOk) return {};
+  std::string_view rest = reply.body;
+  const std::optional<Field> response = TakeField(&rest);
+  if (!response || response->tag != base::BytesTag(kResponseField)) return {};
+  LeaseInfo info{0, 0, {}};
+  info.Reserve(response->bytes.size());
+  for (rest = response->bytes; !rest.empty();) {
+    const std::optional<Field> field = TakeField(&rest);
+    if (!field) return {};
+    const auto number = static_cast<int64_t>(field->number);
+    if (field->tag == base::VarintTag(kTtlField)) info.ttl_seconds = number;
+    if (field->tag == base::VarintTag(kGrantedTtlField)) info.granted_ttl_seconds = number;
+    if (field->tag == base::BytesTag(kKeysField)) info.AddKey(field->bytes);
+  }
+  return info;
 }
 
 }  // namespace etcdd::server

@@ -9,8 +9,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
 #include "server/membership/peer_client.h"
 
 namespace etcdd::server {
@@ -19,11 +20,20 @@ namespace etcdd::server {
 struct LeaseInfo {
   int64_t ttl_seconds = -1;  // remaining; -1: no such lease
   int64_t granted_ttl_seconds = 0;
-  std::vector<std::string> keys;
+  std::string key_fields;  // as they are in the reply: a lease may have very many keys
+
+  // About what `key_fields` takes for so many keys of this length together.
+  static uint64_t BytesOf(uint64_t keys, uint64_t key_bytes);
+  // Makes room for so many bytes of keys, and for the rest of a reply.
+  void Reserve(uint64_t bytes);
+  void AddKey(std::string_view key);
+  // Stops at the first error and returns it.
+  absl::Status ForEachKey(absl::FunctionRef<absl::Status(std::string_view key)> visit) const;
 };
 
-// Appends the fields of a LeaseTimeToLiveResponse that follow its header.
-void AppendLeaseInfo(int64_t id, const LeaseInfo& info, std::string* out);
+// A LeaseTimeToLiveResponse, made in the memory of `info`. `header`: its encoded header field
+// (EtcdServer::AppendHeader).
+std::string LeaseInfoResponse(std::string header, int64_t id, LeaseInfo info);
 
 // Whether the leader has answered: with the lease, or that it is gone.
 bool IsLeaseAnswer(const PeerReply& reply);
@@ -47,8 +57,7 @@ struct LeaseInfoQuestion {
 PeerRequest LeaseInfoRequest(const LeaseInfoQuestion& question);
 // nullopt: it is no such request.
 std::optional<LeaseInfoQuestion> ParseLeaseInfoRequest(const std::string& body);
-// `header`: the encoded header field of the answer (EtcdServer::AppendHeader).
-std::string LeaseInfoReplyBody(std::string header, int64_t id, const LeaseInfo& info);
+std::string LeaseInfoReplyBody(std::string header, int64_t id, LeaseInfo info);
 LeaseInfo ParseLeaseInfoReply(const PeerReply& reply);
 
 }  // namespace etcdd::server

@@ -21,7 +21,25 @@ using base::ErrorId;
 // A leader that could not answer is asked again this often (LEASE-008).
 constexpr absl::Duration kForwardRetryInterval = absl::Milliseconds(50);
 
+// A lease in the reply of LeaseLeases, at most.
+constexpr uint64_t kListedLeaseBytes = 13;
+
 absl::Status NotPrimary() { return absl::UnknownError("not a primary lessor"); }
+
+uint64_t KeyFieldsBytes(const lease::Lessor& lessor, int64_t id) {
+  const lease::LeaseSize size = lessor.SizeOf(id);
+  return LeaseInfo::BytesOf(size.keys, size.key_bytes);
+}
+
+LeaseInfo InfoOf(const lease::Lessor& lessor, int64_t id, bool with_keys) {
+  const lease::TimeToLive ttl = lessor.GetTimeToLive(id);
+  LeaseInfo info{ttl.ttl_seconds, ttl.granted_ttl_seconds, {}};
+  const auto* keys = with_keys ? lessor.AttachedKeys(id) : nullptr;
+  if (keys == nullptr) return info;
+  info.Reserve(KeyFieldsBytes(lessor, id));
+  for (const std::string& key : *keys) info.AddKey(key);
+  return info;
+}
 
 }  // namespace
 
@@ -42,6 +60,30 @@ ProposalId Leases::Revoke(int64_t id, Done done, const auth::AuthInfo& who) {
   base::AppendVarintField(1, static_cast<uint64_t>(id), &body);
   return parts_.member->Propose(RequestKind::kLeaseRevoke, body, std::move(done), Proposer::kAnyone,
                                 who);
+}
+
+// --- Long replies --------------------------------------------------------------------------------
+
+void Leases::WhenListFits(absl::AnyInvocable<void(absl::Status)> list) {
+  const uint64_t bytes = parts_.lessor->size() * kListedLeaseBytes;
+  if (bytes <= kFreeReadBytes) return list(absl::OkStatus());
+  parts_.gate->Ask(bytes, [list = std::move(list)](absl::StatusOr<ReadGate::Pass> pass) mutable {
+    list(pass.status());
+  });
+}
+
+// A follower goes by its own copy of the lease.
+void Leases::WhenInfoFits(int64_t id, bool with_keys, InfoDone done,
+                          absl::AnyInvocable<void(InfoDone)> ask) {
+  const uint64_t bytes = with_keys ? KeyFieldsBytes(*parts_.lessor, id) : 0;
+  if (bytes <= kFreeReadBytes) return ask(std::move(done));
+  parts_.gate->Ask(bytes, [done = std::move(done),
+                           ask = std::move(ask)](absl::StatusOr<ReadGate::Pass> pass) mutable {
+    if (!pass.ok()) return done(pass.status());
+    ask([done = std::move(done), pass = *std::move(pass)](absl::StatusOr<LeaseInfo> info) mutable {
+      done(std::move(info));
+    });
+  });
 }
 
 // --- The leader's part ---------------------------------------------------------------------------
@@ -111,9 +153,15 @@ void Leases::RenewAsLeader(int64_t id, RenewDone done) {
   }
 }
 
+void Leases::TimeToLiveHere(int64_t id, bool with_keys, InfoDone done) {
+  WhenInfoFits(id, with_keys, std::move(done), [this, id, with_keys](InfoDone then) {
+    InfoAsLeader(id, with_keys, std::move(then));
+  });
+}
+
 // A new leader does not know yet how far the others have committed: only once its leadership is
 // confirmed has it all leases that were granted before.
-void Leases::TimeToLiveHere(int64_t id, bool with_keys, InfoDone done) {
+void Leases::InfoAsLeader(int64_t id, bool with_keys, InfoDone done) {
   EnsureLeadership([this, id, with_keys, done = std::move(done)](bool leads) mutable {
     if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped));
     if (!leads) return done(NotPrimary());
@@ -121,11 +169,7 @@ void Leases::TimeToLiveHere(int64_t id, bool with_keys, InfoDone done) {
         [this, id, with_keys, done = std::move(done)](absl::Status status) mutable {
           if (!status.ok()) return done(std::move(status));
           if (!parts_.lessor->primary()) return done(NotPrimary());
-          const lease::TimeToLive ttl = parts_.lessor->GetTimeToLive(id);
-          LeaseInfo info{ttl.ttl_seconds, ttl.granted_ttl_seconds, {}};
-          auto keys = parts_.lessor->Keys(id);
-          if (with_keys && keys.ok()) info.keys = *std::move(keys);
-          done(std::move(info));
+          done(InfoOf(*parts_.lessor, id, with_keys));
         });
   });
 }
@@ -202,13 +246,19 @@ void Leases::Renew(int64_t id, RenewDone done) {
 }
 
 void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done) {
+  WhenInfoFits(id, with_keys, std::move(done), [this, id, with_keys](InfoDone then) {
+    AskForInfo(id, with_keys, std::move(then));
+  });
+}
+
+void Leases::AskForInfo(int64_t id, bool with_keys, InfoDone done) {
   if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped));
   auto shared = std::make_shared<InfoDone>(std::move(done));
   Forward(
       LeaseInfoRequest({id, with_keys}), parts_.clock->Monotonic() + options_.request_timeout,
       [this, id, with_keys, shared](Refused refused) {
         ETCDD_FAILPOINT(beforeLookupWhenLeaseTimeToLive);
-        TimeToLiveHere(
+        InfoAsLeader(
             id, with_keys,
             [this, shared, refused = std::move(refused)](absl::StatusOr<LeaseInfo> info) mutable {
               if (!info.ok() && !parts_.member->stopped()) return refused();

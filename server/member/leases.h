@@ -21,6 +21,7 @@
 #include "server/lease/lessor.h"
 #include "server/member/lease_exchange.h"
 #include "server/member/member_core.h"
+#include "server/member/read_gate.h"
 #include "server/metrics/server_metrics.h"
 
 namespace etcdd::server {
@@ -36,6 +37,7 @@ class Leases {
     lease::Lessor* lessor = nullptr;
     auth::AuthStore* auth = nullptr;
     MemberCore* member = nullptr;
+    ReadGate* gate = nullptr;
   };
   struct Options {
     uint64_t member_id = 0;
@@ -56,11 +58,14 @@ class Leases {
   ProposalId Grant(int64_t id, int64_t ttl_seconds, Done done);
   ProposalId Revoke(int64_t id, Done done, const auth::AuthInfo& who = auth::kNobody);
   std::vector<int64_t> List() const { return parts_.lessor->List(); }
+  // Runs `list` once there is memory for a reply with all leases; with an error if there never is.
+  void WhenListFits(absl::AnyInvocable<void(absl::Status)> list);
 
   // `done(status, ttl)`: ttl 0 = the lease is gone (LEASE-007).
   using RenewDone = absl::AnyInvocable<void(absl::Status, int64_t ttl_seconds)>;
   void Renew(int64_t id, RenewDone done);
   using InfoDone = absl::AnyInvocable<void(absl::StatusOr<LeaseInfo>)>;
+  // With many keys it waits for memory, as a long read does (read_gate.h).
   void TimeToLive(int64_t id, bool with_keys, InfoDone done);
   // The same two for another member that asks this one as the leader: not passed on.
   void RenewHere(int64_t id, RenewDone done);
@@ -72,6 +77,11 @@ class Leases {
  private:
   void EnsureLeadership(absl::AnyInvocable<void(bool leads)> done);
   void RenewAsLeader(int64_t id, RenewDone done);
+  // Calls `ask(done)` once there is memory for the answer, or `done` with the refusal.
+  void WhenInfoFits(int64_t id, bool with_keys, InfoDone done,
+                    absl::AnyInvocable<void(InfoDone)> ask);
+  void AskForInfo(int64_t id, bool with_keys, InfoDone done);
+  void InfoAsLeader(int64_t id, bool with_keys, InfoDone done);
   void RevokeExpired();
   void RevokeAsRoot(int64_t id);
   // Called instead of an answer: this member turned out not to lead.

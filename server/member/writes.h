@@ -16,6 +16,7 @@
 #include "server/member/member_core.h"
 #include "server/member/reads.h"
 #include "server/member/versions.h"
+#include "server/member/write_costs.h"
 #include "server/memory/memory_budget.h"
 
 namespace etcdd::server {
@@ -34,9 +35,11 @@ class Writes {
     MemberCore* member = nullptr;
     std::function<uint64_t()> process_bytes;  // null: not known
   };
-  // A deletion of up to `small_deletion_keys` always fits.
-  Writes(Parts parts, int64_t small_deletion_keys)
-      : parts_(std::move(parts)), small_deletion_keys_(small_deletion_keys) {}
+  struct Options {
+    int64_t small_deletion_keys = 0;  // a deletion of so many keys always fits, if they are short
+    uint64_t value_bytes_max = 0;
+  };
+  Writes(Parts parts, const Options& options) : parts_(std::move(parts)), options_(options) {}
 
   // `body` is the serialized request; it must stay valid until these return. While authentication
   // is on, kNobody is refused.
@@ -48,12 +51,18 @@ class Writes {
                  const auth::AuthInfo& who = auth::kNobody);
 
  private:
-  absl::Status CheckDeletion(int64_t keys) const;
+  // Sets memory aside for the deletion until `*done` has run, or refuses it.
+  absl::Status AdmitDeletion(const Deletion& deletion, Done* done);
+  absl::Status CheckKeptValues(const etcdserverpb::TxnRequest& request, uint64_t body_bytes) const;
+  // Returns `id`.
+  ProposalId Expect(ProposalId id, uint64_t attached_bytes);
+  bool knows_memory() const { return parts_.memory->limit_bytes != 0 && parts_.process_bytes; }
   using MayDo = absl::FunctionRef<absl::Status(const apply::Access&)>;
   absl::Status DenialOr(absl::Status otherwise, const auth::AuthInfo& who, MayDo may) const;
 
   const Parts parts_;
-  const int64_t small_deletion_keys_;
+  const Options options_;
+  uint64_t deleting_bytes_ = 0;  // set aside for deletions that are not answered yet
 };
 
 }  // namespace etcdd::server

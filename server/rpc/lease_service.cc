@@ -5,7 +5,6 @@
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
-#include "server/base/status_macros.h"
 #include "server/rpc/answer.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/services.h"
@@ -37,11 +36,11 @@ void Revoke(EtcdServer* server, std::shared_ptr<Call> call) {
 
 // AUTH-063. The keys are those the leader told; that they may be seen is for this member to say.
 absl::Status MayRead(const EtcdServer& server, const auth::AuthInfo& who,
-                     const std::vector<std::string>& keys) {
-  for (const std::string& key : keys) {
-    ETCDD_RETURN_IF_ERROR(server.auth().CheckPermission(who, auth::Access::kRead, {key, {}}));
-  }
-  return absl::OkStatus();
+                     const server::LeaseInfo& lease) {
+  if (!server.auth().enabled()) return absl::OkStatus();
+  return lease.ForEachKey([&](std::string_view key) {
+    return server.auth().CheckPermission(who, auth::Access::kRead, {key, {}});
+  });
 }
 
 void TimeToLive(EtcdServer* server, std::shared_ptr<Call> call) {
@@ -51,16 +50,16 @@ void TimeToLive(EtcdServer* server, std::shared_ptr<Call> call) {
       request.id(), request.keys(),
       [server, id = request.id(), call = std::move(call)](absl::StatusOr<server::LeaseInfo> lease) {
         if (!lease.ok()) return call->Finish(lease.status(), {});
-        absl::Status may = MayRead(*server, call->who(), lease->keys);
+        absl::Status may = MayRead(*server, call->who(), *lease);
         if (!may.ok()) return call->Finish(std::move(may), {});
-        std::string reply;
-        server->AppendHeader(&reply);
-        server::AppendLeaseInfo(id, *lease, &reply);
-        call->Finish(absl::OkStatus(), std::move(reply));
+        std::string header;
+        server->AppendHeader(&header);
+        call->Finish(absl::OkStatus(),
+                     server::LeaseInfoResponse(std::move(header), id, *std::move(lease)));
       });
 }
 
-void List(EtcdServer* server, std::shared_ptr<Call> call) {
+void AnswerList(EtcdServer* server, Call* call) {
   std::string reply;
   server->AppendHeader(&reply);
   for (int64_t id : server->leases().List()) {
@@ -71,6 +70,13 @@ void List(EtcdServer* server, std::shared_ptr<Call> call) {
     base::AppendBytesField(2, status, &reply);
   }
   call->Finish(absl::OkStatus(), std::move(reply));
+}
+
+void List(EtcdServer* server, std::shared_ptr<Call> call) {
+  server->leases().WhenListFits([server, call = std::move(call)](absl::Status room) {
+    if (!room.ok()) return call->Finish(std::move(room), {});
+    AnswerList(server, call.get());
+  });
 }
 
 // One KeepAlive stream: one answer per request, in order (LEASE-007), though a renewal may have to

@@ -103,7 +103,8 @@ class WatchSession final : public mvcc::WatchSink,
 
   // The watch's id; nullopt when it was refused.
   std::optional<int64_t> Create(etcdserverpb::WatchCreateRequest& request) {
-    if (const absl::Status room = server_->CheckRoomForWatch(); !room.ok()) {
+    const size_t key_bytes = request.key().size() + request.range_end().size();
+    if (const absl::Status room = server_->CheckRoomForWatch(key_bytes); !room.ok()) {
       watches_->RejectCreate(CancelReason(room));
       return std::nullopt;
     }

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <utility>
 
 #include "gtest/gtest.h"
 #include "proto/rpc.pb.h"
@@ -41,11 +43,25 @@ class LeasesTest : public PartTest {
     });
   }
 
+  // 100 kB of them.
+  void AttachKeys() {
+    for (int i = 0; i < 100; ++i) lessor_.Attach(kLease, std::to_string(i).append(1000, 'k'));
+  }
+  // The answer is in info_.
+  void TimeToLive(bool with_keys) {
+    info_ = absl::UnknownError("not answered");
+    leases_.TimeToLive(kLease, with_keys,
+                       [this](absl::StatusOr<LeaseInfo> info) { info_ = std::move(info); });
+  }
+
+  absl::StatusOr<LeaseInfo> info_;
   std::unique_ptr<base::Random> random_ = base::NewSeededRandom(1);
   lease::Lessor lessor_{clock_, {}};
   auth::NoTokens tokens_;
   auth::AuthStore auth_{&tokens_};
-  Leases leases_{{&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_},
+  base::ClientMemory clients_;
+  ReadGate gate_{&strand_, &clients_, {}};
+  Leases leases_{{&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_, &gate_},
                  {kSelf, absl::Milliseconds(100), kTimeout}};
   std::optional<int64_t> ttl_;
 };
@@ -91,6 +107,65 @@ TEST_F(LeasesTest, ASilentLeaderIsATimeoutAndNotALostLease) {
   EXPECT_GT(core_.asked_of_leader.size(), 1U);
   clock_.AdvanceBy(absl::Seconds(2));
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kTimeout)) << answer_;
+}
+
+TEST_F(LeasesTest, KeysThatCannotFitAreRefusedAndTheTimeIsTold) {
+  AttachKeys();
+  gate_.SetLimits({70'000, 70'000});
+  TimeToLive(/*with_keys=*/true);
+  EXPECT_EQ(info_.status().code(), absl::StatusCode::kResourceExhausted);
+  TimeToLive(/*with_keys=*/false);
+  ASSERT_TRUE(info_.ok()) << info_.status();
+  EXPECT_EQ(info_->ttl_seconds, kTtlSeconds);
+  EXPECT_EQ(info_->key_fields, "");
+}
+
+TEST_F(LeasesTest, LongAnswersWaitUntilClientsHaveRead) {
+  AttachKeys();
+  for (int64_t id = 100; id < 10'000; ++id) ASSERT_TRUE(lessor_.Grant(id, 100, *batch_).ok());
+  gate_.SetLimits({200'000, 200'000});
+  clients_.unread_bytes = 300'000;
+  TimeToLive(/*with_keys=*/true);
+  bool listed = false;
+  leases_.WhenListFits([&listed](const absl::Status& room) { listed = room.ok(); });
+  clock_.AdvanceBy(absl::Seconds(1));
+  EXPECT_FALSE(info_.ok() || listed);
+  clients_.unread_bytes = 0;
+  clock_.AdvanceBy(absl::Seconds(1));
+  EXPECT_TRUE(info_.ok() && listed);
+  EXPECT_EQ(gate_.running().reads, 0U);
+}
+
+TEST_F(LeasesTest, AFollowerPassesOnTheLeadersKeys) {
+  AttachKeys();
+  TimeToLive(/*with_keys=*/true);
+  ASSERT_TRUE(info_.ok()) << info_.status();
+  const std::string body = LeaseInfoReplyBody("", kLease, *info_);
+  Follow();
+  core_.leader_says = PeerReply{200, body, ""};
+  TimeToLive(/*with_keys=*/true);
+  ASSERT_TRUE(info_.ok()) << info_.status();
+  etcdserverpb::LeaseTimeToLiveResponse response;
+  ASSERT_TRUE(response.ParseFromString(LeaseInfoResponse("", kLease, *info_)));
+  EXPECT_EQ(response.ttl(), kTtlSeconds);
+  EXPECT_EQ(response.grantedttl(), kTtlSeconds);
+  ASSERT_EQ(response.keys_size(), 100);
+  EXPECT_EQ(response.keys(0), "0" + std::string(1000, 'k'));
+  EXPECT_EQ(ParseLeaseInfoReply({200, body.substr(0, body.size() - 1), ""}).ttl_seconds, -1);
+}
+
+TEST_F(LeasesTest, RevokedLeasesAndTheirKeysLeaveNoMemoryBehind) {
+  const uint64_t before = lessor_.bytes();
+  for (int64_t id = 100; id < 10'000; ++id) {
+    ASSERT_TRUE(lessor_.Grant(id, 1'000'000, *batch_).ok());
+    lessor_.Attach(id, std::string(lease::kLargeLeaseKeyBytes, 'k'));
+    ASSERT_EQ(lessor_.LargeLeases().size(), 1U);
+    if (id % 2 == 0) lessor_.Detach(id, std::string(lease::kLargeLeaseKeyBytes, 'k'));
+    lessor_.Remove(id, *batch_);
+  }
+  EXPECT_LT(lessor_.bytes(), before + 30'000);
+  clock_.AdvanceBy(absl::Seconds(kTtlSeconds + 1));
+  EXPECT_EQ(core_.proposals.size(), 1U) << "the lease that is left expires";
 }
 
 }  // namespace

@@ -38,6 +38,7 @@ class Slot:
         self.state = {}
         self.lease = 0            # the one lease this slot holds, 0: none
         self.count = 0
+        self.value_bytes_min = 0
         self.acknowledged = []    # (revision, events) since the last check
         self.waiting = None
 
@@ -49,7 +50,7 @@ class Slot:
         value = self.prefix + str(self.count).encode()
         if self.rng.random() < 0.01:
             value = value.ljust(BIG_VALUE_BYTES, b".")
-        return value
+        return value.ljust(self.value_bytes_min, b".")
 
     def begin(self, client):
         """Sends the next request; returns its future."""
@@ -247,8 +248,9 @@ def as_sent(events):
             for event in events]
 
 
-def check_round(client, history, slots, serializable=False):
-    """`serializable`: the member is known to be up to date, and an election must not disturb."""
+def check_round(client, history, slots, serializable=False, first_key=b"\0"):
+    """`serializable`: the member is known to be up to date, and an election must not disturb.
+    `first_key`: keys below it belong to no slot."""
     leases = client.leases()
     by_prefix = {slot.prefix: [] for slot in slots}
     for revision, events in history.read_on(client, serializable):
@@ -258,7 +260,7 @@ def check_round(client, history, slots, serializable=False):
     for slot in slots:
         slot.check(by_prefix[slot.prefix], leases)
     live = {kv.key: (kv.value, kv.lease) for kv in
-            client.get(b"\0", range_end=b"\0", serializable=serializable).kvs}
+            client.get(first_key, range_end=b"\0", serializable=serializable).kvs}
     wanted = {key: pair for slot in slots for key, pair in slot.state.items()}
     assert live == wanted, "the keys of now differ from the history's outcome"
 

@@ -139,8 +139,7 @@ absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
     absl::ReaderMutexLock lock(&state_->mu_);
     result.revision = state_->visible_;
     result.compact_revision = state_->visible_compact_;
-    if (rev == 0) rev = state_->visible_;
-    result.hash_revision = rev;
+    result.hash_revision = rev == 0 ? state_->visible_ : rev;
     // Also those below the compact revision.
     for (const HashKvResult& stored : state_->compaction_hashes_) {
       if (stored.hash_revision != rev) continue;
@@ -148,6 +147,7 @@ absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
       result.compact_revision = stored.compact_revision;
       return result;
     }
+    rev = result.hash_revision;
     if (rev > 0 && rev < state_->visible_compact_) {
       return base::ApiError(base::ErrorId::kCompacted);
     }

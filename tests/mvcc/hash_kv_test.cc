@@ -149,6 +149,7 @@ TEST_F(HashKvTest, Maint029CompactionsLeaveTheirHash) {
   Compact(35);
   EXPECT_EQ(Hash(35).hash, before_second.hash);
   EXPECT_EQ(Hash(35).compact_revision, 20);
+  EXPECT_EQ(Hash(0).compact_revision, 35);
   EXPECT_EQ(Hash(20).hash, before.hash);
   EXPECT_EQ(Hash(20).compact_revision, -1);
 }

@@ -11,7 +11,7 @@ etcdd_library(NAME etcdd_mvcc
           tree_index.h store_state.h history_hold.h range_reader.h gathered_pairs.h
           store_txn.h store.h compaction.h hash_kv.h memory_reads.h record_facts.h
           index_records.h index_journal.h index_writer.h index_changes.h index_load.h
-          inventory.h value_prefetch.h
+          inventory.h value_prefetch.h too_long.h
   DEPENDS etcdd_backend etcdd_base absl::status absl::statusor absl::synchronization
           absl::function_ref absl::flat_hash_map absl::strings)
 

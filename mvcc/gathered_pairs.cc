@@ -52,8 +52,11 @@ bool GatheredPairs::Add(std::vector<Pair> pairs) {
     pairs_.push_back(std::move(pair));
   }
   const bool too_many = pairs_.size() > kSparePairs && pairs_.size() - kSparePairs >= limit_;
-  if (too_many || bytes_ > options_.limits.bytes_max) Prune();
-  return bytes_ <= options_.limits.bytes_max;
+  const uint64_t most = options_.limits.bytes_max;
+  if (!too_many && bytes_ <= most) return true;
+  Prune();
+  // With little room beside the best ones, it would pick them out again for each slice.
+  return bytes_ <= (options_.gives_up_early ? most - most / 8 : most);
 }
 
 std::vector<GatheredPairs::SortKey> GatheredPairs::SortKeys() const {

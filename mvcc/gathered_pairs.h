@@ -34,6 +34,9 @@ class GatheredPairs {
   // more memory than the read may.
   bool Add(std::vector<Pair> pairs);
 
+  // Of those that are kept.
+  uint64_t bytes() const { return bytes_; }
+
   // The answer, in its order. Those that are not in memory are stubs. `*more`: others passed the
   // filters as well. Once.
   std::vector<Pair> Take(bool* more);

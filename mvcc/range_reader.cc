@@ -18,11 +18,12 @@ using base::Bytes;
 
 // Above this a count under an open batch walks instead of correcting the tree's answer.
 constexpr size_t kLiveChangesMax = 4096;
-// Records read from the backend together: at first, as their sizes are not known, and at most; and
-// about how many bytes they may be.
-constexpr size_t kMissingAtFirst = 16;
+// Records read from the backend together, at most, and about how many bytes they may be. Their
+// lengths are not known before. So the first is read alone, and their number grows by kStepRecords.
 constexpr size_t kMissingMax = 256;
-constexpr size_t kMissingBytes = 4 << 20;
+constexpr uint64_t kMissingBytes = 4 << 20;
+// They are counted after each step of so many.
+constexpr size_t kStepRecords = 16;
 // Whoever reads more values from the backend passes through, and would push out what others need.
 constexpr size_t kKeptMax = 64;
 // The store's lock is held for so many values at a time while they are taken into memory.
@@ -37,7 +38,7 @@ bool InRange(std::string_view key, std::string_view begin, std::string_view end)
 RangeReader::RangeReader(StoreState* state, std::string_view key, std::string_view range_end,
                          Revision read_at, const HistoryHold* hold)
     : state_(state), hold_(hold), point_(range_end.empty()), key_(key), read_at_(read_at),
-      next_(key), missing_max_(MemoryReads::active() ? 1 : kMissingAtFirst) {
+      next_(key), missing_max_(MemoryReads::active() ? 1 : kMissingMax) {
   end_ = range_end == kToTheEnd ? std::string_view() : range_end;
 }
 
@@ -89,6 +90,7 @@ absl::Status RangeReader::NextSlice(Visit visit, int64_t* count) {
   const bool first = !pinned_;
   ETCDD_RETURN_IF_ERROR(Pin());
   missing_ = 0;
+  together_max_ = SIZE_MAX;
   room_ = state_->resident_bytes_ < state_->resident_bytes_max_;
   const TreeIndex& index = *state_->index_;
   if (point_) {
@@ -157,40 +159,76 @@ Pair RangeReader::MakePair(const KeySlot& slot, const KeyRevision& revision, boo
 }
 
 absl::Status RangeReader::Complete(std::vector<Pair>* pairs, bool stubs_do) {
-  std::vector<Pair*> missing;
-  for (Pair& pair : *pairs) {
-    if (pair.stub ? !stubs_do : pair.record.empty()) missing.push_back(&pair);
+  for (absl::Span<Pair> rest = absl::MakeSpan(*pairs); !rest.empty();) {
+    ETCDD_ASSIGN_OR_RETURN(const size_t complete, CompleteFirst(rest, stubs_do));
+    rest.remove_prefix(complete);
   }
-  if (missing.empty()) {
-    missing_max_ = kMissingMax;
-    return absl::OkStatus();
+  return absl::OkStatus();
+}
+
+absl::StatusOr<size_t> RangeReader::CompleteFirst(absl::Span<Pair> pairs, bool stubs_do,
+                                                  uint64_t bytes_wanted) {
+  while (true) {
+    const uint64_t fitting = std::min(kMissingBytes, bytes_wanted) / record_bytes_;
+    const auto most = std::clamp<uint64_t>(fitting, 1, std::min(together_, together_max_));
+    std::vector<Pair*> missing;
+    size_t count = 0;
+    for (; count < pairs.size(); ++count) {
+      Pair& pair = pairs[count];
+      if (pair.stub ? stubs_do : !pair.record.empty()) continue;
+      if (missing.size() == most) break;
+      missing.push_back(&pair);
+    }
+    if (missing.empty()) {
+      missing_max_ = kMissingMax;
+      return count;
+    }
+    if (MemoryReads::active()) return MemoryReads::Miss();
+    ETCDD_ASSIGN_OR_RETURN(const bool fetched, Fetch(std::move(missing), bytes_wanted));
+    if (fetched) return count;
   }
-  if (MemoryReads::active()) return MemoryReads::Miss();
+}
+
+absl::StatusOr<bool> RangeReader::Fetch(std::vector<Pair*> missing, uint64_t bytes_wanted) {
   // In the order in which they are stored.
   std::sort(missing.begin(), missing.end(),
             [](const Pair* a, const Pair* b) { return a->revision < b->revision; });
   std::vector<std::string> keys;
   keys.reserve(missing.size());
   for (const Pair* pair : missing) keys.push_back(EncodeRevision(pair->revision));
-  std::vector<std::pair<Revision, Bytes>> kept;
+  std::vector<Bytes> records(missing.size());
   absl::Status status;
-  size_t bytes = 0;
-  backend_->GetMany(Bucket::kKey, keys,
-                    [&](size_t place, const absl::StatusOr<std::string_view>& stored) {
-                      Pair& pair = *missing[place];
-                      auto record = CheckStored(stored, pair.revision);
-                      if (!record.ok()) return status.Update(record.status());
-                      pair.record = *std::move(record);
-                      pair.read_now = true;
-                      bytes += pair.record.size();
-                      if (std::exchange(pair.stub, false)) {
-                        kept.emplace_back(pair.revision, pair.record);
-                      }
-                    });
-  if (!status.ok()) return status;
-  missing_max_ = std::clamp<size_t>(kMissingBytes / (bytes / missing.size() + 1), 1, kMissingMax);
-  Keep(kept);
-  return absl::OkStatus();
+  uint64_t bytes = 0;
+  uint64_t longest = 1;
+  const auto too_much = [&] { return bytes > 2 * kMissingBytes && missing.size() > 1; };
+  for (size_t begin = 0; begin < keys.size() && !too_much(); begin += kStepRecords) {
+    backend_->GetMany(Bucket::kKey, absl::MakeConstSpan(keys).subspan(begin, kStepRecords),
+                      [&](size_t place, const absl::StatusOr<std::string_view>& stored) {
+                        if (too_much()) return;
+                        auto record = CheckStored(stored, missing[begin + place]->revision);
+                        if (!record.ok()) return status.Update(record.status());
+                        bytes += record->size();
+                        longest = std::max<uint64_t>(longest, record->size());
+                        records[begin + place] = *std::move(record);
+                      });
+    if (!status.ok()) return status;
+  }
+  if (too_much()) {
+    together_max_ = std::clamp<uint64_t>(kMissingBytes / longest, 1, missing.size() / 2);
+    return false;
+  }
+  record_bytes_ = bytes / missing.size() + 1;
+  together_ = std::min(kMissingMax, together_ * kStepRecords);
+  std::vector<std::pair<Revision, Bytes>> kept;
+  for (size_t i = 0; i < missing.size(); ++i) {
+    Pair& pair = *missing[i];
+    pair.record = std::move(records[i]);
+    pair.read_now = true;
+    if (std::exchange(pair.stub, false)) kept.emplace_back(pair.revision, pair.record);
+  }
+  // A read that is about to be given up must not push other values out.
+  if (bytes <= bytes_wanted) Keep(kept);
+  return true;
 }
 
 absl::StatusOr<Bytes> RangeReader::CheckStored(const absl::StatusOr<std::string_view>& stored,

@@ -57,14 +57,16 @@ class RangeReader {
   // Where the next slice begins: after a stop the pair that was refused.
   const std::string& next_key() const { return next_; }
 
-  // Inside `visit`: the pair's record, as far as memory has it. The slice ends when more would be
-  // missing than is read together.
+  // Inside `visit`: the pair's record, as far as memory has it. The slice ends when many are
+  // missing.
   Pair MakePair(const KeySlot& slot, const KeyRevision& revision, bool current)
       ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
-  // Between slices: reads what is missing. With `stubs_do` a stub is enough.
+  // Between slices: reads what is missing. With `stubs_do` a stub is enough. For a few pairs only.
   absl::Status Complete(std::vector<Pair>* pairs, bool stubs_do);
-  // How many records Complete should read at one time.
-  size_t missing_max() const { return missing_max_; }
+  // The same for the first ones of any number: as many as take a few megabytes, or about
+  // `bytes_wanted` if that is less. Returns how many are complete; at least one, if there is any.
+  absl::StatusOr<size_t> CompleteFirst(absl::Span<Pair> pairs, bool stubs_do,
+                                       uint64_t bytes_wanted = UINT64_MAX);
 
   // What is read from the backend stays in memory only if there is room: so much is read that it
   // says nothing about what will be asked for again.
@@ -79,6 +81,9 @@ class RangeReader {
   // overtook the read; DataLoss when it should be there.
   absl::StatusOr<base::Bytes> CheckStored(const absl::StatusOr<std::string_view>& stored,
                                           Revision revision) const;
+  // False: they are much longer than those before them. Then nothing is kept of them, and fewer are
+  // read together from now on.
+  absl::StatusOr<bool> Fetch(std::vector<Pair*> missing, uint64_t bytes_wanted);
   // Takes what was read into memory, by the rule of KeepNothing.
   void Keep(absl::Span<const std::pair<Revision, base::Bytes>> records);
 
@@ -95,6 +100,9 @@ class RangeReader {
   std::shared_ptr<Backend> backend_;
   size_t missing_ = 0;  // in this slice
   size_t missing_max_;
+  size_t together_ = 1;               // records that the next Fetch may read
+  size_t together_max_ = SIZE_MAX;    // in this slice
+  uint64_t record_bytes_ = 1;         // on average, in the last Fetch
   bool keep_ = true;
   size_t kept_ = 0;    // records for which Keep was asked
   bool room_ = false;  // for more values in memory, when the last slice began

@@ -9,6 +9,7 @@
 #include "mvcc/memory_reads.h"
 #include "mvcc/range_reader.h"
 #include "mvcc/record.h"
+#include "mvcc/too_long.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/reply_pieces.h"
@@ -25,6 +26,12 @@ constexpr uint64_t kReserveRecordsMax = 64 << 10;
 constexpr size_t kTextBytesBeyond = 2 * base::Reply::kSharedBytesMin;
 // Tag and length before a pair.
 constexpr size_t kPairHeadBytes = 6;
+// So many pairs tell how long the others are.
+constexpr uint64_t kSamplePairs = 16;
+// Where the keys are not counted, a limit up to this is taken for their number.
+constexpr uint64_t kLikelyLimitMax = 10'000;
+// Without either, an answer is taken for so many times as long as its beginning.
+constexpr uint64_t kUnknownGrowth = 4;
 
 // One Range request being answered.
 class RangeRun {
@@ -53,6 +60,7 @@ class RangeRun {
       status = Gather();
     }
     if (!status.ok()) return status;
+    if (!o_.range_end.empty() && bytes() > o_.limits.bytes_max) return TooLong(bytes());
     if (!o_.skip_count && result_.count < 0) {
       result_.count = walked_;
       ETCDD_RETURN_IF_ERROR(CountRest());
@@ -70,10 +78,28 @@ class RangeRun {
     if (cancelled != nullptr && cancelled->load(std::memory_order_relaxed)) {
       return absl::CancelledError("context canceled");
     }
-    return bytes() < o_.limits.bytes_max ? absl::OkStatus() : TooLong();
+    return bytes() == 0 ? absl::OkStatus() : CheckLength();
   }
-  static absl::Status TooLong() {
-    return absl::ResourceExhaustedError("mvcc: the answer is too long");
+  absl::Status CheckLength() const {
+    if (bytes() > o_.limits.bytes_max) return TooLong(ProjectedBytes());
+    // Near the end it is cheaper to go on and see.
+    const bool early = o_.gives_up_early && emitted_ >= kSamplePairs && emitted_ < AllPairs() / 2;
+    return early && ProjectedBytes() > o_.limits.bytes_max ? TooLong(ProjectedBytes())
+                                                           : absl::OkStatus();
+  }
+  // How many pairs the answer will have; 0: not known.
+  uint64_t AllPairs() const {
+    if (gathered_ || result_.more || reader_.done())
+      return static_cast<uint64_t>(result_.kvs_count);
+    if (result_.count > 0) return ExpectedPairs();
+    return limit_ <= kLikelyLimitMax ? limit_ : 0;
+  }
+  // Of the whole answer, if the other pairs are like those so far.
+  uint64_t ProjectedBytes() const {
+    const uint64_t all = AllPairs();
+    const uint64_t projected =
+        all == 0 ? kUnknownGrowth * bytes() : bytes() / std::max<uint64_t>(emitted_, 1) * all;
+    return std::max(bytes(), std::min(projected, o_.page_bytes));
   }
   uint64_t bytes() const { return kvs_->size() - kvs_begin_; }  // of pairs
 
@@ -106,6 +132,7 @@ class RangeRun {
 
   // `record` is the slot's.
   void Emit(const KeySlot& slot, std::string_view record) {
+    ++emitted_;
     if (!IsCopied(record)) return EmitShared(slot.ShareRecord());
     if (!o_.keys_only) return EmitCopy(record);
     if (o_.sort_target == SortTarget::kValue) return EmitCopy(RecordWithoutValue(record));
@@ -134,6 +161,7 @@ class RangeRun {
 
   // All of them whole, or as much as is wanted.
   void Emit(absl::Span<Pair> pairs) {
+    emitted_ += pairs.size();
     records_.clear();
     for (Pair& pair : pairs) {
       base::ReplyRecord& out = records_.emplace_back();
@@ -186,14 +214,13 @@ class RangeRun {
       ETCDD_RETURN_IF_ERROR(NextSlice(visit, count));
       if (count != nullptr && ExpectedPairs() > kAdmitPairsMax) reader_.KeepNothing();
       count = nullptr;
-      ETCDD_RETURN_IF_ERROR(reader_.Complete(&waiting, o_.keys_only));
-      Emit(absl::MakeSpan(waiting));
+      walked_ = result_.kvs_count;
+      if (!waiting.empty()) ETCDD_RETURN_IF_ERROR(EmitAll(absl::MakeSpan(waiting), o_.page_bytes));
       const int64_t copied = std::exchange(copied_bytes_, 0);
       if (o_.range_end.empty()) continue;  // one key takes no time
       MemoryReads::Spend(copied / kCopiedBytesPerNanosecond);
     }
-    walked_ = result_.kvs_count;
-    if (result_.more) result_.resume_key = reader_.next_key();
+    if (result_.more && result_.resume_key.empty()) result_.resume_key = reader_.next_key();
     return absl::OkStatus();
   }
 
@@ -202,16 +229,38 @@ class RangeRun {
     return std::min(limit_, static_cast<uint64_t>(std::max<int64_t>(result_.count, 0)));
   }
 
-  // Records that are not in memory pass through it a few at a time.
-  absl::Status EmitAll(absl::Span<Pair> pairs) {
-    for (size_t begin = 0; begin < pairs.size();) {
+  // Records that are not in memory are read a few at a time. The page may end among them.
+  absl::Status EmitAll(absl::Span<Pair> pairs, uint64_t page_bytes) {
+    const uint64_t most = std::min(page_bytes, o_.limits.bytes_max);
+    while (!pairs.empty()) {
+      const uint64_t wanted = o_.keys_only ? UINT64_MAX : most - std::min(most, bytes());
+      ETCDD_ASSIGN_OR_RETURN(const size_t complete,
+                             reader_.CompleteFirst(pairs, o_.keys_only, wanted));
+      const base::Bytes last = complete < pairs.size() ? pairs[complete - 1].record : base::Bytes();
+      Emit(pairs.first(complete));
+      pairs.remove_prefix(complete);
+      if (!pairs.empty() && bytes() >= page_bytes) {
+        result_.kvs_count -= static_cast<int64_t>(pairs.size());
+        result_.more = true;
+        result_.resume_key = std::string(RecordKey(last.view())) + '\0';
+        pairs = {};
+      }
       ETCDD_RETURN_IF_ERROR(CheckWanted());
-      const size_t end = std::min(pairs.size(), begin + reader_.missing_max());
-      std::vector<Pair> part(std::make_move_iterator(pairs.begin() + begin),
-                             std::make_move_iterator(pairs.begin() + end));
-      ETCDD_RETURN_IF_ERROR(reader_.Complete(&part, o_.keys_only));
-      Emit(absl::MakeSpan(part));
-      begin = end;
+    }
+    return absl::OkStatus();
+  }
+
+  // A slice of a sorted or filtered answer.
+  absl::Status AddAll(absl::Span<Pair> slice, GatheredPairs* pairs) {
+    while (!slice.empty()) {
+      ETCDD_ASSIGN_OR_RETURN(const size_t complete,
+                             reader_.CompleteFirst(slice, /*stubs_do=*/!pairs->compares_values()));
+      if (!pairs->Add({std::make_move_iterator(slice.begin()),
+                       std::make_move_iterator(slice.begin() + complete)})) {
+        const bool whole = reader_.done() && complete == slice.size();
+        return TooLong(pairs->bytes() * (whole ? 1 : kUnknownGrowth));
+      }
+      slice.remove_prefix(complete);
     }
     return absl::OkStatus();
   }
@@ -232,13 +281,13 @@ class RangeRun {
       ETCDD_RETURN_IF_ERROR(NextSlice(visit, count));
       count = nullptr;
       MemoryReads::Spend(static_cast<int64_t>(slice.size()) * kGatheredNanoseconds);
-      ETCDD_RETURN_IF_ERROR(reader_.Complete(&slice, /*stubs_do=*/!pairs.compares_values()));
-      if (!pairs.Add(std::move(slice))) return TooLong();
+      ETCDD_RETURN_IF_ERROR(AddAll(absl::MakeSpan(slice), &pairs));
     }
     std::vector<Pair> sorted = pairs.Take(&result_.more);
     result_.kvs_count = static_cast<int64_t>(sorted.size());
     if (sorted.size() > kAdmitPairsMax) reader_.KeepNothing();
-    return EmitAll(absl::MakeSpan(sorted));
+    gathered_ = true;
+    return EmitAll(absl::MakeSpan(sorted), /*page_bytes=*/UINT64_MAX);
   }
 
   StoreState* const state_;
@@ -252,6 +301,8 @@ class RangeRun {
   size_t kvs_begin_;
   char pair_tag_;
   bool reserved_ = false;
+  bool gathered_ = false;                   // all pairs of a sorted or filtered answer are known
+  uint64_t emitted_ = 0;                    // pairs in kvs_
   int64_t copied_bytes_ = 0;                // that MemoryReads has not heard of
   std::vector<base::ReplyRecord> records_;  // scratch
   int64_t walked_ = 0;                      // pairs the slices have passed

@@ -18,7 +18,8 @@ enum class SortTarget : uint8_t { kKey, kVersion, kCreate, kMod, kValue };
 
 // What ends a read before its time.
 struct ReadLimits {
-  // Of all pairs together; ResourceExhausted once there are so many and more would come.
+  // Of all pairs together. A read that outgrows it ends with TooLong (too_long.h); only a single
+  // key in memory is answered whatever its length.
   uint64_t bytes_max = UINT64_MAX;
   // True once nothing waits for the answer: looked at before each slice, which then ends the read
   // with Cancelled. Null: never.
@@ -51,6 +52,9 @@ struct RangeOptions {
   // filters only.
   uint64_t page_bytes = UINT64_MAX;
   ReadLimits limits = {};
+  // The caller can read again with higher limits. So the read ends as soon as its first pairs show
+  // that it will outgrow these.
+  bool gives_up_early = false;
 
   bool has_filters() const {
     return min_mod_revision != 0 || max_mod_revision != 0 || min_create_revision != 0 ||

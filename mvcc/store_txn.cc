@@ -88,9 +88,13 @@ absl::Status ReadTxn::ForEach(std::string_view key, std::string_view range_end, 
           waiting.push_back(reader.MakePair(slot, revision, current));
           return true;
         }));
-    ETCDD_RETURN_IF_ERROR(reader.Complete(&waiting, /*stubs_do=*/!want_value));
-    for (size_t i = 0; go_on && i < waiting.size(); ++i) {
-      go_on = visit(StateOf(waiting[i].record.view()));
+    for (absl::Span<Pair> rest = absl::MakeSpan(waiting); go_on && !rest.empty();) {
+      ETCDD_ASSIGN_OR_RETURN(const size_t complete,
+                             reader.CompleteFirst(rest, /*stubs_do=*/!want_value));
+      for (size_t i = 0; go_on && i < complete; ++i) {
+        go_on = visit(StateOf(std::exchange(rest[i].record, {}).view()));
+      }
+      rest.remove_prefix(complete);
     }
   }
   return absl::OkStatus();

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "mvcc/memory_reads.h"
+#include "mvcc/too_long.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/wire.h"
 #include "server/base/api_error.h"
@@ -367,7 +369,12 @@ absl::Status OldPairs::AppendTo(uint32_t field, const mvcc::ReadLimits& limits,
   options.skip_count = true;
   options.limits = limits;
   options.pair_field = field;
-  return before.Range(options, response).status();
+  base::Reply pairs;
+  ETCDD_RETURN_IF_ERROR(before.Range(options, &pairs).status());
+  // The store answers a single key in memory whatever its length.
+  if (pairs.size() > limits.bytes_max) return mvcc::TooLong(pairs.size());
+  response->Append(std::move(pairs));
+  return absl::OkStatus();
 }
 
 mvcc::ReadLimits TxnAnswer::Left() const {
@@ -379,18 +386,22 @@ absl::Status TxnAnswer::Complete(const mvcc::ReadLimits& limits) {
   limits_ = limits;
   bytes_ = 0;
   for (const base::Reply& response : responses_) Took(response);
+  std::vector<std::pair<size_t, base::Reply>> read;  // with their places
   for (const Later& later : later_) {
-    base::Reply& response = responses_[later.place];
+    base::Reply response;
     ETCDD_RETURN_IF_ERROR(AnswerRange(later.txn, *later.range, Left(), &response));
     Took(response);
+    if (bytes_ > limits.bytes_max) return mvcc::TooLong(bytes_);
+    read.emplace_back(later.place, std::move(response));
   }
-  later_.clear();
   for (const LaterPrev& later : later_prev_) {
-    base::Reply& response = responses_[later.place];
-    const size_t before = response.size();
-    ETCDD_RETURN_IF_ERROR(later.pairs.AppendTo(later.field, Left(), &response));
-    bytes_ += response.size() - before;
+    base::Reply pairs;
+    ETCDD_RETURN_IF_ERROR(later.pairs.AppendTo(later.field, Left(), &pairs));
+    Took(pairs);
+    read.emplace_back(later.place, std::move(pairs));
   }
+  for (auto& [place, pairs] : read) responses_[place].Append(std::move(pairs));
+  later_.clear();
   later_prev_.clear();
   return absl::OkStatus();
 }

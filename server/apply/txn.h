@@ -99,7 +99,8 @@ class TxnAnswer {
   // Reads the pairs that were left, each in the state it had at its place in the Txn. On any
   // thread, once the store's batch was finished. kCompacted: the member has replaced its content by
   // another member's, and the answer cannot be had any more. Canceled, ResourceExhausted: a limit
-  // ended it; `limits` holds for all pairs of the answer together.
+  // ended it; `limits` holds for all pairs of the answer together. After an error nothing is kept
+  // of what was read, and it may be called again.
   absl::Status Complete(const mvcc::ReadLimits& limits);
   // Appends TxnResponse's fields after the header (succeeded, responses). Requires: complete. Once.
   void AppendTo(base::Reply* body);

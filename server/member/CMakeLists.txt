@@ -1,6 +1,7 @@
 etcdd_library(
   NAME etcdd_member
   SOURCES
+    backup_queue.cc
     bcrypt_queue.cc
     etcd_server.cc
     etcd_server_apply.cc
@@ -9,6 +10,7 @@ etcdd_library(
     etcd_server_metrics.cc
     etcd_server_requests.cc
     etcd_server_snapshot.cc
+    gated_read.cc
     index_guard.cc
     late_replies.cc
     lease_exchange.cc
@@ -24,10 +26,12 @@ etcdd_library(
     write_costs.cc
     writes.cc
   HEADERS
+    backup_queue.h
     bcrypt_queue.h
     etcd_server.h
     etcd_server_limits.h
     etcd_server_options.h
+    gated_read.h
     index_guard.h
     late_replies.h
     lease_exchange.h

@@ -207,6 +207,7 @@ void EtcdServer::MakeRequestPath() {
       Reads::Parts{&parts_, &options_, metrics_, store_.get(), auth_.get(), lessor_.get(),
                    reader_.get(), read_gate_.get(), this, &applied_term_},
       identity_);
+  backups_ = std::make_unique<BackupQueue>(parts_.strand, read_gate_.get());
   writes_ = std::make_unique<Writes>(
       Writes::Parts{store_.get(), auth_.get(), lessor_.get(), &index_guard_, &memory_, reads_.get(),
                     versions_.get(), this, parts_.process_bytes},

@@ -45,6 +45,7 @@
 #include "server/images/image_sender.h"
 #include "server/images/snapshot_policy.h"
 #include "server/lease/lessor.h"
+#include "server/member/backup_queue.h"
 #include "server/member/etcd_server_limits.h"
 #include "server/member/etcd_server_options.h"
 #include "server/member/index_guard.h"
@@ -93,6 +94,7 @@ class EtcdServer final : public MemberCore,
   // --- Requests ---
 
   Reads& reads() const { return *reads_; }
+  BackupQueue& backups() const { return *backups_; }
   Writes& writes() const { return *writes_; }
   Maintenance& maintenance() const { return *maintenance_; }
   Leases& leases() const { return *leases_; }
@@ -307,6 +309,7 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<LinearizableReader> reader_;
   std::unique_ptr<ReadGate> read_gate_;
   std::unique_ptr<Reads> reads_;
+  std::unique_ptr<BackupQueue> backups_;
   std::unique_ptr<Writes> writes_;
   std::unique_ptr<Maintenance> maintenance_;
   std::unique_ptr<LateReplies> late_replies_;

@@ -96,6 +96,7 @@ std::vector<EtcdServer::MemoryPart> EtcdServer::MemoryParts() const {
            most.replies_bytes_max},
           {"replied_values", clients.unread_records.bytes(),
            most.reply_bytes_max - most.replies_bytes_max},
+          {"backups", backups_->bytes(), backups_->bytes_max()},
           {"watch_ring", watch_hub_->stats().ring_bytes, most.watch_ring_bytes_max}};
 }
 

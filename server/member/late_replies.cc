@@ -1,18 +1,28 @@
 #include "server/member/late_replies.h"
 
 #include "server/base/api_error.h"
+#include "server/member/gated_read.h"
 
 namespace etcdd::server {
 
 void LateReplies::Read(ProposalId id, Reader read, Done done) {
-  waiting_[id] = {std::move(done), std::make_shared<std::atomic<bool>>(false)};
+  auto cancelled = std::make_shared<std::atomic<bool>>(false);
+  waiting_[id] = {std::move(done), cancelled};
+  GatedRead gated;
+  gated.gate = parts_.gate;
+  gated.strand = parts_.strand;
+  gated.readers = parts_.readers;
+  gated.running = &parts_.metrics->long_reads;
+  // The store keeps the pairs within the pass. A reply that it has made cannot be made again.
+  gated.checks_length = false;
+  gated.read = [read = std::move(read), cancelled](const ReadAttempt& attempt) mutable {
+    return read({.bytes_max = attempt.bytes_max, .cancelled = cancelled.get()});
+  };
+  gated.done = [this, serving = serving_, id](absl::StatusOr<base::Reply> reply) {
+    if (*serving) Finish(id, std::move(reply));
+  };
   // Its length is known only when it has been read.
-  const uint64_t bytes_expected = parts_.gate->limits().bytes_max / 4;
-  parts_.gate->Ask(bytes_expected,
-                   [this, id, read = std::move(read)](absl::StatusOr<ReadGate::Pass> pass) mutable {
-                     if (!pass.ok()) return waiting_.extract(id).mapped().done(pass.status(), {});
-                     Post(id, std::move(read), *std::move(pass));
-                   });
+  StartRead(std::move(gated), parts_.gate->limits().bytes_max / 4, ReadGate::Length::kGuessed);
 }
 
 void LateReplies::Cancel(ProposalId id) {
@@ -25,28 +35,15 @@ void LateReplies::Stop(const absl::Status& status) {
   for (auto& [id, waiting] : std::exchange(waiting_, {})) waiting.done(status, {});
 }
 
-void LateReplies::Post(ProposalId id, Reader read, ReadGate::Pass pass) {
-  parts_.metrics->long_reads.Add(1);
-  parts_.readers->Post([this, serving = serving_, id, cancelled = waiting_.at(id).cancelled,
-                        read = std::move(read), pass = std::move(pass)]() mutable {
-    absl::StatusOr<base::Reply> reply =
-        read({.bytes_max = parts_.gate->limits().reply_bytes_max, .cancelled = cancelled.get()});
-    if (absl::IsResourceExhausted(reply.status())) reply = ReadGate::TooLongAfterChange();
-    read = nullptr;  // compactions may go on
-    parts_.metrics->long_reads.Add(-1);
-    parts_.strand->Post([this, serving = std::move(serving), id, reply = std::move(reply),
-                         pass = std::move(pass)]() mutable {
-      if (*serving) Finish(id, std::move(reply));
-    });
-  });
-}
-
 void LateReplies::Finish(ProposalId id, absl::StatusOr<base::Reply> reply) {
   Done done = std::move(waiting_.extract(id).mapped().done);
+  if (!reply.ok() && parts_.gate->stopped()) return done(reply.status(), {});
   parts_.on_read();
   if (reply.ok()) return done(absl::OkStatus(), *std::move(reply));
   absl::Status status = reply.status();
-  if (base::IsApiError(status, base::ErrorId::kCompacted)) {
+  if (absl::IsResourceExhausted(status)) {
+    status = ReadGate::TooLongAfterChange();
+  } else if (base::IsApiError(status, base::ErrorId::kCompacted)) {
     // An image has replaced the store. A timeout tells the client to check what happened.
     status = base::ApiError(base::ErrorId::kTimeout);
   } else if (!absl::IsCancelled(status) && !base::IsRequestError(status)) {

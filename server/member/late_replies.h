@@ -44,7 +44,6 @@ class LateReplies {
     Done done;
     std::shared_ptr<std::atomic<bool>> cancelled;
   };
-  void Post(ProposalId id, Reader read, ReadGate::Pass pass);
   void Finish(ProposalId id, absl::StatusOr<base::Reply> reply);
 
   const Parts parts_;

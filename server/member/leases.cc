@@ -66,7 +66,7 @@ ProposalId Leases::Revoke(int64_t id, Done done, const auth::AuthInfo& who) {
 
 void Leases::WhenListFits(absl::AnyInvocable<void(absl::Status)> list) {
   const uint64_t bytes = parts_.lessor->size() * kListedLeaseBytes;
-  if (bytes <= kFreeReadBytes) return list(absl::OkStatus());
+  if (bytes <= kSmallReadBytes) return list(absl::OkStatus());
   parts_.gate->Ask(bytes, [list = std::move(list)](absl::StatusOr<ReadGate::Pass> pass) mutable {
     list(pass.status());
   });
@@ -76,7 +76,7 @@ void Leases::WhenListFits(absl::AnyInvocable<void(absl::Status)> list) {
 void Leases::WhenInfoFits(int64_t id, bool with_keys, InfoDone done,
                           absl::AnyInvocable<void(InfoDone)> ask) {
   const uint64_t bytes = with_keys ? KeyFieldsBytes(*parts_.lessor, id) : 0;
-  if (bytes <= kFreeReadBytes) return ask(std::move(done));
+  if (bytes <= kSmallReadBytes) return ask(std::move(done));
   parts_.gate->Ask(bytes, [done = std::move(done),
                            ask = std::move(ask)](absl::StatusOr<ReadGate::Pass> pass) mutable {
     if (!pass.ok()) return done(pass.status());

@@ -5,6 +5,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "mvcc/too_long.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/access.h"
 #include "server/apply/txn.h"
@@ -45,7 +46,7 @@ uint64_t ExpectedBytes(const apply::RangeView& range, const mvcc::Store& store,
         resident > 0 ? stats.resident_bytes / resident : StoredBytesOfKey(store, request_bytes_max);
   }
   const uint64_t limit = range.limit > 0 ? static_cast<uint64_t>(range.limit) : UINT64_MAX;
-  if (limit <= kFreeReadBytes / (average + 1)) return limit * average;
+  if (limit <= kSmallReadBytes / (average + 1)) return limit * average;
   const auto keys = apply::KeysIn(range.key, range.range_end, store.NewReadTxn());
   return std::min(limit, keys ? static_cast<uint64_t>(*keys) : store.stats().keys) * average;
 }
@@ -72,26 +73,26 @@ uint64_t ExpectedBytes(const etcdserverpb::TxnRequest& request, const mvcc::Stor
   return most;
 }
 
-// An estimate is no reason to refuse: a reply that is too long ends when it has become so.
-uint64_t Possible(uint64_t expected_bytes, const ReadGate& gate) {
-  return std::min(expected_bytes, gate.limits().reply_bytes_max);
-}
+// An estimate that is a little too low would have the pairs read twice.
+uint64_t WithMargin(uint64_t bytes) { return bytes + bytes / 4; }
 
 void Answer(absl::StatusOr<base::Reply> reply, Done done) {
   if (!reply.ok()) return done(reply.status(), {});
   done(absl::OkStatus(), *std::move(reply));
 }
 
-Done WithPass(Done done, ReadGate::Pass pass) {
-  return [done = std::move(done), pass = std::move(pass)](absl::Status status,
-                                                          base::Reply reply) mutable {
-    done(std::move(status), std::move(reply));
+auto AnswerWith(Done done) {
+  return [done = std::move(done)](absl::StatusOr<base::Reply> reply) mutable {
+    Answer(std::move(reply), std::move(done));
   };
 }
 
 base::Executor* ColdReader(const EtcdServerParts& parts) {
   return parts.cold_reader != nullptr ? parts.cold_reader : parts.reader;
 }
+
+// A page ends at this part of what replies may take, at the latest.
+constexpr uint64_t kPagePart = 4;
 
 // Less is not worth counting.
 constexpr int64_t kCountedNanoseconds = 10'000;
@@ -127,16 +128,44 @@ void Reads::SpendStrandTime(int64_t nanoseconds) {
 }
 
 template <typename Read>
-base::Executor* Reads::TryOnStrand(base::Executor* long_reader, const Read& read) {
-  if (ColdReader(*parts_.process) == nullptr) {
-    read();
-    return nullptr;
+std::optional<Reads::Elsewhere> Reads::TryOnStrand(base::Executor* long_reader, uint64_t bytes_max,
+                                                   const Read& read,
+                                                   absl::StatusOr<base::Reply>* reply) {
+  base::Executor* const cold_reader = ColdReader(*parts_.process);
+  const ReadAttempt attempt = {bytes_max, bytes_max >= parts_.gate->limits().reply_bytes_max,
+                               *parts_.applied_term};
+  if (cold_reader == nullptr) {
+    *reply = read(attempt);
+  } else {
+    const mvcc::MemoryReads memory(strand_time_left_);
+    *reply = read(attempt);
+    SpendStrandTime(memory.spent());
+    if (memory.missed()) {
+      return Elsewhere{memory.too_long() && long_reader != nullptr ? long_reader : cold_reader};
+    }
   }
-  const mvcc::MemoryReads memory(strand_time_left_);
-  read();
-  SpendStrandTime(memory.spent());
-  if (!memory.missed()) return nullptr;
-  return memory.too_long() && long_reader != nullptr ? long_reader : ColdReader(*parts_.process);
+  if (reply->ok() && (*reply)->size() <= bytes_max) {
+    if ((*reply)->size() > kSmallReadBytes) parts_.gate->Passed((*reply)->size());
+    return std::nullopt;
+  }
+  const uint64_t bytes = BytesToAskFor(*reply, bytes_max);
+  if (bytes == 0) return std::nullopt;
+  if (!attempt.is_last) return Elsewhere{cold_reader, bytes};
+  *reply =
+      parts_.gate->TooLong(reply->ok() ? (*reply)->size() : mvcc::BytesNeeded(reply->status()));
+  return std::nullopt;
+}
+
+template <typename Guess>
+void Reads::Post(const Elsewhere& where, const Guess& guess, GatedRead read) {
+  read.gate = parts_.gate;
+  read.strand = parts_.process->strand;
+  read.readers = where.readers;
+  read.running = &parts_.metrics->long_reads;
+  read.applied_term = parts_.applied_term;
+  if (where.bytes > 0) return StartRead(std::move(read), where.bytes, ReadGate::Length::kKnown);
+  StartRead(std::move(read), std::max({uint64_t{guess()}, kSmallReadBytes, parts_.gate->Spare()}),
+            ReadGate::Length::kGuessed);
 }
 
 void Reads::Range(const apply::RangeView& range, Done done, const auth::AuthInfo& who) {
@@ -152,24 +181,21 @@ void Reads::Range(const apply::RangeView& range, Done done, const auth::AuthInfo
 }
 
 absl::StatusOr<base::Reply> Reads::ReadRange(const apply::RangeView& range,
-                                             uint64_t raft_term) const {
+                                             const ReadAttempt& attempt) const {
   mvcc::RangeOptions options = apply::ToRangeOptions(range);
-  options.limits.bytes_max = parts_.gate->limits().reply_bytes_max;
+  options.limits.bytes_max = attempt.bytes_max;
+  options.gives_up_early = !attempt.is_last;
   // The header comes first and needs the revision that is read; on the strand it cannot change,
   // elsewhere it seldom does between two lines.
   while (true) {
     const int64_t revision = parts_.store->revision();
     base::Reply reply;
     reply.Reserve(0, kShortReplyBytes);
-    apply::AppendHeader(identity_, revision, raft_term, &reply.text());
+    apply::AppendHeader(identity_, revision, attempt.raft_term, &reply.text());
     auto result = parts_.store->Range(options, &reply);
-    if (absl::IsResourceExhausted(result.status())) {
-      return parts_.gate->TooLong(reply.size());
-    }
     if (!result.ok()) return result.status();
     if (result->revision != revision) continue;
     apply::AppendRangeBody({}, *result, &reply);
-    ETCDD_RETURN_IF_ERROR(parts_.gate->CheckReply(reply.size()));
     return reply;
   }
 }
@@ -179,65 +205,67 @@ void Reads::DoRange(const apply::RangeView& range, Done done) {
     return done(absl::CancelledError("context canceled"), {});
   }
   parts_.metrics->ranges.Add();
-  const uint64_t bytes = ExpectedBytes(range, *parts_.store, parts_.options->request_bytes_max);
-  if (bytes <= kFreeReadBytes) return AnswerRange(range, std::move(done));
-  parts_.gate->Ask(Possible(bytes, *parts_.gate), [this, range, done = std::move(done)](
-                                                      absl::StatusOr<ReadGate::Pass> pass) mutable {
-    if (!pass.ok()) return done(pass.status(), {});
-    AnswerRange(range, WithPass(std::move(done), *std::move(pass)));
-  });
-}
-
-void Reads::AnswerRange(const apply::RangeView& range, Done done) {
-  const bool is_long =
-      !range.range_end.empty() && parts_.process->reader != nullptr &&
-      apply::IsLongRange(range, parts_.options->short_range_keys_max, parts_.store->NewReadTxn());
-  base::Executor* reader = parts_.process->reader;
-  if (!is_long) {
-    absl::StatusOr<base::Reply> reply;
-    reader = TryOnStrand(reader, [&] { reply = ReadRange(range, *parts_.applied_term); });
-    if (reader == nullptr) return Answer(std::move(reply), std::move(done));
+  const bool is_get = range.range_end.empty();
+  base::Executor* const reader = parts_.process->reader;
+  if (!is_get && reader != nullptr &&
+      apply::IsLongRange(range, parts_.options->short_range_keys_max, parts_.store->NewReadTxn())) {
+    return PostRange({reader}, range, std::move(done));
   }
-  if (!range.range_end.empty()) return PostRange(reader, range, std::move(done));
-  // One value that is only on disk. Ranges have asked the gate before.
-  const uint64_t bytes = StoredBytesOfKey(*parts_.store, parts_.options->request_bytes_max);
-  if (bytes <= kFreeReadBytes) return PostRange(reader, range, std::move(done));
-  parts_.gate->Ask(Possible(bytes, *parts_.gate), [this, reader, range, done = std::move(done)](
-                                                      absl::StatusOr<ReadGate::Pass> pass) mutable {
-    if (!pass.ok()) return done(pass.status(), {});
-    PostRange(reader, range, WithPass(std::move(done), *std::move(pass)));
-  });
+  absl::StatusOr<base::Reply> reply;
+  const auto elsewhere = TryOnStrand(
+      reader, is_get ? parts_.gate->limits().reply_bytes_max : parts_.gate->Room(),
+      [&](const ReadAttempt& attempt) { return ReadRange(range, attempt); }, &reply);
+  if (!elsewhere) return Answer(std::move(reply), std::move(done));
+  PostRange(*elsewhere, range, std::move(done));
 }
 
-void Reads::PostRange(base::Executor* reader, const apply::RangeView& range, Done done) {
-  parts_.metrics->long_reads.Add(1);
-  // `done` travels with the work and back: what it holds belongs to the strand's thread.
-  reader->Post([this, range, done = std::move(done), term = *parts_.applied_term]() mutable {
+void Reads::PostRange(const Elsewhere& where, const apply::RangeView& range, Done done) {
+  GatedRead gated;
+  gated.read = [this, range](const ReadAttempt& attempt) {
     const absl::Duration begin = parts_.process->clock->Monotonic();
-    auto reply = ReadRange(range, term);
+    auto reply = ReadRange(range, attempt);
     const absl::Duration took = parts_.process->clock->Monotonic() - begin;
-    parts_.metrics->long_reads.Add(-1);
     if (took > parts_.options->warning_apply_duration) LogSlowRange(range, took);
-    parts_.process->strand->Post([done = std::move(done), reply = std::move(reply)]() mutable {
-      Answer(std::move(reply), std::move(done));
-    });
-  });
+    return reply;
+  };
+  gated.done = AnswerWith(std::move(done));
+  const auto guess = [&] {
+    const uint64_t request_bytes_max = parts_.options->request_bytes_max;
+    return WithMargin(range.range_end.empty()
+                          ? StoredBytesOfKey(*parts_.store, request_bytes_max)
+                          : ExpectedBytes(range, *parts_.store, request_bytes_max));
+  };
+  Post(where, guess, std::move(gated));
 }
 
-void Reads::ReadStore(const mvcc::RangeOptions& options, StoreRangeDone done) {
-  base::Reply kvs;
-  absl::StatusOr<mvcc::RangeResult> at_once;
-  base::Executor* const reader =
-      TryOnStrand(parts_.process->reader, [&] { at_once = parts_.store->Range(options, &kvs); });
-  if (reader == nullptr) return done(std::move(at_once), std::move(kvs));
-  reader->Post([this, options, done = std::move(done)]() mutable {
-    base::Reply read;
-    auto result = parts_.store->Range(options, &read);
-    parts_.process->strand->Post(
-        [done = std::move(done), result = std::move(result), read = std::move(read)]() mutable {
-          done(std::move(result), std::move(read));
-        });
-  });
+void Reads::ReadPage(mvcc::RangeOptions options, uint64_t bytes_expected, PageDone done) {
+  const ReadGate::Limits limits = parts_.gate->limits();
+  const uint64_t share = std::min(limits.bytes_max, limits.reply_bytes_max);
+  options.page_bytes = std::max<uint64_t>(1, std::min(share / kPagePart, options.page_bytes));
+  auto result = std::make_shared<mvcc::RangeResult>();
+  auto read = [this, options, result](const ReadAttempt& attempt) -> absl::StatusOr<base::Reply> {
+    mvcc::RangeOptions bounded = options;
+    bounded.limits.bytes_max = attempt.bytes_max;
+    bounded.gives_up_early = !attempt.is_last;
+    base::Reply kvs;
+    ETCDD_ASSIGN_OR_RETURN(*result, parts_.store->Range(bounded, &kvs));
+    return kvs;
+  };
+  auto finish = [result, done = std::move(done)](absl::StatusOr<base::Reply> kvs) mutable {
+    if (!kvs.ok()) return done(kvs.status(), {});
+    done(std::move(*result), *std::move(kvs));
+  };
+  absl::StatusOr<base::Reply> kvs;
+  auto elsewhere = TryOnStrand(parts_.process->reader, parts_.gate->Room(), read, &kvs);
+  if (!elsewhere) return finish(std::move(kvs));
+  // A page ends behind its bytes, with one more value.
+  const uint64_t page_max = 2 * options.page_bytes;
+  if (elsewhere->bytes == 0) elsewhere->bytes = std::min(WithMargin(bytes_expected), page_max);
+  GatedRead gated;
+  gated.read = std::move(read);
+  gated.done = std::move(finish);
+  Post(
+      *elsewhere, [page_max] { return page_max; }, std::move(gated));
 }
 
 void Reads::ReadOnlyTxn(const TxnToRead& txn, Done done, const auth::AuthInfo& who) {
@@ -251,27 +279,25 @@ void Reads::ReadOnlyTxn(const TxnToRead& txn, Done done, const auth::AuthInfo& w
 }
 
 absl::StatusOr<base::Reply> Reads::RunReadOnlyTxn(const TxnToRead& wanted,
-                                                  uint64_t raft_term) const {
+                                                  const ReadAttempt& attempt) const {
   while (true) {
     const mvcc::ReadTxn txn = parts_.store->NewReadTxn();
     base::Reply body;
     apply::TxnCounts counts;
     const absl::Status status = apply::RunReadOnlyTxn(
-        *wanted.request, txn,
-        {.bytes_max = parts_.gate->limits().reply_bytes_max, .cancelled = wanted.cancelled}, &body,
-        &counts);
-    if (absl::IsResourceExhausted(status)) return parts_.gate->TooLong(body.size());
+        *wanted.request, txn, {.bytes_max = attempt.bytes_max, .cancelled = wanted.cancelled},
+        &body, &counts);
     // Off the strand a compaction may overtake the pinned revision: pin a newer one.
     if (base::IsApiError(status, ErrorId::kCompacted) &&
         parts_.store->compact_revision() > txn.compact_revision()) {
       continue;
     }
     if (!status.ok()) return status;
-    parts_.metrics->ranges.Add(counts.ranges);
     base::Reply reply;
     reply.Reserve(body.records().size(), body.text().size() + kHeaderBytesMax);
-    apply::AppendHeader(identity_, txn.revision(), raft_term, &reply.text());
+    apply::AppendHeader(identity_, txn.revision(), attempt.raft_term, &reply.text());
     reply.Append(std::move(body));
+    if (reply.size() <= attempt.bytes_max) parts_.metrics->ranges.Add(counts.ranges);
     return reply;
   }
 }
@@ -280,33 +306,25 @@ void Reads::DoReadOnlyTxn(const TxnToRead& txn, Done done) {
   if (txn.cancelled != nullptr && *txn.cancelled) {
     return done(absl::CancelledError("context canceled"), {});
   }
-  const uint64_t bytes =
-      ExpectedBytes(*txn.request, *parts_.store, parts_.options->request_bytes_max);
-  if (bytes <= kFreeReadBytes) return AnswerReadOnlyTxn(txn, std::move(done));
-  parts_.gate->Ask(Possible(bytes, *parts_.gate), [this, txn, done = std::move(done)](
-                                                      absl::StatusOr<ReadGate::Pass> pass) mutable {
-    if (!pass.ok()) return done(pass.status(), {});
-    AnswerReadOnlyTxn(txn, WithPass(std::move(done), *std::move(pass)));
-  });
-}
-
-void Reads::AnswerReadOnlyTxn(const TxnToRead& txn, Done done) {
-  const bool is_long = parts_.process->txn_reader != nullptr &&
-                       apply::HasLongPart(*txn.request, parts_.options->short_range_keys_max,
-                                          parts_.store->NewReadTxn());
-  base::Executor* reader = parts_.process->txn_reader;
-  if (!is_long) {
+  base::Executor* const reader = parts_.process->txn_reader;
+  const auto read = [this, txn](const ReadAttempt& attempt) {
+    return RunReadOnlyTxn(txn, attempt);
+  };
+  std::optional<Elsewhere> elsewhere = Elsewhere{reader};
+  if (reader == nullptr || !apply::HasLongPart(*txn.request, parts_.options->short_range_keys_max,
+                                               parts_.store->NewReadTxn())) {
     absl::StatusOr<base::Reply> reply;
-    reader = TryOnStrand(reader != nullptr ? reader : ColdReader(*parts_.process),
-                         [&] { reply = RunReadOnlyTxn(txn, *parts_.applied_term); });
-    if (reader == nullptr) return Answer(std::move(reply), std::move(done));
+    elsewhere = TryOnStrand(reader, parts_.gate->Room(), read, &reply);
+    if (!elsewhere) return Answer(std::move(reply), std::move(done));
   }
-  reader->Post([this, txn, done = std::move(done), term = *parts_.applied_term]() mutable {
-    auto reply = RunReadOnlyTxn(txn, term);
-    parts_.process->strand->Post([done = std::move(done), reply = std::move(reply)]() mutable {
-      Answer(std::move(reply), std::move(done));
-    });
-  });
+  GatedRead gated;
+  gated.read = read;
+  gated.done = AnswerWith(std::move(done));
+  const auto guess = [&] {
+    return WithMargin(
+        ExpectedBytes(*txn.request, *parts_.store, parts_.options->request_bytes_max));
+  };
+  Post(*elsewhere, guess, std::move(gated));
 }
 
 void Reads::LogSlowRange(const apply::RangeView& range, absl::Duration took) const {

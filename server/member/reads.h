@@ -5,11 +5,14 @@
 // A short read of values in memory runs on the strand. Long reads go to threads. Short reads that
 // need the disk go to other threads, so that a get never waits behind a list of all keys.
 //
+// A get from memory is always answered. Every other read keeps within what the gate allows.
+//
 // Confined to the server strand.
 
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -20,6 +23,7 @@
 #include "server/auth/auth_store.h"
 #include "server/lease/lessor.h"
 #include "server/member/etcd_server_options.h"
+#include "server/member/gated_read.h"
 #include "server/member/linearizable_reader.h"
 #include "server/member/member_core.h"
 #include "server/member/read_gate.h"
@@ -59,33 +63,45 @@ class Reads {
   void Range(const apply::RangeView& range, Done done, const auth::AuthInfo& who = auth::kNobody);
   void ReadOnlyTxn(const TxnToRead& txn, Done done, const auth::AuthInfo& who = auth::kNobody);
 
-  // Neither waits for consensus nor checks permissions. `done` runs at once when all values are in
-  // memory. What `options` points to must stay valid until then.
-  using StoreRangeDone =
+  // One page of `options`, which ends by page_bytes, or sooner where memory is short. Neither waits
+  // for consensus nor checks permissions. `done` runs at once when all values are in memory and the
+  // gate has room. What `options` points to must stay valid until then. `bytes_expected`: as the
+  // page before suggests, or 0.
+  using PageDone =
       absl::AnyInvocable<void(absl::StatusOr<mvcc::RangeResult> result, base::Reply kvs)>;
-  void ReadStore(const mvcc::RangeOptions& options, StoreRangeDone done);
+  void ReadPage(mvcc::RangeOptions options, uint64_t bytes_expected, PageDone done);
 
   // For a write that also reads: OK if its reply is expected to fit in memory.
   absl::Status CheckReplyOf(const apply::RangeView& range) const;
   absl::Status CheckReplyOf(const etcdserverpb::TxnRequest& request) const;
 
  private:
-  // The steps of a range: permission, the gate, the choice of a thread, the read itself.
+  // What remains to do for a read that the strand has not answered.
+  struct Elsewhere {
+    base::Executor* readers = nullptr;  // null: there are no threads
+    uint64_t bytes = 0;                 // to ask the gate for; 0: not known
+  };
+
+  // The steps of a range: permission, the strand or the gate and a thread, the read itself.
   void RangeAs(const auth::AuthInfo& who, const apply::RangeView& range, Done done);
   void DoRange(const apply::RangeView& range, Done done);
-  void AnswerRange(const apply::RangeView& range, Done done);
-  void PostRange(base::Executor* reader, const apply::RangeView& range, Done done);
-  absl::StatusOr<base::Reply> ReadRange(const apply::RangeView& range, uint64_t raft_term) const;
+  void PostRange(const Elsewhere& where, const apply::RangeView& range, Done done);
+  absl::StatusOr<base::Reply> ReadRange(const apply::RangeView& range,
+                                        const ReadAttempt& attempt) const;
   // The same steps of a Txn.
   void ReadOnlyTxnAs(const auth::AuthInfo& who, const TxnToRead& txn, Done done);
   void DoReadOnlyTxn(const TxnToRead& txn, Done done);
-  void AnswerReadOnlyTxn(const TxnToRead& txn, Done done);
-  absl::StatusOr<base::Reply> RunReadOnlyTxn(const TxnToRead& wanted, uint64_t raft_term) const;
+  absl::StatusOr<base::Reply> RunReadOnlyTxn(const TxnToRead& wanted,
+                                             const ReadAttempt& attempt) const;
 
-  // Runs `read` on the strand and returns null. If it needs the disk or too much time, its result
-  // is void, and the returned threads must run it again.
+  // Runs `read` on the strand, with at most `bytes_max`. nullopt: `*reply` is the answer. Else the
+  // read needs the disk, more time or more memory, and must run again.
   template <typename Read>
-  base::Executor* TryOnStrand(base::Executor* long_reader, const Read& read);
+  std::optional<Elsewhere> TryOnStrand(base::Executor* long_reader, uint64_t bytes_max,
+                                       const Read& read, absl::StatusOr<base::Reply>* reply);
+  // `guess` gives the bytes if `where` does not.
+  template <typename Guess>
+  void Post(const Elsewhere& where, const Guess& guess, GatedRead read);
   void SpendStrandTime(int64_t nanoseconds);
   Done UnlessAuthChanges(Done done) const;
   absl::Status CheckReply(uint64_t bytes_expected) const;

@@ -122,8 +122,8 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     options.page_bytes = kChunkBytesMaxShares * server_->options().request_bytes_max;
     options.limits.cancelled = &cancelled_;
     reading_ = true;
-    server_->reads().ReadStore(
-        options,
+    server_->reads().ReadPage(
+        options, next_bytes_,
         [self = shared_from_this()](absl::StatusOr<mvcc::RangeResult> result, base::Reply kvs) {
           self->reading_ = false;
           if (self->done_) return;
@@ -146,8 +146,11 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     if (last) return End();
     resume_key_ = std::move(result.resume_key);
     const size_t target = server_->options().request_bytes_max;
-    if (bytes < target / 2) {
+    next_bytes_ = bytes;
+    // Where memory is short, a chunk ends before it has all its keys.
+    if (bytes < target / 2 && result.kvs_count >= chunk_keys_) {
       chunk_keys_ *= 2;
+      next_bytes_ *= 2;
     } else if (bytes > target * kChunkBytesMaxShares) {
       chunk_keys_ = std::max<int64_t>(1, chunk_keys_ / 2);
     }
@@ -194,6 +197,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
   bool done_ = false;
   std::atomic<bool> cancelled_{false};  // the same for a reader on another thread
   int64_t chunk_keys_ = kFirstChunkKeysMax;
+  uint64_t next_bytes_ = 0;    // what the next chunk should take; 0: not known
   int64_t read_revision_ = 0;  // 0 until the first chunk has fixed it
   int64_t header_revision_ = 0;
   int64_t count_ = 0;

@@ -50,7 +50,8 @@ absl::StatusOr<Blobs> ReadBlobs(BackupStream& source) {
 }
 
 // One stream. It lives as long as something may still call it.
-class SnapshotSession : public std::enable_shared_from_this<SnapshotSession> {
+class SnapshotSession final : public server::BackupQueue::Backup,
+                              public std::enable_shared_from_this<SnapshotSession> {
  public:
   SnapshotSession(const SnapshotParts& parts, base::Histogram* seconds,
                   std::shared_ptr<Stream> stream)
@@ -74,11 +75,20 @@ class SnapshotSession : public std::enable_shared_from_this<SnapshotSession> {
   void Begin() {
     if (begun_) return Finish(absl::InternalError("a second request on Snapshot"));
     begun_ = true;
+    server_->backups().Add(shared_from_this());
+  }
+
+  void OnTurn() override {
+    if (done_) return;
     began_at_ = clock_->Monotonic();
     version_ = server_->Status().storage_version;
     source_ = std::make_unique<BackupStream>(server_->store().backend());
     ReadOn();
   }
+
+  bool Stalls() override { return !std::exchange(has_sent_, false) && !waiting_.empty(); }
+
+  void Abort(absl::Status status) override { Finish(std::move(status)); }
 
   // The source moves to the reader's thread and back, so only one of the two ever has it.
   void ReadOn() {
@@ -124,6 +134,7 @@ class SnapshotSession : public std::enable_shared_from_this<SnapshotSession> {
       base::AppendVarint(base::BytesTag(kBlobField), &head);
       base::AppendVarint(blob.size(), &head);
       stream_->Send(std::move(head), blob);
+      has_sent_ = true;
       if (is_checksum) return Succeed();
     }
     ReadOn();
@@ -146,9 +157,10 @@ class SnapshotSession : public std::enable_shared_from_this<SnapshotSession> {
   }
 
   void End() {
-    done_ = true;
+    if (done_.exchange(true)) return;
     waiting_.clear();
     DropSource();
+    server_->backups().Remove(this);
   }
 
   // Its end may close a backend that was replaced meanwhile, which takes long. Once the server has
@@ -165,6 +177,7 @@ class SnapshotSession : public std::enable_shared_from_this<SnapshotSession> {
   base::Histogram* const seconds_;
   const std::shared_ptr<Stream> stream_;
   bool begun_ = false;
+  bool has_sent_ = false;           // since the last call of Stalls
   std::atomic<bool> done_ = false;  // set on the strand; the reader looks, to spare itself work
   absl::Duration began_at_;
   std::string version_;

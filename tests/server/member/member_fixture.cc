@@ -42,6 +42,7 @@ absl::Status MemberFixture::Start(bool wait_until_ready) {
   parts.history = strands_[3].get();
   if (with_wal_strand) parts.wal_strand = strands_[2].get();
   parts.clock = &clock;
+  parts.clients = &clients;
   parts.random = random.get();
   parts.backend = backend;
   parts.tokens = tokens.get();

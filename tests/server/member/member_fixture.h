@@ -99,6 +99,7 @@ class MemberFixture {
   bool with_wal_strand = false;
   consensus::Transport* transport = nullptr;
   HeldReader reader;
+  base::ClientMemory clients;
   std::function<absl::StatusOr<std::shared_ptr<mvcc::Backend>>(uint64_t index)> install_image;
   std::function<uint64_t()> disk_free_bytes;
   std::function<uint64_t()> process_bytes;

@@ -23,19 +23,26 @@ class ReadGateTest : public ::testing::Test {
   };
   using ReadPointer = std::shared_ptr<Read>;
 
-  ReadPointer Ask(uint64_t bytes) {
+  ReadPointer Ask(uint64_t bytes, ReadGate::Length length = ReadGate::Length::kKnown) {
     auto read = std::make_shared<Read>();
-    gate_->Ask(bytes, [read](absl::StatusOr<ReadGate::Pass> pass) {
-      if (pass.ok()) {
-        read->pass.emplace(*std::move(pass));
-      } else {
-        read->status = pass.status();
-      }
-    });
+    gate_->Ask(
+        bytes,
+        [read](absl::StatusOr<ReadGate::Pass> pass) {
+          if (pass.ok()) {
+            read->pass.emplace(*std::move(pass));
+          } else {
+            read->status = pass.status();
+          }
+        },
+        length);
     return read;
   }
   void Wait() { clock_.AdvanceBy(kReadGateInterval); }
 
+  // As much as long reads can leave unread.
+  void Fill() { clients_.unread_bytes = 6000; }
+
+  // With these limits the short lanes end at 15, 125 and 250 bytes.
   testing::FakeClock clock_;
   testing::FakeStrand strand_{&clock_};
   base::ClientMemory clients_;
@@ -46,7 +53,7 @@ class ReadGateTest : public ::testing::Test {
 TEST_F(ReadGateTest, ReadsRunWhileThereIsRoom) {
   const ReadPointer a = Ask(600);
   const ReadPointer b = Ask(400);
-  const ReadPointer c = Ask(1);
+  const ReadPointer c = Ask(300);
   EXPECT_TRUE(a->pass.has_value() && b->pass.has_value());
   EXPECT_FALSE(c->pass.has_value());
   EXPECT_EQ(gate_->running().bytes, 1000u);
@@ -56,13 +63,13 @@ TEST_F(ReadGateTest, ReadsRunWhileThereIsRoom) {
 }
 
 TEST_F(ReadGateTest, RepliesThatWaitForTheirClientsCount) {
-  clients_.unread_bytes = 700;
-  const ReadPointer a = Ask(200);
-  const ReadPointer b = Ask(200);
+  clients_.unread_bytes = 500;
+  const ReadPointer a = Ask(300);
+  const ReadPointer b = Ask(300);
   Wait();
   EXPECT_TRUE(a->pass.has_value());
   EXPECT_FALSE(b->pass.has_value());
-  clients_.unread_bytes = 600;
+  clients_.unread_bytes = 400;
   Wait();
   EXPECT_TRUE(b->pass.has_value());
 }
@@ -125,10 +132,10 @@ TEST_F(ReadGateTest, MemoryThatIsTakenAwayShortensTheLongestReply) {
   EXPECT_TRUE(gate.CheckReply(4 * kReplyBytesMin).ok());
 }
 
-TEST_F(ReadGateTest, NobodyOvertakes) {
-  const ReadPointer a = Ask(900);
+TEST_F(ReadGateTest, LongReadsKeepTheirOrder) {
+  const ReadPointer a = Ask(600);
   const ReadPointer b = Ask(500);
-  const ReadPointer c = Ask(10);
+  const ReadPointer c = Ask(300);
   Wait();
   EXPECT_FALSE(b->pass.has_value() || c->pass.has_value());
   a->pass.reset();
@@ -137,9 +144,9 @@ TEST_F(ReadGateTest, NobodyOvertakes) {
 }
 
 TEST_F(ReadGateTest, AReplyAboveTheShareIsMadeAlone) {
-  const ReadPointer small = Ask(10);
+  const ReadPointer small = Ask(300);
   const ReadPointer large = Ask(3000);
-  const ReadPointer next = Ask(10);
+  const ReadPointer next = Ask(300);
   Wait();
   EXPECT_FALSE(large->pass.has_value());
   small->pass.reset();
@@ -150,6 +157,69 @@ TEST_F(ReadGateTest, AReplyAboveTheShareIsMadeAlone) {
   large->pass.reset();
   Wait();
   EXPECT_TRUE(next->pass.has_value());
+}
+
+TEST_F(ReadGateTest, EachShortLaneHasAReserve) {
+  Fill();
+  const ReadPointer list = Ask(3000);
+  EXPECT_EQ(gate_->Room(), 250u);
+  for (const uint64_t bytes : {250, 125, 15}) {
+    EXPECT_TRUE(Ask(bytes)->pass.has_value()) << bytes;
+    clients_.unread_bytes += 250;
+    EXPECT_FALSE(Ask(bytes)->pass.has_value()) << bytes;
+    EXPECT_LT(gate_->Room(), bytes);
+  }
+  EXPECT_FALSE(list->pass.has_value());
+}
+
+TEST_F(ReadGateTest, ShortReadsThatRunAreBoundedAndDoNotHoldUpALongOne) {
+  const ReadPointer a = Ask(250);
+  const ReadPointer b = Ask(250);
+  const ReadPointer c = Ask(250);
+  EXPECT_FALSE(c->pass.has_value());
+  EXPECT_FALSE(clients_.NeedsReplies());
+  EXPECT_TRUE(Ask(5000)->pass.has_value());
+  a->pass.reset();
+  gate_->LetIn();
+  EXPECT_TRUE(c->pass.has_value());
+}
+
+TEST_F(ReadGateTest, AGuessDoesNotWaitForMemory) {
+  EXPECT_EQ(Ask(3000, ReadGate::Length::kGuessed)->pass->bytes(), 3000u);
+  Fill();
+  const ReadPointer known = Ask(3000);
+  const ReadPointer guessed = Ask(3000, ReadGate::Length::kGuessed);
+  ASSERT_TRUE(guessed->pass.has_value());
+  EXPECT_EQ(guessed->pass->bytes(), 15u);
+  EXPECT_FALSE(known->pass.has_value());
+}
+
+TEST_F(ReadGateTest, ShortReadsPauseForALongOneWhileClientsRead) {
+  clients_.unread_bytes = 2000;
+  const ReadPointer list = Ask(5000);
+  for (int i = 0; i < 20; ++i) EXPECT_TRUE(Ask(250)->pass.has_value());
+  const ReadPointer paused = Ask(250);
+  EXPECT_TRUE(Ask(15)->pass.has_value());
+  while (clients_.unread_bytes > 1000) {
+    EXPECT_FALSE(paused->pass.has_value());
+    clients_.unread_bytes -= 10;
+    Wait();
+  }
+  EXPECT_TRUE(list->pass.has_value());
+  list->pass.reset();
+  Wait();
+  EXPECT_TRUE(paused->pass.has_value());
+}
+
+TEST_F(ReadGateTest, APauseEndsWhenClientsTakeNothing) {
+  clients_.unread_bytes = 2000;
+  const ReadPointer list = Ask(5000);
+  gate_->Passed(5000);
+  const ReadPointer paused = Ask(250);
+  EXPECT_FALSE(paused->pass.has_value());
+  for (int i = 0; i <= kIdleLooksMax; ++i) Wait();
+  EXPECT_TRUE(paused->pass.has_value());
+  EXPECT_FALSE(list->pass.has_value());
 }
 
 TEST_F(ReadGateTest, AReplyThatCannotBeHeldIsRefused) {

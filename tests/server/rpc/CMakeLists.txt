@@ -4,6 +4,7 @@ etcdd_library(NAME etcdd_fake_call
   DEPENDS etcdd_rpc etcdd_member_fixture GTest::gtest)
 etcdd_test(NAME rpc_test
   SOURCES
+    bounded_read_test.cc
     cancelled_read_test.cc
     client_versions_test.cc
     request_stats_test.cc

@@ -17,6 +17,8 @@ constexpr size_t kEvictedBytesMin = 48;
 // closer at so many that have their value.
 constexpr uint64_t kEvictSliceKeys = 4096;
 constexpr uint64_t kEvictSliceValues = 64;
+// Reads take no value into memory while the values are so far above their limit.
+constexpr uint64_t kAdmitOverBytesMax = 4 << 20;
 
 }  // namespace
 
@@ -159,7 +161,9 @@ void StoreState::TryAdmit(const std::vector<std::pair<Revision, Bytes>>& records
   std::vector<Bytes> freed;
   if (!mu_.TryLock()) return;
   mu_.AssertHeld();
-  AdmitLocked(records, /*touch=*/true);
+  // A slice of eviction frees nothing among tiny values, so reads of large ones could outrun it.
+  const uint64_t over = resident_bytes_ - std::min<uint64_t>(resident_bytes_, resident_bytes_max_);
+  if (over < kAdmitOverBytesMax) AdmitLocked(records, /*touch=*/true);
   uint64_t keys = kEvictSliceKeys;
   if (CanEvict()) EvictSlice(&keys, &freed);
   mu_.Unlock();

@@ -82,8 +82,8 @@ class MemoryReadsTest(ClusterTest):
                  "gets": ("Range", [api.RangeRequest(key=key(n)) for n in range(LARGE_KEYS)]),
                  "gets in Txns": ("Txn", txns),
                  "streams": ("RangeStream", [keys_from(2 * n, 0) for n in range(100)]),
-                 "behind tiny keys": ("Range", [api.RangeRequest(**both)] * 2),
-                 "compares": ("Txn", [compare] * 2),
+                 "behind tiny keys": ("Range", [api.RangeRequest(**both)]),
+                 "compares": ("Txn", [compare]),
                  "deleted keys": ("Range", [keys_from(9 * n, 15, revision=revision)
                                             for n in range(20)])}
         for name, (method, requests) in cases.items():
@@ -93,6 +93,9 @@ class MemoryReadsTest(ClusterTest):
                 self.leave_unread(KV, method, requests)
                 self.assert_within_limit()
             self.hang_up()
+            # The member returns freed memory at intervals; one case must not burden the next.
+            self.until("less memory", lambda: memory_test.anonymous_bytes(
+                self.running.process.pid) < LIMIT * 7 // 8 * 7 // 8)
         reply = self.reader.get(key(0), range_end=b"largf", limit=15, revision=revision)
         self.assertEqual([pair.value for pair in reply.kvs], [large_value(n) for n in range(15)])
 

@@ -195,6 +195,18 @@ TEST_F(BoundedReadTest, APageIsReadOnceButForItsBeginning) {
   EXPECT_LE(backend_->reads, 500 + 17);
 }
 
+// Eviction passes a few values for each read, and frees nothing among the tiny ones.
+TEST_F(BoundedReadTest, ValuesThatAreReadDoNotOutrunEviction) {
+  PutAll("large", 200, kLargeBytes);
+  PutAll("tiny", 15'000, 1);
+  mvcc::Store& store = member_.server->store();
+  store.SetResidentBytesMax(2 << 20);
+  for (int i = 0; i < 400; ++i) {
+    ASSERT_TRUE(member_.Get(Key("large", i % 200)).has_value());
+    ASSERT_LT(store.stats().resident_bytes, 7u << 20);
+  }
+}
+
 TEST_F(BoundedReadTest, BackupsTakeTurns) {
   const std::vector stalled = {Backup(/*reads=*/false), Backup(/*reads=*/false)};
   member_.clock.AdvanceBy(absl::Seconds(2 * kBackupStallSecondsMax));

@@ -28,6 +28,7 @@ class Progress {
 
   uint64_t match() const { return match_; }
   uint64_t next() const { return next_; }
+  uint64_t sent_commit() const { return sent_commit_; }
   ProgressState state() const { return state_; }
   uint64_t pending_snapshot() const { return pending_snapshot_; }
   bool learner() const { return learner_; }

@@ -44,8 +44,10 @@ absl::Duration MemoryGovernor::Look() {
   bool dropped = false;
   while (!*stopped_ && levers_.drop_values()) dropped = true;
   if (dropped && process_bytes > usable_bytes_) levers_.return_freed();
-  const absl::Duration pause =
-      process_bytes > usable_bytes_ / 4 * 3 ? kGovernorIntervalNearLimit : kGovernorInterval;
+  // Within a second, reads of large values can free so much that the allocator still holds.
+  constexpr uint64_t kBurstBytes = uint64_t{128} << 20;
+  const bool near_limit = process_bytes + std::max(usable_bytes_ / 4, kBurstBytes) > usable_bytes_;
+  const absl::Duration pause = near_limit ? kGovernorIntervalNearLimit : kGovernorInterval;
   budget_age_ += pause;
   return pause;
 }

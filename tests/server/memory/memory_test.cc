@@ -296,6 +296,11 @@ TEST_F(MemoryGovernorTest, ALowerLimitTakesFromTheValues) {
   EXPECT_GT(values_max_, 150 * kMiB);
 }
 
+TEST_F(MemoryGovernorTest, ASmallLimitIsAlwaysNear) {
+  budget_ = DivideMemory(192 * kMiB);
+  EXPECT_EQ(MemoryGovernor(&strand_, Levers()).Look(), kGovernorIntervalNearLimit);
+}
+
 TEST_F(MemoryGovernorTest, LooksUntilItIsStopped) {
   auto governor = std::make_unique<MemoryGovernor>(&strand_, Levers());
   governor->Start();

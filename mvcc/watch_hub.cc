@@ -58,15 +58,16 @@ void WatchHub::Distribute(const RevisionEvents& revision, bool lacks_prev) {
     const EventsSize size = match.SizeFor(watcher->filter);
     if (size.count == 0 || watcher->next_revision > revision.revision) continue;
     const bool is_long = size.bytes >= std::min(kLongResponseBytes, state_->options.fragment_bytes);
+    const bool must_wait = !stream->writable() || (watcher->filter.prev_kv && lacks_prev) ||
+                           (is_long && !state_->HasRoom());
     if (is_long && stream->IsTooLong(*watcher, size)) {
       state_->synced.Remove(watcher->range, watcher);
       stream->EndTooLong(watcher, revision.revision, size.bytes);
-    } else if (is_long && watcher->fragment && size.count > 1 && size.bytes > state_->PartBytes()) {
-      // From history, so that a slow client keeps nothing of the revision in memory.
-      watcher->reads_apart = true;
-      FallBehind(watcher);
-    } else if (!stream->writable() || (watcher->filter.prev_kv && lacks_prev) ||
-               (is_long && !state_->HasRoom())) {
+    } else if (must_wait || (is_long && !stream->Fits(size))) {
+      // From history in parts, so that a slow client keeps nothing of the revision in memory.
+      if (watcher->fragment && size.count > 1 && size.bytes > state_->PartBytes()) {
+        watcher->reads_apart = true;
+      }
       FallBehind(watcher);
     } else {
       stream->SendEvents(watcher, header_field, {match.runs(), size});

@@ -160,10 +160,13 @@ void WatchStream::Cancel(int64_t watch_id, std::string_view reason) {
   if (was_in_parts) EndParts();
 }
 
-bool WatchStream::IsTooLong(const Watcher& watcher, const EventsSize& size) const {
+bool WatchStream::Fits(const EventsSize& size) const {
   // One event is as long as two requests at most, and fragments would not make it shorter.
-  return !watcher.fragment && size.count > 1 &&
-         size.bytes > state_->RevisionBytesMax(sink_->copies());
+  return size.count <= 1 || size.bytes <= state_->RevisionBytesMax(sink_->copies());
+}
+
+bool WatchStream::IsTooLong(const Watcher& watcher, const EventsSize& size) const {
+  return !watcher.fragment && !Fits(size);
 }
 
 void WatchStream::EndTooLong(Watcher* watcher, int64_t revision, size_t bytes) {

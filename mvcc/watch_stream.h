@@ -92,7 +92,9 @@ class WatchStream {
   void SendEvents(Watcher* watcher, std::string_view header_field, const OutgoingEvents& events);
   // Whether these events of one revision cannot be held for the watcher.
   bool IsTooLong(const Watcher& watcher, const EventsSize& size) const;
-  // Cancels the watch for that, and destroys the watcher. Requires: it is in no list.
+  // Whether the member can hold these events of one revision at once.
+  bool Fits(const EventsSize& size) const;
+  // Cancels a watch that IsTooLong, and destroys the watcher. Requires: it is in no list.
   void EndTooLong(Watcher* watcher, int64_t revision, size_t bytes);
   // Ends the watch because its events are compacted (WATCH-017, WATCH-019).
   // Requires: the watcher is in no list.

@@ -39,8 +39,13 @@ void EtcdServer::SetMemory(const MemoryBudget& memory) {
 uint64_t EtcdServer::RoomForUnread() const {
   const uint64_t most =
       std::min(memory_.reply_bytes_max, kUnreadEventShares * memory_.replies_bytes_max);
-  const int64_t unread = parts_.clients == nullptr ? 0 : parts_.clients->unread();
-  return most - std::min(most, static_cast<uint64_t>(std::max<int64_t>(unread, 0)));
+  if (parts_.clients == nullptr) return most;
+  // Other values give way to shared records, as at the read gate: lists that the gate lets in must
+  // leave room for events.
+  const uint64_t given_way = std::min<uint64_t>(
+      parts_.clients->unread_records.bytes(), memory_.reply_bytes_max - memory_.replies_bytes_max);
+  const auto unread = static_cast<uint64_t>(std::max<int64_t>(parts_.clients->unread(), 0));
+  return most - std::min(most, unread - std::min(unread, given_way));
 }
 
 // Late replies that wait at the gate hold what they have read so far, and it is not counted.

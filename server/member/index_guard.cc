@@ -121,9 +121,8 @@ uint64_t IndexGuard::AttachedBytes(const etcdserverpb::TxnRequest& txn) {
 
 // Proposals are applied in about their order, so the last one speaks for those before it.
 void IndexGuard::Settle(absl::FunctionRef<bool(uint64_t proposal)> waits) {
-  if (waits(older_.last)) return;
-  older_ = std::exchange(newer_, {});
-  if (!waits(older_.last)) older_ = {};
+  if (!waits(newer_.last)) newer_ = {};  // also while an older one is lost, and waits in vain
+  if (!waits(older_.last)) older_ = std::exchange(newer_, {});
 }
 
 uint64_t IndexGuard::BytesWith(uint64_t attached) const {

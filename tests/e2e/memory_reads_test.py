@@ -121,6 +121,16 @@ class MemoryReadsTest(ClusterTest):
             self.assertEqual(self.reader.value(key(number)), large_value(number))
         self.assertLess(self.metric(answered) - before, 11 + 30, "most lists still wait")
 
+    def test_long_events_pass_lists_that_are_not_read(self):
+        watch = api.Stream(self.reader.Watch)
+        self.addCleanup(watch.cancel)
+        watch.send(api.WatchRequest(create_request={"key": b"watched"}))
+        self.assertTrue(next(watch).created)
+        self.leave_unread(KV, "Range", [keys_from(5 * n, 5) for n in range(30)])
+        self.reader.put(b"watched", bytes(70_000))
+        self.assertEqual(self.metric("etcd_debugging_mvcc_slow_watcher_total"), 0)
+        self.assertEqual(len(next(watch).events[0].kv.value), 70_000)
+
 
 if __name__ == "__main__":
     unittest.main()

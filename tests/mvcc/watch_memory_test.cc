@@ -153,6 +153,16 @@ TEST_F(WatchMemoryTest, CompactionBetweenFragmentsEndsTheWatchAndFreesTheStream)
   EXPECT_EQ(Next(*client).watch_id(), other);
 }
 
+TEST_F(WatchMemoryTest, FragmentsThatFitComeLiveAndOutlastACompaction) {
+  auto client = NewClient();
+  Watch(*client, WithPrev(30, /*fragment=*/true));
+  std::vector<ModelStore::Op> ops;
+  ops.reserve(kKeys);
+  for (int i = 0; i < kKeys; ++i) ops.push_back({Key(i), std::nullopt});
+  Compact(Txn(ops));
+  ExpectDeletion(*client, 30);
+}
+
 TEST_F(WatchMemoryTest, ResponsesDoNotPileUpBehindFragments) {
   auto client = NewClient(1);
   Watch(*client, WithPrev(kKeys, /*fragment=*/true));

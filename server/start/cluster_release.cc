@@ -35,8 +35,8 @@ std::optional<membership::Version> RunningLevel(const std::vector<membership::Me
   return running.has_value() ? std::optional(running->level) : std::nullopt;
 }
 
-// Whether this member and those with the peer URLs in `waiting` are more than one, and could elect
-// a leader.
+// Whether this member and those with the peer URLs in `waiting` could elect a leader. So the only
+// voter waits for no learner, which may need it to start.
 bool AreMajority(const membership::Cluster& cluster, const std::vector<membership::Member>& others,
                  const std::set<std::vector<std::string>>& waiting) {
   const membership::Member* const self = cluster.member(cluster.local_member_id());
@@ -44,7 +44,7 @@ bool AreMajority(const membership::Cluster& cluster, const std::vector<membershi
   for (const membership::Member& other : others) {
     if (!other.is_learner) lead += waiting.contains(other.peer_urls) ? 1 : -1;
   }
-  return lead > 0 && !waiting.empty();
+  return lead > 0;
 }
 
 // The storage knows the minor version only, and the rules depend on the patch as well. So a member

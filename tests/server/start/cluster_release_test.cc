@@ -24,9 +24,10 @@ class ClusterReleaseTest : public ::testing::Test {
     EXPECT_TRUE(InitDataDir(fs_, dir_).ok());
     EXPECT_TRUE(SetClusterRelease(fs_, dir_, "3.5.16").ok());
   }
-  void Add(uint64_t id) {
+  void Add(uint64_t id, bool is_learner = false) {
     membership::Member member;
     member.id = id;
+    member.is_learner = is_learner;
     member.peer_urls = {"http://h:" + std::to_string(id)};
     cluster_.Add(member, *batch_);
   }
@@ -100,6 +101,14 @@ TEST_F(ClusterReleaseTest, WithoutTheFileItWaitsForAnAnswerOrAMajorityThatWaits)
     EXPECT_EQ(Restart(/*other_is_up=*/false), "stopped while waiting for the other members");
     waiting_.insert(url);
   }
+  EXPECT_EQ(Restart(/*other_is_up=*/false), "own");
+  EXPECT_EQ(Restart(/*other_is_up=*/true), "3.5.16");
+}
+
+TEST_F(ClusterReleaseTest, TheOnlyVoterWaitsForNoLearner) {
+  cluster_.Remove(2, *batch_);
+  Add(3, /*is_learner=*/true);
+  ASSERT_TRUE(SetClusterRelease(fs_, dir_, "").ok());
   EXPECT_EQ(Restart(/*other_is_up=*/false), "own");
   EXPECT_EQ(Restart(/*other_is_up=*/true), "3.5.16");
 }

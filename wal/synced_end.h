@@ -7,9 +7,10 @@
 // tells them apart. It is written after each sync and never synced itself, so it never claims too
 // much. After a killed process it is exact; after a power failure it may be behind, or empty.
 //
-// Format: SEQ and INDEX of the segment, the offset in it, and the CRC-32C of these three; each as 8
-// big-endian bytes.
+// Format: SEQ and INDEX of the segment, the offset in it, the index of the last entry, and the
+// CRC-32C of these four; each as 8 big-endian bytes.
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -20,11 +21,17 @@
 
 namespace etcdd::wal {
 
+struct SyncedEnd {
+  Place place;
+  uint64_t last_index = 0;
+};
+
 // Requires: the log is durable up to `end`.
-absl::Status WriteSyncedEnd(base::File& file, const Place& end);
+absl::Status WriteSyncedEnd(base::File& file, const SyncedEnd& end);
 
 // Nullopt: `path` is empty or absent, or its content is not whole.
-absl::StatusOr<std::optional<Place>> ReadSyncedEnd(base::FileSystem& fs, const std::string& path);
+absl::StatusOr<std::optional<SyncedEnd>> ReadSyncedEnd(base::FileSystem& fs,
+                                                       const std::string& path);
 
 // DataLoss, with the segment and both offsets, if the log in `dir` was synced beyond `end`.
 absl::Status CheckSyncedEnd(base::FileSystem& fs, const std::string& path, const std::string& dir,

@@ -51,7 +51,8 @@ absl::Status Wal::OpenSyncedEnd() {
 }
 
 absl::Status Wal::NoteSyncedEnd() {
-  return synced_end_ == nullptr ? absl::OkStatus() : WriteSyncedEnd(*synced_end_, end());
+  if (synced_end_ == nullptr) return absl::OkStatus();
+  return WriteSyncedEnd(*synced_end_, {end(), last_index_});
 }
 
 absl::Status Wal::StartBackgroundWork() {

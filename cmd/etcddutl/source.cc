@@ -15,20 +15,29 @@
 namespace etcdd::utl {
 namespace {
 
-// A member that was killed leaves the newest entries in its log alone; a copy of the database
-// without them would silently lose acknowledged writes.
-absl::Status CheckComplete(base::FileSystem& fs, const server::DataDir& dir,
-                           const mvcc::Backend& backend) {
-  if (!wal::Wal::Exists(fs, dir.WalDir())) return absl::OkStatus();
-  ETCDD_ASSIGN_OR_RETURN(const uint64_t contained, server::ReadConsistentIndex(backend));
+// The log may lie elsewhere (--wal-dir); the note of its end is always here.
+absl::StatusOr<uint64_t> LastIndexOfLog(base::FileSystem& fs, const server::DataDir& dir) {
+  if (!wal::Wal::Exists(fs, dir.WalDir())) {
+    ETCDD_ASSIGN_OR_RETURN(const auto noted, wal::ReadSyncedEnd(fs, dir.WalEndFile()));
+    return noted.value_or(wal::SyncedEnd()).last_index;
+  }
   ETCDD_ASSIGN_OR_RETURN(const auto start, wal::NewestSnapshotRecord(fs, dir.WalDir()));
   ETCDD_ASSIGN_OR_RETURN(const wal::Summary log,
                          wal::ReadLog(fs, dir.WalDir(), start, wal::IgnoreEntries));
   ETCDD_RETURN_IF_ERROR(wal::CheckSyncedEnd(fs, dir.WalEndFile(), dir.WalDir(), log.end));
-  if (contained >= log.last_index) return absl::OkStatus();
+  return log.last_index;
+}
+
+// A member that was killed leaves the newest entries in its log alone; a copy of the database
+// without them would silently lose acknowledged writes.
+absl::Status CheckComplete(base::FileSystem& fs, const server::DataDir& dir,
+                           const mvcc::Backend& backend) {
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t contained, server::ReadConsistentIndex(backend));
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t last_index, LastIndexOfLog(fs, dir));
+  if (contained >= last_index) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "the member in ", dir.root(), " was not stopped in order: its log goes to index ",
-      log.last_index, ", its database to ", contained,
+      last_index, ", its database to ", contained,
       ". Start it once, and stop it or take the backup from it"));
 }
 

@@ -148,11 +148,13 @@ class Daemon {
     damage_->found = std::string(status.message());
     if (rejoins_.has_value()) {
       damage_->former_id = rejoins_->new_id;
+      damage_->own_urls = rejoins_->own_urls;
       damage_->stays_learner = rejoins_->stays_learner;
       damage_->others = rejoins_->others;
     }
     if (*part == DamagedPart::kLog) damage_->stored = StoredMembers();
     if (server_ == nullptr) return status;
+    damage_->found_while_running = true;
     damage_->others.clear();
     for (const membership::Member& member : server_->cluster().members()) {
       if (member.id != server_->identity().member_id) damage_->others.push_back(member.peer_urls);

@@ -88,10 +88,11 @@ absl::Status DaemonHealing::Run() {
 
 void DaemonHealing::AddFormerOthers() {
   const std::vector<std::string> own = UrlTexts(config_.initial_advertise_peer_urls);
-  const auto known = healing::OthersInDamagedFiles(*fs_, dir_, own, damage_.stored);
-  if (known.has_value()) AddNew(*known, own, &damage_.others);
+  const auto known = healing::MembersInDamagedFiles(*fs_, dir_, own, damage_.stored);
+  logged_id_ = known.self;
+  if (known.others.has_value()) AddNew(*known.others, {}, &damage_.others);
   // After --force-new-cluster the flags may name the members of another cluster.
-  const bool known_alone = known.has_value() && damage_.others.empty();
+  const bool known_alone = known.others.has_value() && damage_.others.empty();
   if (!known_alone) AddNew(OthersIn(config_), own, &damage_.others);
 }
 
@@ -196,7 +197,8 @@ absl::Status DaemonHealing::HealLog() {
             "the log is damaged; this member leaves its cluster and joins it again, since it may "
             "have forgotten what it acknowledged",
             {{"error", damage_.found}});
-  ETCDD_RETURN_IF_ERROR(healing::WriteNote(*fs_, dir_, damage_));
+  // What a start has found, the next one finds again, unless it was a disk that was not mounted.
+  if (damage_.found_while_running) ETCDD_RETURN_IF_ERROR(healing::WriteNote(*fs_, dir_, damage_));
   ETCDD_RETURN_IF_ERROR(peers_.Listen(fs_.get(), config_, clock_->Wall()));
   Complaint complaint(*clock_);
   while (damage_.new_id == 0) {
@@ -230,8 +232,15 @@ absl::Status DaemonHealing::HealLog() {
   return absl::OkStatus();
 }
 
+std::vector<std::string> DaemonHealing::OwnUrls() const {
+  return damage_.own_urls.empty() ? UrlTexts(config_.initial_advertise_peer_urls)
+                                  : damage_.own_urls;
+}
+
+// The flag for the peer URLs may be left out after the first start, and its default may be the URL
+// of another member. So the id counts first, and URLs count only together with the name.
 absl::StatusOr<std::optional<membership::Member>> DaemonHealing::FindSelf() {
-  std::vector<std::string> own = UrlTexts(config_.initial_advertise_peer_urls);
+  std::vector<std::string> own = OwnUrls();
   std::sort(own.begin(), own.end());
   absl::Status last = absl::UnavailableError("no member answers");
   for (const std::vector<std::string>& urls : damage_.others) {
@@ -239,7 +248,11 @@ absl::StatusOr<std::optional<membership::Member>> DaemonHealing::FindSelf() {
     if (!reply.ok() || reply->status != 200) continue;
     auto members = membership::MembersFromJson(reply->body);
     if (!members.ok() || members->empty()) continue;
+    for (const membership::Member& member : *members) {
+      if (member.id == logged_id_) return member;
+    }
     for (membership::Member& member : *members) {
+      if (!member.name.empty() && member.name != config_.name) continue;
       std::sort(member.peer_urls.begin(), member.peer_urls.end());
       if (member.peer_urls == own) return member;
     }
@@ -253,17 +266,19 @@ absl::StatusOr<uint64_t> DaemonHealing::AskToJoin() {
     ETCDD_ASSIGN_OR_RETURN(const auto self, FindSelf());
     if (!self.has_value()) {  // by an operator
       return absl::FailedPreconditionError(absl::StrCat(
-          damage_.found, ". No member of the cluster has this one's peer URLs any more: to bring ",
-          "it back, remove its data directory and add it to the cluster"));
+          damage_.found, ". No member of the cluster has this one's id, or its --name and ",
+          "--initial-advertise-peer-urls. If it was removed, remove its data directory and add it ",
+          "to the cluster"));
     }
     // With a former id it is a learner because of a repair that has not ended.
     if (damage_.former_id == 0) damage_.stays_learner = self->is_learner;
+    damage_.own_urls = self->peer_urls;
     damage_.asked_to_join = true;
     ETCDD_RETURN_IF_ERROR(healing::WriteNote(*fs_, dir_, damage_));
   }
   nlohmann::json body;
   body["former-member"] = base::LogId(damage_.former_id);
-  body["peer-urls"] = UrlTexts(config_.initial_advertise_peer_urls);
+  body["peer-urls"] = OwnUrls();
   absl::Status last = absl::UnavailableError("no member answers");
   for (const std::vector<std::string>& urls : damage_.others) {
     const auto reply = peers_.AskNow(urls, Post("/etcdd/replace", body), kJoinTimeout);

@@ -68,6 +68,7 @@ class DaemonHealing {
   // Until the image is complete, or nothing of it has come for a while.
   void WaitForState();
 
+  std::vector<std::string> OwnUrls() const;
   // This member as the others list it, if they do; an error when none of them answers.
   absl::StatusOr<std::optional<membership::Member>> FindSelf();
   // Its new id. Unavailable: the others cannot do it now.
@@ -90,7 +91,8 @@ class DaemonHealing {
   std::optional<healing::ImageReceiver> receiver_;
   DaemonPeers peers_{{&loop_, resolver_.get(), blocking_.get(), &metrics_}};
   std::unique_ptr<base::File> lock_;
-  std::string refusal_;  // why another member gave no state, of late
+  std::string refusal_;     // why another member gave no state, of late
+  uint64_t logged_id_ = 0;  // of this member, if the damaged log still has it
   int stop_signal_ = 0;
 };
 

@@ -17,6 +17,7 @@ constexpr char kStorage[] = "storage";
 constexpr char kLog[] = "log";
 
 constexpr char kFormerId[] = "former-member-id";
+constexpr char kOwnUrls[] = "own-peer-urls";
 constexpr char kAskedToJoin[] = "asked-to-join";
 constexpr char kStaysLearner[] = "stays-learner";
 constexpr char kNewId[] = "new-member-id";
@@ -63,6 +64,8 @@ absl::StatusOr<std::optional<Damage>> ReadNote(base::FileSystem& fs, const serve
   if (found != note.end() && found->is_string()) damage.found = found->get<std::string>();
   damage.others = ParseUrls(note.value("others", nlohmann::json()));
   damage.former_id = ParseId(note, kFormerId);
+  const auto own = ParseUrls(nlohmann::json::array({note.value(kOwnUrls, nlohmann::json())}));
+  if (!own.empty()) damage.own_urls = own.front();
   damage.asked_to_join = note.value(kAskedToJoin, nlohmann::json()) == true;
   damage.stays_learner = note.value(kStaysLearner, nlohmann::json()) == true;
   damage.new_id = ParseId(note, kNewId);
@@ -76,6 +79,7 @@ absl::Status WriteNote(base::FileSystem& fs, const server::DataDir& dir, const D
   note["found"] = damage.found;
   note["others"] = damage.others;
   if (damage.former_id != 0) note[kFormerId] = base::LogId(damage.former_id);
+  if (!damage.own_urls.empty()) note[kOwnUrls] = damage.own_urls;
   if (damage.asked_to_join) note[kAskedToJoin] = true;
   if (damage.stays_learner) note[kStaysLearner] = true;
   if (damage.new_id != 0) note[kNewId] = base::LogId(damage.new_id);

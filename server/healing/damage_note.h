@@ -30,14 +30,17 @@ struct Damage {
   std::string found;  // the error's text
   // Peer URLs of each other member, as far as known.
   std::vector<std::vector<std::string>> others;
-  KnownMembers stored;  // in the storage, if it could be read; not part of the note
+  // These two are not part of the note.
+  KnownMembers stored;               // in the storage, if it could be read
+  bool found_while_running = false;  // a start might not find it again
 
   // A member with a damaged log joins its cluster anew; how far that is.
-  uint64_t former_id = 0;      // under which it must not come back; 0: that is not known
-  bool asked_to_join = false;  // the others may have removed it already
-  bool stays_learner = false;  // it had no vote before the damage
-  uint64_t new_id = 0;         // 0: they have not given it one
-  bool cleared = false;        // nothing of the former member's files is left
+  uint64_t former_id = 0;             // under which it must not come back; 0: that is not known
+  std::vector<std::string> own_urls;  // its peer URLs, as the others listed them
+  bool asked_to_join = false;         // the others may have removed it already
+  bool stays_learner = false;         // it had no vote before the damage
+  uint64_t new_id = 0;                // 0: they have not given it one
+  bool cleared = false;               // nothing of the former member's files is left
 };
 
 std::string NotePath(const server::DataDir& dir);

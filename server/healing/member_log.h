@@ -35,11 +35,17 @@ struct LogFacts {
 // Reads the whole log. An error for which PartDamagedBy says kLog when it is damaged.
 absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDir& dir);
 
-// The other members, as far as damaged files tell: `stored` or those of the newest whole .snap
-// file, and the later changes in the readable parts of the log. Nullopt: no member is known at all.
-std::optional<PeerUrls> OthersInDamagedFiles(base::FileSystem& fs, const server::DataDir& dir,
-                                             const std::vector<std::string>& own_urls,
-                                             const KnownMembers& stored);
+struct FormerMembers {
+  uint64_t self = 0;               // this member's id; 0: not known
+  std::optional<PeerUrls> others;  // nullopt: no member is known at all
+};
+
+// As far as damaged files tell: `stored` or the members of the newest whole .snap file, and the
+// later changes in the readable parts of the log. `own_urls` identify this member if its id is
+// lost.
+FormerMembers MembersInDamagedFiles(base::FileSystem& fs, const server::DataDir& dir,
+                                    const std::vector<std::string>& own_urls,
+                                    const KnownMembers& stored);
 
 // Records that the state as of `snapshot`, which is committed, is on the disk: from the next start
 // on the log counts behind it. What the log has beyond stays, unless it contradicts the snapshot;

@@ -27,6 +27,15 @@ class EtcdutlTest(backup_case.BackupTest):
         self.assertFalse(os.path.exists(first))
         self.assertEqual(self.client(self.member(data_dir=wanted).start()).value(b"k"), b"v")
 
+    def test_no_backup_lacks_what_only_a_log_elsewhere_holds(self):
+        m = self.member("--wal-dir", self.path("wal")).start()
+        self.client(m).put(b"k", b"v")
+        m.kill()
+        export = ("snapshot", "export", m.data_dir, self.path("exported.db"))
+        self.assertIn("was not stopped in order", self.utl(*export, code=1))
+        m.start().terminate()
+        self.utl(*export)
+
     def test_commands_of_other_tools_name_ours(self):
         for words, advice in ((["bbolt", "check", self.backup], "etcddutl check"),
                               (["bbolt", "keys", self.backup, "key"], "snapshot export"),

@@ -24,6 +24,7 @@ from http_test import fetch
 
 _TICKS = ("--heartbeat-interval", "50", "--election-timeout", "500")
 _FLAGS = (*_TICKS, "--snapshot-count", "300", "--snapshot-catchup-entries", "100")
+_WAITS_TO_JOIN = "the other members cannot add this member again now; trying again"
 _WRITERS = 4
 _LARGE = 5000  # goes to a blob file
 _COMPACT_EVERY = 5  # rounds
@@ -291,8 +292,7 @@ class WithoutSnapshotsTest(case.ProcessesTest):
         whole.kill()
         self.zero_a_block(damaged)
         behind.launch()
-        damaged.launch().wait_for_log(
-            "the other members cannot add this member again now; trying again")
+        damaged.launch().wait_for_log(_WAITS_TO_JOIN)
         whole.launch()
         for m in members:
             m.wait_for_log(m.ready)
@@ -305,6 +305,31 @@ class WithoutSnapshotsTest(case.ProcessesTest):
         os.remove(members[0].wal_segments()[0])
         members[0].start()
         self.assert_all_there(members)
+
+    def test_a_member_whose_flags_name_the_peer_url_of_another(self):
+        """As the flag's default does on a machine with several members."""
+        damaged, other, _ = members = self.started(3, *_TICKS).members
+        self.fill(other)
+        other_id = self.clients[other].status().header.member_id
+        damaged.kill()
+        self.zero_a_block(damaged)
+        damaged.args += ["--initial-advertise-peer-urls", other.peer_url,
+                         "--initial-cluster", f"{damaged.name}={other.peer_url}"]
+        damaged.start()
+        self.assert_all_there(members)
+        self.assertEqual(self.clients[other].status().header.member_id, other_id)
+
+    def test_all_logs_are_away_for_one_start(self):
+        cluster = self.started(3, *_TICKS)
+        self.fill(cluster.members[0])
+        for m in cluster.members:
+            m.kill()
+            os.rename(m.wal_dir(), m.wal_dir() + ".away")
+        for m in cluster.members:
+            m.launch().wait_for_log(_WAITS_TO_JOIN)
+            m.kill()
+            os.rename(m.wal_dir() + ".away", m.wal_dir())
+        self.assert_all_there(cluster.start().members)
 
     def test_the_first_member_of_a_cluster_that_has_grown(self):
         cluster = self.started(1, *_TICKS, "--strict-reconfig-check=false")

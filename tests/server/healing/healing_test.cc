@@ -239,9 +239,10 @@ TEST_F(MemberLogTest, TheLogKnowsTheMembers) {
   EXPECT_EQ(facts->begin_index, 15u);
   const PeerUrls others = {{"http://a:1"}, {"http://b:1", "http://b:2"}};
   EXPECT_EQ(facts->others, others);
-  EXPECT_EQ(OthersInDamagedFiles(fs_, dir_, {}, {}), others);
+  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}).others, others);
   const KnownMembers alone{{{kSelf, {"http://self:1"}}}, 16};
-  EXPECT_EQ(OthersInDamagedFiles(fs_, dir_, {}, alone), PeerUrls()) << "the storage is newer";
+  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, alone).others, PeerUrls())
+      << "the storage is newer";
 }
 
 TEST_F(MemberLogTest, ADamagedLogSaysSo) {

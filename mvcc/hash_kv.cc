@@ -142,7 +142,7 @@ absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
     result.hash_revision = rev == 0 ? state_->visible_ : rev;
     // Also those below the compact revision.
     for (const HashKvResult& stored : state_->compaction_hashes_) {
-      if (stored.hash_revision != rev) continue;
+      if (rev == 0 || stored.hash_revision != rev) continue;  // 0 is not a compaction at 0
       result.hash = stored.hash;
       result.compact_revision = stored.compact_revision;
       return result;

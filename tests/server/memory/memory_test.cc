@@ -296,7 +296,8 @@ TEST_F(MemoryGovernorTest, ALowerLimitTakesFromTheValues) {
   EXPECT_GT(values_max_, 150 * kMiB);
 }
 
-TEST_F(MemoryGovernorTest, ASmallLimitIsAlwaysNear) {
+TEST_F(MemoryGovernorTest, ASmallLimitIsNearLongBeforeThreeQuarters) {
+  other_ = 60 * kMiB;
   budget_ = DivideMemory(192 * kMiB);
   EXPECT_EQ(MemoryGovernor(&strand_, Levers()).Look(), kGovernorIntervalNearLimit);
 }

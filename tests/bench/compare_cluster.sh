@@ -133,5 +133,5 @@ for label, systems in rows.items():
                    for s in ("etcd", "etcdd"))
     print(f"| {label} | {etcd[0]:,.0f} | {etcdd[0]:,.0f} | {etcdd[0] / etcd[0]:.2f}x "
           f"| {etcd[1] / 1000:.2f} / {etcdd[1] / 1000:.2f} | {etcd[2] / 1000:.2f} / "
-          f"{etcdd[2] / 1000:.2f} | {etcd[3]:.2f} / {etcdd[3]:.2f} | {etcdd[3] / etcd[3]:.2f}x |")
+          f"{etcdd[2] / 1000:.2f} | {etcd[3]:.2f} / {etcdd[3]:.2f} | {etcd[3] / etcdd[3]:.2f}x |")
 PY

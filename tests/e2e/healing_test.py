@@ -1,7 +1,7 @@
 """A member with damaged files heals itself: three members under load, and again and again a file of
 one of them is damaged. Nothing acknowledged is lost, and all hold the same again without a hand.
 
-healing_test.py --rounds 1000 --seed 7 is the long form.
+The long form is `--rounds 50 --seed S` for many seeds: rounds get slower as the data grows.
 """
 
 import argparse

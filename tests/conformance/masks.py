@@ -189,11 +189,8 @@ def _hash_kv(request, old, new, context):
     at_compaction = revision == context.compacted
     if old.ok:
         old.reply.hash_revision = revision
-        if not at_compaction:
-            return
-        if request.revision == 0:
-            # Later releases hash anew here, which 3.4 cannot confirm (MAINT-029).
-            old.reply.hash, old.reply.compact_revision = new.reply.hash, context.compacted
+        # Revision 0 may mean the compact revision; then the stored hash is as right as a new one.
+        if not at_compaction or new.reply.compact_revision == context.compacted:
             return
     elif not at_compaction or "compacted" not in old.text:
         return

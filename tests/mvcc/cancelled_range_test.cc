@@ -56,7 +56,7 @@ TEST_F(CancelledRangeTest, EndsAfterTheSlice) {
     RangeOptions options = All(old_);
     options.sort_order = order;
     EXPECT_EQ(Range(options).status.code(), absl::StatusCode::kCancelled);
-    EXPECT_LE(backend_->reads, 10);
+    EXPECT_EQ(backend_->reads, order == SortOrder::kNone ? 1 : 10);
   }
 }
 

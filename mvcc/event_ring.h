@@ -9,6 +9,7 @@
 #include <deque>
 
 #include "mvcc/event.h"
+#include "server/base/strand.h"
 
 namespace etcdd::mvcc {
 
@@ -16,7 +17,7 @@ class EventRing {
  public:
   struct Entry {
     RevisionEvents events;
-    size_t bytes = 0;  // about what it holds in memory
+    size_t bytes = 0;  // about what it holds in memory; not counted far beyond the limit
     // Some previous pair is not in memory: a watch that wants it must be served from history.
     bool lacks_prev = false;
   };
@@ -29,7 +30,8 @@ class EventRing {
   // Requires: the revision is next(). The ring may be over its limits until Trim.
   const Entry& Push(RevisionEvents events);
   // Drops the oldest revisions to keep the limits; the newest too, if it alone is too large.
-  void Trim();
+  // `disposer` frees those with many events.
+  void Trim(base::Executor& disposer);
 
   // From the next revision on.
   void SetBytesMax(size_t bytes) { bytes_max_ = bytes; }

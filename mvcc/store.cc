@@ -28,13 +28,11 @@ void PrefetchBlock(const base::Bytes& bytes) {
   __builtin_prefetch(block, /*rw=*/1);
 }
 
-// Empties the table, keeping its memory; returns how much was in it.
+// Empties the table, keeping its memory.
 template <typename Table>
-uint64_t Recycle(Table* table) {
-  const uint64_t size = table->size();
+void Recycle(Table* table) {
   table->clear();
   if (table->capacity() > kKeptEntriesMax) *table = Table();
-  return size;
 }
 
 }  // namespace
@@ -75,7 +73,7 @@ void Store::BeginBatch(Batch* batch) {
   state_->make_events_ = state_->observer_ != nullptr && state_->observer_->WantsEvents();
 }
 
-void Store::FinishBatch() {
+void Store::FinishBatch(base::Executor* disposer) {
   StoreState& s = *state_;
   ETCDD_CHECK(batch_open() && !s.txn_open_);
   bool over_limit;
@@ -93,6 +91,11 @@ void Store::FinishBatch() {
   }
   s.accepted_ = {};
   s.batch_ = nullptr;
+  const uint64_t changes = s.spare_superseded_.size() + s.spare_live_changes_.size();
+  if (disposer != nullptr) {
+    disposer->Post([superseded = std::exchange(s.spare_superseded_, {}),
+                    live_changes = std::exchange(s.spare_live_changes_, {})] {});
+  }
   // Released outside of the lock.
   constexpr size_t kAhead = 12;
   for (size_t i = 0; i < s.spare_superseded_.size(); ++i) {
@@ -101,7 +104,8 @@ void Store::FinishBatch() {
     }
     s.spare_superseded_[i].second = base::Bytes();
   }
-  const uint64_t changes = Recycle(&s.spare_superseded_) + Recycle(&s.spare_live_changes_);
+  Recycle(&s.spare_superseded_);
+  Recycle(&s.spare_live_changes_);
   if (s.make_events_) {
     std::vector<RevisionEvents> queued = std::exchange(s.queued_events_, {});
     for (RevisionEvents& events : queued) s.observer_->OnRevision(std::move(events));

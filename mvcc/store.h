@@ -42,6 +42,7 @@
 #include "mvcc/value_prefetch.h"
 #include "server/base/bytes.h"
 #include "server/base/reply.h"
+#include "server/base/strand.h"
 
 namespace etcdd::mvcc {
 
@@ -106,8 +107,9 @@ class Store {
 
   // `batch` is borrowed until FinishBatch.
   void BeginBatch(Batch* batch);
-  // Requires: the batch was written to the backend.
-  void FinishBatch();
+  // Requires: the batch was written to the backend. `disposer`, if given, frees what the batch has
+  // replaced or deleted, which takes long when that is much.
+  void FinishBatch(base::Executor* disposer = nullptr);
   bool batch_open() const;
 
   // These keys, at most kForeseenKeysMax, are read or changed next: what the store holds of them is

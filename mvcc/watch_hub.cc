@@ -44,7 +44,7 @@ void WatchHub::OnRevision(RevisionEvents events) {
   state_->current_revision = events.revision;
   const EventRing::Entry& entry = state_->ring.Push(std::move(events));
   if (!state_->synced.empty()) Distribute(entry.events, entry.lacks_prev);
-  state_->ring.Trim();
+  state_->ring.Trim(*state_->world.worker);
 }
 
 void WatchHub::Distribute(const RevisionEvents& revision, bool lacks_prev) {

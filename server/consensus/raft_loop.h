@@ -137,6 +137,9 @@ class RaftLoop final : public EntryKeeper {
   void SaveSnapshotMark(wal::SnapshotRecord record, raft::ConfState conf_state,
                         uint64_t catch_up_entries, absl::AnyInvocable<void()> done);
 
+  // Until the next start, a member with an empty log gets an image. Requires: an entry is applied.
+  void DropFirstEntry() { DropEntriesBefore(2); }
+
   // EntryKeeper
   void HoldEntries(uint64_t first) override;
   void ReleaseEntries() override;

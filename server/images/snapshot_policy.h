@@ -54,10 +54,12 @@ class SnapshotPolicy {
   // The loop marks go to; set before the first OnApplied.
   void set_raft_loop(consensus::RaftLoop* loop) { loop_ = loop; }
 
+  // The first one is due at once.
+  void RequireOne() { required_ = true; }
   // By the number of entries since the last one, or by their size.
   bool Due(uint64_t applied) const {
     return !running_ && applied > last_index_ &&
-           (applied > last_index_ + count_ || loop_->IsSnapshotDue(applied));
+           (applied > last_index_ + count_ || forced() || loop_->IsSnapshotDue(applied));
   }
   // Takes a snapshot at `point`, which is applied and written to the backend. Requires: not
   // running().
@@ -68,6 +70,7 @@ class SnapshotPolicy {
   uint64_t last_index() const { return last_index_; }
 
  private:
+  bool forced() const { return required_ && last_index_ == 0; }
   void OnSaved(SnapshotPoint point, const absl::Status& status);
 
   const Parts parts_;
@@ -76,6 +79,7 @@ class SnapshotPolicy {
   consensus::RaftLoop* loop_ = nullptr;
   uint64_t last_index_;
   bool running_ = false;
+  bool required_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -288,14 +288,18 @@ TimeToLive Lessor::GetTimeToLive(int64_t id) const {
   return {std::max<int64_t>(remaining, 0), lease->ttl_seconds};
 }
 
-std::vector<int64_t> Lessor::List() const {
-  std::vector<std::pair<absl::Duration, int64_t>> ordered;
-  ordered.reserve(leases_.size());
-  for (const auto& [id, lease] : leases_) ordered.emplace_back(lease->expiry, id);
-  std::sort(ordered.begin(), ordered.end());
+std::vector<Lessor::End> Lessor::Ends() const {
+  std::vector<End> ends;
+  ends.reserve(leases_.size());
+  for (const auto& [id, lease] : leases_) ends.emplace_back(lease->expiry, id);
+  return ends;
+}
+
+std::vector<int64_t> Lessor::InListOrder(std::vector<End> ends) {
+  std::sort(ends.begin(), ends.end());
   std::vector<int64_t> ids;
-  ids.reserve(ordered.size());
-  for (const auto& [expiry, id] : ordered) ids.push_back(id);
+  ids.reserve(ends.size());
+  for (const auto& [expiry, id] : ends) ids.push_back(id);
   return ids;
 }
 

@@ -133,7 +133,11 @@ class Lessor final : public mvcc::LeaseAttacher {
   // --- Queries ---
   TimeToLive GetTimeToLive(int64_t id) const;
   // All ids, ordered by remaining time, then id (LEASE-013).
-  std::vector<int64_t> List() const;
+  std::vector<int64_t> List() const { return InListOrder(Ends()); }
+  // The same in two steps; the second takes longer and may run on any thread.
+  using End = std::pair<absl::Duration, int64_t>;  // of a lease, and its id
+  std::vector<End> Ends() const;
+  static std::vector<int64_t> InListOrder(std::vector<End> ends);
   size_t size() const { return leases_.size(); }
   // The memory of all leases with their copies of their keys, about.
   uint64_t bytes() const;

@@ -105,7 +105,7 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
       ReadGate::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
   leases_ = std::make_unique<Leases>(
       Leases::Parts{parts_.strand, parts_.clock, parts_.random, metrics_, lessor_.get(),
-                    auth_.get(), this, read_gate_.get()},
+                    auth_.get(), this, read_gate_.get(), parts_.reader},
       Leases::Options{identity_.member_id, options_.tick_interval, options_.RequestTimeout(),
                       options_.fast_lease_keep_alive});
   members_ = std::make_unique<Members>(
@@ -255,6 +255,7 @@ void EtcdServer::Start(absl::AnyInvocable<void()> on_ready) {
              {"cluster-id", base::LogId(identity_.cluster_id)},
              {"cluster-version",
               cluster_->version().empty() ? "to_be_decided" : cluster_->version()}});
+  WithholdOldLog();
   leadership_->Start();
   raft_->Start();
   compactions_->Kick();

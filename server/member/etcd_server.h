@@ -247,6 +247,7 @@ class EtcdServer final : public MemberCore,
   // An error while the backend is ahead of applied_, or being replaced.
   absl::StatusOr<SnapshotPoint> StateToSend() const;
   void MaybeSnapshot();
+  void WithholdOldLog();
   absl::Status SwitchTo(const raft::Snapshot& snapshot, InstalledImage fresh);
 
   // --- Proposals, and the rest of MemberCore ---

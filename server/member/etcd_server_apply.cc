@@ -178,6 +178,7 @@ void EtcdServer::ApplyEntry(const raft::Entry& entry) {
     version_set_ = true;
     const absl::Status own = membership::CheckServerVersion(*cluster_);  // CLUS-042
     if (!own.ok()) return Fail(own);
+    WithholdOldLog();
   }
   TakeResult(request->id, awaited, std::move(result));
 }

@@ -79,7 +79,7 @@ void EtcdServer::FinishLongChange(const raft::Entry& entry) {
   ETCDD_CHECK(change->written && change->entry.index == entry.index);
   deciding_since_.reset();
   ETCDD_FAILPOINT(beforeWritebackBuf);
-  store_->FinishBatch();
+  store_->FinishBatch(parts_.decider);
   ETCDD_FAILPOINT(afterWritebackBuf);
   applied_ = entry.index;
   const absl::Duration now = parts_.clock->Monotonic();

@@ -35,6 +35,14 @@ void EtcdServer::MaybeSnapshot() {
   if (!stopped_ && snapshots_->Due(applied_)) snapshots_->Start(PresentState());
 }
 
+// No member may apply an older etcd's entries by today's rules: neither a new one, nor this one
+// after it has lost its storage. Both would begin with the first entry.
+void EtcdServer::WithholdOldLog() {
+  if (!versions_->withholds_log()) return;
+  raft_->DropFirstEntry();
+  snapshots_->RequireOne();
+}
+
 void EtcdServer::InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapshot,
                                  absl::AnyInvocable<void()> done) {
   ETCDD_LOG(kInfo, "applying snapshot",

@@ -10,6 +10,7 @@
 #include "server/base/coding.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
+#include "server/base/status_macros.h"
 
 namespace etcdd::server {
 namespace {
@@ -21,8 +22,8 @@ using base::ErrorId;
 // A leader that could not answer is asked again this often (LEASE-008).
 constexpr absl::Duration kForwardRetryInterval = absl::Milliseconds(50);
 
-// A lease in the reply of LeaseLeases, at most.
-constexpr uint64_t kListedLeaseBytes = 13;
+// A lease in the reply of LeaseLeases, at most, and while that is made.
+constexpr uint64_t kListedLeaseBytes = 13 + sizeof(lease::Lessor::End);
 
 absl::Status NotPrimary() { return absl::UnknownError("not a primary lessor"); }
 
@@ -39,6 +40,17 @@ LeaseInfo InfoOf(const lease::Lessor& lessor, int64_t id, bool with_keys) {
   info.Reserve(KeyFieldsBytes(lessor, id));
   for (const std::string& key : *keys) info.AddKey(key);
   return info;
+}
+
+std::string ListFields(std::vector<lease::Lessor::End> ends) {
+  std::string fields;
+  std::string one;
+  for (const int64_t id : lease::Lessor::InListOrder(std::move(ends))) {
+    one.clear();
+    base::AppendVarintField(1, static_cast<uint64_t>(id), &one);
+    base::AppendBytesField(2, one, &fields);
+  }
+  return fields;
 }
 
 }  // namespace
@@ -64,11 +76,34 @@ ProposalId Leases::Revoke(int64_t id, Done done, const auth::AuthInfo& who) {
 
 // --- Long replies --------------------------------------------------------------------------------
 
-void Leases::WhenListFits(absl::AnyInvocable<void(absl::Status)> list) {
+absl::StatusOr<std::vector<lease::Lessor::End>> Leases::EndsFor(const auth::AuthInfo& who) const {
+  std::vector<lease::Lessor::End> ends = parts_.lessor->Ends();
+  if (!parts_.auth->enabled()) return ends;
+  for (const auto& [end, id] : ends) ETCDD_RETURN_IF_ERROR(MayUse(who, id, auth::Access::kRead));
+  return ends;
+}
+
+void Leases::ListFor(const auth::AuthInfo& who, Done done) {
   const uint64_t bytes = parts_.lessor->size() * kListedLeaseBytes;
-  if (bytes <= kSmallReadBytes) return list(absl::OkStatus());
-  parts_.gate->Ask(bytes, [list = std::move(list)](absl::StatusOr<ReadGate::Pass> pass) mutable {
-    list(pass.status());
+  if (bytes <= kSmallReadBytes) {
+    auto ends = EndsFor(who);
+    if (!ends.ok()) return done(ends.status(), {});
+    return done(absl::OkStatus(), ListFields(*std::move(ends)));
+  }
+  parts_.gate->Ask(bytes, [this, who,
+                           done = std::move(done)](absl::StatusOr<ReadGate::Pass> pass) mutable {
+    if (!pass.ok()) return done(pass.status(), {});
+    auto ends = EndsFor(who);
+    if (!ends.ok()) return done(ends.status(), {});
+    base::Executor* const sorter = parts_.readers != nullptr ? parts_.readers : parts_.strand;
+    sorter->Post([strand = parts_.strand, ends = *std::move(ends), pass = *std::move(pass),
+                  done = std::move(done)]() mutable {
+      std::string fields = ListFields(std::move(ends));
+      strand->Post([fields = std::move(fields), pass = std::move(pass),
+                    done = std::move(done)]() mutable {
+        done(absl::OkStatus(), std::move(fields));
+      });
+    });
   });
 }
 

@@ -38,6 +38,7 @@ class Leases {
     auth::AuthStore* auth = nullptr;
     MemberCore* member = nullptr;
     ReadGate* gate = nullptr;
+    base::Executor* readers = nullptr;  // for long lists; null: the strand
   };
   struct Options {
     uint64_t member_id = 0;
@@ -58,8 +59,8 @@ class Leases {
   ProposalId Grant(int64_t id, int64_t ttl_seconds, Done done);
   ProposalId Revoke(int64_t id, Done done, const auth::AuthInfo& who = auth::kNobody);
   std::vector<int64_t> List() const { return parts_.lessor->List(); }
-  // Runs `list` once there is memory for a reply with all leases; with an error if there never is.
-  void WhenListFits(absl::AnyInvocable<void(absl::Status)> list);
+  // Answers with LeaseLeasesResponse.leases. A long list waits for memory, and a reader sorts it.
+  void ListFor(const auth::AuthInfo& who, Done done);
 
   // `done(status, ttl)`: ttl 0 = the lease is gone (LEASE-007).
   using RenewDone = absl::AnyInvocable<void(absl::Status, int64_t ttl_seconds)>;
@@ -75,6 +76,8 @@ class Leases {
   absl::Status MayUse(const auth::AuthInfo& who, int64_t id, auth::Access access) const;
 
  private:
+  // Error: `who` may not read the keys of one of them (AUTH-064).
+  absl::StatusOr<std::vector<lease::Lessor::End>> EndsFor(const auth::AuthInfo& who) const;
   void EnsureLeadership(absl::AnyInvocable<void(bool leads)> done);
   void RenewAsLeader(int64_t id, RenewDone done);
   // Calls `ask(done)` once there is memory for the answer, or `done` with the refusal.

@@ -20,6 +20,8 @@ namespace {
 constexpr int kEventsPerWait = 256;
 // Rounds of "tasks made tasks" in one turn before descriptors are looked at again.
 constexpr int kTaskRoundsMax = 64;
+// The same in time, from the end of the first round: long work posts its next step.
+constexpr absl::Duration kTaskRoundsTimeMax = absl::Microseconds(500);
 constexpr int kAsioHandlersPerTurn = 64;
 
 int MustOpen(int fd, const char* what) {
@@ -141,8 +143,7 @@ void EventLoop::RunTurn(absl::Duration wait_max) {
   WaitAndDispatch(wait_max);
   RunHooks(&next_hooks_, &running_hooks_);
   FireTimers();
-  for (int round = 0; round < kTaskRoundsMax && RunTasks(); ++round) {
-  }
+  RunTaskRounds();
   RunHooks(&end_hooks_, &running_hooks_);
   RunHooks(&last_hooks_, &running_hooks_);
 }
@@ -216,6 +217,16 @@ void EventLoop::FireTimers() {
       delayed_.erase(first);
     }
     task();
+  }
+}
+
+void EventLoop::RunTaskRounds() {
+  absl::Duration until = absl::InfiniteDuration();
+  for (int round = 0; round < kTaskRoundsMax && RunTasks(); ++round) {
+    if (tasks_.empty()) continue;  // most turns need no clock
+    const absl::Duration now = clock_->Monotonic();
+    until = std::min(until, now + kTaskRoundsTimeMax);
+    if (now >= until) return;
   }
 }
 

@@ -6,7 +6,7 @@
 //
 // The loop works in turns:
 //   1. wait for readiness (not at all while work is left), handlers of all ready descriptors run
-//   2. due timers, then posted tasks, until there are none (bounded)
+//   2. due timers, then posted tasks, until there are none or half a millisecond is over
 //   3. hooks deferred to the end of the turn run once each: connections write their output here, so
 //      all replies of a turn leave in one write per connection
 //   4. hooks that asked to be last, in the same way
@@ -123,6 +123,7 @@ class EventLoop final : public base::Strand {
   void WaitAndDispatch(absl::Duration wait_max);
   void DispatchReady(int wait_ms);
   void FireTimers();
+  void RunTaskRounds();
   bool RunTasks();
   static bool RunHooks(std::vector<TurnHook*>* list, std::vector<TurnHook*>* running);
 

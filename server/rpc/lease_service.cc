@@ -59,24 +59,16 @@ void TimeToLive(EtcdServer* server, std::shared_ptr<Call> call) {
       });
 }
 
-void AnswerList(EtcdServer* server, Call* call) {
-  std::string reply;
-  server->AppendHeader(&reply);
-  for (int64_t id : server->leases().List()) {
-    absl::Status may = server->leases().MayUse(call->who(), id, auth::Access::kRead);  // AUTH-064
-    if (!may.ok()) return call->Finish(std::move(may), {});
-    std::string status;
-    base::AppendVarintField(1, static_cast<uint64_t>(id), &status);
-    base::AppendBytesField(2, status, &reply);
-  }
-  call->Finish(absl::OkStatus(), std::move(reply));
-}
-
 void List(EtcdServer* server, std::shared_ptr<Call> call) {
-  server->leases().WhenListFits([server, call = std::move(call)](absl::Status room) {
-    if (!room.ok()) return call->Finish(std::move(room), {});
-    AnswerList(server, call.get());
-  });
+  const auth::AuthInfo& who = call->who();
+  server->leases().ListFor(
+      who, [server, call = std::move(call)](absl::Status status, base::Reply leases) {
+        if (!status.ok()) return call->Finish(std::move(status), {});
+        base::Reply reply;
+        server->AppendHeader(&reply.text());
+        reply.Append(std::move(leases));
+        call->Finish(absl::OkStatus(), std::move(reply));
+      });
 }
 
 // One KeepAlive stream: one answer per request, in order (LEASE-007), though a renewal may have to

@@ -30,6 +30,9 @@ _FLAGS = ["--max-txn-ops", str(_PUTS_PER_TXN), "--max-request-bytes", str(16 << 
           "--quota-backend-bytes", str(8 << 30), "--log-level", "error"]
 _TIMEOUT_SECONDS = 120
 _LEASE = 7
+_GRANTS_AT_ONCE = 500
+_SORTED_KEYS = 500
+_LONG_VALUE_BYTES = 1_500_000
 
 
 def _compares(client, ends):
@@ -45,6 +48,21 @@ def _compares(client, ends):
 def _delete(client, keys):
     reply = client.delete(_PREFIX, range_end=_END)
     assert reply.deleted == keys, reply
+
+
+def _watched_deletion(client, keys):
+    """A client watches the keys, with their previous values."""
+    stream = api.Stream(client.Watch, timeout=_TIMEOUT_SECONDS)
+    stream.send(api.WatchRequest(
+        create_request={"key": _PREFIX, "range_end": _END, "prev_kv": True}))
+    assert next(stream).created
+    _delete(client, keys)
+    assert len(next(stream).events) == keys
+    stream.cancel()
+
+
+def _range(client, **fields):
+    assert client.get(_PREFIX, range_end=_END, **fields).count > 0
 
 
 def _list_as_json(endpoint):
@@ -65,10 +83,22 @@ _KINDS = {
                  lambda client, args: _compares(client, [_PREFIX] * 128)),
     "ranges": ("the same with 128 different ranges",
                lambda client, args: _compares(client, [_PREFIX + b"%08d" % i for i in range(128)])),
-    "deletion": ("deletion", lambda client, args: _delete(client, args.keys)),
+    "sorted": ("the first 500 keys by value",
+               lambda client, args: _range(client, sort_target="VALUE", limit=_SORTED_KEYS)),
+    "filtered": ("list whose filter passes no key",
+                 lambda client, args: _range(client, max_mod_revision=1)),
+    "count": ("count at an old revision",
+              lambda client, args: _range(client, count_only=True, revision=args.loaded)),
+    "compaction": ("physical compaction of one old value of each key",
+                   lambda client, args: client.compact(args.loaded)),
+    "put": ("put of 1.5 MB", lambda client, args: client.put(b"long", bytes(_LONG_VALUE_BYTES))),
+    "deletion": ("deletion of all keys", lambda client, args: _delete(client, args.keys)),
+    "watched": ("the same, watched with previous values",
+                lambda client, args: _watched_deletion(client, args.keys)),
     "revocation": ("revocation of a lease with all keys",
                    lambda client, args: client.LeaseRevoke(api.LeaseRevokeRequest(ID=_LEASE),
                                                            timeout=_TIMEOUT_SECONDS)),
+    "leases": ("list of as many leases", lambda client, args: client.leases()),
     "json": ("list as JSON, through the gateway",
              lambda client, args: _list_as_json(args.endpoint)),
 }
@@ -80,6 +110,17 @@ def _load(client, args, lease):
         client.txn([api.RequestOp(request_put=api.PutRequest(key=_PREFIX + b"%08d" % i, value=value,
                                                              lease=lease))
                     for i in range(begin, min(args.keys, begin + _PUTS_PER_TXN))])
+
+
+def _prepare(client, args, kind):
+    lease = client.grant(10_000, _LEASE).ID if kind == "revocation" else 0
+    for _ in range(2 if kind == "compaction" else 1):
+        _load(client, args, lease)
+    args.loaded = client.status().header.revision
+    for _ in range(args.keys // _GRANTS_AT_ONCE if kind == "leases" else 0):
+        for call in [client.LeaseGrant.future(api.LeaseGrantRequest(TTL=10_000))
+                     for _ in range(_GRANTS_AT_ONCE)]:
+            call.result()
 
 
 def _lone(args, operation, until):
@@ -107,10 +148,7 @@ def _round(args, program, kind):
     try:
         with api.Client(m.endpoint, timeout_seconds=_TIMEOUT_SECONDS) as client:
             _wait_until_ready(client)
-            lease = _LEASE if kind == "revocation" else 0
-            if lease:
-                client.LeaseGrant(api.LeaseGrantRequest(ID=lease, TTL=10_000))
-            _load(client, args, lease)
+            _prepare(client, args, kind)
             subprocess.run([args.bench, "load", "--keys", "1", "--endpoint", m.endpoint, "--json"],
                            check=True, capture_output=True)
             time.sleep(args.pause)

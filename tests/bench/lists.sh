@@ -36,30 +36,32 @@ lone() {
 }
 milliseconds() { awk -v us="$1" 'BEGIN { printf "%.1f", us / 1000 }'; }
 
-# row NAME VALUE_BYTES LIST
+# row NAME VALUE_BYTES LIST. The lists run alone first: the CPU time of the server would include the
+# lone clients' requests.
 row() {
-  local mb=${3%-stream} keys=$((50000000 / $2)) operation waits=""
-  local page=$((mb * 1000000 / $2))
-  "$BENCH" --op "page${3#"$mb"}" --page-keys "$page" --keys "$keys" --connections "$CLIENTS" \
-    --outstanding "$CLIENTS" --seconds "$SECONDS_PER_ROW" --warmup 0.2 --endpoint "$ENDPOINT" \
-    --server-pid "$SERVER_PID" --json >"$work/list" &
+  local mb=${3%-stream} keys=$((50000000 / $2)) operation waits="" list
+  local lists=("$BENCH" --op "page${3#"$mb"}" --page-keys $((mb * 1000000 / $2)) --keys "$keys"
+    --connections "$CLIENTS" --outstanding "$CLIENTS" --seconds "$SECONDS_PER_ROW" --warmup 0.2
+    --endpoint "$ENDPOINT" --server-pid "$SERVER_PID" --json)
+  list=$("${lists[@]}") || true  # errors are in the reports
+  "${lists[@]}" >"$work/list" &
   lister=$!
   local loners=()
   for operation in range put; do
     lone "$operation" >"$work/$operation" &
     loners+=("$!")
   done
-  wait "$lister" "${loners[@]}" || true  # errors are in the reports
-  local list
-  list=$(cat "$work/list")
+  wait "$lister" "${loners[@]}" || true
+  local errors=$(($(field errors "$list") + $(field errors "$(cat "$work/list")")))
   for operation in range put; do
     local one
     one=$(cat "$work/$operation")
+    errors=$((errors + $(field errors "$one")))
     waits+=" $(milliseconds "$(field p99_us "$one")") / $(milliseconds "$(field max_us "$one")") |"
   done
   awk -v name="$1" -v value="$2" -v list="$3" -v mb="$mb" -v waits="$waits" \
     -v rate="$(field rate "$list")" -v cpu="$(field server_cpu_s "$list")" \
-    -v count="$(field ops "$list")" -v errors="$(field errors "$list")" 'BEGIN {
+    -v count="$(field ops "$list")" -v errors="$errors" 'BEGIN {
       printf "| %s MB, %d x %.0f KB | %s | %.1f | %.2f |%s %d |\n", list, mb * 1e6 / value,
         value / 1000, name, rate, (count ? cpu * 1000 / (count * mb) : 0), waits, errors }'
 }

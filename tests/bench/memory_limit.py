@@ -135,7 +135,8 @@ class Life:
 
     def page(self):
         """Pages from random places."""
-        self.measure("page", "--op", "page", "--page-keys", self.args.page_keys, "--outstanding", 4)
+        self.measure("page", "--op", "page", "--page-keys", self.args.page_keys,
+                     "--outstanding", self.args.pages)
 
     def put(self):
         """Random overwrites."""
@@ -324,6 +325,7 @@ def _parse(arguments):
     parser.add_argument("--seconds", type=float, default=10, help="of a measured step")
     parser.add_argument("--outstanding", type=int, default=64)
     parser.add_argument("--page-keys", type=int, default=500)
+    parser.add_argument("--pages", type=int, default=4, help="at a time, in the step 'page'")
     parser.add_argument("--server", action="append", metavar="NAME=PROGRAM",
                         help="one to measure; can be repeated [etcd of the PATH, etcdd of"
                              " build/release]")

@@ -1,6 +1,7 @@
 """The procedure of docs/operations.md, "Live, member by member", with authentication on and at
 1,000 puts a second: three members of etcd become members of etcdd in place, and are replaced by
-etcd again. Prints the pauses of writes beside those of etcd's own rolling restart.
+etcd again. Users and roles change after each member. Prints the pauses of writes beside those of
+etcd's own rolling restart.
 
   live_change_test.py --rounds 10 3.5 3.6 3.7
 
@@ -12,6 +13,8 @@ import os
 import shutil
 import statistics
 import tempfile
+
+import grpc
 
 import api
 import logins
@@ -32,8 +35,8 @@ class LiveChangeTest(MixedCase):
         secret = self.enterContext(tempfile.NamedTemporaryFile(buffering=0))
         secret.write(os.urandom(32).hex().encode())
         # Signed tokens hold on every member, whichever program made them.
-        self.flags = (*ETCD_FLAGS, *_TIMES, "--snapshot-count", "2000", "--auth-token",
-                      f"jwt,priv-key={secret.name},sign-method=HS256,ttl=10h")
+        self.flags = (*ETCD_FLAGS, *_TIMES, "--snapshot-count", "2000", "--bcrypt-cost", "4",
+                      "--auth-token", f"jwt,priv-key={secret.name},sign-method=HS256,ttl=10h")
         self.etcd = kind_of(self.release, verifies=False)
         self.three = self.started(3, *self.flags, kind=self.etcd)
         first = self.clients[self.three.members[0]]
@@ -42,6 +45,7 @@ class LiveChangeTest(MixedCase):
         self.load = SteadyLoad(self.three.members, self.root, logins.log_in(first, "alice"),
                                _WRITES_PER_SECOND)
         self.addCleanup(self.load.stop)
+        self.guests = 0
         for m in self.three.members:
             self.renew(m)
 
@@ -61,6 +65,7 @@ class LiveChangeTest(MixedCase):
     def restart_etcd(self, m):
         self.stop(m)
         self.serve(m)
+        return m
 
     def to_etcdd(self, old):
         self.stop(old)
@@ -68,22 +73,52 @@ class LiveChangeTest(MixedCase):
         heir.args += self.flags
         self.three.members[self.three.members.index(old)] = heir
         self.serve(heir)
+        return heir
 
     def back_to_etcd(self, old):
-        self.load.members.append(self.add(self.three, self.etcd, self.flags, self.root))
+        new = self.add(self.three, self.etcd, self.flags, self.root)
+        self.load.members.append(new)
         remove = api.message("MemberRemoveRequest")(ID=self.clients[old].status().header.member_id)
         self.stop(old)
         self.three.forget(old)
         shutil.rmtree(old.data_dir)
         self.through_any(self.three.members, "member remove",
                          lambda client: client.MemberRemove(remove, timeout=10))
+        return new
+
+    def replace_guest(self, through):
+        """A new user with a role takes the place of the previous one, on all members alike."""
+        client = self.clients[through]
+        previous, guest = f"guest{self.guests}", f"guest{self.guests + 1}"
+        logins.add_user(client, guest, self.root)
+        if self.guests > 0:
+            client.UserDelete(api.message("AuthUserDeleteRequest")(name=previous), timeout=10,
+                              metadata=self.root)
+            client.RoleDelete(api.message("AuthRoleDeleteRequest")(role=previous), timeout=10,
+                              metadata=self.root)
+        self.guests += 1
+        # A signed token ends with any change of users.
+        self.load.alice = logins.log_in(client, "alice")
+        self.load.root = self.root = logins.log_in(client, "root")
+        for m in self.three.members:
+            self.clients[m].close()
+            self.renew(m)
+            there = self.clients[m]
+            users = there.UserList(b"", timeout=10, metadata=self.root).users
+            roles = there.RoleList(b"", timeout=10, metadata=self.root).roles
+            self.assertEqual((list(users), list(roles)),
+                             (["alice", guest, "root"], ["alice", guest]))
+            with api.Client(m.endpoint, metadata=logins.log_in(there, guest)) as own:
+                own.get(guest.encode())
+                self.assert_code(grpc.StatusCode.PERMISSION_DENIED, "denied", own.get, b"alice")
 
     def each_member(self, step):
         """Returns the longest pause."""
         for m in list(self.three.members):
-            step(m)
+            changed = step(m)
             enough = self.load.acknowledged() + 200
             self.until("writes", lambda enough=enough: self.load.acknowledged() > enough)
+            self.replace_guest(changed)
             with self.load.comparing:
                 self.until("hashes", lambda: self.compare(self.three.members) or True)
         return self.load.take_longest_pause()

@@ -1,11 +1,13 @@
 """Members of etcdd apply the log by the rules of the members of etcd beside them: after a take-over
-in a silent cluster, and during a downgrade. A refused take-over leaves etcd's directory usable.
+in a silent cluster, and during a downgrade. A refused take-over leaves etcd's directory usable. A
+member that joins after the change gets the data that the previous rules made.
 
 Exit code 77: etcd cannot be built here (build_etcd.sh).
 """
 
 import json
 import os
+import shutil
 import signal
 import unittest
 import urllib.error
@@ -14,9 +16,11 @@ import urllib.request
 import grpc
 
 import api
+import logins
+import member
 import mixed_case
 from chaos_case import TICKS
-from mixed_case import ETCD_FLAGS, MixedCase, kind_of
+from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
 
 _WAITING = ("waiting for another member to say which release it runs; start the others, or use "
             "--force-new-cluster if they are gone for good")
@@ -25,7 +29,8 @@ _ENABLE, _CANCEL = 1, 2
 
 class MixedRulesTest(MixedCase):
     def etcd(self, release):
-        members = self.started(3, *TICKS, *ETCD_FLAGS, kind=kind_of(release)).members
+        self.three = self.started(3, *TICKS, *ETCD_FLAGS, kind=kind_of(release))
+        members = self.three.members
         self.await_version(members, mixed_case.minor_of(release) + ".0")
         return list(members)
 
@@ -115,8 +120,50 @@ class MixedRulesTest(MixedCase):
         self.downgrade(heirs[0], _CANCEL)
         self.await_version(heirs, "3.7.0")
 
+    def with_lenient_history(self):
+        """Members of etcd 3.6.4. Their log has a Txn that later patches refuse to apply."""
+        members = self.etcd("3.6.4")
+        client = self.clients[members[0]]
+        logins.turn_on(client, "alice")
+        inner = dict(request_txn=dict(success=[dict(request_put=dict(key=b"bob"))]))
+        client.Txn(api.TxnRequest(success=[inner]), timeout=10,
+                   metadata=logins.log_in(client, "alice"))
+        client.AuthDisable(b"", timeout=10, metadata=logins.log_in(client, "root"))
+        for m in members:
+            self.assertEqual(self.clients[m].get(b"bob").count, 1)
+        return members
+
+    def assert_a_new_member_has_the_history(self, heirs):
+        self.await_version(heirs, "3.7.0")
+        self.three.members[:] = heirs
+        new = self.add(self.three, member.Member, OURS)
+        self.assertEqual(self.clients[new].get(b"bob").count, 1)
+        self.compare([*heirs, new])
+
+    def test_a_new_member_and_a_lost_storage_after_the_finish(self):
+        heirs = [self.serving([self.stopped_for_etcdd(m).launch()])[0]
+                 for m in self.with_lenient_history()]
+        self.until("the finish", lambda: any(map(self.finishes, heirs)))
+        self.assert_a_new_member_has_the_history(heirs)
+
+        victim = heirs[0]
+        victim.wait_for_log("saved snapshot")
+        self.assertEqual(victim.terminate(), 0)
+        self.restart(victim)  # it forgets the previous release
+        self.assertEqual(victim.terminate(), 0)
+        shutil.rmtree(os.path.join(victim.data_dir, "member", "snap", "etcdd.db"))
+        self.restart(victim)
+        self.assertEqual(self.clients[victim].get(b"bob").count, 1)
+
+    def test_a_member_that_joins_after_a_whole_take_over_and_a_restart(self):
+        heirs = [self.stopped_for_etcdd(m) for m in self.with_lenient_history()]
+        self.await_version(self.serving([m.launch() for m in heirs]), "3.7.0")
+        for m in heirs:
+            self.assertEqual(m.terminate(), 0)
+        self.assert_a_new_member_has_the_history(self.serving([m.launch() for m in heirs]))
+
 
 if __name__ == "__main__":
-    for needed in "3.5.36", "3.6.17", "3.7.4":
+    for needed in "3.5.36", "3.6.4", "3.6.17", "3.7.4":
         mixed_case.program(needed)
     unittest.main()

@@ -18,11 +18,12 @@ _REQUEST_SECONDS = 1
 
 
 class SteadyLoad:
-    """`members` may change while it runs. `root` and `alice` are logins that all members accept."""
+    """`root` and `alice` are logins that all members accept. They and `members` may change while it
+    runs."""
 
     def __init__(self, members, root, alice, per_second):
         self.members = list(members)
-        self._root, self._alice = root, alice
+        self.root, self.alice = root, alice
         self._interval = _KEYS * _WRITERS / per_second
         self._acknowledged = {}  # revision -> value
         self._events = {}        # the same, as the watcher saw it
@@ -67,8 +68,7 @@ class SteadyLoad:
             if number == 0:
                 method, request = client.Txn, api.TxnRequest(
                     compare=[api.Compare(key=b"alice", version=0)], success=[{"request_put": put}])
-            calls[put.value] = method.future(request, timeout=_REQUEST_SECONDS,
-                                             metadata=self._alice)
+            calls[put.value] = method.future(request, timeout=_REQUEST_SECONDS, metadata=self.alice)
         for value, call in calls.items():
             if call.exception() is None:
                 revision = call.result().header.revision
@@ -79,7 +79,7 @@ class SteadyLoad:
 
     def _watch(self, client):
         # Short streams: etcd waits for open ones when it stops.
-        stream = api.Stream(client.Watch, timeout=2, metadata=self._alice)
+        stream = api.Stream(client.Watch, timeout=2, metadata=self.alice)
         try:
             stream.send(api.WatchRequest(create_request={
                 "key": b"alice", "range_end": b"alicf", "start_revision": self._watched + 1}))
@@ -93,7 +93,7 @@ class SteadyLoad:
             stream.cancel()
 
     def _renew(self, client):
-        stream = api.Stream(client.LeaseKeepAlive, timeout=_REQUEST_SECONDS, metadata=self._alice)
+        stream = api.Stream(client.LeaseKeepAlive, timeout=_REQUEST_SECONDS, metadata=self.alice)
         try:
             for lease in _LEASES:
                 stream.send(api.LeaseKeepAliveRequest(ID=lease))
@@ -106,7 +106,7 @@ class SteadyLoad:
         self._over.wait(2)
         with self.comparing:
             client.Compact(api.CompactionRequest(revision=self._watched - 1),
-                           timeout=_REQUEST_SECONDS, metadata=self._root)
+                           timeout=_REQUEST_SECONDS, metadata=self.root)
         self.compactions += 1
 
     def acknowledged(self):

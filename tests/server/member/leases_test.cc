@@ -123,17 +123,36 @@ TEST_F(LeasesTest, KeysThatCannotFitAreRefusedAndTheTimeIsTold) {
 TEST_F(LeasesTest, LongAnswersWaitUntilClientsHaveRead) {
   AttachKeys();
   for (int64_t id = 100; id < 10'000; ++id) ASSERT_TRUE(lessor_.Grant(id, 100, *batch_).ok());
-  gate_.SetLimits({200'000, 200'000});
-  clients_.unread_bytes = 300'000;
+  gate_.SetLimits({400'000, 400'000});
+  clients_.unread_bytes = 600'000;
   TimeToLive(/*with_keys=*/true);
   bool listed = false;
-  leases_.WhenListFits([&listed](const absl::Status& room) { listed = room.ok(); });
+  leases_.ListFor(auth::kNobody, [&listed](const absl::Status& status, const base::Reply&) {
+    listed = status.ok();
+  });
   clock_.AdvanceBy(absl::Seconds(1));
   EXPECT_FALSE(info_.ok() || listed);
   clients_.unread_bytes = 0;
   clock_.AdvanceBy(absl::Seconds(1));
   EXPECT_TRUE(info_.ok() && listed);
   EXPECT_EQ(gate_.running().reads, 0U);
+}
+
+TEST_F(LeasesTest, ALongListIsSortedOutsideOfTheRequestsTurn) {
+  std::vector<int64_t> by_end = {kLease};
+  for (int64_t id = 10'000; id >= 100; --id) {
+    ASSERT_TRUE(lessor_.Grant(id, 20'000 - id, *batch_).ok());
+    by_end.push_back(id);
+  }
+  std::vector<int64_t> listed;
+  leases_.ListFor(auth::kNobody, [&listed](const absl::Status&, const base::Reply& reply) {
+    etcdserverpb::LeaseLeasesResponse response;
+    ASSERT_TRUE(response.ParseFromString(reply.ToString()));
+    for (const auto& lease : response.leases()) listed.push_back(lease.id());
+  });
+  EXPECT_TRUE(listed.empty());
+  clock_.RunReady();
+  EXPECT_EQ(listed, by_end);
 }
 
 TEST_F(LeasesTest, AFollowerPassesOnTheLeadersKeys) {

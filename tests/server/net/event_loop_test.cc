@@ -56,6 +56,21 @@ TEST_F(EventLoopTest, RunsTasksInOrderAndNeverInsidePost) {
   EXPECT_THAT(order, ElementsAre(1, 2, 3));
 }
 
+TEST_F(EventLoopTest, WorkThatPostsItsNextStepLetsTheTurnEndAfterAMillisecond) {
+  int steps = 0;
+  absl::Duration each = absl::Microseconds(300);
+  std::function<void()> step = [&] {
+    clock_.Advance(each);
+    if (++steps < 30) loop_.Post(step);
+  };
+  loop_.Post(step);
+  Turn();
+  EXPECT_EQ(steps, 3);
+  each = absl::Microseconds(1);
+  Turn();
+  EXPECT_EQ(steps, 30);
+}
+
 TEST_F(EventLoopTest, DelayedTasksRunAtTheirTimeUnlessCancelled) {
   std::vector<int> order;
   loop_.PostAfter(absl::Milliseconds(20), [&] { order.push_back(20); });

@@ -71,6 +71,12 @@ class MixedChaosTest(MixedCase):
         m.start()
         self.renew(m)
 
+    @staticmethod
+    def replaced(cluster, load, old, heir):
+        load.left(old)
+        load.joined(heir)
+        cluster.members[cluster.members.index(old)] = heir
+
     def test_killed_and_paused(self):
         cluster, load = self.chaos(3, *ETCD_FLAGS, kind=kind_of(self.release))
 
@@ -99,9 +105,7 @@ class MixedChaosTest(MixedCase):
             time.sleep(self.rng.random() * 0.5)
             heir.kill()
             self.back_again(heir)
-            load.left(old)
-            load.joined(heir)
-            cluster.members[cluster.members.index(old)] = heir
+            self.replaced(cluster, load, old, heir)
             victim = self.rng.choice(cluster.members)
             victim.kill()
             load.progress(20)
@@ -133,19 +137,60 @@ class MixedChaosTest(MixedCase):
         self.there_and_back(cluster, load, trouble, options=lambda: next(free))
         self.finish(cluster, load)
 
+    @unittest.skipIf(_NO_NETWORK, _NO_NETWORK)
+    def test_in_place_while_cut_off(self):
+        """A member is cut off, falls behind, and is taken over before the network returns."""
+        net = netns.Network(3)
+        self.addCleanup(net.close)
+        cluster, load = self.chaos(3, *ETCD_FLAGS, places=net.places, kind=kind_of(self.release))
+        for old in list(cluster.members):
+            net.isolate(net.hosts.index(old.host))
+            load.progress(20)
+            old.kill()
+            heir = self.heir(old).launch()
+            time.sleep(self.rng.random() * 3)
+            load.progress(20)
+            net.heal()
+            heir.wait_for_log(heir.ready)
+            self.renew(heir)
+            self.replaced(cluster, load, old, heir)
+            self.compare(cluster.members)
+        self.finish(cluster, load)
+
+    def on_small_disk(self, kind):
+        def make(**options):
+            made = kind(**options)
+            if not small_disk.mount(made.data_dir, _DISK_MIB):
+                self.skipTest("mount is not allowed here")
+            self.addCleanup(self.unmount, made)
+            return made
+        return make
+
+    @unittest.skipUnless(os.geteuid() == 0, "mounts file systems")
+    def test_in_place_on_full_disks(self):
+        """A take-over without room fails. etcd goes on with its files, and the next one works."""
+        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=self.on_small_disk(kind_of(self.release)))
+        for old, free_kib in zip(list(cluster.members), (0, 1024, 16384)):
+            old.kill()
+            ballast = small_disk.fill(old.data_dir, free_kib)
+            heir = self.heir(old)
+            self.addCleanup(self.kill_if_alive, heir)
+            self.assertEqual(heir.run_to_end(), 1)
+            self.assertIn("no space left", heir.log_text().lower())
+            os.remove(ballast)
+            self.back_again(old)
+            load.progress(20)
+            old.kill()
+            self.back_again(heir)
+            self.replaced(cluster, load, old, heir)
+            self.compare(cluster.members)
+        self.finish(cluster, load)
+
     @unittest.skipUnless(os.geteuid() == 0, "mounts file systems")
     def test_full_disks(self):
         """A member ends when it cannot write, and goes on once there is room."""
-        def on_small_disk(kind):
-            def make(**options):
-                made = kind(**options)
-                if not small_disk.mount(made.data_dir, _DISK_MIB):
-                    self.skipTest("mount is not allowed here")
-                self.addCleanup(self.unmount, made)
-                return made
-            return make
         self.ended = {"etcd": 0, "etcdd": 0}
-        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=on_small_disk(kind_of(self.release)))
+        cluster, load = self.chaos(3, *ETCD_FLAGS, kind=self.on_small_disk(kind_of(self.release)))
 
         def trouble(members, to_the_end=False):
             victim = self.rng.choice(members)
@@ -164,7 +209,7 @@ class MixedChaosTest(MixedCase):
             for old in list(cluster.members)[:_CHANGES]:
                 trouble(cluster.members)
                 there = list(cluster.members)
-                new = self.add_learner(cluster, on_small_disk(kind), args)
+                new = self.add_learner(cluster, self.on_small_disk(kind), args)
                 new.start()
                 self.renew(new)
                 self.promote(there, new)
@@ -177,9 +222,12 @@ class MixedChaosTest(MixedCase):
         self.finish(cluster, load)
 
     @staticmethod
-    def unmount(m):
+    def kill_if_alive(m):
         if m.process is not None and m.process.poll() is None:
             m.kill()
+
+    def unmount(self, m):
+        self.kill_if_alive(m)
         small_disk.unmount(m.data_dir)
 
 

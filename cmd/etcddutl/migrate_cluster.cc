@@ -156,7 +156,9 @@ absl::Status Run(const MigrationFlags& flags) {
     std::printf("%s.\n", next.text.c_str());
     return absl::OkStatus();
   }
-  if (!next.can_finish) return absl::FailedPreconditionError(next.text);
+  if (!next.can_finish) {
+    return absl::FailedPreconditionError("the change cannot be finished yet: " + next.text);
+  }
   if (!flags.yes) ETCDD_RETURN_IF_ERROR(Confirm(next.finish_warning));
   ETCDD_RETURN_IF_ERROR(Finish(*ask, cluster));
   std::printf("The cluster has etcdd's own version.\n");

@@ -40,6 +40,10 @@ NextStep StopAtOtherRules(const MemberFacts& a, const MemberFacts& b) {
   }
   const MemberFacts& ours = a.version->is_etcdd ? a : b;
   const MemberFacts& theirs = a.version->is_etcdd ? b : a;
+  if (membership::ParseVersion(ours.version->release) == membership::kOwnLevel) {
+    return Stop(absl::StrCat(facts, "Stop ", NameOf(theirs.member),
+                             ", and start etcdd with its flags and --take-over-etcd-data"));
+  }
   return Stop(absl::StrCat(facts, "Remove ", NameOf(ours.member), " and add it anew as etcd ",
                            theirs.version->release,
                            " with an empty data directory. Go on when all run one release"));
@@ -219,7 +223,9 @@ NextStep PlanStepBack(const ClusterFacts& cluster) {
     absl::StrAppend(&text, NameOf(next), " has the only vote, so add a learner of ", etcd,
                     ", and promote it");
   } else {
-    absl::StrAppend(&text, "replace ", NameOf(next), ":\n  etcdctl member remove ",
+    // A leader hands over when it is stopped, but not when it is removed. One of two is needed.
+    const char* const stop = CountVoters(cluster) > 2 ? ". Stop it first" : "";
+    absl::StrAppend(&text, "replace ", NameOf(next), stop, ":\n  etcdctl member remove ",
                     base::LogId(next.id), "\n  etcdctl member add ", next.name,
                     next.is_learner ? " --learner" : "",
                     " --peer-urls=", absl::StrJoin(next.peer_urls, ","), "\nThen start ", etcd,

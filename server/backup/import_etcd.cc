@@ -183,6 +183,7 @@ absl::Status Convert(const Offline& offline, const Source& source, const DataDir
     return backend.Write(*batch);
   };
   ETCDD_RETURN_IF_ERROR(MakeBackend(offline, *source.database, to.BackendDir(), amend));
+  ETCDD_RETURN_IF_ERROR(server::NoteLogOfEtcd(*offline.fs, to));
   return CopySnapshotFile(*offline.fs, source, from, to);
 }
 

@@ -62,8 +62,8 @@ bool HasWal(const std::vector<std::string>& names) {
 constexpr char kLevelOfEmptyFile[] = "3.4";
 
 // The checksum comes first, so that a file that was cut does not look like one without it.
-std::string WithChecksum(const std::string& release) {
-  return absl::StrCat(absl::Hex(base::Crc32c(0, release), absl::kZeroPad8), " ", release);
+std::string WithChecksum(const std::string& text) {
+  return absl::StrCat(absl::Hex(base::Crc32c(0, text), absl::kZeroPad8), " ", text);
 }
 
 // In the place of etcd's database file; for people who look for that.
@@ -130,6 +130,7 @@ std::string DataDir::BackendDir() const { return BackendDirPath(SnapDir(), 0); }
 std::string DataDir::LockFile() const { return JoinPath(MemberDir(), "etcdd.lock"); }
 std::string DataDir::VersionFile() const { return JoinPath(MemberDir(), "etcdd.version"); }
 std::string DataDir::EtcdClusterFile() const { return JoinPath(MemberDir(), "etcd-cluster"); }
+std::string DataDir::EtcdLogEndFile() const { return JoinPath(MemberDir(), "etcd-log-end"); }
 std::string DataDir::EtcdDbFile() const { return JoinPath(SnapDir(), "db"); }
 
 absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataDir& dir) {
@@ -230,6 +231,26 @@ absl::Status SetClusterRelease(base::FileSystem& fs, const DataDir& dir,
                             ? fs.RemoveFile(dir.EtcdClusterFile())
                             : WriteWhole(fs, dir.EtcdClusterFile(), WithChecksum(release)));
   return fs.SyncDir(dir.MemberDir());
+}
+
+absl::Status NoteLogOfEtcd(base::FileSystem& fs, const DataDir& dir) {
+  ETCDD_RETURN_IF_ERROR(WriteWhole(fs, dir.EtcdLogEndFile(), ""));
+  return fs.SyncDir(dir.MemberDir());
+}
+
+absl::StatusOr<uint64_t> EtcdLogEnd(base::FileSystem& fs, const DataDir& dir, uint64_t last_index) {
+  if (fs.Exists(dir.EtcdLogEndFile())) {
+    ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(fs, dir.EtcdLogEndFile()));
+    const std::string number = text.substr(text.find(' ') + 1);
+    uint64_t end = 0;
+    if (text == WithChecksum(number) && absl::SimpleAtoi(number, &end)) return end;
+  } else if (!fs.Exists(JoinPath(dir.root(), kKeptMemberName))) {
+    return uint64_t{0};  // the first release left only that directory as a sign of its take-over
+  }
+  ETCDD_RETURN_IF_ERROR(
+      WriteWhole(fs, dir.EtcdLogEndFile(), WithChecksum(std::to_string(last_index))));
+  ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir.MemberDir()));
+  return last_index;
 }
 
 absl::StatusOr<std::unique_ptr<base::File>> TryLockDataDir(base::FileSystem& fs,

@@ -6,6 +6,7 @@
 //   <data-dir>/member/etcdd.version   which program and format (JSON); written first
 //   <data-dir>/member/etcdd.lock      locked while a member runs
 //   <data-dir>/member/etcd-cluster    there while the cluster lives by an older etcd's rules
+//   <data-dir>/member/etcd-log-end    up to which entry etcd wrote the log, if it did
 //   <data-dir>/member/wal/            write-ahead log, or --wal-dir
 //   <data-dir>/member/snap/           raft snapshots (.snap) and received images (.snap.db)
 //   <data-dir>/member/snap/etcdd.db/  the backend (RocksDB), until it is replaced: backend_dir.h
@@ -19,6 +20,7 @@
 //
 // Thread-safe: const after construction.
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -52,6 +54,7 @@ class DataDir {
   std::string LockFile() const;
   std::string VersionFile() const;
   std::string EtcdClusterFile() const;
+  std::string EtcdLogEndFile() const;
   // The database file of an etcd that ran here.
   std::string EtcdDbFile() const;
 
@@ -106,6 +109,12 @@ absl::Status InitDataDir(base::FileSystem& fs, const DataDir& dir);
 absl::StatusOr<std::string> ClusterRelease(base::FileSystem& fs, const DataDir& dir);
 absl::Status SetClusterRelease(base::FileSystem& fs, const DataDir& dir,
                                const std::string& release);
+
+// Notes that etcd wrote the log, up to where it ends at the next call of EtcdLogEnd.
+absl::Status NoteLogOfEtcd(base::FileSystem& fs, const DataDir& dir);
+// The last entry that etcd wrote; 0: none. `last_index`, the log's present end, is noted for it
+// where the note has no end yet or is damaged. The file has the form of the one above.
+absl::StatusOr<uint64_t> EtcdLogEnd(base::FileSystem& fs, const DataDir& dir, uint64_t last_index);
 
 // Takes the lock of the member directory, which must exist. Null when another process holds it. The
 // lock lasts as long as the returned file.

@@ -170,6 +170,7 @@ void RaftLoop::Drive() {
   do {
     FlushProposals();
     while (!stopped_ && node_->HasReady()) HandleReady();
+    DropWithheldEntries();
     ProposeWaitingChange();
     StartWalJob();
     CampaignIfAlone();
@@ -462,6 +463,16 @@ void RaftLoop::ReleaseEntries() {
 void RaftLoop::DropEntries() {
   if (held_first_.has_value() && !MayHold()) held_first_.reset();
   DropEntriesBefore(std::min(droppable_before_, held_first_.value_or(droppable_before_)));
+}
+
+void RaftLoop::WithholdEntries(uint64_t last) {
+  withheld_last_ = std::max(withheld_last_, last);
+  DropWithheldEntries();
+}
+
+void RaftLoop::DropWithheldEntries() {
+  if (withheld_last_ < storage_->FirstIndex()) return;
+  DropEntriesBefore(std::min(withheld_last_, node_->applied()) + 1);
 }
 
 bool RaftLoop::MayHold() const {

@@ -137,8 +137,8 @@ class RaftLoop final : public EntryKeeper {
   void SaveSnapshotMark(wal::SnapshotRecord record, raft::ConfState conf_state,
                         uint64_t catch_up_entries, absl::AnyInvocable<void()> done);
 
-  // Until the next start, a member with an empty log gets an image. Requires: an entry is applied.
-  void DropFirstEntry() { DropEntriesBefore(2); }
+  // Drops the entries up to `last` once they are applied: members that lack them get an image.
+  void WithholdEntries(uint64_t last);
 
   // EntryKeeper
   void HoldEntries(uint64_t first) override;
@@ -208,6 +208,7 @@ class RaftLoop final : public EntryKeeper {
   bool MayHold() const;
   // Drops entries that neither a restart nor, as far as is known, another member needs.
   void DropEntries();
+  void DropWithheldEntries();
   // Drops the entries before this index, in steps.
   void DropEntriesBefore(uint64_t index);
   void Deliver(std::vector<raft::Message> responses);
@@ -249,6 +250,7 @@ class RaftLoop final : public EntryKeeper {
   bool campaigned_ = false;
   std::optional<uint64_t> held_first_;  // HoldEntries
   uint64_t droppable_before_ = 0;       // by the last snapshot mark; held or not
+  uint64_t withheld_last_ = 0;          // WithholdEntries
   bool stopped_ = false;
   base::TimerId tick_timer_ = 0;
   absl::Duration tick_due_;

@@ -297,12 +297,7 @@ class Daemon {
     // With data and no log there is nothing to ask: Bootstrap says what is wrong.
     ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ReadConsistentIndex(*storage_.backend()));
     if (!HadWal() && applied == 0) ETCDD_RETURN_IF_ERROR(AskOthers(&bootstrap));
-    auto bootstrapped = Bootstrap(*fs_, bootstrap, *storage_.backend());
-    if (bootstrapped.ok() && bootstrapped->restarted && config_.force_new_cluster) {
-      // Not before: the others are out of its log only now.
-      ETCDD_RETURN_IF_ERROR(SetClusterRelease(*fs_, dir_, ""));
-    }
-    return bootstrapped;
+    return Bootstrap(*fs_, bootstrap, *storage_.backend());
   }
 
   // Who this member says it is, and what it may do, where the others are etcd's.
@@ -314,6 +309,8 @@ class Daemon {
         std::min(options.store.full_scan_bytes_max, options.memory.values_bytes_max / 4);
     ETCDD_ASSIGN_OR_RETURN(options.joined_release,
                            release_.ToFollow(bootstrapped, *storage_.backend()->NewView()));
+    ETCDD_ASSIGN_OR_RETURN(options.etcd_log_end,
+                           EtcdLogEnd(*fs_, dir_, bootstrapped.storage->LastIndex()));
     return options;
   }
 

@@ -1,10 +1,13 @@
 #include "server/daemon/release.h"
 
+#include <string>
+
 #include "absl/functional/bind_front.h"
 #include "server/backup/import_etcd.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
+#include "server/membership/cluster_version.h"
 #include "server/start/cluster_release.h"
 
 namespace etcdd::server {
@@ -27,8 +30,19 @@ absl::Status DaemonRelease::AskBeforeTakeOver() {
   return absl::OkStatus();
 }
 
+// Beside etcd 3.4 a member never leads, so it must leave those rules to go on alone. Later rules
+// stay until the finish: the entries that are not in the storage yet need them.
+absl::Status DaemonRelease::LeaveEtcd34() {
+  const std::string named = ClusterRelease(*parts_.fs, *parts_.dir).value_or("");
+  if (membership::ParseVersion(named) != membership::kEtcd34) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(NoteLogOfEtcd(*parts_.fs, *parts_.dir));
+  return SetClusterRelease(*parts_.fs, *parts_.dir, "");
+}
+
 absl::StatusOr<std::optional<membership::Release>> DaemonRelease::ToFollow(
     const Bootstrapped& member, const mvcc::View& storage) {
+  // Not before the bootstrap, which takes the others out of the log.
+  if (member.restarted && parts_.config->force_new_cluster) ETCDD_RETURN_IF_ERROR(LeaveEtcd34());
   if (taken_over_.has_value()) {
     ETCDD_RETURN_IF_ERROR(
         SetClusterRelease(*parts_.fs, *parts_.dir, membership::ReleaseText(*taken_over_)));

@@ -42,6 +42,7 @@ class DaemonRelease {
 
  private:
   bool WaitForPeers() const;
+  absl::Status LeaveEtcd34();
 
   const Parts parts_;
   std::optional<membership::Release> taken_over_;

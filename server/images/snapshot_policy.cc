@@ -24,7 +24,7 @@ void SnapshotPolicy::Start(SnapshotPoint point) {
             {{"local-member-applied-index", point.index},
              {"local-member-snapshot-index", last_index_},
              {"local-member-snapshot-count", count_},
-             {"snapshot-forced", forced()}});
+             {"snapshot-forced", IsForced(point.index)}});
   parts_.background->Post([this, alive = alive_, point = std::move(point)]() mutable {
     ETCDD_FAILPOINT(backendBeforeFlush);
     absl::Status status = point.backend->Flush();

@@ -54,12 +54,12 @@ class SnapshotPolicy {
   // The loop marks go to; set before the first OnApplied.
   void set_raft_loop(consensus::RaftLoop* loop) { loop_ = loop; }
 
-  // The first one is due at once.
-  void RequireOne() { required_ = true; }
+  // One is due as soon as `index` is applied, unless the last one holds that.
+  void Require(uint64_t index) { required_ = std::max(required_, index); }
   // By the number of entries since the last one, or by their size.
   bool Due(uint64_t applied) const {
     return !running_ && applied > last_index_ &&
-           (applied > last_index_ + count_ || forced() || loop_->IsSnapshotDue(applied));
+           (applied > last_index_ + count_ || IsForced(applied) || loop_->IsSnapshotDue(applied));
   }
   // Takes a snapshot at `point`, which is applied and written to the backend. Requires: not
   // running().
@@ -70,7 +70,7 @@ class SnapshotPolicy {
   uint64_t last_index() const { return last_index_; }
 
  private:
-  bool forced() const { return required_ && last_index_ == 0; }
+  bool IsForced(uint64_t applied) const { return last_index_ < required_ && required_ <= applied; }
   void OnSaved(SnapshotPoint point, const absl::Status& status);
 
   const Parts parts_;
@@ -79,7 +79,7 @@ class SnapshotPolicy {
   consensus::RaftLoop* loop_ = nullptr;
   uint64_t last_index_;
   bool running_ = false;
-  bool required_ = false;
+  uint64_t required_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -1,5 +1,6 @@
 // The whole state at once: put into snapshots, and replaced by another member's (BOOT-054).
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -35,12 +36,14 @@ void EtcdServer::MaybeSnapshot() {
   if (!stopped_ && snapshots_->Due(applied_)) snapshots_->Start(PresentState());
 }
 
-// No member may apply an older etcd's entries by today's rules: neither a new one, nor this one
-// after it has lost its storage. Both would begin with the first entry.
+// The log does not say by the rules of which patch etcd applied it. So no member may apply that
+// part again: neither one that joins or lags, nor this one after it has lost its storage.
 void EtcdServer::WithholdOldLog() {
-  if (!versions_->withholds_log()) return;
-  raft_->DropFirstEntry();
-  snapshots_->RequireOne();
+  // At the finish all members still know the rules; later ones would begin with the first entry.
+  const uint64_t finished = cluster_->migration_finished() ? 1 : 0;
+  const uint64_t last = std::max(options_.etcd_log_end, finished);
+  raft_->WithholdEntries(last);
+  snapshots_->Require(last);
 }
 
 void EtcdServer::InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapshot,

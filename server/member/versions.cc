@@ -139,14 +139,8 @@ void Versions::Decide(const std::vector<std::optional<Version>>& versions) {
   }
   membershippb::ClusterVersionSetRequest request;
   request.set_ver(*next);
-  std::string body = request.SerializeAsString();
-  // A cluster that was taken over as a whole finishes its migration by itself.
-  if (withholds_log() && !cluster.had_downgrade() && !beside_etcd() &&
-      membership::ParseVersion(*next) == membership::kOwnLevel) {
-    body.append(membership::kFinishesMigration);
-  }
   parts_.member->Propose(
-      apply::RequestKind::kClusterVersionSet, body,
+      apply::RequestKind::kClusterVersionSet, request.SerializeAsString(),
       [version = *next](const absl::Status& status, const base::Reply&) {
         if (!status.ok()) return;  // asked again at the next round
         ETCDD_LOG(kInfo, "cluster version is updated", {{"cluster-version", version}});

@@ -50,8 +50,6 @@ class Versions {
 
   // The version by whose rules the log is written.
   membership::Version level() const { return membership::WrittenLevel(*parts_.cluster, joined_); }
-  // Whether the log must not be applied from its beginning again.
-  bool withholds_log() const { return membership::HasLogOfOtherRules(*parts_.cluster, joined_); }
   // Whether a member ran etcd when it last answered. Members learn this at different times, so it
   // must not decide what an entry does.
   bool beside_etcd() const { return !etcd_members_.empty(); }

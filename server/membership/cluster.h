@@ -54,8 +54,7 @@ class Cluster {
   const Downgrade& downgrade() const { return downgrade_; }
   // Whether a downgrade was ever enabled or cancelled.
   bool had_downgrade() const { return had_downgrade_; }
-  // Whether the rules of an older etcd have ended: by `migrate-cluster --finish`, or after a
-  // take-over of the whole cluster.
+  // Whether the operator has ended the rules of an older etcd (`migrate-cluster --finish`).
   bool migration_finished() const { return migration_finished_; }
 
   // --- Checks before a change is applied (CLUS-012, CLUS-013). ---

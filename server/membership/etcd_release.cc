@@ -102,10 +102,4 @@ Version WrittenLevel(const Cluster& cluster, std::optional<Release> joined) {
   return named == kOwnLevel && now >= kEtcd35 ? std::min(named, *now) : named;
 }
 
-bool HasLogOfOtherRules(const Cluster& cluster, std::optional<Release> joined) {
-  if (NamedRelease(cluster, joined).level != kOwnLevel) return false;
-  const std::optional<Version> now = ParseVersion(cluster.version());
-  return cluster.migration_finished() || (now >= kEtcd34 && now < kOwnLevel);
-}
-
 }  // namespace etcdd::membership

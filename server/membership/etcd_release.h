@@ -60,10 +60,6 @@ Release ReleaseOf(const Cluster& cluster, std::optional<Release> joined);
 // The oldest etcd that must understand a new entry. A downgrade lowers it.
 Version WrittenLevel(const Cluster& cluster, std::optional<Release> joined);
 
-// Whether the log may have entries that an older etcd applied, by rules that a new member cannot
-// learn from the others any more. Such a member must get their state instead of the whole log.
-bool HasLogOfOtherRules(const Cluster& cluster, std::optional<Release> joined);
-
 // Follows the ClusterVersionSetRequest that finishes a migration. It is field 1000 with the value
 // 1, which other programs skip.
 inline constexpr std::string_view kFinishesMigration = "\xc0\x3e\x01";

@@ -80,13 +80,19 @@ TEST_F(MigrationPlanTest, AMemberOfEtcddCannotChangeItsRules) {
          "anew as etcd 3.6.17");
 }
 
+TEST_F(MigrationPlanTest, AMemberThatMissedTheTakeOverOfItsClusterIsNext) {
+  for (size_t i = 0; i < 2; ++i) Run(i, "3.7.1", true);
+  Expect(false, "Stop m3, and start etcdd with its flags and --take-over-etcd-data");
+}
+
 TEST_F(MigrationPlanTest, TheWayBack) {
   const auto says = [this](const char* text) {
     return absl::StrContains(PlanStepBack(facts_).text, text);
   };
   EXPECT_TRUE(says("All members run etcd. It is done"));
   Run(1, "3.6.17", true);
-  EXPECT_TRUE(says("1 of 3 members run etcdd. Next: replace m2:\n  etcdctl member remove a1\n"));
+  EXPECT_TRUE(says("1 of 3 members run etcdd. Next: replace m2. Stop it first:\n"));
+  EXPECT_TRUE(says("\n  etcdctl member remove a1\n"));
   facts_.members[0].hash = 8;
   EXPECT_FALSE(PlanStepBack(facts_).may_go_on);
   facts_.members = {facts_.members[1]};

@@ -76,14 +76,14 @@ class LiveChangeTest(MixedCase):
         return heir
 
     def back_to_etcd(self, old):
-        new = self.add(self.three, self.etcd, self.flags, self.root)
-        self.load.members.append(new)
         remove = api.message("MemberRemoveRequest")(ID=self.clients[old].status().header.member_id)
         self.stop(old)
         self.three.forget(old)
         shutil.rmtree(old.data_dir)
         self.through_any(self.three.members, "member remove",
                          lambda client: client.MemberRemove(remove, timeout=10))
+        new = self.announce(self.three, self.etcd, self.flags, self.root, votes=True)
+        self.serve(new)
         return new
 
     def replace_guest(self, through):

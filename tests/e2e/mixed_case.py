@@ -108,18 +108,18 @@ class MixedCase(ChaosCase):
     def add(self, cluster, kind, args, login=None):
         """A new member as a learner, then with a vote."""
         there = list(cluster.members)
-        new = self.add_learner(cluster, kind, args, login)
+        new = self.announce(cluster, kind, args, login)
         new.start()
         self.renew(new)
         self.promote(there, new, login)
         return new
 
-    def add_learner(self, cluster, kind, args, login=None, **options):
-        """The new member is known to the others, and not started."""
+    def announce(self, cluster, kind, args, login=None, votes=False, **options):
+        """The new member is known to the others, and not started. A learner, unless it `votes`."""
         there = list(cluster.members)
         cluster.kind, cluster.args = kind, (*TICKS, *args)
         new = cluster.joiner(**options)
-        add = api.message("MemberAddRequest")(peerURLs=[new.peer_url], isLearner=True)
+        add = api.message("MemberAddRequest")(peerURLs=[new.peer_url], isLearner=not votes)
         new.id = self.through_any(there, "member add", lambda client: client.MemberAdd(
             add, timeout=10, metadata=login)).member.ID
 

@@ -36,7 +36,7 @@ class MixedChaosTest(MixedCase):
         for kind, args in (member.Member, OURS), (kind_of(self.release), ETCD_FLAGS):
             for old in list(cluster.members)[:_CHANGES]:
                 there = list(cluster.members)
-                new = self.add_learner(cluster, kind, args, **options())
+                new = self.announce(cluster, kind, args, **options())
                 new.launch()
                 trouble(there)
                 self.serve(new)
@@ -209,7 +209,7 @@ class MixedChaosTest(MixedCase):
             for old in list(cluster.members)[:_CHANGES]:
                 trouble(cluster.members)
                 there = list(cluster.members)
-                new = self.add_learner(cluster, self.on_small_disk(kind), args)
+                new = self.announce(cluster, self.on_small_disk(kind), args)
                 new.start()
                 self.renew(new)
                 self.promote(there, new)

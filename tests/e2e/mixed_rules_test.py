@@ -1,6 +1,6 @@
 """Members of etcdd apply the log by the rules of the members of etcd beside them: after a take-over
 in a silent cluster, and during a downgrade. A refused take-over leaves etcd's directory usable. A
-member that joins after the change gets the data that the previous rules made.
+member that joins or lags gets the data that the previous rules made.
 
 Exit code 77: etcd cannot be built here (build_etcd.sh).
 """
@@ -28,9 +28,9 @@ _ENABLE, _CANCEL = 1, 2
 
 
 class MixedRulesTest(MixedCase):
-    def etcd(self, release):
-        self.three = self.started(3, *TICKS, *ETCD_FLAGS, kind=kind_of(release))
-        members = self.three.members
+    def etcd(self, release, count=3):
+        self.changing = self.started(count, *TICKS, *ETCD_FLAGS, kind=kind_of(release))
+        members = self.changing.members
         self.await_version(members, mixed_case.minor_of(release) + ".0")
         return list(members)
 
@@ -120,47 +120,68 @@ class MixedRulesTest(MixedCase):
         self.downgrade(heirs[0], _CANCEL)
         self.await_version(heirs, "3.7.0")
 
-    def with_lenient_history(self):
-        """Members of etcd 3.6.4. Their log has a Txn that later patches refuse to apply."""
-        members = self.etcd("3.6.4")
-        client = self.clients[members[0]]
+    def write_leniently(self, through):
+        """A Txn that etcd 3.6.4 applies and later patches refuse."""
+        client = self.clients[through]
         logins.turn_on(client, "alice")
         inner = dict(request_txn=dict(success=[dict(request_put=dict(key=b"bob"))]))
         client.Txn(api.TxnRequest(success=[inner]), timeout=10,
                    metadata=logins.log_in(client, "alice"))
         client.AuthDisable(b"", timeout=10, metadata=logins.log_in(client, "root"))
-        for m in members:
-            self.assertEqual(self.clients[m].get(b"bob").count, 1)
-        return members
 
-    def assert_a_new_member_has_the_history(self, heirs):
-        self.await_version(heirs, "3.7.0")
-        self.three.members[:] = heirs
-        new = self.add(self.three, member.Member, OURS)
-        self.assertEqual(self.clients[new].get(b"bob").count, 1)
-        self.compare([*heirs, new])
+    def assert_written(self, *members):
+        self.assertEqual([self.clients[m].get(b"bob").count for m in members], [1] * len(members))
+
+    def finish_change(self, members):
+        self.until("the finish", lambda: any(map(self.finishes, members)))
+        self.await_version(members, "3.7.0")
+
+    def assert_a_new_member_has_it(self, members):
+        self.changing.members[:] = members
+        self.assert_written(self.add(self.changing, member.Member, OURS))
+        self.compare(self.changing.members)
 
     def test_a_new_member_and_a_lost_storage_after_the_finish(self):
-        heirs = [self.serving([self.stopped_for_etcdd(m).launch()])[0]
-                 for m in self.with_lenient_history()]
-        self.until("the finish", lambda: any(map(self.finishes, heirs)))
-        self.assert_a_new_member_has_the_history(heirs)
+        """The members have joined, so only the finish tells them that their log has old rules."""
+        first = self.etcd("3.6.4", 1)[0]
+        self.write_leniently(first)
+        ours = [self.add(self.changing, member.Member, OURS) for _ in range(2)]
+        self.remove(self.changing, first)
+        self.finish_change(ours)
+        self.assert_a_new_member_has_it(ours)
 
-        victim = heirs[0]
+        victim = ours[0]
         victim.wait_for_log("saved snapshot")
         self.assertEqual(victim.terminate(), 0)
         self.restart(victim)  # it forgets the previous release
         self.assertEqual(victim.terminate(), 0)
         shutil.rmtree(os.path.join(victim.data_dir, "member", "snap", "etcdd.db"))
         self.restart(victim)
-        self.assertEqual(self.clients[victim].get(b"bob").count, 1)
+        self.assert_written(victim)
 
-    def test_a_member_that_joins_after_a_whole_take_over_and_a_restart(self):
-        heirs = [self.stopped_for_etcdd(m) for m in self.with_lenient_history()]
-        self.await_version(self.serving([m.launch() for m in heirs]), "3.7.0")
+    def test_a_lagging_and_a_new_member_after_a_whole_take_over(self):
+        lagging, *others = self.etcd("3.6.4")
+        late = self.stopped_for_etcdd(lagging)
+        self.write_leniently(self.leader_among(others))
+        self.assert_written(*others)
+        heirs = [late, *map(self.stopped_for_etcdd, others)]
+        self.assert_written(*self.serving([m.launch() for m in heirs]))
         for m in heirs:
             self.assertEqual(m.terminate(), 0)
-        self.assert_a_new_member_has_the_history(self.serving([m.launch() for m in heirs]))
+        self.assert_a_new_member_has_it(self.serving([m.launch() for m in heirs]))
+
+    def test_a_forced_new_cluster_keeps_the_rules_until_the_finish(self):
+        *others, third = self.etcd("3.6.4")
+        ours, = self.serving([self.stopped_for_etcdd(third).launch()])
+        ours.wait_for_log("saved snapshot")
+        self.write_leniently(others[0])
+        self.assert_written(ours)
+        for m in ours, *others:
+            m.kill()
+        ours.args.append("--force-new-cluster")
+        self.restart(ours)
+        self.assert_written(ours)
+        self.finish_change([ours])
 
 
 if __name__ == "__main__":

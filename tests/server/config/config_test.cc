@@ -283,6 +283,24 @@ TEST(DataDirCrash, EveryCrashDuringInitCanBeRepeated) {
   }
 }
 
+TEST(EtcdLogEnd, IsTheEndOfTheLogAtTheFirstStartAfterATakeOver) {
+  const DataDir dir("/lib/etcdd");
+  testing::FaultFileSystem fs;
+  ASSERT_TRUE(InitDataDir(fs, dir).ok());
+  EXPECT_EQ(EtcdLogEnd(fs, dir, 10).value(), 0u);
+  ASSERT_TRUE(NoteLogOfEtcd(fs, dir).ok());
+  fs.Crash();
+  EXPECT_EQ(EtcdLogEnd(fs, dir, 20).value(), 20u);
+  fs.Crash();
+  EXPECT_EQ(EtcdLogEnd(fs, dir, 30).value(), 20u);
+
+  ASSERT_TRUE(fs.Open(dir.EtcdLogEndFile(), base::OpenMode::kReadWrite).value()->Truncate(10).ok());
+  EXPECT_EQ(EtcdLogEnd(fs, dir, 40).value(), 40u) << "damaged";
+  ASSERT_TRUE(fs.RemoveFile(dir.EtcdLogEndFile()).ok());
+  ASSERT_TRUE(fs.CreateDirs("/lib/etcdd/member.etcd").ok());
+  EXPECT_EQ(EtcdLogEnd(fs, dir, 50).value(), 50u) << "taken over by the first release";
+}
+
 TEST(Config, PeersAreDialledFromTheFirstAddressThatOthersSee) {
   Config config;
   config.initial_advertise_peer_urls =

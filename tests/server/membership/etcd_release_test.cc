@@ -57,18 +57,5 @@ TEST_F(EtcdReleaseTest, AFinishedMigrationStaysFinished) {
   EXPECT_EQ(Rules(lenient_), own_);
 }
 
-TEST_F(EtcdReleaseTest, TheLogIsWithheldOnceItsRulesAreNoLongerNamed) {
-  for (const char* version : {"", "3.0.0", "3.7.0"}) {
-    cluster_.SetVersion(version, *batch_);
-    EXPECT_FALSE(HasLogOfOtherRules(cluster_, std::nullopt)) << version;
-  }
-  cluster_.SetVersion("3.6.0", *batch_);
-  EXPECT_FALSE(HasLogOfOtherRules(cluster_, lenient_)) << "a new member asks for the release";
-  EXPECT_TRUE(HasLogOfOtherRules(cluster_, std::nullopt)) << "taken over as a whole";
-  cluster_.SetVersion("3.7.0", *batch_);
-  cluster_.FinishMigration(*batch_);
-  EXPECT_TRUE(HasLogOfOtherRules(cluster_, lenient_));
-}
-
 }  // namespace
 }  // namespace etcdd::membership

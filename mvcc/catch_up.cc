@@ -1,6 +1,7 @@
 #include "mvcc/catch_up.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "mvcc/watch_stream.h"
@@ -16,6 +17,15 @@ using Place = Watcher::Place;
 bool Alike(const Watcher& a, const Watcher& b) {
   return a.next_revision == b.next_revision && a.next_sub == b.next_sub && a.filter == b.filter &&
          a.fragment == b.fragment && a.range == b.range;
+}
+
+// Puts watchers that are alike side by side, so that their responses are encoded once.
+bool IsBefore(const Watcher* a, const Watcher* b) {
+  const auto order = [](const Watcher& w) {
+    return std::tie(w.range.key, w.range.end, w.range.single, w.filter.no_put, w.filter.no_delete,
+                    w.filter.prev_kv, w.fragment, w.next_revision);
+  };
+  return order(*a) < order(*b);
 }
 
 // A shared read has ended inside its first revision. Those with most of it read it apart, so that
@@ -277,18 +287,26 @@ void CatchUp::DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> 
 void CatchUp::Deliver(absl::Span<const RevisionEvents* const> revisions, int64_t next,
                       absl::Span<Watcher* const> watchers) {
   BeginPiece();
-  std::vector<Participant> participants(watchers.size());
+  std::vector<Watcher*> ordered(watchers.begin(), watchers.end());
+  std::stable_sort(ordered.begin(), ordered.end(), IsBefore);
+  std::vector<Participant> participants(ordered.size());
   WatcherGroup<Participant> group;
-  for (size_t i = 0; i < watchers.size(); ++i) {
-    participants[i].watcher = watchers[i];
-    participants[i].next = watchers[i]->next_revision;
-    group.Add(watchers[i]->range, &participants[i]);
+  for (size_t i = 0; i < ordered.size(); ++i) {
+    participants[i].watcher = ordered[i];
+    participants[i].next = ordered[i]->next_revision;
+    participants[i].encodes = i > 0 && !Alike(*ordered[i - 1], *ordered[i]);
+    group.Add(ordered[i]->range, &participants[i]);
   }
   EventMatcher<Participant> matcher;
+  size_t encoded_bytes = 0;
   for (const RevisionEvents* revision : revisions) {
     for (const auto& found : matcher.Match(*revision, &group)) {
-      Collect(found.member, revision->revision, matcher.match(found));
+      const size_t bytes = Collect(found.member, revision->revision, matcher.match(found));
+      if (found.member->encodes) encoded_bytes += bytes;
     }
+    if (encoded_bytes <= state_->options.catch_up_piece_bytes_max) continue;
+    next = revision->revision + 1;
+    break;
   }
   for (Participant& participant : participants) {
     Watcher* const watcher = participant.watcher;
@@ -304,29 +322,31 @@ void CatchUp::Deliver(absl::Span<const RevisionEvents* const> revisions, int64_t
   state_->bodies.Forget();
 }
 
-void CatchUp::Collect(Participant* participant, int64_t revision, const EventMatch& match) {
-  if (participant->stopped || revision < participant->next) return;
+size_t CatchUp::Collect(Participant* participant, int64_t revision, const EventMatch& match) {
+  if (participant->stopped || revision < participant->next) return 0;
   const Watcher& watcher = *participant->watcher;
   EventFilter filter = watcher.filter;
   // The pair before the compact revision is compacted, even where memory still has it (WATCH-029).
   filter.prev_kv &= revision > compact_revision_;
   const EventsSize size = match.SizeFor(filter);
-  if (size.count == 0) return;
+  if (size.count == 0) return 0;
   if (watcher.stream->IsTooLong(watcher, size)) {
     Flush(participant);
-    if (participant->stopped) return;
+    if (participant->stopped) return 0;
     participant->stopped = true;
     participant->next = revision;
     participant->too_long_bytes = size.bytes;
-    return;
+    return 0;
   }
   participant->pending.insert(participant->pending.end(), match.runs().begin(), match.runs().end());
   participant->pending_size.count += size.count;
   participant->pending_size.bytes += size.bytes;
   // Between two revisions only: the events of one stay together (WATCH-026).
-  if (participant->pending_size.bytes < state_->options.catch_up_response_bytes_max) return;
-  Flush(participant);
-  if (!participant->stopped) participant->next = revision + 1;
+  if (participant->pending_size.bytes >= state_->options.catch_up_response_bytes_max) {
+    Flush(participant);
+    if (!participant->stopped) participant->next = revision + 1;
+  }
+  return size.bytes;
 }
 
 // Sends what is pending, or drops it and stops.

@@ -58,6 +58,7 @@ class CatchUp {
     EventsSize pending_size;
     bool stopped = false;  // its stream takes no more, or there is no memory
     size_t too_long_bytes = 0;  // above 0: it is stopped before a revision with so many for it
+    bool encodes = false;       // its responses are not those of the participant before it
     size_t group_index = 0;
     int64_t touched_revision = 0;
     size_t touched_index = 0;
@@ -75,12 +76,14 @@ class CatchUp {
   void FinishReading(HistoryChunk chunk, bool alike);
   // Takes the watchers out of the queue that can share a piece with its first one.
   std::vector<Watcher*> TakeWithFirst(std::list<Watcher*>* queue, size_t watchers_max);
-  // Hands the events over. The revisions are all with events for these watchers in [.., next).
+  // Hands the events over, or the first ones where that is much work. The revisions are all with
+  // events for these watchers in [.., next).
   void Deliver(absl::Span<const RevisionEvents* const> revisions, int64_t next,
                absl::Span<Watcher* const> watchers);
   // Hands over a part of one revision, all of which the watchers want.
   void DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers);
-  void Collect(Participant* participant, int64_t revision, const EventMatch& match);
+  // Returns the bytes that the participant gets of the revision.
+  size_t Collect(Participant* participant, int64_t revision, const EventMatch& match);
   void Flush(Participant* participant);
   void BeginPiece();
   // False when the stream takes no more, or there is no memory.

@@ -114,13 +114,15 @@ WriteTxn::WriteTxn(StoreState* state, int64_t revision, int64_t compact_revision
 
 WriteTxn::WriteTxn(WriteTxn&& other) noexcept
     : ReadTxn(other), changes_(other.changes_), pause_at_(other.pause_at_),
-      events_(std::move(other.events_)), ended_(std::exchange(other.ended_, true)) {}
+      put_bytes_(other.put_bytes_), events_(std::move(other.events_)),
+      ended_(std::exchange(other.ended_, true)) {}
 
 WriteTxn::~WriteTxn() { ETCDD_CHECK(ended_); }
 
 absl::StatusOr<PutResult> WriteTxn::Put(std::string_view key, std::string_view value,
                                         const PutOptions& options) {
   ETCDD_CHECK(!ended_ && !key.empty());
+  MaybePause();
   LeaseAttacher* leases = state_->leases_;
   if (options.lease != 0 && leases != nullptr && !leases->Exists(options.lease)) {
     return base::ApiError(base::ErrorId::kLeaseNotFound);
@@ -133,6 +135,7 @@ absl::StatusOr<PutResult> WriteTxn::Put(std::string_view key, std::string_view v
     if (options.ignore_value) value = kept.state.value;
     if (options.ignore_lease) lease = kept.state.lease;
   }
+  put_bytes_ += value.size();
   const IndexChange change = state_->ApplyPut(key, value, lease, NextRevision());
   const int64_t old_lease = change.had_pair ? StateOf(change.old_record.view()).lease : 0;
   Record(change, lease, old_lease);
@@ -264,8 +267,13 @@ void WriteTxn::RecordDeletions(std::vector<IndexChange>* changes) {
     Record(change, 0, StateOf(change.old_record.view()).lease);
   }
   changes->clear();
-  if (changes_ < pause_at_) return;
-  pause_at_ = changes_ + kDeletionsPerTurn;
+  MaybePause();
+}
+
+void WriteTxn::MaybePause() {
+  if (changes_ < pause_at_ && put_bytes_ < kPutBytesPerTurn) return;
+  pause_at_ = changes_ + kChangesPerTurn;
+  put_bytes_ = 0;
   base::PausableWork::Pause();
 }
 

@@ -134,18 +134,21 @@ class WriteTxn : public ReadTxn {
   friend class Store;
   WriteTxn(StoreState* state, int64_t revision, int64_t compact_revision);
 
-  // About half a millisecond.
-  static constexpr int64_t kDeletionsPerTurn = 256;
+  // Each takes about half a millisecond.
+  static constexpr int64_t kChangesPerTurn = 256;
+  static constexpr size_t kPutBytesPerTurn = 512 << 10;
 
   Revision NextRevision() const { return {base_revision_ + 1, changes_}; }
   // Books a change that is in the index already: lease, batch, event.
   void Record(const IndexChange& change, int64_t lease, int64_t old_lease);
   void AddEvent(const IndexChange& change);
-  // Books deletions and pauses now and then (base::PausableWork).
   void RecordDeletions(std::vector<IndexChange>* changes);
+  // Pauses now and then (base::PausableWork).
+  void MaybePause();
 
   int64_t changes_ = 0;  // also the next sub revision
-  int64_t pause_at_ = kDeletionsPerTurn;  // changes
+  int64_t pause_at_ = kChangesPerTurn;  // changes
+  size_t put_bytes_ = 0;                // since the last pause
   std::vector<Event> events_;
   bool ended_ = false;
 };

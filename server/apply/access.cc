@@ -1,5 +1,7 @@
 #include "server/apply/access.h"
 
+#include <string>
+
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
 #include "server/base/status_macros.h"
@@ -50,7 +52,11 @@ absl::Status Access::Txn(const etcdserverpb::TxnRequest& request) const {
 
 absl::Status Access::Lease(int64_t id, auth::Access access) const {
   const auto* keys = lessor_->AttachedKeys(id);
-  if (keys == nullptr || auth_->MayEverything(who_)) return absl::OkStatus();
+  if (keys == nullptr || keys->empty() || auth_->MayEverything(who_)) return absl::OkStatus();
+  // Mostly one permission covers them all, and a large lease costs no more than a small one.
+  const std::string end = *keys->rbegin() + '\0';
+  absl::Status all = auth_->CheckPermission(who_, access, {*keys->begin(), end});
+  if (!absl::IsPermissionDenied(all)) return all;
   for (const std::string& key : *keys) {
     ETCDD_RETURN_IF_ERROR(auth_->CheckPermission(who_, access, {key, {}}));
   }

@@ -100,7 +100,7 @@ ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
   return Unreadable("newer");
 }
 
-bool Applier::IsLongDeletion(int64_t keys) const {
+bool Applier::IsLongChange(int64_t keys) const {
   return parts_.deletions_at_once_max && keys > *parts_.deletions_at_once_max &&
          !base::PausableWork::active();
 }
@@ -157,7 +157,7 @@ ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal, LogPositi
   if (!may.ok()) return Refuse(std::move(may));
   base::Reply prev_kvs;
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn();
-  if (IsLongDeletion(KeysIn(request->key, request->range_end, txn).value_or(0))) {
+  if (IsLongChange(KeysIn(request->key, request->range_end, txn).value_or(0))) {
     txn.End();
     return InTurns();
   }
@@ -215,7 +215,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, LogPosition posit
       return DecideElsewhere(std::move(parsed), position.index);
     }
   }
-  if (path.ok() && IsLongDeletion(KeysDeleted(request, *path, txn))) {
+  if (path.ok() && IsLongChange(KeysChanged(request, *path, txn))) {
     if (decided != nullptr) {
       decided->path = std::move(path);
       decided_ = decided;
@@ -320,7 +320,7 @@ ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, uint64_t 
   const auto* const keys = parts_.lessor->AttachedKeys(request.id());
   if (keys == nullptr) return Refuse(ApiError(ErrorId::kLeaseNotFound));
   const size_t count = keys->size();
-  if (IsLongDeletion(static_cast<int64_t>(count))) return InTurns();
+  if (IsLongChange(static_cast<int64_t>(count))) return InTurns();
   // LEASE-005: all keys and the record go together, in ascending key order, in one revision. They
   // leave the lease as they are deleted.
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn();

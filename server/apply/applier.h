@@ -72,7 +72,7 @@ struct ApplierParts {
   auth::AuthStore* auth = nullptr;
   // Txns that look at more keys than this at a time use ApplyResult::decide and read_reply.
   std::optional<int64_t> short_range_keys_max = std::nullopt;
-  // Entries that delete more keys than this use ApplyResult::in_turns.
+  // Entries that change more keys than this use ApplyResult::in_turns.
   std::optional<int64_t> deletions_at_once_max = std::nullopt;
   // Members of an older etcd may apply the same log: what they decide otherwise is decided as they
   // do (membership/etcd_release.h, etcd_log.h).
@@ -100,7 +100,7 @@ class Applier {
   ApplyResult ApplyPut(const InternalRequest& request, LogPosition position);
   ApplyResult ApplyDeleteRange(const InternalRequest& request, LogPosition position);
   ApplyResult ApplyTxn(const InternalRequest& request, LogPosition position);
-  bool IsLongDeletion(int64_t keys) const;
+  bool IsLongChange(int64_t keys) const;
   ApplyResult DecideElsewhere(std::unique_ptr<etcdserverpb::TxnRequest> request, uint64_t index);
   ApplyResult ApplyCompaction(std::string_view body, uint64_t raft_term);
   ApplyResult ApplyLeaseGrant(std::string_view body, uint64_t raft_term, mvcc::Batch& batch);

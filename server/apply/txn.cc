@@ -301,16 +301,21 @@ std::optional<int64_t> KeysIn(std::string_view key, std::string_view range_end,
 
 namespace {
 
-int64_t KeysDeleted(const TxnRequest& request, const TxnPath& path, size_t* position,
+// A put that keeps its value writes it anew, however long it is.
+constexpr int64_t kChangesPerKeptValue = 256;
+
+int64_t KeysChanged(const TxnRequest& request, const TxnPath& path, size_t* position,
                     const mvcc::ReadTxn& txn) {
   int64_t keys = 0;
   const bool succeeded = path[(*position)++];
   for (const RequestOp& op : succeeded ? request.success() : request.failure()) {
     if (op.has_request_txn()) {
-      keys += KeysDeleted(op.request_txn(), path, position, txn);
+      keys += KeysChanged(op.request_txn(), path, position, txn);
     } else if (op.has_request_delete_range() && !op.request_delete_range().range_end().empty()) {
       keys += KeysIn(op.request_delete_range().key(), op.request_delete_range().range_end(), txn)
                   .value_or(0);
+    } else if (op.has_request_put()) {
+      keys += op.request_put().ignore_value() ? kChangesPerKeptValue : 1;
     }
   }
   return keys;
@@ -318,9 +323,9 @@ int64_t KeysDeleted(const TxnRequest& request, const TxnPath& path, size_t* posi
 
 }  // namespace
 
-int64_t KeysDeleted(const TxnRequest& request, const TxnPath& path, const mvcc::ReadTxn& txn) {
+int64_t KeysChanged(const TxnRequest& request, const TxnPath& path, const mvcc::ReadTxn& txn) {
   size_t position = 0;
-  return KeysDeleted(request, path, &position, txn);
+  return KeysChanged(request, path, &position, txn);
 }
 
 namespace {

@@ -73,9 +73,9 @@ std::optional<OldPairs> OldPairsForLater(std::string_view key, std::string_view 
 inline constexpr uint32_t kPutPrevKvField = 2;           // PutResponse.prev_kv
 inline constexpr uint32_t kDeleteRangePrevKvsField = 3;  // DeleteRangeResponse.prev_kvs
 
-// How many keys the branches of `path` delete, about: what the Txn itself has changed before is not
-// looked at.
-int64_t KeysDeleted(const etcdserverpb::TxnRequest& request, const TxnPath& path,
+// The work of the branches of `path` in changes of short keys, about: what the Txn itself has
+// changed before is not looked at.
+int64_t KeysChanged(const etcdserverpb::TxnRequest& request, const TxnPath& path,
                     const mvcc::ReadTxn& txn);
 
 // Operations a Txn carried out.

@@ -31,6 +31,7 @@ uint64_t ReceivedBytesMax(const Config& config) {
 absl::Status DaemonClients::Listen(base::FileSystem* fs, const Config& config,
                                    size_t connections_max, base::ClientMemory* memory) {
   config_ = config;
+  memory_ = memory;
   ETCDD_LOG(kInfo, "configuring client listeners",
             {{"listen-client-urls", UrlTexts(config_.listen_client_urls)}});
   net::FrontDoorOptions options;
@@ -115,7 +116,8 @@ void DaemonClients::Open(EtcdServer* server, rpc::ServiceDispatcher* services) {
   options.gateway = config_.grpc_gateway;
   options.debug = config_.debug_pages;
   options.message_bytes_max = ReceivedBytesMax(config_);
-  site_.emplace(server, http::GatewayParts{&late_dispatcher_, loop_, clock_, encoder_}, options);
+  const http::GatewayParts parts{&late_dispatcher_, loop_, clock_, encoder_, memory_};
+  site_.emplace(server, parts, options);
   monitoring_pages_.emplace(server, http::Pages::Audience::kMonitoring);
   for (const Url& url : config_.listen_metrics_urls) {
     ETCDD_LOG(kInfo, "serving metrics", {{"address", url.ToString()}});

@@ -60,6 +60,7 @@ class DaemonClients {
   net::EventLoop* const loop_;
   const base::Clock* const clock_;
   base::Executor* const encoder_;
+  base::ClientMemory* memory_ = nullptr;
   Config config_;
   net::HealthService health_;
   std::optional<http::ClientSite> site_;

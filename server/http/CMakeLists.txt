@@ -2,8 +2,9 @@
 
 # JSON as the gateway reads and writes it.
 etcdd_library(NAME etcdd_json
-  SOURCES base64.cc health_text.cc json_decode.cc json_encode.cc json_reader.cc message_splitter.cc
-  HEADERS base64.h health_text.h json_codec.h json_reader.h message_splitter.h
+  SOURCES base64.cc health_text.cc json_decode.cc json_encode.cc json_reader.cc json_steps.cc
+          message_splitter.cc
+  HEADERS base64.h health_text.h json_codec.h json_reader.h json_steps.h message_splitter.h
   DEPENDS etcdd_base absl::function_ref absl::status absl::statusor protobuf::libprotobuf
   PRIVATE_DEPENDS absl::strings)
 
@@ -19,6 +20,7 @@ etcdd_library(NAME etcdd_http
     gateway_routes.cc
     gateway_stream.cc
     health.cc
+    long_answer.cc
     pages.cc
     peer_pages.cc
     response.cc
@@ -33,6 +35,7 @@ etcdd_library(NAME etcdd_http
     gateway_routes.h
     gateway_stream.h
     health.h
+    long_answer.h
     pages.h
     peer_pages.h
     response.h

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/http/gateway_answer.h"
+#include "server/http/long_answer.h"
 
 namespace etcdd::http {
 
@@ -44,7 +45,7 @@ void GatewayCall::Abandon(absl::StatusCode code) {
 }
 
 void GatewayCall::OnClientGone() {
-  if (TakeExchange() != nullptr && !finished_) Abandon(absl::StatusCode::kCancelled);
+  if (TakeExchange() != nullptr) Abandon(absl::StatusCode::kCancelled);
 }
 
 void GatewayCall::OnDeadline() {
@@ -60,30 +61,16 @@ void GatewayCall::Finish(absl::Status status, base::Reply reply) {
   if (status.ok()) CountSent(reply.size());
   CountEnd(status.code(), status.ok() ? reply : base::Reply());
   on_cancel_ = nullptr;
-  finished_ = true;
   auto exchange = TakeExchange();
   if (exchange == nullptr) return;
   if (!status.ok()) return exchange->Respond(ErrorAnswer(status));
-  if (parts_.encoder == nullptr || reply.size() <= kShortReplyBytesMax) {
-    return exchange->Respond(Encode(*route_.reply, std::string(std::move(reply))));
+  if (reply.size() > kShortReplyBytesMax) {
+    const auto self = shared_from_this();  // the exchange lets go of it
+    return SendLongAnswer(parts_, *route_.reply, std::move(reply), std::move(exchange));
   }
-  exchange_ = std::move(exchange);  // the client may go meanwhile
-  parts_.encoder->Post([self = shared_from_this(), reply = std::move(reply)]() mutable {
-    net::Http1Response answer = Encode(*self->route_.reply, std::string(std::move(reply)));
-    base::Strand* const strand = self->parts_.strand;
-    strand->Post([self = std::move(self), answer = std::move(answer)]() mutable {
-      if (const auto waiting = self->TakeExchange()) waiting->Respond(std::move(answer));
-    });
-  });
-}
-
-net::Http1Response GatewayCall::Encode(const google::protobuf::Message& prototype,
-                                       std::string_view reply) {
   std::string body;
-  // Most of a long reply is keys and values, of which base64 makes four thirds.
-  if (reply.size() > kShortReplyBytesMax) body.reserve(reply.size() / 2 * 3);
-  const absl::Status status = AppendJsonOfWire(reply, prototype, &body);
-  return status.ok() ? OkAnswer(std::move(body)) : ErrorAnswer(status);
+  status = AppendJsonOfWire(std::string(std::move(reply)), *route_.reply, &body);
+  exchange->Respond(status.ok() ? OkAnswer(std::move(body)) : ErrorAnswer(status));
 }
 
 }  // namespace etcdd::http

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "server/base/client_memory.h"
 #include "server/base/clock.h"
 #include "server/base/strand.h"
 #include "server/http/gateway_request.h"
@@ -23,7 +24,8 @@ struct GatewayParts {
   rpc::Dispatcher* dispatcher = nullptr;
   base::Strand* strand = nullptr;  // the loop's
   const base::Clock* clock = nullptr;
-  base::Executor* encoder = nullptr;  // makes JSON of long replies; null: the loop does
+  base::Executor* encoder = nullptr;      // makes JSON of long replies; null: the loop does
+  base::ClientMemory* clients = nullptr;  // counts long replies; may be null
 };
 
 // Longer replies take long to encode: about a millisecond for each 100 KB.
@@ -54,8 +56,6 @@ class GatewayCall final : public rpc::Call, public std::enable_shared_from_this<
   void OnDeadline();
   // Tells the handler; its answer will be dropped.
   void Abandon(absl::StatusCode code);
-  static net::Http1Response Encode(const google::protobuf::Message& prototype,
-                                   std::string_view reply);
   // Ends the deadline's timer; returns the exchange to answer on, null when there is no need.
   std::shared_ptr<net::Http1Exchange> TakeExchange();
 
@@ -67,7 +67,6 @@ class GatewayCall final : public rpc::Call, public std::enable_shared_from_this<
   std::shared_ptr<net::Http1Exchange> exchange_;  // null once answered or gone
   base::TimerId timer_ = 0;
   bool cancelled_ = false;
-  bool finished_ = false;  // by the handler
   absl::AnyInvocable<void()> on_cancel_;
 };
 

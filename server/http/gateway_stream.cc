@@ -3,9 +3,20 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/status_macros.h"
 #include "server/http/gateway_answer.h"
 
 namespace etcdd::http {
+namespace {
+
+absl::StatusOr<std::string> ResultLine(std::string_view message, const GatewayRoute& route) {
+  std::string line = "{\"result\":";
+  ETCDD_RETURN_IF_ERROR(AppendJsonOfWire(message, *route.reply, &line));
+  line.append("}\n");
+  return line;
+}
+
+}  // namespace
 
 GatewayStream::GatewayStream(const GatewayParts& parts, const GatewayRoute& route,
                              GatewayRequest request, Limits limits,
@@ -87,21 +98,61 @@ bool GatewayStream::DeliverMessage(std::string_view json) {
 }
 
 bool GatewayStream::Send(std::string head, base::Bytes tail) {
-  if (exchange_ == nullptr) return false;
+  if (exchange_ == nullptr || end_.has_value()) return false;
   head.append(tail.view());
-  std::string line = "{\"result\":";
-  if (absl::Status status = AppendJsonOfWire(head, *route_.reply, &line); !status.ok()) {
-    Finish(std::move(status));
+  CountSent(head.size());
+  if (!encoding_ && (head.size() <= kShortReplyBytesMax || parts_.encoder == nullptr)) {
+    if (!WriteLine(ResultLine(head, route_))) send_blocked_ = true;
+    return !send_blocked_;
+  }
+  CountQueued(queued_bytes_ + static_cast<int64_t>(head.size()));
+  queued_.push_back(std::move(head));
+  if (!encoding_) EncodeNext();
+  send_blocked_ = true;
+  return false;
+}
+
+bool GatewayStream::WriteLine(absl::StatusOr<std::string> line) {
+  if (!line.ok()) {
+    Finish(line.status());
     return false;
   }
-  line.append("}\n");
-  CountSent(head.size());
   if (!std::exchange(started_, true)) exchange_->StartStream(OkAnswer({}));
-  if (!exchange_->Write(std::move(line))) send_blocked_ = true;
-  return !send_blocked_;
+  return exchange_->Write(*std::move(line));
+}
+
+void GatewayStream::EncodeNext() {
+  encoding_ = true;
+  parts_.encoder->Post([self = shared_from_this(), message = std::move(queued_.front())]() mutable {
+    absl::StatusOr<std::string> line = ResultLine(message, self->route_);
+    base::Strand* const strand = self->parts_.strand;
+    strand->Post([self = std::move(self), line = std::move(line)]() mutable {
+      self->OnEncoded(std::move(line));
+    });
+  });
+  queued_.pop_front();
+}
+
+void GatewayStream::OnEncoded(absl::StatusOr<std::string> line) {
+  encoding_ = false;
+  const bool has_room = exchange_ != nullptr && WriteLine(std::move(line));
+  if (exchange_ == nullptr) return;
+  if (!queued_.empty()) return EncodeNext();
+  CountQueued(0);
+  if (end_.has_value()) return Finish(*end_);
+  if (has_room) OnWritable();
+}
+
+void GatewayStream::CountQueued(int64_t bytes) {
+  if (parts_.clients != nullptr) parts_.clients->unread_bytes += bytes - queued_bytes_;
+  queued_bytes_ = bytes;
 }
 
 void GatewayStream::Finish(absl::Status status) {
+  if (encoding_ && exchange_ != nullptr) {
+    if (!end_.has_value()) end_ = std::move(status);
+    return;
+  }
   CountEnd(status.code());
   const auto exchange = exchange_;
   if (exchange == nullptr) return;
@@ -115,7 +166,7 @@ void GatewayStream::Finish(absl::Status status) {
 }
 
 void GatewayStream::OnWritable() {
-  if (exchange_ == nullptr || !std::exchange(send_blocked_, false)) return;
+  if (exchange_ == nullptr || encoding_ || !std::exchange(send_blocked_, false)) return;
   if (events_.on_writable) events_.on_writable();
   DeliverMessages();
 }
@@ -134,6 +185,8 @@ void GatewayStream::OnDeadline() {
 
 void GatewayStream::Close() {
   exchange_ = nullptr;
+  queued_.clear();
+  CountQueued(0);
   if (timer_ != 0) parts_.strand->Cancel(std::exchange(timer_, 0));
 }
 

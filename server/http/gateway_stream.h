@@ -4,10 +4,14 @@
 // answer's.
 //
 // A slow reader: while the exchange holds more than its limit, Send says false and the body is not
-// read. Confined to the loop that owns the connection; its exchange and its handler keep it alive.
+// read. The same holds while a thread encodes a long message.
+//
+// Confined to the loop that owns the connection; its exchange and its handler keep it alive.
 
 #include <cstddef>
+#include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -54,6 +58,11 @@ class GatewayStream final : public rpc::Stream,
   void DeliverMessages();
   // False: the stream has ended.
   bool DeliverMessage(std::string_view json);
+  // False: the client has to read first, or the stream has ended.
+  bool WriteLine(absl::StatusOr<std::string> line);
+  void EncodeNext();
+  void OnEncoded(absl::StatusOr<std::string> line);
+  void CountQueued(int64_t bytes);
   // Nothing is sent or received any more.
   void Close();
   // The last callback. Not from within another one.
@@ -68,6 +77,10 @@ class GatewayStream final : public rpc::Stream,
   base::TimerId timer_ = 0;
   Events events_;
   MessageSplitter splitter_;
+  std::list<std::string> queued_;  // messages behind the one that the encoder has
+  bool encoding_ = false;
+  int64_t queued_bytes_ = 0;         // since the encoder was last idle
+  std::optional<absl::Status> end_;  // what follows the queued messages
   bool started_ = false;       // status and header of the answer are sent
   bool send_blocked_ = false;  // Send said false, on_writable is owed
   bool body_ended_ = false;

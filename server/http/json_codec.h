@@ -26,5 +26,10 @@ namespace etcdd::http {
 absl::Status MessageFromJson(std::string_view json, google::protobuf::Message* message);
 
 void AppendJson(const google::protobuf::Message& message, std::string* out);
+// Its parts: how many values of a field are written, and the one at `index`.
+int JsonValueCount(const google::protobuf::Message& message,
+                   const google::protobuf::FieldDescriptor* field);
+void AppendJsonValue(const google::protobuf::Message& message,
+                     const google::protobuf::FieldDescriptor* field, int index, std::string* out);
 
 }  // namespace etcdd::http

@@ -68,15 +68,24 @@ class ValueWriter {
 
 }  // namespace
 
-void AppendJson(const Message& message, std::string* out) {
+int JsonValueCount(const Message& message, const FieldDescriptor* field) {
   const Reflection& reflection = *message.GetReflection();
+  return field->is_repeated() ? reflection.FieldSize(message, field)
+                              : static_cast<int>(reflection.HasField(message, field));
+}
+
+void AppendJsonValue(const Message& message, const FieldDescriptor* field, int index,
+                     std::string* out) {
+  ValueWriter(message, field, out).Append(index);
+}
+
+void AppendJson(const Message& message, std::string* out) {
   const auto* descriptor = message.GetDescriptor();
   char separator = '{';
   for (int i = 0; i < descriptor->field_count(); ++i) {
     const FieldDescriptor* field = descriptor->field(i);
     const bool repeated = field->is_repeated();
-    const int count = repeated ? reflection.FieldSize(message, field)
-                               : static_cast<int>(reflection.HasField(message, field));
+    const int count = JsonValueCount(message, field);
     if (count == 0) continue;
     out->push_back(separator);
     separator = ',';

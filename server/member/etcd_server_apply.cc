@@ -97,7 +97,7 @@ size_t EtcdServer::Apply(absl::Span<const raft::Entry> entries) {
     if (stopped_) return entries.size();  // a member failure
     if (decide_ || next_in_turns_) break;
     applied_ = entry.index;
-    full = BatchBytes() >= memory_.apply_bytes_max;
+    full = BatchBytes() >= std::min(memory_.apply_bytes_max, kBatchBytesPerTurnMax);
   }
   if (count > 0) {
     FinishBatch(entries.subspan(0, count), began);

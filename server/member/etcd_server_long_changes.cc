@@ -1,4 +1,4 @@
-// Entries that delete many keys. Made at once, some hundred thousand deletions would hold up all
+// Entries that change many keys. Made at once, some hundred thousand deletions would hold up all
 // other requests for seconds, and cost a leader its leadership. So such an entry has a batch of its
 // own, which takes turns with everything else on the strand and is written on another thread.
 // Consensus and reads go on meanwhile, and see the state before it; what is committed behind it

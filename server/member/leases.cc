@@ -24,6 +24,8 @@ constexpr absl::Duration kForwardRetryInterval = absl::Milliseconds(50);
 
 // A lease in the reply of LeaseLeases, at most, and while that is made.
 constexpr uint64_t kListedLeaseBytes = 13 + sizeof(lease::Lessor::End);
+// To sort so many leases takes about a millisecond. A reader would do it after the lists that wait.
+constexpr size_t kSortedOnStrandMax = 8192;
 
 absl::Status NotPrimary() { return absl::UnknownError("not a primary lessor"); }
 
@@ -90,21 +92,21 @@ void Leases::ListFor(const auth::AuthInfo& who, Done done) {
     if (!ends.ok()) return done(ends.status(), {});
     return done(absl::OkStatus(), ListFields(*std::move(ends)));
   }
-  parts_.gate->Ask(bytes, [this, who,
-                           done = std::move(done)](absl::StatusOr<ReadGate::Pass> pass) mutable {
-    if (!pass.ok()) return done(pass.status(), {});
-    auto ends = EndsFor(who);
-    if (!ends.ok()) return done(ends.status(), {});
-    base::Executor* const sorter = parts_.readers != nullptr ? parts_.readers : parts_.strand;
-    sorter->Post([strand = parts_.strand, ends = *std::move(ends), pass = *std::move(pass),
-                  done = std::move(done)]() mutable {
-      std::string fields = ListFields(std::move(ends));
-      strand->Post([fields = std::move(fields), pass = std::move(pass),
-                    done = std::move(done)]() mutable {
-        done(absl::OkStatus(), std::move(fields));
+  parts_.gate->Ask(
+      bytes, [this, who, done = std::move(done)](absl::StatusOr<ReadGate::Pass> pass) mutable {
+        if (!pass.ok()) return done(pass.status(), {});
+        auto ends = EndsFor(who);
+        if (!ends.ok()) return done(ends.status(), {});
+        const bool is_long = ends->size() > kSortedOnStrandMax && parts_.readers != nullptr;
+        base::Executor* const sorter = is_long ? parts_.readers : parts_.strand;
+        sorter->Post([strand = parts_.strand, ends = *std::move(ends), pass = *std::move(pass),
+                      done = std::move(done)]() mutable {
+          std::string fields = ListFields(std::move(ends));
+          strand->Post(
+              [fields = std::move(fields), pass = std::move(pass),
+               done = std::move(done)]() mutable { done(absl::OkStatus(), std::move(fields)); });
+        });
       });
-    });
-  });
 }
 
 // A follower goes by its own copy of the lease.

@@ -73,6 +73,16 @@ uint64_t ExpectedBytes(const etcdserverpb::TxnRequest& request, const mvcc::Stor
   return most;
 }
 
+// A range in the past walks all its keys to count them, whatever its limit. If it has few keys now,
+// the strand tries it, so that it does not wait behind long lists.
+bool SeemsLong(apply::RangeView range, int64_t keys_max, const mvcc::ReadTxn& txn) {
+  if (range.revision > 0 && range.revision != txn.revision()) {
+    range.revision = range.limit = 0;
+    range.count_only = false;
+  }
+  return apply::IsLongRange(range, keys_max, txn);
+}
+
 // An estimate that is a little too low would have the pairs read twice.
 uint64_t WithMargin(uint64_t bytes) { return bytes + bytes / 4; }
 
@@ -208,7 +218,7 @@ void Reads::DoRange(const apply::RangeView& range, Done done) {
   const bool is_get = range.range_end.empty();
   base::Executor* const reader = parts_.process->reader;
   if (!is_get && reader != nullptr &&
-      apply::IsLongRange(range, parts_.options->short_range_keys_max, parts_.store->NewReadTxn())) {
+      SeemsLong(range, parts_.options->short_range_keys_max, parts_.store->NewReadTxn())) {
     return PostRange({reader}, range, std::move(done));
   }
   absl::StatusOr<base::Reply> reply;

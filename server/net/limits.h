@@ -11,7 +11,7 @@
 namespace etcdd::net {
 
 // Time for pushes in one turn (push_queue.h).
-inline constexpr absl::Duration kPushesPerTurnMax = absl::Milliseconds(2);
+inline constexpr absl::Duration kPushesPerTurnMax = absl::Microseconds(500);
 
 // --- sockets ---
 // One receive buffer per event loop, shared by its connections.

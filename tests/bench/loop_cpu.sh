@@ -62,3 +62,4 @@ row "deletion" --op delete --keys 100000 "${many[@]}"
 "$BENCH" load --keys 5000 --value-size 10000 --endpoint "$ENDPOINT" --json >"$work/load"
 row "put, 10 KB" --op put --keys 5000 --value-size 10000 --outstanding 256
 row "page of 500 keys of 10 KB" --op page --keys 5000 --outstanding 8
+row "the same by RangeStream" --op page-stream --keys 5000 --outstanding 8

@@ -1,5 +1,8 @@
 """Clients ask for much and read nothing: the member keeps within its memory, small reads pass."""
 
+import base64
+import http.client
+import json
 import random
 import re
 import socket
@@ -65,6 +68,13 @@ class MemoryReadsTest(ClusterTest):
         self.reader.get(b"none")  # linearizable: those before it have begun
         self.until("idle readers", lambda: self.metric("etcd_mvcc_db_open_read_transactions") == 0)
 
+    def ask_for_json(self, first):
+        connection = http.client.HTTPConnection(self.running.endpoint, timeout=120)
+        self.connections.append(connection)
+        connection.request("POST", "/v3/kv/range", json.dumps(
+            {"key": base64.b64encode(key(first)).decode(), "range_end": "AA==", "limit": 15}))
+        return connection
+
     def assert_within_limit(self):
         pid = self.running.process.pid
         peak = memory_test.status_bytes(pid, "VmHWM") - memory_test.status_bytes(pid, "RssFile")
@@ -98,6 +108,25 @@ class MemoryReadsTest(ClusterTest):
                 self.running.process.pid) < LIMIT * 7 // 8 * 7 // 8)
         reply = self.reader.get(key(0), range_end=b"largf", limit=15, revision=revision)
         self.assertEqual([pair.value for pair in reply.kvs], [large_value(n) for n in range(15)])
+
+    def test_lists_as_json(self):
+        """A list that has its turn is let go after ten seconds, and the next one has its turn."""
+        received = 'grpc_server_msg_received_total{grpc_method="Range",.*}'
+        expected = self.metric(received) + 20
+        for number in range(20):
+            self.ask_for_json(9 * number)
+        self.until("all requests", lambda: self.metric(received) >= expected)
+        answered = 'grpc_server_handled_total{.*grpc_method="Range",.*}'
+        self.until("idle readers", lambda: self.metric(answered) > 0 and
+                   self.metric("etcd_mvcc_db_open_read_transactions") == 0)
+        begun = self.metric(answered)
+        self.assertLess(begun, 20)
+        self.until("the next list", lambda: self.metric(answered) > begun)
+        self.assert_within_limit()
+        self.hang_up()
+        pairs = json.load(self.ask_for_json(0).getresponse())["kvs"]
+        self.assertTrue([base64.b64decode(pair["value"]) for pair in pairs] ==
+                        [large_value(n) for n in range(15)])
 
     def test_backups(self):
         request = api.message("SnapshotRequest")()

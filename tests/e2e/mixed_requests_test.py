@@ -156,7 +156,7 @@ class MixedRequestsTest(MixedCase):
                 return  # only etcdd refuses it (docs/compatibility.md)
             self.barrier()
         if request.name != "MoveLeader" and not any(word in answer.text for word in _LOCAL):
-            self.ask_all(request, able)
+            self.ask_all(request, able, too_early="future revision" in answer.text)
 
     def leader(self):
         for m in self.all:
@@ -190,9 +190,10 @@ class MixedRequestsTest(MixedCase):
 
     # --- comparing
 
-    def ask_all(self, request, members):
+    def ask_all(self, request, members, too_early=False):
         """The same answer from each. One that differs counts once it stays: leases end meanwhile,
-        and a member may be a moment behind."""
+        and a member may be a moment behind. `too_early`: it was refused for its revision, which the
+        end of a lease can bring about."""
         for pause in 0, 0.1, 0.5, 1, 2:
             if pause:
                 time.sleep(pause)
@@ -206,6 +207,11 @@ class MixedRequestsTest(MixedCase):
                 answers = [call.answer() for call in calls]
             if any(word in answer.text for answer in answers for word in _PASSING):
                 continue
+            if too_early and any(answer.ok for answer in answers):
+                for answer in answers:
+                    if answer.ok:
+                        self.source.learn(request, answer.reply)
+                return answers[0]
             difference = self.difference(request, dict(zip(members, answers)))
             if difference is None:
                 return answers[0]

@@ -263,5 +263,28 @@ TEST_F(SmallWatchHubTest, OneLongEventIsNotSplit) {  // WATCH-040
   EXPECT_FALSE(response.fragment());
 }
 
+TEST_F(WatchHubTest, WatchesFromManyRevisionsAreServedInShortPieces) {
+  constexpr int kRevisions = 400;
+  constexpr int kWatches = 100;
+  for (int i = 0; i < kRevisions; ++i) Put("a", std::string(1000, 'v'));
+  std::vector<std::unique_ptr<Client>> clients;
+  for (int i = 0; i < kWatches; ++i) {
+    clients.push_back(NewClient());
+    Watch(*clients.back(), WatchKey("a", 2 + i));
+  }
+  RunAll();
+  // Alone, each would get one response. The first piece has ended where all had begun, or earlier.
+  const std::vector<int64_t> first = RevisionsOf(clients.front()->Read());
+  EXPECT_LT(first.size(), size_t{kWatches});
+  EXPECT_LE(clients.front()->waiting(), 2u) << "from there on they share their responses";
+  for (int i = 0; i < kWatches; ++i) {
+    int64_t next = i == 0 ? first.back() + 1 : 2 + i;
+    while (clients[i]->waiting() > 0) {
+      for (const int64_t revision : RevisionsOf(clients[i]->Read())) EXPECT_EQ(revision, next++);
+    }
+    EXPECT_EQ(next, store.revision() + 1);
+  }
+}
+
 }  // namespace
 }  // namespace etcdd::mvcc

@@ -276,6 +276,7 @@ class Scenario {
     options.history_read_bytes_max = 1 + Below(Below(2) == 0 ? 4000 : 200);
     if (Below(3) == 0) options.response_bytes_max = 300 + Below(200);
     options.catch_up_watchers_max = 1 + Below(20);
+    options.catch_up_piece_bytes_max = options.catch_up_response_bytes_max / 4;
     options.fragment_bytes = 100 + Below(400);
     options.progress_interval = absl::Milliseconds(100);
     return options;

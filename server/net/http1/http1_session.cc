@@ -62,6 +62,7 @@ class Http1Session::Exchange final : public Http1Exchange {
   void StartStream(Http1Response head) override {
     if (session_ == nullptr || started_) return;
     started_ = true;
+    endless_ = !head.finite;
     session_->SendHead(head, true);
     session_->host_->WantFlush();
   }
@@ -118,6 +119,7 @@ class Http1Session::Exchange final : public Http1Exchange {
   }
 
   bool started() const { return started_; }
+  bool endless() const { return endless_; }
   bool reads_body() const { return static_cast<bool>(sink_); }
   // Callbacks are out of their places while they run, since they may end the exchange.
   void Deliver(std::string piece) {
@@ -170,6 +172,7 @@ class Http1Session::Exchange final : public Http1Exchange {
   Http1Session* session_;  // nullptr once answered or abandoned
   const Http1Request request_;
   bool started_ = false;
+  bool endless_ = false;
   absl::AnyInvocable<void()> on_writable_;
   absl::AnyInvocable<void()> on_cancel_;
   BodySink sink_;
@@ -179,6 +182,7 @@ Http1Session::Http1Session(const Http1Options* options, SessionHost* host)
     : options_(options),
       host_(host),
       request_timer_([this] { OnTimeout(); }),
+      stall_timer_([this] { OnStalled(); }),
       arriving_(&host->client_memory().arriving_bytes),
       unanswered_(&host->client_memory().unanswered_bytes),
       unread_(&host->client_memory().unread_bytes) {
@@ -209,6 +213,17 @@ void Http1Session::OnTimeout() {
   closing_ = true;
   AbandonExchange();
   host_->WantFlush();
+}
+
+void Http1Session::SetOutputBlocked(bool blocked) {
+  if (!blocked) return stall_timer_.Cancel();
+  stall_timer_.Schedule(&host_->loop().timers(), host_->loop().now() + kAbandonedReplyTime);
+}
+
+void Http1Session::OnStalled() {
+  failed_ = host_->client_memory().NeedsReplies();
+  if (failed_) return host_->WantFlush();
+  stall_timer_.Schedule(&host_->loop().timers(), host_->loop().now() + kAbandonedReplyTime / 10);
 }
 
 void Http1Session::AppendText(std::string text) {
@@ -539,6 +554,7 @@ void Http1Session::OnConnectionLost() {
   successor_.reset();
   closing_ = true;
   request_timer_.Cancel();
+  stall_timer_.Cancel();
   host_->loop().Forget(this);
   input_.clear();
   output_.Clear();
@@ -549,8 +565,7 @@ void Http1Session::OnConnectionLost() {
 void Http1Session::Drain() {
   if (successor_ != nullptr) return successor_->Drain();
   closing_ = true;
-  // An answer that streams has no end to wait for.
-  if (exchange_ != nullptr && exchange_->started()) AbandonExchange();
+  if (exchange_ != nullptr && exchange_->endless()) AbandonExchange();
   if (!in_pieces_) request_timer_.Cancel();
   host_->WantFlush();
 }

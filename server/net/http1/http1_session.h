@@ -46,13 +46,14 @@ class Http1Session final : public ProtocolSession, private TurnHook {
 
   void Receive(std::string_view bytes) override;
   void Produce(OutputBuffer* out) override;
-  void SetOutputBlocked(bool) override {}
+  void SetOutputBlocked(bool blocked) override;
   bool wants_input() const override;
   InputGate::Requests requests() const override {
     if (exchange_ != nullptr && !in_pieces_) return InputGate::Requests::kComplete;
     return input_.empty() ? InputGate::Requests::kNone : InputGate::Requests::kArriving;
   }
   bool finished() const override;
+  bool failed() const override { return failed_; }
   void OnConnectionLost() override;
   void Drain() override;
 
@@ -66,6 +67,8 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   void NextRequest();
   void ScheduleTimeout();
   void OnTimeout();
+  // The client has taken nothing for long: it is let go if others need the memory.
+  void OnStalled();
   bool MayParse() const;
   // Parses what has arrived; dispatches when a request is complete and none is running.
   void Advance();
@@ -118,7 +121,9 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   bool expects_continue_ = false;
   bool write_refused_ = false;  // Write said false
   bool closing_ = false;
+  bool failed_ = false;
   Timer request_timer_;
+  Timer stall_timer_;
   base::CountedBytes arriving_;
   base::CountedBytes unanswered_;
   base::CountedBytes unread_;

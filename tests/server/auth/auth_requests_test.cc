@@ -76,6 +76,20 @@ TEST_F(AuthRequestsTest, ALeaseIsWorthTheKeysOnIt) {  // AUTH-029, AUTH-061
   EXPECT_THAT(Revoke("alice", 5), Fails(ErrorId::kLeaseNotFound));
 }
 
+TEST_F(AuthRequestsTest, TheKeysOfALeaseMayLieInSeveralRanges) {
+  ASSERT_TRUE(Grant60("bob", 5).ok());
+  const auto may_use = [&] {
+    return member_.server->leases().MayUse({"alice", member_.server->auth().revision()}, 5,
+                                           auth::Access::kRead);
+  };
+  for (const char* key : {"b", "c", "m"}) {
+    ASSERT_TRUE(Put("root", key, 5).ok());
+    EXPECT_TRUE(may_use().ok()) << key;
+  }
+  ASSERT_TRUE(Put("root", "d", 5).ok());
+  EXPECT_THAT(may_use(), Fails(ErrorId::kPermissionDenied)) << "between two that she may read";
+}
+
 TEST_F(AuthRequestsTest, LeasesThatAreAskedAbout) {  // AUTH-063, AUTH-064
   ASSERT_TRUE(Grant60("bob", 5).ok());
   etcdserverpb::LeaseTimeToLiveRequest with_keys;

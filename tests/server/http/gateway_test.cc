@@ -392,7 +392,8 @@ class GatewayRequestTest : public ::testing::Test {
   testing::FakeStrand strand_{&clock_};
   HeldRequests held_;
   testing::FakeStrand encoder_{&clock_};
-  Gateway gateway_{GatewayParts{&held_, &strand_, &clock_, &encoder_}, kMessageBytesMax};
+  base::ClientMemory clients_;
+  Gateway gateway_{GatewayParts{&held_, &strand_, &clock_, &encoder_, &clients_}, kMessageBytesMax};
 };
 
 TEST_F(GatewayRequestTest, CallsAreAnsweredOnce) {
@@ -430,6 +431,28 @@ TEST_F(GatewayRequestTest, LongRepliesAreEncodedBesideTheLoop) {
     }
     EXPECT_EQ(held_.cancels, 0);
     held_.call = nullptr;
+    EXPECT_EQ(exchange.use_count(), 1);
+  }
+}
+
+TEST_F(GatewayRequestTest, AListIsEncodedAsItsClientReadsAndCountsUntilThen) {
+  mvccpb::KeyValue pair;
+  pair.set_value(std::string(30'000, 'v'));
+  for (const bool goes : {false, true}) {
+    base::Reply list;
+    for (int i = 0; i < 100; ++i) list.AppendField(2, base::Bytes::Copy(pair.SerializeAsString()));
+    const auto bytes = static_cast<int64_t>(list.size());
+    const auto exchange = Begin("/v3/kv/range");
+    exchange->full = true;
+    std::exchange(held_.call, nullptr)->Finish(absl::OkStatus(), std::move(list));
+    clock_.RunReady();
+    EXPECT_EQ(clients_.unread(), bytes);
+    EXPECT_LT(exchange->written.size(), 400'000u);
+    goes ? exchange->Cancel() : exchange->Drain();
+    clock_.RunReady();
+    EXPECT_EQ(exchange->ended, !goes);
+    EXPECT_EQ(exchange->written.size() > 4'000'000, !goes);
+    EXPECT_EQ(clients_.unread(), 0);
     EXPECT_EQ(exchange.use_count(), 1);
   }
 }
@@ -504,6 +527,30 @@ TEST_F(GatewayRequestTest, StreamEndsTellTheHandlerLaterAndOnce) {
   EXPECT_EQ(held_.dones, 1);
   held_.stream = nullptr;
   EXPECT_EQ(exchange.use_count(), 1);
+}
+
+TEST_F(GatewayRequestTest, LongMessagesOfAStreamAreEncodedBesideTheLoopAndKeepTheirOrder) {
+  etcdserverpb::WatchResponse events;
+  events.add_events()->mutable_kv()->set_value(std::string(kShortReplyBytesMax, 'v'));
+  const auto exchange = Begin("/v3/watch");
+  EXPECT_FALSE(held_.stream->Send(events.SerializeAsString()));
+  EXPECT_EQ(exchange->written, "");
+  EXPECT_GT(clients_.unread(), 0);
+  clock_.RunReady();
+  EXPECT_EQ(held_.writables, 1);
+  const std::string line = std::exchange(exchange->written, "");
+  EXPECT_GT(line.size(), kShortReplyBytesMax * 4 / 3);
+
+  held_.stream->Send(events.SerializeAsString());
+  held_.stream->Send("");
+  held_.stream->Finish(absl::OkStatus());
+  EXPECT_FALSE(exchange->ended);
+  clock_.RunReady();
+  EXPECT_TRUE(exchange->written == line + "{\"result\":{}}\n");
+  EXPECT_TRUE(exchange->ended);
+  EXPECT_EQ(held_.writables, 1);
+  EXPECT_EQ(held_.dones, 1);
+  EXPECT_EQ(clients_.unread(), 0);
 }
 
 TEST_F(GatewayRequestTest, StreamWithoutMessagesIsEmpty) {

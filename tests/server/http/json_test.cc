@@ -1,5 +1,6 @@
 // Protobuf's JSON mapping as the gateway applies it, and the cutting of bodies into messages.
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -11,6 +12,7 @@
 #include "server/http/health_text.h"
 #include "server/http/json_codec.h"
 #include "server/http/json_reader.h"
+#include "server/http/json_steps.h"
 #include "server/http/message_splitter.h"
 
 namespace etcdd::http {
@@ -224,6 +226,54 @@ TEST(MessageSplitter, RefusesWhatCannotBecomeAMessage) {
   EXPECT_FALSE(full.empty());
   full.Append("5");
   EXPECT_EQ(full.Next().status().code(), absl::StatusCode::kResourceExhausted);
+}
+
+// `wire` in pieces of `piece_bytes`, every other one by reference.
+absl::StatusOr<std::string> InSteps(std::string_view wire, size_t piece_bytes) {
+  base::Reply reply;
+  for (size_t at = 0; at < wire.size(); at += 2 * piece_bytes) {
+    reply.AppendPiece(base::Bytes::Copy(wire.substr(at, piece_bytes)));
+    reply.text().append(wire.substr(std::min(wire.size(), at + piece_bytes), piece_bytes));
+  }
+  JsonSteps steps(reply, etcdserverpb::TxnResponse::default_instance());
+  std::string json;
+  while (!steps.done()) {
+    const absl::StatusOr<std::string> piece = steps.Next(1000);
+    if (!piece.ok()) return piece.status();
+    EXPECT_LT(piece->size(), 200'000u);
+    json += *piece;
+  }
+  return json;
+}
+
+TEST(JsonSteps, MakeTheSameTextAsTheWholeMessage) {
+  etcdserverpb::TxnResponse txn;
+  txn.mutable_header()->set_revision(7);
+  txn.set_succeeded(true);
+  txn.add_responses()->mutable_response_put();
+  for (auto* range :
+       {txn.add_responses()->mutable_response_range(),
+        txn.add_responses()->mutable_response_txn()->add_responses()->mutable_response_range()}) {
+    range->mutable_header();
+    for (size_t i = 0; i < 2000; ++i) {
+      auto* pair = range->add_kvs();
+      pair->set_key(absl::StrCat("key", i));
+      pair->set_value(std::string(i % 500 == 1 ? 100'000 : i % 300, '\xfe'));
+      pair->set_lease(-static_cast<int64_t>(i % 2));
+    }
+    range->set_more(true);
+    range->set_count(5000);
+  }
+  txn.add_responses()->mutable_response_delete_range()->set_deleted(1);
+  std::string whole;
+  AppendJson(txn, &whole);
+  const std::string wire = txn.SerializeAsString();
+  for (const size_t piece_bytes : {size_t{7}, size_t{5000}, wire.size()}) {
+    EXPECT_TRUE(InSteps(wire, piece_bytes).value() == whole) << piece_bytes;
+  }
+  EXPECT_EQ(InSteps("", 1).value(), "{}");
+  EXPECT_TRUE(absl::IsInternal(InSteps(wire.substr(0, wire.size() / 2), 5000).status()));
+  EXPECT_TRUE(absl::IsInternal(InSteps("\xff", 1).status()));
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 // Entries that delete many keys, and the requests of others beside them.
 
 #include <functional>
+#include <set>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -90,6 +91,48 @@ TEST_F(LongChangesTest, OthersHaveTheirTurnsMeanwhile) {
   EXPECT_TRUE(revoked);
   EXPECT_GE(turns, kKeys / 256);
   EXPECT_GE(gets, turns - 5);
+}
+
+TEST_F(LongChangesTest, KeptValuesAreWrittenInTurnsAndShowTogether) {
+  const std::string value(600'000, 'v');
+  etcdserverpb::TxnRequest txn;
+  for (int i = 0; i < 8; ++i) {
+    ASSERT_TRUE(member_.Put(Key(i), value).ok());
+    auto* put = txn.add_success()->mutable_request_put();
+    put->set_key(Key(i));
+    put->set_ignore_value(true);
+  }
+  const mvcc::Store& store = member_.server->store();
+  const int64_t before = store.revision();
+  const OutcomePointer written = member_.TxnLater(txn);
+  int turns = 0;
+  std::function<void()> others = [&] {
+    if (written->done) return;
+    if (store.batch_open()) {
+      ++turns;
+      EXPECT_EQ(store.NewReadTxn().Lookup(Key(0), false)->state.version, 2);
+    }
+    member_.server->strand().Post(others);
+  };
+  member_.server->strand().Post(others);
+  member_.Run();
+  EXPECT_GE(turns, 7);
+  EXPECT_EQ(store.revision(), before + 1);
+  EXPECT_TRUE(member_.Get(Key(7)) == value);
+}
+
+TEST_F(LongChangesTest, ManyLongPutsAreAppliedInSeveralTurns) {
+  const std::string value(600'000, 'v');
+  OutcomePointer last;
+  for (int i = 0; i < 8; ++i) last = member_.PutLater(Key(i), value);
+  std::set<int64_t> seen;
+  std::function<void()> others = [&] {
+    seen.insert(member_.server->store().revision());
+    if (!last->done) member_.server->strand().Post(others);
+  };
+  member_.server->strand().Post(others);
+  member_.Run();
+  EXPECT_GE(seen.size(), 4u);
 }
 
 // The entry is in the log: the next start makes the change that this one has begun.

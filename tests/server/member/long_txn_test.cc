@@ -66,6 +66,23 @@ TEST_F(LongTxnTest, NobodyWaitsForItsRanges) {
   EXPECT_EQ(Found(*answer, 2), "a1 b1 c1 d ");
 }
 
+TEST_F(LongTxnTest, AShortRangeInThePastNeedsNoReader) {
+  apply::RangeView range;
+  range.key = "a";
+  range.revision = member_.server->store().revision() - 1;
+  for (const auto& [end, is_short] : {std::pair("b", true), std::pair("z", false)}) {
+    range.range_end = end;
+    bool answered = false;
+    member_.server->reads().Range(
+        range, [&](const absl::Status& status, const base::Reply&) { answered = status.ok(); });
+    member_.Run();
+    EXPECT_EQ(answered, is_short);
+    member_.reader.Release();
+    member_.Run();
+    member_.reader.held = true;
+  }
+}
+
 // A compaction leaves what it needs, and ends after it; whoever waits for the compaction does, too.
 TEST_F(LongTxnTest, CompactionWaitsForItsRanges) {
   etcdserverpb::TxnRequest txn;

@@ -459,5 +459,35 @@ TEST_F(Http1SessionTest, ATargetWithItsHost) {
   EXPECT_EQ(exchange().request().header("Host"), "b.example:1");
 }
 
+TEST_F(Http1SessionTest, AClientThatTakesNothingIsLetGoWhenOthersNeedTheMemory) {
+  session_->SetOutputBlocked(true);
+  Advance(3 * kAbandonedReplyTime);
+  EXPECT_FALSE(session_->failed());
+  memory_.reads_wait = true;
+  session_->SetOutputBlocked(true);  // it has taken a part
+  Advance(kAbandonedReplyTime / 2);
+  EXPECT_FALSE(session_->failed());
+  session_->SetOutputBlocked(false);
+  Advance(kAbandonedReplyTime);
+  EXPECT_FALSE(session_->failed());
+  session_->SetOutputBlocked(true);
+  Advance(kAbandonedReplyTime);
+  EXPECT_TRUE(session_->failed());
+}
+
+TEST_F(Http1SessionTest, ADrainWaitsForAFiniteStream) {
+  Receive("GET /whole HTTP/1.1\r\nHost: h\r\n\r\n");
+  Http1Response head;
+  head.finite = true;
+  exchange().StartStream(head);
+  session_->Drain();
+  exchange().Write("rest");
+  exchange().End();
+  Turn();
+  EXPECT_EQ(cancelled_, 0);
+  EXPECT_THAT(TakeOutput(), HasSubstr("rest\r\n0\r\n\r\n"));
+  EXPECT_TRUE(session_->finished());
+}
+
 }  // namespace
 }  // namespace etcdd::net

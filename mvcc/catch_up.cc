@@ -23,7 +23,7 @@ bool Alike(const Watcher& a, const Watcher& b) {
 bool IsBefore(const Watcher* a, const Watcher* b) {
   const auto order = [](const Watcher& w) {
     return std::tie(w.range.key, w.range.end, w.range.single, w.filter.no_put, w.filter.no_delete,
-                    w.filter.prev_kv, w.fragment, w.next_revision);
+                    w.filter.prev_kv, w.next_revision);
   };
   return order(*a) < order(*b);
 }

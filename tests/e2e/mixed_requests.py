@@ -74,6 +74,12 @@ def _writes(txn):
     return False
 
 
+def _deletes_to_the_end(txn):
+    return any(op.request_delete_range.range_end == b"\0" or
+               (op.HasField("request_txn") and _deletes_to_the_end(op.request_txn))
+               for op in (*txn.success, *txn.failure))
+
+
 class Source:
     """Makes requests; learn() is to be told of every one that was granted."""
 
@@ -94,6 +100,7 @@ class Source:
         self.auth_on = False
         self._ranges = {}     # (role, key) -> where the range that it may get ends
         self._grants = {}     # role -> how many it got
+        self._fatal_to_compact = set()  # revisions
         self._made = 0
         self._kinds = [
             (24, self._put), (20, self._range), (8, self._delete), (26, self._txn),
@@ -120,6 +127,9 @@ class Source:
             store.revision = max(store.revision, header.revision)
         if isinstance(body, rpc.CompactionRequest):
             store.compacted = body.revision
+        elif isinstance(body, rpc.TxnRequest) and _deletes_to_the_end(body):
+            # It may have put a deleted key again, which etcd loses (docs/compatibility.md).
+            self._fatal_to_compact.add(header.revision)
         elif isinstance(body, rpc.LeaseGrantRequest):
             store.leases.add(reply.ID)
         elif isinstance(body, rpc.LeaseRevokeRequest):
@@ -186,9 +196,11 @@ class Source:
 
     def _compact(self):
         # After a compaction at revision 0, a leader of etcd takes all its followers for corrupt.
-        revision = self._shapes.compact_revision() or 1
+        revision = self._shapes.compact_revision()
+        while revision in self._fatal_to_compact:
+            revision -= 1
         return Request("Compact", rpc.CompactionRequest(
-            revision=revision, physical=self._random.random() < 0.5), self._who())
+            revision=revision or 1, physical=self._random.random() < 0.5), self._who())
 
     def _hash(self):
         store = self.store

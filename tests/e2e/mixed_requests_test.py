@@ -69,6 +69,8 @@ class MixedRequestsTest(MixedCase):
             for m in self.all:  # why a member raised the alarm CORRUPT, if one did
                 print(m.name, [line for line in m.log() if line["level"] != "info" and
                                "corrupt" in line.get("caller", "")][-3:])
+                if not m.alive():
+                    print(m.name, "has ended:", m.log_text()[-3000:])
             raise
         for m in self.all:
             self.no_panic(m)

@@ -34,5 +34,17 @@ TEST_F(DeletionTest, OfManyKeysByName) {
   EXPECT_FALSE(has_deletion(101));
 }
 
+// etcd loses this record (docs/compatibility.md).
+TEST_F(DeletionTest, AKeyThatIsPutAgainInTheSameRevisionSurvivesACompactionThere) {
+  Put("k", "1");
+  const int64_t revision = InTxn([](WriteTxn& txn) {
+    EXPECT_TRUE(txn.DeleteRange("a", kZeroByte).ok());
+    EXPECT_TRUE(txn.Put("k", "2").ok());
+  });
+  Compact(revision);
+  EXPECT_TRUE(store_->backend()->Get(Bucket::kKey, EncodeRevision({revision, 1})).ok());
+  EXPECT_EQ(store_->stats().keys, 1u);
+}
+
 }  // namespace
 }  // namespace etcdd::mvcc

@@ -235,6 +235,14 @@ void Chaos::Heal() {
   for (const auto& member : cluster_->members()) {
     member->disk().Repair();
     if (member->running() && member->paused()) member->SetPaused(false);
+  }
+  StartAll();
+  // A write may have failed a moment ago; its member stops only now.
+  world_->PostAfter(absl::Seconds(1), [this] { StartAll(); });
+}
+
+void Chaos::StartAll() {
+  for (const auto& member : cluster_->members()) {
     if (member->running() || member->retired() || undecided_.contains(member.get())) continue;
     cluster_->Start(member.get());
   }

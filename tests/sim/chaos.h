@@ -36,6 +36,7 @@ class Chaos {
   void StartLater(SimMember* member, absl::Duration at_most);
   // Those that are gone and for whom nobody has planned a return.
   void RestartFallen();
+  void StartAll();
   void Crash();
   void CrashInWrite();
   void DamageStorage();

@@ -66,6 +66,10 @@ bool ProgressEqual(SimCluster& cluster) {
 std::string DescribeProgress(SimCluster& cluster) {
   std::string text;
   for (SimMember* const member : cluster.Active()) {
+    if (!member->running()) {
+      absl::StrAppend(&text, member->name(), " is down; ");
+      continue;
+    }
     const server::MemberStatus status = member->server().Status();
     absl::StrAppend(&text, member->name(), " term ", status.raft_term, " leader ", status.leader,
                     " committed ", status.raft_index, " applied ", status.applied_index, "; ");

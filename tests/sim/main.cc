@@ -115,6 +115,7 @@ bool RunJobs(const Flags& flags, Probes* probes) {
     std::fclose(results[i]);
     int status = 0;
     waitpid(children[i], &status, 0);
+    if (WIFSIGNALED(status)) std::printf("a job ended with signal %d\n", WTERMSIG(status));
     good &= WIFEXITED(status) && WEXITSTATUS(status) == 0;
   }
   return good;

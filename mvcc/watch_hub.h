@@ -46,8 +46,8 @@ struct WatchHubOptions {
   size_t history_read_bytes_max = 4u << 20;
   // Watches served together by one piece of work.
   size_t catch_up_watchers_max = 512;
-  // A piece of work ends with the revision at which watches that differ need so many more bytes
-  // encoded than one of them. They go on from there together.
+  // Watches that differ need responses of their own. A piece of work ends with the revision at
+  // which these take so many bytes; the first watch does not count.
   size_t catch_up_piece_bytes_max = 4u << 20;
   // Where fragments begin: max-request-bytes + 512 KiB (WATCH-040).
   size_t fragment_bytes = 1572864 + (512u << 10);

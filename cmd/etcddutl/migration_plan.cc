@@ -223,7 +223,8 @@ NextStep PlanStepBack(const ClusterFacts& cluster) {
     absl::StrAppend(&text, NameOf(next), " has the only vote, so add a learner of ", etcd,
                     ", and promote it");
   } else {
-    // A leader hands over when it is stopped, but not when it is removed. One of two is needed.
+    // A leader hands over when it is stopped, but not when it is removed. With two voters the
+    // removal needs both.
     const char* const stop = CountVoters(cluster) > 2 ? ". Stop it first" : "";
     absl::StrAppend(&text, "replace ", NameOf(next), stop, ":\n  etcdctl member remove ",
                     base::LogId(next.id), "\n  etcdctl member add ", next.name,

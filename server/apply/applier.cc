@@ -101,7 +101,7 @@ ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
 }
 
 bool Applier::IsLongChange(int64_t keys) const {
-  return parts_.deletions_at_once_max && keys > *parts_.deletions_at_once_max &&
+  return parts_.changes_at_once_max && keys > *parts_.changes_at_once_max &&
          !base::PausableWork::active();
 }
 

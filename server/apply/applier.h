@@ -73,7 +73,7 @@ struct ApplierParts {
   // Txns that look at more keys than this at a time use ApplyResult::decide and read_reply.
   std::optional<int64_t> short_range_keys_max = std::nullopt;
   // Entries that change more keys than this use ApplyResult::in_turns.
-  std::optional<int64_t> deletions_at_once_max = std::nullopt;
+  std::optional<int64_t> changes_at_once_max = std::nullopt;
   // Members of an older etcd may apply the same log: what they decide otherwise is decided as they
   // do (membership/etcd_release.h, etcd_log.h).
   std::optional<membership::Release> joined_release = std::nullopt;

@@ -112,8 +112,8 @@ absl::Status SetClusterRelease(base::FileSystem& fs, const DataDir& dir,
 
 // Notes that etcd wrote the log, up to where it ends at the next call of EtcdLogEnd.
 absl::Status NoteLogOfEtcd(base::FileSystem& fs, const DataDir& dir);
-// The last entry that etcd wrote; 0: none. `last_index`, the log's present end, is noted for it
-// where the note has no end yet or is damaged. The file has the form of the one above.
+// The last entry that etcd wrote; 0: none. If the file has no index yet or is damaged, this writes
+// `last_index`, the log's present end, into it. The file has a checksum like the one above.
 absl::StatusOr<uint64_t> EtcdLogEnd(base::FileSystem& fs, const DataDir& dir, uint64_t last_index);
 
 // Takes the lock of the member directory, which must exist. Null when another process holds it. The

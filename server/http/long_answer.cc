@@ -62,9 +62,10 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
       exchange_->StartStream(std::move(head));
     }
     // After an error the client finds a text that is no JSON.
+    const bool is_last = !piece.ok() || steps_.done();
     blocked_ = !exchange_->Write(piece.ok() ? *std::move(piece) : ErrorLine(piece.status()));
     if (exchange_ == nullptr) return;
-    if (!piece.ok() || steps_.done()) return Close()->End();
+    if (is_last) return Close()->End();
     if (!blocked_) MakePiece();
   }
 

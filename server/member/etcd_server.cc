@@ -94,7 +94,7 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   std::optional<int64_t> deletions_max;
   if (parts_.txn_reader != nullptr) {
     keys_max = options_.short_range_keys_max;
-    deletions_max = options_.deletions_at_once_max;
+    deletions_max = options_.changes_at_once_max;
   }
   applier_ = std::make_unique<apply::Applier>(
       apply::ApplierParts{store_.get(), lessor_.get(), &alarms_, cluster_.get(), quota_.get(),
@@ -211,7 +211,7 @@ void EtcdServer::MakeRequestPath() {
   writes_ = std::make_unique<Writes>(
       Writes::Parts{store_.get(), auth_.get(), lessor_.get(), &index_guard_, &memory_, reads_.get(),
                     versions_.get(), this, parts_.process_bytes},
-      Writes::Options{options_.deletions_at_once_max, options_.request_bytes_max});
+      Writes::Options{options_.changes_at_once_max, options_.request_bytes_max});
   maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
       parts_.strand, parts_.hasher, parts_.clock, metrics_, store_.get(), &backend_, this});
   late_replies_ = std::make_unique<LateReplies>(LateReplies::Parts{

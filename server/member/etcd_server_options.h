@@ -45,7 +45,7 @@ struct EtcdServerOptions {
   // What looks at more keys than this does it on threads for long reads, and is not tried before.
   int64_t short_range_keys_max = 5000;
   // What changes more keys than this takes turns with other requests.
-  int64_t deletions_at_once_max = 1000;
+  int64_t changes_at_once_max = 1000;
   absl::Duration compaction_pause_max = absl::Milliseconds(10);
   absl::Duration compaction_pause;  // always as long; 0: by the length of a step, up to the above
   mvcc::StoreOptions store;

@@ -39,7 +39,7 @@ void EtcdServer::MaybeSnapshot() {
 // The log does not say by the rules of which patch etcd applied it. So no member may apply that
 // part again: neither one that joins or lags, nor this one after it has lost its storage.
 void EtcdServer::WithholdOldLog() {
-  // At the finish all members still know the rules; later ones would begin with the first entry.
+  // After the finish only a new member lacks the rules, and it needs the first entry.
   const uint64_t finished = cluster_->migration_finished() ? 1 : 0;
   const uint64_t last = std::max(options_.etcd_log_end, finished);
   raft_->WithholdEntries(last);

@@ -22,9 +22,9 @@ using base::ErrorId;
 // A leader that could not answer is asked again this often (LEASE-008).
 constexpr absl::Duration kForwardRetryInterval = absl::Milliseconds(50);
 
-// A lease in the reply of LeaseLeases, at most, and while that is made.
+// The memory that LeaseLeases takes for a lease: in the reply, and for sorting.
 constexpr uint64_t kListedLeaseBytes = 13 + sizeof(lease::Lessor::End);
-// To sort so many leases takes about a millisecond. A reader would do it after the lists that wait.
+// To sort so many leases takes about a millisecond. Fewer need not wait for a reader thread.
 constexpr size_t kSortedOnStrandMax = 8192;
 
 absl::Status NotPrimary() { return absl::UnknownError("not a primary lessor"); }

@@ -20,7 +20,7 @@ namespace {
 constexpr int kEventsPerWait = 256;
 // Rounds of "tasks made tasks" in one turn before descriptors are looked at again.
 constexpr int kTaskRoundsMax = 64;
-// The same in time, from the end of the first round: long work posts its next step.
+// Long work posts its next step as a task. So further rounds also end this long after the first.
 constexpr absl::Duration kTaskRoundsTimeMax = absl::Microseconds(500);
 constexpr int kAsioHandlersPerTurn = 64;
 

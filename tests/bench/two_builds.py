@@ -1,4 +1,4 @@
-"""Small requests on two programs, in many short alternating turns: for differences of a few percent.
+"""Small requests on two programs, in many alternating turns: for differences of a few percent.
 
     two_builds.py [--turns 15] OLD_PROGRAM NEW_PROGRAM
 

@@ -84,6 +84,8 @@ class SteadyLoad:
             stream.send(api.WatchRequest(create_request={
                 "key": b"alice", "range_end": b"alicf", "start_revision": self._watched + 1}))
             for reply in stream:
+                if reply.created and "revision of auth store is old" in reply.cancel_reason:
+                    return  # the next stream has the new login
                 assert not reply.canceled, reply
                 for event in reply.events:
                     assert event.kv.mod_revision == self._watched + 1, (self._watched, event)

@@ -99,7 +99,7 @@ MemberSettings SimCluster::DrawSettings(int index) {
   // Members that do a part of a Txn elsewhere, beside others that do not.
   if (random_->Uniform(2) == 0) {
     settings.options.short_range_keys_max = static_cast<int64_t>(random_->Uniform(6));
-    settings.options.deletions_at_once_max = static_cast<int64_t>(random_->Uniform(3));
+    settings.options.changes_at_once_max = static_cast<int64_t>(random_->Uniform(3));
   }
   settings.segment_bytes = random_->Uniform(2) == 0 ? 16 * 1024 : 256 * 1024;
   if (random_->Uniform(2) == 0) GiveLittleMemory(&settings);

@@ -46,7 +46,9 @@ struct Http1Response {
   std::string content_type;  // left out when empty
   Http1Headers headers;      // further fields
   std::string body;          // Content-Length is added
-  bool finite = false;       // of a stream: a draining HTTP/1.1 connection waits for its end
+  // For StartStream: the chunks are one text that the handler holds ready. A stopping server waits
+  // for its end, and a WebSocket sends it as one message.
+  bool finite = false;
 };
 
 // How the body of a request reaches its handler; decided when the header has arrived.

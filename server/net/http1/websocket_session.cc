@@ -186,7 +186,7 @@ class Conversation final : public Http1Exchange, public std::enable_shared_from_
   // --- for the handler
   const Http1Request& request() const override { return request_; }
   void Respond(Http1Response response) override;
-  void StartStream(Http1Response) override {}
+  void StartStream(Http1Response head) override { one_message_ = head.finite; }
   bool Write(std::string chunk) override;
   void End() override;
   void OnWritable(absl::AnyInvocable<void()> callback) override {
@@ -248,6 +248,7 @@ class Conversation final : public Http1Exchange, public std::enable_shared_from_
   beast::flat_buffer piece_;
   std::deque<std::string> messages_;  // to be sent
   size_t message_bytes_ = 0;          // of them all
+  bool one_message_ = false;          // they are its fragments, and an empty one ends it
   bool accepted_ = false;
   bool reading_ = false;
   bool sending_ = false;
@@ -373,6 +374,7 @@ bool Conversation::Write(std::string chunk) {
 
 void Conversation::End() {
   if (!Answering()) return;
+  if (one_message_) messages_.emplace_back();
   ended_ = true;
   on_writable_ = nullptr;
   on_cancel_ = nullptr;
@@ -390,7 +392,8 @@ void Conversation::Send() {
     return;
   }
   sending_ = true;
-  socket_->async_write(asio::buffer(messages_.front()), Then(&Conversation::OnSent));
+  socket_->async_write_some(/*fin=*/!one_message_ || messages_.front().empty(),
+                            asio::buffer(messages_.front()), Then(&Conversation::OnSent));
 }
 
 void Conversation::OnSent(error_code error, size_t) {

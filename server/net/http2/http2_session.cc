@@ -238,6 +238,7 @@ void Http2Session::SetOutputBlocked(bool blocked) {
 
 bool Http2Session::HoldsReplies() const {
   if (output_blocked_) return true;  // the connection holds what the socket did not take
+  if (finite_open_ > 0 && stream_queue_bytes_ > 0) return true;
   const int64_t held = static_cast<int64_t>(held_bytes_) - held_requests_bytes_ +
                        long_replies_bytes_ + stream_queue_bytes_;
   return held > std::min(kAbandonedReplyBytesMin, memory_->replies_bytes_max / 512);
@@ -293,7 +294,7 @@ void Http2Session::SendFinalGoaway() {
 }
 
 void Http2Session::FinishDrain() {
-  if (drain_ != DrainState::kFinal || unary_open_ > 0 || closing_) return;
+  if (drain_ != DrainState::kFinal || unary_open_ > 0 || finite_open_ > 0 || closing_) return;
   closing_ = true;
   const absl::Status stopped = base::ApiError(base::ErrorId::kStopped);
   for (const auto& stream : OpenStreams()) stream->Abort(stopped);

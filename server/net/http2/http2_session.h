@@ -101,6 +101,8 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   void WritePageHead(GrpcStream* stream, std::string_view status, const HeaderFields& fields);
   // The stream's answer goes on until the client has enough.
   void MakeEndless(GrpcStream* stream);
+  // Streams with Http1Response::finite. Their handlers hold more than is queued here.
+  void CountFinite(int change) { finite_open_ += change; }
   // The stream's queue has bytes, or its end was set.
   void WantSend(GrpcStream* stream);
   // Gives back window of the stream for request bytes that were dealt with.
@@ -285,6 +287,7 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   absl::flat_hash_map<int32_t, GrpcStream*> streams_;
   GrpcStream* newest_ = nullptr;  // of the last request, while open: its body comes next
   size_t unary_open_ = 0;
+  int finite_open_ = 0;
   StreamList short_replies_;       // sent to their end, first
   StreamList sharing_;             // streams and long replies take turns frame by frame
   StreamList connection_stalled_;  // the connection's window is used up

@@ -196,6 +196,8 @@ void HttpStream::StartStream(Http1Response head) {
   if (!Answering() || begun_) return;
   BeginAnswer();
   session_->MakeEndless(this);
+  finite_ = head.finite;
+  if (finite_) session_->CountFinite(1);
   SendHead(head);
 }
 
@@ -247,6 +249,7 @@ void HttpStream::TellHandler() {
 
 void HttpStream::OnClosing() {
   if (!unary()) session_->CountStreamQueue(-static_cast<int64_t>(queue_.size()));
+  if (std::exchange(finite_, false)) session_->CountFinite(-1);
   SetHeld(0);
 }
 

@@ -71,6 +71,7 @@ class HttpStream final : public GrpcStream, public Http1Exchange {
   bool held_back_ = false;     // HoldBody
   std::string waiting_;        // of a body in pieces; its window is not given back yet
   bool begun_ = false;         // the answer
+  bool finite_ = false;        // Http1Response::finite
   bool write_refused_ = false;  // Write said false
   size_t held_bytes_ = 0;      // what this counts for while its answer is no stream
   bool holds_reply_ = false;   // or the request

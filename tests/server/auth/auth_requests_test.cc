@@ -239,7 +239,7 @@ class FullMemberAuthTest : public AuthRequestsTest {
  protected:
   FullMemberAuthTest() {
     member_.options.memory = DivideMemory(uint64_t{200} << 20);
-    member_.options.deletions_at_once_max = 0;
+    member_.options.changes_at_once_max = 0;
     member_.process_bytes = [] { return uint64_t{200} << 20; };
   }
 };

@@ -150,7 +150,7 @@ TEST(CheckIndexFitsTest, MoreKeysThanMemoryAreToldWithTheNumbers) {
 
 TEST_F(IndexGuardTest, DeletionsThatWouldNotFitAreRefused) {
   member_.options.memory = DivideMemory(uint64_t{200} << 20);
-  member_.options.deletions_at_once_max = 5;
+  member_.options.changes_at_once_max = 5;
   uint64_t used = 0;
   member_.process_bytes = [&] { return used; };
   ASSERT_TRUE(member_.Start().ok());

@@ -16,7 +16,7 @@ constexpr int kKeys = 1000;
 class LongChangesTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    member_.options.deletions_at_once_max = 10;
+    member_.options.changes_at_once_max = 10;
     ASSERT_TRUE(member_.Start().ok());
     ASSERT_TRUE(member_.LeaseGrant(7, 1000).ok());
     etcdserverpb::TxnRequest txn;

@@ -22,6 +22,12 @@ using ::testing::IsEmpty;
 
 constexpr size_t kBodyBytesMax = 100'000;
 
+Http1Response Finite() {
+  Http1Response head;
+  head.finite = true;
+  return head;
+}
+
 class HttpStreamTest : public ::testing::Test {
  protected:
   void Connect(bool with_grpc) {
@@ -257,6 +263,34 @@ TEST_F(HttpStreamTest, DrainWaitsForAnAnswerButNotForAStream) {
   EXPECT_EQ(client().stream(page).headers[":status"], "200");
   EXPECT_TRUE(client().stream(stream).closed);
   EXPECT_EQ(cancelled_, 1);
+  EXPECT_TRUE(pair_->server.finished());
+}
+
+TEST_F(HttpStreamTest, DrainWaitsForAFiniteStream) {
+  hold_ = true;
+  const int32_t id = client().Request(Head("GET", "/"), "", true);
+  pair_->Exchange();
+  exchange().StartStream(Finite());
+  pair_->server.session()->Drain();
+  pair_->Exchange();
+  EXPECT_FALSE(pair_->server.finished());
+  exchange().Write("rest");
+  exchange().End();
+  pair_->Exchange();
+  EXPECT_TRUE(client().stream(id).closed);
+  EXPECT_EQ(cancelled_, 0);
+  EXPECT_TRUE(pair_->server.finished());
+}
+
+TEST_F(HttpStreamTest, AStalledFiniteStreamIsLetGoHoweverLittleIsQueued) {
+  hold_ = true;
+  client().Request(Head("GET", "/"), "", true);
+  pair_->Exchange();
+  exchange().StartStream(Finite());
+  exchange().Write(std::string(70'000, 'x'));  // a little more than the window
+  pair_->Exchange();
+  pair_->server.memory.reads_wait = true;
+  pair_->server.Advance(2 * kAbandonedReplyTime);
   EXPECT_TRUE(pair_->server.finished());
 }
 

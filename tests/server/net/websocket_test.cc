@@ -234,5 +234,19 @@ TEST_F(WebSocketTest, AStoppingServerSaysSo) {
   EXPECT_TRUE(session_->finished());
 }
 
+TEST_F(WebSocketTest, TheChunksOfAFiniteAnswerAreFragmentsOfOneMessage) {
+  Open("/whole");
+  Receive(Frame(kText, "{}"));
+  Http1Response head;
+  head.finite = true;
+  exchange().StartStream(head);
+  exchange().Write("one");
+  exchange().Write("two");
+  exchange().End();
+  Turn();
+  // Text, continuation, final continuation, close (RFC 6455 section 5.4).
+  EXPECT_THAT(TakeOutput(), StartsWith(std::string("\x01\x03one\x00\x03two\x80\x00\x88", 13)));
+}
+
 }  // namespace
 }  // namespace etcdd::net

@@ -41,13 +41,18 @@ class MixedChaosTest(MixedCase):
                 trouble(there)
                 self.serve(new)
                 trouble([new])
-                self.promote(there, new)
-                load.joined(new)
+                self.put_to_work(there, new, load)
                 trouble(cluster.members)
                 load.left(old)
                 self.remove(cluster, old)
                 trouble(cluster.members)
                 self.compare(cluster.members)
+
+    def put_to_work(self, there, new, load):
+        """It refuses clients until it has applied its own promotion."""
+        self.promote(there, new)
+        self.until(f"{new.name} votes", lambda: not self.clients[new].status().isLearner)
+        load.joined(new)
 
     def serve(self, new):
         """A member that joins ends while another one does not say what it is. It is started again,
@@ -212,8 +217,7 @@ class MixedChaosTest(MixedCase):
                 new = self.announce(cluster, self.on_small_disk(kind), args)
                 new.start()
                 self.renew(new)
-                self.promote(there, new)
-                load.joined(new)
+                self.put_to_work(there, new, load)
                 trouble([new], to_the_end=True)
                 load.left(old)
                 self.remove(cluster, old)

@@ -26,6 +26,10 @@ constexpr int kRecords = 3000;
 
 std::string Key(int number) { return absl::StrCat(absl::Dec(number, absl::kZeroPad8)); }
 
+std::string Name(Bucket bucket, std::string_view key) {
+  return absl::StrCat(static_cast<int>(bucket), std::string(key));
+}
+
 std::string Value(int number) {
   std::mt19937 random(static_cast<uint32_t>(number));
   std::string value(number % 50 == 0 ? 5000 : 100, '\0');  // the long ones have files of their own
@@ -35,21 +39,28 @@ std::string Value(int number) {
 
 class RescueTest : public ::testing::Test {
  protected:
-  // Several tables, deletions and overwritten records among them.
+  // Several tables, deletions and overwritten records among them. It takes no view: the end of one
+  // lets RocksDB rewrite tables in the background, which changes their order.
   void SetUp() override {
     const auto backend = OpenRocksBackend(Path(), {});
     ASSERT_TRUE(backend.ok()) << backend.status();
     for (int i = 0; i < kRecords; ++i) {
       const auto batch = (*backend)->NewBatch();
-      batch->Put(Bucket::kKey, Key(i), Value(i));
-      batch->Put(Bucket::kMeta, "last", Key(i));
-      batch->Put(Bucket::kLease, Key(i % 10), Key(i));
-      if (i > 2000 && i < 2100) batch->Delete(Bucket::kKey, Key(i - 2000));
+      const auto put = [&](Bucket bucket, const std::string& key, const std::string& value) {
+        batch->Put(bucket, key, value);
+        whole_[Name(bucket, key)] = value;
+      };
+      put(Bucket::kKey, Key(i), Value(i));
+      put(Bucket::kMeta, "last", Key(i));
+      put(Bucket::kLease, Key(i % 10), Key(i));
+      if (i > 2000 && i < 2100) {
+        batch->Delete(Bucket::kKey, Key(i - 2000));
+        whole_.erase(Name(Bucket::kKey, Key(i - 2000)));
+      }
       ASSERT_TRUE((*backend)->Write(*batch).ok());
       if (i % 1000 != 999) continue;
       ASSERT_TRUE((*backend)->Flush().ok());
     }
-    whole_ = Read((*backend)->NewView().get());
     ASSERT_EQ(whole_.size(), kRecords - 99 + 11);
   }
 
@@ -60,7 +71,7 @@ class RescueTest : public ::testing::Test {
     for (const Bucket bucket : {Bucket::kKey, Bucket::kMeta, Bucket::kLease}) {
       const absl::Status status =
           view->Scan(bucket, {}, {}, [&](std::string_view key, std::string_view value) {
-            records[absl::StrCat(static_cast<int>(bucket), std::string(key))] = value;
+            records[Name(bucket, key)] = value;
             return true;
           });
       EXPECT_TRUE(status.ok()) << status;

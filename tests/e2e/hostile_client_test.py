@@ -6,13 +6,14 @@ import resource
 import socket
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 
 import api
 import member
 from case import MemberTest
-from http2_frames import EMPTY_SETTINGS, PREFACE, grpc_request
+from http2_frames import EMPTY_SETTINGS, PREFACE, frame, grpc_request
 
 # The beginning of a TLS 1.2 ClientHello.
 CLIENT_HELLO = (bytes.fromhex("16030100c8010000c40303") + bytes(range(32)) + b"\x00\x00\x1e"
@@ -101,6 +102,24 @@ class HostileClientTest(MemberTest):
             self.send(bytes(data))
             self.assertIsNone(self.m.process.poll(), f"seed {seed}, count {count}: {bytes(data)}")
         self.c.put(b"count", b"1")
+
+    def test_calls_cancelled_at_once_end_no_other_call(self):
+        """This client library then resets some streams whose headers it has not sent."""
+        def cancel_and_get(_):
+            self.c.Range.future(api.RangeRequest(key=b"k")).cancel()
+            self.c.history(2, 1)  # a watch that is cancelled without a reply
+            return self.c.value(b"k")
+
+        with ThreadPoolExecutor(6) as pool:
+            self.assertEqual(set(pool.map(cancel_and_get, range(1500))), {b"v"})
+
+    def test_a_debug_line_names_the_client_that_broke_the_protocol(self):
+        m = self.member("--log-level", "debug").start()
+        with socket.create_connection(("127.0.0.1", m.port), timeout=10) as connection:
+            connection.sendall(PREFACE + EMPTY_SETTINGS + frame(6, 0, 0, b"short"))
+            line = m.wait_for_log("closing a connection that broke the rules of HTTP/2")
+            self.assertEqual(line["remote-addr"], "%s:%d" % connection.getsockname())
+        self.assertEqual(line["error"], "FRAME_SIZE_ERROR")
 
     def test_slow_connections_do_not_stop_others(self):
         held = [socket.create_connection(("127.0.0.1", self.m.port), timeout=10)

@@ -1,6 +1,6 @@
 // Frames of the client. What RFC 9113 calls an error of the connection ends it, an error of a
 // stream resets that stream; frames for streams that were answered are dropped, since the client
-// may not know yet.
+// may not know yet. OnIdleStream has the one exception.
 
 #include <nghttp2/nghttp2.h>
 
@@ -102,7 +102,8 @@ void Http2Session::OnData(const FrameHeader& frame, std::string_view payload) {
     const ClosedStreams::State state = closed_.Ask(frame.stream);
     const bool on_its_way =
         state == ClosedStreams::State::kEndedHere || state == ClosedStreams::State::kForgotten;
-    if (!on_its_way) EndConnection(NGHTTP2_STREAM_CLOSED);
+    // The connection stays, as in etcd: the client's other calls did nothing wrong.
+    if (!on_its_way && AllowReset()) WriteReset(frame.stream, NGHTTP2_STREAM_CLOSED);
     return;
   }
   if (stream->input_ended()) return ResetStream(stream, NGHTTP2_STREAM_CLOSED);
@@ -242,9 +243,17 @@ void Http2Session::OnPriority(const FrameHeader& frame, std::string_view payload
 
 void Http2Session::OnReset(const FrameHeader& frame) {
   if (frame.length != 4) return EndConnection(NGHTTP2_FRAME_SIZE_ERROR);
-  if (IsIdle(frame.stream)) return EndConnection(NGHTTP2_PROTOCOL_ERROR);
   if (!AllowReset()) return;
+  if (IsIdle(frame.stream)) return OnIdleStream(frame.stream);
   if (GrpcStream* const stream = Find(frame.stream)) CloseStream(stream, /*by_client=*/true);
+}
+
+// When a call is cancelled at once, gRPC's C core (Python, C++, Ruby, PHP) resets a stream whose
+// headers it has not sent (grpc/grpc#19655). etcd ignores that, and so do we. Lower streams stay
+// idle: their headers may follow. Before the first request the RFC's rule holds, since the GOAWAY
+// then ends no call that runs here.
+void Http2Session::OnIdleStream(int32_t id) {
+  if (id % 2 == 0 || last_stream_ == 0) EndConnection(NGHTTP2_PROTOCOL_ERROR);
 }
 
 void Http2Session::OnSettings(const FrameHeader& frame, std::string_view payload) {
@@ -330,7 +339,7 @@ void Http2Session::OnWindowUpdate(const FrameHeader& frame, std::string_view pay
     if (send_window_ > INT32_MAX) return EndConnection(NGHTTP2_FLOW_CONTROL_ERROR);
     return Awaken(&connection_stalled_);
   }
-  if (IsIdle(frame.stream)) return EndConnection(NGHTTP2_PROTOCOL_ERROR);
+  if (IsIdle(frame.stream)) return OnIdleStream(frame.stream);
   GrpcStream* const stream = Find(frame.stream);
   if (stream == nullptr) return;
   if (bytes == 0) return ResetStream(stream, NGHTTP2_PROTOCOL_ERROR);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "server/base/api_error.h"
+#include "server/base/log.h"
 #include "server/net/http2/grpc_codec.h"
 #include "server/net/http2/http_stream.h"
 
@@ -47,6 +48,9 @@ void Http2Session::Fail() {
 }
 
 void Http2Session::EndConnection(uint32_t error_code) {
+  // Not a warning: any program that reaches the port could fill the log.
+  ETCDD_LOG(kDebug, "closing a connection that broke the rules of HTTP/2",
+            {{"remote-addr", peer()->address}, {"error", nghttp2_http2_strerror(error_code)}});
   deaf_ = closing_ = true;
   WriteGoaway(last_stream_, error_code, {});
 }

@@ -185,6 +185,8 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   void OnTrailers(int32_t id, bool end_stream, const RequestHead& trailers);
   void OnPriority(const FrameHeader& frame, std::string_view payload);
   void OnReset(const FrameHeader& frame);
+  // A reset or window for a stream that the client has not opened.
+  void OnIdleStream(int32_t id);
   void OnSettings(const FrameHeader& frame, std::string_view payload);
   // An error code, NGHTTP2_NO_ERROR when the value is allowed.
   uint32_t ApplySetting(uint32_t id, uint32_t value);

@@ -288,16 +288,50 @@ TEST(Http2ProtocolTest, FramesOfClosedStreams) {
   const std::string reset =
       RawClient::Headers(5, "/test.Echo/Hold") + Frame(NGHTTP2_RST_STREAM, 0, 5, Number(8));
   const std::pair<std::string, int> cases[] = {
-      {call + Frame(NGHTTP2_DATA, 0, 5, "x"), 5},
       {call + RawClient::Headers(5, "/x", NGHTTP2_FLAG_END_STREAM), 5},
-      {reset + Frame(NGHTTP2_DATA, 0, 5, "x"), 5},
       {reset + RawClient::Headers(5, "/x", NGHTTP2_FLAG_END_STREAM), 5},
-      {call + Frame(NGHTTP2_DATA, 0, 3, "x"), 5},
       {call + RawClient::Headers(3, "/x", NGHTTP2_FLAG_END_STREAM), 1}};
   for (const auto& [bytes, code] : cases) {
     RawClient client;
     EXPECT_THAT(client.Complaints(bytes), ElementsAre(absl::StrCat("goaway ", code)));
   }
+  // Late data is an error of its stream alone.
+  const std::pair<std::string, int32_t> late[] = {{call, 5}, {reset, 5}, {call, 3}};
+  for (const auto& [before, id] : late) {
+    RawClient client;
+    EXPECT_THAT(client.Complaints(before + Frame(NGHTTP2_DATA, 0, id, "x")),
+                ElementsAre(absl::StrCat("reset ", id, " 5")));
+    EXPECT_FALSE(client.server.finished());
+  }
+}
+
+// What gRPC's C core sends for a call that is cancelled before its headers have left.
+TEST(Http2ProtocolTest, ACallCancelledBeforeItsHeadersEndsNoOtherCall) {
+  RawClient client;
+  client.Exchange(RawClient::Headers(1, "/test.Echo/Hold"));
+  EXPECT_TRUE(client.Exchange(Frame(NGHTTP2_RST_STREAM, 0, 5, Number(8)) +
+                              Frame(NGHTTP2_WINDOW_UPDATE, 0, 5, Number(1)))
+                  .empty());
+  // The reset has overtaken the headers of an earlier call.
+  const auto frames = client.Exchange(RawClient::Headers(3, "/test.Echo/Unary") +
+                                      Frame(NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 3, Framed("x")));
+  ASSERT_EQ(frames.size(), 3u);
+  EXPECT_EQ(frames[1].payload, Framed("x"));
+  EXPECT_EQ(client.server.session()->open_streams(), 1u);
+  // No client opens an even stream.
+  EXPECT_THAT(client.Complaints(Frame(NGHTTP2_RST_STREAM, 0, 2, Number(8))),
+              ElementsAre("goaway 1"));
+}
+
+TEST(Http2ProtocolTest, ResetsOfIdleStreamsAreLimitedLikeOthers) {
+  RawClient client;
+  std::string bytes = RawClient::Headers(1, "/test.Echo/Hold");
+  for (uint64_t i = 0; i < kStreamResetBurst; ++i) {
+    bytes += Frame(NGHTTP2_RST_STREAM, 0, 3, Number(8));
+  }
+  EXPECT_TRUE(client.Complaints(bytes).empty());
+  EXPECT_THAT(client.Complaints(Frame(NGHTTP2_RST_STREAM, 0, 3, Number(8))),
+              ElementsAre("goaway 11"));
 }
 
 TEST(Http2ProtocolTest, FramesForAnsweredStreamsAndUnknownOnesAreIgnored) {

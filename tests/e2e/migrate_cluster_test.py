@@ -76,6 +76,9 @@ class MigrateClusterTest(unittest.TestCase):
         self.members[1].compacted = 5
         self.assertIn("Next: stop m1", migrate(self.listed[0]["peerURLs"][0]).stdout)
 
+    def test_no_finish_while_members_run_etcd(self):
+        self.assertRegex(self.refusal("--finish", "--yes"), "cannot be finished yet: .*stop m1")
+
     def test_answers_that_are_doubts(self):
         for path, answer, said in (
                 ("/health", (503, {"health": "false"}), "m1 is not healthy"),

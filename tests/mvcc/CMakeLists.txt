@@ -30,6 +30,10 @@ etcdd_test(NAME mvcc_store_property_test
   DEPENDS etcdd_mvcc etcdd_backend etcdd_rocks_backend etcdd_test_support
   TIMEOUT 900)
 
+etcdd_test(NAME disposal_test
+  SOURCES disposal_test.cc
+  DEPENDS etcdd_watch etcdd_mvcc etcdd_backend etcdd_heap_use absl::strings)
+
 etcdd_test(NAME interval_tree_test
   SOURCES interval_tree_test.cc
   DEPENDS etcdd_watch)

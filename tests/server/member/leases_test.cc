@@ -61,8 +61,10 @@ class LeasesTest : public PartTest {
   auth::AuthStore auth_{&tokens_};
   base::ClientMemory clients_;
   ReadGate gate_{&strand_, &clients_, {}};
-  Leases leases_{{&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_, &gate_},
-                 {kSelf, absl::Milliseconds(100), kTimeout}};
+  testing::FakeStrand readers_{&clock_};
+  Leases leases_{
+      {&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_, &gate_, &readers_},
+      {kSelf, absl::Milliseconds(100), kTimeout}};
   std::optional<int64_t> ttl_;
 };
 
@@ -138,7 +140,7 @@ TEST_F(LeasesTest, LongAnswersWaitUntilClientsHaveRead) {
   EXPECT_EQ(gate_.running().reads, 0U);
 }
 
-TEST_F(LeasesTest, ALongListIsSortedOutsideOfTheRequestsTurn) {
+TEST_F(LeasesTest, AReaderSortsALongList) {
   std::vector<int64_t> by_end = {kLease};
   for (int64_t id = 10'000; id >= 100; --id) {
     ASSERT_TRUE(lessor_.Grant(id, 20'000 - id, *batch_).ok());
@@ -150,8 +152,10 @@ TEST_F(LeasesTest, ALongListIsSortedOutsideOfTheRequestsTurn) {
     ASSERT_TRUE(response.ParseFromString(reply.ToString()));
     for (const auto& lease : response.leases()) listed.push_back(lease.id());
   });
-  EXPECT_TRUE(listed.empty());
-  clock_.RunReady();
+  strand_.RunReady();
+  EXPECT_EQ(readers_.RunReady(), 1U);
+  EXPECT_TRUE(listed.empty()) << "the answer comes from the strand";
+  strand_.RunReady();
   EXPECT_EQ(listed, by_end);
 }
 

@@ -78,6 +78,22 @@ absl::StatusOr<RemoteCluster> FetchCluster(const std::vector<std::string>& urls,
   return last;
 }
 
+// A peer that lags does not list a member that was just added, so the others are asked as well.
+// If no answer `fits`, the result is the first one.
+absl::StatusOr<RemoteCluster> FetchFittingCluster(
+    const std::vector<std::string>& urls, AskPeer ask,
+    absl::FunctionRef<bool(const RemoteCluster&)> fits) {
+  absl::StatusOr<RemoteCluster> first = absl::UnavailableError("no peer URL to ask");
+  for (const std::string& url : urls) {
+    auto cluster = FetchCluster({url}, kJoinTimeout, ask);
+    if (!cluster.ok() && first.ok()) continue;
+    if (first.ok() && cluster->cluster_id != first->cluster_id) continue;
+    if (cluster.ok() && fits(*cluster)) return cluster;
+    if (!first.ok()) first = std::move(cluster);
+  }
+  return first;
+}
+
 // Gives every listed member the id it has in the cluster. Returns this member's.
 absl::StatusOr<uint64_t> MatchMembers(const Config& config, const RemoteCluster& cluster,
                                       SameUrls same) {
@@ -250,7 +266,9 @@ absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask) {
 }
 
 absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, SameUrls same) {
-  const auto cluster = FetchCluster(OtherPeerUrls(config), kJoinTimeout, ask);
+  const auto cluster = FetchFittingCluster(
+      OtherPeerUrls(config), ask,
+      [&](const RemoteCluster& answer) { return MatchMembers(config, answer, same).ok(); });
   if (!cluster.ok()) {
     return absl::UnavailableError(absl::StrCat("cannot fetch cluster info from peer urls: ",
                                                cluster.status().message()));
@@ -273,10 +291,12 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
 
 absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, uint64_t id,
                                         AskPeer ask) {
-  ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster, FetchCluster(urls, kJoinTimeout, ask));
-  const bool listed = std::any_of(cluster.members.begin(), cluster.members.end(),
-                                  [id](const Member& member) { return member.id == id; });
-  if (listed) return JoinedCluster{cluster.cluster_id, id, std::move(cluster.members)};
+  const auto lists_it = [id](const RemoteCluster& answer) {
+    return std::any_of(answer.members.begin(), answer.members.end(),
+                       [id](const Member& member) { return member.id == id; });
+  };
+  ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster, FetchFittingCluster(urls, ask, lists_it));
+  if (lists_it(cluster)) return JoinedCluster{cluster.cluster_id, id, std::move(cluster.members)};
   return absl::FailedPreconditionError(
       absl::StrCat("member ", base::LogId(id), " is not in the cluster any more"));
 }

@@ -95,6 +95,28 @@ TEST_F(JoinTest, AsksTheNextPeerWhenOneIsDown) {
   EXPECT_TRUE(Join().ok());
 }
 
+TEST_F(JoinTest, AsksTheNextPeerWhenOneHasNotAppliedTheAddition) {
+  ServeCluster();
+  Serve("http://h:1", "/members",
+        absl::StrCat("[", MemberJson(11, 1), ",", MemberJson(12, 2), "]"));
+  const auto join_again = [this](uint64_t id) {
+    return JoinAgain({"http://h:1", "http://h:2"}, id,
+                     [this](auto urls, auto request, auto) { return Ask(urls, request); });
+  };
+  for (const auto& joined : {Join(), join_again(13)}) {
+    ASSERT_TRUE(joined.ok()) << joined.status();
+    EXPECT_EQ(joined->member_id, 13u);
+    EXPECT_EQ(joined->members.size(), 3u);
+  }
+  EXPECT_EQ(join_again(14).status().message(), "member e is not in the cluster any more");
+
+  // A second answer from another cluster does not count, and neither does a missing one.
+  answers_["http://h:2/members"].cluster_id = "f00d";
+  EXPECT_TRUE(absl::StrContains(Join().status().message(), "member count is unequal"));
+  answers_.erase("http://h:2/members");
+  EXPECT_TRUE(absl::StrContains(Join().status().message(), "member count is unequal"));
+}
+
 TEST_F(JoinTest, NobodyAnswers) {
   const absl::Status status = Join().status();
   EXPECT_TRUE(absl::StrContains(status.message(), "cannot fetch cluster info from peer urls: "))

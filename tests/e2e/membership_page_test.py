@@ -25,6 +25,7 @@ if [[ -f $at.pid ]]; then
   kill "$(<"$at.pid")" 2>/dev/null
   while kill -0 "$(<"$at.pid")" 2>/dev/null; do sleep 0.05; done
 fi
+: >"$at.log"  # else grep may find the line of the previous start
 setsid "$ETCDD_BINARY" "$@" >"$at.log" 2>&1 </dev/null &
 echo $! >"$at.pid"
 until grep -q 'ready to serve client requests' "$at.log"; do
@@ -44,6 +45,14 @@ def commands(heading):
     section = re.search(rf"^#+ {heading}\n(.*?)(?=^#|\Z)", PAGE, re.MULTILINE | re.DOTALL)[1]
     lines = "".join(re.findall(r"^    (.*\n)", section, re.MULTILINE))
     return lines.replace("\\\n", " ").splitlines()
+
+
+def running(pid):
+    """False also for a process that has ended and that its parent has not collected."""
+    try:
+        return "\nState:\tZ" not in pathlib.Path(f"/proc/{pid}/status").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return False
 
 
 class Shell:
@@ -93,10 +102,9 @@ class MembershipPageTest(LocalClusterTest):
             except ProcessLookupError:
                 pass
 
-    def kill(self, name):
-        """The end of a member that the page's commands have started."""
-        file = next(pathlib.Path(self.scratch.name).rglob(f"{name}*.pid"))
-        os.kill(int(file.read_text()), signal.SIGKILL)
+    def pid(self, name):
+        """Of a member that the page's commands have started."""
+        return int(next(pathlib.Path(self.scratch.name).rglob(f"{name}*.pid")).read_text())
 
     def do(self, command):
         """Runs a command of the page: (exit code, output). Nobody types as fast: what is only too
@@ -113,8 +121,11 @@ class MembershipPageTest(LocalClusterTest):
             code, said = self.do(command)
             self.assertEqual(code, 0, f"{command}\n{said}")
 
-    def listed(self):
-        """{name: whether it is a learner} of all members."""
+    def listed(self, voters):
+        """{name: whether it is a learner} of all members. Any member may answer `member list`, so
+        the `voters` first catch up by a linearizable read."""
+        for m in voters:
+            self.until("a read", lambda m=m: self.clients[m].get(b"k"))
         code, said = self.shell.run("etcdctl member list")
         self.assertEqual(code, 0, said)
         fields = [line.split(", ") for line in said.splitlines() if ", started, " in line]
@@ -127,25 +138,30 @@ class MembershipPageTest(LocalClusterTest):
         three = {"etcdd1": False, "etcdd2": False, "etcdd3": False}
         self.follow(*commands("Membership"))
         self.follow(*commands("Add a member"))
-        self.assertEqual(self.listed(), {**three, "etcdd4": False})
-        self.follow(*commands("Remove a member"))
-        self.assertEqual(self.listed(), three)
+        self.assertEqual(self.listed(self.members), {**three, "etcdd4": False})
+        remove, delete = commands("Remove a member")
+        self.follow(remove)
+        self.until("the end of the removed member", lambda: not running(self.pid("etcdd4")))
+        self.follow(delete)
+        self.assertEqual(self.listed(self.members), three)
         self.follow(*commands("Add a learner and promote it"))
-        self.assertEqual(self.listed(), {**three, "etcdd4": False})
+        fourth = Port(self.ports["42379"])
+        self.clients[fourth] = self.client(fourth)
+        self.assertEqual(self.listed([*self.members, fourth]), {**three, "etcdd4": False})
         self.follow(*commands("Move the leader"))
         self.follow(*commands("Change a peer URL"))
+        self.clients[fourth] = self.client(fourth)
+        self.assertEqual(self.listed([*self.members, fourth]), {**three, "etcdd4": False})
         self.assertIn(f":{self.ports['52380']},", self.shell.run("etcdctl member list")[1])
         os.kill(pids[2], signal.SIGKILL)
         self.line(script, "etcdd3 ended")
-        fourth = Port(self.ports["42379"])
-        self.clients[fourth] = self.client(fourth)
         self.leader_among([*self.members[:2], fourth])  # else the next request goes to a dead one
         self.follow(*commands("Replace a member that is dead or has lost its data"))
-        self.assertEqual(self.listed(), {**three, "etcdd4": False})
+        self.assertEqual(self.listed(self.members), {**three, "etcdd4": False})
         self.until("its data", lambda: self.clients[self.members[2]].value(b"k") == b"v")
 
         for name in "etcdd3", "etcdd4":
-            self.kill(name)
+            os.kill(self.pid(name), signal.SIGKILL)
         os.kill(pids[1], signal.SIGKILL)
         self.line(script, "etcdd2 ended")
         self.until("no leader", lambda: self.clients[self.members[0]].status().leader == 0)
@@ -154,7 +170,7 @@ class MembershipPageTest(LocalClusterTest):
         os.kill(pids[0], signal.SIGTERM)
         self.line(script, "etcdd1 ended")
         self.follow(*restore)
-        self.assertEqual(self.listed(), {"etcdd1": False})
+        self.assertEqual(self.listed([]), {"etcdd1": False})
         self.assertEqual(self.client(self.members[0]).value(b"k"), b"v")
 
     def test_the_messages_are_the_servers(self):

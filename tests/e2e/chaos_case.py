@@ -9,6 +9,8 @@ import chaos
 SLOW = "--slow" in sys.argv
 # Short, so that elections cost little; long enough for a busy machine.
 TICKS = ("--heartbeat-interval", "50", "--election-timeout", "500")
+# For tests in which an election would fail a request: a slow disk must not cause one.
+STEADY_TICKS = ("--heartbeat-interval", "50", "--election-timeout", "2000")
 # Errors of clients that members log, as etcd does.
 EXPECTED = {"rejecting promote learner: learner is not ready"}
 

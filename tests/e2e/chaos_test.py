@@ -145,6 +145,8 @@ class ChaosTest(ChaosCase):
             joiner_id = self.member_id(joiner)
             self.change("a promotion", lambda client: client.MemberPromote(
                 api.message("MemberPromoteRequest")(ID=joiner_id), timeout=5), before)
+            # It refuses clients until it has applied its own promotion.
+            self.until("its vote", lambda: not self.clients[joiner].status().isLearner)
         load.joined(joiner)
         return joiner
 

@@ -56,6 +56,11 @@ class CorruptionTest(ProcessesTest):
             self.assertIn("ALARM CORRUPT", fetch(m.port, "/health")[2])
         # What an operator does: the member goes, and the alarm after it.
         follower.kill()
+        # A check that still has its hash would raise the alarm again.
+        def checks():
+            return leader.messages().count("finished peer corruption check")
+        before = checks()
+        self.until("a check without it", lambda: checks() > before + 1)
         self.clients[leader].alarm(DEACTIVATE, self.follower_id, CORRUPT)
         self.put_somewhere([leader], b"k", b"v")
 

@@ -20,6 +20,7 @@ import case
 import certificates
 import logins
 import member
+from chaos_case import STEADY_TICKS
 from etcdctl import Etcdctl
 
 _FLAG = "--experimental-join-etcd-cluster"
@@ -27,11 +28,10 @@ _FLAG = "--experimental-join-etcd-cluster"
 _TESTED = "3.4.23"
 # An etcd of this time keeps so many entries behind its last snapshot.
 _ENTRIES_KEPT = 5000
-_TICKS = ("--heartbeat-interval", "50", "--election-timeout", "500")
 # The leader compares the members' data all the time, and would stop all writes at a difference.
 # Members may come at once, and not only when the others have been connected for five seconds.
-_ETCD_FLAGS = (*_TICKS, "--snapshot-count", "100", "--experimental-corrupt-check-time", "300ms",
-               "--strict-reconfig-check=false")
+_ETCD_FLAGS = (*STEADY_TICKS, "--snapshot-count", "100",
+               "--experimental-corrupt-check-time", "300ms", "--strict-reconfig-check=false")
 
 
 def etcd_version():
@@ -105,7 +105,7 @@ class EtcdClusterTest(case.ProcessesTest):
     def joiner(self, cluster, *login, args=()):
         """A member of etcdd, added as a learner and not started."""
         cluster.kind = member.Member
-        cluster.args = (*_TICKS, *args)
+        cluster.args = (*STEADY_TICKS, *args)
         joiner = cluster.joiner()
         added = self.ctl(cluster.members[0], *login, "member", "add", joiner.name, "--learner",
                          f"--peer-urls={joiner.peer_url}")

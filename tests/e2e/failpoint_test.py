@@ -21,7 +21,8 @@ from failpoints import Failpoints
 SLOW = "--slow" in sys.argv
 # A few entries after one another are written off quickly: snapshots all the time.
 SNAPSHOTS = ("--snapshot-count", "40", "--snapshot-catchup-entries", "5")
-TICKS = ("--heartbeat-interval", "50", "--election-timeout", "500")
+# A victim that loses its leadership by a slow disk does not pass the points of a leader.
+TICKS = ("--heartbeat-interval", "50", "--election-timeout", "1500")
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 
 # Passed while a member starts, two of them for the first time only.
@@ -94,16 +95,16 @@ class ControlTest(case.MemberTest):
         self.assertEqual(status, 400)
         self.assertIn("panic", text)
 
-        points.arm("raftBeforeSave", '2*sleep("300ms")->off')
-        self.assertEqual(points.ask("GET", "/raftBeforeSave"), (200, '2*sleep("300ms")->off\n'))
-        self.assertEqual(points.list()["raftBeforeSave"], '2*sleep("300ms")->off')
+        points.arm("raftBeforeSave", '1*sleep("3s")->off')
+        self.assertEqual(points.ask("GET", "/raftBeforeSave"), (200, '1*sleep("3s")->off\n'))
+        self.assertEqual(points.list()["raftBeforeSave"], '1*sleep("3s")->off')
         begin = time.monotonic()
         waiting = client.Put.future(api.PutRequest(key=b"k", value=b"v"), timeout=20)
         while points.hits("raftBeforeSave") == 0:  # the port answers while the member is held up
             time.sleep(0.01)
         self.assertFalse(waiting.done())
         waiting.result()
-        self.assertGreater(time.monotonic() - begin, 0.29)
+        self.assertGreater(time.monotonic() - begin, 2.9)
         self.assertEqual(points.ask("DELETE", "/raftBeforeSave"), (204, ""))
         self.assertEqual(set(points.list().values()), {""})
 
@@ -228,8 +229,11 @@ class CrashTest(case.ProcessesTest):
             return now is leader
         self.until("a member just started leads", leads)
         victim.kill()
+        beyond = self.clients[leader].status().raftIndex + 100
         load = self.load([leader.endpoint])
-        self.until("the log has gone on", lambda: load.acknowledged > 150)
+        self.until("a log without the victim's entries", lambda: any(
+            line["msg"] == "saved snapshot" and line["snapshot-index"] > beyond
+            for line in leader.log()))
         victim.environment["GOFAIL_FAILPOINTS"] = f"{point}=panic"
         victim.launch()
         victim.failpoints.wait_for_crash(point)

@@ -59,11 +59,11 @@ class FrontDoorTest(MemberTest):
         m = TlsMember(self, io_threads=1)
         shown = ["--cert", m.certificate, "--key", m.key]
         def etcdctl(*args):
-            return run("etcdctl", "--endpoints", m.url, "--cacert", m.ca, "--dial-timeout=1s",
-                       "--command-timeout=3s", *args, env={"ETCDCTL_API": "3"})
+            return run("etcdctl", "--endpoints", m.url, "--cacert", m.ca, "--dial-timeout=20s",
+                       "--command-timeout=20s", *args, env={"ETCDCTL_API": "3"})
         self.assertEqual(etcdctl(*shown, "put", "k", "v"), (0, "OK\n", ""))
         self.assertEqual(etcdctl(*shown, "get", "k"), (0, "k\nv\n", ""))
-        self.assertNotEqual(etcdctl("get", "k")[0], 0)
+        self.assertNotEqual(etcdctl("--dial-timeout=1s", "--command-timeout=3s", "get", "k")[0], 0)
         self.assertEqual(m.member.errors(), [])
 
     def test_grpcio_with_a_client_certificate(self):

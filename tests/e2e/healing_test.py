@@ -265,6 +265,7 @@ class HealingTest(case.ProcessesTest):
             self.ledger.wait_for(50)
             self.assertIn('etcdd_healed_total{part="storage"} 1', fetch(m.port, "/metrics")[2])
         self.ledger.stop()
+        self.same_hashes(self.cluster_.members)
         for m in self.cluster_.members:
             self.ledger.check(self.clients[m])
 

@@ -203,6 +203,9 @@ class HostileClientTest(MemberTest):
                 connection.sendall(PREFACE + EMPTY_SETTINGS)
             held.append(connection)
         self.c.put(b"count", b"2000")
+        over = member.deadline()  # some may still wait to be accepted
+        while len(os.listdir(descriptors)) < before + 2000 and not over():
+            time.sleep(0.01)
         self.assertGreaterEqual(len(os.listdir(descriptors)), before + 2000)
         for connection in held:
             connection.close()

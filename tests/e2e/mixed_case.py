@@ -60,6 +60,7 @@ def minor_of(release):
 
 class MixedCase(ChaosCase):
     release = _NEWEST["3.7"]
+    ticks = TICKS  # of members that join or take over
 
     def setUp(self):
         self.minor = minor_of(self.release)
@@ -105,6 +106,13 @@ class MixedCase(ChaosCase):
         except AssertionError:
             self.fail(f"{what}: {last[-1]}")
 
+    def change_members(self, members, what, login, is_done, change):
+        """Repeats `change` until it succeeds, or until `is_done` finds it in the member list: a
+        change can take effect although its answer is an error."""
+        linearizable = api.message("MemberListRequest")(linearizable=True)
+        return self.through_any(members, what, lambda client: is_done(
+            client.MemberList(linearizable, timeout=10, metadata=login).members) or change(client))
+
     def add(self, cluster, kind, args, login=None):
         """A new member as a learner, then with a vote."""
         there = list(cluster.members)
@@ -117,13 +125,16 @@ class MixedCase(ChaosCase):
     def announce(self, cluster, kind, args, login=None, votes=False, **options):
         """The new member is known to the others, and not started. A learner, unless it `votes`."""
         there = list(cluster.members)
-        cluster.kind, cluster.args = kind, (*TICKS, *args)
+        cluster.kind, cluster.args = kind, (*self.ticks, *args)
         new = cluster.joiner(**options)
         add = api.message("MemberAddRequest")(peerURLs=[new.peer_url], isLearner=not votes)
-        new.id = self.through_any(there, "member add", lambda client: client.MemberAdd(
-            add, timeout=10, metadata=login)).member.ID
 
-        # It ends at its start if the member that it asks does not list it yet.
+        def listed(members):
+            return next((one.ID for one in members if new.peer_url in one.peerURLs), None)
+        new.id = self.change_members(there, "member add", login, listed, lambda client: listed(
+            client.MemberAdd(add, timeout=10, metadata=login).members))
+
+        # A member of etcd ends at its start if the member that it asks does not list it yet.
         def lists_it(m):
             with urllib.request.urlopen(f"{m.peer_url}/members", timeout=20) as reply:
                 return any(one["id"] == new.id for one in json.load(reply))
@@ -132,21 +143,27 @@ class MixedCase(ChaosCase):
 
     def promote(self, there, new, login=None):
         promote = api.message("MemberPromoteRequest")(ID=new.id)
-        self.through_any(there, "member promote", lambda client: client.MemberPromote(
-            promote, timeout=10, metadata=login))
+        self.change_members(
+            there, "member promote", login,
+            lambda members: any(one.ID == new.id and not one.isLearner for one in members),
+            lambda client: client.MemberPromote(promote, timeout=10, metadata=login))
+        # It refuses clients until it has applied its own promotion.
+        self.until(f"{new.name} votes", lambda: not self.clients[new].status().isLearner)
 
     def remove(self, cluster, old, login=None):
         others = [m for m in cluster.members if m is not old]
         old_id = self.clients[old].status().header.member_id
-        self.through_any(others, "member remove", lambda client: client.MemberRemove(
-            api.message("MemberRemoveRequest")(ID=old_id), timeout=10, metadata=login))
+        remove = api.message("MemberRemoveRequest")(ID=old_id)
+        self.change_members(others, "member remove", login,
+                            lambda members: all(one.ID != old_id for one in members),
+                            lambda client: client.MemberRemove(remove, timeout=10, metadata=login))
         self.assertEqual(old.wait(), 0)
         self.no_panic(old)
         cluster.forget(old)
 
     def heir(self, old):
         """A member of etcdd in the place of a stopped one of etcd."""
-        heir = self.member(*OURS, *TICKS, "--take-over-etcd-data", "--name", old.name,
+        heir = self.member(*OURS, *self.ticks, "--take-over-etcd-data", "--name", old.name,
                            "--initial-advertise-peer-urls", old.peer_url, data_dir=old.data_dir,
                            port=old.port, host=old.host, prefix=old.prefix)
         heir.name, heir.peer_url, heir.peer_port = old.name, old.peer_url, old.peer_port

@@ -49,9 +49,7 @@ class MixedChaosTest(MixedCase):
                 self.compare(cluster.members)
 
     def put_to_work(self, there, new, load):
-        """It refuses clients until it has applied its own promotion."""
         self.promote(there, new)
-        self.until(f"{new.name} votes", lambda: not self.clients[new].status().isLearner)
         load.joined(new)
 
     def serve(self, new):

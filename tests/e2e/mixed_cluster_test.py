@@ -21,7 +21,7 @@ import flood as flooding
 import logins
 import member
 import mixed_case
-from chaos_case import SLOW, TICKS
+from chaos_case import SLOW, STEADY_TICKS
 from mixed_case import ETCD_FLAGS, LONG_LOG_ENTRIES, OURS, MixedCase, kind_of
 
 _ROUNDS = mixed_case.option("--rounds", 10 if SLOW else 1)
@@ -183,7 +183,8 @@ class MixedClusterTest(MixedCase):
     def test_each_leads_and_all_requests(self):
         """Two of etcd, two of etcdd: whoever leads, whoever is asked, all hold the same."""
         etcd = kind_of(self.release)
-        cluster = self.started(2, *TICKS, *ETCD_FLAGS, kind=etcd)
+        self.ticks = STEADY_TICKS
+        cluster = self.started(2, *self.ticks, *ETCD_FLAGS, kind=etcd)
         for _ in range(2):
             self.add(cluster, member.Member, OURS)
         members = list(cluster.members)

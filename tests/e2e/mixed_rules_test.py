@@ -19,7 +19,7 @@ import api
 import logins
 import member
 import mixed_case
-from chaos_case import TICKS
+from chaos_case import STEADY_TICKS
 from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
 
 _WAITING = ("waiting for another member to say which release it runs; start the others, or use "
@@ -28,8 +28,10 @@ _ENABLE, _CANCEL = 1, 2
 
 
 class MixedRulesTest(MixedCase):
+    ticks = STEADY_TICKS
+
     def etcd(self, release, count=3):
-        self.changing = self.started(count, *TICKS, *ETCD_FLAGS, kind=kind_of(release))
+        self.changing = self.started(count, *self.ticks, *ETCD_FLAGS, kind=kind_of(release))
         members = self.changing.members
         self.await_version(members, mixed_case.minor_of(release) + ".0")
         return list(members)
@@ -175,6 +177,7 @@ class MixedRulesTest(MixedCase):
         ours, = self.serving([self.stopped_for_etcdd(third).launch()])
         ours.wait_for_log("saved snapshot")
         self.write_leniently(others[0])
+        self.clients[ours].put(b"last", b"v")  # with it the log notes that the others are committed
         self.assert_written(ours)
         for m in ours, *others:
             m.kill()

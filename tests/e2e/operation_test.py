@@ -54,8 +54,8 @@ class LogTest(MemberTest):
         # More than a megabyte of log at once: the name of each unknown variable is told.
         many = {f"ETCD_UNKNOWN{i}" + "X" * 100_000: "x" for i in range(12)}
         m.launch(env={**os.environ, **many})
-        self.wait_for(lambda: os.path.exists(log) and m.ready in _text(log))
         self.wait_for(lambda: any(name.endswith(".gz") for name in os.listdir(m.scratch)))
+        self.wait_for(lambda: os.path.exists(log) and m.ready in _text(log))
         self.assertEqual(m.log_text(), "")
         self.assertLess(os.path.getsize(log), 1 << 20)
         old = [name for name in os.listdir(m.scratch) if name.endswith(".log.gz")]
@@ -190,11 +190,14 @@ class PeerTimeoutTest(ProcessesTest):
         usual, patient, paused = cluster.members
         usual.args.append("--raft-read-timeout=1s")  # raised to 5 s
         patient.args.append("--raft-read-timeout=1m")
-        cluster.start()
         begin = time.monotonic()
+        cluster.start()
+        self.until("both streams from both peers", lambda: all(
+            sum("stream-reader-type" in line and line["msg"].startswith("established")
+                for line in m.log()) >= 4 for m in (usual, patient)))
         paused.signal(signal.SIGSTOP)
         lost = usual.wait_for_log("lost TCP streaming connection with remote peer")
-        self.assertGreater(time.monotonic() - begin, 3)  # the last sign of life is up to 1.7 s old
+        self.assertGreater(time.monotonic() - begin, 5)
         self.assertIn("i/o timeout", lost["error"])
         time.sleep(1)
         self.assertNotIn(lost["msg"], patient.messages())

@@ -88,6 +88,7 @@ class SalvageTest(ProcessesTest):
         cluster = self.started(3)
         client = self.clients[cluster.members[0]]
         self.fill(client, 0, 50)
+        client.put(b"last", b"v")  # with it the logs note that the others are committed
         self.same_hashes(cluster.members)
         for m in cluster.members:
             m.kill()

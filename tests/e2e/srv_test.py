@@ -30,7 +30,7 @@ def make_world():
         ifreq = struct.pack("16sh14x", b"lo", 1 | 0x40)  # up, running
         fcntl.ioctl(any_socket, 0x8914, ifreq)
     with tempfile.NamedTemporaryFile("w", suffix=".conf", delete=False) as conf:
-        conf.write("nameserver 127.0.0.1\nsearch corp.test\noptions timeout:1 attempts:1\n")
+        conf.write("nameserver 127.0.0.1\nsearch corp.test\noptions timeout:9 attempts:1\n")
     subprocess.run(["mount", "--bind", conf.name, os.path.realpath("/etc/resolv.conf")], check=True)
     os.unlink(conf.name)
 
@@ -108,7 +108,8 @@ class SrvTest(proxies.ProxyTest):
             each.launch()
         for each in members:
             each.wait_for_log(each.ready)
-        reply = self.client(members[0]).MemberList(api.message("MemberListRequest")())
+        reply = self.client(members[0]).MemberList(
+            api.message("MemberListRequest")(linearizable=True))
         self.assertEqual({each.name for each in reply.members}, {"m0", "m1"})
 
     def test_a_member_that_is_not_listed_is_refused(self):

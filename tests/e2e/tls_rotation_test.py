@@ -15,6 +15,7 @@ import api
 import certificates
 import member
 from case import MemberTest
+from chaos_case import STEADY_TICKS
 
 # Requests that each client makes at least in every state of the files.
 REQUESTS = 20
@@ -93,7 +94,7 @@ class TlsRotationTest(MemberTest):
                  self.trusted, "--client-crl-file", self.crl, "--client-cert-auth",
                  "--peer-cert-file", self.certificate, "--peer-key-file", self.key,
                  "--peer-trusted-ca-file", self.trusted, "--peer-client-cert-auth",
-                 "--io-threads", "1"]
+                 "--io-threads", "1", *STEADY_TICKS]
         cluster = member.Cluster(3, *files, scheme="https")
         self.addCleanup(cluster.stop)
         for m in cluster.members:

@@ -78,17 +78,16 @@ absl::StatusOr<RemoteCluster> FetchCluster(const std::vector<std::string>& urls,
   return last;
 }
 
-// A peer that lags does not list a member that was just added, so the others are asked as well.
-// If no answer `fits`, the result is the first one.
-absl::StatusOr<RemoteCluster> FetchFittingCluster(
-    const std::vector<std::string>& urls, AskPeer ask,
-    absl::FunctionRef<bool(const RemoteCluster&)> fits) {
+// A peer that lags does not list a member that was just added, so the next one is asked. The first
+// peer that lists this member decides: a later one may lag, and not know that the member has run
+// before. If none lists it, the result is the first answer.
+absl::StatusOr<RemoteCluster> FetchClusterWith(absl::FunctionRef<bool(const Member&)> is_self,
+                                               const std::vector<std::string>& urls, AskPeer ask) {
   absl::StatusOr<RemoteCluster> first = absl::UnavailableError("no peer URL to ask");
   for (const std::string& url : urls) {
     auto cluster = FetchCluster({url}, kJoinTimeout, ask);
-    if (!cluster.ok() && first.ok()) continue;
-    if (first.ok() && cluster->cluster_id != first->cluster_id) continue;
-    if (cluster.ok() && fits(*cluster)) return cluster;
+    if (first.ok() && (!cluster.ok() || cluster->cluster_id != first->cluster_id)) continue;
+    if (cluster.ok() && std::ranges::any_of(cluster->members, is_self)) return cluster;
     if (!first.ok()) first = std::move(cluster);
   }
   return first;
@@ -266,9 +265,12 @@ absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask) {
 }
 
 absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, SameUrls same) {
-  const auto cluster = FetchFittingCluster(
-      OtherPeerUrls(config), ask,
-      [&](const RemoteCluster& answer) { return MatchMembers(config, answer, same).ok(); });
+  const auto is_self = [&](const Member& member) {
+    return std::ranges::any_of(config.initial_cluster, [&](const InitialMember& listed) {
+      return listed.name == config.name && same(UrlTexts(listed.peer_urls), member.peer_urls);
+    });
+  };
+  const auto cluster = FetchClusterWith(is_self, OtherPeerUrls(config), ask);
   if (!cluster.ok()) {
     return absl::UnavailableError(absl::StrCat("cannot fetch cluster info from peer urls: ",
                                                cluster.status().message()));
@@ -291,12 +293,10 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
 
 absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, uint64_t id,
                                         AskPeer ask) {
-  const auto lists_it = [id](const RemoteCluster& answer) {
-    return std::any_of(answer.members.begin(), answer.members.end(),
-                       [id](const Member& member) { return member.id == id; });
-  };
-  ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster, FetchFittingCluster(urls, ask, lists_it));
-  if (lists_it(cluster)) return JoinedCluster{cluster.cluster_id, id, std::move(cluster.members)};
+  const auto is_self = [id](const Member& member) { return member.id == id; };
+  ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster, FetchClusterWith(is_self, urls, ask));
+  const bool listed = std::ranges::any_of(cluster.members, is_self);
+  if (listed) return JoinedCluster{cluster.cluster_id, id, std::move(cluster.members)};
   return absl::FailedPreconditionError(
       absl::StrCat("member ", base::LogId(id), " is not in the cluster any more"));
 }

@@ -117,6 +117,16 @@ TEST_F(JoinTest, AsksTheNextPeerWhenOneHasNotAppliedTheAddition) {
   EXPECT_TRUE(absl::StrContains(Join().status().message(), "member count is unequal"));
 }
 
+// The second peer lags: it knows neither of the member's first start nor of a later addition.
+TEST_F(JoinTest, APeerThatLagsDoesNotOverruleOneThatListsTheMember) {
+  ServeCluster();
+  Serve("http://h:1", "/members",
+        absl::StrCat("[", MemberJson(11, 1), ",", MemberJson(12, 2), ",",
+                     MemberJson(13, 3, false, R"(,"clientURLs":["http://h:33"])"), ",",
+                     MemberJson(14, 4, true), "]"));
+  EXPECT_TRUE(absl::StrContains(Join().status().message(), "member count is unequal"));
+}
+
 TEST_F(JoinTest, NobodyAnswers) {
   const absl::Status status = Join().status();
   EXPECT_TRUE(absl::StrContains(status.message(), "cannot fetch cluster info from peer urls: "))

@@ -8,6 +8,10 @@ set -euo pipefail
 
 release=${1:?the release of etcd, such as 3.6.17}
 program=$(cd "$(dirname "$0")/../.." && pwd)/build/etcd-$release/etcd
+# Tests run side by side: one builds, and the others wait for it.
+mkdir -p "$(dirname "$program")"
+exec 9>"$program.lock"
+flock 9
 if [ -x "$program" ]; then
   echo "$program"
   exit
@@ -26,7 +30,6 @@ if ! go get "go.etcd.io/etcd/server/v3@v$release" 2>go.log; then
   tail -n 5 go.log >&2
   exit 77
 fi
-mkdir -p "$(dirname "$program")"
-go build -trimpath -o "$program.new" go.etcd.io/etcd/server/v3 >&2
+go build -trimpath -o "$program.new" go.etcd.io/etcd/server/v3 >&2 || exit 77
 mv "$program.new" "$program"
 echo "$program"

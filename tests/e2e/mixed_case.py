@@ -33,9 +33,10 @@ def program(release):
     script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "build_etcd.sh")
     built = subprocess.run([script, release], stdout=subprocess.PIPE, encoding="utf-8",
                            check=False)
-    if built.returncode != 0:
+    if built.returncode == 77:
         print(f"SKIPPED: etcd {release} cannot be built here", flush=True)
         sys.exit(77)
+    built.check_returncode()
     return built.stdout.strip()
 
 

@@ -10,7 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "server/net/limits.h"
+#include "tests/server/net/http2_fixture.h"
 
 namespace etcdd::net {
 namespace {

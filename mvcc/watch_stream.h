@@ -36,7 +36,7 @@ class WatchSink {
   // Queues one WatchResponse made of `head` followed by `events` (often empty), which is shared and
   // not copied. Returns false when enough is queued: the message is queued all the same, but the
   // sender should call again only after WatchStream::OnWritable, small control responses excepted.
-  virtual bool Send(std::string head, base::Bytes events) = 0;
+  virtual bool Send(std::string head, const base::Bytes& events) = 0;
   // The same for a response of any number of pieces.
   virtual bool SendReply(base::Reply response) { return Send(std::move(response), {}); }
   // How many times the length of a response it takes to send one.

@@ -34,6 +34,10 @@ namespace etcdd::base {
 class Counter {
  public:
   void Add(uint64_t count = 1) { value_.fetch_add(count, std::memory_order_relaxed); }
+  // The same without a locked instruction. Requires: no other thread adds to this counter.
+  void AddAsOnlyWriter(uint64_t count = 1) {
+    value_.store(value() + count, std::memory_order_relaxed);
+  }
   uint64_t value() const { return value_.load(std::memory_order_relaxed); }
 
  private:

@@ -11,7 +11,7 @@ HubWatch::HubWatch(mvcc::WatchHub* hub, const mvcc::WatchCreate& create, OnRespo
   stream_->Create(create);
 }
 
-bool HubWatch::Send(std::string head, base::Bytes events) {
+bool HubWatch::Send(std::string head, const base::Bytes& events) {
   head.append(events.view());
   etcdserverpb::WatchResponse response;
   ETCDD_CHECK(response.ParseFromString(head));

@@ -97,7 +97,7 @@ bool GatewayStream::DeliverMessage(std::string_view json) {
   return exchange_ != nullptr;
 }
 
-bool GatewayStream::Send(std::string head, base::Bytes tail) {
+bool GatewayStream::Send(std::string head, const base::Bytes& tail) {
   if (exchange_ == nullptr || end_.has_value()) return false;
   head.append(tail.view());
   CountSent(head.size());

@@ -43,7 +43,7 @@ class GatewayStream final : public rpc::Stream,
   absl::Duration deadline() const override { return deadline_; }
   void SetEvents(Events events) override { events_ = std::move(events); }
   using rpc::Stream::Send;
-  bool Send(std::string head, base::Bytes tail) override;
+  bool Send(std::string head, const base::Bytes& tail) override;
   // Made whole, as JSON in a string that grows, and in the connection's output.
   size_t copies() const override { return 4; }
   bool writable() const override { return exchange_ != nullptr && !send_blocked_; }

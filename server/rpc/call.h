@@ -41,7 +41,7 @@ struct CallTiming {
   std::function<void(const Call& call, absl::Duration took, const base::Reply& reply)> on_slow;
 };
 
-// Where the requests of one method are counted. Made once; outlives its requests.
+// Where the loop alone counts the requests of one method. Made once; outlives its requests.
 struct MethodCounters {
   base::Counter* received = nullptr;
   base::Counter* sent = nullptr;
@@ -66,19 +66,19 @@ class CallContext {
   }
   void CountReceived(size_t bytes) const {
     if (counters_ == nullptr) return;
-    counters_->received->Add();
-    counters_->received_bytes->Add(bytes);
+    counters_->received->AddAsOnlyWriter();
+    counters_->received_bytes->AddAsOnlyWriter(bytes);
   }
   void CountSent(size_t bytes) const {
     if (counters_ == nullptr) return;
-    counters_->sent->Add();
-    counters_->sent_bytes->Add(bytes);
+    counters_->sent->AddAsOnlyWriter();
+    counters_->sent_bytes->AddAsOnlyWriter(bytes);
   }
   // `reply`: of a unary request that was answered.
   void CountEnd(absl::StatusCode code, const base::Reply& reply = {}) {
     if (counters_ == nullptr) return;
     const MethodCounters& counters = *std::exchange(counters_, nullptr);
-    counters.handled[static_cast<size_t>(code)]->Add();
+    counters.handled[static_cast<size_t>(code)]->AddAsOnlyWriter();
     if (counters.timing != nullptr) CountTime(counters, reply);
   }
   // The end of a request that nobody waits for any more.
@@ -159,11 +159,11 @@ class Stream : public CallContext {
   // Queues one message made of `head` followed by `tail`; `tail` is shared, not copied. Returns
   // false when more bytes are queued than the stream's limit: the message is queued all the same,
   // but the handler must send no more until on_writable.
-  virtual bool Send(std::string head, base::Bytes tail) = 0;
+  virtual bool Send(std::string head, const base::Bytes& tail) = 0;
   // The same for what the client has not just asked for, such as an event: it may leave a little
   // later than replies.
-  virtual bool Push(std::string head, base::Bytes tail) {
-    return Send(std::move(head), std::move(tail));
+  virtual bool Push(std::string head, const base::Bytes& tail) {
+    return Send(std::move(head), tail);
   }
   bool Send(std::string message) { return Send(std::move(message), base::Bytes()); }
   // The same for a message of any number of pieces.

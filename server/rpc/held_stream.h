@@ -44,10 +44,15 @@ class HeldStream final : public Stream, public std::enable_shared_from_this<Held
   absl::Duration deadline() const override { return inner_->deadline(); }
   void SetEvents(Events events) override { events_ = std::move(events); }
   using Stream::Send;
-  bool Send(std::string head, base::Bytes tail) override {
-    return inner_->Send(std::move(head), std::move(tail));
+  bool Send(std::string head, const base::Bytes& tail) override {
+    return inner_->Send(std::move(head), tail);
   }
   bool SendReply(base::Reply message) override { return inner_->SendReply(std::move(message)); }
+  bool Push(std::string head, const base::Bytes& tail) override {
+    return inner_->Push(std::move(head), tail);
+  }
+  bool PushReply(base::Reply message) override { return inner_->PushReply(std::move(message)); }
+  size_t copies() const override { return inner_->copies(); }
   bool writable() const override { return inner_->writable(); }
   void Finish(absl::Status status) override { inner_->Finish(std::move(status)); }
 

@@ -67,10 +67,10 @@ class WatchSession final : public mvcc::WatchSink,
     }
   }
 
-  bool Send(std::string head, base::Bytes events) override {
+  bool Send(std::string head, const base::Bytes& events) override {
     ETCDD_FAILPOINT(beforeSendWatchResponse);
     return events.empty() ? stream_->Send(std::move(head))
-                          : stream_->Push(std::move(head), std::move(events));
+                          : stream_->Push(std::move(head), events);
   }
   bool SendReply(base::Reply response) override {
     ETCDD_FAILPOINT(beforeSendWatchResponse);

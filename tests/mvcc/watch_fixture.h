@@ -172,7 +172,7 @@ class Client : public WatchSink {
  public:
   explicit Client(size_t room = 1u << 30) : room_(room) {}
 
-  bool Send(std::string head, base::Bytes events) override {
+  bool Send(std::string head, const base::Bytes& events) override {
     etcdserverpb::WatchResponse response;
     head.append(events.view());
     EXPECT_TRUE(response.ParseFromString(head));

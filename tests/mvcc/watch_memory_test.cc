@@ -33,9 +33,9 @@ constexpr size_t kResponseBytes = 50'000;
 // Keeps what it is sent as it comes.
 class PieceSink : public WatchSink {
  public:
-  bool Send(std::string head, base::Bytes events) override {
+  bool Send(std::string head, const base::Bytes& events) override {
     base::Reply response(std::move(head));
-    if (!events.empty()) response.AppendPiece(std::move(events));
+    if (!events.empty()) response.AppendPiece(events);
     return SendReply(std::move(response));
   }
   bool SendReply(base::Reply response) override {

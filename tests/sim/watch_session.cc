@@ -55,7 +55,7 @@ void WatchSession::Close() {
   stream_ = nullptr;
 }
 
-bool WatchSession::Send(std::string head, base::Bytes events) {
+bool WatchSession::Send(std::string head, const base::Bytes& events) {
   head.append(events.view());
   if (options_.delay_max == absl::ZeroDuration()) {
     Deliver(head);

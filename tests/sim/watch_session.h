@@ -40,7 +40,7 @@ class WatchSession final : public mvcc::WatchSink,
   bool closed() const { return closed_; }
 
  private:
-  bool Send(std::string head, base::Bytes events) override;
+  bool Send(std::string head, const base::Bytes& events) override;
   void Deliver(const std::string& bytes);
   void OnAcknowledged();
 

@@ -238,7 +238,7 @@ bool StreamCall::BeginSend(size_t size) {
   return true;
 }
 
-bool StreamCall::Send(std::string head, base::Bytes tail) {
+bool StreamCall::Send(std::string head, const base::Bytes& tail) {
   const size_t size = head.size() + tail.size();
   if (!BeginSend(size)) return false;
   if (session_->MayWriteNow(this, size)) {
@@ -246,7 +246,7 @@ bool StreamCall::Send(std::string head, base::Bytes tail) {
     return !send_blocked_;
   }
   base::Reply message(std::move(head));
-  message.Append(std::move(tail));
+  message.Append(tail);
   return Enqueue(std::move(message));
 }
 
@@ -267,11 +267,11 @@ bool StreamCall::Enqueue(base::Reply message) {
   return false;
 }
 
-bool StreamCall::Push(std::string head, base::Bytes tail) {
+bool StreamCall::Push(std::string head, const base::Bytes& tail) {
   Http2Session* const session = session_;
   if (session == nullptr) return false;
   session->set_pushing(true);
-  const bool more = Send(std::move(head), std::move(tail));
+  const bool more = Send(std::move(head), tail);
   session->set_pushing(false);
   return more;
 }

@@ -204,9 +204,9 @@ class StreamCall final : public GrpcStream, public rpc::Stream {
   }
   absl::Duration deadline() const override { return deadline_; }
   void SetEvents(Events events) override;
-  bool Send(std::string head, base::Bytes tail) override;
+  bool Send(std::string head, const base::Bytes& tail) override;
   bool SendReply(base::Reply message) override;
-  bool Push(std::string head, base::Bytes tail) override;
+  bool Push(std::string head, const base::Bytes& tail) override;
   bool PushReply(base::Reply message) override;
   bool writable() const override;
   void Finish(absl::Status status) override;

@@ -89,11 +89,20 @@ class FakeStream final : public Stream {
   absl::Duration deadline() const override { return absl::InfiniteDuration(); }
   void SetEvents(Events events) override { events_ = std::move(events); }
   using Stream::Send;
-  bool Send(std::string head, base::Bytes tail) override {
+  bool Send(std::string head, const base::Bytes& tail) override {
     head.append(tail.view());
     sent.push_back(std::move(head));
     return writable_;
   }
+  bool Push(std::string head, const base::Bytes& tail) override {
+    ++pushes;
+    return Send(std::move(head), tail);
+  }
+  bool PushReply(base::Reply message) override {
+    ++pushes;
+    return SendReply(std::move(message));
+  }
+  size_t copies() const override { return copies_to_send; }
   bool writable() const override { return writable_; }
   void Finish(absl::Status finish_status) override {
     status = std::move(finish_status);
@@ -118,6 +127,8 @@ class FakeStream final : public Stream {
 
   FakeHeaders headers;
   std::vector<std::string> sent;
+  int pushes = 0;  // among those
+  size_t copies_to_send = 1;
   std::optional<absl::Status> status;
 
  private:

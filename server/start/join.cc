@@ -50,44 +50,36 @@ std::vector<std::string> OtherPeerUrls(const Config& config) {
   return urls;
 }
 
-// The first of the peers that knows its members.
-absl::StatusOr<RemoteCluster> FetchCluster(const std::vector<std::string>& urls,
-                                           absl::Duration timeout, AskPeer ask) {
-  absl::Status last = absl::UnavailableError("no peer URL to ask");
-  for (const std::string& url : urls) {
-    auto reply = ask({url}, PeerRequest{"GET", "/members", {}, {}, {}}, timeout);
-    if (reply.ok() && reply->status != 200) {
-      reply = absl::UnavailableError(absl::StrCat(url, " answered with status ", reply->status));
-    }
-    if (!reply.ok()) {
-      ETCDD_LOG(kWarn, "failed to get cluster response",
-                {{"address", url + "/members"}, base::LogField(reply.status())});
-      last = reply.status();
-      continue;
-    }
-    RemoteCluster cluster;
-    cluster.cluster_id = membership::MemberIdFromText(reply->cluster_id);
-    auto members = membership::MembersFromJson(reply->body);
-    if (!members.ok() || members->empty() || cluster.cluster_id == 0) {
-      last = absl::UnavailableError(absl::StrCat(url, " names no members of its cluster yet"));
-      continue;
-    }
-    cluster.members = *std::move(members);
-    return cluster;
+absl::StatusOr<RemoteCluster> AskMembers(const std::string& url, absl::Duration timeout,
+                                         AskPeer ask) {
+  auto reply = ask({url}, PeerRequest{"GET", "/members", {}, {}, {}}, timeout);
+  if (reply.ok() && reply->status != 200) {
+    reply = absl::UnavailableError(absl::StrCat(url, " answered with status ", reply->status));
   }
-  return last;
+  if (!reply.ok()) {
+    ETCDD_LOG(kWarn, "failed to get cluster response",
+              {{"address", url + "/members"}, base::LogField(reply.status())});
+    return reply.status();
+  }
+  const uint64_t cluster_id = membership::MemberIdFromText(reply->cluster_id);
+  auto members = membership::MembersFromJson(reply->body);
+  if (!members.ok() || members->empty() || cluster_id == 0) {
+    return absl::UnavailableError(absl::StrCat(url, " names no members of its cluster yet"));
+  }
+  return RemoteCluster{cluster_id, *std::move(members)};
 }
 
-// A peer that lags does not list a member that was just added, so the next one is asked. The first
-// peer that lists this member decides: a later one may lag, and not know that the member has run
-// before. If none lists it, the result is the first answer.
-absl::StatusOr<RemoteCluster> FetchClusterWith(absl::FunctionRef<bool(const Member&)> is_self,
-                                               const std::vector<std::string>& urls, AskPeer ask) {
+// The answer of the first peer that lists a `wanted` member, else the first answer of all. A peer
+// that lags does not list a member that was just added. No later peer overrules one that lists it:
+// the later one may lag, and not know that the member has run before.
+absl::StatusOr<RemoteCluster> FetchCluster(const std::vector<std::string>& urls,
+                                           absl::Duration timeout, AskPeer ask,
+                                           absl::FunctionRef<bool(const Member&)> wanted) {
   absl::StatusOr<RemoteCluster> first = absl::UnavailableError("no peer URL to ask");
   for (const std::string& url : urls) {
-    auto cluster = FetchCluster({url}, kJoinTimeout, ask);
+    auto cluster = AskMembers(url, timeout, ask);
     if (first.ok() && (!cluster.ok() || cluster->cluster_id != first->cluster_id)) continue;
-    if (cluster.ok() && std::ranges::any_of(cluster->members, is_self)) return cluster;
+    if (cluster.ok() && std::ranges::any_of(cluster->members, wanted)) return cluster;
     if (!first.ok()) first = std::move(cluster);
   }
   return first;
@@ -257,7 +249,8 @@ std::vector<Member> OtherMembers(const Config& config) {
 }
 
 absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask) {
-  const auto cluster = FetchCluster(OtherPeerUrls(config), kBootstrappedTimeout, ask);
+  const auto cluster = FetchCluster(OtherPeerUrls(config), kBootstrappedTimeout, ask,
+                                    [](const Member&) { return true; });
   if (!cluster.ok()) return absl::OkStatus();
   const uint64_t own = membership::MakeMemberId(UrlTexts(config.initial_advertise_peer_urls),
                                                 config.initial_cluster_token);
@@ -270,7 +263,7 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
       return listed.name == config.name && same(UrlTexts(listed.peer_urls), member.peer_urls);
     });
   };
-  const auto cluster = FetchClusterWith(is_self, OtherPeerUrls(config), ask);
+  const auto cluster = FetchCluster(OtherPeerUrls(config), kJoinTimeout, ask, is_self);
   if (!cluster.ok()) {
     return absl::UnavailableError(absl::StrCat("cannot fetch cluster info from peer urls: ",
                                                cluster.status().message()));
@@ -294,7 +287,7 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
 absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, uint64_t id,
                                         AskPeer ask) {
   const auto is_self = [id](const Member& member) { return member.id == id; };
-  ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster, FetchClusterWith(is_self, urls, ask));
+  ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster, FetchCluster(urls, kJoinTimeout, ask, is_self));
   const bool listed = std::ranges::any_of(cluster.members, is_self);
   if (listed) return JoinedCluster{cluster.cluster_id, id, std::move(cluster.members)};
   return absl::FailedPreconditionError(

@@ -16,13 +16,12 @@ import grpc
 import accounts
 import api
 import case
+from chaos_case import STEADY_TICKS
 from failpoints import Failpoints
 
 SLOW = "--slow" in sys.argv
 # A few entries after one another are written off quickly: snapshots all the time.
 SNAPSHOTS = ("--snapshot-count", "40", "--snapshot-catchup-entries", "5")
-# A victim that loses its leadership by a slow disk does not pass the points of a leader.
-TICKS = ("--heartbeat-interval", "50", "--election-timeout", "1500")
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 
 # Passed while a member starts, two of them for the first time only.
@@ -243,7 +242,8 @@ class CrashTest(case.ProcessesTest):
         return victim
 
     def test_three_members(self):
-        cluster = self.cluster(3, *TICKS, *SNAPSHOTS)
+        # A victim that loses its leadership does not pass the points of a leader.
+        cluster = self.cluster(3, *STEADY_TICKS, *SNAPSHOTS)
         for m in cluster.members:
             m.failpoints = Failpoints(m)
         cluster.start()

@@ -197,7 +197,7 @@ class PeerTimeoutTest(ProcessesTest):
         begin = time.monotonic()
         paused.signal(signal.SIGSTOP)
         lost = usual.wait_for_log("lost TCP streaming connection with remote peer")
-        self.assertGreater(time.monotonic() - begin, 2)  # the last sign of life is up to 1.7 s old
+        self.assertGreater(time.monotonic() - begin, 3)  # the last sign of life is up to 1.7 s old
         self.assertIn("i/o timeout", lost["error"])
         time.sleep(1)
         self.assertNotIn(lost["msg"], patient.messages())

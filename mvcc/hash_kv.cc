@@ -4,6 +4,7 @@
 #include <memory>
 #include <vector>
 
+#include "mvcc/backend/buckets.h"
 #include "mvcc/inventory.h"
 #include "mvcc/range_reader.h"
 #include "mvcc/store.h"
@@ -30,8 +31,8 @@ void RevisionHasher::Add(const DecodedRevision& decoded, bool kept, std::string_
 
 absl::StatusOr<uint32_t> HashBackend(const View& view) {
   uint32_t hash = 0;
-  for (int i = 0; i < kBucketCount; ++i) {
-    const auto bucket = static_cast<Bucket>(i);
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<Bucket> buckets, ReplicatedBucketsByName(view));
+  for (const Bucket bucket : buckets) {
     hash = base::Crc32c(hash, BucketName(bucket));
     ETCDD_RETURN_IF_ERROR(
         view.Scan(bucket, {}, {}, [&](std::string_view key, std::string_view value) {

@@ -9,6 +9,7 @@
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/output.h"
 #include "cmd/etcddutl/source.h"
+#include "mvcc/backend/buckets.h"
 #include "mvcc/hash_kv.h"
 #include "mvcc/record_facts.h"
 #include "proto/raft_internal.pb.h"
@@ -36,8 +37,8 @@ struct Totals {
 };
 absl::StatusOr<Totals> Total(const mvcc::View& view) {
   Totals totals;
-  for (int i = 0; i < mvcc::kBucketCount; ++i) {
-    const auto bucket = static_cast<mvcc::Bucket>(i);
+  ETCDD_ASSIGN_OR_RETURN(const auto buckets, mvcc::ReplicatedBucketsByName(view));
+  for (const mvcc::Bucket bucket : buckets) {
     totals.hash = base::Crc32c(totals.hash, mvcc::BucketName(bucket));
     ETCDD_RETURN_IF_ERROR(
         view.Scan(bucket, {}, {}, [&](std::string_view key, std::string_view value) {

@@ -1,17 +1,9 @@
 #include "mvcc/backend/backend.h"
 
-#include <array>
-
-#include "server/base/check.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::mvcc {
 namespace {
-
-constexpr std::array<std::string_view, kBucketCount> kBucketNames = {
-    "alarm", "auth",  "authRoles", "authUsers",       "cluster",
-    "key",   "lease", "members",   "members_removed", "meta",
-};
 
 constexpr size_t kLoadBatchBytes = 1 << 20;
 
@@ -47,12 +39,6 @@ void Backend::GetMany(
     const absl::StatusOr<std::string> value = Get(bucket, keys[place]);
     take(place, value.ok() ? absl::StatusOr<std::string_view>(*value) : value.status());
   }
-}
-
-std::string_view BucketName(Bucket bucket) {
-  const auto index = static_cast<size_t>(bucket);
-  ETCDD_CHECK(index < kBucketNames.size());
-  return kBucketNames[index];
 }
 
 }  // namespace etcdd::mvcc

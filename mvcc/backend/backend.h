@@ -4,9 +4,6 @@
 // batches, stable views, an explicit flush. The raft WAL is the durability; what was written but
 // not flushed may be lost by a crash, always as a suffix of whole batches (architecture.md D6).
 //
-// Buckets are etcd's: alarm auth authRoles authUsers cluster key lease members members_removed
-// meta.
-//
 // Thread-safe unless said otherwise; Write is called by one thread at a time.
 
 #include <cstdint>
@@ -22,25 +19,27 @@
 
 namespace etcdd::mvcc {
 
+// The ids are in storage keys and images: none ever changes or is used again. buckets.h says how
+// each bucket is treated.
 enum class Bucket : uint8_t {
-  kAlarm,
-  kAuth,
-  kAuthRoles,
-  kAuthUsers,
-  kCluster,
-  kKey,
-  kLease,
-  kMembers,
-  kMembersRemoved,
-  kMeta,
-  // What a start reads instead of the key bucket (mvcc/index_journal.h). It can always be made
-  // anew, so images, backups and hashes leave it out.
-  kIndex,
+  // 0 to 9: etcd's.
+  kAlarm = 0,
+  kAuth = 1,
+  kAuthRoles = 2,
+  kAuthUsers = 3,
+  kCluster = 4,
+  kKey = 5,
+  kLease = 6,
+  kMembers = 7,
+  kMembersRemoved = 8,
+  kMeta = 9,
+  // 10 to 15: what a member keeps for itself and can always make anew.
+  kIndex = 10,  // a start reads it instead of the key bucket (mvcc/index_journal.h)
+  // From 16: etcdd's own replicated state.
+  kEtcdd = 16,  // the feature level
 };
-// Those that etcd has as well: the state of a member.
-inline constexpr int kBucketCount = 10;
-inline constexpr int kStoredBucketCount = kBucketCount + 1;
-// etcd's bucket name, "key", "members_removed"; buckets in enum order are in name order.
+inline constexpr int kBucketIdEnd = 64;
+// As in etcd's database files: "key", "members_removed".
 std::string_view BucketName(Bucket bucket);
 
 // Changes that become visible together, in the order given. Confined to one thread. The bytes are

@@ -31,9 +31,9 @@ uint32_t ReadNumber(std::string_view in, size_t offset) {
   return __builtin_bswap32(value);
 }
 
-std::string Header() {
+std::string Header(FeatureLevel level) {
   std::string header(kImageMagic);
-  AppendNumber(kImageVersion, &header);
+  AppendNumber(FormatVersion(level), &header);
   AppendNumber(base::Crc32c(0, header), &header);
   return header;
 }
@@ -43,7 +43,7 @@ size_t RecordBytes(std::string_view key, std::string_view value) {
          value.size();
 }
 
-void AppendRecord(int bucket, std::string_view key, std::string_view value, std::string* out) {
+void AppendRecord(Bucket bucket, std::string_view key, std::string_view value, std::string* out) {
   out->push_back(static_cast<char>(bucket));
   base::AppendVarint(key.size(), out);
   out->append(key);
@@ -62,9 +62,9 @@ std::optional<std::string_view> TakeBytes(std::string_view* in) {
 
 absl::Status CheckEmpty(const Backend& backend) {
   const std::unique_ptr<View> view = backend.NewView();
-  for (int bucket = 0; bucket < kBucketCount; ++bucket) {
+  for (const Bucket bucket : ReplicatedBuckets()) {
     bool empty = true;
-    ETCDD_RETURN_IF_ERROR(view->Scan(static_cast<Bucket>(bucket), "", "",
+    ETCDD_RETURN_IF_ERROR(view->Scan(bucket, "", "",
                                      [&empty](std::string_view, std::string_view) {
                                        empty = false;
                                        return false;
@@ -72,7 +72,7 @@ absl::Status CheckEmpty(const Backend& backend) {
     if (!empty) {
       return absl::FailedPreconditionError(
           absl::StrCat("a backend image goes into an empty backend only; bucket ",
-                       std::string(BucketName(static_cast<Bucket>(bucket))), " is not"));
+                       std::string(BucketName(bucket)), " is not"));
     }
   }
   return absl::OkStatus();
@@ -102,8 +102,11 @@ absl::StatusOr<std::string> ImageReader::Next() {
 
 absl::Status ImageReader::FillFrames() {
   if (ended_) return absl::OkStatus();
-  if (!begun_) frames_ = Header();
-  begun_ = true;
+  if (!std::exchange(begun_, true)) {
+    ETCDD_ASSIGN_OR_RETURN(const FeatureLevel level, ReadFeatureLevel(*view_));
+    buckets_ = ReplicatedBuckets(level);
+    frames_ = Header(level);
+  }
   const uint64_t records_before = records_;
   ETCDD_RETURN_IF_ERROR(AppendRecords());
   if (records_ != records_before) return absl::OkStatus();
@@ -131,7 +134,7 @@ absl::Status ImageReader::AppendRecords() {
       return false;
     }
     if (!in_frame_) BeginFrame(kRecords);
-    AppendRecord(bucket_, key, value, &frames_);
+    AppendRecord(buckets_[next_bucket_], key, value, &frames_);
     if (frames_.size() - frame_begin_ >= kImageFrameBytes) SealFrame();
     any = true;
     ++records_;
@@ -139,13 +142,13 @@ absl::Status ImageReader::AppendRecords() {
     next_key_.push_back('\0');  // the smallest key behind it
     return true;
   };
-  while (bucket_ < kBucketCount) {
+  while (next_bucket_ < buckets_.size()) {
     // A copy: `visit` moves next_key_ on while the scan runs.
     const std::string from = next_key_;
-    ETCDD_RETURN_IF_ERROR(view_->Scan(static_cast<Bucket>(bucket_), from, "", visit));
+    ETCDD_RETURN_IF_ERROR(view_->Scan(buckets_[next_bucket_], from, "", visit));
     ETCDD_RETURN_IF_ERROR(status);
     if (full) break;
-    ++bucket_;
+    ++next_bucket_;
     next_key_.clear();
   }
   if (in_frame_) SealFrame();
@@ -219,11 +222,13 @@ absl::Status ImageParser::TakeHeader(std::string_view bytes, size_t* taken) {
   if (base::Crc32c(0, header.substr(0, 12)) != ReadNumber(header, 12)) {
     return Damaged("checksum mismatch of the header");
   }
-  if (ReadNumber(header, 8) != kImageVersion) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("the backend image has format version ", ReadNumber(header, 8),
-                     ", this version of etcdd knows ", kImageVersion));
+  const uint32_t version = ReadNumber(header, 8);
+  if (version < FormatVersion(0) || version > FormatVersion(kFeatureLevelMax)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the backend image has format version ", version, ", this version of etcdd knows up to ",
+        FormatVersion(kFeatureLevelMax), "; run a newer etcdd"));
   }
+  level_ = version - FormatVersion(0);
   begun_ = true;
   *taken = kHeaderBytes;
   return absl::OkStatus();
@@ -265,7 +270,9 @@ absl::Status ImageParser::TakeRecords(std::string_view payload, OnRecord on_reco
     if (!key) return Damaged("a record without its key");
     const std::optional<std::string_view> value = TakeBytes(&payload);
     if (!value) return Damaged("a record without its value");
-    if (bucket >= kBucketCount) return Damaged("a record of an unknown bucket");
+    if (bucket != last_bucket_ && !IsReplicated(static_cast<Bucket>(bucket), level_)) {
+      return Damaged("a record of an unknown bucket");
+    }
     if (bucket < last_bucket_ || (bucket == last_bucket_ && *key <= last_key_)) {
       return Damaged("records out of order");
     }

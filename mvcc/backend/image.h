@@ -2,10 +2,10 @@
 
 // The image of a backend: all its records as one stream of bytes, for another member or a file.
 //
-//   header  "etcddimg", version (4), CRC-32C of the 12 bytes before (4)
+//   header  "etcddimg", FormatVersion (4), CRC-32C of the 12 bytes before (4)
 //   frame   head: payload length (4), CRC-32C of the payload (4), CRC-32C of the 8 bytes before (4)
 //           payload: its kind (1), then
-//             'r'  records, at least one: bucket (1, the number in enum Bucket), key length
+//             'r'  records, at least one: bucket (1, its id), key length
 //                  (varint), key, value length (varint), value
 //             'e'  the end: number of records (8), CRC-32C of the heads of all frames before (4)
 //
@@ -20,16 +20,17 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
+#include "mvcc/backend/buckets.h"
 
 namespace etcdd::mvcc {
 
 inline constexpr std::string_view kImageMagic = "etcddimg";
-inline constexpr uint32_t kImageVersion = 1;
 // A piece handed out by ImageReader.
 inline constexpr size_t kImagePieceBytesMax = 1 << 20;
 // A frame is closed when it has reached this: short enough that most lie whole in what a receiver
@@ -59,8 +60,9 @@ class ImageReader {
   absl::Status status_;
   bool begun_ = false;
   bool ended_ = false;
+  std::vector<Bucket> buckets_;  // once begun
   // Where the scan goes on: every record before this one was put into a frame.
-  int bucket_ = 0;
+  size_t next_bucket_ = 0;
   std::string next_key_;
   uint64_t records_ = 0;
   uint32_t heads_crc_ = 0;
@@ -103,6 +105,7 @@ class ImageParser {
   absl::Status status_;
   bool begun_ = false;
   bool ended_ = false;
+  FeatureLevel level_ = 0;  // once begun
   // What has arrived of a header or frame that is not whole; wanted_ > its size.
   std::string begun_part_;
   size_t wanted_ = 0;

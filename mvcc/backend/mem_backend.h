@@ -112,7 +112,7 @@ class MemBackend : public Backend {
   }
 
   mutable absl::Mutex mu_;
-  Records records_[kStoredBucketCount] ABSL_GUARDED_BY(mu_);
+  Records records_[kBucketIdEnd] ABSL_GUARDED_BY(mu_);
   // Number of the last batch; only grows.
   uint64_t sequence_ ABSL_GUARDED_BY(mu_) = 0;
   // Sequences of the views alive.

@@ -51,6 +51,9 @@ class RocksBatch : public Batch {
     const rocksdb::Slice parts[] = {{&prefix, 1}, ToSlice(key)};
     const rocksdb::Slice value_slice = ToSlice(value);
     Check(batch_.Put(nullptr, rocksdb::SliceParts(parts, 2), rocksdb::SliceParts(&value_slice, 1)));
+    if (const auto level = FeatureLevelIn(bucket, key, value)) {
+      Check(batch_.Put(ToSlice(kFormatKey), FormatValue(*level)));
+    }
   }
   void Delete(Bucket bucket, std::string_view key) override {
     bytes_ += key.size();

@@ -18,12 +18,6 @@
 namespace etcdd::mvcc {
 namespace {
 
-// Says that a directory is ours, under a prefix no bucket has.
-constexpr std::string_view kFormatKey =
-    "\xff"
-    "format";
-constexpr std::string_view kFormatValue = "etcdd-backend-1";
-
 bool IsHeldLock(const rocksdb::Status& status) {
   if (!status.IsIOError()) return false;
   const std::string text = status.ToString();
@@ -49,6 +43,10 @@ std::string UnreadableTable(const std::string& directory) {
 }
 
 }  // namespace
+
+std::string FormatValue(FeatureLevel level) {
+  return absl::StrCat("etcdd-backend-", FormatVersion(level));
+}
 
 absl::StatusOr<bool> LookAtDirectory(rocksdb::Env* env, const std::string& directory) {
   std::vector<std::string> names;
@@ -131,10 +129,13 @@ absl::Status CheckFormat(rocksdb::DB* db, const Families& families, const std::s
   const rocksdb::Status status =
       db->Get(MakeReadOptions(), families.other, ToSlice(kFormatKey), &value);
   if (status.ok()) {
-    if (value == kFormatValue) return absl::OkStatus();
+    for (FeatureLevel level = 0; level <= kFeatureLevelMax; ++level) {
+      if (value == FormatValue(level)) return absl::OkStatus();
+    }
     return absl::InvalidArgumentError(absl::StrCat("storage directory ", directory,
                                                    " has the format \"", value,
-                                                   "\", which this version does not know"));
+                                                   "\", which this version does not know; run a "
+                                                   "newer etcdd"));
   }
   if (!status.IsNotFound()) return ToStatus(absl::StrCat("cannot read ", directory), status);
   for (rocksdb::ColumnFamilyHandle* family : {families.other, families.key}) {
@@ -152,7 +153,7 @@ absl::Status CheckFormat(rocksdb::DB* db, const Families& families, const std::s
   write_options.disableWAL = true;
   ETCDD_RETURN_IF_ERROR(
       ToStatus("cannot write the format record",
-               db->Put(write_options, families.other, ToSlice(kFormatKey), ToSlice(kFormatValue))));
+               db->Put(write_options, families.other, ToSlice(kFormatKey), FormatValue(0))));
   return ToStatus("cannot write the format record",
                   db->Flush(rocksdb::FlushOptions(), {families.other, families.key}));
 }

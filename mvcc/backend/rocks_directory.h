@@ -7,6 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "mvcc/backend/buckets.h"
 #include "mvcc/backend/rocks_reads.h"
 #include "rocksdb/db.h"
 #include "rocksdb/env.h"
@@ -14,6 +15,12 @@
 namespace etcdd::mvcc {
 
 inline constexpr char kKeyFamily[] = "key";
+// Says that a directory is ours, under a prefix no bucket has. Whoever writes the feature level
+// writes this record with it, atomically.
+inline constexpr std::string_view kFormatKey =
+    "\xff"
+    "format";
+std::string FormatValue(FeatureLevel level);
 
 // True when the directory holds a RocksDB store, false when it is absent or empty.
 absl::StatusOr<bool> LookAtDirectory(rocksdb::Env* env, const std::string& directory);

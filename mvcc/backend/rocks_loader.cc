@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/rocks_directory.h"
 #include "mvcc/backend/rocks_status.h"
 #include "rocksdb/options.h"
 #include "rocksdb/sst_file_writer.h"
@@ -72,12 +73,14 @@ class RocksLoader final : public Loader {
 
   absl::Status Add(Bucket bucket, std::string_view key, std::string_view value) override {
     if (bucket == Bucket::kKey) return key_.Add(key, value);
+    level_ = FeatureLevelIn(bucket, key, value).value_or(level_);
     prefixed_.assign(1, static_cast<char>(bucket));
     prefixed_.append(key);
     return other_.Add(prefixed_, value);
   }
 
   absl::Status Finish() override {
+    if (level_ > 0) ETCDD_RETURN_IF_ERROR(other_.Add(kFormatKey, FormatValue(level_)));
     std::vector<rocksdb::IngestExternalFileArg> files;
     for (FamilyFiles* const family : {&other_, &key_}) {
       ETCDD_RETURN_IF_ERROR(family->End());
@@ -95,6 +98,7 @@ class RocksLoader final : public Loader {
   FamilyFiles key_;
   absl::AnyInvocable<void()> finished_;
   std::string prefixed_;
+  FeatureLevel level_ = 0;
 };
 
 }  // namespace

@@ -7,7 +7,7 @@
 //   ETCDD_ASSIGN_OR_RETURN(auto reader, bolt::FileReader::Open(fs, path));
 //   ETCDD_RETURN_IF_ERROR(reader->Scan("key", "", [](auto key, auto value) { ...; return true; }));
 //
-// For etcd's ten buckets as a backend's view: bolt/file_view.h.
+// For its buckets as a backend's view: bolt/file_view.h.
 //
 // Confined to one thread at a time; blocks on the disk. Memory: the pages from a tree's root to one
 // leaf.

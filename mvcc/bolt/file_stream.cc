@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/buckets.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 
@@ -59,18 +60,21 @@ absl::Status FileStream::Advance(Pass& pass, absl::FunctionRef<bool()> enough) {
     }
     return !full;
   };
+  if (pass.buckets.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(pass.buckets, mvcc::ReplicatedBucketsByName(*view_));
+  }
   while (!pass.done && !full) {
     if (pass.next_key.empty()) {  // a new bucket
-      if (pass.bucket >= 0) pass.builder.EndBucket();
-      if (++pass.bucket == mvcc::kBucketCount) {
+      if (pass.buckets_begun > 0) pass.builder.EndBucket();
+      if (pass.buckets_begun == pass.buckets.size()) {
         pass.meta = pass.builder.Finish();
         pass.done = true;
         break;
       }
-      pass.builder.BeginBucket(mvcc::BucketName(static_cast<mvcc::Bucket>(pass.bucket)));
+      pass.builder.BeginBucket(mvcc::BucketName(pass.buckets[pass.buckets_begun++]));
     }
     const std::string from = std::exchange(pass.next_key, std::string());
-    ETCDD_RETURN_IF_ERROR(view_->Scan(static_cast<mvcc::Bucket>(pass.bucket), from, {}, visit));
+    ETCDD_RETURN_IF_ERROR(view_->Scan(pass.buckets[pass.buckets_begun - 1], from, {}, visit));
     ETCDD_RETURN_IF_ERROR(status);
   }
   return absl::OkStatus();

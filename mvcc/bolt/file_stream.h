@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
@@ -48,7 +49,8 @@ class FileStream {
   struct Pass {
     explicit Pass(std::string* out) : builder(out) {}
     PageBuilder builder;
-    int bucket = -1;  // the one being read
+    std::vector<mvcc::Bucket> buckets = {};
+    size_t buckets_begun = 0;  // the last of these is being read
     std::string next_key = {};
     uint64_t read_bytes = 0;
     bool done = false;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/buckets.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::bolt {
@@ -15,12 +16,11 @@ constexpr size_t kBatchBytes = 1 << 20;
 absl::StatusOr<std::string> FileView::Get(mvcc::Bucket bucket, std::string_view key) const {
   bool found = false;
   std::string result;
-  ETCDD_RETURN_IF_ERROR(reader_->Scan(mvcc::BucketName(bucket), key,
-                                      [&](std::string_view at, std::string_view value) {
-                                        found = at == key;
-                                        if (found) result.assign(value);
-                                        return false;
-                                      }));
+  ETCDD_RETURN_IF_ERROR(Scan(bucket, key, {}, [&](std::string_view at, std::string_view value) {
+    found = at == key;
+    if (found) result.assign(value);
+    return false;
+  }));
   if (found) return result;
   return absl::NotFoundError(absl::StrCat("no such record in bucket ",
                                           std::string(mvcc::BucketName(bucket))));
@@ -29,6 +29,7 @@ absl::StatusOr<std::string> FileView::Get(mvcc::Bucket bucket, std::string_view 
 absl::Status FileView::Scan(
     mvcc::Bucket bucket, std::string_view begin, std::string_view end,
     absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const {
+  if (own_ == OwnBuckets::kHidden && !mvcc::IsReplicated(bucket, 0)) return absl::OkStatus();
   return reader_->Scan(mvcc::BucketName(bucket), begin,
                        [&](std::string_view key, std::string_view value) {
                          return (end.empty() || key < end) && visit(key, value);
@@ -44,8 +45,8 @@ absl::Status CopyView(const mvcc::View& from, mvcc::Backend& into,
     batch->Clear();
     return on_progress();
   };
-  for (int i = 0; i < mvcc::kBucketCount; ++i) {
-    const auto bucket = static_cast<mvcc::Bucket>(i);
+  ETCDD_ASSIGN_OR_RETURN(const mvcc::FeatureLevel level, mvcc::ReadFeatureLevel(from));
+  for (const mvcc::Bucket bucket : mvcc::ReplicatedBuckets(level)) {
     absl::Status written;
     ETCDD_RETURN_IF_ERROR(
         from.Scan(bucket, {}, {}, [&](std::string_view key, std::string_view value) {

@@ -12,9 +12,14 @@
 
 namespace etcdd::bolt {
 
+// A member of etcd that was restored from a backup of etcdd carries etcdd's own buckets along
+// without knowing them. They are no part of its state.
+enum class OwnBuckets { kShown, kHidden };
+
 class FileView : public mvcc::View {
  public:
-  explicit FileView(std::unique_ptr<FileReader> reader) : reader_(std::move(reader)) {}
+  explicit FileView(std::unique_ptr<FileReader> reader, OwnBuckets own = OwnBuckets::kShown)
+      : reader_(std::move(reader)), own_(own) {}
 
   absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override;
   absl::Status Scan(mvcc::Bucket bucket, std::string_view begin, std::string_view end,
@@ -25,6 +30,7 @@ class FileView : public mvcc::View {
 
  private:
   const std::unique_ptr<FileReader> reader_;
+  const OwnBuckets own_;
 };
 
 // Copies all records of `from` into an empty backend, in batches of about 1 MiB; does not flush.

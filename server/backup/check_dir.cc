@@ -6,6 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/buckets.h"
 #include "mvcc/backend/image.h"
 #include "mvcc/backend/rocks_rescue.h"
 #include "mvcc/inventory.h"
@@ -74,9 +75,9 @@ class DirCheck {
     report_.index = facts.index;
     report_.compact_revision = facts.compact_revision;
     RecordReview review(facts.compact_revision, current.path);
-    for (int bucket = 0; bucket < mvcc::kBucketCount; ++bucket) {
-      const bool keys = static_cast<Bucket>(bucket) == Bucket::kKey;
-      ETCDD_RETURN_IF_ERROR(rescue.Scan(static_cast<Bucket>(bucket), {}, {},
+    for (const Bucket bucket : mvcc::ReplicatedBuckets()) {
+      const bool keys = bucket == Bucket::kKey;
+      ETCDD_RETURN_IF_ERROR(rescue.Scan(bucket, {}, {},
                                         [&](std::string_view key, std::string_view value) {
                                           if (keys) review.Add(key, value);
                                           return true;

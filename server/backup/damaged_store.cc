@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/buckets.h"
 #include "mvcc/record.h"
 #include "mvcc/revision.h"
 #include "server/base/coding.h"
@@ -33,13 +34,12 @@ std::string LostKeys(const mvcc::Damage& damage) {
 
 std::string LostOthers(const mvcc::Damage& damage) {
   std::string buckets;
-  const int first = damage.after.empty() ? 0 : damage.after[0];
-  const int last = damage.before.empty() ? mvcc::kBucketCount - 1
-                                         : std::min<int>(damage.before[0], mvcc::kBucketCount - 1);
-  for (int i = std::max(first, 0); i <= last; ++i) {
-    if (static_cast<Bucket>(i) == Bucket::kKey) continue;
-    absl::StrAppend(&buckets, buckets.empty() ? "" : ", ",
-                    std::string(mvcc::BucketName(static_cast<Bucket>(i))));
+  const int first = damage.after.empty() ? 0 : static_cast<uint8_t>(damage.after[0]);
+  const int last = damage.before.empty() ? UINT8_MAX : static_cast<uint8_t>(damage.before[0]);
+  for (const Bucket bucket : mvcc::ReplicatedBuckets()) {
+    const int id = static_cast<int>(bucket);
+    if (bucket == Bucket::kKey || id < first || id > last) continue;
+    absl::StrAppend(&buckets, buckets.empty() ? "" : ", ", std::string(mvcc::BucketName(bucket)));
   }
   if (buckets.empty()) return "records other than keys, or their newest state";
   return absl::StrCat("records of ", buckets, ", or their newest state");
@@ -80,6 +80,9 @@ void RecordReview::Add(std::string_view key, std::string_view value) {
 }
 
 absl::StatusOr<StoreFacts> ReadFacts(const mvcc::View& view) {
+  // A store of a higher level may have buckets that this program would overlook.
+  const absl::Status level = mvcc::ReadFeatureLevel(view).status();
+  if (absl::IsFailedPrecondition(level)) return level;
   StoreFacts facts;
   ETCDD_ASSIGN_OR_RETURN(facts.index, ReadNumber(view, server::kConsistentIndexKey));
   ETCDD_ASSIGN_OR_RETURN(facts.term, ReadNumber(view, server::kTermKey));

@@ -69,7 +69,8 @@ class DatabaseSink final : public consensus::ImageSink {
 
   absl::Status Commit() override {
     ETCDD_ASSIGN_OR_RETURN(auto database, bolt::FileReader::Open(fs_, path_));
-    std::unique_ptr<const mvcc::View> view = std::make_unique<bolt::FileView>(std::move(database));
+    std::unique_ptr<const mvcc::View> view =
+        std::make_unique<bolt::FileView>(std::move(database), bolt::OwnBuckets::kHidden);
     ETCDD_ASSIGN_OR_RETURN(const bool may_have_old_members, MayHaveOldMembers(*view));
     if (may_have_old_members) {
       ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfSnapshot(snapshot_.data.view()));

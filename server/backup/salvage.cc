@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/buckets.h"
 #include "mvcc/backend/rocks_rescue.h"
 #include "mvcc/inventory.h"
 #include "mvcc/revision.h"
@@ -130,8 +131,8 @@ class Salvager {
     const bool from_log_alone = last_revision_ == 0;
     if (!from_log_alone) {
       const std::unique_ptr<mvcc::Loader> loader = backend->NewLoader();
-      for (int bucket = 0; bucket < mvcc::kBucketCount; ++bucket) {
-        ETCDD_RETURN_IF_ERROR(CopyBucket(static_cast<Bucket>(bucket), *loader));
+      for (const Bucket bucket : mvcc::ReplicatedBuckets()) {
+        ETCDD_RETURN_IF_ERROR(CopyBucket(bucket, *loader));
       }
       ETCDD_RETURN_IF_ERROR(loader->Finish());
       const std::unique_ptr<mvcc::Batch> batch = backend->NewBatch();

@@ -97,7 +97,7 @@ std::string AppendFrame(std::string_view payload, std::string* image) {
 // The bytes as records, with a right end behind them when they are some.
 bool CheckPayload(std::string_view bytes) {
   std::string image = "etcddimg";
-  AppendNumber(kImageVersion, &image);
+  AppendNumber(FormatVersion(0), &image);
   AppendNumber(base::Crc32c(0, image), &image);
   const std::string head = AppendFrame("r" + std::string(bytes), &image);
   std::string end = "e";

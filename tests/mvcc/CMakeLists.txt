@@ -18,6 +18,9 @@ etcdd_library(NAME etcdd_bolt_fixture HEADERS bolt_fixture.h DEPENDS etcdd_bolt 
 etcdd_test(NAME bolt_test
   SOURCES bolt_test.cc
   DEPENDS etcdd_bolt_fixture etcdd_mvcc absl::str_format absl::strings)
+etcdd_test(NAME buckets_test
+  SOURCES buckets_test.cc
+  DEPENDS etcdd_bolt_fixture etcdd_mvcc etcdd_rocks_backend etcdd_test_support absl::strings)
 
 # The store: index, transactions, reads, compaction, hashes.
 etcdd_test(NAME mvcc_store_test

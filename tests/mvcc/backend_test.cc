@@ -161,17 +161,6 @@ class DiskName {
 };
 TYPED_TEST_SUITE(BackendTest, Disks, DiskName);
 
-TEST(BucketNameTest, AreEtcdsInByteOrder) {
-  std::string last;
-  for (int i = 0; i < kBucketCount; ++i) {
-    const std::string name(BucketName(static_cast<Bucket>(i)));
-    EXPECT_LT(last, name);
-    last = name;
-  }
-  EXPECT_EQ(BucketName(Bucket::kKey), "key");
-  EXPECT_EQ(BucketName(Bucket::kMembersRemoved), "members_removed");
-}
-
 TYPED_TEST(BackendTest, BatchIsAppliedInOrder) {
   auto batch = this->backend().NewBatch();
   batch->Put(Bucket::kMeta, "twice", "first");
@@ -200,12 +189,12 @@ TYPED_TEST(BackendTest, ClearedBatchStartsAnew) {
 }
 
 TYPED_TEST(BackendTest, BucketsDoNotMix) {
-  for (int i = 0; i < kStoredBucketCount; ++i) {
+  for (int i = 0; i < kBucketIdEnd; ++i) {
     this->Put(static_cast<Bucket>(i), "same", absl::StrCat(i));
     this->Put(static_cast<Bucket>(i), "\xff\xff", "high");
     this->Put(static_cast<Bucket>(i), std::string(1, '\0'), "low");
   }
-  for (int i = 0; i < kStoredBucketCount; ++i) {
+  for (int i = 0; i < kBucketIdEnd; ++i) {
     const auto bucket = static_cast<Bucket>(i);
     EXPECT_EQ(*this->backend().Get(bucket, "same"), absl::StrCat(i));
     EXPECT_THAT(this->Scan(bucket),

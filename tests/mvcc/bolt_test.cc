@@ -11,6 +11,7 @@
 #include "absl/strings/str_format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "mvcc/backend/buckets.h"
 #include "mvcc/backend/mem_backend.h"
 #include "mvcc/bolt/file_view.h"
 #include "mvcc/bolt/page_builder.h"
@@ -32,8 +33,7 @@ constexpr char kEtcdBackup[] = "tests/mvcc/testdata/etcd-3.4.23.backup";
 
 std::vector<Record> Records(const mvcc::View& view) {
   std::vector<Record> records;
-  for (int i = 0; i < mvcc::kBucketCount; ++i) {
-    const auto bucket = static_cast<Bucket>(i);
+  for (const Bucket bucket : mvcc::ReplicatedBuckets()) {
     const absl::Status status =
         view.Scan(bucket, "", "", [&](std::string_view key, std::string_view value) {
           records.emplace_back(bucket, key, value);
@@ -74,7 +74,7 @@ void ExpectRoundTrip(const std::vector<Record>& records) {
   ExpectSound(file);
   auto reader = OpenBytes(file);
   ASSERT_TRUE(reader.ok()) << reader.status();
-  EXPECT_EQ((*reader)->Buckets().size(), mvcc::kBucketCount);
+  EXPECT_EQ((*reader)->Buckets().size(), 10u);
   const FileView view(*std::move(reader));
   EXPECT_EQ(Records(view), Records(*backend.NewView()));
   MemBackend copy;

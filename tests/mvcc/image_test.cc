@@ -30,8 +30,7 @@ using Record = std::tuple<Bucket, std::string, std::string>;
 std::vector<Record> Records(const Backend& backend) {
   std::vector<Record> records;
   const auto view = backend.NewView();
-  for (int i = 0; i < kBucketCount; ++i) {
-    const auto bucket = static_cast<Bucket>(i);
+  for (const Bucket bucket : ReplicatedBuckets()) {
     EXPECT_TRUE(view->Scan(bucket, "", "", [&](std::string_view key, std::string_view value) {
                       records.emplace_back(bucket, key, value);
                       return true;
@@ -99,8 +98,9 @@ std::string Random(base::Random& random, uint64_t length) {
 
 void FillRandomly(base::Random& random, int operations, Backend& backend) {
   const auto batch = backend.NewBatch();
+  const std::vector<Bucket> buckets = ReplicatedBuckets(0);
   for (int i = 0; i < operations; ++i) {
-    const auto bucket = static_cast<Bucket>(random.Uniform(kBucketCount));
+    const Bucket bucket = buckets[random.Uniform(buckets.size())];
     const std::string key = Random(random, random.Uniform(3));
     if (random.Uniform(4) == 0) {
       batch->Delete(bucket, key);
@@ -343,13 +343,13 @@ TEST_F(DamagedImageTest, LostDoubledAndSwappedFramesAreRefused) {
 }
 
 TEST_F(DamagedImageTest, ALaterFormatIsNamed) {
-  image_[11] = 2;
+  image_[11] = 99;
   const uint32_t crc = base::Crc32c(0, std::string_view(image_).substr(0, 12));
   for (int i = 0; i < 4; ++i) image_[12 + i] = static_cast<char>(crc >> (24 - 8 * i));
   MemBackend into;
   const absl::Status status = Load(image_, into);
   EXPECT_TRUE(absl::IsFailedPrecondition(status));
-  EXPECT_THAT(std::string(status.message()), HasSubstr("format version 2"));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("format version 99"));
 }
 
 TEST_F(DamagedImageTest, ErrorsOfTheSourceAndOfTheBackendArePassedOn) {

@@ -9,7 +9,6 @@ etcdd_library(
     options.cc
     peers.cc
     release.cc
-    services.cc
     start_line.cc
     storage.cc
     threads.cc
@@ -24,7 +23,6 @@ etcdd_library(
     options.h
     peers.h
     release.h
-    services.h
     start_line.h
     storage.h
     threads.h

@@ -34,7 +34,6 @@
 #include "server/daemon/options.h"
 #include "server/daemon/peers.h"
 #include "server/daemon/release.h"
-#include "server/daemon/services.h"
 #include "server/daemon/start_line.h"
 #include "server/daemon/storage.h"
 #include "server/daemon/threads.h"
@@ -49,6 +48,7 @@
 #include "server/net/event_loop.h"
 #include "server/process/signals.h"
 #include "server/process/system.h"
+#include "server/rpc/services.h"
 #include "server/start/bootstrap.h"
 #include "server/start/damage.h"
 #include "server/start/join.h"
@@ -366,7 +366,7 @@ class Daemon {
     storage_.Close();  // the server's from now on
     memory_.Govern(server_.get(), &loop_);
     server_->SetNetwork(peers_.transport(), peers_.client());
-    dispatcher_ = MakeServices({server_.get(), &loop_, hasher_.get(), &clock_});
+    dispatcher_ = rpc::MakeServices({server_.get(), hasher_.get(), &clock_});
     dispatcher_->TimeCalls(&clock_, config_.warning_unary_request_duration,
                            config_.metrics_extensive);
     clients_.Open(server_.get(), dispatcher_.get());

@@ -19,6 +19,7 @@ etcdd_library(NAME etcdd_rpc
     range_stream.cc
     reflection_service.cc
     request_stats.cc
+    services.cc
     snapshot_stream.cc
     validation.cc
     watch_service.cc

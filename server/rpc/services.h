@@ -6,10 +6,25 @@
 // All are confined to the server strand. Each Register... adds the handlers to `dispatcher`; the
 // server must outlive it.
 
+#include <memory>
+
+#include "server/base/clock.h"
+#include "server/base/strand.h"
 #include "server/member/etcd_server.h"
 #include "server/rpc/dispatch.h"
 
 namespace etcdd::rpc {
+
+// Borrowed, outliving the dispatcher.
+struct ServiceParts {
+  server::EtcdServer* server = nullptr;
+  // Reads backups, in steps of some ten milliseconds. Nobody may wait behind them.
+  base::Strand* slow_reader = nullptr;
+  const base::Clock* clock = nullptr;
+};
+
+// A dispatcher with all services below.
+std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts);
 
 // Range, RangeStream, Put, DeleteRange, Txn, Compact.
 void RegisterKv(server::EtcdServer* server, base::Strand* strand, ServiceDispatcher* dispatcher);

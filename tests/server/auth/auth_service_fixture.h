@@ -45,15 +45,7 @@ class AuthServiceTest : public ::testing::Test {
     const absl::Status status = member_.Start();
     ASSERT_TRUE(status.ok()) << status;
     EtcdServer* server = member_.server.get();
-    dispatcher_.emplace(server);
-    rpc::RegisterKv(server, &server->strand(), &*dispatcher_);
-    rpc::RegisterWatch(server, &*dispatcher_);
-    rpc::RegisterLease(server, &*dispatcher_);
-    rpc::RegisterMaintenance(server, &*dispatcher_);
-    rpc::RegisterCluster(server, &*dispatcher_);
-    rpc::RegisterAuth(server, &*dispatcher_);
-    rpc::RegisterLock(server, &*dispatcher_);
-    rpc::RegisterElection(server, &*dispatcher_);
+    dispatcher_ = rpc::MakeServices({server, &server->strand(), &member_.clock});
   }
   // As the daemon does: the server answers, the connections end, the server goes.
   void Stop() {
@@ -204,7 +196,7 @@ class AuthServiceTest : public ::testing::Test {
   int64_t revision() const { return member_.server->store().revision(); }
 
   MemberFixture member_;
-  std::optional<rpc::ServiceDispatcher> dispatcher_;
+  std::unique_ptr<rpc::ServiceDispatcher> dispatcher_;
   std::vector<std::shared_ptr<rpc::FakeStream>> streams_;
   std::map<std::string, std::string> tokens_;
 };

@@ -24,9 +24,8 @@ class ConcurrencyTest : public ::testing::Test {
 
   void SetUp() override {
     ASSERT_TRUE(member_.Start().ok());
-    dispatcher_.emplace(member_.server.get());
-    rpc::RegisterLock(member_.server.get(), &*dispatcher_);
-    rpc::RegisterElection(member_.server.get(), &*dispatcher_);
+    EtcdServer* server = member_.server.get();
+    dispatcher_ = rpc::MakeServices({server, &server->strand(), &member_.clock});
     for (const int64_t lease : {1, 2, 3}) ASSERT_TRUE(member_.LeaseGrant(lease, 1000).ok());
   }
   // As the daemon does: the server answers, the connections end, the server goes.
@@ -129,7 +128,7 @@ class ConcurrencyTest : public ::testing::Test {
   size_t watchers() { return member_.server->watch_hub().stats().watchers; }
 
   MemberFixture member_;
-  std::optional<rpc::ServiceDispatcher> dispatcher_;
+  std::unique_ptr<rpc::ServiceDispatcher> dispatcher_;
   std::vector<CallPointer> calls_;
   std::vector<std::shared_ptr<rpc::FakeStream>> streams_;
 };

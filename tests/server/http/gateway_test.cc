@@ -40,13 +40,7 @@ class GatewayTest : public ::testing::Test {
   void SetUp() override {
     ASSERT_TRUE(member_.Start().ok());
     auto& server = *member_.server;
-    dispatcher_ = std::make_unique<rpc::ServiceDispatcher>(&server);
-    rpc::RegisterKv(&server, &server.strand(), dispatcher_.get());
-    rpc::RegisterWatch(&server, dispatcher_.get());
-    rpc::RegisterLease(&server, dispatcher_.get());
-    rpc::RegisterMaintenance(&server, dispatcher_.get());
-    rpc::RegisterSnapshot({&server, &server.strand(), &member_.clock}, dispatcher_.get());
-    rpc::RegisterCluster(&server, dispatcher_.get());
+    dispatcher_ = rpc::MakeServices({&server, &server.strand(), &member_.clock});
     MakeSite({});
   }
   void MakeSite(ClientSiteOptions options) {
@@ -161,7 +155,7 @@ TEST_F(GatewayTest, ErrorsInEtcdsForm) {
   ExpectAnswer(Post("/v3/", "{}"), 404, R"({"code":5,"message":"Not Found"})");
   ExpectAnswer(Begin("/v3/kv/put", "", {}, "GET")->answer, 501,
                R"({"code":12,"message":"Method Not Allowed"})");
-  EXPECT_EQ(Post("/v3/auth/role/add", R"({"name":"r"})").status, 501);  // no auth yet
+  EXPECT_EQ(Post("/v3/auth/role/add", R"({"name":"r"})").status, 200);
   // One byte too long once it is a message.
   const std::string key((kMessageBytesMax + 1) / 3 * 4, 'A');
   ExpectAnswer(Post("/v3/kv/put", absl::StrCat(R"({"key":")", key, "\"}")), 429,
@@ -300,7 +294,8 @@ TEST_F(GatewayTest, HeadersBecomeMetadata) {
   // And the dispatcher sees it.
   member_.Crash();
   ASSERT_TRUE(member_.Start(/*wait_until_ready=*/false).ok());
-  dispatcher_ = std::make_unique<rpc::ServiceDispatcher>(member_.server.get());
+  dispatcher_ =
+      rpc::MakeServices({member_.server.get(), &member_.server->strand(), &member_.clock});
   MakeSite({});
   const auto exchange = std::make_shared<FakeExchange>(
       "POST", "/v3/watch", net::Http1Headers{{"Grpc-Metadata-Hasleader", "true"}});

@@ -25,8 +25,6 @@ class BoundedReadTest : public AuthServiceTest {
     member_.options.memory.replies_bytes_max = 8 << 20;
     member_.options.memory.reply_bytes_max = 24 << 20;
     AuthServiceTest::SetUp();
-    EtcdServer* server = member_.server.get();
-    rpc::RegisterSnapshot({server, &server->strand(), &member_.clock}, &*dispatcher_);
     PutAll("large", kLargeKeys, kLargeBytes);
     PutAll("tiny", 5000, 1);
   }

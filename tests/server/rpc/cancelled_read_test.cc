@@ -19,8 +19,6 @@ class CancelledReadTest : public AuthServiceTest {
     member_.backend = backend_;
     member_.options.txn_ops_max = 1 << 20;
     AuthServiceTest::SetUp();
-    EtcdServer* server = member_.server.get();
-    rpc::RegisterSnapshot({server, &server->strand(), &member_.clock}, &*dispatcher_);
     etcdserverpb::TxnRequest request;
     for (int i = 0; i <= member_.options.short_range_keys_max; ++i) {
       request.add_success()->mutable_request_put()->set_key("k" + std::to_string(i));

@@ -4,8 +4,10 @@ etcdd_library(
     caller_names.cc
     certificate_chain.cc
     certificate_names.cc
+    der.cc
     either_stream.cc
     name_constraints.cc
+    name_syntax.cc
     openssl.cc
     self_signed.cc
     tls_config.cc
@@ -17,8 +19,10 @@ etcdd_library(
     caller_names.h
     certificate_chain.h
     certificate_names.h
+    der.h
     either_stream.h
     name_constraints.h
+    name_syntax.h
     openssl.h
     self_signed.h
     tls_config.h

@@ -11,9 +11,12 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "server/base/clock.h"
 #include "server/net/limits.h"
 #include "server/net/tls/certificate_names.h"
+#include "server/net/tls/der.h"
 #include "server/net/tls/name_constraints.h"
+#include "server/net/tls/name_syntax.h"
 
 namespace etcdd::net {
 namespace {
@@ -47,9 +50,17 @@ absl::string_view RawAltNames(X509* certificate) {
           static_cast<size_t>(ASN1_STRING_length(value))};
 }
 
-bool IsAscii(const std::string& text) {
-  return std::all_of(text.begin(), text.end(),
-                     [](char c) { return absl::ascii_isascii(static_cast<unsigned char>(c)); });
+std::optional<absl::Time> TimeOf(const ASN1_TIME* time) {
+  return ParseDerTime(ASN1_STRING_type(time),
+                      {reinterpret_cast<const char*>(ASN1_STRING_get0_data(time)),
+                       static_cast<size_t>(ASN1_STRING_length(time))});
+}
+
+bool HasCompressedPoint(X509* certificate) {
+  const EVP_PKEY* const key = X509_get0_pubkey(certificate);
+  return key != nullptr && EVP_PKEY_get_base_id(key) == EVP_PKEY_EC &&
+         ASN1_STRING_get0_data(X509_get0_pubkey_bitstr(certificate))[0] !=
+             POINT_CONVERSION_UNCOMPRESSED;
 }
 
 bool IsKnownCurve(const EVP_PKEY* key) {
@@ -85,6 +96,10 @@ const char* FormFault(X509* certificate) {
   if (ASN1_STRING_type(X509_get0_serialNumber(certificate)) == V_ASN1_NEG_INTEGER) {
     return "negative serial number";
   }
+  if (!TimeOf(X509_get0_notBefore(certificate)) || !TimeOf(X509_get0_notAfter(certificate))) {
+    return "malformed validity";
+  }
+  if (HasCompressedPoint(certificate)) return "invalid ECDSA public key";
   for (int i = 0; i < X509_get_ext_count(certificate); ++i) {
     X509_EXTENSION* const extension = X509_get_ext(certificate, i);
     const ASN1_OBJECT* const id = X509_EXTENSION_get_object(extension);
@@ -112,8 +127,7 @@ const char* FormFault(X509* certificate) {
     if (address.size() != 4 && address.size() != 16) return "cannot parse IP address";
   }
   for (const std::string& uri : names.uris) {
-    std::string host;
-    if (!IsAscii(uri) || !HostOfUri(uri, &host)) return "cannot parse URI";
+    if (!IsAscii(uri) || !HostOfUri(uri)) return "cannot parse URI";
   }
   return HasMalformedConstraints(certificate) ? "malformed name constraints" : nullptr;
 }
@@ -150,9 +164,9 @@ CertificateFault OwnFault(X509* certificate) {
       return {X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION, "x509: unhandled critical extension"};
     }
   }
-  // Never 0, which is an error, for what has been parsed.
-  if (X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0 ||
-      X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0) {
+  const absl::Time now = base::NewSystemClock()->Wall();
+  if (now < *TimeOf(X509_get0_notBefore(certificate)) ||
+      now > *TimeOf(X509_get0_notAfter(certificate))) {
     return {X509_V_ERR_CERT_HAS_EXPIRED, "x509: certificate has expired or is not yet valid"};
   }
   return {};
@@ -245,7 +259,9 @@ class ChainSearch {
   std::string SignerFault(X509* signer, bool trusted) {
     if (const char* fault = SignatureFault(chain_.back(), signer); fault != nullptr) return fault;
     if (CertificateFault fault = OwnFault(signer); fault.any()) return fault.text;
-    if (!trusted && (X509_get_extension_flags(signer) & EXFLAG_BCONS) == 0) {
+    // Extensions count in version 3 alone.
+    if (!trusted && (X509_get_version(signer) != X509_VERSION_3 ||
+                     (X509_get_extension_flags(signer) & EXFLAG_BCONS) == 0)) {
       return "x509: certificate is not authorized to sign other certificates";
     }
     const long between_max = X509_get_pathlen(signer);  // -1: any number

@@ -13,6 +13,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "server/net/tls/name_syntax.h"
 
 namespace etcdd::net {
 namespace {
@@ -59,17 +60,6 @@ std::vector<Name> KnownOf(const STACK_OF(GENERAL_SUBTREE) * subtrees, bool* unkn
   return known;
 }
 
-// Labels of printable characters, none empty. No name at all is one, too.
-bool IsDomain(absl::string_view text) {
-  if (text.empty()) return true;
-  const std::vector<absl::string_view> labels = absl::StrSplit(text, '.');
-  return std::all_of(labels.begin(), labels.end(), [](absl::string_view label) {
-    return !label.empty() && std::all_of(label.begin(), label.end(), [](char c) {
-      return absl::ascii_isgraph(static_cast<unsigned char>(c));
-    });
-  });
-}
-
 bool IsBelow(absl::string_view domain, absl::string_view constraint) {
   if (constraint.empty()) return true;
   if (!absl::EndsWithIgnoreCase(domain, constraint)) return false;
@@ -86,20 +76,13 @@ bool IsWithin(absl::string_view address, absl::string_view constraint) {
   return true;
 }
 
-bool IsMailbox(absl::string_view text) {
-  const size_t at = text.rfind('@');
-  return at != absl::string_view::npos && at > 0 && IsDomain(text.substr(at + 1));
-}
-
 bool Falls(const Name& name, const Name& constraint) {
   if (name.type == GEN_IPADD) return IsWithin(name.value, constraint.value);
   if (name.type != GEN_EMAIL) return IsBelow(name.value, constraint.value);
-  const size_t at = name.value.rfind('@');
-  const absl::string_view domain = absl::string_view(name.value).substr(at + 1);
-  const size_t wanted_at = constraint.value.rfind('@');
-  if (wanted_at == std::string::npos) return IsBelow(domain, constraint.value);
-  return name.value.substr(0, at) == constraint.value.substr(0, wanted_at) &&
-         absl::EqualsIgnoreCase(domain, absl::string_view(constraint.value).substr(wanted_at + 1));
+  const Mailbox mailbox = *ParseMailbox(name.value);
+  const std::optional<Mailbox> wanted = ParseMailbox(constraint.value);
+  if (!wanted.has_value()) return IsBelow(mailbox.domain, constraint.value);
+  return mailbox.local == wanted->local && mailbox.domain == wanted->domain;
 }
 
 // `*.a.example` may be used for an excluded `b.a.example`.
@@ -130,7 +113,9 @@ bool IsConstraint(const Name& constraint) {
   if (constraint.type == GEN_IPADD) {
     return (value.size() == 8 || value.size() == 32) && IsMask(value.substr(value.size() / 2));
   }
-  if (constraint.type == GEN_EMAIL && absl::StrContains(value, '@')) return IsMailbox(value);
+  if (constraint.type == GEN_EMAIL && absl::StrContains(value, '@')) {
+    return ParseMailbox(value).has_value();
+  }
   if (constraint.type == GEN_URI && IsIpAddress(constraint.value)) return false;
   return value != "." && IsDomain(absl::StripPrefix(value, "."));
 }
@@ -169,14 +154,15 @@ bool ConstrainedNames(X509* certificate, std::vector<Name>* names, std::string* 
     names->push_back({GEN_DNS, name});
   }
   for (const std::string& uri : alt_names.uris) {
-    std::string host;
-    if (!HostOfUri(uri, &host) || host.empty() || host.front() == '[' || IsIpAddress(host)) {
+    std::string host = HostOfUri(uri).value_or("");
+    host = host.substr(0, host.rfind(':'));
+    if (host.empty() || host.front() == '[' || IsIpAddress(host)) {
       *fault = absl::StrCat("URI \"", uri, "\" cannot be matched against constraints");
     }
     names->push_back({GEN_URI, host});
   }
   for (const std::string& email : alt_names.emails) {
-    if (!IsMailbox(email)) *fault = absl::StrCat("cannot parse rfc822Name \"", email, "\"");
+    if (!ParseMailbox(email)) *fault = absl::StrCat("cannot parse rfc822Name \"", email, "\"");
     names->push_back({GEN_EMAIL, email});
   }
   return fault->empty();
@@ -196,7 +182,7 @@ bool HasUnknownConstraints(X509* authority) {
 
 bool HasMalformedConstraints(X509* authority) {
   const ConstraintsPtr constraints = ConstraintsOf(authority);
-  if (constraints == nullptr) return false;
+  if (constraints == nullptr) return X509_get_ext_by_NID(authority, NID_name_constraints, -1) >= 0;
   bool unknown = false;
   std::vector<Name> all = KnownOf(constraints->permittedSubtrees, &unknown);
   for (Name& name : KnownOf(constraints->excludedSubtrees, &unknown))
@@ -222,26 +208,6 @@ std::string ConstraintFault(const std::vector<X509*>& chain) {
     }
   }
   return {};
-}
-
-bool HostOfUri(const std::string& uri, std::string* host) {
-  host->clear();
-  const size_t slashes = uri.find("//");
-  if (slashes == std::string::npos || slashes != uri.find(':') + 1) return true;
-  absl::string_view authority = absl::string_view(uri).substr(slashes + 2);
-  authority = authority.substr(0, authority.find_first_of("/?#"));
-  authority = authority.substr(authority.rfind('@') + 1);  // npos + 1: all of it
-  const size_t colon = authority.rfind(':');
-  if (colon != absl::string_view::npos && authority.find(']', colon) == absl::string_view::npos) {
-    const absl::string_view port = authority.substr(colon + 1);
-    if (!std::all_of(port.begin(), port.end(),
-                     [](char c) { return absl::ascii_isdigit(static_cast<unsigned char>(c)); })) {
-      return false;
-    }
-    authority = authority.substr(0, colon);
-  }
-  *host = std::string(authority);
-  return IsDomain(authority);
 }
 
 }  // namespace etcdd::net

@@ -24,7 +24,4 @@ bool HasMalformedConstraints(X509* authority);
 // is.
 std::string ConstraintFault(const std::vector<X509*>& chain);
 
-// The host in `uri`, "" when it has none; false: it is malformed.
-bool HostOfUri(const std::string& uri, std::string* host);
-
 }  // namespace etcdd::net

@@ -45,6 +45,7 @@ etcdd_test(
     tls_stream_test.cc
     websocket_test.cc
   DEPENDS net_test_support)
+etcdd_test(NAME certificate_test SOURCES certificate_forms_test.cc DEPENDS net_test_support)
 etcdd_test(
   NAME net_memory_test
   SOURCES stream_memory_test.cc

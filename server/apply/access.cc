@@ -51,16 +51,17 @@ absl::Status Access::Txn(const etcdserverpb::TxnRequest& request) const {
 }
 
 absl::Status Access::Lease(int64_t id, auth::Access access) const {
-  const auto* keys = lessor_->AttachedKeys(id);
-  if (keys == nullptr || keys->empty() || auth_->MayEverything(who_)) return absl::OkStatus();
+  const auto bounds = lessor_->KeyBounds(id);
+  if (!bounds || auth_->MayEverything(who_)) return absl::OkStatus();
   // Mostly one permission covers them all, and a large lease costs no more than a small one.
-  const std::string end = *keys->rbegin() + '\0';
-  absl::Status all = auth_->CheckPermission(who_, access, {*keys->begin(), end});
-  if (!absl::IsPermissionDenied(all)) return all;
-  for (const std::string& key : *keys) {
-    ETCDD_RETURN_IF_ERROR(auth_->CheckPermission(who_, access, {key, {}}));
-  }
-  return absl::OkStatus();
+  const std::string end = std::string(bounds->second) + '\0';
+  absl::Status may = auth_->CheckPermission(who_, access, {bounds->first, end});
+  if (!absl::IsPermissionDenied(may)) return may;
+  lessor_->ForEachKey(id, "", [&](const std::string& key) {
+    may = auth_->CheckPermission(who_, access, {key, {}});
+    return may.ok();
+  });
+  return may;
 }
 
 }  // namespace etcdd::apply

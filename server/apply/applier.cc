@@ -317,20 +317,22 @@ ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, uint64_t 
     return access.Lease(request.id(), auth::Access::kWrite);
   });
   if (!may.ok()) return Refuse(std::move(may));
-  const auto* const keys = parts_.lessor->AttachedKeys(request.id());
-  if (keys == nullptr) return Refuse(ApiError(ErrorId::kLeaseNotFound));
-  const size_t count = keys->size();
+  if (!parts_.lessor->Exists(request.id())) return Refuse(ApiError(ErrorId::kLeaseNotFound));
+  const uint64_t count = parts_.lessor->SizeOf(request.id()).keys;
   if (IsLongChange(static_cast<int64_t>(count))) return InTurns();
   // LEASE-005: all keys and the record go together, in ascending key order, in one revision. They
   // leave the lease as they are deleted.
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn();
   txn.Expect(count);
   std::vector<std::string> together;
-  for (auto next = keys->begin(); next != keys->end(); next = keys->upper_bound(together.back())) {
+  for (uint64_t done = 0; done < count; done += together.size()) {
+    const std::string from = together.empty() ? "" : together.back() + '\0';
     together.clear();
-    for (; next != keys->end() && together.size() < kKeysTogether; ++next) {
-      together.push_back(*next);
-    }
+    parts_.lessor->ForEachKey(request.id(), from, [&together](const std::string& key) {
+      together.push_back(key);
+      return together.size() < kKeysTogether;
+    });
+    ETCDD_CHECK(!together.empty());
     txn.DeleteKeys(together);
   }
   txn.End();

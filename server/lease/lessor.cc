@@ -40,6 +40,7 @@ Lessor::Lessor(const base::Clock& clock, LessorOptions options)
 Lessor::~Lessor() = default;
 
 absl::Status Lessor::Restore(const mvcc::View& view) {
+  ETCDD_CHECK(!hides_changes());
   leases_.clear();
   large_.clear();
   copies_bytes_ = 0;
@@ -69,6 +70,7 @@ absl::Status Lessor::Restore(const mvcc::View& view) {
 
 absl::StatusOr<int64_t> Lessor::Grant(int64_t id, int64_t ttl_seconds, mvcc::Batch& batch) {
   ETCDD_CHECK(id != 0);
+  ETCDD_CHECK(!hides_changes());
   if (ttl_seconds > kLeaseTtlSecondsMax) {
     return base::ApiError(base::ErrorId::kLeaseTTLTooLarge);
   }
@@ -83,18 +85,13 @@ absl::StatusOr<int64_t> Lessor::Grant(int64_t id, int64_t ttl_seconds, mvcc::Bat
   return ttl;
 }
 
-absl::StatusOr<std::vector<std::string>> Lessor::Keys(int64_t id) const {
-  const Lease* lease = Find(id);
-  if (lease == nullptr) return base::ApiError(base::ErrorId::kLeaseNotFound);
-  return std::vector<std::string>(lease->keys.begin(), lease->keys.end());
-}
-
-const absl::btree_set<std::string>* Lessor::AttachedKeys(int64_t id) const {
-  const Lease* lease = Find(id);
-  return lease == nullptr ? nullptr : &lease->keys;
-}
-
 void Lessor::Remove(int64_t id, mvcc::Batch& batch) {
+  batch.Delete(mvcc::Bucket::kLease, LeaseRecordKey(id));
+  if (hides_changes()) return hidden_->removed.push_back(id);
+  Forget(id);
+}
+
+void Lessor::Forget(int64_t id) {
   auto found = leases_.find(id);
   ETCDD_CHECK(found != leases_.end());
   std::unique_ptr<Lease> lease = std::move(found->second);
@@ -102,11 +99,11 @@ void Lessor::Remove(int64_t id, mvcc::Batch& batch) {
   large_.erase(id);
   for (const std::string& key : lease->keys) copies_bytes_ -= CopyBytes(key);
   if (expiries_.size() > 2 * leases_.size() + kStaleExpiriesMax) DropStaleExpiries();
-  batch.Delete(mvcc::Bucket::kLease, LeaseRecordKey(id));
   for (auto& done : lease->on_gone) done(true);
 }
 
 void Lessor::ApplyCheckpoint(const Checkpoint& checkpoint, mvcc::Batch& batch) {
+  ETCDD_CHECK(!hides_changes());
   Lease* lease = Find(checkpoint.id);
   if (lease == nullptr) return;
   lease->remaining_ttl_seconds = checkpoint.remaining_ttl_seconds;
@@ -115,6 +112,36 @@ void Lessor::ApplyCheckpoint(const Checkpoint& checkpoint, mvcc::Batch& batch) {
     lease->next_checkpoint = clock_.Monotonic() + kCheckpointInterval;
     checkpoints_.emplace(lease->next_checkpoint, lease->id);
   }
+}
+
+void Lessor::HideChanges() {
+  ETCDD_CHECK(!hides_changes());
+  hidden_ = std::make_unique<Hidden>();
+}
+
+void Lessor::ShowChanges(base::Executor* disposer) {
+  ETCDD_CHECK(hides_changes());
+  std::unique_ptr<Hidden> hidden = std::move(hidden_);
+  for (const int64_t id : hidden->removed) Forget(id);
+  if (disposer != nullptr && !hidden->keys.empty()) disposer->Post([hidden = std::move(hidden)] {});
+}
+
+void Lessor::HideKeyChange(const Lease& lease, std::string_view key, bool attach) {
+  const absl::string_view name(key.data(), key.size());
+  if (lease.keys.contains(name) == attach) return;
+  const auto [place, is_first] = hidden_->keys.try_emplace(lease.id);
+  HiddenKeys& keys = place->second;
+  if (is_first) keys.shown = {lease.keys.size(), lease.key_bytes};
+  if ((attach ? keys.detached : keys.attached).erase(name) > 0) return;
+  (attach ? keys.attached : keys.detached).emplace(key);
+  if (!attach) hidden_->detached_bytes += CopyBytes(key);
+}
+
+const Lessor::HiddenKeys& Lessor::HiddenKeysOf(int64_t id) const {
+  static const HiddenKeys* const none = new HiddenKeys();
+  if (!hides_changes()) return *none;
+  const auto found = hidden_->keys.find(id);
+  return found == hidden_->keys.end() ? *none : found->second;
 }
 
 bool Lessor::Exists(int64_t id) const { return Find(id) != nullptr; }
@@ -127,6 +154,7 @@ void Lessor::Attach(int64_t id, std::string_view key) {
         static_cast<uint64_t>(id))}, {"error", "requested lease not found"}});
     return;
   }
+  if (hides_changes()) HideKeyChange(*lease, key, /*attach=*/true);
   const bool was_large = lease->large();
   if (!lease->keys.emplace(key).second) return;
   lease->key_bytes += key.size();
@@ -137,6 +165,7 @@ void Lessor::Attach(int64_t id, std::string_view key) {
 void Lessor::Detach(int64_t id, std::string_view key) {
   Lease* lease = Find(id);
   if (lease == nullptr) return;
+  if (hides_changes()) HideKeyChange(*lease, key, /*attach=*/false);
   const bool was_large = lease->large();
   if (lease->keys.erase(absl::string_view(key.data(), key.size())) == 0) return;
   lease->key_bytes -= key.size();
@@ -288,6 +317,48 @@ TimeToLive Lessor::GetTimeToLive(int64_t id) const {
   return {std::max<int64_t>(remaining, 0), lease->ttl_seconds};
 }
 
+absl::StatusOr<std::vector<std::string>> Lessor::Keys(int64_t id) const {
+  if (!Exists(id)) return base::ApiError(base::ErrorId::kLeaseNotFound);
+  std::vector<std::string> keys;
+  ForEachKey(id, "", [&keys](const std::string& key) {
+    keys.push_back(key);
+    return true;
+  });
+  return keys;
+}
+
+void Lessor::ForEachKey(int64_t id, std::string_view from,
+                        absl::FunctionRef<bool(const std::string& key)> visit) const {
+  const Lease* lease = Find(id);
+  if (lease == nullptr) return;
+  const HiddenKeys& hidden = HiddenKeysOf(id);
+  const absl::string_view first(from.data(), from.size());
+  auto detached = hidden.detached.lower_bound(first);
+  for (auto key = lease->keys.lower_bound(first); key != lease->keys.end(); ++key) {
+    for (; detached != hidden.detached.end() && *detached < *key; ++detached) {
+      if (!visit(*detached)) return;
+    }
+    if (!hidden.attached.contains(*key) && !visit(*key)) return;
+  }
+  while (detached != hidden.detached.end() && visit(*detached)) ++detached;
+}
+
+std::optional<std::pair<std::string_view, std::string_view>> Lessor::KeyBounds(int64_t id) const {
+  std::optional<std::string_view> first;
+  ForEachKey(id, "", [&first](const std::string& key) {
+    first = key;
+    return false;
+  });
+  if (!first) return std::nullopt;
+  const HiddenKeys& hidden = HiddenKeysOf(id);
+  const absl::btree_set<std::string>& keys = Find(id)->keys;
+  auto kept = keys.rbegin();
+  while (kept != keys.rend() && hidden.attached.contains(*kept)) ++kept;
+  std::string_view last = kept != keys.rend() ? std::string_view(*kept) : *first;
+  if (!hidden.detached.empty()) last = std::max<std::string_view>(last, *hidden.detached.rbegin());
+  return std::pair(*first, last);
+}
+
 std::vector<Lessor::End> Lessor::Ends() const {
   std::vector<End> ends;
   ends.reserve(leases_.size());
@@ -305,10 +376,12 @@ std::vector<int64_t> Lessor::InListOrder(std::vector<End> ends) {
 
 uint64_t Lessor::bytes() const {
   const size_t stale = expiries_.size() - std::min(expiries_.size(), leases_.size());
-  return leases_.size() * kBytesPerLease + copies_bytes_ + stale * sizeof(Due);
+  const uint64_t detached = hides_changes() ? hidden_->detached_bytes : 0;
+  return leases_.size() * kBytesPerLease + copies_bytes_ + detached + stale * sizeof(Due);
 }
 
 LeaseSize Lessor::SizeOf(int64_t id) const {
+  if (hides_changes() && hidden_->keys.contains(id)) return hidden_->keys.at(id).shown;
   const Lease* lease = Find(id);
   return lease == nullptr ? LeaseSize() : LeaseSize{lease->keys.size(), lease->key_bytes};
 }
@@ -328,6 +401,12 @@ void Lessor::CheckInvariants() const {
     ETCDD_CHECK(lease->ttl_seconds >= options_.min_ttl_seconds);
     ETCDD_CHECK(primary_ == (lease->expiry != absl::InfiniteDuration()));
     ETCDD_CHECK(!primary_ || lease->queued_at != absl::InfiniteDuration());
+  }
+  if (!hides_changes()) return;
+  for (const auto& [id, keys] : hidden_->keys) {
+    ETCDD_CHECK(Exists(id));
+    ETCDD_CHECK(keys.shown.keys + keys.attached.size() ==
+                Find(id)->keys.size() + keys.detached.size());
   }
 }
 

@@ -10,22 +10,26 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <queue>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 #include "absl/functional/any_invocable.h"
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "mvcc/backend/backend.h"
 #include "mvcc/lease_attacher.h"
 #include "server/base/clock.h"
+#include "server/base/strand.h"
 
 namespace etcdd::lease {
 
@@ -92,15 +96,17 @@ class Lessor final : public mvcc::LeaseAttacher {
 
   // Returns the effective TTL. Errors: too large TTL, lease exists. Requires: id != 0.
   absl::StatusOr<int64_t> Grant(int64_t id, int64_t ttl_seconds, mvcc::Batch& batch);
-  // The keys of the lease in ascending order; the caller deletes them in the same transaction and
-  // then calls Remove. Error: lease not found.
-  absl::StatusOr<std::vector<std::string>> Keys(int64_t id) const;
-  // The same without a copy, until the next change; null for an unknown lease.
-  const absl::btree_set<std::string>* AttachedKeys(int64_t id) const;
   // Forgets the lease and its record, and tells those waiting in OnGone. Requires: it exists.
   void Remove(int64_t id, mvcc::Batch& batch);
   // LEASE-019. Unknown leases are ignored.
   void ApplyCheckpoint(const Checkpoint& checkpoint, mvcc::Batch& batch);
+
+  // For an entry that takes several turns: until ShowChanges all queries, renewals and expiries go
+  // by the state of this moment. Meanwhile keys may be attached and detached, and leases removed.
+  void HideChanges();
+  // Its cost does not grow with the keys: `disposer` frees them, unless it is null.
+  void ShowChanges(base::Executor* disposer);
+  bool hides_changes() const { return hidden_ != nullptr; }
 
   // --- mvcc::LeaseAttacher ---
   bool Exists(int64_t id) const override;
@@ -132,6 +138,13 @@ class Lessor final : public mvcc::LeaseAttacher {
 
   // --- Queries ---
   TimeToLive GetTimeToLive(int64_t id) const;
+  // The keys of the lease in ascending order. Error: lease not found.
+  absl::StatusOr<std::vector<std::string>> Keys(int64_t id) const;
+  // The same without a copy, from `from` on until `visit` says false. It must not change leases.
+  void ForEachKey(int64_t id, std::string_view from,
+                  absl::FunctionRef<bool(const std::string& key)> visit) const;
+  // The first and the last of them, valid until the next change; nullopt when there is none.
+  std::optional<std::pair<std::string_view, std::string_view>> KeyBounds(int64_t id) const;
   // All ids, ordered by remaining time, then id (LEASE-013).
   std::vector<int64_t> List() const { return InListOrder(Ends()); }
   // The same in two steps; the second takes longer and may run on any thread.
@@ -172,7 +185,23 @@ class Lessor final : public mvcc::LeaseAttacher {
   using Due = std::pair<absl::Duration, int64_t>;
   using DueQueue = std::priority_queue<Due, std::vector<Due>, std::greater<Due>>;
 
+  // How the keys that queries see differ from Lease::keys.
+  struct HiddenKeys {
+    LeaseSize shown;
+    absl::btree_set<std::string> attached;  // in Lease::keys, not shown yet
+    absl::btree_set<std::string> detached;  // not in Lease::keys, still shown
+  };
+  struct Hidden {
+    absl::btree_map<int64_t, HiddenKeys> keys;  // by lease
+    std::vector<int64_t> removed;
+    uint64_t detached_bytes = 0;  // of memory
+  };
+
   Lease* Find(int64_t id) const;
+  const HiddenKeys& HiddenKeysOf(int64_t id) const;
+  // Before `key` is attached to the lease or detached from it.
+  void HideKeyChange(const Lease& lease, std::string_view key, bool attach);
+  void Forget(int64_t id);
   void Start(Lease& lease, absl::Duration expiry);
   void QueueExpiry(Lease& lease, absl::Duration at);
   void SpreadExpiries();
@@ -188,6 +217,7 @@ class Lessor final : public mvcc::LeaseAttacher {
   uint64_t copies_bytes_ = 0;  // the memory of all keys
   DueQueue expiries_;
   DueQueue checkpoints_;
+  std::unique_ptr<Hidden> hidden_;  // from HideChanges to ShowChanges
 };
 
 // Key of a lease record in the lease bucket: the id as 8 big-endian bytes.

@@ -30,6 +30,7 @@ void EtcdServer::BeginLongChange(const raft::Entry& entry) {
   ETCDD_FAILPOINT(beforeStartDBTxn);
   batch_->Clear();
   store_->BeginBatch(batch_.get());
+  lessor_->HideChanges();
   ETCDD_FAILPOINT(afterStartDBTxn);
   results_.clear();
   room_for_results_ = RoomForResults();
@@ -79,6 +80,7 @@ void EtcdServer::FinishLongChange(const raft::Entry& entry) {
   ETCDD_CHECK(change->written && change->entry.index == entry.index);
   deciding_since_.reset();
   ETCDD_FAILPOINT(beforeWritebackBuf);
+  lessor_->ShowChanges(parts_.decider);
   store_->FinishBatch(parts_.decider);
   ETCDD_FAILPOINT(afterWritebackBuf);
   applied_ = entry.index;

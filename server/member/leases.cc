@@ -37,10 +37,12 @@ uint64_t KeyFieldsBytes(const lease::Lessor& lessor, int64_t id) {
 LeaseInfo InfoOf(const lease::Lessor& lessor, int64_t id, bool with_keys) {
   const lease::TimeToLive ttl = lessor.GetTimeToLive(id);
   LeaseInfo info{ttl.ttl_seconds, ttl.granted_ttl_seconds, {}};
-  const auto* keys = with_keys ? lessor.AttachedKeys(id) : nullptr;
-  if (keys == nullptr) return info;
+  if (!with_keys) return info;
   info.Reserve(KeyFieldsBytes(lessor, id));
-  for (const std::string& key : *keys) info.AddKey(key);
+  lessor.ForEachKey(id, "", [&info](const std::string& key) {
+    info.AddKey(key);
+    return true;
+  });
   return info;
 }
 

@@ -67,6 +67,44 @@ TEST_F(LessorTest, GrantRaisesShortTtlsAndRefusesLongOnesFirst) {
   EXPECT_EQ(lessor_->size(), 5u);
 }
 
+TEST_F(LessorTest, HiddenChangesOfKeysShowTogether) {
+  using Keys = std::vector<std::string>;
+  using Bounds = std::pair<std::string_view, std::string_view>;
+  ASSERT_TRUE(Grant(1, 60).ok() && Grant(2, 60).ok());
+  for (const char* key : {"b", "c", "d", "e", "f"}) lessor_->Attach(1, key);
+  lessor_->HideChanges();
+  for (const char* key : {"b", "d", "e", "f", "never"}) lessor_->Detach(1, key);
+  for (const char* key : {"a", "c", "e", "x", "zz"}) lessor_->Attach(1, key);
+  lessor_->Detach(1, "x");
+  lessor_->Attach(2, "b");
+  lessor_->CheckInvariants();
+  EXPECT_EQ(*lessor_->Keys(1), (Keys{"b", "c", "d", "e", "f"}));
+  EXPECT_EQ(lessor_->KeyBounds(1), Bounds("b", "f"));
+  EXPECT_EQ(lessor_->SizeOf(1).keys, 5u);
+  EXPECT_EQ(*lessor_->Keys(2), Keys());
+  EXPECT_EQ(lessor_->KeyBounds(2), std::nullopt);
+  lessor_->ShowChanges(nullptr);
+  EXPECT_EQ(*lessor_->Keys(1), (Keys{"a", "c", "e", "zz"}));
+  EXPECT_EQ(lessor_->KeyBounds(1), Bounds("a", "zz"));
+  EXPECT_EQ(lessor_->SizeOf(1).keys, 4u);
+  EXPECT_EQ(*lessor_->Keys(2), Keys{"b"});
+}
+
+TEST_F(LessorTest, ALeaseWhoseRemovalIsHiddenLivesOn) {
+  ASSERT_TRUE(Grant(1, 60).ok());
+  lessor_->Promote(absl::ZeroDuration());
+  bool gone = false;
+  lessor_->OnGone(1, [&gone](bool is_gone) { gone = is_gone; });
+  lessor_->HideChanges();
+  Remove(1);
+  EXPECT_EQ(lessor_->List(), std::vector<int64_t>{1});
+  EXPECT_EQ(lessor_->Renew(1).ttl_seconds, 60);
+  EXPECT_FALSE(gone);
+  lessor_->ShowChanges(nullptr);
+  EXPECT_TRUE(gone);
+  EXPECT_FALSE(lessor_->Exists(1));
+}
+
 TEST_F(LessorTest, KeysComeInOrderAndDetachedOnesNotAtAll) {
   ASSERT_TRUE(Grant(1, 60).ok());
   for (const char* key : {"c", "a", "b"}) lessor_->Attach(1, key);

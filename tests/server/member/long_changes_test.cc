@@ -70,6 +70,23 @@ TEST_F(LongChangesTest, ARevokedLeaseTakesItsKeysWithIt) {
   EXPECT_TRUE(member_.server->leases().List().empty());
 }
 
+TEST_F(LongChangesTest, ALeaseIsListedAndRenewedAsLongAsItsKeysAreThere) {
+  Leases& leases = member_.server->leases();
+  bool revoked = false;
+  leases.Revoke(7, [&](absl::Status status, const base::Reply&) { revoked = status.ok(); });
+  int turns = 0;
+  std::function<void()> others = [&] {
+    const bool there = member_.server->store().NewReadTxn().Lookup(Key(0), false)->state.exists;
+    EXPECT_EQ(leases.List().size(), there ? 1u : 0u) << "turn " << turns;
+    leases.Renew(7, [there](const absl::Status&, int64_t ttl) { EXPECT_EQ(ttl > 0, there); });
+    ++turns;
+    if (!revoked) member_.server->strand().Post(others);
+  };
+  member_.server->strand().Post(others);
+  member_.Run();
+  EXPECT_GE(turns, kKeys / 256);
+}
+
 TEST_F(LongChangesTest, OthersHaveTheirTurnsMeanwhile) {
   bool revoked = false;
   member_.server->leases().Revoke(

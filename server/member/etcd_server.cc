@@ -309,6 +309,12 @@ void EtcdServer::EndService(const absl::Status& status) {
   leadership_->OnStop();
 }
 
+void EtcdServer::CheckInvariants() const {
+  raft_->node().CheckInvariants();
+  store_->CheckInvariants();
+  lessor_->CheckInvariants();
+}
+
 // --- Raft and the other members ------------------------------------------------------------------
 
 void EtcdServer::OnMessage(raft::Message message) {

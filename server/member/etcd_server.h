@@ -160,6 +160,10 @@ class EtcdServer final : public MemberCore,
   bool is_learner() const { return raft_->node().IsLearner(); }
   uint64_t leader() const { return leadership_->leader(); }
 
+  // Aborts when a part of the member contradicts itself. Between two tasks of the strand, also
+  // after Stop. It walks all keys and leases: after every event only while those are few.
+  void CheckInvariants() const;
+
   // --- consensus::TransportEvents ---
   void OnMessage(raft::Message message) override;
   ImageInstaller::Sink OnImage(const raft::Message& message) override {

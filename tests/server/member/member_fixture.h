@@ -72,7 +72,10 @@ class MemberFixture {
   void Crash();
 
   // Runs everything that can run without time passing.
-  void Run() { clock.RunReady(); }
+  void Run() {
+    clock.RunReady();
+    if (server != nullptr) server->CheckInvariants();
+  }
 
   // Requests; the ones without Later run until nothing more happens.
   OutcomePointer PutLater(std::string_view key, std::string_view value, int64_t lease = 0);

@@ -1,21 +1,18 @@
 #pragma once
 
 // Reads that must not hold up others, such as those on an event loop: they do not wait for the
-// disk, and do not take long. While an object of this class lives, reads of the store on its thread
-// end with an error where they would have to:
+// disk, and do not take long. Reads of the store that are given an object of this class end with an
+// error where they would have to:
 //
-//   {
-//     const MemoryReads memory;
-//     auto result = store.Range(options, &kvs);
-//     if (!memory.missed()) return Answer(std::move(result));
-//   }
+//   MemoryReads memory;
+//   auto result = store.Range(options, &kvs, &memory);   // or txn.Within(&memory).Range(...)
+//   if (!memory.missed()) return Answer(std::move(result));
 //   ... begin again, on a thread that may wait ...
 //
 // How long a read takes is told by what it does and not by a clock, so that the simulator and all
 // members decide alike. Single keys always have time.
 //
-// Confined to one thread. What a write transaction has to know of the old value is read all the
-// same.
+// Confined to one thread.
 
 #include <cstdint>
 
@@ -34,10 +31,7 @@ class MemoryReads {
   static constexpr int64_t kNanosecondsMax = 1'000'000;
 
   explicit MemoryReads(int64_t nanoseconds_max = kNanosecondsMax)
-      : outer_(current_), max_(nanoseconds_max), left_(nanoseconds_max) {
-    current_ = this;
-  }
-  ~MemoryReads() { current_ = outer_; }
+      : max_(nanoseconds_max), left_(nanoseconds_max) {}
   MemoryReads(const MemoryReads&) = delete;
   MemoryReads& operator=(const MemoryReads&) = delete;
 
@@ -47,22 +41,16 @@ class MemoryReads {
   bool too_long() const { return missed_ && left_ <= 0; }
   int64_t spent() const { return max_ - left_; }
 
-  // For the store: whether this thread may not wait, and the error to end with.
-  static bool active() { return current_ != nullptr; }
-  static absl::Status Miss() {
-    current_->missed_ = true;
+  // For the store: the error to end with.
+  absl::Status Miss() {
+    missed_ = true;
     return absl::UnavailableError("mvcc: the read would hold up others");
   }
   // What was done, and whether there is time for more.
-  static void Spend(int64_t nanoseconds) {
-    if (current_ != nullptr) current_->left_ -= nanoseconds;
-  }
-  static bool HasTime() { return current_ == nullptr || current_->left_ > 0; }
+  void Spend(int64_t nanoseconds) { left_ -= nanoseconds; }
+  bool has_time() const { return left_ > 0; }
 
  private:
-  static inline thread_local MemoryReads* current_ = nullptr;
-
-  MemoryReads* const outer_;
   const int64_t max_;
   int64_t left_;
   bool missed_ = false;

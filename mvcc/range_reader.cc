@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "mvcc/memory_reads.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
@@ -36,9 +35,9 @@ bool InRange(std::string_view key, std::string_view begin, std::string_view end)
 }  // namespace
 
 RangeReader::RangeReader(StoreState* state, std::string_view key, std::string_view range_end,
-                         Revision read_at, const HistoryHold* hold)
-    : state_(state), hold_(hold), point_(range_end.empty()), key_(key), read_at_(read_at),
-      next_(key), missing_max_(MemoryReads::active() ? 1 : kMissingMax) {
+                         Revision read_at, const HistoryHold* hold, MemoryReads* memory)
+    : state_(state), hold_(hold), memory_(memory), point_(range_end.empty()), key_(key),
+      read_at_(read_at), next_(key), missing_max_(memory != nullptr ? 1 : kMissingMax) {
   end_ = range_end == kToTheEnd ? std::string_view() : range_end;
 }
 
@@ -85,7 +84,7 @@ absl::Status RangeReader::NextSlice(Visit visit, int64_t* count) {
   if (state_->reads_ended_.load(std::memory_order_relaxed)) {
     return absl::CancelledError("the server stops");
   }
-  if (!point_ && !MemoryReads::HasTime()) return MemoryReads::Miss();
+  if (!point_ && memory_ != nullptr && !memory_->has_time()) return memory_->Miss();
   absl::ReaderMutexLock lock(&state_->mu_);
   const bool first = !pinned_;
   ETCDD_RETURN_IF_ERROR(Pin());
@@ -125,11 +124,11 @@ absl::Status RangeReader::NextSlice(Visit visit, int64_t* count) {
     };
     if (keys == state_->options_.read_slice_keys_max || missing_ >= missing_max_ || !go_on()) {
       next_ = slot.key();
-      MemoryReads::Spend(keys * kKeyNanoseconds);
+      Spend(keys * kKeyNanoseconds);
       return absl::OkStatus();
     }
   }
-  MemoryReads::Spend(keys * kKeyNanoseconds);
+  Spend(keys * kKeyNanoseconds);
   done_ = true;
   return absl::OkStatus();
 }
@@ -183,7 +182,7 @@ absl::StatusOr<size_t> RangeReader::CompleteFirst(absl::Span<Pair> pairs, bool s
       missing_max_ = kMissingMax;
       return count;
     }
-    if (MemoryReads::active()) return MemoryReads::Miss();
+    if (memory_ != nullptr) return memory_->Miss();
     ETCDD_ASSIGN_OR_RETURN(const bool fetched, Fetch(std::move(missing), bytes_wanted));
     if (fetched) return count;
   }

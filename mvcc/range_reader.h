@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "absl/types/span.h"
 #include "mvcc/history_hold.h"
+#include "mvcc/memory_reads.h"
 #include "mvcc/read_options.h"
 #include "mvcc/store_state.h"
 #include "server/base/bytes.h"
@@ -37,9 +38,9 @@ struct Pair {
 class RangeReader {
  public:
   // `state` and the views must outlive the reader, and so must `hold`, which may be null: nobody
-  // keeps compactions away from what is read.
+  // keeps compactions away from what is read. `memory` null: the read may wait and take long.
   RangeReader(StoreState* state, std::string_view key, std::string_view range_end,
-              Revision read_at, const HistoryHold* hold = nullptr);
+              Revision read_at, const HistoryHold* hold = nullptr, MemoryReads* memory = nullptr);
 
   // What a slice calls for each live pair, under the shared lock. False: stop before this pair.
   // `revision` counts only when the pair is not the key's current one.
@@ -72,6 +73,11 @@ class RangeReader {
   // says nothing about what will be asked for again.
   void KeepNothing() { keep_ = false; }
 
+  // Books work against the time that the read has.
+  void Spend(int64_t nanoseconds) {
+    if (memory_ != nullptr) memory_->Spend(nanoseconds);
+  }
+
  private:
   absl::Status Pin() ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
   int64_t CountLocked() const ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
@@ -89,6 +95,7 @@ class RangeReader {
 
   StoreState* const state_;
   const HistoryHold* const hold_;
+  MemoryReads* const memory_;
   const bool point_;
   const std::string_view key_;
   std::string_view end_;  // empty: to the end of all keys
@@ -111,6 +118,6 @@ class RangeReader {
 // Store::Range and ReadTxn::Range at a given place.
 absl::StatusOr<RangeResult> ReadRange(StoreState* state, const RangeOptions& options,
                                       Revision read_at, const HistoryHold* hold,
-                                      base::Reply* kvs);
+                                      MemoryReads* memory, base::Reply* kvs);
 
 }  // namespace etcdd::mvcc

@@ -37,11 +37,11 @@ constexpr uint64_t kUnknownGrowth = 4;
 class RangeRun {
  public:
   RangeRun(StoreState* state, const RangeOptions& options, Revision read_at,
-           const HistoryHold* hold, base::Reply* kvs)
+           const HistoryHold* hold, MemoryReads* memory, base::Reply* kvs)
       : state_(state),
         o_(options),
         kvs_(kvs),
-        reader_(state, options.key, options.range_end, read_at, hold) {
+        reader_(state, options.key, options.range_end, read_at, hold, memory) {
     kvs_begin_ = kvs->size();
     ETCDD_CHECK(o_.pair_field < 16);
     pair_tag_ = static_cast<char>(base::BytesTag(o_.pair_field));
@@ -218,7 +218,7 @@ class RangeRun {
       if (!waiting.empty()) ETCDD_RETURN_IF_ERROR(EmitAll(absl::MakeSpan(waiting), o_.page_bytes));
       const int64_t copied = std::exchange(copied_bytes_, 0);
       if (o_.range_end.empty()) continue;  // one key takes no time
-      MemoryReads::Spend(copied / kCopiedBytesPerNanosecond);
+      reader_.Spend(copied / kCopiedBytesPerNanosecond);
     }
     if (result_.more && result_.resume_key.empty()) result_.resume_key = reader_.next_key();
     return absl::OkStatus();
@@ -280,7 +280,7 @@ class RangeRun {
                              };
       ETCDD_RETURN_IF_ERROR(NextSlice(visit, count));
       count = nullptr;
-      MemoryReads::Spend(static_cast<int64_t>(slice.size()) * kGatheredNanoseconds);
+      reader_.Spend(static_cast<int64_t>(slice.size()) * kGatheredNanoseconds);
       ETCDD_RETURN_IF_ERROR(AddAll(absl::MakeSpan(slice), &pairs));
     }
     std::vector<Pair> sorted = pairs.Take(&result_.more);
@@ -311,9 +311,10 @@ class RangeRun {
 }  // namespace
 
 absl::StatusOr<RangeResult> ReadRange(StoreState* state, const RangeOptions& options,
-                                      Revision read_at, const HistoryHold* hold, base::Reply* kvs) {
+                                      Revision read_at, const HistoryHold* hold,
+                                      MemoryReads* memory, base::Reply* kvs) {
   ETCDD_CHECK(!options.key.empty());
-  return RangeRun(state, options, read_at, hold, kvs).Run();
+  return RangeRun(state, options, read_at, hold, memory, kvs).Run();
 }
 
 }  // namespace etcdd::mvcc

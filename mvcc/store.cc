@@ -125,9 +125,9 @@ void Store::Foresee(absl::Span<const std::string_view> keys, Access access) cons
   state_->index_->Prefetch(keys, /*whole=*/access == Access::kRead);
 }
 
-WriteTxn Store::NewWriteTxn() {
+WriteTxn Store::NewWriteTxn(base::PausableWork* work) {
   ETCDD_CHECK(batch_open() && !state_->txn_open_);
-  return WriteTxn(state_.get(), state_->latest_, state_->latest_compact_);
+  return WriteTxn(state_.get(), state_->latest_, state_->latest_compact_, work);
 }
 
 int64_t Store::latest_revision() const { return state_->latest_; }
@@ -173,14 +173,15 @@ int64_t Store::finished_compact_revision() const {
   return state_->finished_compact_;
 }
 
-absl::StatusOr<RangeResult> Store::Range(const RangeOptions& options, base::Reply* kvs) const {
+absl::StatusOr<RangeResult> Store::Range(const RangeOptions& options, base::Reply* kvs,
+                                         MemoryReads* memory) const {
   if (options.revision > 0) {
     if (options.revision > revision()) return base::ApiError(base::ErrorId::kFutureRev);
-    return ReadRange(state_.get(), options, EndOf(options.revision), nullptr, kvs);
+    return ReadRange(state_.get(), options, EndOf(options.revision), nullptr, memory, kvs);
   }
   const base::Reply::Mark begin = kvs->mark();
   while (true) {
-    auto result = ReadRange(state_.get(), options, kReadVisible, nullptr, kvs);
+    auto result = ReadRange(state_.get(), options, kReadVisible, nullptr, memory, kvs);
     // Each further round needs one more compaction at the newest revision while it runs.
     if (result.ok() || !base::IsApiError(result.status(), base::ErrorId::kCompacted)) {
       return result;

@@ -119,7 +119,8 @@ class Store {
   void Foresee(absl::Span<const std::string_view> keys, Access access) const;
 
   // A transaction on the newest state. One at a time. Requires: a batch is open.
-  WriteTxn NewWriteTxn();
+  // If it runs in `work`, it pauses that after each half a millisecond of changes.
+  WriteTxn NewWriteTxn(base::PausableWork* work = nullptr);
 
   // Revision after the last transaction, visible or not, and the compact revision likewise.
   int64_t latest_revision() const;
@@ -157,7 +158,9 @@ class Store {
   // the rest in the result (KV-011..029). kFutureRev, kCompacted. A long range is read in slices;
   // when a compaction overtakes one that was pinned to a revision, it fails with kCompacted (and
   // `kvs` holds a part of the answer); one at the newest revision starts again by itself.
-  absl::StatusOr<RangeResult> Range(const RangeOptions& options, base::Reply* kvs) const;
+  // With `memory` it neither waits nor takes long (memory_reads.h).
+  absl::StatusOr<RangeResult> Range(const RangeOptions& options, base::Reply* kvs,
+                                    MemoryReads* memory = nullptr) const;
 
   // The server stops: reads under way end with Canceled after their slice, later ones at once.
   void EndReads();

@@ -42,7 +42,7 @@ absl::StatusOr<RangeResult> ReadTxn::Range(const RangeOptions& options, base::Re
     ETCDD_RETURN_IF_ERROR(CheckRangeRevision(options.revision));
     read_at = EndOf(options.revision);
   }
-  auto result = ReadRange(state_, options, read_at, hold_.get(), kvs);
+  auto result = ReadRange(state_, options, read_at, hold_.get(), memory_, kvs);
   if (!result.ok()) return result;
   result->revision = revision_;
   if (read_at == kReadLatest) result->read_revision = revision_;
@@ -50,7 +50,7 @@ absl::StatusOr<RangeResult> ReadTxn::Range(const RangeOptions& options, base::Re
 }
 
 absl::StatusOr<KeyLookup> ReadTxn::Lookup(std::string_view key, bool want_value) const {
-  RangeReader reader(state_, key, {}, read_at_, hold_.get());
+  RangeReader reader(state_, key, {}, read_at_, hold_.get(), memory_);
   std::vector<Pair> pairs;
   ETCDD_RETURN_IF_ERROR(reader.NextSlice(
       [&](const KeySlot& slot, const KeyRevision& revision, bool current)
@@ -68,7 +68,7 @@ absl::StatusOr<KeyLookup> ReadTxn::Lookup(std::string_view key, bool want_value)
 
 absl::Status ReadTxn::ForEach(std::string_view key, std::string_view range_end, bool want_value,
                               absl::FunctionRef<bool(const KeyState&)> visit) const {
-  RangeReader reader(state_, key, range_end, read_at_, hold_.get());
+  RangeReader reader(state_, key, range_end, read_at_, hold_.get(), memory_);
   bool go_on = true;
   while (go_on && !reader.done()) {
     // Pairs are visited where they are; from the first one on that is not in memory, the rest of
@@ -107,13 +107,14 @@ uint64_t ReadTxn::CountNewest(std::string_view key, std::string_view range_end) 
   return state_->index_->CountLive(key, end);
 }
 
-WriteTxn::WriteTxn(StoreState* state, int64_t revision, int64_t compact_revision)
-    : ReadTxn(state, revision, compact_revision, kReadLatest) {
+WriteTxn::WriteTxn(StoreState* state, int64_t revision, int64_t compact_revision,
+                   base::PausableWork* work)
+    : ReadTxn(state, revision, compact_revision, kReadLatest), work_(work) {
   state_->txn_open_ = true;
 }
 
 WriteTxn::WriteTxn(WriteTxn&& other) noexcept
-    : ReadTxn(other), changes_(other.changes_), pause_at_(other.pause_at_),
+    : ReadTxn(other), work_(other.work_), changes_(other.changes_), pause_at_(other.pause_at_),
       put_bytes_(other.put_bytes_), events_(std::move(other.events_)),
       ended_(std::exchange(other.ended_, true)) {}
 
@@ -271,10 +272,10 @@ void WriteTxn::RecordDeletions(std::vector<IndexChange>* changes) {
 }
 
 void WriteTxn::MaybePause() {
-  if (changes_ < pause_at_ && put_bytes_ < kPutBytesPerTurn) return;
+  if (work_ == nullptr || (changes_ < pause_at_ && put_bytes_ < kPutBytesPerTurn)) return;
   pause_at_ = changes_ + kChangesPerTurn;
   put_bytes_ = 0;
-  base::PausableWork::Pause();
+  work_->Pause();
 }
 
 ReadTxn WriteTxn::ForLater(int64_t oldest_revision) const {

@@ -21,8 +21,13 @@
 #include "server/base/bytes.h"
 #include "server/base/reply.h"
 
+namespace etcdd::base {
+class PausableWork;
+}
+
 namespace etcdd::mvcc {
 
+class MemoryReads;
 class StoreState;
 struct IndexChange;
 
@@ -41,6 +46,14 @@ class ReadTxn {
   int64_t revision() const { return revision_; }
   // The compact revision when the transaction began.
   int64_t compact_revision() const { return compact_revision_; }
+
+  // A copy whose reads keep to `memory` (memory_reads.h), which must outlive it. Null: to nothing.
+  // That of a write transaction is valid until the next change.
+  ReadTxn Within(MemoryReads* memory) const {
+    ReadTxn copy(*this);
+    copy.memory_ = memory;
+    return copy;
+  }
 
   // Checks the revision of a range operation of a Txn before anything is executed (KV-051..053):
   // kFutureRev, kCompacted.
@@ -76,6 +89,7 @@ class ReadTxn {
   int64_t compact_revision_;
   Revision read_at_;  // where reads without a revision of their own look
   std::shared_ptr<const HistoryHold> hold_;  // may be null
+  MemoryReads* memory_ = nullptr;
 };
 
 struct PutOptions {
@@ -132,7 +146,7 @@ class WriteTxn : public ReadTxn {
 
  private:
   friend class Store;
-  WriteTxn(StoreState* state, int64_t revision, int64_t compact_revision);
+  WriteTxn(StoreState* state, int64_t revision, int64_t compact_revision, base::PausableWork* work);
 
   // Each takes about half a millisecond.
   static constexpr int64_t kChangesPerTurn = 256;
@@ -143,9 +157,9 @@ class WriteTxn : public ReadTxn {
   void Record(const IndexChange& change, int64_t lease, int64_t old_lease);
   void AddEvent(const IndexChange& change);
   void RecordDeletions(std::vector<IndexChange>* changes);
-  // Pauses now and then (base::PausableWork).
   void MaybePause();
 
+  base::PausableWork* work_;  // null: no pauses
   int64_t changes_ = 0;  // also the next sub revision
   int64_t pause_at_ = kChangesPerTurn;  // changes
   size_t put_bytes_ = 0;                // since the last pause

@@ -79,7 +79,7 @@ ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
     case RequestKind::kLeaseGrant:
       return ApplyLeaseGrant(request.body, raft_term, batch);
     case RequestKind::kLeaseRevoke:
-      return ApplyLeaseRevoke(request, raft_term, batch);
+      return ApplyLeaseRevoke(request, position, batch);
     case RequestKind::kLeaseCheckpoint:
       return ApplyLeaseCheckpoint(request.body, raft_term, batch);
     case RequestKind::kAlarm:
@@ -101,8 +101,7 @@ ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
 }
 
 bool Applier::IsLongChange(int64_t keys) const {
-  return parts_.changes_at_once_max && keys > *parts_.changes_at_once_max &&
-         !base::PausableWork::active();
+  return parts_.changes_at_once_max && keys > *parts_.changes_at_once_max;
 }
 
 template <typename Check>
@@ -156,8 +155,9 @@ ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal, LogPositi
       MaySender(internal, [&](const Access& access) { return access.DeleteRange(*request); });
   if (!may.ok()) return Refuse(std::move(may));
   base::Reply prev_kvs;
-  mvcc::WriteTxn txn = parts_.store->NewWriteTxn();
-  if (IsLongChange(KeysIn(request->key, request->range_end, txn).value_or(0))) {
+  mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
+  if (position.work == nullptr &&
+      IsLongChange(KeysIn(request->key, request->range_end, txn).value_or(0))) {
     txn.End();
     return InTurns();
   }
@@ -200,22 +200,22 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, LogPosition posit
   if (!may.ok()) return Refuse(std::move(may));
   const bool fits = parts_.quota->Available(cost);
   const std::optional<int64_t>& keys_max = parts_.short_range_keys_max;
-  mvcc::WriteTxn txn = parts_.store->NewWriteTxn();
+  mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
   absl::StatusOr<TxnPath> path = TxnPath();
   if (decided != nullptr) {
     path = std::move(decided->path);
   } else if (!keys_max) {
     path = DecidePath(request, txn);
   } else {
-    const mvcc::MemoryReads memory;
+    mvcc::MemoryReads memory;
     const bool is_long = HasLongCompare(request, *keys_max, txn);
-    if (!is_long) path = DecidePath(request, txn);
+    if (!is_long) path = DecidePath(request, txn.Within(&memory));
     if (is_long || memory.missed()) {
       txn.End();
       return DecideElsewhere(std::move(parsed), position.index);
     }
   }
-  if (path.ok() && IsLongChange(KeysChanged(request, *path, txn))) {
+  if (position.work == nullptr && path.ok() && IsLongChange(KeysChanged(request, *path, txn))) {
     if (decided != nullptr) {
       decided->path = std::move(path);
       decided_ = decided;
@@ -308,7 +308,7 @@ ApplyResult Applier::ApplyLeaseGrant(std::string_view body, uint64_t raft_term,
   return applied;
 }
 
-ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, uint64_t raft_term,
+ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, LogPosition position,
                                       mvcc::Batch& batch) {
   etcdserverpb::LeaseRevokeRequest request;
   if (!Parse(internal.body, &request)) return Unreadable("lease revoke");
@@ -319,10 +319,10 @@ ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, uint64_t 
   if (!may.ok()) return Refuse(std::move(may));
   if (!parts_.lessor->Exists(request.id())) return Refuse(ApiError(ErrorId::kLeaseNotFound));
   const uint64_t count = parts_.lessor->SizeOf(request.id()).keys;
-  if (IsLongChange(static_cast<int64_t>(count))) return InTurns();
+  if (position.work == nullptr && IsLongChange(static_cast<int64_t>(count))) return InTurns();
   // LEASE-005: all keys and the record go together, in ascending key order, in one revision. They
   // leave the lease as they are deleted.
-  mvcc::WriteTxn txn = parts_.store->NewWriteTxn();
+  mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
   txn.Expect(count);
   std::vector<std::string> together;
   for (uint64_t done = 0; done < count; done += together.size()) {
@@ -340,7 +340,7 @@ ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, uint64_t 
   parts_.metrics->leases_revoked.Add();
   parts_.metrics->deletes.Add(count);
   ApplyResult applied;
-  AppendReplyHeader(raft_term, &applied.reply);
+  AppendReplyHeader(position.term, &applied.reply);
   return applied;
 }
 

@@ -86,6 +86,8 @@ struct LogPosition {
   bool awaited = false;  // by a client, on this member
   // Pairs that would make the reply longer than this are left to ApplyResult::read_reply.
   uint64_t reply_bytes_max = UINT64_MAX;
+  // What the entry runs in, if it is a long one.
+  base::PausableWork* work = nullptr;
 };
 
 class Applier {
@@ -104,7 +106,7 @@ class Applier {
   ApplyResult DecideElsewhere(std::unique_ptr<etcdserverpb::TxnRequest> request, uint64_t index);
   ApplyResult ApplyCompaction(std::string_view body, uint64_t raft_term);
   ApplyResult ApplyLeaseGrant(std::string_view body, uint64_t raft_term, mvcc::Batch& batch);
-  ApplyResult ApplyLeaseRevoke(const InternalRequest& request, uint64_t raft_term,
+  ApplyResult ApplyLeaseRevoke(const InternalRequest& request, LogPosition position,
                                mvcc::Batch& batch);
   ApplyResult ApplyLeaseCheckpoint(std::string_view body, uint64_t raft_term, mvcc::Batch& batch);
   ApplyResult ApplyAlarm(std::string_view body, uint64_t raft_term, mvcc::Batch& batch);

@@ -151,8 +151,8 @@ class TxnExecutor {
       return absl::OkStatus();
     }
     if (!IsLongRange(ToRangeView(range), *answer_->keys_max_, read_)) {
-      const mvcc::MemoryReads memory(answer_->nanoseconds_left_);
-      absl::Status status = AnswerRange(read_, range, answer_->Left(), out);
+      mvcc::MemoryReads memory(answer_->nanoseconds_left_);
+      absl::Status status = AnswerRange(read_.Within(&memory), range, answer_->Left(), out);
       answer_->nanoseconds_left_ -= memory.spent();
       if (!memory.missed() && out->size() <= answer_->bytes_at_once_left_) return status;
       out->clear();
@@ -294,8 +294,8 @@ std::optional<int64_t> KeysIn(std::string_view key, std::string_view range_end,
   count.range_end = range_end;
   count.count_only = true;
   base::Reply none;
-  const mvcc::MemoryReads memory;
-  const auto counted = txn.Range(count, &none);
+  mvcc::MemoryReads memory;
+  const auto counted = txn.Within(&memory).Range(count, &none);
   return counted.ok() ? std::optional(counted->count) : std::nullopt;
 }
 
@@ -355,12 +355,13 @@ std::optional<OldPairs> OldPairsForLater(std::string_view key, std::string_view 
   range.key = key;
   range.range_end = range_end;
   if (!IsLongRange(range, keys_max, txn)) {
-    const mvcc::MemoryReads memory;
+    mvcc::MemoryReads memory;
     uint64_t bytes = 0;
-    (void)txn.ForEach(key, range_end, /*want_value=*/true, [&](const mvcc::KeyState& pair) {
+    const auto add = [&](const mvcc::KeyState& pair) {
       bytes += pair.key.size() + pair.value.size();
       return bytes <= bytes_max;
-    });
+    };
+    (void)txn.Within(&memory).ForEach(key, range_end, /*want_value=*/true, add);
     if (!memory.missed() && bytes <= bytes_max) return std::nullopt;
   }
   return OldPairs{txn.ForLater(0), std::string(key), std::string(range_end)};

@@ -3,6 +3,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <bit>
+#include <cstdint>
 #include <utility>
 
 #include "server/base/check.h"
@@ -17,14 +19,14 @@
 namespace etcdd::base {
 namespace {
 
-// Only what is used of it takes memory.
-constexpr size_t kStackBytes = 1 << 20;
+// As much as a thread has. Only what is used of it takes memory.
+constexpr size_t kStackBytes = 8 << 20;
 
 size_t GuardBytes() { return static_cast<size_t>(getpagesize()); }
 
 }  // namespace
 
-PausableWork::PausableWork(Task work) : work_(std::move(work)) {
+PausableWork::PausableWork(Work work) : work_(std::move(work)) {
   void* const memory = mmap(nullptr, GuardBytes() + kStackBytes, PROT_READ | PROT_WRITE,
                             MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
   ETCDD_CHECK(memory != MAP_FAILED && mprotect(memory, GuardBytes(), PROT_NONE) == 0);
@@ -33,7 +35,9 @@ PausableWork::PausableWork(Task work) : work_(std::move(work)) {
   own_.uc_stack.ss_sp = stack_;
   own_.uc_stack.ss_size = kStackBytes;
   own_.uc_link = nullptr;  // it never returns
-  makecontext(&own_, &PausableWork::Begin, 0);
+  const auto address = std::bit_cast<uint64_t>(this);
+  makecontext(&own_, reinterpret_cast<void (*)()>(&PausableWork::Begin), 2,
+              static_cast<unsigned>(address >> 32), static_cast<unsigned>(address));
   own_sanitized_.bottom = stack_;
   own_sanitized_.size = kStackBytes;
 #ifdef __SANITIZE_THREAD__
@@ -42,6 +46,7 @@ PausableWork::PausableWork(Task work) : work_(std::move(work)) {
 }
 
 PausableWork::~PausableWork() {
+  abandoned_ = true;
   while (!Continue()) {
   }
 #ifdef __SANITIZE_THREAD__
@@ -50,16 +55,17 @@ PausableWork::~PausableWork() {
   ETCDD_CHECK(munmap(stack_ - GuardBytes(), GuardBytes() + kStackBytes) == 0);
 }
 
-void PausableWork::Begin() {
+void PausableWork::Begin(unsigned high, unsigned low) {
+  auto* const self = std::bit_cast<PausableWork*>(uint64_t{high} << 32 | low);
 #ifdef __SANITIZE_ADDRESS__
-  Sanitized& owner = current_->owner_sanitized_;
+  Sanitized& owner = self->owner_sanitized_;
   __sanitizer_finish_switch_fiber(nullptr, &owner.bottom, &owner.size);
 #endif
-  current_->Run();
+  self->Run();
 }
 
 void PausableWork::Run() {
-  work_();
+  work_(*this);
   work_ = nullptr;
   ended_ = true;
   Leave();
@@ -99,15 +105,14 @@ void PausableWork::Leave() {
 }
 
 bool PausableWork::Continue() {
-  if (ended_) return true;
-  PausableWork* const outer = std::exchange(current_, this);
-  Enter();
-  current_ = outer;
+  if (!ended_) Enter();
   return ended_;
 }
 
-void PausableWork::Pause() {
-  if (current_ != nullptr) current_->Leave();
+bool PausableWork::Await(Task task) {
+  awaited_ = std::move(task);
+  Leave();
+  return !abandoned_;
 }
 
 }  // namespace etcdd::base

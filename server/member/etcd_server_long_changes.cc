@@ -38,11 +38,13 @@ void EtcdServer::BeginLongChange(const raft::Entry& entry) {
   LongChange& change = *long_change_;
   change.entry = entry;
   change.began = *deciding_since_;
-  change.work = std::make_unique<base::PausableWork>([this, &change] {
+  change.work = std::make_unique<base::PausableWork>([this, &change](base::PausableWork& work) {
     const auto request = apply::ParseInternalRequest(change.entry.data.view());
     change.request_id = request->id;
     change.awaited = waiter_.Contains(request->id);
-    change.result = applier_->Apply(*request, PositionOf(change.entry, change.awaited), *batch_);
+    apply::LogPosition position = PositionOf(change.entry, change.awaited);
+    position.work = &work;
+    change.result = applier_->Apply(*request, position, *batch_);
   });
   ContinueLongChange();
 }

@@ -10,6 +10,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "mvcc/memory_reads.h"
 #include "server/base/metrics.h"
 #include "server/base/reply.h"
 #include "server/base/strand.h"
@@ -22,6 +23,7 @@ struct ReadAttempt {
   uint64_t bytes_max = UINT64_MAX;
   bool is_last = true;  // there is no larger pass
   uint64_t raft_term = 0;
+  mvcc::MemoryReads* memory = nullptr;  // for the store, if the attempt must not hold up others
 };
 
 struct GatedRead {

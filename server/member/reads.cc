@@ -142,12 +142,13 @@ std::optional<Reads::Elsewhere> Reads::TryOnStrand(base::Executor* long_reader, 
                                                    const Read& read,
                                                    absl::StatusOr<base::Reply>* reply) {
   base::Executor* const cold_reader = ColdReader(*parts_.process);
-  const ReadAttempt attempt = {bytes_max, bytes_max >= parts_.gate->limits().reply_bytes_max,
-                               *parts_.applied_term};
+  ReadAttempt attempt = {bytes_max, bytes_max >= parts_.gate->limits().reply_bytes_max,
+                         *parts_.applied_term};
   if (cold_reader == nullptr) {
     *reply = read(attempt);
   } else {
-    const mvcc::MemoryReads memory(strand_time_left_);
+    mvcc::MemoryReads memory(strand_time_left_);
+    attempt.memory = &memory;
     *reply = read(attempt);
     SpendStrandTime(memory.spent());
     if (memory.missed()) {
@@ -202,7 +203,7 @@ absl::StatusOr<base::Reply> Reads::ReadRange(const apply::RangeView& range,
     base::Reply reply;
     reply.Reserve(0, kShortReplyBytes);
     apply::AppendHeader(identity_, revision, attempt.raft_term, &reply.text());
-    auto result = parts_.store->Range(options, &reply);
+    auto result = parts_.store->Range(options, &reply, attempt.memory);
     if (!result.ok()) return result.status();
     if (result->revision != revision) continue;
     apply::AppendRangeBody({}, *result, &reply);
@@ -258,7 +259,7 @@ void Reads::ReadPage(mvcc::RangeOptions options, uint64_t bytes_expected, PageDo
     bounded.limits.bytes_max = attempt.bytes_max;
     bounded.gives_up_early = !attempt.is_last;
     base::Reply kvs;
-    ETCDD_ASSIGN_OR_RETURN(*result, parts_.store->Range(bounded, &kvs));
+    ETCDD_ASSIGN_OR_RETURN(*result, parts_.store->Range(bounded, &kvs, attempt.memory));
     return kvs;
   };
   auto finish = [result, done = std::move(done)](absl::StatusOr<base::Reply> kvs) mutable {
@@ -291,7 +292,7 @@ void Reads::ReadOnlyTxn(const TxnToRead& txn, Done done, const auth::AuthInfo& w
 absl::StatusOr<base::Reply> Reads::RunReadOnlyTxn(const TxnToRead& wanted,
                                                   const ReadAttempt& attempt) const {
   while (true) {
-    const mvcc::ReadTxn txn = parts_.store->NewReadTxn();
+    const mvcc::ReadTxn txn = parts_.store->NewReadTxn().Within(attempt.memory);
     base::Reply body;
     apply::TxnCounts counts;
     const absl::Status status = apply::RunReadOnlyTxn(

@@ -26,9 +26,9 @@ uint64_t AverageKeyBytes(const mvcc::StoreStats& stats) {
   return stub - std::min(stub, kStubBytes);
 }
 
-// Requires: a MemoryReads bounds the time.
-Deletion LookAtRange(std::string_view key, std::string_view range_end, const mvcc::Store& store) {
-  const mvcc::ReadTxn txn = store.NewReadTxn();
+Deletion LookAtRange(std::string_view key, std::string_view range_end, const mvcc::Store& store,
+                     mvcc::MemoryReads* memory) {
+  const mvcc::ReadTxn txn = store.NewReadTxn().Within(memory);
   Deletion seen;
   const auto count = [&seen](const mvcc::KeyState& state) {
     ++seen.keys;
@@ -43,16 +43,16 @@ Deletion LookAtRange(std::string_view key, std::string_view range_end, const mvc
   return {keys, seen.key_bytes + (keys - seen.keys) * each};
 }
 
-Deletion LookAtTxn(const TxnRequest& txn, const mvcc::Store& store) {
+Deletion LookAtTxn(const TxnRequest& txn, const mvcc::Store& store, mvcc::MemoryReads* memory) {
   Deletion most;
   for (const auto* ops : {&txn.success(), &txn.failure()}) {
     Deletion all;
     for (const RequestOp& op : *ops) {
       Deletion one;
       if (op.has_request_txn()) {
-        one = LookAtTxn(op.request_txn(), store);
+        one = LookAtTxn(op.request_txn(), store, memory);
       } else if (const auto& range = op.request_delete_range(); !range.range_end().empty()) {
-        one = LookAtRange(range.key(), range.range_end(), store);
+        one = LookAtRange(range.key(), range.range_end(), store, memory);
       }
       all.keys += one.keys;
       all.key_bytes += one.key_bytes;
@@ -89,13 +89,13 @@ uint64_t Deletion::bytes() const {
 }
 
 Deletion DeletionOf(std::string_view key, std::string_view range_end, const mvcc::Store& store) {
-  const mvcc::MemoryReads memory(kLookNanosecondsMax);
-  return LookAtRange(key, range_end, store);
+  mvcc::MemoryReads memory(kLookNanosecondsMax);
+  return LookAtRange(key, range_end, store, &memory);
 }
 
 Deletion DeletionOf(const TxnRequest& txn, const mvcc::Store& store) {
-  const mvcc::MemoryReads memory(kLookNanosecondsMax);
-  return LookAtTxn(txn, store);
+  mvcc::MemoryReads memory(kLookNanosecondsMax);
+  return LookAtTxn(txn, store, &memory);
 }
 
 uint64_t KeptValues(const TxnRequest& txn) {

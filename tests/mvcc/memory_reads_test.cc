@@ -29,19 +29,21 @@ class MemoryReadsTest : public StoreFixture {
 TEST_F(MemoryReadsTest, TheTimeIsForKeysAndForCopiedBytes) {
   Fill(3000, 2000);
   base::Reply kvs;
-  const MemoryReads memory;
-  EXPECT_FALSE(store_->Range(kAll, &kvs).ok());
+  MemoryReads memory;
+  EXPECT_FALSE(store_->Range(kAll, &kvs, &memory).ok());
   EXPECT_TRUE(memory.too_long());
   EXPECT_LT(memory.spent(), 2 * MemoryReads::kNanosecondsMax);
   // One key always has time.
-  EXPECT_TRUE(store_->Range({.key = "k100007"}, &kvs).ok());
+  EXPECT_TRUE(store_->Range({.key = "k100007"}, &kvs, &memory).ok());
+  // It bounds only the reads that are given it.
+  EXPECT_TRUE(store_->Range(kAll, &kvs).ok());
 }
 
 TEST_F(MemoryReadsTest, LongRecordsAreSharedWithTheStore) {
   Fill(500, 10'000);
   base::Reply kvs;
-  const MemoryReads memory;
-  ASSERT_TRUE(store_->Range(kAll, &kvs).ok());
+  MemoryReads memory;
+  ASSERT_TRUE(store_->Range(kAll, &kvs, &memory).ok());
   EXPECT_FALSE(memory.missed());
   ASSERT_EQ(kvs.records().size(), 500u);
   EXPECT_LT(kvs.text().size(), 5000u);
@@ -78,12 +80,10 @@ TEST_F(MemoryReadsTest, SortedListsTakeLonger) {
   sorted.sort_target = SortTarget::kMod;
   sorted.sort_order = SortOrder::kDescend;
   base::Reply kvs;
-  {
-    const MemoryReads memory;
-    EXPECT_TRUE(store_->Range(kAll, &kvs).ok());
-  }
-  const MemoryReads memory;
-  EXPECT_FALSE(store_->Range(sorted, &kvs).ok());
+  MemoryReads plain;
+  EXPECT_TRUE(store_->Range(kAll, &kvs, &plain).ok());
+  MemoryReads memory;
+  EXPECT_FALSE(store_->NewReadTxn().Within(&memory).Range(sorted, &kvs).ok());
   EXPECT_TRUE(memory.too_long());
 }
 

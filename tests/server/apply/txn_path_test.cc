@@ -53,8 +53,8 @@ class TxnPathTest : public ::testing::Test {
   }
   // How many keys that looks at, about.
   int64_t KeysLookedAt(const TxnRequest& request) {
-    const mvcc::MemoryReads memory(int64_t{1} << 60);
-    Decide(request);
+    mvcc::MemoryReads memory(int64_t{1} << 60);
+    EXPECT_TRUE(DecidePath(request, store_->NewReadTxn().Within(&memory)).ok());
     return memory.spent() / mvcc::kKeyNanoseconds;
   }
 

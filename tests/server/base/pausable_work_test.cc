@@ -9,10 +9,10 @@ namespace {
 
 TEST(PausableWork, TakesTurnsWithItsOwner) {
   std::vector<int> steps;  // no lock: one of the two runs at a time
-  PausableWork work([&] {
+  PausableWork work([&](PausableWork& self) {
     for (int i = 0; i < 3; ++i) {
       steps.push_back(i);
-      PausableWork::Pause();
+      self.Pause();
     }
     steps.push_back(3);
   });
@@ -28,8 +28,8 @@ TEST(PausableWork, TakesTurnsWithItsOwner) {
 TEST(PausableWork, IsDoneToItsEndWhenItsOwnerGoes) {
   int steps = 0;
   {
-    PausableWork work([&] {
-      for (; steps < 100; ++steps) PausableWork::Pause();
+    PausableWork work([&](PausableWork& self) {
+      for (; steps < 100; ++steps) self.Pause();
     });
     EXPECT_FALSE(work.Continue());
     EXPECT_EQ(steps, 0);
@@ -37,13 +37,22 @@ TEST(PausableWork, IsDoneToItsEndWhenItsOwnerGoes) {
   EXPECT_EQ(steps, 100);
 }
 
-TEST(PausableWork, PauseHasNoEffectElsewhere) {
-  EXPECT_FALSE(PausableWork::active());
-  PausableWork::Pause();
-  bool active = false;
-  PausableWork([&] { active = PausableWork::active(); }).Continue();
-  EXPECT_TRUE(active);
-  EXPECT_FALSE(PausableWork::active());
+TEST(PausableWork, ItsOwnerRunsWhatItAwaits) {
+  int runs = 0;
+  std::vector<bool> awaited;
+  {
+    PausableWork work([&](PausableWork& self) {
+      self.Pause();
+      for (int i = 0; i < 3; ++i) awaited.push_back(self.Await([&runs] { ++runs; }));
+    });
+    EXPECT_FALSE(work.Continue());
+    EXPECT_TRUE(work.TakeAwaited() == nullptr);
+    EXPECT_FALSE(work.Continue());
+    work.TakeAwaited()();
+    EXPECT_FALSE(work.Continue());
+  }
+  EXPECT_EQ(runs, 1);
+  EXPECT_EQ(awaited, (std::vector<bool>{true, false, false}));
 }
 
 }  // namespace

@@ -7,11 +7,12 @@ etcdd_library(NAME etcdd_mvcc
           history_hold.cc range_reader.cc gathered_pairs.cc range_run.cc store_txn.cc store.cc
           compaction.cc hash_kv.cc record_facts.cc index_records.cc index_journal.cc
           index_writer.cc index_changes.cc index_load.cc inventory.cc value_prefetch.cc
+          shown_backend.cc
   HEADERS revision.h event.h lease_attacher.h read_options.h record.h key_slot.h tree_node.h
           tree_index.h store_state.h history_hold.h range_reader.h gathered_pairs.h
           store_txn.h store.h compaction.h hash_kv.h memory_reads.h record_facts.h
           index_records.h index_journal.h index_writer.h index_changes.h index_load.h
-          inventory.h value_prefetch.h too_long.h
+          inventory.h value_prefetch.h too_long.h shown_backend.h
   DEPENDS etcdd_backend etcdd_base absl::status absl::statusor absl::synchronization
           absl::function_ref absl::flat_hash_map absl::strings)
 

@@ -43,7 +43,7 @@ Store::~Store() = default;
 absl::StatusOr<std::unique_ptr<Store>> Store::Open(std::shared_ptr<Backend> backend,
                                                    LeaseAttacher* leases,
                                                    const StoreOptions& options) {
-  auto state = std::make_unique<StoreState>(backend, leases, options);
+  auto state = std::make_unique<StoreState>(leases, options);
   ETCDD_ASSIGN_OR_RETURN(auto content,
                          StoreContent::Read(std::move(backend), options.full_scan_bytes_max,
                                             options.resident_bytes_max));
@@ -73,6 +73,13 @@ void Store::BeginBatch(Batch* batch) {
   state_->make_events_ = state_->observer_ != nullptr && state_->observer_->WantsEvents();
 }
 
+void Store::HideWrites() {
+  ETCDD_CHECK(batch_open());
+  state_->writes_hidden_ = true;
+  const absl::ReaderMutexLock lock(&state_->mu_);
+  state_->backend_->HideWrites();
+}
+
 void Store::FinishBatch(base::Executor* disposer) {
   StoreState& s = *state_;
   ETCDD_CHECK(batch_open() && !s.txn_open_);
@@ -80,7 +87,9 @@ void Store::FinishBatch(base::Executor* disposer) {
   const int64_t visible_before = s.visible_copy_.load(std::memory_order_relaxed);
   {
     absl::MutexLock lock(&s.mu_);
+    if (std::exchange(s.writes_hidden_, false)) s.backend_->ShowWrites();
     s.visible_ = s.latest_;
+    s.visible_keys_ = s.index_->live_keys();
     s.visible_compact_ = s.latest_compact_;
     s.visible_copy_.store(s.latest_, std::memory_order_release);
     s.visible_compact_copy_.store(s.latest_compact_, std::memory_order_release);
@@ -270,7 +279,7 @@ std::shared_ptr<Backend> Store::backend() const {
 StoreStats Store::stats() const {
   absl::ReaderMutexLock lock(&state_->mu_);
   StoreStats stats;
-  stats.keys = state_->index_->live_keys();
+  stats.keys = state_->visible_keys_;
   stats.index_keys = state_->index_->size();
   stats.index_bytes = state_->index_->bytes();
   stats.key_bytes = stats.index_bytes + state_->stub_bytes_;

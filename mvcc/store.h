@@ -72,7 +72,7 @@ struct StoreOptions {
 
 // Sizes for metrics; moments in time, not consistent with each other.
 struct StoreStats {
-  uint64_t keys = 0;            // live keys at the newest revision
+  uint64_t keys = 0;            // live keys at the newest visible revision
   uint64_t index_keys = 0;      // with the dead ones that still have history
   uint64_t index_bytes = 0;     // tree and histories, without the records
   // What has to be in memory: that, and the records without their values. As allocated, and so is
@@ -107,6 +107,8 @@ class Store {
 
   // `batch` is borrowed until FinishBatch.
   void BeginBatch(Batch* batch);
+  // Before another thread writes the batch: until FinishBatch, new views of backend() lack it.
+  void HideWrites();
   // Requires: the batch was written to the backend. `disposer`, if given, frees what the batch has
   // replaced or deleted, which takes long when that is much.
   void FinishBatch(base::Executor* disposer = nullptr);
@@ -195,7 +197,7 @@ class Store {
   // Whether the key exists, in the newest state, visible or not.
   bool HasKey(std::string_view key) const;
 
-  // The backend in use now.
+  // The backend in use now. Its views hold no batch that readers cannot see yet.
   std::shared_ptr<Backend> backend() const;
   StoreStats stats() const;
 

@@ -241,7 +241,7 @@ absl::StatusOr<std::unique_ptr<StoreContent>> StoreContent::Read(std::shared_ptr
     }
     ETCDD_RETURN_IF_ERROR(content->ReadKeyBucket(*view, resident_bytes_max));
   }
-  content->backend = std::move(backend);
+  content->backend = std::make_shared<ShownBackend>(std::move(backend));
   return content;
 }
 
@@ -294,6 +294,7 @@ void StoreState::Load(StoreContent* content) {
     index_.swap(content->index);
     visible_ = content->revision;
     visible_compact_ = compact;
+    visible_keys_ = index_->live_keys();
     index_revision_ = content->revision;
     resident_bytes_ = content->resident_bytes;
     evicted_ = content->evicted;

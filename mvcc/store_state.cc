@@ -218,6 +218,9 @@ void StoreState::CheckInvariants() const {
   ETCDD_CHECK(visible_ <= latest_ && latest_ <= index_revision_);
   ETCDD_CHECK(visible_compact_ <= latest_compact_ && latest_compact_ <= latest_);
   ETCDD_CHECK(finished_compact_ <= visible_compact_);
+  auto live = static_cast<int64_t>(visible_keys_);
+  for (const auto& [record, delta] : live_changes_) live += delta;
+  ETCDD_CHECK(live == static_cast<int64_t>(index_->live_keys()));
   uint64_t resident = 0;
   uint64_t evicted = 0;
   uint64_t stubs = 0;

@@ -31,6 +31,7 @@
 #include "mvcc/inventory.h"
 #include "mvcc/lease_attacher.h"
 #include "mvcc/revision.h"
+#include "mvcc/shown_backend.h"
 #include "mvcc/store.h"
 #include "mvcc/tree_index.h"
 #include "server/base/bytes.h"
@@ -72,7 +73,7 @@ class StoreContent {
                                                             uint64_t full_scan_bytes_max,
                                                             uint64_t resident_bytes_max);
 
-  std::shared_ptr<Backend> backend;
+  std::shared_ptr<ShownBackend> backend;
   std::unique_ptr<TreeIndex> index;
   int64_t revision = 1;
   int64_t finished_compact = -1;
@@ -92,9 +93,9 @@ class StoreContent {
 
 class StoreState {
  public:
-  StoreState(std::shared_ptr<Backend> backend, LeaseAttacher* leases, const StoreOptions& options)
-      : options_(options), leases_(leases), backend_(std::move(backend)),
-        resident_bytes_max_(options.resident_bytes_max) {}
+  // Of no use before Load.
+  StoreState(LeaseAttacher* leases, const StoreOptions& options)
+      : options_(options), leases_(leases), resident_bytes_max_(options.resident_bytes_max) {}
 
   // Newest state of the key: exclusive lock inside.
   IndexChange ApplyPut(std::string_view key, std::string_view value, int64_t lease, Revision rev);
@@ -132,10 +133,11 @@ class StoreState {
   LeaseAttacher* const leases_;
 
   mutable absl::Mutex mu_;
-  std::shared_ptr<Backend> backend_ ABSL_GUARDED_BY(mu_);
+  std::shared_ptr<ShownBackend> backend_ ABSL_GUARDED_BY(mu_);
   std::unique_ptr<TreeIndex> index_ ABSL_GUARDED_BY(mu_) = std::make_unique<TreeIndex>();
   int64_t visible_ ABSL_GUARDED_BY(mu_) = 1;
   int64_t visible_compact_ ABSL_GUARDED_BY(mu_) = -1;
+  uint64_t visible_keys_ ABSL_GUARDED_BY(mu_) = 0;  // live at `visible_`
   int64_t index_revision_ ABSL_GUARDED_BY(mu_) = 1;
   // Records replaced or deleted in the open batch, whole, by the revision that did it: ascending.
   std::vector<std::pair<Revision, base::Bytes>> superseded_ ABSL_GUARDED_BY(mu_);
@@ -169,6 +171,7 @@ class StoreState {
   EventObserver* observer_ = nullptr;
   bool make_events_ = false;  // in the open batch
   Batch* batch_ = nullptr;
+  bool writes_hidden_ = false;  // of the open batch, by backend_
   bool txn_open_ = false;
   int64_t latest_ = 1;
   int64_t latest_compact_ = -1;

@@ -86,6 +86,7 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   ETCDD_RETURN_IF_ERROR(CheckIndexFits(mvcc::StoredIndexSize(*backend_->NewView()),
                                        options_.memory));
   ETCDD_ASSIGN_OR_RETURN(store_, mvcc::Store::Open(backend_, lessor_.get(), options_.store));
+  backend_ = store_->backend();
   ETCDD_RETURN_IF_ERROR(CheckAppliedRevision(*backend_->NewView(), bootstrapped.applied, *store_));
   ETCDD_LOG(kInfo, "kvstore restored", {{"current-rev", store_->revision()}});
   MakeWatchHub();

@@ -65,6 +65,7 @@ void EtcdServer::WriteLongChange() {
   ETCDD_FAILPOINT(commitAfterPreCommitHook);
   change.applied = parts_.clock->Monotonic();
   ETCDD_FAILPOINT(beforeCommit);
+  store_->HideWrites();
   parts_.decider->Post([this, alive = alive_, backend = backend_] {
     absl::Status written = backend->Write(*batch_);
     parts_.strand->Post([this, alive, written = std::move(written)] {

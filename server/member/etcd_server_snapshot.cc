@@ -90,7 +90,7 @@ absl::Status EtcdServer::SwitchTo(const raft::Snapshot& snapshot, InstalledImage
   ETCDD_RETURN_IF_ERROR(CheckAppliedRevision(*view, snapshot.index, *store_));
   // Destroying the previous index and backend takes too long for the strand.
   parts_.background->Post(
-      [content = std::move(fresh.content), old = std::exchange(backend_, fresh.backend)] {});
+      [content = std::move(fresh.content), old = std::exchange(backend_, store_->backend())] {});
   quota_->SetBackend(*backend_);
   batch_ = backend_->NewBatch();
   applied_ = snapshot.index;

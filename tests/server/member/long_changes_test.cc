@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "mvcc/hash_kv.h"
 #include "tests/server/member/member_fixture.h"
 
 namespace etcdd::server {
@@ -85,6 +86,25 @@ TEST_F(LongChangesTest, ALeaseIsListedAndRenewedAsLongAsItsKeysAreThere) {
   member_.server->strand().Post(others);
   member_.Run();
   EXPECT_GE(turns, kKeys / 256);
+}
+
+// Hashes, backups and images are made from such views.
+TEST_F(LongChangesTest, ViewsOfTheBackendAndTheCountOfKeysChangeWithTheRevision) {
+  const mvcc::Store& store = member_.server->store();
+  const int64_t revision = store.revision();
+  const uint32_t hash = *mvcc::HashBackend(*member_.backend->NewView());
+  const OutcomePointer deleted = DeleteAll();
+  int turns_behind_the_write = 0;
+  std::function<void()> others = [&] {
+    const bool before = store.revision() == revision;
+    EXPECT_EQ(*mvcc::HashBackend(*store.backend()->NewView()) == hash, before);
+    EXPECT_EQ(store.stats().keys, before ? kKeys : 1u);
+    if (before && *mvcc::HashBackend(*member_.backend->NewView()) != hash) ++turns_behind_the_write;
+    if (!deleted->done) member_.server->strand().Post(others);
+  };
+  member_.server->strand().Post(others);
+  member_.Run();
+  EXPECT_GT(turns_behind_the_write, 0);
 }
 
 TEST_F(LongChangesTest, OthersHaveTheirTurnsMeanwhile) {

@@ -6,6 +6,7 @@
 // Confined to the server strand.
 
 #include <cstdint>
+#include <string>
 
 #include "raft/raw_node.h"
 
@@ -15,11 +16,11 @@ class EntryKeeper {
  public:
   virtual ~EntryKeeper() = default;
 
-  // Keeps all entries from `first` on until ReleaseEntries: a member that takes in an image needs
-  // those behind it. While entries are held already nothing changes. If they become too many they
-  // are given up, and the member needs another image.
-  virtual void HoldEntries(uint64_t first) = 0;
-  virtual void ReleaseEntries() = 0;
+  // Keeps all entries from `first` on for `holder`, in place of what it held before: a member that
+  // takes in an image needs those behind it. An entry stays while any holder holds it. A hold is
+  // given up when its entries become too many, and none outlasts a restart or a received image.
+  virtual void HoldEntries(const std::string& holder, uint64_t first) = 0;
+  virtual void ReleaseEntries(const std::string& holder) = 0;
   // What became of an image. Raft asks for another one when it did not arrive.
   virtual void ReportSnapshot(raft::NodeId id, bool ok) = 0;
   // How far the others are, among the rest.

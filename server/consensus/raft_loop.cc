@@ -170,7 +170,7 @@ void RaftLoop::Drive() {
   do {
     FlushProposals();
     while (!stopped_ && node_->HasReady()) HandleReady();
-    DropWithheldEntries();
+    if (withheld_last_ >= storage_->FirstIndex()) DropEntries();
     ProposeWaitingChange();
     StartWalJob();
     CampaignIfAlone();
@@ -395,6 +395,7 @@ void RaftLoop::FinishAppends(WalJob& job) {
       ETCDD_CHECK_MSG(status.ok(), std::string(status.message()));
       ETCDD_FAILPOINT(raftAfterApplySnap);
       received_index_ = snapshot->index;
+      holds_.clear();
     }
     const raft::HardState hard_state{append.term, append.vote, append.commit};
     if (!hard_state.empty()) storage_->SetHardState(hard_state);
@@ -447,55 +448,51 @@ void RaftLoop::FinishMark(WalJob& job) {
   }
   const uint64_t by_count = index - std::min(index, job.catch_up_entries);
   droppable_before_ = std::max(by_count, std::min(index, storage_->FirstForCatchUp()));
+  std::erase_if(holds_, [this](const auto& hold) { return !MayHold(hold.first, hold.second); });
   DropEntries();
   if (job.mark_done) job.mark_done();
 }
 
-void RaftLoop::HoldEntries(uint64_t first) {
-  if (!held_first_.has_value()) held_first_ = first;
-}
-
-void RaftLoop::ReleaseEntries() {
-  held_first_.reset();
+void RaftLoop::HoldEntries(const std::string& holder, uint64_t first) {
+  holds_[holder] = first;
   DropEntries();
 }
 
-void RaftLoop::DropEntries() {
-  if (held_first_.has_value() && !MayHold()) held_first_.reset();
-  DropEntriesBefore(std::min(droppable_before_, held_first_.value_or(droppable_before_)));
+void RaftLoop::ReleaseEntries(const std::string& holder) {
+  holds_.erase(holder);
+  DropEntries();
 }
 
 void RaftLoop::WithholdEntries(uint64_t last) {
   withheld_last_ = std::max(withheld_last_, last);
-  DropWithheldEntries();
+  DropEntries();
 }
 
-void RaftLoop::DropWithheldEntries() {
-  if (withheld_last_ < storage_->FirstIndex()) return;
-  DropEntriesBefore(std::min(withheld_last_, node_->applied()) + 1);
-}
-
-bool RaftLoop::MayHold() const {
-  const uint64_t in_files = storage_->file_bytes();
+bool RaftLoop::MayHold(const std::string& holder, uint64_t first) const {
+  const uint64_t in_files = storage_->FileBytesFrom(first);
   const uint64_t free = parts_.disk_free_bytes != nullptr ? parts_.disk_free_bytes() : UINT64_MAX;
   if (in_files <= std::min(kHeldFileBytesMax, free)) return true;
   ETCDD_LOG(kWarn,
             "too many entries to keep for a member that takes in a snapshot; if it lags behind, it "
             "will get another one. Fewer writes, or more free disk space, let it catch up",
-            {{"first-index", *held_first_},
+            {{"holder", holder},
+             {"first-index", first},
              {"wal-bytes", in_files},
              {"disk-free-bytes", free}});
   return false;
 }
 
-void RaftLoop::DropEntriesBefore(uint64_t index) {
+void RaftLoop::DropEntries() {
+  uint64_t index = droppable_before_;  // of the first entry that stays
+  for (const auto& [holder, first] : holds_) index = std::min(index, first);
+  index = std::max(index, std::min(withheld_last_, node_->applied()) + 1);
   const uint64_t step = std::min(index, storage_->FirstIndex() + kReleasedEntriesMax);
   if (step <= storage_->FirstIndex()) return;
   const absl::Status compacted = storage_->Compact(step - 1);
   ETCDD_CHECK_MSG(compacted.ok(), std::string(compacted.message()));
   if (step == index) return;
-  parts_.strand->Post([this, alive = alive_, index] {
-    if (*alive && !stopped_) DropEntriesBefore(index);
+  parts_.strand->Post([this, alive = alive_] {
+    if (*alive && !stopped_) DropEntries();
   });
 }
 

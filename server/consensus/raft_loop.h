@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -138,11 +139,19 @@ class RaftLoop final : public EntryKeeper {
                         uint64_t catch_up_entries, absl::AnyInvocable<void()> done);
 
   // Drops the entries up to `last` once they are applied: members that lack them get an image.
+  // Nobody may apply them again, so no hold keeps them.
   void WithholdEntries(uint64_t last);
+  // Appends entries of [first, last] to `entries`: at least one, and about `bytes_max` at most.
+  // May read the WAL's files. raft::CompactedError(): the log has `first` no more.
+  // Requires: first <= last, and `last` is applied.
+  absl::Status ReadEntries(uint64_t first, uint64_t last, uint64_t bytes_max,
+                           std::vector<raft::Entry>* entries) const {
+    return storage_->Entries(first, last + 1, bytes_max, entries);
+  }
 
   // EntryKeeper
-  void HoldEntries(uint64_t first) override;
-  void ReleaseEntries() override;
+  void HoldEntries(const std::string& holder, uint64_t first) override;
+  void ReleaseEntries(const std::string& holder) override;
   void ReportSnapshot(raft::NodeId id, bool ok) override;
   raft::NodeStatus Status() const override { return node_->Status(); }
 
@@ -204,13 +213,11 @@ class RaftLoop final : public EntryKeeper {
   // What may leave while a snapshot is being installed; the rest is held.
   std::vector<raft::Message> TakeVotes(std::vector<raft::Message> responses);
   void FinishMark(WalJob& job);
-  // Whether there is room for the held entries; logs why not.
-  bool MayHold() const;
-  // Drops entries that neither a restart nor, as far as is known, another member needs.
+  // Whether there is room for the entries of a hold; logs why not.
+  bool MayHold(const std::string& holder, uint64_t first) const;
+  // Drops entries that neither a restart, a holder nor, as far as is known, another member needs,
+  // and those that are withheld. In steps.
   void DropEntries();
-  void DropWithheldEntries();
-  // Drops the entries before this index, in steps.
-  void DropEntriesBefore(uint64_t index);
   void Deliver(std::vector<raft::Message> responses);
   void StepLocal(raft::Message message);
   void Tick();
@@ -248,9 +255,9 @@ class RaftLoop final : public EntryKeeper {
   bool drive_scheduled_ = false;
   bool driving_ = false;
   bool campaigned_ = false;
-  std::optional<uint64_t> held_first_;  // HoldEntries
-  uint64_t droppable_before_ = 0;       // by the last snapshot mark; held or not
-  uint64_t withheld_last_ = 0;          // WithholdEntries
+  std::map<std::string, uint64_t> holds_;  // the first entry of each holder
+  uint64_t droppable_before_ = 0;          // by the last snapshot mark; held or not
+  uint64_t withheld_last_ = 0;             // WithholdEntries
   bool stopped_ = false;
   base::TimerId tick_timer_ = 0;
   absl::Duration tick_due_;

@@ -1,6 +1,7 @@
 #include "server/images/image_sender.h"
 
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -15,6 +16,8 @@ namespace {
 
 using base::ApiError;
 using base::ErrorId;
+
+std::string HolderFor(raft::NodeId id) { return absl::StrCat("image for ", absl::Hex(id)); }
 
 }  // namespace
 
@@ -64,7 +67,7 @@ absl::Status ImageSender::SendTo(uint64_t id, uint64_t index_min, bool as_leader
 
 absl::Status ImageSender::SendState(const SnapshotPoint& state, raft::Message message,
                                     uint64_t hold_entries_from, ImageForm form) {
-  if (stopped_ || transport_ == nullptr || in_flight_ >= kImagesInFlightMax) {
+  if (stopped_ || transport_ == nullptr || in_flight_.size() >= kImagesInFlightMax) {
     return absl::UnavailableError("this member cannot send an image now");
   }
   absl::StatusOr<BackendImage> image = ImageOf(state.backend, form);
@@ -75,14 +78,14 @@ absl::Status ImageSender::SendState(const SnapshotPoint& state, raft::Message me
   }
   // They fit together because both change on this strand only.
   ETCDD_CHECK(image->index == state.index);
-  parts_.raft->HoldEntries(hold_entries_from);
+  parts_.raft->HoldEntries(HolderFor(message.to), hold_entries_from);
   auto snapshot = std::make_shared<raft::Snapshot>();
   snapshot->index = state.index;
   snapshot->term = state.term;
   snapshot->conf_state = state.conf_state;
   snapshot->data = base::Bytes::Copy(state.membership_document);
   message.snapshot = std::move(snapshot);
-  ++in_flight_;
+  in_flight_.insert(message.to);
   ETCDD_LOG(kInfo, "sending merged snapshot",
             {{"from", base::LogId(parts_.cluster->local_member_id())},
              {"to", base::LogId(message.to)},
@@ -100,10 +103,10 @@ void ImageSender::Refuse(raft::NodeId to) {
 }
 
 void ImageSender::OnSent(raft::NodeId id, bool ok) {
-  ETCDD_CHECK(in_flight_ > 0);
+  ETCDD_CHECK(in_flight_.contains(id));
   if (stopped_) return;
   parts_.raft->ReportSnapshot(id, ok);
-  if (!ok) return ReleaseEntries();
+  if (!ok) return ReleaseEntries(id);
   HoldEntriesFor(id, parts_.clock->Monotonic() + kEntriesHeldAfterImage);
 }
 
@@ -114,7 +117,7 @@ void ImageSender::HoldEntriesFor(raft::NodeId id, absl::Duration until) {
     if (!*alive || stopped_) return;
     const absl::Duration now = parts_.clock->Monotonic();
     const bool connected = transport_->ActiveSince(id).has_value();
-    if (!NeedsHeldEntries(id) || (!connected && now >= until)) return ReleaseEntries();
+    if (!NeedsHeldEntries(id) || (!connected && now >= until)) return ReleaseEntries(id);
     HoldEntriesFor(id, connected ? now + kEntriesHeldAfterImage : until);
   });
 }
@@ -127,8 +130,9 @@ bool ImageSender::NeedsHeldEntries(raft::NodeId id) const {
   return false;
 }
 
-void ImageSender::ReleaseEntries() {
-  if (--in_flight_ == 0) parts_.raft->ReleaseEntries();
+void ImageSender::ReleaseEntries(raft::NodeId id) {
+  in_flight_.erase(in_flight_.find(id));
+  if (!in_flight_.contains(id)) parts_.raft->ReleaseEntries(HolderFor(id));
 }
 
 }  // namespace etcdd::server

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -29,7 +30,7 @@ namespace etcdd::server {
 inline constexpr absl::Duration kEntriesHeldAfterImage = absl::Seconds(30);
 inline constexpr absl::Duration kHeldEntriesCheckInterval = absl::Seconds(1);
 // Images on their way to other members at one time.
-inline constexpr int kImagesInFlightMax = 16;
+inline constexpr size_t kImagesInFlightMax = 16;
 
 class ImageSender {
  public:
@@ -71,13 +72,14 @@ class ImageSender {
   // Checks now and then whether the member that got an image still needs the entries behind it.
   void HoldEntriesFor(raft::NodeId id, absl::Duration until);
   bool NeedsHeldEntries(raft::NodeId id) const;
-  void ReleaseEntries();
+  void ReleaseEntries(raft::NodeId id);
 
   const Parts parts_;
   const uint64_t catch_up_entries_;
   consensus::Transport* transport_ = nullptr;
   PeerClient* peers_ = nullptr;
-  int in_flight_ = 0;  // or with entries held behind them
+  // The receiver of each image that is on its way, or has entries held behind it.
+  std::multiset<raft::NodeId> in_flight_;
   bool stopped_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -2,6 +2,7 @@
 
 #include "server/images/image_sender.h"
 
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -32,12 +33,12 @@ constexpr char kEtcd[] = R"({"etcdserver":"3.6.14","etcdcluster":"3.6.0"})";
 
 class FakeKeeper final : public consensus::EntryKeeper {
  public:
-  void HoldEntries(uint64_t first) override { held.push_back(first); }
-  void ReleaseEntries() override { held.clear(); }
+  void HoldEntries(const std::string& holder, uint64_t first) override { held[holder] = first; }
+  void ReleaseEntries(const std::string& holder) override { held.erase(holder); }
   void ReportSnapshot(raft::NodeId id, bool ok) override { reports.emplace_back(id, ok); }
   raft::NodeStatus Status() const override { return status; }
 
-  std::vector<uint64_t> held;  // from which on
+  std::map<std::string, uint64_t> held;  // from which on
   std::vector<std::pair<raft::NodeId, bool>> reports;
   raft::NodeStatus status;
 };
@@ -100,7 +101,7 @@ TEST_F(ImageSenderTest, ThePresentStateGoesOutAndTheEntriesBehindRaftsAreKept) {
   EXPECT_EQ(snapshot.index, kApplied);
   EXPECT_EQ(snapshot.term, 6u);
   EXPECT_EQ(snapshot.data.view(), "members");
-  EXPECT_THAT(keeper_.held, ElementsAre(61));
+  EXPECT_THAT(keeper_.held, ElementsAre(Pair("image for 2", 61)));
 }
 
 TEST_F(ImageSenderTest, AMemberOfEtcdGetsItsOwnKindOfFile) {
@@ -130,7 +131,7 @@ TEST_F(ImageSenderTest, EntriesAreKeptUntilTheMemberHasThem) {
   sender_.OnSent(kOther, true);
   EXPECT_THAT(keeper_.reports, ElementsAre(Pair(kOther, true)));
   clock_.AdvanceBy(absl::Minutes(5));
-  EXPECT_THAT(keeper_.held, ElementsAre(61));
+  EXPECT_THAT(keeper_.held, ElementsAre(Pair("image for 2", 61)));
   keeper_.status.peers[0].match = 190;
   clock_.AdvanceBy(kHeldEntriesCheckInterval);
   EXPECT_THAT(keeper_.held, IsEmpty());
@@ -142,19 +143,29 @@ TEST_F(ImageSenderTest, EntriesGoWhenTheMemberHasGoneOrTheImageFailed) {
   sender_.OnSent(kOther, true);
   transport_.active_since = std::nullopt;
   clock_.AdvanceBy(kEntriesHeldAfterImage - kHeldEntriesCheckInterval);
-  EXPECT_THAT(keeper_.held, ElementsAre(61));
+  EXPECT_THAT(keeper_.held, ElementsAre(Pair("image for 2", 61)));
   clock_.AdvanceBy(2 * kHeldEntriesCheckInterval);
   EXPECT_THAT(keeper_.held, IsEmpty());
 
   Send();
-  EXPECT_THAT(keeper_.held, ElementsAre(61));
+  EXPECT_THAT(keeper_.held, ElementsAre(Pair("image for 2", 61)));
   sender_.OnSent(kOther, false);
   EXPECT_THAT(keeper_.held, IsEmpty());
 }
 
+TEST_F(ImageSenderTest, EachMemberHasAHoldOfItsOwnUntilItsLastImageIsDone) {
+  ASSERT_TRUE(sender_.SendTo(3, kApplied, /*as_leader=*/true).ok());
+  Send();
+  Send();
+  sender_.OnSent(kOther, false);
+  EXPECT_THAT(keeper_.held, ElementsAre(Pair("image for 2", 61), Pair("image for 3", 101)));
+  sender_.OnSent(kOther, false);
+  EXPECT_THAT(keeper_.held, ElementsAre(Pair("image for 3", 101)));
+}
+
 TEST_F(ImageSenderTest, OnlySoManyAreOnTheirWay) {
-  for (int i = 0; i < kImagesInFlightMax + 1; ++i) Send();
-  EXPECT_EQ(transport_.sent.size(), static_cast<size_t>(kImagesInFlightMax));
+  for (size_t i = 0; i < kImagesInFlightMax + 1; ++i) Send();
+  EXPECT_EQ(transport_.sent.size(), kImagesInFlightMax);
   EXPECT_THAT(keeper_.reports, ElementsAre(Pair(kOther, false)));
 }
 

@@ -301,6 +301,11 @@ bool AuthStore::HasRole(std::string_view user, std::string_view role) const {
                                  found->roles().end();
 }
 
+bool AuthStore::HasPassword(std::string_view user) const {
+  const authpb::User* found = FindUser(user);
+  return found != nullptr && !found->options().no_password();
+}
+
 absl::StatusOr<std::string> AuthStore::PasswordHash(std::string_view name) const {
   if (!enabled_) return ApiError(ErrorId::kAuthNotEnabled);
   const authpb::User* user = FindUser(name);

@@ -98,6 +98,8 @@ class AuthStore {
   absl::StatusOr<std::vector<std::string>> UserGet(std::string_view name) const;
   absl::StatusOr<std::vector<authpb::Permission>> RoleGet(std::string_view name) const;
   bool HasRole(std::string_view user, std::string_view role) const;
+  // False for an unknown user, and for one who is known by a certificate only.
+  bool HasPassword(std::string_view user) const;
 
   // What a password is to be compared with. Errors: kAuthNotEnabled, kAuthFailed (no such user),
   // kNoPasswordUser.

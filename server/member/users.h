@@ -54,6 +54,9 @@ class Users {
   using HashDone = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
   void HashPassword(std::string user, std::string password, const auth::AuthInfo& who,
                     HashDone done);
+  // The same for a hash that a client gives `user`, in base64. An empty one matches no password.
+  // Errors if it is no base64: kUserNotFound, kNoPasswordUser.
+  absl::StatusOr<std::string> GivenHash(std::string_view user, std::string_view encoded) const;
 
  private:
   void CheckPassword(Login login, std::string hash, Done done);

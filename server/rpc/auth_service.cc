@@ -57,10 +57,21 @@ void UserAdd(EtcdServer* server, std::shared_ptr<Call> call) {
                          FinishWith(std::move(call)));
 }
 
+// AUTH-012: a password wins over a hash.
 void UserChangePassword(EtcdServer* server, std::shared_ptr<Call> call) {
   etcdserverpb::AuthUserChangePasswordRequest request;
   if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
-  ChangeWithHash<AuthRequestKind::kUserChangePassword>(server, std::move(call), std::move(request));
+  constexpr auto kKind = AuthRequestKind::kUserChangePassword;
+  if (!request.password().empty()) {
+    return ChangeWithHash<kKind>(server, std::move(call), std::move(request));
+  }
+  const auth::AuthInfo& who = call->who();
+  absl::Status may = server->auth().CheckAdmin(who);
+  if (!may.ok()) return call->Finish(std::move(may), {});
+  auto hash = server->users().GivenHash(request.name(), request.hashedpassword());
+  if (!hash.ok()) return call->Finish(hash.status(), {});
+  request.set_hashedpassword(*std::move(hash));
+  server->users().Change(kKind, request.SerializeAsString(), who, FinishWith(std::move(call)));
 }
 
 void Authenticate(EtcdServer* server, std::shared_ptr<Call> call) {

@@ -9,5 +9,9 @@ etcdd_test(NAME auth_test
   DEPENDS etcdd_auth etcdd_backend etcdd_test_support OpenSSL::Crypto)
 
 etcdd_test(NAME auth_service_test
-  SOURCES auth_identity_test.cc auth_requests_test.cc auth_watch_test.cc
+  SOURCES
+    auth_identity_test.cc
+    auth_password_test.cc
+    auth_requests_test.cc
+    auth_watch_test.cc
   DEPENDS etcdd_fake_call)

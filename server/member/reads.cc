@@ -185,6 +185,7 @@ void Reads::Range(const apply::RangeView& range, Done done, const auth::AuthInfo
   if (range.serializable) return DoRange(range, std::move(done));
   parts_.linearizable->Read(
       [this, range, done = std::move(done)](absl::Status status) mutable {
+        if (status.ok()) status = parts_.auth->CheckUser(auth::kNobody);
         if (!status.ok()) return done(std::move(status), {});
         DoRange(range, std::move(done));
       },
@@ -284,6 +285,7 @@ void Reads::ReadOnlyTxn(const TxnToRead& txn, Done done, const auth::AuthInfo& w
   if (parts_.auth->enabled()) return ReadOnlyTxnAs(who, txn, std::move(done));
   if (txn.serializable) return DoReadOnlyTxn(txn, std::move(done));
   parts_.linearizable->Read([this, txn, done = std::move(done)](absl::Status status) mutable {
+    if (status.ok()) status = parts_.auth->CheckUser(auth::kNobody);
     if (!status.ok()) return done(std::move(status), {});
     DoReadOnlyTxn(txn, std::move(done));
   });

@@ -13,5 +13,6 @@ etcdd_test(NAME auth_service_test
     auth_identity_test.cc
     auth_password_test.cc
     auth_requests_test.cc
+    auth_waits_test.cc
     auth_watch_test.cc
   DEPENDS etcdd_fake_call)

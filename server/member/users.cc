@@ -80,13 +80,19 @@ void Users::CheckPassword(Login login, std::string hash, Done done) {
   job.done = [this, question](absl::Status status) {
     if (!status.ok()) return question->done(std::move(status), {});
     const Login& asked = question->login;
-    if (auto now = parts_.auth->PasswordHash(asked.name); !now.ok() || *now != question->hash) {
-      return Authenticate(std::move(question->login),
-                          std::move(question->done));  // changed meanwhile
-    }
-    if (question->matches) return IssueToken(asked.name, std::move(question->done));
-    ETCDD_LOG(kInfo, "invalid password", {{"user-name", asked.name}});
-    question->done(ApiError(ErrorId::kAuthFailed), {});
+    // The answer counts only if the password is still the one that was compared. A token that is
+    // dropped here was never told to anybody.
+    const auto has_changed = [this, question] {
+      const auto hash_now = parts_.auth->PasswordHash(question->login.name);
+      return !hash_now.ok() || *hash_now != question->hash;
+    };
+    const auto answer = [this, question, has_changed](absl::Status outcome, base::Reply reply) {
+      if (has_changed()) return Authenticate(question->login, std::move(question->done));
+      question->done(std::move(outcome), std::move(reply));
+    };
+    if (question->matches && !has_changed()) return IssueToken(asked.name, answer);
+    if (!question->matches) ETCDD_LOG(kInfo, "invalid password", {{"user-name", asked.name}});
+    answer(ApiError(ErrorId::kAuthFailed), {});
   };
   bcrypt_.Add(question->login.name, std::move(job));
 }

@@ -65,5 +65,14 @@ TEST_F(UsersTest, AMemberThatMayBeBehindLetsNoUserIn) {
   EXPECT_TRUE(core_.proposals.empty());
 }
 
+TEST_F(UsersTest, APasswordThatIsChangedBeforeTheLoginIsAppliedGivesNoToken) {
+  LogIn("secret");
+  clock_.RunReady();
+  ASSERT_TRUE(auth_.UserChangePassword("root", HashOf("other"), *batch_).ok());
+  core_.Take().done(absl::OkStatus(), std::string("a token"));
+  clock_.RunReady();
+  EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthFailed)) << answer_;
+}
+
 }  // namespace
 }  // namespace etcdd::server

@@ -16,9 +16,9 @@ Claim::~Claim() {
   if (--use_->claims == 0) claims_->uses_.erase(key_);
 }
 
-void Claim::Grant() {
+void Claim::Grant(int64_t revision) {
   Leave();
-  use_->granted = true;
+  if (IsUnused(revision)) use_->unused_revision = 0;
 }
 
 void Claim::Leave() {
@@ -28,7 +28,7 @@ void Claim::Leave() {
 }
 
 bool Claim::MayDelete() const {
-  return use_->live == 0 && !use_->granted && use_->entered == entered_at_leaving_;
+  return use_->live == 0 && use_->entered == entered_at_leaving_;
 }
 
 }  // namespace etcdd::concurrency

@@ -20,7 +20,8 @@ class Claims {
     int claims = 0;        // objects
     int live = 0;          // those still entering or waiting
     uint64_t entered = 0;  // so far; only grows
-    bool granted = false;  // one of them was told that it has the key
+    // At which one of them created the key; 0: none did, or a client was told that it has the key.
+    int64_t unused_revision = 0;
   };
   std::unordered_map<std::string, Use> uses_;
 };
@@ -34,11 +35,15 @@ class Claim {
   Claim& operator=(const Claim&) = delete;
 
   const std::string& key() const { return key_; }
-  // The request was told that it holds the key, which from now on is the client's.
-  void Grant();
+  // The request has created the key at this revision.
+  void Created(int64_t revision) { use_->unused_revision = revision; }
+  // Whether a request of this member created the key at `revision`, and none was granted it.
+  bool IsUnused(int64_t revision) const { return use_->unused_revision == revision; }
+  // The request was told that it holds the key of `revision`, which from now on is the client's.
+  void Grant(int64_t revision);
   // The request no longer wants the key.
   void Leave();
-  // After Leave: true while nobody else has, waits for or has come for the key since.
+  // After Leave: true while nobody else waits for the key or has come for it since.
   bool MayDelete() const;
 
  private:

@@ -9,6 +9,7 @@ namespace etcdd::concurrency {
 namespace {
 
 constexpr char kSessionExpired[] = "mutex: session is expired";
+constexpr char kNotLeader[] = "election: not leader";
 
 }  // namespace
 
@@ -40,7 +41,11 @@ void Contender::OnLease(absl::StatusOr<int64_t> lease) {
   place_.lease = *lease;
   place_.key = QueueKey(options_.name, *lease);
   claim_ = std::make_unique<Claim>(claims_, place_.key);
-  RunTxn(server_, options_.who, EnterQueue({options_.name, options_.value, *lease}),
+  Enter();
+}
+
+void Contender::Enter() {
+  RunTxn(server_, options_.who, EnterQueue({options_.name, options_.value, place_.lease}),
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> entered) {
            self->OnEntered(std::move(entered));
          });
@@ -52,6 +57,8 @@ void Contender::OnEntered(absl::StatusOr<etcdserverpb::TxnResponse> entered) {
   bool stale_value = false;
   if (entered->succeeded()) {
     place_.create_revision = entered->header().revision();
+    has_created_ = true;
+    claim_->Created(place_.create_revision);
   } else {
     const auto& found = entered->responses(0).response_range();
     ETCDD_CHECK(found.kvs_size() == 1);
@@ -62,8 +69,8 @@ void Contender::OnEntered(absl::StatusOr<etcdserverpb::TxnResponse> entered) {
   if (options_.kind == Kind::kCampaign && stale_value) return Proclaim();
   const auto& oldest = entered->responses(1).response_range();
   ETCDD_CHECK(oldest.kvs_size() == 1);
-  if (oldest.kvs(0).create_revision() == place_.create_revision) return Win();
-  Wait();
+  if (oldest.kvs(0).create_revision() != place_.create_revision) return Wait();
+  OnFirst(oldest.kvs(0).version());
 }
 
 void Contender::Proclaim() {
@@ -76,9 +83,7 @@ void Contender::Proclaim() {
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> proclaimed) {
            if (self->over_) return;
            if (!proclaimed.ok()) return self->Fail(proclaimed.status());
-           if (!proclaimed->succeeded()) {
-             return self->Fail(absl::UnknownError("election: not leader"));
-           }
+           if (!proclaimed->succeeded()) return self->Lose();
            self->Wait();
          });
 }
@@ -101,8 +106,7 @@ void Contender::OnEarlier(absl::StatusOr<etcdserverpb::RangeResponse> earlier) {
   if (earlier->kvs_size() > 0) {
     return WatchDeletion(earlier->kvs(0).key(), earlier->header().revision());
   }
-  if (options_.kind == Kind::kLock) return Verify();
-  Win();
+  Verify();
 }
 
 // `revision` is the one at which the key was there.
@@ -135,18 +139,42 @@ void Contender::Verify() {
         if (!found.ok()) return self->Fail(found.status());
         if (found->kvs_size() == 0 ||
             found->kvs(0).create_revision() != self->place_.create_revision) {
-          self->place_.create_revision = 0;
-          return self->Fail(absl::UnknownError(kSessionExpired));
+          return self->Lose();
         }
-        self->place_.header = found->header();
-        self->Win();
+        if (self->options_.kind == Kind::kLock) self->place_.header = found->header();
+        self->OnFirst(found->kvs(0).version());
       });
+}
+
+// Another member may have created the key for a request that has given up, and may delete it at any
+// later time. A second write takes that right away (LeaveQueue).
+void Contender::OnFirst(int64_t version) {
+  if (has_created_ || version > 1 || server_->cluster().members().size() == 1) return Win();
+  etcdserverpb::TxnRequest txn = IfCreatedAt(place_.key, place_.create_revision);
+  auto* put = txn.add_success()->mutable_request_put();
+  put->set_key(place_.key);
+  put->set_ignore_value(true);
+  put->set_ignore_lease(true);
+  RunTxn(server_, Admitted(), txn,
+         [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> written) {
+           if (self->over_) return;
+           if (!written.ok()) return self->Fail(written.status());
+           if (written->succeeded()) return self->Win();
+           // It was withdrawn just now, and this request has not left.
+           self->place_.create_revision = 0;
+           self->Enter();
+         });
+}
+
+void Contender::Lose() {
+  place_.create_revision = 0;
+  Fail(absl::UnknownError(options_.kind == Kind::kLock ? kSessionExpired : kNotLeader));
 }
 
 void Contender::Win() {
   const auto self = shared_from_this();
   over_ = true;
-  claim_->Grant();
+  claim_->Grant(place_.create_revision);
   std::exchange(done_, nullptr)(std::move(place_));
 }
 
@@ -170,8 +198,8 @@ void Contender::Withdraw(int tries_left) {
   claim_->Leave();
   if (place_.create_revision == 0 || tries_left == 0 || server_->stopped()) return;
   if (!claim_->MayDelete()) return;
-  etcdserverpb::TxnRequest txn = IfCreatedAt(place_.key, place_.create_revision);
-  txn.add_success()->mutable_request_delete_range()->set_key(place_.key);
+  const etcdserverpb::TxnRequest txn = LeaveQueue(options_.name, place_.key, place_.create_revision,
+                                                  claim_->IsUnused(place_.create_revision));
   // As root: the client that could put the key may have lost that right since.
   RunTxn(server_, server_->auth().RootInfo(), txn,
          [self = shared_from_this(),

@@ -24,7 +24,7 @@ inline constexpr int kWithdrawalsMax = 100;
 class Contender : public std::enable_shared_from_this<Contender> {
  public:
   enum class Kind {
-    kLock,      // must find its key there at the end of the wait (LOCK-005)
+    kLock,
     kCampaign,  // gives a key that was there already its value (ELEC-002)
   };
   struct Options {
@@ -60,6 +60,7 @@ class Contender : public std::enable_shared_from_this<Contender> {
   // The caller, after his first request.
   auth::AuthInfo Admitted() const;
   void OnLease(absl::StatusOr<int64_t> lease);
+  void Enter();
   void OnEntered(absl::StatusOr<etcdserverpb::TxnResponse> entered);
   void Proclaim();
   // Looks for the newest earlier key and waits for its deletion, again and again.
@@ -67,6 +68,10 @@ class Contender : public std::enable_shared_from_this<Contender> {
   void OnEarlier(absl::StatusOr<etcdserverpb::RangeResponse> earlier);
   void WatchDeletion(const std::string& key, int64_t revision);
   void Verify();
+  // The key is the first one, and has been written `version` times.
+  void OnFirst(int64_t version);
+  // Its key is gone (LOCK-005).
+  void Lose();
   void Win();
   void Fail(const absl::Status& status);
   void Withdraw(int tries_left);
@@ -78,6 +83,7 @@ class Contender : public std::enable_shared_from_this<Contender> {
 
   std::unique_ptr<Claim> claim_;  // once the key is known
   Place place_;                   // create_revision 0: not in the queue
+  bool has_created_ = false;      // the key; else it was there
   bool over_ = false;             // won, failed or cancelled
   std::unique_ptr<HubWatch> watch_;
 };

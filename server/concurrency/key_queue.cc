@@ -57,6 +57,28 @@ etcdserverpb::TxnRequest EnterQueue(const Entry& entry) {
   return txn;
 }
 
+etcdserverpb::TxnRequest LeaveQueue(std::string_view name, std::string_view key,
+                                    int64_t create_revision, bool is_unused) {
+  etcdserverpb::TxnRequest txn = IfCreatedAt(key, create_revision);
+  etcdserverpb::TxnRequest& if_first = *txn.add_success()->mutable_request_txn();
+  Compare* none_older = if_first.add_compare();
+  none_older->set_key(QueuePrefix(name));
+  none_older->set_range_end(QueueEnd(name));
+  none_older->set_target(Compare::CREATE);
+  none_older->set_result(Compare::GREATER);
+  none_older->set_create_revision(create_revision - 1);
+  if_first.add_failure()->mutable_request_delete_range()->set_key(std::string(key));
+  if (!is_unused) return txn;
+  etcdserverpb::TxnRequest& if_unwritten = *if_first.add_success()->mutable_request_txn();
+  Compare* written_once = if_unwritten.add_compare();
+  written_once->set_key(std::string(key));
+  written_once->set_target(Compare::VERSION);
+  written_once->set_result(Compare::EQUAL);
+  written_once->set_version(1);
+  if_unwritten.add_success()->mutable_request_delete_range()->set_key(std::string(key));
+  return txn;
+}
+
 etcdserverpb::TxnRequest IfCreatedAt(std::string_view key, int64_t create_revision) {
   etcdserverpb::TxnRequest txn;
   Compare* compare = txn.add_compare();

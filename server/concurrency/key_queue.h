@@ -33,6 +33,12 @@ struct Entry {
 // oldest key of the queue.
 etcdserverpb::TxnRequest EnterQueue(const Entry& entry);
 
+// Deletes `key`, created at `create_revision`, unless a client may have been told that it is first.
+// So it deletes a key that waits. With `is_unused`, the sender's word that it told no client, it
+// also deletes the first key if nobody has written that again.
+etcdserverpb::TxnRequest LeaveQueue(std::string_view name, std::string_view key,
+                                    int64_t create_revision, bool is_unused);
+
 // A Txn that is to do something to `key` as long as it is the one created at `create_revision`; the
 // caller adds what.
 etcdserverpb::TxnRequest IfCreatedAt(std::string_view key, int64_t create_revision);

@@ -195,5 +195,27 @@ TEST_F(ElectionTest, AnObserverThatGoesAwayLeavesNoWatch) {
   EXPECT_EQ(watchers(), 0u);
 }
 
+TEST_F(ElectionTest, TheLeaderStaysWhenItsSecondCampaignIsCancelled) {
+  Elected(Campaign("e", 1, "first"));
+  const CallPointer rival = Campaign("e", 2, "second");
+  v3electionpb::CampaignRequest again;
+  again.set_name("e");
+  again.set_lease(1);
+  Start("/v3electionpb.Election/Campaign", again)->Cancel();
+  member_.Run();
+  EXPECT_TRUE(Exists("e/1"));
+  EXPECT_FALSE(rival->finished);
+}
+
+TEST_F(ElectionTest, ACandidateThatLostItsLeaseDoesNotLead) {
+  const auto first = Elected(Campaign("e", 1, "first"));
+  const CallPointer lost = Campaign("e", 2, "second");
+  const CallPointer next = Campaign("e", 3, "third");
+  ASSERT_TRUE(member_.LeaseRevoke(2).ok());
+  ASSERT_TRUE(Resign(first.leader())->status.ok());
+  EXPECT_EQ(Elected(next).leader().key(), "e/3");
+  ExpectError(lost, "election: not leader");
+}
+
 }  // namespace
 }  // namespace etcdd::server

@@ -162,6 +162,39 @@ TEST_F(LockTest, TheFirstRequestOnItsWayOutLeavesTheKeyOfTheSecond) {
   EXPECT_TRUE(Exists("a/2"));
 }
 
+TEST_F(LockTest, TheHolderKeepsTheLockWhenItsSecondRequestIsCancelled) {
+  Locked(Lock("a", 1));
+  const CallPointer rival = Lock("a", 2);
+  StartLock("a", 1)->Cancel();
+  member_.Run();
+  EXPECT_TRUE(Exists("a/1"));
+  EXPECT_FALSE(rival->finished);
+}
+
+TEST_F(LockTest, TwoRequestsThatBothGiveUpLeaveNoKey) {
+  StartLock("a", 1)->Cancel();
+  StartLock("a", 1)->Cancel();
+  member_.Run();
+  EXPECT_FALSE(Exists("a/1"));
+}
+
+TEST_F(LockTest, AWaiterThatGivesUpTakesAwayTheKeyOfALostRequest) {
+  Locked(Lock("a", 1));
+  ASSERT_TRUE(member_.Put("a/2", "", 2).ok());
+  Lock("a", 2)->Cancel();
+  member_.Run();
+  EXPECT_FALSE(Exists("a/2"));
+}
+
+// The put is what another member writes before it grants a key that it did not create.
+TEST_F(LockTest, ALateWithdrawalLeavesTheKeyThatAnotherMemberHasGranted) {
+  const CallPointer first = StartLock("a", 1);
+  member_.PutLater("a/1", "", 1);
+  first->Cancel();
+  member_.Run();
+  EXPECT_TRUE(Exists("a/1"));
+}
+
 TEST_F(LockTest, WhoComesAfterAWithdrawalEntersAnew) {
   Locked(Lock("a", 1));
   const CallPointer gone = Lock("a", 2);

@@ -70,10 +70,13 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     }
     if (!ready.ok()) return Finish(std::move(ready));
     auth_revision_ = store.revision();
-    // KV-064: a negative limit wants everything in one message, as Range answers.
-    if (range_.limit < 0) return SendWhole();
+    if (is_whole()) return SendWhole();
     ScheduleChunk();
   }
+
+  // KV-064: a negative limit wants everything in one message, as Range answers. KV-062: a target
+  // without an order sorts, and that needs all pairs at once.
+  bool is_whole() const { return range_.limit < 0 || range_.sort_target != 0; }
 
   void SendWhole() {
     apply::RangeView range = range_;
@@ -93,7 +96,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
 
   // Each chunk is a task of its own: between two of them others get their turn.
   void ScheduleChunk() {
-    if (scheduled_ || reading_ || done_ || auth_revision_ == 0 || range_.limit < 0) return;
+    if (scheduled_ || reading_ || done_ || auth_revision_ == 0 || is_whole()) return;
     scheduled_ = true;
     strand_->Post([self = shared_from_this()] {
       self->scheduled_ = false;
@@ -104,10 +107,6 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
   void SendChunk() {
     if (server_->stopped()) return Finish(base::ApiError(base::ErrorId::kStopped));
     mvcc::RangeOptions options = apply::ToRangeOptions(range_);
-    // By key, whatever the target: it says nothing without an order, and etcd, which sorts each of
-    // its pieces by it, promises none either.
-    options.sort_order = mvcc::SortOrder::kNone;
-    options.sort_target = mvcc::SortTarget::kKey;
     const bool first = read_revision_ == 0;
     if (!first) {
       options.key = resume_key_;

@@ -33,12 +33,6 @@ def difference(client, request, range_answer):
     for reply in replies:
         merged.MergeFrom(reply)
     expected = range_answer.reply
-    # A target without an order counts for Range alone, and for what is answered in one piece.
-    if request.sort_target != RangeRequest.KEY and request.limit >= 0:
-        by_key = RangeRequest()
-        by_key.CopyFrom(request)
-        by_key.sort_target = RangeRequest.KEY
-        expected = client.call("Range", by_key).reply
     if merged != expected:
         return f"Range gave\n{wire.show(expected)}merged\n{wire.show(merged)}"
     return None

@@ -211,7 +211,7 @@ void EtcdServer::MakeRequestPath() {
   backups_ = std::make_unique<BackupQueue>(parts_.strand, read_gate_.get());
   writes_ = std::make_unique<Writes>(
       Writes::Parts{store_.get(), auth_.get(), lessor_.get(), &index_guard_, &memory_, reads_.get(),
-                    versions_.get(), this, parts_.process_bytes},
+                    versions_.get(), this, parts_.process_bytes, parts_.strand, parts_.reader},
       Writes::Options{options_.changes_at_once_max, options_.request_bytes_max});
   maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
       parts_.strand, parts_.hasher, parts_.clock, metrics_, store_.get(), &backend_, this});

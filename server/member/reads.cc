@@ -109,22 +109,6 @@ constexpr int64_t kCountedNanoseconds = 10'000;
 
 }  // namespace
 
-absl::Status Reads::CheckReply(uint64_t bytes_expected) const {
-  const uint64_t most = parts_.gate->limits().reply_bytes_max;
-  if (bytes_expected <= most) return absl::OkStatus();
-  return absl::ResourceExhaustedError(absl::StrCat(
-      "etcdserver: nothing is changed: the reply would take about ", bytes_expected,
-      " bytes, and this member has memory for ", most, "; ask for fewer keys at a time"));
-}
-
-absl::Status Reads::CheckReplyOf(const apply::RangeView& range) const {
-  return CheckReply(ExpectedBytes(range, *parts_.store, parts_.options->request_bytes_max));
-}
-
-absl::Status Reads::CheckReplyOf(const etcdserverpb::TxnRequest& request) const {
-  return CheckReply(ExpectedBytes(request, *parts_.store, parts_.options->request_bytes_max));
-}
-
 void Reads::SpendStrandTime(int64_t nanoseconds) {
   if (nanoseconds < kCountedNanoseconds) return;
   strand_time_left_ -= nanoseconds;

@@ -71,9 +71,8 @@ class Reads {
       absl::AnyInvocable<void(absl::StatusOr<mvcc::RangeResult> result, base::Reply kvs)>;
   void ReadPage(mvcc::RangeOptions options, uint64_t bytes_expected, PageDone done);
 
-  // For a write that also reads: OK if its reply is expected to fit in memory.
-  absl::Status CheckReplyOf(const apply::RangeView& range) const;
-  absl::Status CheckReplyOf(const etcdserverpb::TxnRequest& request) const;
+  // A longer reply is refused.
+  uint64_t reply_bytes_max() const { return parts_.gate->limits().reply_bytes_max; }
 
  private:
   // What remains to do for a read that the strand has not answered.
@@ -104,7 +103,6 @@ class Reads {
   void Post(const Elsewhere& where, const Guess& guess, GatedRead read);
   void SpendStrandTime(int64_t nanoseconds);
   Done UnlessAuthChanges(Done done) const;
-  absl::Status CheckReply(uint64_t bytes_expected) const;
   // From any thread.
   void LogSlowRange(const apply::RangeView& range, absl::Duration took) const;
 

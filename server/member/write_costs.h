@@ -1,9 +1,10 @@
 #pragma once
 
-// A short request can make much work: it deletes many keys, or writes values anew that it does not
-// carry. These functions estimate the memory that such a request takes when it is applied.
+// A short request can make much work: it deletes many keys, writes values anew that it does not
+// carry, or asks for a long reply. These functions tell the memory that such a request takes, or
+// bounds of it. None judges a request by an average of other keys.
 //
-// Confined to the server strand.
+// Confined to the server strand unless said otherwise.
 
 #include <cstdint>
 #include <string_view>
@@ -25,10 +26,23 @@ struct Deletion {
   uint64_t bytes() const;
 };
 
-// Both look at keys for two milliseconds at most, and estimate the lengths of the rest.
-Deletion DeletionOf(std::string_view key, std::string_view range_end, const mvcc::Store& store);
-// Of the branches that take most.
-Deletion DeletionOf(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store);
+struct DeletionBounds {
+  Deletion least;
+  Deletion most;
+};
+
+// Of the branches that take most, since another write may come first and change the path. Looks at
+// keys for two milliseconds; if that is enough, both bounds are the same.
+DeletionBounds GlanceAtDeletion(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store);
+// The same with a look at every key. On any thread; takes long.
+Deletion MeasureDeletion(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store);
+
+// The pairs of the reply take no more than this, if none is longer than `pair_bytes_max`. Looks at
+// no key.
+uint64_t ReplyBytesAtMost(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store,
+                          uint64_t pair_bytes_max);
+// A Txn that changes nothing, and answers with the pairs that `txn` would answer with.
+etcdserverpb::TxnRequest ReadsOf(const etcdserverpb::TxnRequest& txn);
 
 // How many puts keep the value of their key (ignore_value), in the branches that have most.
 uint64_t KeptValues(const etcdserverpb::TxnRequest& txn);

@@ -1,10 +1,13 @@
 #include "server/member/writes.h"
 
 #include <algorithm>
+#include <string>
 
 #include "absl/strings/str_cat.h"
+#include "proto/rpc.pb.h"
 #include "server/apply/etcd_log.h"
 #include "server/apply/quota.h"
+#include "server/base/api_error.h"
 
 namespace etcdd::server {
 namespace {
@@ -12,6 +15,7 @@ namespace {
 // Deletions are applied in turn. Each leaves this part of its memory behind for the next one: its
 // history, and a memtable that is not written yet.
 constexpr uint64_t kPartLeftByDeletion = 2;
+constexpr uint64_t kAlwaysFits = UINT64_MAX;
 
 ProposalId Refuse(absl::Status status, Done done) {
   done(std::move(status), {});
@@ -19,6 +23,25 @@ ProposalId Refuse(absl::Status status, Done done) {
 }
 
 }  // namespace
+
+// A change that waits, with copies of what its caller had lent.
+struct Writes::HeldChange {
+  HeldChange(const Change& change, Done then)
+      : txn(change.txn),
+        kind(change.kind),
+        body(change.body),
+        who(change.who),
+        done(std::move(then)) {}
+  Change change() const { return {txn, kind, body, who}; }
+
+  const etcdserverpb::TxnRequest txn;
+  const apply::RequestKind kind;
+  const std::string body;
+  const auth::AuthInfo who;
+  Done done;
+  etcdserverpb::TxnRequest reads;
+  ProposalId id = 0;
+};
 
 ProposalId Writes::Put(const apply::PutView& put, std::string_view body, Done done,
                        const auth::AuthInfo& who) {
@@ -36,24 +59,81 @@ ProposalId Writes::Put(const apply::PutView& put, std::string_view body, Done do
 
 ProposalId Writes::DeleteRange(std::string_view body, Done done, const auth::AuthInfo& who) {
   const auto request = apply::ParseDeleteRange(body);
-  if (request && !request->range_end.empty()) {
-    absl::Status room;
-    if (request->prev_kv) {
-      room = parts_.reads->CheckReplyOf({.key = request->key, .range_end = request->range_end});
-    }
-    if (room.ok() && knows_memory()) {
-      room = AdmitDeletion(DeletionOf(request->key, request->range_end, *parts_.store), &done);
-    }
-    const auto may = [&](const apply::Access& access) { return access.DeleteRange(*request); };
-    if (!room.ok()) return Refuse(DenialOr(std::move(room), who, may), std::move(done));
+  if (!request || request->range_end.empty()) {
+    return parts_.member->Propose(apply::RequestKind::kDeleteRange, body, std::move(done),
+                                  Proposer::kAnyone, who);
   }
-  return parts_.member->Propose(apply::RequestKind::kDeleteRange, body, std::move(done),
-                                Proposer::kAnyone, who);
+  etcdserverpb::TxnRequest txn;
+  auto* const range = txn.add_success()->mutable_request_delete_range();
+  range->set_key(request->key.data(), request->key.size());
+  range->set_range_end(request->range_end.data(), request->range_end.size());
+  range->set_prev_kv(request->prev_kv);
+  return CheckReply({txn, apply::RequestKind::kDeleteRange, body, who}, std::move(done));
 }
 
 ProposalId Writes::Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
                        const auth::AuthInfo& who) {
+  return CheckReply({request, apply::RequestKind::kTxn, body, who}, std::move(done));
+}
+
+// An error after the change would read as if nothing had happened. The index does not know the
+// lengths of values on disk, so a reply that might not fit is read once on trial.
+ProposalId Writes::CheckReply(const Change& change, Done done) {
+  if (ReplyBytesAtMost(change.txn, *parts_.store, options_.value_bytes_max) <=
+      parts_.reads->reply_bytes_max()) {
+    return SizeDeletion(change, std::move(done));
+  }
+  const auto held = std::make_shared<HeldChange>(change, std::move(done));
+  held->reads = ReadsOf(held->txn);
+  const auto then = [this, alive = alive_, held](const absl::Status& status, const base::Reply&) {
+    if (!*alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
+    // Other errors are for apply to find, in the state that counts.
+    if (!absl::IsResourceExhausted(status)) {
+      held->id = SizeDeletion(held->change(), std::move(held->done));
+      return;
+    }
+    absl::Status too_long = absl::ResourceExhaustedError(
+        absl::StrCat("etcdserver: nothing is changed: the reply would take more than the ",
+                     parts_.reads->reply_bytes_max(),
+                     " bytes that this member has memory for; ask for fewer keys at a time"));
+    const auto may = [&](const apply::Access& access) { return access.Txn(held->txn); };
+    held->done(DenialOr(std::move(too_long), held->who, may), {});
+  };
+  parts_.reads->ReadOnlyTxn({.request = &held->reads, .serializable = true}, then, held->who);
+  return held->id;
+}
+
+ProposalId Writes::SizeDeletion(const Change& change, Done done) {
+  if (!knows_memory()) return Propose(change, {}, std::move(done));
+  const auto [least, most] = GlanceAtDeletion(change.txn, *parts_.store);
+  if (least.bytes() == most.bytes() || most.bytes() <= RoomFor(most)) {
+    return Propose(change, most, std::move(done));
+  }
+  if (least.bytes() > RoomFor(least)) return Propose(change, least, std::move(done));
+  if (parts_.reader == nullptr) {
+    return Propose(change, MeasureDeletion(change.txn, *parts_.store), std::move(done));
+  }
+  parts_.reader->Post([this, alive = alive_, store = parts_.store, strand = parts_.strand,
+                       held = std::make_unique<HeldChange>(change, std::move(done))]() mutable {
+    const Deletion deletion = MeasureDeletion(held->txn, *store);
+    strand->Post([this, alive = std::move(alive), held = std::move(held), deletion] {
+      if (!*alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
+      Propose(held->change(), deletion, std::move(held->done));
+    });
+  });
+  return 0;
+}
+
+ProposalId Writes::Propose(const Change& change, const Deletion& deletion, Done done) {
+  const etcdserverpb::TxnRequest& request = change.txn;
+  const auth::AuthInfo& who = change.who;
   const auto may = [&](const apply::Access& access) { return access.Txn(request); };
+  if (change.kind == apply::RequestKind::kDeleteRange) {
+    absl::Status room = AdmitDeletion(deletion, &done);
+    if (!room.ok()) return Refuse(DenialOr(std::move(room), who, may), std::move(done));
+    return parts_.member->Propose(change.kind, change.body, std::move(done), Proposer::kAnyone,
+                                  who);
+  }
   const membership::Version level = parts_.versions->level();
   absl::Status allowed = apply::CheckTxnForLog(level, request);
   // The other members would carry it out without a check of its ranges.
@@ -61,13 +141,12 @@ ProposalId Writes::Txn(const etcdserverpb::TxnRequest& request, std::string_view
   if (!allowed.ok()) return Refuse(std::move(allowed), std::move(done));
 
   absl::Status room = parts_.index_guard->CheckTxn(request, *parts_.store);
-  if (room.ok()) room = parts_.reads->CheckReplyOf(request);
-  if (room.ok()) room = CheckKeptValues(request, body.size());
-  if (room.ok() && knows_memory()) room = AdmitDeletion(DeletionOf(request, *parts_.store), &done);
+  if (room.ok()) room = CheckKeptValues(request, change.body.size());
+  if (room.ok()) room = AdmitDeletion(deletion, &done);
   if (!room.ok()) return Refuse(DenialOr(std::move(room), who, may), std::move(done));
   const uint64_t attached = IndexGuard::AttachedBytes(request);
-  return Expect(parts_.member->ProposeWithinQuota(apply::RequestKind::kTxn, body,
-                                                  apply::TxnCost(request), std::move(done), who),
+  return Expect(parts_.member->ProposeWithinQuota(change.kind, change.body, apply::TxnCost(request),
+                                                  std::move(done), who),
                 attached);
 }
 
@@ -76,12 +155,17 @@ ProposalId Writes::Expect(ProposalId id, uint64_t attached_bytes) {
   return id;
 }
 
-absl::Status Writes::AdmitDeletion(const Deletion& deletion, Done* done) {
+uint64_t Writes::RoomFor(const Deletion& deletion) const {
   const bool few = static_cast<int64_t>(deletion.keys) <= options_.small_deletion_keys;
-  if (few && deletion.bytes() <= parts_.memory->apply_bytes_max) return absl::OkStatus();
+  if (few && deletion.bytes() <= parts_.memory->apply_bytes_max) return kAlwaysFits;
   const uint64_t usable = UsableBytes(parts_.memory->limit_bytes);
-  const uint64_t taken = parts_.process_bytes() + deleting_bytes_;
-  absl::Status room = IndexGuard::CheckDeletion(deletion, usable - std::min(usable, taken));
+  return usable - std::min(usable, parts_.process_bytes() + deleting_bytes_);
+}
+
+absl::Status Writes::AdmitDeletion(const Deletion& deletion, Done* done) {
+  const uint64_t free_bytes = RoomFor(deletion);
+  if (free_bytes == kAlwaysFits) return absl::OkStatus();
+  absl::Status room = IndexGuard::CheckDeletion(deletion, free_bytes);
   if (!room.ok()) return room;
   const uint64_t bytes = deletion.bytes() / kPartLeftByDeletion;
   deleting_bytes_ += bytes;

@@ -1,12 +1,14 @@
 #pragma once
 
 // Clients' changes of keys, on their way to the log. A committed entry must be applied, so a write
-// that would not fit in memory or in the quota is refused here, before it is proposed.
+// that would not fit in memory or in the quota is refused here, before it is proposed. It is
+// refused for its real size only: where a bound does not settle that, the write is measured first.
 //
 // Confined to the server strand.
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string_view>
 #include <utility>
 
@@ -30,19 +32,23 @@ class Writes {
     const lease::Lessor* lessor = nullptr;
     IndexGuard* index_guard = nullptr;
     const MemoryBudget* memory = nullptr;
-    const Reads* reads = nullptr;
+    Reads* reads = nullptr;
     const Versions* versions = nullptr;
     MemberCore* member = nullptr;
     std::function<uint64_t()> process_bytes;  // null: not known
+    base::Strand* strand = nullptr;
+    base::Executor* reader = nullptr;  // for a look at many keys; null: inline
   };
   struct Options {
     int64_t small_deletion_keys = 0;  // a deletion of so many keys always fits, if they are short
     uint64_t value_bytes_max = 0;
   };
   Writes(Parts parts, const Options& options) : parts_(std::move(parts)), options_(options) {}
+  ~Writes() { *alive_ = false; }
 
   // `body` is the serialized request; it must stay valid until these return. While authentication
-  // is on, kNobody is refused.
+  // is on, kNobody is refused. A write that waits to be measured has no id yet, and cannot be
+  // withdrawn.
   ProposalId Put(const apply::PutView& put, std::string_view body, Done done,
                  const auth::AuthInfo& who = auth::kNobody);
   ProposalId DeleteRange(std::string_view body, Done done,
@@ -51,6 +57,22 @@ class Writes {
                  const auth::AuthInfo& who = auth::kNobody);
 
  private:
+  // A Txn, or a deletion of a range as the Txn that does the same.
+  struct Change {
+    const etcdserverpb::TxnRequest& txn;
+    apply::RequestKind kind;
+    std::string_view body;
+    const auth::AuthInfo& who;
+  };
+  struct HeldChange;
+
+  // The steps of a change, in order. The first two may wait.
+  ProposalId CheckReply(const Change& change, Done done);
+  ProposalId SizeDeletion(const Change& change, Done done);
+  ProposalId Propose(const Change& change, const Deletion& deletion, Done done);
+
+  // What is free for this deletion.
+  uint64_t RoomFor(const Deletion& deletion) const;
   // Sets memory aside for the deletion until `*done` has run, or refuses it.
   absl::Status AdmitDeletion(const Deletion& deletion, Done* done);
   absl::Status CheckKeptValues(const etcdserverpb::TxnRequest& request, uint64_t body_bytes) const;
@@ -63,6 +85,7 @@ class Writes {
   const Parts parts_;
   const Options options_;
   uint64_t deleting_bytes_ = 0;  // set aside for deletions that are not answered yet
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
 }  // namespace etcdd::server

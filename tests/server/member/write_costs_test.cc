@@ -187,6 +187,115 @@ TEST_F(WriteCostsTest, DeletionsDoNotCountOnTheSameFreeMemory) {
   EXPECT_TRUE(member_.Txn(Deletes(2000, 4000)).ok());
 }
 
+// More keys than a glance takes in, behind short ones and beside long ones.
+TEST_F(WriteCostsTest, ALongDeletionCountsWithItsOwnKeys) {
+  StartWithFreeBytes(10'000'000);
+  for (int i = 0; i < 30'000; i += 10'000) ASSERT_TRUE(member_.Txn(Puts(i, 10'000, 0)).ok());
+  for (int i = 30'000; i < 30'400; i += 100) {
+    ASSERT_TRUE(member_.Txn(Puts(i, 100, 0, 10'000)).ok());
+  }
+  EXPECT_TRUE(Refused(member_.Txn(Deletes(0, 30'400)), "delete 30400 keys at once"));
+  EXPECT_TRUE(member_.Txn(Deletes(0, 30'000)).ok());
+}
+
+TEST_F(WriteCostsTest, DeletionsThatOverlapCountTheirKeysOnce) {
+  StartWithFreeBytes(700'000);
+  ASSERT_TRUE(member_.Txn(Puts(0, 4000, 0)).ok());
+  Txn txn = Deletes(500, 2000);
+  for (const Txn& more : {Deletes(0, 1500), Deletes(100, 200), Deletes(3000, 4000)}) {
+    txn.MergeFrom(more);
+  }
+  EXPECT_TRUE(Refused(member_.Txn(txn), "delete 3000 keys at once"));
+  txn.mutable_success()->RemoveLast();
+  EXPECT_TRUE(member_.Txn(txn).ok());
+}
+
+// 1000 tiny pairs and 30 of 100 KB, of which a reply holds ten. With their values in memory or not.
+class ReplyCostsTest : public WriteCostsTest, public ::testing::WithParamInterface<bool> {
+ protected:
+  static constexpr int kLarge = 1000;
+  static constexpr int kEnd = 1030;
+
+  void SetUp() override {
+    member_.options.memory.reply_bytes_max = 1 << 20;
+    if (!GetParam()) member_.options.store.resident_bytes_max = 0;
+    ASSERT_TRUE(member_.Start().ok());
+    ASSERT_TRUE(member_.Txn(Puts(0, kLarge, 0)).ok());
+    for (int i = kLarge; i < kEnd; ++i) {
+      ASSERT_TRUE(member_.Put(Key(i), std::string(100'000, 'v')).ok());
+    }
+  }
+  static etcdserverpb::RangeRequest* AddList(int first, int end, Txn* txn) {
+    auto* range = txn->add_success()->mutable_request_range();
+    range->set_key(Key(first));
+    range->set_range_end(Key(end));
+    return range;
+  }
+  static Txn DeletesWithPairs(int first, int end) {
+    Txn txn = Deletes(first, end);
+    txn.mutable_success(0)->mutable_request_delete_range()->set_prev_kv(true);
+    return txn;
+  }
+  Outcome DeleteRangeWithPairs(int first, int end) {
+    Outcome outcome;
+    member_.server->writes().DeleteRange(
+        DeletesWithPairs(first, end).success(0).request_delete_range().SerializeAsString(),
+        [&outcome](absl::Status status, std::string reply) {
+          outcome = {true, std::move(status), std::move(reply)};
+        });
+    member_.Run();
+    return outcome;
+  }
+  void ExpectNothingChanged(const Txn& txn) {
+    const int64_t before = member_.server->store().revision();
+    const Outcome outcome = member_.Txn(txn);
+    EXPECT_TRUE(Refused(outcome, "nothing is changed")) << outcome.status;
+    EXPECT_EQ(member_.server->store().revision(), before);
+  }
+};
+INSTANTIATE_TEST_SUITE_P(InMemory, ReplyCostsTest, ::testing::Bool());
+
+TEST_P(ReplyCostsTest, AShortReplyPassesBesideLongValues) {
+  Txn txn = Puts(kEnd, 1, 0);
+  AddList(0, kLarge, &txn);
+  EXPECT_TRUE(member_.Txn(txn).ok());
+  etcdserverpb::DeleteRangeResponse deleted;
+  ASSERT_TRUE(deleted.ParseFromString(DeleteRangeWithPairs(0, kLarge).reply));
+  EXPECT_EQ(deleted.prev_kvs_size(), kLarge);
+}
+
+TEST_P(ReplyCostsTest, WhatTheReplyLeavesOutDoesNotCount) {
+  Txn filtered = Puts(kEnd, 1, 0);
+  AddList(0, kEnd, &filtered)->set_max_mod_revision(3);
+  EXPECT_TRUE(member_.Txn(filtered).ok());
+
+  Txn other_branch = Puts(kEnd, 1, 0);
+  *other_branch.mutable_failure() = DeletesWithPairs(0, kEnd).success();
+  EXPECT_TRUE(member_.Txn(other_branch).ok());
+
+  Txn deleted_first = Deletes(0, kEnd);
+  AddList(0, kEnd, &deleted_first);
+  EXPECT_TRUE(member_.Txn(deleted_first).ok());
+}
+
+TEST_P(ReplyCostsTest, ALongReplyIsRefusedBesideShortValues) {
+  ExpectNothingChanged(DeletesWithPairs(kLarge, kEnd));
+  EXPECT_TRUE(Refused(DeleteRangeWithPairs(kLarge, kEnd), "nothing is changed"));
+
+  Txn puts = Puts(kLarge, kEnd - kLarge, 0);
+  for (auto& op : *puts.mutable_success()) op.mutable_request_put()->set_prev_kv(true);
+  ExpectNothingChanged(puts);
+
+  Txn gets = Puts(kEnd, 1, 0);
+  for (int i = kLarge; i < kEnd; ++i) AddList(i, i, &gets)->clear_range_end();
+  ExpectNothingChanged(gets);
+
+  Txn past = Puts(kEnd, 1, 0);
+  AddList(kLarge, kEnd, &past)->set_revision(member_.server->store().revision());
+  ASSERT_TRUE(member_.Txn(Deletes(kLarge, kEnd)).ok());
+  ExpectNothingChanged(past);
+}
+
 // The index cannot count a long range while another deletion has changed it.
 TEST_F(WriteCostsTest, ADeletionBehindALongOneIsChecked) {
   StartWithFreeBytes(9'000'000);

@@ -20,7 +20,7 @@
 namespace etcdd::mvcc {
 
 using FeatureLevel = uint32_t;
-// The highest that this program understands.
+// The highest that this program understands (docs/reference/feature-levels.md).
 inline constexpr FeatureLevel kFeatureLevelMax = 1;
 
 // FailedPrecondition, with a text for the operator: `level` is above kFeatureLevelMax.

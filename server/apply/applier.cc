@@ -405,12 +405,20 @@ ApplyResult Applier::ApplyMemberAttributes(std::string_view body, mvcc::Batch& b
 ApplyResult Applier::ApplyClusterVersion(std::string_view body, mvcc::Batch& batch) {
   membershippb::ClusterVersionSetRequest request;
   if (!Parse(body, &request)) return Unreadable("cluster version");
-  SetClusterVersion(request.ver(), batch);
+  if (absl::Status set = SetClusterVersion(request.ver(), batch); !set.ok()) return Refuse(set);
   if (body.ends_with(membership::kFinishesMigration)) parts_.cluster->FinishMigration(batch);
   return {};
 }
 
-void Applier::SetClusterVersion(const std::string& version, mvcc::Batch& batch) {
+absl::Status Applier::SetClusterVersion(const std::string& version, mvcc::Batch& batch) {
+  // Whoever the members are by this entry, the level rises: one that is too old stops here.
+  if (const auto level = membership::ParseFeatureLevel(version)) {
+    ETCDD_RETURN_IF_ERROR(mvcc::CheckFeatureLevel(*level));
+    if (*level <= parts_.cluster->feature_level()) return absl::OkStatus();
+    parts_.cluster->RaiseFeatureLevel(*level, batch);
+    ETCDD_LOG(kInfo, "raised the feature level", {{"feature-level", uint64_t{*level}}});
+    return absl::OkStatus();
+  }
   const bool first = parts_.cluster->version().empty();
   parts_.metrics->SetClusterVersion(parts_.cluster->version(), version);
   parts_.cluster->SetVersion(version, batch);
@@ -419,6 +427,7 @@ void Applier::SetClusterVersion(const std::string& version, mvcc::Batch& batch) 
              {"local-member-id", base::LogId(parts_.identity.member_id)},
              {"cluster-version", version}});
   ETCDD_LOG(kInfo, "enabled capabilities for version", {{"cluster-version", version}});
+  return absl::OkStatus();
 }
 
 // Other paths were for users of the API before v3.
@@ -427,8 +436,9 @@ ApplyResult Applier::ApplyV2(std::string_view body, mvcc::Batch& batch) {
   if (!request) return Unreadable("v2");
   if (request->method != "PUT") return {};
   if (request->path == "/0/version") {
-    SetClusterVersion(std::string(request->value), batch);
-  } else if (const auto id = membership::MemberIdFromAttributesPath(request->path)) {
+    return {SetClusterVersion(std::string(request->value), batch), {}};
+  }
+  if (const auto id = membership::MemberIdFromAttributesPath(request->path)) {
     auto attributes = membership::AttributesFromJson(request->value);
     if (!attributes.ok()) return Unreadable("member attributes");
     parts_.cluster->SetAttributes(*id, std::move(attributes->name),

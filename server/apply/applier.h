@@ -112,7 +112,7 @@ class Applier {
   ApplyResult ApplyAlarm(std::string_view body, uint64_t raft_term, mvcc::Batch& batch);
   ApplyResult ApplyMemberAttributes(std::string_view body, mvcc::Batch& batch);
   ApplyResult ApplyClusterVersion(std::string_view body, mvcc::Batch& batch);
-  void SetClusterVersion(const std::string& version, mvcc::Batch& batch);
+  absl::Status SetClusterVersion(const std::string& version, mvcc::Batch& batch);
   ApplyResult ApplyV2(std::string_view body, mvcc::Batch& batch);
   ApplyResult ApplyDowngrade(std::string_view body, mvcc::Batch& batch);
   ApplyResult ApplyAuth(const InternalRequest& request, LogPosition position, mvcc::Batch& batch);

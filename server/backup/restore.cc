@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/buckets.h"
 #include "mvcc/bolt/file_view.h"
 #include "mvcc/record_facts.h"
 #include "mvcc/revision.h"
@@ -34,14 +35,17 @@ std::string BigEndian(uint64_t value) {
   return bytes;
 }
 
-server::BootstrapOptions NewCluster(const RestoreOptions& options, const std::string& wal_dir,
-                                    const base::Clock& clock) {
+server::BootstrapOptions NewCluster(const RestoreOptions& options, mvcc::FeatureLevel level,
+                                    const std::string& wal_dir, const base::Clock& clock) {
   server::BootstrapOptions bootstrap;
   bootstrap.name = options.name;
   bootstrap.wal_dir = wal_dir;
   bootstrap.peer_urls = options.peer_urls;
   bootstrap.others = options.others;
   bootstrap.cluster_token = options.cluster_token;
+  // Other programs restore this backup without etcdd's own state. With other ids, their members and
+  // this one never take each other for one cluster.
+  if (level > 0) absl::StrAppend(&bootstrap.cluster_token, "/etcdd-feature-level-", level);
   bootstrap.wal.clock = &clock;
   return bootstrap;
 }
@@ -114,10 +118,11 @@ absl::Status Restore(const Offline& offline, const RestoreOptions& options,
   const bool wal_inside = target.WalDir() == base::JoinPath(target.MemberDir(), "wal");
   if (!wal_inside) ETCDD_RETURN_IF_ERROR(CheckFree(fs, "wal-dir", target.WalDir()));
   ETCDD_ASSIGN_OR_RETURN(const auto source, OpenSource(fs, options));
+  ETCDD_ASSIGN_OR_RETURN(const mvcc::FeatureLevel level, mvcc::ReadFeatureLevel(*source));
   ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft,
                          DataDirDraft::Begin(fs, target.root(), wal_inside ? "" : target.WalDir()));
   const server::BootstrapOptions bootstrap =
-      NewCluster(options, draft.dir().WalDir(), *offline.clock);
+      NewCluster(options, level, draft.dir().WalDir(), *offline.clock);
   const std::vector<Member> members = server::InitialMembers(bootstrap);
   absl::Status status =
       MakeBackend(offline, *source, draft.dir().BackendDir(), [&](mvcc::Backend& backend) {

@@ -32,7 +32,7 @@ void Pages::Route(const Target& target, std::shared_ptr<net::Http1Exchange> exch
   if (exchange->request().method != "GET") return exchange->Respond(MethodNotAllowed("GET"));
   if (is_health) return ServeHealth(server_, target, std::move(exchange));
   if (is_check) return ServeChecks(server_, target, std::move(exchange));
-  exchange->Respond(VersionPage(*server_));
+  exchange->Respond(VersionPage(*server_, server::kEtcdVersion, server_->cluster().version()));
 }
 
 net::Http1Response Pages::Metrics() const {
@@ -43,8 +43,8 @@ net::Http1Response Pages::Metrics() const {
   return response;
 }
 
-net::Http1Response VersionPage(const server::EtcdServer& server, std::string_view release) {
-  const std::string& cluster = server.cluster().version();
+net::Http1Response VersionPage(const server::EtcdServer& server, std::string_view release,
+                               const std::string& cluster) {
   const std::string storage = server.Status().storage_version;
   net::Http1Response response;
   response.content_type = "application/json";

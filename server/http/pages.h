@@ -21,9 +21,9 @@ class EtcdServer;
 namespace etcdd::http {
 
 // GET /version, which peers ask for as well as clients. `release`: of etcd, whose member it says
-// this is.
-net::Http1Response VersionPage(const server::EtcdServer& server,
-                               std::string_view release = server::kEtcdVersion);
+// this is. `cluster`: what it gives as the cluster's version.
+net::Http1Response VersionPage(const server::EtcdServer& server, std::string_view release,
+                               const std::string& cluster);
 
 class Pages {
  public:

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
 #include "server/base/api_error.h"
@@ -65,8 +66,9 @@ void PeerPages::Serve(Exchange exchange) const {
   const bool is_promotion = absl::StartsWith(path, Abseil(kPromotePath));
   const bool is_question = path == "/members" || path == "/version" ||
                            path == "/downgrade/enabled" || path == "/members/hashkv";
-  const bool is_help =
-      path == "/etcdd/image" || path == "/etcdd/replace" || path == "/etcdd/own-version";
+  const bool is_rise = base::kHasFailpoints && path == "/etcdd/feature-level";
+  const bool is_help = path == "/etcdd/image" || path == "/etcdd/replace" ||
+                       path == "/etcdd/own-version" || is_rise;
   if (!is_lease && !is_promotion && !is_question && !is_help) return exchange->Respond(NotFound());
   const char* const allowed = is_question ? "GET" : "POST";
   if (method != allowed) return exchange->Respond(MethodNotAllowed(allowed));
@@ -83,6 +85,7 @@ void PeerPages::Serve(Exchange exchange) const {
   if (path == "/etcdd/image") return ServeImageRequest(std::move(exchange));
   if (path == "/etcdd/replace") return ServeReplacement(std::move(exchange));
   if (path == "/etcdd/own-version") return ServeOwnVersion(std::move(exchange));
+  if (is_rise) return ServeFeatureLevel(std::move(exchange));
   if (path == "/leases") return ServeLeaseRenewal(std::move(exchange));
   ServeLeaseInfo(std::move(exchange));
 }
@@ -97,11 +100,21 @@ net::Http1Response PeerPages::Members() const {
 // a newer etcd, understand.
 net::Http1Response PeerPages::Version() const {
   const membership::Release release = server_->versions().named_release();
-  net::Http1Response response = VersionPage(*server_, membership::ReleaseText(release));
+  const membership::Cluster& cluster = server_->cluster();
+  const mvcc::FeatureLevel level = cluster.feature_level();
+  net::Http1Response response =
+      VersionPage(*server_, membership::ReleaseText(release),
+                  level > 0 ? membership::FeatureLevelText(level) : cluster.version());
   if (release.level == membership::kEtcd34) return response;
   response.body.pop_back();
   absl::StrAppend(&response.body, ",\"", Abseil(server::kEtcddKey), "\":\"",
-                  Abseil(server::kEtcddVersion), "\"}");
+                  Abseil(server::kEtcddVersion), "\",\"", membership::kFeatureLevelMaxKey,
+                  "\":", mvcc::kFeatureLevelMax);
+  if (level > 0) {
+    absl::StrAppend(&response.body, ",\"", membership::kOwnClusterVersionKey, "\":\"",
+                    cluster.version(), "\"");
+  }
+  response.body += "}";
   return response;
 }
 
@@ -209,6 +222,18 @@ void PeerPages::ServeOwnVersion(Exchange exchange) const {
       [exchange = std::move(exchange)](absl::Status status, std::string) {
         if (!status.ok()) return exchange->Respond(ErrorText(412, Text(status)));
         exchange->Respond(Ok(kPlainText, ""));
+      });
+}
+
+// In builds for tests only. The body is the level. 412 with the reason when it cannot rise.
+void PeerPages::ServeFeatureLevel(Exchange exchange) const {
+  mvcc::FeatureLevel level = 0;
+  if (!absl::SimpleAtoi(exchange->request().body, &level)) {
+    return exchange->Respond(ErrorText(400, "error unmarshalling request"));
+  }
+  server_->versions().Require(
+      level, [exchange = std::move(exchange)](const absl::Status& status, const base::Reply&) {
+        exchange->Respond(status.ok() ? Ok(kPlainText, "") : ErrorText(412, Text(status)));
       });
 }
 

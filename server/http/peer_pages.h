@@ -38,6 +38,7 @@ class PeerPages {
   void ServeImageRequest(Exchange exchange) const;
   void ServeReplacement(Exchange exchange) const;
   void ServeOwnVersion(Exchange exchange) const;
+  void ServeFeatureLevel(Exchange exchange) const;
   // Runs `then` once this member has applied what it has committed now, or answers 408: a lease
   // granted a moment ago must be known.
   void WhenCaughtUp(Exchange exchange, absl::AnyInvocable<void(Exchange)> then) const;

@@ -55,13 +55,13 @@ class IndexVerifier : public snap::DbVerifier {
   explicit IndexVerifier(uint64_t index) : index_(index) {}
 
   absl::Status Append(std::string_view piece) override {
-    return parser_.Append(piece, [this](mvcc::Bucket bucket, std::string_view key,
-                                        std::string_view value) {
-      if (bucket == mvcc::Bucket::kMeta && key == kConsistentIndexKey && value.size() == 8) {
-        contained_ = base::ReadBigEndian64(value.data());
-      }
-      return absl::OkStatus();
-    });
+    return parser_.Append(
+        piece, [this](mvcc::Bucket bucket, std::string_view key, std::string_view value) {
+          if (bucket == mvcc::Bucket::kMeta && key == kConsistentIndexKey && value.size() == 8) {
+            contained_ = base::ReadBigEndian64(value.data());
+          }
+          return absl::OkStatus();
+        });
   }
 
   absl::Status Finish() override {
@@ -90,8 +90,7 @@ class DbFileSink : public consensus::ImageSink {
 
 }  // namespace
 
-absl::StatusOr<BackendImage> ImageOf(std::shared_ptr<const mvcc::Backend> backend,
-                                     ImageForm form) {
+absl::StatusOr<BackendImage> ImageOf(std::shared_ptr<const mvcc::Backend> backend, ImageForm form) {
   std::unique_ptr<const mvcc::View> view = backend->NewView();
   const auto bytes = view->Get(mvcc::Bucket::kMeta, kConsistentIndexKey);
   ETCDD_RETURN_IF_ERROR(bytes.status());
@@ -100,6 +99,12 @@ absl::StatusOr<BackendImage> ImageOf(std::shared_ptr<const mvcc::Backend> backen
   }
   BackendImage image{base::ReadBigEndian64(bytes->data()), nullptr};
   if (form == ImageForm::kEtcdDatabase) {
+    // etcd would take it, and go on without the part that it does not know.
+    ETCDD_ASSIGN_OR_RETURN(const mvcc::FeatureLevel level, mvcc::ReadFeatureLevel(*view));
+    if (level > 0) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the cluster uses feature level ", level, ", and the member runs etcd; run etcdd there"));
+    }
     image.source = std::make_unique<DatabaseSource>(std::move(backend), std::move(view));
   } else {
     image.source = std::make_unique<BackendSource>(std::move(backend), std::move(view));
@@ -109,8 +114,7 @@ absl::StatusOr<BackendImage> ImageOf(std::shared_ptr<const mvcc::Backend> backen
 
 absl::StatusOr<std::unique_ptr<consensus::ImageSink>> ReceiveImage(snap::DbFiles& files,
                                                                    uint64_t index) {
-  ETCDD_ASSIGN_OR_RETURN(auto writer,
-                         files.Receive(index, std::make_unique<IndexVerifier>(index)));
+  ETCDD_ASSIGN_OR_RETURN(auto writer, files.Receive(index, std::make_unique<IndexVerifier>(index)));
   return std::make_unique<DbFileSink>(std::move(writer));
 }
 

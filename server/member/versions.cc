@@ -28,6 +28,15 @@ bool HasOtherRules(const membership::PeerVersion& other, const membership::Relea
   return !release.ok() || *release != own;
 }
 
+// Why a member that answered so keeps the cluster from `level`; empty if it does not.
+std::string Hindrance(const std::optional<membership::PeerVersion>& version,
+                      mvcc::FeatureLevel level) {
+  if (!version.has_value()) return "does not answer; start it or remove it";
+  if (version->feature_level_max >= level) return "";
+  if (version->is_etcdd) return "runs an older etcdd; upgrade it";
+  return absl::StrCat("runs etcd ", version->release, "; all members must run etcdd");
+}
+
 }  // namespace
 
 void Versions::Start() {
@@ -76,6 +85,14 @@ void Versions::Remember(const Answer& answer) {
   } else {
     etcd_members_.insert(id);
   }
+  feature_levels_max_[id] = answer.version->feature_level_max;
+  if (answer.version->feature_level_max < parts_.cluster->feature_level()) {
+    ETCDD_LOG(kWarn,
+              "a member is too old for the cluster's feature level and cannot follow; run a newer "
+              "etcdd there",
+              {{"remote-member-id", base::LogId(id)},
+               {"feature-level", uint64_t{parts_.cluster->feature_level()}}});
+  }
   if (!HasOtherRules(*answer.version, named_release())) {
     members_with_other_rules_.erase(id);
   } else if (members_with_other_rules_.insert(id).second) {
@@ -106,8 +123,10 @@ void Versions::AskOthers(AnswersDone done) {
     parts_.network->peers->Ask(
         answer.member.peer_urls, membership::VersionQuestion(), membership::kVersionTimeout,
         [this, alive = alive_, round, &answer](const absl::StatusOr<PeerReply>& reply) {
-          if (!*alive || parts_.member->stopped()) return;
-          if (!reply.ok()) {
+          if (!*alive) return;
+          if (parts_.member->stopped()) {
+            // The round still ends, so that whoever waits for it gets an answer.
+          } else if (!reply.ok()) {
             ETCDD_LOG(kWarn, "failed to reach the peer URL",
                       {{"remote-member-id", base::LogId(answer.member.id)},
                        base::LogField(reply.status())});
@@ -121,7 +140,7 @@ void Versions::AskOthers(AnswersDone done) {
 }
 
 void Versions::Decide(const std::vector<std::optional<Version>>& versions) {
-  if (!parts_.member->is_leader()) return;
+  if (parts_.member->stopped() || !parts_.member->is_leader()) return;
   const membership::Cluster& cluster = *parts_.cluster;
   if (membership::DowngradeIsDone(cluster.downgrade(), versions)) {
     ETCDD_LOG(kInfo, "the cluster has been downgraded", {{"cluster-version", cluster.version()}});
@@ -168,6 +187,67 @@ void Versions::LeaveOldLevel(Done done) {
                            request.SerializeAsString().append(membership::kFinishesMigration),
                            std::move(done), Proposer::kLeaderOnly);
   });
+}
+
+// --- Feature level -------------------------------------------------------------------------------
+
+bool Versions::OthersSupport(mvcc::FeatureLevel level) const {
+  if (level <= parts_.cluster->feature_level()) return true;
+  return std::ranges::all_of(parts_.cluster->members(), [&](const membership::Member& member) {
+    if (member.id == parts_.cluster->local_member_id()) return true;
+    const auto told = feature_levels_max_.find(member.id);
+    return told != feature_levels_max_.end() && told->second >= level;
+  });
+}
+
+// The questions keep the rise from stopping a member. Safety does not rest on them: a member that
+// comes with an older program before the entry commits is refused like one that comes after it.
+void Versions::Require(mvcc::FeatureLevel level, Done done) {
+  if (level <= parts_.cluster->feature_level()) return done(absl::OkStatus(), {});
+  if (level > mvcc::kFeatureLevelMax) {
+    return done(absl::InvalidArgumentError(absl::StrCat("there is no feature level ", level)), {});
+  }
+  auto propose = [this, level, done = std::move(done)](absl::Status status,
+                                                       const std::vector<Answer>& others) mutable {
+    if (status.ok() && level > parts_.cluster->feature_level())
+      status = CheckMayRise(level, others);
+    if (!status.ok() || level <= parts_.cluster->feature_level())
+      return done(std::move(status), {});
+    membershippb::ClusterVersionSetRequest request;
+    request.set_ver(membership::FeatureLevelText(level));
+    parts_.member->Propose(apply::RequestKind::kClusterVersionSet, request.SerializeAsString(),
+                           std::move(done));
+  };
+  // The first read finds the members to ask, and the second those that were added meanwhile.
+  parts_.member->LinearizableRead([this, propose = std::move(propose)](absl::Status read) mutable {
+    if (!read.ok()) return propose(std::move(read), {});
+    AskOthers([this, propose = std::move(propose)](const std::vector<Answer>& others) mutable {
+      parts_.member->LinearizableRead(
+          [others, propose = std::move(propose)](absl::Status read_again) mutable {
+            propose(std::move(read_again), others);
+          });
+    });
+  });
+}
+
+absl::Status Versions::CheckMayRise(mvcc::FeatureLevel level,
+                                    const std::vector<Answer>& others) const {
+  const std::string needs = absl::StrCat("etcdserver: this needs feature level ", level, ", but ");
+  for (const membership::Member& member : parts_.cluster->members()) {
+    if (member.id == parts_.cluster->local_member_id()) continue;
+    const auto answer = std::ranges::find_if(
+        others, [&member](const Answer& other) { return other.member.id == member.id; });
+    const std::string hindrance =
+        answer == others.end() ? "was just added; try again" : Hindrance(answer->version, level);
+    if (hindrance.empty()) continue;
+    const std::string name = member.name.empty() ? "not started" : member.name;
+    return absl::FailedPreconditionError(
+        absl::StrCat(needs, "member ", base::LogId(member.id), " (", name, ") ", hindrance));
+  }
+  if (named_release().level == membership::kOwnLevel) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat(needs, "members of etcd ", membership::ShortText(named_release().level),
+                   " may still come back; run etcddutl migrate-cluster --finish first"));
 }
 
 // --- Downgrade -----------------------------------------------------------------------------------

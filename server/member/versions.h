@@ -1,7 +1,8 @@
 #pragma once
 
 // The version of the cluster: the leader asks all members for theirs and settles on one; clients
-// ask for a downgrade (CLUS-040..053). Rules: membership/cluster_version.h.
+// ask for a downgrade (CLUS-040..053). Rules: membership/cluster_version.h. The feature level rises
+// here too, when a feature asks for it (ADR 0013).
 //
 // Confined to the server strand.
 
@@ -57,6 +58,16 @@ class Versions {
   // caution holds.
   bool beside_other_rules() const { return !members_with_other_rules_.empty(); }
 
+  // Whether every other member supported this level when it last answered; false while one has not
+  // answered yet. The same caution holds.
+  bool OthersSupport(mvcc::FeatureLevel level) const;
+
+  // OK once this member has applied a feature level of at least `level`. What is proposed after
+  // that reaches no program that is too old for it. The level never falls, so call this only for a
+  // request that needs it and that its caller may make. FailedPrecondition, naming the member: one
+  // runs etcd or an older etcdd, or does not answer; nothing was written then.
+  void Require(mvcc::FeatureLevel level, Done done);
+
   // The answer is the cluster's version, "3.7".
   using DowngradeDone = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
   void ValidateDowngrade(std::string target, DowngradeDone done);
@@ -77,6 +88,7 @@ class Versions {
   bool HasNewConnection() const;
   void Remember(const Answer& answer);
   void AskOthers(AnswersDone done);
+  absl::Status CheckMayRise(mvcc::FeatureLevel level, const std::vector<Answer>& others) const;
   void ProposeDowngrade(const std::string& target, DowngradeDone done);
   void Decide(const std::vector<std::optional<membership::Version>>& versions);
   std::string ShortClusterVersion() const;
@@ -85,6 +97,7 @@ class Versions {
   const std::optional<membership::Release> joined_;
   std::set<uint64_t> etcd_members_;
   std::set<uint64_t> members_with_other_rules_;
+  std::map<uint64_t, mvcc::FeatureLevel> feature_levels_max_;  // by member
   // By member: when the connection began that stood at its last answer.
   std::map<uint64_t, std::optional<absl::Duration>> answered_on_;
   base::TimerId timer_ = 0;

@@ -36,6 +36,7 @@ absl::Status Cluster::Restore(const mvcc::View& view) {
   members_.clear();
   removed_.clear();
   version_.clear();
+  ETCDD_ASSIGN_OR_RETURN(feature_level_, mvcc::ReadFeatureLevel(view));
   absl::Status broken;
   auto status = view.Scan(
       mvcc::Bucket::kMembers, "", "", [&](std::string_view, std::string_view value) {
@@ -172,6 +173,12 @@ void Cluster::SetVersion(std::string version, mvcc::Batch& batch) {
 void Cluster::FinishMigration(mvcc::Batch& batch) {
   migration_finished_ = true;
   batch.Put(mvcc::Bucket::kCluster, kMigrationFinishedKey, "true");
+}
+
+void Cluster::RaiseFeatureLevel(mvcc::FeatureLevel level, mvcc::Batch& batch) {
+  ETCDD_CHECK(level > feature_level_);
+  feature_level_ = level;
+  mvcc::PutFeatureLevel(level, batch);
 }
 
 void Cluster::SetDowngrade(Downgrade downgrade, mvcc::Batch& batch) {

@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "mvcc/backend/backend.h"
+#include "mvcc/backend/buckets.h"
 #include "server/membership/member.h"
 
 namespace etcdd::membership {
@@ -56,6 +57,8 @@ class Cluster {
   bool had_downgrade() const { return had_downgrade_; }
   // Whether the operator has ended the rules of an older etcd (`migrate-cluster --finish`).
   bool migration_finished() const { return migration_finished_; }
+  // Which of etcdd's own entries and buckets the cluster may have. Only rises.
+  mvcc::FeatureLevel feature_level() const { return feature_level_; }
 
   // --- Checks before a change is applied (CLUS-012, CLUS-013). ---
   absl::Status CheckAdd(const Member& member) const;
@@ -74,6 +77,8 @@ class Cluster {
   void SetVersion(std::string version, mvcc::Batch& batch);
   void SetDowngrade(Downgrade downgrade, mvcc::Batch& batch);
   void FinishMigration(mvcc::Batch& batch);
+  // Requires: `level` is above feature_level().
+  void RaiseFeatureLevel(mvcc::FeatureLevel level, mvcc::Batch& batch);
 
  private:
   void Write(const Member& member, mvcc::Batch& batch) const;
@@ -88,6 +93,7 @@ class Cluster {
   Downgrade downgrade_;
   bool had_downgrade_ = false;
   bool migration_finished_ = false;
+  mvcc::FeatureLevel feature_level_ = 0;
 };
 
 }  // namespace etcdd::membership

@@ -13,6 +13,9 @@ namespace {
 using base::ApiError;
 using base::ErrorId;
 
+// No release of etcd will have it.
+constexpr int kFeatureLevelMajor = 1000;
+
 // Takes a number off the front of `text`.
 bool TakeNumber(std::string_view* text, int* number) {
   const char* const end = text->data() + text->size();
@@ -47,6 +50,16 @@ std::string ClusterVersionText(Version version) {
 
 std::string ShortText(Version version) {
   return absl::StrCat(version.major, ".", version.minor);
+}
+
+std::string FeatureLevelText(mvcc::FeatureLevel level) {
+  return absl::StrCat(kFeatureLevelMajor, ".", level, ".0+etcdd-feature-level");
+}
+
+std::optional<mvcc::FeatureLevel> ParseFeatureLevel(std::string_view text) {
+  const std::optional<Version> version = ParseVersion(text);
+  if (!version.has_value() || version->major != kFeatureLevelMajor) return std::nullopt;
+  return static_cast<mvcc::FeatureLevel>(version->minor);
 }
 
 std::optional<std::string> DecideClusterVersion(

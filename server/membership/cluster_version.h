@@ -33,6 +33,13 @@ std::string ClusterVersionText(Version version);
 // "3.7".
 std::string ShortText(Version version);
 
+// A feature level as the log and other members get to see it: "1000.1.0+etcdd-feature-level". Every
+// etcd and every etcdd without feature levels takes it for a cluster version that is too new, and
+// stops or does not join (ADR 0013).
+std::string FeatureLevelText(mvcc::FeatureLevel level);
+// nullopt: `text` is a real version, or none.
+std::optional<mvcc::FeatureLevel> ParseFeatureLevel(std::string_view text);
+
 // The version to propose, if it is to change. `server_versions`: of each member, nullopt where it
 // is not known. `current` is empty while undecided.
 std::optional<std::string> DecideClusterVersion(

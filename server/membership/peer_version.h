@@ -17,7 +17,15 @@ struct PeerVersion {
   std::string release;             // of etcd, "3.7.1"
   std::optional<Version> cluster;  // nullopt: not decided
   bool is_etcdd = false;           // etcd does not say so
+  // What its program supports, and what its cluster uses as far as it knows.
+  mvcc::FeatureLevel feature_level_max = 0;
+  mvcc::FeatureLevel feature_level = 0;
 };
+
+// Keys of the answer. Above feature level 0, "etcdcluster" holds FeatureLevelText, and the
+// cluster's version has a key of its own.
+inline constexpr char kFeatureLevelMaxKey[] = "etcdd-feature-level-max";
+inline constexpr char kOwnClusterVersionKey[] = "etcdd-cluster";
 
 // What a member is asked, and how long it is waited for.
 inline server::PeerRequest VersionQuestion() { return {"GET", "/version", {}, {}, {}}; }

@@ -95,11 +95,10 @@ absl::StatusOr<uint64_t> MatchMembers(const Config& config, const RemoteCluster&
   }
   uint64_t own = 0;
   for (const Member& existing : cluster.members) {
-    const auto found = std::find_if(
-        config.initial_cluster.begin(), config.initial_cluster.end(),
-        [&](const InitialMember& listed) {
-          return same(UrlTexts(listed.peer_urls), existing.peer_urls);
-        });
+    const auto found = std::find_if(config.initial_cluster.begin(), config.initial_cluster.end(),
+                                    [&](const InitialMember& listed) {
+                                      return same(UrlTexts(listed.peer_urls), existing.peer_urls);
+                                    });
     if (found == config.initial_cluster.end()) {
       return absl::InvalidArgumentError(absl::StrCat(
           prefix, "PeerURLs: no match found for existing member (", base::LogId(existing.id), ", [",
@@ -108,21 +107,20 @@ absl::StatusOr<uint64_t> MatchMembers(const Config& config, const RemoteCluster&
     if (found->name == config.name) own = existing.id;
   }
   if (own == 0) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("couldn't find local name \"", config.name,
-                     "\" in the initial cluster configuration"));
+    return absl::InvalidArgumentError(absl::StrCat("couldn't find local name \"", config.name,
+                                                   "\" in the initial cluster configuration"));
   }
   return own;
 }
 
 absl::Status CheckLearners(const Config& config, const RemoteCluster& cluster) {
-  const auto learners = static_cast<uint64_t>(
-      std::count_if(cluster.members.begin(), cluster.members.end(),
-                    [](const Member& member) { return member.is_learner; }));
+  const auto learners =
+      static_cast<uint64_t>(std::count_if(cluster.members.begin(), cluster.members.end(),
+                                          [](const Member& member) { return member.is_learner; }));
   if (learners <= config.learners_max) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "number of learners in the cluster (", learners, ") is above --max-learners (",
-      config.learners_max, ")"));
+  return absl::FailedPreconditionError(absl::StrCat("number of learners in the cluster (", learners,
+                                                    ") is above --max-learners (",
+                                                    config.learners_max, ")"));
 }
 
 // A member that was started before and has no log has forgotten what it acknowledged and voted for:
@@ -162,8 +160,8 @@ std::vector<OtherMember> AskVersions(const RemoteCluster& cluster, uint64_t own_
 }
 
 std::string Describe(const Member& member) {
-  return absl::StrCat("member ", base::LogId(member.id), " (",
-                      absl::StrJoin(member.peer_urls, ","), ")");
+  return absl::StrCat("member ", base::LogId(member.id), " (", absl::StrJoin(member.peer_urls, ","),
+                      ")");
 }
 
 // The rules by which the others live. What they have in their log together with a member of etcdd
@@ -174,20 +172,19 @@ absl::StatusOr<Release> FindRelease(const std::vector<OtherMember>& others) {
   bool any_etcd = false;
   for (const auto& [member, version] : others) {
     if (!version.has_value()) continue;
-    const std::string who = absl::StrCat(Describe(member), " runs ",
-                                         version->is_etcdd ? "etcdd as " : "", "etcd ",
-                                         version->release);
+    const std::string who =
+        absl::StrCat(Describe(member), " runs ", version->is_etcdd ? "etcdd as " : "", "etcd ",
+                     version->release);
     // A newer etcdd is refused by the cluster's version, if at all.
     const bool own = version->is_etcdd && ParseVersion(version->release) >= membership::kOwnLevel;
-    const absl::StatusOr<Release> release = own
-                                                ? membership::NewestRelease(membership::kOwnLevel)
+    const absl::StatusOr<Release> release = own ? membership::NewestRelease(membership::kOwnLevel)
                                                 : membership::ParseRelease(version->release);
     if (!release.ok()) {
       return absl::FailedPreconditionError(absl::StrCat(who, ". ", release.status().message()));
     }
     if (common.has_value() && *common != *release) {
-      return absl::FailedPreconditionError(absl::StrCat(
-          who, ", and ", who_named_it, ": bring all members to one release first"));
+      return absl::FailedPreconditionError(
+          absl::StrCat(who, ", and ", who_named_it, ": bring all members to one release first"));
     }
     common = *release;
     who_named_it = who;
@@ -197,9 +194,10 @@ absl::StatusOr<Release> FindRelease(const std::vector<OtherMember>& others) {
     return !other.version.has_value();
   });
   if (any_etcd && silent != others.end()) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        Describe(silent->member), " does not say its version, and others in the cluster run etcd: "
-        "start it, or remove it, before a member of etcdd joins"));
+    return absl::FailedPreconditionError(
+        absl::StrCat(Describe(silent->member),
+                     " does not say its version, and others in the cluster run etcd: "
+                     "start it, or remove it, before a member of etcdd joins"));
   }
   return common.value_or(membership::NewestRelease(membership::kOwnLevel));
 }
@@ -218,6 +216,7 @@ absl::Status CheckVersions(const std::vector<OtherMember>& others, AskPeer ask) 
   }
   bool any = false;
   for (const auto& [member, answer] : others) {
+    if (answer.has_value()) ETCDD_RETURN_IF_ERROR(mvcc::CheckFeatureLevel(answer->feature_level));
     if (!answer.has_value() || !answer->cluster.has_value()) continue;
     const Version* const version = &*answer->cluster;
     if (*version < lowest || *version > highest) {
@@ -265,8 +264,8 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
   };
   const auto cluster = FetchCluster(OtherPeerUrls(config), kJoinTimeout, ask, is_self);
   if (!cluster.ok()) {
-    return absl::UnavailableError(absl::StrCat("cannot fetch cluster info from peer urls: ",
-                                               cluster.status().message()));
+    return absl::UnavailableError(
+        absl::StrCat("cannot fetch cluster info from peer urls: ", cluster.status().message()));
   }
   ETCDD_ASSIGN_OR_RETURN(const uint64_t own, MatchMembers(config, *cluster, same));
   ETCDD_RETURN_IF_ERROR(CheckNeverStarted(config, *cluster, own));
@@ -306,8 +305,8 @@ absl::StatusOr<std::optional<Release>> FindRunningRelease(const std::vector<Memb
   if (release.ok() && release->level != membership::kEtcd34) return *release;
   return absl::FailedPreconditionError(absl::StrCat(
       release.ok() ? absl::StrCat(Describe(running.front().member), " still runs etcd ",
-                                running.front().version->release)
-                 : std::string(release.status().message()),
+                                  running.front().version->release)
+                   : std::string(release.status().message()),
       ". This member goes on with etcd's data, and together they would destroy the cluster. Stop "
       "all members of etcd first"));
 }

@@ -55,6 +55,11 @@ if(TARGET etcdd AND ETCDD_E2E_PYTHON)
   etcdd_e2e_test(NAME cluster_kill_test TIMEOUT 300)
   if(ETCDD_FAILPOINTS)
     etcdd_e2e_test(NAME failpoint_test TIMEOUT 300)
+    etcdd_e2e_test(NAME feature_level_test TIMEOUT 300)
+    etcdd_e2e_test(NAME feature_level_etcd_test TIMEOUT 900)
+    set_tests_properties(e2e_feature_level_etcd_test PROPERTIES SKIP_RETURN_CODE 77)
+    set_property(TEST e2e_feature_level_test APPEND PROPERTY
+                 ENVIRONMENT "ETCDDUTL_BINARY=$<TARGET_FILE:etcddutl>")
   endif()
   etcdd_e2e_test(NAME disk_faults_test TIMEOUT 600)
   set_property(TEST e2e_disk_faults_test APPEND PROPERTY

@@ -9,6 +9,7 @@ etcdd_test(NAME server_test
     cold_read_test.cc
     etcd_server_test.cc
     external_consensus_test.cc
+    feature_level_test.cc
     follower_test.cc
     held_entries_test.cc
     index_guard_test.cc

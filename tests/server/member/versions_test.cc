@@ -6,6 +6,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "gtest/gtest.h"
 #include "proto/membership.pb.h"
 #include "server/base/api_error.h"
@@ -169,6 +170,89 @@ TEST_F(VersionsTest, AnOlderLevelIsLeftOnceNobodyRunsEtcd) {
   EXPECT_EQ(proposal.proposer, Proposer::kLeaderOnly);
   proposal.done(absl::OkStatus(), {});
   EXPECT_TRUE(left.ok()) << left;
+}
+
+class FeatureLevelTest : public VersionsTest {
+ protected:
+  static constexpr char kCurrent[] =
+      R"({"etcdserver":"3.7.1","etcdcluster":"3.7.0","etcdd":"1","etcdd-feature-level-max":1})";
+
+  FeatureLevelTest() {
+    cluster_.SetVersion("3.7.0", *batch_);
+    Answer(kCurrent, kCurrent);
+  }
+  // The reason, behind what all refusals begin with.
+  std::string Refusal() {
+    clock_.RunReady();
+    EXPECT_TRUE(core_.proposals.empty());
+    EXPECT_TRUE(absl::IsFailedPrecondition(answer_)) << answer_;
+    return std::string(
+        absl::StripPrefix(answer_.message(), "etcdserver: this needs feature level 1, but "));
+  }
+};
+
+TEST_F(FeatureLevelTest, ItRisesOnlyWhenAskedFor) {
+  EXPECT_EQ(Decide(), "");
+  core_.leads = false;
+  versions_.Require(1, Record());
+  clock_.RunReady();
+  FakeCore::Proposal proposal = core_.Take();
+  membershippb::ClusterVersionSetRequest request;
+  ASSERT_TRUE(request.ParseFromString(proposal.body));
+  EXPECT_EQ(request.ver(), "1000.1.0+etcdd-feature-level");
+  EXPECT_FALSE(answer_.ok());
+  cluster_.RaiseFeatureLevel(1, *batch_);
+  proposal.done(absl::OkStatus(), {});
+  EXPECT_TRUE(answer_.ok()) << answer_;
+
+  peers_.answers.clear();
+  versions_.Require(1, Record());
+  EXPECT_TRUE(answer_.ok()) << "nobody is asked again";
+}
+
+TEST_F(FeatureLevelTest, ARefusalNamesTheMember) {
+  Answer(kCurrent, Says("3.7.4", /*is_etcdd=*/false));
+  versions_.Require(1, Record());
+  EXPECT_EQ(Refusal(), "member 3 (m3) runs etcd 3.7.4; all members must run etcdd");
+  Answer(Says("3.7.1"), kCurrent);
+  versions_.Require(1, Record());
+  EXPECT_EQ(Refusal(), "member 2 (m2) runs an older etcdd; upgrade it");
+  Answer(kCurrent, kCurrent);
+  AddMember(4, /*is_learner=*/true);
+  versions_.Require(1, Record());
+  EXPECT_EQ(Refusal(), "member 4 (m4) does not answer; start it or remove it");
+}
+
+TEST_F(FeatureLevelTest, AMemberThatIsAddedDuringTheQuestionsCounts) {
+  versions_.Require(1, Record());
+  AddMember(4, /*is_learner=*/true);
+  EXPECT_EQ(Refusal(), "member 4 (m4) was just added; try again");
+}
+
+TEST_F(FeatureLevelTest, AChangeFromEtcdMustBeFinishedFirst) {
+  cluster_.SetVersion("3.6.0", *batch_);
+  Versions versions({&strand_, &cluster_, &network_, &core_},
+                    membership::NewestRelease(membership::kEtcd36));
+  versions.Require(1, Record());
+  EXPECT_EQ(Refusal(),
+            "members of etcd 3.6 may still come back; run etcddutl migrate-cluster --finish first");
+}
+
+TEST_F(FeatureLevelTest, AStopDuringTheQuestionsIsAnswered) {
+  versions_.Require(1, Record());
+  core_.is_stopped = true;
+  core_.read_status = base::ApiError(ErrorId::kStopped);
+  clock_.RunReady();
+  EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kStopped)) << answer_;
+}
+
+TEST_F(FeatureLevelTest, OthersSupportWhatTheyLastSaid) {
+  EXPECT_FALSE(versions_.OthersSupport(1));
+  Decide();
+  EXPECT_TRUE(versions_.OthersSupport(1));
+  Answer(kCurrent, Says("3.7.1"));
+  Decide();
+  EXPECT_FALSE(versions_.OthersSupport(1));
 }
 
 }  // namespace

@@ -18,8 +18,7 @@ class JoinTest : public ::testing::Test {
  protected:
   JoinTest() {
     config_.name = "c";
-    config_.initial_cluster =
-        ParseInitialCluster("a=http://h:1,b=http://h:2,c=http://h:3").value();
+    config_.initial_cluster = ParseInitialCluster("a=http://h:1,b=http://h:2,c=http://h:3").value();
     config_.initial_advertise_peer_urls = {ParseUrl("http://h:3").value()};
     config_.initial_cluster_state = "existing";
   }
@@ -41,8 +40,9 @@ class JoinTest : public ::testing::Test {
       Serve(url, "/members",
             absl::StrCat("[", MemberJson(11, 1), ",", MemberJson(12, 2), ",", MemberJson(13, 3),
                          "]\n"));
-      Serve(url, "/version", absl::StrCat(R"({"etcdserver":"3.7.1","etcdcluster":")", version,
-                                          R"(","etcdd":"0.1"})"));
+      Serve(
+          url, "/version",
+          absl::StrCat(R"({"etcdserver":"3.7.1","etcdcluster":")", version, R"(","etcdd":"0.1"})"));
       Serve(url, "/downgrade/enabled", "false");
     }
   }
@@ -195,8 +195,8 @@ TEST_F(JoinTest, NobodyGoesOnWithEtcdsDataWhileOthersRunEtcd) {
     std::vector<membership::Member> others(2);
     others[0].peer_urls = {"http://h:1"};
     others[1].peer_urls = {"http://h:2"};
-    return FindRunningRelease(
-        others, [this](auto urls, auto request, auto) { return Ask(urls, request); });
+    return FindRunningRelease(others,
+                              [this](auto urls, auto request, auto) { return Ask(urls, request); });
   };
   EXPECT_EQ(check().value(), std::nullopt) << "all are stopped";
   ServeCluster("3.4.0");
@@ -246,6 +246,17 @@ TEST_F(JoinTest, UndecidedMembersAreSkippedButOneMustKnow) {
   EXPECT_FALSE(Join().ok());
   Serve("http://h:2", "/version", R"({"etcdserver":"3.7.1","etcdcluster":"3.7.0","etcdd":"0.1"})");
   EXPECT_TRUE(Join().ok());
+}
+
+TEST_F(JoinTest, TheFeatureLevelMustBeKnown) {
+  ServeCluster();
+  for (const mvcc::FeatureLevel level : {mvcc::kFeatureLevelMax, mvcc::kFeatureLevelMax + 1}) {
+    Serve("http://h:2", "/version",
+          absl::StrCat(R"({"etcdserver":"3.7.1","etcdcluster":")",
+                       membership::FeatureLevelText(level),
+                       R"(","etcdd":"0.1","etcdd-cluster":"3.7.0"})"));
+    EXPECT_EQ(Join().status(), mvcc::CheckFeatureLevel(level));
+  }
 }
 
 TEST_F(JoinTest, DuringADowngradeOnlyTheNextVersionFits) {

@@ -14,17 +14,20 @@ etcdd_library(
     model.cc
     peer_exchange.cc
     probes.cc
+    recorder.cc
+    request_side.cc
     scheduler.cc
     sim_cluster.cc
     sim_disk.cc
     sim_member.cc
     sim_network.cc
     sim_network_images.cc
+    sim_request.cc
     simulation.cc
     trace.cc
     watch_checker.cc
-    watch_session.cc
     watcher.cc
+    wire.cc
   HEADERS
     chaos.h
     client.h
@@ -35,17 +38,21 @@ etcdd_library(
     model.h
     peer_exchange.h
     planted_bugs.h
+    position.h
     probes.h
+    recorder.h
+    request_side.h
     scheduler.h
     sim_cluster.h
     sim_disk.h
     sim_member.h
     sim_network.h
+    sim_request.h
     simulation.h
     trace.h
     watch_checker.h
-    watch_session.h
     watcher.h
+    wire.h
   DEPENDS
     etcdd_backend
     etcdd_config
@@ -54,6 +61,7 @@ etcdd_library(
     etcdd_proto
     etcdd_raft
     etcdd_member
+    etcdd_rpc
     etcdd_snap
     etcdd_test_support
     etcdd_wal)

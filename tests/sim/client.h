@@ -65,11 +65,8 @@ class Client {
   void AddRandomCompare(etcdserverpb::TxnRequest* txn);
   void Remember(const Operation& operation);
 
-  void Execute(SimMember* member, PendingPointer pending);
-  void ExecuteKv(SimMember* member, PendingPointer pending);
-  void Answer(SimMember* member, PendingPointer pending, absl::Status status, std::string reply);
-  void Finish(PendingPointer pending, const absl::Status& status, const std::string& reply);
-  absl::Duration Delay();
+  RequestOptions OptionsFor(const PendingPointer& pending) const;
+  void RevokeUnasked(SimMember* member, int64_t lease) const;
 
   const ClientSettings settings_;
   const std::unique_ptr<base::Random> random_;

@@ -110,6 +110,20 @@ void Scenario::PutMany(SimMember* member, int count) {
   }
 }
 
+std::shared_ptr<SimRequest> Scenario::Watch(SimMember* member,
+                                            const etcdserverpb::WatchCreateRequest& request,
+                                            std::vector<etcdserverpb::WatchResponse>* heard) {
+  etcdserverpb::WatchRequest create;
+  *create.mutable_create_request() = request;
+  RequestOptions options;
+  options.method = "/etcdserverpb.Watch/Watch";
+  options.message = create.SerializeAsString();
+  options.on_message = [heard](const std::string& message, const Position&) {
+    EXPECT_TRUE(heard->emplace_back().ParseFromString(message));
+  };
+  return member->requests().Start(std::move(options));
+}
+
 void Scenario::Cut(SimMember* member, bool cut) {
   for (const auto& other : sim_->cluster().members()) {
     if (other->index() == member->index()) continue;

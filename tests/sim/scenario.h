@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "gtest/gtest.h"
 #include "tests/sim/simulation.h"
@@ -43,6 +44,10 @@ class Scenario : public ::testing::Test {
   // Whatever the answer.
   Operation Renew(SimMember* member, int64_t lease);
   void PutMany(SimMember* member, int count);
+  // The responses go into `heard` until the stream is cancelled.
+  static std::shared_ptr<SimRequest> Watch(SimMember* member,
+                                           const etcdserverpb::WatchCreateRequest& request,
+                                           std::vector<etcdserverpb::WatchResponse>* heard);
 
   void Cut(SimMember* member, bool cut);  // off from all others, both ways
   void Crash(SimMember* member, CrashKind kind = CrashKind::kKill) {

@@ -339,19 +339,13 @@ TEST_F(Scenario, OneCatchUpEntryIsEnough) {
 TEST_F(Scenario, Issue20221FutureWatchAcrossAnImage) {
   Start(3, SmallLogs);
   SimMember* const lagging = Follower();
-  std::vector<etcdserverpb::WatchResponse> heard;
-  auto session = lagging->Connect(
-      {absl::Milliseconds(1), 64},
-      [&heard](const etcdserverpb::WatchResponse& response) { heard.push_back(response); }, [] {});
   const int64_t future = sim_->log().revision() + 200;
-  lagging->strand().Post([&] {
-    session->Open(&lagging->server().watch_hub());
-    etcdserverpb::WatchCreateRequest request;
-    request.set_key("k");
-    request.set_range_end("l");
-    request.set_start_revision(future);
-    session->Create(request);
-  });
+  etcdserverpb::WatchCreateRequest request;
+  request.set_key("k");
+  request.set_range_end("l");
+  request.set_start_revision(future);
+  std::vector<etcdserverpb::WatchResponse> heard;
+  const auto session = Watch(lagging, request, &heard);
   RunFor(absl::Seconds(1));
   Cut(lagging, true);
   PutMany(Leader(), 120);
@@ -366,7 +360,7 @@ TEST_F(Scenario, Issue20221FutureWatchAcrossAnImage) {
   }
   EXPECT_EQ(next, sim_->log().revision() + 1);
   EXPECT_GT(probe("image received"), 0);
-  session->Close();
+  session->Cancel();
   Finish();
 }
 
@@ -380,20 +374,13 @@ TEST_F(Scenario, Issue19179DeletionAtTheCompactRevision) {
   Compact(leader, deleted_at);
   RunFor(absl::Seconds(2));
   for (SimMember* const at : {leader, Follower()}) {
+    etcdserverpb::WatchCreateRequest request;
+    request.set_key("k");
+    request.set_start_revision(deleted_at);
     std::vector<etcdserverpb::WatchResponse> heard;
-    auto session = at->Connect(
-        {absl::Milliseconds(1), 64},
-        [&heard](const etcdserverpb::WatchResponse& response) { heard.push_back(response); },
-        [] {});
-    at->strand().Post([&] {
-      session->Open(&at->server().watch_hub());
-      etcdserverpb::WatchCreateRequest request;
-      request.set_key("k");
-      request.set_start_revision(deleted_at);
-      session->Create(request);
-    });
+    const auto session = Watch(at, request, &heard);
     RunFor(absl::Seconds(1));
-    session->Close();
+    session->Cancel();
     ASSERT_EQ(heard.size(), 2u);
     ASSERT_EQ(heard[1].events_size(), 1);
     EXPECT_EQ(heard[1].events(0).type(), mvccpb::Event::DELETE);

@@ -18,6 +18,11 @@ absl::Time WallStart() {
 
 }  // namespace
 
+absl::Duration UpTo(absl::Duration at_most, base::Random& random) {
+  const auto span = static_cast<uint64_t>(absl::ToInt64Nanoseconds(at_most));
+  return absl::Nanoseconds(random.Uniform(span) + 1);
+}
+
 Scheduler::Scheduler(uint64_t seed) : random_(base::NewSeededRandom(seed)) {}
 
 Scheduler::~Scheduler() { ETCDD_CHECK(strands_.empty()); }
@@ -102,7 +107,13 @@ SimStrand::~SimStrand() {
   strands.erase(std::find(strands.begin(), strands.end(), this));
 }
 
-void SimStrand::Post(base::Task task) { PostAt(scheduler_->Now(), std::move(task)); }
+void SimStrand::Post(base::Task task) {
+  absl::Duration when = scheduler_->Now();
+  if (work_max_ > absl::ZeroDuration()) {
+    when = work_ends_ = std::max(work_ends_, when + UpTo(work_max_, scheduler_->random()));
+  }
+  PostAt(when, std::move(task));
+}
 
 base::TimerId SimStrand::PostAfter(absl::Duration delay, base::Task task) {
   delay = std::max(delay, absl::ZeroDuration());

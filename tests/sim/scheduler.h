@@ -39,6 +39,9 @@ class SimStrand;
 // How far a member's steady clock may run from true time; the simulated machines stay inside.
 inline constexpr int64_t kClockDriftPpmMax = 2000;
 
+// A random time above zero and up to `at_most`.
+absl::Duration UpTo(absl::Duration at_most, base::Random& random);
+
 class Scheduler {
  public:
   explicit Scheduler(uint64_t seed);
@@ -91,13 +94,18 @@ class SimClock final : public base::Clock {
   absl::Duration Monotonic() const override;
   absl::Time Wall() const override;
 
-  void JumpWall(absl::Duration by) { options_.wall_offset += by; }
+  void JumpWall(absl::Duration by) {
+    options_.wall_offset += by;
+    jumped_ = true;
+  }
+  bool jumped() const { return jumped_; }
   // How much true time passes while this clock shows `duration` more; rounded up.
   absl::Duration ToTrue(absl::Duration duration) const;
 
  private:
   const Scheduler* const scheduler_;
   Options options_;
+  bool jumped_ = false;
 };
 
 class SimStrand final : public base::Strand {
@@ -116,6 +124,8 @@ class SimStrand final : public base::Strand {
   base::TimerId PostAt(absl::Duration when, base::Task task);
   // A paused strand runs nothing; what comes due waits.
   void SetPaused(bool paused) { paused_ = paused; }
+  // Each task given to Post takes up to so long. It runs at the end of that time.
+  void set_work_max(absl::Duration work_max) { work_max_ = work_max; }
   size_t size() const { return queue_.size(); }
 
  private:
@@ -129,6 +139,8 @@ class SimStrand final : public base::Strand {
   const SimClock* const clock_;
   std::map<Key, base::Task> queue_;
   int64_t busy_until_ = 0;
+  absl::Duration work_max_;
+  absl::Duration work_ends_;  // of the task posted last
   bool paused_ = false;
 };
 

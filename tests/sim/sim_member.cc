@@ -103,6 +103,7 @@ absl::Status SimMember::Start() {
   ++life_;
   ready_ = false;
   peer_pages_ = std::make_unique<http::PeerPages>(server_.get());
+  requests_.Open(server_.get(), strand_.get());
   endpoint_ = world_.network->Attach(this);
   server_->SetNetwork(endpoint_.get(), endpoint_.get());
   StartRecorder(std::max<int64_t>(server_->store().compact_revision(), 1));
@@ -147,7 +148,7 @@ absl::Status SimMember::HealStorage(SimMember* helper) {
 
 server::EtcdServer::Parts SimMember::MakeParts(std::shared_ptr<mvcc::Backend> backend) {
   server_random_ = base::NewSeededRandom(random_->Next());
-  for (auto* strand : {&strand_, &wal_strand_, &background_, &reader_, &transport_strand_}) {
+  for (auto* strand : {&strand_, &wal_strand_, &background_, &transport_strand_}) {
     *strand = std::make_unique<SimStrand>(world_.scheduler, &clock_);
   }
   server::EtcdServer::Parts parts;
@@ -155,12 +156,9 @@ server::EtcdServer::Parts SimMember::MakeParts(std::shared_ptr<mvcc::Backend> ba
   parts.wal_strand = settings_.with_wal_strand ? wal_strand_.get() : nullptr;
   parts.background = background_.get();
   parts.hasher = background_.get();
-  parts.reader = reader_.get();
-  parts.txn_reader = reader_.get();
-  parts.decider = reader_.get();
-  parts.history = reader_.get();
   parts.clock = &clock_;
   parts.random = server_random_.get();
+  requests_.AddParts(settings_.requests, &parts);
   parts.backend = std::move(backend);
   parts.save_snapshot = [this](const server::SnapshotPoint& point) {
     return snap::Snapshotter(disk_, clock_, kSnapDir)
@@ -210,16 +208,9 @@ void SimMember::PurgeFiles() {
 }
 
 void SimMember::StartRecorder(int64_t from) {
-  if (recorder_ != nullptr) recorder_->Close();
-  recorder_ = std::make_shared<WatchSession>(
-      world_.scheduler, strand_.get(), world_.strand, WatchSession::Options{},
+  recorder_ = std::make_unique<Recorder>(
+      &server_->watch_hub(), from,
       [this](const etcdserverpb::WatchResponse& response) { OnRecorded(response); });
-  recorder_->Open(&server_->watch_hub());
-  etcdserverpb::WatchCreateRequest everything;
-  everything.set_key(std::string(1, '\0'));
-  everything.set_range_end(std::string(1, '\0'));
-  everything.set_start_revision(from);
-  recorder_->Create(everything);
 }
 
 void SimMember::OnRecorded(const etcdserverpb::WatchResponse& response) {
@@ -229,27 +220,15 @@ void SimMember::OnRecorded(const etcdserverpb::WatchResponse& response) {
   strand_->Post([this, from = response.compact_revision()] { StartRecorder(from); });
 }
 
-std::shared_ptr<WatchSession> SimMember::Connect(
-    WatchSession::Options options,
-    std::function<void(const etcdserverpb::WatchResponse&)> on_response,
-    std::function<void()> on_closed) {
-  auto session = std::make_shared<WatchSession>(world_.scheduler, strand_.get(), world_.strand,
-                                                options, std::move(on_response));
-  std::erase_if(sessions_, [](const auto& old) { return old->closed(); });
-  sessions_.push_back(session);
-  OnEnd(std::move(on_closed));
-  return session;
-}
-
 void SimMember::SetPaused(bool paused) {
   ETCDD_CHECK(running());
   paused_ = paused;
   for (SimStrand* strand : strands()) strand->SetPaused(paused);
+  requests_.SetPaused(paused);
 }
 
 std::vector<SimStrand*> SimMember::strands() const {
-  return {strand_.get(), wal_strand_.get(), background_.get(), reader_.get(),
-          transport_strand_.get()};
+  return {strand_.get(), wal_strand_.get(), background_.get(), transport_strand_.get()};
 }
 
 void SimMember::Crash(CrashKind kind) {
@@ -265,25 +244,22 @@ void SimMember::Crash(CrashKind kind) {
 // Nothing of the process runs any more; what it would still have said is not heard.
 void SimMember::EndProcess() {
   disk_.Freeze();
-  for (const auto& session : sessions_) session->Close();
-  recorder_->Close();
+  requests_.Close();
+  recorder_.reset();
   ending_ = true;
   server_->Stop(absl::UnavailableError("the process is gone"));
   ending_ = false;
   strand_.reset();
   wal_strand_.reset();
   background_.reset();
-  reader_.reset();
   transport_strand_.reset();
+  requests_.End();
   peer_pages_.reset();
   server_.reset();
   endpoint_.reset();
-  sessions_.clear();
-  recorder_.reset();
   images_.reset();
   paused_ = false;
   ready_ = false;
-  for (auto& on_end : std::exchange(on_end_, {})) world_.strand->Post(std::move(on_end));
 }
 
 }  // namespace etcdd::sim

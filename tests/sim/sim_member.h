@@ -23,16 +23,18 @@
 #include "server/metrics/server_metrics.h"
 #include "server/start/bootstrap.h"
 #include "snap/db_file.h"
+#include "tests/sim/recorder.h"
+#include "tests/sim/request_side.h"
 #include "tests/sim/scheduler.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_network.h"
-#include "tests/sim/watch_session.h"
 
 namespace etcdd::sim {
 
 struct MemberSettings {
   int index = 0;  // from 0; names and URLs derive from it
   server::EtcdServerOptions options;
+  RequestSettings requests;
   bool with_wal_strand = true;
   uint64_t segment_bytes = 64 * 1024;
   consensus::LogLimits log;
@@ -103,16 +105,10 @@ class SimMember {
   SimDisk& disk() { return disk_; }
   SimClock& clock() { return clock_; }
 
-  // A new connection of a watching client, to be opened on the strand. It is closed, and
-  // `on_closed` called on the world strand, when the process ends. Requires: running().
-  std::shared_ptr<WatchSession> Connect(
-      WatchSession::Options options,
-      std::function<void(const etcdserverpb::WatchResponse&)> on_response,
-      std::function<void()> on_closed);
+  // Where clients send their requests. Requires: running().
+  RequestSide& requests() { return requests_; }
   // The process is being ended: what it says now is not heard any more.
   bool ending() const { return ending_; }
-  // Calls `on_end` on the world strand when this process ends.
-  void OnEnd(std::function<void()> on_end) { on_end_.push_back(std::move(on_end)); }
 
  private:
   void StartRecorder(int64_t from);
@@ -136,6 +132,7 @@ class SimMember {
   const std::unique_ptr<base::Random> random_;
   SimDisk disk_;
   SimClock clock_;
+  RequestSide requests_{world_.scheduler, world_.strand, &clock_};
   uint64_t life_ = 0;
   bool paused_ = false;
   bool retired_ = false;
@@ -149,13 +146,10 @@ class SimMember {
   std::unique_ptr<SimStrand> strand_;
   std::unique_ptr<SimStrand> wal_strand_;
   std::unique_ptr<SimStrand> background_;
-  std::unique_ptr<SimStrand> reader_;
   std::unique_ptr<SimStrand> transport_strand_;
   std::unique_ptr<snap::DbFiles> images_;
   std::unique_ptr<SimNetwork::Endpoint> endpoint_;
-  std::vector<std::shared_ptr<WatchSession>> sessions_;
-  std::shared_ptr<WatchSession> recorder_;
-  std::vector<std::function<void()>> on_end_;
+  std::unique_ptr<Recorder> recorder_;
   std::unique_ptr<server::EtcdServer> server_;
   std::unique_ptr<http::PeerPages> peer_pages_;
   bool ready_ = false;

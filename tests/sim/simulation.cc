@@ -201,8 +201,9 @@ void Simulation::WaitForLeases() {
 
 void Simulation::CheckFinalReads() {
   for (SimMember* const member : cluster_->Active()) {
+    const bool serializable = member->server().is_learner();  // CLUS-031
     const Operation all =
-        Ask(member, Client::Read(std::string(1, '\0'), std::string(1, '\0'), false));
+        Ask(member, Client::Read(std::string(1, '\0'), std::string(1, '\0'), serializable));
     if (all.result != Result::kOk && failures_.empty()) {
       Fail(absl::StrCat("no read at the end: ", all.Describe()));
     }

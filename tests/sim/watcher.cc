@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_format.h"
+#include "server/base/check.h"
 
 namespace etcdd::sim {
 namespace {
@@ -79,25 +80,27 @@ void Watcher::Connect() {
   run.created_at = scheduler_->Now();
   run.request = request_;
   run_ = &run;
-  member_ = member;
-  WatchSession::Options options;
+  etcdserverpb::WatchRequest create;
+  *create.mutable_create_request() = request_;
+  RequestOptions options;
+  options.method = "/etcdserverpb.Watch/Watch";
+  options.message = create.SerializeAsString();
+  options.has_more = true;
   // Some are quick, some so slow that the member has to wait for them.
   const bool slow = random_->Uniform(4) == 0;
   options.delay_max = slow ? absl::Milliseconds(400) : absl::Milliseconds(5);
   options.window_messages = slow ? 3 : 64;
+  options.on_message = [this](const std::string& message, const Position&) { OnResponse(message); };
+  options.on_end = [this](const absl::Status&, const Position&) { Disconnect(); };
+  options.on_broken = [this] { Disconnect(); };
+  session_ = member->requests().Start(std::move(options));
   const uint64_t connection = ++connection_;
-  session_ = member->Connect(
-      options, [this](const WatchResponse& response) { OnResponse(response); },
-      [this, connection] {
-        if (connection == connection_ && session_ != nullptr) Disconnect();
-      });
-  member->strand().Post([session = session_, member, request = request_] {
-    session->Open(&member->server().watch_hub());
-    session->Create(request);
-  });
   if (random_->Uniform(3) == 0) {
-    member->strand().PostAfter(absl::Seconds(1),
-                               [session = session_] { session->RequestProgress(); });
+    world_->PostAfter(absl::Seconds(1), [session = session_] {
+      etcdserverpb::WatchRequest progress;
+      progress.mutable_progress_request();
+      session->Write(progress.SerializeAsString());
+    });
   }
   world_->PostAfter(
       absl::Milliseconds(random_->Uniform(kWatchSecondsMax * 1000) + 1), [this, connection] {
@@ -105,17 +108,15 @@ void Watcher::Connect() {
       });
 }
 
-void Watcher::OnResponse(const WatchResponse& response) {
+void Watcher::OnResponse(const std::string& message) {
+  WatchResponse response;
+  ETCDD_CHECK(response.ParseFromString(message));
   if (planted_.lost_watch_responses && response.events_size() > 0 && random_->Uniform(20) == 0) {
     return;
   }
   run_->responses.push_back({scheduler_->Now(), response});
   seen_revision_ = std::max(seen_revision_, response.header().revision());
-  if (response.canceled()) {
-    world_->Post([this, connection = connection_] {
-      if (connection == connection_ && session_ != nullptr) Disconnect();
-    });
-  }
+  if (response.canceled()) Disconnect();
 }
 
 void Watcher::Disconnect() {
@@ -123,7 +124,7 @@ void Watcher::Disconnect() {
   next_ = NextRevision(*run_);
   if (!settled_ && random_->Uniform(3) == 0) next_ = 0;
   run_ = nullptr;
-  session_->Close();
+  session_->Cancel();
   session_ = nullptr;
   ConnectSoon();
 }

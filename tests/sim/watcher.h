@@ -39,7 +39,7 @@ class Watcher {
   void DrawWishes();
   void ConnectSoon();
   void Connect();
-  void OnResponse(const etcdserverpb::WatchResponse& response);
+  void OnResponse(const std::string& message);
   void Disconnect();
 
   const int client_;
@@ -53,8 +53,7 @@ class Watcher {
   int64_t next_ = 0;  // where to go on; 0: a new watch
   int64_t seen_revision_ = 0;
   bool settled_ = false;
-  SimMember* member_ = nullptr;
-  std::shared_ptr<WatchSession> session_;
+  std::shared_ptr<SimRequest> session_;
   WatchRun* run_ = nullptr;
   uint64_t connection_ = 0;  // counts, so that late news of an old one is known as such
 };

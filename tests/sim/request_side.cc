@@ -1,0 +1,96 @@
+#include "tests/sim/request_side.h"
+
+#include <utility>
+
+#include "server/auth/jwt_signature.h"
+#include "server/auth/jwt_token.h"
+#include "server/auth/simple_token.h"
+#include "server/base/check.h"
+#include "server/rpc/services.h"
+
+namespace etcdd::sim {
+namespace {
+
+constexpr char kJwtMethod[] = "HS256";
+
+std::unique_ptr<auth::TokenProvider> NewTokens(const RequestSettings& settings,
+                                               const base::Clock& clock, base::Random& random) {
+  if (!settings.jwt) return std::make_unique<auth::SimpleTokens>(clock, random, settings.token_ttl);
+  auth::JwtKeys keys;
+  keys.private_key = "the secret of all simulated members";
+  auto signature = auth::JwtSignature::Load(kJwtMethod, keys);
+  ETCDD_CHECK(signature.ok());
+  return std::make_unique<auth::JwtTokens>(clock, kJwtMethod, *std::move(signature),
+                                           settings.token_ttl);
+}
+
+}  // namespace
+
+RequestSide::RequestSide(Scheduler* scheduler, SimStrand* world, const SimClock* clock)
+    : scheduler_(scheduler), world_(world), clock_(clock) {}
+
+RequestSide::~RequestSide() = default;
+
+void RequestSide::AddParts(const RequestSettings& settings, server::EtcdServerParts* parts) {
+  token_random_ = base::NewSeededRandom(parts->random->Next());
+  tokens_ = NewTokens(settings, *clock_, *token_random_);
+  parts->tokens = tokens_.get();
+  threads_.clear();
+  SimStrand* const reader = NewThread(settings.work_max);
+  parts->reader = reader;
+  parts->txn_reader = reader;
+  parts->history = reader;
+  parts->decider = NewThread(settings.work_max);
+  parts->passwords = NewThread(settings.work_max);
+}
+
+SimStrand* RequestSide::NewThread(absl::Duration work_max) {
+  threads_.push_back(std::make_unique<SimStrand>(scheduler_, clock_));
+  threads_.back()->set_work_max(work_max);
+  return threads_.back().get();
+}
+
+void RequestSide::Open(server::EtcdServer* server, SimStrand* strand) {
+  server_ = server;
+  strand_ = strand;
+  loaded_backend_ = nullptr;
+  services_ = rpc::MakeServices({server, threads_.front().get(), clock_});
+  position();
+}
+
+void RequestSide::SetPaused(bool paused) {
+  for (const auto& thread : threads_) thread->SetPaused(paused);
+}
+
+void RequestSide::Close() {
+  for (const auto& request : std::exchange(requests_, {})) request->Break();
+}
+
+void RequestSide::End() {
+  threads_.clear();
+  services_.reset();
+  server_ = nullptr;
+  strand_ = nullptr;
+}
+
+std::shared_ptr<SimRequest> RequestSide::Start(RequestOptions options) {
+  ETCDD_CHECK(services_ != nullptr);
+  std::erase_if(requests_, [](const auto& old) { return old->over_at_member(); });
+  requests_.push_back(SimRequest::Start(
+      {scheduler_, world_, strand_, clock_, services_.get(), [this] { return position(); }},
+      std::move(options)));
+  return requests_.back();
+}
+
+Position RequestSide::position() {
+  // An image brings a new backend.
+  const mvcc::Backend* const backend = server_->store().backend().get();
+  if (std::exchange(loaded_backend_, backend) != backend) loaded_index_ = server_->applied_index();
+  return {.index = server_->applied_index(),
+          .revision = server_->store().revision(),
+          .auth_step = AuthStep(server_->auth().revision(), server_->auth().enabled()),
+          .loaded_index = loaded_index_,
+          .calendar_jumped = clock_->jumped()};
+}
+
+}  // namespace etcdd::sim

@@ -1,0 +1,71 @@
+#pragma once
+
+// What a simulated member has for its clients: the true rpc services, the tokens, and the threads
+// for long reads, long changes and passwords. It outlives the member's processes, and each process
+// goes through AddParts, Open, Close and End.
+//
+// Confined to the simulator's thread.
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "absl/time/time.h"
+#include "server/auth/token_provider.h"
+#include "server/base/random.h"
+#include "server/member/etcd_server.h"
+#include "server/rpc/call.h"
+#include "tests/sim/position.h"
+#include "tests/sim/scheduler.h"
+#include "tests/sim/sim_request.h"
+
+namespace etcdd::sim {
+
+struct RequestSettings {
+  bool jwt = false;  // else simple tokens
+  absl::Duration token_ttl = absl::Minutes(5);
+  // How long a task on one of the threads may take.
+  absl::Duration work_max = absl::ZeroDuration();
+};
+
+class RequestSide {
+ public:
+  // The three outlive it.
+  RequestSide(Scheduler* scheduler, SimStrand* world, const SimClock* clock);
+  ~RequestSide();
+
+  // Gives a new process its tokens and threads. Requires: `parts->random` is set.
+  void AddParts(const RequestSettings& settings, server::EtcdServerParts* parts);
+  // Both live until End.
+  void Open(server::EtcdServer* server, SimStrand* strand);
+  void SetPaused(bool paused);
+  // Breaks all connections. Before the server stops.
+  void Close();
+  // Drops threads and services. After the server's strand has gone, before the server goes.
+  void End();
+
+  // A new request of a client. Requires: open.
+  std::shared_ptr<SimRequest> Start(RequestOptions options);
+  // Requires: open. Must be asked after each task of the member, to notice images.
+  Position position();
+
+ private:
+  SimStrand* NewThread(absl::Duration work_max);
+
+  Scheduler* const scheduler_;
+  SimStrand* const world_;
+  const SimClock* const clock_;
+
+  // Of the process.
+  std::unique_ptr<base::Random> token_random_;
+  std::unique_ptr<auth::TokenProvider> tokens_;
+  std::vector<std::unique_ptr<SimStrand>> threads_;
+  server::EtcdServer* server_ = nullptr;
+  SimStrand* strand_ = nullptr;
+  std::unique_ptr<rpc::Dispatcher> services_;
+  std::vector<std::shared_ptr<SimRequest>> requests_;
+  const mvcc::Backend* loaded_backend_ = nullptr;
+  uint64_t loaded_index_ = 0;
+};
+
+}  // namespace etcdd::sim

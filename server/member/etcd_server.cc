@@ -58,8 +58,7 @@ EtcdServer::~EtcdServer() { *alive_ = false; }
 absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   identity_ = {bootstrapped.cluster_id, bootstrapped.member_id};
   request_ids_ = RequestIdGenerator(identity_.member_id, parts_.clock->Wall());
-  cluster_ = std::make_unique<membership::Cluster>(identity_.cluster_id, identity_.member_id,
-                                                   options_.learners_max);
+  cluster_ = std::make_unique<membership::Cluster>(identity_.cluster_id, identity_.member_id);
   remotes_ = bootstrapped.remotes;
   // LEASE-003, in whole seconds.
   const absl::Duration min_ttl = (3 * options_.election_ticks / 2) * options_.tick_interval;
@@ -113,7 +112,7 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
       Members::Parts{parts_.strand, parts_.clock, cluster_.get(), &network_, metrics_, this},
       Members::Options{options_.name, options_.client_urls, options_.strict_reconfig_check,
                        options_.tick_interval, options_.RequestTimeout(),
-                       options_.joined_release});
+                       options_.joined_release, options_.learners_max});
   leadership_ = std::make_unique<Leadership>(
       Leadership::Parts{parts_.strand, parts_.clock, cluster_.get(), &network_, metrics_, this},
       Leadership::Options{options_.election_ticks * options_.tick_interval,

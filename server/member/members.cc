@@ -122,9 +122,25 @@ void Members::Add(std::vector<std::string> peer_urls, bool is_learner, AddDone d
   member.id = UnusedMemberId(*parts_.cluster, peer_urls, parts_.clock->Wall());
   member.peer_urls = std::move(peer_urls);
   member.is_learner = is_learner;
+  if (!is_learner || parts_.cluster->Learners().size() < options_.learners_max) {
+    return ProposeAddition(member, std::move(done));
+  }
+  // A learner may have been promoted or removed through another member just now.
+  parts_.member->LinearizableRead(
+      [this, member = std::move(member), done = std::move(done)](absl::Status status) mutable {
+        if (status.ok()) status = parts_.cluster->CheckAdd(member, options_.learners_max);
+        if (!status.ok()) return done(std::move(status));
+        ProposeAddition(member, std::move(done));
+      });
+}
+
+// The limit travels in the entry, and so holds for additions that overtake each other, too.
+void Members::ProposeAddition(const membership::Member& member, AddDone done) {
   parts_.member->ProposeMemberChange(
-      is_learner ? raft::ConfChangeType::kAddLearnerNode : raft::ConfChangeType::kAddNode,
-      member.id, membership::MemberToJson(member),
+      member.is_learner ? raft::ConfChangeType::kAddLearnerNode : raft::ConfChangeType::kAddNode,
+      member.id,
+      member.is_learner ? membership::NewLearnerToJson(member, options_.learners_max)
+                        : membership::MemberToJson(member),
       [id = member.id, done = std::move(done)](absl::Status status, const base::Reply&) mutable {
         if (!status.ok()) return done(std::move(status));
         done(id);
@@ -262,10 +278,11 @@ absl::Status Members::Apply(const raft::ConfChange& change, mvcc::Batch& batch) 
   }
   if (context.is_promote) return ApplyPromotion(member.id, batch);
   member.is_learner = change.type == raft::ConfChangeType::kAddLearnerNode;
-  return ApplyAddition(std::move(member), batch);
+  return ApplyAddition(std::move(context), batch);
 }
 
 absl::Status Members::ApplyRemoval(uint64_t id, mvcc::Batch& batch) {
+  parts_.cluster->TakeRefusedLearner(id, batch);
   ETCDD_RETURN_IF_ERROR(parts_.cluster->CheckRemove(id));
   const membership::Member member = *parts_.cluster->member(id);
   parts_.cluster->Remove(id, batch);
@@ -280,6 +297,9 @@ absl::Status Members::ApplyRemoval(uint64_t id, mvcc::Batch& batch) {
 }
 
 absl::Status Members::ApplyUpdate(membership::Member member, mvcc::Batch& batch) {
+  if (parts_.cluster->TakeRefusedLearner(member.id, batch)) {
+    parts_.cluster->KeepRefusedLearner(member, batch);
+  }
   ETCDD_RETURN_IF_ERROR(parts_.cluster->CheckUpdate(member));
   ETCDD_LOG(kInfo, "updated member",
             {{"cluster-id", base::LogId(parts_.cluster->cluster_id())},
@@ -298,6 +318,11 @@ absl::Status Members::ApplyUpdate(membership::Member member, mvcc::Batch& batch)
 }
 
 absl::Status Members::ApplyPromotion(uint64_t id, mvcc::Batch& batch) {
+  // Only a leader that has the learner proposes this. So no flag decides who votes.
+  if (auto learner = parts_.cluster->TakeRefusedLearner(id, batch)) {
+    learner->is_learner = true;
+    if (parts_.cluster->CheckAdd(*learner).ok()) Admit(*std::move(learner), batch);
+  }
   ETCDD_RETURN_IF_ERROR(parts_.cluster->CheckPromote(id));
   ETCDD_LOG(kInfo, "promote member",
             {{"cluster-id", base::LogId(parts_.cluster->cluster_id())},
@@ -307,8 +332,20 @@ absl::Status Members::ApplyPromotion(uint64_t id, mvcc::Batch& batch) {
   return absl::OkStatus();
 }
 
-absl::Status Members::ApplyAddition(membership::Member member, mvcc::Batch& batch) {
-  ETCDD_RETURN_IF_ERROR(parts_.cluster->CheckAdd(member));
+// Members of etcd and of etcdd 6f185a9 write no limit into the entry, and each applies its own
+// flag. The log does not say what they made of it, so this member can only do the same.
+absl::Status Members::ApplyAddition(membership::MemberChange change, mvcc::Batch& batch) {
+  absl::Status fits =
+      parts_.cluster->CheckAdd(change.member, change.learners_max.value_or(options_.learners_max));
+  if (fits.ok()) {
+    Admit(std::move(change.member), batch);
+  } else if (!change.learners_max && base::IsApiError(fits, ErrorId::kTooManyLearners)) {
+    parts_.cluster->KeepRefusedLearner(std::move(change.member), batch);
+  }
+  return fits;
+}
+
+void Members::Admit(membership::Member member, mvcc::Batch& batch) {
   ETCDD_FAILPOINT(afterIsMemberExist);
   ETCDD_LOG(kInfo, "added member",
             {{"cluster-id", base::LogId(parts_.cluster->cluster_id())},
@@ -318,7 +355,6 @@ absl::Status Members::ApplyAddition(membership::Member member, mvcc::Batch& batc
              {"added-peer-is-learner", member.is_learner}});
   ConnectTo(member);
   parts_.cluster->Add(std::move(member), batch);
-  return absl::OkStatus();
 }
 
 // --- Connections ---------------------------------------------------------------------------------

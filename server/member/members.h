@@ -49,6 +49,7 @@ class Members {
     absl::Duration tick_interval;
     absl::Duration request_timeout;
     std::optional<membership::Release> joined_release = std::nullopt;  // as EtcdServerOptions
+    uint64_t learners_max = 1;
   };
 
   Members(const Parts& parts, Options options) : parts_(parts), options_(std::move(options)) {}
@@ -88,11 +89,13 @@ class Members {
   uint64_t self() const { return parts_.cluster->local_member_id(); }
   absl::Status CheckReconfiguration(
       absl::FunctionRef<absl::Status(const membership::Connections&)> check) const;
+  void ProposeAddition(const membership::Member& member, AddDone done);
   void PromoteOnceReady(uint64_t id, absl::Duration at_latest, Done answer);
   absl::Status ApplyRemoval(uint64_t id, mvcc::Batch& batch);
   absl::Status ApplyUpdate(membership::Member member, mvcc::Batch& batch);
   absl::Status ApplyPromotion(uint64_t id, mvcc::Batch& batch);
-  absl::Status ApplyAddition(membership::Member member, mvcc::Batch& batch);
+  absl::Status ApplyAddition(membership::MemberChange change, mvcc::Batch& batch);
+  void Admit(membership::Member member, mvcc::Batch& batch);
   void ConnectTo(const membership::Member& member);
   void Disconnect(uint64_t id);
 

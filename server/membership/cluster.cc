@@ -14,6 +14,8 @@ namespace {
 
 constexpr std::string_view kClusterVersionKey = "clusterVersion";
 constexpr std::string_view kDowngradeKey = "downgrade";
+constexpr std::string_view kRefusedLearnersKey = "etcdd_refused_learners";
+constexpr size_t kRefusedLearnersMax = 64;
 
 using Json = nlohmann::ordered_json;
 
@@ -65,6 +67,9 @@ absl::Status Cluster::Restore(const mvcc::View& view) {
   const absl::Status finished = view.Get(mvcc::Bucket::kCluster, kMigrationFinishedKey).status();
   if (!finished.ok() && !absl::IsNotFound(finished)) return finished;
   migration_finished_ = finished.ok();
+  const auto refused = view.Get(mvcc::Bucket::kCluster, kRefusedLearnersKey);
+  if (!refused.ok() && !absl::IsNotFound(refused.status())) return refused.status();
+  ETCDD_ASSIGN_OR_RETURN(refused_learners_, MembersFromJson(refused.value_or("[]")));
   downgrade_ = {};
   auto downgrade = view.Get(mvcc::Bucket::kCluster, kDowngradeKey);
   had_downgrade_ = downgrade.ok();
@@ -102,11 +107,11 @@ std::vector<uint64_t> Cluster::Learners() const {
   return ids;
 }
 
-absl::Status Cluster::CheckAdd(const Member& member) const {
+absl::Status Cluster::CheckAdd(const Member& member, uint64_t learners_max) const {
   if (IsRemoved(member.id)) return base::ApiError(base::ErrorId::kMemberNotFound);
   if (members_.contains(member.id)) return base::ApiError(base::ErrorId::kMemberExist);
   if (PeerUrlInUse(member)) return base::ApiError(base::ErrorId::kPeerURLExist);
-  if (member.is_learner && Learners().size() >= learners_max_) {
+  if (member.is_learner && Learners().size() >= learners_max) {
     return base::ApiError(base::ErrorId::kTooManyLearners);
   }
   return absl::OkStatus();
@@ -179,6 +184,23 @@ void Cluster::RaiseFeatureLevel(mvcc::FeatureLevel level, mvcc::Batch& batch) {
   ETCDD_CHECK(level > feature_level_);
   feature_level_ = level;
   mvcc::PutFeatureLevel(level, batch);
+}
+
+void Cluster::KeepRefusedLearner(Member learner, mvcc::Batch& batch) {
+  if (refused_learners_.size() >= kRefusedLearnersMax) {
+    refused_learners_.erase(refused_learners_.begin());
+  }
+  refused_learners_.push_back(std::move(learner));
+  batch.Put(mvcc::Bucket::kCluster, kRefusedLearnersKey, MembersToJson(refused_learners_));
+}
+
+std::optional<Member> Cluster::TakeRefusedLearner(uint64_t id, mvcc::Batch& batch) {
+  const auto found = std::ranges::find(refused_learners_, id, &Member::id);
+  if (found == refused_learners_.end()) return std::nullopt;
+  Member learner = std::move(*found);
+  refused_learners_.erase(found);
+  batch.Put(mvcc::Bucket::kCluster, kRefusedLearnersKey, MembersToJson(refused_learners_));
+  return learner;
 }
 
 void Cluster::SetDowngrade(Downgrade downgrade, mvcc::Batch& batch) {

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -31,11 +32,8 @@ inline constexpr std::string_view kMigrationFinishedKey = "etcdd_migration_finis
 
 class Cluster {
  public:
-  // `learners_max`: --max-learners of this member.
-  Cluster(uint64_t cluster_id, uint64_t local_member_id, size_t learners_max = 1)
-      : cluster_id_(cluster_id),
-        local_member_id_(local_member_id),
-        learners_max_(learners_max) {}
+  Cluster(uint64_t cluster_id, uint64_t local_member_id)
+      : cluster_id_(cluster_id), local_member_id_(local_member_id) {}
 
   // Loads members, removed ids and the cluster version, dropping what was there.
   absl::Status Restore(const mvcc::View& view);
@@ -61,7 +59,7 @@ class Cluster {
   mvcc::FeatureLevel feature_level() const { return feature_level_; }
 
   // --- Checks before a change is applied (CLUS-012, CLUS-013). ---
-  absl::Status CheckAdd(const Member& member) const;
+  absl::Status CheckAdd(const Member& member, uint64_t learners_max = UINT64_MAX) const;
   absl::Status CheckRemove(uint64_t id) const;
   absl::Status CheckUpdate(const Member& member) const;
   absl::Status CheckPromote(uint64_t id) const;
@@ -80,15 +78,21 @@ class Cluster {
   // Requires: `level` is above feature_level().
   void RaiseFeatureLevel(mvcc::FeatureLevel level, mvcc::Batch& batch);
 
+  // A learner that this member refused for its own --max-learners, since the entry named no limit.
+  // Members with another limit have added it, and may promote it (CLUS-013). The latest are kept.
+  void KeepRefusedLearner(Member learner, mvcc::Batch& batch);
+  // Forgets it. nullopt: there is none with this id.
+  std::optional<Member> TakeRefusedLearner(uint64_t id, mvcc::Batch& batch);
+
  private:
   void Write(const Member& member, mvcc::Batch& batch) const;
   bool PeerUrlInUse(const Member& by) const;
 
   const uint64_t cluster_id_;
   const uint64_t local_member_id_;
-  const size_t learners_max_;
   std::map<uint64_t, Member> members_;
   std::set<uint64_t> removed_;
+  std::vector<Member> refused_learners_;  // oldest first
   std::string version_;
   Downgrade downgrade_;
   bool had_downgrade_ = false;

@@ -16,6 +16,7 @@ using Json = nlohmann::ordered_json;
 
 constexpr std::string_view kMembersPath = "/0/members/";
 constexpr std::string_view kAttributesName = "/attributes";
+constexpr char kLearnersMaxName[] = "etcddMaxLearners";
 
 uint64_t Sha1Prefix(std::string_view bytes) {
   unsigned char digest[SHA_DIGEST_LENGTH];
@@ -88,6 +89,10 @@ absl::StatusOr<MemberChange> ChangeFromJson(const Json& object) {
     if (!promote->is_boolean()) return error;
     change.is_promote = promote->get<bool>();
   }
+  if (auto limit = object.find(kLearnersMaxName); limit != object.end()) {
+    if (!limit->is_number_unsigned()) return error;
+    change.learners_max = limit->get<uint64_t>();
+  }
   if (!TakeStrings(object, "peerURLs", &member.peer_urls)) return error;
   if (!TakeStrings(object, "clientURLs", &member.client_urls)) return error;
   return change;
@@ -96,6 +101,12 @@ absl::StatusOr<MemberChange> ChangeFromJson(const Json& object) {
 }  // namespace
 
 std::string MemberToJson(const Member& member) { return Text(ToJson(member)); }
+
+std::string NewLearnerToJson(const Member& learner, uint64_t learners_max) {
+  Json object = ToJson(learner);
+  object[kLearnersMaxName] = learners_max;
+  return Text(object);
+}
 
 std::string PromotionToJson(uint64_t id) {
   Json object;

@@ -38,8 +38,11 @@ absl::StatusOr<Member> MemberFromJson(std::string_view json);
 struct MemberChange {
   Member member;
   bool is_promote = false;
+  // The proposer's --max-learners. etcd and etcdd 6f185a9 neither write nor read it.
+  std::optional<uint64_t> learners_max;
 };
 absl::StatusOr<MemberChange> MemberChangeFromJson(std::string_view json);
+std::string NewLearnerToJson(const Member& learner, uint64_t learners_max);
 std::string PromotionToJson(uint64_t id);
 // A list of members, as peers serve it under /members.
 std::string MembersToJson(absl::Span<const Member> members);

@@ -96,6 +96,58 @@ TEST_F(MembersTest, ALearnerIsPromotedOnceItHasTheLog) {
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kLearnerNotReady)) << answer_;
 }
 
+TEST_F(MembersTest, TheLimitOfLearnersIsTheProposers) {
+  Members generous({&strand_, &clock_, &cluster_, &network_, &metrics_, &core_},
+                   {.name = "m1",
+                    .client_urls = {},
+                    .tick_interval = {},
+                    .request_timeout = {},
+                    .learners_max = 2});
+  for (const uint64_t host : {4u, 5u, 6u}) generous.Add(Url(host), /*is_learner=*/true, RecordId());
+  EXPECT_TRUE(Commit().ok());
+  EXPECT_TRUE(Commit().ok()) << "the member that applies it has a limit of one";
+  EXPECT_TRUE(base::IsApiError(Commit(), ErrorId::kTooManyLearners));
+  EXPECT_EQ(cluster_.Learners().size(), 2u);
+
+  generous.Add(Url(7), /*is_learner=*/true, RecordId());
+  EXPECT_TRUE(base::IsApiError(added_.status(), ErrorId::kTooManyLearners)) << added_.status();
+  EXPECT_TRUE(core_.member_changes.empty());
+}
+
+TEST_F(MembersTest, ALearnerThatOnlyOthersTookInGetsItsVoteHereToo) {
+  const auto apply = [this](raft::ConfChangeType type, uint64_t id, const std::string& context) {
+    raft::ConfChange change;
+    change.type = type;
+    change.node_id = id;
+    change.context = base::Bytes::Copy(context);
+    return members_.Apply(change, *batch_);
+  };
+  const auto as_etcd = [&](raft::ConfChangeType type, uint64_t id, uint64_t host) {
+    membership::Member member;
+    member.id = id;
+    member.peer_urls = Url(host);
+    return apply(type, id, membership::MemberToJson(member));
+  };
+  const auto promote = [&](uint64_t id) {
+    return apply(raft::ConfChangeType::kAddNode, id, membership::PromotionToJson(id));
+  };
+  EXPECT_TRUE(as_etcd(raft::ConfChangeType::kAddLearnerNode, 4, 4).ok());
+  for (const uint64_t id : {5u, 6u}) {
+    EXPECT_TRUE(base::IsApiError(as_etcd(raft::ConfChangeType::kAddLearnerNode, id, id),
+                                 ErrorId::kTooManyLearners));
+  }
+  EXPECT_FALSE(as_etcd(raft::ConfChangeType::kUpdateNode, 5, 55).ok());
+  EXPECT_FALSE(apply(raft::ConfChangeType::kRemoveNode, 6, "").ok());
+  EXPECT_THAT(cluster_.Learners(), ElementsAre(4));
+
+  ASSERT_TRUE(backend_.Write(*batch_).ok());
+  ASSERT_TRUE(cluster_.Restore(*backend_.NewView()).ok());
+  EXPECT_TRUE(promote(5).ok());
+  EXPECT_TRUE(base::IsApiError(promote(6), ErrorId::kMemberNotFound));
+  EXPECT_THAT(cluster_.Voters(), ElementsAre(1, 2, 3, 5));
+  EXPECT_EQ(transport_.peers[5], Url(55));
+}
+
 TEST_F(MembersTest, AFollowerPassesAPromotionOn) {
   core_.leads = false;
   core_.leader_says = PeerReply{412, "can only promote a learner member", {}};

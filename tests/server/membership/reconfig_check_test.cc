@@ -58,7 +58,7 @@ class ReconfigCheckTest : public ::testing::Test {
 
   mvcc::MemBackend backend_;
   std::unique_ptr<mvcc::Batch> batch_ = backend_.NewBatch();
-  std::optional<Cluster> cluster_{std::in_place, 9, 1, /*learners_max=*/10};
+  std::optional<Cluster> cluster_{std::in_place, 9, 1};
   std::map<uint64_t, absl::Duration> since_;
 };
 

@@ -64,4 +64,15 @@ absl::Status Access::Lease(int64_t id, auth::Access access) const {
   return may;
 }
 
+absl::Status Access::Revoke(int64_t id, bool as_etcd) const {
+  if (as_etcd && auth_->CheckAdmin(who_).ok()) return absl::OkStatus();
+  return Lease(id, auth::Access::kWrite);
+}
+
+uint64_t RevisionForLog(RequestKind kind, const auth::AuthInfo& who, const auth::AuthStore& auth) {
+  const bool by_root =
+      kind == RequestKind::kLeaseRevoke && auth.HasRole(who.username, auth::kRootRole);
+  return by_root ? UINT64_MAX : who.revision;
+}
+
 }  // namespace etcdd::apply

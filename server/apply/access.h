@@ -31,11 +31,18 @@ class Access {
   absl::Status Txn(const etcdserverpb::TxnRequest& request) const;
   // All keys of the lease; OK for one that has none or does not exist (AUTH-061..064).
   absl::Status Lease(int64_t id, auth::Access access) const;
+  // AUTH-061. `as_etcd`: root may, also when users or roles have changed since it asked. etcd 3.4
+  // and etcdd 6f185a9 refuse that.
+  absl::Status Revoke(int64_t id, bool as_etcd) const;
 
  private:
   auth::AuthStore* const auth_;
   const lease::Lessor* const lessor_;
   const auth::AuthInfo& who_;
 };
+
+// The auth revision that goes into the entry. Root's revocation gets one that is never old, so that
+// members of every release carry it out.
+uint64_t RevisionForLog(RequestKind kind, const auth::AuthInfo& who, const auth::AuthStore& auth);
 
 }  // namespace etcdd::apply

@@ -314,7 +314,8 @@ ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, LogPositi
   if (!Parse(internal.body, &request)) return Unreadable("lease revoke");
   if (parts_.alarms->Active(kAlarmCorrupt)) return Refuse(ApiError(ErrorId::kCorrupt));
   absl::Status may = MaySender(internal, [&](const Access& access) {
-    return access.Lease(request.id(), auth::Access::kWrite);
+    return access.Revoke(request.id(),
+                         shares_log_with_etcd() && release().level != membership::kEtcd34);
   });
   if (!may.ok()) return Refuse(std::move(may));
   if (!parts_.lessor->Exists(request.id())) return Refuse(ApiError(ErrorId::kLeaseNotFound));
@@ -399,6 +400,7 @@ ApplyResult Applier::ApplyMemberAttributes(std::string_view body, mvcc::Batch& b
   parts_.cluster->SetAttributes(
       request.member_id(), attributes.name(),
       {attributes.client_urls().begin(), attributes.client_urls().end()}, batch);
+  if (body.ends_with(membership::kMetEtcd)) parts_.cluster->SetMetEtcd(batch);
   return {};
 }
 
@@ -471,10 +473,9 @@ ApplyResult Applier::ApplyAuth(const InternalRequest& request, LogPosition posit
   const membership::Version level = release().level;
   const uint64_t token_index =
       level == membership::kEtcd34 ? position.index : position.index - 1;
+  const bool as_etcd = level <= membership::kEtcd36 || (!request.marked && shares_log_with_etcd());
   applied.status =
-      ApplyAuthRequest(request,
-                       {parts_.identity.cluster_id, position.index, token_index,
-                        /*beside_etcd=*/level <= membership::kEtcd36},
+      ApplyAuthRequest(request, {parts_.identity.cluster_id, position.index, token_index, as_etcd},
                        *parts_.auth, batch, &applied.reply.text());
   return applied;
 }

@@ -125,6 +125,9 @@ class Applier {
   membership::Release release() const {
     return membership::ReleaseOf(*parts_.cluster, parts_.joined_release);
   }
+  bool shares_log_with_etcd() const {
+    return membership::SharesLogWithEtcd(*parts_.cluster, parts_.joined_release);
+  }
 
   const ApplierParts parts_;
   // Of the Txn that comes again.

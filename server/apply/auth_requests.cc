@@ -109,7 +109,7 @@ absl::Status ApplyToRole(AuthRequestKind kind, std::string_view body, AuthPositi
     if (!request) return Unreadable("permission grant");
     return store.RoleGrantPermission(request->name(),
                                      request->has_perm() ? &request->perm() : nullptr, batch,
-                                     position.beside_etcd);
+                                     position.as_etcd);
   }
   const auto request = Parse<etcdserverpb::AuthRoleRevokePermissionRequest>(body);
   if (!request) return Unreadable("permission revoke");

@@ -48,8 +48,8 @@ struct AuthPosition {
   uint64_t index = 0;
   // In a simple token given here: the same on all members.
   uint64_t token_index = 0;
-  // Members of etcd are among those that apply it (AUTH-016).
-  bool beside_etcd = false;
+  // A permission is granted as etcd does it (AUTH-016).
+  bool as_etcd = false;
 };
 
 // Carries out one of them. Only root may, but for an authentication, whose

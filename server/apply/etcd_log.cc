@@ -165,7 +165,9 @@ absl::StatusOr<base::Bytes> EncodeForLog(membership::Version level, const Reques
   if (level == membership::kEtcd35 && kind == RequestKind::kAlarm) {
     ETCDD_RETURN_IF_ERROR(CheckAlarm(body));
   }
-  return EncodeInternalRequest(header, kind, body);
+  RequestHeader own = header;
+  own.marked = kind == ToRequestKind(AuthRequestKind::kRoleGrantPermission);
+  return EncodeInternalRequest(own, kind, body);
 }
 
 void RemoveRanges(TxnRequest* request) {

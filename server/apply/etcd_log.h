@@ -26,8 +26,9 @@ namespace etcdd::apply {
 // client: members at this level would not agree about it.
 absl::Status CheckTxnForLog(membership::Version level, const etcdserverpb::TxnRequest& request);
 
-// The entry data of a request; but for etcd 3.4 it is EncodeInternalRequest's. FailedPrecondition,
-// with a text for the client: members at this level do not know the request, or it would end them.
+// The entry data of a request; but for etcd 3.4 it is EncodeInternalRequest's, with etcdd's mark
+// where that decides something. FailedPrecondition, with a text for the client: members at this
+// level do not know the request, or it would end them.
 absl::StatusOr<base::Bytes> EncodeForLog(membership::Version level, const RequestHeader& header,
                                          RequestKind kind, std::string_view body);
 

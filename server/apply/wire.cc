@@ -129,6 +129,7 @@ void Set(const FieldReader& in, std::string_view* out) {
 }
 
 constexpr uint32_t kHeaderField = 100;
+constexpr uint32_t kMarkField = 1000;  // of the header
 constexpr uint32_t kV2Field = 2;
 constexpr std::string_view kPutMethod = "PUT";
 
@@ -237,7 +238,8 @@ base::Bytes EncodeInternalRequest(const RequestHeader& header, RequestKind kind,
                                   std::string_view body) {
   const uint32_t field = static_cast<uint32_t>(kind);
   const size_t header_size = VarintFieldSize(1, header.id) + BytesFieldSize(2, header.username) +
-                             VarintFieldSize(3, header.auth_revision);
+                             VarintFieldSize(3, header.auth_revision) +
+                             VarintFieldSize(kMarkField, header.marked);
   const size_t size = base::VarintSize(base::BytesTag(field)) + base::VarintSize(body.size()) +
                       body.size() + base::VarintSize(base::BytesTag(kHeaderField)) +
                       base::VarintSize(header_size) + header_size;
@@ -248,6 +250,7 @@ base::Bytes EncodeInternalRequest(const RequestHeader& header, RequestKind kind,
       out = WriteVarintField(1, header.id, out);
       out = WriteBytesField(2, header.username, out);
       out = WriteVarintField(3, header.auth_revision, out);
+      out = WriteVarintField(kMarkField, header.marked, out);
     };
     // Ascending field numbers, as every protobuf writer does.
     if (field > kHeaderField) write_header();
@@ -272,6 +275,7 @@ std::optional<InternalRequest> ParseInternalRequest(std::string_view bytes) {
         if (header.field() == 1 && header.is_varint()) header_id = header.varint();
         if (header.field() == 2) Set(header, &request.username);
         if (header.field() == 3 && header.is_varint()) request.auth_revision = header.varint();
+        if (header.field() == kMarkField) Set(header, &request.marked);
       }
       if (!header.ok()) return std::nullopt;
     } else if (in.field() == kV2Field && in.is_bytes()) {

@@ -86,12 +86,16 @@ struct RequestHeader {
   uint64_t id = 0;
   std::string_view username = {};
   uint64_t auth_revision = 0;
+  // etcdd's mark, in a field that other programs skip and no client can set. It tells requests that
+  // are decided by etcdd's rules from those of etcd, and of etcdd 6f185a9.
+  bool marked = false;
 };
 
 struct InternalRequest {
   uint64_t id = 0;  // header.ID, or ID when the header has none
   std::string_view username;
   uint64_t auth_revision = 0;
+  bool marked = false;
   // Field number of the request; a number outside RequestKind is a request this build does not
   // know.
   RequestKind kind = RequestKind::kNone;

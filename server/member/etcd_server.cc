@@ -431,6 +431,7 @@ void EtcdServer::Housekeeping() {
         if (!*alive || stopped_) return;
         reader_->OnTick();
         leadership_->OnTick();
+        members_->NoteEtcd(versions_->beside_etcd());
         WatchIndex();
         for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
           metrics_->proposals_failed.Add();

@@ -180,6 +180,7 @@ void EtcdServer::ApplyEntry(const raft::Entry& entry) {
     if (!own.ok()) return Fail(own);
     WithholdOldLog();
   }
+  if (request->kind == apply::RequestKind::kClusterMemberAttrSet) WithholdOldLog();
   TakeResult(request->id, awaited, std::move(result));
 }
 

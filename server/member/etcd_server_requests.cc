@@ -83,7 +83,7 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
     return 0;
   }
   const uint64_t id = request_ids_.Next();
-  const apply::RequestHeader header{id, who.username, who.revision};
+  const apply::RequestHeader header{id, who.username, apply::RevisionForLog(kind, who, *auth_)};
   auto encoded = apply::EncodeForLog(versions_->level(), header, kind, body);
   if (!encoded.ok()) {
     done(encoded.status(), {});

@@ -39,8 +39,8 @@ void EtcdServer::MaybeSnapshot() {
 // The log does not say by the rules of which patch etcd applied it. So no member may apply that
 // part again: neither one that joins or lags, nor this one after it has lost its storage.
 void EtcdServer::WithholdOldLog() {
-  // After the finish only a new member lacks the rules, and it needs the first entry.
-  const uint64_t finished = cluster_->migration_finished() ? 1 : 0;
+  // Once the log names the rules only a new member lacks them, and it needs the first entry.
+  const uint64_t finished = cluster_->migration_finished() || cluster_->met_etcd() ? 1 : 0;
   const uint64_t last = std::max(options_.etcd_log_end, finished);
   raft_->WithholdEntries(last);
   snapshots_->Require(last);

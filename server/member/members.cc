@@ -59,16 +59,10 @@ void Members::Publish(std::function<void()> done) {
   if (published_ || parts_.member->stopped()) return;
   const uint64_t attempt = ++publish_attempts_;
   ETCDD_FAILPOINT(beforePublishing);
-  membershippb::ClusterMemberAttrSetRequest request;
-  request.set_member_id(self());
-  request.mutable_member_attributes()->set_name(options_.name);
-  for (const std::string& url : options_.client_urls) {
-    request.mutable_member_attributes()->add_client_urls(url);
-  }
   const std::string attributes = absl::StrCat("{Name:", options_.name, " ClientURLs:[",
                                               absl::StrJoin(options_.client_urls, " "), "]}");
   parts_.member->Propose(
-      apply::RequestKind::kClusterMemberAttrSet, request.SerializeAsString(),
+      apply::RequestKind::kClusterMemberAttrSet, OwnAttributes(),
       [this, attempt, attributes, done = std::move(done)](const absl::Status& status,
                                                           const base::Reply&) {
         if (published_ || parts_.member->stopped()) return;
@@ -91,6 +85,29 @@ void Members::Publish(std::function<void()> done) {
                    {"publish-timeout", base::LogDuration(options_.request_timeout)}});
         done();
       });
+}
+
+void Members::NoteEtcd(bool beside_etcd) {
+  const membership::Cluster& cluster = *parts_.cluster;
+  if (!published_ || noting_etcd_ || cluster.met_etcd() ||
+      membership::WrittenLevel(cluster, options_.joined_release) < membership::kOwnLevel ||
+      !(beside_etcd || membership::SharesLogWithEtcd(cluster, options_.joined_release))) {
+    return;
+  }
+  noting_etcd_ = true;
+  parts_.member->Propose(apply::RequestKind::kClusterMemberAttrSet,
+                         OwnAttributes().append(membership::kMetEtcd),
+                         [this](const absl::Status&, const base::Reply&) { noting_etcd_ = false; });
+}
+
+std::string Members::OwnAttributes() const {
+  membershippb::ClusterMemberAttrSetRequest request;
+  request.set_member_id(self());
+  request.mutable_member_attributes()->set_name(options_.name);
+  for (const std::string& url : options_.client_urls) {
+    request.mutable_member_attributes()->add_client_urls(url);
+  }
+  return request.SerializeAsString();
 }
 
 // --- Proposing -----------------------------------------------------------------------------------

@@ -59,6 +59,9 @@ class Members {
   // Until then each call proposes them again: a new leader may lack the previous proposal, and an
   // image may contain it, so that it is never applied here.
   void Publish(std::function<void()> done);
+  // Says in the log, unless it says so already, that etcd 3.7 has a part in it: from that entry on
+  // all members of etcdd know (Cluster::met_etcd). `beside_etcd`: a member runs etcd.
+  void NoteEtcd(bool beside_etcd);
 
   // --- Changes. OK once the change is applied here; the reply is empty. ---
 
@@ -87,6 +90,7 @@ class Members {
 
  private:
   uint64_t self() const { return parts_.cluster->local_member_id(); }
+  std::string OwnAttributes() const;
   absl::Status CheckReconfiguration(
       absl::FunctionRef<absl::Status(const membership::Connections&)> check) const;
   void ProposeAddition(const membership::Member& member, AddDone done);
@@ -103,6 +107,7 @@ class Members {
   const Options options_;
   uint64_t publish_attempts_ = 0;
   bool published_ = false;
+  bool noting_etcd_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::string_view kClusterVersionKey = "clusterVersion";
 constexpr std::string_view kDowngradeKey = "downgrade";
+constexpr std::string_view kMetEtcdKey = "etcdd_met_etcd";
 constexpr std::string_view kRefusedLearnersKey = "etcdd_refused_learners";
 constexpr size_t kRefusedLearnersMax = 64;
 
@@ -67,6 +68,9 @@ absl::Status Cluster::Restore(const mvcc::View& view) {
   const absl::Status finished = view.Get(mvcc::Bucket::kCluster, kMigrationFinishedKey).status();
   if (!finished.ok() && !absl::IsNotFound(finished)) return finished;
   migration_finished_ = finished.ok();
+  const absl::Status met = view.Get(mvcc::Bucket::kCluster, kMetEtcdKey).status();
+  if (!met.ok() && !absl::IsNotFound(met)) return met;
+  met_etcd_ = met.ok();
   const auto refused = view.Get(mvcc::Bucket::kCluster, kRefusedLearnersKey);
   if (!refused.ok() && !absl::IsNotFound(refused.status())) return refused.status();
   ETCDD_ASSIGN_OR_RETURN(refused_learners_, MembersFromJson(refused.value_or("[]")));
@@ -184,6 +188,11 @@ void Cluster::RaiseFeatureLevel(mvcc::FeatureLevel level, mvcc::Batch& batch) {
   ETCDD_CHECK(level > feature_level_);
   feature_level_ = level;
   mvcc::PutFeatureLevel(level, batch);
+}
+
+void Cluster::SetMetEtcd(mvcc::Batch& batch) {
+  met_etcd_ = true;
+  batch.Put(mvcc::Bucket::kCluster, kMetEtcdKey, "true");
 }
 
 void Cluster::KeepRefusedLearner(Member learner, mvcc::Batch& batch) {

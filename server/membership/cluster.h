@@ -57,6 +57,8 @@ class Cluster {
   bool migration_finished() const { return migration_finished_; }
   // Which of etcdd's own entries and buckets the cluster may have. Only rises.
   mvcc::FeatureLevel feature_level() const { return feature_level_; }
+  // Whether a member has said in the log that etcd 3.7 writes, or wrote, entries of this cluster.
+  bool met_etcd() const { return met_etcd_; }
 
   // --- Checks before a change is applied (CLUS-012, CLUS-013). ---
   absl::Status CheckAdd(const Member& member, uint64_t learners_max = UINT64_MAX) const;
@@ -77,6 +79,7 @@ class Cluster {
   void FinishMigration(mvcc::Batch& batch);
   // Requires: `level` is above feature_level().
   void RaiseFeatureLevel(mvcc::FeatureLevel level, mvcc::Batch& batch);
+  void SetMetEtcd(mvcc::Batch& batch);
 
   // A learner that this member refused for its own --max-learners, since the entry named no limit.
   // Members with another limit have added it, and may promote it (CLUS-013). The latest are kept.
@@ -98,6 +101,7 @@ class Cluster {
   bool had_downgrade_ = false;
   bool migration_finished_ = false;
   mvcc::FeatureLevel feature_level_ = 0;
+  bool met_etcd_ = false;
 };
 
 }  // namespace etcdd::membership

@@ -102,4 +102,9 @@ Version WrittenLevel(const Cluster& cluster, std::optional<Release> joined) {
   return named == kOwnLevel && now >= kEtcd35 ? std::min(named, *now) : named;
 }
 
+bool SharesLogWithEtcd(const Cluster& cluster, std::optional<Release> joined) {
+  return cluster.met_etcd() || (joined.has_value() && !cluster.migration_finished()) ||
+         ReleaseOf(cluster, joined).level < kOwnLevel;
+}
+
 }  // namespace etcdd::membership

@@ -60,6 +60,14 @@ Release ReleaseOf(const Cluster& cluster, std::optional<Release> joined);
 // The oldest etcd that must understand a new entry. A downgrade lowers it.
 Version WrittenLevel(const Cluster& cluster, std::optional<Release> joined);
 
+// Whether entries without etcdd's mark (apply/wire.h) are taken for etcd's. If not, they are taken
+// for those of etcdd 6f185a9, which look the same and which it decides otherwise in two cases.
+bool SharesLogWithEtcd(const Cluster& cluster, std::optional<Release> joined);
+
+// Follows the ClusterMemberAttrSetRequest that sets Cluster::met_etcd. It is field 1000 with the
+// value 1, which other programs skip.
+inline constexpr std::string_view kMetEtcd = "\xc0\x3e\x01";
+
 // Follows the ClusterVersionSetRequest that finishes a migration. It is field 1000 with the value
 // 1, which other programs skip.
 inline constexpr std::string_view kFinishesMigration = "\xc0\x3e\x01";

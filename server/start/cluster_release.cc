@@ -90,7 +90,9 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     const auto level = version.has_value() ? version : RunningLevel(OthersOf(cluster, config), ask);
     damaged = level > membership::kEtcd34 && level < membership::kOwnLevel;
   }
-  if (!damaged && named.has_value() && membership::NamedRelease(cluster, named) == *named) {
+  const bool names_own_level = named.has_value() && named->level == membership::kOwnLevel;
+  if (!damaged && named.has_value() && !names_own_level &&
+      membership::NamedRelease(cluster, named) == *named) {
     return named;
   }
 
@@ -108,6 +110,7 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     }
     if (running.has_value() && running->level == membership::kOwnLevel) running.reset();
   }
+  if (!running.has_value() && names_own_level) running = named;
   ETCDD_RETURN_IF_ERROR(
       SetClusterRelease(fs, dir, running.has_value() ? membership::ReleaseText(*running) : ""));
   if (damaged) ETCDD_LOG(kWarn, "repaired a damaged file", {{"path", dir.EtcdClusterFile()}});
@@ -118,8 +121,11 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
     const Config& config, const membership::Cluster& cluster, bool restored, AskPeer ask,
     WaitForOthers wait) {
   const std::vector<membership::Member> others = OthersOf(cluster, config);
-  if (others.empty()) return std::nullopt;
   const bool must_know = membership::ParseVersion(cluster.version()) < membership::kOwnLevel;
+  // etcd 3.7 is named, too: its entries are not decided like those of etcdd 6f185a9.
+  std::optional<membership::Release> writer;
+  if (!restored && !must_know) writer = membership::NewestRelease(membership::kOwnLevel);
+  if (others.empty()) return writer;
   ETCDD_ASSIGN_OR_RETURN(auto running, must_know ? AwaitRunningRelease(cluster, others, ask, wait)
                                                  : FindRunningRelease(others, ask));
   // The others know better: the downgrade may have begun or ended since this member stopped.
@@ -129,8 +135,7 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
         "the cluster is being downgraded, so the data was not taken over. Start etcd again, and "
         "complete the downgrade or cancel it with `etcdctl downgrade cancel`");
   }
-  if (running.has_value() && running->level == membership::kOwnLevel) running.reset();
-  return running;
+  return running.has_value() && running->level != membership::kOwnLevel ? running : writer;
 }
 
 }  // namespace etcdd::server

@@ -279,7 +279,10 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
   }
   ETCDD_RETURN_IF_ERROR(CheckVersions(others, ask));
   JoinedCluster joined{cluster->cluster_id, own, cluster->members};
-  if (release.level != membership::kOwnLevel) joined.release = release;
+  const bool beside_etcd = std::ranges::any_of(others, [](const OtherMember& other) {
+    return other.version.has_value() && !other.version->is_etcdd;
+  });
+  if (release.level != membership::kOwnLevel || beside_etcd) joined.release = release;
   return joined;
 }
 

@@ -15,6 +15,7 @@ etcdd_test(NAME server_test
     index_guard_test.cc
     leader_test.cc
     log_limits_test.cc
+    log_rules_test.cc
     long_changes_test.cc
     long_txn_test.cc
     read_gate_test.cc

@@ -174,6 +174,21 @@ TEST_F(MembersTest, AMemberWithADamagedLogIsReplacedByALearner) {
   EXPECT_TRUE(core_.member_changes.empty());
 }
 
+TEST_F(MembersTest, ItSaysOnceInTheLogThatEtcdIsThere) {
+  members_.Publish([] {});
+  core_.Take().done(absl::OkStatus(), {});
+  members_.NoteEtcd(/*beside_etcd=*/false);
+  EXPECT_TRUE(core_.proposals.empty());
+  members_.NoteEtcd(/*beside_etcd=*/true);
+  members_.NoteEtcd(/*beside_etcd=*/true);
+  ASSERT_EQ(core_.proposals.size(), 1u);
+  EXPECT_TRUE(core_.proposals[0].body.ends_with(membership::kMetEtcd));
+  cluster_.SetMetEtcd(*batch_);
+  core_.Take().done(absl::OkStatus(), {});
+  members_.NoteEtcd(/*beside_etcd=*/true);
+  EXPECT_TRUE(core_.proposals.empty());
+}
+
 TEST_F(MembersTest, ItPublishesItselfUntilThatIsCommitted) {
   int published = 0;
   const auto publish = [&] { members_.Publish([&published] { ++published; }); };

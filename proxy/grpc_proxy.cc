@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "proto/parse.h"
 #include "proto/rpc.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
@@ -47,7 +48,7 @@ void AddWrites(const google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>
 template <typename Request>
 Request Parse(const std::string& body) {
   Request request;
-  request.ParseFromString(body);  // what is no such message writes nothing
+  proto::Parse(body, &request);  // what is no such message writes nothing
   return request;
 }
 

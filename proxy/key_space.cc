@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "proto/parse.h"
 #include "proto/rpc.pb.h"
 
 namespace etcdd::proxy {
@@ -71,7 +72,7 @@ using Change = bool (*)(const KeySpace& space, std::string* body);
 template <typename Message, void (*change)(const KeySpace&, Message*)>
 bool Apply(const KeySpace& space, std::string* body) {
   Message message;
-  if (!message.ParseFromString(*body)) return false;
+  if (!proto::Parse(*body, &message)) return false;
   change(space, &message);
   return message.SerializeToString(body);
 }

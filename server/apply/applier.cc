@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "mvcc/memory_reads.h"
+#include "proto/parse.h"
 #include "proto/raft_internal.pb.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/access.h"
@@ -48,7 +49,7 @@ ApplyResult InTurns() {
 
 template <typename Message>
 bool Parse(std::string_view body, Message* message) {
-  return message->ParseFromArray(body.data(), static_cast<int>(body.size()));
+  return proto::Parse(body, message);
 }
 
 // The reply so far, and behind it the old pairs.

@@ -2,6 +2,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "proto/parse.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/auth_requests.h"
 #include "server/apply/etcd_log.h"
@@ -67,8 +68,7 @@ absl::Status CheckUndisputed(RequestKind kind, std::string_view body, const auth
   }
   if (kind != RequestKind::kTxn || auth.MayEverything(who)) return absl::OkStatus();
   etcdserverpb::TxnRequest request;
-  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size())) ||
-      !HasPermittedInvertedRange(request, who, auth)) {
+  if (!proto::Parse(body, &request) || !HasPermittedInvertedRange(request, who, auth)) {
     return absl::OkStatus();
   }
   return absl::FailedPreconditionError(
@@ -79,10 +79,7 @@ absl::Status CheckUndisputed(RequestKind kind, std::string_view body, const auth
 absl::Status CheckAlikeInAllReleases(RequestKind kind, std::string_view body,
                                      const Access& access) {
   etcdserverpb::TxnRequest request;
-  if (kind != RequestKind::kTxn ||
-      !request.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-    return absl::OkStatus();
-  }
+  if (kind != RequestKind::kTxn || !proto::Parse(body, &request)) return absl::OkStatus();
   ETCDD_RETURN_IF_ERROR(access.Txn(request));
   ETCDD_RETURN_IF_ERROR(CheckTxnForLog(membership::kEtcd36, request));
   // Also without the NOSPACE alarm: it may be raised before this entry is applied.

@@ -6,7 +6,7 @@ etcdd_library(NAME etcdd_json
           message_splitter.cc
   HEADERS base64.h health_text.h json_codec.h json_reader.h json_steps.h message_splitter.h
   DEPENDS etcdd_base absl::function_ref absl::status absl::statusor protobuf::libprotobuf
-  PRIVATE_DEPENDS absl::strings)
+  PRIVATE_DEPENDS absl::strings etcdd_proto)
 
 # The pages and the gateway served over plain HTTP.
 etcdd_library(NAME etcdd_http

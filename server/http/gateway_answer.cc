@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "proto/parse.h"
 #include "server/base/json_string.h"
 #include "server/base/status_macros.h"
 #include "server/http/json_codec.h"
@@ -88,8 +89,7 @@ absl::StatusOr<std::string> WireFromJson(std::string_view json,
 absl::Status AppendJsonOfWire(std::string_view wire, const google::protobuf::Message& prototype,
                               std::string* out) {
   const std::unique_ptr<google::protobuf::Message> message(prototype.New());
-  if (wire.size() > INT_MAX ||
-      !message->ParseFromArray(wire.data(), static_cast<int>(wire.size()))) {
+  if (!proto::Parse(wire, message.get())) {
     return absl::InternalError("grpc: failed to unmarshal the received message");
   }
   AppendJson(*message, out);

@@ -19,7 +19,8 @@
 
 namespace etcdd::http {
 
-inline constexpr int kJsonDepthMax = 100;
+// As in Go's encoding/json. A Txn inside a Txn takes three levels.
+inline constexpr int kJsonDepthMax = 10000;
 
 class JsonReader {
  public:

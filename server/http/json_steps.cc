@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "proto/parse.h"
 #include "server/http/json_codec.h"
 
 namespace etcdd::http {
@@ -61,7 +62,7 @@ bool JsonSteps::AppendNextField(std::string* out) {
     open_.push_back({std::unique_ptr<Message>(inner->New()), position_ + length});
     return true;
   }
-  if (!Take(length) || !decoded.ParseFromString(field_)) return false;
+  if (!Take(length) || !proto::Parse(field_, &decoded)) return false;
   const int count = field != nullptr ? JsonValueCount(decoded, field) : 0;
   for (int index = 0; index < count; ++index) {
     AppendPunctuation(field, out);

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "proto/parse.h"
 #include "server/member/etcd_server.h"
 #include "server/rpc/call.h"
 
@@ -18,7 +19,7 @@ namespace etcdd::rpc {
 // False when `body` is no such message.
 template <typename Request>
 bool Parse(std::string_view body, Request* request) {
-  return request->ParseFromArray(body.data(), static_cast<int>(body.size()));
+  return proto::Parse(body, request);
 }
 
 // Answers the call with whatever the server says.

@@ -72,9 +72,7 @@ void DeleteRange(EtcdServer* server, std::shared_ptr<Call> call) {
 void Txn(EtcdServer* server, std::shared_ptr<Call> call) {
   const std::string_view body = call->request();
   auto request = std::make_shared<etcdserverpb::TxnRequest>();
-  if (!request->ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-    return call->Finish(MalformedRequest(), {});
-  }
+  if (!Parse(body, request.get())) return call->Finish(MalformedRequest(), {});
   absl::Status status = CheckTxn(*request, server->options().txn_ops_max);
   if (!status.ok()) return call->Finish(std::move(status), {});
   const auth::AuthInfo& who = call->who();

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "proto/parse.h"
 #include "proto/rpc.pb.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
@@ -24,7 +25,7 @@ constexpr size_t kContentBytesMax = 16 << 10;
 template <typename Message>
 Message Parsed(std::string_view bytes) {
   Message message;
-  if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) message.Clear();
+  if (!proto::Parse(bytes, &message)) message.Clear();
   return message;
 }
 
@@ -77,7 +78,11 @@ std::string LoggableRequest(std::string_view method, std::string_view request) {
     return absl::StrCat(Text(put), " value_size:", value_size);
   }
   if (method == kTxn) {
-    auto txn = Parsed<etcdserverpb::TxnRequest>(request);
+    // The library's own limit: to print a deeper one takes too much of the stack.
+    etcdserverpb::TxnRequest txn;
+    if (!txn.ParseFromArray(request.data(), static_cast<int>(request.size()))) {
+      return absl::StrCat("(", request.size(), " bytes)");
+    }
     DropValues(&txn);
     return Text(txn);
   }

@@ -15,6 +15,7 @@ _MEMBER = _CORE + ["server/start/", "server/images/", "server/upkeep/", "server/
 # starts with counts.
 OURS = {
     "server/base/": [],
+    "proto/": [],
     "raft/": _FLOOR,
     "wal/": _FLOOR,
     "snap/": _FLOOR,
@@ -70,7 +71,7 @@ THIRD_PARTY = [
     (r"grpc\+\+/|grpcpp/|grpc/", ["tests/"], "the server does not use the gRPC library"),
     (r"gtest/|gmock/|benchmark/", ["tests/"], "test libraries stay in tests/"),
     (r"CLI/|yaml-cpp/", ["cmd/", "server/daemon/", "tests/"], "configuration is read in cmd/"),
-    (r"google/protobuf/", ["server/http/", "server/rpc/", "proxy/", "cmd/", "tests/"],
+    (r"google/protobuf/", ["proto/", "server/http/", "server/rpc/", "proxy/", "cmd/", "tests/"],
      "use the messages of proto/, or write by hand with server/base/coding.h"),
 ]
 _THIRD_PARTY = [(re.compile(name), places, advice) for name, places, advice in THIRD_PARTY]

@@ -5,11 +5,16 @@
 //
 // Thread-safe. A message of the greatest depth takes about 2 MiB of stack.
 
+#include <cstdint>
+#include <map>
+#include <optional>
 #include <string_view>
+#include <vector>
 
 namespace google::protobuf {
+class Descriptor;
 class Message;
-}
+}  // namespace google::protobuf
 
 namespace etcdd::proto {
 
@@ -21,5 +26,41 @@ inline constexpr int kLibraryDepthMax = 101;
 
 // As etcd 3.7 reads what a client sends. False: `bytes` are no such message, or it is too deep.
 bool Parse(std::string_view bytes, google::protobuf::Message* message);
+
+// Reads whatever some etcd takes from a client and writes down. Up to 3.6 its strings need not be
+// UTF-8, and fields that it does not know stay as they came, also ill-formed groups. These fields
+// are dropped here. Several times slower than Parse.
+bool ParseKnownFields(std::string_view bytes, google::protobuf::Message* message);
+
+// Tells plain bytes, which all of these parsers read alike, from others: with unknown fields, a
+// wrong wire type, a field that comes twice, or a tag, length or number in too many bytes.
+class PlainCheck {
+ public:
+  explicit PlainCheck(const google::protobuf::Descriptor* type) : root_(Add(type)) {}
+  PlainCheck(const PlainCheck&) = delete;
+  PlainCheck& operator=(const PlainCheck&) = delete;
+
+  // The levels of a plain message. nullopt: it is not plain, too deep, or a message inside it that
+  // is nothing but a choice has none. Allocates nothing.
+  std::optional<int> DepthOf(std::string_view bytes) const;
+
+ private:
+  struct Shape;
+  struct Rule {
+    uint64_t tag = 0;   // 0: there is no such field
+    uint64_t once = 0;  // a bit of its own, or of its oneof; 0 for a repeated field
+    const Shape* inner = nullptr;
+  };
+  struct Shape {
+    std::vector<Rule> by_number;
+    bool is_choice = false;
+  };
+  const Shape* Add(const google::protobuf::Descriptor* type);
+  // 0: not plain.
+  static int Depth(const Shape& shape, std::string_view bytes, int depth_max);
+
+  std::map<const google::protobuf::Descriptor*, Shape> shapes_;
+  const Shape* const root_;
+};
 
 }  // namespace etcdd::proto

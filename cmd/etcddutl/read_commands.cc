@@ -12,6 +12,7 @@
 #include "mvcc/backend/buckets.h"
 #include "mvcc/hash_kv.h"
 #include "mvcc/record_facts.h"
+#include "proto/parse.h"
 #include "proto/raft_internal.pb.h"
 #include "proto/wal_metadata.pb.h"
 #include "raft/conf_change.h"
@@ -66,7 +67,14 @@ std::string Describe(const wal::EntryView& entry) {
   }
   if (entry.data.empty()) return "";  // of a new leader
   etcdserverpb::InternalRaftRequest request;
-  if (!request.ParseFromArray(entry.data.data(), static_cast<int>(entry.data.size()))) {
+  // Printing takes the stack for each level.
+  constexpr int kPrintedDepthMax = 1000;
+  static const proto::PlainCheck plain(etcdserverpb::InternalRaftRequest::descriptor());
+  const bool read =
+      request.ParseFromArray(entry.data.data(), static_cast<int>(entry.data.size())) ||
+      (plain.DepthOf(entry.data).value_or(proto::kDepthMax) <= kPrintedDepthMax &&
+       proto::ParseKnownFields(entry.data, &request));
+  if (!read) {
     return absl::StrCat("other, ", entry.data.size(), " bytes");
   }
   if (request.has_authenticate()) Hide(request.mutable_authenticate()->mutable_password());

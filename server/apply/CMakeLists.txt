@@ -5,9 +5,9 @@ etcdd_library(NAME etcdd_apply_wire
 
 etcdd_library(NAME etcdd_apply
   SOURCES access.cc alarm_store.cc applier.cc auth_requests.cc compares.cc disputed.cc
-          etcd_log.cc quota.cc txn.cc txn_path.cc
+          etcd_log.cc quota.cc request_reader.cc txn.cc txn_path.cc
   HEADERS access.h alarm_store.h applier.h auth_requests.h compares.h disputed.h etcd_log.h
-          quota.h txn.h txn_path.h
+          quota.h request_reader.h txn.h txn_path.h
   DEPENDS etcdd_apply_wire etcdd_auth etcdd_base etcdd_lease etcdd_membership etcdd_mvcc
-          absl::status absl::strings
-  PRIVATE_DEPENDS etcdd_proto etcdd_server_metrics)
+          etcdd_proto absl::status absl::strings
+  PRIVATE_DEPENDS etcdd_server_metrics)

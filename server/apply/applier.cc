@@ -3,14 +3,13 @@
 #include <memory>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "mvcc/memory_reads.h"
-#include "proto/parse.h"
 #include "proto/raft_internal.pb.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/access.h"
 #include "server/apply/auth_requests.h"
 #include "server/apply/etcd_log.h"
+#include "server/apply/request_reader.h"
 #include "server/apply/txn.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
@@ -29,27 +28,12 @@ using base::ErrorId;
 // Keys of a lease that are copied at a time.
 constexpr size_t kKeysTogether = 256;
 
-// An entry whose request does not parse is the same garbage on every member: it fails without
-// effect, and whoever waits for it hears why.
-ApplyResult Unreadable(std::string_view what) {
-  return {base::RequestError(
-              absl::StatusCode::kInternal,
-              absl::StrCat("the log holds a ", absl::string_view(what.data(), what.size()),
-                           " request that cannot be read; it was skipped")),
-          {}};
-}
-
 ApplyResult Refuse(absl::Status status) { return {std::move(status), {}}; }
 
 ApplyResult InTurns() {
   ApplyResult result;
   result.in_turns = true;
   return result;
-}
-
-template <typename Message>
-bool Parse(std::string_view body, Message* message) {
-  return proto::Parse(body, message);
 }
 
 // The reply so far, and behind it the old pairs.
@@ -68,37 +52,41 @@ void ReadLater(OldPairs pairs, uint32_t field, ApplyResult* applied) {
 ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
                            mvcc::Batch& batch) {
   const uint64_t raft_term = position.term;
+  std::optional<ParsedRequest> read = ReadRequest(request.kind, request.body);
+  if (!read) {
+    return {UnreadableEntry(position.index, raft_term, UnreadableRequestText(request.kind)), {}};
+  }
   switch (request.kind) {
     case RequestKind::kPut:
-      return ApplyPut(request, position);
+      return ApplyPut(request, read->put, position);
     case RequestKind::kDeleteRange:
-      return ApplyDeleteRange(request, position);
+      return ApplyDeleteRange(request, read->delete_range, position);
     case RequestKind::kTxn:
-      return ApplyTxn(request, position);
+      return ApplyTxn(request, *std::move(read), position);
     case RequestKind::kCompaction:
-      return ApplyCompaction(request.body, raft_term);
+      return ApplyCompaction(*read, raft_term);
     case RequestKind::kLeaseGrant:
-      return ApplyLeaseGrant(request.body, raft_term, batch);
+      return ApplyLeaseGrant(request, *read, raft_term, batch);
     case RequestKind::kLeaseRevoke:
-      return ApplyLeaseRevoke(request, position, batch);
+      return ApplyLeaseRevoke(request, *read, position, batch);
     case RequestKind::kLeaseCheckpoint:
-      return ApplyLeaseCheckpoint(request.body, raft_term, batch);
+      return ApplyLeaseCheckpoint(*read, raft_term, batch);
     case RequestKind::kAlarm:
-      return ApplyAlarm(request.body, raft_term, batch);
+      return ApplyAlarm(*read, raft_term, batch);
     case RequestKind::kClusterMemberAttrSet:
-      return ApplyMemberAttributes(request.body, batch);
+      return ApplyMemberAttributes(request.body, *read, batch);
     case RequestKind::kClusterVersionSet:
-      return ApplyClusterVersion(request.body, batch);
+      return ApplyClusterVersion(request.body, *read, batch);
     case RequestKind::kDowngradeInfoSet:
-      return ApplyDowngrade(request.body, batch);
+      return ApplyDowngrade(*read, batch);
     case RequestKind::kV2:
-      return ApplyV2(request.body, batch);
-    case RequestKind::kRange:  // read-only entries of other members' making: no effect
+      return ApplyV2(read->v2, batch);
+    case RequestKind::kRange:
     case RequestKind::kNone:
-      return {};
+      break;
   }
-  if (IsAuthRequest(request.kind)) return ApplyAuth(request, position, batch);
-  return Unreadable("newer");
+  if (IsAuthRequest(request.kind)) return ApplyAuth(request, *read, position, batch);
+  return {};  // etcd's ranges and its test of a downgrade change nothing
 }
 
 bool Applier::IsLongChange(int64_t keys) const {
@@ -112,27 +100,26 @@ absl::Status Applier::MaySender(const InternalRequest& request, const Check& che
   return check(Access(parts_.auth, parts_.lessor, who));
 }
 
-ApplyResult Applier::ApplyPut(const InternalRequest& request, LogPosition position) {
-  const auto put = ParsePut(request.body);
-  if (!put) return Unreadable("put");
+ApplyResult Applier::ApplyPut(const InternalRequest& request, const PutView& put,
+                              LogPosition position) {
   if (parts_.alarms->Active(kAlarmCorrupt)) return Refuse(ApiError(ErrorId::kCorrupt));
   if (parts_.alarms->Active(kAlarmNoSpace)) return Refuse(ApiError(ErrorId::kNoSpace));
-  absl::Status may = MaySender(request, [&](const Access& access) { return access.Put(*put); });
+  absl::Status may = MaySender(request, [&](const Access& access) { return access.Put(put); });
   if (!may.ok()) return Refuse(std::move(may));
-  const bool fits = parts_.quota->Available(PutCost(put->key.size(), put->value.size()));
+  const bool fits = parts_.quota->Available(PutCost(put.key.size(), put.value.size()));
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn();
-  const bool wants_prev = put->prev_kv && position.awaited;
+  const bool wants_prev = put.prev_kv && position.awaited;
   std::optional<OldPairs> later;
   if (wants_prev && parts_.short_range_keys_max) {
-    later = OldPairsForLater(put->key, "", *parts_.short_range_keys_max, position.reply_bytes_max,
+    later = OldPairsForLater(put.key, "", *parts_.short_range_keys_max, position.reply_bytes_max,
                              txn);
   }
-  auto result = txn.Put(put->key, put->value,
-                        {put->lease, put->ignore_value, put->ignore_lease, wants_prev && !later});
+  auto result = txn.Put(put.key, put.value,
+                        {put.lease, put.ignore_value, put.ignore_lease, wants_prev && !later});
   txn.End();
   if (!result.ok()) return Refuse(result.status());
   parts_.metrics->puts.Add();
-  parts_.metrics->put_bytes.Add(put->key.size() + put->value.size());
+  parts_.metrics->put_bytes.Add(put.key.size() + put.value.size());
   ApplyResult applied;
   if (!fits) {
     applied.status = ApiError(ErrorId::kNoSpace);
@@ -148,27 +135,26 @@ ApplyResult Applier::ApplyPut(const InternalRequest& request, LogPosition positi
   return applied;
 }
 
-ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal, LogPosition position) {
-  const auto request = ParseDeleteRange(internal.body);
-  if (!request) return Unreadable("delete");
+ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal,
+                                      const DeleteRangeView& request, LogPosition position) {
   if (parts_.alarms->Active(kAlarmCorrupt)) return Refuse(ApiError(ErrorId::kCorrupt));
   absl::Status may =
-      MaySender(internal, [&](const Access& access) { return access.DeleteRange(*request); });
+      MaySender(internal, [&](const Access& access) { return access.DeleteRange(request); });
   if (!may.ok()) return Refuse(std::move(may));
   base::Reply prev_kvs;
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
   if (position.work == nullptr &&
-      IsLongChange(KeysIn(request->key, request->range_end, txn).value_or(0))) {
+      IsLongChange(KeysIn(request.key, request.range_end, txn).value_or(0))) {
     txn.End();
     return InTurns();
   }
-  const bool wants_prev = request->prev_kv && position.awaited;
+  const bool wants_prev = request.prev_kv && position.awaited;
   std::optional<OldPairs> later;
   if (wants_prev && parts_.short_range_keys_max) {
-    later = OldPairsForLater(request->key, request->range_end, *parts_.short_range_keys_max,
+    later = OldPairsForLater(request.key, request.range_end, *parts_.short_range_keys_max,
                              position.reply_bytes_max, txn);
   }
-  auto result = txn.DeleteRange(request->key, request->range_end,
+  auto result = txn.DeleteRange(request.key, request.range_end,
                                 wants_prev && !later ? &prev_kvs : nullptr);
   txn.End();
   if (!result.ok()) return Refuse(result.status());
@@ -181,13 +167,14 @@ ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal, LogPositi
   return applied;
 }
 
-ApplyResult Applier::ApplyTxn(const InternalRequest& internal, LogPosition position) {
+ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest read,
+                              LogPosition position) {
   const std::shared_ptr<Decision> decided = std::exchange(decided_, nullptr);
   ETCDD_CHECK(decided == nullptr || decided->index == position.index);
   // Stays where it is while its ranges are read later.
-  auto parsed = std::make_unique<etcdserverpb::TxnRequest>();
+  std::unique_ptr<etcdserverpb::TxnRequest> parsed(
+      static_cast<etcdserverpb::TxnRequest*>(read.message.release()));
   etcdserverpb::TxnRequest& request = *parsed;
-  if (!Parse(internal.body, &request)) return Unreadable("txn");
   const membership::Release release = this->release();
   const bool is_lenient = membership::IsLenient(release);
   if (release.level <= membership::kEtcd36 && !position.awaited) RemoveRanges(&request);
@@ -271,9 +258,8 @@ ApplyResult Applier::DecideElsewhere(std::unique_ptr<etcdserverpb::TxnRequest> r
   return applied;
 }
 
-ApplyResult Applier::ApplyCompaction(std::string_view body, uint64_t raft_term) {
-  etcdserverpb::CompactionRequest request;
-  if (!Parse(body, &request)) return Unreadable("compaction");
+ApplyResult Applier::ApplyCompaction(const ParsedRequest& read, uint64_t raft_term) {
+  const auto& request = read.as<etcdserverpb::CompactionRequest>();
   if (parts_.alarms->Active(kAlarmCorrupt)) return Refuse(ApiError(ErrorId::kCorrupt));
   ApplyResult applied;
   applied.status = parts_.store->ScheduleCompaction(request.revision());
@@ -286,12 +272,12 @@ ApplyResult Applier::ApplyCompaction(std::string_view body, uint64_t raft_term) 
   return applied;
 }
 
-ApplyResult Applier::ApplyLeaseGrant(std::string_view body, uint64_t raft_term,
-                                     mvcc::Batch& batch) {
-  etcdserverpb::LeaseGrantRequest request;
-  if (!Parse(body, &request) || request.id() == 0) return Unreadable("lease grant");
+ApplyResult Applier::ApplyLeaseGrant(const InternalRequest& /*internal*/, const ParsedRequest& read,
+                                     uint64_t raft_term, mvcc::Batch& batch) {
+  const auto& request = read.as<etcdserverpb::LeaseGrantRequest>();
   if (parts_.alarms->Active(kAlarmCorrupt)) return Refuse(ApiError(ErrorId::kCorrupt));
   if (parts_.alarms->Active(kAlarmNoSpace)) return Refuse(ApiError(ErrorId::kNoSpace));
+  if (request.id() == 0) return Refuse(ApiError(ErrorId::kLeaseNotFound));  // as etcd
   const bool fits = parts_.quota->Available(kLeaseGrantCostBytes);
   auto ttl = parts_.lessor->Grant(request.id(), request.ttl(), batch);
   if (!ttl.ok()) return Refuse(ttl.status());
@@ -309,10 +295,9 @@ ApplyResult Applier::ApplyLeaseGrant(std::string_view body, uint64_t raft_term,
   return applied;
 }
 
-ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, LogPosition position,
-                                      mvcc::Batch& batch) {
-  etcdserverpb::LeaseRevokeRequest request;
-  if (!Parse(internal.body, &request)) return Unreadable("lease revoke");
+ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, const ParsedRequest& read,
+                                      LogPosition position, mvcc::Batch& batch) {
+  const auto& request = read.as<etcdserverpb::LeaseRevokeRequest>();
   if (parts_.alarms->Active(kAlarmCorrupt)) return Refuse(ApiError(ErrorId::kCorrupt));
   absl::Status may = MaySender(internal, [&](const Access& access) {
     return access.Revoke(request.id(),
@@ -346,10 +331,9 @@ ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, LogPositi
   return applied;
 }
 
-ApplyResult Applier::ApplyLeaseCheckpoint(std::string_view body, uint64_t raft_term,
+ApplyResult Applier::ApplyLeaseCheckpoint(const ParsedRequest& read, uint64_t raft_term,
                                           mvcc::Batch& batch) {
-  etcdserverpb::LeaseCheckpointRequest request;
-  if (!Parse(body, &request)) return Unreadable("lease checkpoint");
+  const auto& request = read.as<etcdserverpb::LeaseCheckpointRequest>();
   for (const auto& checkpoint : request.checkpoints()) {
     parts_.lessor->ApplyCheckpoint({checkpoint.id(), checkpoint.remaining_ttl()}, batch);
   }
@@ -358,9 +342,8 @@ ApplyResult Applier::ApplyLeaseCheckpoint(std::string_view body, uint64_t raft_t
   return applied;
 }
 
-ApplyResult Applier::ApplyAlarm(std::string_view body, uint64_t raft_term, mvcc::Batch& batch) {
-  etcdserverpb::AlarmRequest request;
-  if (!Parse(body, &request)) return Unreadable("alarm");
+ApplyResult Applier::ApplyAlarm(const ParsedRequest& read, uint64_t raft_term, mvcc::Batch& batch) {
+  const auto& request = read.as<etcdserverpb::AlarmRequest>();
   const Alarm alarm{request.alarm(), request.memberid()};
   std::vector<Alarm> listed;
   switch (request.action()) {
@@ -380,8 +363,8 @@ ApplyResult Applier::ApplyAlarm(std::string_view body, uint64_t raft_term, mvcc:
       listed.push_back(alarm);
       parts_.metrics->SetAlarm(alarm.member_id, AlarmName(alarm.type), false);
       break;
-    default:
-      return Unreadable("alarm");
+    default:  // a client of etcd can have this written; no member does anything
+      break;
   }
   ApplyResult applied;
   AppendReplyHeader(raft_term, &applied.reply);
@@ -394,9 +377,9 @@ ApplyResult Applier::ApplyAlarm(std::string_view body, uint64_t raft_term, mvcc:
   return applied;
 }
 
-ApplyResult Applier::ApplyMemberAttributes(std::string_view body, mvcc::Batch& batch) {
-  membershippb::ClusterMemberAttrSetRequest request;
-  if (!Parse(body, &request)) return Unreadable("member attributes");
+ApplyResult Applier::ApplyMemberAttributes(std::string_view body, const ParsedRequest& read,
+                                           mvcc::Batch& batch) {
+  const auto& request = read.as<membershippb::ClusterMemberAttrSetRequest>();
   const auto& attributes = request.member_attributes();
   parts_.cluster->SetAttributes(
       request.member_id(), attributes.name(),
@@ -405,9 +388,9 @@ ApplyResult Applier::ApplyMemberAttributes(std::string_view body, mvcc::Batch& b
   return {};
 }
 
-ApplyResult Applier::ApplyClusterVersion(std::string_view body, mvcc::Batch& batch) {
-  membershippb::ClusterVersionSetRequest request;
-  if (!Parse(body, &request)) return Unreadable("cluster version");
+ApplyResult Applier::ApplyClusterVersion(std::string_view body, const ParsedRequest& read,
+                                         mvcc::Batch& batch) {
+  const auto& request = read.as<membershippb::ClusterVersionSetRequest>();
   if (absl::Status set = SetClusterVersion(request.ver(), batch); !set.ok()) return Refuse(set);
   if (body.ends_with(membership::kFinishesMigration)) parts_.cluster->FinishMigration(batch);
   return {};
@@ -434,25 +417,22 @@ absl::Status Applier::SetClusterVersion(const std::string& version, mvcc::Batch&
 }
 
 // Other paths were for users of the API before v3.
-ApplyResult Applier::ApplyV2(std::string_view body, mvcc::Batch& batch) {
-  const auto request = ParseV2Request(body);
-  if (!request) return Unreadable("v2");
-  if (request->method != "PUT") return {};
-  if (request->path == "/0/version") {
-    return {SetClusterVersion(std::string(request->value), batch), {}};
+ApplyResult Applier::ApplyV2(const V2RequestView& request, mvcc::Batch& batch) {
+  if (request.method != "PUT") return {};
+  if (request.path == "/0/version") {
+    return {SetClusterVersion(std::string(request.value), batch), {}};
   }
-  if (const auto id = membership::MemberIdFromAttributesPath(request->path)) {
-    auto attributes = membership::AttributesFromJson(request->value);
-    if (!attributes.ok()) return Unreadable("member attributes");
+  if (const auto id = membership::MemberIdFromAttributesPath(request.path)) {
+    auto attributes = membership::AttributesFromJson(request.value);
+    ETCDD_CHECK(attributes.ok());  // ReadRequest has read them
     parts_.cluster->SetAttributes(*id, std::move(attributes->name),
                                   std::move(attributes->client_urls), batch);
   }
   return {};
 }
 
-ApplyResult Applier::ApplyDowngrade(std::string_view body, mvcc::Batch& batch) {
-  membershippb::DowngradeInfoSetRequest request;
-  if (!Parse(body, &request)) return Unreadable("downgrade");
+ApplyResult Applier::ApplyDowngrade(const ParsedRequest& read, mvcc::Batch& batch) {
+  const auto& request = read.as<membershippb::DowngradeInfoSetRequest>();
   membership::Downgrade downgrade;
   downgrade.enabled = request.enabled();
   if (request.enabled()) downgrade.target_version = request.ver();
@@ -465,8 +445,8 @@ ApplyResult Applier::ApplyDowngrade(std::string_view body, mvcc::Batch& batch) {
   return {};
 }
 
-ApplyResult Applier::ApplyAuth(const InternalRequest& request, LogPosition position,
-                               mvcc::Batch& batch) {
+ApplyResult Applier::ApplyAuth(const InternalRequest& request, const ParsedRequest& read,
+                               LogPosition position, mvcc::Batch& batch) {
   ApplyResult applied;
   if (parts_.auth == nullptr) return applied;
   AppendReplyHeader(position.term, &applied.reply);
@@ -475,9 +455,9 @@ ApplyResult Applier::ApplyAuth(const InternalRequest& request, LogPosition posit
   const uint64_t token_index =
       level == membership::kEtcd34 ? position.index : position.index - 1;
   const bool as_etcd = level <= membership::kEtcd36 || (!request.marked && shares_log_with_etcd());
-  applied.status =
-      ApplyAuthRequest(request, {parts_.identity.cluster_id, position.index, token_index, as_etcd},
-                       *parts_.auth, batch, &applied.reply.text());
+  applied.status = ApplyAuthRequest(
+      request, read, {parts_.identity.cluster_id, position.index, token_index, as_etcd},
+      *parts_.auth, batch, &applied.reply.text());
   return applied;
 }
 

@@ -36,6 +36,8 @@ struct ServerMetrics;
 
 namespace etcdd::apply {
 
+struct ParsedRequest;
+
 struct ApplyResult {
   absl::Status status;
   // Serialized response message, when the status is OK.
@@ -95,27 +97,34 @@ class Applier {
   explicit Applier(ApplierParts parts) : parts_(parts) {}
 
   // Applies the request of the entry at `position`. Requires: the store's batch is open and is
-  // `batch`. An error that is no base::RequestError means that this member must stop.
+  // `batch`. An error that is no base::RequestError means that this member must stop: so does a
+  // request that it cannot read (request_reader.h).
   ApplyResult Apply(const InternalRequest& request, LogPosition position, mvcc::Batch& batch);
 
  private:
-  ApplyResult ApplyPut(const InternalRequest& request, LogPosition position);
-  ApplyResult ApplyDeleteRange(const InternalRequest& request, LogPosition position);
-  ApplyResult ApplyTxn(const InternalRequest& request, LogPosition position);
+  ApplyResult ApplyPut(const InternalRequest& request, const PutView& put, LogPosition position);
+  ApplyResult ApplyDeleteRange(const InternalRequest& internal, const DeleteRangeView& request,
+                               LogPosition position);
+  ApplyResult ApplyTxn(const InternalRequest& internal, ParsedRequest read, LogPosition position);
   bool IsLongChange(int64_t keys) const;
   ApplyResult DecideElsewhere(std::unique_ptr<etcdserverpb::TxnRequest> request, uint64_t index);
-  ApplyResult ApplyCompaction(std::string_view body, uint64_t raft_term);
-  ApplyResult ApplyLeaseGrant(std::string_view body, uint64_t raft_term, mvcc::Batch& batch);
-  ApplyResult ApplyLeaseRevoke(const InternalRequest& request, LogPosition position,
-                               mvcc::Batch& batch);
-  ApplyResult ApplyLeaseCheckpoint(std::string_view body, uint64_t raft_term, mvcc::Batch& batch);
-  ApplyResult ApplyAlarm(std::string_view body, uint64_t raft_term, mvcc::Batch& batch);
-  ApplyResult ApplyMemberAttributes(std::string_view body, mvcc::Batch& batch);
-  ApplyResult ApplyClusterVersion(std::string_view body, mvcc::Batch& batch);
+  ApplyResult ApplyCompaction(const ParsedRequest& read, uint64_t raft_term);
+  ApplyResult ApplyLeaseGrant(const InternalRequest& internal, const ParsedRequest& read,
+                              uint64_t raft_term, mvcc::Batch& batch);
+  ApplyResult ApplyLeaseRevoke(const InternalRequest& internal, const ParsedRequest& read,
+                               LogPosition position, mvcc::Batch& batch);
+  ApplyResult ApplyLeaseCheckpoint(const ParsedRequest& read, uint64_t raft_term,
+                                   mvcc::Batch& batch);
+  ApplyResult ApplyAlarm(const ParsedRequest& read, uint64_t raft_term, mvcc::Batch& batch);
+  ApplyResult ApplyMemberAttributes(std::string_view body, const ParsedRequest& read,
+                                    mvcc::Batch& batch);
+  ApplyResult ApplyClusterVersion(std::string_view body, const ParsedRequest& read,
+                                  mvcc::Batch& batch);
   absl::Status SetClusterVersion(const std::string& version, mvcc::Batch& batch);
-  ApplyResult ApplyV2(std::string_view body, mvcc::Batch& batch);
-  ApplyResult ApplyDowngrade(std::string_view body, mvcc::Batch& batch);
-  ApplyResult ApplyAuth(const InternalRequest& request, LogPosition position, mvcc::Batch& batch);
+  ApplyResult ApplyV2(const V2RequestView& request, mvcc::Batch& batch);
+  ApplyResult ApplyDowngrade(const ParsedRequest& read, mvcc::Batch& batch);
+  ApplyResult ApplyAuth(const InternalRequest& request, const ParsedRequest& read,
+                        LogPosition position, mvcc::Batch& batch);
 
   // Whether `check(access)` lets the sender of `request` do it (AUTH-036).
   template <typename Check>

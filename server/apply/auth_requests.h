@@ -14,6 +14,8 @@
 
 namespace etcdd::apply {
 
+struct ParsedRequest;
+
 // Further values of RequestKind.
 enum class AuthRequestKind : uint32_t {
   kEnable = 1000,
@@ -54,8 +56,9 @@ struct AuthPosition {
 
 // Carries out one of them. Only root may, but for an authentication, whose
 // password the proposing member has checked. Appends what the reply holds behind its header.
-// Errors: those of AuthStore, and "the log holds a ..." for an entry that cannot be read.
-absl::Status ApplyAuthRequest(const InternalRequest& request, AuthPosition position,
-                              auth::AuthStore& store, mvcc::Batch& batch, std::string* reply);
+// Errors: those of AuthStore.
+absl::Status ApplyAuthRequest(const InternalRequest& request, const ParsedRequest& read,
+                              AuthPosition position, auth::AuthStore& store, mvcc::Batch& batch,
+                              std::string* reply);
 
 }  // namespace etcdd::apply

@@ -13,6 +13,7 @@
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/base/utf8.h"
 #include "server/membership/etcd_release.h"
 #include "server/membership/member.h"
 
@@ -164,6 +165,12 @@ absl::StatusOr<base::Bytes> EncodeForLog(membership::Version level, const Reques
   }
   if (level == membership::kEtcd35 && kind == RequestKind::kAlarm) {
     ETCDD_RETURN_IF_ERROR(CheckAlarm(body));
+  }
+  // A certificate can give such a name, and an older etcd such a user.
+  if (level >= membership::kOwnLevel && !base::IsUtf8(header.username)) {
+    return absl::InvalidArgumentError(
+        "etcdserver: the user's name is not UTF-8, and etcd 3.7 cannot read it from the log: "
+        "make the request as another user");
   }
   RequestHeader own = header;
   own.marked = kind == ToRequestKind(AuthRequestKind::kRoleGrantPermission);

@@ -139,10 +139,6 @@ bool IsV2Method(std::string_view bytes) {
                                        [](char c) { return c >= 'A' && c <= 'Z'; });
 }
 
-bool IsRequestField(uint32_t field) {
-  return (field >= 3 && field <= 11) || field >= 1000;
-}
-
 size_t VarintFieldSize(uint32_t field, uint64_t value) {
   return value == 0 ? 0 : base::VarintSize(base::VarintTag(field)) + base::VarintSize(value);
 }
@@ -285,7 +281,7 @@ std::optional<InternalRequest> ParseInternalRequest(std::string_view bytes) {
         request.body = bytes;
         return request;
       }
-    } else if (in.is_bytes() && IsRequestField(in.field())) {
+    } else if (in.is_bytes()) {
       request.kind = static_cast<RequestKind>(in.field());
       request.body = in.bytes();
     }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "proto/parse.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
@@ -35,7 +36,7 @@ absl::Status LoadRecords(const mvcc::View& view, Bucket bucket,
   ETCDD_RETURN_IF_ERROR(
       view.Scan(bucket, "", "", [&](std::string_view key, std::string_view value) {
         Record record;
-        readable = record.ParseFromArray(value.data(), static_cast<int>(value.size()));
+        readable = proto::ParseKnownFields(value, &record);
         if (readable) records->emplace(key, std::move(record));
         return readable;
       }));

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/membership.pb.h"
+#include "proto/parse.h"
 #include "raft/conf_change.h"
 #include "raft/types.h"
 #include "server/apply/wire.h"
@@ -76,7 +77,7 @@ class Members {
     Member attributes;
     if (request.kind == apply::RequestKind::kClusterMemberAttrSet) {
       membershippb::ClusterMemberAttrSetRequest set;
-      if (!set.ParseFromArray(request.body.data(), static_cast<int>(request.body.size()))) return;
+      if (!proto::ParseKnownFields(request.body, &set)) return;
       id = set.member_id();
       attributes.name = set.member_attributes().name();
       attributes.client_urls = {set.member_attributes().client_urls().begin(),

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/apply/disputed.h"
+#include "server/apply/request_reader.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/failpoint.h"
@@ -150,17 +151,14 @@ void EtcdServer::ApplyEntry(const raft::Entry& entry) {
   if (entry.type == raft::EntryType::kConfChange) return ApplyConfChange(entry);
   if (entry.type != raft::EntryType::kNormal) {
     // Raft has switched to it already, and members of etcd have died of it.
-    return Fail(absl::UnimplementedError(
-        absl::StrCat("entry ", entry.index,
-                     " is a change of several members at once, which etcd's cluster "
-                     "records cannot hold; whoever proposed it was no member of etcd or etcdd")));
+    return Fail(apply::UnreadableEntry(entry.index, entry.term,
+                                       "it is a change of several members at once"));
   }
   if (entry.data.empty()) return;  // the empty entry of a new leader
   ETCDD_FAILPOINT(beforeApplyOneEntryNormal);
   const auto request = apply::ParseInternalRequest(entry.data.view());
   if (!request) {
-    ETCDD_LOG(kError, "skipped a log entry that is no request", {{"index", entry.index}});
-    return;
+    return Fail(apply::UnreadableEntry(entry.index, entry.term, "it is no request"));
   }
   if (versions_->beside_etcd()) WarnIfDisputed(*request, *auth_);
   const bool awaited = waiter_.Contains(request->id);
@@ -266,7 +264,12 @@ void EtcdServer::ApplyConfChange(const raft::Entry& entry) {
   ETCDD_FAILPOINT(beforeApplyOneConfChange);
   auto change = raft::DecodeConfChange(entry.data.view());
   const absl::Status status = change.ok() ? members_->Apply(*change, *batch_) : change.status();
-  raft::ConfChange applied = change.ok() ? *change : raft::ConfChange();
+  if (!status.ok() && !base::IsRequestError(status)) {
+    return Fail(apply::UnreadableEntry(
+        entry.index, entry.term,
+        absl::StrCat("its change of members is malformed (", status.message(), ")")));
+  }
+  raft::ConfChange applied = *change;
   if (!status.ok()) {
     ETCDD_LOG(kError, "Validation on configuration change failed",
               {{"shouldApplyV3", true}, base::LogField(status)});

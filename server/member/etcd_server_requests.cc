@@ -6,6 +6,7 @@
 #include "proto/rpc.pb.h"
 #include "server/apply/disputed.h"
 #include "server/apply/etcd_log.h"
+#include "server/apply/request_reader.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
@@ -73,8 +74,13 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
     return refuse(ErrorId::kTooManyRequests);
   }
   if (who.unknown_token) return refuse(ErrorId::kInvalidAuthToken);
-  absl::Status agreed;
-  if (versions_->beside_etcd()) agreed = apply::CheckUndisputed(kind, body, who, *auth_);
+  const size_t sent_bytes = body.size();
+  const absl::StatusOr<apply::LogBody> for_log = apply::BodyForLog(kind, body);
+  absl::Status agreed = for_log.status();
+  if (agreed.ok() && for_log->rewritten) body = *for_log->rewritten;
+  if (agreed.ok() && versions_->beside_etcd()) {
+    agreed = apply::CheckUndisputed(kind, body, who, *auth_);
+  }
   if (agreed.ok() && versions_->beside_other_rules()) {
     agreed = apply::CheckAlikeInAllReleases(kind, body, {auth_.get(), lessor_.get(), who});
   }
@@ -90,7 +96,8 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
     return 0;
   }
   base::Bytes data = *std::move(encoded);
-  if (data.size() > std::min(options_.request_bytes_max, memory_.request_bytes_max)) {
+  if (std::max(data.size(), sent_bytes) >
+      std::min(options_.request_bytes_max, memory_.request_bytes_max)) {
     return refuse(ErrorId::kRequestTooLarge);  // KV-083
   }
   waiter_.Register(id, parts_.clock->Monotonic(), request_timeout_, data.size(), TimedKind(kind),

@@ -83,7 +83,8 @@ class Members {
 
   // --- Committed changes ---
 
-  // An error: the change does not fit any more, and nothing has happened.
+  // After an error nothing has happened. A base::RequestError: the change does not fit any more.
+  // Any other: it cannot be read.
   absl::Status Apply(const raft::ConfChange& change, mvcc::Batch& batch);
   // Tells the transport who the members are now; `former` are those it knows.
   void Connect(absl::Span<const membership::Member> former);

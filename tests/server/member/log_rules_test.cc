@@ -9,6 +9,7 @@
 #include "server/apply/auth_requests.h"
 #include "server/apply/etcd_log.h"
 #include "server/base/coding.h"
+#include "server/start/damage.h"
 #include "tests/server/member/member_fixture.h"
 #include "tests/server/member/recording_transport.h"
 
@@ -17,6 +18,7 @@ namespace {
 
 using apply::AuthRequestKind;
 using apply::RequestKind;
+using ::testing::HasSubstr;
 
 std::string Field(uint32_t number, std::string_view bytes) {
   std::string field;
@@ -28,6 +30,12 @@ std::string Number(uint32_t number, uint64_t value) {
   std::string field;
   base::AppendVarintField(number, value, &field);
   return field;
+}
+
+std::string NestedTxn(int levels, std::string_view key) {
+  std::string txn = Field(2, Field(2, Field(1, key)));
+  while (--levels > 0) txn = Field(2, Field(4, txn));
+  return txn;
 }
 
 // A follower; the test is its leader.
@@ -174,6 +182,107 @@ TEST_F(LogRulesTest, AGrantThatEtcdWroteIsAppliedAsEtcdDoes) {
   EXPECT_EQ(auth().RoleGet("r")->size(), 2u);
   Commit(kind, grant("c", authpb::Permission::WRITE));
   EXPECT_EQ(auth().RoleGet("r")->size(), 3u);
+}
+
+TEST_F(LogRulesTest, WhatEtcdTakesFromItsClientsIsApplied) {
+  Commit(RequestKind::kTxn, NestedTxn(4999, "deep"));
+  EXPECT_TRUE(Has("deep"));
+  // Unknown fields: a group that ends with another number, and a length in six bytes.
+  const std::string odd("\x9b\x06\xa4\x06\x9a\x06\x80\x80\x80\x80\x80\x00", 12);
+  Commit(RequestKind::kPut, Field(1, "put") + odd);
+  EXPECT_TRUE(Has("put"));
+  Commit(RequestKind::kDeleteRange, Field(1, "put") + odd);
+  EXPECT_FALSE(Has("put"));
+  Commit(RequestKind::kTxn, NestedTxn(1, "txn") + odd);
+  EXPECT_TRUE(Has("txn"));
+
+  AddUser("\xff");
+  Commit(AuthRequestKind::kRoleAdd, Field(1, "\xfe"));
+  Commit(AuthRequestKind::kUserGrantRole, Field(1, "\xff") + Field(2, "\xfe"));
+  Restart();
+  EXPECT_TRUE(auth().HasRole("\xff", "\xfe"));
+
+  Commit(RequestKind::kAlarm, Number(1, /*action=*/9));
+  Commit(RequestKind::kLeaseGrant, Number(1, /*ttl=*/9));
+  for (const uint32_t changes_nothing : {3u, 1013u, 1102u, 1106u, 1107u, 1202u, 9900u}) {
+    Commit(static_cast<RequestKind>(changes_nothing), "");
+  }
+  EXPECT_TRUE(member_.fatal.ok()) << member_.fatal;
+  EXPECT_EQ(member_.server->applied_index(), last_);
+}
+
+struct Unreadable {
+  const char* named;  // in the error
+  std::string data;
+  raft::EntryType type = raft::EntryType::kNormal;
+};
+
+std::string Entry(uint32_t kind, std::string_view body) {
+  return std::string(apply::EncodeInternalRequest({1}, static_cast<RequestKind>(kind), body).view());
+}
+
+class UnreadableEntryTest : public LogRulesTest,
+                            public ::testing::WithParamInterface<Unreadable> {};
+
+TEST_P(UnreadableEntryTest, StopsTheMemberAtEveryStart) {
+  Commit(base::Bytes::Copy(GetParam().data), GetParam().type);
+  for (int start = 0; start < 2; ++start) {
+    const std::string text(member_.fatal.message());
+    EXPECT_THAT(text, HasSubstr("entry 3 of term 2"));
+    EXPECT_THAT(text, HasSubstr(GetParam().named));
+    EXPECT_EQ(PartDamagedBy(member_.fatal), std::nullopt);
+    EXPECT_TRUE(member_.server->stopped());
+    EXPECT_EQ(member_.server->applied_index(), 2u);
+    Restart();
+    if (!member_.server->stopped()) Commit(base::Bytes());  // it hears again what is committed
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    Kinds, UnreadableEntryTest,
+    ::testing::Values(Unreadable{"it is no request", "\xff"},
+                      Unreadable{"holds no request", Field(100, Number(1, 7))},
+                      Unreadable{"unknown kind 12", Entry(12, "")},
+                      Unreadable{"unknown kind 1108", Entry(1108, "")},
+                      Unreadable{"unknown kind 5000", Entry(5000, "")},
+                      Unreadable{"kind put", Entry(4, "\x0a\x05k")},
+                      Unreadable{"kind txn", Entry(6, Field(2, Field(5, "newer")))},
+                      Unreadable{"kind auth_role_add", Entry(1200, "\x0a")},
+                      Unreadable{"change of members", "\xff", raft::EntryType::kConfChange},
+                      Unreadable{"change of members", Number(3, 7) + Field(4, "no JSON"),
+                                 raft::EntryType::kConfChange}));
+
+TEST_F(LogRulesTest, OnlyWhatAllProgramsReadAlikeIsProposed) {
+  absl::Status answer;
+  const auto proposed = [&](RequestKind kind, std::string_view body, const char* user = "") {
+    Commit(base::Bytes());
+    Proposed();
+    answer = absl::OkStatus();
+    member_.server->Propose(
+        kind, body, [&answer](absl::Status status, const base::Reply&) { answer = status; },
+        Proposer::kAnyone, {user, 1});
+    const base::Bytes entry = Proposed();
+    return std::string(apply::ParseInternalRequest(entry.view())->body);
+  };
+  const std::string put = Field(1, "k") + Field(2, "v");
+  EXPECT_EQ(proposed(RequestKind::kPut, Field(2, "v") + Field(1, "k")),
+            Field(2, "v") + Field(1, "k"));
+  EXPECT_EQ(proposed(RequestKind::kPut, put + Field(3, "a lease is a number")), put);
+  EXPECT_EQ(proposed(RequestKind::kPut, put + Field(77, "unknown")), put);
+  EXPECT_EQ(proposed(RequestKind::kPut, put + "\x18" + std::string(9, '\x80') + "\x02"), put);
+  EXPECT_EQ(proposed(RequestKind::kCompaction, Number(1, 5) + Field(2, "x")), Number(1, 5));
+  const std::string in_halves = Field(2, Field(1, "k")) + Field(2, Field(2, "v"));
+  EXPECT_EQ(proposed(RequestKind::kTxn, Field(2, in_halves)), Field(2, Field(2, put)));
+
+  const auto is_refused = [&](RequestKind kind, std::string_view body, const char* user = "") {
+    return proposed(kind, body, user).empty() && absl::IsInvalidArgument(answer);
+  };
+  EXPECT_TRUE(is_refused(RequestKind::kPut, "\x0a\x05k"));
+  EXPECT_TRUE(is_refused(RequestKind::kTxn, Field(2, Field(5, "newer"))));
+  EXPECT_TRUE(is_refused(RequestKind::kTxn, NestedTxn(5000, "k")));
+  EXPECT_TRUE(is_refused(apply::ToRequestKind(AuthRequestKind::kRoleAdd), Field(1, "\xff")));
+  EXPECT_TRUE(is_refused(RequestKind::kPut, put, "\xff"));
+  member_.Stop();  // answers what still waits
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "server/apply/applier.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -272,14 +273,16 @@ ApplyResult Applier::ApplyCompaction(const ParsedRequest& read, uint64_t raft_te
   return applied;
 }
 
-ApplyResult Applier::ApplyLeaseGrant(const InternalRequest& /*internal*/, const ParsedRequest& read,
+ApplyResult Applier::ApplyLeaseGrant(const InternalRequest& internal, const ParsedRequest& read,
                                      uint64_t raft_term, mvcc::Batch& batch) {
   const auto& request = read.as<etcdserverpb::LeaseGrantRequest>();
   if (parts_.alarms->Active(kAlarmCorrupt)) return Refuse(ApiError(ErrorId::kCorrupt));
   if (parts_.alarms->Active(kAlarmNoSpace)) return Refuse(ApiError(ErrorId::kNoSpace));
   if (request.id() == 0) return Refuse(ApiError(ErrorId::kLeaseNotFound));  // as etcd
   const bool fits = parts_.quota->Available(kLeaseGrantCostBytes);
-  auto ttl = parts_.lessor->Grant(request.id(), request.ttl(), batch);
+  // LEASE-003. A member of etcdd has raised the TTL to its own minimum; others leave that to apply.
+  const int64_t least = internal.marked ? 1 : lease::kLeaseTtlSecondsMinDefault;
+  auto ttl = parts_.lessor->Grant(request.id(), std::max(request.ttl(), least), batch);
   if (!ttl.ok()) return Refuse(ttl.status());
   parts_.metrics->leases_granted.Add();
   parts_.metrics->lease_ttl_seconds.Observe(static_cast<double>(*ttl));

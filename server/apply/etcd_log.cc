@@ -173,7 +173,8 @@ absl::StatusOr<base::Bytes> EncodeForLog(membership::Version level, const Reques
         "make the request as another user");
   }
   RequestHeader own = header;
-  own.marked = kind == ToRequestKind(AuthRequestKind::kRoleGrantPermission);
+  own.marked = kind == RequestKind::kLeaseGrant ||
+               kind == ToRequestKind(AuthRequestKind::kRoleGrantPermission);
   return EncodeInternalRequest(own, kind, body);
 }
 

@@ -60,7 +60,7 @@ absl::Status Lessor::Restore(const mvcc::View& view) {
         }
         auto lease = std::make_unique<Lease>();
         lease->id = static_cast<int64_t>(base::ReadBigEndian64(key.data()));
-        lease->ttl_seconds = std::max(record.ttl(), options_.min_ttl_seconds);
+        lease->ttl_seconds = std::max<int64_t>(record.ttl(), 1);
         lease->remaining_ttl_seconds = record.remainingttl();
         leases_.emplace(lease->id, std::move(lease));
         return true;
@@ -77,9 +77,9 @@ absl::StatusOr<int64_t> Lessor::Grant(int64_t id, int64_t ttl_seconds, mvcc::Bat
   if (Exists(id)) return base::ApiError(base::ErrorId::kLeaseExist);
   auto lease = std::make_unique<Lease>();
   lease->id = id;
-  lease->ttl_seconds = std::max(ttl_seconds, options_.min_ttl_seconds);
+  lease->ttl_seconds = std::max<int64_t>(ttl_seconds, 1);
   WriteRecord(*lease, batch);
-  if (primary_) Start(*lease, clock_.Monotonic() + absl::Seconds(lease->ttl_seconds));
+  if (primary_) Start(*lease, clock_.Monotonic() + FullTerm(*lease));
   const int64_t ttl = lease->ttl_seconds;
   leases_.emplace(id, std::move(lease));
   return ttl;
@@ -107,7 +107,7 @@ void Lessor::ApplyCheckpoint(const Checkpoint& checkpoint, mvcc::Batch& batch) {
   Lease* lease = Find(checkpoint.id);
   if (lease == nullptr) return;
   lease->remaining_ttl_seconds = checkpoint.remaining_ttl_seconds;
-  if (options_.checkpoint_persist) WriteRecord(*lease, batch);
+  WriteRecord(*lease, batch);
   if (primary_ && options_.checkpoint) {
     lease->next_checkpoint = clock_.Monotonic() + kCheckpointInterval;
     checkpoints_.emplace(lease->next_checkpoint, lease->id);
@@ -179,7 +179,8 @@ void Lessor::Promote(absl::Duration extend) {
   checkpoints_ = DueQueue();
   const absl::Duration now = clock_.Monotonic();
   for (auto& [id, lease] : leases_) {
-    Start(*lease, now + extend + absl::Seconds(lease->RemainingSeconds()));
+    const int64_t left = lease->remaining_ttl_seconds;
+    Start(*lease, now + extend + (left > 0 ? absl::Seconds(left) : FullTerm(*lease)));
   }
   if (leases_.size() >= kSpreadFromLeases) SpreadExpiries();
 }
@@ -234,9 +235,8 @@ Renewal Lessor::Renew(int64_t id) {
   Lease* lease = Find(id);
   if (lease == nullptr) return {};
   if (lease->expiry <= clock_.Monotonic()) return {Renewal::Outcome::kExpired, 0};
-  if (options_.checkpoint && lease->remaining_ttl_seconds > 0) {
-    return {Renewal::Outcome::kNeedsCheckpoint, 0};
-  }
+  // Also without the feature: an earlier leader may have had it, and the next one would go by it.
+  if (lease->remaining_ttl_seconds > 0) return {Renewal::Outcome::kNeedsCheckpoint, 0};
   return Extend(*lease);
 }
 
@@ -248,11 +248,15 @@ Renewal Lessor::RenewAfterCheckpoint(int64_t id) {
 }
 
 Renewal Lessor::Extend(Lease& lease) {
-  lease.expiry = clock_.Monotonic() + absl::Seconds(lease.ttl_seconds);
+  lease.expiry = clock_.Monotonic() + FullTerm(lease);
   // The queue may keep an earlier time: TakeExpired sees that the lease has been renewed. A later
   // one, from a promotion, would make it end late.
   if (lease.queued_at > lease.expiry) QueueExpiry(lease, lease.expiry);
   return {Renewal::Outcome::kRenewed, lease.ttl_seconds};
+}
+
+absl::Duration Lessor::FullTerm(const Lease& lease) const {
+  return absl::Seconds(std::max(lease.ttl_seconds, options_.min_ttl_seconds));
 }
 
 void Lessor::OnGone(int64_t id, GoneDone done) {
@@ -398,7 +402,7 @@ void Lessor::CheckInvariants() const {
     ETCDD_CHECK(lease->large() == large_.contains(id));
     ETCDD_CHECK(id == lease->id);
     ETCDD_CHECK(id != 0);
-    ETCDD_CHECK(lease->ttl_seconds >= options_.min_ttl_seconds);
+    ETCDD_CHECK(lease->ttl_seconds >= 1);
     ETCDD_CHECK(primary_ == (lease->expiry != absl::InfiniteDuration()));
     ETCDD_CHECK(!primary_ || lease->queued_at != absl::InfiniteDuration());
   }

@@ -34,6 +34,8 @@
 namespace etcdd::lease {
 
 inline constexpr int64_t kLeaseTtlSecondsMax = 9'000'000'000;  // LEASE-002
+// The shortest TTL with the default election timeout (LEASE-003).
+inline constexpr int64_t kLeaseTtlSecondsMinDefault = 2;
 // LEASE-014: how much one expiry scan may hand out, and how often it runs.
 inline constexpr size_t kExpiredPerScanMax = 500;
 inline constexpr absl::Duration kExpiryScanInterval = absl::Milliseconds(500);
@@ -55,10 +57,10 @@ struct LeaseSize {
   uint64_t key_bytes = 0;  // their lengths together
 };
 
+// For what this member proposes, and for its clocks; they change no record.
 struct LessorOptions {
-  int64_t min_ttl_seconds = 2;  // LEASE-003
-  bool checkpoint = false;      // feature LeaseCheckpoint
-  bool checkpoint_persist = false;
+  int64_t min_ttl_seconds = kLeaseTtlSecondsMinDefault;  // no lease ends sooner while it leads
+  bool checkpoint = false;                               // feature LeaseCheckpoint
 };
 
 struct TimeToLive {
@@ -94,7 +96,7 @@ class Lessor final : public mvcc::LeaseAttacher {
 
   // --- Applied entries. Records go into `batch`. ---
 
-  // Returns the effective TTL. Errors: too large TTL, lease exists. Requires: id != 0.
+  // Returns the TTL, which is 1 at least. Errors: too large TTL, lease exists. Requires: id != 0.
   absl::StatusOr<int64_t> Grant(int64_t id, int64_t ttl_seconds, mvcc::Batch& batch);
   // Forgets the lease and its record, and tells those waiting in OnGone. Requires: it exists.
   void Remove(int64_t id, mvcc::Batch& batch);
@@ -151,6 +153,7 @@ class Lessor final : public mvcc::LeaseAttacher {
   using End = std::pair<absl::Duration, int64_t>;  // of a lease, and its id
   std::vector<End> Ends() const;
   static std::vector<int64_t> InListOrder(std::vector<End> ends);
+  int64_t min_ttl_seconds() const { return options_.min_ttl_seconds; }
   size_t size() const { return leases_.size(); }
   // The memory of all leases with their copies of their keys, about.
   uint64_t bytes() const;
@@ -208,6 +211,7 @@ class Lessor final : public mvcc::LeaseAttacher {
   void DropStaleExpiries();
   void WriteRecord(const Lease& lease, mvcc::Batch& batch) const;
   Renewal Extend(Lease& lease);
+  absl::Duration FullTerm(const Lease& lease) const;
 
   const base::Clock& clock_;
   const LessorOptions options_;

@@ -65,7 +65,7 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   lessor_ = std::make_unique<lease::Lessor>(
       *parts_.clock,
       lease::LessorOptions{absl::ToInt64Seconds(absl::Ceil(min_ttl, absl::Seconds(1))),
-                           options_.lease_checkpoint, options_.lease_checkpoint_persist});
+                           options_.lease_checkpoint});
   {
     const std::unique_ptr<mvcc::View> view = backend_->NewView();
     ETCDD_RETURN_IF_ERROR(cluster_->Restore(*view));

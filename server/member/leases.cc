@@ -65,6 +65,7 @@ ProposalId Leases::Grant(int64_t id, int64_t ttl_seconds, Done done) {
     if (parts_.lessor->Exists(id)) id = 0;
   }
   std::string body;
+  ttl_seconds = std::max(ttl_seconds, parts_.lessor->min_ttl_seconds());  // LEASE-003
   base::AppendVarintField(1, static_cast<uint64_t>(ttl_seconds), &body);
   base::AppendVarintField(2, static_cast<uint64_t>(id), &body);
   return parts_.member->ProposeWithinQuota(RequestKind::kLeaseGrant, body,

@@ -56,8 +56,8 @@ class LessorTest : public ::testing::Test {
 };
 
 TEST_F(LessorTest, GrantRaisesShortTtlsAndRefusesLongOnesFirst) {
-  EXPECT_EQ(*Grant(1, 0), 2);
-  EXPECT_EQ(*Grant(2, -5), 2);
+  EXPECT_EQ(*Grant(1, 0), 1);
+  EXPECT_EQ(*Grant(2, -5), 1);
   EXPECT_EQ(*Grant(3, 60), 60);
   EXPECT_EQ(*Grant(-4, 60), 60);
   EXPECT_EQ(*Grant(5, kLeaseTtlSecondsMax), kLeaseTtlSecondsMax);
@@ -103,6 +103,22 @@ TEST_F(LessorTest, ALeaseWhoseRemovalIsHiddenLivesOn) {
   lessor_->ShowChanges(nullptr);
   EXPECT_TRUE(gone);
   EXPECT_FALSE(lessor_->Exists(1));
+}
+
+TEST_F(LessorTest, OptionsChangeTheClockAndNoRecord) {
+  ASSERT_TRUE(Grant(1, 3).ok());
+  ASSERT_TRUE(Grant(2, 600).ok());
+  ApplyCheckpoint(2, 300);
+  options_.min_ttl_seconds = 8;
+  Restart();
+  EXPECT_EQ(lessor_->GetTimeToLive(1).granted_ttl_seconds, 3);
+  EXPECT_EQ(lessor_->GetTimeToLive(2).ttl_seconds, 300);
+  lessor_->Promote(absl::ZeroDuration());
+  EXPECT_EQ(lessor_->Renew(2).outcome, Renewal::Outcome::kNeedsCheckpoint);
+  clock_.AdvanceBy(absl::Seconds(7));
+  EXPECT_TRUE(Expired().empty());
+  clock_.AdvanceBy(absl::Seconds(1));
+  EXPECT_EQ(Expired(), std::vector<int64_t>{1});
 }
 
 TEST_F(LessorTest, KeysComeInOrderAndDetachedOnesNotAtAll) {
@@ -266,7 +282,6 @@ TEST_F(LessorTest, ManyLeasesOfOneLengthAreSpreadAfterAPromotion) {
 
 TEST_F(LessorTest, CheckpointsShortenWhatANewLeaderGives) {
   options_.checkpoint = true;
-  options_.checkpoint_persist = true;
   Make();
   lessor_->Promote(absl::ZeroDuration());
   ASSERT_TRUE(Grant(1, 3600).ok());

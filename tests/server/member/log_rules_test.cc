@@ -5,6 +5,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "proto/lease.pb.h"
 #include "proto/raft_internal.pb.h"
 #include "server/apply/auth_requests.h"
 #include "server/apply/etcd_log.h"
@@ -209,6 +210,30 @@ TEST_F(LogRulesTest, WhatEtcdTakesFromItsClientsIsApplied) {
   }
   EXPECT_TRUE(member_.fatal.ok()) << member_.fatal;
   EXPECT_EQ(member_.server->applied_index(), last_);
+}
+
+TEST_F(LogRulesTest, TheShortestTtlIsTheProposers) {
+  const auto granted = [this](int64_t id) {
+    leasepb::Lease record;
+    const auto stored = member_.backend->Get(mvcc::Bucket::kLease, lease::LeaseRecordKey(id));
+    EXPECT_TRUE(record.ParseFromString(stored.value_or("")));
+    return record.ttl();
+  };
+  const auto restart_with = [this](int election_ticks) {
+    member_.options.election_ticks = election_ticks;
+    Restart();
+    Commit(base::Bytes());
+  };
+  for (const auto& [ticks, ttl] : {std::pair(50, 8), std::pair(5, 1)}) {
+    restart_with(ticks);
+    member_.server->leases().Grant(ticks, 1, [](const absl::Status&, const base::Reply&) {});
+    base::Bytes entry = Proposed();
+    restart_with(20);
+    Commit(std::move(entry));
+    EXPECT_EQ(granted(ticks), ttl);
+  }
+  Commit(RequestKind::kLeaseGrant, Number(1, /*ttl=*/1) + Number(2, 7));
+  EXPECT_EQ(granted(7), 2);
 }
 
 struct Unreadable {

@@ -1,7 +1,9 @@
 #include "server/apply/auth_requests.h"
 
+#include <algorithm>
 #include <optional>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "proto/raft_internal.pb.h"
 #include "server/apply/request_reader.h"
@@ -13,24 +15,35 @@
 namespace etcdd::apply {
 namespace {
 
-// nullopt: it cannot be read. Members of etcd 3.4 put the password itself into the log, and each
-// hashes it for itself, with a salt of its own. Here the entry gives the salt: nobody else has it,
-// and whoever applies the entry gets the same hash. It takes a while, but it is seldom.
+// As Go's standard encoding: with padding, and only line ends are passed over.
+std::optional<std::string> DecodeHash(std::string text) {
+  std::erase_if(text, [](char c) { return c == '\r' || c == '\n'; });
+  const bool is_foreign = std::ranges::any_of(text, [](char c) {
+    return !absl::ascii_isalnum(static_cast<unsigned char>(c)) && c != '+' && c != '/' && c != '=';
+  });
+  std::string hash;
+  if (is_foreign || text.size() % 4 != 0 || !absl::Base64Unescape(text, &hash)) return std::nullopt;
+  return hash;
+}
+
+// nullopt: the hash is no base64. An empty hash lets nobody log in: an entry without password and
+// hash gives it, and so does a password with a zero byte.
+//
+// Members of etcd 3.4 put the password itself into the log, and each hashes it for itself, with a
+// salt of its own. Here the entry gives the salt: nobody else has it, and whoever applies the entry
+// gets the same hash. It takes a while, but it is seldom.
 template <typename Request>
 std::optional<std::string> PasswordHashOf(const Request& request, AuthPosition position) {
-  if (!request.hashedpassword().empty()) {
-    std::string hash;
-    if (!absl::Base64Unescape(request.hashedpassword(), &hash)) return std::nullopt;
-    return hash;
+  if (request.password().empty() || !request.hashedpassword().empty()) {
+    return DecodeHash(request.hashedpassword());
   }
   std::string salt;
   base::AppendBigEndian64(position.cluster_id, &salt);
   base::AppendBigEndian64(position.index, &salt);
   const std::string_view password = request.password();
-  auto hash = auth::HashPassword(password.substr(0, auth::kPasswordBytesMax),
-                                 auth::kBcryptCostDefault, salt);
-  if (!hash.ok()) return std::nullopt;
-  return *std::move(hash);
+  return auth::HashPassword(password.substr(0, auth::kPasswordBytesMax), auth::kBcryptCostDefault,
+                            salt)
+      .value_or("");
 }
 
 absl::Status Authenticate(const etcdserverpb::InternalAuthenticateRequest& request,
@@ -45,15 +58,20 @@ absl::Status UserAdd(const etcdserverpb::AuthUserAddRequest& request, AuthPositi
                      auth::AuthStore& store, mvcc::Batch& batch) {
   if (request.options().no_password()) return store.UserAdd({request.name(), {}, true}, batch);
   const auto hash = PasswordHashOf(request, position);
-  if (!hash) return base::ApiError(base::ErrorId::kNoPasswordUser);
-  return store.UserAdd({request.name(), *hash, false}, batch);
+  // etcd's error, and like etcd after those about the name.
+  if (!hash && !request.name().empty() && !store.UserGet(request.name()).ok()) {
+    return base::ApiError(base::ErrorId::kNoPasswordUser);
+  }
+  return store.UserAdd({request.name(), hash.value_or(""), false}, batch);
 }
 
 absl::Status ChangePassword(const etcdserverpb::AuthUserChangePasswordRequest& request,
                             AuthPosition position, auth::AuthStore& store, mvcc::Batch& batch) {
   const auto hash = PasswordHashOf(request, position);
-  if (!hash) return base::ApiError(base::ErrorId::kNoPasswordUser);
-  return store.UserChangePassword(request.name(), *hash, batch);
+  if (!hash && store.HasPassword(request.name())) {
+    return base::ApiError(base::ErrorId::kNoPasswordUser);
+  }
+  return store.UserChangePassword(request.name(), hash.value_or(""), batch);
 }
 
 absl::Status ApplyToUser(AuthRequestKind kind, const ParsedRequest& read, AuthPosition position,

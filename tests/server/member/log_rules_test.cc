@@ -9,6 +9,7 @@
 #include "proto/raft_internal.pb.h"
 #include "server/apply/auth_requests.h"
 #include "server/apply/etcd_log.h"
+#include "server/auth/password_hash.h"
 #include "server/base/coding.h"
 #include "server/start/damage.h"
 #include "tests/server/member/member_fixture.h"
@@ -234,6 +235,29 @@ TEST_F(LogRulesTest, TheShortestTtlIsTheProposers) {
   }
   Commit(RequestKind::kLeaseGrant, Number(1, /*ttl=*/1) + Number(2, 7));
   EXPECT_EQ(granted(7), 2);
+}
+
+TEST_F(LogRulesTest, AnEntryWithoutAPasswordLetsNobodyLogIn) {
+  EnableAuth();
+  Commit(AuthRequestKind::kUserAdd, Field(1, "alice"));
+  EXPECT_EQ(auth().PasswordHash("alice").value_or("none"), "");
+  for (const std::string& given : {std::string(), Field(2, std::string("a\0b", 3))}) {
+    Commit(AuthRequestKind::kUserChangePassword, Field(1, "alice") + Field(3, "aGFz\r\naA=="));
+    EXPECT_EQ(auth().PasswordHash("alice").value_or("none"), "hash");
+    Commit(AuthRequestKind::kUserChangePassword, Field(1, "alice") + given);
+    EXPECT_EQ(auth().PasswordHash("alice").value_or("none"), "");
+  }
+  EXPECT_FALSE(auth::PasswordMatches("", ""));
+
+  const uint64_t before = auth().revision();
+  for (const char* const no_base64 : {"aGFzaA", "aGFzaA..", "aGFz    aA==", "aA==aA==", "$2a$"}) {
+    Commit(AuthRequestKind::kUserChangePassword, Field(1, "alice") + Field(3, no_base64));
+    Commit(AuthRequestKind::kUserAdd, Field(1, "bob") + Field(4, no_base64));
+    EXPECT_EQ(auth().revision(), before) << no_base64;
+  }
+  // etcd does not look at the hash of a user without a password.
+  Commit(AuthRequestKind::kUserChangePassword, Field(1, "root") + Field(3, "$"));
+  EXPECT_EQ(auth().revision(), before + 1);
 }
 
 struct Unreadable {

@@ -178,14 +178,19 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   etcdserverpb::TxnRequest& request = *parsed;
   const membership::Release release = this->release();
   const bool is_lenient = membership::IsLenient(release);
-  if (release.level <= membership::kEtcd36 && !position.awaited) RemoveRanges(&request);
+  const auto may_do = [&](const Access& access) {
+    return is_lenient ? access.Txn(CheckedPart(request)) : access.Txn(request);
+  };
+  // Up to 3.6 the ranges do not decide whether it is carried out; a client may still not see them.
+  bool hides_ranges = false;
+  if (release.level <= membership::kEtcd36) {
+    hides_ranges = position.awaited && MayWrite(request) && !MaySender(internal, may_do).ok();
+    if (hides_ranges || !position.awaited) RemoveRanges(&request);
+  }
   if (parts_.alarms->Active(kAlarmCorrupt)) return Refuse(ApiError(ErrorId::kCorrupt));
   const int64_t cost = is_lenient ? OuterTxnCost(request) : TxnCost(request);
   if (cost > 0 && parts_.alarms->Active(kAlarmNoSpace)) return Refuse(ApiError(ErrorId::kNoSpace));
-  absl::Status may = MaySender(internal, [&](const Access& access) {
-    if (is_lenient) return access.Txn(CheckedPart(request));
-    return access.Txn(request);
-  });
+  absl::Status may = MaySender(internal, may_do);
   if (!may.ok()) return Refuse(std::move(may));
   const bool fits = parts_.quota->Available(cost);
   const std::optional<int64_t>& keys_max = parts_.short_range_keys_max;
@@ -233,6 +238,13 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
     return applied;
   }
   if (!position.awaited) return applied;
+  if (hides_ranges) {
+    applied.status = base::RequestError(
+        absl::StatusCode::kUnknown,
+        "etcdserver: the transaction was carried out, but permissions changed meanwhile and its "
+        "ranges cannot be shown: read them again");
+    return applied;
+  }
   AppendReplyHeader(position.term, &applied.reply);
   if (answer.complete()) {
     answer.AppendTo(&applied.reply);

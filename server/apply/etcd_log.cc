@@ -82,16 +82,6 @@ bool ReadsThePast(const TxnRequest& request) {
   return false;
 }
 
-bool MayWrite(const TxnRequest& request) {
-  for (const auto* ops : {&request.success(), &request.failure()}) {
-    for (const RequestOp& op : *ops) {
-      if (op.has_request_put() || op.has_request_delete_range()) return true;
-      if (op.has_request_txn() && MayWrite(op.request_txn())) return true;
-    }
-  }
-  return false;
-}
-
 absl::Status CheckAlarm(std::string_view body) {
   etcdserverpb::AlarmRequest request;
   const bool known = request.ParseFromArray(body.data(), static_cast<int>(body.size())) &&
@@ -176,6 +166,16 @@ absl::StatusOr<base::Bytes> EncodeForLog(membership::Version level, const Reques
   own.marked = kind == RequestKind::kLeaseGrant ||
                kind == ToRequestKind(AuthRequestKind::kRoleGrantPermission);
   return EncodeInternalRequest(own, kind, body);
+}
+
+bool MayWrite(const TxnRequest& request) {
+  for (const auto* ops : {&request.success(), &request.failure()}) {
+    for (const RequestOp& op : *ops) {
+      if (op.has_request_put() || op.has_request_delete_range()) return true;
+      if (op.has_request_txn() && MayWrite(op.request_txn())) return true;
+    }
+  }
+  return false;
 }
 
 void RemoveRanges(TxnRequest* request) {

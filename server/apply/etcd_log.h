@@ -32,6 +32,9 @@ absl::Status CheckTxnForLog(membership::Version level, const etcdserverpb::TxnRe
 absl::StatusOr<base::Bytes> EncodeForLog(membership::Version level, const RequestHeader& header,
                                          RequestKind kind, std::string_view body);
 
+// Whether a branch, or one of a Txn inside it, puts or deletes.
+bool MayWrite(const etcdserverpb::TxnRequest& request);
+
 // Up to 3.6 members on which no client waits for the answer leave the ranges of a Txn out, before
 // they check anything; not those of Txns inside it.
 void RemoveRanges(etcdserverpb::TxnRequest* request);

@@ -260,6 +260,27 @@ TEST_F(LogRulesTest, AnEntryWithoutAPasswordLetsNobodyLogIn) {
   EXPECT_EQ(auth().revision(), before + 1);
 }
 
+TEST_F(LogRulesTest, BesideEtcd36AWaitingClientDoesNotDecideATxn) {
+  member_.options.joined_release = membership::NewestRelease(membership::kEtcd36);
+  Restart();
+  EnableAuth();
+  AddUser("alice");
+  Commit(AuthRequestKind::kRoleAdd, Field(1, "r"));
+  Commit(AuthRequestKind::kRoleGrantPermission,
+         Field(1, "r") + Field(2, Number(1, authpb::Permission::WRITE) + Field(2, "k")));
+  Commit(AuthRequestKind::kUserGrantRole, Field(1, "alice") + Field(2, "r"));
+  const std::string read = Field(2, Field(1, Field(1, "secret")));
+  absl::Status answer;
+  member_.server->Propose(
+      RequestKind::kTxn, NestedTxn(1, "k") + read,
+      [&answer](absl::Status status, const base::Reply&) { answer = std::move(status); },
+      Proposer::kAnyone, {"alice", auth().revision()});
+  const int64_t before = revision();
+  Commit(Proposed());
+  EXPECT_EQ(revision(), before + 1) << "the other members carry it out";
+  EXPECT_THAT(std::string(answer.message()), HasSubstr("was carried out"));
+}
+
 struct Unreadable {
   const char* named;  // in the error
   std::string data;

@@ -105,6 +105,7 @@ class LogRulesTest : public ::testing::Test {
            Number(1, leader_) + Field(2, Field(1, "leader")) + std::string(membership::kMetEtcd));
   }
 
+  MemberCore& core() { return *member_.server; }
   auth::AuthStore& auth() { return member_.server->auth(); }
   bool Has(std::string_view key) { return member_.Get(key, /*serializable=*/true).has_value(); }
   int64_t revision() const { return member_.server->store().revision(); }
@@ -134,8 +135,8 @@ class RevocationTest : public LogRulesTest {
   }
   bool Revokes(std::string_view user) {
     const std::string body = Lease();
-    return Revokes(
-        apply::EncodeInternalRequest({1, user, auth().revision()}, RequestKind::kLeaseRevoke, body));
+    return Revokes(apply::EncodeInternalRequest({1, user, auth().revision()},
+                                                RequestKind::kLeaseRevoke, body));
   }
 
   int64_t lease_ = 0;
@@ -179,8 +180,8 @@ TEST_F(LogRulesTest, AGrantThatEtcdWroteIsAppliedAsEtcdDoes) {
   Commit(kind, grant("c", authpb::Permission::WRITE));
   EXPECT_EQ(auth().RoleGet("r")->size(), 2u);
   SayThatEtcdIsThere();
-  Commit(*apply::EncodeForLog(membership::kOwnLevel, {1}, kind,
-                              grant("c", authpb::Permission::READ)));
+  Commit(
+      *apply::EncodeForLog(membership::kOwnLevel, {1}, kind, grant("c", authpb::Permission::READ)));
   EXPECT_EQ(auth().RoleGet("r")->size(), 2u);
   Commit(kind, grant("c", authpb::Permission::WRITE));
   EXPECT_EQ(auth().RoleGet("r")->size(), 3u);
@@ -271,10 +272,9 @@ TEST_F(LogRulesTest, BesideEtcd36AWaitingClientDoesNotDecideATxn) {
   Commit(AuthRequestKind::kUserGrantRole, Field(1, "alice") + Field(2, "r"));
   const std::string read = Field(2, Field(1, Field(1, "secret")));
   absl::Status answer;
-  member_.server->Propose(
-      RequestKind::kTxn, NestedTxn(1, "k") + read,
-      [&answer](absl::Status status, const base::Reply&) { answer = std::move(status); },
-      Proposer::kAnyone, {"alice", auth().revision()});
+  core().Propose(RequestKind::kTxn, NestedTxn(1, "k") + read,
+                 [&answer](absl::Status status, const base::Reply&) { answer = std::move(status); },
+                 Proposer::kAnyone, {"alice", auth().revision()});
   const int64_t before = revision();
   Commit(Proposed());
   EXPECT_EQ(revision(), before + 1) << "the other members carry it out";
@@ -288,7 +288,8 @@ struct Unreadable {
 };
 
 std::string Entry(uint32_t kind, std::string_view body) {
-  return std::string(apply::EncodeInternalRequest({1}, static_cast<RequestKind>(kind), body).view());
+  return std::string(
+      apply::EncodeInternalRequest({1}, static_cast<RequestKind>(kind), body).view());
 }
 
 class UnreadableEntryTest : public LogRulesTest,
@@ -328,9 +329,9 @@ TEST_F(LogRulesTest, OnlyWhatAllProgramsReadAlikeIsProposed) {
     Commit(base::Bytes());
     Proposed();
     answer = absl::OkStatus();
-    member_.server->Propose(
-        kind, body, [&answer](absl::Status status, const base::Reply&) { answer = status; },
-        Proposer::kAnyone, {user, 1});
+    core().Propose(kind, body,
+                   [&answer](absl::Status status, const base::Reply&) { answer = status; },
+                   Proposer::kAnyone, {user, 1});
     const base::Bytes entry = Proposed();
     return std::string(apply::ParseInternalRequest(entry.view())->body);
   };

@@ -178,7 +178,13 @@ void EtcdServer::ApplyEntry(const raft::Entry& entry) {
     if (!own.ok()) return Fail(own);
     WithholdOldLog();
   }
-  if (request->kind == apply::RequestKind::kClusterMemberAttrSet) WithholdOldLog();
+  if (request->kind == apply::RequestKind::kClusterMemberAttrSet) {
+    WithholdOldLog();
+    // A member has started, perhaps with another program.
+    parts_.strand->Post([this, alive = alive_, awaited] {
+      if (*alive && !awaited) versions_->Ask();
+    });
+  }
   TakeResult(request->id, awaited, std::move(result));
 }
 

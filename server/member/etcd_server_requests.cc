@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "proto/parse.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/disputed.h"
 #include "server/apply/etcd_log.h"
@@ -78,6 +79,12 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
   const absl::StatusOr<apply::LogBody> for_log = apply::BodyForLog(kind, body);
   absl::Status agreed = for_log.status();
   if (agreed.ok() && for_log->rewritten) body = *for_log->rewritten;
+  if (agreed.ok() && for_log->depth > proto::kLibraryDepthMax &&
+      versions_->MayBeBesideFirstRelease()) {
+    agreed = absl::FailedPreconditionError(
+        "etcdserver: a member that is away or runs etcdd 6f185a9 may skip a transaction of more "
+        "than 50 levels: start and upgrade all members first");
+  }
   if (agreed.ok() && versions_->beside_etcd()) {
     agreed = apply::CheckUndisputed(kind, body, who, *auth_);
   }

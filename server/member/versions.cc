@@ -200,6 +200,18 @@ bool Versions::OthersSupport(mvcc::FeatureLevel level) const {
   });
 }
 
+bool Versions::MayBeBesideFirstRelease() const {
+  if (parts_.cluster->feature_level() > 0) return false;
+  return std::ranges::any_of(parts_.cluster->members(), [&](const membership::Member& member) {
+    if (member.id == parts_.cluster->local_member_id()) return false;
+    const auto told = feature_levels_max_.find(member.id);
+    if (told != feature_levels_max_.end()) {
+      return told->second == 0 && !etcd_members_.contains(member.id);
+    }
+    return !member.client_urls.empty() && !parts_.network->ActiveSince(member.id).has_value();
+  });
+}
+
 // The questions keep the rise from stopping a member. Safety does not rest on them: a member that
 // comes with an older program before the entry commits is refused like one that comes after it.
 void Versions::Require(mvcc::FeatureLevel level, Done done) {

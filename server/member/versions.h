@@ -61,6 +61,9 @@ class Versions {
   // Whether every other member supported this level when it last answered; false while one has not
   // answered yet. The same caution holds.
   bool OthersSupport(mvcc::FeatureLevel level) const;
+  // Whether a member ran etcdd 6f185a9 when it last answered, or has been away since this one
+  // started, so that it may. The same caution holds.
+  bool MayBeBesideFirstRelease() const;
 
   // OK once this member has applied a feature level of at least `level`. What is proposed after
   // that reaches no program that is too old for it. The level never falls, so call this only for a

@@ -63,6 +63,16 @@ TEST_F(VersionsTest, NothingIsRaisedWhileAMemberDoesNotAnswer) {
   EXPECT_EQ(Decide(), "");
 }
 
+TEST_F(VersionsTest, ItKnowsWhetherTheFirstReleaseMayBeThere) {
+  EXPECT_TRUE(versions_.MayBeBesideFirstRelease()) << "the others are away";
+  Answer(Says("3.7.1", /*is_etcdd=*/false), Says("3.7.1"));
+  Decide();
+  EXPECT_TRUE(versions_.MayBeBesideFirstRelease());
+  Answer(Says("3.7.1", /*is_etcdd=*/false), Says("3.7.1", /*is_etcdd=*/false));
+  Decide();
+  EXPECT_FALSE(versions_.MayBeBesideFirstRelease());
+}
+
 TEST_F(VersionsTest, OnlyALeaderAsksEveryFourSeconds) {
   core_.leads = false;
   versions_.Start();

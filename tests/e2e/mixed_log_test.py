@@ -1,0 +1,146 @@
+"""The same log gives the same data: with other flags, when etcd wrote it, and when a released
+etcdd did.
+
+Exit code 77: etcd cannot be built here (build_etcd.sh).
+"""
+
+import lzma
+import os
+import tempfile
+import unittest
+
+import grpc
+
+import api
+import deep_txn
+import logins
+import member
+import mixed_case
+from chaos_case import STEADY_TICKS
+from mixed_case import ETCD_FLAGS, OURS, MixedCase, kind_of
+from released_test import PROGRAMS
+
+_FIRST_RELEASE = [packed for packed in PROGRAMS if packed.parent.name == "6f185a9"]
+_DEEP = deep_txn.nested(60, deep_txn.put(b"deep", b"v"))
+
+
+class MixedLogTest(MixedCase):
+    ticks = STEADY_TICKS
+
+    def setUp(self):
+        super().setUp()
+        scratch = tempfile.TemporaryDirectory(prefix="etcdd-e2e-")
+        self.addCleanup(scratch.cleanup)
+        self.scratch = scratch.name
+        secret = os.path.join(self.scratch, "secret")
+        with open(secret, "w", encoding="ascii") as file:
+            file.write("only for this test")
+        # A signed token keeps the auth revision of its login.
+        self.flags = ("--bcrypt-cost", "4", "--auth-token",
+                      f"jwt,sign-method=HS256,priv-key={secret}")
+
+    def first_release(self):
+        path = os.path.join(self.scratch, "etcdd")
+        with lzma.open(_FIRST_RELEASE[0]) as source, open(path, "wb") as target:
+            target.write(source.read())
+        os.chmod(path, 0o755)
+        return path
+
+    def root(self, m):
+        login = self.until("a login", lambda: logins.log_in(self.client(m), "root"))
+        return self.client(m, metadata=login)
+
+    def revoke_with_old_token(self, m, lease):
+        root = self.root(m)
+        root.grant(600, lease)
+        root.put(b"leased", b"v", lease)
+        root.RoleAdd(logins.RoleAddRequest(name=f"role{lease}"), timeout=20)
+        root.LeaseRevoke(api.LeaseRevokeRequest(ID=lease), timeout=20)
+
+    def keys(self, m):
+        reply = self.root(m).get(b"\0", range_end=b"\0")
+        return reply.header.revision, [kv.key for kv in reply.kvs]
+
+    def add_learner(self, client, host):
+        client.MemberAdd(api.message("MemberAddRequest")(
+            peerURLs=[f"http://127.0.0.{host}:{member.free_port()}"], isLearner=True), timeout=20)
+
+    def listed(self, client):
+        return list(client.MemberList(api.message("MemberListRequest")(), timeout=20).members)
+
+    def test_learners_stay_when_the_limit_is_lowered(self):
+        m = self.member("--max-learners", "3", "--strict-reconfig-check=false").start()
+        client = self.client(m)
+        for host in 2, 3, 4:
+            self.add_learner(client, host)
+        self.assert_code(grpc.StatusCode.FAILED_PRECONDITION, "too many learner",
+                         self.add_learner, client, 5)
+        before = self.listed(client)
+        m.kill()
+        m.args = []
+        m.start()
+        self.assertEqual(self.listed(client), before)
+
+    def test_it_joins_etcd_and_gets_its_log(self):
+        cluster = self.started(1, *self.ticks, *ETCD_FLAGS, *self.flags, kind=kind_of(self.release))
+        etcd, = cluster.members
+        client = self.clients[etcd]
+        deep_txn.send(client, _DEEP)
+        logins.turn_on(client)
+        self.revoke_with_old_token(etcd, 1)
+        self.root(etcd).AuthDisable(api.message("AuthDisableRequest")(), timeout=20)
+        ours = self.add(cluster, member.Member, (*OURS, *self.flags))
+        client.AuthEnable(api.message("AuthEnableRequest")(), timeout=20)
+        self.revoke_with_old_token(etcd, 2)
+        self.revoke_with_old_token(ours, 3)
+        self.assertEqual(self.keys(ours), (8, [b"deep"]))
+        self.assertEqual(self.keys(etcd), (8, [b"deep"]))
+
+    def test_etcd_joins_it(self):
+        cluster = self.started(1, *self.ticks, *OURS, *self.flags)
+        ours, = cluster.members
+        etcd = self.add(cluster, kind_of(self.release), (*ETCD_FLAGS, *self.flags))
+        logins.turn_on(self.clients[ours])
+        self.revoke_with_old_token(etcd, 1)
+        self.assertEqual(self.keys(ours), (3, []))
+        self.assertEqual(self.keys(etcd), (3, []))
+
+    @unittest.skipUnless(_FIRST_RELEASE, "no program of 6f185a9 for this system")
+    def test_what_the_first_release_refused_stays_refused(self):
+        m = self.member(*self.flags, "--strict-reconfig-check=false", program=self.first_release())
+        client = self.client(m.start())
+        self.add_learner(client, 2)
+        self.assert_code(grpc.StatusCode.FAILED_PRECONDITION, "too many learner",
+                         self.add_learner, client, 3)
+        logins.turn_on(client)
+        self.assert_code(grpc.StatusCode.INVALID_ARGUMENT, "revision of auth store is old",
+                         self.revoke_with_old_token, m, 1)
+        before = self.listed(self.root(m))
+        m.kill()
+        m.program = member.etcdd_binary()
+        m.start()
+        self.assertEqual(self.keys(m), (2, [b"leased"]))
+        self.assertEqual(self.listed(self.root(m)), before)
+
+    @unittest.skipUnless(_FIRST_RELEASE, "no program of 6f185a9 for this system")
+    def test_beside_the_first_release(self):
+        cluster = self.cluster(2, *self.ticks, *self.flags)
+        old, new = cluster.members
+        old.program = self.first_release()
+        cluster.start()
+        client = self.client(new)
+
+        def refused():
+            call = client.channel.unary_unary("/etcdserverpb.KV/Txn").future(
+                deep_txn.nested(51, deep_txn.delete(b"none", b"")), timeout=20)
+            return "6f185a9" in (call.details() or "")
+        self.until("it knows the other's release", refused)
+        deep_txn.send(client, deep_txn.nested(50, deep_txn.put(b"deep", b"v")))
+        logins.turn_on(client)
+        self.revoke_with_old_token(new, 1)
+        self.assertEqual(self.keys(old), (4, [b"deep"]))
+        self.assertEqual(self.keys(new), (4, [b"deep"]))
+
+
+if __name__ == "__main__":
+    mixed_case.main(MixedLogTest)

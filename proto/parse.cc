@@ -144,7 +144,7 @@ bool Parse(std::string_view bytes, Message* message) {
   if (message->ParseFromArray(bytes.data(), size)) return true;
   // A stream takes another limit, and is slower.
   google::protobuf::io::CodedInputStream in(reinterpret_cast<const uint8_t*>(bytes.data()), size);
-  in.SetRecursionLimit(kDepthMax - 1);
+  in.SetRecursionLimit(kDepthMax);  // below the outermost; a reply is deeper than its request
   return message->ParseFromCodedStream(&in) && in.ConsumedEntireMessage();
 }
 

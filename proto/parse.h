@@ -3,7 +3,7 @@
 // Bytes become messages as they do in etcd's programs, whose limits are not those of the protobuf
 // library for C++.
 //
-// Thread-safe. A message of the greatest depth takes about 2 MiB of stack.
+// Thread-safe. Recursive: a member takes about 5 MiB of stack for the deepest Txn.
 
 #include <cstdint>
 #include <map>

@@ -19,8 +19,8 @@
 
 namespace etcdd::http {
 
-// As in Go's encoding/json. A Txn inside a Txn takes three levels.
-inline constexpr int kJsonDepthMax = 10000;
+// Enough for 1000 Txns inside each other, which take 2.6 MiB of the stack.
+inline constexpr int kJsonDepthMax = 3001;
 
 class JsonReader {
  public:

@@ -118,7 +118,9 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
       Leadership::Options{options_.election_ticks * options_.tick_interval,
                           options_.RequestTimeout()});
   versions_ = std::make_unique<Versions>(
-      Versions::Parts{parts_.strand, cluster_.get(), &network_, this}, options_.joined_release);
+      Versions::Parts{parts_.strand, cluster_.get(), &network_, this,
+                      [this] { members_->NoteEtcd(/*beside_etcd=*/true); }},
+      options_.joined_release);
   batch_ = backend_->NewBatch();
   applied_ = bootstrapped.applied;
   // Databases of etcd 3.4 do not hold it.

@@ -84,6 +84,7 @@ void Versions::Remember(const Answer& answer) {
     etcd_members_.erase(id);
   } else {
     etcd_members_.insert(id);
+    if (parts_.on_etcd) parts_.on_etcd();
   }
   feature_levels_max_[id] = answer.version->feature_level_max;
   if (answer.version->feature_level_max < parts_.cluster->feature_level()) {

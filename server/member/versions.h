@@ -6,6 +6,7 @@
 //
 // Confined to the server strand.
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -32,6 +33,7 @@ class Versions {
     const membership::Cluster* cluster = nullptr;
     const Network* network = nullptr;
     MemberCore* member = nullptr;
+    std::function<void()> on_etcd = nullptr;  // a member has answered that it runs etcd
   };
   // `joined`: as EtcdServerOptions::joined_release.
   Versions(const Parts& parts, std::optional<membership::Release> joined)

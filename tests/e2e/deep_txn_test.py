@@ -12,7 +12,7 @@ from gateway_test import b64, post
 from proxies import ProxyTest
 
 _LEVELS_MAX = 4999
-_JSON_LEVELS_MAX = 3332
+_JSON_LEVELS_MAX = 1000
 _ANY_DEPTH = ("--max-txn-ops", "1000000", "--warning-unary-request-duration", "1ns")
 
 

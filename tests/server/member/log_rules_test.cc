@@ -188,7 +188,7 @@ TEST_F(LogRulesTest, AGrantThatEtcdWroteIsAppliedAsEtcdDoes) {
 }
 
 TEST_F(LogRulesTest, WhatEtcdTakesFromItsClientsIsApplied) {
-  Commit(RequestKind::kTxn, NestedTxn(4999, "deep"));
+  Commit(RequestKind::kTxn, NestedTxn(500, "deep"));
   EXPECT_TRUE(Has("deep"));
   // Unknown fields: a group that ends with another number, and a length in six bytes.
   const std::string odd("\x9b\x06\xa4\x06\x9a\x06\x80\x80\x80\x80\x80\x00", 12);

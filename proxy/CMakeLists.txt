@@ -53,6 +53,7 @@ etcdd_library(
     etcdd_base
     etcdd_json
     etcdd_net
+    etcdd_rpc_methods
     etcdd_proto)
 
 etcdd_library(

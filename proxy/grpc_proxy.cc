@@ -13,22 +13,12 @@
 #include "proxy/caller.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
+#include "server/rpc/methods.h"
 
 namespace etcdd::proxy {
 namespace {
 
 using MethodKind = rpc::Dispatcher::MethodKind;
-
-// Asking twice changes nothing, so another member may be asked when the first was lost.
-bool IsRepeatable(std::string_view method) {
-  const std::string_view name = method.substr(method.rfind('/') + 1);
-  for (const std::string_view each :
-       {"Range", "MemberList", "LeaseTimeToLive", "LeaseLeases", "Status", "Hash", "HashKV",
-        "AuthStatus", "UserGet", "UserList", "RoleGet", "RoleList", "Leader"}) {
-    if (name == each) return true;
-  }
-  return false;
-}
 
 // The ranges that a transaction may write, whichever way its compares turn out.
 void AddWrites(const google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>& ops,
@@ -52,25 +42,18 @@ Request Parse(const std::string& body) {
   return request;
 }
 
-// A write that no request names: keys go with their lease, and with the lock or the candidate.
-bool MayWriteAnything(std::string_view method) {
-  return method == "/etcdserverpb.Lease/LeaseRevoke" || method == "/etcdserverpb.KV/Compact" ||
-         method.starts_with("/v3lockpb.") || method.starts_with("/v3electionpb.") ||
-         method.starts_with("/etcdserverpb.Auth/");
-}
-
-std::vector<KeyRange> WritesOf(std::string_view method, const std::string& body) {
+std::vector<KeyRange> WritesOf(const rpc::Method& method, const std::string& body) {
   std::vector<KeyRange> writes;
-  if (method == "/etcdserverpb.KV/Put") {
+  if (method.keys == rpc::Keys::kPut) {
     writes.push_back({Parse<etcdserverpb::PutRequest>(body).key(), {}});
-  } else if (method == "/etcdserverpb.KV/DeleteRange") {
+  } else if (method.keys == rpc::Keys::kDeleteRange) {
     const auto request = Parse<etcdserverpb::DeleteRangeRequest>(body);
     writes.push_back({request.key(), request.range_end()});
-  } else if (method == "/etcdserverpb.KV/Txn") {
+  } else if (method.keys == rpc::Keys::kTxn) {
     const auto request = Parse<etcdserverpb::TxnRequest>(body);
     AddWrites(request.success(), &writes);
     AddWrites(request.failure(), &writes);
-  } else if (MayWriteAnything(method)) {
+  } else if (method.proxy == rpc::Proxy::kOnceAndDrop) {
     writes.push_back({"", std::string(kToTheEnd)});
   }
   return writes;
@@ -166,8 +149,9 @@ GrpcProxy::GrpcProxy(Upstream* upstream, const KeySpace* space, MemberNames* nam
       for (int j = 0; j < service.method_count(); ++j) {
         const auto& method = *service.method(j);
         const bool streams = method.client_streaming() || method.server_streaming();
-        methods_.emplace(absl::StrCat("/", service.full_name(), "/", method.name()),
-                         streams ? MethodKind::kStream : MethodKind::kUnary);
+        const std::string path = absl::StrCat("/", service.full_name(), "/", method.name());
+        if (rpc::MethodAt(path).proxy == rpc::Proxy::kNever) continue;
+        methods_.emplace(path, streams ? MethodKind::kStream : MethodKind::kUnary);
       }
     }
   }
@@ -193,7 +177,9 @@ void GrpcProxy::Dispatch(std::shared_ptr<rpc::Call> call) {
   if (method == "/etcdserverpb.KV/Range") return Range(std::move(call), std::move(body));
   Ask(call, body, [this, call, body](absl::Status status, std::string reply) {
     const int64_t revision = status.ok() ? HeaderOf(reply).revision() : 0;
-    for (const KeyRange& write : WritesOf(call->method(), body)) cache_.OnWrite(write, revision);
+    for (const KeyRange& write : WritesOf(rpc::MethodAt(call->method()), body)) {
+      cache_.OnWrite(write, revision);
+    }
     call->Finish(std::move(status), std::move(reply));
   });
 }
@@ -247,7 +233,7 @@ void GrpcProxy::Ask(const std::shared_ptr<rpc::Call>& call, std::string body,
   const std::string method(call->method());
   RequestStart start{method, MetadataOf(*call), call->deadline()};
   const auto asked = upstream_->Ask(
-      std::move(start), std::move(body), IsRepeatable(method),
+      std::move(start), std::move(body), rpc::MethodAt(method).proxy == rpc::Proxy::kRepeat,
       [this, method, began = upstream_->loop().now(), answer = std::move(answer)](
           absl::Status status, std::string reply) mutable {
         if (options_.log_requests) {

@@ -1,9 +1,8 @@
 #include "proxy/key_space.h"
 
-#include <map>
-
 #include "proto/parse.h"
 #include "proto/rpc.pb.h"
+#include "server/rpc/methods.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -104,25 +103,30 @@ void LeaveLease(const KeySpace& space, etcdserverpb::LeaseTimeToLiveResponse* le
   }
   lease->mutable_keys()->Swap(&inside);
 }
-const std::map<std::string_view, Changes>& AllChanges() {
-  static const auto* const changes = new std::map<std::string_view, Changes>{
-      {"/etcdserverpb.KV/Range",
-       {Apply<etcdserverpb::RangeRequest, EnterRange<etcdserverpb::RangeRequest>>,
-        Apply<etcdserverpb::RangeResponse, LeaveRange>}},
-      {"/etcdserverpb.KV/RangeStream",
-       {Apply<etcdserverpb::RangeRequest, EnterRange<etcdserverpb::RangeRequest>>,
-        Apply<etcdserverpb::RangeStreamResponse, LeaveRangeStream>}},
-      {"/etcdserverpb.KV/Put",
-       {Apply<etcdserverpb::PutRequest, EnterPut>, Apply<etcdserverpb::PutResponse, LeavePut>}},
-      {"/etcdserverpb.KV/DeleteRange",
-       {Apply<etcdserverpb::DeleteRangeRequest, EnterRange<etcdserverpb::DeleteRangeRequest>>,
-        Apply<etcdserverpb::DeleteRangeResponse, LeaveDelete>}},
-      {"/etcdserverpb.KV/Txn",
-       {Apply<etcdserverpb::TxnRequest, EnterAll>, Apply<etcdserverpb::TxnResponse, LeaveAll>}},
-      {"/etcdserverpb.Lease/LeaseTimeToLive",
-       {nullptr, Apply<etcdserverpb::LeaseTimeToLiveResponse, LeaveLease>}},
-  };
-  return *changes;
+
+Changes ChangesOf(std::string_view method) {
+  switch (rpc::MethodAt(method).keys) {
+    case rpc::Keys::kRange:
+      return {Apply<etcdserverpb::RangeRequest, EnterRange<etcdserverpb::RangeRequest>>,
+              Apply<etcdserverpb::RangeResponse, LeaveRange>};
+    case rpc::Keys::kRangeStream:
+      return {Apply<etcdserverpb::RangeRequest, EnterRange<etcdserverpb::RangeRequest>>,
+              Apply<etcdserverpb::RangeStreamResponse, LeaveRangeStream>};
+    case rpc::Keys::kPut:
+      return {Apply<etcdserverpb::PutRequest, EnterPut>,
+              Apply<etcdserverpb::PutResponse, LeavePut>};
+    case rpc::Keys::kDeleteRange:
+      return {Apply<etcdserverpb::DeleteRangeRequest, EnterRange<etcdserverpb::DeleteRangeRequest>>,
+              Apply<etcdserverpb::DeleteRangeResponse, LeaveDelete>};
+    case rpc::Keys::kTxn:
+      return {Apply<etcdserverpb::TxnRequest, EnterAll>,
+              Apply<etcdserverpb::TxnResponse, LeaveAll>};
+    case rpc::Keys::kLeaseTimeToLive:
+      return {nullptr, Apply<etcdserverpb::LeaseTimeToLiveResponse, LeaveLease>};
+    case rpc::Keys::kNone:
+      break;
+  }
+  return {};
 }
 
 }  // namespace
@@ -146,16 +150,14 @@ bool KeySpace::Leave(std::string* key) const {
 
 bool KeySpace::EnterRequest(std::string_view method, std::string* body) const {
   if (empty()) return true;
-  const auto found = AllChanges().find(method);
-  if (found == AllChanges().end() || found->second.request == nullptr) return true;
-  return found->second.request(*this, body);
+  const Change change = ChangesOf(method).request;
+  return change == nullptr || change(*this, body);
 }
 
 bool KeySpace::LeaveReply(std::string_view method, std::string* body) const {
   if (empty()) return true;
-  const auto found = AllChanges().find(method);
-  if (found == AllChanges().end() || found->second.reply == nullptr) return true;
-  return found->second.reply(*this, body);
+  const Change change = ChangesOf(method).reply;
+  return change == nullptr || change(*this, body);
 }
 
 }  // namespace etcdd::proxy

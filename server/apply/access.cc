@@ -27,7 +27,6 @@ absl::Status Access::DeleteRange(const DeleteRangeView& request) const {
 }
 
 absl::Status Access::Txn(const etcdserverpb::TxnRequest& request) const {
-  if (who_.unknown_token) return auth_->CheckUser(who_);  // also when there is no key to ask about
   for (const auto& compare : request.compare()) {
     ETCDD_RETURN_IF_ERROR(Range(compare.key(), compare.range_end()));
   }

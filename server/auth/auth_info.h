@@ -10,13 +10,16 @@ namespace etcdd::auth {
 struct AuthInfo {
   std::string username;   // empty: nobody in particular
   uint64_t revision = 0;  // of the auth store, as the asker knows it
-  // A token came that this member does not know. Every question about the asker answers so.
-  bool unknown_token = false;
+  // Of a login: the password that it was made with (AuthStore::PasswordStamp); 0: not known.
+  uint32_t password_stamp = 0;
 
   friend bool operator==(const AuthInfo&, const AuthInfo&) = default;
 };
 
 // What callers are while authentication is off.
 inline const AuthInfo kNobody;
+
+// A revision that is never old: permissions alone decide, whatever has changed.
+inline constexpr uint64_t kAnyRevision = uint64_t{1} << 62;
 
 }  // namespace etcdd::auth

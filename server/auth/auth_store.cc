@@ -8,6 +8,7 @@
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
+#include "server/base/crc32c.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 
@@ -315,12 +316,35 @@ absl::StatusOr<std::string> AuthStore::PasswordHash(std::string_view name) const
   return user->password();
 }
 
+// A hash holds 128 random bits of salt, so these few bits do not help to guess its password.
+uint32_t AuthStore::PasswordStamp(std::string_view name) const {
+  const authpb::User* user = FindUser(name);
+  return user == nullptr ? 0 : std::max<uint32_t>(base::Crc32c(0, user->password()), 1);
+}
+
+absl::StatusOr<AuthInfo> AuthStore::Identify(std::string_view token,
+                                             std::optional<AuthInfo>* login) {
+  const bool is_first = !login->has_value();
+  std::optional<AuthInfo> known = is_first ? tokens_->Check(token, revision_) : *login;
+  if (!known.has_value()) return ApiError(ErrorId::kInvalidAuthToken);
+  const uint32_t stamp = PasswordStamp(known->username);
+  if (known->revision == revision_) known->password_stamp = stamp;
+  if (known->revision < revision_) {
+    if (known->password_stamp == 0) return *std::move(known);
+    if (known->password_stamp != stamp) {
+      if (is_first) return ApiError(ErrorId::kAuthOldRevision);
+      return ApiError(stamp == 0 ? ErrorId::kPermissionDenied : ErrorId::kInvalidAuthToken);
+    }
+  }
+  *login = known;
+  return AuthInfo{std::move(known->username), revision_};
+}
+
 // --- May they? -----------------------------------------------------------------------------------
 
 absl::Status AuthStore::CheckPermission(const AuthInfo& who, Access access,
                                         const KeyRange& range) {
   if (!enabled_) return absl::OkStatus();
-  if (who.unknown_token) return ApiError(ErrorId::kInvalidAuthToken);
   if (who.username.empty() || who.revision == 0) return ApiError(ErrorId::kUserEmpty);
   if (who.revision < revision_) {
     ETCDD_LOG(kWarn, "request auth revision is less than current node auth revision",
@@ -339,7 +363,6 @@ absl::Status AuthStore::CheckPermission(const AuthInfo& who, Access access,
 
 absl::Status AuthStore::CheckAdmin(const AuthInfo& who) const {
   if (!enabled_) return absl::OkStatus();
-  if (who.unknown_token) return ApiError(ErrorId::kInvalidAuthToken);
   if (who.username.empty()) return ApiError(ErrorId::kUserEmpty);
   const authpb::User* user = FindUser(who.username);
   if (user == nullptr) return ApiError(ErrorId::kUserNotFound);
@@ -348,13 +371,12 @@ absl::Status AuthStore::CheckAdmin(const AuthInfo& who) const {
 
 absl::Status AuthStore::CheckUser(const AuthInfo& who) const {
   if (!enabled_) return absl::OkStatus();
-  if (who.unknown_token) return ApiError(ErrorId::kInvalidAuthToken);
   return who.username.empty() ? ApiError(ErrorId::kUserEmpty) : absl::OkStatus();
 }
 
 bool AuthStore::MayEverything(const AuthInfo& who) const {
   if (!enabled_) return true;
-  return !who.unknown_token && who.revision >= revision_ && HasRole(who.username, kRootRole);
+  return who.revision >= revision_ && HasRole(who.username, kRootRole);
 }
 
 // -------------------------------------------------------------------------------------------------

@@ -11,9 +11,11 @@
 //
 // Confined to the server strand.
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -52,6 +54,8 @@ class AuthStore {
   bool enabled() const { return enabled_; }
   // Only grows.
   uint64_t revision() const { return revision_; }
+  // Grows with every change, also with Enable, which the revision does not count.
+  uint64_t changes() const { return 2 * revision_ + (enabled_ ? 1 : 0); }
   TokenProvider& tokens() { return *tokens_; }
 
   // --- Applied entries ---
@@ -105,8 +109,18 @@ class AuthStore {
   // kNoPasswordUser.
   absl::StatusOr<std::string> PasswordHash(std::string_view name) const;
 
-  // --- May they? Everybody may everything while auth is off. A token that nobody knows is
-  // --- kInvalidAuthToken to all of these.
+  // Tells the user's password hash from the user's other ones, and reveals nothing of it. Not 0,
+  // but for an unknown user.
+  uint32_t PasswordStamp(std::string_view name) const;
+
+  // Who has this token, at the present revision. `*login` is empty at first and keeps what the
+  // token has proved: a request that was let in outlives the token, but not the password.
+  // Errors: kInvalidAuthToken; kAuthOldRevision for a signed token of another password;
+  // kPermissionDenied if the user was deleted since the first call. A signed token of etcd does not
+  // tell its password, so it keeps its own revision.
+  absl::StatusOr<AuthInfo> Identify(std::string_view token, std::optional<AuthInfo>* login);
+
+  // --- May they? Everybody may everything while auth is off. ---
 
   // The one routine for keys and ranges, before and at apply. Errors: kUserEmpty (nobody asks),
   // kAuthOldRevision (asker's revision is behind), kPermissionDenied.
@@ -122,7 +136,7 @@ class AuthStore {
   AuthInfo RootInfo() const { return {std::string(kRootUser), revision_}; }
   // Somebody who was admitted and goes on, whatever has changed for others meanwhile.
   AuthInfo AsOfNow(const AuthInfo& who) const {
-    return {who.username, revision_, who.unknown_token};
+    return {who.username, std::max(who.revision, revision_)};
   }
 
  private:

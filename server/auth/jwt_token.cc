@@ -13,6 +13,8 @@ namespace {
 
 using Json = nlohmann::json;
 
+constexpr char kStampClaim[] = "etcdd_stamp";
+
 std::string ToPart(const Json& json) {
   return absl::WebSafeBase64Escape(
       json.dump(-1, ' ', /*ensure_ascii=*/false, Json::error_handler_t::replace));
@@ -57,9 +59,10 @@ JwtTokens::JwtTokens(const base::Clock& clock, std::string method,
 absl::StatusOr<std::string> JwtTokens::Sign(const AuthInfo& info) const {
   if (!signature_->can_sign()) return base::ApiError(base::ErrorId::kVerifyOnly);
   const Json header = {{"alg", method_}, {"typ", "JWT"}};
-  const Json claims = {{"username", info.username},
-                       {"revision", info.revision},
-                       {"exp", absl::ToUnixSeconds(clock_.Wall() + ttl_)}};
+  Json claims = {{"username", info.username},
+                 {"revision", info.revision},
+                 {"exp", absl::ToUnixSeconds(clock_.Wall() + ttl_)}};
+  if (info.password_stamp != 0) claims[kStampClaim] = info.password_stamp;
   const std::string message = absl::StrCat(ToPart(header), ".", ToPart(claims));
   ETCDD_ASSIGN_OR_RETURN(const std::string signature, signature_->Sign(message));
   return absl::StrCat(message, ".", absl::WebSafeBase64Escape(signature));
@@ -116,6 +119,9 @@ std::optional<JwtTokens::Claims> JwtTokens::Verify(std::string_view token) const
     return std::nullopt;
   }
   claims.info = {username->get<std::string>(), *count};
+  if (const auto stamp = fields.find(kStampClaim); stamp != fields.end()) {
+    claims.info.password_stamp = static_cast<uint32_t>(ToCount(*stamp).value_or(0));
+  }
   return claims;
 }
 

@@ -1,8 +1,9 @@
 #pragma once
 
 // Tokens that carry who they belong to under a signature (RFC 7519): claims username, revision (of
-// the auth store when it was issued) and exp. No member has to remember any; a member without the
-// private key accepts them and issues none (AUTH-043, AUTH-044).
+// the auth store when it was issued), exp, and etcdd_stamp (AuthStore::PasswordStamp). No member
+// has to remember any; a member without the private key accepts them and issues none (AUTH-043,
+// AUTH-044).
 
 #include <memory>
 #include <string>
@@ -32,7 +33,7 @@ class JwtTokens final : public TokenProvider {
   absl::StatusOr<std::string> Sign(const AuthInfo& info) const override;
   std::optional<AuthInfo> Check(std::string_view token, uint64_t auth_revision) override;
   uint64_t IndexToWaitFor(std::string_view) const override { return 0; }
-  // The revision in a token makes it old.
+  // The stamp in a token makes it old.
   void InvalidateUser(std::string_view) override {}
   void InvalidateAll() override {}
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/concurrency/key_queue.h"
 
@@ -13,25 +14,18 @@ constexpr char kNotLeader[] = "election: not leader";
 
 }  // namespace
 
-std::shared_ptr<Contender> Contender::Start(server::EtcdServer* server,
-                                            std::shared_ptr<Claims> claims, Options options,
-                                            Done done) {
-  const int64_t lease = options.lease;
-  const auth::AuthInfo who = options.who;
-  auto contender = std::make_shared<Contender>(server, std::move(claims), std::move(options),
-                                               std::move(done));
-  EnsureLease(server, who, lease, [contender](absl::StatusOr<int64_t> ensured) {
-    contender->OnLease(std::move(ensured));
-  });
-  return contender;
-}
-
 Contender::Contender(server::EtcdServer* server, std::shared_ptr<Claims> claims, Options options,
                      Done done)
     : server_(server),
       claims_(std::move(claims)),
       options_(std::move(options)),
       done_(std::move(done)) {}
+
+void Contender::Start() {
+  EnsureLease(server_, options_.lease, [self = shared_from_this()](absl::StatusOr<int64_t> lease) {
+    self->OnLease(std::move(lease));
+  });
+}
 
 auth::AuthInfo Contender::Admitted() const { return server_->auth().AsOfNow(options_.who); }
 
@@ -45,7 +39,7 @@ void Contender::OnLease(absl::StatusOr<int64_t> lease) {
 }
 
 void Contender::Enter() {
-  RunTxn(server_, options_.who, EnterQueue({options_.name, options_.value, place_.lease}),
+  RunTxn(server_, Admitted(), EnterQueue({options_.name, options_.value, place_.lease}),
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> entered) {
            self->OnEntered(std::move(entered));
          });
@@ -94,7 +88,7 @@ void Contender::Wait() {
   etcdserverpb::RangeRequest earlier = NewestKeyBefore(options_.name, place_.create_revision);
   earlier.set_serializable(true);
   earlier.set_keys_only(true);
-  ReadRange(server_, Admitted(), std::move(earlier),
+  ReadRange(server_, std::move(earlier),
             [self = shared_from_this()](absl::StatusOr<etcdserverpb::RangeResponse> found) {
               self->OnEarlier(std::move(found));
             });
@@ -134,7 +128,7 @@ void Contender::Verify() {
   etcdserverpb::RangeRequest own;
   own.set_key(place_.key);
   ReadPatiently(
-      server_, Admitted(), std::move(own), [self = shared_from_this()] { return !self->over_; },
+      server_, std::move(own), [self = shared_from_this()] { return !self->over_; },
       [self = shared_from_this()](absl::StatusOr<etcdserverpb::RangeResponse> found) {
         if (!found.ok()) return self->Fail(found.status());
         if (found->kvs_size() == 0 ||
@@ -181,6 +175,10 @@ void Contender::Win() {
 void Contender::Fail(const absl::Status& status) {
   if (std::exchange(over_, true)) return;
   const auto self = shared_from_this();
+  // Such a request is run again, and keeps its place.
+  if (status.message() == base::ApiError(base::ErrorId::kAuthOldRevision).message()) {
+    place_.create_revision = 0;
+  }
   Withdraw(kWithdrawalsMax);
   std::exchange(done_, nullptr)(status);
 }

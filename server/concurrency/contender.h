@@ -44,20 +44,18 @@ class Contender : public std::enable_shared_from_this<Contender> {
   using Done = absl::AnyInvocable<void(absl::StatusOr<Place>)>;
 
   // `done` runs once the first place is reached or cannot be, unless Cancel comes first; perhaps
-  // before Start returns. Errors have the code Unknown. The caller keeps the contender until then,
-  // and `server` longer.
-  static std::shared_ptr<Contender> Start(server::EtcdServer* server,
-                                          std::shared_ptr<Claims> claims, Options options,
-                                          Done done);
+  // before Start returns. Errors have the code Unknown. The caller keeps the contender in a
+  // shared_ptr until then, and `server` longer.
   Contender(server::EtcdServer* server, std::shared_ptr<Claims> claims, Options options,
             Done done);
+  void Start();
 
   // Nobody waits any more: the key leaves the queue, also when it is only being entered now
   // (LOCK-005, ELEC-001).
   void Cancel();
 
  private:
-  // The caller, after his first request.
+  // The caller, whom server/rpc judges again after each change of users or roles.
   auth::AuthInfo Admitted() const;
   void OnLease(absl::StatusOr<int64_t> lease);
   void Enter();

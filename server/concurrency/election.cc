@@ -33,7 +33,7 @@ void Proclaim(EtcdServer* server, const auth::AuthInfo& who,
   auto* put = txn.add_success()->mutable_request_put();
   put->set_key(leader.key());
   put->set_value(request.value());
-  EnsureLease(server, who, leader.lease(),
+  EnsureLease(server, leader.lease(),
               [server, who, txn = std::move(txn),
                done = std::move(done)](absl::StatusOr<int64_t> lease) mutable {
                 if (!lease.ok()) return done(lease.status());
@@ -67,8 +67,8 @@ void Resign(EtcdServer* server, const auth::AuthInfo& who,
          });
 }
 
-void Leader(EtcdServer* server, const auth::AuthInfo& who, std::string_view name, LeaderDone done) {
-  ReadRange(server, who, OldestKey(name),
+void Leader(EtcdServer* server, std::string_view name, LeaderDone done) {
+  ReadRange(server, OldestKey(name),
             [done = std::move(done)](absl::StatusOr<etcdserverpb::RangeResponse> oldest) mutable {
               if (!oldest.ok()) return done(oldest.status());
               if (oldest->kvs_size() == 0) return done(absl::UnknownError("election: no leader"));

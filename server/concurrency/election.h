@@ -24,7 +24,6 @@ void Resign(server::EtcdServer* server, const auth::AuthInfo& who,
             const v3electionpb::ResignRequest& request, ResignDone done);
 
 using LeaderDone = absl::AnyInvocable<void(absl::StatusOr<v3electionpb::LeaderResponse>)>;
-void Leader(server::EtcdServer* server, const auth::AuthInfo& who, std::string_view name,
-            LeaderDone done);
+void Leader(server::EtcdServer* server, std::string_view name, LeaderDone done);
 
 }  // namespace etcdd::concurrency

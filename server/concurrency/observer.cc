@@ -7,8 +7,8 @@
 
 namespace etcdd::concurrency {
 
-Observer::Observer(server::EtcdServer* server, auth::AuthInfo who, std::string name, Client client)
-    : server_(server), who_(std::move(who)), name_(std::move(name)), client_(std::move(client)) {}
+Observer::Observer(server::EtcdServer* server, std::string name, Client client)
+    : server_(server), name_(std::move(name)), client_(std::move(client)) {}
 
 void Observer::OnWritable() {
   writable_ = true;
@@ -27,11 +27,10 @@ void Observer::Look() {
     return;
   }
   ReadPatiently(
-      server_, who_, OldestKey(name_), [self = shared_from_this()] { return !self->stopped_; },
+      server_, OldestKey(name_), [self = shared_from_this()] { return !self->stopped_; },
       [self = shared_from_this()](absl::StatusOr<etcdserverpb::RangeResponse> oldest) {
         self->OnLeader(std::move(oldest));
       });
-  who_ = server_->auth().AsOfNow(who_);
 }
 
 void Observer::OnLeader(absl::StatusOr<etcdserverpb::RangeResponse> oldest) {

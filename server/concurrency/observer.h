@@ -26,7 +26,7 @@ class Observer : public std::enable_shared_from_this<Observer> {
     std::function<void(const absl::Status&)> end;
   };
   // `server` must outlive the observer.
-  Observer(server::EtcdServer* server, auth::AuthInfo who, std::string name, Client client);
+  Observer(server::EtcdServer* server, std::string name, Client client);
 
   void Start() { Look(); }
   void OnWritable();
@@ -44,7 +44,6 @@ class Observer : public std::enable_shared_from_this<Observer> {
   void Send(const etcdserverpb::ResponseHeader& header, const mvccpb::KeyValue& kv);
 
   server::EtcdServer* const server_;
-  auth::AuthInfo who_;
   const std::string name_;
   const Client client_;
   std::unique_ptr<HubWatch> watch_;

@@ -25,16 +25,13 @@ auto Decoded(Done done) {
 }
 
 // The code is that of the server, not yet Unknown.
-void Read(EtcdServer* server, const auth::AuthInfo& who,
-          std::shared_ptr<const etcdserverpb::RangeRequest> request, server::Done done) {
+void Read(EtcdServer* server, std::shared_ptr<const etcdserverpb::RangeRequest> request,
+          server::Done done) {
   const apply::RangeView view = apply::ToRangeView(*request);
-  server->reads().Range(
-      view,
-      [request = std::move(request), done = std::move(done)](absl::Status status,
-                                                             base::Reply reply) mutable {
-        done(std::move(status), std::move(reply));
-      },
-      who);
+  server->reads().Range(view, [request = std::move(request), done = std::move(done)](
+                                  absl::Status status, base::Reply reply) mutable {
+    done(std::move(status), std::move(reply));
+  });
 }
 
 }  // namespace
@@ -43,10 +40,8 @@ absl::Status AsUnknown(const absl::Status& status) {
   return status.ok() ? status : absl::UnknownError(status.message());
 }
 
-void EnsureLease(EtcdServer* server, const auth::AuthInfo& who, int64_t lease, LeaseDone done) {
+void EnsureLease(EtcdServer* server, int64_t lease, LeaseDone done) {
   if (lease != 0) return done(lease);
-  const absl::Status may = server->auth().CheckUser(who);  // AUTH-060
-  if (!may.ok()) return done(AsUnknown(may));
   server->leases().Grant(0, kOwnLeaseTtlSeconds,
                          Decoded<etcdserverpb::LeaseGrantResponse>(
                              [done = std::move(done)](
@@ -62,17 +57,16 @@ void RunTxn(EtcdServer* server, const auth::AuthInfo& who, const etcdserverpb::T
                        Decoded<etcdserverpb::TxnResponse>(std::move(done)), who);
 }
 
-void ReadRange(EtcdServer* server, const auth::AuthInfo& who, etcdserverpb::RangeRequest request,
-               RangeDone done) {
-  Read(server, who, std::make_shared<const etcdserverpb::RangeRequest>(std::move(request)),
+void ReadRange(EtcdServer* server, etcdserverpb::RangeRequest request, RangeDone done) {
+  Read(server, std::make_shared<const etcdserverpb::RangeRequest>(std::move(request)),
        Decoded<etcdserverpb::RangeResponse>(std::move(done)));
 }
 
-void ReadPatiently(EtcdServer* server, const auth::AuthInfo& who,
-                   etcdserverpb::RangeRequest request, Wanted wanted, RangeDone done) {
+void ReadPatiently(EtcdServer* server, etcdserverpb::RangeRequest request, Wanted wanted,
+                   RangeDone done) {
   auto shared = std::make_shared<const etcdserverpb::RangeRequest>(std::move(request));
-  Read(server, who, shared,
-       [server, who, shared, wanted = std::move(wanted), done = std::move(done)](
+  Read(server, shared,
+       [server, shared, wanted = std::move(wanted), done = std::move(done)](
            absl::Status status, std::string reply) mutable {
          if (!wanted()) return;
          if (status.code() != absl::StatusCode::kUnavailable || server->stopped()) {
@@ -81,9 +75,9 @@ void ReadPatiently(EtcdServer* server, const auth::AuthInfo& who,
          }
          server->strand().PostAfter(
              kRetryInterval,
-             [server, who, shared, wanted = std::move(wanted), done = std::move(done)]() mutable {
+             [server, shared, wanted = std::move(wanted), done = std::move(done)]() mutable {
                if (!wanted()) return;
-               ReadPatiently(server, who, *shared, std::move(wanted), std::move(done));
+               ReadPatiently(server, *shared, std::move(wanted), std::move(done));
              });
        });
 }

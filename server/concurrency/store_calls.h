@@ -1,10 +1,9 @@
 #pragma once
 
-// The requests of a recipe, sent to the server it runs in, in the name of `who` asked for the
-// recipe (ELEC-007). Answers come decoded.
+// The requests of a recipe, sent to the server it runs in. Answers come decoded.
 //
-// A recipe may wait for hours. Once its caller has been admitted it goes on under his name with
-// AuthStore::AsOfNow, whatever became of his token.
+// Writes go in the name of `who` asked for the recipe (ELEC-007), and apply checks them. Reads are
+// not checked here: server/rpc judges the caller for as long as the recipe runs.
 //
 // Errors keep etcd's text and have the code Unknown (LOCK-007).
 //
@@ -33,8 +32,7 @@ absl::Status AsUnknown(const absl::Status& status);
 
 // `lease`, or when it is 0 a new one of kOwnLeaseTtlSeconds that nobody renews.
 using LeaseDone = absl::AnyInvocable<void(absl::StatusOr<int64_t> lease)>;
-void EnsureLease(server::EtcdServer* server, const auth::AuthInfo& who, int64_t lease,
-                 LeaseDone done);
+void EnsureLease(server::EtcdServer* server, int64_t lease, LeaseDone done);
 
 // Requires: one of its operations is a write.
 using TxnDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::TxnResponse>)>;
@@ -42,13 +40,12 @@ void RunTxn(server::EtcdServer* server, const auth::AuthInfo& who,
             const etcdserverpb::TxnRequest& request, TxnDone done);
 
 using RangeDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::RangeResponse>)>;
-void ReadRange(server::EtcdServer* server, const auth::AuthInfo& who,
-               etcdserverpb::RangeRequest request, RangeDone done);
+void ReadRange(server::EtcdServer* server, etcdserverpb::RangeRequest request, RangeDone done);
 // For those who wait anyway: reads again while the cluster has no leader or no quorum, until
 // `wanted` says no (then `done` does not run) or the server stops.
 using Wanted = std::function<bool()>;
-void ReadPatiently(server::EtcdServer* server, const auth::AuthInfo& who,
-                   etcdserverpb::RangeRequest request, Wanted wanted, RangeDone done);
+void ReadPatiently(server::EtcdServer* server, etcdserverpb::RangeRequest request, Wanted wanted,
+                   RangeDone done);
 
 using DeleteDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::DeleteRangeResponse>)>;
 void DeleteKey(server::EtcdServer* server, const auth::AuthInfo& who, std::string_view key,

@@ -44,6 +44,7 @@ etcdd_library(NAME etcdd_http
     etcdd_http1_exchange
     etcdd_json
     etcdd_rpc_call
+    etcdd_rpc_methods
     etcdd_member
     absl::any_invocable
     absl::span

@@ -1,6 +1,6 @@
 #pragma once
 
-// The paths of the JSON gateway and the methods behind them (facts: grpc-services.tsv).
+// The paths of the JSON gateway and the methods behind them (server/rpc/methods.h).
 //
 // Free functions, thread-safe.
 

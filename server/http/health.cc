@@ -33,7 +33,7 @@ void Read(EtcdServer* server, bool serializable, server::Done done) {
   range.keys_only = true;
   range.limit = 1;
   range.serializable = serializable;
-  server->reads().Range(range, std::move(done), server->auth().RootInfo());  // AUTH-065
+  server->reads().Range(range, std::move(done));  // AUTH-065
 }
 
 void AnswerHealth(EtcdServer* server, net::Http1Exchange& exchange, std::string_view reason) {

@@ -56,6 +56,15 @@ net::Http1Response PromotionRefused(const absl::Status& status) {
   return response;
 }
 
+uint64_t AuthRevisionOf(const net::Http1Request& request) {
+  return server::ParseAuthRevision(request.header(server::kAuthRevisionHeader));
+}
+
+net::Http1Response LeaseError(int otherwise, const absl::Status& status) {
+  const bool is_old = base::IsApiError(status, base::ErrorId::kAuthOldRevision);
+  return ErrorText(is_old ? server::kHttpOldAuthRevision : otherwise, Text(status));
+}
+
 }  // namespace
 
 void PeerPages::Serve(Exchange exchange) const {
@@ -252,11 +261,12 @@ void PeerPages::ServeLeaseRenewal(Exchange exchange) const {
   if (!id) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
   WhenCaughtUp(std::move(exchange), [this, id = *id](Exchange caught_up) {
     ETCDD_FAILPOINT(beforeServeHTTPLeaseRenew);
-    server_->leases().RenewHere(id, [id, caught_up](absl::Status status, int64_t ttl) {
-      if (!status.ok()) return caught_up->Respond(ErrorText(400, Text(status)));
+    const auto answer = [id, caught_up](absl::Status status, int64_t ttl) {
+      if (!status.ok()) return caught_up->Respond(LeaseError(400, status));
       if (ttl <= 0) return caught_up->Respond(ErrorText(404, "lease not found"));
       caught_up->Respond(Ok(kProtobuf, server::RenewalReplyBody(id, ttl)));
-    });
+    };
+    server_->leases().RenewHere(id, answer, AuthRevisionOf(caught_up->request()));
   });
 }
 
@@ -268,13 +278,14 @@ void PeerPages::ServeLeaseInfo(Exchange exchange) const {
     server_->leases().TimeToLiveHere(
         asked.id, asked.with_keys,
         [this, id = asked.id, caught_up](absl::StatusOr<server::LeaseInfo> lease) {
-          if (!lease.ok()) return caught_up->Respond(ErrorText(500, Text(lease.status())));
+          if (!lease.ok()) return caught_up->Respond(LeaseError(500, lease.status()));
           if (lease->ttl_seconds < 0) return caught_up->Respond(ErrorText(404, "lease not found"));
           std::string header;
           server_->AppendHeader(&header);
           caught_up->Respond(
               Ok(kProtobuf, server::LeaseInfoReplyBody(std::move(header), id, *std::move(lease))));
-        });
+        },
+        AuthRevisionOf(caught_up->request()));
   });
 }
 

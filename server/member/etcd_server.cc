@@ -206,7 +206,7 @@ void EtcdServer::MakeRequestPath() {
   });
   reader_->OnApplied(applied_);
   reads_ = std::make_unique<Reads>(
-      Reads::Parts{&parts_, &options_, metrics_, store_.get(), auth_.get(), lessor_.get(),
+      Reads::Parts{&parts_, &options_, metrics_, store_.get(),
                    reader_.get(), read_gate_.get(), this, &applied_term_},
       identity_);
   backups_ = std::make_unique<BackupQueue>(parts_.strand, read_gate_.get());

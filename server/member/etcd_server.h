@@ -136,6 +136,7 @@ class EtcdServer final : public MemberCore,
   uint64_t applied_index() const { return applied_; }
   bool has_leader() const override { return leader() != raft::kNoNode; }
   bool is_leader() const override { return raft_->node().state() == raft::StateType::kLeader; }
+  const lease::Lessor& lessor() const { return *lessor_; }
   const membership::Cluster& cluster() const { return *cluster_; }
   const apply::AlarmStore& alarms() const { return alarms_; }
   mvcc::Store& store() { return *store_; }
@@ -156,6 +157,7 @@ class EtcdServer final : public MemberCore,
   uint64_t bytes_beside_index() const { return bytes_beside_index_; }
   ServerMetrics& metrics() const { return *metrics_; }
   bool stopped() const override { return stopped_; }
+  const base::Clock& clock() const { return *parts_.clock; }
   base::Strand& strand() const { return *parts_.strand; }
   bool is_learner() const { return raft_->node().IsLearner(); }
   uint64_t leader() const { return leadership_->leader(); }

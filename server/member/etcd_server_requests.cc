@@ -74,7 +74,6 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
       waiter_.waiting_bytes() > kWaitingProposalShares * memory_.requests_bytes_max) {
     return refuse(ErrorId::kTooManyRequests);
   }
-  if (who.unknown_token) return refuse(ErrorId::kInvalidAuthToken);
   const size_t sent_bytes = body.size();
   const absl::StatusOr<apply::LogBody> for_log = apply::BodyForLog(kind, body);
   absl::Status agreed = for_log.status();

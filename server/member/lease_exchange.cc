@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "proto/lease.pb.h"
 #include "proto/rpc.pb.h"
 #include "server/base/coding.h"
@@ -50,6 +51,12 @@ PeerRequest Question(const char* path, std::string body) {
 
 bool IsLeaseAnswer(const PeerReply& reply) {
   return reply.status == kHttpOk || reply.status == kHttpNotFound;
+}
+
+uint64_t ParseAuthRevision(std::string_view header) {
+  uint64_t revision = 0;
+  return absl::SimpleAtoi({header.data(), header.size()}, &revision) ? revision
+                                                                     : auth::kAnyRevision;
 }
 
 // A key has a tag and its length before it; a longer length takes a byte more for each seven bits.

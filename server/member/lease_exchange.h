@@ -12,6 +12,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "server/auth/auth_info.h"
 #include "server/membership/peer_client.h"
 
 namespace etcdd::server {
@@ -38,6 +39,13 @@ std::string LeaseInfoResponse(std::string header, int64_t id, LeaseInfo info);
 // Whether the leader has answered: with the lease, or that it is gone.
 bool IsLeaseAnswer(const PeerReply& reply);
 
+// The asking member names the auth revision at which it has judged its client. A leader that knows
+// a later one does nothing and answers with this status. etcd neither sends nor reads the header.
+inline constexpr char kAuthRevisionHeader[] = "X-Etcdd-Auth-Revision";
+inline constexpr int kHttpOldAuthRevision = 412;
+// auth::kAnyRevision if `header` is no number.
+uint64_t ParseAuthRevision(std::string_view header);
+
 // --- POST /leases: a renewal
 
 PeerRequest RenewalRequest(int64_t id);
@@ -53,6 +61,7 @@ int64_t ParseRenewalReply(const PeerReply& reply);
 struct LeaseInfoQuestion {
   int64_t id = 0;
   bool with_keys = false;
+  uint64_t auth_revision = auth::kAnyRevision;  // travels in the header above
 };
 PeerRequest LeaseInfoRequest(const LeaseInfoQuestion& question);
 // nullopt: it is no such request.

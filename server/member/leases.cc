@@ -4,7 +4,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
-#include "server/apply/access.h"
 #include "server/apply/quota.h"
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
@@ -28,6 +27,12 @@ constexpr uint64_t kListedLeaseBytes = 13 + sizeof(lease::Lessor::End);
 constexpr size_t kSortedOnStrandMax = 8192;
 
 absl::Status NotPrimary() { return absl::UnknownError("not a primary lessor"); }
+
+// Whether it is of no use to ask the leader again.
+bool IsFinal(const absl::Status& status) {
+  return status.ok() || base::IsApiError(status, ErrorId::kStopped) ||
+         base::IsApiError(status, ErrorId::kAuthOldRevision);
+}
 
 uint64_t KeyFieldsBytes(const lease::Lessor& lessor, int64_t id) {
   const lease::LeaseSize size = lessor.SizeOf(id);
@@ -81,28 +86,16 @@ ProposalId Leases::Revoke(int64_t id, Done done, const auth::AuthInfo& who) {
 
 // --- Long replies --------------------------------------------------------------------------------
 
-absl::StatusOr<std::vector<lease::Lessor::End>> Leases::EndsFor(const auth::AuthInfo& who) const {
-  std::vector<lease::Lessor::End> ends = parts_.lessor->Ends();
-  if (!parts_.auth->enabled()) return ends;
-  for (const auto& [end, id] : ends) ETCDD_RETURN_IF_ERROR(MayUse(who, id, auth::Access::kRead));
-  return ends;
-}
-
-void Leases::ListFor(const auth::AuthInfo& who, Done done) {
+void Leases::ListForReply(Done done) {
   const uint64_t bytes = parts_.lessor->size() * kListedLeaseBytes;
-  if (bytes <= kSmallReadBytes) {
-    auto ends = EndsFor(who);
-    if (!ends.ok()) return done(ends.status(), {});
-    return done(absl::OkStatus(), ListFields(*std::move(ends)));
-  }
+  if (bytes <= kSmallReadBytes) return done(absl::OkStatus(), ListFields(parts_.lessor->Ends()));
   parts_.gate->Ask(
-      bytes, [this, who, done = std::move(done)](absl::StatusOr<ReadGate::Pass> pass) mutable {
+      bytes, [this, done = std::move(done)](absl::StatusOr<ReadGate::Pass> pass) mutable {
         if (!pass.ok()) return done(pass.status(), {});
-        auto ends = EndsFor(who);
-        if (!ends.ok()) return done(ends.status(), {});
-        const bool is_long = ends->size() > kSortedOnStrandMax && parts_.readers != nullptr;
+        std::vector<lease::Lessor::End> ends = parts_.lessor->Ends();
+        const bool is_long = ends.size() > kSortedOnStrandMax && parts_.readers != nullptr;
         base::Executor* const sorter = is_long ? parts_.readers : parts_.strand;
-        sorter->Post([strand = parts_.strand, ends = *std::move(ends), pass = *std::move(pass),
+        sorter->Post([strand = parts_.strand, ends = std::move(ends), pass = *std::move(pass),
                       done = std::move(done)]() mutable {
           std::string fields = ListFields(std::move(ends));
           strand->Post(
@@ -147,23 +140,25 @@ void Leases::EnsureLeadership(absl::AnyInvocable<void(bool)> done) {
       });
 }
 
-void Leases::RenewHere(int64_t id, RenewDone done) {
-  EnsureLeadership([this, id, done = std::move(done)](bool leads) mutable {
+void Leases::RenewHere(int64_t id, RenewDone done, uint64_t auth_revision) {
+  EnsureLeadership([this, id, auth_revision, done = std::move(done)](bool leads) mutable {
     if (!leads || !parts_.lessor->primary()) return done(NotPrimary(), 0);
     // LEASE-010: it may have been granted through another member a moment ago.
     if (parts_.lessor->Exists(id) && options_.fast_keep_alive) {
-      return RenewAsLeader(id, std::move(done));
+      return RenewAsLeader(id, auth_revision, std::move(done));
     }
-    parts_.member->CatchUp([this, id, done = std::move(done)](absl::Status status) mutable {
-      if (!status.ok()) return done(std::move(status), 0);
-      if (!parts_.lessor->primary()) return done(NotPrimary(), 0);
-      RenewAsLeader(id, std::move(done));
-    });
+    parts_.member->CatchUp(
+        [this, id, auth_revision, done = std::move(done)](absl::Status status) mutable {
+          if (!status.ok()) return done(std::move(status), 0);
+          if (!parts_.lessor->primary()) return done(NotPrimary(), 0);
+          RenewAsLeader(id, auth_revision, std::move(done));
+        });
   });
 }
 
 // Requires: this member's lessor is the primary one.
-void Leases::RenewAsLeader(int64_t id, RenewDone done) {
+void Leases::RenewAsLeader(int64_t id, uint64_t auth_revision, RenewDone done) {
+  if (IsOld(auth_revision)) return done(ApiError(ErrorId::kAuthOldRevision), 0);
   const lease::Renewal renewal = parts_.lessor->Renew(id);
   switch (renewal.outcome) {
     case lease::Renewal::Outcome::kRenewed:
@@ -193,24 +188,24 @@ void Leases::RenewAsLeader(int64_t id, RenewDone done) {
   }
 }
 
-void Leases::TimeToLiveHere(int64_t id, bool with_keys, InfoDone done) {
-  WhenInfoFits(id, with_keys, std::move(done), [this, id, with_keys](InfoDone then) {
-    InfoAsLeader(id, with_keys, std::move(then));
-  });
+void Leases::TimeToLiveHere(int64_t id, bool with_keys, InfoDone done, uint64_t auth_revision) {
+  const LeaseInfoQuestion question{id, with_keys, auth_revision};
+  WhenInfoFits(id, with_keys, std::move(done),
+               [this, question](InfoDone then) { InfoAsLeader(question, std::move(then)); });
 }
 
 // A new leader does not know yet how far the others have committed: only once its leadership is
 // confirmed has it all leases that were granted before.
-void Leases::InfoAsLeader(int64_t id, bool with_keys, InfoDone done) {
-  EnsureLeadership([this, id, with_keys, done = std::move(done)](bool leads) mutable {
+void Leases::InfoAsLeader(const LeaseInfoQuestion& question, InfoDone done) {
+  EnsureLeadership([this, question, done = std::move(done)](bool leads) mutable {
     if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped));
     if (!leads) return done(NotPrimary());
-    parts_.member->CatchUp(
-        [this, id, with_keys, done = std::move(done)](absl::Status status) mutable {
-          if (!status.ok()) return done(std::move(status));
-          if (!parts_.lessor->primary()) return done(NotPrimary());
-          done(InfoOf(*parts_.lessor, id, with_keys));
-        });
+    parts_.member->CatchUp([this, question, done = std::move(done)](absl::Status status) mutable {
+      if (!status.ok()) return done(std::move(status));
+      if (!parts_.lessor->primary()) return done(NotPrimary());
+      if (IsOld(question.auth_revision)) return done(ApiError(ErrorId::kAuthOldRevision));
+      done(InfoOf(*parts_.lessor, question.id, question.with_keys));
+    });
   });
 }
 
@@ -265,19 +260,19 @@ void Leases::RevokeAsRoot(int64_t id) {
 
 // --- What other members pass on to it ------------------------------------------------------------
 
-void Leases::Renew(int64_t id, RenewDone done) {
+void Leases::Renew(int64_t id, RenewDone done, uint64_t auth_revision) {
   if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped), 0);
   auto shared = std::make_shared<RenewDone>(std::move(done));
   Forward(
-      RenewalRequest(id), parts_.clock->Monotonic() + options_.request_timeout,
+      RenewalRequest(id), auth_revision, parts_.clock->Monotonic() + options_.request_timeout,
       // What the leader itself does with it; this member may lead by then.
-      [this, id, shared](Refused refused) {
-        RenewHere(id,
-                  [shared, refused = std::move(refused)](absl::Status status, int64_t ttl) mutable {
-                    const bool stopped = base::IsApiError(status, ErrorId::kStopped);
-                    if (!status.ok() && !stopped) return refused();
-                    (*shared)(std::move(status), ttl);
-                  });
+      [this, id, auth_revision, shared](Refused refused) {
+        auto answer = [shared, refused = std::move(refused)](absl::Status status,
+                                                             int64_t ttl) mutable {
+          if (!IsFinal(status)) return refused();
+          (*shared)(std::move(status), ttl);
+        };
+        RenewHere(id, std::move(answer), auth_revision);
       },
       [shared](absl::StatusOr<PeerReply> reply) {
         if (!reply.ok()) return (*shared)(reply.status(), 0);
@@ -285,25 +280,25 @@ void Leases::Renew(int64_t id, RenewDone done) {
       });
 }
 
-void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done) {
-  WhenInfoFits(id, with_keys, std::move(done), [this, id, with_keys](InfoDone then) {
-    AskForInfo(id, with_keys, std::move(then));
-  });
+void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done, uint64_t auth_revision) {
+  const LeaseInfoQuestion question{id, with_keys, auth_revision};
+  WhenInfoFits(id, with_keys, std::move(done),
+               [this, question](InfoDone then) { AskForInfo(question, std::move(then)); });
 }
 
-void Leases::AskForInfo(int64_t id, bool with_keys, InfoDone done) {
+void Leases::AskForInfo(const LeaseInfoQuestion& question, InfoDone done) {
   if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped));
   auto shared = std::make_shared<InfoDone>(std::move(done));
   Forward(
-      LeaseInfoRequest({id, with_keys}), parts_.clock->Monotonic() + options_.request_timeout,
-      [this, id, with_keys, shared](Refused refused) {
+      LeaseInfoRequest(question), question.auth_revision,
+      parts_.clock->Monotonic() + options_.request_timeout,
+      [this, question, shared](Refused refused) {
         ETCDD_FAILPOINT(beforeLookupWhenLeaseTimeToLive);
-        InfoAsLeader(
-            id, with_keys,
-            [this, shared, refused = std::move(refused)](absl::StatusOr<LeaseInfo> info) mutable {
-              if (!info.ok() && !parts_.member->stopped()) return refused();
-              (*shared)(std::move(info));
-            });
+        InfoAsLeader(question, [this, shared, refused = std::move(refused)](
+                                   absl::StatusOr<LeaseInfo> info) mutable {
+          if (!IsFinal(info.status()) && !parts_.member->stopped()) return refused();
+          (*shared)(std::move(info));
+        });
       },
       [shared](absl::StatusOr<PeerReply> reply) {
         if (!reply.ok()) return (*shared)(reply.status());
@@ -313,34 +308,30 @@ void Leases::AskForInfo(int64_t id, bool with_keys, InfoDone done) {
 
 // Until `deadline` the leader of the moment is asked: with `here` if that is this member, else over
 // its peer URLs. `there` gets an answer that counts (OK or not found), or the error to report.
-void Leases::Forward(PeerRequest request, absl::Duration deadline, AskHere here,
-                     PeerClient::Done there) {
+void Leases::Forward(PeerRequest request, uint64_t auth_revision, absl::Duration deadline,
+                     AskHere here, PeerClient::Done there) {
   if (parts_.member->stopped()) return there(ApiError(ErrorId::kStopped));
   if (!parts_.member->has_leader()) return there(ApiError(ErrorId::kNoLeader));
   if (parts_.clock->Monotonic() >= deadline) return there(ApiError(ErrorId::kTimeout));
   auto shared_there = std::make_shared<PeerClient::Done>(std::move(there));
-  auto again = [this, alive = alive_, request, deadline, here, shared_there]() mutable {
-    parts_.strand->PostAfter(kForwardRetryInterval,
-                             [this, alive, request, deadline, here, shared_there]() mutable {
-                               if (!*alive) return;
-                               Forward(std::move(request), deadline, std::move(here),
-                                       [shared_there](absl::StatusOr<PeerReply> reply) {
-                                         (*shared_there)(std::move(reply));
-                                       });
-                             });
+  auto retry = [this, alive = alive_, request, auth_revision, deadline, here, shared_there] {
+    if (!*alive) return;
+    Forward(request, auth_revision, deadline, here,
+            [shared_there](absl::StatusOr<PeerReply> reply) { (*shared_there)(std::move(reply)); });
+  };
+  auto again = [this, retry = std::move(retry)] {
+    parts_.strand->PostAfter(kForwardRetryInterval, retry);
   };
   if (parts_.member->is_leader()) return here(std::move(again));
+  request.headers.emplace_back(kAuthRevisionHeader, absl::StrCat(auth_revision));
   parts_.member->AskLeader(std::move(request),
-                           [shared_there, again](absl::StatusOr<PeerReply> reply) mutable {
+                           [shared_there, again](absl::StatusOr<PeerReply> reply) {
+                             if (reply.ok() && reply->status == kHttpOldAuthRevision) {
+                               return (*shared_there)(ApiError(ErrorId::kAuthOldRevision));
+                             }
                              if (!reply.ok() || !IsLeaseAnswer(*reply)) return again();
                              (*shared_there)(std::move(reply));
                            });
-}
-
-absl::Status Leases::MayUse(const auth::AuthInfo& who, int64_t id, auth::Access access) const {
-  if (!parts_.auth->enabled()) return absl::OkStatus();
-  if (absl::Status known = parts_.auth->CheckUser(who); !known.ok()) return known;
-  return apply::Access(parts_.auth, parts_.lessor, who).Lease(id, access);
 }
 
 }  // namespace etcdd::server

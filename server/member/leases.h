@@ -60,37 +60,41 @@ class Leases {
   ProposalId Revoke(int64_t id, Done done, const auth::AuthInfo& who = auth::kNobody);
   std::vector<int64_t> List() const { return parts_.lessor->List(); }
   // Answers with LeaseLeasesResponse.leases. A long list waits for memory, and a reader sorts it.
-  void ListFor(const auth::AuthInfo& who, Done done);
+  void ListForReply(Done done);
+
+  // Below, `auth_revision` is the one at which the caller was judged. kAuthOldRevision: the leader
+  // knows a later one, and has done nothing.
 
   // `done(status, ttl)`: ttl 0 = the lease is gone (LEASE-007).
   using RenewDone = absl::AnyInvocable<void(absl::Status, int64_t ttl_seconds)>;
-  void Renew(int64_t id, RenewDone done);
+  void Renew(int64_t id, RenewDone done, uint64_t auth_revision = auth::kAnyRevision);
   using InfoDone = absl::AnyInvocable<void(absl::StatusOr<LeaseInfo>)>;
   // With many keys it waits for memory, as a long read does (read_gate.h).
-  void TimeToLive(int64_t id, bool with_keys, InfoDone done);
+  void TimeToLive(int64_t id, bool with_keys, InfoDone done,
+                  uint64_t auth_revision = auth::kAnyRevision);
   // The same two for another member that asks this one as the leader: not passed on.
-  void RenewHere(int64_t id, RenewDone done);
-  void TimeToLiveHere(int64_t id, bool with_keys, InfoDone done);
-
-  // Whether `who` has `access` to all keys of the lease, or it has none (AUTH-062..064).
-  absl::Status MayUse(const auth::AuthInfo& who, int64_t id, auth::Access access) const;
+  void RenewHere(int64_t id, RenewDone done, uint64_t auth_revision = auth::kAnyRevision);
+  void TimeToLiveHere(int64_t id, bool with_keys, InfoDone done,
+                      uint64_t auth_revision = auth::kAnyRevision);
 
  private:
-  // Error: `who` may not read the keys of one of them (AUTH-064).
-  absl::StatusOr<std::vector<lease::Lessor::End>> EndsFor(const auth::AuthInfo& who) const;
+  bool IsOld(uint64_t auth_revision) const {
+    return parts_.auth->enabled() && auth_revision < parts_.auth->revision();
+  }
   void EnsureLeadership(absl::AnyInvocable<void(bool leads)> done);
-  void RenewAsLeader(int64_t id, RenewDone done);
+  void RenewAsLeader(int64_t id, uint64_t auth_revision, RenewDone done);
   // Calls `ask(done)` once there is memory for the answer, or `done` with the refusal.
   void WhenInfoFits(int64_t id, bool with_keys, InfoDone done,
                     absl::AnyInvocable<void(InfoDone)> ask);
-  void AskForInfo(int64_t id, bool with_keys, InfoDone done);
-  void InfoAsLeader(int64_t id, bool with_keys, InfoDone done);
+  void AskForInfo(const LeaseInfoQuestion& question, InfoDone done);
+  void InfoAsLeader(const LeaseInfoQuestion& question, InfoDone done);
   void RevokeExpired();
   void RevokeAsRoot(int64_t id);
   // Called instead of an answer: this member turned out not to lead.
   using Refused = absl::AnyInvocable<void()>;
   using AskHere = std::function<void(Refused)>;
-  void Forward(PeerRequest request, absl::Duration deadline, AskHere here, PeerClient::Done there);
+  void Forward(PeerRequest request, uint64_t auth_revision, absl::Duration deadline, AskHere here,
+               PeerClient::Done there);
 
   const Parts parts_;
   const Options options_;

@@ -119,8 +119,8 @@ absl::Status Members::CheckReconfiguration(
   return check({parts_.clock->Monotonic(), active_since});
 }
 
-void Members::Add(std::vector<std::string> peer_urls, bool is_learner, AddDone done) {
-  const absl::Status may = CheckReconfiguration([&](const membership::Connections& connections) {
+absl::Status Members::CheckAdd(const std::vector<std::string>& peer_urls, bool is_learner) const {
+  absl::Status may = CheckReconfiguration([&](const membership::Connections& connections) {
     return is_learner ? membership::MayAddLearner(*parts_.cluster, connections)
                       : membership::MayAddVoter(*parts_.cluster, connections);
   });
@@ -133,8 +133,12 @@ void Members::Add(std::vector<std::string> peer_urls, bool is_learner, AddDone d
               {{"local-member-id", base::LogId(self())},
                {"requested-member-add-peer-urls", peer_urls},
                base::LogField(may)});
-    return done(may);
   }
+  return may;
+}
+
+void Members::Add(std::vector<std::string> peer_urls, bool is_learner, AddDone done) {
+  if (absl::Status may = CheckAdd(peer_urls, is_learner); !may.ok()) return done(std::move(may));
   membership::Member member;
   member.id = UnusedMemberId(*parts_.cluster, peer_urls, parts_.clock->Wall());
   member.peer_urls = std::move(peer_urls);
@@ -164,8 +168,8 @@ void Members::ProposeAddition(const membership::Member& member, AddDone done) {
       });
 }
 
-void Members::Remove(uint64_t id, Done done) {
-  const absl::Status may = CheckReconfiguration([&](const membership::Connections& connections) {
+absl::Status Members::CheckRemove(uint64_t id) const {
+  absl::Status may = CheckReconfiguration([&](const membership::Connections& connections) {
     return membership::MayRemove(*parts_.cluster, connections, id);
   });
   if (!may.ok()) {
@@ -177,8 +181,12 @@ void Members::Remove(uint64_t id, Done done) {
               {{"local-member-id", base::LogId(self())},
                {"requested-member-remove-id", base::LogId(id)},
                base::LogField(may)});
-    return done(may, {});
   }
+  return may;
+}
+
+void Members::Remove(uint64_t id, Done done) {
+  if (absl::Status may = CheckRemove(id); !may.ok()) return done(std::move(may), {});
   parts_.member->ProposeMemberChange(raft::ConfChangeType::kRemoveNode, id, {}, std::move(done));
 }
 

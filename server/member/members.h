@@ -63,6 +63,11 @@ class Members {
   // all members of etcdd know (Cluster::met_etcd). `beside_etcd`: a member runs etcd.
   void NoteEtcd(bool beside_etcd);
 
+  // Whether the cluster keeps a majority with the change, as far as this member can see. Add and
+  // Remove begin with these.
+  absl::Status CheckAdd(const std::vector<std::string>& peer_urls, bool is_learner) const;
+  absl::Status CheckRemove(uint64_t id) const;
+
   // --- Changes. OK once the change is applied here; the reply is empty. ---
 
   // The answer is the new member's id, derived from its URLs and the time (CLUS-001).

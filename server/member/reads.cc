@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "mvcc/too_long.h"
 #include "proto/rpc.pb.h"
-#include "server/apply/access.h"
 #include "server/apply/txn.h"
 #include "server/apply/wire.h"
 #include "server/base/api_error.h"
@@ -163,13 +162,11 @@ void Reads::Post(const Elsewhere& where, const Guess& guess, GatedRead read) {
             ReadGate::Length::kGuessed);
 }
 
-void Reads::Range(const apply::RangeView& range, Done done, const auth::AuthInfo& who) {
+void Reads::Range(const apply::RangeView& range, Done done) {
   if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped), {});
-  if (parts_.auth->enabled()) return RangeAs(who, range, std::move(done));
   if (range.serializable) return DoRange(range, std::move(done));
   parts_.linearizable->Read(
       [this, range, done = std::move(done)](absl::Status status) mutable {
-        if (status.ok()) status = parts_.auth->CheckUser(auth::kNobody);
         if (!status.ok()) return done(std::move(status), {});
         DoRange(range, std::move(done));
       },
@@ -264,12 +261,10 @@ void Reads::ReadPage(mvcc::RangeOptions options, uint64_t bytes_expected, PageDo
       *elsewhere, [page_max] { return page_max; }, std::move(gated));
 }
 
-void Reads::ReadOnlyTxn(const TxnToRead& txn, Done done, const auth::AuthInfo& who) {
+void Reads::ReadOnlyTxn(const TxnToRead& txn, Done done) {
   if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped), {});
-  if (parts_.auth->enabled()) return ReadOnlyTxnAs(who, txn, std::move(done));
   if (txn.serializable) return DoReadOnlyTxn(txn, std::move(done));
   parts_.linearizable->Read([this, txn, done = std::move(done)](absl::Status status) mutable {
-    if (status.ok()) status = parts_.auth->CheckUser(auth::kNobody);
     if (!status.ok()) return done(std::move(status), {});
     DoReadOnlyTxn(txn, std::move(done));
   });
@@ -338,42 +333,6 @@ void Reads::LogSlowRange(const apply::RangeView& range, absl::Duration took) con
             absl::CHexEscape(absl::string_view(range.range_end.data(), range.range_end.size())),
             "\" limit:", range.limit, " revision:", range.revision)},
        {"response", ""}});
-}
-
-// --- While authentication is on ------------------------------------------------------------------
-
-// Permissions count at the moment of the read, in the same turn of the strand.
-void Reads::RangeAs(const auth::AuthInfo& who, const apply::RangeView& range, Done done) {
-  auto read = [this, who, range, done = std::move(done)](absl::Status status) mutable {
-    if (status.ok()) {
-      status = apply::Access(parts_.auth, parts_.lessor, who).Range(range.key, range.range_end);
-    }
-    if (!status.ok()) return done(std::move(status), {});
-    DoRange(range, UnlessAuthChanges(std::move(done)));
-  };
-  if (range.serializable) return read(absl::OkStatus());
-  parts_.linearizable->Read(std::move(read));
-}
-
-void Reads::ReadOnlyTxnAs(const auth::AuthInfo& who, const TxnToRead& txn, Done done) {
-  auto read = [this, who, txn, done = std::move(done)](absl::Status status) mutable {
-    if (status.ok()) status = apply::Access(parts_.auth, parts_.lessor, who).Txn(*txn.request);
-    if (!status.ok()) return done(std::move(status), {});
-    DoReadOnlyTxn(txn, UnlessAuthChanges(std::move(done)));
-  };
-  if (txn.serializable) return read(absl::OkStatus());
-  parts_.linearizable->Read(std::move(read));
-}
-
-// AUTH-046: a read that took a while may show what its asker has lost the right to see.
-Done Reads::UnlessAuthChanges(Done done) const {
-  return [this, revision = parts_.auth->revision(), done = std::move(done)](
-             absl::Status status, base::Reply reply) mutable {
-    if (status.ok() && parts_.auth->revision() != revision) {
-      return done(ApiError(ErrorId::kAuthOldRevision), {});
-    }
-    done(std::move(status), std::move(reply));
-  };
 }
 
 }  // namespace etcdd::server

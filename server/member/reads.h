@@ -7,6 +7,8 @@
 //
 // A get from memory is always answered. Every other read keeps within what the gate allows.
 //
+// Permissions are not checked here: server/rpc judges the caller when the reply leaves.
+//
 // Confined to the server strand.
 
 #include <atomic>
@@ -20,8 +22,6 @@
 #include "mvcc/memory_reads.h"
 #include "mvcc/store.h"
 #include "server/apply/wire.h"
-#include "server/auth/auth_store.h"
-#include "server/lease/lessor.h"
 #include "server/member/etcd_server_options.h"
 #include "server/member/gated_read.h"
 #include "server/member/linearizable_reader.h"
@@ -49,8 +49,6 @@ class Reads {
     const EtcdServerOptions* options = nullptr;
     ServerMetrics* metrics = nullptr;
     const mvcc::Store* store = nullptr;
-    auth::AuthStore* auth = nullptr;
-    const lease::Lessor* lessor = nullptr;
     LinearizableReader* linearizable = nullptr;
     ReadGate* gate = nullptr;
     const MemberCore* member = nullptr;
@@ -59,14 +57,14 @@ class Reads {
   Reads(const Parts& parts, const apply::Identity& identity) : parts_(parts), identity_(identity) {}
   ~Reads() { *alive_ = false; }
 
-  // Views must stay valid until `done` runs. While authentication is on, kNobody is refused.
-  void Range(const apply::RangeView& range, Done done, const auth::AuthInfo& who = auth::kNobody);
-  void ReadOnlyTxn(const TxnToRead& txn, Done done, const auth::AuthInfo& who = auth::kNobody);
+  // Views must stay valid until `done` runs.
+  void Range(const apply::RangeView& range, Done done);
+  void ReadOnlyTxn(const TxnToRead& txn, Done done);
 
-  // One page of `options`, which ends by page_bytes, or sooner where memory is short. Neither waits
-  // for consensus nor checks permissions. `done` runs at once when all values are in memory and the
-  // gate has room. What `options` points to must stay valid until then. `bytes_expected`: as the
-  // page before suggests, or 0.
+  // One page of `options`, which ends by page_bytes, or sooner where memory is short. Does not wait
+  // for consensus. `done` runs at once when all values are in memory and the gate has room. What
+  // `options` points to must stay valid until then. `bytes_expected`: as the page before suggests,
+  // or 0.
   using PageDone =
       absl::AnyInvocable<void(absl::StatusOr<mvcc::RangeResult> result, base::Reply kvs)>;
   void ReadPage(mvcc::RangeOptions options, uint64_t bytes_expected, PageDone done);
@@ -81,14 +79,12 @@ class Reads {
     uint64_t bytes = 0;                 // to ask the gate for; 0: not known
   };
 
-  // The steps of a range: permission, the strand or the gate and a thread, the read itself.
-  void RangeAs(const auth::AuthInfo& who, const apply::RangeView& range, Done done);
+  // The steps of a range: the strand or the gate and a thread, the read itself.
   void DoRange(const apply::RangeView& range, Done done);
   void PostRange(const Elsewhere& where, const apply::RangeView& range, Done done);
   absl::StatusOr<base::Reply> ReadRange(const apply::RangeView& range,
                                         const ReadAttempt& attempt) const;
   // The same steps of a Txn.
-  void ReadOnlyTxnAs(const auth::AuthInfo& who, const TxnToRead& txn, Done done);
   void DoReadOnlyTxn(const TxnToRead& txn, Done done);
   absl::StatusOr<base::Reply> RunReadOnlyTxn(const TxnToRead& wanted,
                                              const ReadAttempt& attempt) const;
@@ -102,7 +98,6 @@ class Reads {
   template <typename Guess>
   void Post(const Elsewhere& where, const Guess& guess, GatedRead read);
   void SpendStrandTime(int64_t nanoseconds);
-  Done UnlessAuthChanges(Done done) const;
   // From any thread.
   void LogSlowRange(const apply::RangeView& range, absl::Duration took) const;
 

@@ -115,8 +115,10 @@ void Users::IssueToken(const std::string& name, Done done) {
   signing->done = std::move(done);
   BcryptQueue::Job job;
   job.wanted = [] { return true; };
-  job.work = [signing, info = auth::AuthInfo{name, parts_.auth->revision()},
-              tokens = &parts_.auth->tokens()] { signing->token = tokens->Sign(info); };
+  const auth::AuthInfo info{name, parts_.auth->revision(), parts_.auth->PasswordStamp(name)};
+  job.work = [signing, info, tokens = &parts_.auth->tokens()] {
+    signing->token = tokens->Sign(info);
+  };
   job.done = [this, signing](absl::Status status) {
     if (status.ok()) status = signing->token.status();
     if (!status.ok()) return signing->done(std::move(status), {});
@@ -142,39 +144,32 @@ absl::StatusOr<std::string> Users::GivenHash(std::string_view user,
   return apply::EncodePasswordHash(hash.value_or("").empty() ? kLockedHash : *hash);
 }
 
-// AUTH-011: the password itself goes no further than this member. Only whom the change would be
-// granted may ask for the work.
-void Users::HashPassword(std::string user, std::string password, const auth::AuthInfo& who,
-                         HashDone done) {
+// AUTH-011: the password itself goes no further than this member.
+void Users::HashPassword(const std::string& user, std::string password, HashDone done) {
   if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped));
-  parts_.member->LinearizableRead([this, user = std::move(user), password = std::move(password),
-                                   who, done = std::move(done)](absl::Status status) mutable {
-    if (status.ok()) status = parts_.auth->CheckAdmin(parts_.auth->AsOfNow(who));
-    if (!status.ok()) return done(std::move(status));
-    struct Hashing {
-      std::string password;
-      std::string salt;
-      absl::StatusOr<std::string> hash = std::string();
-      HashDone done;
-    };
-    auto hashing = std::make_shared<Hashing>();
-    hashing->password = std::move(password);
-    while (hashing->salt.size() < auth::kSaltBytes) {
-      base::AppendBigEndian64(parts_.random->Next(), &hashing->salt);
-    }
-    hashing->done = std::move(done);
-    BcryptQueue::Job job;
-    job.wanted = [] { return true; };
-    job.work = [hashing, cost = bcrypt_cost_] {
-      hashing->hash = auth::HashPassword(hashing->password, cost, hashing->salt);
-    };
-    job.done = [hashing](absl::Status worked) {
-      if (!worked.ok()) return hashing->done(std::move(worked));
-      if (!hashing->hash.ok()) return hashing->done(hashing->hash.status());
-      hashing->done(apply::EncodePasswordHash(*hashing->hash));
-    };
-    bcrypt_.Add(user, std::move(job));
-  });
+  struct Hashing {
+    std::string password;
+    std::string salt;
+    absl::StatusOr<std::string> hash = std::string();
+    HashDone done;
+  };
+  auto hashing = std::make_shared<Hashing>();
+  hashing->password = std::move(password);
+  while (hashing->salt.size() < auth::kSaltBytes) {
+    base::AppendBigEndian64(parts_.random->Next(), &hashing->salt);
+  }
+  hashing->done = std::move(done);
+  BcryptQueue::Job job;
+  job.wanted = [] { return true; };
+  job.work = [hashing, cost = bcrypt_cost_] {
+    hashing->hash = auth::HashPassword(hashing->password, cost, hashing->salt);
+  };
+  job.done = [hashing](absl::Status worked) {
+    if (!worked.ok()) return hashing->done(std::move(worked));
+    if (!hashing->hash.ok()) return hashing->done(hashing->hash.status());
+    hashing->done(apply::EncodePasswordHash(*hashing->hash));
+  };
+  bcrypt_.Add(user, std::move(job));
 }
 
 }  // namespace etcdd::server

@@ -50,10 +50,9 @@ class Users {
   // Any other change, as a serialized request; of a password its hash.
   void Change(apply::AuthRequestKind kind, std::string_view body, const auth::AuthInfo& who,
               Done done);
-  // The hash of a password that `who` gives `user`, as requests hold it.
+  // The hash of a new password of `user`, as requests hold it.
   using HashDone = absl::AnyInvocable<void(absl::StatusOr<std::string>)>;
-  void HashPassword(std::string user, std::string password, const auth::AuthInfo& who,
-                    HashDone done);
+  void HashPassword(const std::string& user, std::string password, HashDone done);
   // The same for a hash that a client gives `user`, in base64. An empty one matches no password.
   // Errors if it is no base64: kUserNotFound, kNoPasswordUser.
   absl::StatusOr<std::string> GivenHash(std::string_view user, std::string_view encoded) const;

@@ -83,6 +83,9 @@ ProposalId Writes::CheckReply(const Change& change, Done done) {
       parts_.reads->reply_bytes_max()) {
     return SizeDeletion(change, std::move(done));
   }
+  const auto may = [&](const apply::Access& access) { return access.Txn(change.txn); };
+  absl::Status allowed = DenialOr(absl::OkStatus(), change.who, may);
+  if (!allowed.ok()) return Refuse(std::move(allowed), std::move(done));
   const auto held = std::make_shared<HeldChange>(change, std::move(done));
   held->reads = ReadsOf(held->txn);
   const auto then = [this, alive = alive_, held](const absl::Status& status, const base::Reply&) {
@@ -96,10 +99,10 @@ ProposalId Writes::CheckReply(const Change& change, Done done) {
         absl::StrCat("etcdserver: nothing is changed: the reply would take more than the ",
                      parts_.reads->reply_bytes_max(),
                      " bytes that this member has memory for; ask for fewer keys at a time"));
-    const auto may = [&](const apply::Access& access) { return access.Txn(held->txn); };
-    held->done(DenialOr(std::move(too_long), held->who, may), {});
+    const auto still = [&](const apply::Access& access) { return access.Txn(held->txn); };
+    held->done(DenialOr(std::move(too_long), held->who, still), {});
   };
-  parts_.reads->ReadOnlyTxn({.request = &held->reads, .serializable = true}, then, held->who);
+  parts_.reads->ReadOnlyTxn({.request = &held->reads, .serializable = true}, then);
   return held->id;
 }
 

@@ -3,38 +3,50 @@ etcdd_library(NAME etcdd_rpc_call
   HEADERS call.h
   DEPENDS etcdd_auth_info etcdd_base absl::any_invocable absl::status absl::time)
 
+# The table of methods, which the gateway and the proxy read too.
+etcdd_library(NAME etcdd_rpc_methods
+  SOURCES methods.cc
+  HEADERS methods.h
+  DEPENDS absl::span
+  PRIVATE_DEPENDS absl::strings etcdd_base)
+
 etcdd_library(NAME etcdd_rpc
   SOURCES
     api_services.cc
     auth_service.cc
-    caller.cc
     cluster_service.cc
     dispatch.cc
     election_service.cc
-    held_stream.cc
+    judge.cc
+    judged_stream.cc
     kv_service.cc
     lease_service.cc
     lock_service.cc
     maintenance_service.cc
+    permissions.cc
     range_stream.cc
     reflection_service.cc
+    request.cc
     request_stats.cc
     services.cc
     snapshot_stream.cc
     validation.cc
     watch_service.cc
   HEADERS
-    answer.h
     api_services.h
-    caller.h
     client_versions.h
+    contend.h
     dispatch.h
-    held_stream.h
+    judge.h
+    judged_stream.h
+    permissions.h
     range_stream.h
     reflection_service.h
+    request.h
     request_stats.h
     services.h
     snapshot_stream.h
     validation.h
-  DEPENDS etcdd_rpc_call etcdd_member etcdd_watch absl::btree absl::status absl::strings
+  DEPENDS
+    absl::btree absl::status absl::strings etcdd_member etcdd_rpc_call etcdd_rpc_methods etcdd_watch
   PRIVATE_DEPENDS etcdd_backup_stream etcdd_concurrency etcdd_failpoint etcdd_proto)

@@ -4,8 +4,7 @@
 
 #include "proto/rpc.pb.h"
 #include "server/apply/auth_requests.h"
-#include "server/base/api_error.h"
-#include "server/rpc/answer.h"
+#include "server/base/status_macros.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {
@@ -16,189 +15,157 @@ using server::EtcdServer;
 
 // --- Changes -------------------------------------------------------------------------------------
 
-// One that goes into the log as it came.
-template <typename Request, AuthRequestKind kKind>
-void Change(EtcdServer* server, std::shared_ptr<Call> call) {
-  Request request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
-  const std::string_view body = call->request();
-  const auth::AuthInfo& who = call->who();
-  server->users().Change(kKind, body, who, FinishWith(std::move(call)));
+// Apply asks only whether the name is root's, so these are admitted as changes: then the login is
+// known to be valid too.
+void Propose(const Request& request, AuthRequestKind kind, std::string_view body) {
+  EtcdServer* const server = request.Admit(Effect::kChange);
+  if (server == nullptr) return;
+  server->users().Change(kind, body, request.who(), Request(request).Answer());
 }
 
-// One whose password is replaced by its hash.
-template <AuthRequestKind kKind, typename Request>
-void ChangeWithHash(EtcdServer* server, std::shared_ptr<Call> call, Request request) {
-  const std::string password = std::move(*request.mutable_password());
-  request.clear_password();
-  const auth::AuthInfo& who = call->who();
-  const std::string name = request.name();
-  server->users().HashPassword(name, password, who,
-                               [server, call = std::move(call), request = std::move(request)](
-                                   absl::StatusOr<std::string> hash) mutable {
-                                 if (!hash.ok()) return call->Finish(hash.status(), {});
-                                 request.set_hashedpassword(*std::move(hash));
-                                 const auth::AuthInfo who_now = call->who();
-                                 server->users().Change(kKind, request.SerializeAsString(), who_now,
-                                                        FinishWith(std::move(call)));
+// One that goes into the log as it came.
+template <typename Message, AuthRequestKind kKind>
+void Change(const Request& request) {
+  Message message;
+  if (request.Parse(&message)) Propose(request, kKind, request.body());
+}
+
+// One whose password is replaced by its hash. Only who may make the change may ask for that work.
+template <typename Message>
+void ChangeWithHash(const Request& request, AuthRequestKind kind, Message message) {
+  EtcdServer* const server = request.Admit(Effect::kChange);
+  if (server == nullptr) return;
+  std::string password = std::move(*message.mutable_password());
+  message.clear_password();
+  server->users().HashPassword(message.name(), std::move(password),
+                               [request, kind, message](absl::StatusOr<std::string> hash) mutable {
+                                 if (!hash.ok()) return request.Finish(hash.status());
+                                 message.set_hashedpassword(*std::move(hash));
+                                 Propose(request, kind, message.SerializeAsString());
                                });
 }
 
-void UserAdd(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::AuthUserAddRequest request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
-  request.clear_hashedpassword();  // the client's word is no hash
-  if (!request.options().no_password()) {
-    return ChangeWithHash<AuthRequestKind::kUserAdd>(server, std::move(call), std::move(request));
+void UserAdd(const Request& request) {
+  etcdserverpb::AuthUserAddRequest add;
+  if (!request.Parse(&add)) return;
+  add.clear_hashedpassword();  // the client's word is no hash
+  if (!add.options().no_password()) {
+    return ChangeWithHash(request, AuthRequestKind::kUserAdd, std::move(add));
   }
-  request.clear_password();
-  const auth::AuthInfo& who = call->who();
-  server->users().Change(AuthRequestKind::kUserAdd, request.SerializeAsString(), who,
-                         FinishWith(std::move(call)));
+  add.clear_password();
+  Propose(request, AuthRequestKind::kUserAdd, add.SerializeAsString());
 }
 
 // AUTH-012: a password wins over a hash.
-void UserChangePassword(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::AuthUserChangePasswordRequest request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
+void UserChangePassword(const Request& request) {
+  etcdserverpb::AuthUserChangePasswordRequest change;
+  if (!request.Parse(&change)) return;
   constexpr auto kKind = AuthRequestKind::kUserChangePassword;
-  if (!request.password().empty()) {
-    return ChangeWithHash<kKind>(server, std::move(call), std::move(request));
-  }
-  const auth::AuthInfo& who = call->who();
-  absl::Status may = server->auth().CheckAdmin(who);
-  if (!may.ok()) return call->Finish(std::move(may), {});
-  auto hash = server->users().GivenHash(request.name(), request.hashedpassword());
-  if (!hash.ok()) return call->Finish(hash.status(), {});
-  request.set_hashedpassword(*std::move(hash));
-  server->users().Change(kKind, request.SerializeAsString(), who, FinishWith(std::move(call)));
+  if (!change.password().empty()) return ChangeWithHash(request, kKind, std::move(change));
+  EtcdServer* const server = request.Admit(Effect::kChange);
+  if (server == nullptr) return;
+  auto hash = server->users().GivenHash(change.name(), change.hashedpassword());
+  if (!hash.ok()) return request.Finish(hash.status());
+  change.set_hashedpassword(*std::move(hash));
+  Propose(request, kKind, change.SerializeAsString());
 }
 
-void Authenticate(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::AuthenticateRequest request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
+void Authenticate(Request request) {
+  etcdserverpb::AuthenticateRequest asked;
+  if (!request.Parse(&asked)) return;
+  EtcdServer* const server = request.Admit(Effect::kRead);
+  if (server == nullptr) return;
   server::Login login;
-  login.name = std::move(*request.mutable_name());
-  login.password = std::move(*request.mutable_password());
-  login.wanted = [call] { return !call->cancelled(); };
-  server->users().Authenticate(std::move(login), FinishWith(std::move(call)));
+  login.name = std::move(*asked.mutable_name());
+  login.password = std::move(*asked.mutable_password());
+  login.wanted = [request] { return !request.cancelled(); };
+  server->users().Authenticate(std::move(login), std::move(request).Answer());
 }
 
 // --- Questions -----------------------------------------------------------------------------------
 
-template <typename Response>
-Response WithHeader(const EtcdServer& server) {
-  std::string header;
-  server.AppendHeader(&header);
-  Response response;
-  response.ParseFromString(header);
-  return response;
-}
-
-// Answers with `answer(request, response)` on what is committed now. All are linearizable.
-template <typename Request, typename Response>
-void Ask(EtcdServer* server, std::shared_ptr<Call> call,
-         absl::Status (*answer)(const auth::AuthStore& store, const auth::AuthInfo& who,
-                                const Request& request, Response* response)) {
-  Request request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
-  server->LinearizableRead(
-      [server, answer, call = std::move(call), request = std::move(request)](absl::Status status) {
-        Response response = WithHeader<Response>(*server);
-        if (status.ok()) status = answer(server->auth(), call->who(), request, &response);
-        call->Finish(std::move(status), response.SerializeAsString());
-      });
+// Answers with `answer(store, question, response)` on what is committed now.
+template <typename Question, typename Response>
+auto Ask(absl::Status (*answer)(const auth::AuthStore&, const Question&, Response*)) {
+  return [answer](const Request& request) {
+    Question question;
+    if (!request.Parse(&question)) return;
+    EtcdServer* const server = request.Admit(Effect::kRead);
+    if (server == nullptr) return;
+    server->LinearizableRead([server, answer, request, question](absl::Status status) {
+      std::string reply;
+      server->AppendHeader(&reply);
+      Response response;
+      if (status.ok()) status = answer(server->auth(), question, &response);
+      response.AppendToString(&reply);
+      request.Finish(std::move(status), std::move(reply));
+    });
+  };
 }
 
 // AUTH-004.
-absl::Status AuthStatus(const auth::AuthStore& store, const auth::AuthInfo&,
-                        const etcdserverpb::AuthStatusRequest&,
+absl::Status AuthStatus(const auth::AuthStore& store, const etcdserverpb::AuthStatusRequest&,
                         etcdserverpb::AuthStatusResponse* response) {
   response->set_enabled(store.enabled());
   response->set_authrevision(store.revision());
   return absl::OkStatus();
 }
 
-absl::Status UserList(const auth::AuthStore& store, const auth::AuthInfo& who,
-                      const etcdserverpb::AuthUserListRequest&,
+absl::Status UserList(const auth::AuthStore& store, const etcdserverpb::AuthUserListRequest&,
                       etcdserverpb::AuthUserListResponse* response) {
   for (std::string& name : store.UserList()) response->add_users(std::move(name));
-  return store.CheckAdmin(who);
+  return absl::OkStatus();
 }
 
-absl::Status RoleList(const auth::AuthStore& store, const auth::AuthInfo& who,
-                      const etcdserverpb::AuthRoleListRequest&,
+absl::Status RoleList(const auth::AuthStore& store, const etcdserverpb::AuthRoleListRequest&,
                       etcdserverpb::AuthRoleListResponse* response) {
   for (std::string& name : store.RoleList()) response->add_roles(std::move(name));
-  return store.CheckAdmin(who);
+  return absl::OkStatus();
 }
 
-// AUTH-034, here and below: what concerns oneself may be asked.
-absl::Status UserGet(const auth::AuthStore& store, const auth::AuthInfo& who,
-                     const etcdserverpb::AuthUserGetRequest& request,
+absl::Status UserGet(const auth::AuthStore& store, const etcdserverpb::AuthUserGetRequest& request,
                      etcdserverpb::AuthUserGetResponse* response) {
-  absl::Status may = store.CheckAdmin(who);
-  if (!may.ok() && (who.unknown_token || who.username != request.name())) return may;
-  auto roles = store.UserGet(request.name());
-  if (!roles.ok()) return roles.status();
-  for (std::string& role : *roles) response->add_roles(std::move(role));
+  ETCDD_ASSIGN_OR_RETURN(auto roles, store.UserGet(request.name()));
+  for (std::string& role : roles) response->add_roles(std::move(role));
   return absl::OkStatus();
 }
 
-absl::Status RoleGet(const auth::AuthStore& store, const auth::AuthInfo& who,
-                     const etcdserverpb::AuthRoleGetRequest& request,
+absl::Status RoleGet(const auth::AuthStore& store, const etcdserverpb::AuthRoleGetRequest& request,
                      etcdserverpb::AuthRoleGetResponse* response) {
-  absl::Status may = store.CheckAdmin(who);
-  if (!may.ok() && !store.HasRole(who.username, request.role())) return may;
-  auto permissions = store.RoleGet(request.role());
-  if (!permissions.ok()) return permissions.status();
-  for (authpb::Permission& permission : *permissions) *response->add_perm() = std::move(permission);
+  ETCDD_ASSIGN_OR_RETURN(auto permissions, store.RoleGet(request.role()));
+  for (authpb::Permission& permission : permissions) *response->add_perm() = std::move(permission);
   return absl::OkStatus();
-}
-
-template <auto kAnswer, typename Request, typename Response>
-void Question(EtcdServer* server, std::shared_ptr<Call> call) {
-  Ask<Request, Response>(server, std::move(call), kAnswer);
 }
 
 }  // namespace
 
-void RegisterAuth(EtcdServer* server, ServiceDispatcher* dispatcher) {
-  using Handler = void (*)(EtcdServer*, std::shared_ptr<Call>);
+void RegisterAuth(ServiceDispatcher* dispatcher) {
   using Kind = AuthRequestKind;
   const struct {
     const char* method;
-    Handler handler;
+    std::function<void(Request)> handler;
   } handlers[] = {
       {"AuthEnable", Change<etcdserverpb::AuthEnableRequest, Kind::kEnable>},
       {"AuthDisable", Change<etcdserverpb::AuthDisableRequest, Kind::kDisable>},
-      {"AuthStatus",
-       Question<AuthStatus, etcdserverpb::AuthStatusRequest, etcdserverpb::AuthStatusResponse>},
+      {"AuthStatus", Ask(AuthStatus)},
       {"Authenticate", Authenticate},
       {"UserAdd", UserAdd},
-      {"UserGet",
-       Question<UserGet, etcdserverpb::AuthUserGetRequest, etcdserverpb::AuthUserGetResponse>},
-      {"UserList",
-       Question<UserList, etcdserverpb::AuthUserListRequest, etcdserverpb::AuthUserListResponse>},
+      {"UserGet", Ask(UserGet)},
+      {"UserList", Ask(UserList)},
       {"UserDelete", Change<etcdserverpb::AuthUserDeleteRequest, Kind::kUserDelete>},
       {"UserChangePassword", UserChangePassword},
       {"UserGrantRole", Change<etcdserverpb::AuthUserGrantRoleRequest, Kind::kUserGrantRole>},
       {"UserRevokeRole", Change<etcdserverpb::AuthUserRevokeRoleRequest, Kind::kUserRevokeRole>},
       {"RoleAdd", Change<etcdserverpb::AuthRoleAddRequest, Kind::kRoleAdd>},
-      {"RoleGet",
-       Question<RoleGet, etcdserverpb::AuthRoleGetRequest, etcdserverpb::AuthRoleGetResponse>},
-      {"RoleList",
-       Question<RoleList, etcdserverpb::AuthRoleListRequest, etcdserverpb::AuthRoleListResponse>},
+      {"RoleGet", Ask(RoleGet)},
+      {"RoleList", Ask(RoleList)},
       {"RoleDelete", Change<etcdserverpb::AuthRoleDeleteRequest, Kind::kRoleDelete>},
       {"RoleGrantPermission",
        Change<etcdserverpb::AuthRoleGrantPermissionRequest, Kind::kRoleGrantPermission>},
       {"RoleRevokePermission",
        Change<etcdserverpb::AuthRoleRevokePermissionRequest, Kind::kRoleRevokePermission>}};
   for (const auto& [method, handler] : handlers) {
-    dispatcher->Handle(std::string("/etcdserverpb.Auth/") + method,
-                       UnaryHandler([server, handler = handler](std::shared_ptr<Call> call) {
-                         handler(server, std::move(call));
-                       }));
+    dispatcher->Serve(std::string("/etcdserverpb.Auth/") + method, handler);
   }
 }
 

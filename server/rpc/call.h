@@ -11,7 +11,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -29,16 +28,16 @@
 
 namespace etcdd::rpc {
 
-class Call;
+class CallContext;
+struct Route;
 
-// How long requests take, told without asking for the time: by the last reading that anybody made.
-// The loop reads the clock when it wakes up, and the server after each apply, so that only work on
-// the loop since then is missing. Made once; outlives all requests.
-struct CallTiming {
-  const base::RecentClock* clock = nullptr;
-  int64_t slow_ns = 0;
-  // Told of each unary request that took longer, at its end. `reply` is empty if it failed.
-  std::function<void(const Call& call, absl::Duration took, const base::Reply& reply)> on_slow;
+// Hears of the end of every request that reached the dispatcher, once.
+class CallObserver {
+ public:
+  virtual ~CallObserver() = default;
+  // `reply`: of a unary request that was answered.
+  virtual void OnEnd(CallContext& call, absl::StatusCode code, int64_t took_ns,
+                     const base::Reply& reply) = 0;
 };
 
 // Where the loop alone counts the requests of one method. Made once; outlives its requests.
@@ -48,9 +47,33 @@ struct MethodCounters {
   base::Counter* received_bytes = nullptr;
   base::Counter* sent_bytes = nullptr;
   std::array<base::Counter*, 17> handled{};  // by status code
-  const CallTiming* timing = nullptr;        // null: not timed
-  base::Histogram* seconds = nullptr;        // null: not wanted; else there is a timing
-  bool is_unary = false;
+  // Requests are timed by the last reading that anybody made. The loop reads the clock when it
+  // wakes up, and the server after each apply, so that only work on the loop since then is missing.
+  const base::RecentClock* clock = nullptr;  // null: not timed
+  base::Histogram* seconds = nullptr;        // null: not wanted
+  CallObserver* observer = nullptr;
+};
+
+// What a request does, which decides when its caller is judged (request.h).
+enum class Effect : uint8_t {
+  kNone,       // it has not been admitted
+  kLocalRead,  // shows this member's state as it is
+  kRead,       // shows the cluster's newest state
+  kWrite,      // becomes an entry whose caller apply judges
+  kChange,     // changes something else
+};
+
+// What the dispatcher knows of a request's caller. Front ends and handlers do not touch it.
+struct Admission {
+  const Route* route = nullptr;
+  std::optional<auth::AuthInfo> login;  // what the token has proved
+  auth::AuthInfo who;                   // at the last judgement
+  uint64_t auth_changes = 0;            // AuthStore::changes() at that time
+  uint64_t applied_index = 0;           // likewise
+  Effect effect = Effect::kNone;
+  uint8_t repeats = 0;  // after a change of users or roles
+  bool has_awaited_token = false;
+  bool has_caught_up = false;  // with the cluster, since the request came
 };
 
 // Facts about the caller, the same for unary calls and streams.
@@ -62,7 +85,7 @@ class CallContext {
   // first CountEnd of a request counts; nothing is counted without counters.
   void set_counters(const MethodCounters* counters) {
     counters_ = counters;
-    if (counters->timing != nullptr) started_ns_ = counters->timing->clock->recent_ns();
+    if (counters->clock != nullptr) started_ns_ = counters->clock->recent_ns();
   }
   void CountReceived(size_t bytes) const {
     if (counters_ == nullptr) return;
@@ -79,17 +102,17 @@ class CallContext {
     if (counters_ == nullptr) return;
     const MethodCounters& counters = *std::exchange(counters_, nullptr);
     counters.handled[static_cast<size_t>(code)]->AddAsOnlyWriter();
-    if (counters.timing != nullptr) CountTime(counters, reply);
+    const int64_t now_ns = counters.clock == nullptr ? 0 : counters.clock->recent_ns();
+    const int64_t took_ns = std::max<int64_t>(now_ns - started_ns_, 0);
+    if (counters.seconds != nullptr) counters.seconds->Observe(static_cast<double>(took_ns) * 1e-9);
+    counters.observer->OnEnd(*this, code, took_ns, reply);
   }
   // The end of a request that nobody waits for any more.
   void CountAbandoned(absl::StatusCode code) {
     CountEnd(code == absl::StatusCode::kOk ? absl::StatusCode::kCancelled : code);
   }
 
-  // Who asks, found out by the dispatcher before a unary handler runs. Handlers of streams ask
-  // again for each message that needs to know (rpc/caller.h).
-  void set_who(auth::AuthInfo who) { who_ = std::move(who); }
-  const auth::AuthInfo& who() const { return who_; }
+  Admission& admission() { return admission_; }
 
   // Full method path, "/etcdserverpb.KV/Put".
   virtual std::string_view method() const = 0;
@@ -104,11 +127,9 @@ class CallContext {
   virtual absl::Duration deadline() const = 0;
 
  private:
-  void CountTime(const MethodCounters& counters, const base::Reply& reply) const;
-
   const MethodCounters* counters_ = nullptr;
   int64_t started_ns_ = 0;
-  auth::AuthInfo who_;
+  Admission admission_;
 };
 
 // One unary request.
@@ -127,16 +148,6 @@ class Call : public CallContext {
   // The Call may be destroyed by its owner afterwards.
   virtual void Finish(absl::Status status, base::Reply reply) = 0;
 };
-
-inline void CallContext::CountTime(const MethodCounters& counters,
-                                   const base::Reply& reply) const {
-  const int64_t took_ns = counters.timing->clock->recent_ns() - started_ns_;
-  if (counters.seconds != nullptr) {
-    counters.seconds->Observe(static_cast<double>(std::max<int64_t>(took_ns, 0)) * 1e-9);
-  }
-  if (took_ns <= counters.timing->slow_ns || !counters.is_unary) return;
-  counters.timing->on_slow(static_cast<const Call&>(*this), absl::Nanoseconds(took_ns), reply);
-}
 
 // One streaming request of any kind (server streaming: the handler gets exactly one message and
 // then the half-close).

@@ -7,8 +7,6 @@
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
 #include "server/config/url.h"
-#include "server/rpc/answer.h"
-#include "server/rpc/caller.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {
@@ -39,22 +37,22 @@ std::string MemberListReply(const EtcdServer& server) {
   return response.SerializeAsString();
 }
 
-void MemberList(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::MemberListRequest request;
-  const std::string_view body = call->request();
-  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-    return call->Finish(MalformedRequest(), {});
-  }
-  if (!request.linearizable()) return call->Finish(absl::OkStatus(), MemberListReply(*server));
-  server->LinearizableRead([server, call = std::move(call)](absl::Status status) {
-    if (!status.ok()) return call->Finish(std::move(status), {});
-    call->Finish(absl::OkStatus(), MemberListReply(*server));
+void MemberList(Request request) {
+  etcdserverpb::MemberListRequest list;
+  if (!request.Parse(&list)) return;
+  EtcdServer* const server =
+      request.Admit(list.linearizable() ? Effect::kRead : Effect::kLocalRead);
+  if (server == nullptr) return;
+  if (!list.linearizable()) return request.Finish(absl::OkStatus(), MemberListReply(*server));
+  server->LinearizableRead([server, request = std::move(request)](absl::Status status) {
+    if (!status.ok()) return request.Finish(std::move(status));
+    request.Finish(absl::OkStatus(), MemberListReply(*server));
   });
 }
 
 // CLUS-010, CLUS-011. Sorted and without duplicates, as everywhere.
-template <typename Request>
-absl::StatusOr<std::vector<std::string>> PeerUrls(const Request& request) {
+template <typename Message>
+absl::StatusOr<std::vector<std::string>> PeerUrls(const Message& request) {
   std::vector<std::string> texts;
   for (const std::string& text : request.peerurls()) {
     const auto url = server::ParseUrl(text);
@@ -68,84 +66,91 @@ absl::StatusOr<std::vector<std::string>> PeerUrls(const Request& request) {
   return texts;
 }
 
-// AUTH-033. False: the call has been answered.
-bool IsAdmin(const EtcdServer& server, Call& call) {
-  absl::Status may = server.auth().CheckAdmin(call.who());
-  if (may.ok()) return true;
-  call.Finish(std::move(may), {});
-  return false;
+// A member without a majority cannot catch up, so it first tells what `check` finds by itself.
+template <typename Check>
+EtcdServer* AdmitChange(const Request& request, const Check& check) {
+  EtcdServer* const server = request.Admit(Effect::kRead);
+  if (server == nullptr) return nullptr;
+  absl::Status status = check(*server);
+  if (status.ok()) return request.Admit(Effect::kChange);
+  request.Finish(std::move(status));
+  return nullptr;
 }
 
-void MemberAdd(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::MemberAddRequest request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
-  auto urls = PeerUrls(request);
-  if (!urls.ok()) return call->Finish(urls.status(), {});
-  if (!IsAdmin(*server, *call)) return;
-  server->members().Add(*std::move(urls), request.islearner(),
-                        [server, call = std::move(call)](absl::StatusOr<uint64_t> id) {
-                          if (!id.ok()) return call->Finish(id.status(), {});
+void MemberAdd(Request request) {
+  etcdserverpb::MemberAddRequest add;
+  if (!request.Parse(&add)) return;
+  auto urls = PeerUrls(add);
+  if (!urls.ok()) return request.Finish(urls.status());
+  EtcdServer* const server = AdmitChange(request, [&](const EtcdServer& member) {
+    return member.members().CheckAdd(*urls, add.islearner());
+  });
+  if (server == nullptr) return;
+  server->members().Add(*std::move(urls), add.islearner(),
+                        [server, request = std::move(request)](absl::StatusOr<uint64_t> id) {
+                          if (!id.ok()) return request.Finish(id.status());
                           etcdserverpb::MemberAddResponse response;
                           Fill(*server, &response);
                           for (const auto& member : response.members()) {
                             if (member.id() == *id) *response.mutable_member() = member;
                           }
-                          call->Finish(absl::OkStatus(), response.SerializeAsString());
+                          request.Finish(absl::OkStatus(), response.SerializeAsString());
                         });
 }
 
 template <typename Response>
-server::Done FinishWithMembers(EtcdServer* server, std::shared_ptr<Call> call) {
-  return [server, call = std::move(call)](absl::Status status, std::string) {
-    if (!status.ok()) return call->Finish(std::move(status), {});
+server::Done FinishWithMembers(EtcdServer* server, Request request) {
+  return [server, request = std::move(request)](absl::Status status, std::string) {
+    if (!status.ok()) return request.Finish(std::move(status));
     Response response;
     Fill(*server, &response);
-    call->Finish(absl::OkStatus(), response.SerializeAsString());
+    request.Finish(absl::OkStatus(), response.SerializeAsString());
   };
 }
 
-void MemberRemove(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::MemberRemoveRequest request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
-  if (!IsAdmin(*server, *call)) return;
-  server->members().Remove(
-      request.id(), FinishWithMembers<etcdserverpb::MemberRemoveResponse>(server, std::move(call)));
+void MemberRemove(Request request) {
+  etcdserverpb::MemberRemoveRequest remove;
+  if (!request.Parse(&remove)) return;
+  EtcdServer* const server = AdmitChange(
+      request, [&](const EtcdServer& member) { return member.members().CheckRemove(remove.id()); });
+  if (server == nullptr) return;
+  server->members().Remove(remove.id(), FinishWithMembers<etcdserverpb::MemberRemoveResponse>(
+                                            server, std::move(request)));
 }
 
-void MemberUpdate(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::MemberUpdateRequest request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
-  auto urls = PeerUrls(request);
-  if (!urls.ok()) return call->Finish(urls.status(), {});
-  if (!IsAdmin(*server, *call)) return;
+void MemberUpdate(Request request) {
+  etcdserverpb::MemberUpdateRequest update;
+  if (!request.Parse(&update)) return;
+  auto urls = PeerUrls(update);
+  if (!urls.ok()) return request.Finish(urls.status());
+  EtcdServer* const server = request.Admit(Effect::kChange);
+  if (server == nullptr) return;
   server->members().Update(
-      request.id(), *std::move(urls),
-      FinishWithMembers<etcdserverpb::MemberUpdateResponse>(server, std::move(call)));
+      update.id(), *std::move(urls),
+      FinishWithMembers<etcdserverpb::MemberUpdateResponse>(server, std::move(request)));
 }
 
-void MemberPromote(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::MemberPromoteRequest request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
-  if (!IsAdmin(*server, *call)) return;
-  const std::string token(TokenOf(*call));
+void MemberPromote(Request request) {
+  etcdserverpb::MemberPromoteRequest promote;
+  if (!request.Parse(&promote)) return;
+  EtcdServer* const server = AdmitChange(request, [](const EtcdServer& member) {
+    return member.has_leader() ? absl::OkStatus() : base::ApiError(base::ErrorId::kNoLeader);
+  });
+  if (server == nullptr) return;
+  const std::string token(request.token());
   server->members().Promote(
-      request.id(), FinishWithMembers<etcdserverpb::MemberPromoteResponse>(server, std::move(call)),
-      token);
+      promote.id(),
+      FinishWithMembers<etcdserverpb::MemberPromoteResponse>(server, std::move(request)), token);
 }
 
 }  // namespace
 
-void RegisterCluster(EtcdServer* server, ServiceDispatcher* dispatcher) {
-  const auto unary = [&](const char* method, void (*handler)(EtcdServer*, std::shared_ptr<Call>)) {
-    dispatcher->Handle(method, UnaryHandler([server, handler](std::shared_ptr<Call> call) {
-                         handler(server, std::move(call));
-                       }));
-  };
-  unary("/etcdserverpb.Cluster/MemberList", MemberList);
-  unary("/etcdserverpb.Cluster/MemberAdd", MemberAdd);
-  unary("/etcdserverpb.Cluster/MemberRemove", MemberRemove);
-  unary("/etcdserverpb.Cluster/MemberUpdate", MemberUpdate);
-  unary("/etcdserverpb.Cluster/MemberPromote", MemberPromote);
+void RegisterCluster(ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/etcdserverpb.Cluster/MemberList", MemberList);
+  dispatcher->Serve("/etcdserverpb.Cluster/MemberAdd", MemberAdd);
+  dispatcher->Serve("/etcdserverpb.Cluster/MemberRemove", MemberRemove);
+  dispatcher->Serve("/etcdserverpb.Cluster/MemberUpdate", MemberUpdate);
+  dispatcher->Serve("/etcdserverpb.Cluster/MemberPromote", MemberPromote);
 }
 
 }  // namespace etcdd::rpc

@@ -11,8 +11,6 @@
 #include "server/member/etcd_server.h"
 #include "server/metrics/server_metrics.h"
 #include "server/rpc/api_services.h"
-#include "server/rpc/held_stream.h"
-#include "server/rpc/request_stats.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -40,11 +38,8 @@ base::Metrics::Labels MethodLabels(const google::protobuf::MethodDescriptor& met
           {"grpc_method", method.name()}};
 }
 
-std::unique_ptr<MethodCounters> MakeCounters(const google::protobuf::MethodDescriptor& method,
-                                             server::ServerMetrics& metrics) {
-  const base::Metrics::Labels labels = MethodLabels(method);
-  auto counters = std::make_unique<MethodCounters>();
-  counters->is_unary = !method.client_streaming() && !method.server_streaming();
+void AddCounters(const base::Metrics::Labels& labels, server::ServerMetrics& metrics,
+                 MethodCounters* counters) {
   counters->received = &metrics.registry.AddCounter(
       "grpc_server_msg_received_total", "Messages received, by method.", labels);
   counters->sent = &metrics.registry.AddCounter("grpc_server_msg_sent_total",
@@ -58,13 +53,6 @@ std::unique_ptr<MethodCounters> MakeCounters(const google::protobuf::MethodDescr
         "grpc_server_handled_total", "Requests that came to an end, by method and code.",
         with_code);
   }
-  return counters;
-}
-
-// What a learner serves (CLUS-031). Of ranges only the serializable ones, which their handler sees.
-bool IsForLearners(std::string_view method) {
-  return method == "/etcdserverpb.KV/Range" || method == "/etcdserverpb.Maintenance/Status" ||
-         method == "/etcdserverpb.Maintenance/Snapshot";
 }
 
 constexpr int kChecksWithoutLeaderMax = 3;
@@ -76,70 +64,75 @@ bool RequiresLeader(const CallContext& context) {
 
 }  // namespace
 
-absl::Status MalformedRequest() {
-  return absl::InternalError("grpc: error unmarshalling request: cannot parse invalid wire-format "
-                             "data");
-}
-
 ServiceDispatcher::ServiceDispatcher(server::EtcdServer* server)
-    : server_(server), client_versions_(&server->metrics().registry) {
+    : server_(server), judge_(server), client_versions_(&server->metrics().registry) {
   for (const auto* service : ApiServices()) {
     services_.insert(service->full_name());
     for (int i = 0; i < service->method_count(); ++i) {
       const auto* method = service->method(i);
       const std::string path = absl::StrCat("/", service->full_name(), "/", method->name());
-      Method entry;
-      entry.is_stream = method->client_streaming() || method->server_streaming();
-      entry.wanted = WantedOfCaller(path);
+      Entry& entry = entries_[path];
+      entry.route = {&MethodAt(path), &judge_,
+                     method->client_streaming() || method->server_streaming(),
+                     [path](const Request& request) { request.Finish(NotServed(path)); }};
       entry.labels = MethodLabels(*method);
       entry.started = &server->metrics().registry.AddCounter(
           "grpc_server_started_total", "Requests received, by method.", entry.labels);
-      entry.counters = MakeCounters(*method, server->metrics());
-      entry.unary = [](std::shared_ptr<Call> call) {
-        call->Finish(NotServed(call->method()), {});
-      };
+      AddCounters(entry.labels, server->metrics(), &entry.counters);
+      entry.counters.observer = this;
       entry.stream = [](std::shared_ptr<Stream> stream) {
         stream->SetEvents({});
         stream->Finish(NotServed(stream->method()));
       };
-      methods_.emplace(path, std::move(entry));
     }
   }
+  ETCDD_CHECK_MSG(entries_.size() == Methods().size(), "a row of methods.h names no method");
+}
+
+ServiceDispatcher::Entry& ServiceDispatcher::EntryOf(std::string_view method, bool is_stream) {
+  const auto found = entries_.find(method);
+  ETCDD_CHECK(found != entries_.end() && found->second.route.is_stream == is_stream);
+  return found->second;
+}
+
+void ServiceDispatcher::Serve(std::string_view method, std::function<void(Request)> handler) {
+  EntryOf(method, /*is_stream=*/false).route.handler = std::move(handler);
+}
+
+void ServiceDispatcher::ServeStream(std::string_view method, JudgedStream::Handler handler) {
+  Entry& entry = EntryOf(method, /*is_stream=*/true);
+  entry.stream = [route = &entry.route, handler = std::move(handler)](auto stream) {
+    JudgedStream::Serve(route->judge, route->method, std::move(stream), handler);
+  };
 }
 
 void ServiceDispatcher::Handle(std::string_view method, UnaryHandler handler) {
-  auto found = methods_.find(method);
-  ETCDD_CHECK(found != methods_.end() && !found->second.is_stream);
-  found->second.unary = std::move(handler);
+  ETCDD_CHECK(MethodAt(method).permission == Permission::kAnyone);
+  EntryOf(method, /*is_stream=*/false).unary = std::move(handler);
 }
 
 void ServiceDispatcher::Handle(std::string_view method, StreamHandler handler) {
-  auto found = methods_.find(method);
-  ETCDD_CHECK(found != methods_.end() && found->second.is_stream);
-  found->second.stream = std::move(handler);
+  ETCDD_CHECK(MethodAt(method).permission == Permission::kAnyone);
+  EntryOf(method, /*is_stream=*/true).stream = std::move(handler);
 }
 
 void ServiceDispatcher::TimeCalls(const base::RecentClock* clock, absl::Duration slow,
                                   bool histograms) {
-  timing_.clock = clock;
-  timing_.slow_ns = absl::ToInt64Nanoseconds(slow);
-  timing_.on_slow = [stats = RequestStats(clock)](const Call& call, absl::Duration took,
-                                                  const base::Reply& reply) mutable {
-    stats.Log(call, took, reply);
-  };
-  for (auto& [path, method] : methods_) {
-    method.counters->timing = &timing_;
+  slow_ns_ = absl::ToInt64Nanoseconds(slow);
+  slow_log_.emplace(clock);
+  for (auto& [path, entry] : entries_) {
+    entry.counters.clock = clock;
     if (!histograms) continue;
-    method.counters->seconds = &server_->metrics().registry.AddHistogram(
+    entry.counters.seconds = &server_->metrics().registry.AddHistogram(
         "grpc_server_handling_seconds", "Time from a request to its end, by method.",
-        {0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10}, method.labels);
+        {0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10}, entry.labels);
   }
 }
 
 Dispatcher::MethodKind ServiceDispatcher::Classify(std::string_view method) const {
-  auto found = methods_.find(method);
-  if (found != methods_.end()) {
-    return found->second.is_stream ? MethodKind::kStream : MethodKind::kUnary;
+  auto found = entries_.find(method);
+  if (found != entries_.end()) {
+    return found->second.route.is_stream ? MethodKind::kStream : MethodKind::kUnary;
   }
   const size_t slash = method.rfind('/');
   if (slash == std::string_view::npos || slash == 0 || method[0] != '/') {
@@ -151,67 +144,38 @@ Dispatcher::MethodKind ServiceDispatcher::Classify(std::string_view method) cons
 }
 
 void ServiceDispatcher::Dispatch(std::shared_ptr<Call> call) {
-  const Method& method = methods_.find(call->method())->second;
-  method.started->Add();
-  call->set_counters(method.counters.get());
+  const Entry& entry = entries_.find(call->method())->second;
+  absl::Status begun = Begin(entry, *call);
   call->CountReceived(call->request().size());
-  const absl::Status admitted = Admit(*call, false);
-  if (!admitted.ok()) return call->Finish(admitted, {});
-  if (server_->auth().enabled()) return DispatchKnown(method, std::move(call));
-  method.unary(std::move(call));
+  if (!begun.ok()) return call->Finish(std::move(begun), {});
+  if (entry.unary != nullptr) return entry.unary(std::move(call));
+  entry.route.handler(Request(std::move(call)));
 }
 
 void ServiceDispatcher::Dispatch(std::shared_ptr<Stream> stream) {
-  const Method& method = methods_.find(stream->method())->second;
-  method.started->Add();
-  stream->set_counters(method.counters.get());
-  const absl::Status admitted = Admit(*stream, true);
-  if (!admitted.ok()) {
+  const Entry& entry = entries_.find(stream->method())->second;
+  if (absl::Status begun = Begin(entry, *stream); !begun.ok()) {
     stream->SetEvents({});
-    return stream->Finish(admitted);
+    return stream->Finish(std::move(begun));
   }
   if (RequiresLeader(*stream)) WatchForLeader(stream);
-  if (server_->auth().enabled()) return DispatchKnown(method, std::move(stream));
-  method.stream(std::move(stream));
+  entry.stream(std::move(stream));
 }
 
-void ServiceDispatcher::WhenKnown(uint64_t index, absl::AnyInvocable<void()> then) {
-  if (index == 0 || tokens_awaited_ >= kTokensAwaitedMax) return then();
-  ++tokens_awaited_;
-  server_->WhenApplied(index, [this, alive = alive_, then = std::move(then)](absl::Status) mutable {
-    if (!*alive) return;
-    --tokens_awaited_;
-    then();
-  });
-}
-
-void ServiceDispatcher::DispatchKnown(const Method& method, std::shared_ptr<Call> call) {
-  const uint64_t index = IndexToKnowCaller(*server_, *call);
-  WhenKnown(index, [this, &method, call = std::move(call)]() mutable {
-    call->set_who(Identify(*server_, *call));
-    absl::Status may = CheckCaller(*server_, method.wanted, call->who());
-    if (!may.ok()) return call->Finish(std::move(may), {});
-    method.unary(std::move(call));
-  });
-}
-
-void ServiceDispatcher::DispatchKnown(const Method& method, std::shared_ptr<Stream> stream) {
-  const auto admit = [this, &method](const std::shared_ptr<Stream>& admitted) {
-    if (method.wanted == Wanted::kNothing) return method.stream(admitted);
-    const absl::Status may = CheckCaller(*server_, method.wanted, Identify(*server_, *admitted));
-    if (may.ok()) return method.stream(admitted);
-    admitted->SetEvents({});
-    admitted->Finish(may);
-  };
-  const uint64_t index = IndexToKnowCaller(*server_, *stream);
-  if (index == 0) return admit(stream);
-  auto held = std::make_shared<HeldStream>(std::move(stream));
-  held->Hold();
-  WhenKnown(index, [held, admit] {
-    if (held->over()) return;
-    admit(held);
-    held->Release();
-  });
+void ServiceDispatcher::OnEnd(CallContext& call, absl::StatusCode code, int64_t took_ns,
+                              const base::Reply& reply) {
+  const Admission& admission = call.admission();
+  const Route& route = *admission.route;
+  if (took_ns > slow_ns_ && !route.is_stream) {
+    slow_log_->Log(static_cast<const Call&>(call), absl::Nanoseconds(took_ns), reply);
+  }
+  if (observers_.empty()) return;
+  // A call that was refused for what it says has not been asked who sends it.
+  if (admission.who.username.empty()) judge_.CheckToken(call).IgnoreError();
+  const std::string_view user = (admission.login ? *admission.login : admission.who).username;
+  for (const auto& observer : observers_) {
+    observer({*route.method, call, route.is_stream, user, code, absl::Nanoseconds(took_ns), reply});
+  }
 }
 
 void ServiceDispatcher::WatchForLeader(std::shared_ptr<Stream> stream) {
@@ -244,14 +208,18 @@ void ServiceDispatcher::CheckLeader() {
   });
 }
 
-absl::Status ServiceDispatcher::Admit(const CallContext& context, bool is_stream) {
+absl::Status ServiceDispatcher::Begin(const Entry& entry, CallContext& context) {
+  entry.started->Add();
+  context.set_counters(&entry.counters);
+  context.admission() = {};  // front ends use their calls again
+  context.admission().route = &entry.route;
   if (server_->stopped()) return base::ApiError(base::ErrorId::kStopped);
-  if (server_->is_learner() && !IsForLearners(context.method())) {
+  if (entry.route.method->learners == Learners::kRefuse && server_->is_learner()) {
     return base::ApiError(base::ErrorId::kNotSupportedForLearner);
   }
   const std::string_view version = context.metadata("client-api-version").value_or("unknown");
   if (!base::IsUtf8(version)) return base::ApiError(base::ErrorId::kInvalidClientAPIVersion);
-  client_versions_.Count(version, is_stream);
+  client_versions_.Count(version, entry.route.is_stream);
   if (RequiresLeader(context) && !server_->has_leader()) {
     return base::ApiError(base::ErrorId::kNoLeader);
   }

@@ -1,13 +1,13 @@
 #pragma once
 
-// Method path -> handler, and what every request is checked for before its handler sees it
-// (SRV-040, SRV-043). Methods of etcd's API that this build does not serve answer Unimplemented
-// with a text that says so.
+// Method path -> handler, what every request is checked for before its handler sees it (SRV-040,
+// SRV-043), and the one place that hears of its end.
 //
 // Confined to the server strand; methods are registered before the first request.
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -15,25 +15,40 @@
 #include <vector>
 
 #include "server/rpc/call.h"
-#include "server/rpc/caller.h"
 #include "server/rpc/client_versions.h"
+#include "server/rpc/judge.h"
+#include "server/rpc/judged_stream.h"
+#include "server/rpc/request.h"
+#include "server/rpc/request_stats.h"
 
 namespace etcdd::rpc {
-
-// Requests whose token this member may learn in a moment, at one time; the token of any more counts
-// as unknown.
-inline constexpr size_t kTokensAwaitedMax = 1000;
 
 using UnaryHandler = std::function<void(std::shared_ptr<Call>)>;
 using StreamHandler = std::function<void(std::shared_ptr<Stream>)>;
 
-class ServiceDispatcher final : public Dispatcher {
+// A unary call or a stream that has ended: answered, refused, or given up by its client. Valid
+// while an observer runs.
+struct FinishedCall {
+  const Method& method;
+  const CallContext& call;  // a Call unless `is_stream`
+  bool is_stream;
+  std::string_view user;  // empty: authentication is off, or the caller has proved no name
+  absl::StatusCode code;
+  absl::Duration took;
+  const base::Reply& reply;  // of a unary call that succeeded
+};
+
+class ServiceDispatcher final : public Dispatcher, private CallObserver {
  public:
-  // Knows all methods of etcd's API from the start. `server` must outlive the dispatcher.
+  // Knows all methods of the API from the start, and ends the process if one of them has no row in
+  // methods.h. `server` must outlive the dispatcher.
   explicit ServiceDispatcher(server::EtcdServer* server);
   ~ServiceDispatcher() override { *alive_ = false; }
 
-  // Requires: etcd's API has this method, of this kind.
+  // Requires: the API has this method, of this kind.
+  void Serve(std::string_view method, std::function<void(Request)> handler);
+  void ServeStream(std::string_view method, JudgedStream::Handler handler);
+  // The same for a handler that does not use the server. Requires: anyone may call the method.
   void Handle(std::string_view method, UnaryHandler handler);
   void Handle(std::string_view method, StreamHandler handler);
 
@@ -42,51 +57,51 @@ class ServiceDispatcher final : public Dispatcher {
   // one of loop and server, and outlives the dispatcher. To be called once, before the first
   // request.
   void TimeCalls(const base::RecentClock* clock, absl::Duration slow, bool histograms);
+  // `observer` sees every call that was dispatched, once, at its end.
+  void Observe(std::function<void(const FinishedCall&)> observer) {
+    observers_.push_back(std::move(observer));
+  }
 
   MethodKind Classify(std::string_view method) const override;
   void Dispatch(std::shared_ptr<Call> call) override;
   void Dispatch(std::shared_ptr<Stream> stream) override;
 
  private:
-  struct Method {
-    bool is_stream = false;
-    Wanted wanted = Wanted::kNothing;  // of a caller
+  // Its requests point into it.
+  struct Entry {
+    Route route;
     base::Metrics::Labels labels;
     base::Counter* started = nullptr;
-    std::unique_ptr<MethodCounters> counters;  // its requests point to it
-    UnaryHandler unary;
+    MethodCounters counters;
+    UnaryHandler unary;  // null: the route's handler
     StreamHandler stream;
   };
   struct Hash {
     using is_transparent = void;
     size_t operator()(std::string_view text) const { return std::hash<std::string_view>()(text); }
   };
-  template <typename Value>
-  using ByName = std::unordered_map<std::string, Value, Hash, std::equal_to<>>;
 
-  absl::Status Admit(const CallContext& context, bool is_stream);
-  // The same requests while authentication is on.
-  void DispatchKnown(const Method& method, std::shared_ptr<Call> call);
-  void DispatchKnown(const Method& method, std::shared_ptr<Stream> stream);
-  // Runs `then` once this member can tell who the caller is.
-  void WhenKnown(uint64_t index, absl::AnyInvocable<void()> then);
+  Entry& EntryOf(std::string_view method, bool is_stream);
+  // Counts the request, and checks what needs no caller.
+  absl::Status Begin(const Entry& entry, CallContext& context);
+  void OnEnd(CallContext& call, absl::StatusCode code, int64_t took_ns,
+             const base::Reply& reply) override;
   // SRV-041: streams that asked for a leader end when there has been none for a while.
   void WatchForLeader(std::shared_ptr<Stream> stream);
   void CheckLeader();
 
   server::EtcdServer* const server_;
+  Judge judge_;
   std::vector<std::weak_ptr<Stream>> leader_required_;
-  size_t tokens_awaited_ = 0;
   bool checking_leader_ = false;
   int checks_without_leader_ = 0;  // in a row
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   ClientVersions client_versions_;
-  CallTiming timing_;
-  ByName<Method> methods_;
+  int64_t slow_ns_ = INT64_MAX;
+  std::optional<RequestStats> slow_log_;
+  std::vector<std::function<void(const FinishedCall&)>> observers_;
+  std::unordered_map<std::string, Entry, Hash, std::equal_to<>> entries_;
   std::unordered_set<std::string, Hash, std::equal_to<>> services_;
 };
-
-// Code and text of a request that is no protobuf message (ERR-011).
-absl::Status MalformedRequest();
 
 }  // namespace etcdd::rpc

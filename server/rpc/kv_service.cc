@@ -5,7 +5,6 @@
 
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
-#include "server/rpc/answer.h"
 #include "server/rpc/range_stream.h"
 #include "server/rpc/services.h"
 #include "server/rpc/validation.h"
@@ -17,112 +16,105 @@ using server::EtcdServer;
 
 // Whether the client has gone. For reads that may be long and happen on another thread, which must
 // not ask the call itself.
-std::shared_ptr<const std::atomic<bool>> CancelFlag(Call* call) {
+std::shared_ptr<const std::atomic<bool>> CancelFlag(const Request& request) {
   auto cancelled = std::make_shared<std::atomic<bool>>(false);
-  call->OnCancel([cancelled] { *cancelled = true; });
+  request.OnCancel([cancelled] { *cancelled = true; });
   return cancelled;
 }
 
-void Range(EtcdServer* server, std::shared_ptr<Call> call) {
-  auto range = apply::ParseRange(call->request());
-  if (!range) return call->Finish(MalformedRequest(), {});
+Effect ReadEffect(bool serializable) { return serializable ? Effect::kLocalRead : Effect::kRead; }
+
+void Range(Request request) {
+  auto range = apply::ParseRange(request.body());
+  if (!range) return request.Finish(MalformedRequest());
   absl::Status status = CheckRange(*range);
-  if (!status.ok()) return call->Finish(std::move(status), {});
-  if (server->is_learner() && !range->serializable) {  // CLUS-031
-    return call->Finish(base::ApiError(base::ErrorId::kNotSupportedForLearner), {});
+  if (!status.ok()) return request.Finish(std::move(status));
+  if (request.is_on_learner() && !range->serializable) {  // CLUS-031
+    return request.Finish(base::ApiError(base::ErrorId::kNotSupportedForLearner));
   }
-  const auth::AuthInfo& who = call->who();
-  if (range->range_end.empty())
-    return server->reads().Range(*range, FinishWith(std::move(call)), who);
-  auto cancelled = CancelFlag(call.get());
+  EtcdServer* const server = request.Admit(ReadEffect(range->serializable));
+  if (server == nullptr) return;
+  if (range->range_end.empty()) return server->reads().Range(*range, std::move(request).Answer());
+  auto cancelled = CancelFlag(request);
   range->cancelled = cancelled.get();
-  server->reads().Range(
-      *range,
-      [call = std::move(call), cancelled = std::move(cancelled)](absl::Status answer,
-                                                                 base::Reply reply) {
-        call->Finish(std::move(answer), std::move(reply));
-      },
-      who);
+  server->reads().Range(*range, [request = std::move(request), cancelled = std::move(cancelled)](
+                                    absl::Status answer, base::Reply reply) {
+    request.Finish(std::move(answer), std::move(reply));
+  });
 }
 
-void Put(EtcdServer* server, std::shared_ptr<Call> call) {
-  const std::string_view body = call->request();
+void Put(Request request) {
+  const std::string_view body = request.body();
   const auto put = apply::ParsePut(body);
-  if (!put) return call->Finish(MalformedRequest(), {});
+  if (!put) return request.Finish(MalformedRequest());
   absl::Status status = CheckPut(*put);
-  if (!status.ok()) return call->Finish(std::move(status), {});
-  const auth::AuthInfo& who = call->who();
-  AnswerWrite(server, std::move(call), [&](server::Done done) {
-    return server->writes().Put(*put, body, std::move(done), who);
-  });
+  if (!status.ok()) return request.Finish(std::move(status));
+  EtcdServer* const server = request.Admit(Effect::kWrite);
+  if (server == nullptr) return;
+  const auth::AuthInfo& who = request.who();
+  std::move(request).AnswerWrite(
+      [&](server::Done done) { return server->writes().Put(*put, body, std::move(done), who); });
 }
 
-void DeleteRange(EtcdServer* server, std::shared_ptr<Call> call) {
-  const std::string_view body = call->request();
-  const auto request = apply::ParseDeleteRange(body);
-  if (!request) return call->Finish(MalformedRequest(), {});
-  absl::Status status = CheckDeleteRange(*request);
-  if (!status.ok()) return call->Finish(std::move(status), {});
-  const auth::AuthInfo& who = call->who();
-  AnswerWrite(server, std::move(call), [&](server::Done done) {
-    return server->writes().DeleteRange(body, std::move(done), who);
-  });
+void DeleteRange(Request request) {
+  const std::string_view body = request.body();
+  const auto deletion = apply::ParseDeleteRange(body);
+  if (!deletion) return request.Finish(MalformedRequest());
+  absl::Status status = CheckDeleteRange(*deletion);
+  if (!status.ok()) return request.Finish(std::move(status));
+  EtcdServer* const server = request.Admit(Effect::kWrite);
+  if (server == nullptr) return;
+  const auth::AuthInfo& who = request.who();
+  std::move(request).AnswerWrite(
+      [&](server::Done done) { return server->writes().DeleteRange(body, std::move(done), who); });
 }
 
-void Txn(EtcdServer* server, std::shared_ptr<Call> call) {
-  const std::string_view body = call->request();
-  auto request = std::make_shared<etcdserverpb::TxnRequest>();
-  if (!Parse(body, request.get())) return call->Finish(MalformedRequest(), {});
-  absl::Status status = CheckTxn(*request, server->options().txn_ops_max);
-  if (!status.ok()) return call->Finish(std::move(status), {});
-  const auth::AuthInfo& who = call->who();
-  if (!IsReadOnlyTxn(*request)) {
-    return AnswerWrite(
-        server, std::move(call),
-        [&](server::Done done) {
-          return server->writes().Txn(*request, body, std::move(done), who);
-        },
+void Txn(Request request) {
+  auto txn = std::make_shared<etcdserverpb::TxnRequest>();
+  if (!request.Parse(txn.get())) return;
+  absl::Status status = CheckTxn(*txn, request.options().txn_ops_max);
+  if (!status.ok()) return request.Finish(std::move(status));
+  if (!IsReadOnlyTxn(*txn)) {
+    EtcdServer* const server = request.Admit(Effect::kWrite);
+    if (server == nullptr) return;
+    const std::string_view body = request.body();
+    const auth::AuthInfo& who = request.who();
+    return std::move(request).AnswerWrite(
+        [&](server::Done done) { return server->writes().Txn(*txn, body, std::move(done), who); },
         /*long_answer=*/true);
   }
-  auto cancelled = CancelFlag(call.get());
-  const server::TxnToRead txn{request.get(), IsSerializableTxn(*request), cancelled.get()};
+  const bool serializable = IsSerializableTxn(*txn);
+  EtcdServer* const server = request.Admit(ReadEffect(serializable));
+  if (server == nullptr) return;
+  auto cancelled = CancelFlag(request);
+  const server::TxnToRead read{txn.get(), serializable, cancelled.get()};
   server->reads().ReadOnlyTxn(
-      txn,
-      [call = std::move(call), request = std::move(request), cancelled = std::move(cancelled)](
-          absl::Status answer, base::Reply reply) {
-        call->Finish(std::move(answer), std::move(reply));
-      },
-      who);
+      read, [request = std::move(request), txn = std::move(txn), cancelled = std::move(cancelled)](
+                absl::Status answer, base::Reply reply) {
+        request.Finish(std::move(answer), std::move(reply));
+      });
 }
 
-void Compact(EtcdServer* server, std::shared_ptr<Call> call) {
-  const std::string_view body = call->request();
-  etcdserverpb::CompactionRequest request;
-  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-    return call->Finish(MalformedRequest(), {});
-  }
-  AnswerWrite(server, std::move(call), [&](server::Done done) {
-    return server->maintenance().Compact(body, std::move(done));
-  });
+void Compact(Request request) {
+  etcdserverpb::CompactionRequest compaction;
+  if (!request.Parse(&compaction)) return;
+  EtcdServer* const server = request.Admit(Effect::kChange);
+  if (server == nullptr) return;
+  const std::string_view body = request.body();
+  std::move(request).AnswerWrite(
+      [&](server::Done done) { return server->maintenance().Compact(body, std::move(done)); });
 }
 
 }  // namespace
 
-void RegisterKv(EtcdServer* server, base::Strand* strand, ServiceDispatcher* dispatcher) {
-  const auto unary = [&](const char* method, void (*handler)(EtcdServer*, std::shared_ptr<Call>)) {
-    dispatcher->Handle(method, UnaryHandler([server, handler](std::shared_ptr<Call> call) {
-                         handler(server, std::move(call));
-                       }));
-  };
-  unary("/etcdserverpb.KV/Range", Range);
-  unary("/etcdserverpb.KV/Put", Put);
-  unary("/etcdserverpb.KV/DeleteRange", DeleteRange);
-  unary("/etcdserverpb.KV/Txn", Txn);
-  unary("/etcdserverpb.KV/Compact", Compact);
-  dispatcher->Handle("/etcdserverpb.KV/RangeStream",
-                     StreamHandler([server, strand](std::shared_ptr<Stream> stream) {
-                       ServeRangeStream(server, strand, std::move(stream));
-                     }));
+void RegisterKv(EtcdServer* server, ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/etcdserverpb.KV/Range", Range);
+  dispatcher->Serve("/etcdserverpb.KV/Put", Put);
+  dispatcher->Serve("/etcdserverpb.KV/DeleteRange", DeleteRange);
+  dispatcher->Serve("/etcdserverpb.KV/Txn", Txn);
+  dispatcher->Serve("/etcdserverpb.KV/Compact", Compact);
+  dispatcher->ServeStream("/etcdserverpb.KV/RangeStream",
+                          [server](auto stream) { ServeRangeStream(server, std::move(stream)); });
 }
 
 }  // namespace etcdd::rpc

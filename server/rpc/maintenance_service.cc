@@ -8,7 +8,6 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
-#include "server/rpc/answer.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {
@@ -23,7 +22,9 @@ void FillHeader(const EtcdServer& server, int64_t revision, etcdserverpb::Respon
   header->set_raft_term(server.applied_term());
 }
 
-void Status(EtcdServer* server, std::shared_ptr<Call> call) {
+void Status(Request request) {
+  EtcdServer* const server = request.Admit(Effect::kLocalRead);
+  if (server == nullptr) return;
   const server::MemberStatus status = server->Status();
   etcdserverpb::StatusResponse response;
   FillHeader(*server, server->store().revision(), response.mutable_header());
@@ -41,50 +42,50 @@ void Status(EtcdServer* server, std::shared_ptr<Call> call) {
   const membership::Downgrade& downgrade = server->cluster().downgrade();
   response.mutable_downgradeinfo()->set_enabled(downgrade.enabled);
   response.mutable_downgradeinfo()->set_targetversion(downgrade.target_version);
-  call->Finish(absl::OkStatus(), response.SerializeAsString());
+  request.Finish(absl::OkStatus(), response.SerializeAsString());
 }
 
-void Alarm(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::AlarmRequest request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
-  if (request.action() < 0 || request.action() > 2) {  // MAINT-001
-    return call->Finish(absl::InvalidArgumentError(absl::StrCat(
-                            "etcdserver: unknown alarm action ", request.action())),
-                        {});
+void Alarm(Request request) {
+  etcdserverpb::AlarmRequest asked;
+  if (!request.Parse(&asked)) return;
+  if (asked.action() < 0 || asked.action() > 2) {  // MAINT-001
+    return request.Finish(absl::InvalidArgumentError(
+        absl::StrCat("etcdserver: unknown alarm action ", asked.action())));
   }
-  if (request.action() != etcdserverpb::AlarmRequest::GET) {  // AUTH-033
-    absl::Status may = server->auth().CheckAdmin(call->who());
-    if (!may.ok()) return call->Finish(std::move(may), {});
-  }
-  const std::string_view body = call->request();
-  AnswerWrite(server, std::move(call), [&](server::Done done) {
-    return server->maintenance().Alarm(body, std::move(done));
-  });
+  EtcdServer* const server = request.Admit(Effect::kChange);
+  if (server == nullptr) return;
+  const std::string_view body = request.body();
+  std::move(request).AnswerWrite(
+      [&](server::Done done) { return server->maintenance().Alarm(body, std::move(done)); });
 }
 
-void Hash(EtcdServer* server, std::shared_ptr<Call> call) {
-  server->maintenance().Hash([server, call = std::move(call)](absl::StatusOr<uint32_t> hash) {
-    if (!hash.ok()) return call->Finish(hash.status(), {});
+void Hash(Request request) {
+  EtcdServer* const server = request.Admit(Effect::kLocalRead);
+  if (server == nullptr) return;
+  server->maintenance().Hash([server, request](absl::StatusOr<uint32_t> hash) {
+    if (!hash.ok()) return request.Finish(hash.status());
     etcdserverpb::HashResponse response;
     FillHeader(*server, server->store().revision(), response.mutable_header());
     response.set_hash(*hash);
-    call->Finish(absl::OkStatus(), response.SerializeAsString());
+    request.Finish(absl::OkStatus(), response.SerializeAsString());
   });
 }
 
-void HashKv(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::HashKVRequest request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
+void HashKv(Request request) {
+  etcdserverpb::HashKVRequest asked;
+  if (!request.Parse(&asked)) return;
+  EtcdServer* const server = request.Admit(Effect::kLocalRead);
+  if (server == nullptr) return;
   server->maintenance().HashKv(
-      request.revision(),
-      [server, call = std::move(call)](absl::StatusOr<mvcc::HashKvResult> result) {
-        if (!result.ok()) return call->Finish(result.status(), {});
+      asked.revision(),
+      [server, request = std::move(request)](absl::StatusOr<mvcc::HashKvResult> result) {
+        if (!result.ok()) return request.Finish(result.status());
         etcdserverpb::HashKVResponse response;
         FillHeader(*server, result->revision, response.mutable_header());
         response.set_hash(result->hash);
         response.set_compact_revision(result->compact_revision);
         response.set_hash_revision(result->hash_revision);
-        call->Finish(absl::OkStatus(), response.SerializeAsString());
+        request.Finish(absl::OkStatus(), response.SerializeAsString());
       });
 }
 
@@ -99,40 +100,45 @@ absl::Status PassDefragFailpoints() {
 
 // Nothing to rewrite: the storage engine gives space back by itself after a compaction. The answer
 // waits for that, so that "compact, defrag, alarm disarm, put" works as with etcd.
-void Defragment(EtcdServer* server, std::shared_ptr<Call> call) {
+void Defragment(Request request) {
+  EtcdServer* const server = request.Admit(Effect::kLocalRead);
+  if (server == nullptr) return;
   if (absl::Status status = PassDefragFailpoints(); !status.ok()) {
-    return call->Finish(std::move(status), {});
+    return request.Finish(std::move(status));
   }
   ETCDD_LOG(kInfo, "defragmentation is not needed: freed space is returned in the background");
   server->maintenance().Defragment(
-      [call = std::move(call)] { call->Finish(absl::OkStatus(), {}); });
+      [request = std::move(request)] { request.Finish(absl::OkStatus()); });
 }
 
-void MoveLeader(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::MoveLeaderRequest request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
-  server->leadership().Move(request.targetid(),
-                            [call = std::move(call)](absl::Status status, std::string reply) {
-                              call->Finish(std::move(status), std::move(reply));
-                            });
+void MoveLeader(Request request) {
+  etcdserverpb::MoveLeaderRequest asked;
+  if (!request.Parse(&asked)) return;
+  // Other members refuse it at once, also without a leader.
+  EtcdServer* const server = request.Admit(Effect::kRead);
+  if (server == nullptr) return;
+  if (server->is_leader() && request.Admit(Effect::kChange) == nullptr) return;
+  server->leadership().Move(asked.targetid(), std::move(request).Answer());
 }
 
-void Downgrade(EtcdServer* server, std::shared_ptr<Call> call) {
-  etcdserverpb::DowngradeRequest request;
-  if (!Parse(call->request(), &request)) return call->Finish(MalformedRequest(), {});
+void Downgrade(Request request) {
+  etcdserverpb::DowngradeRequest asked;
+  if (!request.Parse(&asked)) return;
+  EtcdServer* const server = request.Admit(Effect::kChange);
+  if (server == nullptr) return;
   using Action = etcdserverpb::DowngradeRequest;
-  auto done = [server, call = std::move(call)](absl::StatusOr<std::string> version) {
-    if (!version.ok()) return call->Finish(version.status(), {});
+  auto done = [server, request](absl::StatusOr<std::string> version) {
+    if (!version.ok()) return request.Finish(version.status());
     etcdserverpb::DowngradeResponse response;
     FillHeader(*server, server->store().revision(), response.mutable_header());
     response.set_version(*std::move(version));
-    call->Finish(absl::OkStatus(), response.SerializeAsString());
+    request.Finish(absl::OkStatus(), response.SerializeAsString());
   };
-  switch (request.action()) {
+  switch (asked.action()) {
     case Action::VALIDATE:
-      return server->versions().ValidateDowngrade(request.version(), std::move(done));
+      return server->versions().ValidateDowngrade(asked.version(), std::move(done));
     case Action::ENABLE:
-      return server->versions().EnableDowngrade(request.version(), std::move(done));
+      return server->versions().EnableDowngrade(asked.version(), std::move(done));
     case Action::CANCEL: return server->versions().CancelDowngrade(std::move(done));
     default: return done(absl::UnknownError("etcdserver: unknown method"));
   }
@@ -140,19 +146,14 @@ void Downgrade(EtcdServer* server, std::shared_ptr<Call> call) {
 
 }  // namespace
 
-void RegisterMaintenance(EtcdServer* server, ServiceDispatcher* dispatcher) {
-  const auto unary = [&](const char* method, void (*handler)(EtcdServer*, std::shared_ptr<Call>)) {
-    dispatcher->Handle(method, UnaryHandler([server, handler](std::shared_ptr<Call> call) {
-                         handler(server, std::move(call));
-                       }));
-  };
-  unary("/etcdserverpb.Maintenance/Status", Status);
-  unary("/etcdserverpb.Maintenance/Alarm", Alarm);
-  unary("/etcdserverpb.Maintenance/Hash", Hash);
-  unary("/etcdserverpb.Maintenance/HashKV", HashKv);
-  unary("/etcdserverpb.Maintenance/Defragment", Defragment);
-  unary("/etcdserverpb.Maintenance/MoveLeader", MoveLeader);
-  unary("/etcdserverpb.Maintenance/Downgrade", Downgrade);
+void RegisterMaintenance(ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/etcdserverpb.Maintenance/Status", Status);
+  dispatcher->Serve("/etcdserverpb.Maintenance/Alarm", Alarm);
+  dispatcher->Serve("/etcdserverpb.Maintenance/Hash", Hash);
+  dispatcher->Serve("/etcdserverpb.Maintenance/HashKV", HashKv);
+  dispatcher->Serve("/etcdserverpb.Maintenance/Defragment", Defragment);
+  dispatcher->Serve("/etcdserverpb.Maintenance/MoveLeader", MoveLeader);
+  dispatcher->Serve("/etcdserverpb.Maintenance/Downgrade", Downgrade);
 }
 
 }  // namespace etcdd::rpc

@@ -9,8 +9,7 @@
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
 #include "server/base/failpoint.h"
-#include "server/rpc/caller.h"
-#include "server/rpc/dispatch.h"
+#include "server/rpc/request.h"
 #include "server/rpc/validation.h"
 
 namespace etcdd::rpc {
@@ -22,9 +21,8 @@ constexpr uint64_t kChunkBytesMaxShares = 2;
 // One stream. It lives as long as something may still call it.
 class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSession> {
  public:
-  RangeStreamSession(server::EtcdServer* server, base::Strand* strand,
-                     std::shared_ptr<Stream> stream)
-      : server_(server), strand_(strand), stream_(std::move(stream)) {}
+  RangeStreamSession(server::EtcdServer* server, std::shared_ptr<JudgedStream> stream)
+      : server_(server), stream_(std::move(stream)) {}
 
   void Start() {
     auto self = shared_from_this();
@@ -60,16 +58,10 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
         [self = shared_from_this()](absl::Status ready) { self->Begin(std::move(ready)); });
   }
 
-  // KV-067: permission now, and at the end whether it may have changed.
   void Begin(absl::Status ready) {
     if (done_) return;
-    auth::AuthStore& store = server_->auth();
-    if (ready.ok()) {
-      ready = store.CheckPermission(Identify(*server_, *stream_), auth::Access::kRead,
-                                    {range_.key, range_.range_end});
-    }
     if (!ready.ok()) return Finish(std::move(ready));
-    auth_revision_ = store.revision();
+    has_begun_ = true;
     if (is_whole()) return SendWhole();
     ScheduleChunk();
   }
@@ -83,22 +75,20 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     range.serializable = true;  // Begin has waited
     range.cancelled = &cancelled_;
     server_->reads().Range(
-        range,
-        [self = shared_from_this()](absl::Status status, base::Reply reply) {
+        range, [self = shared_from_this()](absl::Status status, base::Reply reply) {
           if (!status.ok()) return self->Finish(std::move(status));
           base::Reply message;
           message.AppendField(1, std::move(reply));
           self->stream_->SendReply(std::move(message));
-          self->End();
-        },
-        Identify(*server_, *stream_));
+          self->Finish(absl::OkStatus());
+        });
   }
 
   // Each chunk is a task of its own: between two of them others get their turn.
   void ScheduleChunk() {
-    if (scheduled_ || reading_ || done_ || auth_revision_ == 0 || is_whole()) return;
+    if (scheduled_ || reading_ || done_ || !has_begun_ || is_whole()) return;
     scheduled_ = true;
-    strand_->Post([self = shared_from_this()] {
+    server_->strand().Post([self = shared_from_this()] {
       self->scheduled_ = false;
       if (!self->done_ && self->stream_->writable()) self->SendChunk();
     });
@@ -142,7 +132,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     const bool last = !result.more || single || (range_.limit > 0 && sent_ >= range_.limit);
     if (last) result.count = count_;
     const size_t bytes = SendMessage(std::move(kvs), result, last);
-    if (last) return End();
+    if (last) return Finish(absl::OkStatus());
     resume_key_ = std::move(result.resume_key);
     const size_t target = server_->options().request_bytes_max;
     next_bytes_ = bytes;
@@ -154,12 +144,6 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
       chunk_keys_ = std::max<int64_t>(1, chunk_keys_ / 2);
     }
     ScheduleChunk();
-  }
-
-  void End() {
-    const auth::AuthStore& store = server_->auth();
-    const bool same = !store.enabled() || store.revision() == auth_revision_;
-    Finish(same ? absl::OkStatus() : base::ApiError(base::ErrorId::kAuthOldRevision));
   }
 
   // KV-066: header, more and count come with the last message only.
@@ -185,12 +169,11 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
   }
 
   server::EtcdServer* const server_;
-  base::Strand* const strand_;
-  const std::shared_ptr<Stream> stream_;
+  const std::shared_ptr<JudgedStream> stream_;
   std::string request_;      // what range_ points into
   apply::RangeView range_;
   bool started_ = false;
-  uint64_t auth_revision_ = 0;  // when the first chunk was asked for; 0: not yet
+  bool has_begun_ = false;  // to read
   bool scheduled_ = false;
   bool reading_ = false;  // a chunk
   bool done_ = false;
@@ -206,9 +189,8 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
 
 }  // namespace
 
-void ServeRangeStream(server::EtcdServer* server, base::Strand* strand,
-                      std::shared_ptr<Stream> stream) {
-  std::make_shared<RangeStreamSession>(server, strand, std::move(stream))->Start();
+void ServeRangeStream(server::EtcdServer* server, std::shared_ptr<JudgedStream> stream) {
+  std::make_shared<RangeStreamSession>(server, std::move(stream))->Start();
 }
 
 }  // namespace etcdd::rpc

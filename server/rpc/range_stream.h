@@ -7,16 +7,14 @@
 
 #include <memory>
 
-#include "server/base/strand.h"
 #include "server/member/etcd_server.h"
-#include "server/rpc/call.h"
+#include "server/rpc/judged_stream.h"
 
 namespace etcdd::rpc {
 
 // Chunks begin with so many keys and then grow or shrink with the size of the messages (KV-064).
 inline constexpr int64_t kFirstChunkKeysMax = 10;
 
-void ServeRangeStream(server::EtcdServer* server, base::Strand* strand,
-                      std::shared_ptr<Stream> stream);
+void ServeRangeStream(server::EtcdServer* server, std::shared_ptr<JudgedStream> stream);
 
 }  // namespace etcdd::rpc

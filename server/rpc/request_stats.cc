@@ -9,14 +9,16 @@
 #include "server/base/coding.h"
 #include "server/base/log.h"
 #include "server/base/log_time.h"
+#include "server/rpc/methods.h"
 
 namespace etcdd::rpc {
 namespace {
 
-constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
-constexpr std::string_view kPut = "/etcdserverpb.KV/Put";
-constexpr std::string_view kDeleteRange = "/etcdserverpb.KV/DeleteRange";
-constexpr std::string_view kTxn = "/etcdserverpb.KV/Txn";
+// What the table lets a line say of the method's keys.
+Keys LoggedKeys(std::string_view path) {
+  const Method& method = MethodAt(path);
+  return method.logged == Logged::kKeys ? method.keys : Keys::kNone;
+}
 
 // Of longer requests (without their values) only the length is told.
 constexpr size_t kContentBytesMax = 16 << 10;
@@ -69,15 +71,16 @@ int64_t NumberIn(const base::Reply& reply, uint32_t wanted) {
 }  // namespace
 
 std::string LoggableRequest(std::string_view method, std::string_view request) {
-  if (method == kRange) return Text(Parsed<etcdserverpb::RangeRequest>(request));
-  if (method == kDeleteRange) return Text(Parsed<etcdserverpb::DeleteRangeRequest>(request));
-  if (method == kPut) {
+  const Keys keys = LoggedKeys(method);
+  if (keys == Keys::kRange) return Text(Parsed<etcdserverpb::RangeRequest>(request));
+  if (keys == Keys::kDeleteRange) return Text(Parsed<etcdserverpb::DeleteRangeRequest>(request));
+  if (keys == Keys::kPut) {
     auto put = Parsed<etcdserverpb::PutRequest>(request);
     const size_t value_size = put.value().size();
     put.clear_value();
     return absl::StrCat(Text(put), " value_size:", value_size);
   }
-  if (method == kTxn) {
+  if (keys == Keys::kTxn) {
     // The library's own limit: to print a deeper one takes too much of the stack.
     etcdserverpb::TxnRequest txn;
     if (!txn.ParseFromArray(request.data(), static_cast<int>(request.size()))) {
@@ -91,14 +94,15 @@ std::string LoggableRequest(std::string_view method, std::string_view request) {
 
 RequestCounts CountRequest(std::string_view method, std::string_view request,
                            const base::Reply& reply) {
-  if (method == kRange) {
+  const Keys keys = LoggedKeys(method);
+  if (keys == Keys::kRange) {
     return {0, NumberIn(reply, etcdserverpb::RangeResponse::kCountFieldNumber)};
   }
-  if (method == kPut) return {1, 0};
-  if (method == kDeleteRange) {
+  if (keys == Keys::kPut) return {1, 0};
+  if (keys == Keys::kDeleteRange) {
     return {0, NumberIn(reply, etcdserverpb::DeleteRangeResponse::kDeletedFieldNumber)};
   }
-  if (method != kTxn) return {};
+  if (keys != Keys::kTxn) return {};
   const auto txn = Parsed<etcdserverpb::TxnRequest>(request);
   const bool succeeded = NumberIn(reply, etcdserverpb::TxnResponse::kSucceededFieldNumber) != 0;
   return {succeeded ? txn.success_size() : txn.failure_size(), 0};

@@ -37,8 +37,7 @@ class RequestStats {
   int lines_ = 0;  // in that second
 };
 
-// What the line says of the request: empty for all but Range, Put, DeleteRange and Txn, which hold
-// no secrets once their values are taken out.
+// What the line says of the request: its keys where methods.h allows that, else nothing.
 std::string LoggableRequest(std::string_view method, std::string_view request);
 
 // Operations asked for and keys answered, as etcd counts them; -1: not counted for this method.

@@ -6,15 +6,16 @@ namespace etcdd::rpc {
 
 std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts) {
   auto dispatcher = std::make_unique<ServiceDispatcher>(parts.server);
-  RegisterKv(parts.server, &parts.server->strand(), dispatcher.get());
+  RegisterKv(parts.server, dispatcher.get());
   RegisterWatch(parts.server, dispatcher.get());
   RegisterLease(parts.server, dispatcher.get());
-  RegisterMaintenance(parts.server, dispatcher.get());
+  RegisterMaintenance(dispatcher.get());
   RegisterSnapshot({parts.server, parts.slow_reader, parts.clock}, dispatcher.get());
-  RegisterCluster(parts.server, dispatcher.get());
-  RegisterAuth(parts.server, dispatcher.get());
-  RegisterLock(parts.server, dispatcher.get());
-  RegisterElection(parts.server, dispatcher.get());
+  RegisterCluster(dispatcher.get());
+  RegisterAuth(dispatcher.get());
+  const auto claims = std::make_shared<concurrency::Claims>();
+  RegisterLock(claims, dispatcher.get());
+  RegisterElection(parts.server, claims, dispatcher.get());
   return dispatcher;
 }
 

@@ -1,15 +1,15 @@
 #pragma once
 
-// The services of etcd's API as far as this build serves them. Each one checks the shape of a
-// request, calls the server and translates the answer; it decides nothing.
+// The services of etcd's API. Each handler checks the shape of a request, calls the server and
+// translates the answer; it decides nothing. Unary handlers get the server from Request::Admit.
 //
-// All are confined to the server strand. Each Register... adds the handlers to `dispatcher`; the
-// server must outlive it.
+// Confined to the server strand.
 
 #include <memory>
 
 #include "server/base/clock.h"
 #include "server/base/strand.h"
+#include "server/concurrency/claims.h"
 #include "server/member/etcd_server.h"
 #include "server/rpc/dispatch.h"
 
@@ -26,23 +26,18 @@ struct ServiceParts {
 // A dispatcher with all services below.
 std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts);
 
-// Range, RangeStream, Put, DeleteRange, Txn, Compact.
-void RegisterKv(server::EtcdServer* server, base::Strand* strand, ServiceDispatcher* dispatcher);
-// Watch.
+// Each adds the handlers of one service. `server` is for streams (judged_stream.h).
+void RegisterKv(server::EtcdServer* server, ServiceDispatcher* dispatcher);
 void RegisterWatch(server::EtcdServer* server, ServiceDispatcher* dispatcher);
-// LeaseGrant, LeaseRevoke, LeaseKeepAlive, LeaseTimeToLive, LeaseLeases.
 void RegisterLease(server::EtcdServer* server, ServiceDispatcher* dispatcher);
-// Status, Alarm, Hash, HashKV, Defragment, Snapshot, MoveLeader.
-void RegisterMaintenance(server::EtcdServer* server, ServiceDispatcher* dispatcher);
-// MemberList.
-void RegisterCluster(server::EtcdServer* server, ServiceDispatcher* dispatcher);
-
-// All of Auth.
-void RegisterAuth(server::EtcdServer* server, ServiceDispatcher* dispatcher);
-
-// Lock, Unlock of v3lockpb.
-void RegisterLock(server::EtcdServer* server, ServiceDispatcher* dispatcher);
-// Campaign, Proclaim, Leader, Observe, Resign of v3electionpb.
-void RegisterElection(server::EtcdServer* server, ServiceDispatcher* dispatcher);
+void RegisterMaintenance(ServiceDispatcher* dispatcher);
+void RegisterCluster(ServiceDispatcher* dispatcher);
+void RegisterAuth(ServiceDispatcher* dispatcher);
+// A lock and an election of one name are the same queue, so they share `claims`.
+void RegisterLock(const std::shared_ptr<concurrency::Claims>& claims,
+                  ServiceDispatcher* dispatcher);
+void RegisterElection(server::EtcdServer* server,
+                      const std::shared_ptr<concurrency::Claims>& claims,
+                      ServiceDispatcher* dispatcher);
 
 }  // namespace etcdd::rpc

@@ -54,7 +54,7 @@ class SnapshotSession final : public server::BackupQueue::Backup,
                               public std::enable_shared_from_this<SnapshotSession> {
  public:
   SnapshotSession(const SnapshotParts& parts, base::Histogram* seconds,
-                  std::shared_ptr<Stream> stream)
+                  std::shared_ptr<JudgedStream> stream)
       : server_(parts.server),
         reader_(parts.reader),
         clock_(parts.clock),
@@ -175,7 +175,7 @@ class SnapshotSession final : public server::BackupQueue::Backup,
   base::Strand* const reader_;
   const base::Clock* const clock_;
   base::Histogram* const seconds_;
-  const std::shared_ptr<Stream> stream_;
+  const std::shared_ptr<JudgedStream> stream_;
   bool begun_ = false;
   bool has_sent_ = false;           // since the last call of Stalls
   std::atomic<bool> done_ = false;  // set on the strand; the reader looks, to spare itself work
@@ -194,11 +194,9 @@ void RegisterSnapshot(const SnapshotParts& parts, ServiceDispatcher* dispatcher)
   base::Histogram* const seconds = &parts.server->metrics().registry.AddHistogram(
       "etcd_disk_backend_snapshot_duration_seconds", "Time in which a backup was sent to a client.",
       base::ExponentialBuckets(0.01, 2, 17));
-  dispatcher->Handle("/etcdserverpb.Maintenance/Snapshot",
-                     StreamHandler([parts, seconds](std::shared_ptr<Stream> stream) {
-                       std::make_shared<SnapshotSession>(parts, seconds, std::move(stream))
-                           ->Start();
-                     }));
+  dispatcher->ServeStream("/etcdserverpb.Maintenance/Snapshot", [parts, seconds](auto stream) {
+    std::make_shared<SnapshotSession>(parts, seconds, std::move(stream))->Start();
+  });
 }
 
 }  // namespace etcdd::rpc

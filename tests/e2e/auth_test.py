@@ -184,8 +184,18 @@ class AuthTest(ProcessesTest):
         self.put(client, b"alice", token)  # nobody had to remember it
         root = log_in(client, "root")
         client.UserAdd(UserAddRequest(name="bob", password="b"), timeout=20, metadata=root)
+        self.put(client, b"alice", token)  # that change does not concern her
+        change = api.message("AuthUserChangePasswordRequest")
+        for user in ("alice", "root"):
+            client.UserChangePassword(change(name=user, password="new"), timeout=20, metadata=root)
+        m.kill()
+        m.start()
+        client = self.client(m)
         self.denied("revision of auth store is old", client, b"alice", token)
-        self.put(client, b"alice", log_in(client, "alice"))
+        self.assert_code(grpc.StatusCode.INVALID_ARGUMENT, "revision of auth store is old",
+                         client.RoleAdd, api.message("AuthRoleAddRequest")(name="r"), timeout=20,
+                         metadata=root)
+        self.put(client, b"alice", log_in(client, "alice", "new"))
 
     def test_tokens_that_cannot_be(self):
         for text in ("nonsense", "jwt,sign-method=RS256"):

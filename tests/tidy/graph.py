@@ -49,7 +49,7 @@ OURS = {
     "server/daemon/": ["raft/", "wal/", "snap/", "mvcc/", "proto/", "server/"],
     "proxy/": [
         "proto/", "server/base/", "server/discovery/", "server/http/health_text.h", "server/net/",
-        "server/process/", "server/rpc/call.h"],
+        "server/process/", "server/rpc/call.h", "server/rpc/methods.h"],
     "cmd/etcdd/": ["server/", "proxy/"],
     "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/"],
     "cmd/etcdd-bench/": ["server/base/", "proto/"],

@@ -195,44 +195,21 @@ TEST_F(AuthRequestsTest, AnAlarmIsToldFirst) {  // AUTH-037
   EXPECT_THAT(Delete("bob", "secret"), Fails(ErrorId::kPermissionDenied));
 }
 
-// As with a signed token, which tells the revision it was made at.
-TEST_F(AuthRequestsTest, WhoComesWithAnOldRevision) {  // AUTH-044, AUTH-045, AUTH-046
+// As with a signed token of etcd, which tells the revision it was made at.
+TEST_F(AuthRequestsTest, WhoComesWithAnOldRevision) {  // AUTH-044, AUTH-045
   const auth::AuthInfo old{"root", auth_revision()};
   ASSERT_TRUE(GrantRole("bob", "r", "root").ok());
   etcdserverpb::PutRequest put;
   put.set_key("k");
   const std::string body = put.SerializeAsString();
-  absl::Status written, read;
+  absl::Status written;
   const auto into = [](absl::Status* out) {
     return [out](absl::Status status, std::string) { *out = std::move(status); };
   };
   member_.server->writes().Put(*apply::ParsePut(body), body, into(&written), old);
-  apply::RangeView range;
-  range.key = "k";
-  member_.server->reads().Range(range, into(&read), old);
   member_.Run();
   EXPECT_THAT(written, Fails(ErrorId::kAuthOldRevision));
-  EXPECT_THAT(read, Fails(ErrorId::kAuthOldRevision));
   EXPECT_TRUE(Put("root", "k").ok());  // simple tokens take the present one
-}
-
-TEST_F(AuthRequestsTest, AReadThatOutlastsAChange) {  // AUTH-046
-  for (int i = 0; i <= member_.options.short_range_keys_max; ++i) {
-    etcdserverpb::PutRequest put;
-    put.set_key(std::to_string(10000 + i));
-    Begin("KV/Put", put, As("root"));
-  }
-  member_.Run();
-  etcdserverpb::RangeRequest all;
-  all.set_key(std::string(kToTheEnd, 1));
-  all.set_range_end(std::string(kToTheEnd, 1));
-  all.set_serializable(true);
-  const auto call = Begin("KV/Range", all, As("root"));  // read beside the loop
-  EXPECT_FALSE(call->finished);
-  auto batch = member_.backend->NewBatch();
-  ASSERT_TRUE(member_.server->auth().UserGrantRole("bob", "r", *batch).ok());
-  member_.Run();
-  EXPECT_THAT(call->status, Fails(ErrorId::kAuthOldRevision));
 }
 
 class FullMemberAuthTest : public AuthRequestsTest {

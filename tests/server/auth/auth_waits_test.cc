@@ -1,9 +1,12 @@
 // Users and roles change while a request waits. A test changes the store itself where a follower
 // would apply entries that it had not seen when the request came.
 
+#include <functional>
 #include <memory>
 #include <string>
 
+#include "proto/v3election.pb.h"
+#include "proto/v3lock.pb.h"
 #include "tests/server/auth/auth_service_fixture.h"
 
 namespace etcdd::server {
@@ -31,6 +34,33 @@ class AuthWaitsTest : public AuthServiceTest {
     return call->status;
   }
 
+  void AddOtherRole() {
+    ASSERT_TRUE(store().RoleAdd("other" + std::to_string(auth_revision()), *batch_).ok());
+  }
+  std::shared_ptr<rpc::FakeCall> BeginLock(const std::string& user, int64_t lease) {
+    v3lockpb::LockRequest request;
+    request.set_name("a");
+    request.set_lease(lease);
+    auto call = std::make_shared<rpc::FakeCall>("/v3lockpb.Lock/Lock", request.SerializeAsString());
+    call->headers = As(user);
+    dispatcher_->Dispatch(std::shared_ptr<rpc::Call>(call));
+    return call;
+  }
+  // More keys than the strand reads at once.
+  etcdserverpb::RangeRequest LongList() {
+    etcdserverpb::PutRequest put;
+    for (int i = 0; i <= member_.options.short_range_keys_max; ++i) {
+      put.set_key("b" + std::to_string(i));
+      Begin("KV/Put", put, {});
+    }
+    member_.Run();
+    etcdserverpb::RangeRequest list;
+    list.set_key("b");
+    list.set_range_end("c");
+    list.set_serializable(true);
+    return list;
+  }
+
   etcdserverpb::RangeRequest get_;
   etcdserverpb::TxnRequest read_txn_;
   std::unique_ptr<mvcc::Batch> batch_;
@@ -42,6 +72,118 @@ TEST_F(AuthWaitsTest, AReadWithoutATokenIsRefusedOnceAuthIsOn) {
   Enable();
   EXPECT_THAT(Outcome(range), Fails(ErrorId::kUserEmpty));
   EXPECT_THAT(Outcome(txn), Fails(ErrorId::kUserEmpty));
+}
+
+TEST_F(AuthWaitsTest, AChangeForOthersFailsNoReadAndNoWrite) {
+  const etcdserverpb::RangeRequest list = LongList();
+  Enable();
+  etcdserverpb::PutRequest put;
+  put.set_key("a");
+  const rpc::FakeHeaders alice = As("alice");
+  const int64_t before = revision();
+  const auto calls = {Begin("KV/Range", get_, alice), Begin("KV/Txn", read_txn_, alice),
+                      Begin("KV/Range", list, alice), Begin("KV/Put", put, alice)};
+  AddOtherRole();
+  for (const auto& call : calls) EXPECT_TRUE(Outcome(call).ok()) << call->status;
+  EXPECT_EQ(revision(), before + 1);
+}
+
+TEST_F(AuthWaitsTest, AWriteGetsThroughASteadyFlowOfChanges) {
+  Enable();
+  const rpc::FakeHeaders root = As("root");
+  etcdserverpb::PutRequest put;
+  put.set_key("a");
+  const auto call = Begin("KV/Put", put, As("alice"));
+  AddOtherRole();
+  // Whenever the put is proposed again, a change stands before it in the log.
+  int roles = 0;
+  std::function<void()> add_role = [&] {
+    etcdserverpb::AuthRoleAddRequest role;
+    role.set_name(std::to_string(++roles));
+    member_.server->users().Change(apply::AuthRequestKind::kRoleAdd, role.SerializeAsString(),
+                                   store().RootInfo(),
+                                   [&](const absl::Status&, const base::Reply&) {
+                                     if (!call->finished && roles < 100) add_role();
+                                   });
+  };
+  add_role();
+  EXPECT_TRUE(Outcome(call).ok()) << call->status;
+  EXPECT_LT(roles, 100);
+}
+
+TEST_F(AuthWaitsTest, ARoleThatIsTakenAwayFailsWhatWaits) {  // AUTH-046
+  const etcdserverpb::RangeRequest list = LongList();
+  Enable();
+  etcdserverpb::PutRequest put;
+  put.set_key("a");
+  const rpc::FakeHeaders alice = As("alice");
+  const auto calls = {Begin("KV/Range", get_, alice), Begin("KV/Txn", read_txn_, alice),
+                      Begin("KV/Range", list, alice), Begin("KV/Put", put, alice)};
+  ASSERT_TRUE(store().UserRevokeRole("alice", "r", *batch_).ok());
+  for (const auto& call : calls) EXPECT_THAT(Outcome(call), Fails(ErrorId::kPermissionDenied));
+}
+
+TEST_F(AuthWaitsTest, AChangedPasswordFailsWhatWaits) {
+  Enable();
+  etcdserverpb::PutRequest put;
+  put.set_key("a");
+  const rpc::FakeHeaders alice = As("alice");
+  const int64_t before = revision();
+  const auto calls = {Begin("KV/Range", get_, alice), Begin("KV/Put", put, alice)};
+  ASSERT_TRUE(store().UserChangePassword("alice", "another hash", *batch_).ok());
+  for (const auto& call : calls) EXPECT_THAT(Outcome(call), Fails(ErrorId::kInvalidAuthToken));
+  EXPECT_EQ(revision(), before);
+}
+
+TEST_F(AuthWaitsTest, ALoginThatEndsWhileAPasswordIsHashedChangesNothing) {
+  ASSERT_TRUE(GrantRole("alice", "root").ok());
+  Enable();
+  etcdserverpb::AuthUserAddRequest add;
+  add.set_name("mallory");
+  const auto call = Begin("Auth/UserAdd", add, As("alice"));
+  ASSERT_TRUE(store().UserChangePassword("alice", "another hash", *batch_).ok());
+  EXPECT_THAT(Outcome(call), Fails(ErrorId::kInvalidAuthToken));
+  EXPECT_FALSE(store().UserGet("mallory").ok());
+}
+
+TEST_F(AuthWaitsTest, StreamsEndWithTheirPermissionAndOnlyThen) {  // KV-067, ELEC-007
+  const etcdserverpb::RangeRequest list = LongList();
+  Enable();
+  const auto range = Open("KV/RangeStream", As("alice"));
+  range->SetWritable(false);
+  range->Receive(list.SerializeAsString());
+  auto observe = std::make_shared<rpc::FakeStream>("/v3electionpb.Election/Observe");
+  observe->headers = As("alice");
+  streams_.push_back(observe);
+  dispatcher_->Dispatch(std::shared_ptr<rpc::Stream>(observe));
+  v3electionpb::LeaderRequest election;
+  election.set_name("a");
+  observe->Receive(election.SerializeAsString());
+  ASSERT_TRUE(GrantRole("root", "r", "root").ok());
+  EXPECT_FALSE(range->status.has_value() || observe->status.has_value());
+
+  ASSERT_TRUE(RevokeRole("alice", "r", "root").ok());
+  ASSERT_TRUE(Put("root", "a/1").ok());
+  range->SetWritable(true);
+  member_.Run();
+  EXPECT_TRUE(range->sent.empty() && observe->sent.empty());
+  EXPECT_THAT(range->status.value_or(absl::OkStatus()), Fails(ErrorId::kPermissionDenied));
+  EXPECT_EQ(observe->status, absl::UnknownError("etcdserver: permission denied"));
+}
+
+TEST_F(AuthWaitsTest, AWaitForALockEndsWithItsPermissionAndOnlyThen) {
+  for (const int64_t lease : {1, 2}) ASSERT_TRUE(Grant60("", lease).ok());
+  Enable();
+  ASSERT_TRUE(Outcome(BeginLock("root", 1)).ok());
+  const auto waiting = BeginLock("alice", 2);
+  AddOtherRole();  // before its key is written
+  ASSERT_TRUE(GrantRole("root", "r", "root").ok());
+  EXPECT_FALSE(waiting->finished);
+  EXPECT_TRUE(member_.Get("a/2").has_value());
+
+  ASSERT_TRUE(GrantPermission({"r", Permission::READ, "a", "c"}, "root").ok());
+  EXPECT_EQ(Outcome(waiting), absl::UnknownError("etcdserver: permission denied"));
+  EXPECT_FALSE(member_.Get("a/2").has_value());
 }
 
 }  // namespace

@@ -103,13 +103,57 @@ TEST_F(AuthWatchTest, APermissionTakenAwayEndsItsWatches) {
   EXPECT_EQ(member_.server->watch_hub().stats().watchers, 1u);
 }
 
-TEST_F(AuthWatchTest, WatchesFromBeforeAuthWasOnGoOn) {  // WATCH-008
+TEST_F(AuthWatchTest, AWatchWithoutAUserEndsWhenAuthIsEnabled) {  // WATCH-008
   const auto stream = OpenWatch("");
   Create(stream, "a");
   EnableAuth();
-  ASSERT_TRUE(GrantRole("bob", "r", "root").ok());
   ASSERT_TRUE(Put("root", "a").ok());
-  EXPECT_EQ(Last(stream, 2).events_size(), 1);
+  EXPECT_EQ(Last(stream, 2).cancel_reason(),
+            "rpc error: code = InvalidArgument desc = etcdserver: user name is empty");
+}
+
+TEST_F(AuthWatchTest, AWatchOutlivesItsTokenButNotThePassword) {
+  EnableAuth();
+  const auto stream = OpenWatch("alice");
+  Create(stream, "a", "c");
+  member_.clock.AdvanceBy(auth::kSimpleTokenTtlDefault);
+  tokens_.clear();
+  Create(stream, "x");
+  EXPECT_TRUE(Last(stream, 2).canceled());
+  ASSERT_TRUE(GrantRole("bob", "r", "root").ok());
+  ASSERT_TRUE(CallAs("root", "Auth/AuthDisable", etcdserverpb::AuthDisableRequest()).ok());
+  ASSERT_TRUE(CallAs("", "Auth/AuthEnable", etcdserverpb::AuthEnableRequest()).ok());
+  tokens_.clear();
+  ASSERT_TRUE(Put("root", "a").ok());
+  EXPECT_EQ(Last(stream, 3).events_size(), 1);
+
+  etcdserverpb::AuthUserChangePasswordRequest change;
+  change.set_name("alice");
+  change.set_password("new");
+  ASSERT_TRUE(CallAs("root", "Auth/UserChangePassword", change).ok());
+  ASSERT_TRUE(Put("root", "a").ok());
+  EXPECT_EQ(Last(stream, 4).cancel_reason(),
+            "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token");
+}
+
+TEST_F(AuthWatchTest, NoEventBehindARevocationInTheSameBatchIsSent) {
+  EnableAuth();
+  const auto stream = OpenWatch("alice");
+  Create(stream, "a");
+  const rpc::FakeHeaders root = As("root");
+  etcdserverpb::PutRequest put;
+  put.set_key("a");
+  etcdserverpb::AuthUserRevokeRoleRequest revoke;
+  revoke.set_name("alice");
+  revoke.set_role("r");
+  Begin("KV/Put", put, root);
+  Begin("Auth/UserRevokeRole", revoke, root);
+  const std::string body = put.SerializeAsString();
+  member_.server->writes().Put(*apply::ParsePut(body), body, [](absl::Status, std::string) {},
+                               {"root", auth::kAnyRevision});
+  member_.Run();
+  ASSERT_EQ(revision(), 3);
+  EXPECT_EQ(Last(stream, 3).cancel_reason(), kDenied);  // after "created" and the first event
 }
 
 TEST_F(AuthWatchTest, AStreamThatEndedIsNotAskedAgain) {
@@ -144,7 +188,7 @@ TEST_F(FullMemberWatchTest, WatchesAreRefusedForWantOfMemory) {
   ExpectRefused(Last(stream, created + 2), kDenied);
 }
 
-TEST_F(AuthWatchTest, RangeStreamAsksFirstAndAgainAtTheEnd) {  // KV-067
+TEST_F(AuthWatchTest, RangeStreamNeedsItsRange) {  // KV-067
   EnableAuth();
   etcdserverpb::RangeRequest request;
   request.set_key("a");

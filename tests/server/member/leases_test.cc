@@ -129,9 +129,8 @@ TEST_F(LeasesTest, LongAnswersWaitUntilClientsHaveRead) {
   clients_.unread_bytes = 600'000;
   TimeToLive(/*with_keys=*/true);
   bool listed = false;
-  leases_.ListFor(auth::kNobody, [&listed](const absl::Status& status, const base::Reply&) {
-    listed = status.ok();
-  });
+  leases_.ListForReply(
+      [&listed](const absl::Status& status, const base::Reply&) { listed = status.ok(); });
   clock_.AdvanceBy(absl::Seconds(1));
   EXPECT_FALSE(info_.ok() || listed);
   clients_.unread_bytes = 0;
@@ -147,7 +146,7 @@ TEST_F(LeasesTest, AReaderSortsALongList) {
     by_end.push_back(id);
   }
   std::vector<int64_t> listed;
-  leases_.ListFor(auth::kNobody, [&listed](const absl::Status&, const base::Reply& reply) {
+  leases_.ListForReply([&listed](const absl::Status&, const base::Reply& reply) {
     etcdserverpb::LeaseLeasesResponse response;
     ASSERT_TRUE(response.ParseFromString(reply.ToString()));
     for (const auto& lease : response.leases()) listed.push_back(lease.id());
@@ -189,6 +188,25 @@ TEST_F(LeasesTest, RevokedLeasesAndTheirKeysLeaveNoMemoryBehind) {
   EXPECT_LT(lessor_.bytes(), before + 30'000);
   clock_.AdvanceBy(absl::Seconds(kTtlSeconds + 1));
   EXPECT_EQ(core_.proposals.size(), 1U) << "the lease that is left expires";
+}
+
+TEST_F(LeasesTest, ALeaderThatKnowsLaterRolesDoesNothingForACallerJudgedByEarlierOnes) {
+  ASSERT_TRUE(auth_.UserAdd({"root", "hash"}, *batch_).ok());
+  ASSERT_TRUE(auth_.UserGrantRole("root", "root", *batch_).ok());
+  ASSERT_TRUE(auth_.Enable(*batch_).ok());
+  clock_.AdvanceBy(absl::Seconds(4));
+  const auto record = [this](absl::Status status, int64_t) { answer_ = std::move(status); };
+  leases_.Renew(kLease, record, auth_.revision() - 1);
+  EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthOldRevision)) << answer_;
+  EXPECT_LT(lessor_.GetTimeToLive(kLease).ttl_seconds, kTtlSeconds - 2);
+  leases_.Renew(kLease, record, auth_.revision());
+  EXPECT_TRUE(answer_.ok()) << answer_;
+
+  Follow();
+  core_.leader_says = PeerReply{kHttpOldAuthRevision, {}, {}};
+  leases_.Renew(kLease, record, 5);
+  EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthOldRevision)) << answer_;
+  EXPECT_EQ(ParseAuthRevision(core_.asked_of_leader.at(0).headers.at(0).second), 5U);
 }
 
 }  // namespace

@@ -7,7 +7,7 @@ etcdd_test(NAME rpc_test
     bounded_read_test.cc
     cancelled_read_test.cc
     client_versions_test.cc
-    held_stream_test.cc
+    dispatch_test.cc
     request_stats_test.cc
     validation_test.cc
   DEPENDS etcdd_fake_call etcdd_proto etcdd_rpc etcdd_test_support)

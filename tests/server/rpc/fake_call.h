@@ -59,6 +59,7 @@ class FakeCall final : public Call {
   // The client goes away.
   void Cancel() {
     cancelled_ = true;
+    CountAbandoned(absl::StatusCode::kCancelled);
     auto on_cancel = std::exchange(on_cancel_, nullptr);
     if (on_cancel) on_cancel();
   }
@@ -105,6 +106,7 @@ class FakeStream final : public Stream {
   size_t copies() const override { return copies_to_send; }
   bool writable() const override { return writable_; }
   void Finish(absl::Status finish_status) override {
+    CountEnd(finish_status.code());
     status = std::move(finish_status);
     End();
   }
@@ -116,6 +118,7 @@ class FakeStream final : public Stream {
     if (writable) events_.on_writable();
   }
   void End() {
+    CountAbandoned(absl::StatusCode::kCancelled);
     auto on_done = std::exchange(events_.on_done, nullptr);
     if (on_done) on_done();
   }

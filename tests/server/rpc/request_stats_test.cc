@@ -1,4 +1,4 @@
-// How long requests take, what the log says of slow ones, and what it must not say.
+// What the log says of slow requests, and what it must not say.
 
 #include "server/rpc/request_stats.h"
 
@@ -8,7 +8,6 @@
 #include "gtest/gtest.h"
 #include "proto/rpc.pb.h"
 #include "server/base/recent_clock.h"
-#include "tests/server/rpc/fake_call.h"
 #include "tests/support/fake_clock.h"
 
 namespace etcdd::rpc {
@@ -98,63 +97,6 @@ TEST(RequestStats, AFloodOfSlowRequestsIsNotAFloodOfLines) {
   time.AdvanceBy(absl::Seconds(1));
   clock.Monotonic();
   EXPECT_EQ(due_of(50), 50);
-}
-
-// A call whose time is taken.
-class CallTimingTest : public ::testing::Test {
- protected:
-  CallTimingTest() {
-    counters_.handled.fill(&ended_);
-    counters_.timing = &timing_;
-    counters_.is_unary = true;
-  }
-  // One request that takes this long, with somebody who reads the clock at both ends.
-  void Take(absl::Duration duration) {
-    FakeCall call("/etcdserverpb.KV/Put", "request");
-    clock_.Monotonic();
-    call.set_counters(&counters_);
-    time_.AdvanceBy(duration);
-    clock_.Monotonic();
-    call.Finish(absl::OkStatus(), "reply");
-    call.CountAbandoned(absl::StatusCode::kOk);  // later, and of no effect
-  }
-
-  testing::FakeClock time_;
-  const base::RecentClock clock_{&time_};
-  std::vector<std::string> slow_;
-  const CallTiming timing_{
-      &clock_, 300'000'000,
-      [this](const Call& call, absl::Duration took, const base::Reply& reply) {
-        slow_.push_back(absl::FormatDuration(took) + " " + std::string(call.request()) + " " +
-                        reply.ToString());
-      }};
-  base::Counter ended_;
-  MethodCounters counters_;
-};
-
-TEST_F(CallTimingTest, OnlySlowRequestsAreTold) {
-  Take(absl::Milliseconds(300));
-  EXPECT_TRUE(slow_.empty());
-  Take(absl::Milliseconds(301));
-  EXPECT_EQ(slow_, std::vector<std::string>{"301ms request reply"});
-  EXPECT_EQ(ended_.value(), 2u);
-}
-
-TEST_F(CallTimingTest, TheTimeOfEveryRequestIsKeptWhenAskedFor) {
-  base::Histogram seconds({0.1, 1});
-  counters_.seconds = &seconds;
-  Take(absl::Milliseconds(50));
-  counters_.is_unary = false;
-  Take(absl::Milliseconds(700));
-  EXPECT_EQ(seconds.count(0), 1u);
-  EXPECT_EQ(seconds.count(1), 1u);
-  EXPECT_DOUBLE_EQ(seconds.sum(), 0.75);
-}
-
-TEST_F(CallTimingTest, StreamsAreNotSlow) {
-  counters_.is_unary = false;
-  Take(absl::Hours(1));
-  EXPECT_TRUE(slow_.empty());
 }
 
 }  // namespace

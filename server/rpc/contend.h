@@ -1,0 +1,39 @@
+#pragma once
+
+// What Lock and Campaign share: the request waits for the first place of a queue.
+//
+// Confined to the server strand.
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "server/concurrency/contender.h"
+#include "server/rpc/request.h"
+
+namespace etcdd::rpc {
+
+// Without a lease a recipe grants one (LOCK-001), and apply does not ask who may do that.
+inline Effect EffectWithLease(int64_t lease) {
+  return lease == 0 ? Effect::kChange : Effect::kWrite;
+}
+
+inline void Contend(const Request& request, std::shared_ptr<concurrency::Claims> claims,
+                    concurrency::Contender::Options options,
+                    std::function<std::string(const concurrency::Contender::Place&)> make_reply) {
+  using concurrency::Contender;
+  server::EtcdServer* const server = request.Admit(EffectWithLease(options.lease));
+  if (server == nullptr) return;
+  options.who = request.who();
+  auto contender = std::make_shared<Contender>(
+      server, std::move(claims), std::move(options),
+      [request, make_reply = std::move(make_reply)](absl::StatusOr<Contender::Place> place) {
+        if (!place.ok()) return request.Finish(place.status());
+        request.Finish(absl::OkStatus(), make_reply(*place));
+      });
+  request.WaitForOthers([contender] { contender->Cancel(); });
+  contender->Start();
+}
+
+}  // namespace etcdd::rpc

@@ -1,0 +1,118 @@
+#include "server/rpc/judge.h"
+
+#include <string>
+#include <utility>
+
+#include "server/base/api_error.h"
+#include "server/base/log.h"
+#include "server/concurrency/store_calls.h"
+#include "server/rpc/permissions.h"
+
+namespace etcdd::rpc {
+namespace {
+
+constexpr std::string_view kBearer = "Bearer ";
+
+void CatchUpSince(server::EtcdServer* server, absl::Duration started,
+                  absl::AnyInvocable<void(absl::Status)> done) {
+  server->LinearizableRead([server, started, done = std::move(done)](absl::Status status) mutable {
+    const bool has_time =
+        server->clock().Monotonic() < started + server->options().RequestTimeout();
+    if (has_time && base::IsApiError(status, base::ErrorId::kLeaderChanged)) {
+      return CatchUpSince(server, started, std::move(done));
+    }
+    done(std::move(status));
+  });
+}
+
+}  // namespace
+
+std::string_view TokenOf(const CallContext& context) {
+  auto token = context.metadata("token");
+  if (!token.has_value()) token = context.metadata("authorization");
+  if (!token.has_value()) return {};
+  if (token->starts_with(kBearer)) token->remove_prefix(kBearer.size());
+  return *token;
+}
+
+Judge::Judge(server::EtcdServer* server) : server_(server), auth_(&server->auth()) {
+  server->OnAuthChanged([weak = std::weak_ptr<OpenRequests>(open_)] {
+    const auto open = weak.lock();
+    if (open == nullptr) return;
+    // A copy: a request that ends may start another.
+    for (const auto& each : std::vector(open->all)) {
+      if (const auto request = each.lock()) request->OnAuthChanged();
+    }
+  });
+}
+
+absl::StatusOr<auth::AuthInfo> Judge::Identify(CallContext& call) const {
+  if (!auth_->enabled()) return auth::AuthInfo();
+  const std::string_view token = TokenOf(call);
+  if (!token.empty()) return auth_->Identify(token, &call.admission().login);
+  // The certificate of a gateway's request is not its caller's word on who he is.
+  const bool has_certificate =
+      server_->options().client_cert_auth && !call.metadata("grpcgateway-accept").has_value();
+  const std::string_view name = has_certificate ? call.certificate_common_name() : "";
+  if (name.empty()) return auth::AuthInfo();
+  return auth::AuthInfo{std::string(name), auth_->revision()};
+}
+
+absl::Status Judge::Record(CallContext& call, absl::StatusOr<auth::AuthInfo> who) const {
+  if (!who.ok()) return who.status();
+  Admission& admission = call.admission();
+  admission.who = *std::move(who);
+  if (admission.repeats == kRepeatsMax && admission.who.revision == auth_->revision()) {
+    admission.who.revision = auth::kAnyRevision;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Judge::Check(CallContext& call, const Method& method, std::string_view request) const {
+  absl::StatusOr<auth::AuthInfo> who = Identify(call);
+  absl::Status may;
+  if (auth_->enabled()) may = CheckPermission(*server_, method.permission, who, request);
+  Record(call, std::move(who)).IgnoreError();  // `may` has it where it matters
+  return may;
+}
+
+absl::Status Judge::CheckToken(CallContext& call) const { return Record(call, Identify(call)); }
+
+absl::Status Judge::Refusal(const CallContext& call, const Method& method, absl::Status status) {
+  if (base::IsApiError(status, base::ErrorId::kInvalidAuthToken)) {
+    ETCDD_LOG(kWarn, "invalid auth token",
+              {{"token-fingerprint", auth::TokenFingerprint(TokenOf(call))}});
+  }
+  return method.is_recipe() ? concurrency::AsUnknown(status) : std::move(status);
+}
+
+bool Judge::IsTokenAhead(const CallContext& call) const {
+  return auth_->tokens().IndexToWaitFor(TokenOf(call)) > server_->applied_index();
+}
+
+void Judge::AwaitToken(const CallContext& call, absl::AnyInvocable<void()> then) {
+  if (*tokens_awaited_ >= kTokensAwaitedMax) return then();
+  ++*tokens_awaited_;
+  server_->WhenApplied(auth_->tokens().IndexToWaitFor(TokenOf(call)),
+                       [weak = std::weak_ptr<size_t>(tokens_awaited_),
+                        then = std::move(then)](const absl::Status&) mutable {
+                         const auto awaited = weak.lock();
+                         if (awaited == nullptr) return;
+                         --*awaited;
+                         then();
+                       });
+}
+
+void Judge::CatchUp(absl::AnyInvocable<void(absl::Status)> done) {
+  CatchUpSince(server_, server_->clock().Monotonic(), std::move(done));
+}
+
+void Judge::Add(std::weak_ptr<OpenRequest> request) {
+  if (open_->all.size() >= open_->purge_at) {
+    std::erase_if(open_->all, [](const auto& each) { return each.expired(); });
+    open_->purge_at = 2 * open_->all.size() + 1;
+  }
+  open_->all.push_back(std::move(request));
+}
+
+}  // namespace etcdd::rpc

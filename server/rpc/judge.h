@@ -1,0 +1,93 @@
+#pragma once
+
+// Judges callers by the table of methods, in the state that the member has at that moment. A
+// verdict is never kept across a wait: request.h and judged_stream.h ask again after each one.
+//
+// Confined to the server strand.
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/auth/auth_info.h"
+#include "server/member/etcd_server.h"
+#include "server/rpc/call.h"
+#include "server/rpc/methods.h"
+
+namespace etcdd::rpc {
+
+// Requests whose token this member may learn in a moment, at one time; the token of any more counts
+// as unknown.
+inline constexpr size_t kTokensAwaitedMax = 1000;
+
+// An entry names the auth revision at which its caller was judged, and has no effect at a later
+// one. It is then proposed again. The last repeat names auth::kAnyRevision, or a steady flow of
+// changes would fail it: apply still checks its permissions, but not its password.
+inline constexpr uint8_t kRepeatsMax = 3;
+
+// The token a request carries (AUTH-040); empty without one.
+std::string_view TokenOf(const CallContext& context);
+
+// A request that goes on, and is judged again after each change of users or roles.
+class OpenRequest {
+ public:
+  virtual ~OpenRequest() = default;
+  // Runs before anything that follows the change in the log can be sent.
+  virtual void OnAuthChanged() = 0;
+};
+
+class Judge {
+ public:
+  // `server` must outlive the judge.
+  explicit Judge(server::EtcdServer* server);
+  Judge(const Judge&) = delete;
+  Judge& operator=(const Judge&) = delete;
+
+  server::EtcdServer* server() const { return server_; }
+  const auth::AuthStore& auth() const { return *auth_; }
+
+  // By the token, else by the client's certificate (AUTH-047). kNobody while authentication is off
+  // (AUTH-003). Errors: AuthStore::Identify.
+  absl::StatusOr<auth::AuthInfo> Identify(CallContext& call) const;
+
+  // Whether the caller may send `request` now. Sets `who` of the call's admission.
+  absl::Status Check(CallContext& call, const Method& method, std::string_view request) const;
+  // The same for a write: only who it is, since apply checks the rest.
+  absl::Status CheckToken(CallContext& call) const;
+
+  // The status with which a refused caller is answered. Logs a token that is not valid.
+  static absl::Status Refusal(const CallContext& call, const Method& method, absl::Status status);
+
+  // AUTH-042: whether the call's token is of a login that this member has not applied yet.
+  bool IsTokenAhead(const CallContext& call) const;
+  // Runs `then` once it has, or after a second.
+  void AwaitToken(const CallContext& call, absl::AnyInvocable<void()> then);
+
+  // Whether other members may have acknowledged what this one has not applied.
+  bool MayLag() const { return server_->cluster().members().size() > 1; }
+  // OK once all that was committed before this call is applied. Outlasts changes of leader.
+  void CatchUp(absl::AnyInvocable<void(absl::Status)> done);
+
+  // Until it is destroyed.
+  void Add(std::weak_ptr<OpenRequest> request);
+
+ private:
+  struct OpenRequests {
+    std::vector<std::weak_ptr<OpenRequest>> all;  // in the order they came
+    size_t purge_at = 0;                          // the size at which dead ones are dropped
+  };
+  absl::Status Record(CallContext& call, absl::StatusOr<auth::AuthInfo> who) const;
+
+  server::EtcdServer* const server_;
+  auth::AuthStore* const auth_;
+  // Shared with the server's callbacks, which may outlive the judge.
+  const std::shared_ptr<OpenRequests> open_ = std::make_shared<OpenRequests>();
+  const std::shared_ptr<size_t> tokens_awaited_ = std::make_shared<size_t>(0);
+};
+
+}  // namespace etcdd::rpc

@@ -1,0 +1,141 @@
+#include "server/rpc/judged_stream.h"
+
+#include "server/base/api_error.h"
+
+namespace etcdd::rpc {
+
+// Held by the events of the stream below, which go once none of them can run any more; and with
+// them the handler's, which own the handler and so this stream.
+struct JudgedStream::Leash {
+  explicit Leash(std::shared_ptr<JudgedStream> to) : stream(std::move(to)) {}
+  ~Leash() {
+    stream->over_ = true;
+    stream->events_ = Stream::Events();
+  }
+  const std::shared_ptr<JudgedStream> stream;
+};
+
+void JudgedStream::Serve(Judge* judge, const Method* method, std::shared_ptr<Stream> inner,
+                         const Handler& handler) {
+  const auto self = std::make_shared<JudgedStream>(judge, method, std::move(inner));
+  const auto leash = std::make_shared<Leash>(self);
+  Stream::Events events;
+  events.on_message = [leash](std::string_view message) { leash->stream->OnMessage(message); };
+  events.on_half_close = [leash] {
+    leash->stream->half_close_held_ = true;
+    leash->stream->DeliverHeld();
+  };
+  events.on_writable = [leash] {
+    JudgedStream& stream = *leash->stream;
+    if (!stream.over_ && stream.events_.on_writable) stream.events_.on_writable();
+  };
+  events.on_done = [leash] { leash->stream->OnDone(); };
+  self->inner_->SetEvents(std::move(events));
+  judge->Add(self);
+  handler(self);
+  // Also while authentication is off here: this member may be about to learn that it is on.
+  if (!judge->IsTokenAhead(*self->inner_)) return;
+  self->Pause();
+  judge->AwaitToken(*self->inner_, [self] { self->Resume(); });
+}
+
+void JudgedStream::Finish(absl::Status status) {
+  if (std::exchange(over_, true)) return;
+  const auto self = shared_from_this();
+  inner_->Finish(std::move(status));
+}
+
+void JudgedStream::OnDone() {
+  over_ = true;
+  held_.clear();
+  if (auto on_done = std::exchange(events_.on_done, nullptr)) on_done();
+}
+
+void JudgedStream::OnMessage(std::string_view message) {
+  if (over_) return;
+  if (paused_ || delivering_ || !held_.empty()) {
+    if (held_.size() >= kHeldMessagesMax || held_bytes_ >= kHeldBytesMax) {
+      return Finish(base::ApiError(base::ErrorId::kTooManyRequests));
+    }
+    held_bytes_ += message.size();
+    held_.emplace_back(message);
+    return;
+  }
+  inner_->admission().repeats = 0;
+  Deliver(message);
+}
+
+void JudgedStream::Resume() {
+  paused_ = false;
+  DeliverHeld();
+}
+
+void JudgedStream::DeliverHeld() {
+  if (delivering_) return;
+  const auto self = shared_from_this();
+  while (!paused_ && !over_ && !held_.empty()) {
+    const std::string message = std::move(held_.front());
+    held_.pop_front();
+    held_bytes_ -= message.size();
+    inner_->admission().repeats = 0;
+    Deliver(message);
+  }
+  if (paused_ || over_ || !std::exchange(half_close_held_, false)) return;
+  if (events_.on_half_close) events_.on_half_close();
+}
+
+// Each message needs a token that is valid now (AUTH-062). What goes on already keeps its login.
+absl::Status JudgedStream::Check(std::string_view message) {
+  std::optional<auth::AuthInfo>& login = inner_->admission().login;
+  std::optional<auth::AuthInfo> earlier = std::exchange(login, std::nullopt);
+  absl::Status may = judge_->Check(*inner_, *method_, message);
+  if (!login.has_value()) login = std::move(earlier);
+  return may;
+}
+
+void JudgedStream::Deliver(std::string_view message) {
+  const bool has_caught_up = std::exchange(inner_->admission().has_caught_up, false);
+  absl::Status may = Check(message);
+  if (!may.ok() && !has_caught_up && judge_->MayLag() && judge_->server()->has_leader()) {
+    return CatchUpAndDeliver(std::string(message), /*must_succeed=*/false);
+  }
+  if (!may.ok()) {
+    may = Judge::Refusal(*inner_, *method_, std::move(may));
+    return parts_.has_value() ? parts_->refuse(may) : Finish(std::move(may));
+  }
+  if (!parts_.has_value()) last_message_ = message;
+  delivering_ = true;
+  if (events_.on_message) events_.on_message(message);
+  delivering_ = false;
+}
+
+void JudgedStream::Repeat() {
+  if (inner_->admission().repeats == kRepeatsMax) {
+    return Finish(base::ApiError(base::ErrorId::kAuthOldRevision));
+  }
+  ++inner_->admission().repeats;
+  CatchUpAndDeliver(last_message_.value_or(""), /*must_succeed=*/true);
+}
+
+void JudgedStream::CatchUpAndDeliver(std::string message, bool must_succeed) {
+  paused_ = true;
+  judge_->CatchUp(
+      [self = shared_from_this(), message = std::move(message), must_succeed](absl::Status status) {
+        if (self->over_) return;
+        if (!status.ok() && must_succeed) return self->Finish(std::move(status));
+        self->paused_ = false;
+        self->inner_->admission().has_caught_up = true;
+        self->Deliver(message);
+        self->DeliverHeld();
+      });
+}
+
+void JudgedStream::OnAuthChanged() {
+  if (over_ || !judge_->auth().enabled()) return;
+  if (parts_.has_value()) return parts_->judge_again(judge_->Identify(*inner_));
+  if (!last_message_.has_value()) return;
+  absl::Status may = judge_->Check(*inner_, *method_, *last_message_);
+  if (!may.ok()) Finish(Judge::Refusal(*inner_, *method_, std::move(may)));
+}
+
+}  // namespace etcdd::rpc

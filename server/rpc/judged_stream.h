@@ -1,0 +1,101 @@
+#pragma once
+
+// A stream as its handler sees it. Each message of the client is judged by the method's row
+// (methods.h) before the handler gets it, and the last one again after each change of users or
+// roles. A refusal ends the stream, and nothing is sent after it.
+//
+// Messages wait here while the member learns the client's token, or catches up before it refuses.
+//
+// Confined to the server strand.
+
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/rpc/call.h"
+#include "server/rpc/judge.h"
+
+namespace etcdd::rpc {
+
+// The stream of a client that sends more while its messages wait is ended.
+inline constexpr size_t kHeldMessagesMax = 10'000;
+inline constexpr size_t kHeldBytesMax = 16 << 20;
+
+class JudgedStream final : public OpenRequest, public std::enable_shared_from_this<JudgedStream> {
+ public:
+  using Handler = std::function<void(std::shared_ptr<JudgedStream>)>;
+  // `judge` and `method` must outlive the stream.
+  static void Serve(Judge* judge, const Method* method, std::shared_ptr<Stream> inner,
+                    const Handler& handler);
+  JudgedStream(Judge* judge, const Method* method, std::shared_ptr<Stream> inner)
+      : judge_(judge), method_(method), inner_(std::move(inner)) {}
+
+  // --- As in Stream ---
+
+  void SetEvents(Stream::Events events) { events_ = std::move(events); }
+  bool Send(std::string head, const base::Bytes& tail = {}) {
+    return !over_ && inner_->Send(std::move(head), tail);
+  }
+  bool Push(std::string head, const base::Bytes& tail) {
+    return !over_ && inner_->Push(std::move(head), tail);
+  }
+  bool SendReply(base::Reply message) { return !over_ && inner_->SendReply(std::move(message)); }
+  bool PushReply(base::Reply message) { return !over_ && inner_->PushReply(std::move(message)); }
+  size_t copies() const { return inner_->copies(); }
+  bool writable() const { return inner_->writable(); }
+  void Finish(absl::Status status);
+
+  // --- For a stream of requests that are answered in turn ---
+
+  // The caller of the last message.
+  const auth::AuthInfo& who() const { return inner_->admission().who; }
+  // No further message, and no half-close, comes until Resume or Repeat.
+  void Pause() { paused_ = true; }
+  void Resume();
+  // The leader knows later users or roles: the last message is judged in that state and comes
+  // again.
+  void Repeat();
+
+  // --- For a stream whose parts end one by one ---
+
+  struct Parts {
+    std::function<void(const absl::Status&)> refuse;  // the last message
+    // Ends the parts that `who` may not have any more. Runs only while authentication is on.
+    std::function<void(const absl::StatusOr<auth::AuthInfo>& who)> judge_again;
+  };
+  // These take the place of the stream's end.
+  void JudgeInParts(Parts parts) { parts_ = std::move(parts); }
+
+  void OnAuthChanged() override;
+
+ private:
+  struct Leash;
+  void OnMessage(std::string_view message);
+  void OnDone();
+  void Deliver(std::string_view message);
+  void DeliverHeld();
+  void CatchUpAndDeliver(std::string message, bool must_succeed);
+  absl::Status Check(std::string_view message);
+
+  Judge* const judge_;
+  const Method* const method_;
+  const std::shared_ptr<Stream> inner_;
+  Stream::Events events_;  // the handler's
+  std::optional<Parts> parts_;
+  std::optional<std::string> last_message_;  // without parts_
+  std::deque<std::string> held_;
+  size_t held_bytes_ = 0;
+  bool paused_ = false;
+  bool delivering_ = false;
+  bool half_close_held_ = false;
+  bool over_ = false;
+};
+
+}  // namespace etcdd::rpc

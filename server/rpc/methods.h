@@ -1,0 +1,73 @@
+#pragma once
+
+// The one table of methods: what each needs of its caller, and how learners, the JSON gateway, the
+// proxy and the log treat it. A program that knows a method without a row does not start.
+//
+// Constant data; thread-safe.
+
+#include <array>
+#include <string_view>
+
+#include "absl/types/span.h"
+
+namespace etcdd::rpc {
+
+// What the caller must have while authentication is on. permissions.h checks it.
+enum class Permission {
+  kAnyone,             // not even a valid token
+  kUser,               // any user (AUTH-035)
+  kUserUnlessEtcd34,   // the same, but for --allow-etcd34-clients
+  kRoot,               // the role root (AUTH-033)
+  kRootToChange,       // any user lists alarms; root raises and ends them
+  kRootOrThatUser,     // AUTH-034
+  kRootOrRoleHolder,   // AUTH-034
+  kReadRange,          // AUTH-032
+  kReadWatchedRange,   // for each watch of the stream (WATCH-007)
+  kWrittenKeys,        // all keys of its log entry; apply checks them (AUTH-036)
+  kTxnKeys,            // AUTH-031; apply checks a Txn that writes
+  kWriteLeaseKeys,     // AUTH-062, but for --allow-etcd34-clients
+  kReadKeysOfLeases,   // AUTH-064
+  kReadQueue,          // the keys of a lock or an election (ELEC-007)
+  kReadQueueWriteOwn,  // the same, and the caller's own key in it
+};
+
+// CLUS-031. Of ranges a learner serves only the serializable ones.
+enum class Learners { kRefuse, kServe };
+
+// What the gRPC proxy does with a request.
+enum class Proxy {
+  kNever,        // it is about the process that is asked
+  kRepeat,       // changes nothing, so another member may be asked when the first was lost
+  kOnce,         // writes no key but those that it names
+  kOnceAndDrop,  // may change any key or permission: cached replies are dropped
+};
+
+// Where request and reply name keys, for the proxy's namespace and cache and for the log.
+enum class Keys { kNone, kRange, kRangeStream, kPut, kDeleteRange, kTxn, kLeaseTimeToLive };
+
+// What a log line may say of a request. Values, passwords and tokens are in none.
+enum class Logged { kSizes, kKeys };
+
+// No column has a default, so the compiler asks for each.
+struct Method {
+  std::string_view path;  // "/etcdserverpb.KV/Put"
+  Permission permission;
+  Learners learners;
+  Proxy proxy;
+  Keys keys;
+  Logged logged;
+  std::array<std::string_view, 2> gateway_paths;  // "/v3/kv/put"; empty: none
+
+  // Locks and elections give all errors of the store the code Unknown (LOCK-007).
+  bool is_recipe() const { return path.starts_with("/v3"); }
+};
+
+absl::Span<const Method> Methods();
+
+// Null when there is no such row.
+const Method* FindMethod(std::string_view path);
+
+// Ends the process when there is no such row.
+const Method& MethodAt(std::string_view path);
+
+}  // namespace etcdd::rpc

@@ -1,0 +1,23 @@
+#pragma once
+
+// What the permissions of methods.h mean for one request.
+//
+// Confined to the server strand.
+
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/auth/auth_info.h"
+#include "server/member/etcd_server.h"
+#include "server/rpc/methods.h"
+
+namespace etcdd::rpc {
+
+// Whether `who` may send `request`, in the member's present state. An error in `who` (a bad token)
+// is the answer wherever the caller matters. Requires: authentication is on.
+// Errors: those of AuthStore's checks, and of a request that cannot be read.
+absl::Status CheckPermission(const server::EtcdServer& server, Permission permission,
+                             const absl::StatusOr<auth::AuthInfo>& who, std::string_view request);
+
+}  // namespace etcdd::rpc

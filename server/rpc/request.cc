@@ -1,0 +1,163 @@
+#include "server/rpc/request.h"
+
+#include "server/base/api_error.h"
+#include "server/base/check.h"
+
+namespace etcdd::rpc {
+namespace {
+
+using base::ErrorId;
+
+// By its text: locks and elections change the code.
+bool Says(const absl::Status& status, ErrorId id) {
+  const auto text = status.message();
+  return std::string_view(text.data(), text.size()) == base::ApiErrorText(id);
+}
+
+// A request that fails so has changed nothing.
+bool IsAboutCaller(const absl::Status& status) {
+  return Says(status, ErrorId::kAuthOldRevision) || Says(status, ErrorId::kUserEmpty) ||
+         Says(status, ErrorId::kPermissionDenied) || Says(status, ErrorId::kInvalidAuthToken);
+}
+
+bool IsRead(Effect effect) { return effect == Effect::kLocalRead || effect == Effect::kRead; }
+
+bool IsCheckedByApply(Permission permission) {
+  return permission == Permission::kWrittenKeys || permission == Permission::kTxnKeys ||
+         permission == Permission::kReadQueueWriteOwn;
+}
+
+}  // namespace
+
+absl::Status MalformedRequest() {
+  return absl::InternalError(
+      "grpc: error unmarshalling request: cannot parse invalid wire-format data");
+}
+
+server::EtcdServer* Request::Admit(Effect effect) const {
+  Admission& admission = call_->admission();
+  Judge& judge = this->judge();
+  const Method& method = *route().method;
+  ETCDD_CHECK(effect != Effect::kWrite || IsCheckedByApply(method.permission));
+  const bool may_lag = !admission.has_caught_up && judge.MayLag();
+  if (effect == Effect::kChange && may_lag) {
+    CatchUpAndRunAgain(effect);
+    return nullptr;
+  }
+  admission.auth_changes = judge.auth().changes();
+  admission.applied_index = judge.server()->applied_index();
+  admission.effect = effect;
+  if (!judge.auth().enabled()) {
+    if (admission.who.revision != 0) admission.who = {};
+    return judge.server();
+  }
+  absl::Status may =
+      effect == Effect::kWrite ? judge.CheckToken(*call_) : judge.Check(*call_, method, body());
+  if (may.ok()) return judge.server();
+
+  admission.effect = Effect::kNone;
+  const bool has_bad_token = base::IsApiError(may, ErrorId::kInvalidAuthToken);
+  if (has_bad_token && judge.IsTokenAhead(*call_) &&
+      !std::exchange(admission.has_awaited_token, true)) {
+    judge.AwaitToken(*call_, [request = *this] { request.RunAgain(); });
+  } else if (effect != Effect::kLocalRead && may_lag &&
+             (!has_bad_token || judge.server()->has_leader())) {
+    CatchUpAndRunAgain(effect);
+  } else {
+    call_->Finish(Judge::Refusal(*call_, method, std::move(may)), {});
+  }
+  return nullptr;
+}
+
+void Request::RunAgain() const {
+  call_->admission().effect = Effect::kNone;
+  if (call_->cancelled()) return call_->Finish(absl::CancelledError("context canceled"), {});
+  route().handler(*this);
+}
+
+void Request::CatchUpAndRunAgain(Effect effect) const {
+  server::EtcdServer* const server = judge().server();
+  judge().CatchUp([request = *this, server, effect,
+                   started = server->clock().Monotonic()](absl::Status status) {
+    Call& call = *request.call_;
+    call.admission().has_caught_up = status.ok();
+    if (status.ok()) return request.RunAgain();
+    // SRV-023: as if its proposal had waited.
+    if (!IsRead(effect) && !server->stopped() && absl::IsUnavailable(status)) {
+      status = server->leadership().TimeoutStatus(started);
+    }
+    call.Finish(Judge::Refusal(call, *request.route().method, std::move(status)), {});
+  });
+}
+
+void Request::Finish(absl::Status status, base::Reply reply) const {
+  const Admission& admission = call_->admission();
+  ETCDD_CHECK(admission.effect != Effect::kNone || !status.ok());
+  const bool stands = status.ok() && admission.auth_changes == judge().auth().changes();
+  if (!stands && admission.effect != Effect::kNone && !Review(&status)) return;
+  call_->Finish(std::move(status), std::move(reply));
+}
+
+bool Request::Review(absl::Status* status) const {
+  Admission& admission = call_->admission();
+  Judge& judge = this->judge();
+  const bool has_changed = admission.auth_changes != judge.auth().changes();
+  const bool is_old = Says(*status, ErrorId::kAuthOldRevision);
+  // A token that keeps its own revision stays old.
+  const bool was_current =
+      admission.who.revision == 0 || admission.login.has_value() || TokenOf(*call_).empty();
+  if (has_changed && IsRead(admission.effect)) {
+    absl::Status may = judge.Check(*call_, *route().method, body());
+    if (!may.ok()) *status = Judge::Refusal(*call_, *route().method, std::move(may));
+  }
+  if (!IsAboutCaller(*status) || !was_current || admission.repeats == kRepeatsMax) return true;
+  // No entry has told of the cluster's state: this member, or its leader, has refused beforehand.
+  const bool may_be_wrong =
+      is_old || (admission.effect == Effect::kWrite && !admission.has_caught_up && judge.MayLag() &&
+                 admission.applied_index == judge.server()->applied_index());
+  if (!has_changed && !may_be_wrong) return true;
+  ++admission.repeats;
+  call_->OnCancel(nullptr);  // that work is over
+  if (has_changed) {
+    RunAgain();
+  } else {
+    CatchUpAndRunAgain(admission.effect);
+  }
+  return false;
+}
+
+// Owned by the call's callback for a cancellation, and so gone when the call ends.
+class Request::Wait final : public OpenRequest {
+ public:
+  Wait(Request request, absl::AnyInvocable<void()> stop)
+      : request_(std::move(request)), stop_(std::move(stop)) {}
+
+  void Stop() {
+    if (stop_ != nullptr) std::exchange(stop_, nullptr)();
+  }
+
+  void OnAuthChanged() override {
+    Call& call = *request_.call_;
+    Judge& judge = request_.judge();
+    if (stop_ == nullptr) return;
+    const Method& method = *request_.route().method;
+    absl::Status may = judge.Check(call, method, call.request());
+    if (may.ok()) return;
+    Stop();
+    // Not the last word: this member may be about to learn the token.
+    request_.Finish(Judge::Refusal(call, method, std::move(may)));
+  }
+
+ private:
+  const Request request_;
+  absl::AnyInvocable<void()> stop_;
+};
+
+void Request::WaitForOthers(absl::AnyInvocable<void()> stop) const {
+  auto wait = std::make_shared<Wait>(*this, std::move(stop));
+  judge().Add(wait);
+  call_->OnCancel([wait = std::move(wait)] { wait->Stop(); });
+  call_->SetWaitsForOthers();
+}
+
+}  // namespace etcdd::rpc

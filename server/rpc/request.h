@@ -1,0 +1,118 @@
+#pragma once
+
+// A unary call as its handler sees it. The handler has no other way to the server or to the client,
+// so it cannot forget the caller:
+//
+//   void Range(Request request) {
+//     ... parse and check request.body(); request.Finish(error) ...
+//     EtcdServer* server = request.Admit(Effect::kRead);
+//     if (server == nullptr) return;
+//     server->reads().Range(range, std::move(request).Answer());
+//   }
+//
+// The caller is judged by the method's row (methods.h), in the state in which the request takes
+// effect:
+//
+//   kLocalRead  when admitted, and again when the reply leaves
+//   kRead       the same, and a member that may lag catches up before it refuses
+//   kWrite      by apply, at the request's entry
+//   kChange     after the member has caught up; apply cannot judge these, since etcd's does not
+//
+// Where the verdict needs a wait, or a change of users or roles has overtaken it, the handler runs
+// again from its start. So it does nothing before Admit that must not happen twice.
+//
+// Confined to the server strand. Copies are the same request.
+
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "proto/parse.h"
+#include "server/member/etcd_server.h"
+#include "server/rpc/call.h"
+#include "server/rpc/judge.h"
+#include "server/rpc/methods.h"
+
+namespace etcdd::rpc {
+
+class Request;
+
+// How the requests of one method are served. Outlives them.
+struct Route {
+  const Method* method = nullptr;
+  Judge* judge = nullptr;
+  bool is_stream = false;
+  std::function<void(Request)> handler;  // of a unary method
+};
+
+// Code and text of a request that is no protobuf message (ERR-011).
+absl::Status MalformedRequest();
+
+class Request {
+ public:
+  // Requires: the call's admission has its route.
+  explicit Request(std::shared_ptr<Call> call) : call_(std::move(call)) {}
+
+  // The serialized message; valid until Finish.
+  std::string_view body() const { return call_->request(); }
+  // False: it is no such message, and the request has been answered.
+  template <typename Message>
+  bool Parse(Message* message) const {
+    if (proto::Parse(body(), message)) return true;
+    Finish(MalformedRequest());
+    return false;
+  }
+  const server::EtcdServerOptions& options() const { return judge().server()->options(); }
+  bool is_on_learner() const { return judge().server()->is_learner(); }
+
+  // Null: the request has been refused, or will run again. May be called again after a wait.
+  [[nodiscard]] server::EtcdServer* Admit(Effect effect) const;
+  // As of the last Admit; for the request's entries.
+  const auth::AuthInfo& who() const { return call_->admission().who; }
+  std::string_view token() const { return TokenOf(*call_); }
+
+  // Requires: the request was admitted, or `status` is an error.
+  void Finish(absl::Status status, base::Reply reply = {}) const;
+  // Finishes the request with whatever the server says.
+  server::Done Answer() && {
+    return [request = std::move(*this)](absl::Status status, base::Reply reply) {
+      request.Finish(std::move(status), std::move(reply));
+    };
+  }
+  // The same for a write: `propose` takes the callback and returns the proposal's id. While there
+  // is no leader, a client that gives up takes its write with it (SRV-023). `long_answer`: reading
+  // the answer may take long, and is not done for a client that has gone.
+  template <typename Propose>
+  void AnswerWrite(const Propose& propose, bool long_answer = false) && {
+    server::EtcdServer* const server = judge().server();
+    Call* const waiting = call_.get();  // the callback keeps it
+    const server::ProposalId id = propose(std::move(*this).Answer());
+    if (id != 0 && (long_answer || !server->has_leader())) {
+      waiting->OnCancel([server, id] { server->Withdraw(id); });
+    }
+  }
+
+  bool cancelled() const { return call_->cancelled(); }
+  void OnCancel(absl::AnyInvocable<void()> callback) const { call_->OnCancel(std::move(callback)); }
+  // The answer comes when other clients do something, so the caller is judged after each change of
+  // users or roles. `stop` runs if the client goes away or is refused; the work must not answer
+  // after that.
+  void WaitForOthers(absl::AnyInvocable<void()> stop) const;
+
+ private:
+  class Wait;
+
+  const Route& route() const { return *call_->admission().route; }
+  Judge& judge() const { return *route().judge; }
+  void RunAgain() const;
+  void CatchUpAndRunAgain(Effect effect) const;
+  // False: the request runs again. Else `*status` is its answer.
+  bool Review(absl::Status* status) const;
+
+  std::shared_ptr<Call> call_;
+};
+
+}  // namespace etcdd::rpc

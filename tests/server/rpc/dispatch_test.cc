@@ -1,0 +1,145 @@
+// What the dispatcher does for every method: the table, the judging, and the observer.
+
+#include "server/rpc/dispatch.h"
+
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "server/rpc/methods.h"
+#include "tests/server/auth/auth_service_fixture.h"
+
+namespace etcdd::server {
+namespace {
+
+using ::testing::ElementsAre;
+
+class DispatchTest : public AuthServiceTest {
+ protected:
+  void Observe() {
+    dispatcher_->Observe([this](const rpc::FinishedCall& call) {
+      const std::string_view path = call.method.path;
+      seen_.push_back(absl::StrCat(std::string(path.substr(path.rfind('/') + 1)), " by '",
+                                   std::string(call.user),
+                                   "': ", absl::StatusCodeToString(call.code)));
+    });
+  }
+  std::vector<std::string> seen_;
+};
+
+TEST(MethodsTest, PathsAndRoutesAreUnique) {
+  std::set<std::string_view> names;
+  for (const rpc::Method& method : rpc::Methods()) {
+    EXPECT_TRUE(names.insert(method.path).second) << method.path;
+    for (const std::string_view route : method.gateway_paths) {
+      EXPECT_TRUE(route.empty() || names.insert(route).second) << route;
+    }
+  }
+}
+
+TEST(MethodsDeathTest, AMethodWithoutARowEndsTheProcess) {
+  EXPECT_DEATH(rpc::MethodAt("/etcdserverpb.KV/Peek"), "");
+}
+
+// The message is valid for all: a key or name, and a peer URL.
+TEST_F(DispatchTest, EveryUnaryMethodButTheOpenOnesRefusesAStranger) {
+  EnableAuth();
+  const std::set<std::string_view> open = {
+      "/etcdserverpb.Auth/AuthStatus", "/etcdserverpb.Auth/Authenticate",
+      "/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/List"};
+  const uint64_t applied = member_.server->applied_index();
+  int refused = 0;
+  for (const rpc::Method& method : rpc::Methods()) {
+    const bool is_unary = dispatcher_->Classify(method.path) == rpc::Dispatcher::MethodKind::kUnary;
+    if (!is_unary || open.contains(method.path)) continue;
+    std::string body;
+    if (method.path.ends_with("/MemberAdd") || method.keys == rpc::Keys::kRange ||
+        method.keys == rpc::Keys::kPut || method.keys == rpc::Keys::kDeleteRange) {
+      body = "\n\nhttp://a:1";
+    } else if (method.path.ends_with("/MemberUpdate")) {
+      body = "\x12\nhttp://a:1";
+    }
+    const auto call = std::make_shared<rpc::FakeCall>(std::string(method.path), body);
+    call->headers.metadata["token"] = "junk";
+    dispatcher_->Dispatch(std::shared_ptr<rpc::Call>(call));
+    member_.Run();
+    EXPECT_EQ(call->status.message(), "etcdserver: invalid auth token") << method.path;
+    ++refused;
+  }
+  EXPECT_GT(refused, 40);
+  EXPECT_EQ(member_.server->applied_index(), applied);
+}
+
+TEST_F(DispatchTest, AHandlerCannotAnswerWithoutAJudgement) {
+  dispatcher_->Serve("/etcdserverpb.KV/Range",
+                     [](const rpc::Request& request) { request.Finish(absl::OkStatus()); });
+  EXPECT_DEATH(Begin("KV/Range", etcdserverpb::RangeRequest(), {}), "");
+  EXPECT_DEATH(dispatcher_->Handle("/etcdserverpb.KV/Range", rpc::UnaryHandler()), "");
+}
+
+TEST_F(DispatchTest, TheObserverSeesCallsAndStreamsWhateverTheirEnd) {
+  AddUser("alice", {{"r", authpb::Permission::READ, "a"}});
+  EnableAuth();
+  const rpc::FakeHeaders alice = As("alice");
+  Observe();
+  Get("alice", "a").IgnoreError();
+  Put("alice", "a").IgnoreError();
+  Put("alice", "").IgnoreError();
+  Get("", "a").IgnoreError();
+  etcdserverpb::RangeRequest get;
+  get.set_key("a");
+  Begin("KV/Range", get, alice)->Cancel();
+  member_.Run();
+  Open("Maintenance/Snapshot", alice)->Receive("");
+  Open("Watch/Watch", alice)->Close();
+  EXPECT_THAT(seen_,
+              ElementsAre("Range by 'alice': OK", "Put by 'alice': PERMISSION_DENIED",
+                          "Put by 'alice': INVALID_ARGUMENT", "Range by '': INVALID_ARGUMENT",
+                          "Range by 'alice': CANCELLED", "Snapshot by 'alice': PERMISSION_DENIED",
+                          "Watch by 'alice': CANCELLED"));
+}
+
+TEST_F(DispatchTest, EveryCallIsTimed) {
+  const base::RecentClock clock(&member_.clock);
+  dispatcher_->TimeCalls(&clock, absl::Hours(1), /*histograms=*/false);
+  std::vector<absl::Duration> took;
+  dispatcher_->Observe([&took](const rpc::FinishedCall& call) { took.push_back(call.took); });
+  clock.Monotonic();
+  const auto stream = Open("Watch/Watch", {});
+  member_.clock.AdvanceBy(absl::Milliseconds(700));
+  clock.Monotonic();
+  stream->Close();
+  EXPECT_THAT(took, ElementsAre(absl::Milliseconds(700)));
+}
+
+TEST_F(DispatchTest, PushesStayPushesAndCostAsMuchMemory) {
+  std::shared_ptr<rpc::JudgedStream> judged;
+  dispatcher_->ServeStream("/etcdserverpb.Watch/Watch",
+                           [&judged](auto stream) { judged = stream; });
+  const auto inner = Open("Watch/Watch", {});
+  inner->copies_to_send = 4;
+  EXPECT_TRUE(judged->Send("created"));
+  EXPECT_TRUE(judged->Push("short ", base::Bytes::Copy("event")));
+  EXPECT_TRUE(judged->PushReply(base::Reply(std::string("long event"))));
+  EXPECT_EQ(inner->pushes, 2);
+  EXPECT_EQ(judged->copies(), 4U);
+  judged->Finish(absl::OkStatus());
+  EXPECT_FALSE(judged->Send("too late"));
+  EXPECT_THAT(inner->sent, ElementsAre("created", "short event", "long event"));
+}
+
+TEST_F(DispatchTest, AStreamThatWaitsHoldsOnlySoMuch) {
+  rpc::FakeHeaders ahead;
+  ahead.metadata["token"] = "abcdefghijklmnop.999999999";
+  const auto stream = Open("Watch/Watch", ahead);
+  const std::string message(rpc::kHeldBytesMax / 16, 'm');
+  for (int i = 0; i < 16; ++i) stream->Receive(message);
+  EXPECT_FALSE(stream->status.has_value());
+  stream->Receive(message);
+  EXPECT_THAT(stream->status.value_or(absl::OkStatus()), Fails(ErrorId::kTooManyRequests));
+}
+
+}  // namespace
+}  // namespace etcdd::server

@@ -4,7 +4,7 @@
 // what a read at its revision, or above it, sees. One that runs already was accepted before and
 // removes nothing of it.
 //
-// Thread-safe, but for the beginning: made on the apply strand. Must not outlive the store.
+// Thread-safe. Must not outlive the store.
 
 #include <cstdint>
 
@@ -14,7 +14,7 @@ class StoreState;
 
 class HistoryHold {
  public:
-  // Requires: the revision is not compacted.
+  // Requires: the revision is not compacted when this returns.
   HistoryHold(StoreState* state, int64_t revision);
   ~HistoryHold();
   HistoryHold(const HistoryHold&) = delete;

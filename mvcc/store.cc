@@ -189,19 +189,27 @@ absl::StatusOr<RangeResult> Store::Range(const RangeOptions& options, base::Repl
     return ReadRange(state_.get(), options, EndOf(options.revision), nullptr, memory, kvs);
   }
   const base::Reply::Mark begin = kvs->mark();
-  while (true) {
-    auto result = ReadRange(state_.get(), options, kReadVisible, nullptr, memory, kvs);
-    // Each further round needs one more compaction at the newest revision while it runs.
-    if (result.ok() || !base::IsApiError(result.status(), base::ErrorId::kCompacted)) {
-      return result;
-    }
+  auto result = ReadRange(state_.get(), options, kReadVisible, nullptr, memory, kvs);
+  // Each further round needs an image that replaces the content while it runs.
+  while (!result.ok() && base::IsApiError(result.status(), base::ErrorId::kCompacted)) {
     kvs->ReturnTo(begin);
+    result = NewHeldReadTxn().Within(memory).Range(options, kvs);
   }
+  return result;
 }
 
 ReadTxn Store::NewReadTxn() const {
   absl::ReaderMutexLock lock(&state_->mu_);
   return ReadTxn(state_.get(), state_->visible_, state_->visible_compact_, EndOf(state_->visible_));
+}
+
+ReadTxn Store::NewHeldReadTxn() const {
+  while (true) {
+    ReadTxn txn = NewReadTxn();
+    txn.hold_ = std::make_shared<HistoryHold>(state_.get(), txn.compact_revision());
+    // Else a compaction may have begun between the two.
+    if (compact_revision() == txn.compact_revision()) return txn;
+  }
 }
 
 absl::StatusOr<base::Bytes> Store::GetAt(std::string_view key, int64_t rev) const {

@@ -159,7 +159,7 @@ class Store {
   // Appends each pair to `kvs` as the field RangeResponse.kvs (tag 2, length, KeyValue) and says
   // the rest in the result (KV-011..029). kFutureRev, kCompacted. A long range is read in slices;
   // when a compaction overtakes one that was pinned to a revision, it fails with kCompacted (and
-  // `kvs` holds a part of the answer); one at the newest revision starts again by itself.
+  // `kvs` holds a part of the answer); one at the newest revision starts again, held.
   // With `memory` it neither waits nor takes long (memory_reads.h).
   absl::StatusOr<RangeResult> Range(const RangeOptions& options, base::Reply* kvs,
                                     MemoryReads* memory = nullptr) const;
@@ -170,6 +170,9 @@ class Store {
   // A series of reads pinned to the newest visible revision, for a read-only transaction. Any of
   // them may fail with kCompacted when a compaction overtakes it: then begin again.
   ReadTxn NewReadTxn() const;
+  // The same, but compactions remove nothing that it can read until all copies are gone. For the
+  // second attempt: a long read would never end under frequent compactions.
+  ReadTxn NewHeldReadTxn() const;
 
   // The encoded KeyValue of `key` as of `rev` (<= 0: the newest one); empty when the key did not
   // exist then. kCompacted, kFutureRev as Range.

@@ -82,8 +82,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
     auto term = view->Get(mvcc::Bucket::kMeta, kTermKey);
     if (term.ok() && term->size() == 8) applied_term_ = base::ReadBigEndian64(term->data());
   }
-  ETCDD_RETURN_IF_ERROR(CheckIndexFits(mvcc::StoredIndexSize(*backend_->NewView()),
-                                       options_.memory));
+  ETCDD_RETURN_IF_ERROR(
+      CheckIndexFits(mvcc::StoredIndexSize(*backend_->NewView()), options_.memory));
   ETCDD_ASSIGN_OR_RETURN(store_, mvcc::Store::Open(backend_, lessor_.get(), options_.store));
   backend_ = store_->backend();
   ETCDD_RETURN_IF_ERROR(CheckAppliedRevision(*backend_->NewView(), bootstrapped.applied, *store_));
@@ -96,10 +96,9 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
     keys_max = options_.short_range_keys_max;
     deletions_max = options_.changes_at_once_max;
   }
-  applier_ = std::make_unique<apply::Applier>(
-      apply::ApplierParts{store_.get(), lessor_.get(), &alarms_, cluster_.get(), quota_.get(),
-                          metrics_, identity_, auth_.get(), keys_max, deletions_max,
-                          options_.joined_release});
+  applier_ = std::make_unique<apply::Applier>(apply::ApplierParts{
+      store_.get(), lessor_.get(), &alarms_, cluster_.get(), quota_.get(), metrics_, identity_,
+      auth_.get(), keys_max, deletions_max, options_.joined_release});
   read_gate_ = std::make_unique<ReadGate>(
       parts_.strand, parts_.clients,
       ReadGate::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
@@ -111,8 +110,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   members_ = std::make_unique<Members>(
       Members::Parts{parts_.strand, parts_.clock, cluster_.get(), &network_, metrics_, this},
       Members::Options{options_.name, options_.client_urls, options_.strict_reconfig_check,
-                       options_.tick_interval, options_.RequestTimeout(),
-                       options_.joined_release, options_.learners_max});
+                       options_.tick_interval, options_.RequestTimeout(), options_.joined_release,
+                       options_.learners_max});
   leadership_ = std::make_unique<Leadership>(
       Leadership::Parts{parts_.strand, parts_.clock, cluster_.get(), &network_, metrics_, this},
       Leadership::Options{options_.election_ticks * options_.tick_interval,
@@ -154,18 +153,16 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   config.step_down_on_removal = true;
   config.random = parts_.random;
   config.logger = raft_log_.get();
-  ETCDD_ASSIGN_OR_RETURN(auto node,
-                         raft::RawNode::Create(config, bootstrapped.storage.get()));
+  ETCDD_ASSIGN_OR_RETURN(auto node, raft::RawNode::Create(config, bootstrapped.storage.get()));
   conf_state_ = node->conf_state();
   raft_ = std::make_unique<consensus::RaftLoop>(
-      consensus::RaftLoop::Parts{
-          parts_.strand, parts_.wal_strand, parts_.clock, this,
-          [save = parts_.save_snapshot](const raft::Snapshot& snapshot) {
-            return save({snapshot.index, snapshot.term, snapshot.conf_state,
-                         std::string(snapshot.data.view()), nullptr});
-          },
-          parts_.disk_free_bytes,
-          &metrics_->late_heartbeats, &metrics_->wal_write_seconds},
+      consensus::RaftLoop::Parts{parts_.strand, parts_.wal_strand, parts_.clock, this,
+                                 [save = parts_.save_snapshot](const raft::Snapshot& snapshot) {
+                                   return save({snapshot.index, snapshot.term, snapshot.conf_state,
+                                                std::string(snapshot.data.view()), nullptr});
+                                 },
+                                 parts_.disk_free_bytes, &metrics_->late_heartbeats,
+                                 &metrics_->wal_write_seconds},
       consensus::RaftLoopOptions{options_.tick_interval}, std::move(node),
       std::move(bootstrapped.storage), std::move(bootstrapped.wal));
   return absl::OkStatus();
@@ -188,10 +185,10 @@ void EtcdServer::MakeWatchHub() {
   options.progress_interval = options_.watch_progress_interval;
   options.ring_bytes_max = options_.memory.watch_ring_bytes_max;
   // Each client that does not read holds one response.
-  options.catch_up_response_bytes_max = std::min<size_t>(
-      options.catch_up_response_bytes_max, options_.memory.replies_bytes_max / 128);
-  options.history_read_bytes_max = std::clamp<size_t>(
-      options_.memory.replies_bytes_max / 8, 1, options.history_read_bytes_max);
+  options.catch_up_response_bytes_max = std::min<size_t>(options.catch_up_response_bytes_max,
+                                                         options_.memory.replies_bytes_max / 128);
+  options.history_read_bytes_max =
+      std::clamp<size_t>(options_.memory.replies_bytes_max / 8, 1, options.history_read_bytes_max);
   options.response_bytes_max = WatchResponseBytesMax(options_.memory);
   watch_hub_ = std::make_unique<mvcc::WatchHub>(std::move(world), options, store_->revision());
   store_->SetObserver(watch_hub_.get());
@@ -205,10 +202,10 @@ void EtcdServer::MakeRequestPath() {
     store_->Foresee(keys, mvcc::Store::Access::kRead);
   });
   reader_->OnApplied(applied_);
-  reads_ = std::make_unique<Reads>(
-      Reads::Parts{&parts_, &options_, metrics_, store_.get(),
-                   reader_.get(), read_gate_.get(), this, &applied_term_},
-      identity_);
+  reads_ =
+      std::make_unique<Reads>(Reads::Parts{&parts_, &options_, metrics_, store_.get(),
+                                           reader_.get(), read_gate_.get(), this, &applied_term_},
+                              identity_);
   backups_ = std::make_unique<BackupQueue>(parts_.strand, read_gate_.get());
   writes_ = std::make_unique<Writes>(
       Writes::Parts{store_.get(), auth_.get(), lessor_.get(), &index_guard_, &memory_, reads_.get(),
@@ -251,12 +248,12 @@ void EtcdServer::SetNetwork(consensus::Transport* transport, PeerClient* peers) 
 
 void EtcdServer::Start(absl::AnyInvocable<void()> on_ready) {
   on_ready_ = std::move(on_ready);
-  ETCDD_LOG(kInfo, "starting etcd server",
-            {{"local-member-id", base::LogId(identity_.member_id)},
-             {"local-server-version", kEtcdVersion},
-             {"cluster-id", base::LogId(identity_.cluster_id)},
-             {"cluster-version",
-              cluster_->version().empty() ? "to_be_decided" : cluster_->version()}});
+  ETCDD_LOG(
+      kInfo, "starting etcd server",
+      {{"local-member-id", base::LogId(identity_.member_id)},
+       {"local-server-version", kEtcdVersion},
+       {"cluster-id", base::LogId(identity_.cluster_id)},
+       {"cluster-version", cluster_->version().empty() ? "to_be_decided" : cluster_->version()}});
   WithholdOldLog();
   leadership_->Start();
   raft_->Start();
@@ -278,13 +275,13 @@ void EtcdServer::FastForwardElection() {
   for (uint64_t id : cluster_->Voters()) any |= network_.ActiveSince(id).has_value();
   if (!any) return;
   const int ticks = options_.election_ticks - 2;
-  ETCDD_LOG(kInfo, "initialized peer connections; fast-forwarding election ticks",
-            {{"local-member-id", base::LogId(identity_.member_id)},
-             {"forward-ticks", ticks},
-             {"forward-duration", base::LogDuration(ticks * options_.tick_interval)},
-             {"election-ticks", options_.election_ticks},
-             {"election-timeout",
-              base::LogDuration(options_.election_ticks * options_.tick_interval)}});
+  ETCDD_LOG(
+      kInfo, "initialized peer connections; fast-forwarding election ticks",
+      {{"local-member-id", base::LogId(identity_.member_id)},
+       {"forward-ticks", ticks},
+       {"forward-duration", base::LogDuration(ticks * options_.tick_interval)},
+       {"election-ticks", options_.election_ticks},
+       {"election-timeout", base::LogDuration(options_.election_ticks * options_.tick_interval)}});
   raft_->AdvanceTicks(ticks);
 }
 
@@ -428,19 +425,19 @@ void EtcdServer::Fail(const absl::Status& status) {
 // --- Timers --------------------------------------------------------------------------------------
 
 void EtcdServer::Housekeeping() {
-  housekeeping_timer_ =
-      parts_.strand->PostAfter(kHousekeepingInterval, [this, alive = alive_] {
-        if (!*alive || stopped_) return;
-        reader_->OnTick();
-        leadership_->OnTick();
-        members_->NoteEtcd(versions_->beside_etcd());
-        WatchIndex();
-        for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
-          metrics_->proposals_failed.Add();
-          expired.done(leadership_->TimeoutStatus(expired.started), {});
-        }
-        Housekeeping();
-      });
+  housekeeping_timer_ = parts_.strand->PostAfter(kHousekeepingInterval, [this, alive = alive_] {
+    if (!*alive || stopped_) return;
+    reader_->OnTick();
+    leadership_->OnTick();
+    members_->NoteEtcd(versions_->beside_etcd());
+    compactions_->Kick();  // a read may have held one up
+    WatchIndex();
+    for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
+      metrics_->proposals_failed.Add();
+      expired.done(leadership_->TimeoutStatus(expired.started), {});
+    }
+    Housekeeping();
+  });
 }
 
 void EtcdServer::TellAuthChanged() {

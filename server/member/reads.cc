@@ -179,13 +179,17 @@ absl::StatusOr<base::Reply> Reads::ReadRange(const apply::RangeView& range,
   options.limits.bytes_max = attempt.bytes_max;
   options.gives_up_early = !attempt.is_last;
   // The header comes first and needs the revision that is read; on the strand it cannot change,
-  // elsewhere it seldom does between two lines.
-  while (true) {
-    const int64_t revision = parts_.store->revision();
+  // elsewhere it seldom does between two lines. Then a held transaction fixes it.
+  for (std::optional<mvcc::ReadTxn> held;; held = parts_.store->NewHeldReadTxn()) {
+    const int64_t revision = held ? held->revision() : parts_.store->revision();
     base::Reply reply;
     reply.Reserve(0, kShortReplyBytes);
     apply::AppendHeader(identity_, revision, attempt.raft_term, &reply.text());
-    auto result = parts_.store->Range(options, &reply, attempt.memory);
+    auto result = held ? held->Within(attempt.memory).Range(options, &reply)
+                       : parts_.store->Range(options, &reply, attempt.memory);
+    const bool was_replaced =  // by an image
+        held && options.revision <= 0 && base::IsApiError(result.status(), ErrorId::kCompacted);
+    if (was_replaced) continue;
     if (!result.ok()) return result.status();
     if (result->revision != revision) continue;
     apply::AppendRangeBody({}, *result, &reply);
@@ -272,14 +276,16 @@ void Reads::ReadOnlyTxn(const TxnToRead& txn, Done done) {
 
 absl::StatusOr<base::Reply> Reads::RunReadOnlyTxn(const TxnToRead& wanted,
                                                   const ReadAttempt& attempt) const {
-  while (true) {
-    const mvcc::ReadTxn txn = parts_.store->NewReadTxn().Within(attempt.memory);
+  for (bool is_held = false;; is_held = true) {
+    const mvcc::ReadTxn txn =
+        (is_held ? parts_.store->NewHeldReadTxn() : parts_.store->NewReadTxn())
+            .Within(attempt.memory);
     base::Reply body;
     apply::TxnCounts counts;
     const absl::Status status = apply::RunReadOnlyTxn(
         *wanted.request, txn, {.bytes_max = attempt.bytes_max, .cancelled = wanted.cancelled},
         &body, &counts);
-    // Off the strand a compaction may overtake the pinned revision: pin a newer one.
+    // Off the strand a compaction may overtake the pinned revision: hold a newer one.
     if (base::IsApiError(status, ErrorId::kCompacted) &&
         parts_.store->compact_revision() > txn.compact_revision()) {
       continue;

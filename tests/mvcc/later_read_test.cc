@@ -1,5 +1,6 @@
 // Reads of a transaction's state between two of its changes, done long after it.
 
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -137,6 +138,22 @@ TEST_F(LaterReadTest, AnswersAsAtOnce) {
     asked.clear();
   }
   EXPECT_GT(store_->finished_compact_revision(), 0);
+}
+
+TEST_F(LaterReadTest, AHeldReadOutlastsACompactionAtTheNewestRevision) {
+  Put("a", "1");
+  Put("b", "1");
+  std::optional<ReadTxn> held = store_->NewHeldReadTxn();
+  const std::string before = Read(*held, kAll);
+  Delete("a");
+  Put("b", "2");
+  const int64_t newest = store_->revision();
+  ASSERT_TRUE(Schedule(newest).ok());
+  Remove();
+  EXPECT_EQ(Read(*held, kAll), before);
+  EXPECT_LT(store_->finished_compact_revision(), newest);
+  held.reset();
+  EXPECT_NE(store_->NewCompaction(), nullptr);
 }
 
 }  // namespace

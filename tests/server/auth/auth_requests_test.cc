@@ -79,8 +79,7 @@ TEST_F(AuthRequestsTest, ALeaseIsWorthTheKeysOnIt) {  // AUTH-029, AUTH-061
 TEST_F(AuthRequestsTest, TheKeysOfALeaseMayLieInSeveralRanges) {
   ASSERT_TRUE(Grant60("bob", 5).ok());
   const auto may_use = [&] {
-    return member_.server->leases().MayUse({"alice", member_.server->auth().revision()}, 5,
-                                           auth::Access::kRead);
+    return CallAs("alice", "Lease/LeaseLeases", etcdserverpb::LeaseLeasesRequest());
   };
   for (const char* key : {"b", "c", "m"}) {
     ASSERT_TRUE(Put("root", key, 5).ok());

@@ -18,7 +18,7 @@ Http1Request AsHttp1(const RequestHead& head, const RemotePeer& peer) {
   Http1Request request;
   request.method = head.method();
   request.target = head.path();
-  if (const auto authority = head.Find(":authority")) {
+  if (const auto authority = head.Find(":authority"); authority && !authority->empty()) {
     request.headers.emplace_back("host", *authority);
   }
   if (!head.content_type().empty()) {

@@ -35,12 +35,12 @@ Field Classify(std::string_view name) {
   }
 }
 
-constexpr std::string_view kPseudo[] = {":method", ":scheme", ":path", ":authority"};
+constexpr std::string_view kPseudo[] = {":method", ":scheme", ":path", ":authority", ":protocol"};
 constexpr uint8_t kMethodSeen = 1;
 constexpr uint8_t kSchemeAndPathSeen = 2 | 4;
 
-// Of HTTP/1.1's connections, which HTTP/2 has not.
-constexpr std::string_view kOfConnections[] = {"connection", "proxy-connection", "keep-alive",
+// Of HTTP/1.1's connections, which HTTP/2 has not; "connection" itself is refused everywhere.
+constexpr std::string_view kOfConnections[] = {"proxy-connection", "keep-alive",
                                                "transfer-encoding", "upgrade"};
 
 bool IsNameByte(char c) { return c > ' ' && c < 0x7f && c != ':' && (c < 'A' || c > 'Z'); }
@@ -79,22 +79,26 @@ std::optional<std::string_view> RequestHead::Find(std::string_view name) const {
   return std::nullopt;
 }
 
-bool RequestHead::TakePseudo(std::string_view name, std::string_view value) {
+bool RequestHead::TakePseudo(std::string_view name) {
   const auto* const known = std::find(std::begin(kPseudo), std::end(kPseudo), name);
   if (known == std::end(kPseudo) || regular_seen_) return false;
   const auto bit = static_cast<uint8_t>(1 << (known - std::begin(kPseudo)));
   const bool repeated = (pseudo_seen_ & bit) != 0;
   pseudo_seen_ |= bit;
-  if (name == ":authority") return !repeated && value.find('@') == value.npos;
-  return !repeated && !value.empty();
+  return !repeated;
 }
 
 bool RequestHead::IsWellFormed(std::string_view name, std::string_view value) {
   if (value.find_first_of(std::string_view("\0\r\n", 3)) != std::string_view::npos) return false;
-  if (!name.empty() && name.front() == ':') return TakePseudo(name, value);
+  if (!name.empty() && name.front() == ':') return TakePseudo(name);
   regular_seen_ = true;
-  if (name.empty() || !std::all_of(name.begin(), name.end(), IsNameByte)) return false;
-  if (name == "te") return value == "trailers";
+  return !name.empty() && std::all_of(name.begin(), name.end(), IsNameByte) && name != "connection";
+}
+
+bool RequestHead::SuitsPage(std::string_view name, std::string_view value) {
+  if (name == ":authority") return value.find('@') == value.npos;
+  if (name.starts_with(':')) return !value.empty() && name != ":protocol";
+  if (name == "te") return value == "trailers" || value.empty();
   if (name == "content-length") {
     const auto [end, error] =
         std::from_chars(value.data(), value.data() + value.size(), content_length_);
@@ -105,20 +109,26 @@ bool RequestHead::IsWellFormed(std::string_view name, std::string_view value) {
 }
 
 bool RequestHead::IsMalformedRequest() const {
+  if (grpc_) return bad_field_;
   const bool connects = method() == "CONNECT";
   const uint8_t wanted = connects ? kMethodSeen : kMethodSeen | kSchemeAndPathSeen;
-  return bad_field_ || (pseudo_seen_ & wanted) != wanted ||
+  return bad_field_ || bad_for_page_ || (pseudo_seen_ & wanted) != wanted ||
          (connects && (pseudo_seen_ & kSchemeAndPathSeen) != 0);
 }
 
 void RequestHead::Add(std::string_view name, std::string_view value) {
   if (!IsWellFormed(name, value)) bad_field_ = true;
+  if (!SuitsPage(name, value)) bad_for_page_ = true;
   list_bytes_ += name.size() + value.size() + kFieldOverheadBytes;
   if (list_bytes_ > kHeaderListBytesMax) return;  // refused later; no need to keep it
   switch (Classify(name)) {
     case Field::kPath: path_ = Keep(value); return;
     case Field::kMethod: method_ = Keep(value); return;
-    case Field::kContentType: content_type_ = Keep(value); return;
+    case Field::kContentType:
+      if (grpc_) return;  // of several, one that says gRPC counts
+      content_type_ = Keep(value);
+      grpc_ = IsGrpcContentType(value);
+      return;
     case Field::kTimeout: timeout_ = Keep(value); return;
     case Field::kEncoding:
       encoding_name_ = Keep(value);

@@ -40,12 +40,14 @@ class RequestHead {
   // Size as SETTINGS_MAX_HEADER_LIST_SIZE counts it.
   size_t list_bytes() const { return list_bytes_; }
 
-  // What RFC 9113 calls malformed (sections 8.2 and 8.3), of the fields that open a request and of
-  // those behind its body. Blanks around a value are let pass, as etcd does.
+  // Of the fields that open a request. A page is judged by RFC 9113 (sections 8.2 and 8.3), but for
+  // blanks around a value. A gRPC call is judged as grpc-go's server does, which takes more: its
+  // own client sends the name of a socket as :authority, and proxies leave fields of HTTP/1.1.
   bool IsMalformedRequest() const;
-  bool IsMalformedTrailer() const { return bad_field_ || pseudo_seen_ != 0; }
-  // -1: it does not say.
-  int64_t content_length() const { return content_length_; }
+  // Of the fields behind its body.
+  bool IsMalformedTrailer() const { return bad_field_ || bad_for_page_ || pseudo_seen_ != 0; }
+  // -1: it does not say, or it is a gRPC call, whose messages have their own lengths.
+  int64_t content_length() const { return grpc_ ? -1 : content_length_; }
 
  private:
   struct Piece {
@@ -60,7 +62,8 @@ class RequestHead {
   Piece Keep(std::string_view text);
   void AddField(std::string_view name, std::string_view value);
   bool IsWellFormed(std::string_view name, std::string_view value);
-  bool TakePseudo(std::string_view name, std::string_view value);
+  bool TakePseudo(std::string_view name);
+  bool SuitsPage(std::string_view name, std::string_view value);
 
   std::string text_;
   std::vector<Entry> fields_;
@@ -71,6 +74,8 @@ class RequestHead {
   uint8_t pseudo_seen_ = 0;    // a bit for each of them
   bool regular_seen_ = false;  // they come first
   bool bad_field_ = false;
+  bool bad_for_page_ = false;
+  bool grpc_ = false;  // by its content type
 };
 
 }  // namespace etcdd::net

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "server/net/http1/http1_session.h"
 #include "server/net/http2/header_codec.h"
 #include "server/net/http2/http2_frame.h"
 #include "server/net/limits.h"
@@ -48,7 +49,8 @@ std::vector<Received> Frames(std::string_view bytes) {
 // `method` are a block without references, so that blocks do not depend on each other.
 class RawClient {
  public:
-  explicit RawClient(Http2Options options = {}) : server(std::move(options)) {
+  explicit RawClient(Http2Options options = {}, const Http1Options* http = nullptr)
+      : server(std::move(options), http) {
     server.Receive(std::string(kPreface) + Frame(NGHTTP2_SETTINGS, 0, 0, ""));
     server.TakeOutput();
   }
@@ -197,13 +199,21 @@ TEST(Http2ProtocolTest, MalformedRequestsAreRefused) {
     all.insert(all.begin(), {name, value});
     return all;
   };
+  const auto instead = [&without](const std::string& name, const std::string& value) {
+    Fields all = without(name);
+    all.insert(all.begin(), {name, value});
+    return all;
+  };
+  // Who is answered, and not reset.
+  enum Taken { kNobody, kGrpc, kAll };
   const struct {
     const char* rule;
     Fields fields;
-    bool fine = false;
+    Taken taken = kNobody;
+    int calls = taken == kNobody ? 0 : 1;
   } cases[] = {
-      {"a good one", good, true},
-      {"8.2.1 blanks around a value", with({{"x", " v "}}), true},
+      {"a good one", good, kAll},
+      {"8.2.1 blanks around a value", with({{"x", " v "}}), kAll},
       {"8.2.1 letters", with({{"Upper", "x"}})},
       {"8.2.1 a space in a name", with({{"a b", "x"}})},
       {"8.2.1 a colon in a name", with({{"a:b", "x"}})},
@@ -211,48 +221,56 @@ TEST(Http2ProtocolTest, MalformedRequestsAreRefused) {
       {"8.2.1 a line in a value", with({{"x", "a\r\nb"}})},
       {"8.2.1 a zero byte in a value", with({{"x", std::string("a\0b", 3)}})},
       {"8.2.2 connection", with({{"connection", "keep-alive"}})},
-      {"8.2.2 transfer-encoding", with({{"transfer-encoding", "chunked"}})},
-      {"8.2.2 te", with({{"te", "trailers, gzip"}})},
+      {"8.2.2 transfer-encoding", with({{"transfer-encoding", "chunked"}}), kGrpc},
+      {"8.2.2 keep-alive", with({{"keep-alive", "timeout=5"}}), kGrpc},
+      {"8.2.2 proxy-connection", with({{"proxy-connection", "close"}}), kGrpc},
+      {"8.2.2 upgrade", with({{"upgrade", "h2c"}}), kGrpc},
+      {"8.2.2 te", with({{"te", "trailers, gzip"}}), kGrpc},
+      {"8.2.2 empty te", with({{"te", ""}}), kAll},
+      {"8.3 of extended CONNECT", first(":protocol", "x"), kGrpc},
       {"8.3 unknown", first(":x", "y")},
       {"8.3 of answers", first(":status", "200")},
       {"8.3 behind others", with({{":authority", "h"}})},
       {"8.3.1 twice", first(":path", "/test.Echo/Unary")},
-      {"8.3.1 empty path",
-       [&] {
-         Fields all = without(":path");
-         all.insert(all.begin(), {":path", ""});
-         return all;
-       }()},
-      {"8.3.1 no method", without(":method")},
-      {"8.3.1 no scheme", without(":scheme")},
-      {"8.3.1 no path", without(":path")},
-      {"8.3.1 no authority", without(":authority"), true},
-      {"8.3.1 a user in it",
-       [&] {
-         Fields all = without(":authority");
-         all.insert(all.begin(), {":authority", "user@h"});
-         return all;
-       }()},
-      {"8.1.1 length", with({{"content-length", "6"}}), true},
-      {"8.1.1 too long", with({{"content-length", "5"}})},
-      {"8.1.1 too short", with({{"content-length", "7"}})},
-      {"8.1.1 no number", with({{"content-length", "6x"}})},
+      {"8.3.1 empty path", instead(":path", ""), kGrpc, 0},
+      {"8.3.1 empty scheme", instead(":scheme", ""), kGrpc},
+      {"8.3.1 no method", without(":method"), kGrpc, 0},
+      {"8.3.1 no scheme", without(":scheme"), kGrpc},
+      {"8.3.1 no path", without(":path"), kGrpc, 0},
+      {"8.3.1 no authority", without(":authority"), kAll},
+      {"8.3.1 a user in it", instead(":authority", "user@h"), kGrpc},
+      {"8.3.1 a socket's name", instead(":authority", "/run/etcd@1 a.sock"), kGrpc},
+      {"8.1.1 length", with({{"content-length", "6"}}), kAll},
+      {"8.1.1 too long", with({{"content-length", "5"}}), kGrpc},
+      {"8.1.1 too short", with({{"content-length", "7"}}), kGrpc},
+      {"8.1.1 no number", with({{"content-length", "6x"}}), kGrpc},
+      {"two content types", with({{"content-type", "text/plain"}}), kAll},
   };
   for (const auto& test : cases) {
-    std::string block;
-    for (const auto& [name, value] : test.fields) {
-      block += absl::StrCat(std::string(1, '\0'), std::string(1, static_cast<char>(name.size())),
-                            name, std::string(1, static_cast<char>(value.size())), value);
+    for (const bool grpc : {true, false}) {
+      SCOPED_TRACE(absl::StrCat(test.rule, grpc ? ", gRPC" : ", page"));
+      std::string block;
+      for (auto [name, value] : test.fields) {
+        if (!grpc && name == "content-type") value = "application/json";
+        block += absl::StrCat(std::string(1, '\0'), std::string(1, static_cast<char>(name.size())),
+                              name, std::string(1, static_cast<char>(value.size())), value);
+      }
+      int pages = 0;
+      Http1Handler count = [&pages](const std::shared_ptr<Http1Exchange>& exchange) {
+        ++pages;
+        exchange->Respond({});
+      };
+      Http1Options http;
+      http.handler = &count;
+      RawClient client({}, grpc ? nullptr : &http);
+      const std::string headers = Frame(NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, 1, block);
+      const std::string body = Frame(NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 1, Framed("x"));
+      const std::vector<std::string> complaints = client.Complaints(headers + body);
+      const bool taken = test.taken == kAll || (grpc && test.taken == kGrpc);
+      EXPECT_EQ(std::count(complaints.begin(), complaints.end(), "reset 1 1"), taken ? 0 : 1);
+      EXPECT_EQ(client.server.echo.calls + pages, taken ? test.calls : 0);
+      EXPECT_FALSE(client.server.finished());
     }
-    RawClient client;
-    const std::string headers = Frame(NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, 1, block);
-    const std::string body = Frame(NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 1, Framed("x"));
-    const std::vector<std::string> complaints = client.Complaints(headers + body);
-    EXPECT_EQ(complaints,
-              test.fine ? std::vector<std::string>{} : std::vector<std::string>{"reset 1 1"})
-        << test.rule;
-    EXPECT_EQ(client.server.echo.calls, test.fine ? 1 : 0) << test.rule;
-    EXPECT_FALSE(client.server.finished()) << test.rule;
   }
 }
 

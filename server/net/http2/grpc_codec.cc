@@ -141,6 +141,8 @@ absl::StatusOr<std::string> GunzipMessage(std::string_view compressed, size_t si
     stream.avail_out = static_cast<uInt>(piece.size());
     outcome = inflate(&stream, Z_NO_FLUSH);
     result.append(piece.data(), piece.size() - stream.avail_out);
+    // The message is all members together (RFC 1952 section 2.2); what follows one must be another.
+    if (outcome == Z_STREAM_END && stream.avail_in > 0) outcome = inflateReset(&stream);
   }
   inflateEnd(&stream);
   if (result.size() > size_max) {

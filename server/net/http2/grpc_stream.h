@@ -117,6 +117,8 @@ class GrpcStream {
   // Hands the request to the dispatcher as far as that needs no body.
   virtual void OnHeadDone() = 0;
   virtual void OnData(std::string_view piece) = 0;
+  // After OnData, unless OnEndOfInput follows at once.
+  virtual void OnInputGoesOn() {}
   virtual void OnEndOfInput() = 0;
   // After bytes were taken from the queue, outside of nghttp2's callbacks.
   virtual void OnQueueShrunk() {}

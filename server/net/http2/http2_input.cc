@@ -116,6 +116,7 @@ void Http2Session::OnData(const FrameHeader& frame, std::string_view payload) {
   if (stream->wire().receive_window < 0) return ResetStream(stream, NGHTTP2_FLOW_CONTROL_ERROR);
   if (content->size() < frame.length) ConsumeStream(stream, frame.length - content->size());
   if (!content->empty()) stream->OnData(*content);
+  if (!ends) stream->OnInputGoesOn();
   if (assembling_bytes_ > kAssemblingBytesMax) {
     stream->Abort(absl::ResourceExhaustedError("too many unfinished requests on this connection"));
   } else if (memory_->arriving_bytes > kArrivingSharesMax * memory_->requests_bytes_max) {

@@ -62,6 +62,11 @@ bool UnaryCall::OnMessage(std::string_view message) {
   return true;
 }
 
+// The request waits for the end of its stream, and may be a thousand times what was sent of it.
+void UnaryCall::OnInputGoesOn() {
+  if (has_request_ && !finish_set_) CountAssembling(request_.size() + reader_.assembling());
+}
+
 void UnaryCall::OnEndOfInput() {
   input_ended_ = true;
   if (finish_set_) return;
@@ -69,6 +74,7 @@ void UnaryCall::OnEndOfInput() {
     Abort(absl::InternalError("cardinality violation: received no request message"));
     return;
   }
+  CountAssembling(0);
   if (session_->held_bytes() > kHeldBytesMax) {
     return Abort(base::ApiError(base::ErrorId::kTooManyRequests));
   }

@@ -36,6 +36,7 @@ class UnaryCall final : public GrpcStream, public rpc::Call {
 
   void OnHeadDone() override {}
   void OnData(std::string_view piece) override;
+  void OnInputGoesOn() override;
   void OnEndOfInput() override;
   void Take(size_t count, OutputBuffer* out) override;
 

@@ -221,6 +221,48 @@ TEST(Http2UnaryTest, ABombOfCompressedBytesIsStopped) {
   EXPECT_THAT(pair.client.stream(id).grpc_message(), HasSubstr("after decompression"));
 }
 
+TEST(Http2UnaryTest, ACompressedMessageIsAllItsMembers) {
+  Http2Options options;
+  options.message_bytes_max = 100'000;
+  Http2Pair pair(options);
+  auto headers = TestClient::GrpcHeaders("/test.Echo/Unary");
+  headers.push_back({"grpc-encoding", "gzip"});
+  const auto call = [&](const std::string& packed) {
+    const int32_t id = pair.client.Request(headers, Framed(packed, true), true);
+    pair.Exchange();
+    return pair.client.stream(id);
+  };
+  const std::string a = Gzip("a");
+  const std::string none = Gzip("");
+  EXPECT_THAT(call(a + Gzip("b")).messages(), ElementsAre("ab"));
+  EXPECT_THAT(call(none + a + none + none + a + none).messages(), ElementsAre("aa"));
+  const std::string piece(16 << 10, 'p');
+  EXPECT_THAT(call(Gzip(piece) + Gzip(piece)).messages(), ElementsAre(piece + piece));
+  std::string wrong_sum = a;
+  wrong_sum[a.size() - 8] ^= 1;
+  for (const std::string& bad : {a + "garbage", a + '\0', a + "\x1f", a + a.substr(0, a.size() - 1),
+                                 a + wrong_sum, std::string()}) {
+    EXPECT_EQ(call(bad).grpc_status(), 13) << bad.size();
+  }
+  const std::string half = Gzip(std::string(50'000, 'h'));
+  EXPECT_EQ(call(half + half + a).grpc_status(), 8);
+  EXPECT_EQ(pair.server.echo.calls, 3);
+}
+
+TEST(Http2UnaryTest, AnInflatedRequestCountsUntilItsStreamEnds) {
+  Http2Pair pair;
+  auto headers = TestClient::GrpcHeaders("/test.Echo/Fail");
+  headers.push_back({"grpc-encoding", "gzip"});
+  const std::string text = "5 " + std::string(10'000, 'x');
+  const int32_t id = pair.client.Request(headers, Framed(Gzip(text), true), false);
+  pair.Exchange();
+  EXPECT_EQ(pair.server.memory.arriving_bytes, static_cast<int64_t>(text.size()));
+  pair.client.Send(id, "", true);
+  pair.Exchange();
+  EXPECT_EQ(pair.client.stream(id).grpc_status(), 5);
+  EXPECT_EQ(pair.server.memory.arriving_bytes, 0);
+}
+
 TEST(Http2UnaryTest, MalformedBodiesAreInternalErrors) {
   Http2Pair pair;
   const auto headers = TestClient::GrpcHeaders("/test.Echo/Unary");

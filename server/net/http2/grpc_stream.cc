@@ -220,11 +220,9 @@ void StreamList::Remove(GrpcStream* stream) {
 
 void StreamCall::SetEvents(Events events) { events_ = std::move(events); }
 
-bool StreamCall::writable() const {
-  // Once Send has said false it stays so until on_writable, however fast the queue shrinks.
-  if (closed() || finish_set_ || send_blocked_) return false;
-  return queue_.size() <= session_->StreamQueueBytesHigh();
-}
+// The mark moves with what other streams hold, so only a Send compares with it: whoever is told
+// false here is owed on_writable.
+bool StreamCall::writable() const { return Accepting(); }
 
 bool StreamCall::BeginSend(size_t size) {
   if (closed() || finish_set_) return false;
@@ -262,9 +260,8 @@ bool StreamCall::Enqueue(base::Reply message) {
   queue_.PushMessage(std::move(message));
   session_->CountStreamQueue(static_cast<int64_t>(kMessagePrefixBytes + size));
   session_->WantSend(this);
-  if (writable()) return true;
-  send_blocked_ = true;
-  return false;
+  if (queue_.size() > session_->StreamQueueBytesHigh()) send_blocked_ = true;
+  return writable();
 }
 
 bool StreamCall::Push(std::string head, const base::Bytes& tail) {

@@ -121,6 +121,19 @@ TEST(Http2StreamTest, AClientThatReadsNothingIsNotReadEither) {
   EXPECT_EQ(pair.server.echo.messages, 1000);
 }
 
+// A handler that is told false waits for on_writable, which follows only a Send that said false.
+TEST(Http2StreamTest, OnlyItsOwnSendMakesAStreamUnwritable) {
+  Http2Pair pair;
+  pair.client.Request(TestClient::GrpcHeaders("/test.Echo/Stream"),
+                      Framed(std::string(300'000, 'e')), false);
+  pair.Exchange();
+  rpc::Stream& stream = *pair.server.echo.last_stream;
+  pair.server.memory.replies_bytes_max = 1;  // as when other clients fill the memory
+  EXPECT_TRUE(stream.writable());
+  EXPECT_FALSE(stream.Send("x"));
+  EXPECT_FALSE(stream.writable());
+}
+
 TEST(Http2StreamTest, HalfCloseBehindBlockedInputIsToldLast) {
   Http2Pair pair;
   const int32_t id =

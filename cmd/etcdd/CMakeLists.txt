@@ -31,11 +31,6 @@ etcdd_library(
     CLI11::CLI11
     yaml-cpp)
 
-if(ETCDD_SANITIZE)
-  # g++ 12 sees uninitialized members in std::regex, in sanitized code alone (its bug 105562).
-  target_compile_options(etcdd_flags PRIVATE -Wno-maybe-uninitialized)
-endif()
-
 etcdd_binary(
   NAME etcdd
   SOURCES

@@ -216,6 +216,10 @@ const FlagRow* FlagOfKey(std::string_view key) {
 }
 
 absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text) {
+  if (text.size() > kConfigFileBytesMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("config file: it is too long: at most ", kConfigFileBytesMax >> 20, " MiB"));
+  }
   const absl::StatusOr<YamlValue> root = ParseYaml(text);
   if (!root.ok()) {
     return absl::InvalidArgumentError(absl::StrCat("config file: ", root.status().message()));

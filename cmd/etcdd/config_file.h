@@ -19,6 +19,8 @@
 
 namespace etcdd::cmd {
 
+inline constexpr size_t kConfigFileBytesMax = 16 << 20;
+
 struct ConfigFile {
   FlagValues values;
   // client-transport-security.allowed-cn, for which there is no flag.

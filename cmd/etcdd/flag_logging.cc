@@ -36,12 +36,13 @@ bool IsFile(const std::string& output) {
 
 // --log-rotation-config-json: {"maxsize": megabytes, "maxage": days, "maxbackups": files, ...}.
 absl::StatusOr<base::LogRotation> ParseRotation(const std::string& text) {
-  const auto given = nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);
+  auto given = nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);
   if (!given.is_object()) return Invalid("improperly formatted log rotation config: " + text);
   auto object = nlohmann::json::object();
   for (const auto& [key, value] : given.items()) {
     // Go's JSON does not mind the case, and leaves the default where there is a null.
-    if (!value.is_null()) object[absl::AsciiStrToLower(key)] = value;
+    // Moved: a copy takes stack for each level.
+    if (!value.is_null()) object[absl::AsciiStrToLower(key)] = std::move(value);
   }
   constexpr int64_t kNumberMax = int64_t{1} << 32;
   base::LogRotation rotation;

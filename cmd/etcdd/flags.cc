@@ -321,7 +321,12 @@ absl::StatusOr<ConfigFile> ReadConfigFile(const std::string& path) {
   }
   std::string text;
   char piece[4096];
-  while (const size_t size = std::fread(piece, 1, sizeof piece, file)) text.append(piece, size);
+  // A pipe or a device may have no end.
+  while (text.size() <= kConfigFileBytesMax) {
+    const size_t size = std::fread(piece, 1, sizeof piece, file);
+    if (size == 0) break;
+    text.append(piece, size);
+  }
   const bool failed = std::ferror(file) != 0;
   std::fclose(file);
   if (failed) return absl::UnavailableError(absl::StrCat("read ", path, ": input/output error"));

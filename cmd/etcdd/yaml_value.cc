@@ -1,9 +1,12 @@
 #include "cmd/etcdd/yaml_value.h"
 
+#include <yaml-cpp/eventhandler.h>
 #include <yaml-cpp/yaml.h>
 
+#include <algorithm>
 #include <cmath>
-#include <regex>
+#include <optional>
+#include <sstream>
 #include <utility>
 
 #include "absl/strings/numbers.h"
@@ -11,23 +14,24 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
 #include "cmd/etcdd/flag_values.h"
-#include "server/base/status_macros.h"
 
 namespace etcdd::cmd {
 namespace {
 
 using YamlKind = YamlValue::Kind;
 
-// An alias stands for all of its node: a few lines can hold billions of them, or themselves.
-constexpr int kValuesMax = 100'000;
-constexpr int kLevelsMax = 100;
+// An alias stands for all of its node: a few lines can hold billions of values. They count as if
+// they were written out, and so do tags, which a directive can make long.
+constexpr size_t kValuesMax = 200'000;  // keys too
+constexpr size_t kLevelsMax = 100;
+constexpr size_t kValueBytesMax = 64 << 20;
+
+// The library may scan all of a document before it tells of its first value, and takes about 250
+// bytes for each token. Between two tokens there is always one of these.
+constexpr std::string_view kMarks = "[]{},:-?&*!|>'\"%\n";
+constexpr ptrdiff_t kMarksMax = 1'000'000;
 
 constexpr std::string_view kTagPrefix = "tag:yaml.org,2002:";
-
-absl::Status Mistake(const YAML::Node& node, std::string_view what) {
-  return absl::InvalidArgumentError(
-      absl::StrCat("line ", node.Mark().line + 1, ": ", std::string(what)));
-}
 
 // "true" or "false"; empty: it is neither.
 std::string BoolOf(const std::string& text) {
@@ -42,10 +46,32 @@ std::string BoolOf(const std::string& text) {
   return "";
 }
 
+// Takes one of `any` off the front, if it is there.
+bool TakeOne(std::string_view any, std::string_view* text) {
+  if (text->empty() || any.find(text->front()) == any.npos) return false;
+  text->remove_prefix(1);
+  return true;
+}
+
+bool TakeDigits(std::string_view* text) {
+  const size_t count = std::min(text->find_first_not_of("0123456789"), text->size());
+  text->remove_prefix(count);
+  return count > 0;
+}
+
+// "1", "-1.", ".5", "+1.5e-3".
+bool IsFloat(std::string_view text) {
+  TakeOne("+-", &text);
+  const bool whole = TakeDigits(&text);
+  const bool fraction = TakeOne(".", &text) && TakeDigits(&text);
+  if (!whole && !fraction) return false;
+  if (!TakeOne("eE", &text)) return text.empty();
+  TakeOne("+-", &text);
+  return TakeDigits(&text) && text.empty();
+}
+
 // Whether it is a number, and then its whole value.
 bool ReadNumber(const std::string& text, std::string* whole) {
-  static const auto* const form =
-      new std::regex(R"([-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?)");
   const std::string digits = absl::StrReplaceAll(text, {{"_", ""}});
   if (const auto number = ParseInt(digits); number.ok()) {
     *whole = absl::StrCat(*number);
@@ -55,7 +81,7 @@ bool ReadNumber(const std::string& text, std::string* whole) {
     *whole = absl::StrCat(*number);
     return true;
   }
-  if (!std::regex_match(digits, *form)) return false;
+  if (!IsFloat(digits)) return false;
   constexpr double kWholeMax = 1e21;  // above, Go writes numbers with an exponent
   double number = 0;
   if (absl::SimpleAtod(digits, &number) && std::trunc(number) == number &&
@@ -65,88 +91,162 @@ bool ReadNumber(const std::string& text, std::string* whole) {
   return true;
 }
 
-class DocumentReader {
+// Only an exception of the library stops its parser.
+[[noreturn]] void Refuse(const YAML::Mark& mark, const std::string& what) {
+  throw YAML::Exception(YAML::Mark::null_mark(), absl::StrCat("line ", mark.line + 1, ": ", what));
+}
+
+// Builds the document from the parser's events. The library's own nodes would take their memory
+// before any limit is looked at.
+class DocumentReader final : public YAML::EventHandler {
  public:
-  absl::StatusOr<YamlValue> Read(const YAML::Node& node, int level) {
-    if (++values_ > kValuesMax || level > kLevelsMax) {
-      return Mistake(node, "the document has too many values or levels");
-    }
-    YamlValue value;
-    switch (node.Type()) {
-      case YAML::NodeType::Undefined:
-      case YAML::NodeType::Null:
-        return value;
-      case YAML::NodeType::Scalar:
-        return ReadScalar(node);
-      case YAML::NodeType::Sequence:
-        value.kind = YamlKind::kList;
-        for (const YAML::Node& item : node) {
-          ETCDD_ASSIGN_OR_RETURN(YamlValue read, Read(item, level + 1));
-          value.items.push_back(std::move(read));
-        }
-        return value;
-      case YAML::NodeType::Map:
-        value.kind = YamlKind::kMap;
-        ETCDD_RETURN_IF_ERROR(ReadEntries(node, level, &value));
-        return value;
-    }
-    return Mistake(node, "a value of unknown kind");
+  YamlValue TakeRoot() { return std::move(root_); }
+
+  void OnDocumentStart(const YAML::Mark& /*mark*/) override {}
+  void OnDocumentEnd() override {}
+
+  void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override {
+    Count(mark, {1, 0, 0});
+    Place(mark, anchor, {YamlValue(), {1, 0, 0}});
   }
 
+  void OnScalar(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
+                const std::string& text) override {
+    const Size size = {1, 0, tag.size() + text.size()};
+    Count(mark, size);
+    const std::string name = tag.starts_with(kTagPrefix) ? tag.substr(kTagPrefix.size()) : tag;
+    if (name == "binary") Refuse(mark, "!!binary is not supported");
+    Place(mark, anchor, {ScalarOf(name, text), size, text == "<<" && tag != "!"});
+  }
+
+  void OnAlias(const YAML::Mark& mark, YAML::anchor_t anchor) override {
+    const auto found = anchors_.find(anchor);
+    if (found == anchors_.end()) Refuse(mark, "an anchor's value contains itself");
+    Count(mark, found->second.size);
+    Place(mark, YAML::NullAnchor, found->second);
+  }
+
+  void OnSequenceStart(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
+                       YAML::EmitterStyle::value /*style*/) override {
+    Begin(mark, tag, anchor, YamlKind::kList);
+  }
+  void OnMapStart(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
+                  YAML::EmitterStyle::value /*style*/) override {
+    Begin(mark, tag, anchor, YamlKind::kMap);
+  }
+  void OnSequenceEnd() override { End(); }
+  void OnMapEnd() override { End(); }
+
  private:
-  static absl::StatusOr<YamlValue> ReadScalar(const YAML::Node& node) {
+  struct Size {
+    size_t values;
+    size_t levels;  // below it
+    size_t bytes;   // of texts
+  };
+  struct Node {
+    YamlValue value;
+    Size size;
+    bool merges = false;  // as a key
+  };
+  // A list or a map that has not ended.
+  struct Open {
+    YAML::Mark mark;
+    YAML::anchor_t anchor;
+    Node node;
+    std::optional<Node> key;  // whose value comes next
+  };
+
+  static YamlValue ScalarOf(const std::string& tag, const std::string& text) {
     YamlValue value;
     value.kind = YamlKind::kText;
-    value.text = node.Scalar();
-    std::string tag = node.Tag();
-    if (tag == "!") return value;  // in quotes
-    if (tag.starts_with(kTagPrefix)) tag = tag.substr(kTagPrefix.size());
-    if (tag == "binary") return Mistake(node, "!!binary is not supported");
+    value.text = text;
+    // "?" is the tag of what has neither a tag nor quotes.
     if (tag != "?" && !tag.empty() && tag != "bool" && tag != "int" && tag != "float") return value;
-    value.plain = BoolOf(value.text);
+    value.plain = BoolOf(text);
     if (!value.plain.empty()) {
       value.kind = YamlKind::kBool;
-    } else if (ReadNumber(value.text, &value.plain)) {
+    } else if (ReadNumber(text, &value.plain)) {
       value.kind = YamlKind::kNumber;
     }
     return value;
   }
 
-  absl::Status ReadEntries(const YAML::Node& map, int level, YamlValue* out) {
-    for (const auto& entry : map) {
-      if (!entry.first.IsScalar()) return Mistake(entry.first, "a key is no text");
-      const std::string& key = entry.first.Scalar();
-      if (key == "<<" && entry.first.Tag() != "!") {
-        ETCDD_RETURN_IF_ERROR(Merge(entry.second, level + 1, out));
-        continue;
-      }
-      ETCDD_ASSIGN_OR_RETURN(YamlValue value, Read(entry.second, level + 1));
-      out->entries.insert_or_assign(key, std::move(value));
+  void Count(const YAML::Mark& mark, const Size& size) {
+    values_ += size.values;
+    bytes_ += size.bytes;
+    if (values_ > kValuesMax || open_.size() + size.levels > kLevelsMax) {
+      Refuse(mark, absl::StrCat("the document has too many values or levels: at most ", kValuesMax,
+                                " and ", kLevelsMax, ", with its aliases written out"));
     }
-    return absl::OkStatus();
+    if (bytes_ > kValueBytesMax) {
+      Refuse(mark, absl::StrCat("the document is too long: at most ", kValueBytesMax >> 20,
+                                " MiB, with its aliases written out"));
+    }
   }
 
-  absl::Status Merge(const YAML::Node& node, int level, YamlValue* out) {
-    std::vector<YAML::Node> maps;
-    if (node.IsSequence()) {
-      for (const YAML::Node& item : node) maps.push_back(item);
+  void Begin(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor, YamlKind kind) {
+    Count(mark, {1, 0, tag.size()});
+    open_.push_back({mark, anchor, {YamlValue(), {1, 0, 0}}, std::nullopt});
+    open_.back().node.value.kind = kind;
+  }
+
+  void End() {
+    Open ended = std::move(open_.back());
+    open_.pop_back();
+    Place(ended.mark, ended.anchor, std::move(ended.node));
+  }
+
+  // Puts a complete node where it belongs.
+  void Place(const YAML::Mark& mark, YAML::anchor_t anchor, Node node) {
+    if (anchor != YAML::NullAnchor) {
+      // Anchors within anchors keep the same values many times.
+      Count(mark, {0, 0, node.size.bytes + node.size.values * sizeof(YamlValue)});
+      anchors_.emplace(anchor, node);
+    }
+    if (open_.empty()) {
+      root_ = std::move(node.value);
+      return;
+    }
+    Open& parent = open_.back();
+    Size& size = parent.node.size;
+    size = {size.values + node.size.values, std::max(size.levels, node.size.levels + 1),
+            size.bytes + node.size.bytes};
+    YamlValue& outer = parent.node.value;
+    if (outer.kind == YamlKind::kList) return outer.items.push_back(std::move(node.value));
+    if (!parent.key.has_value()) {
+      const YamlKind kind = node.value.kind;
+      if (kind == YamlKind::kNull || kind == YamlKind::kList || kind == YamlKind::kMap) {
+        Refuse(mark, "a key is no text");
+      }
+      parent.key = std::move(node);
+      return;
+    }
+    Node key = *std::exchange(parent.key, std::nullopt);
+    if (key.merges) return Merge(mark, std::move(node.value), &outer);
+    outer.entries.insert_or_assign(std::move(key.value.text), std::move(node.value));
+  }
+
+  static void Merge(const YAML::Mark& mark, YamlValue value, YamlValue* out) {
+    std::vector<YamlValue> maps;
+    if (value.kind == YamlKind::kList) {
+      maps = std::move(value.items);
     } else {
-      maps.push_back(node);
+      maps.push_back(std::move(value));
     }
     // Backwards: the first one counts.
     for (auto map = maps.rbegin(); map != maps.rend(); ++map) {
-      if (!map->IsMap()) {
-        return Mistake(*map, "map merge requires map or sequence of maps as the value");
+      if (map->kind != YamlKind::kMap) {
+        Refuse(mark, "map merge requires map or sequence of maps as the value");
       }
-      ETCDD_ASSIGN_OR_RETURN(YamlValue merged, Read(*map, level));
-      for (auto& [key, value] : merged.entries) {
-        out->entries.insert_or_assign(key, std::move(value));
-      }
+      for (auto& [key, entry] : map->entries) out->entries.insert_or_assign(key, std::move(entry));
     }
-    return absl::OkStatus();
   }
 
-  int values_ = 0;
+  YamlValue root_;
+  std::vector<Open> open_;
+  std::map<YAML::anchor_t, Node> anchors_;
+  size_t values_ = 0;
+  size_t bytes_ = 0;
 };
 
 }  // namespace
@@ -158,11 +258,19 @@ absl::StatusOr<YamlValue> ParseYaml(std::string_view text) {
   if (!text.starts_with("\xFF\xFE") && !text.starts_with("\xFE\xFF")) {
     lines = absl::StrReplaceAll(lines, {{"\r\n", "\n"}, {"\r", "\n"}});
   }
+  const auto is_mark = [](char c) { return kMarks.find(c) != kMarks.npos; };
+  if (std::count_if(lines.begin(), lines.end(), is_mark) > kMarksMax) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "the document is too long: at most ", kMarksMax, " lines, brackets and other marks of YAML"));
+  }
+  std::istringstream input(lines);
+  DocumentReader reader;
   try {  // the library's exceptions end here
-    return DocumentReader().Read(YAML::Load(lines), 0);
+    YAML::Parser(input).HandleNextDocument(reader);
   } catch (const YAML::Exception& error) {
     return absl::InvalidArgumentError(error.what());
   }
+  return reader.TakeRoot();
 }
 
 }  // namespace etcdd::cmd

@@ -110,6 +110,42 @@ TEST(ConfigFile, MergeKeys) {
       HasSubstr("too many values or levels"));
 }
 
+std::string Times(size_t count, const std::string& text) {
+  std::string all;
+  for (size_t i = 0; i < count; ++i) all += text;
+  return all;
+}
+
+TEST(ConfigFile, WhatIsDeepOrExpandsEndsInAMessage) {
+  const std::string long_text(100'000, 'x');
+  const std::string deep = Times(60, "[") + "x" + Times(60, "]");
+  std::string anchors = "a: ";
+  for (int i = 0; i < 90; ++i) absl::StrAppend(&anchors, "&a", i, " [");
+  const std::pair<std::string, const char*> cases[] = {
+      {"a: " + Times(100'000, "[") + Times(100'000, "]"), "too many values or levels"},
+      {Times(100'000, "- "), "too many values or levels"},
+      {"a: &a " + deep + "\nb: " + Times(60, "[") + "*a" + Times(60, "]"), "or levels"},
+      {"a: &a {<<: *a}", "contains itself"},
+      {"a: &a " + long_text + "\nb: [" + Times(50'000, "*a,") + "]", "at most 64 MiB"},
+      {"a: &a " + long_text + "\nb: [" + Times(1000, "{*a : 1},") + "]", "at most 64 MiB"},
+      {"a: &a {b: " + long_text + "}\n<<: [" + Times(1000, "*a,") + "]", "at most 64 MiB"},
+      {anchors + Times(10, long_text) + Times(90, "]"), "at most 64 MiB"},
+      {"%TAG !e! " + long_text + "\n---\n[" + Times(1000, "!e!a b,") + "]", "at most 64 MiB"},
+      {std::string(8 << 20, '['), "at most 1000000 lines, brackets"},
+      {std::string(kConfigFileBytesMax + 1, '#'), "at most 16 MiB"},
+  };
+  for (const auto& [text, message] : cases) {
+    EXPECT_THAT(Read(text, {}), HasSubstr(message)) << text.substr(0, 40);
+  }
+}
+
+TEST(ConfigFile, LongValuesAreTaken) {
+  const std::string digits(200'000, '1');
+  for (const std::string& value : {digits, "0." + digits, "1e" + digits, digits + "x"}) {
+    EXPECT_TRUE(Read("name: " + value, {"name"}) == "name=" + value + ";") << value.substr(0, 9);
+  }
+}
+
 TEST(ConfigFile, EmptyValuesMeanTheDefault) {
   for (const char* flag : {"initial-cluster-state", "listen-client-urls", "cors", "host-whitelist",
                            "feature-gates", "listen-metrics-urls"}) {
@@ -221,6 +257,16 @@ TEST_F(ConfigFileStart, TheVariableNamesTheFileToo) {
   Write("name: file");
   EXPECT_EQ(Parse({}, {"ETCD_CONFIG_FILE=" + path_}).config.name, "file");
   EXPECT_EQ(Parse({}, {"ETCD_CONFIG_FILE=", "ETCD_NAME=a"}).config.name, "a");
+}
+
+TEST_F(ConfigFileStart, AFileWithoutAnEndIsRefused) {
+  EXPECT_THAT(ErrorOf(Parse({"--config-file", "/dev/zero"})), HasSubstr("at most 16 MiB"));
+}
+
+TEST_F(ConfigFileStart, DeepJsonOfTheLogRotationIsRead) {
+  Write("enable-log-rotation: true\nlog-outputs: [a.log]\nlog-rotation-config-json: '{\"a\":" +
+        Times(300'000, "[") + Times(300'000, "]") + "}'");
+  EXPECT_TRUE(Parse({"--config-file", path_}).run);
 }
 
 TEST_F(ConfigFileStart, RulesHoldForFilesAsWell) {

@@ -40,7 +40,7 @@ BANNED = [
      ["server/base/posix_file_system.cc"] + _OUTSIDE, "base::FileSystem"),
     (r"\bstd::(?:recursive_|shared_|timed_)?mutex\b|\bstd::condition_variable", _OUTSIDE,
      "absl::Mutex with ABSL_GUARDED_BY"),
-    (r"\bthrow\b", [], "absl::Status"),
+    (r"\bthrow\b", ["cmd/etcdd/yaml_value.cc"], "absl::Status"),
     (r"\bDISABLED_\w|\bGTEST_SKIP\b", [], "a test that runs, or none"),
 ]
 _BANNED = [(re.compile(pattern), places, instead) for pattern, places, instead in BANNED]

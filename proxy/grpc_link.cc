@@ -237,11 +237,12 @@ int32_t GrpcLink::Open(const RequestStart& start, AnswerHandler* handler) {
   request->id = id;
   requests_.emplace(id, std::move(request));
   WantFlush();
+  // RFC 9113 section 5.1.1: ids are not used again.
+  if (nghttp2_session_get_next_stream_id(session_) > INT32_MAX) BeginClosing(absl::OkStatus());
   return id;
 }
 
 void GrpcLink::CloseWhenIdle() {
-  nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE, 0, NGHTTP2_NO_ERROR, nullptr, 0);
   closing_ = true;
   WantFlush();
 }
@@ -409,8 +410,10 @@ void GrpcLink::Flush() {
     }
     output_.Clear();
   }
-  if (!over_ && nghttp2_session_want_read(session_) == 0 &&
-      nghttp2_session_want_write(session_) == 0) {
+  if (over_) return;
+  const bool ended =
+      nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
+  if (ended || (closing_ && requests_.empty())) {
     Fail(absl::UnavailableError("the member closed the connection"));
   }
 }

@@ -68,7 +68,8 @@ class GrpcLink final : private net::IoHandler {
     // The member has answered: the link can be used.
     virtual void OnLinkReady(GrpcLink* link) = 0;
     // It takes no more requests. Those under way go on, unless `over`: then they have ended, and
-    // the owner destroys the link, but not within this call.
+    // the owner destroys the link, but not within this call. `why` is OK when nothing is wrong with
+    // the member: the link has used up its stream ids.
     virtual void OnLinkClosing(GrpcLink* link, const absl::Status& why, bool over) = 0;
 
    protected:
@@ -99,7 +100,7 @@ class GrpcLink final : private net::IoHandler {
   bool ready() const { return ready_ && !closing_; }
 
   // Begins a request and returns its id. `handler` must live until OnEnd or Cancel; it is not
-  // called from within Open. Requires: ready().
+  // called from within Open, but the owner's OnLinkClosing may be. Requires: ready().
   int32_t Open(const RequestStart& start, AnswerHandler* handler);
   // Both do nothing for a request that has ended.
   void Send(int32_t id, std::string_view message);

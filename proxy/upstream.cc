@@ -70,18 +70,18 @@ class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
     });
   }
 
-  void OnLinkReady(GrpcLink* link) override {
+  void OnLinkReady(GrpcLink* /*link*/) override {
     delay_ = kReconnectDelayMin;
     ready_since_ = upstream_->loop().now();
     reported_ = false;
     ETCDD_LOG(kInfo, "connected to an endpoint", {{"endpoint", target_.authority}});
-    upstream_->OnReady(link);
+    upstream_->OnReady();
   }
 
   void OnLinkClosing(GrpcLink* link, const absl::Status& why, bool over) override {
     if (link == link_.get()) {
       former_.push_back(std::move(link_));
-      if (upstream_->loop().now() - ready_since_ > kReconnectDelayMax) {
+      if (why.ok() || upstream_->loop().now() - ready_since_ > kReconnectDelayMax) {
         // It may be there again already; requests that come now wait for the answer.
         Connect();
       } else {
@@ -291,8 +291,14 @@ std::shared_ptr<Upstream::Asked> Upstream::Ask(RequestStart start, std::string m
   return asked;
 }
 
-void Upstream::OnReady(GrpcLink* link) {
-  for (Request* const request : std::exchange(waiting_, {})) request->Bind(link);
+void Upstream::OnReady() {
+  while (!waiting_.empty()) {
+    GrpcLink* const link = NextLink();
+    if (link == nullptr) return;  // used up by those before; another is being made
+    Request* const request = waiting_.front();
+    waiting_.pop_front();
+    request->Bind(link);
+  }
 }
 
 void Upstream::OnUnreachable(const absl::Status& why) {

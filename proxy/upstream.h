@@ -102,7 +102,7 @@ class Upstream {
   class Unary;
 
   GrpcLink* NextLink();
-  void OnReady(GrpcLink* link);
+  void OnReady();
   // An endpoint could not be reached, or was lost.
   void OnUnreachable(const absl::Status& why);
 

@@ -2,6 +2,9 @@
 
 #include "proxy/upstream.h"
 
+#include <dlfcn.h>
+#include <nghttp2/nghttp2.h>
+
 #include <functional>
 #include <memory>
 #include <optional>
@@ -15,6 +18,20 @@
 #include "server/base/clock.h"
 #include "server/net/front_door.h"
 #include "tests/server/net/echo_service.h"
+
+namespace {
+int32_t first_stream_id = 1;
+}  // namespace
+
+// In place of the library's, so that a test needs no billion requests to use up the stream ids.
+extern "C" int nghttp2_session_client_new2(nghttp2_session** session,
+                                           const nghttp2_session_callbacks* callbacks,
+                                           void* user_data, const nghttp2_option* option) {
+  const auto real = reinterpret_cast<decltype(&nghttp2_session_client_new2)>(
+      dlsym(RTLD_NEXT, "nghttp2_session_client_new2"));
+  const int made = real(session, callbacks, user_data, option);
+  return made != 0 ? made : nghttp2_session_set_next_stream_id(*session, first_stream_id);
+}
 
 namespace etcdd::proxy {
 namespace {
@@ -46,6 +63,8 @@ struct Heard final : AnswerHandler {
 
 class UpstreamTest : public ::testing::Test {
  protected:
+  void TearDown() override { first_stream_id = 1; }
+
   std::string Start() {
     members_.push_back(std::make_unique<Member>(&loop_, "127.0.0.1:0"));
     return members_.back()->door->addresses().front();
@@ -137,6 +156,24 @@ TEST_F(UpstreamTest, AMemberThatSaysGoodbyeLosesNoRequest) {
   }
   for (const auto& answer : answers) EXPECT_EQ(Answered(answer).reply, "x");
   Until([&] { return drained; });
+}
+
+TEST_F(UpstreamTest, AConnectionWithoutStreamIdsIsFollowedByAnother) {
+  first_stream_id = INT32_MAX - 8;  // five requests
+  Connect({Start()});
+  Heard heard;
+  const auto stream = upstream_->Start({"/test.Echo/Stream", {}}, &heard);
+  std::vector<std::shared_ptr<Answer>> answers;
+  for (int i = 0; i < 22; ++i) answers.push_back(Ask("Unary", "at once"));
+  for (const auto& answer : answers) EXPECT_EQ(Answered(answer).reply, "at once");
+  for (int i = 0; i < 22; ++i) EXPECT_EQ(Answered(Ask("Unary", "in turn")).reply, "in turn");
+  EXPECT_EQ(members_[0]->service.calls, 44);
+  // The first connection stays for its stream, and no longer.
+  stream->Send("still there");
+  Until([&] { return heard.bytes > 0 && members_[0]->door->connections() == 2; });
+  stream->CloseSend();
+  Until([&] { return members_[0]->door->connections() == 1; });
+  EXPECT_TRUE(heard.end->status.ok());
 }
 
 TEST_F(UpstreamTest, OnlyWhatMayBeRepeatedIsAskedAgainWhenItsMemberIsLost) {

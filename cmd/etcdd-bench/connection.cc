@@ -44,7 +44,8 @@ Connection::Connection(int fd, std::string authority, const ConnectionOptions& o
     : fd_(fd),
       listener_(listener),
       receive_window_bytes_(options.receive_window_bytes),
-      encoder_(MethodPaths(), std::move(authority), options.token) {
+      encoder_(MethodPaths(), std::move(authority), options.token),
+      next_stream_id_(options.first_stream_id) {
   output_.append(kClientPreface);
   std::string settings;
   AppendSetting(kSettingEnablePush, 0, &settings);
@@ -59,7 +60,7 @@ Connection::Connection(int fd, std::string authority, const ConnectionOptions& o
 Connection::~Connection() { close(fd_); }
 
 uint32_t Connection::Start(uint32_t method, const Message& message, bool last, uint64_t tag) {
-  if (broken_ || streams_.size() >= streams_max_) {
+  if (broken_ || streams_.size() >= streams_max_ || next_stream_id_ > INT32_MAX) {
     refused_ = true;
     return 0;
   }
@@ -349,12 +350,16 @@ void Connection::Break(const absl::Status& reason) {
 }
 
 void Connection::OfferRoom() {
-  if (streams_.size() >= streams_max_) return;
+  if (streams_.size() >= streams_max_ || next_stream_id_ > INT32_MAX) return;
   refused_ = false;
   listener_->OnRoom(*this);
 }
 
 absl::StatusOr<bool> Connection::Flush() {
+  if (refused_ && next_stream_id_ > INT32_MAX) {
+    return absl::ResourceExhaustedError(
+        "a connection has used up its stream ids; use more --connections or fewer --seconds");
+  }
   while (has_output()) {
     const ssize_t n =
         send(fd_, output_.data() + sent_, output_.size() - sent_, MSG_NOSIGNAL | MSG_DONTWAIT);

@@ -41,6 +41,7 @@ struct ConnectionOptions {
   // How much a server may send ahead, on each stream and in all (there at least 65535, HTTP/2's
   // default). The largest possible value: the client never holds a server back.
   uint32_t receive_window_bytes = 0x7fffffff;
+  uint32_t first_stream_id = 1;  // odd
 };
 
 // How a call ended.
@@ -86,7 +87,8 @@ class Connection {
   // Ends all calls, as broken, with this reason.
   void Break(const absl::Status& reason);
 
-  // Writes what is waiting. False: the socket is full, and more is waiting.
+  // Writes what is waiting. False: the socket is full, and more is waiting. An error also when a
+  // call was refused because the stream ids are used up, after a billion calls.
   absl::StatusOr<bool> Flush();
   bool has_output() const { return sent_ < output_.size(); }
 
@@ -143,7 +145,7 @@ class Connection {
   absl::flat_hash_map<uint32_t, Stream> streams_;
   absl::flat_hash_map<uint32_t, Unsent> unsent_;
   std::deque<uint32_t> turns_;  // streams whose unsent part waits for its next frame
-  uint32_t next_stream_id_ = 1;
+  uint32_t next_stream_id_;
   int64_t send_window_ = 65535;
   int64_t stream_send_window_ = 65535;  // SETTINGS_INITIAL_WINDOW_SIZE
   uint64_t streams_max_ = UINT32_MAX;

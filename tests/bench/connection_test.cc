@@ -103,6 +103,16 @@ class ConnectionTest : public testing::Test, public ConnectionListener {
   int rooms_ = 0;
 };
 
+TEST_F(ConnectionTest, UsedUpStreamIdsEndTheRunWithAReason) {
+  ConnectionOptions options;
+  options.first_stream_id = INT32_MAX;
+  connection_ = std::make_unique<Connection>(dup(connection_->fd()), "host:1", options, this);
+  EXPECT_EQ(connection_->Start(kMethodPut, "last", true, 1), uint32_t{INT32_MAX});
+  EXPECT_TRUE(connection_->Flush().ok());
+  EXPECT_EQ(connection_->Start(kMethodPut, "one more", true, 2), 0u);
+  EXPECT_TRUE(absl::IsResourceExhausted(connection_->Flush().status()));
+}
+
 TEST_F(ConnectionTest, ACallIsHeadersAndData) {
   EXPECT_EQ(connection_->Start(kMethodPut, "message", true, 5), 1u);
   EXPECT_EQ(connection_->Start(kMethodWatch, "open", false, 6), 3u);

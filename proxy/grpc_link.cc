@@ -186,6 +186,9 @@ GrpcLink::GrpcLink(net::EventLoop* loop, const net::ReceiveBuffer* buffer, Owner
   const std::unique_ptr<nghttp2_option, Free> options_of_session(option);
   nghttp2_option_set_no_auto_window_update(option, 1);
   nghttp2_option_set_peer_max_concurrent_streams(option, UINT32_MAX);
+  // What a member takes and says passes through: a long token, an error that ends in a blank.
+  nghttp2_option_set_max_send_header_block_length(option, net::kHeaderBlockBytesMax);
+  nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
   ETCDD_CHECK(nghttp2_session_client_new2(&session_, made, this, option) == 0);
   const nghttp2_settings_entry settings[] = {
       {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},

@@ -118,6 +118,18 @@ TEST_F(UpstreamTest, RepliesAndRefusalsPassAsTheyAre) {
   EXPECT_EQ(*refused.status, absl::NotFoundError("100% gone\n"));
 }
 
+TEST_F(UpstreamTest, FieldsThatAMemberTakesOrSendsPass) {
+  Connect({Start()});
+  EXPECT_EQ(*Answered(Ask("Fail", "5 ends in a blank ")).status,
+            absl::NotFoundError("ends in a blank "));
+  const std::string token(100'000, 't');
+  std::optional<std::string> reply;
+  upstream_->Ask({"/test.Echo/Meta", {{"token", token}}}, "token", false,
+                 [&reply](const absl::Status&, std::string text) { reply = std::move(text); });
+  Until([&] { return reply.has_value(); });
+  EXPECT_TRUE(reply == token);
+}
+
 TEST_F(UpstreamTest, MessagesLongerThanAllWindows) {
   Connect({Start()});
   const std::string long_message(20 << 20, 'x');

@@ -22,11 +22,28 @@ base::Bytes Encode(const WatchResponse& response) {
   return base::Bytes::Copy(encoded);
 }
 
+// Of the first event from `revision` on. Requires: there is one.
+int64_t FirstRevision(const WatchResponse& response, int64_t revision) {
+  const auto wanted = [revision](const auto& event) {
+    return event.kv().mod_revision() >= revision;
+  };
+  return std::find_if(response.events().begin(), response.events().end(), wanted)
+      ->kv()
+      .mod_revision();
+}
+
 }  // namespace
 
 // One watch at the member.
 struct SharedWatch {
   explicit SharedWatch(WatchSpec s) : spec(std::move(s)) {}
+
+  void NoEventUpTo(int64_t revision) {
+    next_revision = std::max(next_revision, revision + 1);
+    for (Watcher* const watcher : watchers) {
+      watcher->next_revision = std::max(watcher->next_revision, revision + 1);
+    }
+  }
 
   const WatchSpec spec;
   int64_t id = 0;
@@ -34,6 +51,8 @@ struct SharedWatch {
   // What it was created with, and the member's revision then.
   int64_t start_revision = 0;
   int64_t created_revision = 0;
+  // Requests for progress that the member got before it; their answers say nothing of it.
+  uint64_t progress_requests_before = 0;
   // It has delivered every event from some revision below it on, and there was none between: who
   // wants no event below `from` misses nothing here.
   int64_t from = 0;
@@ -54,6 +73,7 @@ JoinedWatches::JoinedWatches(Upstream* upstream, const KeySpace* space,
       start_(std::move(start)),
       resumes_(resumes),
       progress_timer_([this] { RequestProgress(); }),
+      refresh_timer_([this] { Refresh(); }),
       resume_timer_([this] { Open(); }) {
   Open();
 }
@@ -69,6 +89,14 @@ void JoinedWatches::Open() {
   answered_ = false;
   creating_.clear();
   request_ = upstream_->Start(start_, this);
+  // Without a watch, only a member that does not look at the watches answers this (WATCH-036).
+  SendProgressRequest();
+  progress_comes_early_ = false;
+  progress_requests_ = progress_answers_ = 0;
+  if (resumes_) {
+    refresh_timer_.Schedule(&upstream_->loop().timers(),
+                            upstream_->loop().now() + kRefreshInterval);
+  }
   const auto former = std::exchange(shared_, {});
   for (const auto& [id, shared] : former) {
     CreateAgain(*shared, shared->created ? shared->next_revision : shared->start_revision);
@@ -85,6 +113,7 @@ void JoinedWatches::CreateAgain(const SharedWatch& shared, int64_t start_revisio
 void JoinedWatches::Create(std::unique_ptr<SharedWatch> shared) {
   // Ids are never used again, so that late answers cannot be taken for others.
   shared->id = ++last_id_;
+  shared->progress_requests_before = progress_requests_;
   for (Watcher* const watcher : shared->watchers) watcher->shared_ = shared.get();
   WatchRequest request;
   etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
@@ -139,7 +168,7 @@ void JoinedWatches::Drop(SharedWatch* shared) {
 void JoinedWatches::OnMessage(std::string_view message) {
   WatchResponse response;
   if (!response.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
-  answered_ = true;
+  if (!std::exchange(answered_, true)) progress_comes_early_ = !response.created();
   for (mvccpb::Event& event : *response.mutable_events()) {
     space_->Leave(event.mutable_kv()->mutable_key());
     if (event.has_prev_kv()) space_->Leave(event.mutable_prev_kv()->mutable_key());
@@ -223,6 +252,8 @@ void JoinedWatches::OnEvents(SharedWatch* shared, const WatchResponse& response)
     }
   }
   for (Watcher* const watcher : full) {
+    // It has missed nothing before, however long it was quiet.
+    watcher->next_revision = FirstRevision(response, watcher->next_revision);
     watcher->shared_ = nullptr;
     std::erase(shared->watchers, watcher);
   }
@@ -231,29 +262,37 @@ void JoinedWatches::OnEvents(SharedWatch* shared, const WatchResponse& response)
 }
 
 void JoinedWatches::OnProgress(SharedWatch* shared, const etcdserverpb::ResponseHeader& header) {
-  const int64_t next = header.revision() + 1;
-  shared->next_revision = std::max(shared->next_revision, next);
+  shared->NoEventUpTo(header.revision());
   shared->live = true;
   for (Watcher* const watcher : shared->watchers) {
-    if (watcher->next_revision > next) continue;  // it begins later
-    watcher->next_revision = next;
-    watcher->OnProgress(header);
+    if (watcher->MayBeTold(header.revision())) watcher->OnProgress(header);
   }
+  Join(shared);
 }
 
 void JoinedWatches::OnCanceled(SharedWatch* shared, const WatchResponse& response) {
   const std::vector<Watcher*> watchers = std::exchange(shared->watchers, {});
-  for (Watcher* const watcher : watchers) watcher->shared_ = nullptr;
+  const int64_t stopped_at = shared->next_revision;
   Drop(shared);
-  for (Watcher* const watcher : watchers) watcher->OnCanceled(response);
+  for (Watcher* const watcher : watchers) {
+    watcher->shared_ = nullptr;
+    // What has ended it, a compaction or a long revision, may not concern one that begins later.
+    if (watcher->next_revision > stopped_at) {
+      Add(watcher);
+    } else {
+      watcher->OnCanceled(response);
+    }
+  }
 }
 
 // --- from many to few
 
-// Whether the watchers of `from` miss nothing, and wait for nothing, as watchers of `to`.
+// Whether the watchers of `from` miss nothing, and wait for nothing, as watchers of `to`. Until its
+// history is over, the member may yet say that `from` begins below a compaction (WATCH-017).
 bool JoinedWatches::MayJoin(const SharedWatch& from, const SharedWatch& to) const {
-  return to.live && std::all_of(from.watchers.begin(), from.watchers.end(),
-                                [&to](Watcher* each) { return each->next_revision >= to.from; });
+  return from.live && to.live &&
+         std::all_of(from.watchers.begin(), from.watchers.end(),
+                     [&to](Watcher* each) { return each->next_revision >= to.from; });
 }
 
 void JoinedWatches::Join(SharedWatch* shared) {
@@ -289,10 +328,21 @@ void JoinedWatches::RequestProgress() {
         return each.second->created && !each.second->live;
       });
   if (!wanted || request_ == nullptr) return;
+  SendProgressRequest();
+  WantProgress();
+}
+
+void JoinedWatches::Refresh() {
+  if (request_ == nullptr || progress_comes_early_) return;
+  if (!shared_.empty()) SendProgressRequest();
+  refresh_timer_.Schedule(&upstream_->loop().timers(), upstream_->loop().now() + kRefreshInterval);
+}
+
+void JoinedWatches::SendProgressRequest() {
+  ++progress_requests_;
   WatchRequest request;
   request.mutable_progress_request();
   Send(request);
-  WantProgress();
 }
 
 void JoinedWatches::WantProgress() {
@@ -308,8 +358,14 @@ void JoinedWatches::OnStreamProgress(const etcdserverpb::ResponseHeader& header)
   // Members of etcd 3.4 say so too early: then some wait with others for their history. Nobody
   // misses anything by it.
   std::vector<int64_t> joining;
+  ++progress_answers_;
   for (const auto& [id, shared] : shared_) {
-    if (shared->created && !std::exchange(shared->live, true)) joining.push_back(id);
+    if (!shared->created) continue;
+    if (!std::exchange(shared->live, true)) joining.push_back(id);
+    // etcd's answer to a creation may overtake that to an earlier request for progress.
+    const bool covered = shared->created_revision < header.revision() ||
+                         shared->progress_requests_before < progress_answers_;
+    if (covered && !progress_comes_early_) shared->NoEventUpTo(header.revision());
   }
   for (const int64_t id : joining) {
     const auto found = shared_.find(id);

@@ -39,6 +39,9 @@ namespace etcdd::proxy {
 // this often, and for each client no more than so many times.
 inline constexpr absl::Duration kProgressInterval = absl::Milliseconds(100);
 inline constexpr int kProgressTriesMax = 50;
+// How often the member is asked how far quiet watches have got. After a lost connection they go on
+// from there, and not from their last event, which may be compacted.
+inline constexpr absl::Duration kRefreshInterval = absl::Seconds(1);
 // Between two tries to go on when no member can be reached.
 inline constexpr absl::Duration kResumeDelay = absl::Milliseconds(500);
 
@@ -68,7 +71,7 @@ struct WatchEvents {
 class Watcher {
  public:
   Watcher(WatchSpec s, int64_t start_revision)
-      : spec(std::move(s)), next_revision(start_revision) {}
+      : spec(std::move(s)), next_revision(start_revision), start_revision_(start_revision) {}
   virtual ~Watcher() = default;
 
   // The member's answer to the creation, once: created, or refused (`canceled` is set as well; the
@@ -85,6 +88,10 @@ class Watcher {
   bool joined() const { return shared_ != nullptr; }
   // Joined, and its history is over.
   bool live() const;
+  // Whether progress at `revision` lies neither below its start nor below what it has got.
+  bool MayBeTold(int64_t revision) const {
+    return revision >= start_revision_ && revision + 1 >= next_revision;
+  }
 
   const WatchSpec spec;
   // Below it, all was delivered or is not wanted. 0: from now on, not yet known.
@@ -92,6 +99,7 @@ class Watcher {
 
  private:
   friend class JoinedWatches;
+  const int64_t start_revision_;
   struct SharedWatch* shared_ = nullptr;  // null: not joined
   bool created_ = false;                  // OnCreated was called
 };
@@ -162,6 +170,8 @@ class JoinedWatches final : private AnswerHandler {
   bool MayJoin(const SharedWatch& from, const SharedWatch& to) const;
   void Move(SharedWatch* from, SharedWatch* to);
   void Drop(SharedWatch* shared);
+  void Refresh();
+  void SendProgressRequest();
   void RequestProgress();
   void WantProgress();
   void FailClients(const absl::Status& status);
@@ -173,6 +183,10 @@ class JoinedWatches final : private AnswerHandler {
   const bool resumes_;
   std::unique_ptr<Upstream::Request> request_;
   bool answered_ = false;  // the member has answered anything on this stream
+  // Of this stream. A member of etcd before 3.5.8 tells progress while events are still to come.
+  bool progress_comes_early_ = false;
+  uint64_t progress_requests_ = 0;
+  uint64_t progress_answers_ = 0;
   bool failed_ = false;
   int64_t last_id_ = 0;
   std::map<int64_t, std::unique_ptr<SharedWatch>> shared_;  // by the id at the member
@@ -181,6 +195,7 @@ class JoinedWatches final : private AnswerHandler {
   std::vector<Client*> clients_;
   std::vector<Asking> asking_;
   net::Timer progress_timer_;
+  net::Timer refresh_timer_;
   net::Timer resume_timer_;
 };
 

@@ -121,7 +121,7 @@ class WatchService::Session final : public JoinedWatches::Client,
     bool any = false;
     for (const auto& [id, watch] : watches_) {
       if (watch->over) continue;
-      if (!watch->live() || watch->next_revision > header.revision() + 1) return false;
+      if (!watch->live() || !watch->MayBeTold(header.revision())) return false;
       any = true;
     }
     if (any) Tell(Head(header, kNoWatchId));

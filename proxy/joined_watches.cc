@@ -169,6 +169,7 @@ void JoinedWatches::OnMessage(std::string_view message) {
   WatchResponse response;
   if (!response.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
   if (!std::exchange(answered_, true)) progress_comes_early_ = !response.created();
+  if (response.header().revision() >= header_.revision()) header_ = response.header();
   for (mvccpb::Event& event : *response.mutable_events()) {
     space_->Leave(event.mutable_kv()->mutable_key());
     if (event.has_prev_kv()) space_->Leave(event.mutable_prev_kv()->mutable_key());
@@ -316,13 +317,14 @@ void JoinedWatches::Move(SharedWatch* from, SharedWatch* to) {
 // --- progress
 
 void JoinedWatches::AskProgress(Client* client, int64_t revision) {
-  std::erase_if(asking_, [client](const Asking& asking) { return asking.client == client; });
-  asking_.push_back({client, revision, kProgressTriesMax});
-  RequestProgress();
+  asking_.push_back({client, revision, upstream_->loop().now() + kProgressWaitMax});
+  SendProgressRequest();
+  WantProgress();
 }
 
 void JoinedWatches::RequestProgress() {
-  std::erase_if(asking_, [](Asking& asking) { return asking.tries_left-- == 0; });
+  const absl::Duration now = upstream_->loop().now();
+  std::erase_if(asking_, [now](const Asking& asking) { return asking.until < now; });
   const bool wanted =
       !asking_.empty() || std::any_of(shared_.begin(), shared_.end(), [](const auto& each) {
         return each.second->created && !each.second->live;

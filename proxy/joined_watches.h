@@ -36,9 +36,9 @@
 namespace etcdd::proxy {
 
 // A member tells progress only once all watches of the stream are up to date, so it is asked again
-// this often, and for each client no more than so many times.
+// this often, and for each request of a client no longer than so.
 inline constexpr absl::Duration kProgressInterval = absl::Milliseconds(100);
-inline constexpr int kProgressTriesMax = 50;
+inline constexpr absl::Duration kProgressWaitMax = absl::Seconds(5);
 // How often the member is asked how far quiet watches have got. After a lost connection they go on
 // from there, and not from their last event, which may be compacted.
 inline constexpr absl::Duration kRefreshInterval = absl::Seconds(1);
@@ -142,13 +142,15 @@ class JoinedWatches final : private AnswerHandler {
   // Leads to one OnStreamProgress that says true, of at least `revision`, or to none.
   void AskProgress(Client* client, int64_t revision);
 
+  // Of the member's responses, the one with the highest revision.
+  const etcdserverpb::ResponseHeader& header() const { return header_; }
   size_t watches() const { return shared_.size(); }
 
  private:
   struct Asking {
     Client* client;
     int64_t revision;
-    int tries_left;
+    absl::Duration until;
   };
 
   void OnMessage(std::string_view message) override;
@@ -188,6 +190,7 @@ class JoinedWatches final : private AnswerHandler {
   uint64_t progress_requests_ = 0;
   uint64_t progress_answers_ = 0;
   bool failed_ = false;
+  etcdserverpb::ResponseHeader header_;
   int64_t last_id_ = 0;
   std::map<int64_t, std::unique_ptr<SharedWatch>> shared_;  // by the id at the member
   std::map<WatchSpec, std::vector<SharedWatch*>> by_spec_;  // created ones

@@ -46,8 +46,10 @@ class WatchService::ClientWatch final : public Watcher {
   int64_t id;  // 0 until it is created, unless the client chose it
   const bool progress_notify;
   const bool fragment;
-  bool cancel_wanted = false;  // before it was created
-  bool over = false;           // ended by a compaction; its id stays taken (WATCH-020)
+  // Cancels that came while it was the last to be created. They wait, since the answer to it decides
+  // which ids there are.
+  std::vector<int64_t> cancels_behind;
+  bool over = false;  // ended by a compaction; its id stays taken (WATCH-020)
 
  private:
   void SendWanted(const WatchEvents& events);
@@ -76,31 +78,30 @@ class WatchService::Session final : public JoinedWatches::Client,
   }
 
   rpc::Stream& stream() { return *stream_; }
-  void Tell(const WatchResponse& response) {
-    last_header_ = response.header();
-    stream_->Send(response.SerializeAsString());
-  }
+  void Tell(const WatchResponse& response) { stream_->Send(response.SerializeAsString()); }
 
   void OnCreated(ClientWatch* watch, const WatchResponse& response) {
     const auto found = std::find_if(creating_.begin(), creating_.end(),
                                     [watch](const auto& each) { return each.get() == watch; });
     std::unique_ptr<ClientWatch> owned = std::move(*found);
     creating_.erase(found);
+    const std::vector<int64_t> cancels = std::move(watch->cancels_behind);
     WatchResponse answer = response;
-    if (response.canceled()) {
+    if (!answer.canceled() && watch->id != 0 && watches_.contains(watch->id)) {
+      joined_->Remove(watch);
+      answer.set_canceled(true);
+      answer.set_cancel_reason(kDuplicateId);
+    }
+    if (answer.canceled()) {
       --service_->watchers_;
       answer.set_watch_id(kNoWatchId);
-      return Tell(answer);
+    } else {
+      if (watch->id == 0) watch->id = NextId();
+      answer.set_watch_id(watch->id);
+      watches_.emplace(watch->id, std::move(owned));
     }
-    if (watch->id == 0) watch->id = NextId();
-    answer.set_watch_id(watch->id);
     Tell(answer);
-    if (watch->cancel_wanted) {
-      joined_->Remove(watch);
-      --service_->watchers_;
-      return TellCanceled(watch->id);
-    }
-    watches_.emplace(watch->id, std::move(owned));
+    for (const int64_t id : cancels) Cancel(id);
   }
 
   void OnCanceled(ClientWatch* watch, const WatchResponse& response) {
@@ -137,18 +138,17 @@ class WatchService::Session final : public JoinedWatches::Client,
       return stream_->Finish(MalformedRequest());
     }
     if (request.has_create_request()) Create(*request.mutable_create_request());
-    if (request.has_cancel_request()) Cancel(request.cancel_request().watch_id());
-    if (request.has_progress_request()) joined_->AskProgress(this, *service_->seen_revision_);
+    if (request.has_cancel_request()) {
+      const int64_t id = request.cancel_request().watch_id();
+      if (creating_.empty()) return Cancel(id);
+      creating_.back()->cancels_behind.push_back(id);
+    }
+    if (request.has_progress_request() && !(creating_.empty() && watches_.empty())) {
+      joined_->AskProgress(this, *service_->seen_revision_);
+    }
   }
 
   void Create(etcdserverpb::WatchCreateRequest& request) {
-    if (request.watch_id() != 0 && IsTaken(request.watch_id())) {
-      WatchResponse refusal = Head(last_header_, kNoWatchId);
-      refusal.set_created(true);
-      refusal.set_canceled(true);
-      refusal.set_cancel_reason(kDuplicateId);
-      return Tell(refusal);
-    }
     WatchSpec spec;
     spec.key = std::move(*request.mutable_key());
     spec.range_end = std::move(*request.mutable_range_end());
@@ -167,32 +167,20 @@ class WatchService::Session final : public JoinedWatches::Client,
   }
 
   void Cancel(int64_t id) {
-    for (const auto& watch : creating_) {
-      if (id != 0 && watch->id == id) watch->cancel_wanted = true;
-    }
     const auto found = watches_.find(id);
     if (found == watches_.end()) return;
     joined_->Remove(found->second.get());
     watches_.erase(found);
     --service_->watchers_;
-    TellCanceled(id);
-  }
-
-  void TellCanceled(int64_t id) {
-    WatchResponse answer = Head(last_header_, id);
+    WatchResponse answer = Head(joined_->header(), id);
+    answer.mutable_header()->set_revision(
+        std::max(answer.header().revision(), *service_->seen_revision_));
     answer.set_canceled(true);
     Tell(answer);
   }
 
-  bool IsTaken(int64_t id) const {
-    // Those that are being created and have no id yet say 0.
-    return watches_.contains(id) ||
-           (id != 0 && std::any_of(creating_.begin(), creating_.end(),
-                                   [id](const auto& watch) { return watch->id == id; }));
-  }
-
   int64_t NextId() {
-    while (IsTaken(next_id_)) ++next_id_;
+    while (watches_.contains(next_id_)) ++next_id_;
     return next_id_++;
   }
 
@@ -218,7 +206,6 @@ class WatchService::Session final : public JoinedWatches::Client,
   std::vector<std::unique_ptr<ClientWatch>> creating_;  // not answered yet, in order
   std::map<int64_t, std::unique_ptr<ClientWatch>> watches_;
   int64_t next_id_ = 0;
-  ResponseHeader last_header_;
 };
 
 void WatchService::ClientWatch::OnCreated(const WatchResponse& response) {

@@ -93,6 +93,53 @@ class ProxyWatchTest(ProxyTest):
         self.put(b"quiet")
         self.assertEqual(next(late).compact_revision, compacted)
 
+    # --- requests
+
+    def test_requests_take_effect_in_their_order(self):
+        self.begin()
+
+        def create(**fields):
+            return {"create_request": {"key": b"k", **fields}}
+
+        requests = [
+            create(), {"cancel_request": {"watch_id": 0}},
+            create(), create(watch_id=1),
+            create(watch_id=7), create(watch_id=7), {"cancel_request": {"watch_id": 7}},
+            create(watch_id=7),
+            create(watch_id=8, range_end=b"a"), create(watch_id=8),
+        ]
+
+        def talk(address):
+            stream = self.stream(address=address)
+            self.running.signal(signal.SIGSTOP)
+            for request in requests:
+                stream.send(api.WatchRequest(**request))
+            time.sleep(0.3)
+            self.running.signal(signal.SIGCONT)
+            return [str(next(stream)) for _ in requests]
+
+        self.assertEqual(talk(self.front.address), talk(self.running.endpoint))
+
+    def test_a_cancel_tells_no_revision_below_the_events(self):
+        self.begin()
+        stream = self.stream({"key": b"k"})
+        written = self.put(b"k")
+        next(stream)
+        stream.send(api.WatchRequest(cancel_request={"watch_id": 0}))
+        self.assertEqual(next(stream).header.revision, written)
+
+    def test_every_request_for_progress_is_answered(self):
+        self.begin()
+        first, second = self.stream({"key": b"k"}), self.stream({"key": b"k"})
+        self.running.signal(signal.SIGSTOP)
+        for stream, count in ((first, 1), (second, 100)):
+            for _ in range(count):
+                stream.send(api.WatchRequest(progress_request={}))
+            time.sleep(0.2)
+        self.running.signal(signal.SIGCONT)
+        self.assertEqual(next(first).watch_id, -1)
+        self.assertEqual([next(second).watch_id for _ in range(100)], [-1] * 100)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -25,10 +25,12 @@ etcdd_library(
     joined_watches.cc
     key_space.cc
     lease_service.cc
+    long_response.cc
     member_names.cc
     pages.cc
     reply_cache.cc
     upstream.cc
+    watch_messages.cc
     watch_service.cc
   HEADERS
     caller.h
@@ -38,10 +40,12 @@ etcdd_library(
     joined_watches.h
     key_space.h
     lease_service.h
+    long_response.h
     member_names.h
     pages.h
     reply_cache.h
     upstream.h
+    watch_messages.h
     watch_service.h
   DEPENDS
     PkgConfig::nghttp2

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "server/base/api_error.h"
-#include "server/base/coding.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -12,14 +11,9 @@ namespace {
 using etcdserverpb::WatchRequest;
 using etcdserverpb::WatchResponse;
 
-base::Bytes Encode(const WatchResponse& response) {
-  std::string encoded;
-  std::string event_text;
-  for (const mvccpb::Event& event : response.events()) {
-    event.SerializeToString(&event_text);
-    base::AppendBytesField(kEventsField, event_text, &encoded);
-  }
-  return base::Bytes::Copy(encoded);
+// Requires: it has events.
+int64_t LastRevision(const WatchResponse& response) {
+  return response.events().rbegin()->kv().mod_revision();
 }
 
 // Of the first event from `revision` on. Requires: there is one.
@@ -61,6 +55,9 @@ struct SharedWatch {
   // History is over: events come when they happen.
   bool live = false;
   std::vector<Watcher*> watchers;
+  // The fragments of a response whose last one is yet to come.
+  WatchResponse gathered;
+  size_t gathered_bytes = 0;
 };
 
 bool Watcher::live() const { return shared_ != nullptr && shared_->live; }
@@ -115,14 +112,8 @@ void JoinedWatches::Create(std::unique_ptr<SharedWatch> shared) {
   shared->id = ++last_id_;
   shared->progress_requests_before = progress_requests_;
   for (Watcher* const watcher : shared->watchers) watcher->shared_ = shared.get();
-  WatchRequest request;
+  WatchRequest request = CreateRequest(shared->spec, shared->start_revision);
   etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
-  create.set_key(shared->spec.key);
-  create.set_range_end(shared->spec.range_end);
-  create.set_start_revision(shared->start_revision);
-  create.set_prev_kv(shared->spec.prev_kv);
-  if (shared->spec.no_put) create.add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
-  if (shared->spec.no_delete) create.add_filters(etcdserverpb::WatchCreateRequest::NODELETE);
   create.set_progress_notify(true);
   create.set_watch_id(shared->id);
   creating_.push_back(shared->id);
@@ -167,13 +158,9 @@ void JoinedWatches::Drop(SharedWatch* shared) {
 
 void JoinedWatches::OnMessage(std::string_view message) {
   WatchResponse response;
-  if (!response.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
+  if (!ParseWatchResponse(message, *space_, &response)) return;
   if (!std::exchange(answered_, true)) progress_comes_early_ = !response.created();
   if (response.header().revision() >= header_.revision()) header_ = response.header();
-  for (mvccpb::Event& event : *response.mutable_events()) {
-    space_->Leave(event.mutable_kv()->mutable_key());
-    if (event.has_prev_kv()) space_->Leave(event.mutable_prev_kv()->mutable_key());
-  }
   if (response.created()) {
     if (SharedWatch* const shared = TakeCreating(response.watch_id())) OnCreated(shared, response);
     return;
@@ -183,9 +170,13 @@ void JoinedWatches::OnMessage(std::string_view message) {
     if (response.watch_id() == -1 && !response.canceled()) OnStreamProgress(response.header());
     return;
   }
-  if (response.canceled()) return OnCanceled(found->second.get(), response);
-  if (response.events_size() == 0) return OnProgress(found->second.get(), response.header());
-  OnEvents(found->second.get(), response);
+  SharedWatch* const shared = found->second.get();
+  if (response.canceled()) return OnCanceled(shared, response);
+  if (response.fragment() || shared->gathered_bytes > 0) {
+    return OnFragment(shared, &response, message.size());
+  }
+  if (response.events_size() == 0) return OnProgress(shared, response.header());
+  OnEvents(shared, response);
 }
 
 // A refusal names no watch; the member answers in the order in which it was asked.
@@ -234,11 +225,35 @@ void JoinedWatches::OnCreated(SharedWatch* shared, const WatchResponse& response
   Join(shared);
 }
 
+void JoinedWatches::OnFragment(SharedWatch* shared, WatchResponse* response, size_t bytes) {
+  for (mvccpb::Event& event : *response->mutable_events()) {
+    *shared->gathered.add_events() = std::move(event);
+  }
+  shared->gathered_bytes += bytes;
+  if (response->fragment() && shared->gathered_bytes <= kGatheredBytesMax) return;
+  WatchResponse gathered = std::exchange(shared->gathered, {});
+  shared->gathered_bytes = 0;
+  if (gathered.events().empty()) return;
+  *gathered.mutable_header() = response->header();
+  if (!response->fragment()) return OnEvents(shared, gathered);
+  const std::vector<Watcher*> watchers = std::exchange(shared->watchers, {});
+  Drop(shared);
+  for (Watcher* const watcher : watchers) {
+    watcher->shared_ = nullptr;
+    if (watcher->next_revision > LastRevision(gathered)) {
+      Add(watcher);
+    } else {
+      watcher->next_revision = FirstRevision(gathered, watcher->next_revision);
+      watcher->OnTooLong();
+    }
+  }
+}
+
 void JoinedWatches::OnEvents(SharedWatch* shared, const WatchResponse& response) {
-  const int64_t last = response.events(response.events_size() - 1).kv().mod_revision();
+  const int64_t last = LastRevision(response);
   shared->from = shared->next_revision = last + 1;
   if (last > shared->created_revision) shared->live = true;
-  const WatchEvents events = {response, Encode(response)};
+  const WatchEvents events = {response, EncodeEvents(response, 0, shared->spec.fragment)};
   if (shared->watchers.size() > 1) {
     shared_events_->Add((shared->watchers.size() - 1) *
                         static_cast<size_t>(response.events_size()));

@@ -20,7 +20,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -29,6 +28,7 @@
 #include "proto/rpc.pb.h"
 #include "proxy/key_space.h"
 #include "proxy/upstream.h"
+#include "proxy/watch_messages.h"
 #include "server/base/bytes.h"
 #include "server/base/metrics.h"
 #include "server/net/timer_queue.h"
@@ -44,27 +44,14 @@ inline constexpr absl::Duration kProgressWaitMax = absl::Seconds(5);
 inline constexpr absl::Duration kRefreshInterval = absl::Seconds(1);
 // Between two tries to go on when no member can be reached.
 inline constexpr absl::Duration kResumeDelay = absl::Milliseconds(500);
-
-// Of a WatchResponse.
-inline constexpr uint32_t kEventsField = 11;
-
-struct WatchSpec {
-  std::string key;
-  std::string range_end;
-  bool prev_kv = false;
-  bool no_put = false;
-  bool no_delete = false;
-
-  friend bool operator<(const WatchSpec& a, const WatchSpec& b) {
-    return std::tie(a.key, a.range_end, a.prev_kv, a.no_put, a.no_delete) <
-           std::tie(b.key, b.range_end, b.prev_kv, b.no_put, b.no_delete);
-  }
-};
+// Fragments are gathered up to so many bytes, and then go to all watchers as one response does. A
+// longer one each watcher reads by itself (long_response.h).
+inline constexpr size_t kGatheredBytesMax = 8 << 20;
 
 // Events of one response, and their encoding, which all who get them share.
 struct WatchEvents {
   const etcdserverpb::WatchResponse& response;
-  base::Bytes encoded;
+  std::vector<base::Bytes> encoded;
 };
 
 // One watch of one client.
@@ -80,6 +67,9 @@ class Watcher {
   // Events, of which those below next_revision are not wanted. False when the client takes nothing
   // for now: the watcher is then left out until it is added again, and gets them then.
   virtual bool OnEvents(const WatchEvents& events) = 0;
+  // The response that begins with next_revision is too long to be shared. The watcher is left out
+  // until it is added again.
+  virtual void OnTooLong() = 0;
   // All up to the revision of this header has been delivered.
   virtual void OnProgress(const etcdserverpb::ResponseHeader& header) = 0;
   // The member has ended the watch; it is not joined any more.
@@ -144,6 +134,7 @@ class JoinedWatches final : private AnswerHandler {
 
   // Of the member's responses, the one with the highest revision.
   const etcdserverpb::ResponseHeader& header() const { return header_; }
+  const RequestStart& start() const { return start_; }
   size_t watches() const { return shared_.size(); }
 
  private:
@@ -164,6 +155,7 @@ class JoinedWatches final : private AnswerHandler {
   void SendCancel(int64_t id);
   SharedWatch* TakeCreating(int64_t id);
   void OnCreated(SharedWatch* shared, const etcdserverpb::WatchResponse& response);
+  void OnFragment(SharedWatch* shared, etcdserverpb::WatchResponse* response, size_t bytes);
   void OnEvents(SharedWatch* shared, const etcdserverpb::WatchResponse& response);
   void OnProgress(SharedWatch* shared, const etcdserverpb::ResponseHeader& header);
   void OnStreamProgress(const etcdserverpb::ResponseHeader& header);

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "proto/rpc.pb.h"
-#include "server/base/coding.h"
+#include "proxy/long_response.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -35,30 +35,29 @@ class WatchService::ClientWatch final : public Watcher {
       : Watcher(std::move(s), request.start_revision()),
         id(request.watch_id()),
         progress_notify(request.progress_notify()),
-        fragment(request.fragment()),
         session_(session) {}
 
   void OnCreated(const WatchResponse& response) override;
   bool OnEvents(const WatchEvents& events) override;
+  void OnTooLong() override;
   void OnProgress(const ResponseHeader& header) override;
   void OnCanceled(const WatchResponse& response) override;
 
   int64_t id;  // 0 until it is created, unless the client chose it
   const bool progress_notify;
-  const bool fragment;
-  // Cancels that came while it was the last to be created. They wait, since the answer to it decides
-  // which ids there are.
+  // Cancels that came while it was the last to be created. They wait, since the answer to it
+  // decides which ids there are.
   std::vector<int64_t> cancels_behind;
-  bool over = false;  // ended by a compaction; its id stays taken (WATCH-020)
+  bool over = false;               // ended by a compaction; its id stays taken (WATCH-020)
+  bool has_long_response = false;  // that it has not begun to read
 
  private:
-  void SendWanted(const WatchEvents& events);
-
   Session* const session_;
 };
 
 // One client's stream. Owned by the events set on the stream, so until it is over.
 class WatchService::Session final : public JoinedWatches::Client,
+                                    public LongResponse::Receiver,
                                     public std::enable_shared_from_this<Session> {
  public:
   Session(WatchService* service, std::shared_ptr<rpc::Stream> stream)
@@ -72,13 +71,46 @@ class WatchService::Session final : public JoinedWatches::Client,
     rpc::Stream::Events events;
     events.on_message = [self](std::string_view message) { self->OnMessage(message); };
     events.on_half_close = [self] {};  // WATCH-010: the watches go on
-    events.on_writable = [self] { self->OnWritable(); };
+    events.on_writable = [self] { self->GoOn(); };
     events.on_done = [self] { self->End(); };
     stream_->SetEvents(std::move(events));
   }
 
-  rpc::Stream& stream() { return *stream_; }
-  void Tell(const WatchResponse& response) { stream_->Send(response.SerializeAsString()); }
+  // Clients join the fragments of a stream, not those of a watch: nothing may come between them.
+  bool takes_events() const { return long_ == nullptr && stream_->writable(); }
+
+  void Tell(const WatchResponse& response) {
+    if (long_ != nullptr) return deferred_.push_back(response.SerializeAsString());
+    stream_->Send(response.SerializeAsString());
+  }
+
+  // `encoded` are events of `response`.
+  void Push(const ClientWatch& watch, const WatchResponse& response,
+            const std::vector<base::Bytes>& encoded) {
+    WatchResponse head = Head(response.header(), watch.id);
+    for (const base::Bytes& piece : encoded) {
+      head.set_fragment(&piece == &encoded.back() ? response.fragment() : watch.spec.fragment);
+      stream_->Push(head.SerializeAsString(), piece);
+    }
+  }
+
+  // Unless the client takes nothing for now.
+  void BeginLongResponse(ClientWatch* watch) {
+    if (!takes_events()) return;
+    watch->has_long_response = false;
+    long_watch_ = watch;
+    long_ = std::make_unique<LongResponse>(service_->upstream_, service_->space_, joined_->start(),
+                                           watch->spec, watch->next_revision, this);
+  }
+
+  void OnFragment(const WatchResponse& response) override {
+    if (!response.canceled()) Push(*long_watch_, response, EncodeEvents(response, 0, true));
+    if (response.fragment()) return long_->Hold(!stream_->writable());
+    long_watch_->next_revision = long_->revision() + 1;
+    long_ = nullptr;
+    if (response.canceled()) OnCanceled(long_watch_, response);
+    GoOn();
+  }
 
   void OnCreated(ClientWatch* watch, const WatchResponse& response) {
     const auto found = std::find_if(creating_.begin(), creating_.end(),
@@ -118,7 +150,7 @@ class WatchService::Session final : public JoinedWatches::Client,
   }
 
   bool OnStreamProgress(const ResponseHeader& header) override {
-    if (!creating_.empty() || !stream_->writable()) return false;
+    if (!creating_.empty() || !takes_events()) return false;
     bool any = false;
     for (const auto& [id, watch] : watches_) {
       if (watch->over) continue;
@@ -157,6 +189,7 @@ class WatchService::Session final : public JoinedWatches::Client,
       service_->space_->Enter(&spec.key, &spec.range_end);
     }
     spec.prev_kv = request.prev_kv();
+    spec.fragment = request.fragment();
     for (const int filter : request.filters()) {
       spec.no_put |= filter == etcdserverpb::WatchCreateRequest::NOPUT;
       spec.no_delete |= filter == etcdserverpb::WatchCreateRequest::NODELETE;
@@ -169,6 +202,8 @@ class WatchService::Session final : public JoinedWatches::Client,
   void Cancel(int64_t id) {
     const auto found = watches_.find(id);
     if (found == watches_.end()) return;
+    const bool was_long = long_ != nullptr && long_watch_ == found->second.get();
+    if (was_long) long_ = nullptr;
     joined_->Remove(found->second.get());
     watches_.erase(found);
     --service_->watchers_;
@@ -177,6 +212,7 @@ class WatchService::Session final : public JoinedWatches::Client,
         std::max(answer.header().revision(), *service_->seen_revision_));
     answer.set_canceled(true);
     Tell(answer);
+    if (was_long) GoOn();
   }
 
   int64_t NextId() {
@@ -185,13 +221,20 @@ class WatchService::Session final : public JoinedWatches::Client,
   }
 
   // What was left out goes on from where it stopped.
-  void OnWritable() {
+  void GoOn() {
+    if (long_ != nullptr) return long_->Hold(false);
+    for (std::string& response : std::exchange(deferred_, {})) stream_->Send(std::move(response));
+    for (const auto& [id, watch] : watches_) {
+      if (watch->has_long_response) BeginLongResponse(watch.get());
+    }
+    if (!takes_events()) return;
     for (const auto& [id, watch] : watches_) {
       if (!watch->joined() && !watch->over) joined_->Add(watch.get());
     }
   }
 
   void End() {
+    long_ = nullptr;
     for (const auto& watch : creating_) joined_->Remove(watch.get());
     for (const auto& [id, watch] : watches_) joined_->Remove(watch.get());
     service_->watchers_ -= creating_.size() + watches_.size();
@@ -206,6 +249,9 @@ class WatchService::Session final : public JoinedWatches::Client,
   std::vector<std::unique_ptr<ClientWatch>> creating_;  // not answered yet, in order
   std::map<int64_t, std::unique_ptr<ClientWatch>> watches_;
   int64_t next_id_ = 0;
+  std::unique_ptr<LongResponse> long_;
+  ClientWatch* long_watch_ = nullptr;  // whose it is
+  std::vector<std::string> deferred_;  // until its last fragment
 };
 
 void WatchService::ClientWatch::OnCreated(const WatchResponse& response) {
@@ -217,41 +263,23 @@ void WatchService::ClientWatch::OnCanceled(const WatchResponse& response) {
 }
 
 void WatchService::ClientWatch::OnProgress(const ResponseHeader& header) {
-  if (progress_notify && session_->stream().writable()) session_->Tell(Head(header, id));
+  if (progress_notify && session_->takes_events()) session_->Tell(Head(header, id));
 }
 
 bool WatchService::ClientWatch::OnEvents(const WatchEvents& events) {
-  if (!session_->stream().writable()) return false;
-  const bool wants_all = events.response.events(0).kv().mod_revision() >= next_revision;
-  const bool too_long = events.encoded.size() >= kFragmentBytes;
-  if (!wants_all || too_long) {
-    SendWanted(events);
+  if (!session_->takes_events()) return false;
+  const WatchResponse& response = events.response;
+  if (response.events(0).kv().mod_revision() >= next_revision) {
+    session_->Push(*this, response, events.encoded);
   } else {
-    session_->stream().Push(Head(events.response.header(), id).SerializeAsString(), events.encoded);
+    session_->Push(*this, response, EncodeEvents(response, next_revision, spec.fragment));
   }
   return true;
 }
 
-// Members of etcd answer with a thousand revisions of history at once, more than many clients take.
-// Between revisions a response may be cut for everybody.
-void WatchService::ClientWatch::SendWanted(const WatchEvents& events) {
-  WatchResponse head = Head(events.response.header(), id);
-  std::string piece;
-  int64_t revision = 0;
-  for (const mvccpb::Event& event : events.response.events()) {
-    if (event.kv().mod_revision() < next_revision) continue;
-    const std::string text = event.SerializeAsString();
-    const bool may_cut = fragment || event.kv().mod_revision() != revision;
-    if (may_cut && !piece.empty() && piece.size() + text.size() >= kFragmentBytes) {
-      head.set_fragment(fragment);
-      session_->stream().Push(head.SerializeAsString(), base::Bytes::Copy(piece));
-      piece.clear();
-    }
-    revision = event.kv().mod_revision();
-    base::AppendBytesField(kEventsField, text, &piece);
-  }
-  head.set_fragment(false);
-  session_->stream().Push(head.SerializeAsString(), base::Bytes::Copy(piece));
+void WatchService::ClientWatch::OnTooLong() {
+  has_long_response = true;
+  session_->BeginLongResponse(this);
 }
 
 WatchService::WatchService(Upstream* upstream, const KeySpace* space, const int64_t* seen_revision,

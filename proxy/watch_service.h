@@ -16,10 +16,6 @@
 
 namespace etcdd::proxy {
 
-// Longer responses are cut up, where a member of default settings would for clients that ask for it
-// (WATCH-040).
-inline constexpr size_t kFragmentBytes = 2 << 20;
-
 class WatchService {
  public:
   // All must outlive the service. `seen_revision`: the latest that any client was told.

@@ -260,8 +260,8 @@ absl::StatusOr<YamlValue> ParseYaml(std::string_view text) {
   }
   const auto is_mark = [](char c) { return kMarks.find(c) != kMarks.npos; };
   if (std::count_if(lines.begin(), lines.end(), is_mark) > kMarksMax) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "the document is too long: at most ", kMarksMax, " lines, brackets and other marks of YAML"));
+    return absl::InvalidArgumentError(absl::StrCat("the document is too long: at most ", kMarksMax,
+                                                   " lines, brackets and other marks of YAML"));
   }
   std::istringstream input(lines);
   DocumentReader reader;

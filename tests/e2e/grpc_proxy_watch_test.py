@@ -1,6 +1,7 @@
 """Watches through `etcdd grpc-proxy start` where joining them could show: compactions, slow
 clients, long revisions, requests that do not wait for answers."""
 
+import re
 import signal
 import time
 import unittest
@@ -92,6 +93,90 @@ class ProxyWatchTest(ProxyTest):
         late = self.stream({"key": b"quiet", "start_revision": compacted - 1})
         self.put(b"quiet")
         self.assertEqual(next(late).compact_revision, compacted)
+
+    # --- long revisions
+
+    LONG = {"key": b"k/", "range_end": b"k0", "prev_kv": True, "fragment": True}
+
+    def fill(self, count):
+        """Keys whose deletion is a revision of `count` times 100 kB."""
+        keys = [b"k/%04d" % number for number in range(count)]
+        for key in keys:
+            self.put(key, bytes(100000))
+        return keys
+
+    def delete_all(self):
+        return self.direct.delete(b"k/", range_end=b"k0").header.revision
+
+    def joined_fragments(self, stream):
+        """The watch and the keys of the next response, whose fragments must follow each other."""
+        replies = [next(stream)]
+        while replies[-1].fragment:
+            replies.append(next(stream))
+        for reply in replies:
+            self.assertFalse(reply.canceled, reply.cancel_reason)
+            self.assertEqual(reply.watch_id, replies[0].watch_id)
+            self.assertLess(reply.ByteSize(), 2200000)
+        return replies[0].watch_id, [event.kv.key for each in replies for event in each.events]
+
+    def test_fragments_bring_what_a_member_cannot_send_whole(self):
+        self.begin("--memory-limit-bytes=134217728")
+        for count in (50, 120):  # gathered, and read by each watch
+            keys = self.fill(count)
+            streams = [self.stream(self.LONG), self.stream(self.LONG)]
+            whole = self.stream({**self.LONG, "fragment": False})
+            self.delete_all()
+            self.put(b"k/after")
+            self.direct.delete(b"k/after")
+            for stream in streams:
+                self.assertEqual(self.joined_fragments(stream), (0, keys))
+                self.assertEqual(self.joined_fragments(stream)[1][0], b"k/after")
+                stream.cancel()
+        self.assertIn("watch with fragment", next(whole).cancel_reason)
+
+    def test_a_long_revision_ends_no_watch_that_begins_behind_it(self):
+        self.begin("--memory-limit-bytes=134217728")
+        self.fill(120)
+        start = self.put(b"other") + 2
+        present = self.stream({**self.LONG, "fragment": False})
+        future = self.stream({**self.LONG, "fragment": False, "start_revision": start})
+        self.delete_all()
+        self.assertTrue(next(present).canceled)
+        self.put(b"k/after")
+        self.assertEqual(self.next_event(future, b"k/after"), start)
+
+    def test_a_slow_client_gets_a_long_revision_once_and_holds_up_nobody(self):
+        self.begin()
+        keys = self.fill(1500)
+        slow = self.stream(self.LONG, self.LONG, {"key": b"small"})
+        other = self.stream({"key": b"small"})
+        self.delete_all()
+        first = next(slow)
+        written = self.put(b"small")
+        self.assertEqual(self.next_event(other, b"small"), written)
+        slow.send(api.WatchRequest(create_request={"key": b"new"}))
+        self.running.kill()
+        self.running.start()
+        watch, rest = self.joined_fragments(slow)
+        self.assertEqual((watch, [event.kv.key for event in first.events] + rest),
+                         (first.watch_id, keys))
+        self.assertEqual(sorted(self.joined_fragments(slow) for _ in range(3)),
+                         [(1 - watch, keys), (2, [b"small"]), (3, [])])
+        with open(f"/proc/{self.front.process.pid}/status", encoding="utf-8") as status:
+            peak_kib = int(re.search(r"VmHWM:\s+(\d+)", status.read()).group(1))
+        self.assertLess(peak_kib, 150 << 10)
+
+    def test_a_cancel_between_fragments_lets_other_watches_go_on(self):
+        self.begin()
+        self.fill(600)
+        stream = self.stream(self.LONG, {"key": b"small"})
+        self.delete_all()
+        self.assertTrue(next(stream).fragment)
+        written = self.put(b"small")
+        stream.send(api.WatchRequest(cancel_request={"watch_id": 0}))
+        while not (reply := next(stream)).canceled:
+            self.assertEqual(reply.watch_id, 0)
+        self.assertEqual(self.next_event(stream, b"small"), written)
 
     # --- requests
 

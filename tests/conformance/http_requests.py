@@ -80,7 +80,7 @@ _HEADERS = [
     ("Grpc-Metadata-Hasleader", ["true", "false"]),
     ("Grpc-Metadata-X-Bin", ["YQ", "YQ==", "?"]),
     ("Grpc-Metadata-Token", ["", "x"]),
-    ("Connection", ["close", "keep-alive", "Keep-Alive", "x", "close, x", "TE"]),
+    ("Connection", ["close", "keep-alive", "Keep-Alive", "x", "close, x", "TE", "a b", "a/b"]),
     ("Content-Encoding", ["identity", "gzip"]),
     ("X-Forwarded-For", ["10.0.0.1"]),
     ("X-Forwarded-Host", ["a.test"]),

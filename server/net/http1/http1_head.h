@@ -1,50 +1,52 @@
 #pragma once
 
-// The header of an HTTP/1.1 request. Boost.Beast parses it; its fields are kept here, since Beast's
-// own container takes none of 64 KiB and more.
+// The header of an HTTP/1.1 request, read by the rules of Go's net/http. Boost.Beast's parser
+// refuses values that etcd takes, and takes lengths that etcd refuses.
 //
 // Confined to its session.
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
 
-#include "boost/beast/http/basic_parser.hpp"
 #include "server/net/http1/http1.h"
 
 namespace etcdd::net {
 
-class Http1HeadParser final : public boost::beast::http::basic_parser<true> {
+class Http1HeadParser {
  public:
-  Http1HeadParser();
+  enum class Outcome { kNeedMore, kDone, kMalformed, kTooLong };
+
+  // Takes the complete lines of the header off the front of `input`, and is called again with the
+  // rest and what has come since. Requires: !done().
+  Outcome Read(std::string* input);
+  bool done() const { return done_; }
+  size_t bytes() const { return bytes_; }  // taken
 
   // Method, target and fields, as far as they have come.
   const Http1Request& head() const { return head_; }
   int version() const { return version_; }  // 10 or 11
   size_t Count(std::string_view name) const;
-  size_t bytes() const { return bytes_; }
+
+  // Once done.
+  uint64_t content_length() const { return content_length_; }
+  bool keep_alive() const;
+  bool expects_continue() const { return HasWord("Expect", ", \t", "100-continue"); }
 
  private:
-  using Text = boost::beast::string_view;
-  using ErrorCode = boost::system::error_code;
-
-  void Take(size_t bytes, ErrorCode& error);
-
-  void on_request_impl(boost::beast::http::verb, Text method, Text target, int version,
-                       ErrorCode& error) override;
-  void on_field_impl(boost::beast::http::field, Text name, Text value, ErrorCode& error) override;
-  void on_header_impl(ErrorCode& error) override { error = {}; }
-  void on_finish_impl(ErrorCode& error) override { error = {}; }
-  // Never called: the parser is left at the end of the header.
-  void on_response_impl(int, Text, int, ErrorCode&) override {}
-  void on_body_init_impl(const boost::optional<uint64_t>&, ErrorCode&) override {}
-  size_t on_body_impl(Text, ErrorCode&) override { return 0; }
-  void on_chunk_header_impl(uint64_t, Text, ErrorCode&) override {}
-  size_t on_chunk_body_impl(uint64_t, Text, ErrorCode&) override { return 0; }
+  // False: it is malformed.
+  bool TakeLine(std::string_view line);
+  bool TakeRequestLine(std::string_view line);
+  bool ReadContentLength();
+  bool HasWord(std::string_view name, std::string_view separators, std::string_view word) const;
 
   Http1Request head_;
   int version_ = 11;
+  uint64_t content_length_ = 0;
   size_t bytes_ = 0;
+  size_t searched_ = 0;  // bytes of the rest that hold no end of a line
+  bool done_ = false;
 };
 
 }  // namespace etcdd::net

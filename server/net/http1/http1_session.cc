@@ -7,8 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/clock.h"
-#include "boost/asio/buffer.hpp"
-#include "boost/beast/http/error.hpp"
 #include "boost/beast/http/status.hpp"
 #include "server/base/abseil.h"
 #include "server/net/http1/websocket_session.h"
@@ -195,7 +193,6 @@ void Http1Session::NextRequest() {
   parser_.emplace();
   body_reader_ = Http1BodyReader();
   body_.clear();
-  lines_seen_ = 0;
   in_pieces_ = false;
   body_held_ = false;
   expects_continue_ = false;
@@ -236,7 +233,7 @@ void Http1Session::AppendText(std::string text) {
 void Http1Session::Receive(std::string_view bytes) {
   if (successor_ != nullptr) return successor_->Receive(bytes);
   if (closing_ && exchange_ == nullptr) return;
-  const bool begins = exchange_ == nullptr && input_.empty() && !parser_->got_some();
+  const bool begins = exchange_ == nullptr && input_.empty() && parser_->bytes() == 0;
   if (begins) ScheduleTimeout();
   input_.append(bytes);
   Advance();
@@ -256,28 +253,11 @@ void Http1Session::Advance() {
   // An answer given inside the handler comes back here; the loop goes on instead of recursing.
   if (std::exchange(advancing_, true)) return;
   while (MayParse()) {
-    const bool enough = parser_->is_header_done() ? ParseBody() : ParseHeader();
+    const bool enough = parser_->done() ? ParseBody() : ParseHeader();
     if (!enough) break;
   }
   advancing_ = false;
   CountMemory();
-}
-
-void Http1Session::CompleteLineEnds() {
-  if (!lines_seen_.has_value()) return;
-  std::string lines;
-  size_t begin = *lines_seen_;
-  bool ended = false;  // by the empty line
-  for (size_t end = 0; !ended; begin = end + 1) {
-    end = input_.find('\n', begin);
-    if (end == std::string::npos) break;
-    const size_t text_end = end > begin && input_[end - 1] == '\r' ? end - 1 : end;
-    lines.append(input_, begin, text_end - begin).append("\r\n");
-    ended = text_end == begin;
-  }
-  input_.replace(*lines_seen_, begin - *lines_seen_, lines);
-  *lines_seen_ += lines.size();
-  if (ended) lines_seen_.reset();
 }
 
 void Http1Session::CountMemory() {
@@ -288,19 +268,11 @@ void Http1Session::CountMemory() {
 }
 
 bool Http1Session::ParseHeader() {
-  CompleteLineEnds();
-  boost::system::error_code error;
-  const size_t taken = parser_->put(boost::asio::buffer(input_), error);
-  input_.erase(0, taken);
-  if (lines_seen_.has_value()) *lines_seen_ -= std::min(*lines_seen_, taken);
-  if (error == http::error::header_limit) {
-    OnMalformed(431, "request header too large");
-  } else if (error && error != http::error::need_more) {
-    OnMalformed(400, "400 Bad Request");
-  } else if (!parser_->is_header_done()) {
-    return taken != 0;
-  } else if (OnHeader()) {
-    return ParseBody();
+  switch (parser_->Read(&input_)) {
+    case Http1HeadParser::Outcome::kNeedMore: return false;
+    case Http1HeadParser::Outcome::kTooLong: OnMalformed(431, "request header too large"); break;
+    case Http1HeadParser::Outcome::kMalformed: OnMalformed(400, "400 Bad Request"); break;
+    case Http1HeadParser::Outcome::kDone: return !OnHeader() || ParseBody();
   }
   return true;
 }
@@ -353,8 +325,7 @@ Http1Session::Refusal Http1Session::HeaderFault() const {
   }
   if (hosts == 0 && parser_->version() == 11) return {400, "missing required Host header"};
   if (!IsHostField(head.header("Host"))) return {400, "malformed Host header"};
-  const absl::string_view expected = Abseil(head.header("Expect"));
-  if (!expected.empty() && !absl::EqualsIgnoreCase(expected, "100-continue")) return {417, ""};
+  if (!head.header("Expect").empty() && !parser_->expects_continue()) return {417, ""};
   return {};
 }
 
@@ -370,18 +341,18 @@ bool Http1Session::OnHeader() {
     Upgrade(rule);
     return false;
   }
-  const uint64_t length = parser_->content_length().value_or(0);
+  const uint64_t length = parser_->content_length();
   if (length > rule.bytes_max) {
     SendError(413, "request body too large");
     return false;
   }
   body_bytes_max_ = rule.bytes_max;
   // HTTP/1.0 has no chunks, whatever its header says.
-  const bool chunked = parser_->chunked() && parser_->version() == 11;
+  const bool chunked = parser_->version() == 11 && parser_->Count("Transfer-Encoding") > 0;
   body_reader_ = chunked ? Http1BodyReader::OfChunks() : Http1BodyReader::OfLength(length);
   in_pieces_ = rule.in_pieces;
   if (in_pieces_) wait_max_ = rule.pause_max.value_or(options_->request_wait_max);
-  expects_continue_ = !body_reader_.done() && !parser_->head().header("Expect").empty();
+  expects_continue_ = !body_reader_.done() && parser_->expects_continue();
   return true;
 }
 
@@ -547,7 +518,7 @@ bool Http1Session::wants_input() const {
   if (successor_ != nullptr) return successor_->wants_input();
   // While a request is handled the next ones wait in the socket, but for one header's worth: a
   // client that hangs up is only noticed by reading.
-  return input_.size() < (parser_->is_header_done() ? kHttp1UnreadBytesMax : kHttp1HeaderBytesMax);
+  return input_.size() < (parser_->done() ? kHttp1UnreadBytesMax : kHttp1HeaderBytesMax);
 }
 
 void Http1Session::OnConnectionLost() {

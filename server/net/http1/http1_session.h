@@ -61,8 +61,6 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   class Exchange;
 
   void OnTurn() override;
-  // Lines of a header may end with LF alone (RFC 9112 section 2.2); Beast wants the CR before it.
-  void CompleteLineEnds();
   void CountMemory();
   void NextRequest();
   void ScheduleTimeout();
@@ -107,7 +105,6 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   Http1BodyReader body_reader_;
   size_t body_bytes_max_ = 0;
   std::string input_;   // received, not parsed yet
-  std::optional<size_t> lines_seen_;  // of it, by CompleteLineEnds; unset: up to the header's end
   OutputBuffer output_;  // to be produced
   std::shared_ptr<Exchange> exchange_;  // the request being handled; handlers hold it too
   std::unique_ptr<ProtocolSession> successor_;  // after an upgrade, everything is its business

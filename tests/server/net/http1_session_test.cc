@@ -58,6 +58,39 @@ TEST(RequestTargetTest, UrlsOfProxies) {
   }
 }
 
+// Each verdict is etcd's.
+TEST(Http1HeadTest, FieldsAreReadAsByGo) {
+  using Outcome = Http1HeadParser::Outcome;
+  const auto read = [](const std::string& fields, Http1HeadParser* parser) {
+    std::string input;
+    Outcome outcome = Outcome::kNeedMore;
+    for (const char byte : "POST / HTTP/1.2\r\n" + fields + "\r\n\r\n") {
+      input.push_back(byte);
+      if (outcome == Outcome::kNeedMore) outcome = parser->Read(&input);
+    }
+    return outcome;
+  };
+  for (const char* fields : {"Connection: a b", "Connection: \x80/", "Proxy-Connection: \"x\"",
+                             "Content-Length: 014", "Content-Length: 1\r\nContent-Length: 1"}) {
+    Http1HeadParser parser;
+    EXPECT_EQ(read(fields, &parser), Outcome::kDone) << fields;
+    EXPECT_TRUE(parser.keep_alive()) << fields;
+  }
+  for (const char* fields :
+       {"Content-Length: 1, 1", "Content-Length: 1\r\nContent-Length: 01", "Content-Length: +1",
+        "Content-Length:", "a b: 1", "a : 1", ": 1", " a: 1", "a: \x7f", "a: b\rc"}) {
+    Http1HeadParser parser;
+    EXPECT_EQ(read(fields, &parser), Outcome::kMalformed) << fields;
+  }
+  const std::string more(9000, 'b');
+  Http1HeadParser parser;
+  ASSERT_EQ(read("Connection: a/b, Close\nExpect: a, 100-continue\nX: a\r\n\t" + more, &parser),
+            Outcome::kDone);
+  EXPECT_FALSE(parser.keep_alive());
+  EXPECT_TRUE(parser.expects_continue());
+  EXPECT_EQ(parser.head().header("X"), "a " + more);
+}
+
 TEST_F(Http1SessionTest, ABodyMayPauseAsLongAsItsRuleSays) {
   Receive("POST /patient HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n");
   Advance(absl::Hours(24));

@@ -233,7 +233,7 @@ constexpr FlagRow kFlags[] = {
      "URLs to listen on for /metrics, /health, /livez and /readyz alone; https uses the "
      "certificate for clients"},
     {"enable-pprof", T::kBool, "false", "", G::kMonitoring, S::kWorks,
-     "serve /debug/vars, and a page /debug/pprof/ that says how to make profiles"},
+     "serve a page /debug/pprof/ that says how to make profiles"},
     {"metrics", T::kString, "basic", "", G::kMonitoring, S::kWorks,
      "basic or extensive, which adds the histogram grpc_server_handling_seconds"},
     {"warning-apply-duration", T::kDuration, "100ms", "", G::kMonitoring, S::kWorks,

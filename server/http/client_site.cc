@@ -142,8 +142,9 @@ void ClientSite::Serve(std::shared_ptr<net::Http1Exchange> exchange) const {
                   "CommonName of client sending a request against gateway will be ignored and "
                   "not used as expected"));
   }
+  if (path == "/debug/vars") return exchange->Respond(VarsPage(*server_, request.method));
   if (options_.debug && absl::StartsWith(path, "/debug/")) {
-    return exchange->Respond(DebugPage(*server_, path, request.method));
+    return exchange->Respond(ProfilesPage(path));
   }
   pages_.Serve(std::move(exchange));
 }

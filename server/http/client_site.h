@@ -23,7 +23,7 @@ struct ClientSiteOptions {
   std::vector<std::string> cors_origins = {"*"};    // with "*", or empty: all
   std::vector<std::string> host_whitelist = {"*"};  // likewise; host names without ports
   bool gateway = true;                              // serve /v3/
-  bool debug = false;                               // serve /debug/
+  bool debug = false;                               // serve /debug/pprof/
   size_t message_bytes_max = 2 << 20;               // of one request to the gateway, serialized
 };
 

@@ -45,19 +45,20 @@ std::string MemoryUse(const server::EtcdServer& server) {
 
 }  // namespace
 
-net::Http1Response DebugPage(const server::EtcdServer& server, std::string_view path,
-                             std::string_view method) {
+net::Http1Response VarsPage(const server::EtcdServer& server, std::string_view method) {
+  if (method != "GET") return MethodNotAllowed("GET");
+  rlimit descriptors{};
+  getrlimit(RLIMIT_NOFILE, &descriptors);
   net::Http1Response response;
-  if (path == "/debug/vars") {
-    if (method != "GET") return MethodNotAllowed("GET");
-    rlimit descriptors{};
-    getrlimit(RLIMIT_NOFILE, &descriptors);
-    response.content_type = "application/json; charset=utf-8";
-    response.body = absl::StrCat("{\n\"file_descriptor_limit\": ", descriptors.rlim_cur,
-                                 ",\n\"memory\": ", MemoryUse(server),
-                                 ",\n\"raft.status\": ", RaftStatus(server), "\n}\n");
-    return response;
-  }
+  response.content_type = "application/json; charset=utf-8";
+  response.body = absl::StrCat("{\n\"file_descriptor_limit\": ", descriptors.rlim_cur,
+                               ",\n\"memory\": ", MemoryUse(server),
+                               ",\n\"raft.status\": ", RaftStatus(server), "\n}\n");
+  return response;
+}
+
+net::Http1Response ProfilesPage(std::string_view path) {
+  net::Http1Response response;
   if (path.substr(0, kProfiles.size()) != kProfiles) return NotFound();
   // Below it are the profiles themselves, for tools that would not read a text.
   response.status = path == kProfiles ? 200 : 501;

@@ -1,7 +1,6 @@
 #pragma once
 
-// /debug/..., which is there only with --enable-pprof: what raft knows, and where to look for
-// profiles, since those of etcd are Go's.
+// /debug/...: what raft knows, and where to look for profiles, since those of etcd are Go's.
 //
 // Confined to the server strand.
 
@@ -15,8 +14,11 @@ class EtcdServer;
 
 namespace etcdd::http {
 
+// /debug/vars. Anybody who reaches the port may read it, so it has no `cmdline`, in which there may
+// be passwords.
+net::Http1Response VarsPage(const server::EtcdServer& server, std::string_view method);
+
 // The page at `path`, which begins with "/debug/".
-net::Http1Response DebugPage(const server::EtcdServer& server, std::string_view path,
-                             std::string_view method);
+net::Http1Response ProfilesPage(std::string_view path);
 
 }  // namespace etcdd::http

@@ -259,11 +259,14 @@ class FrontDoorTest(MemberTest):
     def test_debug_pages(self):
         m = self.member("--enable-pprof").start()
         page = lambda of, path: run("curl", "-sS", f"http://{of.endpoint}{path}")[1]
-        status = json.loads(page(m, "/debug/vars"))["raft.status"]
-        self.assertEqual((status["raftState"], status["id"]), ("StateLeader", status["lead"]))
         self.assertIn("perf", page(m, "/debug/pprof/"))
         self.assertIn('href="/debug/pprof/"', page(m, "/debug/pprof"))
-        self.assertEqual(page(self.member().start(), "/debug/vars"), "404 page not found\n")
+        plain = self.member().start()
+        self.assertEqual(page(plain, "/debug/pprof/"), "404 page not found\n")
+        variables = json.loads(page(plain, "/debug/vars"))
+        self.assertEqual(list(variables), ["file_descriptor_limit", "memory", "raft.status"])
+        status = variables["raft.status"]
+        self.assertEqual((status["raftState"], status["id"]), ("StateLeader", status["lead"]))
 
     def test_metrics_are_compressed_for_those_who_ask(self):
         m = self.member().start()

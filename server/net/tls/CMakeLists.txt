@@ -2,14 +2,18 @@ etcdd_library(
   NAME etcdd_tls
   SOURCES
     caller_names.cc
+    certificate.cc
     certificate_chain.cc
+    certificate_extensions.cc
     certificate_names.cc
     der.cc
     either_stream.cc
     name_constraints.cc
     name_syntax.cc
     openssl.cc
+    policies.cc
     self_signed.cc
+    signature.cc
     tls_config.cc
     tls_context.cc
     tls_files.cc
@@ -17,14 +21,18 @@ etcdd_library(
     tls_verify.cc
   HEADERS
     caller_names.h
+    certificate.h
     certificate_chain.h
+    certificate_extensions.h
     certificate_names.h
     der.h
     either_stream.h
     name_constraints.h
     name_syntax.h
     openssl.h
+    policies.h
     self_signed.h
+    signature.h
     tls_config.h
     tls_context.h
     tls_files.h

@@ -6,9 +6,8 @@
 //  - If both the host and the name in the SAN are host names (labels of letters, digits, '-' and
 //    '_', none empty, none beginning with '-'), a '*' as the whole first label of the latter stands
 //    for one label, and one dot behind the host is nothing.
-//  - Else the two are the same text, whatever it is, or they do not match. `.corp.example` is such
-//  a
-//    text, and stands for no host.
+//  - Else the two are the same text, whatever it is, or they do not match. `.corp.example` is
+//    such a text, and stands for no host.
 //  - Letters count in either case.
 //
 // Thread-safe: no state.
@@ -16,29 +15,19 @@
 #include <string>
 #include <vector>
 
+#include "server/net/tls/certificate.h"
 #include "server/net/tls/openssl.h"
 
 namespace etcdd::net {
 
-// Empty when there is none.
-std::string CommonName(X509* certificate);
+// The user's name that a member would find in it; empty: none, or the certificate is malformed.
+std::string CommonName(const X509* certificate);
 
-// What the SAN holds; other kinds of names are left out.
-struct AltNames {
-  std::vector<std::string> dns;
-  std::vector<std::string> addresses;  // 4 or 16 bytes each; any other length is a mistake
-  std::vector<std::string> emails;
-  std::vector<std::string> uris;
-
-  bool empty() const { return dns.empty() && addresses.empty() && emails.empty() && uris.empty(); }
-};
-AltNames AltNamesOf(X509* certificate);
-
-std::vector<std::string> DnsNames(X509* certificate);
-std::vector<std::string> IpAddresses(X509* certificate);  // as text
+// Those of the SAN, as text.
+std::vector<std::string> IpAddresses(const Certificate& certificate);
 
 // Why the certificate is not one for `host`, in Go's words; empty: it is.
-std::string HostFault(X509* certificate, const std::string& host);
+std::string HostFault(const Certificate& certificate, const std::string& host);
 
 // "[::1]" without brackets when it is an IP address; else as it is.
 std::string WithoutBrackets(const std::string& host);

@@ -1,210 +1,211 @@
 #include "server/net/tls/name_constraints.h"
 
-#include <openssl/x509v3.h>
-
 #include <algorithm>
-#include <memory>
+#include <functional>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/match.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
-#include "absl/strings/strip.h"
 #include "server/net/tls/name_syntax.h"
 
 namespace etcdd::net {
 namespace {
 
-using ConstraintsPtr = std::unique_ptr<NAME_CONSTRAINTS, OpensslFree<NAME_CONSTRAINTS_free>>;
+// The sets below are sorted: a certificate may hold thousands of names, or of constraints, and the
+// loop waits for the verdict.
 
-ConstraintsPtr ConstraintsOf(X509* authority) {
-  return ConstraintsPtr(static_cast<NAME_CONSTRAINTS*>(
-      X509_get_ext_d2i(authority, NID_name_constraints, nullptr, nullptr)));
-}
+class DomainSet {
+ public:
+  // `excluding`: `*.a.example` is in the set if a name that it stands for is.
+  explicit DomainSet(bool excluding) : excluding_(excluding) {}
 
-// One constraint, or one name that is held against it: a kind, and the text or bytes.
-struct Name {
-  int type;
-  std::string value;
+  void Add(absl::string_view constraint) {
+    std::string domain = absl::AsciiStrToLower(constraint);
+    const size_t dot = domain.find('.');
+    if (excluding_ && dot != std::string::npos) parents_.insert(domain.substr(dot));
+    domains_.insert(std::move(domain));
+  }
+
+  bool Has(absl::string_view name) const {
+    const std::string lower = absl::AsciiStrToLower(name);
+    if (domains_.contains("") || domains_.contains(lower)) return true;
+    const absl::string_view text = lower;
+    size_t dot = text.find('.');
+    if (dot != absl::string_view::npos && text[0] == '*' && parents_.contains(text.substr(dot))) {
+      return true;
+    }
+    for (; dot != absl::string_view::npos; dot = text.find('.', dot + 1)) {
+      if (domains_.contains(text.substr(dot)) || domains_.contains(text.substr(dot + 1))) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+ private:
+  const bool excluding_;
+  std::set<std::string, std::less<>> domains_;
+  std::set<std::string, std::less<>> parents_;  // each domain from its first dot on
 };
 
-std::optional<Name> NameOf(const GENERAL_NAME* name) {
-  switch (name->type) {
-    case GEN_DNS:
-    case GEN_EMAIL:
-    case GEN_URI:
-    case GEN_IPADD: {
-      int type = 0;
-      const auto* text = static_cast<const ASN1_STRING*>(GENERAL_NAME_get0_value(name, &type));
-      return Name{type,
-                  {reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
-                   static_cast<size_t>(ASN1_STRING_length(text))}};
-    }
-    default:
-      return std::nullopt;
-  }
-}
-
-std::vector<Name> KnownOf(const STACK_OF(GENERAL_SUBTREE) * subtrees, bool* unknown) {
-  std::vector<Name> known;
-  for (int i = 0; subtrees != nullptr && i < sk_GENERAL_SUBTREE_num(subtrees); ++i) {
-    if (auto name = NameOf(sk_GENERAL_SUBTREE_value(subtrees, i)->base); name.has_value()) {
-      known.push_back(*std::move(name));
-    } else {
-      *unknown = true;
+// The networks of one family. Go asks one of them about an address: the nearest whose own address,
+// as it is written, is not higher. That shows if networks overlap and have bits set behind their
+// masks, or if IPv4 is written within IPv6.
+class NetworkSet {
+ public:
+  NetworkSet(std::vector<std::string> constraints, size_t address_bytes) {
+    std::sort(constraints.begin(), constraints.end());
+    for (const std::string& each : constraints) {
+      if (each.size() != 2 * address_bytes) continue;
+      Network next{each.substr(0, address_bytes), each.substr(address_bytes)};
+      if (networks_.empty() || !networks_.back().Covers(next)) networks_.push_back(std::move(next));
     }
   }
-  return known;
-}
 
-bool IsBelow(absl::string_view domain, absl::string_view constraint) {
-  if (constraint.empty()) return true;
-  if (!absl::EndsWithIgnoreCase(domain, constraint)) return false;
-  return domain.size() == constraint.size() || constraint.front() == '.' ||
-         domain[domain.size() - constraint.size() - 1] == '.';
-}
-
-// `constraint` is an address and a mask of the same length.
-bool IsWithin(absl::string_view address, absl::string_view constraint) {
-  if (constraint.size() != 2 * address.size()) return false;
-  for (size_t i = 0; i < address.size(); ++i) {
-    if (((address[i] ^ constraint[i]) & constraint[address.size() + i]) != 0) return false;
+  bool Has(const std::string& address) const {
+    if (networks_.empty()) return false;
+    auto nearest = std::partition_point(networks_.begin(), networks_.end(),
+                                        [&](const Network& each) { return each.base < address; });
+    if (nearest != networks_.end() && nearest->base == address) return true;
+    if (nearest != networks_.begin()) --nearest;
+    return nearest->Holds(address);
   }
-  return true;
-}
 
-bool Falls(const Name& name, const Name& constraint) {
-  if (name.type == GEN_IPADD) return IsWithin(name.value, constraint.value);
-  if (name.type != GEN_EMAIL) return IsBelow(name.value, constraint.value);
-  const Mailbox mailbox = *ParseMailbox(name.value);
-  const std::optional<Mailbox> wanted = ParseMailbox(constraint.value);
-  if (!wanted.has_value()) return IsBelow(mailbox.domain, constraint.value);
-  return mailbox.local == wanted->local && mailbox.domain == wanted->domain;
-}
+ private:
+  struct Network {
+    std::string base;
+    std::string mask;
 
-// `*.a.example` may be used for an excluded `b.a.example`.
-bool MayStandFor(const Name& name, const Name& constraint) {
-  if (name.type != GEN_DNS || !absl::StartsWith(name.value, "*")) return false;
-  const size_t name_dot = name.value.find('.');
-  const size_t dot = constraint.value.find('.');
-  return name_dot != std::string::npos && dot != std::string::npos &&
-         absl::EqualsIgnoreCase(absl::string_view(name.value).substr(name_dot),
-                                absl::string_view(constraint.value).substr(dot));
-}
+    bool Holds(absl::string_view address) const {
+      if (Unmapped(address).size() != Unmapped(base).size()) return false;
+      for (size_t i = 0; i < base.size(); ++i) {
+        if (((address[i] ^ base[i]) & mask[i]) != 0) return false;
+      }
+      return true;
+    }
 
-// Ones, then zeros.
-bool IsMask(absl::string_view bytes) {
-  bool ended = false;
-  for (const char c : bytes) {
-    const auto byte = static_cast<uint8_t>(c);
-    const auto inverse = static_cast<uint8_t>(~byte);
-    if ((ended && byte != 0) || (inverse & (inverse + 1)) != 0) return false;
-    ended = ended || byte != 0xff;
-  }
-  return true;
-}
+    bool Covers(const Network& other) const {
+      std::string last = other.base;
+      for (size_t i = 0; i < last.size(); ++i)
+        last[i] = static_cast<char>(last[i] | ~other.mask[i]);
+      return Holds(other.base) && Holds(last);
+    }
+  };
 
-// Whether Go reads it as a constraint.
-bool IsConstraint(const Name& constraint) {
-  const absl::string_view value = constraint.value;
-  if (constraint.type == GEN_IPADD) {
-    return (value.size() == 8 || value.size() == 32) && IsMask(value.substr(value.size() / 2));
-  }
-  if (constraint.type == GEN_EMAIL && absl::StrContains(value, '@')) {
-    return ParseMailbox(value).has_value();
-  }
-  if (constraint.type == GEN_URI && IsIpAddress(constraint.value)) return false;
-  return value != "." && IsDomain(absl::StripPrefix(value, "."));
-}
-
-struct Constraints {
-  std::vector<Name> permitted;
-  std::vector<Name> excluded;
-  bool unknown = false;
+  std::vector<Network> networks_;
 };
 
-std::string Fault(const Name& name, const Constraints& constraints) {
-  const std::string shown =
-      name.type == GEN_IPADD ? "IP address" : absl::StrCat("\"", name.value, "\"");
-  bool any = false;
-  bool permitted = false;
-  for (const Name& each : constraints.permitted) {
-    if (each.type != name.type) continue;
-    any = true;
-    permitted = permitted || Falls(name, each);
-  }
-  if (any && !permitted) return absl::StrCat(shown, " is not permitted by any constraint");
-  for (const Name& each : constraints.excluded) {
-    if (each.type == name.type && (Falls(name, each) || MayStandFor(name, each))) {
-      return absl::StrCat(shown, " is excluded by a constraint");
+// What an authority permits, or what it excludes.
+struct Subtrees {
+  Subtrees(const GeneralNames& constraints, bool excluding)
+      : v4(constraints.addresses, 4),
+        v6(constraints.addresses, 16),
+        dns(excluding),
+        uri_hosts(excluding),
+        mail_domains(excluding) {
+    for (const std::string& each : constraints.dns) dns.Add(each);
+    for (const std::string& each : constraints.uris) uri_hosts.Add(each);
+    for (const std::string& each : constraints.emails) {
+      if (const std::optional<Mailbox> mailbox = ParseMailbox(each)) {
+        mailboxes.emplace(mailbox->local, mailbox->domain);
+      } else {
+        mail_domains.Add(each);
+      }
     }
   }
-  return {};
+
+  bool HasAddress(const std::string& address) const {
+    return (address.size() == 4 ? v4 : v6).Has(address);
+  }
+  bool HasMailbox(const Mailbox& mailbox) const {
+    return mailboxes.contains({mailbox.local, mailbox.domain}) || mail_domains.Has(mailbox.domain);
+  }
+
+  NetworkSet v4;
+  NetworkSet v6;
+  DomainSet dns;
+  DomainSet uri_hosts;
+  DomainSet mail_domains;
+  std::set<std::pair<std::string, std::string>> mailboxes;
+};
+
+// The host of `uri` without its port. Nothing: it has none, or an address, or several.
+std::optional<std::string> DomainOfUri(const std::string& uri) {
+  std::string host = HostOfUri(uri).value_or("");
+  if (host.empty() || host.front() == '[') return std::nullopt;
+  if (const size_t colon = host.rfind(':'); colon != std::string::npos) {
+    host.resize(colon);
+    if (host.find_first_of(":]") != std::string::npos) return std::nullopt;
+  }
+  if (ParseIpAddress(host).has_value() || !IsDomain(host)) return std::nullopt;
+  return host;
 }
 
-// The names in a SAN that can be constrained. False: one of them is malformed, named in `fault`.
-bool ConstrainedNames(X509* certificate, std::vector<Name>* names, std::string* fault) {
-  const AltNames alt_names = AltNamesOf(certificate);
-  for (const std::string& bytes : alt_names.addresses) names->push_back({GEN_IPADD, bytes});
-  for (const std::string& name : alt_names.dns) {
-    if (!IsDomain(name)) *fault = absl::StrCat("cannot parse dnsName \"", name, "\"");
-    names->push_back({GEN_DNS, name});
-  }
-  for (const std::string& uri : alt_names.uris) {
-    std::string host = HostOfUri(uri).value_or("");
-    host = host.substr(0, host.rfind(':'));
-    if (host.empty() || host.front() == '[' || IsIpAddress(host)) {
-      *fault = absl::StrCat("URI \"", uri, "\" cannot be matched against constraints");
-    }
-    names->push_back({GEN_URI, host});
-  }
-  for (const std::string& email : alt_names.emails) {
-    if (!ParseMailbox(email)) *fault = absl::StrCat("cannot parse rfc822Name \"", email, "\"");
-    names->push_back({GEN_EMAIL, email});
-  }
-  return fault->empty();
+std::string QuotedName(absl::string_view name) {
+  return absl::StrCat("\"", absl::CHexEscape(name), "\"");
 }
+
+// The constraints of one authority.
+class ConstraintCheck {
+ public:
+  explicit ConstraintCheck(const NameConstraints& constraints)
+      : listed_(constraints.permitted),
+        permitted_(constraints.permitted, false),
+        excluded_(constraints.excluded, true) {}
+
+  // A name that cannot be read is refused, also if no constraint is of its kind.
+  std::string Fault(const GeneralNames& names) const {
+    for (const std::string& address : names.addresses) {
+      const auto has = [&](const Subtrees& set) { return set.HasAddress(address); };
+      if (const char* why = Why(listed_.addresses, has)) return absl::StrCat("IP address", why);
+    }
+    for (const std::string& name : names.dns) {
+      if (!IsDomain(name)) return "cannot parse dnsName " + QuotedName(name);
+      const auto has = [&](const Subtrees& set) { return set.dns.Has(name); };
+      if (const char* why = Why(listed_.dns, has)) return QuotedName(name) + why;
+    }
+    for (const std::string& uri : names.uris) {
+      const std::optional<std::string> host = DomainOfUri(uri);
+      if (!host) return "URI " + QuotedName(uri) + " cannot be matched against constraints";
+      const auto has = [&](const Subtrees& set) { return set.uri_hosts.Has(*host); };
+      if (const char* why = Why(listed_.uris, has)) return QuotedName(*host) + why;
+    }
+    for (const std::string& email : names.emails) {
+      const std::optional<Mailbox> mailbox = ParseMailbox(email);
+      if (!mailbox) return "cannot parse rfc822Name " + QuotedName(email);
+      const auto has = [&](const Subtrees& set) { return set.HasMailbox(*mailbox); };
+      if (const char* why = Why(listed_.emails, has)) return QuotedName(email) + why;
+    }
+    return {};
+  }
+
+ private:
+  // `listed`: what is permitted of the name's kind; nothing means all.
+  template <typename Has>
+  const char* Why(const std::vector<std::string>& listed, Has has) const {
+    if (!listed.empty() && !has(permitted_)) return " is not permitted by any constraint";
+    return has(excluded_) ? " is excluded by a constraint" : nullptr;
+  }
+
+  const GeneralNames& listed_;
+  const Subtrees permitted_;
+  const Subtrees excluded_;
+};
 
 }  // namespace
 
-bool HasUnknownConstraints(X509* authority) {
-  const ConstraintsPtr constraints = ConstraintsOf(authority);
-  bool unknown = false;
-  if (constraints != nullptr) {
-    KnownOf(constraints->permittedSubtrees, &unknown);
-    KnownOf(constraints->excludedSubtrees, &unknown);
-  }
-  return unknown;
-}
-
-bool HasMalformedConstraints(X509* authority) {
-  const ConstraintsPtr constraints = ConstraintsOf(authority);
-  if (constraints == nullptr) return X509_get_ext_by_NID(authority, NID_name_constraints, -1) >= 0;
-  bool unknown = false;
-  std::vector<Name> all = KnownOf(constraints->permittedSubtrees, &unknown);
-  for (Name& name : KnownOf(constraints->excludedSubtrees, &unknown))
-    all.push_back(std::move(name));
-  return (all.empty() && !unknown) || !std::all_of(all.begin(), all.end(), IsConstraint);
-}
-
-std::string ConstraintFault(const std::vector<X509*>& chain) {
+std::string ConstraintFault(const std::vector<const Certificate*>& chain) {
   for (size_t above = 1; above < chain.size(); ++above) {
-    const ConstraintsPtr raw = ConstraintsOf(chain[above]);
-    if (raw == nullptr) continue;
-    Constraints constraints;
-    constraints.permitted = KnownOf(raw->permittedSubtrees, &constraints.unknown);
-    constraints.excluded = KnownOf(raw->excludedSubtrees, &constraints.unknown);
+    const std::optional<NameConstraints>& constraints = chain[above]->extensions.name_constraints;
+    if (!constraints.has_value()) continue;
+    const ConstraintCheck check(*constraints);
     for (size_t i = 0; i < above; ++i) {
-      std::vector<Name> names;
-      std::string fault;
-      if (!ConstrainedNames(chain[i], &names, &fault)) return fault;
-      for (const Name& name : names) {
-        fault = Fault(name, constraints);
-        if (!fault.empty()) return fault;
-      }
+      std::string fault = check.Fault(chain[i]->extensions.alt_names);
+      if (!fault.empty()) return fault;
     }
   }
   return {};

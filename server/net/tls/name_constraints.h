@@ -1,7 +1,7 @@
 #pragma once
 
 // For whom an authority may sign: the extension nameConstraints (RFC 5280, 4.2.1.10), as Go's
-// crypto/x509 reads it. It is asked about DNS names, addresses, mail addresses and the hosts of
+// crypto/x509 applies it. It is asked about DNS names, addresses, mail addresses and the hosts of
 // URIs in SANs, never about a certificate's subject. A constraint `a.example` permits or excludes
 // that name and all below it, `.a.example` those below alone.
 //
@@ -10,18 +10,12 @@
 #include <string>
 #include <vector>
 
-#include "server/net/tls/certificate_names.h"
-#include "server/net/tls/openssl.h"
+#include "server/net/tls/certificate.h"
 
 namespace etcdd::net {
 
-// True when `authority` constrains names of a kind that is not understood here.
-bool HasUnknownConstraints(X509* authority);
-// True when one of them cannot be read, or there is none where some were announced.
-bool HasMalformedConstraints(X509* authority);
-
 // Why `chain`, from a leaf to what is trusted, is not one its authorities may be part of; empty: it
 // is.
-std::string ConstraintFault(const std::vector<X509*>& chain);
+std::string ConstraintFault(const std::vector<const Certificate*>& chain);
 
 }  // namespace etcdd::net

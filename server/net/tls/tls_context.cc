@@ -229,7 +229,7 @@ absl::Status TlsContext::UseKey(SSL_CTX* context) const {
 }
 
 absl::Status TlsContext::UseCa(SSL_CTX* context) const {
-  if (authorities_.empty()) {
+  if (ca_.path.empty()) {
     if (SSL_CTX_set_default_verify_paths(context) != 1) {
       return OpensslFailure("cannot use the system's authorities");
     }

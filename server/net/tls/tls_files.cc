@@ -10,9 +10,11 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "server/base/log.h"
 #include "server/base/pem.h"
 #include "server/base/status_macros.h"
 #include "server/net/limits.h"
+#include "server/net/tls/certificate.h"
 
 namespace etcdd::net {
 namespace {
@@ -55,6 +57,11 @@ absl::Status AddCertificate(const std::string& path, const base::PemBlock& block
   }
   all->push_back(std::move(certificate));
   return absl::OkStatus();
+}
+
+std::string SerialBytes(const ASN1_INTEGER* serial) {
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(serial)),
+          static_cast<size_t>(ASN1_STRING_length(serial))};
 }
 
 constexpr char kCertificate[] = "CERTIFICATE";
@@ -137,17 +144,18 @@ absl::StatusOr<CertificateAndKey> LoadCertificateAndKey(base::FileSystem& fs,
 absl::StatusOr<std::vector<X509Ptr>> LoadAuthorities(base::FileSystem& fs,
                                                      const std::string& path) {
   ETCDD_ASSIGN_OR_RETURN(const std::string content, ReadWhole(fs, path));
+  const std::vector<base::PemBlock> blocks = base::DecodePem(content);
+  if (blocks.empty()) return Bad(path, NothingFound({}, "", "certificate"));
   std::vector<X509Ptr> all;
-  for (const base::PemBlock& block : base::DecodePem(content)) {
-    ETCDD_RETURN_IF_ERROR(AddCertificate(path, block, &all));
+  for (size_t i = 0; i < blocks.size(); ++i) {
+    ETCDD_RETURN_IF_ERROR(AddCertificate(path, blocks[i], &all));
+    const absl::Status form = ParseCertificate(blocks[i].bytes).status();
+    if (form.ok()) continue;
+    ETCDD_LOG(kWarn, "a certificate in the trusted CA file is malformed and is not trusted",
+              {{"trusted-ca-file", path}, {"position", i + 1}, base::LogField(form)});
+    all.pop_back();
   }
-  if (all.empty()) return Bad(path, NothingFound({}, "", "certificate"));
   return all;
-}
-
-std::string SerialBytes(const ASN1_INTEGER* serial) {
-  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(serial)),
-          static_cast<size_t>(ASN1_STRING_length(serial))};
 }
 
 absl::StatusOr<RevokedSerials> LoadRevokedSerials(base::FileSystem& fs, const std::string& path) {

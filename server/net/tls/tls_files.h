@@ -45,14 +45,12 @@ absl::StatusOr<CertificateAndKey> LoadCertificateAndKey(base::FileSystem& fs,
                                                         const std::string& cert_file,
                                                         const std::string& key_file);
 
-// All certificates of a PEM bundle, at least one. Error: it holds anything else.
+// The certificates of a PEM bundle; one that Go cannot read is logged and left out. Error: it holds
+// none, or anything else.
 absl::StatusOr<std::vector<X509Ptr>> LoadAuthorities(base::FileSystem& fs, const std::string& path);
 
 // The serial numbers, as bytes, which the lists in the file revoke; PEM or DER.
 using RevokedSerials = std::set<std::string, std::less<>>;
 absl::StatusOr<RevokedSerials> LoadRevokedSerials(base::FileSystem& fs, const std::string& path);
-
-// A serial number in the form of RevokedSerials.
-std::string SerialBytes(const ASN1_INTEGER* serial);
 
 }  // namespace etcdd::net

@@ -178,7 +178,7 @@ class TlsStream final : public ByteStream {
   // OpenSSL is content; the rest of the rules.
   IoResult OnShaken();
   // Whether the caller's address fits its certificate. kWouldBlock: its names are being looked up.
-  IoResult CheckCaller(X509* certificate);
+  IoResult CheckCaller(const Certificate* certificate);
   // The handshake has failed.
   void Refuse(std::string why, bool worth_a_warning);
   void LogRefusal(bool warn) const;
@@ -242,25 +242,24 @@ IoResult TlsStream::Handshake() {
 }
 
 IoResult TlsStream::OnShaken() {
-  X509* const certificate = SSL_get0_peer_certificate(ssl_.get());
+  const Certificate* const certificate = facts_.verified.get();
   if (const IoResult caller = CheckCaller(certificate); caller != IoResult::kOk) return caller;
   ready_ = true;
   state_.reset();
   facts_.revoked.reset();
-  if (certificate != nullptr && SSL_get_verify_result(ssl_.get()) == X509_V_OK) {
-    common_name_ = CommonName(certificate);
-  }
+  if (certificate != nullptr) common_name_ = certificate->common_name;
+  facts_.verified.reset();
   return IoResult::kOk;
 }
 
-IoResult TlsStream::CheckCaller(X509* certificate) {
+IoResult TlsStream::CheckCaller(const Certificate* certificate) {
   if (!context_->config().check_client_address || remote_.empty() || certificate == nullptr) {
     return IoResult::kOk;
   }
   const std::string address = AddressOf(remote_);
-  const std::string refusal = AddressRefusal(certificate, address);
+  const std::string refusal = AddressRefusal(*certificate, address);
   if (refusal.empty() || names_fit_.value_or(false)) return IoResult::kOk;
-  std::vector<std::string> names = DnsNames(certificate);
+  std::vector<std::string> names = certificate->extensions.alt_names.dns;
   if (names.empty() || caller_names_ == nullptr || names_fit_.has_value()) {
     Refuse(refusal, true);
     return IoResult::kFailed;
@@ -289,7 +288,7 @@ void TlsStream::LogRefusal(bool warn) const {
   if (!base::LogEnabled(level)) return;
   const uint64_t times = context_->TimesToLog(AddressOf(remote_) + error_, began_);
   if (times == 0) return;
-  X509* const certificate = SSL_get0_peer_certificate(ssl_.get());
+  const Certificate* const certificate = facts_.verified.get();
   if (certificate == nullptr) {
     base::Log(level, "", __FILE__, __LINE__, message,
               {{"remote-addr", remote_},
@@ -301,8 +300,8 @@ void TlsStream::LogRefusal(bool warn) const {
   base::Log(level, "", __FILE__, __LINE__, message,
             {{"remote-addr", remote_},
              {"server-name", server_name},
-             {"ip-addresses", IpAddresses(certificate)},
-             {"dns-names", DnsNames(certificate)},
+             {"ip-addresses", IpAddresses(*certificate)},
+             {"dns-names", certificate->extensions.alt_names.dns},
              {"times", times},
              {"error", error_}});
 }

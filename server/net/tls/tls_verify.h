@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "server/net/tls/certificate.h"
 #include "server/net/tls/openssl.h"
 #include "server/net/tls/tls_config.h"
 #include "server/net/tls/tls_files.h"
@@ -20,6 +21,8 @@ struct TlsHandshakeFacts {
   bool dialing = false;
   std::string hostname;  // dialing: whose certificate it must be
   std::shared_ptr<const RevokedSerials> revoked;
+  std::string certificate_message;  // as the other side sent it; kept until it is judged
+  CertificatePtr verified;          // the other side's certificate, once it is taken
   std::string refusal;  // why the certificate was refused, in Go's words; empty: it was not
 };
 
@@ -29,8 +32,9 @@ void SetHandshakeFacts(SSL* ssl, TlsHandshakeFacts* facts);
 // Makes `ssl` the client's side of a connection to `hostname`, whose certificate it must see.
 void ConnectTo(const std::string& hostname, SSL* ssl, TlsHandshakeFacts* facts);
 
-// OpenSSL's callback for a whole chain: the server's name when dialing, the chain itself, then the
-// CRL (every certificate shown), then the allowed CNs and hostnames.
+// OpenSSL's callback for a whole chain: the form of every certificate shown, the server's name when
+// dialing, the chain itself, then the CRL (every certificate shown), then the allowed CNs and
+// hostnames.
 int VerifyCertificate(X509_STORE_CTX* store, void*);
 
 // The address in "192.0.2.1:1234" or "[::1]:1234"; that of an IPv4 caller at an IPv6 socket
@@ -39,7 +43,7 @@ std::string AddressOf(const std::string& remote);
 // Why a caller from `address` may not use the certificate; empty: it may. Its SAN must hold the
 // address, or hold neither addresses nor names. If it has names, they may still lead to the address
 // (caller_names.h).
-std::string AddressRefusal(X509* certificate, const std::string& address);
+std::string AddressRefusal(const Certificate& certificate, const std::string& address);
 // The error of a failed handshake in Go's words, as far as they are known: logs, alerts and people
 // look for those. `verify_refusal` may be empty. Empties the error queue.
 std::string HandshakeErrorText(const std::string& verify_refusal);

@@ -2,6 +2,7 @@
 
 #include <openssl/pem.h>
 
+#include <cstdlib>
 #include <memory>
 #include <string>
 
@@ -56,6 +57,7 @@ struct Form {
   std::string extensions;
   std::string begin = Utc("200101000000Z");
   std::string end = Generalized("29990101000000Z");
+  std::string serial = "\7";
   char version = 3;
   bool compressed = false;
   KeyPtr key{EVP_EC_gen("P-256")};
@@ -71,7 +73,7 @@ std::string SignedPem(const Form& form, const Form& signer) {
   const std::string curve = Der(6, Hex("2a8648ce3d0201")) + Der(6, Hex("2a8648ce3d030107"));
   const std::string body =
       Sequence((form.version == 1 ? "" : Der(0xa0, Der(2, {static_cast<char>(form.version - 1)}))) +
-               Der(2, "\7") + algorithm + signer.subject + Sequence(form.begin + form.end) +
+               Der(2, form.serial) + algorithm + signer.subject + Sequence(form.begin + form.end) +
                form.subject + Sequence(Sequence(curve) + Der(3, '\0' + point)) +
                (form.extensions.empty() ? "" : Der(0xa3, Sequence(form.extensions))));
   const std::unique_ptr<EVP_MD_CTX, OpensslFree<EVP_MD_CTX_free>> signing(EVP_MD_CTX_new());
@@ -188,6 +190,49 @@ TEST_F(CertificateFormTest, ConstraintsThatCannotBeReadAreRefused) {
   leaf_.extensions = AltName(kDns, "a.test");
   middle_.extensions += Extension("551d1e", Der(4, "x"));
   EXPECT_THAT(Verdict(), HasSubstr("failed to parse"));
+}
+
+TEST_F(CertificateFormTest, ExtensionsBelowVersion3CountForNothing) {
+  root_.version = leaf_.version = 1;
+  root_.extensions = Extension("551d13", Sequence(""));                   // no authority
+  leaf_.extensions = Extension("551d25", Sequence(Der(6, Hex("2a03"))));  // not for clients
+  EXPECT_EQ(Verdict(), "user leaf");
+  leaf_.version = 3;
+  EXPECT_THAT(Verdict(), HasSubstr("incompatible key usage"));
+  leaf_.version = 4;
+  EXPECT_THAT(Verdict(), HasSubstr("invalid version"));
+}
+
+TEST_F(CertificateFormTest, TheUserIsTheCommonNameInUtf8) {
+  leaf_.subject = NameWith(0x14, "ren\xe9");  // T61String
+  EXPECT_EQ(Verdict(), "user ren\xc3\xa9");
+  leaf_.subject = NameWith(0x1e, Hex("006120ac0000"));  // BMPString with a terminator
+  EXPECT_EQ(Verdict(), "user a\xe2\x82\xac");
+  leaf_.subject = NameWith(0x0c, std::string("root\0x", 6));
+  EXPECT_EQ(Verdict(), std::string("user root\0x", 11));
+}
+
+TEST_F(CertificateFormTest, ANameMustKeepTheRulesOfItsStringType) {
+  for (const std::string& subject : {NameWith(0x13, "a@b"), NameWith(0x16, "\xe9"),
+                                     NameWith(0x12, "root"), NameWith(0x1c, Hex("00000061"))}) {
+    leaf_.subject = subject;
+    EXPECT_THAT(Verdict(), HasSubstr("invalid RDNSequence")) << absl::CHexEscape(subject);
+  }
+}
+
+TEST_F(CertificateFormTest, ARevokedSerialNumberMayBeginWithAHighBit) {
+  server_config_.crl_file = File("crl.pem", ca_.Revoke({0x80}));
+  EXPECT_EQ(Verdict(), "user leaf");
+  middle_.serial = Hex("0080");
+  EXPECT_EQ(Verdict(), "transport: certificate serial 80 revoked");
+}
+
+TEST_F(CertificateFormTest, AMalformedBundleDoesNotGiveWayToTheAuthoritiesOfTheSystem) {
+  const std::string systems = File("system.pem", SignedPem(root_, root_));
+  root_.serial = "\xff";
+  ASSERT_EQ(::setenv("SSL_CERT_FILE", systems.c_str(), 1), 0);
+  EXPECT_THAT(Verdict(), HasSubstr("signed by unknown authority"));
+  ::unsetenv("SSL_CERT_FILE");
 }
 
 }  // namespace

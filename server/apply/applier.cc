@@ -31,9 +31,9 @@ constexpr size_t kKeysTogether = 256;
 
 ApplyResult Refuse(absl::Status status) { return {std::move(status), {}}; }
 
-ApplyResult InTurns() {
+ApplyResult Long() {
   ApplyResult result;
-  result.in_turns = true;
+  result.is_long = true;
   return result;
 }
 
@@ -147,7 +147,7 @@ ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal,
   if (position.work == nullptr &&
       IsLongChange(KeysIn(request.key, request.range_end, txn).value_or(0))) {
     txn.End();
-    return InTurns();
+    return Long();
   }
   const bool wants_prev = request.prev_kv && position.awaited;
   std::optional<OldPairs> later;
@@ -170,8 +170,6 @@ ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal,
 
 ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest read,
                               LogPosition position) {
-  const std::shared_ptr<Decision> decided = std::exchange(decided_, nullptr);
-  ETCDD_CHECK(decided == nullptr || decided->index == position.index);
   // Stays where it is while its ranges are read later.
   std::unique_ptr<etcdserverpb::TxnRequest> parsed(
       static_cast<etcdserverpb::TxnRequest*>(read.message.release()));
@@ -193,37 +191,18 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   absl::Status may = MaySender(internal, may_do);
   if (!may.ok()) return Refuse(std::move(may));
   const bool fits = parts_.quota->Available(cost);
-  const std::optional<int64_t>& keys_max = parts_.short_range_keys_max;
+  std::optional<absl::StatusOr<TxnPath>> path = FindPath(request, position.work);
+  if (!path) return Long();
+  if (!path->ok()) return Refuse(path->status());
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
-  absl::StatusOr<TxnPath> path = TxnPath();
-  if (decided != nullptr) {
-    path = std::move(decided->path);
-  } else if (!keys_max) {
-    path = DecidePath(request, txn);
-  } else {
-    mvcc::MemoryReads memory;
-    const bool is_long = HasLongCompare(request, *keys_max, txn);
-    if (!is_long) path = DecidePath(request, txn.Within(&memory));
-    if (is_long || memory.missed()) {
-      txn.End();
-      return DecideElsewhere(std::move(parsed), position.index);
-    }
-  }
-  if (position.work == nullptr && path.ok() && IsLongChange(KeysChanged(request, *path, txn))) {
-    if (decided != nullptr) {
-      decided->path = std::move(path);
-      decided_ = decided;
-    }
+  if (position.work == nullptr && IsLongChange(KeysChanged(request, **path, txn))) {
     txn.End();
-    return InTurns();
+    return Long();
   }
-  TxnAnswer answer(keys_max, position.reply_bytes_max);
+  TxnAnswer answer(parts_.short_range_keys_max, position.reply_bytes_max);
   TxnCounts counts;
-  absl::Status status = path.status();
-  if (status.ok()) {
-    status = RunTxn(request, txn, *std::move(path), *parts_.lessor,
-                    position.awaited ? &answer : nullptr, &counts);
-  }
+  absl::Status status = RunTxn(request, txn, **std::move(path), *parts_.lessor,
+                               position.awaited ? &answer : nullptr, &counts);
   txn.End();
   if (!status.ok()) return Refuse(std::move(status));
   parts_.metrics->puts.Add(counts.puts);
@@ -261,14 +240,20 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   return applied;
 }
 
-ApplyResult Applier::DecideElsewhere(std::unique_ptr<etcdserverpb::TxnRequest> request,
-                                     uint64_t index) {
-  decided_ = std::make_shared<Decision>(Decision{index, absl::InternalError("not decided")});
-  ApplyResult applied;
-  applied.decide = [request = std::move(request), store = parts_.store, decided = decided_] {
-    decided->path = DecidePath(*request, store->NewReadTxn());
-  };
-  return applied;
+std::optional<absl::StatusOr<TxnPath>> Applier::FindPath(const etcdserverpb::TxnRequest& request,
+                                                         base::PausableWork* work) const {
+  std::optional<absl::StatusOr<TxnPath>> path;
+  const std::optional<int64_t>& keys_max = parts_.short_range_keys_max;
+  mvcc::MemoryReads memory;
+  mvcc::WriteTxn txn = parts_.store->NewWriteTxn();  // it sees the entries before it in the batch
+  if (!keys_max || !HasLongCompare(request, *keys_max, txn)) {
+    path = DecidePath(request, txn.Within(keys_max ? &memory : nullptr));
+  }
+  txn.End();
+  if (path && !memory.missed()) return path;
+  if (work == nullptr) return std::nullopt;
+  if (work->Await([&] { path = DecidePath(request, parts_.store->NewReadTxn()); })) return path;
+  return ApiError(ErrorId::kStopped);
 }
 
 ApplyResult Applier::ApplyCompaction(const ParsedRequest& read, uint64_t raft_term) {
@@ -321,7 +306,7 @@ ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, const Par
   if (!may.ok()) return Refuse(std::move(may));
   if (!parts_.lessor->Exists(request.id())) return Refuse(ApiError(ErrorId::kLeaseNotFound));
   const uint64_t count = parts_.lessor->SizeOf(request.id()).keys;
-  if (position.work == nullptr && IsLongChange(static_cast<int64_t>(count))) return InTurns();
+  if (position.work == nullptr && IsLongChange(static_cast<int64_t>(count))) return Long();
   // LEASE-005: all keys and the record go together, in ascending key order, in one revision. They
   // leave the lease as they are deleted.
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);

@@ -18,6 +18,7 @@
 #include "mvcc/store.h"
 #include "server/apply/alarm_store.h"
 #include "server/apply/quota.h"
+#include "server/apply/txn_path.h"
 #include "server/apply/wire.h"
 #include "server/base/reply.h"
 #include "server/lease/lessor.h"
@@ -42,13 +43,9 @@ struct ApplyResult {
   absl::Status status;
   // Serialized response message, when the status is OK.
   base::Reply reply;
-  // Not null: nothing was done, since finding out what the entry does takes long. To be called on
-  // any thread once the batch was finished without the entry; then the entry is to be applied
-  // again. Until that has happened nothing else may be applied.
-  absl::AnyInvocable<void()> decide = nullptr;
-  // Nothing was done, since the entry deletes many keys: it is to be applied again, in a batch of
-  // its own, as base::PausableWork.
-  bool in_turns = false;
+  // Nothing was done, since the entry changes many keys or its compares take long. It is to be
+  // applied again with LogPosition::work, in a batch of its own.
+  bool is_long = false;
   // Not null: the reply takes long to read. To be called instead, on any thread, once the batch was
   // finished; ends early at the limits (TxnAnswer::Complete).
   absl::AnyInvocable<absl::StatusOr<base::Reply>(const mvcc::ReadLimits& limits)> read_reply =
@@ -72,9 +69,9 @@ struct ApplierParts {
   Identity identity;
   // Null: nobody's permissions are asked for, and entries about users do nothing.
   auth::AuthStore* auth = nullptr;
-  // Txns that look at more keys than this at a time use ApplyResult::decide and read_reply.
+  // Txns that look at more keys than this at a time use ApplyResult::is_long and read_reply.
   std::optional<int64_t> short_range_keys_max = std::nullopt;
-  // Entries that change more keys than this use ApplyResult::in_turns.
+  // Entries that change more keys than this use ApplyResult::is_long.
   std::optional<int64_t> changes_at_once_max = std::nullopt;
   // Members of an older etcd may apply the same log: what they decide otherwise is decided as they
   // do (membership/etcd_release.h, etcd_log.h).
@@ -88,7 +85,7 @@ struct LogPosition {
   bool awaited = false;  // by a client, on this member
   // Pairs that would make the reply longer than this are left to ApplyResult::read_reply.
   uint64_t reply_bytes_max = UINT64_MAX;
-  // What the entry runs in, if it is a long one.
+  // What a long entry runs in. It pauses between changes, and awaits compares before the first.
   base::PausableWork* work = nullptr;
 };
 
@@ -107,7 +104,9 @@ class Applier {
                                LogPosition position);
   ApplyResult ApplyTxn(const InternalRequest& internal, ParsedRequest read, LogPosition position);
   bool IsLongChange(int64_t keys) const;
-  ApplyResult DecideElsewhere(std::unique_ptr<etcdserverpb::TxnRequest> request, uint64_t index);
+  // nullopt: the compares take long, and there is no `work` to await them.
+  std::optional<absl::StatusOr<TxnPath>> FindPath(const etcdserverpb::TxnRequest& request,
+                                                  base::PausableWork* work) const;
   ApplyResult ApplyCompaction(const ParsedRequest& read, uint64_t raft_term);
   ApplyResult ApplyLeaseGrant(const InternalRequest& internal, const ParsedRequest& read,
                               uint64_t raft_term, mvcc::Batch& batch);
@@ -139,12 +138,6 @@ class Applier {
   }
 
   const ApplierParts parts_;
-  // Of the Txn that comes again.
-  struct Decision {
-    uint64_t index;
-    absl::StatusOr<std::vector<bool>> path;
-  };
-  std::shared_ptr<Decision> decided_;
 };
 
 }  // namespace etcdd::apply

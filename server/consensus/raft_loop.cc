@@ -464,7 +464,8 @@ void RaftLoop::ReleaseEntries(const std::string& holder) {
 }
 
 void RaftLoop::WithholdEntries(uint64_t last) {
-  withheld_last_ = std::max(withheld_last_, last);
+  if (last <= withheld_last_) return;
+  withheld_last_ = last;
   DropEntries();
 }
 

@@ -1,15 +1,15 @@
 etcdd_library(
   NAME etcdd_member
   SOURCES
+    applied_stream.cc
+    apply_loop.cc
     backup_queue.cc
     bcrypt_queue.cc
     etcd_server.cc
     etcd_server_apply.cc
-    etcd_server_long_changes.cc
     etcd_server_memory.cc
     etcd_server_metrics.cc
     etcd_server_requests.cc
-    etcd_server_snapshot.cc
     gated_read.cc
     index_guard.cc
     late_replies.cc
@@ -21,11 +21,14 @@ etcdd_library(
     members.cc
     read_gate.cc
     reads.cc
+    replicated_state.cc
     users.cc
     versions.cc
     write_costs.cc
     writes.cc
   HEADERS
+    applied_stream.h
+    apply_loop.h
     backup_queue.h
     bcrypt_queue.h
     etcd_server.h
@@ -46,6 +49,7 @@ etcdd_library(
     raft_log.h
     read_gate.h
     reads.h
+    replicated_state.h
     request_id.h
     request_waiter.h
     users.h

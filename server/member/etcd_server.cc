@@ -1,17 +1,15 @@
 #include "server/member/etcd_server.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "mvcc/store_history.h"
 #include "server/base/api_error.h"
-#include "server/base/coding.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
 #include "server/member/raft_log.h"
-#include "server/membership/cluster_version.h"
-#include "server/start/applied_revision.h"
 #include "server/start/damage.h"
 
 namespace etcdd::server {
@@ -39,14 +37,7 @@ absl::StatusOr<std::unique_ptr<EtcdServer>> EtcdServer::Create(Parts parts,
 EtcdServer::EtcdServer(Parts parts, EtcdServerOptions options)
     : parts_(std::move(parts)),
       options_(std::move(options)),
-      metrics_(parts_.metrics),
-      backend_(std::exchange(parts_.backend, nullptr)) {
-  if (parts_.tokens == nullptr) no_tokens_ = std::make_unique<auth::NoTokens>();
-  auth_ = std::make_unique<auth::AuthStore>(parts_.tokens != nullptr ? parts_.tokens
-                                                                     : no_tokens_.get());
-  users_ = std::make_unique<Users>(
-      Users::Parts{parts_.strand, parts_.passwords, parts_.random, auth_.get(), this},
-      options_.bcrypt_cost);
+      metrics_(parts_.metrics) {
   if (metrics_ != nullptr) return;
   own_registry_ = std::make_unique<base::Metrics>();
   own_metrics_ = std::make_unique<ServerMetrics>(own_registry_.get());
@@ -58,75 +49,42 @@ EtcdServer::~EtcdServer() { *alive_ = false; }
 absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   identity_ = {bootstrapped.cluster_id, bootstrapped.member_id};
   request_ids_ = RequestIdGenerator(identity_.member_id, parts_.clock->Wall());
-  cluster_ = std::make_unique<membership::Cluster>(identity_.cluster_id, identity_.member_id);
   remotes_ = bootstrapped.remotes;
-  // LEASE-003, in whole seconds.
-  const absl::Duration min_ttl = (3 * options_.election_ticks / 2) * options_.tick_interval;
-  lessor_ = std::make_unique<lease::Lessor>(
-      *parts_.clock,
-      lease::LessorOptions{absl::ToInt64Seconds(absl::Ceil(min_ttl, absl::Seconds(1))),
-                           options_.lease_checkpoint});
-  {
-    const std::unique_ptr<mvcc::View> view = backend_->NewView();
-    ETCDD_RETURN_IF_ERROR(cluster_->Restore(*view));
-    if (cluster_->IsRemoved(identity_.member_id)) {
-      return absl::FailedPreconditionError(
-          "the member has been permanently removed from the cluster; data-dir used by this member "
-          "must be removed");
-    }
-    ETCDD_RETURN_IF_ERROR(membership::CheckServerVersion(*cluster_));
-    ETCDD_RETURN_IF_ERROR(alarms_.Restore(*view));
-    ETCDD_RETURN_IF_ERROR(lessor_->Restore(*view));
-    ETCDD_RETURN_IF_ERROR(auth_->Restore(*view));
-    told_auth_revision_ = auth_->revision();
-    auto term = view->Get(mvcc::Bucket::kMeta, kTermKey);
-    if (term.ok() && term->size() == 8) applied_term_ = base::ReadBigEndian64(term->data());
-  }
-  ETCDD_RETURN_IF_ERROR(
-      CheckIndexFits(mvcc::StoredIndexSize(*backend_->NewView()), options_.memory));
-  ETCDD_ASSIGN_OR_RETURN(store_, mvcc::Store::Open(backend_, lessor_.get(), options_.store));
-  backend_ = store_->backend();
-  ETCDD_RETURN_IF_ERROR(CheckAppliedRevision(*backend_->NewView(), bootstrapped.applied, *store_));
-  ETCDD_LOG(kInfo, "kvstore restored", {{"current-rev", store_->revision()}});
+  const uint64_t applied = bootstrapped.applied;
+  state_ = std::make_unique<ReplicatedState>(parts_, options_, metrics_, identity_);
+  ETCDD_RETURN_IF_ERROR(state_->Restore({std::move(parts_.backend), applied, nullptr}));
+  ETCDD_LOG(kInfo, "kvstore restored", {{"current-rev", store().revision()}});
   MakeWatchHub();
-  quota_ = std::make_unique<apply::Quota>(*backend_, options_.quota_bytes);
-  std::optional<int64_t> keys_max;
-  std::optional<int64_t> deletions_max;
-  if (parts_.txn_reader != nullptr) {
-    keys_max = options_.short_range_keys_max;
-    deletions_max = options_.changes_at_once_max;
-  }
-  applier_ = std::make_unique<apply::Applier>(apply::ApplierParts{
-      store_.get(), lessor_.get(), &alarms_, cluster_.get(), quota_.get(), metrics_, identity_,
-      auth_.get(), keys_max, deletions_max, options_.joined_release});
+  quota_ = std::make_unique<apply::Quota>(*state_->backend(), options_.quota_bytes);
+  users_ = std::make_unique<Users>(
+      Users::Parts{parts_.strand, parts_.passwords, parts_.random, &auth(), this},
+      options_.bcrypt_cost);
   read_gate_ = std::make_unique<ReadGate>(
       parts_.strand, parts_.clients,
       ReadGate::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
   leases_ = std::make_unique<Leases>(
-      Leases::Parts{parts_.strand, parts_.clock, parts_.random, metrics_, lessor_.get(),
-                    auth_.get(), this, read_gate_.get(), parts_.reader},
+      Leases::Parts{parts_.strand, parts_.clock, parts_.random, metrics_, &state_->lessor(),
+                    &auth(), this, read_gate_.get(), parts_.reader},
       Leases::Options{identity_.member_id, options_.tick_interval, options_.RequestTimeout(),
                       options_.fast_lease_keep_alive});
   members_ = std::make_unique<Members>(
-      Members::Parts{parts_.strand, parts_.clock, cluster_.get(), &network_, metrics_, this},
+      Members::Parts{parts_.strand, parts_.clock, &state_->cluster(), &network_, metrics_, this},
       Members::Options{options_.name, options_.client_urls, options_.strict_reconfig_check,
-                       options_.tick_interval, options_.RequestTimeout(), options_.joined_release,
-                       options_.learners_max});
+                       options_.tick_interval, options_.RequestTimeout(),
+                       options_.joined_release, options_.learners_max});
   leadership_ = std::make_unique<Leadership>(
-      Leadership::Parts{parts_.strand, parts_.clock, cluster_.get(), &network_, metrics_, this},
+      Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &network_, metrics_, this},
       Leadership::Options{options_.election_ticks * options_.tick_interval,
                           options_.RequestTimeout()});
   versions_ = std::make_unique<Versions>(
-      Versions::Parts{parts_.strand, cluster_.get(), &network_, this,
+      Versions::Parts{parts_.strand, &cluster(), &network_, this,
                       [this] { members_->NoteEtcd(/*beside_etcd=*/true); }},
       options_.joined_release);
-  batch_ = backend_->NewBatch();
-  applied_ = bootstrapped.applied;
-  // Databases of etcd 3.4 do not hold it.
-  if (applied_term_ == 0) applied_term_ = bootstrapped.storage->Term(applied_).value_or(0);
 
+  const uint64_t log_term = bootstrapped.storage->Term(applied).value_or(0);
   const uint64_t snapshot_index = bootstrapped.snapshot_index;
   ETCDD_RETURN_IF_ERROR(MakeRaft(std::move(bootstrapped)));
+  MakeApplyLoop(applied, log_term);
   MakeRequestPath();
   MakePolicies(snapshot_index);
   AddGauges();
@@ -153,30 +111,31 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   config.step_down_on_removal = true;
   config.random = parts_.random;
   config.logger = raft_log_.get();
-  ETCDD_ASSIGN_OR_RETURN(auto node, raft::RawNode::Create(config, bootstrapped.storage.get()));
-  conf_state_ = node->conf_state();
+  ETCDD_ASSIGN_OR_RETURN(auto node,
+                         raft::RawNode::Create(config, bootstrapped.storage.get()));
   raft_ = std::make_unique<consensus::RaftLoop>(
-      consensus::RaftLoop::Parts{parts_.strand, parts_.wal_strand, parts_.clock, this,
-                                 [save = parts_.save_snapshot](const raft::Snapshot& snapshot) {
-                                   return save({snapshot.index, snapshot.term, snapshot.conf_state,
-                                                std::string(snapshot.data.view()), nullptr});
-                                 },
-                                 parts_.disk_free_bytes, &metrics_->late_heartbeats,
-                                 &metrics_->wal_write_seconds},
+      consensus::RaftLoop::Parts{
+          parts_.strand, parts_.wal_strand, parts_.clock, this,
+          [save = parts_.save_snapshot](const raft::Snapshot& snapshot) {
+            return save({snapshot.index, snapshot.term, snapshot.conf_state,
+                         std::string(snapshot.data.view()), nullptr});
+          },
+          parts_.disk_free_bytes,
+          &metrics_->late_heartbeats, &metrics_->wal_write_seconds},
       consensus::RaftLoopOptions{options_.tick_interval}, std::move(node),
       std::move(bootstrapped.storage), std::move(bootstrapped.wal));
   return absl::OkStatus();
 }
 
 void EtcdServer::MakeWatchHub() {
-  history_ = std::make_unique<mvcc::BackendHistory>(mvcc::HistoryOf(*store_));
+  history_ = std::make_unique<mvcc::BackendHistory>(mvcc::HistoryOf(store()));
   mvcc::WatchWorld world;
   world.apply = parts_.strand;
   world.worker = parts_.history;
   world.random = parts_.random;
   world.history = history_.get();
   world.header = [this](int64_t revision) {
-    return apply::EncodeHeader(identity_, revision, applied_term_);
+    return apply::EncodeHeader(identity_, revision, applied_term());
   };
   world.has_room = [this] { return HasRoomForEvents(); };
   world.on_failure = [this](absl::Status status) { Fail(status); };
@@ -185,13 +144,32 @@ void EtcdServer::MakeWatchHub() {
   options.progress_interval = options_.watch_progress_interval;
   options.ring_bytes_max = options_.memory.watch_ring_bytes_max;
   // Each client that does not read holds one response.
-  options.catch_up_response_bytes_max = std::min<size_t>(options.catch_up_response_bytes_max,
-                                                         options_.memory.replies_bytes_max / 128);
-  options.history_read_bytes_max =
-      std::clamp<size_t>(options_.memory.replies_bytes_max / 8, 1, options.history_read_bytes_max);
+  options.catch_up_response_bytes_max = std::min<size_t>(
+      options.catch_up_response_bytes_max, options_.memory.replies_bytes_max / 128);
+  options.history_read_bytes_max = std::clamp<size_t>(
+      options_.memory.replies_bytes_max / 8, 1, options.history_read_bytes_max);
   options.response_bytes_max = WatchResponseBytesMax(options_.memory);
-  watch_hub_ = std::make_unique<mvcc::WatchHub>(std::move(world), options, store_->revision());
-  store_->SetObserver(watch_hub_.get());
+  watch_hub_ = std::make_unique<mvcc::WatchHub>(std::move(world), options, store().revision());
+  store().SetObserver(watch_hub_.get());
+}
+
+void EtcdServer::MakeApplyLoop(uint64_t index, uint64_t log_term) {
+  installer_ = std::make_unique<ImageInstaller>(ImageInstaller::Parts{
+      parts_.strand, parts_.background, &store(), parts_.save_image, parts_.install_image});
+  std::optional<int64_t> keys_max;
+  std::optional<int64_t> changes_max;
+  if (parts_.txn_reader != nullptr) {
+    keys_max = options_.short_range_keys_max;
+    changes_max = options_.changes_at_once_max;
+  }
+  apply_ = std::make_unique<ApplyLoop>(
+      ApplyLoop::Parts{parts_.strand, parts_.decider, parts_.background, parts_.clock, &options_,
+                       &memory_, metrics_, state_.get(), raft_.get(), installer_.get(),
+                       members_.get(), versions_.get(), this},
+      apply::ApplierParts{&store(), &state_->lessor(), &state_->alarms(), &state_->cluster(),
+                          quota_.get(), metrics_, identity_, &auth(), keys_max, changes_max,
+                          options_.joined_release},
+      index, log_term);
 }
 
 void EtcdServer::MakeRequestPath() {
@@ -199,20 +177,20 @@ void EtcdServer::MakeRequestPath() {
       request_ids_.Next(), parts_.strand, parts_.clock, options_.RequestTimeout(), metrics_,
       [this](base::Bytes context) { raft_->ReadIndex(std::move(context)); });
   reader_->SetForesee([this](absl::Span<const std::string_view> keys) {
-    store_->Foresee(keys, mvcc::Store::Access::kRead);
+    store().Foresee(keys, mvcc::Store::Access::kRead);
   });
-  reader_->OnApplied(applied_);
-  reads_ =
-      std::make_unique<Reads>(Reads::Parts{&parts_, &options_, metrics_, store_.get(),
-                                           reader_.get(), read_gate_.get(), this, &applied_term_},
-                              identity_);
+  reader_->OnApplied(applied_index());
+  reads_ = std::make_unique<Reads>(
+      Reads::Parts{&parts_, &options_, metrics_, &store(), reader_.get(), read_gate_.get(), this,
+                   &apply_->term()},
+      identity_);
   backups_ = std::make_unique<BackupQueue>(parts_.strand, read_gate_.get());
   writes_ = std::make_unique<Writes>(
-      Writes::Parts{store_.get(), auth_.get(), lessor_.get(), &index_guard_, &memory_, reads_.get(),
+      Writes::Parts{&store(), &auth(), &state_->lessor(), &index_guard_, &memory_, reads_.get(),
                     versions_.get(), this, parts_.process_bytes, parts_.strand, parts_.reader},
       Writes::Options{options_.changes_at_once_max, options_.request_bytes_max});
   maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
-      parts_.strand, parts_.hasher, parts_.clock, metrics_, store_.get(), &backend_, this});
+      parts_.strand, parts_.hasher, parts_.clock, metrics_, &store(), &state_->backend(), this});
   late_replies_ = std::make_unique<LateReplies>(LateReplies::Parts{
       parts_.strand, parts_.txn_reader, read_gate_.get(), metrics_,
       [this] { compactions_->Kick(); }, [this](const absl::Status& status) { Fail(status); }});
@@ -225,12 +203,13 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
                             [this](const absl::Status& status) { Fail(status); }},
       options_.snapshot_count, options_.snapshot_catchup_entries, snapshot_index);
   snapshots_->set_raft_loop(raft_.get());
+  const auto state_to_send = [this]() -> absl::StatusOr<SnapshotPoint> {
+    if (!stopped_ && !installer_->installing()) return PresentState();
+    return absl::UnavailableError("this member cannot send an image now");
+  };
   images_ = std::make_unique<ImageSender>(
-      ImageSender::Parts{parts_.strand, parts_.clock, cluster_.get(), raft_.get(),
-                         [this] { return StateToSend(); }},
+      ImageSender::Parts{parts_.strand, parts_.clock, &cluster(), raft_.get(), state_to_send},
       options_.snapshot_catchup_entries);
-  installer_ = std::make_unique<ImageInstaller>(ImageInstaller::Parts{
-      parts_.strand, parts_.background, store_.get(), parts_.save_image, parts_.install_image});
   MakeCompactionRunner();
 }
 
@@ -248,12 +227,12 @@ void EtcdServer::SetNetwork(consensus::Transport* transport, PeerClient* peers) 
 
 void EtcdServer::Start(absl::AnyInvocable<void()> on_ready) {
   on_ready_ = std::move(on_ready);
-  ETCDD_LOG(
-      kInfo, "starting etcd server",
-      {{"local-member-id", base::LogId(identity_.member_id)},
-       {"local-server-version", kEtcdVersion},
-       {"cluster-id", base::LogId(identity_.cluster_id)},
-       {"cluster-version", cluster_->version().empty() ? "to_be_decided" : cluster_->version()}});
+  ETCDD_LOG(kInfo, "starting etcd server",
+            {{"local-member-id", base::LogId(identity_.member_id)},
+             {"local-server-version", kEtcdVersion},
+             {"cluster-id", base::LogId(identity_.cluster_id)},
+             {"cluster-version",
+              cluster().version().empty() ? "to_be_decided" : cluster().version()}});
   WithholdOldLog();
   leadership_->Start();
   raft_->Start();
@@ -272,16 +251,16 @@ void EtcdServer::Start(absl::AnyInvocable<void()> on_ready) {
 void EtcdServer::FastForwardElection() {
   if (has_leader() || network_.transport == nullptr || options_.election_ticks <= 2) return;
   bool any = false;
-  for (uint64_t id : cluster_->Voters()) any |= network_.ActiveSince(id).has_value();
+  for (uint64_t id : cluster().Voters()) any |= network_.ActiveSince(id).has_value();
   if (!any) return;
   const int ticks = options_.election_ticks - 2;
-  ETCDD_LOG(
-      kInfo, "initialized peer connections; fast-forwarding election ticks",
-      {{"local-member-id", base::LogId(identity_.member_id)},
-       {"forward-ticks", ticks},
-       {"forward-duration", base::LogDuration(ticks * options_.tick_interval)},
-       {"election-ticks", options_.election_ticks},
-       {"election-timeout", base::LogDuration(options_.election_ticks * options_.tick_interval)}});
+  ETCDD_LOG(kInfo, "initialized peer connections; fast-forwarding election ticks",
+            {{"local-member-id", base::LogId(identity_.member_id)},
+             {"forward-ticks", ticks},
+             {"forward-duration", base::LogDuration(ticks * options_.tick_interval)},
+             {"election-ticks", options_.election_ticks},
+             {"election-timeout",
+              base::LogDuration(options_.election_ticks * options_.tick_interval)}});
   raft_->AdvanceTicks(ticks);
 }
 
@@ -293,6 +272,7 @@ void EtcdServer::Stop(const absl::Status& status) {
 void EtcdServer::EndService(const absl::Status& status) {
   if (stopped_) return;
   stopped_ = true;
+  apply_->Stop();
   parts_.strand->Cancel(housekeeping_timer_);
   leases_->Stop();
   versions_->Stop();
@@ -300,7 +280,7 @@ void EtcdServer::EndService(const absl::Status& status) {
   reader_->Stop(status);
   read_gate_->Stop(status);
   users_->Stop(status);
-  store_->EndReads();
+  store().EndReads();
   for (Done& done : waiter_.TakeAll()) done(status, {});
   late_replies_->Stop(status);
   images_->Stop();
@@ -310,8 +290,8 @@ void EtcdServer::EndService(const absl::Status& status) {
 
 void EtcdServer::CheckInvariants() const {
   raft_->node().CheckInvariants();
-  store_->CheckInvariants();
-  lessor_->CheckInvariants();
+  state_->CheckInvariants();
+  apply_->CheckInvariants();
 }
 
 // --- Raft and the other members ------------------------------------------------------------------
@@ -327,18 +307,12 @@ void EtcdServer::OnUnreachable(raft::NodeId id) {
 
 void EtcdServer::OnReadStates(absl::Span<const raft::ReadState> states) {
   if (stopped_) return;
-  if (!deciding_since_ || !OnlyOursKnowWhatIsCommitted()) return reader_->OnReadStates(states);
+  const bool overtakes = apply_->suspended() && apply_->IsSoleSourceOfReplies();
+  if (!overtakes) return reader_->OnReadStates(states);
   // So nobody has heard of what waits for a long entry, and reads need not wait for it either.
   std::vector<raft::ReadState> seen(states.begin(), states.end());
-  for (raft::ReadState& state : seen) state.index = std::min(state.index, applied_);
+  for (raft::ReadState& state : seen) state.index = std::min(state.index, applied_index());
   reader_->OnReadStates(seen);
-}
-
-// Clients hear of an entry from a member that has applied it. Of this one's earlier life and of
-// former members they may know more than it has applied now.
-bool EtcdServer::OnlyOursKnowWhatIsCommitted() const {
-  const bool alone = is_only_voter() && conf_state_.learners.empty();
-  return is_leader() && alone && applied_term_ == raft_term() && applied_ >= others_know_up_to_;
 }
 
 void EtcdServer::OnSoftState(const raft::SoftState& state) {
@@ -347,10 +321,10 @@ void EtcdServer::OnSoftState(const raft::SoftState& state) {
     if (!leads) leadership_->OnSuccessor();
     return;
   }
-  if (leads && !lessor_->primary()) {
-    lessor_->Promote(options_.election_ticks * options_.tick_interval);
-  } else if (!leads && lessor_->primary()) {
-    lessor_->Demote();
+  if (leads && !state_->lessor().primary()) {
+    state_->lessor().Promote(options_.election_ticks * options_.tick_interval);
+  } else if (!leads && state_->lessor().primary()) {
+    state_->lessor().Demote();
   }
   if (state.leader == leader()) return;
   const bool had_leader = has_leader();
@@ -365,7 +339,7 @@ void EtcdServer::BecomeReady() {
 }
 
 void EtcdServer::AskLeader(PeerRequest request, PeerClient::Done done) {
-  const membership::Member* leading = cluster_->member(leader());
+  const membership::Member* leading = cluster().member(leader());
   if (leading == nullptr || network_.peers == nullptr) return done(ApiError(ErrorId::kNoLeader));
   network_.peers->Ask(leading->peer_urls, std::move(request), options_.RequestTimeout(),
                       [done = std::move(done)](absl::StatusOr<PeerReply> reply) mutable {
@@ -425,24 +399,20 @@ void EtcdServer::Fail(const absl::Status& status) {
 // --- Timers --------------------------------------------------------------------------------------
 
 void EtcdServer::Housekeeping() {
-  housekeeping_timer_ = parts_.strand->PostAfter(kHousekeepingInterval, [this, alive = alive_] {
-    if (!*alive || stopped_) return;
-    reader_->OnTick();
-    leadership_->OnTick();
-    members_->NoteEtcd(versions_->beside_etcd());
-    compactions_->Kick();  // a read may have held one up
-    WatchIndex();
-    for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
-      metrics_->proposals_failed.Add();
-      expired.done(leadership_->TimeoutStatus(expired.started), {});
-    }
-    Housekeeping();
-  });
-}
-
-void EtcdServer::TellAuthChanged() {
-  told_auth_revision_ = auth_->revision();
-  for (const auto& tell : on_auth_changed_) tell();
+  housekeeping_timer_ =
+      parts_.strand->PostAfter(kHousekeepingInterval, [this, alive = alive_] {
+        if (!*alive || stopped_) return;
+        reader_->OnTick();
+        leadership_->OnTick();
+        members_->NoteEtcd(versions_->beside_etcd());
+        compactions_->Kick();  // a read may have held one up
+        WatchIndex();
+        for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
+          metrics_->proposals_failed.Add();
+          expired.done(leadership_->TimeoutStatus(expired.started), {});
+        }
+        Housekeeping();
+      });
 }
 
 }  // namespace etcdd::server

@@ -1,7 +1,7 @@
 #pragma once
 
 // EtcdServer: the facade over one member. It makes, starts and stops the parts of the member,
-// proposes entries and applies what is committed. Each kind of request has a class of its own.
+// and proposes entries. ApplyLoop applies them; each kind of request has a class of its own.
 //
 //   auto server = EtcdServer::Create(parts, options, std::move(bootstrapped));   // blocks: restore
 //   (*server)->SetNetwork(transport, peer_client);              // a member of a cluster
@@ -19,7 +19,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,6 +44,7 @@
 #include "server/images/image_sender.h"
 #include "server/images/snapshot_policy.h"
 #include "server/lease/lessor.h"
+#include "server/member/apply_loop.h"
 #include "server/member/backup_queue.h"
 #include "server/member/etcd_server_limits.h"
 #include "server/member/etcd_server_options.h"
@@ -60,6 +60,7 @@
 #include "server/member/network.h"
 #include "server/member/read_gate.h"
 #include "server/member/reads.h"
+#include "server/member/replicated_state.h"
 #include "server/member/request_id.h"
 #include "server/member/request_waiter.h"
 #include "server/member/users.h"
@@ -75,6 +76,7 @@ namespace etcdd::server {
 
 class EtcdServer final : public MemberCore,
                          private consensus::Application,
+                         private ApplyLoop::Host,
                          public consensus::TransportEvents {
  public:
   using Parts = EtcdServerParts;
@@ -103,7 +105,8 @@ class EtcdServer final : public MemberCore,
   Leadership& leadership() const { return *leadership_; }
   Versions& versions() const { return *versions_; }
   ImageSender& images() const { return *images_; }
-  auth::AuthStore& auth() const { return *auth_; }
+  auth::AuthStore& auth() const { return state_->auth(); }
+  ApplyLoop& apply_loop() const { return *apply_; }
   // The client has given up: its write is answered with Canceled, and not made if it still waits
   // for a leader (SRV-023). Later it may happen all the same.
   void Withdraw(ProposalId id);
@@ -113,8 +116,8 @@ class EtcdServer final : public MemberCore,
   }
   // OK unless there is no memory for another watch, whose key and range end are so long.
   absl::Status CheckRoomForWatch(size_t key_bytes = 0) const;
-  // `tell` runs after each change of users, roles or permissions.
-  void OnAuthChanged(std::function<void()> tell) { on_auth_changed_.push_back(std::move(tell)); }
+  // `tell` runs after each change of users, roles or permissions; ApplyLoop says when exactly.
+  void OnAuthChanged(std::function<void()> tell) { apply_->OnAuthChanged(std::move(tell)); }
 
   // This member's storage cannot be relied on: it ends its service, gives the leadership away if it
   // has it, and stops (Parts::on_fatal).
@@ -126,20 +129,23 @@ class EtcdServer final : public MemberCore,
   // --- Facts ---
 
   MemberStatus Status() const;
+  raft::NodeStatus RaftStatus() const { return raft_->Status(); }
   // Appends a reply's header field with the newest visible revision.
-  void AppendHeader(std::string* out) const override { AppendHeader(store_->revision(), out); }
+  void AppendHeader(std::string* out) const override {
+    AppendHeader(state_->store().revision(), out);
+  }
   void AppendHeader(int64_t revision, std::string* out) const {
-    apply::AppendHeader(identity_, revision, applied_term_, out);
+    apply::AppendHeader(identity_, revision, applied_term(), out);
   }
   const apply::Identity& identity() const { return identity_; }
-  uint64_t applied_term() const { return applied_term_; }
-  uint64_t applied_index() const { return applied_; }
+  uint64_t applied_term() const { return apply_->term(); }
+  uint64_t applied_index() const { return apply_->index(); }
   bool has_leader() const override { return leader() != raft::kNoNode; }
   bool is_leader() const override { return raft_->node().state() == raft::StateType::kLeader; }
-  const lease::Lessor& lessor() const { return *lessor_; }
-  const membership::Cluster& cluster() const { return *cluster_; }
-  const apply::AlarmStore& alarms() const { return alarms_; }
-  mvcc::Store& store() { return *store_; }
+  const lease::Lessor& lessor() const { return state_->lessor(); }
+  const membership::Cluster& cluster() const { return state_->cluster(); }
+  const apply::AlarmStore& alarms() const { return state_->alarms(); }
+  mvcc::Store& store() const { return state_->store(); }
   mvcc::WatchHub& watch_hub() { return *watch_hub_; }
   const EtcdServerOptions& options() const { return options_; }
   // Who holds how much memory, and may hold.
@@ -174,7 +180,7 @@ class EtcdServer final : public MemberCore,
   void OnUnreachable(raft::NodeId id) override;
   void OnSnapshotSent(raft::NodeId id, bool ok) override { images_->OnSent(id, ok); }
   void OnRemovedByOthers() override;
-  bool IsRemoved(raft::NodeId id) const override { return cluster_->IsRemoved(id); }
+  bool IsRemoved(raft::NodeId id) const override { return cluster().IsRemoved(id); }
 
  private:
   EtcdServer(Parts parts, EtcdServerOptions options);
@@ -184,6 +190,7 @@ class EtcdServer final : public MemberCore,
   absl::Status Restore(Bootstrapped bootstrapped);
   absl::Status MakeRaft(Bootstrapped bootstrapped);
   void MakeWatchHub();
+  void MakeApplyLoop(uint64_t index, uint64_t log_term);
   void MakeRequestPath();
   void MakePolicies(uint64_t snapshot_index);
   void MakeCompactionRunner();
@@ -195,66 +202,38 @@ class EtcdServer final : public MemberCore,
   uint64_t WatchBytes() const;
   // How much more clients may leave unread before events and long replies of writes wait.
   uint64_t RoomForUnread() const;
-  uint64_t RoomForResults() const;
+  uint64_t RoomForResults() const override;
   // Whether a watch that is behind may get another response.
   bool HasRoomForEvents() const { return RoomForUnread() > 0; }
-  void TellAuthChanged();
-  void OnSelfRemoved();
+  void OnSelfRemoved() override;
   // This member cannot go on.
-  void Fail(const absl::Status& status);
+  void Fail(const absl::Status& status) override;
   // All of Stop but raft.
   void EndService(const absl::Status& status);
 
   // Gauges are read on the strand, for each request of /metrics.
   void AddGauges();
   void AddMemoryGauges();
-  void ShowAlarms(bool active);
 
   // --- What is committed ---
 
   // consensus::Application
-  size_t Apply(absl::Span<const raft::Entry> entries) override;
+  size_t Apply(absl::Span<const raft::Entry> entries) override { return apply_->Apply(entries); }
   void SendSnapshot(raft::Message message) override { images_->Send(std::move(message)); }
   void InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapshot,
                        absl::AnyInvocable<void()> done) override;
   bool IsAwaited(uint64_t proposal_id) const override { return waiter_.Contains(proposal_id); }
   void OnReadStates(absl::Span<const raft::ReadState> states) override;
-  bool OnlyOursKnowWhatIsCommitted() const;
   void OnSoftState(const raft::SoftState& state) override;
   void OnFatal(const absl::Status& status) override;
 
-  void FinishBatch(absl::Span<const raft::Entry> entries, absl::Duration began);
-  // The memory that the open batch takes, about.
-  uint64_t BatchBytes() const { return batch_->bytes() + batch_->count() * kBytesPerChange; }
-  void ContinueApplyLater();
-  void DecideElsewhere();
-  // An entry that takes turns with other requests (etcd_server_long_changes.cc).
-  struct LongChange;
-  void BeginLongChange(const raft::Entry& entry);
-  void ContinueLongChange();
-  void WriteLongChange();
-  void FinishLongChange(const raft::Entry& entry);
-  void ApplyEntry(const raft::Entry& entry);
-  apply::LogPosition PositionOf(const raft::Entry& entry, bool awaited) const;
-  // Keeps the result of request `id` until its batch is written.
-  void TakeResult(uint64_t id, bool awaited, apply::ApplyResult result);
-  void ApplyConfChange(const raft::Entry& entry);
-  void PutProgress(uint64_t index, uint64_t term);
-  // `now` is when the batch was done.
-  void FinishApply(absl::Duration now);
+  // ApplyLoop::Host
+  void OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) override;
+  void OnSwitched() override;
+
   void FinishRequest(uint64_t id, apply::ApplyResult result, absl::Duration now);
-  // `began`, `applied` and `now` are the times before and after apply, and after the write.
-  void MeasureApply(absl::Span<const raft::Entry> entries, absl::Duration began,
-                    absl::Duration applied, absl::Duration now);
-
-  // --- The whole state ---
-
   SnapshotPoint PresentState() const;
-  // An error while the backend is ahead of applied_, or being replaced.
-  absl::StatusOr<SnapshotPoint> StateToSend() const;
-  void MaybeSnapshot();
   void WithholdOldLog();
-  absl::Status SwitchTo(const raft::Snapshot& snapshot, InstalledImage fresh);
 
   // --- Proposals, and the rest of MemberCore ---
 
@@ -271,7 +250,7 @@ class EtcdServer final : public MemberCore,
   }
   void AskLeader(PeerRequest request, PeerClient::Done done) override;
   uint64_t raft_term() const override { return raft_->node().term(); }
-  bool is_only_voter() const override { return cluster_->Voters().size() == 1; }
+  bool is_only_voter() const override { return cluster().Voters().size() == 1; }
   double LogPartOf(uint64_t id) const override;
   void RaiseNoSpace(absl::AnyInvocable<void()> then);
 
@@ -286,17 +265,11 @@ class EtcdServer final : public MemberCore,
   ServerMetrics* metrics_;
 
   apply::Identity identity_;
-  std::shared_ptr<mvcc::Backend> backend_;
-  std::unique_ptr<lease::Lessor> lessor_;
-  std::unique_ptr<mvcc::Store> store_;
+  std::unique_ptr<ReplicatedState> state_;
   std::unique_ptr<mvcc::BackendHistory> history_;
   std::unique_ptr<mvcc::WatchHub> watch_hub_;
-  std::unique_ptr<membership::Cluster> cluster_;
   Network network_;
   std::vector<membership::Member> remotes_;  // known before the log names them
-  apply::AlarmStore alarms_;
-  std::unique_ptr<auth::TokenProvider> no_tokens_;  // when none were given
-  std::unique_ptr<auth::AuthStore> auth_;
   std::unique_ptr<Users> users_;
   std::unique_ptr<Leases> leases_;
   std::unique_ptr<Members> members_;
@@ -304,15 +277,13 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<Versions> versions_;
   std::unique_ptr<ImageSender> images_;
   std::unique_ptr<ImageInstaller> installer_;
-  uint64_t told_auth_revision_ = 0;
-  std::vector<std::function<void()>> on_auth_changed_;
   std::unique_ptr<apply::Quota> quota_;
   IndexGuard index_guard_{memory_.index_bytes_max};
   uint64_t bytes_unseen_by_guard_ = 0;  // of batches
   std::atomic<uint64_t> bytes_beside_index_ = 0;
-  std::unique_ptr<apply::Applier> applier_;
   std::unique_ptr<raft::Logger> raft_log_;
   std::unique_ptr<consensus::RaftLoop> raft_;
+  std::unique_ptr<ApplyLoop> apply_;
   std::unique_ptr<LinearizableReader> reader_;
   std::unique_ptr<ReadGate> read_gate_;
   std::unique_ptr<Reads> reads_;
@@ -326,25 +297,6 @@ class EtcdServer final : public MemberCore,
   RequestIdGenerator request_ids_;
   RequestWaiter waiter_;
 
-  // Progress of apply. applied_ only grows.
-  uint64_t applied_ = 0;
-  uint64_t applied_term_ = 0;
-  raft::ConfState conf_state_;
-  uint64_t others_know_up_to_ = 0;  // former members and their clients, at most
-  bool version_set_ = false;        // the cluster's, in the batch being applied
-  // The batch being applied.
-  std::unique_ptr<mvcc::Batch> batch_;
-  struct Result {
-    uint64_t id;
-    apply::ApplyResult result;
-  };
-  std::vector<Result> results_;
-  uint64_t room_for_results_ = 0;                 // bytes of their replies
-  absl::AnyInvocable<void()> decide_;             // what the next entry does; ended the batch
-  bool next_in_turns_ = false;                    // the next entry is a LongChange; ended the batch
-  std::shared_ptr<LongChange> long_change_;       // a type that only its file knows
-  std::optional<absl::Duration> deciding_since_;  // or making a long change
-  bool kick_compaction_ = false;
   bool no_space_pending_ = false;
   absl::AnyInvocable<void()> on_ready_;
   base::TimerId housekeeping_timer_ = 0;

@@ -1,244 +1,29 @@
-// Committed entries become changes of the member's state, and their requests are answered.
+// What follows from a commit or an image for the rest of the member: replies, compactions and
+// snapshots.
 
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
-#include "server/apply/disputed.h"
-#include "server/apply/request_reader.h"
-#include "server/base/check.h"
-#include "server/base/coding.h"
 #include "server/base/failpoint.h"
-#include "server/base/log.h"
-#include "server/base/status_macros.h"
 #include "server/member/etcd_server.h"
-#include "server/membership/cluster_version.h"
 #include "server/start/applied_revision.h"
+#include "snap/membership_json.h"
 
 namespace etcdd::server {
-namespace {
 
-constexpr std::string_view kStorageVersionKey = "storageVersion";
-// Of the first etcd that writes it down.
-constexpr membership::Version kFirstStorageVersion{3, 6};
-
-std::string EncodeBigEndian(uint64_t value) {
-  std::string bytes;
-  base::AppendBigEndian64(value, &bytes);
-  return bytes;
-}
-
-// Has the store prefetch the keys of the puts and Txns at the front of `entries`.
-void ForeseeKeys(absl::Span<const raft::Entry> entries, const mvcc::Store& store) {
-  constexpr size_t kWorthIt = 4;
-  if (entries.size() < kWorthIt) return;
-  std::string_view keys[mvcc::Store::kForeseenKeysMax];
-  size_t count = 0;
-  entries = entries.subspan(0, std::size(keys));
-  for (const raft::Entry& entry : entries) __builtin_prefetch(entry.data.view().data());
-  for (const raft::Entry& entry : entries) {
-    const auto request = apply::ParseInternalRequest(entry.data.view());
-    if (!request) continue;
-    if (request->kind == apply::RequestKind::kTxn) {
-      keys[count++] = apply::FirstComparedKey(request->body);
-    } else if (request->kind == apply::RequestKind::kPut) {
-      if (const auto put = apply::ParsePut(request->body)) keys[count++] = put->key;
-    }
-  }
-  store.Foresee({keys, count}, mvcc::Store::Access::kChange);
-}
-
-void WarnIfDisputed(const apply::InternalRequest& request, auth::AuthStore& auth) {
-  const auth::AuthInfo who{std::string(request.username), request.auth_revision};
-  const absl::Status agreed = apply::CheckUndisputed(request.kind, request.body, who, auth);
-  if (agreed.ok()) return;
-  ETCDD_LOG(kWarn, "members of etcd may apply a request differently",
-            {{"user-name", who.username}, base::LogField(agreed)});
-}
-
-std::string_view ConfChangeName(raft::ConfChangeType type) {
-  switch (type) {
-    case raft::ConfChangeType::kAddNode:
-      return "ConfChangeAddNode";
-    case raft::ConfChangeType::kRemoveNode:
-      return "ConfChangeRemoveNode";
-    case raft::ConfChangeType::kUpdateNode:
-      return "ConfChangeUpdateNode";
-    case raft::ConfChangeType::kAddLearnerNode:
-      return "ConfChangeAddLearnerNode";
-  }
-  return "";
-}
-
-}  // namespace
-
-size_t EtcdServer::Apply(absl::Span<const raft::Entry> entries) {
-  if (entries.empty() || stopped_) return entries.size();
-  if (long_change_ != nullptr) {
-    FinishLongChange(entries.front());
-    return 1 + Apply(entries.subspan(1));
-  }
-  const absl::Duration began =
-      std::exchange(deciding_since_, std::nullopt).value_or(parts_.clock->Monotonic());
-  ETCDD_FAILPOINT(beforeStartDBTxn);
-  batch_->Clear();
-  store_->BeginBatch(batch_.get());
-  ETCDD_FAILPOINT(afterStartDBTxn);
-  results_.clear();
-  room_for_results_ = RoomForResults();
-  size_t count = 0;
-  // Short entries can write much: they keep a long value, or delete many keys.
-  bool full = false;
-  for (; count < entries.size() && !full; ++count) {
-    if (count % mvcc::Store::kForeseenKeysMax == 0) ForeseeKeys(entries.subspan(count), *store_);
-    const raft::Entry& entry = entries[count];
-    ETCDD_CHECK_MSG(entry.index == applied_ + 1,
-                    absl::StrCat("entry ", entry.index, " follows ", applied_));
-    ApplyEntry(entry);
-    if (stopped_) return entries.size();  // a member failure
-    if (decide_ || next_in_turns_) break;
-    applied_ = entry.index;
-    full = BatchBytes() >= std::min(memory_.apply_bytes_max, kBatchBytesPerTurnMax);
-  }
-  if (count > 0) {
-    FinishBatch(entries.subspan(0, count), began);
-  } else {
-    store_->FinishBatch();
-  }
-  if (stopped_) return count;
-  if (full && count < entries.size()) ContinueApplyLater();
-  if (decide_) DecideElsewhere();
-  if (std::exchange(next_in_turns_, false)) BeginLongChange(entries[count]);
-  return count;
-}
-
-void EtcdServer::FinishBatch(absl::Span<const raft::Entry> entries, absl::Duration began) {
-  ETCDD_FAILPOINT(commitBeforePreCommitHook);
-  PutProgress(entries.back().index, entries.back().term);
-  ETCDD_FAILPOINT(commitAfterPreCommitHook);
-  const absl::Duration applied = parts_.clock->Monotonic();
-  ETCDD_FAILPOINT(beforeCommit);
-  const absl::Status written = backend_->Write(*batch_);
-  if (!written.ok()) return Fail(written);
-  ETCDD_FAILPOINT(afterCommit);
-  ETCDD_FAILPOINT(beforeWritebackBuf);
-  store_->FinishBatch();
-  ETCDD_FAILPOINT(afterWritebackBuf);
-  const absl::Duration now = parts_.clock->Monotonic();
-  MeasureApply(entries, began, applied, now);
-  FinishApply(now);
-}
-
-// Between two large batches replies leave, and other requests have a turn.
-void EtcdServer::ContinueApplyLater() {
-  parts_.strand->Post([this, alive = alive_] {
-    if (*alive) raft_->ContinueApply();
-  });
-}
-
-// Until the next entry's Txn has made up its mind nothing is applied; consensus goes on.
-void EtcdServer::DecideElsewhere() {
-  deciding_since_ = parts_.clock->Monotonic();
-  parts_.decider->Post([this, alive = alive_, decide = std::exchange(decide_, nullptr)]() mutable {
-    decide();
-    parts_.strand->Post([this, alive = std::move(alive)] {
-      if (*alive) raft_->ContinueApply();
-    });
-  });
-}
-
-void EtcdServer::ApplyEntry(const raft::Entry& entry) {
-  if (entry.type == raft::EntryType::kConfChange) return ApplyConfChange(entry);
-  if (entry.type != raft::EntryType::kNormal) {
-    // Raft has switched to it already, and members of etcd have died of it.
-    return Fail(apply::UnreadableEntry(entry.index, entry.term,
-                                       "it is a change of several members at once"));
-  }
-  if (entry.data.empty()) return;  // the empty entry of a new leader
-  ETCDD_FAILPOINT(beforeApplyOneEntryNormal);
-  const auto request = apply::ParseInternalRequest(entry.data.view());
-  if (!request) {
-    return Fail(apply::UnreadableEntry(entry.index, entry.term, "it is no request"));
-  }
-  if (versions_->beside_etcd()) WarnIfDisputed(*request, *auth_);
-  const bool awaited = waiter_.Contains(request->id);
-  apply::ApplyResult result = applier_->Apply(*request, PositionOf(entry, awaited), *batch_);
-  if (result.decide) {
-    decide_ = std::move(result.decide);
-    return;
-  }
-  if (result.in_turns) {
-    next_in_turns_ = true;
-    return;
-  }
-  if (request->kind == apply::RequestKind::kClusterVersionSet ||
-      request->kind == apply::RequestKind::kV2) {
-    version_set_ = true;
-    const absl::Status own = membership::CheckServerVersion(*cluster_);  // CLUS-042
-    if (!own.ok()) return Fail(own);
-    WithholdOldLog();
-  }
-  if (request->kind == apply::RequestKind::kClusterMemberAttrSet) {
-    WithholdOldLog();
-    // A member has started, perhaps with another program.
-    parts_.strand->Post([this, alive = alive_, awaited] {
-      if (*alive && !awaited) versions_->Ask();
-    });
-  }
-  TakeResult(request->id, awaited, std::move(result));
-}
-
-apply::LogPosition EtcdServer::PositionOf(const raft::Entry& entry, bool awaited) const {
-  return {entry.index, entry.term, awaited, std::max(room_for_results_, kFreeWriteReplyBytes)};
-}
-
-void EtcdServer::TakeResult(uint64_t id, bool awaited, apply::ApplyResult result) {
-  if (!result.status.ok() && !base::IsRequestError(result.status)) return Fail(result.status);
-  if (result.compaction_scheduled) {
-    kick_compaction_ = true;
-    ETCDD_FAILPOINT(compactBeforeCommitScheduledCompact);
-  }
-  if (!awaited) return;
-  // An answer that is not complete may hold all that it was allowed to.
-  const uint64_t held = result.read_reply ? room_for_results_ : result.reply.size();
-  room_for_results_ -= std::min(room_for_results_, held);
-  results_.push_back({id, std::move(result)});
-}
-
-// CONS-011: progress is part of the batch whose data it describes.
-void EtcdServer::PutProgress(uint64_t index, uint64_t term) {
-  batch_->Put(mvcc::Bucket::kMeta, kConsistentIndexKey, EncodeBigEndian(index));
-  PutAppliedRevision(index, *store_, batch_.get());
-  if (term == applied_term_ && !version_set_) return;
-  version_set_ = false;
-  applied_term_ = term;
-  batch_->Put(mvcc::Bucket::kMeta, kTermKey, EncodeBigEndian(term));
-  // A member of etcd that gets this storage does not start on one of a newer version.
-  if (versions_->level() < kFirstStorageVersion) {
-    batch_->Delete(mvcc::Bucket::kMeta, kStorageVersionKey);
-  } else {
-    batch_->Put(mvcc::Bucket::kMeta, kStorageVersionKey, membership::StorageVersion(*cluster_));
-  }
-}
-
-void EtcdServer::FinishApply(absl::Duration now) {
-  reader_->OnApplied(applied_);
-  std::vector<Result> results;
-  results.swap(results_);
-  for (Result& result : results) FinishRequest(result.id, std::move(result.result), now);
-  results.clear();
-  if (results_.empty()) results_.swap(results);  // keep the memory
-  if (std::exchange(kick_compaction_, false)) {
+void EtcdServer::OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) {
+  WithholdOldLog();
+  reader_->OnApplied(applied_index());
+  for (auto& [id, result] : effects.results) FinishRequest(id, std::move(result), now);
+  if (effects.schedules_compaction) {
     ETCDD_FAILPOINT(compactAfterCommitScheduledCompact);
     compactions_->Kick();
   }
-  if (auth_->revision() != told_auth_revision_) TellAuthChanged();
-  const uint64_t written = BatchBytes();
-  // An emptied batch keeps its memory.
-  if (written > 2 * memory_.apply_bytes_max) batch_ = backend_->NewBatch();
-  bytes_unseen_by_guard_ += written;
+  // It may run another program than before.
+  if (effects.other_member_started && !stopped_) versions_->Ask();
+  bytes_unseen_by_guard_ += effects.bytes;
   if (bytes_unseen_by_guard_ > memory_.index_bytes_max / kIndexPartUnseenMax) MeasureIndex();
-  MaybeSnapshot();
+  if (!stopped_ && snapshots_->Due(applied_index())) snapshots_->Start(PresentState());
 }
 
 void EtcdServer::FinishRequest(uint64_t id, apply::ApplyResult result, absl::Duration now) {
@@ -266,37 +51,58 @@ void EtcdServer::FinishRequest(uint64_t id, apply::ApplyResult result, absl::Dur
   }
 }
 
-void EtcdServer::ApplyConfChange(const raft::Entry& entry) {
-  ETCDD_FAILPOINT(beforeApplyOneConfChange);
-  auto change = raft::DecodeConfChange(entry.data.view());
-  const absl::Status status = change.ok() ? members_->Apply(*change, *batch_) : change.status();
-  if (!status.ok() && !base::IsRequestError(status)) {
-    return Fail(apply::UnreadableEntry(
-        entry.index, entry.term,
-        absl::StrCat("its change of members is malformed (", status.message(), ")")));
+SnapshotPoint EtcdServer::PresentState() const {
+  snap::Membership document;
+  for (const membership::Member& member : cluster().members()) {
+    document.members.push_back(
+        {member.id, member.peer_urls, member.is_learner, member.name, member.client_urls});
   }
-  raft::ConfChange applied = *change;
-  if (!status.ok()) {
-    ETCDD_LOG(kError, "Validation on configuration change failed",
-              {{"shouldApplyV3", true}, base::LogField(status)});
-    applied.node_id = raft::kNoNode;  // raft takes the change without effect
+  document.removed_ids = cluster().removed_ids();
+  document.cluster_version = cluster().version();
+  return {apply_->index(), apply_->term(), apply_->conf_state(), snap::MembershipJson(document),
+          state_->backend()};
+}
+
+// The log does not say by the rules of which patch etcd applied it. So no member may apply that
+// part again: neither one that joins or lags, nor this one after it has lost its storage.
+void EtcdServer::WithholdOldLog() {
+  // Once the log names the rules only a new member lacks them, and it needs the first entry.
+  const uint64_t finished = cluster().migration_finished() || cluster().met_etcd() ? 1 : 0;
+  const uint64_t last = std::max(options_.etcd_log_end, finished);
+  raft_->WithholdEntries(last);
+  snapshots_->Require(last);
+}
+
+void EtcdServer::InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapshot,
+                                 absl::AnyInvocable<void()> done) {
+  compactions_->Stop();
+  apply_->Install(std::move(snapshot), [this, done = std::move(done)]() mutable {
+    parts_.background->Post([purge = parts_.purge_files] { purge(); });
+    done();
+    members_->Publish([this] { BecomeReady(); });
+  });
+}
+
+void EtcdServer::OnSwitched() {
+  quota_->SetBackend(*state_->backend());
+  watch_hub_->OnRestore(store().revision());
+  auto waiting = compactions_->TakeWaiting();
+  MakeCompactionRunner();
+  for (auto& [revision, finished] : waiting) {
+    compactions_->WhenFinished(revision, std::move(finished));
   }
-  others_know_up_to_ = raft_->node().committed();
-  conf_state_ = raft_->ApplyConfChange(entry.index, applied);
-  batch_->Put(mvcc::Bucket::kMeta, kConfStateKey,
-              membership::ConfStateToJson(conf_state_.voters, conf_state_.learners));
-  ETCDD_LOG(kInfo, "applied a configuration change through raft",
-            {{"local-member-id", base::LogId(identity_.member_id)},
-             {"raft-conf-change", ConfChangeName(applied.type)},
-             {"raft-conf-change-node-id", base::LogId(applied.node_id)}});
-  const bool removes_self =
-      applied.type == raft::ConfChangeType::kRemoveNode && applied.node_id == identity_.member_id;
-  if (removes_self) OnSelfRemoved();
-  if (applied.id != 0 && waiter_.Contains(applied.id)) {
-    apply::ApplyResult result;
-    result.status = status;
-    results_.push_back({applied.id, std::move(result)});
-  }
+  compactions_->Kick();
+  snapshots_->OnInstalled(applied_index());
+  reader_->OnApplied(applied_index());
+}
+
+void EtcdServer::MakeCompactionRunner() {
+  compactions_ = std::make_unique<CompactionRunner>(
+      CompactionRunner::Parts{
+          parts_.strand, parts_.background, parts_.clock, &store(), state_->backend().get(),
+          metrics_, [this](const absl::Status& status) { Fail(status); },
+          [this](mvcc::Batch* batch) { PutAppliedRevision(applied_index(), store(), batch); }},
+      options_.compaction_pause_max, options_.compaction_pause);
 }
 
 }  // namespace etcdd::server

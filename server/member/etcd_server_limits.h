@@ -17,13 +17,6 @@ inline constexpr uint64_t kWaitingProposalShares = 2;
 // Watches get more of the past until clients have left so many shares of what replies may take
 // unread; then those who take nothing are let go (net/limits.h).
 inline constexpr uint64_t kUnreadEventShares = 3;
-// A reply of a write may be so long at once, however much clients have left unread. Its pairs wait
-// for memory if it is longer (late_replies.h).
-inline constexpr uint64_t kFreeWriteReplyBytes = 4 << 10;
-// A change takes this much until its batch is finished, beside its bytes in the batch.
-inline constexpr uint64_t kBytesPerChange = 200;
-// A batch of so many bytes, with those of its changes, takes a millisecond or two to apply.
-inline constexpr uint64_t kBatchBytesPerTurnMax = 1 << 20;
 // The index is measured anew when batches have written this part of what it may take.
 inline constexpr uint64_t kIndexPartUnseenMax = 256;
 // How often timeouts of waiting requests are looked at.

@@ -32,7 +32,7 @@ void EtcdServer::SetMemory(const MemoryBudget& memory) {
   watch_hub_->SetResponseBytesMax(WatchResponseBytesMax(memory));
   raft_->SetLogLimits(
       consensus::LogLimitsWithin(memory.raft_entries_bytes_max, memory.apply_bytes_max));
-  backend_->SetMemory({memory.block_cache_bytes, memory.write_buffer_bytes});
+  state_->backend()->SetMemory({memory.block_cache_bytes, memory.write_buffer_bytes});
   if (!stopped_) WatchIndex();
 }
 
@@ -55,7 +55,7 @@ uint64_t EtcdServer::RoomForResults() const {
 
 uint64_t EtcdServer::WatchBytes() const {
   const uint64_t bytes = watch_hub_->stats().watcher_bytes;
-  return auth_->enabled() ? bytes + bytes / kWatchKeyCopies : bytes;
+  return auth().enabled() ? bytes + bytes / kWatchKeyCopies : bytes;
 }
 
 // Watches with long keys arrive faster than the guard is updated.
@@ -64,9 +64,9 @@ absl::Status EtcdServer::CheckRoomForWatch(size_t key_bytes) const {
 }
 
 void EtcdServer::MeasureIndex() {
-  const mvcc::StoreStats store = store_->stats();
+  const mvcc::StoreStats store = state_->store().stats();
   index_guard_.Settle([this](uint64_t id) { return waiter_.Contains(id); });
-  index_guard_.Update(store, *lessor_, watch_hub_->stats().watchers, WatchBytes());
+  index_guard_.Update(store, state_->lessor(), watch_hub_->stats().watchers, WatchBytes());
   bytes_unseen_by_guard_ = 0;
   bytes_beside_index_ = index_guard_.bytes() - store.key_bytes;
 }
@@ -82,7 +82,7 @@ void EtcdServer::WatchIndex() {
 }
 
 std::vector<EtcdServer::MemoryPart> EtcdServer::MemoryParts() const {
-  const mvcc::StoreStats store = store_->stats();
+  const mvcc::StoreStats store = state_->store().stats();
   const MemoryBudget& most = memory_;
   const base::ClientMemory nobody;
   const base::ClientMemory& clients = parts_.clients != nullptr ? *parts_.clients : nobody;
@@ -91,9 +91,9 @@ std::vector<EtcdServer::MemoryPart> EtcdServer::MemoryParts() const {
   };
   return {{"values", ValueBytes(store), most.values_bytes_max},
           {"index", store.key_bytes, most.index_bytes_max},
-          {"leases", lessor_->bytes(), most.index_bytes_max},
+          {"leases", state_->lessor().bytes(), most.index_bytes_max},
           {"watches", WatchBytes(), most.index_bytes_max},
-          {"storage", backend_->MemoryBytes(), StorageBytesMax(most)},
+          {"storage", state_->backend()->MemoryBytes(), StorageBytesMax(most)},
           {"raft_entries", raft_->MemoryBytes(), most.raft_entries_bytes_max},
           {"requests", unsign(clients.arriving_bytes + clients.unanswered_bytes),
            most.requests_bytes_max},

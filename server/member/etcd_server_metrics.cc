@@ -1,11 +1,10 @@
-// What EtcdServer shows of itself: gauges read when a page is made, and slow work.
+// What EtcdServer shows of itself: gauges, read when a page is made.
 
 #include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/config/version.h"
 #include "server/member/etcd_server.h"
@@ -32,7 +31,7 @@ void EtcdServer::AddGauges() {
   gauge("etcd_server_proposals_committed_total", "Index of the last committed raft entry.",
         [=, this] { return number(raft_->node().committed()); });
   gauge("etcd_server_proposals_applied_total", "Index of the last applied raft entry.",
-        [=, this] { return number(applied_); });
+        [=, this] { return number(applied_index()); });
   gauge("etcd_server_proposals_pending", "Writes that wait for their result.",
         [=, this] { return number(waiter_.size()); });
   gauge("etcd_server_quota_backend_bytes", "Backend size from which on writes are refused.",
@@ -42,14 +41,14 @@ void EtcdServer::AddGauges() {
         [=, this] { return number(installer_->installing()); });
 
   gauge("etcd_debugging_auth_revision", "How often users, roles or permissions have changed.",
-        [=, this] { return number(auth_->revision()); });
+        [=, this] { return number(auth().revision()); });
   gauge("etcd_debugging_mvcc_current_revision", "Newest revision of the store.",
-        [=, this] { return number(store_->revision()); });
+        [=, this] { return number(store().revision()); });
   gauge("etcd_debugging_mvcc_compact_revision",
         "Revision of the last compaction; -1 when there was none.",
-        [=, this] { return number(store_->compact_revision()); });
+        [=, this] { return number(store().compact_revision()); });
   gauge("etcd_debugging_mvcc_keys_total", "Keys that exist now.",
-        [=, this] { return number(store_->stats().keys); });
+        [=, this] { return number(store().stats().keys); });
   gauge("etcd_debugging_mvcc_watch_stream_total", "Open Watch streams.",
         [=, this] { return number(watch_hub_->stats().streams); });
   gauge("etcd_debugging_mvcc_watcher_total", "Watches.",
@@ -60,9 +59,9 @@ void EtcdServer::AddGauges() {
         "Always 0: a watch that is behind is a position in the history and queues no events.",
         [] { return 0.0; });
   gauge("etcd_mvcc_db_total_size_in_bytes", "Space the backend takes.",
-        [=, this] { return number(backend_->SizeBytes()); });
+        [=, this] { return number(state_->backend()->SizeBytes()); });
   gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The part of it that holds live data.",
-        [=, this] { return number(backend_->SizeInUseBytes()); });
+        [=, this] { return number(state_->backend()->SizeInUseBytes()); });
   registry.AddCounterFunction("etcd_debugging_mvcc_events_total", "Events sent to watches.", {},
                               [alive = alive_, this] {
                                 if (!*alive) return 0.0;
@@ -73,33 +72,7 @@ void EtcdServer::AddGauges() {
                     {{"server_version", std::string(kEtcdVersion)}}).Set(1);
   registry.AddGauge("etcd_server_id", "1 for the id of this member.",
                     {{"server_id", base::LogId(identity_.member_id)}}).Set(1);
-  metrics_->SetClusterVersion("", cluster_->version());
-  ShowAlarms(true);
   AddMemoryGauges();
-}
-
-void EtcdServer::ShowAlarms(bool active) {
-  for (const apply::Alarm& alarm : alarms_.List(apply::kAlarmNone)) {
-    metrics_->SetAlarm(alarm.member_id, apply::AlarmName(alarm.type), active);
-  }
-}
-
-void EtcdServer::MeasureApply(absl::Span<const raft::Entry> entries, absl::Duration began,
-                              absl::Duration applied, absl::Duration now) {
-  metrics_->backend_commit_seconds.Observe(absl::ToDoubleSeconds(now - applied));
-  const absl::Duration took = now - began;
-  if (took <= options_.warning_apply_duration) return;
-  metrics_->slow_applies.Add();
-  // One line for the batch: entries of a batch are not timed one by one.
-  uint64_t bytes = 0;
-  for (const raft::Entry& entry : entries) bytes += entry.data.size();
-  ETCDD_LOG(kWarn, "apply request took too long",
-            {{"took", base::LogDuration(took)},
-             {"expected-duration", base::LogDuration(options_.warning_apply_duration)},
-             {"prefix", ""},
-             {"request", absl::StrCat("entries:", entries.size(), " first_index:",
-                                      entries.front().index, " size:", bytes)},
-             {"response", ""}});
 }
 
 }  // namespace etcdd::server

@@ -69,8 +69,8 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
   };
   if (stopped_) return refuse(ErrorId::kStopped);
   const raft::RawNode& node = raft_->node();
-  const bool behind = node.committed() > applied_ + kUnappliedEntriesMax;
-  if ((behind && !deciding_since_.has_value()) ||
+  const bool behind = node.committed() > applied_index() + kUnappliedEntriesMax;
+  if ((behind && !apply_->suspended()) ||
       waiter_.waiting_bytes() > kWaitingProposalShares * memory_.requests_bytes_max) {
     return refuse(ErrorId::kTooManyRequests);
   }
@@ -85,17 +85,17 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
         "than 50 levels: start and upgrade all members first");
   }
   if (agreed.ok() && versions_->beside_etcd()) {
-    agreed = apply::CheckUndisputed(kind, body, who, *auth_);
+    agreed = apply::CheckUndisputed(kind, body, who, auth());
   }
   if (agreed.ok() && versions_->beside_other_rules()) {
-    agreed = apply::CheckAlikeInAllReleases(kind, body, {auth_.get(), lessor_.get(), who});
+    agreed = apply::CheckAlikeInAllReleases(kind, body, {&auth(), &state_->lessor(), who});
   }
   if (!agreed.ok()) {
     done(std::move(agreed), {});
     return 0;
   }
   const uint64_t id = request_ids_.Next();
-  const apply::RequestHeader header{id, who.username, apply::RevisionForLog(kind, who, *auth_)};
+  const apply::RequestHeader header{id, who.username, apply::RevisionForLog(kind, who, auth())};
   auto encoded = apply::EncodeForLog(versions_->level(), header, kind, body);
   if (!encoded.ok()) {
     done(encoded.status(), {});
@@ -153,7 +153,7 @@ ProposalId EtcdServer::ProposeWithinQuota(RequestKind kind, std::string_view bod
 // One alarm proposal at a time is enough however many requests hit the quota; all of them wait for
 // it only if it is theirs, since the answer is the same.
 void EtcdServer::RaiseNoSpace(absl::AnyInvocable<void()> then) {
-  if (alarms_.Active(apply::kAlarmNoSpace) || no_space_pending_ || stopped_) return then();
+  if (alarms().Active(apply::kAlarmNoSpace) || no_space_pending_ || stopped_) return then();
   no_space_pending_ = true;
   etcdserverpb::AlarmRequest request;
   request.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
@@ -174,16 +174,16 @@ MemberStatus EtcdServer::Status() const {
   status.leader = leader();
   status.raft_index = node.committed();
   status.raft_term = node.term();
-  status.applied_index = applied_;
-  status.db_size_bytes = backend_->SizeBytes();
-  status.db_size_in_use_bytes = backend_->SizeInUseBytes();
+  status.applied_index = applied_index();
+  status.db_size_bytes = state_->backend()->SizeBytes();
+  status.db_size_in_use_bytes = state_->backend()->SizeInUseBytes();
   status.db_size_quota_bytes = quota_->limit_bytes();
   status.is_learner = node.IsLearner();
-  status.storage_version = membership::StorageVersion(*cluster_);
+  status.storage_version = membership::StorageVersion(cluster());
   if (!has_leader()) {
     status.errors.emplace_back(base::ApiErrorText(ErrorId::kNoLeader));
   }
-  for (const apply::Alarm& alarm : alarms_.List(apply::kAlarmNone)) {
+  for (const apply::Alarm& alarm : alarms().List(apply::kAlarmNone)) {
     status.errors.push_back(apply::AlarmText(alarm));
   }
   return status;

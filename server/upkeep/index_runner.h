@@ -20,7 +20,7 @@
 
 namespace etcdd::server {
 
-// A long change may have the store's batch open for a while (etcd_server_long_changes.cc). What
+// A long change may have the store's batch open for a while (server/member/apply_loop.h). What
 // writes down the store's whole state waits for its end, and looks so often.
 inline constexpr absl::Duration kBatchAwaited = absl::Milliseconds(10);
 // How often the runner asks whether the index is due.

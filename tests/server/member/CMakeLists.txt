@@ -5,6 +5,7 @@ etcdd_library(NAME etcdd_member_fixture
   DEPENDS etcdd_member etcdd_backend etcdd_proto etcdd_test_support etcdd_wal)
 etcdd_test(NAME server_test
   SOURCES
+    apply_loop_test.cc
     bcrypt_queue_test.cc
     cold_read_test.cc
     etcd_server_test.cc

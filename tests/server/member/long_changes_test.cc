@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "mvcc/hash_kv.h"
+#include "server/images/image_transfer.h"
 #include "tests/server/member/member_fixture.h"
 
 namespace etcdd::server {
@@ -99,6 +100,8 @@ TEST_F(LongChangesTest, ViewsOfTheBackendAndTheCountOfKeysChangeWithTheRevision)
     const bool before = store.revision() == revision;
     EXPECT_EQ(*mvcc::HashBackend(*store.backend()->NewView()) == hash, before);
     EXPECT_EQ(store.stats().keys, before ? kKeys : 1u);
+    EXPECT_EQ(ImageOf(store.backend())->index, member_.server->applied_index());
+    member_.server->CheckInvariants();
     if (before && *mvcc::HashBackend(*member_.backend->NewView()) != hash) ++turns_behind_the_write;
     if (!deleted->done) member_.server->strand().Post(others);
   };

@@ -123,6 +123,22 @@ TEST_F(LongTxnTest, WhatFollowsWaitsForItsCompares) {
   EXPECT_EQ(member_.Get("a"), "2");
 }
 
+TEST_F(LongTxnTest, ACompactionEndsWhileItsComparesRun) {
+  ASSERT_TRUE(member_.Put("a", "1").ok());
+  const int64_t revision = member_.server->store().revision();
+  etcdserverpb::CompactionRequest compaction;
+  compaction.set_revision(revision);
+  member_.server->maintenance().Compact(compaction.SerializeAsString(),
+                                        [](absl::Status, const base::Reply&) {});
+  const OutcomePointer answer = member_.TxnLater(PutIfAllAreOne());
+  member_.clock.AdvanceBy(absl::Seconds(1));
+  EXPECT_FALSE(answer->done);
+  EXPECT_EQ(member_.server->store().finished_compact_revision(), revision);
+  member_.reader.Release();
+  member_.Run();
+  EXPECT_TRUE(answer->ok());
+}
+
 // A learner may have applied what waits here, and told its clients.
 TEST_F(LongTxnTest, BesideALearnerReadsWaitForItsCompares) {
   member_.server->members().Add({"http://b:2380"}, /*is_learner=*/true,

@@ -1,0 +1,48 @@
+#pragma once
+
+// The entries that a member has applied, each once and in order, for a reader with a pace of its
+// own. A stream is a position in the log and buffers nothing: the log holds the entries from there
+// on, under the stream's name (consensus/entry_keeper.h). A slow reader never holds up apply.
+//
+//   AppliedStream stream(&server.apply_loop(), "backup", base_index + 1, [&] { ...read soon... });
+//   auto entries = stream.Next(1 << 20);
+//   if (!entries.ok()) ...a gap: begin anew, from a copy of the whole state...
+//
+// Confined to the server strand. Must not outlive the ApplyLoop.
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "raft/types.h"
+
+namespace etcdd::server {
+
+class ApplyLoop;
+
+class AppliedStream {
+ public:
+  // `on_applied` runs after each commit and each switch to an image. The member's state is then
+  // exactly that of ApplyLoop::index(). It may read, and may destroy the stream.
+  // Requires: no other stream has this name; 0 < first <= loop->index() + 1.
+  AppliedStream(ApplyLoop* loop, std::string name, uint64_t first,
+                std::function<void()> on_applied);
+  ~AppliedStream();
+  AppliedStream(const AppliedStream&) = delete;
+  AppliedStream& operator=(const AppliedStream&) = delete;
+
+  // The next entries: about `bytes_max` at most, but at least one; none when all were read. Old
+  // ones are read from the WAL's files. OutOfRange: the log has lost the next one, to an image, a
+  // restart or the limit on held entries, and the stream is at its end.
+  absl::StatusOr<std::vector<raft::Entry>> Next(uint64_t bytes_max);
+  uint64_t next_index() const { return next_; }
+
+ private:
+  ApplyLoop* const loop_;
+  const std::string name_;
+  uint64_t next_;  // only grows
+};
+
+}  // namespace etcdd::server

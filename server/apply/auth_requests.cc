@@ -15,17 +15,6 @@
 namespace etcdd::apply {
 namespace {
 
-// As Go's standard encoding: with padding, and only line ends are passed over.
-std::optional<std::string> DecodeHash(std::string text) {
-  std::erase_if(text, [](char c) { return c == '\r' || c == '\n'; });
-  const bool is_foreign = std::ranges::any_of(text, [](char c) {
-    return !absl::ascii_isalnum(static_cast<unsigned char>(c)) && c != '+' && c != '/' && c != '=';
-  });
-  std::string hash;
-  if (is_foreign || text.size() % 4 != 0 || !absl::Base64Unescape(text, &hash)) return std::nullopt;
-  return hash;
-}
-
 // nullopt: the hash is no base64. An empty hash lets nobody log in: an entry without password and
 // hash gives it, and so does a password with a zero byte.
 //
@@ -35,7 +24,7 @@ std::optional<std::string> DecodeHash(std::string text) {
 template <typename Request>
 std::optional<std::string> PasswordHashOf(const Request& request, AuthPosition position) {
   if (request.password().empty() || !request.hashedpassword().empty()) {
-    return DecodeHash(request.hashedpassword());
+    return DecodePasswordHash(request.hashedpassword());
   }
   std::string salt;
   base::AppendBigEndian64(position.cluster_id, &salt);
@@ -115,6 +104,16 @@ absl::Status ApplyToRole(AuthRequestKind kind, const ParsedRequest& read, AuthPo
 
 std::string EncodePasswordHash(std::string_view hash) {
   return absl::Base64Escape(absl::string_view(hash.data(), hash.size()));
+}
+
+std::optional<std::string> DecodePasswordHash(std::string text) {
+  std::erase_if(text, [](char c) { return c == '\r' || c == '\n'; });
+  const bool is_foreign = std::ranges::any_of(text, [](char c) {
+    return !absl::ascii_isalnum(static_cast<unsigned char>(c)) && c != '+' && c != '/' && c != '=';
+  });
+  std::string hash;
+  if (is_foreign || text.size() % 4 != 0 || !absl::Base64Unescape(text, &hash)) return std::nullopt;
+  return hash;
 }
 
 absl::Status ApplyAuthRequest(const InternalRequest& request, const ParsedRequest& read,

@@ -5,6 +5,7 @@
 // Confined to the server strand.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -43,6 +44,8 @@ inline constexpr bool IsAuthRequest(RequestKind kind) {
 
 // Bcrypt hashes travel in entries as standard base64 (peer-protocol.md section 8).
 std::string EncodePasswordHash(std::string_view hash);
+// As Go does it: with padding, and only line ends are passed over. nullopt: it is no base64.
+std::optional<std::string> DecodePasswordHash(std::string text);
 
 // Where the request stands, in which log.
 struct AuthPosition {

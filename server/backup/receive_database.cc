@@ -1,6 +1,7 @@
 #include "server/backup/receive_database.h"
 
 #include <atomic>
+#include <map>
 #include <string_view>
 #include <utility>
 
@@ -12,34 +13,51 @@
 #include "server/base/status_macros.h"
 #include "server/images/image_transfer.h"
 #include "server/membership/cluster.h"
+#include "server/membership/etcd_release.h"
 
 namespace etcdd::backup {
 namespace {
 
-// A cluster of etcd that was restored from a backup of etcdd may hold kMigrationFinishedKey.
-class UnfinishedView final : public mvcc::View {
+// What a member of etcd has sent, with the cluster's records as members of etcdd have them. A
+// cluster of etcd that was restored from a backup of etcdd may hold kMigrationFinishedKey.
+class ReceivedView final : public mvcc::View {
  public:
-  explicit UnfinishedView(std::unique_ptr<const mvcc::View> view) : view_(std::move(view)) {}
+  explicit ReceivedView(std::unique_ptr<const mvcc::View> view) : view_(std::move(view)) {}
+
+  absl::Status ReadCluster() {
+    ETCDD_RETURN_IF_ERROR(view_->Scan(mvcc::Bucket::kCluster, "", "",
+                                      [this](std::string_view key, std::string_view value) {
+                                        cluster_.emplace(key, value);
+                                        return true;
+                                      }));
+    cluster_.erase(std::string(membership::kMigrationFinishedKey));
+    const std::string version = Get(mvcc::Bucket::kCluster, "clusterVersion").value_or("");
+    if (membership::ParseVersion(version) >= membership::kOwnLevel) {
+      cluster_.emplace(membership::kMetEtcdKey, "true");
+    }
+    return absl::OkStatus();
+  }
 
   absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
-    if (IsLeftOut(bucket, key)) return absl::NotFoundError("no such record");
-    return view_->Get(bucket, key);
+    if (bucket != mvcc::Bucket::kCluster) return view_->Get(bucket, key);
+    const auto found = cluster_.find(key);
+    if (found == cluster_.end()) return absl::NotFoundError("no such record");
+    return found->second;
   }
 
   absl::Status Scan(
       mvcc::Bucket bucket, std::string_view begin, std::string_view end,
       absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
-    return view_->Scan(bucket, begin, end, [&](std::string_view key, std::string_view value) {
-      return IsLeftOut(bucket, key) || visit(key, value);
-    });
+    if (bucket != mvcc::Bucket::kCluster) return view_->Scan(bucket, begin, end, visit);
+    for (auto next = cluster_.lower_bound(begin); next != cluster_.end(); ++next) {
+      if ((!end.empty() && next->first >= end) || !visit(next->first, next->second)) break;
+    }
+    return absl::OkStatus();
   }
 
  private:
-  static bool IsLeftOut(mvcc::Bucket bucket, std::string_view key) {
-    return bucket == mvcc::Bucket::kCluster && key == membership::kMigrationFinishedKey;
-  }
-
   const std::unique_ptr<const mvcc::View> view_;
+  std::map<std::string, std::string, std::less<>> cluster_;
 };
 
 class DatabaseSink final : public consensus::ImageSink {
@@ -76,7 +94,9 @@ class DatabaseSink final : public consensus::ImageSink {
       ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfSnapshot(snapshot_.data.view()));
       view = WithMembers(std::move(view), members);
     }
-    mvcc::ImageReader image(std::make_unique<UnfinishedView>(std::move(view)));
+    auto received = std::make_unique<ReceivedView>(std::move(view));
+    ETCDD_RETURN_IF_ERROR(received->ReadCluster());
+    mvcc::ImageReader image(std::move(received));
     ETCDD_ASSIGN_OR_RETURN(const auto sink, server::ReceiveImage(files_, snapshot_.index));
     while (true) {
       ETCDD_ASSIGN_OR_RETURN(const std::string piece, image.Next());

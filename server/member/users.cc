@@ -3,7 +3,6 @@
 #include <optional>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "proto/raft_internal.pb.h"
 #include "server/auth/password_hash.h"
 #include "server/base/api_error.h"
@@ -21,18 +20,6 @@ using base::ErrorId;
 // No bcrypt hash, so no password matches. Older releases take an entry without any hash for one
 // that sets the empty password.
 constexpr std::string_view kLockedHash = "*";
-
-// As Go reads it: with padding, and with no white space but line ends.
-std::optional<std::string> DecodeBase64(std::string_view encoded) {
-  std::string text(encoded);
-  std::erase_if(text, [](char c) { return c == '\r' || c == '\n'; });
-  std::string bytes;
-  if (text.size() % 4 != 0 || text.find_first_of(" \t\v\f.") != std::string::npos ||
-      text.find('\0') != std::string::npos || !absl::Base64Unescape(text, &bytes)) {
-    return std::nullopt;
-  }
-  return bytes;
-}
 
 std::string Reply(const MemberCore& member, std::string_view token) {
   std::string reply;
@@ -136,7 +123,7 @@ void Users::Change(AuthRequestKind kind, std::string_view body, const auth::Auth
 
 absl::StatusOr<std::string> Users::GivenHash(std::string_view user,
                                              std::string_view encoded) const {
-  const std::optional<std::string> hash = DecodeBase64(encoded);
+  const std::optional<std::string> hash = apply::DecodePasswordHash(std::string(encoded));
   if (!hash.has_value()) {
     ETCDD_RETURN_IF_ERROR(parts_.auth->UserGet(user).status());
     if (parts_.auth->HasPassword(user)) return ApiError(ErrorId::kNoPasswordUser);

@@ -14,7 +14,6 @@ namespace {
 
 constexpr std::string_view kClusterVersionKey = "clusterVersion";
 constexpr std::string_view kDowngradeKey = "downgrade";
-constexpr std::string_view kMetEtcdKey = "etcdd_met_etcd";
 constexpr std::string_view kRefusedLearnersKey = "etcdd_refused_learners";
 constexpr size_t kRefusedLearnersMax = 64;
 

@@ -29,6 +29,8 @@ struct Downgrade {
 // The record in the cluster bucket for Cluster::migration_finished. etcd would carry it along
 // without knowing it, so it does not count in a database file of etcd's format.
 inline constexpr std::string_view kMigrationFinishedKey = "etcdd_migration_finished";
+// The one for Cluster::met_etcd, which members of etcd do not write.
+inline constexpr std::string_view kMetEtcdKey = "etcdd_met_etcd";
 
 class Cluster {
  public:

@@ -258,6 +258,24 @@ TEST_F(BackupTest, AFinishedMigrationDoesNotComeFromEtcdsFiles) {
 
 // --- From a leader of etcd -----------------------------------------------------------------------
 
+TEST_F(BackupTest, ADatabaseOfEtcd37SaysThatEtcdIsThere) {
+  const auto batch = origin_->NewBatch();
+  batch->Put(Bucket::kCluster, "clusterVersion", "3.7.0");
+  ASSERT_TRUE(origin_->Write(*batch).ok());
+  const std::string dir = "/snap";
+  ASSERT_TRUE(fs_.CreateDirs(dir).ok());
+  snap::DbFiles files(fs_, dir);
+  raft::Snapshot snapshot;
+  snapshot.index = 1;
+  const auto sink = ReceiveState(fs_, dir, files, snapshot);
+  ASSERT_TRUE(sink->Append(bolt::FileOf(*origin_)).ok() && sink->Commit().ok());
+  auto reader = files.Open(1);
+  mvcc::MemBackend copy;
+  ASSERT_EQ(mvcc::LoadImage([&reader] { return reader->Next(); }, copy), absl::OkStatus());
+  EXPECT_TRUE(copy.Get(Bucket::kCluster, membership::kMetEtcdKey).ok());
+  EXPECT_EQ(copy.Get(Bucket::kCluster, "clusterVersion").value_or(""), "3.7.0");
+}
+
 TEST_F(BackupTest, AReceivedDatabaseBecomesAnImage) {
   constexpr char kSnapDir[] = "/snap";
   ASSERT_TRUE(fs_.CreateDirs(kSnapDir).ok());

@@ -130,6 +130,21 @@ TEST_F(ClusterReleaseTest, TheOthersKnowBetterWhetherThereIsADowngrade) {
   EXPECT_TRUE(may_take_over(nullptr, /*restored=*/true));
 }
 
+TEST_F(ClusterReleaseTest, Etcd37StaysNamed) {
+  cluster_.SetVersion("3.7.0", *batch_);
+  const auto nobody = [](auto, auto, auto) -> absl::StatusOr<PeerReply> {
+    return absl::UnavailableError("connection refused");
+  };
+  const auto taken_over = [&](bool restored) {
+    return ReleaseToTakeOver(config_, cluster_, restored, nobody, [] { return false; }).value();
+  };
+  EXPECT_EQ(taken_over(/*restored=*/true), std::nullopt);
+  ASSERT_EQ(taken_over(/*restored=*/false), membership::NewestRelease(membership::kOwnLevel));
+  const std::string release = membership::ReleaseText(*taken_over(/*restored=*/false));
+  ASSERT_TRUE(SetClusterRelease(fs_, dir_, release).ok());
+  EXPECT_EQ(Restart(/*other_is_up=*/false), release);
+}
+
 TEST_F(ClusterReleaseTest, TheFileGoesWhenTheClusterHasRisen) {
   cluster_.SetVersion("3.7.0", *batch_);
   EXPECT_EQ(Restart(/*other_is_up=*/true), "own");

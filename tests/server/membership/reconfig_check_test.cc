@@ -84,7 +84,7 @@ TEST_F(ReconfigCheckTest, AdditionNeedsAMajorityOfTheGrownClusterConnected) {
   // CLUS-021: 3 with one down refuse; 4 or 5 with one down accept; 5 with two down refuse.
   for (const Case& c : {Case{3, 3, true}, Case{3, 2, false}, Case{4, 3, true}, Case{4, 2, false},
                         Case{5, 4, true}, Case{5, 3, false}, Case{2, 2, true}, Case{2, 1, false}}) {
-    cluster_.emplace(9, 1, 10);
+    cluster_.emplace(9, 1);
     since_.clear();
     AddVoters(c.voters, c.connected);
     const absl::Status voter = AddVoter();

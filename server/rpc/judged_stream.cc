@@ -63,6 +63,7 @@ void JudgedStream::OnMessage(std::string_view message) {
   }
   inner_->admission().repeats = 0;
   Deliver(message);
+  if (!held_.empty()) DeliverHeld();
 }
 
 void JudgedStream::Resume() {

@@ -33,6 +33,12 @@ void Revoke(Request request) {
   });
 }
 
+// The auth revision at which `who` was judged just now. That is not always its own: a token of etcd
+// keeps an older one.
+uint64_t JudgedAt(const EtcdServer& server, const auth::AuthInfo& who) {
+  return server.auth().enabled() ? server.auth().AsOfNow(who).revision : 0;
+}
+
 // AUTH-063. The keys are those the leader told; that they may be seen is for this member to say.
 absl::Status MayRead(const EtcdServer& server, const auth::AuthInfo& who,
                      const server::LeaseInfo& lease) {
@@ -47,7 +53,7 @@ void TimeToLive(Request request) {
   if (!request.Parse(&question)) return;
   EtcdServer* const server = request.Admit(Effect::kRead);
   if (server == nullptr) return;
-  const uint64_t auth_revision = request.who().revision;
+  const uint64_t auth_revision = JudgedAt(*server, request.who());
   auto answer = [server, id = question.id(),
                  request = std::move(request)](absl::StatusOr<server::LeaseInfo> lease) {
     if (!lease.ok()) return request.Finish(lease.status());
@@ -90,9 +96,9 @@ void Renew(EtcdServer* server, const std::shared_ptr<JudgedStream>& stream,
     stream->Resume();
   };
   stream->Pause();
-  server->leases().Renew(
-      request.id(), std::move(answer),
-      server->options().allow_etcd34_clients ? auth::kAnyRevision : stream->who().revision);
+  const bool is_free = server->options().allow_etcd34_clients;
+  server->leases().Renew(request.id(), std::move(answer),
+                         is_free ? auth::kAnyRevision : JudgedAt(*server, stream->who()));
 }
 
 void KeepAlive(EtcdServer* server, const std::shared_ptr<JudgedStream>& stream) {

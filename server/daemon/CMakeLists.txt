@@ -4,13 +4,11 @@ etcdd_library(
     clients.cc
     daemon.cc
     failpoints.cc
-    healing.cc
+    host.cc
     memory.cc
-    options.cc
     peers.cc
-    release.cc
     start_line.cc
-    storage.cc
+    take_over.cc
     threads.cc
     tls.cc
     upkeep.cc
@@ -18,13 +16,11 @@ etcdd_library(
     clients.h
     daemon.h
     failpoints.h
-    healing.h
+    host.h
     memory.h
-    options.h
     peers.h
-    release.h
     start_line.h
-    storage.h
+    take_over.h
     threads.h
     tls.h
     upkeep.h
@@ -37,6 +33,7 @@ etcdd_library(
     etcdd_failpoint
     etcdd_healing
     etcdd_http
+    etcdd_lifecycle
     etcdd_member
     etcdd_net
     etcdd_process

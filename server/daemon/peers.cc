@@ -75,13 +75,6 @@ absl::StatusOr<PeerReply> DaemonPeers::AskNow(std::vector<std::string> urls, Pee
   return *std::move(answer);
 }
 
-void DaemonPeers::WaitSaying(std::string_view text, absl::Duration length) {
-  starting_text_ = text;
-  bool over = false;
-  parts_.loop->PostAfter(length, [&over] { over = true; });
-  while (!over) parts_.loop->RunTurn(kTurnMax);
-}
-
 void DaemonPeers::Open(transport::Identity self) {
   transport_.emplace(
       transport::TransportParts{&dialer_, parts_.blocking, parts_.metrics, timeouts_},

@@ -57,8 +57,8 @@ class DaemonPeers {
   absl::StatusOr<PeerReply> AskNow(std::vector<std::string> urls, PeerRequest request,
                                    absl::Duration timeout);
 
-  // Turns the loop for so long. Others hear `text` meanwhile, and until Open, whatever they ask.
-  void WaitSaying(std::string_view text, absl::Duration length);
+  // Others hear `text` until Open, whatever they ask.
+  void RefuseWith(std::string_view text) { starting_text_ = text; }
 
   void Open(transport::Identity self);
   consensus::Transport* transport() { return &*transport_; }

@@ -12,6 +12,7 @@ etcdd_library(
     cluster_release.h
     damage.h
     first_log.h
+    host.h
     join.h
   DEPENDS
     absl::status

@@ -5,10 +5,12 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
+#include "server/config/version.h"
 #include "server/membership/cluster_version.h"
 
 namespace etcdd::server {
@@ -74,7 +76,22 @@ absl::StatusOr<std::optional<membership::Release>> AwaitRunningRelease(
   return std::nullopt;
 }
 
+// Beside etcd 3.4 a member never leads, so it must leave those rules to go on alone. Later rules
+// stay until the finish: the entries that are not in the storage yet need them.
+absl::Status LeaveEtcd34(base::FileSystem& fs, const DataDir& dir) {
+  const std::string named = ClusterRelease(fs, dir).value_or("");
+  if (membership::ParseVersion(named) != membership::kEtcd34) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(NoteLogOfEtcd(fs, dir));
+  return SetClusterRelease(fs, dir, "");
+}
+
 }  // namespace
+
+bool WaitForRelease(Host& host) {
+  constexpr absl::Duration kInterval = absl::Milliseconds(200);
+  host.RefuseWith(kWaitsForRelease);
+  return host.Wait(kInterval);
+}
 
 absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     base::FileSystem& fs, const Config& config, const membership::Cluster& cluster, bool restarted,
@@ -136,6 +153,31 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
         "complete the downgrade or cancel it with `etcdctl downgrade cancel`");
   }
   return running.has_value() && running->level != membership::kOwnLevel ? running : writer;
+}
+
+absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
+    Host& host, const Config& config, const Bootstrapped& member, const mvcc::View& storage,
+    const std::optional<membership::Release>& taken_over) {
+  base::FileSystem& fs = host.fs();
+  const DataDir dir(config.data_dir, config.wal_dir);
+  // Not before the bootstrap, which takes the others out of the log.
+  if (member.restarted && config.force_new_cluster) ETCDD_RETURN_IF_ERROR(LeaveEtcd34(fs, dir));
+  if (taken_over.has_value()) {
+    ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs, dir, membership::ReleaseText(*taken_over)));
+  }
+  membership::Cluster cluster(member.cluster_id, member.member_id);
+  ETCDD_RETURN_IF_ERROR(cluster.Restore(storage));
+  ETCDD_ASSIGN_OR_RETURN(
+      const auto release,
+      ReleaseToFollow(fs, config, cluster, member.restarted, absl::bind_front(&Host::Ask, &host),
+                      [&host] { return WaitForRelease(host); }));
+  if (release.has_value() && release->level == membership::kEtcd34) {
+    ETCDD_LOG(kWarn,
+              "this member is in a cluster of etcd's members, which is experimental; it follows "
+              "and votes, but never leads",
+              {{"tested-etcd-version", kTestedEtcd34}});
+  }
+  return release;
 }
 
 }  // namespace etcdd::server

@@ -13,6 +13,7 @@
 #include "server/config/config.h"
 #include "server/membership/cluster.h"
 #include "server/membership/etcd_release.h"
+#include "server/start/host.h"
 #include "server/start/join.h"
 
 namespace etcdd::server {
@@ -24,6 +25,7 @@ inline constexpr std::string_view kWaitsForRelease =
 
 // Lets some time pass and answers kWaitsForRelease meanwhile. False: the process is to stop.
 using WaitForOthers = absl::FunctionRef<bool()>;
+bool WaitForRelease(Host& host);
 
 // The release that the data directory names (ClusterRelease); nullopt: etcdd's own. The name is
 // removed once `cluster`, as the storage has it, has risen above it: no entry from before is
@@ -43,5 +45,11 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
 absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
     const Config& config, const membership::Cluster& cluster, bool restored, AskPeer ask,
     WaitForOthers wait);
+
+// ReleaseToFollow for a member whose log is open. `taken_over`: what ReleaseToTakeOver said at this
+// start. Requires: the data directory is locked by this process.
+absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
+    Host& host, const Config& config, const Bootstrapped& member, const mvcc::View& storage,
+    const std::optional<membership::Release>& taken_over);
 
 }  // namespace etcdd::server

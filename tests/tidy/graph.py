@@ -37,6 +37,7 @@ OURS = {
     "server/backup/": _MEMBER,
     "server/concurrency/": _MEMBER,
     "server/healing/": _MEMBER,
+    "server/lifecycle/": _MEMBER + ["server/healing/"],
     "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/"],
     "server/net/": ["server/base/", "server/rpc/call.h"],
     "server/process/": ["server/base/", "server/net/"],

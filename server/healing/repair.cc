@@ -1,19 +1,28 @@
-#include "server/daemon/healing.h"
+#include "server/healing/repair.h"
 
 #include <algorithm>
+#include <memory>
 #include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/version.h"
+#include "server/healing/image_receiver.h"
+#include "server/healing/member_log.h"
 #include "server/membership/member.h"
-#include "server/process/signals.h"
+#include "snap/db_file.h"
 
-namespace etcdd::server {
+namespace etcdd::healing {
 namespace {
+
+using server::Config;
+using server::DamagedPart;
 
 // How long another member may take to answer, and an image to grow.
 constexpr absl::Duration kAnswerTimeout = absl::Seconds(5);
@@ -21,24 +30,23 @@ constexpr absl::Duration kAnswerTimeout = absl::Seconds(5);
 constexpr absl::Duration kJoinTimeout = absl::Seconds(20);
 constexpr absl::Duration kImageIdleMax = absl::Seconds(30);
 constexpr absl::Duration kRetryInterval = absl::Seconds(1);
-constexpr absl::Duration kHealingTurnMax = absl::Milliseconds(50);
+constexpr absl::Duration kImagePollInterval = absl::Milliseconds(50);
 constexpr absl::Duration kComplaintInterval = absl::Seconds(10);
 
-PeerRequest Post(std::string path, const nlohmann::json& body) {
+server::PeerRequest Post(std::string path, const nlohmann::json& body) {
   return {"POST", std::move(path), "application/json", body.dump(), {}};
 }
 
-void AddNew(const healing::PeerUrls& more, const std::vector<std::string>& own,
-            healing::PeerUrls* urls) {
+void AddNew(const PeerUrls& more, const std::vector<std::string>& own, PeerUrls* urls) {
   for (const std::vector<std::string>& one : more) {
     const bool known = std::find(urls->begin(), urls->end(), one) != urls->end();
     if (!known && one != own) urls->push_back(one);
   }
 }
 
-healing::PeerUrls OthersIn(const Config& config) {
-  healing::PeerUrls urls;
-  for (const InitialMember& listed : config.initial_cluster) {
+PeerUrls OthersIn(const Config& config) {
+  PeerUrls urls;
+  for (const server::InitialMember& listed : config.initial_cluster) {
     if (listed.name != config.name) urls.push_back(UrlTexts(listed.peer_urls));
   }
   return urls;
@@ -60,35 +68,76 @@ class Complaint {
   absl::Duration due_ = -absl::InfiniteDuration();
 };
 
-}  // namespace
+class Repairer {
+ public:
+  Repairer(server::Host& host, const Config& config, Damage damage)
+      : host_(host),
+        fs_(host.fs()),
+        clock_(host.clock()),
+        config_(config),
+        dir_(config.data_dir, config.wal_dir),
+        damage_(std::move(damage)),
+        images_(fs_, dir_.SnapDir()) {}
+  ~Repairer() { host_.Disconnect(); }
 
-DaemonHealing::DaemonHealing(const Config& config, healing::Damage damage)
-    : config_(config),
-      dir_(config.data_dir, config.wal_dir),
-      damage_(std::move(damage)),
-      images_(*fs_, dir_.SnapDir()) {}
+  absl::Status Run();
+  DamagedPart part() const { return damage_.part; }
 
-DaemonHealing::~DaemonHealing() {
-  resolver_.reset();
-  blocking_.reset();
-  peers_.Close();
-}
+ private:
+  absl::Status HealStorage();
+  absl::Status HealLog();
+  // Adds the other members that older snapshots and the flags name; some may have gone.
+  void AddFormerOthers();
+  // There is no member to get the state from.
+  absl::Status Alone() const;
+  absl::Status RemoveStorage();
 
-absl::Status DaemonHealing::Run() {
-  ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(*fs_, dir_));
+  // OK once another member's state is on the disk.
+  absl::Status ReceiveState(const LogFacts& log);
+  void AskForState(const std::vector<std::string>& urls, const LogFacts& log, bool of_leader);
+  // Until the image is complete, or nothing of it has come for a while.
+  void WaitForState();
+
+  std::vector<std::string> OwnUrls() const;
+  // This member as the others list it, if they do; an error when none of them answers.
+  absl::StatusOr<std::optional<membership::Member>> FindSelf();
+  // Its new id. Unavailable: the others cannot do it now.
+  absl::StatusOr<uint64_t> AskToJoin();
+
+  // Cancelled when the process is asked to stop.
+  absl::Status Pause(absl::Duration duration) {
+    return host_.Wait(duration) ? absl::OkStatus() : absl::CancelledError("asked to stop");
+  }
+  absl::Status CheckStop() { return Pause(absl::ZeroDuration()); }
+
+  server::Host& host_;
+  base::FileSystem& fs_;
+  const base::Clock& clock_;
+  const Config& config_;
+  const server::DataDir dir_;
+  Damage damage_;
+  snap::DbFiles images_;
+  std::optional<ImageReceiver> receiver_;
+  std::unique_ptr<base::File> lock_;
+  std::string refusal_;     // why another member gave no state, of late
+  uint64_t logged_id_ = 0;  // of this member, if the damaged log still has it
+};
+
+absl::Status Repairer::Run() {
+  ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
   if (lock_ == nullptr) return absl::UnavailableError("another process has the data directory");
   if (damage_.part == DamagedPart::kStorage) {
     absl::Status healed = HealStorage();
-    if (PartDamagedBy(healed) != DamagedPart::kLog) return healed;
+    if (server::PartDamagedBy(healed) != DamagedPart::kLog) return healed;
     damage_.part = DamagedPart::kLog;
     absl::StrAppend(&damage_.found, "; ", healed.message());
   }
   return HealLog();
 }
 
-void DaemonHealing::AddFormerOthers() {
+void Repairer::AddFormerOthers() {
   const std::vector<std::string> own = UrlTexts(config_.initial_advertise_peer_urls);
-  const auto known = healing::MembersInDamagedFiles(*fs_, dir_, own, damage_.stored);
+  const auto known = MembersInDamagedFiles(fs_, dir_, own, damage_.stored);
   logged_id_ = known.self;
   if (known.others.has_value()) AddNew(*known.others, {}, &damage_.others);
   // After --force-new-cluster the flags may name the members of another cluster.
@@ -96,22 +145,22 @@ void DaemonHealing::AddFormerOthers() {
   if (!known_alone) AddNew(OthersIn(config_), own, &damage_.others);
 }
 
-absl::Status DaemonHealing::Alone() const {
+absl::Status Repairer::Alone() const {
   return absl::FailedPreconditionError(absl::StrCat(
       damage_.found, ". There is no other member to copy the state from. `etcddutl check ",
       dir_.root(), "` lists what is damaged, `etcddutl salvage ", dir_.root(),
       " --to NEW` saves what is whole; or restore a backup"));
 }
 
-absl::Status DaemonHealing::RemoveStorage() {
-  ETCDD_RETURN_IF_ERROR(RemoveBackendDirs(*fs_, dir_.SnapDir()));
-  return healing::RemoveNote(*fs_, dir_);
+absl::Status Repairer::RemoveStorage() {
+  ETCDD_RETURN_IF_ERROR(server::RemoveBackendDirs(fs_, dir_.SnapDir()));
+  return RemoveNote(fs_, dir_);
 }
 
 // --- The storage ---------------------------------------------------------------------------------
 
-absl::Status DaemonHealing::HealStorage() {
-  ETCDD_ASSIGN_OR_RETURN(const healing::LogFacts log, healing::ReadLogFacts(*fs_, dir_));
+absl::Status Repairer::HealStorage() {
+  ETCDD_ASSIGN_OR_RETURN(const LogFacts log, ReadLogFacts(fs_, dir_));
   if (log.begin_index == 0) {
     ETCDD_LOG(kWarn, "the storage is damaged; it is rebuilt from the log, which is complete",
               {{"error", damage_.found}});
@@ -124,23 +173,23 @@ absl::Status DaemonHealing::HealStorage() {
             {{"error", damage_.found},
              {"local-member-id", base::LogId(log.member_id)},
              {"log-begins-behind", log.begin_index}});
-  ETCDD_RETURN_IF_ERROR(healing::WriteNote(*fs_, dir_, damage_));
+  ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
   ETCDD_RETURN_IF_ERROR(ReceiveState(log));
   const raft::Snapshot& state = *receiver_->received();
-  ETCDD_RETURN_IF_ERROR(healing::ContinueLogBehind(*fs_, *clock_, dir_, state));
+  ETCDD_RETURN_IF_ERROR(ContinueLogBehind(fs_, clock_, dir_, state));
   ETCDD_RETURN_IF_ERROR(RemoveStorage());
   ETCDD_LOG(kInfo, "received the state of another member; the damaged storage is removed",
             {{"snapshot-index", state.index}, {"bytes", receiver_->bytes()}});
   return absl::OkStatus();
 }
 
-absl::Status DaemonHealing::ReceiveState(const healing::LogFacts& log) {
-  ETCDD_RETURN_IF_ERROR(peers_.Listen(fs_.get(), config_, clock_->Wall()));
+absl::Status Repairer::ReceiveState(const LogFacts& log) {
+  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
   receiver_.emplace(&images_, log.begin_index);
-  peers_.Open({log.member_id, log.cluster_id, UrlTexts(config_.initial_advertise_peer_urls),
-               std::string(kEtcdVersion)});
-  peers_.Start(&*receiver_);
-  Complaint complaint(*clock_);
+  host_.Connect({log.member_id, log.cluster_id, UrlTexts(config_.initial_advertise_peer_urls),
+                 std::string(server::kEtcdVersion)});
+  host_.Receive(&*receiver_);
+  Complaint complaint(clock_);
   while (true) {
     // The leader's is the newest, and it keeps the entries behind it.
     for (const bool of_leader : {true, false}) {
@@ -163,34 +212,33 @@ absl::Status DaemonHealing::ReceiveState(const healing::LogFacts& log) {
   }
 }
 
-void DaemonHealing::AskForState(const std::vector<std::string>& urls, const healing::LogFacts& log,
-                                bool of_leader) {
+void Repairer::AskForState(const std::vector<std::string>& urls, const LogFacts& log,
+                           bool of_leader) {
   nlohmann::json body;
   body["member"] = base::LogId(log.member_id);
   body["index-min"] = log.begin_index;
   body["of-leader"] = of_leader;
-  const auto reply = peers_.AskNow(urls, Post("/etcdd/image", body), kAnswerTimeout);
+  const auto reply = host_.Ask(urls, Post("/etcdd/image", body), kAnswerTimeout);
   if (reply.ok() && reply->status == 202) return WaitForState();
   if (reply.ok() && reply->status == 410) receiver_->OnRemovedByOthers();
   refusal_ = reply.ok() ? absl::StrCat(reply->status, ": ", reply->body)
                         : std::string(reply.status().message());
 }
 
-void DaemonHealing::WaitForState() {
+void Repairer::WaitForState() {
   uint64_t bytes = receiver_->bytes();
-  absl::Duration grew = clock_->Monotonic();
-  while (!receiver_->received().has_value() && clock_->Monotonic() < grew + kImageIdleMax) {
-    if (!CheckStop().ok()) return;
-    loop_.RunTurn(kHealingTurnMax);
+  absl::Duration grew = clock_.Monotonic();
+  while (!receiver_->received().has_value() && clock_.Monotonic() < grew + kImageIdleMax) {
+    if (!host_.Wait(kImagePollInterval)) return;
     if (receiver_->bytes() == bytes) continue;
     bytes = receiver_->bytes();
-    grew = clock_->Monotonic();
+    grew = clock_.Monotonic();
   }
 }
 
 // --- The log -------------------------------------------------------------------------------------
 
-absl::Status DaemonHealing::HealLog() {
+absl::Status Repairer::HealLog() {
   AddFormerOthers();
   if (damage_.others.empty()) return Alone();
   ETCDD_LOG(kWarn,
@@ -198,9 +246,9 @@ absl::Status DaemonHealing::HealLog() {
             "have forgotten what it acknowledged",
             {{"error", damage_.found}});
   // What a start has found, the next one finds again, unless it was a disk that was not mounted.
-  if (damage_.found_while_running) ETCDD_RETURN_IF_ERROR(healing::WriteNote(*fs_, dir_, damage_));
-  ETCDD_RETURN_IF_ERROR(peers_.Listen(fs_.get(), config_, clock_->Wall()));
-  Complaint complaint(*clock_);
+  if (damage_.found_while_running) ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
+  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+  Complaint complaint(clock_);
   while (damage_.new_id == 0) {
     absl::StatusOr<uint64_t> id = AskToJoin();
     if (absl::IsFailedPrecondition(id.status())) return id.status();
@@ -214,37 +262,37 @@ absl::Status DaemonHealing::HealLog() {
     }
     ETCDD_RETURN_IF_ERROR(Pause(kRetryInterval));
   }
-  ETCDD_RETURN_IF_ERROR(healing::WriteNote(*fs_, dir_, damage_));
+  ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
   // The member that these files belonged to is no more.
   for (const std::string& directory : {dir_.WalDir(), dir_.SnapDir()}) {
-    const auto names = fs_->List(directory);
+    const auto names = fs_.List(directory);
     if (absl::IsNotFound(names.status())) continue;
     ETCDD_RETURN_IF_ERROR(names.status());
     for (const std::string& name : *names) {
-      ETCDD_RETURN_IF_ERROR(fs_->RemoveTree(base::JoinPath(directory, name)));
+      ETCDD_RETURN_IF_ERROR(fs_.RemoveTree(base::JoinPath(directory, name)));
     }
-    ETCDD_RETURN_IF_ERROR(fs_->SyncDir(directory));
+    ETCDD_RETURN_IF_ERROR(fs_.SyncDir(directory));
   }
   damage_.cleared = true;
-  ETCDD_RETURN_IF_ERROR(healing::WriteNote(*fs_, dir_, damage_));
+  ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
   ETCDD_LOG(kInfo, "this member joins its cluster again; its old files are removed",
             {{"local-member-id", base::LogId(damage_.new_id)}});
   return absl::OkStatus();
 }
 
-std::vector<std::string> DaemonHealing::OwnUrls() const {
+std::vector<std::string> Repairer::OwnUrls() const {
   return damage_.own_urls.empty() ? UrlTexts(config_.initial_advertise_peer_urls)
                                   : damage_.own_urls;
 }
 
 // The flag for the peer URLs may be left out after the first start, and its default may be the URL
 // of another member. So the id counts first, and URLs count only together with the name.
-absl::StatusOr<std::optional<membership::Member>> DaemonHealing::FindSelf() {
+absl::StatusOr<std::optional<membership::Member>> Repairer::FindSelf() {
   std::vector<std::string> own = OwnUrls();
   std::sort(own.begin(), own.end());
   absl::Status last = absl::UnavailableError("no member answers");
   for (const std::vector<std::string>& urls : damage_.others) {
-    const auto reply = peers_.AskNow(urls, {"GET", "/members", {}, {}, {}}, kAnswerTimeout);
+    const auto reply = host_.Ask(urls, {"GET", "/members", {}, {}, {}}, kAnswerTimeout);
     if (!reply.ok() || reply->status != 200) continue;
     auto members = membership::MembersFromJson(reply->body);
     if (!members.ok() || members->empty()) continue;
@@ -261,7 +309,7 @@ absl::StatusOr<std::optional<membership::Member>> DaemonHealing::FindSelf() {
   return last;
 }
 
-absl::StatusOr<uint64_t> DaemonHealing::AskToJoin() {
+absl::StatusOr<uint64_t> Repairer::AskToJoin() {
   if (!damage_.asked_to_join) {
     ETCDD_ASSIGN_OR_RETURN(const auto self, FindSelf());
     if (!self.has_value()) {  // by an operator
@@ -274,14 +322,14 @@ absl::StatusOr<uint64_t> DaemonHealing::AskToJoin() {
     if (damage_.former_id == 0) damage_.stays_learner = self->is_learner;
     damage_.own_urls = self->peer_urls;
     damage_.asked_to_join = true;
-    ETCDD_RETURN_IF_ERROR(healing::WriteNote(*fs_, dir_, damage_));
+    ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
   }
   nlohmann::json body;
   body["former-member"] = base::LogId(damage_.former_id);
   body["peer-urls"] = OwnUrls();
   absl::Status last = absl::UnavailableError("no member answers");
   for (const std::vector<std::string>& urls : damage_.others) {
-    const auto reply = peers_.AskNow(urls, Post("/etcdd/replace", body), kJoinTimeout);
+    const auto reply = host_.Ask(urls, Post("/etcdd/replace", body), kJoinTimeout);
     ETCDD_RETURN_IF_ERROR(CheckStop());
     if (!reply.ok()) continue;
     const uint64_t id = reply->status == 200 ? membership::MemberIdFromText(reply->body) : 0;
@@ -291,20 +339,12 @@ absl::StatusOr<uint64_t> DaemonHealing::AskToJoin() {
   return last;
 }
 
-// --- Waiting -------------------------------------------------------------------------------------
+}  // namespace
 
-absl::Status DaemonHealing::CheckStop(absl::Duration at_most) {
-  if (stop_signal_ == 0) stop_signal_ = WaitForStop(at_most);
-  return stop_signal_ == 0 ? absl::OkStatus() : absl::CancelledError("asked to stop");
+absl::StatusOr<DamagedPart> Repair(server::Host& host, const Config& config, Damage damage) {
+  Repairer repairer(host, config, std::move(damage));
+  ETCDD_RETURN_IF_ERROR(repairer.Run());
+  return repairer.part();
 }
 
-absl::Status DaemonHealing::Pause(absl::Duration duration) {
-  const absl::Duration end = clock_->Monotonic() + duration;
-  while (clock_->Monotonic() < end) {
-    ETCDD_RETURN_IF_ERROR(CheckStop());
-    loop_.RunTurn(kHealingTurnMax);
-  }
-  return absl::OkStatus();
-}
-
-}  // namespace etcdd::server
+}  // namespace etcdd::healing

@@ -1,7 +1,6 @@
 #pragma once
 
-// From a Config to the options of the daemon's parts, and to what EtcdServer is given when it is
-// made.
+// From a Config to the options of the log and of EtcdServer.
 
 #include <memory>
 
@@ -12,11 +11,15 @@
 #include "server/base/metrics.h"
 #include "server/base/random.h"
 #include "server/config/config.h"
-#include "server/member/etcd_server.h"
+#include "server/member/etcd_server_options.h"
+#include "server/start/bootstrap.h"
 
 namespace etcdd::server {
 
-EtcdServerOptions ServerOptions(const Config& config);
+EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory);
+// `metrics` outlives the log.
+BootstrapOptions LogOptions(const Config& config, const MemoryBudget& memory,
+                            ServerMetrics* metrics);
 
 // One gauge for each feature gate, 1 when it is on.
 void AddFeatureGauges(const FeatureGates& on, base::Metrics* metrics);

@@ -1,19 +1,14 @@
-#include "server/daemon/storage.h"
+#include "server/lifecycle/storage.h"
 
 #include <functional>
 #include <utility>
 #include <vector>
 
-#include "mvcc/backend/rocks_backend.h"
-#include "server/backup/import_etcd.h"
-#include "server/backup/progress.h"
-#include "server/backup/receive_database.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/healing/damage_watch.h"
-#include "server/images/image_transfer.h"
 #include "server/start/bootstrap.h"
 #include "server/start/damage.h"
 #include "wal/wal.h"
@@ -31,30 +26,25 @@ absl::Status StorageDamage(absl::Status status) {
 
 }  // namespace
 
-DaemonStorage::DaemonStorage(const Config& config, const DataDir& dir, const DaemonMemory& memory,
-                             base::FileSystem& fs, const base::Clock& clock,
-                             ServerMetrics& metrics)
-    : config_(config),
-      dir_(dir),
-      memory_(memory),
-      fs_(fs),
-      clock_(clock),
-      metrics_(metrics),
-      images_(fs, dir.SnapDir(),
-              {.clock = &clock,
-               .on_sync = ObserveIn(metrics.snap_db_sync_seconds),
-               .on_save = ObserveIn(metrics.snap_db_save_seconds)}) {}
+MemberStorage::MemberStorage(Parts parts)
+    : parts_(std::move(parts)),
+      config_(*parts_.config),
+      dir_(config_.data_dir, config_.wal_dir),
+      fs_(*parts_.fs),
+      clock_(*parts_.clock),
+      metrics_(*parts_.metrics),
+      images_(fs_, dir_.SnapDir(),
+              {.clock = &clock_,
+               .on_sync = ObserveIn(metrics_.snap_db_sync_seconds),
+               .on_save = ObserveIn(metrics_.snap_db_save_seconds)}) {}
 
-absl::StatusOr<std::unique_ptr<mvcc::Backend>> DaemonStorage::OpenBackend(
+absl::StatusOr<std::unique_ptr<mvcc::Backend>> MemberStorage::OpenBackend(
     const std::string& path) const {
-  const MemoryBudget memory = memory_.budget();
-  ETCDD_ASSIGN_OR_RETURN(
-      auto backend,
-      mvcc::OpenRocksBackend(path, {memory.block_cache_bytes, memory.write_buffer_bytes}));
-  return healing::WatchForDamage(std::move(backend), on_damage_);
+  ETCDD_ASSIGN_OR_RETURN(auto backend, parts_.open_backend(path));
+  return healing::WatchForDamage(std::move(backend), parts_.on_damage);
 }
 
-absl::Status DaemonStorage::RepairVersionFile() const {
+absl::Status MemberStorage::RepairVersionFile() const {
   const absl::StatusOr<DataDirFindings> findings = InspectDataDir(fs_, dir_);
   const bool lost = findings.ok() ? findings->kind == DataDirKind::kUnknown
                                   : absl::IsDataLoss(findings.status());
@@ -69,33 +59,7 @@ absl::Status DaemonStorage::RepairVersionFile() const {
   return absl::OkStatus();
 }
 
-absl::StatusOr<DataDirFindings> DaemonStorage::Inspect(
-    const std::function<absl::Status()>& may_take_over, std::function<bool()> stop_asked) const {
-  ETCDD_RETURN_IF_ERROR(backup::FinishTakeOver(fs_, dir_));
-  ETCDD_RETURN_IF_ERROR(RepairVersionFile());
-  ETCDD_ASSIGN_OR_RETURN(const DataDirFindings findings, InspectDataDir(fs_, dir_));
-  if (findings.kind != DataDirKind::kEtcd ||
-      !(config_.take_over_etcd_data || backup::IsFreshlyRestored(fs_, dir_))) {
-    return findings;
-  }
-  ETCDD_RETURN_IF_ERROR(may_take_over());
-  const absl::Duration begin = clock_.Monotonic();
-  ETCDD_LOG(kInfo, "taking over an etcd data directory", {{"data-dir", dir_.root()}});
-  backup::Offline offline;
-  offline.fs = &fs_;
-  offline.clock = &clock_;
-  offline.open_backend = [this](const std::string& path) { return OpenBackend(path); };
-  offline.progress = backup::LogProgress(clock_, "taking over an etcd data directory",
-                                         std::move(stop_asked));
-  ETCDD_RETURN_IF_ERROR(backup::TakeOverEtcd(offline, dir_));
-  ETCDD_LOG(kInfo, "took over an etcd data directory",
-            {{"data-dir", dir_.root()},
-             {"former-member-dir", backup::KeptMemberDir(dir_)},
-             {"took", base::LogDuration(clock_.Monotonic() - begin)}});
-  return InspectDataDir(fs_, dir_);
-}
-
-absl::Status DaemonStorage::Open() {
+absl::Status MemberStorage::Open() {
   ETCDD_RETURN_IF_ERROR(NewSnapshotter().RemoveLeftovers());
   ETCDD_RETURN_IF_ERROR(RemoveStaleBackendDirs(fs_, dir_.SnapDir()));
   ETCDD_ASSIGN_OR_RETURN(const BackendDir current, CurrentBackendDir(fs_, dir_.SnapDir()));
@@ -139,7 +103,17 @@ absl::Status DaemonStorage::Open() {
   return images_.RemoveUpTo(consistent_index).status();
 }
 
-InstallOptions DaemonStorage::Installing() const {
+void MemberStorage::AddTo(EtcdServerParts* parts) {
+  parts->backend = backend_;
+  parts->save_snapshot = [this](const SnapshotPoint& point) { return SaveSnapshot(point); };
+  parts->save_image = [this](const raft::Snapshot& snapshot) {
+    return parts_.receive_state(images_, snapshot);
+  };
+  parts->install_image = [this](uint64_t index) { return InstallImage(index); };
+  parts->purge_files = [this] { PurgeFiles(); };
+}
+
+InstallOptions MemberStorage::Installing() const {
   InstallOptions options;
   options.fs = &fs_;
   options.clock = &clock_;
@@ -149,14 +123,14 @@ InstallOptions DaemonStorage::Installing() const {
   return options;
 }
 
-snap::Snapshotter DaemonStorage::NewSnapshotter() const {
+snap::Snapshotter MemberStorage::NewSnapshotter() const {
   return snap::Snapshotter(fs_, clock_, dir_.SnapDir(),
                            {ObserveIn(metrics_.snap_encode_seconds),
                             ObserveIn(metrics_.snap_sync_seconds),
                             ObserveIn(metrics_.snap_save_seconds)});
 }
 
-absl::Status DaemonStorage::SaveSnapshot(const SnapshotPoint& point) const {
+absl::Status MemberStorage::SaveSnapshot(const SnapshotPoint& point) const {
   ETCDD_FAILPOINT(raftBeforeSaveSnap);
   ETCDD_RETURN_IF_ERROR(NewSnapshotter().Save({{point.term, point.index},
                                                consensus::EncodeConfState(point.conf_state),
@@ -165,12 +139,7 @@ absl::Status DaemonStorage::SaveSnapshot(const SnapshotPoint& point) const {
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::unique_ptr<consensus::ImageSink>> DaemonStorage::SaveImage(
-    const raft::Snapshot& snapshot) {
-  return backup::ReceiveState(fs_, dir_.SnapDir(), images_, snapshot);
-}
-
-absl::StatusOr<std::shared_ptr<mvcc::Backend>> DaemonStorage::InstallImage(uint64_t index) {
+absl::StatusOr<std::shared_ptr<mvcc::Backend>> MemberStorage::InstallImage(uint64_t index) {
   ETCDD_ASSIGN_OR_RETURN(auto backend, server::InstallImage(Installing(), index));
   const auto removed = images_.RemoveUpTo(index);
   if (!removed.ok()) {
@@ -179,7 +148,7 @@ absl::StatusOr<std::shared_ptr<mvcc::Backend>> DaemonStorage::InstallImage(uint6
   return backend;
 }
 
-void DaemonStorage::PurgeFiles() {
+void MemberStorage::PurgeFiles() {
   std::vector<std::string> all;
   const auto take = [&all](absl::StatusOr<std::vector<std::string>> names) {
     if (!names.ok()) {

@@ -1,4 +1,4 @@
-#include "server/daemon/options.h"
+#include "server/lifecycle/options.h"
 
 #include <algorithm>
 #include <climits>
@@ -7,10 +7,11 @@
 #include "server/auth/password_hash.h"
 #include "server/auth/token_options.h"
 #include "server/base/status_macros.h"
+#include "server/config/data_dir.h"
 
 namespace etcdd::server {
 
-EtcdServerOptions ServerOptions(const Config& config) {
+EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory) {
   EtcdServerOptions options;
   options.name = config.name;
   options.client_urls = UrlTexts(config.advertise_client_urls);
@@ -38,6 +39,29 @@ EtcdServerOptions ServerOptions(const Config& config) {
   options.bcrypt_cost = auth::EffectiveBcryptCost(config.bcrypt_cost);
   options.client_cert_auth = config.client_tls.client_cert_auth;
   options.allow_etcd34_clients = config.allow_etcd34_clients;
+  options.memory = memory;
+  options.store.resident_bytes_max = memory.values_bytes_max;
+  options.store.full_scan_bytes_max =
+      std::min(options.store.full_scan_bytes_max, memory.values_bytes_max / 4);
+  return options;
+}
+
+BootstrapOptions LogOptions(const Config& config, const MemoryBudget& memory,
+                            ServerMetrics* metrics) {
+  const DataDir dir(config.data_dir, config.wal_dir);
+  BootstrapOptions options;
+  options.name = config.name;
+  options.wal_dir = dir.WalDir();
+  options.peer_urls = UrlTexts(config.initial_advertise_peer_urls);
+  options.cluster_token = config.initial_cluster_token;
+  options.force_new_cluster = config.force_new_cluster;
+  options.wal.synced_end_path = dir.WalEndFile();
+  options.wal.unsafe_no_fsync = config.unsafe_no_fsync;
+  options.wal.on_sync = [metrics](absl::Duration took) {
+    metrics->wal_sync_seconds.Observe(absl::ToDoubleSeconds(took));
+  };
+  options.wal.on_write_bytes = [metrics](uint64_t bytes) { metrics->wal_write_bytes.Add(bytes); };
+  options.log = consensus::LogLimitsWithin(memory.raft_entries_bytes_max, memory.apply_bytes_max);
   return options;
 }
 

@@ -1,0 +1,60 @@
+#pragma once
+
+// The real machine under a start or a repair: the loop, the peers' sockets and the stop signals.
+//
+// Confined to the loop, or to its thread before Run.
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/base/metrics.h"
+#include "server/base/strand.h"
+#include "server/daemon/peers.h"
+#include "server/daemon/threads.h"
+#include "server/net/event_loop.h"
+#include "server/start/host.h"
+
+namespace etcdd::server {
+
+class DaemonHost final : public Host {
+ public:
+  // All outlive this object.
+  struct Parts {
+    base::FileSystem* fs = nullptr;
+    const base::Clock* clock = nullptr;
+    net::EventLoop* loop = nullptr;
+    base::Metrics* metrics = nullptr;
+    int* stop_signal = nullptr;  // the one that asked the process to stop; 0: none has
+  };
+  explicit DaemonHost(const Parts& parts) : parts_(parts) {}
+
+  base::FileSystem& fs() override { return *parts_.fs; }
+  const base::Clock& clock() override { return *parts_.clock; }
+  bool Wait(absl::Duration duration) override;
+  absl::Status Listen(const Config& config) override;
+  void RefuseWith(std::string_view text) override { peers_.RefuseWith(text); }
+  absl::StatusOr<PeerReply> Ask(std::vector<std::string> urls, PeerRequest request,
+                                absl::Duration timeout) override;
+  bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) override;
+  void Connect(Identity self) override;
+  consensus::Transport* transport() override { return peers_.transport(); }
+  PeerClient* peer_client() override { return peers_.client(); }
+  void Receive(consensus::TransportEvents* events) override { peers_.Start(events); }
+  void Disconnect() override;
+
+  // Serves the others from now on, in place of Receive. `server` lives until Disconnect.
+  void Serve(EtcdServer* server) { peers_.Start(server); }
+  // The first half of Disconnect.
+  void JoinThreads();
+
+ private:
+  const Parts parts_;
+  // Names of peers, and images on their way to and from them.
+  std::unique_ptr<base::Strand> resolver_ = base::NewThreadStrand("etcdd-resolver");
+  std::unique_ptr<base::Strand> images_ = NewPatientStrand("etcdd-images");
+  DaemonPeers peers_{{parts_.loop, resolver_.get(), images_.get(), parts_.metrics}};
+};
+
+}  // namespace etcdd::server

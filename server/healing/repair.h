@@ -1,0 +1,33 @@
+#pragma once
+
+// What a member does whose files are damaged, between two runs: it gets ready for a
+// start with the state of the others in place of its own (docs/damage.md).
+//
+//   storage  The log is whole, and with it all that was acknowledged and voted for: the member
+//            stays who it is. Another member sends its state, the log goes on behind it, and the
+//            damaged storage is removed. A log that begins with the first entry needs no other
+//            member.
+//   log      What the member acknowledged and voted for may be forgotten, so it must not go on
+//            under its id. The others remove it and add it again as a learner; it begins with
+//            nothing, and gets its vote back when it has caught up.
+//
+// Meanwhile it serves no client and takes no part in raft. A kill at any point is harmless: the
+// note (damage_note.h) says at the next start that this is not finished.
+//
+// Blocks; no member runs on the directory.
+
+#include "absl/status/statusor.h"
+#include "server/config/config.h"
+#include "server/healing/damage_note.h"
+#include "server/start/damage.h"
+#include "server/start/host.h"
+
+namespace etcdd::healing {
+
+// Returns what was repaired: the log may turn out to be damaged as well as the storage. Then the
+// member can be started again. Cancelled: the process was asked to stop. Other errors say what an
+// operator can do. `host` is disconnected afterwards.
+absl::StatusOr<server::DamagedPart> Repair(server::Host& host, const server::Config& config,
+                                           Damage damage);
+
+}  // namespace etcdd::healing

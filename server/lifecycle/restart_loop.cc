@@ -1,0 +1,38 @@
+#include "server/lifecycle/restart_loop.h"
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::server {
+namespace {
+
+// A member that is damaged again so soon after a repair, so many times in a row, has a disk that is
+// not worth another try.
+constexpr absl::Duration kRepairedInVain = absl::Seconds(10);
+constexpr int kRepairedInVainMax = 5;
+
+}  // namespace
+
+absl::Status RunAndRepair(
+    const base::Clock& clock,
+    absl::FunctionRef<std::optional<healing::Damage>(const RepairCounts&)> run,
+    absl::FunctionRef<absl::StatusOr<DamagedPart>(const healing::Damage&)> repair) {
+  RepairCounts counts;
+  int in_vain = 0;
+  while (true) {
+    const absl::Duration began = clock.Monotonic();
+    const std::optional<healing::Damage> damage = run(counts);
+    if (!damage.has_value()) return absl::OkStatus();
+    in_vain = clock.Monotonic() - began < kRepairedInVain ? in_vain + 1 : 1;
+    if (in_vain > kRepairedInVainMax) {
+      return absl::DataLossError(
+          absl::StrCat(damage->found, ". This member was healed ", kRepairedInVainMax,
+                       " times in a row and was damaged again at once: replace its disk"));
+    }
+    ETCDD_ASSIGN_OR_RETURN(const DamagedPart part, repair(*damage));
+    ++(part == DamagedPart::kStorage ? counts.storage : counts.log);
+  }
+}
+
+}  // namespace etcdd::server

@@ -1,0 +1,62 @@
+#pragma once
+
+// What a member needs of the machine while no server runs: files, time and the other members. A
+// start and a repair are straight code that blocks in Ask and Wait. The daemon turns its loop
+// there; the simulator lets virtual time pass.
+//
+// Confined to the thread that starts the member. A host serves one start or one repair.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "server/base/clock.h"
+#include "server/base/file_system.h"
+#include "server/config/config.h"
+#include "server/consensus/transport.h"
+#include "server/membership/peer_client.h"
+
+namespace etcdd::server {
+
+class Host {
+ public:
+  // Who this member says it is.
+  struct Identity {
+    uint64_t member_id = 0;
+    uint64_t cluster_id = 0;
+    std::vector<std::string> peer_urls;
+    std::string release;  // three numbers, such as 3.7.1
+  };
+
+  virtual ~Host() = default;
+
+  virtual base::FileSystem& fs() = 0;
+  virtual const base::Clock& clock() = 0;
+  // Lets so much time pass, which may be none. False: the process is asked to stop.
+  virtual bool Wait(absl::Duration duration) = 0;
+
+  // Binds the peer URLs; whoever asks there gets status 503. A second call does nothing.
+  virtual absl::Status Listen(const Config& config) = 0;
+  // The text that goes with that status from now on.
+  virtual void RefuseWith(std::string_view text) = 0;
+  // Asks at the first of `urls` that answers, and waits for it. Requires: Listen.
+  virtual absl::StatusOr<PeerReply> Ask(std::vector<std::string> urls, PeerRequest request,
+                                        absl::Duration timeout) = 0;
+  // Whether two lists of URLs lead to the same places, in any order.
+  virtual bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) = 0;
+
+  // Makes the transport for raft's messages. Once. Requires: Listen.
+  virtual void Connect(Identity self) = 0;
+  virtual consensus::Transport* transport() = 0;
+  virtual PeerClient* peer_client() = 0;
+  // `events` hears what the transport brings, until Disconnect. Requires: Connect.
+  virtual void Receive(consensus::TransportEvents* events) = 0;
+  // Ends all connections and the images on their way.
+  virtual void Disconnect() = 0;
+};
+
+}  // namespace etcdd::server

@@ -4,13 +4,16 @@ etcdd_library(
   NAME etcdd_sim_cluster
   SOURCES
     chaos.cc
+    chaos_damage.cc
     chaos_members.cc
     client.cc
     client_requests.cc
     convergence.cc
+    fiber.cc
     history.cc
     kv_checker.cc
     lease_checker.cc
+    member_flags.cc
     model.cc
     peer_exchange.cc
     probes.cc
@@ -19,6 +22,7 @@ etcdd_library(
     scheduler.cc
     sim_cluster.cc
     sim_disk.cc
+    sim_host.cc
     sim_member.cc
     sim_network.cc
     sim_network_images.cc
@@ -32,9 +36,11 @@ etcdd_library(
     chaos.h
     client.h
     convergence.h
+    fiber.h
     history.h
     kv_checker.h
     lease_checker.h
+    member_flags.h
     model.h
     peer_exchange.h
     planted_bugs.h
@@ -45,6 +51,7 @@ etcdd_library(
     scheduler.h
     sim_cluster.h
     sim_disk.h
+    sim_host.h
     sim_member.h
     sim_network.h
     sim_request.h
@@ -58,6 +65,7 @@ etcdd_library(
     etcdd_config
     etcdd_healing
     etcdd_http
+    etcdd_lifecycle
     etcdd_proto
     etcdd_raft
     etcdd_member
@@ -72,6 +80,7 @@ etcdd_test(NAME sim_checkers_test
 etcdd_test(NAME sim_scenarios_test
   SOURCES
     membership_scenarios_test.cc
+    repair_scenarios_test.cc
     restart_scenarios_test.cc
     scenario.cc
     scenarios_test.cc

@@ -26,7 +26,10 @@ Chaos::Chaos(uint64_t seed, Scheduler* scheduler, SimStrand* world, SimCluster* 
       network_(network),
       trace_(trace) {}
 
-void Chaos::Start() { Later(); }
+void Chaos::Start() {
+  cluster_->OnRepair([this](SimMember* member) { DisturbRepair(member); });
+  Later();
+}
 
 absl::Duration Chaos::Up(absl::Duration at_most) {
   return absl::Microseconds(
@@ -54,9 +57,15 @@ SimMember* Chaos::RandomRunning() {
   return running.empty() ? nullptr : running[random_->Uniform(running.size())];
 }
 
+SimMember* Chaos::RandomAlive() {
+  std::vector<SimMember*> alive = cluster_->Active();
+  std::erase_if(alive, [](SimMember* member) { return !member->alive(); });
+  return alive.empty() ? nullptr : alive[random_->Uniform(alive.size())];
+}
+
 void Chaos::Strike() {
   RestartFallen();
-  switch (random_->Uniform(22)) {
+  switch (random_->Uniform(24)) {
     case 0:
     case 1:
     case 2: return Crash();
@@ -73,29 +82,36 @@ void Chaos::Strike() {
     case 13: return CutOneWay();
     case 14:
     case 15: return BadWeather();
-    case 16: return AddMember();
+    case 16: return AddMembers();
     case 17: return PromoteLearner();
     case 18: return RemoveMember();
-    case 19: return DamageStorage();
+    case 19:
+    case 20:
+    case 21: return Damage();
     default: return MoveLeader();
   }
 }
 
+void Chaos::StartIfDown(SimMember* member) {
+  if (member->alive() || member->retired() || undecided_.contains(member)) return;
+  // The others would never let it join.
+  if (member->life() == 0 && IsRemoved(member)) return member->Retire();
+  cluster_->Start(member);
+}
+
 void Chaos::StartLater(SimMember* member, absl::Duration at_most) {
-  world_->PostAfter(Up(at_most), [this, member] {
-    if (!member->running() && !member->retired()) cluster_->Start(member);
-  });
+  world_->PostAfter(Up(at_most), [this, member] { StartIfDown(member); });
 }
 
 void Chaos::RestartFallen() {
   for (const auto& member : cluster_->members()) {
-    if (member->running() || undecided_.contains(member.get())) continue;
+    if (member->alive() || undecided_.contains(member.get())) continue;
     StartLater(member.get(), kDownMax);
   }
 }
 
 void Chaos::Crash() {
-  SimMember* const member = RandomRunning();
+  SimMember* const member = RandomAlive();
   if (member == nullptr) return;
   cluster_->Crash(member, random_->Uniform(2) == 0 ? CrashKind::kKill : CrashKind::kPowerOff);
   StartLater(member, kDownMax);
@@ -103,24 +119,10 @@ void Chaos::Crash() {
 
 // The power goes between any two writes.
 void Chaos::CrashInWrite() {
-  SimMember* const member = RandomRunning();
+  SimMember* const member = RandomAlive();
   if (member == nullptr) return;
   Note(member, "power will go in a write");
   member->disk().LosePowerAfter(random_->Uniform(60));
-}
-
-// One at a time, and of three voters: another one has to have the state. The second of two may have
-// joined a moment ago.
-void Chaos::DamageStorage() {
-  SimMember* const member = RandomRunning();
-  if (member == nullptr || member->server().cluster().Voters().size() < 3) return;
-  for (SimMember* const other : cluster_->Active()) {
-    if (other->storage_damaged()) return;
-  }
-  Note(member, "storage damaged");
-  cluster_->Crash(member, random_->Uniform(2) == 0 ? CrashKind::kKill : CrashKind::kPowerOff);
-  member->DamageStorage();
-  StartLater(member, kDownMax);
 }
 
 void Chaos::Pause() {
@@ -237,15 +239,13 @@ void Chaos::Heal() {
     if (member->running() && member->paused()) member->SetPaused(false);
   }
   StartAll();
-  // A write may have failed a moment ago; its member stops only now.
-  world_->PostAfter(absl::Seconds(1), [this] { StartAll(); });
 }
 
 void Chaos::StartAll() {
-  for (const auto& member : cluster_->members()) {
-    if (member->running() || member->retired() || undecided_.contains(member.get())) continue;
-    cluster_->Start(member.get());
-  }
+  for (const auto& member : cluster_->members()) StartIfDown(member.get());
+  // A repair of the log needs the place of a learner.
+  if (AnyLogDamaged()) PromoteLearner();
+  world_->PostAfter(absl::Seconds(1), [this] { StartAll(); });
 }
 
 }  // namespace etcdd::sim

@@ -6,6 +6,7 @@
 // Confined to the simulator's thread; runs on the world strand.
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <set>
 
@@ -33,13 +34,16 @@ class Chaos {
   void Later();
   void Strike();
   SimMember* RandomRunning();
+  // Also one that waits for the others or repairs its files.
+  SimMember* RandomAlive();
   void StartLater(SimMember* member, absl::Duration at_most);
   // Those that are gone and for whom nobody has planned a return.
   void RestartFallen();
+  // And every second from now on, as a service manager does.
   void StartAll();
+  void StartIfDown(SimMember* member);
   void Crash();
   void CrashInWrite();
-  void DamageStorage();
   void Pause();
   void SlowDisk();
   void FullDisk();
@@ -49,12 +53,18 @@ class Chaos {
   void CutOneWay();
   void BadWeather();
   // Membership; chaos_members.cc.
-  void AddMember();
+  void AddMembers();
+  void AddMember(SimMember* through, bool is_learner);
   void PromoteLearner();
   void RemoveMember();
   void MoveLeader();
-  void Join(SimMember* machine, SimMember* through, uint64_t id);
-  SimMember* MostAdvanced();
+  void Join(SimMember* machine, uint64_t id);
+  bool IsRemoved(SimMember* machine);
+  // Damaged files; chaos_damage.cc.
+  void Damage();
+  bool MayDamage(SimMember* member);
+  void DisturbRepair(SimMember* member);
+  bool AnyLogDamaged();
   absl::Duration Up(absl::Duration at_most);
   void Note(SimMember* member, const char* what);
 
@@ -65,6 +75,8 @@ class Chaos {
   SimNetwork* const network_;
   Trace* const trace_;
   std::set<SimMember*> undecided_;  // asked to be added, answer unknown or not yet started
+  std::map<int, uint64_t> added_as_;  // ids, by machine
+  std::set<uint64_t> asked_to_remove_;
   absl::Duration last_change_ = -absl::InfiniteDuration();  // of membership asked for
   uint64_t partition_ = 0;  // counts, so that the end of an old one does not end a new one
   bool healed_ = false;

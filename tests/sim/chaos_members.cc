@@ -10,20 +10,27 @@ namespace etcdd::sim {
 namespace {
 
 // A request for a change that nobody answers is dead after this time (SRV-020).
-constexpr absl::Duration kChangeTimeout = absl::Seconds(8);
+constexpr absl::Duration kChangeTimeout = absl::Seconds(9);
 constexpr size_t kMachinesMax = 9;
 constexpr size_t kActiveMax = 7;
 constexpr size_t kActiveMin = 2;
 
 }  // namespace
 
-void Chaos::AddMember() {
+// Now and then a second learner follows the first.
+void Chaos::AddMembers() {
   SimMember* const through = RandomRunning();
-  if (through == nullptr || cluster_->members().size() >= kMachinesMax ||
-      cluster_->Active().size() >= kActiveMax) {
-    return;
-  }
+  if (through == nullptr) return;
   const bool is_learner = random_->Uniform(2) == 0;
+  AddMember(through, is_learner);
+  if (!is_learner || random_->Uniform(3) != 0) return;
+  world_->PostAfter(Up(absl::Seconds(1)), [this, through] {
+    if (!healed_ && through->running()) AddMember(through, /*is_learner=*/true);
+  });
+}
+
+void Chaos::AddMember(SimMember* through, bool is_learner) {
+  if (cluster_->members().size() >= kMachinesMax || cluster_->Active().size() >= kActiveMax) return;
   last_change_ = scheduler_->Now();
   SimMember* const machine = cluster_->AddMachine();
   undecided_.insert(machine);
@@ -32,28 +39,26 @@ void Chaos::AddMember() {
     through->server().members().Add(
         machine->peer_urls(), is_learner, [this, through, machine](absl::StatusOr<uint64_t> id) {
           if (through->ending()) return;
-          world_->Post([this, through, machine, id = std::move(id)] {
+          world_->Post([this, machine, id = std::move(id)] {
             trace_->Add(scheduler_->Now(),
                         absl::StrCat(machine->name(), " added: ", id.status().ToString()));
-            if (id.ok() && through->running()) Join(machine, through, *id);
+            if (id.ok()) Join(machine, *id);
           });
         });
   });
 }
 
-// What the daemon learns by asking the others (server/start/join.h).
-void Chaos::Join(SimMember* machine, SimMember* through, uint64_t id) {
-  server::JoinedCluster joined;
-  joined.cluster_id = through->server().identity().cluster_id;
-  joined.member_id = id;
-  joined.members = through->server().cluster().members();
-  machine->SetBirth({}, std::move(joined));
+void Chaos::Join(SimMember* machine, uint64_t id) {
   trace_->Count("member added");
-  if (healed_) {  // ResolveMembers starts it
-    return;
-  }
+  added_as_[machine->index()] = id;
   undecided_.erase(machine);
   StartLater(machine, absl::Seconds(2));
+}
+
+bool Chaos::IsRemoved(SimMember* machine) {
+  const auto id = added_as_.find(machine->index());
+  SimMember* const best = cluster_->MostAdvanced();
+  return id != added_as_.end() && best != nullptr && best->server().IsRemoved(id->second);
 }
 
 void Chaos::PromoteLearner() {
@@ -76,8 +81,15 @@ void Chaos::RemoveMember() {
   if (through == nullptr || cluster_->Active().size() <= kActiveMin) return;
   const auto members = through->server().cluster().members();
   if (members.size() <= kActiveMin) return;
+  const membership::Member& chosen = members[random_->Uniform(members.size())];
+  // A damaged member needs the others. One with a damaged log would add itself again.
+  if (AnyLogDamaged()) return;
+  for (SimMember* const member : cluster_->Active()) {
+    if (member->disk().storage_damaged() && member->peer_urls() != chosen.peer_urls) return;
+  }
   last_change_ = scheduler_->Now();
-  const uint64_t id = members[random_->Uniform(members.size())].id;
+  const uint64_t id = chosen.id;
+  asked_to_remove_.insert(id);
   through->strand().Post([this, through, id] {
     through->server().members().Remove(id, [this, through, id](absl::Status status, std::string) {
       if (through->ending()) return;
@@ -102,44 +114,27 @@ void Chaos::MoveLeader() {
   });
 }
 
-SimMember* Chaos::MostAdvanced() {
-  SimMember* best = nullptr;
-  for (SimMember* const member : cluster_->Active()) {
-    if (!member->running()) continue;
-    if (best == nullptr ||
-        member->server().applied_index() > best->server().applied_index()) {
-      best = member;
-    }
-  }
-  return best;
-}
-
 bool Chaos::ResolveMembers() {
-  SimMember* const best = MostAdvanced();
+  SimMember* const best = cluster_->MostAdvanced();
   if (best == nullptr) return false;
   const auto members = best->server().cluster().members();
   bool decided = true;
-  for (SimMember* const machine : std::set<SimMember*>(undecided_)) {
+  for (SimMember* const machine : cluster_->Active()) {
+    if (!undecided_.contains(machine)) continue;
     const auto found = std::find_if(members.begin(), members.end(), [&](const auto& member) {
       return member.peer_urls == machine->peer_urls();
     });
     if (found == members.end()) continue;  // perhaps on its way in a log
-    server::JoinedCluster joined;
-    joined.cluster_id = best->server().identity().cluster_id;
-    joined.member_id = found->id;
-    joined.members = members;
-    machine->SetBirth({}, std::move(joined));
-    undecided_.erase(machine);
-    cluster_->Start(machine);
+    Join(machine, found->id);
     decided = false;
   }
   for (SimMember* const member : cluster_->Active()) {
     if (undecided_.contains(member)) continue;
     // A member that was removed while it did not run, or could not be told, stops when it hears.
     const bool known = std::any_of(members.begin(), members.end(), [&](const auto& record) {
-      return member->running() && record.id == member->server().identity().member_id;
+      return member->ready() && record.id == member->server().identity().member_id;
     });
-    decided &= known;
+    decided &= known && !member->has_damage_note();
   }
   if (!decided || best->server().leader() == 0 ||
       scheduler_->Now() < last_change_ + kChangeTimeout ||

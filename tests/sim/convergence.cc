@@ -5,15 +5,18 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "mvcc/backend/buckets.h"
+#include "mvcc/inventory.h"
 
 namespace etcdd::sim {
 namespace {
 
 using mvcc::Bucket;
 
-// The records of a bucket as text; what is each member's own is left out.
+// The records of a bucket as text.
 std::string DumpBucket(const mvcc::View& view, Bucket bucket) {
   std::string dump;
   const absl::Status status =
@@ -27,9 +30,17 @@ std::string DumpBucket(const mvcc::View& view, Bucket bucket) {
   return status.ok() ? dump : status.ToString();
 }
 
-std::string ConfState(const mvcc::View& view) {
-  auto text = view.Get(Bucket::kMeta, server::kConfStateKey);
-  return text.ok() ? *text : text.status().ToString();
+// Without what a member writes at its own pace: how far it has removed compacted revisions.
+std::string DumpMeta(const mvcc::View& view) {
+  std::string dump;
+  const absl::Status status =
+      view.Scan(Bucket::kMeta, "", "", [&dump](std::string_view key, std::string_view value) {
+        if (key != mvcc::kProgressKey && key != "finishedCompactRev") {
+          dump.append(key).append("=").append(value).append(";");
+        }
+        return true;
+      });
+  return status.ok() ? dump : status.ToString();
 }
 
 template <typename Make>
@@ -41,7 +52,8 @@ std::string Compare(SimCluster& cluster, const char* what, Make make) {
     const std::string actual = make(*member);
     if (actual != wanted) {
       return absl::StrCat(what, " differs between ", first->name(), " and ", member->name(), ": ",
-                          wanted.substr(0, 500), " / ", actual.substr(0, 500));
+                          absl::CHexEscape(wanted.substr(0, 500)), " / ",
+                          absl::CHexEscape(actual.substr(0, 500)));
     }
   }
   return "";
@@ -53,6 +65,7 @@ bool ProgressEqual(SimCluster& cluster) {
   uint64_t highest = 0;
   const std::vector<SimMember*> members = cluster.Active();
   for (SimMember* const member : members) {
+    if (!member->running()) return false;
     highest = std::max(highest, member->server().Status().raft_index);
   }
   const uint64_t leader = members.front()->server().Status().leader;
@@ -67,7 +80,7 @@ std::string DescribeProgress(SimCluster& cluster) {
   std::string text;
   for (SimMember* const member : cluster.Active()) {
     if (!member->running()) {
-      absl::StrAppend(&text, member->name(), " is down; ");
+      absl::StrAppend(&text, member->name(), member->alive() ? " waits; " : " is down; ");
       continue;
     }
     const server::MemberStatus status = member->server().Status();
@@ -78,22 +91,16 @@ std::string DescribeProgress(SimCluster& cluster) {
 }
 
 std::string FindDifference(SimCluster& cluster) {
-  const struct {
-    const char* name;
-    Bucket bucket;
-  } buckets[] = {{"alarm", Bucket::kAlarm},     {"cluster", Bucket::kCluster},
-                 {"lease", Bucket::kLease},     {"members", Bucket::kMembers},
-                 {"removed members", Bucket::kMembersRemoved}};
-  for (const auto& [name, bucket] : buckets) {
-    std::string text = Compare(cluster, name, [bucket = bucket](SimMember& member) {
-      return DumpBucket(*member.server().store().backend()->NewView(), bucket);
+  std::string text;
+  for (const Bucket bucket : mvcc::ReplicatedBuckets()) {
+    if (bucket == Bucket::kKey) continue;  // FindHashDifference
+    const std::string name(mvcc::BucketName(bucket));
+    text = Compare(cluster, name.c_str(), [bucket](SimMember& member) {
+      const auto view = member.server().store().backend()->NewView();
+      return bucket == Bucket::kMeta ? DumpMeta(*view) : DumpBucket(*view, bucket);
     });
     if (!text.empty()) return text;
   }
-  std::string text = Compare(cluster, "conf state", [](SimMember& member) {
-    return ConfState(*member.server().store().backend()->NewView());
-  });
-  if (!text.empty()) return text;
   text = Compare(cluster, "revision", [](SimMember& member) {
     return absl::StrCat(member.server().store().revision(), " compacted at ",
                         member.server().store().compact_revision());

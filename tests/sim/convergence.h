@@ -14,7 +14,8 @@ namespace etcdd::sim {
 bool ProgressEqual(SimCluster& cluster);
 std::string DescribeProgress(SimCluster& cluster);
 
-// What differs in members, leases, alarms, or stored pairs; empty: nothing.
+// What differs in any replicated bucket but that of the pairs, in revisions or leases;
+// empty: nothing.
 std::string FindDifference(SimCluster& cluster);
 
 // HashKV at the newest revision and at one in the middle of what is not compacted. Physical

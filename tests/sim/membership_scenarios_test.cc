@@ -34,8 +34,8 @@ TEST_F(Scenario, ClusterShrinksToOne) {
 // TestAddMemberAfterClusterFullRotation, Issue2681, Issue3699: all members replaced, one by one.
 TEST_F(Scenario, FullRotation) {
   Start(3, [](MemberSettings* settings) {
-    settings->options.snapshot_count = 20;
-    settings->options.snapshot_catchup_entries = 5;
+    settings->flags.snapshot_count_entries = 20;
+    settings->flags.snapshot_catchup_entries = 5;
   });
   for (int i = 0; i < 3; ++i) {
     RemoveAndWait(&member(i));

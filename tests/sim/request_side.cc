@@ -2,29 +2,10 @@
 
 #include <utility>
 
-#include "server/auth/jwt_signature.h"
-#include "server/auth/jwt_token.h"
-#include "server/auth/simple_token.h"
 #include "server/base/check.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::sim {
-namespace {
-
-constexpr char kJwtMethod[] = "HS256";
-
-std::unique_ptr<auth::TokenProvider> NewTokens(const RequestSettings& settings,
-                                               const base::Clock& clock, base::Random& random) {
-  if (!settings.jwt) return std::make_unique<auth::SimpleTokens>(clock, random, settings.token_ttl);
-  auth::JwtKeys keys;
-  keys.private_key = "the secret of all simulated members";
-  auto signature = auth::JwtSignature::Load(kJwtMethod, keys);
-  ETCDD_CHECK(signature.ok());
-  return std::make_unique<auth::JwtTokens>(clock, kJwtMethod, *std::move(signature),
-                                           settings.token_ttl);
-}
-
-}  // namespace
 
 RequestSide::RequestSide(Scheduler* scheduler, SimStrand* world, const SimClock* clock)
     : scheduler_(scheduler), world_(world), clock_(clock) {}
@@ -32,9 +13,6 @@ RequestSide::RequestSide(Scheduler* scheduler, SimStrand* world, const SimClock*
 RequestSide::~RequestSide() = default;
 
 void RequestSide::AddParts(const RequestSettings& settings, server::EtcdServerParts* parts) {
-  token_random_ = base::NewSeededRandom(parts->random->Next());
-  tokens_ = NewTokens(settings, *clock_, *token_random_);
-  parts->tokens = tokens_.get();
   threads_.clear();
   SimStrand* const reader = NewThread(settings.work_max);
   parts->reader = reader;

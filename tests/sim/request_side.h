@@ -1,6 +1,6 @@
 #pragma once
 
-// What a simulated member has for its clients: the true rpc services, the tokens, and the threads
+// What a simulated member has for its clients: the true rpc services, and the threads
 // for long reads, long changes and passwords. It outlives the member's processes, and each process
 // goes through AddParts, Open, Close and End.
 //
@@ -11,8 +11,6 @@
 #include <vector>
 
 #include "absl/time/time.h"
-#include "server/auth/token_provider.h"
-#include "server/base/random.h"
 #include "server/member/etcd_server.h"
 #include "server/rpc/call.h"
 #include "tests/sim/position.h"
@@ -34,7 +32,7 @@ class RequestSide {
   RequestSide(Scheduler* scheduler, SimStrand* world, const SimClock* clock);
   ~RequestSide();
 
-  // Gives a new process its tokens and threads. Requires: `parts->random` is set.
+  // Gives a new process its threads.
   void AddParts(const RequestSettings& settings, server::EtcdServerParts* parts);
   // Both live until End.
   void Open(server::EtcdServer* server, SimStrand* strand);
@@ -57,8 +55,6 @@ class RequestSide {
   const SimClock* const clock_;
 
   // Of the process.
-  std::unique_ptr<base::Random> token_random_;
-  std::unique_ptr<auth::TokenProvider> tokens_;
   std::vector<std::unique_ptr<SimStrand>> threads_;
   server::EtcdServer* server_ = nullptr;
   SimStrand* strand_ = nullptr;

@@ -10,8 +10,8 @@ namespace etcdd::sim {
 namespace {
 
 void SmallLogs(MemberSettings* settings) {
-  settings->options.snapshot_count = 20;
-  settings->options.snapshot_catchup_entries = 5;
+  settings->flags.snapshot_count_entries = 20;
+  settings->flags.snapshot_catchup_entries = 5;
 }
 
 // Issue 2746, with five members and with three: who joins after a removal that only images and

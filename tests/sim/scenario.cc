@@ -153,12 +153,6 @@ uint64_t Scenario::AddMember(SimMember* through, SimMember* machine, bool is_lea
                              });
       });
   EXPECT_TRUE(status.ok()) << status.ToString();
-  if (!status.ok()) return 0;
-  server::JoinedCluster joined;
-  joined.cluster_id = through->server().identity().cluster_id;
-  joined.member_id = added;
-  joined.members = through->server().cluster().members();
-  machine->SetBirth({}, std::move(joined));
   return added;
 }
 

@@ -12,8 +12,8 @@ namespace etcdd::sim {
 namespace {
 
 void SmallLogs(MemberSettings* settings) {
-  settings->options.snapshot_count = 20;
-  settings->options.snapshot_catchup_entries = 5;
+  settings->flags.snapshot_count_entries = 20;
+  settings->flags.snapshot_catchup_entries = 5;
 }
 
 // --- Durability ---
@@ -127,15 +127,16 @@ TEST_F(Scenario, DamagedStorageIsReplacedByTheStateOfAMemberThatLags) {
   SimMember* const damaged = Follower(1);
   PutMany(leader, 100);
   Cut(lags, true);
-  PutMany(leader, 10);
+  PutMany(leader, 3);
   Crash(damaged);
-  damaged->DamageStorage();
-  leader->SetPaused(true);
-  Restart(damaged);
-  leader->SetPaused(false);
-  ASSERT_TRUE(RunUntil(absl::Seconds(10), [&] { return damaged->running(); }));
-  EXPECT_EQ(probe("storage healed"), 1);
+  damaged->disk().BreakStorage();
+  const uint64_t behind = lags->server().applied_index();
   Cut(lags, false);
+  Cut(leader, true);
+  Restart(damaged);
+  ASSERT_TRUE(RunUntil(absl::Seconds(30), [&] { return damaged->running(); }));
+  EXPECT_EQ(probe("storage healed"), 1);
+  EXPECT_EQ(damaged->server().applied_index(), behind);
   Finish();
 }
 
@@ -181,7 +182,7 @@ TEST_F(Scenario, Issue7331ReadAtANewLeaderWaitsForItsFirstCommit) {
 
 // CONS-015: a minority answers nothing, and does not disturb when it comes back.
 TEST_F(Scenario, IsolatedMemberAnswersNothingAndReturnsInPeace) {
-  Start(3, [](MemberSettings* settings) { settings->options.pre_vote = true; });
+  Start(3, [](MemberSettings* settings) { settings->flags.pre_vote = true; });
   SimMember* const leader = Leader();
   SimMember* const alone = Follower();
   const uint64_t term = leader->server().Status().raft_term;
@@ -324,8 +325,8 @@ TEST_F(Scenario, CrashWhileAnImageIsTakenIn) {
 // BOOT-055, TestEtcdHealthyWithTinySnapshotCatchupEntries.
 TEST_F(Scenario, OneCatchUpEntryIsEnough) {
   Start(3, [](MemberSettings* settings) {
-    settings->options.snapshot_count = 1;
-    settings->options.snapshot_catchup_entries = 1;
+    settings->flags.snapshot_count_entries = 1;
+    settings->flags.snapshot_catchup_entries = 1;
   });
   StartClients();
   RunFor(absl::Seconds(20));
@@ -401,10 +402,10 @@ TEST_F(Scenario, Issue15220ProgressUnderLoad) {
 // Issue 17780: a crash around the end of a compaction; hashes must agree (Finish compares them).
 TEST_F(Scenario, Issue17780CrashesDuringCompaction) {
   Start(3, [](MemberSettings* settings) {
-    settings->options.store.compaction_step_revisions_max = 5;
-    settings->options.store.compaction_step_scan_max = 5;
-    settings->options.compaction_pause_max = absl::Milliseconds(20);
-    settings->options.snapshot_count = 20;
+    settings->flags.compaction_batch_revisions = 5;
+    settings->store.compaction_step_scan_max = 5;
+    settings->compaction_pause_max = absl::Milliseconds(20);
+    settings->flags.snapshot_count_entries = 20;
   });
   for (int round = 0; round < 8; ++round) {
     PutMany(Leader(), 30);

@@ -1,35 +1,41 @@
 #include "tests/sim/sim_cluster.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "server/base/check.h"
+#include "tests/sim/member_flags.h"
 
 namespace etcdd::sim {
+namespace {
+
+server::InitialMember Listed(SimMember& member) {
+  return {member.name(), member.settings().flags.initial_advertise_peer_urls};
+}
+
+bool Says(const absl::Status& status, const char* text) {
+  return absl::StrContains(status.message(), text);
+}
+
+// The member asked one that does not answer or that lags. Its next start may succeed.
+bool CannotJoinYet(const absl::Status& status) {
+  return Says(status, "cannot fetch cluster info") || Says(status, "error validating peerURLs") ||
+         Says(status, "is above --max-learners") ||
+         Says(status, "incompatible with current running cluster");
+}
+
+}  // namespace
 
 SimCluster::SimCluster(World world, int members, uint64_t seed)
-    : world_(std::move(world)), random_(base::NewSeededRandom(seed)) {
-  common_.snapshot_count = random_->Uniform(4) == 0 ? 1000 : 20 + random_->Uniform(180);
-  common_.snapshot_catchup_entries = random_->Uniform(3) == 0 ? 1 : random_->Uniform(100) + 1;
-  common_.pre_vote = random_->Uniform(4) != 0;
-  common_.lease_checkpoint = random_->Uniform(3) == 0;
-  common_.lease_checkpoint_persist = common_.lease_checkpoint;
-  common_.watch_progress_interval = absl::Milliseconds(300);
-  common_.compaction_pause_max = absl::Milliseconds(random_->Uniform(20));
-  common_.store.compaction_step_revisions_max = random_->Uniform(2) == 0 ? 10 : 1000;
-  common_.store.compaction_step_scan_max = common_.store.compaction_step_revisions_max * 10;
-  for (int i = 0; i < members; ++i) AddMachine();
+    : world_(std::move(world)),
+      random_(base::NewSeededRandom(seed)),
+      common_(DrawCommonSettings(*random_)) {
+  std::vector<server::InitialMember> all;
+  for (int i = 0; i < members; ++i) all.push_back(Listed(*AddMachine()));
   for (const auto& member : members_) {
-    std::vector<membership::Member> others;
-    for (const auto& other : members_) {
-      if (other == member) continue;
-      membership::Member record;
-      record.name = other->name();
-      record.peer_urls = other->peer_urls();
-      others.push_back(std::move(record));
-    }
-    member->SetBirth(std::move(others), std::nullopt);
+    member->settings().flags.initial_cluster = all;
+    member->settings().flags.initial_cluster_state = "new";
   }
 }
 
@@ -41,31 +47,13 @@ SimMember* SimCluster::AddMachine() {
   world.strand = world_.strand;
   world.network = world_.network;
   world.on_recorded = world_.on_recorded;
-  world.on_fatal = [this](SimMember* member, const absl::Status& status) {
-    OnFatal(member, status);
-  };
-  world.on_removed = [this](SimMember* member) { OnRemoved(member); };
+  world.on_running = [this](SimMember* member) { OnRunning(member); };
+  world.on_damage = [this](SimMember* member, const auto& damage) { OnDamage(member, damage); };
+  world.on_repaired = [this](SimMember* member, Repaired what) { OnRepaired(member, what); };
+  world.on_exit = [this](SimMember* member, const absl::Status& status) { OnExit(member, status); };
   members_.push_back(std::make_unique<SimMember>(
       std::move(world), DrawSettings(static_cast<int>(members_.size())), random_->Next()));
   return members_.back().get();
-}
-
-// Only its disk can be the reason.
-void SimCluster::OnFatal(SimMember* member, const absl::Status& status) {
-  ++fatal_;
-  world_.trace->Add(world_.scheduler->Now(),
-                    absl::StrCat(member->name(), " cannot go on: ", status.message()));
-  world_.trace->Count("member stopped itself");
-  if (!member->disk().troubled()) {
-    world_.fail(absl::StrCat(member->name(), " stops on a good disk: ", status.ToString()));
-  }
-  Crash(member, CrashKind::kPowerOff);
-}
-
-void SimCluster::OnRemoved(SimMember* member) {
-  world_.trace->Count("member stopped after its removal");
-  member->Retire();
-  Crash(member, CrashKind::kKill);
 }
 
 std::vector<SimMember*> SimCluster::Active() const {
@@ -76,106 +64,140 @@ std::vector<SimMember*> SimCluster::Active() const {
   return active;
 }
 
-// So little that the usual case is the rare one elsewhere: entries are read back from the WAL to be
-// applied and sent, values from the backend, snapshots are taken by size, and a start reads the
-// stored index.
-void SimCluster::GiveLittleMemory(MemberSettings* settings) {
-  settings->log.memory_bytes = 1 + random_->Uniform(1000);
-  settings->log.apply_bytes = 1 + random_->Uniform(1000);
-  settings->log.snapshot_bytes = 1000 + random_->Uniform(10'000);
-  settings->log.catch_up_bytes = 1000 + random_->Uniform(10'000);
-  settings->log.piece_bytes = 1 + random_->Uniform(1000);
-  settings->options.store.resident_bytes_max = random_->Uniform(400);
-  settings->options.store.full_scan_bytes_max = 0;
-  settings->options.store.index_changes_max = 1 + random_->Uniform(200);
-  settings->options.store.index_record_bytes = 1 + random_->Uniform(500);
-}
-
 MemberSettings SimCluster::DrawSettings(int index) {
-  MemberSettings settings;
+  MemberSettings settings = common_;
   settings.index = index;
-  settings.options = common_;
-  settings.with_wal_strand = random_->Uniform(3) != 0;
-  // Members that do a part of a Txn elsewhere, beside others that do not.
-  if (random_->Uniform(2) == 0) {
-    settings.options.short_range_keys_max = static_cast<int64_t>(random_->Uniform(6));
-    settings.options.changes_at_once_max = static_cast<int64_t>(random_->Uniform(3));
-  }
-  settings.segment_bytes = random_->Uniform(2) == 0 ? 16 * 1024 : 256 * 1024;
-  if (random_->Uniform(2) == 0) GiveLittleMemory(&settings);
+  settings.flags.initial_cluster_state = "existing";
+  DrawSizes(*random_, &settings);
+  if (world_.mixed_flags) DrawFlags(*random_, &settings.flags);
   settings.drift_ppm = static_cast<int64_t>(random_->Uniform(2 * kClockDriftPpmMax + 1)) -
                        kClockDriftPpmMax;
   if (world_.adjust) world_.adjust(&settings);
   return settings;
 }
 
-// Another member's state comes from whoever can give it, as old as it may be.
-bool SimCluster::HealStorage(SimMember* member) {
-  absl::Status status = absl::UnavailableError("");
-  std::vector<SimMember*> helpers = {nullptr};
-  for (SimMember* other : Active()) {
-    if (other->running() && !other->paused()) helpers.push_back(other);
+void SimCluster::ListMembersFor(SimMember* member) {
+  server::Config& flags = member->settings().flags;
+  const bool joins = flags.initial_cluster_state == "existing";
+  if (!joins && member->life() == 0) return;
+  flags.initial_cluster = {Listed(*member)};
+  SimMember* const best = MostAdvanced();
+  const auto records =
+      best == nullptr ? std::vector<membership::Member>() : best->server().cluster().members();
+  for (const auto& other : members_) {
+    const auto is_other = [&](const auto& one) { return one.peer_urls == other->peer_urls(); };
+    const bool listed =
+        records.empty() ? !other->retired() : std::ranges::any_of(records, is_other);
+    if (listed && other.get() != member) flags.initial_cluster.push_back(Listed(*other));
   }
-  for (size_t i = 0; i < helpers.size() && absl::IsUnavailable(status); ++i) {
-    status = member->HealStorage(helpers[i]);
-    if (status.ok()) world_.trace->Count(i == 0 ? "storage made anew" : "storage healed");
+  if (best != nullptr && member->life() == 0) {
+    flags.learners_max = std::max<uint64_t>(flags.learners_max,
+                                            best->server().cluster().Learners().size());
   }
-  world_.trace->Add(world_.scheduler->Now(),
-                    absl::StrCat(member->name(), " heals its storage: ", status.ToString()));
-  if (status.ok()) return true;
-  if (absl::IsFailedPrecondition(status)) {
-    member->Retire();
-    return false;
-  }
-  if (member->disk().troubled()) {
-    member->disk().PowerOff();
-  } else if (!absl::IsUnavailable(status)) {
-    world_.fail(absl::StrCat(member->name(), " cannot be healed: ", status.ToString()));
-    return false;
-  }
-  world_.strand->PostAfter(absl::Seconds(1), [this, member] {
-    if (!member->running() && !member->retired()) Start(member);
-  });
-  return false;
 }
 
 void SimCluster::Start(SimMember* member) {
-  if (member->storage_damaged() && !HealStorage(member)) return;
-  const absl::Status status = member->Start();
-  world_.trace->Add(world_.scheduler->Now(),
-                    absl::StrCat(member->name(), " starts: ", status.ToString()));
-  if (!status.ok() && member->disk().troubled()) {
-    world_.trace->Count("start fails with its disk");
-    member->disk().PowerOff();
-    return;
+  if (world_.mixed_flags && member->life() > 0 && random_->Uniform(2) == 0) {
+    DrawSizes(*random_, &member->settings());
+    DrawFlags(*random_, &member->settings().flags);
+    if (world_.adjust) world_.adjust(&member->settings());
+    Note(member, "restart with other flags");
   }
-  // It was killed after it had applied its own removal, and before it stopped for that.
-  if (absl::StrContains(status.message(), "permanently removed")) return member->Retire();
-  if (!status.ok()) {
-    world_.fail(absl::StrCat(member->name(), " refuses to start: ", status.ToString()));
-    return;
-  }
-  world_.trace->Count("start");
-  if (member->started_from_snapshot()) world_.trace->Count("restart from a snapshot");
-  if (member->cut_torn_tail()) world_.trace->Count("torn WAL tail");
-  led_[member->index()] = false;
+  ListMembersFor(member);
+  Note(member, member->has_damage_note() ? "start within a repair" : "start");
+  member->Start();
 }
 
 void SimCluster::Crash(SimMember* member, CrashKind kind) {
-  const bool led = member->server().is_leader();
-  world_.trace->Add(world_.scheduler->Now(),
-                    absl::StrCat(member->name(), kind == CrashKind::kKill ? " is killed"
-                                                                          : " loses power"));
-  world_.trace->Count(kind == CrashKind::kKill ? "kill" : "power off");
-  if (led) world_.trace->Count("leader crashed");
+  Note(member, kind == CrashKind::kKill ? "kill" : "power off");
+  if (member->running() && member->server().is_leader()) world_.trace->Count("leader crashed");
   member->Crash(kind);
+}
+
+void SimCluster::Note(SimMember* member, const std::string& what, const std::string& detail) {
+  world_.trace->Add(world_.scheduler->Now(),
+                    absl::StrCat(member->name(), ": ", what, detail.empty() ? "" : ": ", detail));
+  world_.trace->Count(what);
+}
+
+void SimCluster::OnRunning(SimMember* member) {
+  Note(member, "runs", absl::StrCat(member->server().identity().member_id));
+  if (member->started_from_storage()) world_.trace->Count("restart from its storage");
+  if (member->cut_torn_tail()) world_.trace->Count("torn WAL tail");
+  seen_[member->index()] = {};
+}
+
+// A repair of whole files does harm: it costs a copy of all data, or a vote.
+void SimCluster::OnDamage(SimMember* member, const healing::Damage& damage) {
+  const bool of_log = damage.part == server::DamagedPart::kLog;
+  Note(member,
+       absl::StrCat(of_log ? "log" : "storage", " found damaged ",
+                    damage.found_while_running ? "while running" : "at a start"),
+       damage.found);
+  if (damage.asked_to_join) world_.trace->Count("repair goes on after it asked to join");
+  if (damage.new_id != 0) world_.trace->Count("repair goes on with its new id");
+  const SimDisk& disk = member->disk();
+  const bool planted = of_log ? disk.log_damaged() : disk.storage_damaged();
+  if (!planted && !member->has_damage_note()) {
+    world_.fail(absl::StrCat(member->name(), " takes whole files for damaged: ", damage.found));
+  }
+  if (on_repair_) on_repair_(member);
+}
+
+void SimCluster::OnRepaired(SimMember* member, Repaired what) {
+  switch (what) {
+    case Repaired::kStorageFromLog: Note(member, "storage made anew"); break;
+    case Repaired::kStorageFromOther: Note(member, "storage healed"); break;
+    case Repaired::kLog: Note(member, "log healed"); break;
+  }
+  if (what == Repaired::kLog && !member->disk().log_damaged()) {
+    world_.fail(absl::StrCat(member->name(), " has given up a log that was whole"));
+  }
+  member->disk().ForgetDamage(/*of_log_too=*/what == Repaired::kLog);
+}
+
+void SimCluster::OnExit(SimMember* member, const absl::Status& status) {
+  const bool troubled = member->disk().troubled();
+  if (troubled) {
+    member->disk().PowerOff();
+  } else {
+    member->disk().KillProcess();
+  }
+  if (status.ok() || Says(status, "permanently removed")) {
+    Note(member, "member stopped after its removal");
+    return member->Retire();
+  }
+  if (member->life() == 0 && CannotJoinYet(status)) {
+    return Note(member, "join refused", status.ToString());
+  }
+  Note(member, "member stopped itself", status.ToString());
+  if (!troubled) {
+    world_.fail(absl::StrCat(member->name(), " stops on a good disk: ", status.ToString()));
+  }
+}
+
+// At once, because an image may hide the difference before the run ends.
+void SimCluster::CompareAtIndex(SimMember* member) {
+  server::EtcdServer& server = member->server();
+  const uint64_t index = server.applied_index();
+  if (std::exchange(seen_[member->index()].applied, index) == index) return;
+  const std::vector<uint64_t> learners = server.cluster().Learners();
+  const std::string state =
+      absl::StrCat(server.cluster().Voters().size(), " voters, ", learners.size(),
+                   " learners, revision ", server.store().revision(), ", auth revision ",
+                   server.auth().revision());
+  const auto [first, added] = states_.try_emplace(index, member->index(), state);
+  if (added && learners.size() > 1) world_.trace->Count("entry applied beside several learners");
+  if (first->second.second == state) return;
+  world_.fail(absl::StrCat("members differ at index ", index, ": m", first->second.first, " has ",
+                           first->second.second, "; ", member->name(), " has ", state));
 }
 
 void SimCluster::Observe(SimStrand* strand) {
   for (const auto& member : members_) {
     if (!member->running() || &member->strand() != strand) continue;
     const bool leads = member->server().is_leader();
-    bool& led = led_[member->index()];
+    bool& led = seen_[member->index()].led;
     if (leads && !led) {
       const uint64_t term = member->server().Status().raft_term;
       world_.trace->Add(world_.scheduler->Now(),
@@ -188,6 +210,7 @@ void SimCluster::Observe(SimStrand* strand) {
       }
     }
     led = leads;
+    if (!member->server().stopped()) CompareAtIndex(member.get());
     return;
   }
 }
@@ -204,6 +227,17 @@ SimMember* SimCluster::Leader() {
     }
   }
   return leader;
+}
+
+SimMember* SimCluster::MostAdvanced() {
+  SimMember* best = nullptr;
+  for (SimMember* const member : Active()) {
+    if (!member->running()) continue;
+    if (best == nullptr || member->server().applied_index() > best->server().applied_index()) {
+      best = member;
+    }
+  }
+  return best;
 }
 
 }  // namespace etcdd::sim

@@ -27,7 +27,9 @@ class SimCluster {
     SimNetwork* network = nullptr;
     Trace* trace = nullptr;
     std::function<void(std::string)> fail;
-    // Changes what was drawn for a member; may be empty.
+    // Each member draws flags of its own, and often others for its next start.
+    bool mixed_flags = false;
+    // Changes what was drawn for a member, each time; may be empty.
     std::function<void(MemberSettings*)> adjust;
     std::function<void(SimMember*, const etcdserverpb::WatchResponse&)> on_recorded;
   };
@@ -35,15 +37,17 @@ class SimCluster {
   SimCluster(World world, int members, uint64_t seed);
   ~SimCluster();
 
-  // Starts a member that does not run. A refusal is a failure of the run, unless it may be the
-  // work of the disk that is full or failing.
+  // Starts a member that has no process. If the process ends by itself, that is a failure of the
+  // run, unless its disk is full or failing, it was removed, or it cannot join the others yet.
   void Start(SimMember* member);
   void Crash(SimMember* member, CrashKind kind);
-  // After each task: at most one leader per term.
+  // After each task: at most one leader per term, and the same members at the same index.
   void Observe(SimStrand* strand);
 
-  // A new machine, empty and not running; the caller says how it comes to life.
+  // A new machine, empty and not running. Once added to the cluster, it joins when it is started.
   SimMember* AddMachine();
+  // `start` is told whenever a member begins a repair, within its process.
+  void OnRepair(std::function<void(SimMember*)> start) { on_repair_ = std::move(start); }
 
   const std::vector<std::unique_ptr<SimMember>>& members() const { return members_; }
   // Those that are not retired.
@@ -51,24 +55,36 @@ class SimCluster {
   SimMember& member(int index) { return *members_[static_cast<size_t>(index)]; }
   // The member that leads in the highest term; nullptr: none does.
   SimMember* Leader();
-  // Members that stopped because they could not go on, since the last call.
-  int TakeFatal() { return std::exchange(fatal_, 0); }
+  // The running member that has applied most; nullptr: none runs.
+  SimMember* MostAdvanced();
 
  private:
-  // False: it cannot start now.
-  bool HealStorage(SimMember* member);
+  // Of one member, as of its last task.
+  struct Seen {
+    bool led = false;
+    uint64_t applied = 0;
+  };
+
   MemberSettings DrawSettings(int index);
-  void GiveLittleMemory(MemberSettings* settings);
-  void OnFatal(SimMember* member, const absl::Status& status);
-  void OnRemoved(SimMember* member);
+  // As an operator: --initial-cluster lists who is in the cluster at present.
+  void ListMembersFor(SimMember* member);
+  void CompareAtIndex(SimMember* member);
+  // `what` is also a probe.
+  void Note(SimMember* member, const std::string& what, const std::string& detail = "");
+  void OnRunning(SimMember* member);
+  void OnDamage(SimMember* member, const healing::Damage& damage);
+  void OnRepaired(SimMember* member, Repaired what);
+  void OnExit(SimMember* member, const absl::Status& status);
 
   const World world_;
   const std::unique_ptr<base::Random> random_;
   std::vector<std::unique_ptr<SimMember>> members_;
-  server::EtcdServerOptions common_;
+  MemberSettings common_;
+  std::function<void(SimMember*)> on_repair_;
   std::map<uint64_t, int> leaders_;  // by term
-  std::map<int, bool> led_;          // by member, as of its last task
-  int fatal_ = 0;
+  std::map<int, Seen> seen_;         // by member
+  // By log index: who applied it first, and what that member had then.
+  std::map<uint64_t, std::pair<int, std::string>> states_;
 };
 
 }  // namespace etcdd::sim

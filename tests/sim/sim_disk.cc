@@ -1,15 +1,23 @@
 #include "tests/sim/sim_disk.h"
 
+#include <algorithm>
 #include <limits>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "server/base/check.h"
 #include "server/base/status_macros.h"
+#include "server/config/backend_dir.h"
+#include "server/config/data_dir.h"
+#include "wal/segment.h"
+#include "wal/synced_end.h"
 
 namespace etcdd::sim {
 namespace {
+
+constexpr char kBackendFile[] = "CURRENT";
 
 // A file whose Sync takes the disk's time.
 class SimFile final : public base::File {
@@ -38,6 +46,28 @@ class SimFile final : public base::File {
   const std::unique_ptr<base::File> file_;
 };
 
+class OpenedView final : public mvcc::View {
+ public:
+  OpenedView(SimDisk* disk, const mvcc::MemBackend* backend)
+      : disk_(disk), backend_(backend), view_(backend->NewView()) {}
+
+  absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
+    ETCDD_RETURN_IF_ERROR(disk_->Touch(backend_));
+    return view_->Get(bucket, key);
+  }
+  absl::Status Scan(
+      mvcc::Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
+    ETCDD_RETURN_IF_ERROR(disk_->Touch(backend_));
+    return view_->Scan(bucket, begin, end, visit);
+  }
+
+ private:
+  SimDisk* const disk_;
+  const mvcc::MemBackend* const backend_;
+  const std::unique_ptr<mvcc::View> view_;
+};
+
 // Passes everything on to one of the disk's backends. A flush takes the disk's time.
 class OpenedBackend final : public mvcc::Backend {
  public:
@@ -46,11 +76,15 @@ class OpenedBackend final : public mvcc::Backend {
   std::unique_ptr<mvcc::Batch> NewBatch() override { return backend_->NewBatch(); }
   absl::Status Write(mvcc::Batch& batch) override { return backend_->Write(batch); }
   absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
+    ETCDD_RETURN_IF_ERROR(disk_->Touch(backend_));
     return backend_->Get(bucket, key);
   }
-  std::unique_ptr<mvcc::View> NewView() const override { return backend_->NewView(); }
+  std::unique_ptr<mvcc::View> NewView() const override {
+    return std::make_unique<OpenedView>(disk_, backend_);
+  }
   absl::Status Flush() override {
     disk_->ChargeSync();
+    ETCDD_RETURN_IF_ERROR(disk_->Touch(backend_));
     return backend_->Flush();
   }
   void CompactHint(std::string_view end) override { backend_->CompactHint(end); }
@@ -66,34 +100,105 @@ class OpenedBackend final : public mvcc::Backend {
 }  // namespace
 
 SimDisk::SimDisk(Scheduler* scheduler, uint64_t seed)
-    : scheduler_(scheduler), random_(base::NewSeededRandom(seed)) {
-  Wipe();
-}
-
-void SimDisk::Wipe() {
-  files_ = std::make_unique<testing::FaultFileSystem>();
-  backends_.clear();
-  full_ = false;
-  faulty_ = false;
-}
+    : scheduler_(scheduler),
+      random_(base::NewSeededRandom(seed)),
+      files_(std::make_unique<testing::FaultFileSystem>()) {}
 
 absl::StatusOr<std::unique_ptr<mvcc::Backend>> SimDisk::OpenBackend(const std::string& path) {
-  const std::string id_path = base::JoinPath(path, "ID");
-  if (!Exists(id_path)) ETCDD_RETURN_IF_ERROR(MakeBackend(path, id_path));
-  ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(*this, id_path));
-  int id = 0;
-  if (!absl::SimpleAtoi(text, &id)) return absl::DataLossError("torn backend");
-  return std::make_unique<OpenedBackend>(this, &backends_[id]);
+  if (!Exists(base::JoinPath(path, kBackendFile))) ETCDD_RETURN_IF_ERROR(MakeBackend(path));
+  ETCDD_ASSIGN_OR_RETURN(mvcc::MemBackend* const backend, BackendIn(path));
+  return std::make_unique<OpenedBackend>(this, backend);
 }
 
-absl::Status SimDisk::MakeBackend(const std::string& path, const std::string& id_path) {
+absl::StatusOr<mvcc::MemBackend*> SimDisk::BackendIn(const std::string& path) {
+  ETCDD_ASSIGN_OR_RETURN(const std::string text,
+                         base::ReadFile(*this, base::JoinPath(path, kBackendFile)));
+  int id = 0;
+  if (!absl::SimpleAtoi(text, &id)) return absl::DataLossError("the backend does not open");
+  return &backends_[id];
+}
+
+// As RocksDB, whole or not at all.
+absl::Status SimDisk::MakeBackend(const std::string& path) {
   ETCDD_RETURN_IF_ERROR(CreateDirs(path));
-  ETCDD_ASSIGN_OR_RETURN(auto file, Open(id_path, base::OpenMode::kTruncate));
+  const std::string draft = base::JoinPath(path, "draft");
+  ETCDD_ASSIGN_OR_RETURN(auto file, Open(draft, base::OpenMode::kTruncate));
   ETCDD_RETURN_IF_ERROR(file->WriteAt(0, absl::StrCat(++last_backend_)));
   ETCDD_RETURN_IF_ERROR(file->Sync());
+  ETCDD_RETURN_IF_ERROR(Rename(draft, base::JoinPath(path, kBackendFile)));
   ETCDD_RETURN_IF_ERROR(SyncDir(path));
-  return SyncDir(std::string(path.substr(0, path.rfind('/'))));
+  return SyncDir(server::ParentOf(path));
 }
+
+// --- Damage --------------------------------------------------------------------------------------
+
+// Only then does member/snap/wal-end tell damage from a torn write.
+void SimDisk::MakeAllDurable() {
+  files_->SyncAll();
+  for (auto& [id, backend] : backends_) ETCDD_CHECK(backend.Flush().ok());
+}
+
+void SimDisk::RotStorage(uint64_t one_in) {
+  const auto dir = server::CurrentBackendDir(*this, server::DataDir(kDataDir).SnapDir());
+  rotten_ = BackendIn(dir->path).value();
+  rotten_one_in_ = one_in;
+  storage_damaged_ = true;
+}
+
+absl::Status SimDisk::Touch(const mvcc::MemBackend* backend) {
+  if (backend != rotten_ || random_->Uniform(rotten_one_in_) != 0) return absl::OkStatus();
+  return absl::DataLossError("a block of the backend has a wrong checksum");
+}
+
+void SimDisk::BreakStorage() {
+  const auto dir = server::CurrentBackendDir(*this, server::DataDir(kDataDir).SnapDir());
+  if (random_->Uniform(3) == 0) {
+    ETCDD_CHECK(RemoveTree(dir->path).ok());
+  } else {
+    files_->Corrupt(base::JoinPath(dir->path, kBackendFile), 0, 0x40);
+  }
+  MakeAllDurable();
+  storage_damaged_ = true;
+}
+
+void SimDisk::FlipLogByte() {
+  const server::DataDir dir(kDataDir);
+  const auto end = wal::ReadSyncedEnd(*this, dir.WalEndFile()).value();
+  if (!end.has_value()) return;
+  const std::string path = base::JoinPath(dir.WalDir(), wal::FormatSegmentName(end->place.segment));
+  MakeAllDurable();
+  // Often among the last entries, which the others may not have yet.
+  const uint64_t size = end->place.offset;
+  const uint64_t back = random_->Uniform(2) == 0 ? size : std::min<uint64_t>(size, 200);
+  files_->Corrupt(path, size - 1 - random_->Uniform(back),
+                  static_cast<uint8_t>(1 << random_->Uniform(8)));
+  log_damaged_ = true;
+}
+
+void SimDisk::LoseLogEnd() {
+  const server::DataDir dir(kDataDir);
+  const auto end = wal::ReadSyncedEnd(*this, dir.WalEndFile()).value();
+  if (!end.has_value()) return;
+  const std::string path = base::JoinPath(dir.WalDir(), wal::FormatSegmentName(end->place.segment));
+  switch (random_->Uniform(3)) {
+    case 0: ETCDD_CHECK(RemoveTree(dir.WalDir()).ok()); break;
+    case 1: ETCDD_CHECK(RemoveFile(path).ok()); break;
+    default:
+      ETCDD_CHECK(Open(path, base::OpenMode::kCreate)
+                      .value()
+                      ->Truncate(random_->Uniform(end->place.offset))
+                      .ok());
+  }
+  MakeAllDurable();
+  log_damaged_ = true;
+}
+
+void SimDisk::ForgetDamage(bool of_log_too) {
+  storage_damaged_ = false;
+  if (of_log_too) log_damaged_ = false;
+}
+
+// --- Trouble -------------------------------------------------------------------------------------
 
 void SimDisk::ChargeSync() {
   const int64_t span = absl::ToInt64Nanoseconds(speed_.sync_max - speed_.sync_min);
@@ -129,6 +234,7 @@ void SimDisk::Repair() {
   files_->ClearFaults();
   files_->PowerOffAfter(std::numeric_limits<uint64_t>::max());
   speed_ = {};
+  rotten_ = nullptr;
 }
 
 void SimDisk::CrashBackends() {

@@ -21,6 +21,8 @@
 
 namespace etcdd::sim {
 
+inline constexpr char kDataDir[] = "/data";
+
 // An error may be reported so long after its cause is repaired.
 inline constexpr absl::Duration kTroubleLasts = absl::Seconds(10);
 
@@ -63,6 +65,26 @@ class SimDisk final : public base::FileSystem {
     return full_ || faulty_ || scheduler_->Now() < repaired_at_ + kTroubleLasts;
   }
 
+  // The power went in a write (LosePowerAfter).
+  bool without_power() { return absl::IsUnavailable(files_->List("/").status()); }
+
+  // Damage, as docs/damage.md promises to repair it. All that was written before is durable.
+
+  // From now on one access in so many to the current backend fails with DataLoss, until Repair.
+  void RotStorage(uint64_t one_in);
+  // The backend does not open again, or it is gone. Requires: it is not open.
+  void BreakStorage();
+  // Changes a byte in the part of the log that was synced.
+  void FlipLogByte();
+  // The newest segment is cut or gone, or all are. Requires: the log is not open.
+  void LoseLogEnd();
+  // Of the above, until ForgetDamage.
+  bool storage_damaged() const { return storage_damaged_; }
+  bool log_damaged() const { return log_damaged_; }
+  void ForgetDamage(bool of_log_too);
+  // For each access to a backend.
+  absl::Status Touch(const mvcc::MemBackend* backend);
+
   // From now on nothing reaches the disk: the process is about to end, and what its objects do when
   // they are destroyed does not happen.
   void Freeze();
@@ -71,8 +93,6 @@ class SimDisk final : public base::FileSystem {
   void KillProcess();
   // Power failure: of what was not synced, anything may be there.
   void PowerOff();
-  // A new, empty disk.
-  void Wipe();
 
   testing::FaultFileSystem& files() { return *files_; }
   // Opens the backend in a directory, or makes an empty one there.
@@ -80,14 +100,20 @@ class SimDisk final : public base::FileSystem {
 
  private:
   void CrashBackends();
-  absl::Status MakeBackend(const std::string& path, const std::string& id_path);
+  void MakeAllDurable();
+  absl::StatusOr<mvcc::MemBackend*> BackendIn(const std::string& path);
+  absl::Status MakeBackend(const std::string& path);
 
   Scheduler* const scheduler_;
   const std::unique_ptr<base::Random> random_;
   DiskSpeed speed_;
   std::unique_ptr<testing::FaultFileSystem> files_;
-  std::map<int, mvcc::MemBackend> backends_;  // by the number in the directory's file ID
+  std::map<int, mvcc::MemBackend> backends_;  // by the number in the directory's file CURRENT
   int last_backend_ = 0;
+  const mvcc::MemBackend* rotten_ = nullptr;
+  uint64_t rotten_one_in_ = 1;
+  bool storage_damaged_ = false;
+  bool log_damaged_ = false;
   bool full_ = false;
   bool faulty_ = false;
   absl::Duration repaired_at_ = -absl::InfiniteDuration();

@@ -6,205 +6,260 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
-#include "server/base/status_macros.h"
-#include "server/config/backend_dir.h"
-#include "server/config/data_dir.h"
-#include "server/healing/member_log.h"
+#include "server/base/metrics.h"
+#include "server/healing/repair.h"
+#include "server/http/peer_pages.h"
 #include "server/images/image_transfer.h"
-#include "snap/snapshotter.h"
-#include "wal/wal.h"
+#include "server/lifecycle/member_run.h"
+#include "server/lifecycle/restart_loop.h"
+#include "server/metrics/server_metrics.h"
+#include "tests/sim/sim_host.h"
 
 namespace etcdd::sim {
 namespace {
 
-constexpr char kDataDir[] = "/data";
-constexpr char kWalDir[] = "/data/member/wal";
-constexpr char kSnapDir[] = "/data/member/snap";
-constexpr size_t kFilesKept = 2;
+constexpr char kJwtKeyFile[] = "/jwt.key";
+
+std::vector<server::Url> Urls(const std::string& name, int port) {
+  return {*server::ParseUrl(absl::StrCat("http://", name, ":", port))};
+}
+
+std::string TokenFlag(const RequestSettings& settings) {
+  if (!settings.jwt) return "simple";
+  return absl::StrCat("jwt,sign-method=HS256,priv-key=", kJwtKeyFile,
+                      ",ttl=", absl::FormatDuration(settings.token_ttl));
+}
+
+void WriteJwtKey(testing::FaultFileSystem& files) {
+  const auto file = files.Open(kJwtKeyFile, base::OpenMode::kTruncate);
+  ETCDD_CHECK(file.ok() && (*file)->WriteAt(0, "the secret of all simulated members").ok());
+  files.SyncAll();
+}
 
 }  // namespace
+
+// What the daemon has for one run of its member.
+struct SimMember::Run {
+  explicit Run(SimMember* member)
+      : settings(member->settings_),
+        random(base::NewSeededRandom(member->random_->Next())),
+        host(member, member->world_.scheduler, member->world_.network),
+        wal(std::in_place, member->world_.scheduler, &member->clock_),
+        background(std::in_place, member->world_.scheduler, &member->clock_),
+        run(&member->config_, Parts(member)) {}
+
+  server::MemberRun::Parts Parts(SimMember* member) {
+    server::MemberRun::Parts parts;
+    parts.host = &host;
+    parts.server.strand = &host.loop();
+    parts.server.wal_strand = settings.with_wal_strand ? &*wal : nullptr;
+    parts.server.background = &*background;
+    parts.server.hasher = &*background;
+    parts.server.clock = &member->clock_;
+    parts.server.random = random.get();
+    parts.server.metrics = &counts;
+    member->requests_.AddParts(settings.requests, &parts.server);
+    parts.server.on_fatal = [this, member](const absl::Status& status) {
+      end = status;
+      member->Wake();
+    };
+    parts.server.on_removed = [member] { member->Wake(); };
+    parts.open_backend = [member](const std::string& path) {
+      return member->disk_.OpenBackend(path);
+    };
+    parts.receive_state = [](snap::DbFiles& files, const raft::Snapshot& snapshot) {
+      return server::ReceiveImage(files, snapshot.index);
+    };
+    parts.tune_log = [this](server::BootstrapOptions* options) {
+      options->wal.segment_bytes = settings.segment_bytes;
+      options->log = settings.log;
+    };
+    parts.tune_server = [this](server::EtcdServerOptions* options) {
+      const uint32_t by_flag = options->store.compaction_step_revisions_max;
+      options->store = settings.store;
+      options->store.compaction_step_revisions_max = by_flag;
+      options->short_range_keys_max = settings.short_range_keys_max;
+      options->changes_at_once_max = settings.changes_at_once_max;
+      options->compaction_pause_max = settings.compaction_pause_max;
+    };
+    return parts;
+  }
+
+  const MemberSettings settings;
+  const std::unique_ptr<base::Random> random;
+  base::Metrics metrics;
+  server::ServerMetrics counts{&metrics};
+  SimHost host;
+  std::optional<SimStrand> wal;
+  std::optional<SimStrand> background;
+  absl::Status end;
+  server::MemberRun run;
+  std::optional<http::PeerPages> pages;
+};
 
 SimMember::SimMember(World world, MemberSettings settings, uint64_t seed)
     : world_(std::move(world)),
       settings_(std::move(settings)),
-      name_(absl::StrCat("m", settings_.index)),
-      peer_urls_({absl::StrCat("http://", name_, ":2380")}),
       random_(base::NewSeededRandom(seed)),
       disk_(world_.scheduler, random_->Next()),
       clock_(world_.scheduler, {settings_.drift_ppm, absl::ZeroDuration()}) {
-  settings_.options.name = name_;
-  settings_.options.client_urls = {absl::StrCat("http://", name_, ":2379")};
+  server::Config& flags = settings_.flags;
+  flags.name = absl::StrCat("m", settings_.index);
+  flags.data_dir = kDataDir;
+  flags.initial_advertise_peer_urls = Urls(flags.name, 2380);
+  flags.advertise_client_urls = Urls(flags.name, 2379);
+  peer_urls_ = server::UrlTexts(flags.initial_advertise_peer_urls);
+  WriteJwtKey(disk_.files());
 }
 
 SimMember::~SimMember() {
-  if (running()) EndProcess();
+  if (alive()) Kill();
 }
 
-void SimMember::SetBirth(std::vector<membership::Member> others,
-                         std::optional<server::JoinedCluster> join) {
-  others_ = std::move(others);
-  join_ = std::move(join);
+// --- From outside --------------------------------------------------------------------------------
+
+void SimMember::Start() {
+  config_ = settings_.flags;
+  config_.auth_token = TokenFlag(settings_.requests);
+  config_.auth_token_ttl = settings_.requests.token_ttl;
+  killed_ = false;
+  process_.Start([this] { exit_ = Main(); });
+  ReportExit();
 }
 
-server::BootstrapOptions SimMember::BootstrapOptions() const {
-  server::BootstrapOptions bootstrap;
-  bootstrap.name = name_;
-  bootstrap.wal_dir = kWalDir;
-  bootstrap.peer_urls = peer_urls_;
-  bootstrap.others = others_;
-  bootstrap.cluster_token = "simulated";
-  bootstrap.join = join_;
-  bootstrap.wal.clock = &clock_;
-  bootstrap.wal.synced_end_path = base::JoinPath(kSnapDir, "wal-end");
-  bootstrap.wal.segment_bytes = settings_.segment_bytes;
-  bootstrap.log = settings_.log;
-  return bootstrap;
+void SimMember::Wake() {
+  world_.strand->Post([this, wake = ++wakes_] {
+    if (wake != wakes_) return;
+    process_.Resume();
+    ReportExit();
+  });
 }
 
-server::InstallOptions SimMember::InstallOptions() {
-  server::InstallOptions options;
-  options.fs = &disk_;
-  options.clock = &clock_;
-  options.snap_dir = kSnapDir;
-  options.open_backend = [this](const std::string& path) { return disk_.OpenBackend(path); };
-  return options;
+void SimMember::ReportExit() {
+  if (alive()) return;
+  ++wakes_;
+  world_.on_exit(this, exit_);
 }
 
-// The order of the daemon's start: what a crash left is removed, the backend is brought up to the
-// log's newest snapshot.
-absl::StatusOr<std::shared_ptr<mvcc::Backend>> SimMember::OpenBackend() {
-  ETCDD_RETURN_IF_ERROR(server::InitDataDir(disk_, server::DataDir(kDataDir)));
-  ETCDD_RETURN_IF_ERROR(snap::Snapshotter(disk_, clock_, kSnapDir).RemoveLeftovers());
-  ETCDD_RETURN_IF_ERROR(server::RemoveStaleBackendDirs(disk_, kSnapDir));
-  ETCDD_ASSIGN_OR_RETURN(const auto dir, server::CurrentBackendDir(disk_, kSnapDir));
-  ETCDD_ASSIGN_OR_RETURN(auto opened, disk_.OpenBackend(dir.path));
-  auto backend = server::ShareBackend(disk_, kSnapDir, dir.path, std::move(opened));
-  if (!wal::Wal::Exists(disk_, kWalDir)) return backend;
-  ETCDD_ASSIGN_OR_RETURN(const auto marks, wal::ValidSnapshotRecords(disk_, kWalDir));
-  const uint64_t index = marks.empty() ? 0 : marks.back().index;
-  return server::RecoverSnapshotBackend(InstallOptions(), index, std::move(backend), dir.path,
-                                        dir.exists);
+// What the process still does on its way out reaches neither disk nor network.
+void SimMember::Kill() {
+  disk_.Freeze();
+  killed_ = true;
+  process_.Resume();
+  ETCDD_CHECK(!alive());
+  ++wakes_;
 }
 
-absl::Status SimMember::Start() {
-  ETCDD_CHECK(!running());
-  images_ = std::make_unique<snap::DbFiles>(disk_, kSnapDir);
-  ETCDD_ASSIGN_OR_RETURN(auto backend, OpenBackend());
-  server::BootstrapOptions bootstrap = BootstrapOptions();
-  bootstrap.backend_path = kSnapDir;
+void SimMember::Crash(CrashKind kind) {
+  Kill();
+  if (kind == CrashKind::kKill) {
+    disk_.KillProcess();
+  } else {
+    disk_.PowerOff();
+  }
+}
+
+void SimMember::SetPaused(bool paused) {
+  ETCDD_CHECK(running());
+  paused_ = paused;
+  run_->host.SetPaused(paused);
+  run_->wal->SetPaused(paused);
+  run_->background->SetPaused(paused);
+  requests_.SetPaused(paused);
+}
+
+bool SimMember::has_damage_note() {
+  return disk_.Exists(healing::NotePath(server::DataDir(kDataDir)));
+}
+
+// --- Within the process --------------------------------------------------------------------------
+
+bool SimMember::Block() {
+  if (!killed_) process_.Yield();
+  return !killed_;
+}
+
+absl::Status SimMember::Main() {
+  absl::Status end;
+  const absl::Status repaired = server::RunAndRepair(
+      clock_,
+      [&](const server::RepairCounts&) {
+        std::optional<healing::Damage> damage;
+        if (!killed_) end = RunOnce(&damage);
+        return killed_ ? std::nullopt : damage;
+      },
+      [this](const healing::Damage& damage) { return Repair(damage); });
+  return repaired.ok() ? end : repaired;
+}
+
+absl::Status SimMember::RunOnce(std::optional<healing::Damage>* damage) {
   const size_t broken = CountBrokenSegments();
-  ETCDD_ASSIGN_OR_RETURN(auto bootstrapped, server::Bootstrap(disk_, bootstrap, *backend));
-  started_from_snapshot_ = bootstrapped.snapshot_index > 0;
-  cut_torn_tail_ = CountBrokenSegments() > broken;
-  ETCDD_ASSIGN_OR_RETURN(auto server,
-                         server::EtcdServer::Create(MakeParts(std::move(backend)),
-                                                    settings_.options, std::move(bootstrapped)));
-  server_ = std::move(server);
+  Run run(this);
+  run.end = run.run.Open();
+  if (run.end.ok() && !killed_) {
+    cut_torn_tail_ = CountBrokenSegments() > broken;
+    Serve(run);
+  }
+  if (run.run.server() != nullptr) {
+    ending_ = true;
+    run.run.Stop(absl::UnavailableError("the process is gone"));
+    ending_ = false;
+  }
+  run.host.Disconnect();
+  run.wal.reset();
+  run.background.reset();
+  requests_.End();
+  run.pages.reset();
+  run.run.Close();
+  *damage = run.run.damage();
+  return run.end;
+}
+
+void SimMember::Serve(Run& run) {
+  run_ = &run;
+  server_ = run.run.server();
+  strand_ = &run.host.loop();
   ++life_;
-  ready_ = false;
-  peer_pages_ = std::make_unique<http::PeerPages>(server_.get());
-  requests_.Open(server_.get(), strand_.get());
-  endpoint_ = world_.network->Attach(this);
-  server_->SetNetwork(endpoint_.get(), endpoint_.get());
+  started_from_storage_ = server_->applied_index() > 0;
+  requests_.Open(server_, strand_);
   StartRecorder(std::max<int64_t>(server_->store().compact_revision(), 1));
-  SetPaused(false);
-  strand_->Post([this] { server_->Start([this] { ready_ = true; }); });
-  return absl::OkStatus();
+  strand_->Post([this, &run] {
+    run.host.Receive(server_);
+    run.host.Serve(&run.pages.emplace(server_));
+    run.run.Start([this] { ready_ = true; });
+  });
+  world_.on_running(this);
+  Block();
+  requests_.Close();
+  recorder_.reset();
+  run_ = nullptr;
+  server_ = nullptr;
+  strand_ = nullptr;
+  paused_ = false;
+  ready_ = false;
 }
 
-absl::Status SimMember::HealStorage(SimMember* helper) {
-  const server::DataDir dir(kDataDir);
-  ETCDD_ASSIGN_OR_RETURN(const healing::LogFacts log, healing::ReadLogFacts(disk_, dir));
-  if (log.begin_index > 0) {
-    if (helper == nullptr || helper->server().applied_index() < log.begin_index) {
-      return absl::UnavailableError("nobody has a state that is new enough");
-    }
-    server::EtcdServer& server = helper->server();
-    if (server.cluster().IsRemoved(log.member_id)) {
-      return absl::FailedPreconditionError("it was removed");
-    }
-    raft::Snapshot state;
-    state.index = server.applied_index();
-    state.term = server.applied_term();
-    state.conf_state.voters = server.cluster().Voters();
-    state.conf_state.learners = server.cluster().Learners();
-    ETCDD_ASSIGN_OR_RETURN(const server::BackendImage image,
-                           server::ImageOf(server.store().backend()));
-    ETCDD_CHECK(image.index == state.index);
-    snap::DbFiles images(disk_, kSnapDir);
-    ETCDD_ASSIGN_OR_RETURN(const auto sink, server::ReceiveImage(images, state.index));
-    while (true) {
-      ETCDD_ASSIGN_OR_RETURN(const std::string piece, image.source->Next());
-      if (piece.empty()) break;
-      ETCDD_RETURN_IF_ERROR(sink->Append(piece));
-    }
-    ETCDD_RETURN_IF_ERROR(sink->Commit());
-    ETCDD_RETURN_IF_ERROR(healing::ContinueLogBehind(disk_, clock_, dir, state));
+absl::StatusOr<server::DamagedPart> SimMember::Repair(const healing::Damage& damage) {
+  world_.on_damage(this, damage);
+  SimHost host(this, world_.scheduler, world_.network);
+  const absl::StatusOr<server::DamagedPart> part = healing::Repair(host, config_, damage);
+  if (!part.ok() || killed_) return part;
+  if (*part == server::DamagedPart::kLog) {
+    world_.on_repaired(this, Repaired::kLog);
+  } else {
+    world_.on_repaired(this,
+                       host.connected() ? Repaired::kStorageFromOther : Repaired::kStorageFromLog);
   }
-  ETCDD_RETURN_IF_ERROR(server::RemoveBackendDirs(disk_, kSnapDir));
-  storage_damaged_ = false;
-  return absl::OkStatus();
+  return part;
 }
 
-server::EtcdServer::Parts SimMember::MakeParts(std::shared_ptr<mvcc::Backend> backend) {
-  server_random_ = base::NewSeededRandom(random_->Next());
-  for (auto* strand : {&strand_, &wal_strand_, &background_, &transport_strand_}) {
-    *strand = std::make_unique<SimStrand>(world_.scheduler, &clock_);
-  }
-  server::EtcdServer::Parts parts;
-  parts.strand = strand_.get();
-  parts.wal_strand = settings_.with_wal_strand ? wal_strand_.get() : nullptr;
-  parts.background = background_.get();
-  parts.hasher = background_.get();
-  parts.clock = &clock_;
-  parts.random = server_random_.get();
-  requests_.AddParts(settings_.requests, &parts);
-  parts.backend = std::move(backend);
-  parts.save_snapshot = [this](const server::SnapshotPoint& point) {
-    return snap::Snapshotter(disk_, clock_, kSnapDir)
-        .Save({{point.term, point.index},
-               consensus::EncodeConfState(point.conf_state),
-               point.membership_document});
-  };
-  AddImageParts(&parts);
-  parts.purge_files = [this] { PurgeFiles(); };
-  parts.on_fatal = [this, life = life_ + 1](const absl::Status& status) {
-    world_.strand->Post([this, life, status] {
-      if (running() && life == life_) world_.on_fatal(this, status);
-    });
-  };
-  parts.on_removed = [this, life = life_ + 1] {
-    world_.strand->Post([this, life] {
-      if (running() && life == life_) world_.on_removed(this);
-    });
-  };
-  return parts;
-}
-
-void SimMember::AddImageParts(server::EtcdServer::Parts* parts) {
-  parts->save_image = [this](const raft::Snapshot& snapshot) {
-    return server::ReceiveImage(*images_, snapshot.index);
-  };
-  parts->install_image = [this](uint64_t index) {
-    return server::InstallImage(InstallOptions(), index);
-  };
-}
-
-// A repair keeps a copy of the segment it cuts.
+// A start keeps a copy of the segment that it cuts.
 size_t SimMember::CountBrokenSegments() {
-  const auto names = disk_.List(kWalDir);
+  const auto names = disk_.List(server::DataDir(kDataDir).WalDir());
   if (!names.ok()) return 0;
   return static_cast<size_t>(std::count_if(names->begin(), names->end(), [](const auto& name) {
     return absl::EndsWith(name, ".broken");
   }));
-}
-
-void SimMember::PurgeFiles() {
-  // A failure is the disk's, which the next write meets as well.
-  wal::PurgeSegments(disk_, kWalDir, kFilesKept).IgnoreError();
-  snap::Snapshotter(disk_, clock_, kSnapDir).Purge(kFilesKept).IgnoreError();
-  const auto dir = server::CurrentBackendDir(disk_, kSnapDir);
-  if (dir.ok()) images_->RemoveUpTo(dir->index).IgnoreError();
 }
 
 void SimMember::StartRecorder(int64_t from) {
@@ -218,48 +273,6 @@ void SimMember::OnRecorded(const etcdserverpb::WatchResponse& response) {
   if (!response.canceled()) return;
   // Compacted away before it was read. A stream must not be closed from within its own send.
   strand_->Post([this, from = response.compact_revision()] { StartRecorder(from); });
-}
-
-void SimMember::SetPaused(bool paused) {
-  ETCDD_CHECK(running());
-  paused_ = paused;
-  for (SimStrand* strand : strands()) strand->SetPaused(paused);
-  requests_.SetPaused(paused);
-}
-
-std::vector<SimStrand*> SimMember::strands() const {
-  return {strand_.get(), wal_strand_.get(), background_.get(), transport_strand_.get()};
-}
-
-void SimMember::Crash(CrashKind kind) {
-  ETCDD_CHECK(running());
-  EndProcess();
-  if (kind == CrashKind::kKill) {
-    disk_.KillProcess();
-  } else {
-    disk_.PowerOff();
-  }
-}
-
-// Nothing of the process runs any more; what it would still have said is not heard.
-void SimMember::EndProcess() {
-  disk_.Freeze();
-  requests_.Close();
-  recorder_.reset();
-  ending_ = true;
-  server_->Stop(absl::UnavailableError("the process is gone"));
-  ending_ = false;
-  strand_.reset();
-  wal_strand_.reset();
-  background_.reset();
-  transport_strand_.reset();
-  requests_.End();
-  peer_pages_.reset();
-  server_.reset();
-  endpoint_.reset();
-  images_.reset();
-  paused_ = false;
-  ready_ = false;
 }
 
 }  // namespace etcdd::sim

@@ -1,8 +1,8 @@
 #pragma once
 
-// One simulated machine and the member that runs on it: the true EtcdServer, bootstrap, WAL,
-// snapshot files and in-memory backend, on virtual time, disk and network. The machine outlives
-// the process: Crash and Start again.
+// One simulated machine and the process that runs on it: the daemon's own start, repair and restart
+// (server/lifecycle) around the true EtcdServer, on virtual time, disk and network. The machine
+// outlives the process: Crash and Start again.
 //
 // Confined to the simulator's thread, outside of the member's own tasks.
 
@@ -15,14 +15,11 @@
 
 #include "absl/status/status.h"
 #include "proto/rpc.pb.h"
-#include "server/base/metrics.h"
 #include "server/base/random.h"
-#include "server/http/peer_pages.h"
-#include "server/images/install_image.h"
+#include "server/config/config.h"
+#include "server/healing/damage_note.h"
 #include "server/member/etcd_server.h"
-#include "server/metrics/server_metrics.h"
-#include "server/start/bootstrap.h"
-#include "snap/db_file.h"
+#include "tests/sim/fiber.h"
 #include "tests/sim/recorder.h"
 #include "tests/sim/request_side.h"
 #include "tests/sim/scheduler.h"
@@ -31,13 +28,20 @@
 
 namespace etcdd::sim {
 
+// A change counts from the next start on.
 struct MemberSettings {
   int index = 0;  // from 0; names and URLs derive from it
-  server::EtcdServerOptions options;
+  server::Config flags;
   RequestSettings requests;
+
+  // What no flag sets.
   bool with_wal_strand = true;
   uint64_t segment_bytes = 64 * 1024;
   consensus::LogLimits log;
+  mvcc::StoreOptions store;
+  int64_t short_range_keys_max = server::EtcdServerOptions().short_range_keys_max;
+  int64_t changes_at_once_max = server::EtcdServerOptions().changes_at_once_max;
+  absl::Duration compaction_pause_max = server::EtcdServerOptions().compaction_pause_max;
   int64_t drift_ppm = 0;
 };
 
@@ -47,16 +51,22 @@ enum class CrashKind {
   kPowerOff,  // of what was not synced, anything may be left
 };
 
+// What a repair has replaced.
+enum class Repaired { kStorageFromLog, kStorageFromOther, kLog };
+
 class SimMember {
  public:
   struct World {
     Scheduler* scheduler = nullptr;
     SimStrand* strand = nullptr;  // for what is nobody's
     SimNetwork* network = nullptr;
-    // The member cannot go on and stopped itself. On the world strand.
-    std::function<void(SimMember*, const absl::Status&)> on_fatal;
-    // The member was removed from its cluster and stopped. On the world strand.
-    std::function<void(SimMember*)> on_removed;
+    // These three are called within the process, and must not end it. It has made a server; it
+    // begins a repair; it has finished one.
+    std::function<void(SimMember*)> on_running;
+    std::function<void(SimMember*, const healing::Damage&)> on_damage;
+    std::function<void(SimMember*, Repaired)> on_repaired;
+    // The process has ended by itself. OK: the member was removed from its cluster.
+    std::function<void(SimMember*, const absl::Status&)> on_exit;
     // A response of the member's recorder: a watch of everything.
     std::function<void(SimMember*, const etcdserverpb::WatchResponse&)> on_recorded;
   };
@@ -64,95 +74,92 @@ class SimMember {
   SimMember(World world, MemberSettings settings, uint64_t seed);
   ~SimMember();
 
-  // How the member comes to life while its disk is empty: as one of a new cluster, or joining.
-  void SetBirth(std::vector<membership::Member> others,
-                std::optional<server::JoinedCluster> join);
-  // Starts the process. An error: it refused to start.
-  absl::Status Start();
+  // Starts the process. With whole files the member runs at once; one without a log asks the others
+  // first. Requires: not alive().
+  void Start();
+  // Requires: alive().
   void Crash(CrashKind kind);
-  // What the backend holds cannot be read any more. Requires: it does not run.
-  void DamageStorage() { storage_damaged_ = true; }
-  bool storage_damaged() const { return storage_damaged_; }
-  // As the daemon's healing: the state of `helper`, which may be null, takes its place.
-  // Unavailable: that one cannot give it now. FailedPrecondition: this member was removed from the
-  // cluster.
-  absl::Status HealStorage(SimMember* helper);
-  // SIGSTOP and SIGCONT.
+  // SIGSTOP and SIGCONT. Requires: running().
   void SetPaused(bool paused);
 
   int index() const { return settings_.index; }
-  const std::string& name() const { return name_; }
+  const std::string& name() const { return settings_.flags.name; }
   const std::vector<std::string>& peer_urls() const { return peer_urls_; }
   MemberSettings& settings() { return settings_; }
+  // There is a process. It may wait for the others, or repair its files.
+  bool alive() const { return process_.active(); }
+  // The process has a server.
   bool running() const { return server_ != nullptr; }
   bool paused() const { return paused_; }
   bool ready() const { return ready_; }
+  // A repair has begun and not ended; after one of the log that takes until the vote is back.
+  bool has_damage_note();
   // Removed from the cluster, or never a part of it: does not come back.
   void Retire() { retired_ = true; }
   bool retired() const { return retired_; }
-  // Of the last start: the log began at a snapshot, not at its first entry; a torn tail of the WAL
-  // was cut.
-  bool started_from_snapshot() const { return started_from_snapshot_; }
+  // Of the last start: the storage held entries, so the log was not applied from its first one;
+  // a torn tail of the WAL was cut.
+  bool started_from_storage() const { return started_from_storage_; }
   bool cut_torn_tail() const { return cut_torn_tail_; }
-  // Counts the starts.
+  // Counts the servers that it has had.
   uint64_t life() const { return life_; }
   // Requires: running().
   server::EtcdServer& server() { return *server_; }
   SimStrand& strand() { return *strand_; }
-  // Where images are pulled and written; may block.
-  SimStrand& transport_strand() { return *transport_strand_; }
-  const http::PeerPages& peer_pages() const { return *peer_pages_; }
   SimDisk& disk() { return disk_; }
   SimClock& clock() { return clock_; }
 
   // Where clients send their requests. Requires: running().
   RequestSide& requests() { return requests_; }
-  // The process is being ended: what it says now is not heard any more.
+  // The server is being ended: what it says now is not heard any more.
   bool ending() const { return ending_; }
 
+  // Within the process: sleeps until Wake. False: it is killed, and has to return.
+  bool Block();
+  void Wake();
+  bool killed() const { return killed_; }
+
  private:
+  struct Run;
+
+  absl::Status Main();
+  // Returns why the run ended, as World::on_exit gets it.
+  absl::Status RunOnce(std::optional<healing::Damage>* damage);
+  absl::StatusOr<server::DamagedPart> Repair(const healing::Damage& damage);
+  void Serve(Run& run);
+  void ReportExit();
+  void Kill();
   void StartRecorder(int64_t from);
   void OnRecorded(const etcdserverpb::WatchResponse& response);
-  void EndProcess();
-  absl::StatusOr<std::shared_ptr<mvcc::Backend>> OpenBackend();
-  server::InstallOptions InstallOptions();
-  server::BootstrapOptions BootstrapOptions() const;
-  server::EtcdServer::Parts MakeParts(std::shared_ptr<mvcc::Backend> backend);
-  void AddImageParts(server::EtcdServer::Parts* parts);
-  void PurgeFiles();
   size_t CountBrokenSegments();
-  std::vector<SimStrand*> strands() const;
 
   const World world_;
   MemberSettings settings_;
-  const std::string name_;
   std::vector<std::string> peer_urls_;
-  std::vector<membership::Member> others_;
-  std::optional<server::JoinedCluster> join_;
   const std::unique_ptr<base::Random> random_;
   SimDisk disk_;
   SimClock clock_;
   RequestSide requests_{world_.scheduler, world_.strand, &clock_};
   uint64_t life_ = 0;
-  bool paused_ = false;
   bool retired_ = false;
-  bool storage_damaged_ = false;
-  bool started_from_snapshot_ = false;
+  bool started_from_storage_ = false;
   bool cut_torn_tail_ = false;
-  bool ending_ = false;
 
-  // Of the running process.
-  std::unique_ptr<base::Random> server_random_;
-  std::unique_ptr<SimStrand> strand_;
-  std::unique_ptr<SimStrand> wal_strand_;
-  std::unique_ptr<SimStrand> background_;
-  std::unique_ptr<SimStrand> transport_strand_;
-  std::unique_ptr<snap::DbFiles> images_;
-  std::unique_ptr<SimNetwork::Endpoint> endpoint_;
+  // Of the process.
+  Fiber process_;
+  server::Config config_;
+  absl::Status exit_;
+  uint64_t wakes_ = 0;  // counts, so that a wake-up that is late is dropped
+  bool killed_ = false;
+
+  // While it is running. They lie on the stack of the process.
+  Run* run_ = nullptr;
+  server::EtcdServer* server_ = nullptr;
+  SimStrand* strand_ = nullptr;
   std::unique_ptr<Recorder> recorder_;
-  std::unique_ptr<server::EtcdServer> server_;
-  std::unique_ptr<http::PeerPages> peer_pages_;
+  bool paused_ = false;
   bool ready_ = false;
+  bool ending_ = false;
 };
 
 }  // namespace etcdd::sim

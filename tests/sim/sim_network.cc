@@ -36,30 +36,28 @@ void SimNetwork::RestoreAll() {
   for (const Link& link : std::set<Link>(cuts_)) Cut(link.first, link.second, false);
 }
 
-std::unique_ptr<SimNetwork::Endpoint> SimNetwork::Attach(SimMember* member) {
-  // A process tries to connect to the others all the time, also when it has nothing to say; one
-  // that was removed hears of it so.
-  struct Dialer {
-    static void Dial(SimNetwork* network, Endpoint* endpoint) {
-      SimMember* const self = endpoint->member();
-      for (const auto& [index, other] : network->endpoints_) {
-        if (other == endpoint || !network->Connected(*endpoint, *other)) continue;
-        if (!other->member()->server().IsRemoved(self->server().identity().member_id)) continue;
-        return self->server().OnRemovedByOthers();
-      }
-      self->strand().PostAfter(kDialInterval, [=] { Dial(network, endpoint); });
-    }
-  };
-  auto endpoint = std::make_unique<Endpoint>(this, member);
+std::unique_ptr<SimNetwork::Endpoint> SimNetwork::Attach(SimMember* member, SimStrand* loop,
+                                                         SimStrand* blocking) {
+  auto endpoint = std::make_unique<Endpoint>(this, member, loop, blocking);
   ETCDD_CHECK(endpoints_.emplace(member->index(), endpoint.get()).second);
-  member->strand().PostAfter(kDialInterval,
-                             [this, dialer = endpoint.get()] { Dialer::Dial(this, dialer); });
   return endpoint;
+}
+
+// A server tries to connect to the others all the time, also when it has nothing to say; one that
+// was removed hears of it so.
+void SimNetwork::Dial(Endpoint* endpoint) {
+  endpoint->loop_->PostAfter(kDialInterval, [this, endpoint] {
+    for (const auto& [index, other] : endpoints_) {
+      if (other == endpoint || other->pages_ == nullptr || !Connected(*endpoint, *other)) continue;
+      if (other->events_->IsRemoved(endpoint->id_)) return endpoint->events_->OnRemovedByOthers();
+    }
+    Dial(endpoint);
+  });
 }
 
 SimNetwork::Endpoint* SimNetwork::Find(const std::vector<std::string>& urls) const {
   for (const auto& [index, endpoint] : endpoints_) {
-    const auto& own = endpoint->member()->peer_urls();
+    const auto& own = endpoint->member_->peer_urls();
     for (const std::string& url : urls) {
       if (std::find(own.begin(), own.end(), url) != own.end()) return endpoint;
     }
@@ -82,16 +80,15 @@ absl::Duration SimNetwork::Arrival(const Link& link) {
 }
 
 bool SimNetwork::Connected(const Endpoint& a, const Endpoint& b) const {
-  return !IsCut(a.member()->index(), b.member()->index()) &&
-         !IsCut(b.member()->index(), a.member()->index());
+  return !IsCut(a.index(), b.index()) && !IsCut(b.index(), a.index());
 }
 
 std::optional<absl::Duration> SimNetwork::ConnectedSince(const Endpoint& a,
                                                          const Endpoint& b) const {
-  if (!Connected(a, b)) return std::nullopt;
-  absl::Duration since = std::max(a.attached_at(), b.attached_at());
-  const int from = a.member()->index();
-  const int to = b.member()->index();
+  if (b.pages_ == nullptr || !Connected(a, b)) return std::nullopt;
+  absl::Duration since = std::max(a.serves_since_, b.serves_since_);
+  const int from = a.index();
+  const int to = b.index();
   for (const Link& link : {Link{from, to}, Link{to, from}}) {
     const auto restored = restored_at_.find(link);
     if (restored != restored_at_.end()) since = std::max(since, restored->second);
@@ -102,14 +99,13 @@ std::optional<absl::Duration> SimNetwork::ConnectedSince(const Endpoint& a,
 void SimNetwork::Send(Endpoint* from, const std::vector<std::string>& urls,
                       raft::Message message) {
   Endpoint* const to = Find(urls);
-  const int sender = from->member()->index();
-  if (to == nullptr || IsCut(sender, to->member()->index())) {
+  const int sender = from->index();
+  if (to == nullptr || to->events_ == nullptr || IsCut(sender, to->index())) {
     trace_->Count("message into nothing");
     // The sender's connection breaks sooner or later.
     if (Chance(250)) {
-      from->member()->strand().PostAfter(Delay(), [member = from->member(), id = message.to] {
-        member->server().OnUnreachable(id);
-      });
+      from->loop_->PostAfter(Delay(),
+                             [from, id = message.to] { from->events_->OnUnreachable(id); });
     }
     return;
   }
@@ -119,7 +115,7 @@ void SimNetwork::Send(Endpoint* from, const std::vector<std::string>& urls,
   }
   std::string bytes;
   raft::AppendEncoded(message, &bytes);
-  const Link link{sender, to->member()->index()};
+  const Link link{sender, to->index()};
   const uint32_t doubled_per_mille = message.type != raft::MessageType::kProp
                                          ? weather_.doubled_per_mille
                                          : (doubles_proposals_ ? 200 : 0);
@@ -127,47 +123,62 @@ void SimNetwork::Send(Endpoint* from, const std::vector<std::string>& urls,
   if (copies == 2) trace_->Count("message doubled");
   for (int i = 0; i < copies; ++i) {
     const absl::Duration arrival = Arrival(link);
-    to->member()->strand().PostAt(arrival, [this, sender, to, bytes, arrival] {
+    to->loop_->PostAt(arrival, [this, sender, to, bytes, arrival] {
       if (scheduler_->Now() - arrival < kLate) return Deliver(sender, to, bytes);
       // The process slept. Whose socket it reads first when it wakes is open.
       const absl::Duration wait = absl::Microseconds(random_->Uniform(kWakingMicrosecondsMax));
-      to->member()->strand().PostAfter(
+      to->loop_->PostAfter(
           wait, [this, sender, to, bytes] { Deliver(sender, to, bytes); });
     });
   }
 }
 
 void SimNetwork::Deliver(int from, Endpoint* to, const std::string& bytes) {
-  if (IsCut(from, to->member()->index())) return;
+  if (IsCut(from, to->index())) return;
   auto message = raft::DecodeMessage(bytes);
   ETCDD_CHECK_MSG(message.ok(), std::string(message.status().message()));
-  server::EtcdServer& server = to->member()->server();
-  if (message->to != server.identity().member_id) return;  // another member lived here before
-  if (server.IsRemoved(message->from)) return TellRemoved(from, message->from);
+  if (to->events_->IsRemoved(message->from)) return TellRemoved(from, message->from);
+  if (message->to != to->id_) return;  // another member lived here before
   // A connection tells whose it is (header X-PeerURLs): a member that knows nobody yet can answer.
   const auto sender = endpoints_.find(from);
   if (sender != endpoints_.end()) {
-    to->AddRemote(message->from, sender->second->member()->peer_urls());
+    to->AddRemote(message->from, sender->second->member_->peer_urls());
   }
-  server.OnMessage(*std::move(message));
+  to->events_->OnMessage(*std::move(message));
 }
 
 // The answer 410 to a message.
 void SimNetwork::TellRemoved(int sender, raft::NodeId id) {
   const auto found = endpoints_.find(sender);
   if (found == endpoints_.end()) return;
-  SimMember* const member = found->second->member();
+  Endpoint* const endpoint = found->second;
   // Not one that only passed the message on, or that lives there now.
-  if (member->server().identity().member_id != id) return;
-  member->strand().PostAfter(Delay(), [member] { member->server().OnRemovedByOthers(); });
+  if (endpoint->id_ != id) return;
+  endpoint->loop_->PostAfter(Delay(), [endpoint] { endpoint->events_->OnRemovedByOthers(); });
 }
 
 // --- One end -------------------------------------------------------------------------------------
 
-SimNetwork::Endpoint::Endpoint(SimNetwork* network, SimMember* member)
-    : network_(network), member_(member), attached_at_(network->scheduler_->Now()) {}
+SimNetwork::Endpoint::Endpoint(SimNetwork* network, SimMember* member, SimStrand* loop,
+                               SimStrand* blocking)
+    : network_(network),
+      member_(member),
+      loop_(loop),
+      blocking_(blocking),
+      number_(++network->attached_) {}
 
-SimNetwork::Endpoint::~Endpoint() { network_->Detach(this); }
+int SimNetwork::Endpoint::index() const { return member_->index(); }
+
+void SimNetwork::Endpoint::Receive(raft::NodeId id, consensus::TransportEvents* events) {
+  id_ = id;
+  events_ = events;
+}
+
+void SimNetwork::Endpoint::Serve(const http::PeerPages* pages) {
+  pages_ = pages;
+  serves_since_ = network_->scheduler_->Now();
+  network_->Dial(this);
+}
 
 const std::vector<std::string>* SimNetwork::Endpoint::UrlsOf(raft::NodeId id) const {
   for (const auto* known : {&peers_, &remotes_}) {
@@ -207,7 +218,7 @@ void SimNetwork::Endpoint::AddRemote(raft::NodeId id, std::vector<std::string> u
 std::optional<absl::Duration> SimNetwork::Endpoint::ActiveSince(raft::NodeId id) const {
   const auto* urls = UrlsOf(id);
   const Endpoint* const other = urls == nullptr ? nullptr : network_->Find(*urls);
-  if (other == nullptr) return std::nullopt;
+  if (other == nullptr || other->id_ != id) return std::nullopt;
   const auto since = network_->ConnectedSince(*this, *other);
   if (!since) return std::nullopt;
   return member_->clock().Monotonic() - (network_->scheduler_->Now() - *since);
@@ -223,31 +234,32 @@ void SimNetwork::Endpoint::Ask(std::vector<std::string> urls, server::PeerReques
 void SimNetwork::Ask(Endpoint* from, const std::vector<std::string>& urls,
                      server::PeerRequest request, absl::Duration timeout,
                      server::PeerClient::Done done) {
-  SimMember* const asker = from->member();
   // Answered once: by the other member or by the time.
   auto waiting = std::make_shared<server::PeerClient::Done>(std::move(done));
   auto finish = [waiting](absl::StatusOr<server::PeerReply> reply) {
     if (*waiting) std::exchange(*waiting, nullptr)(std::move(reply));
   };
-  asker->strand().PostAfter(timeout, [finish] { finish(absl::UnavailableError("no answer")); });
+  from->loop_->PostAfter(timeout, [finish] { finish(absl::UnavailableError("no answer")); });
   Endpoint* const to = Find(urls);
   if (to == nullptr) {
-    asker->strand().PostAfter(Delay(), [finish] { finish(absl::UnavailableError("refused")); });
+    from->loop_->PostAfter(Delay(), [finish] { finish(absl::UnavailableError("refused")); });
     return;
   }
-  const int here = asker->index();
-  const int there = to->member()->index();
-  to->member()->strand().PostAt(
+  const int here = from->index();
+  const int there = to->index();
+  to->loop_->PostAt(
       Arrival({here, there}),
-      [this, to, here, there, request = std::move(request), finish, life = asker->life()] {
+      [this, to, here, there, request = std::move(request), finish, asker = from->number_] {
         if (IsCut(here, there)) return;
-        ServePeer(to->member()->peer_pages(), request, [=, this](server::PeerReply reply) {
+        auto answer = [=, this](server::PeerReply reply) {
           const auto back = endpoints_.find(here);
-          if (back == endpoints_.end() || back->second->member()->life() != life) return;
-          if (IsCut(there, here)) return;
-          back->second->member()->strand().PostAfter(
-              Delay(), [finish, reply = std::move(reply)] { finish(reply); });
-        });
+          if (back == endpoints_.end() || back->second->number_ != asker) return;
+          if (IsCut(there, here) || to->member_->ending()) return;
+          back->second->loop_->PostAfter(Delay(),
+                                         [finish, reply = std::move(reply)] { finish(reply); });
+        };
+        if (to->pages_ == nullptr) return answer({503, to->refusal_, ""});
+        ServePeer(*to->pages_, request, std::move(answer));
       });
 }
 

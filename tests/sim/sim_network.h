@@ -13,11 +13,13 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "server/base/random.h"
 #include "server/consensus/transport.h"
+#include "server/http/peer_pages.h"
 #include "server/membership/peer_client.h"
 #include "tests/sim/scheduler.h"
 #include "tests/sim/trace.h"
@@ -56,15 +58,17 @@ class SimNetwork {
 
   // One process on the network.
   class Endpoint;
-  // `member` runs; Detach before it does no more.
-  std::unique_ptr<Endpoint> Attach(SimMember* member);
+  // `member` listens. What arrives runs on `loop`; images are pulled and written on `blocking`.
+  // Both live until Detach.
+  std::unique_ptr<Endpoint> Attach(SimMember* member, SimStrand* loop, SimStrand* blocking);
+  void Detach(Endpoint* endpoint);
 
  private:
   friend class Endpoint;
   struct Transfer;
   using Link = std::pair<int, int>;
 
-  void Detach(Endpoint* endpoint);
+  void Dial(Endpoint* endpoint);
   Endpoint* Find(const std::vector<std::string>& urls) const;
   absl::Duration Delay();
   // When something sent now over the link arrives.
@@ -100,13 +104,19 @@ class SimNetwork {
   std::map<Link, absl::Duration> restored_at_;
   std::map<Link, absl::Duration> last_arrival_;
   std::map<int, Endpoint*> endpoints_;  // by member index
+  uint64_t attached_ = 0;               // counts
   std::list<std::shared_ptr<Transfer>> transfers_;
 };
 
 class SimNetwork::Endpoint final : public consensus::Transport, public server::PeerClient {
  public:
-  Endpoint(SimNetwork* network, SimMember* member);
-  ~Endpoint() override;
+  Endpoint(SimNetwork* network, SimMember* member, SimStrand* loop, SimStrand* blocking);
+
+  // Until Serve, questions get status 503 with this text.
+  void RefuseWith(std::string_view text) { refusal_ = text; }
+  // Messages and images for member `id` go to `events` from now on.
+  void Receive(raft::NodeId id, consensus::TransportEvents* events);
+  void Serve(const http::PeerPages* pages);
 
   // consensus::Transport
   void Send(raft::Message message) override;
@@ -121,16 +131,23 @@ class SimNetwork::Endpoint final : public consensus::Transport, public server::P
   void Ask(std::vector<std::string> urls, server::PeerRequest request, absl::Duration timeout,
            Done done) override;
 
-  SimMember* member() const { return member_; }
-  absl::Duration attached_at() const { return attached_at_; }
-
  private:
+  friend class SimNetwork;
+
+  int index() const;
   // Where messages for this member go; nullptr: nowhere.
   const std::vector<std::string>* UrlsOf(raft::NodeId id) const;
 
   SimNetwork* const network_;
   SimMember* const member_;
-  const absl::Duration attached_at_;
+  SimStrand* const loop_;
+  SimStrand* const blocking_;
+  const uint64_t number_;  // tells the endpoints of one machine apart
+  std::string refusal_ = "this member is starting";
+  raft::NodeId id_ = raft::kNoNode;
+  consensus::TransportEvents* events_ = nullptr;
+  const http::PeerPages* pages_ = nullptr;
+  absl::Duration serves_since_;
   std::map<raft::NodeId, std::vector<std::string>> peers_;
   std::map<raft::NodeId, std::vector<std::string>> remotes_;
 };

@@ -31,7 +31,7 @@ struct SimNetwork::Transfer {
 
 // What was on its way to or from the process is gone; a living sender hears of it.
 void SimNetwork::Detach(Endpoint* endpoint) {
-  endpoints_.erase(endpoint->member()->index());
+  endpoints_.erase(endpoint->index());
   for (const auto& transfer : std::list<std::shared_ptr<Transfer>>(transfers_)) {
     if (transfer->from == endpoint) {
       transfer->ended = true;
@@ -54,33 +54,33 @@ void SimNetwork::StartTransfer(Endpoint* from, const std::vector<std::string>& u
   raft::AppendEncoded(message, &transfer->message);
   transfer->source = std::move(image);
   transfers_.push_back(transfer);
-  trace_->Add(scheduler_->Now(), absl::StrCat(from->member()->name(), " sends an image to ",
+  trace_->Add(scheduler_->Now(), absl::StrCat(from->member_->name(), " sends an image to ",
                                               transfer->to == nullptr
                                                   ? "nobody"
-                                                  : transfer->to->member()->name()));
+                                                  : transfer->to->member_->name()));
   trace_->Count("image sent");
-  if (transfer->to == nullptr || !Connected(*from, *transfer->to)) {
+  if (transfer->to == nullptr || transfer->to->events_ == nullptr ||
+      !Connected(*from, *transfer->to)) {
     return EndTransfer(transfer, false);
   }
-  transfer->to->member()->strand().PostAfter(Delay(), [this, transfer] { BeginImage(transfer); });
+  transfer->to->loop_->PostAfter(Delay(), [this, transfer] { BeginImage(transfer); });
 }
 
 void SimNetwork::BeginImage(const std::shared_ptr<Transfer>& transfer) {
   if (transfer->ended) return;
   auto message = raft::DecodeMessage(transfer->message);
   ETCDD_CHECK(message.ok());
-  server::EtcdServer& server = transfer->to->member()->server();
-  if (message->to != server.identity().member_id || server.IsRemoved(message->from)) {
+  consensus::TransportEvents& events = *transfer->to->events_;
+  if (message->to != transfer->to->id_ || events.IsRemoved(message->from)) {
     return EndTransfer(transfer, false);
   }
-  auto sink = server.OnImage(*message);
+  auto sink = events.OnImage(*message);
   if (!sink.ok()) {
     trace_->Count("image refused");
     return EndTransfer(transfer, false);
   }
   transfer->sink = *std::move(sink);
-  transfer->from->member()->transport_strand().PostAfter(Delay(),
-                                                         [this, transfer] { PullPiece(transfer); });
+  transfer->from->blocking_->PostAfter(Delay(), [this, transfer] { PullPiece(transfer); });
 }
 
 void SimNetwork::PullPiece(const std::shared_ptr<Transfer>& transfer) {
@@ -100,7 +100,7 @@ void SimNetwork::PullPiece(const std::shared_ptr<Transfer>& transfer) {
     trace_->Count("image damaged");
     piece[random_->Uniform(piece.size())] ^= static_cast<char>(1 << random_->Uniform(8));
   }
-  transfer->to->member()->transport_strand().PostAfter(
+  transfer->to->blocking_->PostAfter(
       Delay(), [this, transfer, piece = std::move(piece)] { TakePiece(transfer, piece); });
 }
 
@@ -112,8 +112,7 @@ void SimNetwork::TakePiece(const std::shared_ptr<Transfer>& transfer, const std:
     trace_->Count("image refused by its receiver");
     return EndTransfer(transfer, false);
   }
-  transfer->from->member()->transport_strand().PostAfter(Delay(),
-                                                         [this, transfer] { PullPiece(transfer); });
+  transfer->from->blocking_->PostAfter(Delay(), [this, transfer] { PullPiece(transfer); });
 }
 
 void SimNetwork::CommitImage(const std::shared_ptr<Transfer>& transfer) {
@@ -124,12 +123,12 @@ void SimNetwork::CommitImage(const std::shared_ptr<Transfer>& transfer) {
     return EndTransfer(transfer, false);
   }
   trace_->Count("image received");
-  SimMember* const receiver = transfer->to->member();
-  trace_->Add(scheduler_->Now(), absl::StrCat(receiver->name(), " has an image"));
-  receiver->strand().Post([receiver, bytes = transfer->message] {
+  Endpoint* const receiver = transfer->to;
+  trace_->Add(scheduler_->Now(), absl::StrCat(receiver->member_->name(), " has an image"));
+  receiver->loop_->Post([receiver, bytes = transfer->message] {
     auto message = raft::DecodeMessage(bytes);
     ETCDD_CHECK(message.ok());
-    receiver->server().OnMessage(*std::move(message));
+    receiver->events_->OnMessage(*std::move(message));
   });
   EndTransfer(transfer, true);
 }
@@ -139,9 +138,9 @@ void SimNetwork::EndTransfer(const std::shared_ptr<Transfer>& transfer, bool ok)
   transfer->source.reset();
   transfer->sink.reset();
   transfers_.remove(transfer);
-  SimMember* const sender = transfer->from->member();
-  sender->strand().PostAfter(Delay(), [sender, id = transfer->receiver, ok] {
-    sender->server().OnSnapshotSent(id, ok);
+  Endpoint* const sender = transfer->from;
+  sender->loop_->PostAfter(Delay(), [sender, id = transfer->receiver, ok] {
+    sender->events_->OnSnapshotSent(id, ok);
   });
 }
 

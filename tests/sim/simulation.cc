@@ -18,6 +18,8 @@ namespace {
 // a few times, and a member may have much to catch up with.
 constexpr int kElectionTimeoutsToHeal = 20;
 constexpr absl::Duration kSettleMax = absl::Seconds(30);
+// A repair waits half a minute for an image that broke off, and 20 s for an answer that was lost.
+constexpr absl::Duration kRepairMax = absl::Seconds(90);
 constexpr size_t kFailuresMax = 20;
 constexpr int kProbeClient = 99;
 
@@ -43,6 +45,7 @@ Simulation::Simulation(SimulationOptions options) : options_(std::move(options))
   world.on_recorded = [this](SimMember* member, const etcdserverpb::WatchResponse& response) {
     OnRecorded(member, response);
   };
+  world.mixed_flags = options_.chaos;
   world.adjust = options_.adjust;
   cluster_ = std::make_unique<SimCluster>(std::move(world), members, random.Next());
   ClientSettings probe;
@@ -148,9 +151,9 @@ Operation Simulation::Ask(SimMember* member, Operation operation, absl::Duration
 
 // Liveness: a write through each member is taken within a few election timeouts.
 void Simulation::WaitForWrites() {
-  const auto& options = cluster_->member(0).settings().options;
+  const server::Config& flags = cluster_->member(0).settings().flags;
   const absl::Duration at_most =
-      kElectionTimeoutsToHeal * options.election_ticks * options.tick_interval;
+      kElectionTimeoutsToHeal * absl::Milliseconds(flags.election_timeout_ms);
   const absl::Duration begin = scheduler_->Now();
   for (SimMember* const member : cluster_->Active()) {
     // It may still be healing, or hear only now that it was removed.
@@ -164,7 +167,7 @@ void Simulation::WaitForWrites() {
       const Operation put =
           Ask(member, Client::Put("probe", absl::StrCat("p", ++probe_values_)));
       taken = put.result == Result::kOk;
-      if (!taken) RunFor(options.tick_interval);
+      if (!taken) RunFor(absl::Milliseconds(flags.heartbeat_interval_ms));
     }
     if (!taken && !member->retired() && failures_.empty()) {
       Fail(absl::StrCat(member->name(), " takes no write ", absl::FormatDuration(at_most),
@@ -211,7 +214,10 @@ void Simulation::CheckFinalReads() {
 }
 
 void Simulation::Settle() {
-  RunUntil(kSettleMax, [this] { return chaos_->ResolveMembers(); });
+  const bool resolved = RunUntil(kRepairMax, [this] { return chaos_->ResolveMembers(); });
+  if (!resolved && failures_.empty()) {
+    Fail(absl::StrCat("joins and repairs do not end; ", DescribeProgress(*cluster_)));
+  }
   if (failures_.empty()) WaitForWrites();
   if (failures_.empty()) WaitForLeases();
   if (failures_.empty()) WaitForEqualState();

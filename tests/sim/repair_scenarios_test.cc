@@ -1,0 +1,95 @@
+// Members that repair damaged files (docs/damage.md), and members that restart with other flags.
+
+#include <cstdint>
+#include <functional>
+
+#include "gtest/gtest.h"
+#include "tests/sim/scenario.h"
+
+namespace etcdd::sim {
+namespace {
+
+void SmallLogs(MemberSettings* settings) {
+  settings->flags.snapshot_count_entries = 20;
+  settings->flags.snapshot_catchup_entries = 5;
+}
+
+class RepairScenario : public Scenario {
+ protected:
+  // The member serves again, and nothing of the repair is left to do.
+  bool WaitUntilWhole(SimMember* member) {
+    return RunUntil(absl::Seconds(90),
+                    [member] { return member->ready() && !member->has_damage_note(); });
+  }
+
+  // The power goes at the first write of the repair, in the next cluster at the second, and so on,
+  // until a repair ends before that. Returns how many were interrupted.
+  uint64_t InterruptAtEachWrite(const std::function<void(SimDisk&)>& damage) {
+    for (uint64_t writes = 0; !HasFailure(); ++writes) {
+      SCOPED_TRACE(writes);
+      Start(3, SmallLogs);
+      PutMany(Leader(), 30);
+      SimMember* const damaged = Follower();
+      Crash(damaged);
+      damage(damaged->disk());
+      damaged->disk().LosePowerAfter(writes);
+      Restart(damaged);
+      RunUntil(absl::Seconds(60), [damaged] {
+        return !damaged->alive() || (damaged->ready() && !damaged->has_damage_note());
+      });
+      const bool interrupted = !damaged->alive();
+      Finish();
+      EXPECT_EQ(damaged->server().cluster().Voters().size(), 3U);
+      if (!interrupted) return writes;
+    }
+    return 0;
+  }
+};
+
+TEST_F(RepairScenario, PowerGoesAtEachWriteOfAStorageRepair) {
+  EXPECT_GT(InterruptAtEachWrite([](SimDisk& disk) { disk.BreakStorage(); }), 20U);
+}
+
+TEST_F(RepairScenario, PowerGoesAtEachWriteOfALogRepair) {
+  EXPECT_GT(InterruptAtEachWrite([](SimDisk& disk) { disk.LoseLogEnd(); }), 20U);
+}
+
+// Under its old id it would elect the member that lacks the write.
+TEST_F(RepairScenario, MemberThatLostAnAcknowledgedWriteDoesNotVote) {
+  Start(3);
+  SimMember* const leader = Leader();
+  SimMember* const lags = Follower(0);
+  SimMember* const damaged = Follower(1);
+  const uint64_t former_id = IdOf(damaged);
+  Cut(lags, true);
+  Put(leader, "k", "on two of three");
+  Crash(damaged);
+  Crash(leader);
+  damaged->disk().LoseLogEnd();
+  Cut(lags, false);
+  Restart(damaged);
+  RunFor(absl::Seconds(20));
+  EXPECT_EQ(sim_->cluster().Leader(), nullptr);
+  Restart(leader);
+  ASSERT_TRUE(WaitUntilWhole(damaged));
+  EXPECT_NE(IdOf(damaged), former_id);
+  EXPECT_FALSE(damaged->server().is_learner());
+  Finish();
+}
+
+TEST_F(RepairScenario, LearnerWithADamagedLogStaysALearner) {
+  Start(3);
+  SimMember* const learner = Grow(/*is_learner=*/true);
+  ASSERT_NE(learner, nullptr);
+  Crash(learner);
+  learner->disk().LoseLogEnd();
+  Restart(learner);
+  ASSERT_TRUE(WaitUntilWhole(learner));
+  RunFor(absl::Seconds(5));
+  EXPECT_EQ(probe("log healed"), 1);
+  EXPECT_TRUE(learner->server().is_learner());
+  Finish();
+}
+
+}  // namespace
+}  // namespace etcdd::sim

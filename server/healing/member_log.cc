@@ -23,6 +23,7 @@
 namespace etcdd::healing {
 namespace {
 
+using server::LogDamage;
 using UrlsById = std::map<uint64_t, std::vector<std::string>>;
 
 // The members in the document of a .snap file (snap/membership_json.h).
@@ -60,11 +61,6 @@ PeerUrls Without(UrlsById members, uint64_t self) {
     if (!list.empty()) urls.push_back(std::move(list));
   }
   return urls;
-}
-
-absl::Status LogDamage(absl::Status status) {
-  if (status.ok()) return status;
-  return server::DamageOf(server::DamagedPart::kLog, std::move(status));
 }
 
 // A change that may not be committed adds members, and takes none away: better ask too many.

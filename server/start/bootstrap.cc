@@ -221,11 +221,6 @@ absl::StatusOr<bool> ForceNewCluster(const BootstrapOptions& options, uint64_t s
   return true;
 }
 
-absl::Status LogDamage(absl::Status status) {
-  const bool damaged = absl::IsDataLoss(status) || absl::IsNotFound(status);
-  return damaged ? DamageOf(DamagedPart::kLog, std::move(status)) : status;
-}
-
 // Why a backend that does not reach the log's snapshot cannot be used (BOOT-035).
 absl::Status BackendBehind(const BootstrapOptions& options, uint64_t consistent_index,
                            uint64_t snapshot_index) {
@@ -288,6 +283,9 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
   ETCDD_ASSIGN_OR_RETURN(result.applied, ReadConsistentIndex(backend));
   result.restarted = wal::Wal::Exists(fs, options.wal_dir);
   if (!result.restarted) {
+    // A directory that cannot be listed may hold a whole log.
+    const absl::Status listed = fs.List(options.wal_dir).status();
+    if (!absl::IsNotFound(listed)) ETCDD_RETURN_IF_ERROR(listed);
     if (result.applied > 0) {
       return DamageOf(
           DamagedPart::kLog,

@@ -18,6 +18,11 @@ absl::Status DamageOf(DamagedPart part, absl::Status status) {
   return status;
 }
 
+absl::Status LogDamage(absl::Status status) {
+  const bool damaged = absl::IsDataLoss(status) || absl::IsNotFound(status);
+  return damaged ? DamageOf(DamagedPart::kLog, std::move(status)) : status;
+}
+
 std::optional<DamagedPart> PartDamagedBy(const absl::Status& status) {
   if (status.ok()) return std::nullopt;
   const auto part = status.GetPayload(kPayload);

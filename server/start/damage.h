@@ -18,6 +18,9 @@ enum class DamagedPart {
 
 // `status`, which is not OK, with the part in it.
 absl::Status DamageOf(DamagedPart part, absl::Status status);
+// For an error of reading the log: damage of it if data is lost or missing. Any other error, such
+// as a lack of descriptors, says nothing about the files and stays as it is; so does OK.
+absl::Status LogDamage(absl::Status status);
 // What is damaged by this error; nullopt: nothing is. DataLoss that names no part is the storage's.
 std::optional<DamagedPart> PartDamagedBy(const absl::Status& status);
 

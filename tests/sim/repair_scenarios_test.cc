@@ -77,6 +77,29 @@ TEST_F(RepairScenario, MemberThatLostAnAcknowledgedWriteDoesNotVote) {
   Finish();
 }
 
+// The member stops. It must not leave its cluster and delete a log that is whole.
+TEST_F(RepairScenario, LogThatCannotBeOpenedForAWhileIsNotDamaged) {
+  for (const testing::FileOp op : {testing::FileOp::kList, testing::FileOp::kOpen}) {
+    for (const bool storage_damaged : {false, true}) {
+      Start(3, SmallLogs);
+      PutMany(Leader(), 30);
+      SimMember* const unlucky = Follower();
+      const uint64_t id = IdOf(unlucky);
+      Crash(unlucky);
+      if (storage_damaged) unlucky->disk().BreakStorage();
+      unlucky->disk().FailSoon({.op = op,
+                                .for_ever = true,
+                                .path_part = "/member/wal",
+                                .error = absl::ResourceExhaustedError("Too many open files")});
+      Restart(unlucky);
+      RunFor(absl::Seconds(10));
+      EXPECT_FALSE(unlucky->alive());
+      EXPECT_NE(Leader()->server().cluster().member(id), nullptr);
+      Finish();
+    }
+  }
+}
+
 TEST_F(RepairScenario, LearnerWithADamagedLogStaysALearner) {
   Start(3);
   SimMember* const learner = Grow(/*is_learner=*/true);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "proto/rpc.pb.h"
 
 namespace etcdd::sim {
 namespace {
@@ -65,7 +66,8 @@ SimMember* Chaos::RandomAlive() {
 
 void Chaos::Strike() {
   RestartFallen();
-  switch (random_->Uniform(24)) {
+  DisarmAlarms();
+  switch (random_->Uniform(25)) {
     case 0:
     case 1:
     case 2: return Crash();
@@ -88,6 +90,7 @@ void Chaos::Strike() {
     case 19:
     case 20:
     case 21: return Damage();
+    case 22: return SmallQuota();
     default: return MoveLeader();
   }
 }
@@ -156,6 +159,37 @@ void Chaos::FullDisk() {
   Note(member, "full disk");
   member->disk().SetRoom(random_->Uniform(4096));
   world_->PostAfter(Up(kFullMax), [member] { member->disk().Repair(); });
+}
+
+// One member's quota is full, or nearly, for a while; those of the others are not.
+void Chaos::SmallQuota() {
+  SimMember* const member = RandomRunning();
+  if (member == nullptr) return;
+  Note(member, "small quota");
+  const uint64_t used = member->server().store().backend()->SizeInUseBytes();
+  RestartWithQuota(member, static_cast<int64_t>(1 + used + random_->Uniform(1000)));
+  world_->PostAfter(Up(kFullMax), [this, member] { RestartWithQuota(member, 0); });
+}
+
+void Chaos::RestartWithQuota(SimMember* member, int64_t bytes) {
+  if (std::exchange(member->settings().flags.quota_backend_bytes, bytes) == bytes) return;
+  if (member->alive()) cluster_->Crash(member, CrashKind::kKill);
+  StartIfDown(member);
+}
+
+void Chaos::DisarmAlarms() {
+  SimMember* const through = cluster_->MostAdvanced();
+  if (through == nullptr) return;
+  for (const apply::Alarm& alarm : through->server().alarms().List(apply::kAlarmNoSpace)) {
+    trace_->Count("alarm disarmed");
+    etcdserverpb::AlarmRequest request;
+    request.set_action(etcdserverpb::AlarmRequest::DEACTIVATE);
+    request.set_memberid(alarm.member_id);
+    request.set_alarm(etcdserverpb::NOSPACE);
+    through->strand().Post([through, body = request.SerializeAsString()] {
+      through->server().maintenance().Alarm(body, [](const absl::Status&, const base::Reply&) {});
+    });
+  }
 }
 
 void Chaos::SyncFails() {
@@ -237,12 +271,14 @@ void Chaos::Heal() {
   for (const auto& member : cluster_->members()) {
     member->disk().Repair();
     if (member->running() && member->paused()) member->SetPaused(false);
+    RestartWithQuota(member.get(), 0);
   }
   StartAll();
 }
 
 void Chaos::StartAll() {
   for (const auto& member : cluster_->members()) StartIfDown(member.get());
+  DisarmAlarms();
   // A repair of the log needs the place of a learner.
   if (AnyLogDamaged()) PromoteLearner();
   world_->PostAfter(absl::Seconds(1), [this] { StartAll(); });

@@ -47,6 +47,9 @@ class Chaos {
   void Pause();
   void SlowDisk();
   void FullDisk();
+  void SmallQuota();
+  void RestartWithQuota(SimMember* member, int64_t bytes);
+  void DisarmAlarms();
   void SyncFails();
   void JumpClock();
   void Partition();

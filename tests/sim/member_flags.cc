@@ -64,6 +64,7 @@ void DrawFlags(base::Random& random, server::Config* flags) {
   flags->election_timeout_ms = OneIn(3, random) ? 1600 : 1000;
   flags->initial_election_tick_advance = !OneIn(4, random);
   flags->features.fast_lease_keep_alive = !OneIn(4, random);
+  flags->txn_ops_max = OneIn(8, random) ? 2 : 128;
   flags->wal_files_max = 1 + random.Uniform(3);
   flags->snapshot_files_max = 1 + random.Uniform(3);
 }

@@ -5,6 +5,7 @@ namespace {
 
 constexpr const char* kExpected[] = {
     "a sync will fail",
+    "alarm disarmed",
     "bad weather",
     "calendar jumps",
     "entry applied beside several learners",

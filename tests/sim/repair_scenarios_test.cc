@@ -114,5 +114,23 @@ TEST_F(RepairScenario, LearnerWithADamagedLogStaysALearner) {
   Finish();
 }
 
+// With fewer learners in its replay a member would miss voters, and count a minority as enough.
+TEST_F(Scenario, LogIsReplayedWithALowerLimitOfLearners) {
+  Start(1, [](MemberSettings* settings) {
+    settings->flags.learners_max = 4;
+    settings->flags.snapshot_count_entries = 1000;
+  });
+  for (int i = 0; i < 4; ++i) ASSERT_NE(Grow(/*is_learner=*/true), nullptr);
+  for (int i = 1; i < 5; ++i) ASSERT_TRUE(Promote(Leader(), IdOf(&member(i))).ok());
+  RunFor(absl::Seconds(1));
+  for (SimMember* const one : sim_->cluster().Active()) {
+    Crash(one);
+    one->settings().flags.learners_max = 1;
+    Restart(one);
+  }
+  Finish();
+  EXPECT_EQ(member(0).server().cluster().Voters().size(), 5U);
+}
+
 }  // namespace
 }  // namespace etcdd::sim

@@ -79,6 +79,7 @@ etcdd_test(NAME sim_checkers_test
   DEPENDS etcdd_sim_cluster)
 etcdd_test(NAME sim_scenarios_test
   SOURCES
+    feature_level_scenarios_test.cc
     membership_scenarios_test.cc
     repair_scenarios_test.cc
     restart_scenarios_test.cc

@@ -3,6 +3,9 @@ set(ETCDD_JOINED OFF)  # its files have helpers of the same names
 etcdd_library(
   NAME etcdd_sim_cluster
   SOURCES
+    access_checker.cc
+    accounts.cc
+    auth_model.cc
     chaos.cc
     chaos_damage.cc
     chaos_members.cc
@@ -13,13 +16,19 @@ etcdd_library(
     history.cc
     kv_checker.cc
     lease_checker.cc
+    lock_checker.cc
+    logins.cc
+    member_checks.cc
     member_flags.cc
     model.cc
+    needs.cc
     peer_exchange.cc
     probes.cc
     recorder.cc
     request_side.cc
+    rival.cc
     scheduler.cc
+    sender.cc
     sim_cluster.cc
     sim_disk.cc
     sim_host.cc
@@ -33,6 +42,9 @@ etcdd_library(
     watcher.cc
     wire.cc
   HEADERS
+    access_checker.h
+    accounts.h
+    auth_model.h
     chaos.h
     client.h
     convergence.h
@@ -40,15 +52,21 @@ etcdd_library(
     history.h
     kv_checker.h
     lease_checker.h
+    lock_checker.h
+    logins.h
+    member_checks.h
     member_flags.h
     model.h
+    needs.h
     peer_exchange.h
     planted_bugs.h
     position.h
     probes.h
     recorder.h
     request_side.h
+    rival.h
     scheduler.h
+    sender.h
     sim_cluster.h
     sim_disk.h
     sim_host.h
@@ -73,22 +91,23 @@ etcdd_library(
     etcdd_snap
     etcdd_test_support
     etcdd_wal)
-etcdd_binary(NAME etcdd_sim SOURCES main.cc DEPENDS etcdd_sim_cluster CLI11::CLI11)
+etcdd_binary(NAME etcdd_sim SOURCES main.cc DEPENDS etcdd_failpoint etcdd_sim_cluster CLI11::CLI11)
 etcdd_test(NAME sim_checkers_test
-  SOURCES checkers_test.cc scheduler_test.cc
+  SOURCES access_checker_test.cc checkers_test.cc lock_checker_test.cc scheduler_test.cc
   DEPENDS etcdd_sim_cluster)
 etcdd_test(NAME sim_scenarios_test
   SOURCES
     feature_level_scenarios_test.cc
     membership_scenarios_test.cc
     repair_scenarios_test.cc
+    request_scenarios_test.cc
     restart_scenarios_test.cc
     scenario.cc
     scenarios_test.cc
     simulation_test.cc
   DEPENDS etcdd_sim_cluster)
 
-# Seeds of a simulated minute each. The aim is a thousand; README.md says what is open.
+# Each seed is 45 simulated seconds.
 set(seeds --seeds=1000 --check-probes)
 if(CMAKE_CROSSCOMPILING)
   set(seeds --seeds=20)  # qemu is slow

@@ -6,6 +6,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/sim/author.h"
 #include "tests/sim/client.h"
 #include "tests/sim/history.h"
 #include "tests/sim/kv_checker.h"
@@ -18,68 +19,6 @@ namespace {
 using ::testing::Contains;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
-
-// Makes a history in which everything goes as it should: time moves on with each operation.
-class Author {
- public:
-  // Runs the request at the newest state, as its only one at the time.
-  Operation& Do(Operation operation) {
-    Operation& begun = Begin(std::move(operation));
-    Apply(begun);
-    End(begun);
-    return begun;
-  }
-  Operation& Begin(Operation operation) {
-    operation.call = Tick();
-    return history.Begin(std::move(operation));
-  }
-  void Apply(Operation& operation) {
-    const Model::Outcome outcome = log.model().Run(operation.request, log.revision());
-    if (!outcome.events.empty()) Append(outcome.events);
-    operation.response = outcome.response;
-    operation.revision = log.revision();
-  }
-  void End(Operation& operation) {
-    operation.end = Tick();
-    operation.result = Result::kOk;
-  }
-  void Append(const Events& events) {
-    ASSERT_EQ(log.Add(log.revision() + 1, events, Tick()), std::nullopt);
-  }
-  absl::Duration Tick() { return now += absl::Milliseconds(1); }
-
-  Operation& Put(const std::string& key, const std::string& value) {
-    return Do(Client::Put(key, value));
-  }
-  Operation& Get(const std::string& key) { return Do(Client::Read(key, "", false)); }
-  Operation& Delete(const std::string& key) {
-    Operation operation;
-    operation.request.add_success()->mutable_request_delete_range()->set_key(key);
-    return Do(std::move(operation));
-  }
-  Operation& Compact(int64_t revision) {
-    Operation operation;
-    operation.kind = OperationKind::kCompact;
-    operation.compact_revision = revision;
-    Operation& begun = Begin(std::move(operation));
-    End(begun);
-    begun.revision = log.revision();
-    return begun;
-  }
-  Operation& Lease(OperationKind kind, int64_t id, int64_t ttl) {
-    Operation operation;
-    operation.kind = kind;
-    operation.lease = id;
-    operation.ttl_seconds = ttl;
-    Operation& begun = Begin(std::move(operation));
-    End(begun);
-    return begun;
-  }
-
-  History history;
-  EventLog log;
-  absl::Duration now;
-};
 
 class KvCheckerTest : public ::testing::Test {
  protected:
@@ -130,6 +69,23 @@ TEST_F(KvCheckerTest, OneMemberGoingBackIsFoundEvenForSerializableReads) {
 TEST_F(KvCheckerTest, WrongValueIsFound) {
   get_->response.mutable_responses(0)->mutable_response_range()->mutable_kvs(0)->set_value("x");
   ExpectFound("the answer should be");
+}
+
+TEST_F(KvCheckerTest, WrongBranchOfANestedTxnIsFound) {
+  Operation nested;
+  auto* inner = nested.request.add_success()->mutable_request_txn();
+  inner->add_compare()->set_key("a");  // its version is 0
+  *inner->add_success() = Client::Put("b", "1").request.success(0);
+  Operation& done = author_.Do(nested);
+  ASSERT_TRUE(done.Changed());
+  ASSERT_THAT(CheckKv(author_.history, author_.log), IsEmpty());
+  done.response.mutable_responses(0)->mutable_response_txn()->set_succeeded(false);
+  ExpectFound("the answer should be");
+}
+
+TEST_F(KvCheckerTest, RequestTakenForMalformedIsFound) {
+  author_.Refuse(author_.Begin(Client::Put("b", "1")), "grpc: error unmarshalling request");
+  ExpectFound("taken for malformed");
 }
 
 TEST_F(KvCheckerTest, LostUpdateIsFound) {
@@ -426,6 +382,29 @@ TEST_F(LeaseCheckerTest, RenewalOfAGoneLeaseIsFound) {
   ExpireAt(granted_at_ + absl::Seconds(6));
   author_.Lease(OperationKind::kLeaseRenew, 7, 5);
   EXPECT_THAT(Check(), Contains(HasSubstr("lease 7 came back")));
+}
+
+TEST_F(LeaseCheckerTest, ListWithoutALeaseWhoseKeysAreThereIsFound) {
+  Operation& list = author_.Lease(OperationKind::kLeaseList, 0, 0);
+  EXPECT_THAT(Check(), Contains(HasSubstr("half done: lease 7 is gone")));
+  list.leases = {7};
+  EXPECT_THAT(Check(), IsEmpty());
+}
+
+TEST_F(LeaseCheckerTest, BeingToldThatItIsGoneBeforeItsKeysAreIsFound) {
+  author_.now = granted_at_ + absl::Seconds(6);
+  author_.Lease(OperationKind::kLeaseTimeToLive, 7, -1);
+  EXPECT_THAT(Check(), Contains(HasSubstr("a lease is gone and its keys are there")));
+}
+
+TEST_F(LeaseCheckerTest, PartOfTheKeysOfALeaseIsFound) {
+  author_.Do(Client::Put("b", "1", 7));
+  Operation& told = author_.Lease(OperationKind::kLeaseTimeToLive, 7, 4);
+  told.with_keys = true;
+  told.names = {"b", "a"};
+  EXPECT_THAT(Check(), IsEmpty());
+  told.names = {"b"};
+  EXPECT_THAT(Check(), Contains(HasSubstr("keys that the lease never had together")));
 }
 
 }  // namespace

@@ -14,13 +14,16 @@ using etcdserverpb::TxnRequest;
 
 constexpr char kPrefix[] = "k";
 constexpr char kPrefixEnd[] = "l";
+// With the default --max-txn-ops, Txns of one operation can be nested so deeply.
+constexpr uint64_t kTxnLevelsMax = 128;
 
 }  // namespace
 
-std::string Client::RandomKey() {
-  const auto keys = static_cast<uint64_t>(settings_.keys);
-  return absl::StrFormat("%s%02d", kPrefix, random_->Uniform(keys));
+std::string Client::Key(uint64_t number) const {
+  return absl::StrFormat("%s%02d", kPrefix, number % static_cast<uint64_t>(settings_.keys));
 }
+
+std::string Client::RandomKey() { return Key(random_->Next()); }
 
 // Unique, so that a checker knows whose a value is.
 std::string Client::NewValue() { return absl::StrCat("c", settings_.number, "-", ++values_); }
@@ -47,11 +50,13 @@ Operation Client::Read(const std::string& key, const std::string& range_end, boo
 
 Operation Client::RandomOperation() {
   const uint64_t draw = random_->Uniform(100);
-  if (draw < 35) return RandomRead();
-  if (draw < 72) return RandomWrite();
-  if (draw < 88) return RandomTxn();
-  if (draw < 98 && settings_.leases) return RandomLeaseOperation();
-  if (draw < 98 || !settings_.compactions || revision_ <= compacted_ + 5) return RandomWrite();
+  if (draw < 33) return RandomRead();
+  if (draw < 68) return RandomWrite();
+  if (draw < 82) return RandomTxn();
+  if (draw < 83) return RandomDeepTxn();
+  if (draw < 85) return PutAll();
+  if (draw < 98) return RandomLeaseOperation();
+  if (revision_ <= compacted_ + 5) return RandomWrite();
   Operation compact;
   compact.kind = OperationKind::kCompact;
   compacted_ += static_cast<int64_t>(
@@ -68,6 +73,7 @@ Operation Client::RandomRead() {
     operation.serializable = true;
     range->set_serializable(true);
   }
+  operation.streamed = random_->Uniform(all ? 3 : 10) == 0;
   switch (random_->Uniform(6)) {
     case 0:
       range->set_limit(static_cast<int64_t>(random_->Uniform(4) + 1));
@@ -159,21 +165,49 @@ Operation Client::RandomTxn() {
   return operation;
 }
 
+// Mostly of a few levels.
+Operation Client::RandomDeepTxn() {
+  Operation operation;
+  TxnRequest* txn = &operation.request;
+  const uint64_t levels = 2 + random_->Uniform(random_->Uniform(4) == 0 ? kTxnLevelsMax - 1 : 4);
+  for (uint64_t level = 1; level < levels; ++level) {
+    if (random_->Uniform(levels) == 0) AddRandomCompare(txn);
+    txn = txn->add_success()->mutable_request_txn();
+  }
+  auto* put = txn->add_success()->mutable_request_put();
+  put->set_key(RandomKey());
+  put->set_value(NewValue());
+  return operation;
+}
+
+// A long change, which makes the end of its lease a long one too.
+Operation Client::PutAll() {
+  Operation operation;
+  const int64_t lease = leases_.empty() ? 0 : leases_.back();
+  for (uint64_t number = 0; number < static_cast<uint64_t>(settings_.keys); ++number) {
+    auto* put = operation.request.add_success()->mutable_request_put();
+    put->set_key(Key(number));
+    put->set_value(NewValue());
+    put->set_lease(lease);
+  }
+  return operation;
+}
+
 Operation Client::RandomLeaseOperation() {
   Operation operation;
   const uint64_t draw = random_->Uniform(10);
   if (leases_.empty() || draw < 2) {
     operation.kind = OperationKind::kLeaseGrant;
-    // Ours alone: an id that comes back would be another lease under the same name.
-    operation.lease = settings_.number * 1'000'000 + static_cast<int64_t>(++values_);
+    operation.lease = settings_.number * kLeasesPerClient + static_cast<int64_t>(++values_);
     operation.ttl_seconds = static_cast<int64_t>(random_->Uniform(9) + 1);
     return operation;
   }
   operation.lease = leases_[random_->Uniform(leases_.size())];
-  if (draw < 7) {
+  if (draw < 6) {
     operation.kind = OperationKind::kLeaseRenew;
-  } else if (draw < 9) {
+  } else if (draw < 8) {
     operation.kind = OperationKind::kLeaseTimeToLive;
+    operation.with_keys = random_->Uniform(3) != 0;
   } else {
     operation.kind = OperationKind::kLeaseRevoke;
   }

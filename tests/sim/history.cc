@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 
 namespace etcdd::sim {
 namespace {
@@ -15,6 +17,17 @@ const char* KindText(OperationKind kind) {
     case OperationKind::kLeaseRevoke: return "lease-revoke";
     case OperationKind::kLeaseRenew: return "lease-renew";
     case OperationKind::kLeaseTimeToLive: return "lease-ttl";
+    case OperationKind::kLeaseList: return "lease-list";
+    case OperationKind::kAuthChange: return "auth";
+    case OperationKind::kLogin: return "login";
+    case OperationKind::kUserGet: return "user-get";
+    case OperationKind::kLock: return "lock";
+    case OperationKind::kUnlock: return "unlock";
+    case OperationKind::kCampaign: return "campaign";
+    case OperationKind::kProclaim: return "proclaim";
+    case OperationKind::kResign: return "resign";
+    case OperationKind::kLeader: return "leader";
+    case OperationKind::kObserve: return "observe";
   }
   return "?";
 }
@@ -29,17 +42,51 @@ const char* ResultText(Result result) {
   return "?";
 }
 
+bool TellsOfChange(const etcdserverpb::TxnResponse& response) {
+  return std::any_of(response.responses().begin(), response.responses().end(), [](const auto& op) {
+    return op.has_response_put() || op.response_delete_range().deleted() > 0 ||
+           (op.has_response_txn() && TellsOfChange(op.response_txn()));
+  });
+}
+
 }  // namespace
 
-bool Operation::Changed() const {
-  for (const auto& op : response.responses()) {
-    if (op.has_response_put()) return true;
-    if (op.has_response_delete_range() && op.response_delete_range().deleted() > 0) {
-      return true;
-    }
-  }
-  return false;
+bool IsAccessError(const std::string& error) {
+  return IsTokenError(error) || absl::StrContains(error, "permission denied") ||
+         absl::StrContains(error, "user name is empty");
 }
+
+bool IsTokenError(const std::string& error) {
+  return absl::StrContains(error, "invalid auth token") ||
+         absl::StrContains(error, "revision of auth store is old");
+}
+
+bool IsWrongPassword(const std::string& error) {
+  return absl::StrContains(error, "invalid user ID or password");
+}
+
+std::string Caller::token() const { return login == nullptr ? "" : login->token; }
+
+std::string Caller::Describe() const {
+  if (user.empty()) return "anonymous";
+  return login == nullptr ? absl::StrCat(user, " by certificate")
+                          : absl::StrCat(user, " by #", login->id);
+}
+
+bool Operation::Changed() const { return TellsOfChange(response); }
+
+bool Operation::IsLinearizable() const {
+  switch (kind) {
+    case OperationKind::kKv: return !serializable;
+    case OperationKind::kLeaseRenew:
+    case OperationKind::kLeaseTimeToLive:
+    case OperationKind::kLeaseList:
+    case OperationKind::kObserve: return false;
+    default: return true;
+  }
+}
+
+std::string Operation::QueueKey() const { return absl::StrCat(name, "/", absl::Hex(lease)); }
 
 std::string Operation::Describe() const {
   std::string text = absl::StrCat("#", id, " client ", client, " member ", member, "/",
@@ -48,14 +95,25 @@ std::string Operation::Describe() const {
                                   ResultText(result));
   if (!error.empty()) absl::StrAppend(&text, " '", error, "'");
   if (revision != 0) absl::StrAppend(&text, " rev ", revision);
+  absl::StrAppend(&text, " as ", caller.Describe(), " steps ", arrival.auth_step, "..",
+                  answer.auth_step, streamed ? " streamed" : "");
   if (kind == OperationKind::kKv) {
     absl::StrAppend(&text, serializable ? " serializable {" : " {", request.ShortDebugString(),
                     "} -> {", response.ShortDebugString(), "}");
   } else if (kind == OperationKind::kCompact) {
     absl::StrAppend(&text, " at ", compact_revision);
+  } else if (kind == OperationKind::kAuthChange) {
+    absl::StrAppend(&text, " ", change.Describe());
+  } else if (kind == OperationKind::kLogin || kind == OperationKind::kUserGet) {
+    absl::StrAppend(&text, " ", name, " '", value, "'");
+  } else if (IsOfQueue()) {
+    absl::StrAppend(&text, " ", QueueKey(), " '", value, "' {", pair.ShortDebugString(), "}");
+  } else if (kind == OperationKind::kLeaseList) {
+    absl::StrAppend(&text, " ", absl::StrJoin(leases, ","));
   } else {
     absl::StrAppend(&text, " lease ", lease, " ttl ", ttl_seconds);
   }
+  if (!names.empty()) absl::StrAppend(&text, " -> ", absl::StrJoin(names, ","));
   return text;
 }
 

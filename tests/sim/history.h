@@ -10,13 +10,22 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/time/time.h"
 #include "proto/rpc.pb.h"
+#include "tests/sim/auth_model.h"
 #include "tests/sim/model.h"
+#include "tests/sim/position.h"
 
 namespace etcdd::sim {
+
+// A client numbers its leases from its own number times this. An id that came back would be another
+// lease under the same name.
+inline constexpr int64_t kLeasesPerClient = 1'000'000;
+// Begins the passwords that are set by their hash.
+inline constexpr char kHashedPasswordPrefix[] = "hashed";
 
 enum class OperationKind {
   kKv,         // put, delete, range or txn: all as a TxnRequest
@@ -25,6 +34,18 @@ enum class OperationKind {
   kLeaseRevoke,
   kLeaseRenew,
   kLeaseTimeToLive,
+  kLeaseList,
+  kAuthChange,
+  kLogin,
+  kUserGet,
+  // Of queues, from here on.
+  kLock,
+  kUnlock,
+  kCampaign,
+  kProclaim,
+  kResign,
+  kLeader,
+  kObserve,  // the stream, and each of its messages as an operation of its own
 };
 
 enum class Result {
@@ -32,6 +53,17 @@ enum class Result {
   kOk,
   kRefused,  // answered with an error that means: it has not happened and will not
   kUnknown,  // answered with an error that leaves it open
+};
+
+struct Operation;
+
+struct Caller {
+  std::string user = {};             // empty: anonymous
+  const Operation* login = nullptr;  // whose token it shows; null: it shows a certificate
+
+  std::string token() const;
+  std::string certificate_name() const { return login == nullptr ? user : ""; }
+  std::string Describe() const;
 };
 
 struct Operation {
@@ -44,11 +76,22 @@ struct Operation {
   absl::Duration end = absl::InfiniteDuration();
   Result result = Result::kPending;
   std::string error;
+  Caller caller;
+  // The client gives up after this time: by the request's deadline, or by cancelling it.
+  absl::Duration patience = absl::Seconds(10);
+  bool tells_deadline = false;
+  // Of the member, when the request arrived and when the last that the client heard left.
+  Position arrival;
+  Position answer;
+  int64_t newest_revision = 0;  // of any member, when the client heard that
+  // Of a stream: when its first message came.
+  absl::Duration established = absl::InfiniteDuration();
 
   // kKv.
   etcdserverpb::TxnRequest request;
   bool read_only = false;
   bool serializable = false;
+  bool streamed = false;  // a range by RangeStream
   etcdserverpb::TxnResponse response;
   // Of the answer's header; 0: none.
   int64_t revision = 0;
@@ -57,14 +100,42 @@ struct Operation {
   // Leases. `ttl_seconds`: as answered.
   int64_t lease = 0;
   int64_t ttl_seconds = 0;
+  bool with_keys = false;
+  std::vector<int64_t> leases;  // as listed
+  // kAuthChange.
+  AuthChange change;
+  // The user of a login or UserGet, or the name of a queue.
+  std::string name;
+  // The password of a login, or the value of a candidate.
+  std::string value;
+  std::string token;               // as answered
+  std::vector<std::string> names;  // as answered: the keys of a lease, the roles of a user
+  // The key in a queue, as answered. Proclaim and Resign send its create revision.
+  mvccpb::KeyValue pair;
 
   bool Changed() const;  // a kKv answer that tells of a change
+  bool IsLinearizable() const;
+  bool IsOfQueue() const { return kind >= OperationKind::kLock; }
+  std::string QueueKey() const;  // LOCK-001
   std::string Describe() const;
 };
+
+// The names of all locks and elections begin with q, and no other key does.
+inline bool IsQueueKey(std::string_view key) { return key.starts_with('q'); }
+inline KeySpan QueueSpan(const std::string& name) { return {name + '/', name + '0'}; }
+
+// What the text of an error says: the caller may not; its token is no good; its password is none.
+bool IsAccessError(const std::string& error);
+bool IsTokenError(const std::string& error);
+bool IsWrongPassword(const std::string& error);
+
+// By revision, the requests of which one has made it. Null among them: or a member has, by itself.
+using Askers = std::map<int64_t, std::vector<const Operation*>>;
 
 struct History {
   // References stay valid.
   std::deque<Operation> operations;
+  int64_t newest_revision = 0;  // of any member so far
 
   Operation& Begin(Operation operation) {
     operation.id = operations.size() + 1;

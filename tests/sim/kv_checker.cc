@@ -14,13 +14,18 @@ namespace {
 constexpr size_t kTextsMax = 20;
 
 // The answer without headers, which carry ids and terms.
-etcdserverpb::TxnResponse Bare(etcdserverpb::TxnResponse response) {
-  response.clear_header();
-  for (auto& op : *response.mutable_responses()) {
+void ClearHeaders(etcdserverpb::TxnResponse* response) {
+  response->clear_header();
+  for (auto& op : *response->mutable_responses()) {
     if (op.has_response_range()) op.mutable_response_range()->clear_header();
     if (op.has_response_put()) op.mutable_response_put()->clear_header();
     if (op.has_response_delete_range()) op.mutable_response_delete_range()->clear_header();
+    if (op.has_response_txn()) ClearHeaders(op.mutable_response_txn());
   }
+}
+
+etcdserverpb::TxnResponse Bare(etcdserverpb::TxnResponse response) {
+  ClearHeaders(&response);
   return response;
 }
 
@@ -58,6 +63,10 @@ class Checker {
 
   void CheckAnswers() {
     for (const Operation& operation : history_.operations) {
+      if (absl::StrContains(operation.error, "error unmarshalling") ||
+          absl::StrContains(operation.error, "request that cannot be read")) {
+        Fail(operation, "a good request is taken for malformed");
+      }
       if (!IsKv(operation) || operation.result != Result::kOk) continue;
       const bool changed = operation.Changed();
       if (operation.revision < Model::kFirstRevision || operation.revision > log_.revision()) {
@@ -85,6 +94,7 @@ class Checker {
       Fail(operation, absl::StrCat("revision ", operation.revision, " is ", Describe(actual)));
       return;
     }
+    facts_->askers[operation.revision] = {&operation};
     if (!claimed_.emplace(operation.revision, &operation).second) {
       Fail(operation, absl::StrCat("revision ", operation.revision, " was also given to #",
                                    claimed_[operation.revision]->id));
@@ -120,14 +130,13 @@ class Checker {
     }
     std::vector<Orphan> orphans;
     for (int64_t rev = Model::kFirstRevision + 1; rev <= log_.revision(); ++rev) {
-      if (claimed_.contains(rev)) continue;
+      if (claimed_.contains(rev) || IsQueueKey(log_.model().events(rev)[0].kv().key())) continue;
       Orphan orphan{rev, {}};
-      const std::string events = Fingerprint(log_.model().events(rev));
       for (size_t i = 0; i < open_.size(); ++i) {
         if (open_[i]->call >= log_.first_seen(rev)) continue;
-        if (Fingerprint(log_.model().Run(open_[i]->request, rev - 1).events) == events) {
-          orphan.candidates.push_back(i);
-        }
+        if (!log_.model().Explains(open_[i]->request, rev)) continue;
+        orphan.candidates.push_back(i);
+        facts_->askers[rev].push_back(open_[i]);
       }
       if (orphan.candidates.empty()) {
         if (IsLeaseEnd(rev)) continue;
@@ -135,6 +144,7 @@ class Checker {
                           Describe(log_.model().events(rev))));
         continue;
       }
+      if (IsLeaseEnd(rev)) facts_->askers[rev].push_back(nullptr);
       orphans.push_back(std::move(orphan));
     }
     owner_.assign(open_.size(), SIZE_MAX);

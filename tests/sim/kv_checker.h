@@ -12,7 +12,9 @@
 //   * the order respects real time: nothing is ordered before what had ended when it began, nor
 //     seen by anyone before it was asked for;
 //   * serializable reads are a state that was, and never go back on one member;
-//   * `compacted` and `future revision` are said when they are true, and only then.
+//   * `compacted` and `future revision` are said when they are true, and only then;
+//   * no request is taken for malformed.
+// Revisions that change the queue of a lock or an election are left to lock_checker.h.
 //
 // Pure functions over what was recorded.
 
@@ -26,6 +28,7 @@ namespace etcdd::sim {
 
 struct KvFacts {
   int64_t open_happened = 0;  // changes whose clients never heard of them
+  Askers askers;              // of the revisions that a request about keys may have made
 };
 
 // Texts of what is wrong; empty: nothing. `facts` may be null.

@@ -54,8 +54,7 @@ Leases Collect(const History& history) {
       case OperationKind::kLeaseRevoke:
         if (operation.result != Result::kRefused) lease.revokes.push_back(&operation);
         break;
-      case OperationKind::kKv:
-      case OperationKind::kCompact: break;
+      default: break;
     }
   }
   leases.erase(0);
@@ -72,18 +71,18 @@ void CollectDeletions(const History& history, const EventLog& log, Leases* lease
     }
   }
   const auto may_be_asked_for = [&](int64_t revision) {
-    const std::string events = Fingerprint(log.model().events(revision));
     return std::any_of(
         history.operations.begin(), history.operations.end(), [&](const Operation& operation) {
           return operation.kind == OperationKind::kKv && !operation.read_only &&
                  operation.result != Result::kOk && operation.result != Result::kRefused &&
                  operation.call < log.first_seen(revision) &&
-                 Fingerprint(log.model().Run(operation.request, revision - 1).events) == events;
+                 log.model().Explains(operation.request, revision);
         });
   };
   for (int64_t rev = Model::kFirstRevision + 1; rev <= log.revision(); ++rev) {
     const mvccpb::Event& first = log.model().events(rev)[0];
     if (acknowledged.contains(rev) || first.type() != mvccpb::Event::DELETE) continue;
+    if (IsQueueKey(first.kv().key())) continue;
     const mvccpb::KeyValue* before = log.model().Get(first.kv().key(), rev - 1);
     if (before == nullptr || before->lease() == 0 || may_be_asked_for(rev)) continue;
     (*leases)[before->lease()].gone.push_back(
@@ -114,13 +113,69 @@ void Count(const LeaseHistory& lease, LeaseFacts* facts) {
   if (lease.gone.front().time > due + kPromptEnd) ++facts->prolonged;
 }
 
+// A lease with keys at both ends of the request was there throughout.
+void CheckList(const Operation& list, const Model& model, std::vector<std::string>* texts) {
+  for (const std::string& key : model.LeaseKeys(0, list.arrival.revision)) {
+    const int64_t lease = model.Get(key, list.arrival.revision)->lease();
+    if (std::count(list.leases.begin(), list.leases.end(), lease) > 0) continue;
+    if (model.LeaseKeys(lease, list.answer.revision).empty()) continue;
+    texts->push_back(absl::StrCat("half done: lease ", lease, " is gone and its key ", key,
+                                  " is there: ", list.Describe()));
+  }
+}
+
+// The leader has answered, at some revision up to the newest one of any member.
+void CheckLeadersAnswer(const Operation& told, const Model& model,
+                        std::vector<std::string>* texts) {
+  const bool renews = told.kind == OperationKind::kLeaseRenew;
+  if (told.ttl_seconds < (renews ? 1 : 0)) {
+    if (model.LeaseKeys(told.lease, told.newest_revision).empty()) return;
+    texts->push_back("half done: a lease is gone and its keys are there: " + told.Describe());
+  } else if (told.with_keys) {
+    std::vector<std::string> keys = told.names;
+    std::sort(keys.begin(), keys.end());
+    for (int64_t rev = told.newest_revision; rev >= Model::kFirstRevision; --rev) {
+      if (model.LeaseKeys(told.lease, rev) == keys) return;
+    }
+    texts->push_back("half done: keys that the lease never had together: " + told.Describe());
+  }
+}
+
+void CheckWholeChanges(const History& history, const Model& model,
+                       std::vector<std::string>* texts) {
+  for (const Operation& operation : history.operations) {
+    if (operation.result != Result::kOk || texts->size() > 5) continue;
+    if (operation.kind == OperationKind::kLeaseList) CheckList(operation, model, texts);
+    if (operation.kind == OperationKind::kLeaseRenew ||
+        operation.kind == OperationKind::kLeaseTimeToLive) {
+      CheckLeadersAnswer(operation, model, texts);
+    }
+  }
+}
+
 }  // namespace
+
+bool LeaseMayHaveEnded(const History& history, int64_t lease, absl::Duration by) {
+  bool lives = false;
+  for (const Operation& operation : history.operations) {
+    if (operation.lease != lease || operation.call >= by) continue;
+    if (operation.kind == OperationKind::kLeaseRevoke && operation.result != Result::kRefused) {
+      return true;
+    }
+    const bool refreshes = operation.kind == OperationKind::kLeaseGrant ||
+                           operation.kind == OperationKind::kLeaseRenew;
+    lives |= refreshes && operation.result == Result::kOk &&
+             by < operation.call + ShortestLife(operation);
+  }
+  return !lives;
+}
 
 std::vector<std::string> CheckLeases(const History& history, const EventLog& log,
                                      LeaseFacts* facts) {
   Leases leases = Collect(history);
   CollectDeletions(history, log, &leases);
   std::vector<std::string> texts;
+  CheckWholeChanges(history, log.model(), &texts);
   for (const auto& [id, lease] : leases) {
     if (facts != nullptr) Count(lease, facts);
     std::optional<absl::Duration> first_gone;

@@ -6,6 +6,9 @@
 // What is known of a lease's end: its keys are deleted in one revision that nobody asked for, or a
 // client is told that it does not exist.
 //
+// The end of a lease is never seen half done: whoever is told that a lease is gone, or misses it in
+// a list, is told so when its keys are gone too, and the keys of a lease are those of one revision.
+//
 // Pure functions over what was recorded.
 
 #include <cstdint>
@@ -24,5 +27,8 @@ struct LeaseFacts {
 // Texts of what is wrong; empty: nothing. `facts` may be null.
 std::vector<std::string> CheckLeases(const History& history, const EventLog& log,
                                      LeaseFacts* facts = nullptr);
+
+// Whether by then somebody had asked to revoke the lease, or its time may have been over.
+bool LeaseMayHaveEnded(const History& history, int64_t lease, absl::Duration by);
 
 }  // namespace etcdd::sim

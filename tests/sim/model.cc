@@ -131,6 +131,40 @@ void RunDelete(Overlay& state, const etcdserverpb::DeleteRangeRequest& request,
   }
 }
 
+// All compares see the state `before`, those of nested Txns too.
+void RunTxn(const Model& model, const Overlay& before, Overlay& state,
+            const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse* answer) {
+  bool succeeded = true;
+  for (const Compare& compare : request.compare()) succeeded &= Holds(compare, before);
+  answer->set_succeeded(succeeded);
+  for (const auto& op : succeeded ? request.success() : request.failure()) {
+    auto* response = answer->add_responses();
+    if (op.has_request_range()) {
+      RunRange(model, state, op.request_range(), response->mutable_response_range());
+    } else if (op.has_request_put()) {
+      auto* put = response->mutable_response_put();
+      const mvccpb::KeyValue* old = state.Get(op.request_put().key());
+      if (op.request_put().prev_kv() && old != nullptr) *put->mutable_prev_kv() = *old;
+      state.Put(op.request_put());
+    } else if (op.has_request_txn()) {
+      RunTxn(model, before, state, op.request_txn(), response->mutable_response_txn());
+    } else {
+      RunDelete(state, op.request_delete_range(), response->mutable_response_delete_range());
+    }
+  }
+}
+
+// A quick look, which spares running most requests.
+bool MayMake(const etcdserverpb::TxnRequest& request, const mvccpb::Event& event) {
+  const auto may_make = [&event](const etcdserverpb::RequestOp& op) {
+    if (op.has_request_txn()) return MayMake(op.request_txn(), event);
+    if (event.type() == mvccpb::Event::DELETE) return op.has_request_delete_range();
+    return op.has_request_put() && op.request_put().value() == event.kv().value();
+  };
+  return std::any_of(request.success().begin(), request.success().end(), may_make) ||
+         std::any_of(request.failure().begin(), request.failure().end(), may_make);
+}
+
 }  // namespace
 
 bool InRange(std::string_view key, std::string_view begin, std::string_view range_end) {
@@ -227,7 +261,8 @@ std::vector<std::string> Model::LeaseKeys(int64_t lease, int64_t revision) const
   std::vector<std::string> keys;
   for (const auto& [key, versions] : keys_) {
     const mvccpb::KeyValue* pair = Get(key, revision);
-    if (pair != nullptr && pair->lease() == lease) keys.push_back(key);
+    if (pair == nullptr || pair->lease() == 0) continue;
+    if (lease == 0 || pair->lease() == lease) keys.push_back(key);
   }
   return keys;
 }
@@ -235,24 +270,14 @@ std::vector<std::string> Model::LeaseKeys(int64_t lease, int64_t revision) const
 Model::Outcome Model::Run(const etcdserverpb::TxnRequest& request, int64_t base) const {
   Outcome outcome;
   Overlay state(this, base);
-  bool succeeded = true;
-  for (const Compare& compare : request.compare()) succeeded &= Holds(compare, state);
-  outcome.response.set_succeeded(succeeded);
-  for (const auto& op : succeeded ? request.success() : request.failure()) {
-    auto* response = outcome.response.add_responses();
-    if (op.has_request_range()) {
-      RunRange(*this, state, op.request_range(), response->mutable_response_range());
-    } else if (op.has_request_put()) {
-      auto* put = response->mutable_response_put();
-      const mvccpb::KeyValue* old = state.Get(op.request_put().key());
-      if (op.request_put().prev_kv() && old != nullptr) *put->mutable_prev_kv() = *old;
-      state.Put(op.request_put());
-    } else {
-      RunDelete(state, op.request_delete_range(), response->mutable_response_delete_range());
-    }
-  }
+  RunTxn(*this, Overlay(this, base), state, request, &outcome.response);
   outcome.events = std::move(state.events());
   return outcome;
+}
+
+bool Model::Explains(const etcdserverpb::TxnRequest& request, int64_t revision) const {
+  return MayMake(request, events(revision)[0]) &&
+         Fingerprint(Run(request, revision - 1).events) == Fingerprint(events(revision));
 }
 
 }  // namespace etcdd::sim

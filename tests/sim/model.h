@@ -38,7 +38,7 @@ class Model {
   // Pairs of [key, range_end) as KV-012 says, in key order.
   std::vector<mvccpb::KeyValue> Range(const std::string& key, const std::string& range_end,
                                       int64_t revision) const;
-  // Keys attached to the lease as of `revision`, in order.
+  // Keys attached to the lease as of `revision`, in order; for lease 0, to any.
   std::vector<std::string> LeaseKeys(int64_t lease, int64_t revision) const;
 
   struct Outcome {
@@ -47,6 +47,8 @@ class Model {
   };
   // Runs the request on the state as of `base`.
   Outcome Run(const etcdserverpb::TxnRequest& request, int64_t base) const;
+  // Whether the request, run just before `revision`, makes the events of that revision.
+  bool Explains(const etcdserverpb::TxnRequest& request, int64_t revision) const;
 
  private:
   struct Version {

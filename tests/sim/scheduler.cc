@@ -1,7 +1,6 @@
 #include "tests/sim/scheduler.h"
 
 #include <algorithm>
-#include <limits>
 
 #include "server/base/check.h"
 
@@ -47,19 +46,19 @@ bool Scheduler::RunUntil(absl::Duration end, const std::function<bool()>& done) 
 
 bool Scheduler::RunOne(int64_t end) {
   ETCDD_CHECK(running_ == nullptr);
-  int64_t earliest = std::numeric_limits<int64_t>::max();
-  for (const SimStrand* strand : strands_) {
-    if (const auto next = strand->NextTime()) earliest = std::min(earliest, *next);
-  }
-  const int64_t time = std::max(now_, earliest);
-  if (earliest == std::numeric_limits<int64_t>::max() || time > end) {
-    now_ = std::max(now_, end);
-    return false;
-  }
+  int64_t time = end;
   ready_.clear();
   for (SimStrand* strand : strands_) {
-    const auto next = strand->NextTime();
-    if (next.has_value() && *next <= time) ready_.push_back(strand);
+    if (strand->paused_ || strand->queue_.empty()) continue;
+    const int64_t next = std::max({now_, strand->queue_.begin()->first.first, strand->busy_until_});
+    if (next > time) continue;
+    if (next < time) ready_.clear();
+    time = next;
+    ready_.push_back(strand);
+  }
+  if (ready_.empty()) {
+    now_ = std::max(now_, end);
+    return false;
   }
   SimStrand* const chosen =
       ready_.size() == 1 ? ready_[0] : ready_[random_->Uniform(ready_.size())];
@@ -134,11 +133,6 @@ void SimStrand::Cancel(base::TimerId id) {
   if (found == queue_.end()) return;
   base::Task dropped = std::move(found->second);  // what it owns may call us
   queue_.erase(found);
-}
-
-std::optional<int64_t> SimStrand::NextTime() const {
-  if (paused_ || queue_.empty()) return std::nullopt;
-  return std::max(queue_.begin()->first.first, busy_until_);
 }
 
 }  // namespace etcdd::sim

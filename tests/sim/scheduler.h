@@ -23,7 +23,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <utility>
 #include <vector>
 
@@ -131,9 +130,6 @@ class SimStrand final : public base::Strand {
  private:
   friend class Scheduler;
   using Key = std::pair<int64_t, uint64_t>;  // due, then posting order
-
-  // When the first task can run; nullopt: nothing to run.
-  std::optional<int64_t> NextTime() const;
 
   Scheduler* const scheduler_;
   const SimClock* const clock_;

@@ -5,10 +5,14 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/auth/password_hash.h"
+#include "server/rpc/range_stream.h"
+#include "tests/sim/access_checker.h"
 #include "tests/sim/chaos.h"
 #include "tests/sim/convergence.h"
 #include "tests/sim/kv_checker.h"
 #include "tests/sim/lease_checker.h"
+#include "tests/sim/lock_checker.h"
 #include "tests/sim/watch_checker.h"
 
 namespace etcdd::sim {
@@ -21,7 +25,35 @@ constexpr absl::Duration kSettleMax = absl::Seconds(30);
 // A repair waits half a minute for an image that broke off, and 20 s for an answer that was lost.
 constexpr absl::Duration kRepairMax = absl::Seconds(90);
 constexpr size_t kFailuresMax = 20;
+constexpr int kDeepTxnLevels = 50;  // protobuf reads no more by default
+// The numbers of clients.
+constexpr int kFirstRival = 80;
+constexpr int kAccountsClient = 98;
 constexpr int kProbeClient = 99;
+
+Operation AsRoot(Operation operation) {
+  operation.caller = {kRoot};
+  return operation;
+}
+
+// The probe for an answer of a rare kind; null for the others.
+const char* RareAnswer(const Operation& operation) {
+  if (operation.error == "context deadline exceeded") return "deadline passed at the member";
+  if (operation.result != Result::kOk) return nullptr;
+  if (operation.kind == OperationKind::kObserve) return "leader observed";
+  if (operation.with_keys && !operation.names.empty()) return "lease shown with its keys";
+  if (operation.streamed &&
+      operation.response.responses(0).response_range().kvs_size() > rpc::kFirstChunkKeysMax) {
+    return "RangeStream in several chunks";
+  }
+  int levels = 1;
+  for (const auto* txn = &operation.response;
+       !txn->responses().empty() && txn->responses(0).has_response_txn();
+       txn = &txn->responses(0).response_txn()) {
+    ++levels;
+  }
+  return levels > kDeepTxnLevels ? "deep Txn carried out" : nullptr;
+}
 
 }  // namespace
 
@@ -35,6 +67,7 @@ Simulation::Simulation(SimulationOptions options) : options_(std::move(options))
     const uint64_t draw = random.Uniform(10);
     members = draw == 0 ? 1 : (draw < 8 ? 3 : 5);
   }
+  if (options_.chaos) DrawWork();
   SimCluster::World world;
   world.scheduler = scheduler_.get();
   world.strand = world_.get();
@@ -46,16 +79,46 @@ Simulation::Simulation(SimulationOptions options) : options_(std::move(options))
     OnRecorded(member, response);
   };
   world.mixed_flags = options_.chaos;
-  world.adjust = options_.adjust;
+  world.adjust = [this](MemberSettings* settings) { Adjust(settings); };
   cluster_ = std::make_unique<SimCluster>(std::move(world), members, random.Next());
-  ClientSettings probe;
-  probe.number = kProbeClient;
-  probe_ = std::make_unique<Client>(probe, random.Next(), scheduler_.get(), world_.get(),
-                                    &cluster_->members(), &history_);
+  probe_ = std::make_unique<Sender>(kProbeClient, random.Next(), MakeClientWorld());
+  accounts_ = std::make_unique<Accounts>(kAccountsClient, random.Next(), MakeClientWorld(),
+                                         &auth_log_);
   chaos_ = std::make_unique<Chaos>(random.Next(), scheduler_.get(), world_.get(), cluster_.get(),
                                    network_.get(), &trace_);
   network_->set_doubles_proposals(options_.planted.doubled_proposals);
-  scheduler_->set_after_task([this](SimStrand* strand) { cluster_->Observe(strand); });
+  scheduler_->set_after_task([this](SimStrand* strand) { AfterTask(strand); });
+}
+
+// Not all at once: that would take longer, and refusals would crowd out the rest.
+void Simulation::DrawWork() {
+  base::Random& random = scheduler_->random();
+  with_accounts_ = random.Uniform(2) == 0;
+  requests_.jwt = random.Uniform(2) == 0;
+  if (random.Uniform(4) == 0) requests_.token_ttl = absl::Seconds(15);
+  rivals_wanted_ = random.Uniform(2) == 0 ? 3 : 0;
+  if (random.Uniform(4) != 0) requests_.work_max = absl::Milliseconds(1 + random.Uniform(30));
+}
+
+void Simulation::Adjust(MemberSettings* settings) {
+  settings->requests = requests_;
+  settings->flags.bcrypt_cost = auth::kBcryptCostMin;
+  settings->flags.client_tls.client_cert_auth = true;
+  if (options_.adjust) options_.adjust(settings);
+}
+
+ClientWorld Simulation::MakeClientWorld() {
+  return {scheduler_.get(), world_.get(), &cluster_->members(), &history_, options_.planted};
+}
+
+void Simulation::AfterTask(SimStrand* strand) {
+  cluster_->Observe(strand);
+  for (const auto& member : cluster_->members()) {
+    if (!member->running() || &member->strand() != strand) continue;
+    if (auto error = member_checks_.AfterTask(*member, scheduler_->Now())) {
+      Fail(absl::StrCat(member->name(), ": ", *error));
+    }
+  }
 }
 
 Simulation::~Simulation() {
@@ -96,17 +159,22 @@ void Simulation::StartClients() {
     ClientSettings settings;
     settings.number = i;
     settings.think_max = options_.think_max;
-    settings.planted = options_.planted;
-    clients_.push_back(std::make_unique<Client>(settings, random.Next(), scheduler_.get(),
-                                                world_.get(), &cluster_->members(), &history_));
+    clients_.push_back(
+        std::make_unique<Client>(settings, random.Next(), MakeClientWorld(), accounts_.get()));
     clients_.back()->Start();
   }
   for (int i = 0; i < options_.watchers; ++i) {
-    watchers_.push_back(std::make_unique<Watcher>(i, random.Next(), scheduler_.get(), world_.get(),
-                                                  &cluster_->members(), &watch_runs_,
-                                                  options_.planted));
+    watchers_.push_back(std::make_unique<Watcher>(i, random.Next(), MakeClientWorld(),
+                                                  accounts_.get(), &watch_runs_));
     watchers_.back()->Start();
   }
+  const bool campaigns = random.Uniform(2) == 0;
+  for (int i = 0; i < rivals_wanted_; ++i) {
+    rivals_.push_back(std::make_unique<Rival>(kFirstRival + i, random.Next(), MakeClientWorld(),
+                                              accounts_.get(), campaigns));
+    rivals_.back()->Start();
+  }
+  if (with_accounts_) accounts_->Start();
 }
 
 void Simulation::RunFor(absl::Duration duration) {
@@ -135,6 +203,8 @@ void Simulation::Run() {
 void Simulation::Heal() {
   trace_.Add(scheduler_->Now(), "everything is repaired");
   for (const auto& client : clients_) client->Stop();
+  for (const auto& rival : rivals_) rival->Stop();
+  accounts_->Stop();
   for (const auto& watcher : watchers_) watcher->Settle();
   chaos_->Heal();
 }
@@ -165,7 +235,7 @@ void Simulation::WaitForWrites() {
     while (!taken && !member->retired() && failures_.empty() &&
            scheduler_->Now() < begin + at_most) {
       const Operation put =
-          Ask(member, Client::Put("probe", absl::StrCat("p", ++probe_values_)));
+          Ask(member, AsRoot(Client::Put("probe", absl::StrCat("p", ++probe_values_))));
       taken = put.result == Result::kOk;
       if (!taken) RunFor(absl::Milliseconds(flags.heartbeat_interval_ms));
     }
@@ -205,8 +275,8 @@ void Simulation::WaitForLeases() {
 void Simulation::CheckFinalReads() {
   for (SimMember* const member : cluster_->Active()) {
     const bool serializable = member->server().is_learner();  // CLUS-031
-    const Operation all =
-        Ask(member, Client::Read(std::string(1, '\0'), std::string(1, '\0'), serializable));
+    const std::string zero(1, '\0');
+    const Operation all = Ask(member, AsRoot(Client::Read(zero, zero, serializable)));
     if (all.result != Result::kOk && failures_.empty()) {
       Fail(absl::StrCat("no read at the end: ", all.Describe()));
     }
@@ -237,17 +307,32 @@ void Simulation::Check() {
     for (std::string& text : CheckWatch(run, history_, log_)) Fail(std::move(text));
   }
   if (std::string text = FindHashDifference(*cluster_); !text.empty()) Fail(std::move(text));
-  CountFacts(kv, leases);
+  LockFacts locks;
+  for (std::string& text : CheckLocks(history_, log_, &locks)) Fail(std::move(text));
+  kv.askers.merge(locks.askers);
+  const RequestSettings& tokens = cluster_->member(0).settings().requests;
+  const AccessRecords records{history_,    log_,       auth_log_,       kv.askers,
+                              watch_runs_, tokens.jwt, tokens.token_ttl};
+  AccessFacts access;
+  for (std::string& text : CheckAccess(records, &access)) Fail(std::move(text));
+  for (const auto& [probe, count] : access) trace_.Count(probe, count);
+  CountFacts(kv, leases, locks);
 }
 
-void Simulation::CountFacts(const KvFacts& kv, const LeaseFacts& leases) {
+void Simulation::CountFacts(const KvFacts& kv, const LeaseFacts& leases, const LockFacts& locks) {
   const auto count = [this](const char* probe, int64_t by) {
     if (by > 0) trace_.Count(probe, by);
   };
   count("write without an answer that happened", kv.open_happened);
   count("lease ended by time", leases.ended_by_time);
   count("lease prolonged by a new leader", leases.prolonged);
+  count("lock granted after a wait", locks.waited);
+  count("lock granted again through another member", locks.granted_again_elsewhere);
+  count("lock lost with its lease", locks.lost_with_lease);
+  count("holder asked again and gave up", locks.holder_asked_and_gave_up);
+  count("key withdrawn from a queue", locks.withdrawn);
   for (const Operation& operation : history_.operations) {
+    if (const char* probe = RareAnswer(operation)) trace_.Count(probe);
     count("request answered", operation.result == Result::kOk ? 1 : 0);
     const bool open =
         operation.result == Result::kUnknown || operation.result == Result::kPending;

@@ -14,12 +14,16 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/time/time.h"
+#include "tests/sim/accounts.h"
 #include "tests/sim/client.h"
 #include "tests/sim/history.h"
+#include "tests/sim/member_checks.h"
 #include "tests/sim/planted_bugs.h"
+#include "tests/sim/rival.h"
 #include "tests/sim/scheduler.h"
 #include "tests/sim/sim_cluster.h"
 #include "tests/sim/trace.h"
@@ -30,16 +34,18 @@ namespace etcdd::sim {
 class Chaos;
 struct KvFacts;
 struct LeaseFacts;
+struct LockFacts;
 
 struct SimulationOptions {
   uint64_t seed = 1;
   // How long misfortunes go on; healing and settling come on top.
-  absl::Duration length = absl::Seconds(60);
+  absl::Duration length = absl::Seconds(45);
   // 0: drawn from the seed.
   int members = 0;
   int clients = 4;
   int watchers = 3;
   absl::Duration think_max = absl::Milliseconds(400);
+  // Misfortunes; and the seed decides on users, tokens, locks, and how slow the threads are.
   bool chaos = true;
   // Changes what was drawn for each member; may be empty.
   std::function<void(MemberSettings*)> adjust;
@@ -82,30 +88,46 @@ class Simulation {
   Trace& trace() { return trace_; }
   const std::deque<WatchRun>& watch_runs() const { return watch_runs_; }
 
-  // A probe client's request, run to its end: at most `patience`.
+  // A probe client's request; it stays in the history. `done` may be empty.
+  void Send(SimMember* member, Operation operation, Sender::Done done) {
+    probe_->Send(member, std::move(operation), std::move(done));
+  }
+  // The same, run to its end: at most `patience`.
   Operation Ask(SimMember* member, Operation operation,
                 absl::Duration patience = absl::Seconds(10));
 
  private:
+  void DrawWork();
+  void Adjust(MemberSettings* settings);
+  ClientWorld MakeClientWorld();
+  void AfterTask(SimStrand* strand);
   void OnRecorded(SimMember* member, const etcdserverpb::WatchResponse& response);
   void WaitForWrites();
   void WaitForEqualState();
   void WaitForLeases();
   void CheckFinalReads();
-  void CountFacts(const KvFacts& kv, const LeaseFacts& leases);
+  void CountFacts(const KvFacts& kv, const LeaseFacts& leases, const LockFacts& locks);
 
   const SimulationOptions options_;
   std::vector<std::string> failures_;
   Trace trace_;
   History history_;
   EventLog log_;
+  AuthLog auth_log_;
+  MemberChecks member_checks_{&history_, &auth_log_};
   std::deque<WatchRun> watch_runs_;
+  // What the seed has chosen.
+  bool with_accounts_ = false;
+  int rivals_wanted_ = 0;
+  RequestSettings requests_;
   std::unique_ptr<Scheduler> scheduler_;
   std::unique_ptr<SimStrand> world_;
   std::unique_ptr<SimNetwork> network_;
   std::unique_ptr<SimCluster> cluster_;
+  std::unique_ptr<Accounts> accounts_;
   std::vector<std::unique_ptr<Client>> clients_;
-  std::unique_ptr<Client> probe_;
+  std::vector<std::unique_ptr<Rival>> rivals_;
+  std::unique_ptr<Sender> probe_;
   std::vector<std::unique_ptr<Watcher>> watchers_;
   std::unique_ptr<Chaos> chaos_;
   uint64_t probe_values_ = 0;

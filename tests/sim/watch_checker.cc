@@ -21,7 +21,7 @@ class Checker {
   }
 
   std::vector<std::string> Run() {
-    for (const auto& [time, response] : run_.responses) {
+    for (const auto& [time, response, position] : run_.responses) {
       if (texts_.size() > 5) break;
       if (canceled_) {
         Fail("a response after the cancel", response);
@@ -173,7 +173,7 @@ class Checker {
 
 std::string WatchRun::Describe() const {
   return absl::StrCat("watch of client ", client, " at member ", member, "/", member_life,
-                      " since ", absl::FormatDuration(created_at), " {",
+                      " as ", caller.Describe(), " since ", absl::FormatDuration(created_at), " {",
                       request.ShortDebugString(), "}");
 }
 
@@ -184,7 +184,7 @@ std::vector<std::string> CheckWatch(const WatchRun& run, const History& history,
 
 int64_t NextRevision(const WatchRun& run) {
   int64_t next = 0;
-  for (const auto& [time, response] : run.responses) {
+  for (const auto& [time, response, position] : run.responses) {
     if (response.created()) {
       const int64_t start = run.request.start_revision();
       next = start > 0 ? start : response.header().revision() + 1;

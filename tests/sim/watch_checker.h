@@ -26,9 +26,12 @@ struct WatchRun {
   uint64_t member_life = 0;
   absl::Duration created_at;
   etcdserverpb::WatchCreateRequest request;
+  Caller caller;
+  Position arrival;
   struct Response {
     absl::Duration time;
     etcdserverpb::WatchResponse response;
+    Position position = {};  // of the member when it sent it
   };
   std::vector<Response> responses;
   // Still open at the end of the run, when everything had time to arrive.

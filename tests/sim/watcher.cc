@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_format.h"
 #include "server/base/check.h"
+#include "tests/sim/sim_member.h"
 
 namespace etcdd::sim {
 namespace {
@@ -17,16 +18,16 @@ constexpr int kWatchSecondsMax = 15;
 
 }  // namespace
 
-Watcher::Watcher(int client, uint64_t seed, Scheduler* scheduler, SimStrand* world,
-                 const std::vector<std::unique_ptr<SimMember>>* members,
-                 std::deque<WatchRun>* runs, const PlantedBugs& planted)
+Watcher::Watcher(int client, uint64_t seed, const ClientWorld& world, Accounts* accounts,
+                 std::deque<WatchRun>* runs)
     : client_(client),
       random_(base::NewSeededRandom(seed)),
-      scheduler_(scheduler),
-      world_(world),
-      members_(members),
+      scheduler_(world.scheduler),
+      world_(world.strand),
+      members_(world.members),
+      accounts_(accounts),
       runs_(runs),
-      planted_(planted) {}
+      planted_(world.planted) {}
 
 void Watcher::Start() { ConnectSoon(); }
 
@@ -79,19 +80,32 @@ void Watcher::Connect() {
   run.member_life = member->life();
   run.created_at = scheduler_->Now();
   run.request = request_;
+  run.caller = accounts_->PickCaller();
   run_ = &run;
   etcdserverpb::WatchRequest create;
   *create.mutable_create_request() = request_;
   RequestOptions options;
   options.method = "/etcdserverpb.Watch/Watch";
   options.message = create.SerializeAsString();
+  options.token = run.caller.token();
+  options.certificate_name = run.caller.certificate_name();
   options.has_more = true;
   // Some are quick, some so slow that the member has to wait for them.
   const bool slow = random_->Uniform(4) == 0;
   options.delay_max = slow ? absl::Milliseconds(400) : absl::Milliseconds(5);
   options.window_messages = slow ? 3 : 64;
-  options.on_message = [this](const std::string& message, const Position&) { OnResponse(message); };
-  options.on_end = [this](const absl::Status&, const Position&) { Disconnect(); };
+  options.on_message = [this](const std::string& message, const Position& sent_at) {
+    OnResponse(message, sent_at);
+  };
+  options.on_end = [this](const absl::Status& status, const Position& sent_at) {
+    if (!IsAccessError(std::string(status.message()))) return Disconnect();
+    // For the checkers, the same as the end of its only watch.
+    WatchResponse end;
+    end.set_created(run_->responses.empty());
+    end.set_canceled(true);
+    end.set_cancel_reason(std::string(status.message()));
+    OnResponse(end.SerializeAsString(), sent_at);
+  };
   options.on_broken = [this] { Disconnect(); };
   session_ = member->requests().Start(std::move(options));
   const uint64_t connection = ++connection_;
@@ -102,19 +116,21 @@ void Watcher::Connect() {
       session->Write(progress.SerializeAsString());
     });
   }
-  world_->PostAfter(
-      absl::Milliseconds(random_->Uniform(kWatchSecondsMax * 1000) + 1), [this, connection] {
-        if (connection == connection_ && session_ != nullptr && !settled_) Disconnect();
-      });
+  const absl::Duration life_max =
+      random_->Uniform(6) == 0 ? absl::Milliseconds(20) : absl::Seconds(kWatchSecondsMax);
+  world_->PostAfter(UpTo(life_max, *random_), [this, connection] {
+    if (connection == connection_ && session_ != nullptr && !settled_) Disconnect();
+  });
 }
 
-void Watcher::OnResponse(const std::string& message) {
+void Watcher::OnResponse(const std::string& message, const Position& sent_at) {
   WatchResponse response;
   ETCDD_CHECK(response.ParseFromString(message));
   if (planted_.lost_watch_responses && response.events_size() > 0 && random_->Uniform(20) == 0) {
     return;
   }
-  run_->responses.push_back({scheduler_->Now(), response});
+  run_->arrival = session_->arrival();
+  run_->responses.push_back({scheduler_->Now(), response, sent_at});
   seen_revision_ = std::max(seen_revision_, response.header().revision());
   if (response.canceled()) Disconnect();
 }

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "server/base/random.h"
-#include "tests/sim/planted_bugs.h"
-#include "tests/sim/scheduler.h"
-#include "tests/sim/sim_member.h"
+#include "tests/sim/accounts.h"
+#include "tests/sim/sender.h"
+#include "tests/sim/sim_request.h"
 #include "tests/sim/watch_checker.h"
 
 namespace etcdd::sim {
@@ -23,9 +23,8 @@ namespace etcdd::sim {
 class Watcher {
  public:
   // Everything outlives the watcher. Runs are appended to `runs`.
-  Watcher(int client, uint64_t seed, Scheduler* scheduler, SimStrand* world,
-          const std::vector<std::unique_ptr<SimMember>>* members, std::deque<WatchRun>* runs,
-          const PlantedBugs& planted = {});
+  Watcher(int client, uint64_t seed, const ClientWorld& world, Accounts* accounts,
+          std::deque<WatchRun>* runs);
 
   void Start();
   // Keeps the last watch, or opens one more if there is none, and disconnects no more.
@@ -39,7 +38,7 @@ class Watcher {
   void DrawWishes();
   void ConnectSoon();
   void Connect();
-  void OnResponse(const std::string& message);
+  void OnResponse(const std::string& message, const Position& sent_at);
   void Disconnect();
 
   const int client_;
@@ -47,6 +46,7 @@ class Watcher {
   Scheduler* const scheduler_;
   SimStrand* const world_;
   const std::vector<std::unique_ptr<SimMember>>* const members_;
+  Accounts* const accounts_;
   std::deque<WatchRun>* const runs_;
   const PlantedBugs planted_;
   etcdserverpb::WatchCreateRequest request_;

@@ -17,6 +17,7 @@
 #include "server/base/coding.h"
 #include "server/base/log.h"
 #include "server/base/pausable_work.h"
+#include "server/base/planted_fault.h"
 #include "server/base/status_macros.h"
 #include "server/metrics/server_metrics.h"
 
@@ -53,6 +54,11 @@ void ReadLater(OldPairs pairs, uint32_t field, ApplyResult* applied) {
 ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
                            mvcc::Batch& batch) {
   const uint64_t raft_term = position.term;
+  if (base::IsPlanted(base::Fault::kDeepTxnSkipped) && request.kind == RequestKind::kTxn &&
+      !etcdserverpb::TxnRequest().ParseFromString(std::string(request.body))) {
+    return Refuse(base::RequestError(absl::StatusCode::kInternal,
+                                     "the log holds a txn request that cannot be read"));
+  }
   std::optional<ParsedRequest> read = ReadRequest(request.kind, request.body);
   if (!read) {
     return {UnreadableEntry(position.index, raft_term, UnreadableRequestText(request.kind)), {}};

@@ -91,7 +91,7 @@ option(ETCDD_FAILPOINTS "Points where tests may crash a member; not for builds t
 etcdd_library(
   NAME etcdd_failpoint
   SOURCES failpoint.cc
-  HEADERS failpoint.h
+  HEADERS failpoint.h planted_fault.h
   DEPENDS absl::status
   PRIVATE_DEPENDS etcdd_base absl::statusor absl::strings absl::synchronization absl::time)
 target_compile_definitions(etcdd_failpoint PUBLIC ETCDD_FAILPOINTS=$<BOOL:${ETCDD_FAILPOINTS}>)

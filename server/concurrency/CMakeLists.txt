@@ -16,4 +16,5 @@ etcdd_library(NAME etcdd_concurrency
     observer.h
     store_calls.h
   DEPENDS etcdd_proto etcdd_member etcdd_watch absl::any_invocable absl::status absl::statusor
-          absl::strings absl::time)
+          absl::strings absl::time
+  PRIVATE_DEPENDS etcdd_failpoint)

@@ -9,6 +9,7 @@
 #include "server/base/api_error.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
+#include "server/base/planted_fault.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::server {
@@ -360,6 +361,7 @@ absl::Status Members::ApplyPromotion(uint64_t id, mvcc::Batch& batch) {
 // Members of etcd and of etcdd 6f185a9 write no limit into the entry, and each applies its own
 // flag. The log does not say what they made of it, so this member can only do the same.
 absl::Status Members::ApplyAddition(membership::MemberChange change, mvcc::Batch& batch) {
+  if (base::IsPlanted(base::Fault::kLearnersLimitedByLocalFlag)) change.learners_max.reset();
   absl::Status fits =
       parts_.cluster->CheckAdd(change.member, change.learners_max.value_or(options_.learners_max));
   if (fits.ok()) {

@@ -8,6 +8,7 @@
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
+#include "server/base/planted_fault.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::server {
@@ -74,7 +75,9 @@ void Users::CheckPassword(Login login, std::string hash, Done done) {
       return !hash_now.ok() || *hash_now != question->hash;
     };
     const auto answer = [this, question, has_changed](absl::Status outcome, base::Reply reply) {
-      if (has_changed()) return Authenticate(question->login, std::move(question->done));
+      if (has_changed() && !base::IsPlanted(base::Fault::kLoginJudgedBeforeItsEntry)) {
+        return Authenticate(question->login, std::move(question->done));
+      }
       question->done(std::move(outcome), std::move(reply));
     };
     if (question->matches && !has_changed()) return IssueToken(asked.name, answer);

@@ -115,6 +115,22 @@ endif()
 add_test(NAME sim_seeds COMMAND etcdd_sim --seed=1 ${seeds} --jobs=2)
 set_tests_properties(sim_seeds PROPERTIES LABELS fast TIMEOUT 900 PROCESSORS 2)
 
+# The same seeds must find each fault of server/base/planted_fault.h, and name it as what it is.
+function(etcdd_planted_fault name finding)
+  add_test(NAME sim_finds_${name} COMMAND etcdd_sim --seed=1 --seeds=1000 --plant=${name})
+  set_tests_properties(sim_finds_${name} PROPERTIES
+    LABELS fast TIMEOUT 900 PASS_REGULAR_EXPRESSION "FAILED: [^\n]*(${finding})")
+endfunction()
+if(ETCDD_FAILPOINTS)
+  etcdd_planted_fault(anonymous-read "an answer that its caller might not get")
+  etcdd_planted_fault(deep-txn "a good request is taken for malformed")
+  etcdd_planted_fault(empty-password "a login with a wrong|the right password is refused")
+  etcdd_planted_fault(learners-replay "members differ at index")
+  etcdd_planted_fault(lease-gone "half done")
+  etcdd_planted_fault(lock-again "two holders")
+  etcdd_planted_fault(old-password "a token outlives its password")
+endif()
+
 # No gRPC, no RocksDB, no sockets: looked up in all that the simulator is made of.
 function(etcdd_forbid_links target)
   set(queue ${target})

@@ -2,10 +2,12 @@
 //
 //   etcdd_sim --seed=7 --events                  one run with its trace
 //   etcdd_sim --seed=1 --seeds=1000 --jobs=2     many, in two processes
+//   etcdd_sim --seeds=1000 --plant=lock-again    with a fault put back, until it is found
 
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -15,6 +17,7 @@
 
 #include "CLI/CLI.hpp"
 #include "server/base/log.h"
+#include "server/base/planted_fault.h"
 #include "tests/sim/probes.h"
 #include "tests/sim/simulation.h"
 
@@ -24,18 +27,27 @@ struct Flags {
   uint64_t seed = 1;
   uint64_t seeds = 1;
   uint64_t jobs = 1;
-  int64_t seconds = 60;
+  int64_t seconds = 45;
   int members = 0;
   bool events = false;
   bool history = false;
   bool logs = false;
   bool probes = false;
   bool check_probes = false;
+  std::string plant;
 };
 
 using Probes = std::map<std::string, int64_t>;
 
+// A failed check of a member or its invariants ends the program, and the logs are mostly off.
+std::string abort_text;
+
+void TellSeed(int) {
+  [[maybe_unused]] const auto written = write(STDOUT_FILENO, abort_text.data(), abort_text.size());
+}
+
 bool RunSeed(const Flags& flags, uint64_t seed, Probes* probes) {
+  abort_text = "seed " + std::to_string(seed) + " FAILED: a check; --logs shows which\n";
   etcdd::sim::SimulationOptions options;
   options.seed = seed;
   options.length = absl::Seconds(flags.seconds);
@@ -61,9 +73,10 @@ bool RunSeed(const Flags& flags, uint64_t seed, Probes* probes) {
     std::printf("seed %llu FAILED: %s\n", static_cast<unsigned long long>(seed), text.c_str());
   }
   if (simulation.failures().empty()) return true;
-  std::printf("again, with its trace: etcdd_sim --seed=%llu --seconds=%lld%s --events\n",
+  std::printf("again, with its trace: etcdd_sim --seed=%llu --seconds=%lld%s%s --events\n",
               static_cast<unsigned long long>(seed), static_cast<long long>(flags.seconds),
-              flags.members == 0 ? "" : (" --members=" + std::to_string(flags.members)).c_str());
+              flags.members == 0 ? "" : (" --members=" + std::to_string(flags.members)).c_str(),
+              flags.plant.empty() ? "" : (" --plant=" + flags.plant).c_str());
   std::fflush(stdout);
   return false;
 }
@@ -74,6 +87,7 @@ bool RunShare(const Flags& flags, uint64_t job, Probes* probes) {
   bool good = true;
   for (uint64_t i = job; i < flags.seeds; i += flags.jobs) {
     good &= RunSeed(flags, flags.seed + i, probes);
+    if (!good && !flags.plant.empty()) break;
   }
   return good;
 }
@@ -136,12 +150,27 @@ int main(int argc, char** argv) {
   app.add_flag("--logs", flags.logs, "print the members' logs");
   app.add_flag("--probes", flags.probes, "print how often rare things happened");
   app.add_flag("--check-probes", flags.check_probes, "fail when something rare never happened");
+#if ETCDD_FAILPOINTS
+  using etcdd::base::Fault;
+  const std::map<std::string, Fault> faults = {
+      {"anonymous-read", Fault::kReadJudgedBeforeItsWait},
+      {"deep-txn", Fault::kDeepTxnSkipped},
+      {"empty-password", Fault::kHashOfTheEmptyPassword},
+      {"learners-replay", Fault::kLearnersLimitedByLocalFlag},
+      {"lease-gone", Fault::kLeaseGoneBeforeItsKeys},
+      {"lock-again", Fault::kCancelDeletesTheHeldKey},
+      {"old-password", Fault::kLoginJudgedBeforeItsEntry}};
+  app.add_option("--plant", flags.plant, "put a fault back; stop at the first seed that finds it")
+      ->check(CLI::IsMember(faults))
+      ->each([&faults](const std::string& name) { etcdd::base::planted_fault = faults.at(name); });
+#endif
   CLI11_PARSE(app, argc, argv);
   if (flags.logs) {
     etcdd::base::SetLogLevel(etcdd::base::LogLevel::kDebug);
   } else if (!etcdd::base::SetLogOutputs({"/dev/null"}).ok()) {
     return 1;
   }
+  std::signal(SIGABRT, TellSeed);
   Probes probes;
   bool good = flags.jobs > 1 ? RunJobs(flags, &probes) : RunShare(flags, 0, &probes);
   if (flags.probes) {

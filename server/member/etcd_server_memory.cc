@@ -11,8 +11,8 @@
 namespace etcdd::server {
 namespace {
 
-// Of a watch's keys. While authentication is on there is one more, to check its permission again.
-constexpr uint64_t kWatchKeyCopies = 2;
+// Of a new watch's keys, with the one in its request.
+constexpr uint64_t kWatchKeyCopies = 3;
 
 // Without the keys, which are part of the records as well as of the index.
 uint64_t ValueBytes(const mvcc::StoreStats& store) {
@@ -53,14 +53,11 @@ uint64_t EtcdServer::RoomForResults() const {
   return read_gate_->waiting() > 0 ? 0 : RoomForUnread();
 }
 
-uint64_t EtcdServer::WatchBytes() const {
-  const uint64_t bytes = watch_hub_->stats().watcher_bytes;
-  return auth().enabled() ? bytes + bytes / kWatchKeyCopies : bytes;
-}
+uint64_t EtcdServer::WatchBytes() const { return watch_hub_->stats().watcher_bytes; }
 
 // Watches with long keys arrive faster than the guard is updated.
 absl::Status EtcdServer::CheckRoomForWatch(size_t key_bytes) const {
-  return index_guard_.CheckWatch(WatchBytes() + (kWatchKeyCopies + 1) * key_bytes);
+  return index_guard_.CheckWatch(WatchBytes() + kWatchKeyCopies * key_bytes);
 }
 
 void EtcdServer::MeasureIndex() {

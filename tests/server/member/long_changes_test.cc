@@ -3,6 +3,7 @@
 #include <functional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
@@ -86,6 +87,33 @@ TEST_F(LongChangesTest, ALeaseIsListedAndRenewedAsLongAsItsKeysAreThere) {
   };
   member_.server->strand().Post(others);
   member_.Run();
+  EXPECT_GE(turns, kKeys / 256);
+}
+
+// TimeToLive lists these keys, and permissions on the lease go by them.
+TEST_F(LongChangesTest, TheKeysOfALeaseChangeWithTheRevision) {
+  const int64_t revision = member_.server->store().revision();
+  const lease::Lessor& lessor = member_.server->lessor();
+  const std::vector<std::string> before = *lessor.Keys(7);
+  etcdserverpb::TxnRequest txn;
+  auto* put = txn.add_success()->mutable_request_put();
+  put->set_key("added");
+  put->set_lease(7);
+  auto* range = txn.add_success()->mutable_request_delete_range();
+  range->set_key(Key(1));
+  range->set_range_end("l");
+  const OutcomePointer changed = member_.TxnLater(txn);
+  const std::vector<std::string> after = {"added", Key(0)};
+  int turns = 0;
+  std::function<void()> others = [&] {
+    const bool is_before = member_.server->store().revision() == revision;
+    EXPECT_TRUE(*lessor.Keys(7) == (is_before ? before : after)) << "turn " << turns;
+    ++turns;
+    if (!changed->done) member_.server->strand().Post(others);
+  };
+  member_.server->strand().Post(others);
+  member_.Run();
+  EXPECT_TRUE(changed->ok());
   EXPECT_GE(turns, kKeys / 256);
 }
 

@@ -61,8 +61,8 @@ TEST_F(FeatureLevelScenario, ItWaitsForALearnerAndOutlivesAPowerLoss) {
 
 TEST_F(FeatureLevelScenario, AnImageBringsItToANewMember) {
   Start(3, [](MemberSettings* settings) {
-    settings->options.snapshot_count = 20;
-    settings->options.snapshot_catchup_entries = 5;
+    settings->flags.snapshot_count_entries = 20;
+    settings->flags.snapshot_catchup_entries = 5;
   });
   ASSERT_TRUE(Await(RequireLater(Leader())).ok());
   PutMany(Leader(), 60);

@@ -5,6 +5,8 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "raft/describe.h"
+#include "server/base/abseil.h"
 #include "server/http/response.h"
 #include "server/member/etcd_server.h"
 
@@ -22,16 +24,22 @@ constexpr char kAboutProfiles[] =
     "\n"
     "What the member does is in /metrics, what raft knows in /debug/vars.\n";
 
-// What etcd shows as well; the progress of the others is in the metrics of the transport.
-std::string RaftStatus(const server::EtcdServer& server) {
-  const server::MemberStatus status = server.Status();
-  const char* const state = server.is_leader()    ? "StateLeader"
-                            : server.has_leader() ? "StateFollower"
-                                                  : "StateCandidate";
-  return absl::StrCat("{\"id\":\"", absl::Hex(server.identity().member_id),
-                      "\",\"term\":", status.raft_term, ",\"commit\":", status.raft_index,
-                      ",\"lead\":\"", absl::Hex(status.leader), "\",\"raftState\":\"", state,
-                      "\",\"applied\":", status.applied_index, "}");
+// In etcd's words. Only a leader knows the progress of the members.
+std::string RaftStatus(const raft::NodeStatus& status) {
+  constexpr const char* kStates[] = {"StateProbe", "StateReplicate", "StateSnapshot"};
+  std::string progress;
+  for (const raft::PeerStatus& peer : status.peers) {
+    absl::StrAppend(&progress, progress.empty() ? "\"" : ",\"", absl::Hex(peer.id),
+                    "\":{\"match\":", peer.match, ",\"next\":", peer.next, ",\"state\":\"",
+                    kStates[static_cast<size_t>(peer.state)], "\"}");
+  }
+  const raft::HardState& hard = status.hard_state;
+  return absl::StrCat("{\"id\":\"", absl::Hex(status.id), "\",\"term\":", hard.term, ",\"vote\":\"",
+                      absl::Hex(hard.vote), "\",\"commit\":", hard.commit, ",\"lead\":\"",
+                      absl::Hex(status.soft_state.leader), "\",\"raftState\":\"",
+                      Abseil(raft::Name(status.soft_state.state)),
+                      "\",\"applied\":", status.applied, ",\"progress\":{", progress,
+                      "},\"leadtransferee\":\"", absl::Hex(status.transfer_target), "\"}");
 }
 
 std::string MemoryUse(const server::EtcdServer& server) {
@@ -53,7 +61,7 @@ net::Http1Response VarsPage(const server::EtcdServer& server, std::string_view m
   response.content_type = "application/json; charset=utf-8";
   response.body = absl::StrCat("{\n\"file_descriptor_limit\": ", descriptors.rlim_cur,
                                ",\n\"memory\": ", MemoryUse(server),
-                               ",\n\"raft.status\": ", RaftStatus(server), "\n}\n");
+                               ",\n\"raft.status\": ", RaftStatus(server.RaftStatus()), "\n}\n");
   return response;
 }
 

@@ -267,6 +267,8 @@ class FrontDoorTest(MemberTest):
         self.assertEqual(list(variables), ["file_descriptor_limit", "memory", "raft.status"])
         status = variables["raft.status"]
         self.assertEqual((status["raftState"], status["id"]), ("StateLeader", status["lead"]))
+        self.assertEqual((status["vote"], status["leadtransferee"]), (status["id"], "0"))
+        self.assertEqual(status["progress"][status["id"]]["state"], "StateReplicate")
 
     def test_metrics_are_compressed_for_those_who_ask(self):
         m = self.member().start()

@@ -46,7 +46,8 @@ OURS = {
     "server/discovery/": _FLOOR + [
         "server/config/", "server/membership/", "server/net/http2/grpc_codec.h",
         "server/net/tls/tls_context.h", "server/net/tls/tls_verify.h"],
-    "server/http/": _FLOOR + ["server/member/", "server/rpc/", "server/net/http1/http1.h"],
+    "server/http/": _FLOOR + [
+        "raft/describe.h", "server/member/", "server/rpc/", "server/net/http1/http1.h"],
     "server/daemon/": ["raft/", "wal/", "snap/", "mvcc/", "proto/", "server/"],
     "proxy/": [
         "proto/", "server/base/", "server/discovery/", "server/http/health_text.h", "server/net/",

@@ -113,14 +113,16 @@ bool Request::Review(absl::Status* status) const {
     if (!may.ok()) *status = Judge::Refusal(*call_, *route().method, std::move(may));
   }
   if (!IsAboutCaller(*status) || !was_current || admission.repeats == kRepeatsMax) return true;
+  const bool may_lag =
+      admission.effect == Effect::kWrite && !admission.has_caught_up && judge.MayLag();
   // No entry has told of the cluster's state: this member, or its leader, has refused beforehand.
   const bool may_be_wrong =
-      is_old || (admission.effect == Effect::kWrite && !admission.has_caught_up && judge.MayLag() &&
-                 admission.applied_index == judge.server()->applied_index());
+      is_old || (may_lag && admission.applied_index == judge.server()->applied_index());
   if (!has_changed && !may_be_wrong) return true;
   ++admission.repeats;
   call_->OnCancel(nullptr);  // that work is over
-  if (has_changed) {
+  // A member that lags applies changes one by one: a wait would use up a repeat at each of them.
+  if (has_changed && (is_old || !may_lag)) {
     RunAgain();
   } else {
     CatchUpAndRunAgain(admission.effect);

@@ -27,7 +27,7 @@ Json FromPart(std::string_view part) {
     return Json(Json::value_t::discarded);
   }
   Json json = Json::parse(text, nullptr, /*allow_exceptions=*/false);
-  return json.is_object() ? json : Json(Json::value_t::discarded);
+  return json.is_object() ? std::move(json) : Json(Json::value_t::discarded);
 }
 
 // A count in a claim: JSON has only one kind of number, and some writers put a dot into it.

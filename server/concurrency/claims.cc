@@ -8,7 +8,6 @@ Claim::Claim(std::shared_ptr<Claims> claims, std::string key)
     : claims_(std::move(claims)), key_(std::move(key)), use_(&claims_->uses_[key_]) {
   ++use_->claims;
   ++use_->live;
-  ++use_->entered;
 }
 
 Claim::~Claim() {
@@ -24,11 +23,6 @@ void Claim::Grant(int64_t revision) {
 void Claim::Leave() {
   if (!std::exchange(live_, false)) return;
   --use_->live;
-  entered_at_leaving_ = use_->entered;
-}
-
-bool Claim::MayDelete() const {
-  return use_->live == 0 && use_->entered == entered_at_leaving_;
 }
 
 }  // namespace etcdd::concurrency

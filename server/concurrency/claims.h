@@ -17,9 +17,8 @@ class Claims {
  private:
   friend class Claim;
   struct Use {
-    int claims = 0;        // objects
-    int live = 0;          // those still entering or waiting
-    uint64_t entered = 0;  // so far; only grows
+    int claims = 0;  // objects
+    int live = 0;    // those still entering or waiting
     // At which one of them created the key; 0: none did, or a client was told that it has the key.
     int64_t unused_revision = 0;
   };
@@ -43,15 +42,14 @@ class Claim {
   void Grant(int64_t revision);
   // The request no longer wants the key.
   void Leave();
-  // After Leave: true while nobody else waits for the key or has come for it since.
-  bool MayDelete() const;
+  // After Leave: true while no other request wants the key.
+  bool MayDelete() const { return use_->live == 0; }
 
  private:
   const std::shared_ptr<Claims> claims_;
   const std::string key_;
   Claims::Use* const use_;
   bool live_ = true;
-  uint64_t entered_at_leaving_ = 0;
 };
 
 }  // namespace etcdd::concurrency

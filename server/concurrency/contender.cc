@@ -195,16 +195,18 @@ void Contender::Withdraw(int tries_left) {
   if (claim_ == nullptr) return;
   claim_->Leave();
   if (place_.create_revision == 0 || tries_left == 0 || server_->stopped()) return;
-  if (!claim_->MayDelete()) return;
+  const auto again = [self = shared_from_this(), tries_left] {
+    self->server_->strand().PostAfter(kRetryInterval,
+                                      [self, tries_left] { self->Withdraw(tries_left - 1); });
+  };
+  // The other request may fail before it learns of the key.
+  if (!claim_->MayDelete()) return again();
   const etcdserverpb::TxnRequest txn = LeaveQueue(options_.name, place_.key, place_.create_revision,
                                                   claim_->IsUnused(place_.create_revision));
   // As root: the client that could put the key may have lost that right since.
-  RunTxn(server_, server_->auth().RootInfo(), txn,
-         [self = shared_from_this(),
-          tries_left](const absl::StatusOr<etcdserverpb::TxnResponse>& withdrawn) {
-           if (withdrawn.ok() || self->server_->stopped()) return;
-           self->server_->strand().PostAfter(
-               kRetryInterval, [self, tries_left] { self->Withdraw(tries_left - 1); });
+  RunTxn(server_, {std::string(auth::kRootUser), auth::kAnyRevision}, txn,
+         [server = server_, again](const absl::StatusOr<etcdserverpb::TxnResponse>& withdrawn) {
+           if (!withdrawn.ok() && !server->stopped()) again();
          });
 }
 

@@ -7,27 +7,16 @@
 #include "server/concurrency/store_calls.h"
 
 namespace etcdd::concurrency {
-namespace {
-
 using server::EtcdServer;
 
-template <typename Request>
-absl::Status CheckLeader(const Request& request) {
-  if (!request.has_leader()) {
-    return absl::UnknownError("\"leader\" field must be provided");
-  }
-  if (request.leader().key().empty()) {
-    return AsUnknown(base::ApiError(base::ErrorId::kEmptyKey));
-  }
-  return absl::OkStatus();
+absl::Status CheckLeader(const v3electionpb::LeaderKey* leader) {
+  if (leader == nullptr) return absl::UnknownError("\"leader\" field must be provided");
+  return leader->key().empty() ? AsUnknown(base::ApiError(base::ErrorId::kEmptyKey))
+                               : absl::OkStatus();
 }
-
-}  // namespace
 
 void Proclaim(EtcdServer* server, const auth::AuthInfo& who,
               const v3electionpb::ProclaimRequest& request, ProclaimDone done) {
-  absl::Status status = CheckLeader(request);
-  if (!status.ok()) return done(std::move(status));
   const v3electionpb::LeaderKey& leader = request.leader();
   etcdserverpb::TxnRequest txn = IfCreatedAt(leader.key(), leader.rev());
   auto* put = txn.add_success()->mutable_request_put();
@@ -53,8 +42,6 @@ void Proclaim(EtcdServer* server, const auth::AuthInfo& who,
 
 void Resign(EtcdServer* server, const auth::AuthInfo& who,
             const v3electionpb::ResignRequest& request, ResignDone done) {
-  absl::Status status = CheckLeader(request);
-  if (!status.ok()) return done(std::move(status));
   const v3electionpb::LeaderKey& leader = request.leader();
   etcdserverpb::TxnRequest txn = IfCreatedAt(leader.key(), leader.rev());
   txn.add_success()->mutable_request_delete_range()->set_key(leader.key());

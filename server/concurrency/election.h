@@ -14,6 +14,9 @@
 
 namespace etcdd::concurrency {
 
+// What Proclaim and Resign require of their request. Null: it names no leader.
+absl::Status CheckLeader(const v3electionpb::LeaderKey* leader);
+
 using ProclaimDone = absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ProclaimResponse>)>;
 void Proclaim(server::EtcdServer* server, const auth::AuthInfo& who,
               const v3electionpb::ProclaimRequest& request, ProclaimDone done);

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "server/apply/txn.h"
-#include "server/base/api_error.h"
 #include "server/base/check.h"
 
 namespace etcdd::concurrency {
@@ -84,7 +83,6 @@ void ReadPatiently(EtcdServer* server, etcdserverpb::RangeRequest request, Wante
 
 void DeleteKey(EtcdServer* server, const auth::AuthInfo& who, std::string_view key,
                DeleteDone done) {
-  if (key.empty()) return done(AsUnknown(base::ApiError(base::ErrorId::kEmptyKey)));
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(std::string(key));
   server->writes().DeleteRange(request.SerializeAsString(),

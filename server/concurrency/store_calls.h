@@ -47,6 +47,7 @@ using Wanted = std::function<bool()>;
 void ReadPatiently(server::EtcdServer* server, etcdserverpb::RangeRequest request, Wanted wanted,
                    RangeDone done);
 
+// Requires: `key` is not empty.
 using DeleteDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::DeleteRangeResponse>)>;
 void DeleteKey(server::EtcdServer* server, const auth::AuthInfo& who, std::string_view key,
                DeleteDone done);

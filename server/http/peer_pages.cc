@@ -56,8 +56,8 @@ net::Http1Response PromotionRefused(const absl::Status& status) {
   return response;
 }
 
-uint64_t AuthRevisionOf(const net::Http1Request& request) {
-  return server::ParseAuthRevision(request.header(server::kAuthRevisionHeader));
+auth::AuthInfo CallerOf(const net::Http1Request& request) {
+  return server::ParseCaller(request.header(server::kCallerHeader));
 }
 
 net::Http1Response LeaseError(int otherwise, const absl::Status& status) {
@@ -266,7 +266,7 @@ void PeerPages::ServeLeaseRenewal(Exchange exchange) const {
       if (ttl <= 0) return caught_up->Respond(ErrorText(404, "lease not found"));
       caught_up->Respond(Ok(kProtobuf, server::RenewalReplyBody(id, ttl)));
     };
-    server_->leases().RenewHere(id, answer, AuthRevisionOf(caught_up->request()));
+    server_->leases().RenewHere(id, answer, CallerOf(caught_up->request()));
   });
 }
 
@@ -285,7 +285,7 @@ void PeerPages::ServeLeaseInfo(Exchange exchange) const {
           caught_up->Respond(
               Ok(kProtobuf, server::LeaseInfoReplyBody(std::move(header), id, *std::move(lease))));
         },
-        AuthRevisionOf(caught_up->request()));
+        CallerOf(caught_up->request()));
   });
 }
 

@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
 #include "proto/lease.pb.h"
 #include "proto/rpc.pb.h"
 #include "server/base/coding.h"
@@ -53,10 +55,18 @@ bool IsLeaseAnswer(const PeerReply& reply) {
   return reply.status == kHttpOk || reply.status == kHttpNotFound;
 }
 
-uint64_t ParseAuthRevision(std::string_view header) {
-  uint64_t revision = 0;
-  return absl::SimpleAtoi({header.data(), header.size()}, &revision) ? revision
-                                                                     : auth::kAnyRevision;
+std::string EncodeCaller(const auth::AuthInfo& judged) {
+  return absl::StrCat(judged.revision, ":", absl::Base64Escape(judged.username));
+}
+
+auth::AuthInfo ParseCaller(std::string_view header) {
+  const size_t colon = header.find(':');
+  auth::AuthInfo judged;
+  const bool is_whole =
+      colon != std::string_view::npos &&
+      absl::SimpleAtoi(std::string(header.substr(0, colon)), &judged.revision) &&
+      absl::Base64Unescape(std::string(header.substr(colon + 1)), &judged.username);
+  return is_whole ? judged : kUnjudged;
 }
 
 // A key has a tag and its length before it; a longer length takes a byte more for each seven bits.

@@ -39,12 +39,17 @@ std::string LeaseInfoResponse(std::string header, int64_t id, LeaseInfo info);
 // Whether the leader has answered: with the lease, or that it is gone.
 bool IsLeaseAnswer(const PeerReply& reply);
 
-// The asking member names the auth revision at which it has judged its client. A leader that knows
-// a later one does nothing and answers with this status. etcd neither sends nor reads the header.
-inline constexpr char kAuthRevisionHeader[] = "X-Etcdd-Auth-Revision";
+// The asking member names its client, and the auth revision at which it has judged it. A leader
+// that would not let the client in by what it knows does nothing, and answers with this status.
+// etcd neither sends nor reads the header.
+inline constexpr char kCallerHeader[] = "X-Etcdd-Caller";
 inline constexpr int kHttpOldAuthRevision = 412;
-// auth::kAnyRevision if `header` is no number.
-uint64_t ParseAuthRevision(std::string_view header);
+// A caller whom the leader does not judge.
+inline const auth::AuthInfo kUnjudged{{}, auth::kAnyRevision};
+// The revision, a colon, and the name in base64.
+std::string EncodeCaller(const auth::AuthInfo& judged);
+// kUnjudged if `header` is no such text.
+auth::AuthInfo ParseCaller(std::string_view header);
 
 // --- POST /leases: a renewal
 

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
+#include "server/apply/access.h"
 #include "server/apply/quota.h"
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
@@ -140,25 +141,28 @@ void Leases::EnsureLeadership(absl::AnyInvocable<void(bool)> done) {
       });
 }
 
-void Leases::RenewHere(int64_t id, RenewDone done, uint64_t auth_revision) {
-  EnsureLeadership([this, id, auth_revision, done = std::move(done)](bool leads) mutable {
+void Leases::RenewHere(int64_t id, RenewDone done, const auth::AuthInfo& judged) {
+  EnsureLeadership([this, id, judged, done = std::move(done)](bool leads) mutable {
     if (!leads || !parts_.lessor->primary()) return done(NotPrimary(), 0);
     // LEASE-010: it may have been granted through another member a moment ago.
     if (parts_.lessor->Exists(id) && options_.fast_keep_alive) {
-      return RenewAsLeader(id, auth_revision, std::move(done));
+      return RenewAsLeader(id, judged, std::move(done));
     }
-    parts_.member->CatchUp(
-        [this, id, auth_revision, done = std::move(done)](absl::Status status) mutable {
-          if (!status.ok()) return done(std::move(status), 0);
-          if (!parts_.lessor->primary()) return done(NotPrimary(), 0);
-          RenewAsLeader(id, auth_revision, std::move(done));
-        });
+    parts_.member->CatchUp([this, id, judged, done = std::move(done)](absl::Status status) mutable {
+      if (!status.ok()) return done(std::move(status), 0);
+      if (!parts_.lessor->primary()) return done(NotPrimary(), 0);
+      RenewAsLeader(id, judged, std::move(done));
+    });
   });
 }
 
 // Requires: this member's lessor is the primary one.
-void Leases::RenewAsLeader(int64_t id, uint64_t auth_revision, RenewDone done) {
-  if (IsOld(auth_revision)) return done(ApiError(ErrorId::kAuthOldRevision), 0);
+void Leases::RenewAsLeader(int64_t id, const auth::AuthInfo& judged, RenewDone done) {
+  const apply::Access access(parts_.auth, parts_.lessor, judged);
+  if (IsOld(judged.revision) ||
+      (!judged.username.empty() && !access.Lease(id, auth::Access::kWrite).ok())) {
+    return done(ApiError(ErrorId::kAuthOldRevision), 0);
+  }
   const lease::Renewal renewal = parts_.lessor->Renew(id);
   switch (renewal.outcome) {
     case lease::Renewal::Outcome::kRenewed:
@@ -188,8 +192,9 @@ void Leases::RenewAsLeader(int64_t id, uint64_t auth_revision, RenewDone done) {
   }
 }
 
-void Leases::TimeToLiveHere(int64_t id, bool with_keys, InfoDone done, uint64_t auth_revision) {
-  const LeaseInfoQuestion question{id, with_keys, auth_revision};
+void Leases::TimeToLiveHere(int64_t id, bool with_keys, InfoDone done,
+                            const auth::AuthInfo& judged) {
+  const LeaseInfoQuestion question{id, with_keys, judged.revision};
   WhenInfoFits(id, with_keys, std::move(done),
                [this, question](InfoDone then) { InfoAsLeader(question, std::move(then)); });
 }
@@ -260,19 +265,19 @@ void Leases::RevokeAsRoot(int64_t id) {
 
 // --- What other members pass on to it ------------------------------------------------------------
 
-void Leases::Renew(int64_t id, RenewDone done, uint64_t auth_revision) {
+void Leases::Renew(int64_t id, RenewDone done, const auth::AuthInfo& judged) {
   if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped), 0);
   auto shared = std::make_shared<RenewDone>(std::move(done));
   Forward(
-      RenewalRequest(id), auth_revision, parts_.clock->Monotonic() + options_.request_timeout,
+      RenewalRequest(id), judged, parts_.clock->Monotonic() + options_.request_timeout,
       // What the leader itself does with it; this member may lead by then.
-      [this, id, auth_revision, shared](Refused refused) {
+      [this, id, judged, shared](Refused refused) {
         auto answer = [shared, refused = std::move(refused)](absl::Status status,
                                                              int64_t ttl) mutable {
           if (!IsFinal(status)) return refused();
           (*shared)(std::move(status), ttl);
         };
-        RenewHere(id, std::move(answer), auth_revision);
+        RenewHere(id, std::move(answer), judged);
       },
       [shared](absl::StatusOr<PeerReply> reply) {
         if (!reply.ok()) return (*shared)(reply.status(), 0);
@@ -280,8 +285,8 @@ void Leases::Renew(int64_t id, RenewDone done, uint64_t auth_revision) {
       });
 }
 
-void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done, uint64_t auth_revision) {
-  const LeaseInfoQuestion question{id, with_keys, auth_revision};
+void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done, const auth::AuthInfo& judged) {
+  const LeaseInfoQuestion question{id, with_keys, judged.revision};
   WhenInfoFits(id, with_keys, std::move(done),
                [this, question](InfoDone then) { AskForInfo(question, std::move(then)); });
 }
@@ -290,7 +295,7 @@ void Leases::AskForInfo(const LeaseInfoQuestion& question, InfoDone done) {
   if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped));
   auto shared = std::make_shared<InfoDone>(std::move(done));
   Forward(
-      LeaseInfoRequest(question), question.auth_revision,
+      LeaseInfoRequest(question), {{}, question.auth_revision},
       parts_.clock->Monotonic() + options_.request_timeout,
       [this, question, shared](Refused refused) {
         ETCDD_FAILPOINT(beforeLookupWhenLeaseTimeToLive);
@@ -308,22 +313,22 @@ void Leases::AskForInfo(const LeaseInfoQuestion& question, InfoDone done) {
 
 // Until `deadline` the leader of the moment is asked: with `here` if that is this member, else over
 // its peer URLs. `there` gets an answer that counts (OK or not found), or the error to report.
-void Leases::Forward(PeerRequest request, uint64_t auth_revision, absl::Duration deadline,
+void Leases::Forward(PeerRequest request, const auth::AuthInfo& judged, absl::Duration deadline,
                      AskHere here, PeerClient::Done there) {
   if (parts_.member->stopped()) return there(ApiError(ErrorId::kStopped));
   if (!parts_.member->has_leader()) return there(ApiError(ErrorId::kNoLeader));
   if (parts_.clock->Monotonic() >= deadline) return there(ApiError(ErrorId::kTimeout));
   auto shared_there = std::make_shared<PeerClient::Done>(std::move(there));
-  auto retry = [this, alive = alive_, request, auth_revision, deadline, here, shared_there] {
+  auto retry = [this, alive = alive_, request, judged, deadline, here, shared_there] {
     if (!*alive) return;
-    Forward(request, auth_revision, deadline, here,
+    Forward(request, judged, deadline, here,
             [shared_there](absl::StatusOr<PeerReply> reply) { (*shared_there)(std::move(reply)); });
   };
   auto again = [this, retry = std::move(retry)] {
     parts_.strand->PostAfter(kForwardRetryInterval, retry);
   };
   if (parts_.member->is_leader()) return here(std::move(again));
-  request.headers.emplace_back(kAuthRevisionHeader, absl::StrCat(auth_revision));
+  request.headers.emplace_back(kCallerHeader, EncodeCaller(judged));
   parts_.member->AskLeader(std::move(request),
                            [shared_there, again](absl::StatusOr<PeerReply> reply) {
                              if (reply.ok() && reply->status == kHttpOldAuthRevision) {

@@ -62,27 +62,28 @@ class Leases {
   // Answers with LeaseLeasesResponse.leases. A long list waits for memory, and a reader sorts it.
   void ListForReply(Done done);
 
-  // Below, `auth_revision` is the one at which the caller was judged. kAuthOldRevision: the leader
-  // knows a later one, and has done nothing.
+  // Below, `judged` is the caller and the auth revision at which it was let in. kAuthOldRevision:
+  // the leader knows a later one, or keys of the lease that the caller may not renew, and has done
+  // nothing.
 
   // `done(status, ttl)`: ttl 0 = the lease is gone (LEASE-007).
   using RenewDone = absl::AnyInvocable<void(absl::Status, int64_t ttl_seconds)>;
-  void Renew(int64_t id, RenewDone done, uint64_t auth_revision = auth::kAnyRevision);
+  void Renew(int64_t id, RenewDone done, const auth::AuthInfo& judged = kUnjudged);
   using InfoDone = absl::AnyInvocable<void(absl::StatusOr<LeaseInfo>)>;
   // With many keys it waits for memory, as a long read does (read_gate.h).
   void TimeToLive(int64_t id, bool with_keys, InfoDone done,
-                  uint64_t auth_revision = auth::kAnyRevision);
+                  const auth::AuthInfo& judged = kUnjudged);
   // The same two for another member that asks this one as the leader: not passed on.
-  void RenewHere(int64_t id, RenewDone done, uint64_t auth_revision = auth::kAnyRevision);
+  void RenewHere(int64_t id, RenewDone done, const auth::AuthInfo& judged = kUnjudged);
   void TimeToLiveHere(int64_t id, bool with_keys, InfoDone done,
-                      uint64_t auth_revision = auth::kAnyRevision);
+                      const auth::AuthInfo& judged = kUnjudged);
 
  private:
   bool IsOld(uint64_t auth_revision) const {
     return parts_.auth->enabled() && auth_revision < parts_.auth->revision();
   }
   void EnsureLeadership(absl::AnyInvocable<void(bool leads)> done);
-  void RenewAsLeader(int64_t id, uint64_t auth_revision, RenewDone done);
+  void RenewAsLeader(int64_t id, const auth::AuthInfo& judged, RenewDone done);
   // Calls `ask(done)` once there is memory for the answer, or `done` with the refusal.
   void WhenInfoFits(int64_t id, bool with_keys, InfoDone done,
                     absl::AnyInvocable<void(InfoDone)> ask);
@@ -93,8 +94,8 @@ class Leases {
   // Called instead of an answer: this member turned out not to lead.
   using Refused = absl::AnyInvocable<void()>;
   using AskHere = std::function<void(Refused)>;
-  void Forward(PeerRequest request, uint64_t auth_revision, absl::Duration deadline, AskHere here,
-               PeerClient::Done there);
+  void Forward(PeerRequest request, const auth::AuthInfo& judged, absl::Duration deadline,
+               AskHere here, PeerClient::Done there);
 
   const Parts parts_;
   const Options options_;

@@ -26,6 +26,16 @@ auto FinishWith(const Request& request) {
   };
 }
 
+// False: the request has been answered.
+template <typename Message>
+bool ParseWithLeader(const Request& request, Message* message) {
+  if (!request.Parse(message)) return false;
+  const absl::Status status =
+      concurrency::CheckLeader(message->has_leader() ? &message->leader() : nullptr);
+  if (!status.ok()) request.Finish(status);
+  return status.ok();
+}
+
 void Campaign(const std::shared_ptr<Claims>& claims, const Request& request) {
   v3electionpb::CampaignRequest campaign;
   if (!request.Parse(&campaign)) return;
@@ -49,7 +59,7 @@ void Campaign(const std::shared_ptr<Claims>& claims, const Request& request) {
 
 void Proclaim(const Request& request) {
   v3electionpb::ProclaimRequest proclaim;
-  if (!request.Parse(&proclaim)) return;
+  if (!ParseWithLeader(request, &proclaim)) return;
   EtcdServer* const server = request.Admit(EffectWithLease(proclaim.leader().lease()));
   if (server == nullptr) return;
   concurrency::Proclaim(server, request.who(), proclaim,
@@ -58,7 +68,7 @@ void Proclaim(const Request& request) {
 
 void Resign(const Request& request) {
   v3electionpb::ResignRequest resign;
-  if (!request.Parse(&resign)) return;
+  if (!ParseWithLeader(request, &resign)) return;
   EtcdServer* const server = request.Admit(Effect::kWrite);
   if (server == nullptr) return;
   concurrency::Resign(server, request.who(), resign,

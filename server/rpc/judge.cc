@@ -5,6 +5,7 @@
 
 #include "server/base/api_error.h"
 #include "server/base/log.h"
+#include "server/base/status_macros.h"
 #include "server/concurrency/store_calls.h"
 #include "server/rpc/permissions.h"
 
@@ -71,12 +72,17 @@ absl::Status Judge::Record(CallContext& call, absl::StatusOr<auth::AuthInfo> who
 absl::Status Judge::Check(CallContext& call, const Method& method, std::string_view request) const {
   absl::StatusOr<auth::AuthInfo> who = Identify(call);
   absl::Status may;
-  if (auth_->enabled()) may = CheckPermission(*server_, method.permission, who, request);
+  if (auth_->enabled()) may = CheckPermission(*server_, method, who, request);
   Record(call, std::move(who)).IgnoreError();  // `may` has it where it matters
   return may;
 }
 
-absl::Status Judge::CheckToken(CallContext& call) const { return Record(call, Identify(call)); }
+absl::Status Judge::CheckToken(CallContext& call) const {
+  ETCDD_RETURN_IF_ERROR(Record(call, Identify(call)));
+  const uint64_t revision = call.admission().who.revision;
+  const bool is_old = revision != 0 && revision < auth_->revision();  // a token of etcd
+  return is_old ? base::ApiError(base::ErrorId::kAuthOldRevision) : absl::OkStatus();
+}
 
 absl::Status Judge::Refusal(const CallContext& call, const Method& method, absl::Status status) {
   if (base::IsApiError(status, base::ErrorId::kInvalidAuthToken)) {
@@ -88,6 +94,13 @@ absl::Status Judge::Refusal(const CallContext& call, const Method& method, absl:
 
 bool Judge::IsTokenAhead(const CallContext& call) const {
   return auth_->tokens().IndexToWaitFor(TokenOf(call)) > server_->applied_index();
+}
+
+bool Judge::IsSignedLater(const CallContext& call) const {
+  const std::string_view token = TokenOf(call);
+  if (token.empty()) return false;
+  const auto login = auth_->tokens().Check(token, auth_->revision());
+  return login.has_value() && login->revision > auth_->revision();
 }
 
 void Judge::AwaitToken(const CallContext& call, absl::AnyInvocable<void()> then) {

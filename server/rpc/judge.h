@@ -68,8 +68,12 @@ class Judge {
   // Runs `then` once it has, or after a second.
   void AwaitToken(const CallContext& call, absl::AnyInvocable<void()> then);
 
+  // Whether the call's token was signed at an auth revision that this member has not reached.
+  bool IsSignedLater(const CallContext& call) const;
+
   // Whether other members may have acknowledged what this one has not applied.
   bool MayLag() const { return server_->cluster().members().size() > 1; }
+  bool CanCatchUp() const { return MayLag() && server_->has_leader(); }
   // OK once all that was committed before this call is applied. Outlasts changes of leader.
   void CatchUp(absl::AnyInvocable<void(absl::Status)> done);
 

@@ -33,10 +33,19 @@ void JudgedStream::Serve(Judge* judge, const Method* method, std::shared_ptr<Str
   self->inner_->SetEvents(std::move(events));
   judge->Add(self);
   handler(self);
-  // Also while authentication is off here: this member may be about to learn that it is on.
-  if (!judge->IsTokenAhead(*self->inner_)) return;
-  self->Pause();
-  judge->AwaitToken(*self->inner_, [self] { self->Resume(); });
+  // Changes from before the login must not end the stream. That holds also while authentication is
+  // off here: this member may be about to learn that it is on.
+  const auto go_on = [self] {
+    self->paused_ = false;
+    self->DeliverHeld();
+  };
+  if (judge->IsTokenAhead(*self->inner_)) {
+    self->Pause();
+    judge->AwaitToken(*self->inner_, go_on);
+  } else if (judge->CanCatchUp() && judge->IsSignedLater(*self->inner_)) {
+    self->Pause();
+    judge->CatchUp([go_on](const absl::Status&) { go_on(); });
+  }
 }
 
 void JudgedStream::Finish(absl::Status status) {
@@ -54,7 +63,7 @@ void JudgedStream::OnDone() {
 void JudgedStream::OnMessage(std::string_view message) {
   if (over_) return;
   if (paused_ || delivering_ || !held_.empty()) {
-    if (held_.size() >= kHeldMessagesMax || held_bytes_ >= kHeldBytesMax) {
+    if (held_bytes_ + held_.size() * sizeof(std::string) >= kHeldBytesMax) {
       return Finish(base::ApiError(base::ErrorId::kTooManyRequests));
     }
     held_bytes_ += message.size();
@@ -67,6 +76,7 @@ void JudgedStream::OnMessage(std::string_view message) {
 }
 
 void JudgedStream::Resume() {
+  last_message_.reset();  // it is answered
   paused_ = false;
   DeliverHeld();
 }
@@ -95,9 +105,10 @@ absl::Status JudgedStream::Check(std::string_view message) {
 }
 
 void JudgedStream::Deliver(std::string_view message) {
-  const bool has_caught_up = std::exchange(inner_->admission().has_caught_up, false);
+  const bool has_caught_up = caught_up_for_ > 0;
+  if (has_caught_up) --caught_up_for_;
   absl::Status may = Check(message);
-  if (!may.ok() && !has_caught_up && judge_->MayLag() && judge_->server()->has_leader()) {
+  if (!may.ok() && !has_caught_up && judge_->CanCatchUp()) {
     return CatchUpAndDeliver(std::string(message), /*must_succeed=*/false);
   }
   if (!may.ok()) {
@@ -120,15 +131,16 @@ void JudgedStream::Repeat() {
 
 void JudgedStream::CatchUpAndDeliver(std::string message, bool must_succeed) {
   paused_ = true;
-  judge_->CatchUp(
-      [self = shared_from_this(), message = std::move(message), must_succeed](absl::Status status) {
-        if (self->over_) return;
-        if (!status.ok() && must_succeed) return self->Finish(std::move(status));
-        self->paused_ = false;
-        self->inner_->admission().has_caught_up = true;
-        self->Deliver(message);
-        self->DeliverHeld();
-      });
+  // It counts for all messages that have come by now.
+  judge_->CatchUp([self = shared_from_this(), message = std::move(message), must_succeed,
+                   messages = 1 + held_.size()](absl::Status status) {
+    if (self->over_) return;
+    if (!status.ok() && must_succeed) return self->Finish(std::move(status));
+    self->paused_ = false;
+    self->caught_up_for_ = messages;
+    self->Deliver(message);
+    self->DeliverHeld();
+  });
 }
 
 void JudgedStream::OnAuthChanged() {

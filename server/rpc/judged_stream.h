@@ -25,7 +25,6 @@
 namespace etcdd::rpc {
 
 // The stream of a client that sends more while its messages wait is ended.
-inline constexpr size_t kHeldMessagesMax = 10'000;
 inline constexpr size_t kHeldBytesMax = 16 << 20;
 
 class JudgedStream final : public OpenRequest, public std::enable_shared_from_this<JudgedStream> {
@@ -58,6 +57,7 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
   const auth::AuthInfo& who() const { return inner_->admission().who; }
   // No further message, and no half-close, comes until Resume or Repeat.
   void Pause() { paused_ = true; }
+  // The last message has been answered.
   void Resume();
   // The leader knows later users or roles: the last message is judged in that state and comes
   // again.
@@ -92,6 +92,7 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
   std::optional<std::string> last_message_;  // without parts_
   std::deque<std::string> held_;
   size_t held_bytes_ = 0;
+  size_t caught_up_for_ = 0;  // so many of the next messages
   bool paused_ = false;
   bool delivering_ = false;
   bool half_close_held_ = false;

@@ -33,10 +33,10 @@ void Revoke(Request request) {
   });
 }
 
-// The auth revision at which `who` was judged just now. That is not always its own: a token of etcd
-// keeps an older one.
-uint64_t JudgedAt(const EtcdServer& server, const auth::AuthInfo& who) {
-  return server.auth().enabled() ? server.auth().AsOfNow(who).revision : 0;
+// The caller at the auth revision at which it was judged just now. That is not always its own: a
+// token of etcd keeps an older one.
+auth::AuthInfo Judged(const EtcdServer& server, const auth::AuthInfo& who) {
+  return server.auth().enabled() ? server.auth().AsOfNow(who) : auth::kNobody;
 }
 
 // AUTH-063. The keys are those the leader told; that they may be seen is for this member to say.
@@ -53,7 +53,7 @@ void TimeToLive(Request request) {
   if (!request.Parse(&question)) return;
   EtcdServer* const server = request.Admit(Effect::kRead);
   if (server == nullptr) return;
-  const uint64_t auth_revision = JudgedAt(*server, request.who());
+  const auth::AuthInfo judged = Judged(*server, request.who());
   auto answer = [server, id = question.id(),
                  request = std::move(request)](absl::StatusOr<server::LeaseInfo> lease) {
     if (!lease.ok()) return request.Finish(lease.status());
@@ -64,7 +64,7 @@ void TimeToLive(Request request) {
     request.Finish(absl::OkStatus(),
                    server::LeaseInfoResponse(std::move(header), id, *std::move(lease)));
   };
-  server->leases().TimeToLive(question.id(), question.keys(), std::move(answer), auth_revision);
+  server->leases().TimeToLive(question.id(), question.keys(), std::move(answer), judged);
 }
 
 void List(Request request) {
@@ -98,7 +98,7 @@ void Renew(EtcdServer* server, const std::shared_ptr<JudgedStream>& stream,
   stream->Pause();
   const bool is_free = server->options().allow_etcd34_clients;
   server->leases().Renew(request.id(), std::move(answer),
-                         is_free ? auth::kAnyRevision : JudgedAt(*server, stream->who()));
+                         is_free ? server::kUnjudged : Judged(*server, stream->who()));
 }
 
 void KeepAlive(EtcdServer* server, const std::shared_ptr<JudgedStream>& stream) {

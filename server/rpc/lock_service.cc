@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "proto/v3lock.pb.h"
+#include "server/base/api_error.h"
 #include "server/concurrency/contender.h"
 #include "server/rpc/contend.h"
 #include "server/rpc/services.h"
@@ -31,6 +32,9 @@ void Lock(const std::shared_ptr<Claims>& claims, const Request& request) {
 void Unlock(const Request& request) {
   v3lockpb::UnlockRequest unlock;
   if (!request.Parse(&unlock)) return;
+  if (unlock.key().empty()) {
+    return request.Finish(concurrency::AsUnknown(base::ApiError(base::ErrorId::kEmptyKey)));
+  }
   server::EtcdServer* const server = request.Admit(Effect::kWrite);
   if (server == nullptr) return;
   concurrency::DeleteKey(server, request.who(), unlock.key(),

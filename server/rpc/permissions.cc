@@ -97,7 +97,6 @@ absl::Status CheckKnown(const EtcdServer& server, Permission permission, const A
     case Permission::kReadRange: {
       const auto range = apply::ParseRange(request);
       if (!range) return MalformedRequest();
-      ETCDD_RETURN_IF_ERROR(CheckRange(*range));
       return access.Range(range->key, range->range_end);
     }
     case Permission::kTxnKeys:
@@ -120,8 +119,9 @@ absl::Status CheckKnown(const EtcdServer& server, Permission permission, const A
 
 }  // namespace
 
-absl::Status CheckPermission(const EtcdServer& server, Permission permission,
+absl::Status CheckPermission(const EtcdServer& server, const Method& method,
                              const absl::StatusOr<AuthInfo>& who, std::string_view request) {
+  const Permission permission = method.permission;
   const bool is_free_in_etcd34 =
       permission == Permission::kUserUnlessEtcd34 || permission == Permission::kWriteLeaseKeys;
   if (permission == Permission::kAnyone ||
@@ -129,6 +129,11 @@ absl::Status CheckPermission(const EtcdServer& server, Permission permission,
     return absl::OkStatus();
   }
   if (permission == Permission::kReadWatchedRange) return CheckWatch(server, who, request);
+  // AUTH-036: what is wrong with a request is told first. A stream's handler has not seen it yet.
+  if (method.keys == Keys::kRangeStream) {
+    if (const auto range = apply::ParseRange(request))
+      ETCDD_RETURN_IF_ERROR(CheckRangeStream(*range));
+  }
   if (!who.ok()) return who.status();
   return CheckKnown(server, permission, *who, request);
 }

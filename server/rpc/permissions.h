@@ -17,7 +17,7 @@ namespace etcdd::rpc {
 // Whether `who` may send `request`, in the member's present state. An error in `who` (a bad token)
 // is the answer wherever the caller matters. Requires: authentication is on.
 // Errors: those of AuthStore's checks, and of a request that cannot be read.
-absl::Status CheckPermission(const server::EtcdServer& server, Permission permission,
+absl::Status CheckPermission(const server::EtcdServer& server, const Method& method,
                              const absl::StatusOr<auth::AuthInfo>& who, std::string_view request);
 
 }  // namespace etcdd::rpc

@@ -42,17 +42,8 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     const auto range = apply::ParseRange(request_);
     if (!range) return Finish(MalformedRequest());
     range_ = *range;
-    absl::Status status = CheckRange(range_);
+    absl::Status status = CheckRangeStream(range_);
     if (!status.ok()) return Finish(std::move(status));
-    // KV-061: only ascending keys, no filters.
-    constexpr int32_t kAscending = 1;
-    const bool by_key = range_.sort_target == 0 && range_.sort_order == kAscending;
-    if (range_.sort_order != 0 && !by_key) {
-      return Finish(absl::UnimplementedError("RangeStream does not support custom sort orders"));
-    }
-    if (range_.has_filters()) {
-      return Finish(absl::UnimplementedError("RangeStream does not support revision filters"));
-    }
     if (range_.serializable) return Begin(absl::OkStatus());
     server_->LinearizableRead(
         [self = shared_from_this()](absl::Status ready) { self->Begin(std::move(ready)); });

@@ -145,6 +145,20 @@ absl::Status CheckRange(const apply::RangeView& range) {
   return absl::OkStatus();
 }
 
+// KV-061.
+absl::Status CheckRangeStream(const apply::RangeView& range) {
+  ETCDD_RETURN_IF_ERROR(CheckRange(range));
+  constexpr int32_t kAscending = 1;
+  const bool by_key = range.sort_target == 0 && range.sort_order == kAscending;
+  if (range.sort_order != 0 && !by_key) {
+    return absl::UnimplementedError("RangeStream does not support custom sort orders");
+  }
+  if (range.has_filters()) {
+    return absl::UnimplementedError("RangeStream does not support revision filters");
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CheckDeleteRange(const apply::DeleteRangeView& request) {
   if (request.key.empty()) return ApiError(ErrorId::kEmptyKey);
   return absl::OkStatus();

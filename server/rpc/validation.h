@@ -16,6 +16,7 @@ namespace etcdd::rpc {
 
 absl::Status CheckPut(const apply::PutView& put);
 absl::Status CheckRange(const apply::RangeView& range);
+absl::Status CheckRangeStream(const apply::RangeView& range);
 absl::Status CheckDeleteRange(const apply::DeleteRangeView& request);
 // Operation counts, then compares, then the success and failure operations, then duplicate keys.
 absl::Status CheckTxn(const etcdserverpb::TxnRequest& txn, int ops_max);

@@ -1,7 +1,12 @@
 """A follower gets requests before it has heard of a confirmed change of users or roles."""
 
+import base64
 import contextlib
+import hmac
+import json
+import pathlib
 import signal
+import tempfile
 import time
 import unittest
 
@@ -15,14 +20,23 @@ from logins import (PASSWORD, GrantRoleRequest, RoleAddRequest, UserAddRequest, 
 # Which of a request and the leader's entries a member reads first is a matter of chance.
 ROUNDS = 3
 LEASE = 7
+SECRET = b"the key of the tokens, of 32 bytes"
 GET = api.RangeRequest(key=b"alice")
 PUT = api.PutRequest(key=b"alice", value=b"v")
 
 
-class LaggingMemberTest(ProcessesTest):
+def signed(claims):
+    """The metadata of a token as etcd signs it."""
+    def part(data):
+        return base64.urlsafe_b64encode(data).rstrip(b"=")
+    message = part(b'{"alg":"HS256"}') + b"." + part(json.dumps(claims).encode())
+    return [("token", (message + b"." + part(hmac.digest(SECRET, message, "sha256"))).decode())]
 
-    def setUp(self):
-        cluster = self.started(3, "--bcrypt-cost", "4")
+
+class LaggingCase(ProcessesTest):
+
+    def start(self, *flags):
+        cluster = self.started(3, "--bcrypt-cost", "4", *flags)
         leader = self.leader_of(cluster)
         self.follower = next(m for m in cluster.members if m is not leader)
         self.ahead = self.clients[leader]
@@ -52,6 +66,12 @@ class LaggingMemberTest(ProcessesTest):
         for name, call in calls.items():
             self.assertIsNotNone(call.exception(), name)
             self.assertIn(text, call.exception().details(), name)
+
+
+class SimpleTokenTest(LaggingCase):
+
+    def setUp(self):
+        self.start()
 
     def test_nothing_is_done_or_shown_without_a_token_once_auth_is_on(self):
         turn_on(self.ahead)
@@ -119,6 +139,66 @@ class LaggingMemberTest(ProcessesTest):
         self.assert_code(grpc.StatusCode.FAILED_PRECONDITION, "role name not found",
                          self.ahead.RoleGet, api.message("AuthRoleGetRequest")(role="r"),
                          timeout=20, metadata=root)
+
+    def test_a_lease_is_not_renewed_for_a_stranger_to_its_new_key(self):
+        turn_on(self.ahead, "alice")
+        root = log_in(self.ahead, "root")
+        alice = log_in(self.ahead, "alice")
+        for _ in range(ROUNDS):
+            self.ahead.Put(api.PutRequest(key=b"secret"), timeout=20, metadata=root)
+            with self.paused():
+                self.ahead.Put(api.PutRequest(key=b"secret", lease=LEASE), timeout=20,
+                               metadata=root)
+                renewal = self.renew(alice)
+            self.expect_refused("permission denied", {"LeaseKeepAlive": renewal})
+
+    def test_many_refused_watches_do_not_end_their_stream(self):
+        turn_on(self.ahead, "alice")
+        keys = [b"secret"] * 12_000 + [b"alice"]
+        replies = self.behind.Watch((api.WatchRequest(create_request={"key": key}) for key in keys),
+                                    timeout=100, metadata=log_in(self.ahead, "alice"))
+        self.addCleanup(replies.cancel)
+        self.assertEqual([next(replies).canceled for _ in keys], [key == b"secret" for key in keys])
+
+
+class SignedTokenTest(LaggingCase):
+
+    def setUp(self):
+        scratch = tempfile.TemporaryDirectory(prefix="etcdd-e2e-")
+        self.addCleanup(scratch.cleanup)
+        key = pathlib.Path(scratch.name, "key")
+        key.write_bytes(SECRET)
+        self.start("--auth-token", f"jwt,sign-method=HS256,priv-key={key}")
+        turn_on(self.ahead, "alice")
+        self.root = log_in(self.ahead, "root")
+
+    def test_a_watch_outlives_a_revocation_that_was_undone_before_its_login(self):
+        for _ in range(ROUNDS):
+            with self.paused():
+                self.ahead.UserRevokeRole(
+                    api.message("AuthUserRevokeRoleRequest")(name="alice", role="alice"),
+                    timeout=20, metadata=self.root)
+                self.ahead.UserGrantRole(GrantRoleRequest(user="alice", role="alice"), timeout=20,
+                                         metadata=self.root)
+                watch = api.Stream(self.behind.Watch, metadata=log_in(self.ahead, "alice"))
+                watch.send(api.WatchRequest(create_request={"key": b"alice"}))
+            self.assertFalse(next(watch).canceled)
+            self.ahead.Put(PUT, timeout=20, metadata=self.root)
+            self.assertEqual(len(next(watch).events), 1)
+            watch.cancel()
+
+    def test_a_token_of_etcd_turns_old_for_locks_too(self):
+        status = self.ahead.AuthStatus(api.message("AuthStatusRequest")(), timeout=20)
+        token = signed({"username": "alice", "revision": status.authRevision})
+        self.behind.Put(PUT, timeout=20, metadata=token)
+        self.ahead.UserChangePassword(
+            api.message("AuthUserChangePasswordRequest")(name="alice", password="new"), timeout=20,
+            metadata=self.root)
+        self.expect_refused("revision of auth store is old", self.send(
+            token, Put=PUT, Lock=api.LockRequest(name=b"alice", lease=LEASE),
+            Campaign=api.CampaignRequest(name=b"alice", lease=LEASE)))
+        self.assertEqual(self.ahead.Range(api.RangeRequest(key=b"alice/", range_end=b"alice0"),
+                                          timeout=20, metadata=self.root).count, 0)
 
 
 if __name__ == "__main__":

@@ -186,5 +186,37 @@ TEST_F(AuthWaitsTest, AWaitForALockEndsWithItsPermissionAndOnlyThen) {
   EXPECT_FALSE(member_.Get("a/2").has_value());
 }
 
+TEST_F(AuthWaitsTest, ARefusedWaiterLeavesTheQueueWhateverChangesFollow) {
+  for (const int64_t lease : {1, 2}) ASSERT_TRUE(Grant60("", lease).ok());
+  Enable();
+  ASSERT_TRUE(Outcome(BeginLock("root", 1)).ok());
+  const auto waiting = BeginLock("alice", 2);
+  member_.Run();
+  etcdserverpb::AuthUserRevokeRoleRequest revoke;
+  revoke.set_name("alice");
+  revoke.set_role("r");
+  etcdserverpb::AuthRoleAddRequest role;
+  role.set_name("other");
+  Begin("Auth/UserRevokeRole", revoke, As("root"));
+  Begin("Auth/RoleAdd", role, As("root"));
+  EXPECT_EQ(Outcome(waiting), absl::UnknownError("etcdserver: permission denied"));
+  EXPECT_FALSE(member_.Get("a/2").has_value());
+}
+
+TEST_F(AuthWaitsTest, ARenewalThatWasAnsweredIsNotJudgedAgain) {
+  ASSERT_TRUE(Grant60("", 1).ok());
+  Enable();
+  const auto stream = Open("Lease/LeaseKeepAlive", As("alice"));
+  etcdserverpb::LeaseKeepAliveRequest renewal;
+  renewal.set_id(1);
+  stream->Receive(renewal.SerializeAsString());
+  ASSERT_TRUE(Put("root", "secret", 1).ok());
+  ASSERT_TRUE(GrantRole("root", "r", "root").ok());
+  EXPECT_EQ(stream->sent.size(), 1U);
+  EXPECT_FALSE(stream->status.has_value());
+  stream->Receive(renewal.SerializeAsString());
+  EXPECT_THAT(stream->status.value_or(absl::OkStatus()), Fails(ErrorId::kPermissionDenied));
+}
+
 }  // namespace
 }  // namespace etcdd::server

@@ -196,17 +196,21 @@ TEST_F(LeasesTest, ALeaderThatKnowsLaterRolesDoesNothingForACallerJudgedByEarlie
   ASSERT_TRUE(auth_.Enable(*batch_).ok());
   clock_.AdvanceBy(absl::Seconds(4));
   const auto record = [this](absl::Status status, int64_t) { answer_ = std::move(status); };
-  leases_.Renew(kLease, record, auth_.revision() - 1);
+  leases_.Renew(kLease, record, {"root", auth_.revision() - 1});
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthOldRevision)) << answer_;
   EXPECT_LT(lessor_.GetTimeToLive(kLease).ttl_seconds, kTtlSeconds - 2);
-  leases_.Renew(kLease, record, auth_.revision());
+  lessor_.Attach(kLease, "secret");
+  leases_.Renew(kLease, record, {"stranger", auth_.revision()});
+  EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthOldRevision)) << answer_;
+  leases_.Renew(kLease, record, {"root", auth_.revision()});
   EXPECT_TRUE(answer_.ok()) << answer_;
 
   Follow();
   core_.leader_says = PeerReply{kHttpOldAuthRevision, {}, {}};
-  leases_.Renew(kLease, record, 5);
+  const auth::AuthInfo odd{"a:\r\n\xff", 5};
+  leases_.Renew(kLease, record, odd);
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthOldRevision)) << answer_;
-  EXPECT_EQ(ParseAuthRevision(core_.asked_of_leader.at(0).headers.at(0).second), 5U);
+  EXPECT_EQ(ParseCaller(core_.asked_of_leader.at(0).headers.at(0).second), odd);
 }
 
 }  // namespace

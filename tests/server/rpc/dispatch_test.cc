@@ -60,6 +60,8 @@ TEST_F(DispatchTest, EveryUnaryMethodButTheOpenOnesRefusesAStranger) {
       body = "\n\nhttp://a:1";
     } else if (method.path.ends_with("/MemberUpdate")) {
       body = "\x12\nhttp://a:1";
+    } else if (method.is_recipe()) {
+      body = "\n\x03\x12\x01k";  // a name, or a leader with its key
     }
     const auto call = std::make_shared<rpc::FakeCall>(std::string(method.path), body);
     call->headers.metadata["token"] = "junk";

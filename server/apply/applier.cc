@@ -59,10 +59,13 @@ ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
     return Refuse(base::RequestError(absl::StatusCode::kInternal,
                                      "the log holds a txn request that cannot be read"));
   }
-  std::optional<ParsedRequest> read = ReadRequest(request.kind, request.body);
+  const bool of_old_etcd =
+      request.kind >= RequestKind::kTxn && release().level <= membership::kEtcd36;
+  std::optional<ParsedRequest> read = ReadRequest(request.kind, request.body, of_old_etcd);
   if (!read) {
     return {UnreadableEntry(position.index, raft_term, UnreadableRequestText(request.kind)), {}};
   }
+  if (HasEmptyKey(request.kind, *read)) return Refuse(ApiError(ErrorId::kEmptyKey));
   switch (request.kind) {
     case RequestKind::kPut:
       return ApplyPut(request, read->put, position);

@@ -42,15 +42,73 @@ const Kind* Find(RequestKind kind) {
 }
 
 // Null: it cannot be read.
-std::unique_ptr<Message> ReadMessage(RequestKind kind, std::string_view body) {
+std::unique_ptr<Message> ReadMessage(RequestKind kind, std::string_view body, bool of_old_etcd) {
   const Kind* const known = Find(kind);
   if (known == nullptr || body.size() > INT_MAX) return nullptr;
   std::unique_ptr<Message> message(known->prototype->New());
-  // The library is faster, and reads nearly every Txn.
-  const bool read = (kind == RequestKind::kTxn &&
-                     message->ParseFromArray(body.data(), static_cast<int>(body.size()))) ||
-                    proto::ParseKnownFields(body, message.get());
+  // The library is faster, and reads nearly every request of these kinds, which hold no text.
+  const bool try_library = kind >= RequestKind::kTxn && kind <= RequestKind::kLeaseCheckpoint &&
+                           (!of_old_etcd || known->plain.DepthOf(body).has_value());
+  const bool read =
+      (try_library && message->ParseFromArray(body.data(), static_cast<int>(body.size()))) ||
+      proto::ParseKnownFields(body, message.get());
   return read ? std::move(message) : nullptr;
+}
+
+std::string PlainPut(const PutView& put) {
+  etcdserverpb::PutRequest plain;
+  plain.set_key(std::string(put.key));
+  plain.set_value(std::string(put.value));
+  plain.set_lease(put.lease);
+  plain.set_prev_kv(put.prev_kv);
+  plain.set_ignore_value(put.ignore_value);
+  plain.set_ignore_lease(put.ignore_lease);
+  return plain.SerializeAsString();
+}
+
+std::string PlainDeleteRange(const DeleteRangeView& erase) {
+  etcdserverpb::DeleteRangeRequest plain;
+  plain.set_key(std::string(erase.key));
+  plain.set_range_end(std::string(erase.range_end));
+  plain.set_prev_kv(erase.prev_kv);
+  return plain.SerializeAsString();
+}
+
+// The request as the parser reads it by which a member validates this kind, written anew.
+std::optional<std::string> Rewritten(RequestKind kind, const Kind& known, std::string_view body) {
+  if (kind == RequestKind::kPut) {
+    const auto put = ParsePut(body);
+    return put ? std::optional(PlainPut(*put)) : std::nullopt;
+  }
+  if (kind == RequestKind::kDeleteRange) {
+    const auto erase = ParseDeleteRange(body);
+    return erase ? std::optional(PlainDeleteRange(*erase)) : std::nullopt;
+  }
+  const std::unique_ptr<Message> message(known.prototype->New());
+  if (!proto::Parse(body, message.get())) return std::nullopt;
+  message->DiscardUnknownFields();
+  std::string plain = message->SerializeAsString();
+  // The library cuts a tag to 32 bits, and so may find a field that the client did not send.
+  const bool alike =
+      proto::ParseKnownFields(body, message.get()) && message->SerializeAsString() == plain;
+  return alike ? std::optional(std::move(plain)) : std::nullopt;
+}
+
+bool HasEmptyKey(const TxnRequest& txn) {
+  for (const auto& compare : txn.compare()) {
+    if (compare.key().empty()) return true;
+  }
+  for (const auto* ops : {&txn.success(), &txn.failure()}) {
+    for (const RequestOp& op : *ops) {
+      if ((op.has_request_range() && op.request_range().key().empty()) ||
+          (op.has_request_put() && op.request_put().key().empty()) ||
+          (op.has_request_delete_range() && op.request_delete_range().key().empty()) ||
+          (op.has_request_txn() && HasEmptyKey(op.request_txn()))) {
+        return true;
+      }
+    }
+  }
+  return false;
 }
 
 bool KnowsAllOperations(const TxnRequest& txn) {
@@ -81,7 +139,8 @@ absl::Status NotForTheLog(RequestKind kind) {
 
 }  // namespace
 
-std::optional<ParsedRequest> ReadRequest(RequestKind kind, std::string_view body) {
+std::optional<ParsedRequest> ReadRequest(RequestKind kind, std::string_view body,
+                                         bool of_old_etcd) {
   std::optional<ParsedRequest> parsed(std::in_place);
   if (kind == RequestKind::kPut) {
     if (const auto put = ParsePut(body)) {
@@ -97,7 +156,7 @@ std::optional<ParsedRequest> ReadRequest(RequestKind kind, std::string_view body
     if (!ReadV2(body, &parsed->v2)) parsed.reset();
     return parsed;
   }
-  parsed->message = ReadMessage(kind, body);
+  parsed->message = ReadMessage(kind, body, of_old_etcd);
   if (parsed->message == nullptr ||
       (kind == RequestKind::kTxn && !KnowsAllOperations(parsed->as<TxnRequest>()))) {
     parsed.reset();
@@ -112,23 +171,25 @@ std::optional<ParsedRequest> ReadRequest(RequestKind kind, std::string_view body
   return parsed;
 }
 
+bool HasEmptyKey(RequestKind kind, const ParsedRequest& request) {
+  return (kind == RequestKind::kPut && request.put.key.empty()) ||
+         (kind == RequestKind::kDeleteRange && request.delete_range.key.empty()) ||
+         (kind == RequestKind::kTxn && HasEmptyKey(request.as<TxnRequest>()));
+}
+
 absl::StatusOr<LogBody> BodyForLog(RequestKind kind, std::string_view body) {
   const Kind* const known = Find(kind);
   if (known == nullptr) return NotForTheLog(kind);
   const std::optional<int> depth = known->plain.DepthOf(body);
   // ReadRequest reads every plain Txn, and would build it a second time.
   if (depth && kind == RequestKind::kTxn) return LogBody{std::nullopt, *depth};
-  std::optional<ParsedRequest> parsed = ReadRequest(kind, body);
-  if (!parsed) return NotForTheLog(kind);
+  if (!ReadRequest(kind, body)) return NotForTheLog(kind);
   if (depth && kind <= RequestKind::kLeaseCheckpoint) return LogBody{std::nullopt, *depth};
 
   // What is left is not plain, or may hold text.
-  const auto message = parsed->message ? std::move(parsed->message) : ReadMessage(kind, body);
-  if (message == nullptr) return NotForTheLog(kind);
-  message->DiscardUnknownFields();
-  std::string plain = message->SerializeAsString();
-  const std::optional<int> plain_depth = known->plain.DepthOf(plain);
-  if (!plain_depth || !proto::Parse(plain, message.get())) return NotForTheLog(kind);
+  std::optional<std::string> plain = Rewritten(kind, *known, body);
+  const std::optional<int> plain_depth = plain ? known->plain.DepthOf(*plain) : std::nullopt;
+  if (!plain_depth) return NotForTheLog(kind);
   if (IsAboutTheCluster(kind)) return LogBody{std::nullopt, *plain_depth};
   return LogBody{std::move(plain), *plain_depth};
 }

@@ -33,16 +33,21 @@ struct ParsedRequest {
 };
 
 // Reads what any supported etcd and any earlier etcdd may have written. nullopt: the kind, or an
-// operation of a Txn, is unknown, or the bytes are no such request.
-std::optional<ParsedRequest> ReadRequest(RequestKind kind, std::string_view body);
+// operation of a Txn, is unknown, or the bytes are no such request. `of_old_etcd`: the log is that
+// of etcd up to 3.6, for which a tag above 32 bits is an unknown field; etcdd 6f185a9 cuts the tag.
+std::optional<ParsedRequest> ReadRequest(RequestKind kind, std::string_view body,
+                                         bool of_old_etcd = false);
+
+// No member validates such a request, and the store takes none.
+bool HasEmptyKey(RequestKind kind, const ParsedRequest& request);
 
 struct LogBody {
   std::optional<std::string> rewritten;  // nullopt: the body goes into the log as it is
   int depth = 0;                         // as proto::kDepthMax counts it
 };
-// What is to be proposed for `body`: bytes that ReadRequest reads, and all other programs in the
-// same way. etcd up to 3.6 ends at a field of the wrong wire type, and takes the last of two
-// messages where others merge them; etcd 3.7 ends at text that is not UTF-8. Error:
+// What is to be proposed for `body`: bytes that mean what the member has validated, to ReadRequest
+// and to all other programs. etcd up to 3.6 ends at a field of the wrong wire type, and takes the
+// last of two messages where others merge them; etcd 3.7 ends at text that is not UTF-8. Error:
 // InvalidArgument.
 absl::StatusOr<LogBody> BodyForLog(RequestKind kind, std::string_view body);
 

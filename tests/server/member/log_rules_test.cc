@@ -214,6 +214,41 @@ TEST_F(LogRulesTest, WhatEtcdTakesFromItsClientsIsApplied) {
   EXPECT_EQ(member_.server->applied_index(), last_);
 }
 
+TEST_F(LogRulesTest, WhatValidationExcludesEndsNoMember) {
+  const std::string put = Field(2, Field(2, Field(1, "k")));
+  const std::string no_key = Field(2, "z");
+  const int64_t before = revision();
+  Commit(RequestKind::kPut, no_key);
+  Commit(RequestKind::kDeleteRange, no_key);
+  for (const uint32_t op : {1u, 2u, 3u}) {
+    Commit(RequestKind::kTxn, put + Field(2, Field(op, no_key)));
+  }
+  Commit(RequestKind::kTxn, Field(1, Field(64, "z")) + put);
+  Commit(RequestKind::kTxn, NestedTxn(60, ""));
+  EXPECT_EQ(revision(), before);
+
+  const std::string erase = Field(2, Field(3, Field(1, "k")));
+  const std::string odd_sort = Field(2, Field(1, Field(1, "k") + Number(5, 7) + Number(6, 7)));
+  Commit(RequestKind::kTxn, put + put + erase + erase + put + odd_sort);
+  Commit(RequestKind::kPut, Field(1, "k") + Field(2, "v") + Number(5, 1) + Number(6, 1));
+  Restart();
+  EXPECT_TRUE(Has("k"));
+  EXPECT_EQ(revision(), before + 2);
+}
+
+TEST_F(LogRulesTest, ATagAbove32BitsIsReadAsItsWriterDid) {
+  const auto txn = [](std::string_view key, std::string_view behind_wide_tag) {
+    return Field(
+        2, Field(2, Field(1, key) + "\x8a\x80\x80\x80\x10\x01" + std::string(behind_wide_tag)));
+  };
+  Commit(RequestKind::kTxn, txn("a", "b"));
+  EXPECT_TRUE(Has("b") && !Has("a")) << "as etcdd 6f185a9";
+  member_.options.joined_release = membership::NewestRelease(membership::kEtcd36);
+  Restart();
+  Commit(RequestKind::kTxn, txn("c", "d"));
+  EXPECT_TRUE(Has("c") && !Has("d"));
+}
+
 TEST_F(LogRulesTest, TheShortestTtlIsTheProposers) {
   const auto granted = [this](int64_t id) {
     leasepb::Lease record;
@@ -351,6 +386,10 @@ TEST_F(LogRulesTest, OnlyWhatAllProgramsReadAlikeIsProposed) {
   EXPECT_TRUE(is_refused(RequestKind::kPut, "\x0a\x05k"));
   EXPECT_TRUE(is_refused(RequestKind::kTxn, Field(2, Field(5, "newer"))));
   EXPECT_TRUE(is_refused(RequestKind::kTxn, NestedTxn(5000, "k")));
+  const std::string wide_tag = Field(2, Field(2, "\x8a\x80\x80\x80\x10\x01k"));
+  EXPECT_TRUE(is_refused(RequestKind::kTxn, wide_tag));
+  EXPECT_TRUE(is_refused(RequestKind::kTxn, NestedTxn(60, "deep") + wide_tag));
+  EXPECT_TRUE(is_refused(RequestKind::kCompaction, "\x88\x80\x80\x80\x10\x01"));
   EXPECT_TRUE(is_refused(apply::ToRequestKind(AuthRequestKind::kRoleAdd), Field(1, "\xff")));
   EXPECT_TRUE(is_refused(RequestKind::kPut, put, "\xff"));
   member_.Stop();  // answers what still waits

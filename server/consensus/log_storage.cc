@@ -42,6 +42,7 @@ absl::Status LogStorage::Entries(uint64_t low, uint64_t high, uint64_t bytes_max
             {{"first-index", low}, base::LogField(status)});
   entries->resize(before);
   unreadable_before_ = in_memory;
+  read_error_ = status;
   return raft::CompactedError();
 }
 

@@ -43,6 +43,8 @@ class LogStorage final : public raft::Storage {
                        std::vector<raft::Entry>* entries) const override;
   absl::StatusOr<uint64_t> Term(uint64_t index) const override;
   uint64_t FirstIndex() const override { return std::max(first_, unreadable_before_); }
+  // Why entries could not be read back from the WAL, the last time that happened.
+  const absl::Status& read_error() const { return read_error_; }
   uint64_t LastIndex() const override { return last_; }
   // What is in it may be older than its index says: the application sends its own present state.
   absl::StatusOr<std::shared_ptr<const raft::Snapshot>> GetSnapshot() const override;
@@ -113,6 +115,7 @@ class LogStorage final : public raft::Storage {
   std::deque<TermRun> terms_ = {{0, 0}};  // from first_ - 1 on; never empty
   // Found out by reading, hence mutable. At most last_ + 1.
   mutable uint64_t unreadable_before_ = 0;
+  mutable absl::Status read_error_;
 };
 
 }  // namespace etcdd::consensus

@@ -242,7 +242,12 @@ void RaftLoop::ProposeBatch(std::vector<base::Bytes>* batch) {
 
 void RaftLoop::HandleReady() {
   node_->TakeReady(&ready_);
-  if (!ready_.failure.ok()) return Fail(ready_.failure);
+  if (!ready_.failure.ok()) {
+    // Raft takes entries that it cannot read for lost. A lack of descriptors loses nothing.
+    const absl::Status& read = storage_->read_error();
+    const bool lost = read.ok() || absl::IsDataLoss(read) || absl::IsNotFound(read);
+    return Fail(lost ? ready_.failure : read);
+  }
   if (ready_.soft_state.has_value()) parts_.application->OnSoftState(*ready_.soft_state);
   if (!ready_.read_states.empty()) parts_.application->OnReadStates(ready_.read_states);
   if (!ready_.messages.empty()) Deliver(std::exchange(ready_.messages, {}));

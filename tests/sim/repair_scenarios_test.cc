@@ -100,6 +100,23 @@ TEST_F(RepairScenario, LogThatCannotBeOpenedForAWhileIsNotDamaged) {
   }
 }
 
+// The same while it runs, and reads entries back to apply them.
+TEST_F(RepairScenario, LogThatCannotBeReadBackForAWhileIsNotDamaged) {
+  Start(3, [](MemberSettings* settings) { settings->log.memory_bytes = 1; });
+  SimMember* const unlucky = Follower();
+  Cut(unlucky, true);
+  PutMany(Leader(unlucky), 10);
+  unlucky->disk().FailSoon({.op = testing::FileOp::kRead,
+                            .for_ever = true,
+                            .path_part = ".wal",
+                            .error = absl::ResourceExhaustedError("Cannot allocate memory")});
+  Cut(unlucky, false);
+  StartClients();
+  ASSERT_TRUE(RunUntil(absl::Seconds(20), [unlucky] { return !unlucky->alive(); }));
+  Finish();
+  EXPECT_EQ(probe("log healed"), 0);
+}
+
 TEST_F(RepairScenario, LearnerWithADamagedLogStaysALearner) {
   Start(3);
   SimMember* const learner = Grow(/*is_learner=*/true);

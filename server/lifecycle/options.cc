@@ -35,7 +35,6 @@ EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory
   options.warning_apply_duration = config.warning_apply_duration;
   options.fast_lease_keep_alive = config.features.fast_lease_keep_alive;
   options.lease_checkpoint = config.features.lease_checkpoint;
-  options.lease_checkpoint_persist = config.features.lease_checkpoint_persist;
   options.bcrypt_cost = auth::EffectiveBcryptCost(config.bcrypt_cost);
   options.client_cert_auth = config.client_tls.client_cert_auth;
   options.allow_etcd34_clients = config.allow_etcd34_clients;

@@ -56,7 +56,6 @@ struct EtcdServerOptions {
   absl::Duration warning_apply_duration = absl::Milliseconds(100);
   bool fast_lease_keep_alive = true;
   bool lease_checkpoint = false;
-  bool lease_checkpoint_persist = false;
   int bcrypt_cost = 10;
   // The common name of a verified client certificate says who asks (AUTH-047).
   bool client_cert_auth = false;

@@ -61,7 +61,9 @@ void DrawFlags(base::Random& random, server::Config* flags) {
   DrawUpkeepFlags(random, flags);
   flags->learners_max = OneIn(2, random) ? 1 : 2 + random.Uniform(3);
   flags->heartbeat_interval_ms = OneIn(2, random) ? 100 : 200;
-  flags->election_timeout_ms = OneIn(3, random) ? 1600 : 1000;
+  // Without pre-vote, a member that lags and times out first resets the others' timers with each of
+  // its elections, as in etcd. There may be no leader for minutes.
+  flags->election_timeout_ms = !flags->pre_vote || OneIn(3, random) ? 1600 : 1000;
   flags->initial_election_tick_advance = !OneIn(4, random);
   flags->features.fast_lease_keep_alive = !OneIn(4, random);
   flags->txn_ops_max = OneIn(8, random) ? 2 : 128;

@@ -27,6 +27,7 @@ constexpr const char* kExpected[] = {
     "lease ended by time",
     "lease prolonged by a new leader",
     "log found damaged at a start",
+    "log found damaged while running",
     "log healed",
     "member added",
     "member removed",

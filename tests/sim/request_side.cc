@@ -68,7 +68,9 @@ Position RequestSide::position() {
           .revision = server_->store().revision(),
           .auth_step = AuthStep(server_->auth().revision(), server_->auth().enabled()),
           .loaded_index = loaded_index_,
-          .calendar_jumped = clock_->jumped()};
+          .calendar_jumped = clock_->jumped(),
+          .in_long_entry = server_->apply_loop().suspended(),
+          .in_long_read = server_->metrics().long_reads.value() > 0};
 }
 
 }  // namespace etcdd::sim

@@ -41,6 +41,13 @@ const char* RareAnswer(const Operation& operation) {
   if (operation.error == "context deadline exceeded") return "deadline passed at the member";
   if (operation.result != Result::kOk) return nullptr;
   if (operation.kind == OperationKind::kObserve) return "leader observed";
+  if (operation.kind == OperationKind::kAuthChange && operation.answer.in_long_read) {
+    return "users changed during a long read";
+  }
+  if (operation.read_only && operation.answer.in_long_entry) {
+    return operation.kind == OperationKind::kLeaseList ? "leases listed during a long entry"
+                                                       : "read answered during a long entry";
+  }
   if (operation.with_keys && !operation.names.empty()) return "lease shown with its keys";
   if (operation.streamed &&
       operation.response.responses(0).response_range().kvs_size() > rpc::kFirstChunkKeysMax) {

@@ -393,7 +393,11 @@ ApplyResult Applier::ApplyMemberAttributes(std::string_view body, const ParsedRe
   parts_.cluster->SetAttributes(
       request.member_id(), attributes.name(),
       {attributes.client_urls().begin(), attributes.client_urls().end()}, batch);
-  if (body.ends_with(membership::kMetEtcd)) parts_.cluster->SetMetEtcd(batch);
+  if (body.ends_with(membership::kMetEtcd) && !parts_.cluster->met_etcd()) {
+    parts_.cluster->SetMetEtcd(batch);
+    ETCDD_LOG(kInfo, "the cluster shares its log with etcd",
+              {{"noted-by-member-id", base::LogId(request.member_id())}});
+  }
   return {};
 }
 

@@ -252,6 +252,15 @@ ApplyLoop::Step ApplyLoop::ApplyRequest(const apply::InternalRequest& request,
     parts_.host->Fail(failure);
     return Step::kFailed;
   }
+  if (request.kind == RequestKind::kLeaseRevoke &&
+      base::IsApiError(result.status, base::ErrorId::kAuthOldRevision) &&
+      parts_.state->auth().HasRole(request.username, auth::kRootRole) &&
+      parts_.versions->level() > membership::kEtcd34 && !parts_.versions->OthersSupport(1)) {
+    ETCDD_LOG(kWarn,
+              "refused root's revocation of a lease, which members of etcd carry out; if a member "
+              "runs etcd, compare the members with etcddutl migrate-cluster",
+              {{"entry-index", entry.index}, {"entry-term", entry.term}});
+  }
   if (result.compaction_scheduled) {
     effects_.schedules_compaction = true;
     ETCDD_FAILPOINT(compactBeforeCommitScheduledCompact);

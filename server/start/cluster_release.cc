@@ -1,5 +1,6 @@
 #include "server/start/cluster_release.h"
 
+#include <algorithm>
 #include <set>
 #include <string>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "server/config/data_dir.h"
 #include "server/config/version.h"
 #include "server/membership/cluster_version.h"
+#include "server/membership/peer_version.h"
 
 namespace etcdd::server {
 namespace {
@@ -35,6 +37,19 @@ std::optional<membership::Version> RunningLevel(const std::vector<membership::Me
                                                 AskPeer ask) {
   const auto running = FindRunningRelease(others, ask).value_or(std::nullopt);
   return running.has_value() ? std::optional(running->level) : std::nullopt;
+}
+
+// Members that are cut off delay a start by a second at most.
+bool AnyRunsEtcd37(const std::vector<membership::Member>& others, Host& host) {
+  int64_t urls = 0;
+  for (const membership::Member& other : others) urls += std::ssize(other.peer_urls);
+  const absl::Duration timeout = absl::Seconds(1) / std::max<int64_t>(urls, 2);
+  return std::ranges::any_of(others, [&](const membership::Member& other) {
+    const auto reply = host.Ask(other.peer_urls, membership::VersionQuestion(), timeout);
+    const auto version = reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
+    return version.has_value() && !version->is_etcdd &&
+           membership::ParseVersion(version->release) == membership::kOwnLevel;
+  });
 }
 
 // Whether this member and those with the peer URLs in `waiting` could elect a leader. So the only
@@ -167,10 +182,16 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
   }
   membership::Cluster cluster(member.cluster_id, member.member_id);
   ETCDD_RETURN_IF_ERROR(cluster.Restore(storage));
-  ETCDD_ASSIGN_OR_RETURN(
-      const auto release,
-      ReleaseToFollow(fs, config, cluster, member.restarted, absl::bind_front(&Host::Ask, &host),
-                      [&host] { return WaitForRelease(host); }));
+  ETCDD_ASSIGN_OR_RETURN(auto release, ReleaseToFollow(fs, config, cluster, member.restarted,
+                                                       absl::bind_front(&Host::Ask, &host),
+                                                       [&host] { return WaitForRelease(host); }));
+  // A note in the log would come behind all that etcd has written while this member was away.
+  const bool may_meet_etcd = !release.has_value() && !cluster.met_etcd() &&
+                             cluster.feature_level() == 0 && !config.force_new_cluster;
+  if (may_meet_etcd && AnyRunsEtcd37(OthersOf(cluster, config), host)) {
+    release = membership::NewestRelease(membership::kOwnLevel);
+    ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs, dir, membership::ReleaseText(*release)));
+  }
   if (release.has_value() && release->level == membership::kEtcd34) {
     ETCDD_LOG(kWarn,
               "this member is in a cluster of etcd's members, which is experimental; it follows "

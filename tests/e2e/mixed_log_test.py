@@ -100,10 +100,29 @@ class MixedLogTest(MixedCase):
         cluster = self.started(1, *self.ticks, *OURS, *self.flags)
         ours, = cluster.members
         etcd = self.add(cluster, kind_of(self.release), (*ETCD_FLAGS, *self.flags))
+        ours.wait_for_log("the cluster shares its log with etcd")
         logins.turn_on(self.clients[ours])
         self.revoke_with_old_token(etcd, 1)
         self.assertEqual(self.keys(ours), (3, []))
         self.assertEqual(self.keys(etcd), (3, []))
+
+    def with_two_of_etcd(self):
+        """A new cluster in which only the members of etcd have started."""
+        cluster = self.cluster(3, *self.ticks, *self.flags)
+        ours, *others = cluster.members
+        for etcd in others:
+            etcd.program = mixed_case.program(self.release)
+            etcd.launch()
+        for etcd in others:
+            etcd.wait_for_log(etcd.ready)
+        return ours, others[0]
+
+    def test_it_starts_after_etcd_has_written(self):
+        ours, etcd = self.with_two_of_etcd()
+        logins.turn_on(self.client(etcd))
+        self.revoke_with_old_token(etcd, 1)
+        ours.start()
+        self.assertEqual(self.keys(ours), (3, []))
 
     @unittest.skipUnless(_FIRST_RELEASE, "no program of 6f185a9 for this system")
     def test_what_the_first_release_refused_stays_refused(self):

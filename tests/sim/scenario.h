@@ -53,7 +53,11 @@ class Scenario : public ::testing::Test {
   void Crash(SimMember* member, CrashKind kind = CrashKind::kKill) {
     sim_->cluster().Crash(member, kind);
   }
-  void Restart(SimMember* member) { sim_->cluster().Start(member); }
+  // Also waits while it asks the others for their versions.
+  void Restart(SimMember* member) {
+    sim_->cluster().Start(member);
+    RunUntil(absl::Seconds(2), [member] { return member->running() || !member->alive(); });
+  }
 
   // Membership: `id` 0 = refused, with the error in `*error`.
   uint64_t AddMember(SimMember* through, SimMember* machine, bool is_learner);

@@ -84,7 +84,13 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
         "etcdserver: a member that is away or runs etcdd 6f185a9 may skip a transaction of more "
         "than 50 levels: start and upgrade all members first");
   }
-  if (agreed.ok() && versions_->beside_etcd()) {
+  // After a restart a member of etcd that is away has not told its version.
+  const auto may_be_beside_etcd = [this] {
+    return versions_->beside_etcd() ||
+           ((cluster().met_etcd() || options_.joined_release.has_value()) &&
+            !versions_->OthersSupport(1));
+  };
+  if (agreed.ok() && may_be_beside_etcd()) {
     agreed = apply::CheckUndisputed(kind, body, who, auth());
   }
   if (agreed.ok() && versions_->beside_other_rules()) {

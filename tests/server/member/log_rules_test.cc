@@ -187,6 +187,24 @@ TEST_F(LogRulesTest, AGrantThatEtcdWroteIsAppliedAsEtcdDoes) {
   EXPECT_EQ(auth().RoleGet("r")->size(), 3u);
 }
 
+TEST_F(LogRulesTest, ADisputedGrantIsRefusedWhileEtcdMayOnlyBeAway) {
+  const auto grant = [](std::string_view end) {
+    return Field(1, "r") + Field(2, Field(2, "a") + Field(3, end));
+  };
+  const auto kind = apply::ToRequestKind(AuthRequestKind::kRoleGrantPermission);
+  Commit(AuthRequestKind::kRoleAdd, Field(1, "r"));
+  Commit(kind, grant("b"));
+  Commit(kind, grant("c"));
+  SayThatEtcdIsThere();
+  Restart();
+  absl::Status answer;
+  core().Propose(kind, grant("c"),
+                 [&answer](absl::Status status, const base::Reply&) { answer = std::move(status); },
+                 Proposer::kAnyone, {});
+  EXPECT_THAT(std::string(answer.message()), HasSubstr("revoke the permission, then grant it"));
+  member_.Stop();  // answers what still waits
+}
+
 TEST_F(LogRulesTest, WhatEtcdTakesFromItsClientsIsApplied) {
   Commit(RequestKind::kTxn, NestedTxn(500, "deep"));
   EXPECT_TRUE(Has("deep"));

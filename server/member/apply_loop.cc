@@ -281,6 +281,11 @@ ApplyLoop::Step ApplyLoop::ApplyConfChange(const raft::Entry& entry) {
   auto change = raft::DecodeConfChange(entry.data.view());
   const absl::Status status =
       change.ok() ? parts_.members->Apply(*change, *batch_) : change.status();
+  if (absl::IsFailedPrecondition(status) && !base::IsRequestError(status)) {
+    parts_.host->Fail(absl::FailedPreconditionError(
+        absl::StrCat("cannot apply entry ", entry.index, " in the log: ", status.message())));
+    return Step::kFailed;
+  }
   if (!status.ok() && !base::IsRequestError(status)) {
     return StopAt(entry,
                   absl::StrCat("its change of members is malformed (", status.message(), ")"));
@@ -293,6 +298,14 @@ ApplyLoop::Step ApplyLoop::ApplyConfChange(const raft::Entry& entry) {
   }
   others_know_up_to_ = parts_.raft->node().committed();
   conf_state_ = parts_.raft->ApplyConfChange(entry.index, applied);
+  // A new voter displaces a learner at its URL that only this member had.
+  for (const uint64_t learner : std::vector(conf_state_.learners)) {
+    if (!parts_.state->cluster().IsRemoved(learner)) continue;
+    raft::ConfChange removal;
+    removal.type = raft::ConfChangeType::kRemoveNode;
+    removal.node_id = learner;
+    conf_state_ = parts_.raft->ApplyConfChange(entry.index, removal);
+  }
   batch_->Put(mvcc::Bucket::kMeta, kConfStateKey,
               membership::ConfStateToJson(conf_state_.voters, conf_state_.learners));
   const uint64_t self = parts_.raft->node().id();

@@ -49,6 +49,23 @@ uint64_t UnusedMemberId(const membership::Cluster& cluster,
   }
 }
 
+std::vector<uint64_t> LearnersAt(const membership::Cluster& cluster,
+                                 const std::vector<std::string>& urls) {
+  std::vector<uint64_t> ids = cluster.Learners();
+  std::erase_if(ids, [&](uint64_t id) {
+    return std::ranges::find_first_of(urls, cluster.member(id)->peer_urls) == urls.end();
+  });
+  return ids;
+}
+
+// Whether the learner may exist here alone: it came in by this member's limit, and has never run.
+bool IsInDoubt(membership::Cluster& cluster, uint64_t id, mvcc::Batch& batch) {
+  auto kept = cluster.TakeRefusedLearner(id, batch);
+  if (!kept) return false;
+  cluster.KeepRefusedLearner(*std::move(kept), batch);
+  return cluster.member(id)->client_urls.empty();
+}
+
 std::vector<std::string> Sorted(std::vector<std::string> urls) {
   std::sort(urls.begin(), urls.end());
   return urls;
@@ -144,9 +161,9 @@ void Members::Add(std::vector<std::string> peer_urls, bool is_learner, AddDone d
   member.id = UnusedMemberId(*parts_.cluster, peer_urls, parts_.clock->Wall());
   member.peer_urls = std::move(peer_urls);
   member.is_learner = is_learner;
-  if (!is_learner || parts_.cluster->Learners().size() < options_.learners_max) {
-    return ProposeAddition(member, std::move(done));
-  }
+  const bool fits = is_learner ? parts_.cluster->Learners().size() < options_.learners_max
+                               : LearnersAt(*parts_.cluster, member.peer_urls).empty();
+  if (fits) return ProposeAddition(member, std::move(done));
   // A learner may have been promoted or removed through another member just now.
   parts_.member->LinearizableRead(
       [this, member = std::move(member), done = std::move(done)](absl::Status status) mutable {
@@ -345,7 +362,12 @@ absl::Status Members::ApplyUpdate(membership::Member member, mvcc::Batch& batch)
 
 absl::Status Members::ApplyPromotion(uint64_t id, mvcc::Batch& batch) {
   // Only a leader that has the learner proposes this. So no flag decides who votes.
-  if (auto learner = parts_.cluster->TakeRefusedLearner(id, batch)) {
+  auto learner = parts_.cluster->TakeRefusedLearner(id, batch);
+  if (learner && parts_.cluster->member(id) == nullptr && !parts_.cluster->IsRemoved(id)) {
+    // That leader has no other member at these URLs.
+    for (const uint64_t other : LearnersAt(*parts_.cluster, learner->peer_urls)) {
+      ETCDD_RETURN_IF_ERROR(ApplyRemoval(other, batch));
+    }
     learner->is_learner = true;
     if (parts_.cluster->CheckAdd(*learner).ok()) Admit(*std::move(learner), batch);
   }
@@ -359,16 +381,33 @@ absl::Status Members::ApplyPromotion(uint64_t id, mvcc::Batch& batch) {
 }
 
 // Members of etcd and of etcdd 6f185a9 write no limit into the entry, and each applies its own
-// flag. The log does not say what they made of it, so this member can only do the same.
+// flag. The log does not say what they made of it, so this member can only do the same. It keeps
+// the learners that others may have decided otherwise, until a later entry shows who exists.
 absl::Status Members::ApplyAddition(membership::MemberChange change, mvcc::Batch& batch) {
   if (base::IsPlanted(base::Fault::kLearnersLimitedByLocalFlag)) change.learners_max.reset();
-  absl::Status fits =
-      parts_.cluster->CheckAdd(change.member, change.learners_max.value_or(options_.learners_max));
-  if (fits.ok()) {
-    Admit(std::move(change.member), batch);
-  } else if (!change.learners_max && base::IsApiError(fits, ErrorId::kTooManyLearners)) {
-    parts_.cluster->KeepRefusedLearner(std::move(change.member), batch);
+  membership::Cluster& cluster = *parts_.cluster;
+  const bool is_learner = change.member.is_learner;
+  const bool by_flag = !change.learners_max.has_value();
+  if (!is_learner && by_flag && !membership::SharesLogWithEtcd(cluster, options_.joined_release)) {
+    for (const uint64_t other : LearnersAt(cluster, change.member.peer_urls)) {
+      if (!IsInDoubt(cluster, other, batch)) continue;
+      if (options_.learners_max > 1) {
+        return absl::FailedPreconditionError(absl::StrCat(
+            "it adds a voter at the URL of learner ", base::LogId(other),
+            ", and the log does not say whether etcdd 6f185a9 had refused that learner. If the "
+            "cluster allowed one learner then, start this member with --max-learners 1; otherwise "
+            "replace it"));
+      }
+      ETCDD_RETURN_IF_ERROR(ApplyRemoval(other, batch));
+    }
   }
+  absl::Status fits =
+      cluster.CheckAdd(change.member, change.learners_max.value_or(options_.learners_max));
+  const bool may_differ = fits.ok() ? by_flag && !cluster.Learners().empty()
+                                    : base::IsApiError(fits, ErrorId::kTooManyLearners) ||
+                                          base::IsApiError(fits, ErrorId::kPeerURLExist);
+  if (is_learner && may_differ) cluster.KeepRefusedLearner(change.member, batch);
+  if (fits.ok()) Admit(std::move(change.member), batch);
   return fits;
 }
 

@@ -11,6 +11,7 @@
 #include "server/apply/etcd_log.h"
 #include "server/auth/password_hash.h"
 #include "server/base/coding.h"
+#include "server/start/bootstrap.h"
 #include "server/start/damage.h"
 #include "tests/server/member/member_fixture.h"
 #include "tests/server/member/recording_transport.h"
@@ -332,6 +333,54 @@ TEST_F(LogRulesTest, BesideEtcd36AWaitingClientDoesNotDecideATxn) {
   Commit(Proposed());
   EXPECT_EQ(revision(), before + 1) << "the other members carry it out";
   EXPECT_THAT(std::string(answer.message()), HasSubstr("was carried out"));
+}
+
+// etcdd 6f185a9 has refused learner 5, the second one. This member allows two.
+class RefusedLearnerTest : public LogRulesTest {
+ protected:
+  void SetUp() override {
+    member_.options.learners_max = 2;
+    LogRulesTest::SetUp();
+    Add(raft::ConfChangeType::kAddLearnerNode, 4, "http://first:2380");
+    Add(raft::ConfChangeType::kAddLearnerNode, 5, "http://second:2380");
+    Change(raft::ConfChangeType::kRemoveNode, 4, "");
+  }
+  void Change(raft::ConfChangeType type, uint64_t id, const std::string& context) {
+    raft::ConfChange change;
+    change.type = type;
+    change.node_id = id;
+    change.context = base::Bytes::Copy(context);
+    Commit(raft::Encode(change), raft::EntryType::kConfChange);
+  }
+  void Add(raft::ConfChangeType type, uint64_t id, const std::string& url) {
+    membership::Member member;
+    member.id = id;
+    member.peer_urls = {url};
+    Change(type, id, membership::MemberToJson(member));
+  }
+  void ExpectThatSixVotes() {
+    EXPECT_TRUE(member_.fatal.ok()) << member_.fatal;
+    const membership::Cluster& cluster = member_.server->cluster();
+    EXPECT_THAT(cluster.Voters(), ::testing::Contains(6u));
+    EXPECT_EQ(member_.backend->Get(mvcc::Bucket::kMeta, kConfStateKey).value_or(""),
+              membership::ConfStateToJson(cluster.Voters(), {}));
+  }
+};
+
+TEST_F(RefusedLearnerTest, ALaterLearnerAtItsUrlGetsItsVote) {
+  Add(raft::ConfChangeType::kAddLearnerNode, 6, "http://second:2380");
+  Change(raft::ConfChangeType::kAddNode, 6, membership::PromotionToJson(6));
+  ExpectThatSixVotes();
+}
+
+TEST_F(RefusedLearnerTest, AVoterAtItsUrlStopsTheMemberUntilItHasTheFormerLimit) {
+  Add(raft::ConfChangeType::kAddNode, 6, "http://second:2380");
+  EXPECT_THAT(std::string(member_.fatal.message()), HasSubstr("--max-learners 1"));
+  member_.options.learners_max = 1;
+  member_.fatal = absl::OkStatus();
+  Restart();
+  Commit(base::Bytes());
+  ExpectThatSixVotes();
 }
 
 struct Unreadable {

@@ -1,11 +1,13 @@
 // etcdd: one member of an etcd-compatible cluster, or a proxy in front of one.
 
+#include <cstdio>
 #include <string>
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcdd/proxy_commands.h"
+#include "server/base/stacks.h"
 #include "server/base/uncaught.h"
 #include "server/daemon/daemon.h"
 
@@ -15,6 +17,10 @@ int main(int argc, char** argv) {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
 #endif
   etcdd::base::LogUncaughtExceptions();
+  if (const absl::Status stacks = etcdd::base::EnsureLargeStacks(); !stacks.ok()) {
+    std::fprintf(stderr, "etcdd: %s\n", std::string(stacks.message()).c_str());
+    return 1;
+  }
   const std::vector<std::string> arguments(argv, argv + argc);
   if (etcdd::cmd::IsProxyCommand(arguments)) return etcdd::cmd::RunProxyCommand(arguments);
   const etcdd::cmd::ParsedFlags parsed =

@@ -16,6 +16,7 @@
 #include "cmd/etcddutl/migrate_cluster.h"
 #include "cmd/etcddutl/rescue_commands.h"
 #include "server/base/log.h"
+#include "server/base/stacks.h"
 #include "server/base/uncaught.h"
 #include "server/config/version.h"
 
@@ -215,5 +216,9 @@ int Main(int argc, char** argv) {
 
 int main(int argc, char** argv) {
   etcdd::base::LogUncaughtExceptions();
+  if (const absl::Status stacks = etcdd::base::EnsureLargeStacks(); !stacks.ok()) {
+    std::fprintf(stderr, "Error: %s\n", std::string(stacks.message()).c_str());
+    return 1;
+  }
   return etcdd::utl::Main(argc, argv);
 }

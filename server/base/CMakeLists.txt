@@ -19,6 +19,7 @@ etcdd_library(
     process_metrics.cc
     random.cc
     reply_pieces.cc
+    stacks.cc
     thread_pool.cc
     thread_strand.cc
     uncaught.cc
@@ -49,6 +50,7 @@ etcdd_library(
     repeated_lines.h
     reply.h
     reply_pieces.h
+    stacks.h
     status_macros.h
     strand.h
     thread.h

@@ -85,6 +85,17 @@ absl::StatusOr<RemoteCluster> FetchCluster(const std::vector<std::string>& urls,
   return first;
 }
 
+// From a peer that does not lag: it answers about a downgrade only after a linearizable read.
+absl::StatusOr<RemoteCluster> FetchPresentCluster(const std::vector<std::string>& urls,
+                                                  AskPeer ask) {
+  for (const std::string& url : urls) {
+    Member peer;
+    peer.peer_urls = {url};
+    if (AskDowngrade({peer}, ask).has_value()) return AskMembers(url, kJoinTimeout, ask);
+  }
+  return absl::UnavailableError("no member has caught up with its cluster");
+}
+
 // Gives every listed member the id it has in the cluster. Returns this member's.
 absl::StatusOr<uint64_t> MatchMembers(const Config& config, const RemoteCluster& cluster,
                                       SameUrls same) {
@@ -290,6 +301,9 @@ absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, ui
                                         AskPeer ask) {
   const auto is_self = [id](const Member& member) { return member.id == id; };
   ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster, FetchCluster(urls, kJoinTimeout, ask, is_self));
+  if (!std::ranges::any_of(cluster.members, is_self)) {
+    ETCDD_ASSIGN_OR_RETURN(cluster, FetchPresentCluster(urls, ask));
+  }
   const bool listed = std::ranges::any_of(cluster.members, is_self);
   if (listed) return JoinedCluster{cluster.cluster_id, id, std::move(cluster.members)};
   return absl::FailedPreconditionError(

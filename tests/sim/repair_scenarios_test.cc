@@ -117,6 +117,24 @@ TEST_F(RepairScenario, LogThatCannotBeReadBackForAWhileIsNotDamaged) {
   EXPECT_EQ(probe("log healed"), 0);
 }
 
+// Only a member that lags answers, and does not list the new id yet.
+TEST_F(RepairScenario, MemberWithANewIdWaitsForOneThatKnowsIt) {
+  Start(5);
+  SimMember* const lags = Follower(0);
+  SimMember* const damaged = Follower(1);
+  Cut(lags, true);
+  Crash(damaged);
+  damaged->disk().LoseLogEnd();
+  Restart(damaged);
+  ASSERT_TRUE(RunUntil(absl::Seconds(60), [this] { return probe("log healed") == 1; }));
+  Cut(damaged, true);
+  sim_->network().Cut(damaged->index(), lags->index(), false);
+  sim_->network().Cut(lags->index(), damaged->index(), false);
+  RunFor(absl::Seconds(90));
+  EXPECT_TRUE(damaged->alive() && !damaged->running());
+  Finish();
+}
+
 TEST_F(RepairScenario, LearnerWithADamagedLogStaysALearner) {
   Start(3);
   SimMember* const learner = Grow(/*is_learner=*/true);

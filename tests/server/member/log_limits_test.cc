@@ -98,7 +98,9 @@ TEST_F(LogLimitsTest, AMemberThatCannotReadWhatItHasToApplyStops) {
   ASSERT_TRUE(member_.Start(/*wait_until_ready=*/false).ok());
   member_.fs.Inject({.op = testing::FileOp::kRead, .for_ever = true, .path_part = ".wal"});
   member_.Run();
-  EXPECT_TRUE(absl::IsDataLoss(member_.fatal)) << member_.fatal;
+  // Not DataLoss, for which the member would give its log up.
+  EXPECT_TRUE(absl::IsInternal(member_.fatal)) << member_.fatal;
+  EXPECT_NE(member_.fatal.message().find("Input/output error"), absl::string_view::npos);
   // The disk is well again, and nothing is lost.
   member_.fs.ClearFaults();
   member_.Crash();

@@ -116,6 +116,13 @@ void Judge::AwaitToken(const CallContext& call, absl::AnyInvocable<void()> then)
                        });
 }
 
+// A member that applies its log again may be alone only in the past.
+bool Judge::MayLag() const {
+  const server::MemberCore& member = *server_;
+  return server_->cluster().members().size() > 1 || !member.is_leader() ||
+         server_->applied_term() != member.raft_term();
+}
+
 void Judge::CatchUp(absl::AnyInvocable<void(absl::Status)> done) {
   CatchUpSince(server_, server_->clock().Monotonic(), std::move(done));
 }

@@ -72,7 +72,7 @@ class Judge {
   bool IsSignedLater(const CallContext& call) const;
 
   // Whether other members may have acknowledged what this one has not applied.
-  bool MayLag() const { return server_->cluster().members().size() > 1; }
+  bool MayLag() const;
   bool CanCatchUp() const { return MayLag() && server_->has_leader(); }
   // OK once all that was committed before this call is applied. Outlasts changes of leader.
   void CatchUp(absl::AnyInvocable<void(absl::Status)> done);

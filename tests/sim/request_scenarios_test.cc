@@ -84,6 +84,30 @@ TEST_F(RequestScenario, AnonymousReadOnAFollowerThatMissedAuthEnable) {
   Finish();
 }
 
+TEST_F(RequestScenario, MemberThatAppliesItsLogAgainDoesNotTakeItselfForTheCluster) {
+  Start(1, [](MemberSettings* settings) { settings->log.apply_bytes = 1; });
+  PutMany(Leader(), 50);
+  for (int i = 0; i < 2; ++i) ASSERT_NE(Grow(), nullptr);
+  AddUsers();
+  Change({.kind = Kind::kEnable});
+  SimMember* const first = &member(0);
+  Crash(first);
+  sim_->cluster().Start(first);
+  ASSERT_TRUE(RunUntil(kAnswerMax, [first] {
+    return first->running() && first->server().cluster().members().size() == 1;
+  }));
+  first->SetPaused(true);
+  Operation grant;
+  grant.kind = OperationKind::kLeaseGrant;
+  grant.lease = 1;
+  grant.ttl_seconds = 2;
+  const Operation& anonymous = Begin(first, grant);
+  RunFor(absl::Milliseconds(10));
+  first->SetPaused(false);
+  EXPECT_THAT(Await(anonymous).error, HasSubstr("user name is empty"));
+  Finish();
+}
+
 TEST_F(RequestScenario, ChangeForOthersDuringAReadOnAFollower) {
   Start(3);
   AddUsers();

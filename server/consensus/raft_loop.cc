@@ -242,9 +242,13 @@ void RaftLoop::ProposeBatch(std::vector<base::Bytes>* batch) {
 
 void RaftLoop::HandleReady() {
   node_->TakeReady(&ready_);
+  const absl::Status& read = storage_->read_error();
+  // No image replaces entries that are not committed: a leader would send images for ever.
+  if (!read.ok() && ready_.failure.ok() && storage_->FirstIndex() > node_->committed() + 1) {
+    ready_.failure = absl::DataLossError(read.message());
+  }
   if (!ready_.failure.ok()) {
     // Raft takes entries that it cannot read for lost. A lack of descriptors loses nothing.
-    const absl::Status& read = storage_->read_error();
     const bool lost = read.ok() || absl::IsDataLoss(read) || absl::IsNotFound(read);
     return Fail(lost ? ready_.failure : read);
   }

@@ -117,6 +117,21 @@ TEST_F(RepairScenario, LogThatCannotBeReadBackForAWhileIsNotDamaged) {
   EXPECT_EQ(probe("log healed"), 0);
 }
 
+// No image can take the place of entries that are not committed yet.
+TEST_F(RepairScenario, LeaderThatCannotReadItsUncommittedEntriesStops) {
+  Start(3, [](MemberSettings* settings) { settings->log.memory_bytes = 1; });
+  SimMember* const leader = Leader();
+  Cut(leader, true);
+  for (const char* value : {"1", "2", "3", "4"}) {
+    sim_->Send(leader, Client::Put("k", value), nullptr);
+    RunFor(absl::Milliseconds(30));
+  }
+  leader->disk().FailSoon({.op = testing::FileOp::kRead, .for_ever = true, .path_part = ".wal"});
+  Cut(leader, false);
+  EXPECT_TRUE(RunUntil(absl::Seconds(20), [leader] { return !leader->alive(); }));
+  Finish();
+}
+
 // Only a member that lags answers, and does not list the new id yet.
 TEST_F(RepairScenario, MemberWithANewIdWaitsForOneThatKnowsIt) {
   Start(5);

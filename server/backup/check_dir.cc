@@ -77,11 +77,11 @@ class DirCheck {
     RecordReview review(facts.compact_revision, current.path);
     for (const Bucket bucket : mvcc::ReplicatedBuckets()) {
       const bool keys = bucket == Bucket::kKey;
-      ETCDD_RETURN_IF_ERROR(rescue.Scan(bucket, {}, {},
-                                        [&](std::string_view key, std::string_view value) {
-                                          if (keys) review.Add(key, value);
-                                          return true;
-                                        }));
+      ETCDD_RETURN_IF_ERROR(
+          rescue.Scan(bucket, {}, {}, [&](std::string_view key, std::string_view value) {
+            if (keys) review.Add(key, value);
+            return true;
+          }));
     }
     report_.revision = std::max(review.revision(), facts.compact_revision);
     report_.records = review.inventory().records;

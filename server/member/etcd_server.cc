@@ -35,9 +35,7 @@ absl::StatusOr<std::unique_ptr<EtcdServer>> EtcdServer::Create(Parts parts,
 }
 
 EtcdServer::EtcdServer(Parts parts, EtcdServerOptions options)
-    : parts_(std::move(parts)),
-      options_(std::move(options)),
-      metrics_(parts_.metrics) {
+    : parts_(std::move(parts)), options_(std::move(options)), metrics_(parts_.metrics) {
   if (metrics_ != nullptr) return;
   own_registry_ = std::make_unique<base::Metrics>();
   own_metrics_ = std::make_unique<ServerMetrics>(own_registry_.get());
@@ -70,8 +68,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   members_ = std::make_unique<Members>(
       Members::Parts{parts_.strand, parts_.clock, &state_->cluster(), &network_, metrics_, this},
       Members::Options{options_.name, options_.client_urls, options_.strict_reconfig_check,
-                       options_.tick_interval, options_.RequestTimeout(),
-                       options_.joined_release, options_.learners_max});
+                       options_.tick_interval, options_.RequestTimeout(), options_.joined_release,
+                       options_.learners_max});
   leadership_ = std::make_unique<Leadership>(
       Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &network_, metrics_, this},
       Leadership::Options{options_.election_ticks * options_.tick_interval,
@@ -111,17 +109,15 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   config.step_down_on_removal = true;
   config.random = parts_.random;
   config.logger = raft_log_.get();
-  ETCDD_ASSIGN_OR_RETURN(auto node,
-                         raft::RawNode::Create(config, bootstrapped.storage.get()));
+  ETCDD_ASSIGN_OR_RETURN(auto node, raft::RawNode::Create(config, bootstrapped.storage.get()));
   raft_ = std::make_unique<consensus::RaftLoop>(
-      consensus::RaftLoop::Parts{
-          parts_.strand, parts_.wal_strand, parts_.clock, this,
-          [save = parts_.save_snapshot](const raft::Snapshot& snapshot) {
-            return save({snapshot.index, snapshot.term, snapshot.conf_state,
-                         std::string(snapshot.data.view()), nullptr});
-          },
-          parts_.disk_free_bytes,
-          &metrics_->late_heartbeats, &metrics_->wal_write_seconds},
+      consensus::RaftLoop::Parts{parts_.strand, parts_.wal_strand, parts_.clock, this,
+                                 [save = parts_.save_snapshot](const raft::Snapshot& snapshot) {
+                                   return save({snapshot.index, snapshot.term, snapshot.conf_state,
+                                                std::string(snapshot.data.view()), nullptr});
+                                 },
+                                 parts_.disk_free_bytes, &metrics_->late_heartbeats,
+                                 &metrics_->wal_write_seconds},
       consensus::RaftLoopOptions{options_.tick_interval}, std::move(node),
       std::move(bootstrapped.storage), std::move(bootstrapped.wal));
   return absl::OkStatus();
@@ -144,10 +140,10 @@ void EtcdServer::MakeWatchHub() {
   options.progress_interval = options_.watch_progress_interval;
   options.ring_bytes_max = options_.memory.watch_ring_bytes_max;
   // Each client that does not read holds one response.
-  options.catch_up_response_bytes_max = std::min<size_t>(
-      options.catch_up_response_bytes_max, options_.memory.replies_bytes_max / 128);
-  options.history_read_bytes_max = std::clamp<size_t>(
-      options_.memory.replies_bytes_max / 8, 1, options.history_read_bytes_max);
+  options.catch_up_response_bytes_max = std::min<size_t>(options.catch_up_response_bytes_max,
+                                                         options_.memory.replies_bytes_max / 128);
+  options.history_read_bytes_max =
+      std::clamp<size_t>(options_.memory.replies_bytes_max / 8, 1, options.history_read_bytes_max);
   options.response_bytes_max = WatchResponseBytesMax(options_.memory);
   watch_hub_ = std::make_unique<mvcc::WatchHub>(std::move(world), options, store().revision());
   store().SetObserver(watch_hub_.get());
@@ -180,10 +176,10 @@ void EtcdServer::MakeRequestPath() {
     store().Foresee(keys, mvcc::Store::Access::kRead);
   });
   reader_->OnApplied(applied_index());
-  reads_ = std::make_unique<Reads>(
-      Reads::Parts{&parts_, &options_, metrics_, &store(), reader_.get(), read_gate_.get(), this,
-                   &apply_->term()},
-      identity_);
+  reads_ =
+      std::make_unique<Reads>(Reads::Parts{&parts_, &options_, metrics_, &store(), reader_.get(),
+                                           read_gate_.get(), this, &apply_->term()},
+                              identity_);
   backups_ = std::make_unique<BackupQueue>(parts_.strand, read_gate_.get());
   writes_ = std::make_unique<Writes>(
       Writes::Parts{&store(), &auth(), &state_->lessor(), &index_guard_, &memory_, reads_.get(),
@@ -227,12 +223,12 @@ void EtcdServer::SetNetwork(consensus::Transport* transport, PeerClient* peers) 
 
 void EtcdServer::Start(absl::AnyInvocable<void()> on_ready) {
   on_ready_ = std::move(on_ready);
-  ETCDD_LOG(kInfo, "starting etcd server",
-            {{"local-member-id", base::LogId(identity_.member_id)},
-             {"local-server-version", kEtcdVersion},
-             {"cluster-id", base::LogId(identity_.cluster_id)},
-             {"cluster-version",
-              cluster().version().empty() ? "to_be_decided" : cluster().version()}});
+  ETCDD_LOG(
+      kInfo, "starting etcd server",
+      {{"local-member-id", base::LogId(identity_.member_id)},
+       {"local-server-version", kEtcdVersion},
+       {"cluster-id", base::LogId(identity_.cluster_id)},
+       {"cluster-version", cluster().version().empty() ? "to_be_decided" : cluster().version()}});
   WithholdOldLog();
   leadership_->Start();
   raft_->Start();
@@ -254,13 +250,13 @@ void EtcdServer::FastForwardElection() {
   for (uint64_t id : cluster().Voters()) any |= network_.ActiveSince(id).has_value();
   if (!any) return;
   const int ticks = options_.election_ticks - 2;
-  ETCDD_LOG(kInfo, "initialized peer connections; fast-forwarding election ticks",
-            {{"local-member-id", base::LogId(identity_.member_id)},
-             {"forward-ticks", ticks},
-             {"forward-duration", base::LogDuration(ticks * options_.tick_interval)},
-             {"election-ticks", options_.election_ticks},
-             {"election-timeout",
-              base::LogDuration(options_.election_ticks * options_.tick_interval)}});
+  ETCDD_LOG(
+      kInfo, "initialized peer connections; fast-forwarding election ticks",
+      {{"local-member-id", base::LogId(identity_.member_id)},
+       {"forward-ticks", ticks},
+       {"forward-duration", base::LogDuration(ticks * options_.tick_interval)},
+       {"election-ticks", options_.election_ticks},
+       {"election-timeout", base::LogDuration(options_.election_ticks * options_.tick_interval)}});
   raft_->AdvanceTicks(ticks);
 }
 
@@ -399,20 +395,19 @@ void EtcdServer::Fail(const absl::Status& status) {
 // --- Timers --------------------------------------------------------------------------------------
 
 void EtcdServer::Housekeeping() {
-  housekeeping_timer_ =
-      parts_.strand->PostAfter(kHousekeepingInterval, [this, alive = alive_] {
-        if (!*alive || stopped_) return;
-        reader_->OnTick();
-        leadership_->OnTick();
-        members_->NoteEtcd(versions_->beside_etcd());
-        compactions_->Kick();  // a read may have held one up
-        WatchIndex();
-        for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
-          metrics_->proposals_failed.Add();
-          expired.done(leadership_->TimeoutStatus(expired.started), {});
-        }
-        Housekeeping();
-      });
+  housekeeping_timer_ = parts_.strand->PostAfter(kHousekeepingInterval, [this, alive = alive_] {
+    if (!*alive || stopped_) return;
+    reader_->OnTick();
+    leadership_->OnTick();
+    members_->NoteEtcd(versions_->beside_etcd());
+    compactions_->Kick();  // a read may have held one up
+    WatchIndex();
+    for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
+      metrics_->proposals_failed.Add();
+      expired.done(leadership_->TimeoutStatus(expired.started), {});
+    }
+    Housekeeping();
+  });
 }
 
 }  // namespace etcdd::server

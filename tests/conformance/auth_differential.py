@@ -90,8 +90,9 @@ class Generator:
         return "UserDelete", rpc.AuthUserDeleteRequest(name=self._user())
 
     def _change_password(self):
+        # etcd 3.4 sets an empty password; later releases, and etcdd, then let nobody in (AUTH-012).
         return "UserChangePassword", rpc.AuthUserChangePasswordRequest(
-            name=self._user(), password=self._one(_PASSWORDS))
+            name=self._user(), password=self._one([each for each in _PASSWORDS if each]))
 
     def _grant_role(self):
         return "UserGrantRole", rpc.AuthUserGrantRoleRequest(user=self._user(), role=self._role())

@@ -24,6 +24,7 @@ etcdd_library(NAME etcdd_rpc
     lock_service.cc
     maintenance_service.cc
     permissions.cc
+    range_chunks.cc
     range_stream.cc
     reflection_service.cc
     request.cc
@@ -40,6 +41,7 @@ etcdd_library(NAME etcdd_rpc
     judge.h
     judged_stream.h
     permissions.h
+    range_chunks.h
     range_stream.h
     reflection_service.h
     request.h

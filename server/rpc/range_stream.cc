@@ -9,6 +9,7 @@
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
 #include "server/base/failpoint.h"
+#include "server/rpc/range_chunks.h"
 #include "server/rpc/request.h"
 #include "server/rpc/validation.h"
 
@@ -58,7 +59,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
   }
 
   // KV-064: a negative limit wants everything in one message, as Range answers. KV-062: a target
-  // without an order sorts, and that needs all pairs at once.
+  // without an order sorts, and so all pairs are read at once.
   bool is_whole() const { return range_.limit < 0 || range_.sort_target != 0; }
 
   void SendWhole() {
@@ -68,9 +69,17 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     server_->reads().Range(
         range, [self = shared_from_this()](absl::Status status, base::Reply reply) {
           if (!status.ok()) return self->Finish(std::move(status));
-          base::Reply message;
-          message.AppendField(1, std::move(reply));
-          self->stream_->SendReply(std::move(message));
+          const auto send = [&self](base::Reply response) {
+            base::Reply message;
+            message.AppendField(1, std::move(response));
+            self->stream_->SendReply(std::move(message));
+          };
+          if (self->range_.limit < 0) {
+            send(std::move(reply));
+          } else {
+            CutIntoChunks(reply, kFirstChunkKeysMax, self->server_->options().request_bytes_max,
+                          send);
+          }
           self->Finish(absl::OkStatus());
         });
   }

@@ -64,6 +64,21 @@ class RangeStreamTest(case.MemberTest):
                 self.assert_code(code, "custom sort orders", lambda asked: list(
                     self.client.RangeStream(asked, timeout=60)), request)
 
+    def test_range_stream_sorts_by_a_target_as_range_does(self):  # KV-062
+        for number in range(100):  # short and long values, in another order than their keys
+            value = b"%03d" % (number * 37 % 100)
+            self.client.put(b"s%03d" % number, value * (2000 if number % 2 else 1))
+        for target, limit in (("VALUE", 0), ("VALUE", 10), ("VALUE", 55), ("MOD", 0)):
+            request = api.RangeRequest(key=b"s", range_end=b"t", sort_target=target, limit=limit)
+            pages = [page.range_response for page in self.client.RangeStream(request, timeout=60)]
+            merged = api.message("RangeResponse")()
+            for page in pages:
+                merged.MergeFrom(page)
+            self.assertEqual(merged, self.client.Range(request, timeout=60))
+            self.assertEqual(len(pages[0].kvs), 10)
+            self.assertEqual([page.HasField("header") for page in pages],
+                             [page is pages[-1] for page in pages])
+
     def test_range_stream_and_a_compaction(self):
         seen = len(next(self.stream).range_response.kvs)
         self.client.put(b"k0000", b"new")

@@ -12,9 +12,12 @@ import member
 from case import MemberTest
 
 _PATIENCE = member.PATIENCE_SECONDS
-# Where 3.4 answers otherwise than the 3.7 that etcdd follows: the step, and both answers.
+# Where the installed etcd may answer otherwise: the step, and both answers.
 _KNOWN = {
+    # 3.4 grants the lock; 3.7 does not.
     "waiter whose lease was revoked": ("OK", "UNKNOWN mutex: session is expired"),
+    # Every etcd tells it that it leads, although its key is gone (docs/compatibility.md).
+    "candidate whose lease was revoked": ("OK", "UNKNOWN election: not leader"),
 }
 
 

@@ -40,8 +40,9 @@ server::EtcdServer* Request::Admit(Effect effect) const {
   Judge& judge = this->judge();
   const Method& method = *route().method;
   ETCDD_CHECK(effect != Effect::kWrite || IsCheckedByApply(method.permission));
-  const bool may_lag = !admission.has_caught_up && judge.MayLag();
-  if (effect == Effect::kChange && may_lag) {
+  // Asked only where it decides: reads and writes that pass do not pay for it.
+  const auto may_lag = [&] { return !admission.has_caught_up && judge.MayLag(); };
+  if (effect == Effect::kChange && may_lag()) {
     CatchUpAndRunAgain(effect);
     return nullptr;
   }
@@ -61,7 +62,7 @@ server::EtcdServer* Request::Admit(Effect effect) const {
   if (has_bad_token && judge.IsTokenAhead(*call_) &&
       !std::exchange(admission.has_awaited_token, true)) {
     judge.AwaitToken(*call_, [request = *this] { request.RunAgain(); });
-  } else if (effect != Effect::kLocalRead && may_lag &&
+  } else if (effect != Effect::kLocalRead && may_lag() &&
              (!has_bad_token || judge.server()->has_leader())) {
     CatchUpAndRunAgain(effect);
   } else {

@@ -224,8 +224,8 @@ TEST_F(LogRulesTest, WhatEtcdTakesFromItsClientsIsApplied) {
   Restart();
   EXPECT_TRUE(auth().HasRole("\xff", "\xfe"));
 
-  Commit(RequestKind::kAlarm, Number(1, /*action=*/9));
-  Commit(RequestKind::kLeaseGrant, Number(1, /*ttl=*/9));
+  Commit(RequestKind::kAlarm, Number(1, 9));       // an unknown action
+  Commit(RequestKind::kLeaseGrant, Number(1, 9));  // TTL 9
   for (const uint32_t changes_nothing : {3u, 1013u, 1102u, 1106u, 1107u, 1202u, 9900u}) {
     Commit(static_cast<RequestKind>(changes_nothing), "");
   }
@@ -288,7 +288,7 @@ TEST_F(LogRulesTest, TheShortestTtlIsTheProposers) {
     Commit(std::move(entry));
     EXPECT_EQ(granted(ticks), ttl);
   }
-  Commit(RequestKind::kLeaseGrant, Number(1, /*ttl=*/1) + Number(2, 7));
+  Commit(RequestKind::kLeaseGrant, Number(1, 1) + Number(2, 7));  // TTL 1, ID 7
   EXPECT_EQ(granted(7), 2);
 }
 

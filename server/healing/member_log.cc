@@ -112,12 +112,17 @@ uint64_t FollowDamagedLog(base::FileSystem& fs, const server::DataDir& dir, Know
   };
   const auto names = wal::ListSegments(fs, dir.WalDir());
   if (!names.ok()) return self;
+  // The log opens with one entry for each founder, and a commit index follows the last of them.
+  bool knows_all_founders = known->index > 0;
   for (const wal::SegmentName& name : *names) {
     auto segment = wal::OpenSegments(fs, dir.WalDir(), {name}, wal::SegmentAccess::kRead);
     if (!segment.ok()) continue;
     wal::ScanSegments(absl::MakeSpan(*segment), /*ends_log=*/true, visit).IgnoreError();
+    if (&name == &names->front() && commit > 0) knows_all_founders = true;
   }
   for (const auto& [index, change] : changes) Follow(change, index <= commit, &known->urls);
+  // Its own entry in a list that was cut does not prove that this member is alone.
+  if (!knows_all_founders) known->urls.erase(self);
   return self;
 }
 

@@ -8,11 +8,13 @@
 
 #include "mvcc/backend/mem_backend.h"
 #include "proto/wal_metadata.pb.h"
+#include "raft/conf_change.h"
 #include "server/base/random.h"
 #include "server/consensus/raft_loop.h"
 #include "server/healing/damage_note.h"
 #include "server/healing/damage_watch.h"
 #include "server/healing/member_log.h"
+#include "server/membership/member.h"
 #include "server/start/damage.h"
 #include "snap/membership_json.h"
 #include "tests/support/fake_clock.h"
@@ -243,6 +245,25 @@ TEST_F(MemberLogTest, TheLogKnowsTheMembers) {
   const KnownMembers alone{{{kSelf, {"http://self:1"}}}, 16};
   EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, alone).others, PeerUrls())
       << "the storage is newer";
+}
+
+TEST_F(MemberLogTest, ALogCutAmongTheFoundersDoesNotProveTheMemberAlone) {
+  etcdserverpb::Metadata metadata;
+  metadata.set_nodeid(kSelf);
+  auto wal = wal::Wal::Create(fs_, Options(), dir_.WalDir(), metadata.SerializeAsString());
+  ASSERT_TRUE(wal.ok()) << wal.status();
+  const std::string self = membership::MemberToJson({kSelf, "self", {"http://self:1"}, {}, false});
+  const base::Bytes change = raft::Encode(
+      raft::ConfChange{0, raft::ConfChangeType::kAddNode, kSelf, base::Bytes::Copy(self)});
+  const wal::EntryView entry{static_cast<int32_t>(raft::EntryType::kConfChange), 1, 1,
+                             change.view()};
+  ASSERT_TRUE((*wal)->Save({}, {&entry, 1}).ok());
+  ASSERT_TRUE((*wal)->Sync().ok());
+  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}).others, std::nullopt);
+
+  ASSERT_TRUE((*wal)->Save({1, 0, 1}, {}).ok());
+  ASSERT_TRUE((*wal)->Close().ok());
+  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}).others, PeerUrls()) << "the list is whole";
 }
 
 TEST_F(MemberLogTest, ADamagedLogSaysSo) {

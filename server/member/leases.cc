@@ -229,6 +229,8 @@ void Leases::Start() {
   });
 }
 
+void Leases::WhenTimesAreHandedOver(absl::AnyInvocable<void()> done) { done(); }
+
 void Leases::RevokeExpired() {
   for (int64_t id :
        parts_.lessor->TakeExpired(lease::kExpiredPerScanMax, options_.request_timeout)) {

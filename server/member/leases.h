@@ -55,6 +55,10 @@ class Leases {
   void Start();
   void Stop() { parts_.strand->Cancel(scan_timer_); }
 
+  // `done` once the next leader has the remaining times of the leases, or cannot get them; at once
+  // when nothing is to send. A member that has given its leadership away waits for it to stop.
+  void WhenTimesAreHandedOver(absl::AnyInvocable<void()> done);
+
   // `id` 0 asks for an automatic one (LEASE-001).
   ProposalId Grant(int64_t id, int64_t ttl_seconds, Done done);
   ProposalId Revoke(int64_t id, Done done, const auth::AuthInfo& who = auth::kNobody);

@@ -11,6 +11,7 @@ etcdd_library(
     config.h
     data_dir.h
     resolve.h
+    timeouts.h
     url.h
     version.h
   DEPENDS

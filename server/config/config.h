@@ -16,6 +16,7 @@
 #include "absl/time/time.h"
 #include "server/base/log.h"
 #include "server/base/log_rotation.h"
+#include "server/config/timeouts.h"
 #include "server/config/url.h"
 
 namespace etcdd::server {
@@ -186,6 +187,7 @@ struct Config {
 
   // Raft ticks (heartbeats) until an election starts, at least 5 in a valid config.
   int ElectionTicks() const;
+  Timeouts timeouts() const { return {absl::Milliseconds(election_timeout_ms)}; }
   // The address peers are dialled from: with the gate SetMemberLocalAddr the first one among
   // --initial-advertise-peer-urls that is an IP address others can see. Empty: the system chooses.
   std::string PeerLocalAddress() const;

@@ -34,7 +34,7 @@ void ImageSender::Send(raft::Message message) {
   if (peers_ == nullptr) return send(ImageForm::kRecords);
   const membership::Member* member = parts_.cluster->member(to);
   if (member == nullptr) return Refuse(to);
-  peers_->Ask(member->peer_urls, membership::VersionQuestion(), membership::kVersionTimeout,
+  peers_->Ask(member->peer_urls, membership::VersionQuestion(), timeouts_.Question(),
               [this, alive = alive_, to,
                send = std::move(send)](const absl::StatusOr<PeerReply>& reply) mutable {
                 if (!*alive || stopped_) return;

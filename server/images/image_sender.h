@@ -16,6 +16,7 @@
 #include "raft/types.h"
 #include "server/base/clock.h"
 #include "server/base/strand.h"
+#include "server/config/timeouts.h"
 #include "server/consensus/entry_keeper.h"
 #include "server/consensus/transport.h"
 #include "server/images/image_transfer.h"
@@ -44,8 +45,8 @@ class ImageSender {
     std::function<absl::StatusOr<SnapshotPoint>()> state;
   };
   // `catch_up_entries`: how many a member may lack and still get them from the log.
-  ImageSender(Parts parts, uint64_t catch_up_entries)
-      : parts_(std::move(parts)), catch_up_entries_(catch_up_entries) {}
+  ImageSender(Parts parts, uint64_t catch_up_entries, Timeouts timeouts = {})
+      : parts_(std::move(parts)), catch_up_entries_(catch_up_entries), timeouts_(timeouts) {}
   ~ImageSender() { *alive_ = false; }
 
   // Before the first image; both outlive this. `peers` null: the others are members of etcdd.
@@ -76,6 +77,7 @@ class ImageSender {
 
   const Parts parts_;
   const uint64_t catch_up_entries_;
+  const Timeouts timeouts_;
   consensus::Transport* transport_ = nullptr;
   PeerClient* peers_ = nullptr;
   // The receiver of each image that is on its way, or has entries held behind it.

@@ -77,7 +77,7 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   versions_ = std::make_unique<Versions>(
       Versions::Parts{parts_.strand, &cluster(), &network_, this,
                       [this] { members_->NoteEtcd(/*beside_etcd=*/true); }},
-      options_.joined_release);
+      options_.joined_release, options_.timeouts());
 
   const uint64_t log_term = bootstrapped.storage->Term(applied).value_or(0);
   const uint64_t snapshot_index = bootstrapped.snapshot_index;
@@ -170,7 +170,7 @@ void EtcdServer::MakeApplyLoop(uint64_t index, uint64_t log_term) {
 
 void EtcdServer::MakeRequestPath() {
   reader_ = std::make_unique<LinearizableReader>(
-      request_ids_.Next(), parts_.strand, parts_.clock, options_.RequestTimeout(), metrics_,
+      request_ids_.Next(), parts_.strand, parts_.clock, options_.timeouts(), metrics_,
       [this](base::Bytes context) { raft_->ReadIndex(std::move(context)); });
   reader_->SetForesee([this](absl::Span<const std::string_view> keys) {
     store().Foresee(keys, mvcc::Store::Access::kRead);
@@ -205,7 +205,7 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
   };
   images_ = std::make_unique<ImageSender>(
       ImageSender::Parts{parts_.strand, parts_.clock, &cluster(), raft_.get(), state_to_send},
-      options_.snapshot_catchup_entries);
+      options_.snapshot_catchup_entries, options_.timeouts());
   MakeCompactionRunner();
 }
 
@@ -323,9 +323,8 @@ void EtcdServer::OnSoftState(const raft::SoftState& state) {
     state_->lessor().Demote();
   }
   if (state.leader == leader()) return;
-  const bool had_leader = has_leader();
   leadership_->OnLeader(state.leader);
-  if (had_leader) reader_->OnLeaderChanged();
+  if (has_leader()) reader_->OnNewLeader();
   if (has_leader()) members_->Publish([this] { BecomeReady(); });
 }
 

@@ -19,6 +19,7 @@ void EtcdServer::OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) {
     ETCDD_FAILPOINT(compactAfterCommitScheduledCompact);
     compactions_->Kick();
   }
+  compactions_->OnBatchEnded();
   // It may run another program than before.
   if (effects.other_member_started && !stopped_) versions_->Ask();
   bytes_unseen_by_guard_ += effects.bytes;

@@ -21,8 +21,6 @@ inline constexpr uint64_t kUnreadEventShares = 3;
 inline constexpr uint64_t kIndexPartUnseenMax = 256;
 // How often timeouts of waiting requests are looked at.
 inline constexpr absl::Duration kHousekeepingInterval = absl::Milliseconds(100);
-// How long a member's request about a lease waits for this one to apply what it has committed.
-inline constexpr absl::Duration kCatchUpTimeout = absl::Seconds(1);
 // A member that has applied its own removal stops after this time, in which its answer still
 // leaves (CLUS-030).
 inline constexpr absl::Duration kRemovalGrace = absl::Seconds(1);

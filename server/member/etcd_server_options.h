@@ -20,6 +20,7 @@
 #include "server/base/clock.h"
 #include "server/base/random.h"
 #include "server/base/strand.h"
+#include "server/config/timeouts.h"
 #include "server/consensus/transport.h"
 #include "server/images/snapshot_policy.h"
 #include "server/membership/etcd_release.h"
@@ -68,10 +69,8 @@ struct EtcdServerOptions {
   // The last entry that etcd wrote into this member's log before a take-over; 0: none.
   uint64_t etcd_log_end = 0;
 
-  // SRV-020.
-  absl::Duration RequestTimeout() const {
-    return absl::Seconds(5) + 2 * election_ticks * tick_interval;
-  }
+  Timeouts timeouts() const { return {election_ticks * tick_interval}; }
+  absl::Duration RequestTimeout() const { return timeouts().Request(); }
 };
 
 // Borrowed, outliving the server, unless owned by their type.

@@ -196,7 +196,7 @@ MemberStatus EtcdServer::Status() const {
 }
 
 void EtcdServer::WhenApplied(uint64_t index, LinearizableReader::Ready done) {
-  reader_->WhenApplied(index, kCatchUpTimeout, std::move(done));
+  reader_->WhenApplied(index, options_.timeouts().CatchUp(), std::move(done));
 }
 
 }  // namespace etcdd::server

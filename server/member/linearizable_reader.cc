@@ -11,14 +11,15 @@
 namespace etcdd::server {
 
 LinearizableReader::LinearizableReader(uint64_t first_round_id, base::Strand* strand,
-                                       const base::Clock* clock, absl::Duration timeout,
+                                       const base::Clock* clock, Timeouts timeouts,
                                        ServerMetrics* metrics, AskReadIndex ask)
     : strand_(strand),
       clock_(clock),
-      timeout_(timeout),
+      timeout_(timeouts.Request()),
+      retry_after_(timeouts.ReadRetry()),
       metrics_(metrics),
       ask_(std::move(ask)),
-      round_id_(first_round_id) {}
+      last_id_(first_round_id) {}
 
 LinearizableReader::~LinearizableReader() { *alive_ = false; }
 
@@ -61,23 +62,25 @@ void LinearizableReader::ScheduleRound() {
 void LinearizableReader::StartRound() {
   if (!round_.empty() || next_.empty()) return;
   round_.swap(next_);
+  first_id_ = last_id_ + 1;
   Ask();
 }
 
-// Each asking has its own context: a late answer to an earlier one must not confirm this one.
+// Each question has its own context, since a leader of etcd ignores one that it holds already.
 void LinearizableReader::Ask() {
-  ++round_id_;
+  ++last_id_;
   asked_at_ = clock_->Monotonic();
   std::string context;
-  base::AppendBigEndian64(round_id_, &context);
+  base::AppendBigEndian64(last_id_, &context);
   ask_(base::Bytes::Copy(context));
 }
 
 void LinearizableReader::OnReadStates(absl::Span<const raft::ReadState> states) {
   for (const raft::ReadState& state : states) {
     const std::string_view context = state.context.view();
-    if (context.size() != 8 || base::ReadBigEndian64(context.data()) != round_id_) continue;
-    if (round_.empty()) continue;
+    if (context.size() != 8 || round_.empty()) continue;
+    // An earlier round's question left before these reads came, so its index may be too low.
+    if (base::ReadBigEndian64(context.data()) - first_id_ > last_id_ - first_id_) continue;
     std::vector<Waiting> reads;
     reads.swap(round_);
     if (state.index <= applied_) {
@@ -98,13 +101,12 @@ void LinearizableReader::OnApplied(uint64_t index) {
   }
 }
 
-void LinearizableReader::OnLeaderChanged() {
+// Posted, because raft tells of the leader while it hands over its state.
+void LinearizableReader::OnNewLeader() {
   if (round_.empty()) return;
-  std::vector<Waiting> reads;
-  reads.swap(round_);
-  metrics_->read_indexes_failed.Add();
-  Finish(std::move(reads), base::ApiError(base::ErrorId::kLeaderChanged));
-  ScheduleRound();
+  strand_->Post([this, alive = alive_, asked = last_id_] {
+    if (*alive && !round_.empty() && last_id_ == asked) Ask();
+  });
 }
 
 void LinearizableReader::OnTick() {
@@ -118,11 +120,11 @@ void LinearizableReader::OnTick() {
   std::vector<Waiting> late;  // answered afterwards: who hears of it may add to `confirmed_`
   for (Confirmed& confirmed : confirmed_) TakeExpired(&confirmed.reads, now, &late);
   Finish(std::move(late), base::ApiError(base::ErrorId::kTimeout));
-  if (!round_.empty() && now - asked_at_ >= kReadIndexRetryInterval) {
+  if (!round_.empty() && now - asked_at_ >= retry_after_) {
     metrics_->read_indexes_slow.Add();
     ETCDD_LOG(kWarn, "waiting for ReadIndex response took too long, retrying",
-              {{"sent-request-id", round_id_},
-               {"retry-timeout", base::LogDuration(kReadIndexRetryInterval)}});
+              {{"sent-request-id", last_id_},
+               {"retry-timeout", base::LogDuration(retry_after_)}});
     Ask();
   }
   ScheduleRound();

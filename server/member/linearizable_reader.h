@@ -1,8 +1,8 @@
 #pragma once
 
 // Many reads, one ReadIndex (CONS-004). Reads that arrive while a round is under way wait for the
-// next one: a round's index was fixed before they came. An unanswered round is asked again; a
-// change of leader fails the waiting reads, whose callers retry.
+// next one: a round's index was fixed before they came. An unanswered round is asked again,
+// after a while and of each new leader, and the first answer to any of its questions confirms it.
 //
 // Confined to the server strand.
 
@@ -19,12 +19,12 @@
 #include "raft/types.h"
 #include "server/base/clock.h"
 #include "server/base/strand.h"
+#include "server/config/timeouts.h"
 
 namespace etcdd::server {
 
 struct ServerMetrics;
 
-inline constexpr absl::Duration kReadIndexRetryInterval = absl::Milliseconds(500);
 // Reads waiting at one time; more are refused with `too many requests`.
 inline constexpr size_t kWaitingReadsMax = 1 << 20;
 inline constexpr size_t kForeseenReadsMax = 32;
@@ -38,7 +38,7 @@ class LinearizableReader {
   // `metrics` must outlive the reader. `first_round_id` differs from all ids that an earlier life
   // of this member may have used: a late answer to one of them must not confirm a read of this one.
   LinearizableReader(uint64_t first_round_id, base::Strand* strand, const base::Clock* clock,
-                     absl::Duration timeout, ServerMetrics* metrics, AskReadIndex ask);
+                     Timeouts timeouts, ServerMetrics* metrics, AskReadIndex ask);
   ~LinearizableReader();
 
   // `key`: what is to be read, if it is one key; valid until `ready` runs.
@@ -53,7 +53,8 @@ class LinearizableReader {
   void OnReadStates(absl::Span<const raft::ReadState> states);
   // Everything up to `index` has been applied and is visible.
   void OnApplied(uint64_t index);
-  void OnLeaderChanged();
+  // A question that went to the previous leader, or to none, may never be answered.
+  void OnNewLeader();
   // Fails reads whose time is up and repeats an unanswered round. Called now and then.
   void OnTick();
   // Fails all waiting reads, and those still to come. Requires: `status` is an error.
@@ -86,6 +87,7 @@ class LinearizableReader {
   base::Strand* const strand_;
   const base::Clock* const clock_;
   const absl::Duration timeout_;
+  const absl::Duration retry_after_;
   ServerMetrics* const metrics_;
   AskReadIndex ask_;
   Foresee foresee_;  // null: nobody wants to know
@@ -93,7 +95,9 @@ class LinearizableReader {
   std::vector<Waiting> next_;       // join the round after the current one
   std::vector<Waiting> round_;      // wait for the current round's answer
   std::deque<Confirmed> confirmed_; // wait for apply, by index
-  uint64_t round_id_ = 0;           // of the current round; its context on the wire
+  // The contexts of the current round's questions: all from the first to the last.
+  uint64_t first_id_ = 0;
+  uint64_t last_id_ = 0;
   absl::Duration asked_at_;
   uint64_t applied_ = 0;
   bool round_scheduled_ = false;

@@ -122,7 +122,7 @@ void Versions::AskOthers(AnswersDone done) {
   round->unanswered = round->answers.size();
   for (Answer& answer : round->answers) {
     parts_.network->peers->Ask(
-        answer.member.peer_urls, membership::VersionQuestion(), membership::kVersionTimeout,
+        answer.member.peer_urls, membership::VersionQuestion(), timeouts_.Question(),
         [this, alive = alive_, round, &answer](const absl::StatusOr<PeerReply>& reply) {
           if (!*alive) return;
           if (parts_.member->stopped()) {

@@ -17,6 +17,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "server/base/strand.h"
+#include "server/config/timeouts.h"
 #include "server/member/member_core.h"
 #include "server/member/network.h"
 #include "server/membership/cluster.h"
@@ -36,8 +37,8 @@ class Versions {
     std::function<void()> on_etcd = nullptr;  // a member has answered that it runs etcd
   };
   // `joined`: as EtcdServerOptions::joined_release.
-  Versions(const Parts& parts, std::optional<membership::Release> joined)
-      : parts_(parts), joined_(joined) {}
+  Versions(const Parts& parts, std::optional<membership::Release> joined, Timeouts timeouts = {})
+      : parts_(parts), joined_(joined), timeouts_(timeouts) {}
   ~Versions() { *alive_ = false; }
 
   // The leader asks every few seconds, from here on until Stop.
@@ -100,6 +101,7 @@ class Versions {
 
   const Parts parts_;
   const std::optional<membership::Release> joined_;
+  const Timeouts timeouts_;
   std::set<uint64_t> etcd_members_;
   std::set<uint64_t> members_with_other_rules_;
   std::map<uint64_t, mvcc::FeatureLevel> feature_levels_max_;  // by member

@@ -7,7 +7,6 @@
 #include <optional>
 #include <string>
 
-#include "absl/time/time.h"
 #include "server/membership/cluster_version.h"
 #include "server/membership/peer_client.h"
 
@@ -27,9 +26,8 @@ struct PeerVersion {
 inline constexpr char kFeatureLevelMaxKey[] = "etcdd-feature-level-max";
 inline constexpr char kOwnClusterVersionKey[] = "etcdd-cluster";
 
-// What a member is asked, and how long it is waited for.
+// What a member is asked.
 inline server::PeerRequest VersionQuestion() { return {"GET", "/version", {}, {}, {}}; }
-inline constexpr absl::Duration kVersionTimeout = absl::Seconds(2);
 // nullopt: this is no such answer.
 std::optional<PeerVersion> ParsePeerVersion(const server::PeerReply& reply);
 

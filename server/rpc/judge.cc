@@ -14,18 +14,6 @@ namespace {
 
 constexpr std::string_view kBearer = "Bearer ";
 
-void CatchUpSince(server::EtcdServer* server, absl::Duration started,
-                  absl::AnyInvocable<void(absl::Status)> done) {
-  server->LinearizableRead([server, started, done = std::move(done)](absl::Status status) mutable {
-    const bool has_time =
-        server->clock().Monotonic() < started + server->options().RequestTimeout();
-    if (has_time && base::IsApiError(status, base::ErrorId::kLeaderChanged)) {
-      return CatchUpSince(server, started, std::move(done));
-    }
-    done(std::move(status));
-  });
-}
-
 }  // namespace
 
 std::string_view TokenOf(const CallContext& context) {
@@ -124,7 +112,7 @@ bool Judge::MayLag() const {
 }
 
 void Judge::CatchUp(absl::AnyInvocable<void(absl::Status)> done) {
-  CatchUpSince(server_, server_->clock().Monotonic(), std::move(done));
+  server_->LinearizableRead(std::move(done));
 }
 
 void Judge::Add(std::weak_ptr<OpenRequest> request) {

@@ -23,6 +23,11 @@ void CompactionRunner::Kick() {
   RunStep(absl::ZeroDuration());
 }
 
+void CompactionRunner::OnBatchEnded() {
+  if (last_step_ != nullptr) std::exchange(last_step_, nullptr)();
+  if (index_ != nullptr) index_->OnBatchEnded();
+}
+
 void CompactionRunner::WhenFinished(int64_t revision, absl::AnyInvocable<void()> done) {
   if (parts_.store->finished_compact_revision() >= revision) {
     done();
@@ -58,10 +63,9 @@ void CompactionRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr
                               absl::Duration took) {
   const bool is_last = more.ok() && !*more;
   if (is_last && parts_.store->batch_open()) {
-    parts_.strand->PostAfter(kBatchAwaited, [this, alive = alive_, batch = std::move(batch),
-                                             more = std::move(more), took]() mutable {
-      if (*alive && !stopped_) OnStep(std::move(batch), std::move(more), took);
-    });
+    last_step_ = [this, batch = std::move(batch), took]() mutable {
+      OnStep(std::move(batch), /*more=*/false, took);
+    };
     return;
   }
   parts_.metrics->compaction_step_ms.Observe(absl::ToDoubleMilliseconds(took));
@@ -103,6 +107,7 @@ void CompactionRunner::Finished() {
              {"current-db-size-bytes", parts_.backend->SizeBytes()},
              {"current-db-size-in-use-bytes", parts_.backend->SizeInUseBytes()}});
   compaction_.reset();
+  index_->OnCompacted();
   const int64_t finished = parts_.store->finished_compact_revision();
   auto ready = std::stable_partition(waiting_.begin(), waiting_.end(), [&](const auto& waiting) {
     return waiting.first > finished;

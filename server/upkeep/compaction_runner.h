@@ -51,6 +51,9 @@ class CompactionRunner {
   // Starts the pending compaction, if there is one and none runs. Called after the batch with the
   // compaction was finished, and once at start.
   void Kick();
+  // Apply has finished a batch. What writes down the store's whole state waits for this moment:
+  // long changes may follow each other so that a batch is open whenever a timer looks.
+  void OnBatchEnded();
 
   // Runs `done` once everything up to `revision` is removed (at once if it is).
   void WhenFinished(int64_t revision, absl::AnyInvocable<void()> done);
@@ -61,6 +64,7 @@ class CompactionRunner {
   // happens.
   void Stop() {
     stopped_ = true;
+    last_step_ = nullptr;
     compaction_.reset();
     index_.reset();
   }
@@ -80,6 +84,7 @@ class CompactionRunner {
   std::unique_ptr<IndexRunner> index_;  // from the first Kick on
   absl::Duration started_;
   Waiting waiting_;
+  base::Task last_step_;  // waits for the end of a batch
   bool stopped_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -37,9 +37,21 @@ void IndexRunner::Stop() {
   prefetch_.reset();
 }
 
+void IndexRunner::OnBatchEnded() {
+  if (!awaits_batch_) return;
+  writer_ == nullptr ? Check() : Finish();
+}
+
+void IndexRunner::OnCompacted() {
+  if (writer_ != nullptr) return;
+  parts_.strand->Cancel(std::exchange(timer_, 0));
+  Check();
+}
+
 void IndexRunner::Check() {
-  // A long change may have a batch open.
-  if (!parts_.store->batch_open()) writer_ = parts_.store->NewIndexWriter();
+  awaits_batch_ = parts_.store->batch_open();
+  if (awaits_batch_) return;
+  writer_ = parts_.store->NewIndexWriter();
   if (writer_ != nullptr) {
     began_ = parts_.clock->Monotonic();
     return RunStep(absl::ZeroDuration());
@@ -74,12 +86,8 @@ void IndexRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, bool more, absl::Du
 }
 
 void IndexRunner::Finish() {
-  if (parts_.store->batch_open()) {
-    timer_ = parts_.strand->PostAfter(kBatchAwaited, [this, alive = alive_] {
-      if (*alive) Finish();
-    });
-    return;
-  }
+  awaits_batch_ = parts_.store->batch_open();
+  if (awaits_batch_) return;
   const std::unique_ptr<mvcc::Batch> batch = parts_.backend->NewBatch();
   writer_->Finish(batch.get());
   const absl::Status written = parts_.backend->Write(*batch);

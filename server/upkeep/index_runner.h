@@ -20,9 +20,6 @@
 
 namespace etcdd::server {
 
-// A long change may have the store's batch open for a while (server/member/apply_loop.h). What
-// writes down the store's whole state waits for its end, and looks so often.
-inline constexpr absl::Duration kBatchAwaited = absl::Milliseconds(10);
 // How often the runner asks whether the index is due.
 inline constexpr absl::Duration kIndexCheckInterval = absl::Seconds(1);
 
@@ -45,6 +42,10 @@ class IndexRunner {
   void Start();
   // Lets go of the store, as CompactionRunner::Stop does.
   void Stop();
+  // As CompactionRunner::OnBatchEnded.
+  void OnBatchEnded();
+  // Begins to write the index if that is due. Compactions may follow each other without a gap.
+  void OnCompacted();
 
  private:
   void Check();
@@ -58,6 +59,7 @@ class IndexRunner {
   std::shared_ptr<mvcc::ValuePrefetch> prefetch_;
   absl::Duration began_;
   base::TimerId timer_ = 0;
+  bool awaits_batch_ = false;  // Check or Finish has found one open
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -114,7 +114,7 @@ TEST_F(AuthIdentityTest, ATokenThatNeverComesIsUnknownAfterASecond) {
   const auto call = Begin("KV/Range", request, headers);
   member_.Run();
   EXPECT_FALSE(call->finished);
-  member_.clock.AdvanceBy(kCatchUpTimeout + kHousekeepingInterval);
+  member_.clock.AdvanceBy(Timeouts().CatchUp() + kHousekeepingInterval);
   ASSERT_TRUE(call->finished);
   EXPECT_THAT(call->status, Fails(ErrorId::kInvalidAuthToken));
 }

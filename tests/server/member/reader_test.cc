@@ -37,7 +37,7 @@ class ReaderTest : public ::testing::Test {
   ServerMetrics metrics_{&registry_};
   std::vector<base::Bytes> asked_;
   std::vector<absl::Status> ends_;
-  LinearizableReader reader_{0, &strand_, &clock_, absl::Seconds(7), &metrics_,
+  LinearizableReader reader_{0, &strand_, &clock_, Timeouts(), &metrics_,
                              [this](base::Bytes context) { asked_.push_back(context); }};
 };
 
@@ -86,20 +86,19 @@ TEST_F(ReaderTest, ReadWaitsUntilItsIndexIsApplied) {
   EXPECT_TRUE(ends_[read].ok());
 }
 
-TEST_F(ReaderTest, LateAnswerToAnEarlierQuestionConfirmsNothing) {
+TEST_F(ReaderTest, LateAnswerConfirmsItsOwnRoundAndNoLaterOne) {
   const size_t read = Read();
   clock_.RunReady();
-  clock_.AdvanceBy(kReadIndexRetryInterval);
+  clock_.AdvanceBy(Timeouts().ReadRetry());
   reader_.OnTick();
   ASSERT_EQ(asked_.size(), 2u);
   EXPECT_EQ(metrics_.read_indexes_slow.value(), 1u);
-  Answer(0, 0);  // the answer to the first question comes now
-  EXPECT_TRUE(Waiting(read));
-  Answer(1, 0);
-  EXPECT_TRUE(ends_[read].ok());
   const size_t next = Read();
-  clock_.RunReady();
-  Answer(1, 0);  // and the same answer again
+  Answer(0, 0);  // the answer to the first question comes now
+  EXPECT_TRUE(ends_[read].ok());
+  ASSERT_EQ(asked_.size(), 3u);
+  Answer(0, 0);
+  Answer(1, 0);
   EXPECT_TRUE(Waiting(next));
   Answer(2, 0);
   EXPECT_TRUE(ends_[next].ok());
@@ -115,18 +114,23 @@ TEST_F(ReaderTest, AnswersThatAreNoneOfOursAreIgnored) {
   EXPECT_TRUE(Waiting(read));
 }
 
-TEST_F(ReaderTest, LeaderChangeFailsTheRoundAndTheNextGoesOn) {
+TEST_F(ReaderTest, NewLeaderIsAskedAtOnceAndNoReadFails) {
+  reader_.OnNewLeader();
   const size_t first = Read();
   clock_.RunReady();
+  ASSERT_EQ(asked_.size(), 1u);
   const size_t second = Read();
-  reader_.OnLeaderChanged();
-  EXPECT_TRUE(base::IsApiError(ends_[first], ErrorId::kLeaderChanged)) << ends_[first];
-  EXPECT_EQ(metrics_.read_indexes_failed.value(), 1u);
-  EXPECT_TRUE(Waiting(second));
+  reader_.OnNewLeader();
   clock_.RunReady();
   ASSERT_EQ(asked_.size(), 2u);
+  EXPECT_TRUE(Waiting(first));
   Answer(1, 0);
+  EXPECT_TRUE(ends_[first].ok());
+  Answer(0, 0);
+  EXPECT_TRUE(Waiting(second));
+  Answer(2, 0);
   EXPECT_TRUE(ends_[second].ok());
+  EXPECT_EQ(metrics_.read_indexes_failed.value(), 0u);
 }
 
 TEST_F(ReaderTest, TimeEndsEveryWait) {

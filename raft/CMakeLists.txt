@@ -15,6 +15,7 @@ etcdd_library(
     raft.cc
     raft_candidate.cc
     raft_conf.cc
+    raft_failover.cc
     raft_follower.cc
     raft_invariants.cc
     raft_leader.cc

@@ -67,6 +67,9 @@ struct Config {
   // Votes and follows, but never stands for election, not even when the leader hands over to it.
   bool never_campaigns = false;
   bool disable_proposal_forwarding = false;
+  // A forwarded proposal carries the sender's term, so that it enters the log in that term or not
+  // at all. Leaders of etcd honour it too: they ignore every message of an earlier term.
+  bool proposals_carry_term = false;
   bool step_down_on_removal = false;  // a leader that applied its own removal or demotion
   // Upstream's rule: with asynchronous writes a candidate may win by the others' votes before its
   // own term and vote are durable. A crash then makes it forget that it led, and it can be elected

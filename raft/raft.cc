@@ -115,9 +115,9 @@ void Raft::Send(Message message) {
   } else {
     ETCDD_CHECK_MSG(message.term == 0, "term should not be set");
     // Forwarded requests are the business of whoever leads, in whatever term (R36).
-    if (message.type != MessageType::kProp && message.type != MessageType::kReadIndex) {
-      message.term = term_;
-    }
+    const bool any_term = message.type == MessageType::kReadIndex ||
+                          (message.type == MessageType::kProp && !config_.proposals_carry_term);
+    if (!any_term) message.term = term_;
   }
   switch (message.type) {
     case MessageType::kAppResp:
@@ -144,6 +144,7 @@ void Raft::ResetTerm(uint64_t term) {
       config_.election_ticks + static_cast<int>(config_.random->Uniform(
                                    static_cast<uint64_t>(config_.election_ticks)));
   transfer_target_ = kNoNode;
+  best_rival_ = {};
   tracker_.ResetVotes();
   const uint64_t last = log_.LastIndex();
   for (auto& [id, progress] : tracker_.progress()) {
@@ -337,6 +338,9 @@ void Raft::HandleLowerTerm(const Message& m) {
 }
 
 void Raft::HandleVote(const Message& m) {
+  if (m.type == MessageType::kPreVote && m.term == term_ + 1 && InFailover() && !SupportRival(m)) {
+    return;
+  }
   // We may have voted for this candidate already, or not have voted and know no leader, or it is a
   // pre-vote for a term we have not seen. Learners vote too: they may have been promoted without
   // knowing (R9).

@@ -7,6 +7,7 @@
 //   raft.cc            construction, terms, sending, elections' answers, storage acknowledgements
 //   raft_follower.cc   follower: appends, heartbeats, snapshots, forwarding
 //   raft_candidate.cc  campaigning and counting votes
+//   raft_failover.cc   electing at once when the leader is known to be gone
 //   raft_leader.cc     proposals, commit, transfers, configuration checks
 //   raft_replication.cc  leader: appends and snapshots to one member, and its answers
 //   raft_conf.cc       activating configurations
@@ -42,6 +43,8 @@ class Raft {
   absl::Status Step(Message message);
   // What a message from outside must satisfy before it may touch the state.
   absl::Status CheckIncoming(const Message& message) const;
+  // See RawNode.
+  void ReportLeaderGone(NodeId leader);
   // Activates a committed configuration change.
   ConfState ApplyConfChange(const ConfChangeV2& change);
 
@@ -107,10 +110,17 @@ class Raft {
   bool HasUnappliedConfChanges() const;
   void Hup(CampaignType type);
   void Campaign(CampaignType type);
+  void RequestVote(NodeId voter, CampaignType type);
   void BecomePreCandidate();
   void BecomeCandidate();
   void HandleVoteResp(const Message& message);
   absl::Status StepCandidate(Message message);
+
+  // raft_failover.cc
+  bool InFailover() const;
+  void RepeatPreVotes();
+  // Whether the sender is the best rival so far. Else it is asked for its own pre-vote.
+  bool SupportRival(const Message& pre_vote);
 
   // raft_follower.cc
   absl::Status StepFollower(Message message);
@@ -184,6 +194,13 @@ class Raft {
   // Leader only: payload of its entries not yet applied; an estimate that saturates at 0.
   uint64_t uncommitted_bytes_ = 0;
   NodeId transfer_target_ = kNoNode;  // leader only
+
+  // Of those that want to replace a leader that is gone, this node included. See InFailover.
+  struct Rival {
+    EntryId last;
+    NodeId id = kNoNode;
+  };
+  Rival best_rival_;
 
   // Ticks since: the term or leader was last heard of (follower, candidate), the last check-quorum
   // round (leader).

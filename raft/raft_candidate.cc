@@ -13,6 +13,8 @@ namespace etcdd::raft {
 
 void Raft::TickElection() {
   ++election_elapsed_;
+  if (InFailover()) return RepeatPreVotes();
+  best_rival_ = {};
   if (!Promotable() || election_elapsed_ < randomized_election_timeout_) return;
   election_elapsed_ = 0;
   Hup(config_.pre_vote ? CampaignType::kPreElection : CampaignType::kElection);
@@ -63,35 +65,34 @@ void Raft::Hup(CampaignType type) {
 
 void Raft::Campaign(CampaignType type) {
   ETCDD_CHECK(Promotable());
-  const bool pre_vote = type == CampaignType::kPreElection;
-  if (pre_vote) {
+  if (type == CampaignType::kPreElection) {
     BecomePreCandidate();
   } else {
     BecomeCandidate();
   }
+  for (NodeId id : tracker_.configuration().voters.All()) RequestVote(id, type);
+}
+
+void Raft::RequestVote(NodeId voter, CampaignType type) {
+  const bool pre_vote = type == CampaignType::kPreElection;
+  Message m;
+  m.to = voter;
   // A pre-vote asks about the next term without entering it.
-  const uint64_t term = pre_vote ? term_ + 1 : term_;
-  const MessageType request_type = pre_vote ? MessageType::kPreVote : MessageType::kVote;
-  const EntryId last = log_.LastEntry();
-  for (NodeId id : tracker_.configuration().voters.All()) {
-    Message m;
-    m.to = id;
-    m.term = term;
-    if (id == config_.id) {
-      // The own vote counts when it is durable, so it travels like any other answer.
-      m.type = pre_vote ? MessageType::kPreVoteResp : MessageType::kVoteResp;
-      Send(std::move(m));
-      continue;
-    }
-    m.type = request_type;
-    m.index = last.index;
-    m.log_term = last.term;
-    if (type == CampaignType::kTransfer) m.context = base::Bytes::Copy(kCampaignTransfer);
-    ETCDD_RAFT_LOG(config_.logger, kInfo,
-                   "%x [logterm: %d, index: %d] sent %s request to %x at term %d", config_.id,
-                   last.term, last.index, Name(request_type), id, term_);
-    Send(std::move(m));
+  m.term = pre_vote ? term_ + 1 : term_;
+  if (voter == config_.id) {
+    // The own vote counts when it is durable, so it travels like any other answer.
+    m.type = pre_vote ? MessageType::kPreVoteResp : MessageType::kVoteResp;
+    return Send(std::move(m));
   }
+  const EntryId last = log_.LastEntry();
+  m.type = pre_vote ? MessageType::kPreVote : MessageType::kVote;
+  m.index = last.index;
+  m.log_term = last.term;
+  if (type == CampaignType::kTransfer) m.context = base::Bytes::Copy(kCampaignTransfer);
+  ETCDD_RAFT_LOG(config_.logger, kInfo,
+                 "%x [logterm: %d, index: %d] sent %s request to %x at term %d", config_.id,
+                 last.term, last.index, Name(m.type), voter, term_);
+  Send(std::move(m));
 }
 
 void Raft::BecomePreCandidate() {

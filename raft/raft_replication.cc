@@ -166,6 +166,8 @@ void Raft::HandleHeartbeatResp(const Message& m, Progress* progress) {
   if (progress->match() < log_.LastIndex() || progress->state() == ProgressState::kProbe) {
     MaybeSendAppend(m.from, progress, /*even_if_empty=*/true);
   }
+  // The first request may be lost, or have come before a change of members was applied.
+  if (m.from == transfer_target_ && progress->match() == log_.LastIndex()) SendTimeoutNow(m.from);
   if (config_.read_only != ReadOnlyOption::kSafe || m.context.empty()) return;
   if (read_only_.Echoed(m.from, m.context)) ReleaseConfirmedReads();
 }

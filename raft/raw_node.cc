@@ -132,6 +132,8 @@ void RawNode::ForgetLeader() {
   ETCDD_CHECK(status.ok());
 }
 
+void RawNode::ReportLeaderGone(NodeId leader) { raft_->ReportLeaderGone(leader); }
+
 void RawNode::ReportUnreachable(NodeId id) {
   Message m;
   m.type = MessageType::kUnreachable;

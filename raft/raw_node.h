@@ -123,6 +123,10 @@ class RawNode {
   // inside the lease. Refused (logged) with lease-based reads.
   void ForgetLeader();
 
+  // There is reason to think that this node has ended. If it is the leader, a follower asks for
+  // pre-votes at once, also without config.pre_vote. A false report does no harm.
+  void ReportLeaderGone(NodeId leader);
+
   // The last message to `id` could not be sent.
   void ReportUnreachable(NodeId id);
 

@@ -98,7 +98,7 @@ struct Snapshot {
 enum class MessageType : uint8_t {
   kHup = 0,               // local: campaign
   kBeat = 1,              // local: leader sends heartbeats
-  kProp = 2,              // proposal; term 0
+  kProp = 2,              // proposal; term 0, but see Config::proposals_carry_term
   kApp = 3,               // append; index/log_term = the entry before the first one sent
   kAppResp = 4,           // index = last matching, or the rejected index with reject + hint
   kVote = 5,              // index/log_term = candidate's last entry

@@ -49,12 +49,6 @@ bool PassSendFailpoints(const raft::Message& message, bool leads) {
          ETCDD_FAILPOINT_STATUS(raftDropHeartbeat).ok();
 }
 
-bool ChangesMembers(const raft::Message& message) {
-  return std::any_of(message.entries.begin(), message.entries.end(), [](const raft::Entry& entry) {
-    return entry.type != raft::EntryType::kNormal;
-  });
-}
-
 }  // namespace
 
 RaftLoop::RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::RawNode> node,
@@ -63,7 +57,9 @@ RaftLoop::RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::R
       options_(options),
       storage_(std::move(storage)),
       node_(std::move(node)),
-      wal_(std::move(wal)) {}
+      wal_(std::move(wal)),
+      proposals_(node_.get(), parts.application, parts.clock,
+                 {options.request_timeout, storage_->limits().inflight_bytes}) {}
 
 RaftLoop::~RaftLoop() { *alive_ = false; }
 
@@ -79,18 +75,22 @@ void RaftLoop::Stop() {
 }
 
 void RaftLoop::Propose(uint64_t id, base::Bytes data) {
-  proposals_.push_back({id, std::move(data), std::nullopt});
+  proposals_.Add(id, std::move(data), /*as_leader=*/false);
   ScheduleDrive();
 }
 
 void RaftLoop::ProposeAsLeader(uint64_t id, base::Bytes data) {
-  proposals_.push_back({id, std::move(data), std::nullopt, true});
+  proposals_.Add(id, std::move(data), /*as_leader=*/true);
   ScheduleDrive();
 }
 
-void RaftLoop::ProposeConfChange(raft::ConfChange change) {
-  const uint64_t id = change.id;
-  proposals_.push_back({id, base::Bytes(), std::move(change)});
+void RaftLoop::ProposeConfChange(const raft::ConfChange& change) {
+  proposals_.Add(change);
+  ScheduleDrive();
+}
+
+void RaftLoop::OnApplied(uint64_t term) {
+  proposals_.OnApplied(term);
   ScheduleDrive();
 }
 
@@ -102,9 +102,8 @@ void RaftLoop::ReadIndex(base::Bytes context) {
 
 void RaftLoop::Step(raft::Message message) {
   if (stopped_) return;
-  if (message.type == raft::MessageType::kProp && ChangesMembers(message)) {
-    ProposeInTurn(
-        [this, message = std::move(message)]() mutable { StepLocal(std::move(message)); });
+  if (message.type == raft::MessageType::kProp) {
+    proposals_.AddForwarded(std::move(message));
   } else {
     StepLocal(std::move(message));
   }
@@ -118,6 +117,11 @@ void RaftLoop::AdvanceTicks(int ticks) {
 
 void RaftLoop::ReportUnreachable(raft::NodeId id) {
   node_->ReportUnreachable(id);
+  ScheduleDrive();
+}
+
+void RaftLoop::ReportGone(raft::NodeId id) {
+  node_->ReportLeaderGone(id);
   ScheduleDrive();
 }
 
@@ -138,6 +142,12 @@ raft::ConfState RaftLoop::ApplyConfChange(uint64_t index, const raft::ConfChange
   entry.data = raft::Encode(change);
   const absl::StatusOr<raft::ConfState> state = node_->ApplyConfChange(entry);
   ETCDD_CHECK_MSG(state.ok(), std::string(state.status().message()));
+  // A leader of etcd or of an earlier release removes itself and names no successor.
+  if (change.type == raft::ConfChangeType::kRemoveNode && change.node_id == node_->leader()) {
+    parts_.strand->Post([this, alive = alive_, removed = change.node_id] {
+      if (*alive && !stopped_) ReportGone(removed);
+    });
+  }
   return *state;
 }
 
@@ -167,14 +177,13 @@ void RaftLoop::ScheduleDrive() {
 void RaftLoop::Drive() {
   if (stopped_) return;
   driving_ = true;
+  proposals_.Flush();
   do {
-    FlushProposals();
     while (!stopped_ && node_->HasReady()) HandleReady();
     if (withheld_last_ >= storage_->FirstIndex()) DropEntries();
-    ProposeWaitingChange();
     StartWalJob();
     CampaignIfAlone();
-  } while (!stopped_ && (node_->HasReady() || HasProposals()));
+  } while (!stopped_ && (proposals_.Flush() || node_->HasReady()));
   driving_ = false;
 }
 
@@ -185,59 +194,6 @@ void RaftLoop::CampaignIfAlone() {
   if (node_->conf_state().voters != std::vector<raft::NodeId>{node_->id()}) return;
   campaigned_ = true;
   node_->Campaign();
-}
-
-bool RaftLoop::HasProposals() const {
-  return !proposals_.empty() && node_->leader() != raft::kNoNode;
-}
-
-void RaftLoop::FlushProposals() {
-  if (proposals_.empty()) return;
-  const bool has_leader = node_->leader() != raft::kNoNode;
-  if (!has_leader || proposals_waited_) DropUnawaited(has_leader);
-  if (!has_leader) return;
-  std::vector<base::Bytes> batch;
-  batch.reserve(proposals_.size());
-  const bool leads = node_->state() == raft::StateType::kLeader;
-  for (Proposal& proposal : proposals_) {
-    if (proposal.as_leader && !leads) continue;
-    if (!proposal.conf_change.has_value()) {
-      batch.push_back(std::move(proposal.data));
-      continue;
-    }
-    ProposeBatch(&batch);
-    ProposeInTurn([this, change = *std::move(proposal.conf_change)] {
-      node_->ProposeConfChange(change).IgnoreError();
-    });
-  }
-  proposals_.clear();
-  ProposeBatch(&batch);
-}
-
-void RaftLoop::ProposeInTurn(absl::AnyInvocable<void()> propose) {
-  const bool waits = !waiting_changes_.empty() || node_->MayHavePendingConfChange();
-  if (!waits || waiting_changes_.size() >= kWaitingChangesMax) return propose();
-  waiting_changes_.push_back(std::move(propose));
-}
-
-void RaftLoop::ProposeWaitingChange() {
-  if (stopped_ || waiting_changes_.empty() || node_->MayHavePendingConfChange()) return;
-  absl::AnyInvocable<void()> propose = std::move(waiting_changes_.front());
-  waiting_changes_.pop_front();
-  propose();
-}
-
-// A client that gave up while there was no leader may have asked elsewhere since.
-void RaftLoop::DropUnawaited(bool has_leader) {
-  std::erase_if(proposals_, [this, has_leader](const Proposal& proposal) {
-    return (proposal.as_leader && !has_leader) || !parts_.application->IsAwaited(proposal.id);
-  });
-  proposals_waited_ = !has_leader && !proposals_.empty();
-}
-
-// Dropped in rare cases (a transfer in progress): the proposers' timeouts answer.
-void RaftLoop::ProposeBatch(std::vector<base::Bytes>* batch) {
-  if (!batch->empty()) node_->Propose(std::exchange(*batch, {})).IgnoreError();
 }
 
 void RaftLoop::HandleReady() {
@@ -425,6 +381,7 @@ void RaftLoop::InstallNext() {
   // What was committed before it is applied first.
   if (next_to_install_ == nullptr || install_running_ || !waiting_applies_.empty()) return;
   install_running_ = true;
+  proposals_.OnImage(next_to_install_->term);
   parts_.application->InstallSnapshot(std::exchange(next_to_install_, nullptr),
                                       [this, alive = alive_] {
     if (!*alive || stopped_) return;
@@ -513,7 +470,7 @@ void RaftLoop::SetLogLimits(const LogLimits& limits) {
 
 uint64_t RaftLoop::MemoryBytes() const {
   uint64_t bytes = storage_->memory_bytes() + node_->UnstableBytes();
-  for (const Proposal& proposal : proposals_) bytes += proposal.data.size();
+  bytes += proposals_.MemoryBytes();
   for (const raft::Message& apply : waiting_applies_) {
     for (const raft::Entry& entry : apply.entries) {
       if (entry.index < storage_->memory_first()) bytes += entry.data.size();
@@ -556,6 +513,7 @@ void RaftLoop::Tick() {
                {"exceeded-duration", base::LogDuration(late)}});
   }
   node_->Tick();
+  proposals_.OnTick();
   // Due times are kept on the grid, but a late tick is not made up for by a burst.
   tick_due_ = std::max(tick_due_ + options_.tick_interval, now);
   tick_timer_ = parts_.strand->PostAfter(tick_due_ - now, [this] { Tick(); });

@@ -29,6 +29,7 @@
 #include "server/base/strand.h"
 #include "server/consensus/entry_keeper.h"
 #include "server/consensus/log_storage.h"
+#include "server/consensus/proposal_queue.h"
 #include "server/consensus/transport.h"
 #include "wal/wal.h"
 
@@ -44,15 +45,13 @@ inline constexpr uint64_t kSavedBytesMax = 256 << 10;
 inline constexpr uint64_t kHeldFileBytesMax = uint64_t{16} << 30;
 // Entries dropped in one turn: freeing a million would hold up everything else.
 inline constexpr uint64_t kReleasedEntriesMax = 50'000;
-// Changes of members that wait for an earlier one; raft ignores more.
-inline constexpr size_t kWaitingChangesMax = 64;
 // A leader's tick that fires later than this many intervals after it was due is reported.
 inline constexpr int kLateTickIntervals = 2;
 
 // Encoded raftpb.ConfState, as .snap files and the WAL hold it.
 std::string EncodeConfState(const raft::ConfState& state);
 
-class Application {
+class Application : public ProposalQueue::Owner {
  public:
   virtual ~Application() = default;
   // Committed entries, each exactly once, in index order. Returns how many were applied. Fewer than
@@ -66,8 +65,6 @@ class Application {
   // application's. `done` once that has happened; until then nothing is applied.
   virtual void InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapshot,
                                absl::AnyInvocable<void()> done) = 0;
-  // Whether anybody still waits for the outcome of this proposal.
-  virtual bool IsAwaited(uint64_t proposal_id) const = 0;
   // Answers to ReadIndex.
   virtual void OnReadStates(absl::Span<const raft::ReadState> states) = 0;
   // Role or leader changed.
@@ -78,6 +75,7 @@ class Application {
 
 struct RaftLoopOptions {
   absl::Duration tick_interval = absl::Milliseconds(100);
+  absl::Duration request_timeout = absl::Seconds(7);
 };
 
 class RaftLoop final : public EntryKeeper {
@@ -112,18 +110,21 @@ class RaftLoop final : public EntryKeeper {
   // owner joins it before this object goes. Afterwards no Application method is called.
   void Stop();
 
-  // Queues entry data. While no leader is known it waits here, and is dropped as soon as nobody
-  // awaits it, without having entered the log (SRV-023). `id` is what IsAwaited is asked with.
+  // Queues entry data (proposal_queue.h). `id` is what IsAwaited is asked with.
   void Propose(uint64_t id, base::Bytes data);
-  // The same, dropped unless this node leads by the time it enters raft: what only a leader may ask
-  // for must not be passed on to the next one.
+  // The same for the present leadership of this node alone: what only a leader may ask for must not
+  // be passed on to the next one.
   void ProposeAsLeader(uint64_t id, base::Bytes data);
   // As Propose; the id is the change's.
-  void ProposeConfChange(raft::ConfChange change);
+  void ProposeConfChange(const raft::ConfChange& change);
+  // The application has answered the proposals of all entries up to one of this term.
+  void OnApplied(uint64_t term);
   // The answer arrives as a ReadState with this context. False: dropped (no leader).
   void ReadIndex(base::Bytes context);
   void Step(raft::Message message);
   void ReportUnreachable(raft::NodeId id);
+  // The member's process seems to have ended. If it led, an election begins at once.
+  void ReportGone(raft::NodeId id);
   void TransferLeader(raft::NodeId target);
   // See Application::Apply. Not from within it.
   void ContinueApply();
@@ -188,12 +189,6 @@ class RaftLoop final : public EntryKeeper {
 
   void ScheduleDrive();
   void Drive();
-  bool HasProposals() const;
-  void FlushProposals();
-  // Has a leader propose a change of members once it has applied the one before: other members may
-  // have applied and answered that earlier, and their clients go on to the next.
-  void ProposeInTurn(absl::AnyInvocable<void()> propose);
-  void ProposeWaitingChange();
   void CampaignIfAlone();
   void HandleReady();
   void Apply(raft::Message apply);
@@ -230,19 +225,8 @@ class RaftLoop final : public EntryKeeper {
   // Used by whichever thread runs the current job; nobody else touches it meanwhile.
   const std::unique_ptr<wal::Wal> wal_;
 
-  struct Proposal {
-    uint64_t id = 0;
-    base::Bytes data;
-    std::optional<raft::ConfChange> conf_change;  // instead of data
-    bool as_leader = false;
-  };
-  void ProposeBatch(std::vector<base::Bytes>* batch);
-  void DropUnawaited(bool has_leader);
-
+  ProposalQueue proposals_;
   Transport* transport_ = nullptr;
-  std::vector<Proposal> proposals_;
-  bool proposals_waited_ = false;  // for a leader
-  std::deque<absl::AnyInvocable<void()>> waiting_changes_;
   raft::Ready ready_;
   std::vector<raft::Message> waiting_appends_;
   std::deque<WalJob> waiting_marks_;

@@ -74,6 +74,8 @@ class TransportEvents {
   // An image begins to arrive for this MsgSnap. An error refuses it (too many in flight).
   virtual absl::StatusOr<std::unique_ptr<ImageSink>> OnImage(const raft::Message& message) = 0;
   virtual void OnUnreachable(raft::NodeId id) = 0;
+  // The member has reset its connection and refuses a new one. Its process has probably ended.
+  virtual void OnGone(raft::NodeId id) = 0;
   virtual void OnSnapshotSent(raft::NodeId id, bool ok) = 0;
   // Another member says that this one was removed from the cluster.
   virtual void OnRemovedByOthers() = 0;

@@ -33,6 +33,7 @@ class ImageReceiver final : public consensus::TransportEvents {
   absl::StatusOr<std::unique_ptr<consensus::ImageSink>> OnImage(
       const raft::Message& message) override;
   void OnUnreachable(raft::NodeId /*id*/) override {}
+  void OnGone(raft::NodeId /*id*/) override {}
   void OnSnapshotSent(raft::NodeId /*id*/, bool /*ok*/) override {}
   void OnRemovedByOthers() override { removed_ = true; }
   bool IsRemoved(raft::NodeId /*id*/) const override { return false; }

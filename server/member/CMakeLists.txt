@@ -52,6 +52,7 @@ etcdd_library(
     replicated_state.h
     request_id.h
     request_waiter.h
+    stall_watch.h
     users.h
     versions.h
     write_costs.h

@@ -71,7 +71,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
                        options_.tick_interval, options_.RequestTimeout(), options_.joined_release,
                        options_.learners_max});
   leadership_ = std::make_unique<Leadership>(
-      Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &network_, metrics_, this},
+      Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &network_, metrics_, this,
+                        leases_.get(), [this] { return raft_->Status(); }},
       Leadership::Options{options_.election_ticks * options_.tick_interval,
                           options_.RequestTimeout()});
   versions_ = std::make_unique<Versions>(
@@ -106,6 +107,7 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   config.pre_vote = options_.pre_vote;
   config.never_campaigns =
       options_.joined_release && options_.joined_release->level == membership::kEtcd34;
+  config.proposals_carry_term = true;
   config.step_down_on_removal = true;
   config.random = parts_.random;
   config.logger = raft_log_.get();
@@ -118,7 +120,7 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
                                  },
                                  parts_.disk_free_bytes, &metrics_->late_heartbeats,
                                  &metrics_->wal_write_seconds},
-      consensus::RaftLoopOptions{options_.tick_interval}, std::move(node),
+      consensus::RaftLoopOptions{options_.tick_interval, request_timeout_}, std::move(node),
       std::move(bootstrapped.storage), std::move(bootstrapped.wal));
   return absl::OkStatus();
 }
@@ -299,6 +301,10 @@ void EtcdServer::OnMessage(raft::Message message) {
 
 void EtcdServer::OnUnreachable(raft::NodeId id) {
   if (!stopped_) raft_->ReportUnreachable(id);
+}
+
+void EtcdServer::OnGone(raft::NodeId id) {
+  if (!stopped_) raft_->ReportGone(id);
 }
 
 void EtcdServer::OnReadStates(absl::Span<const raft::ReadState> states) {

@@ -178,6 +178,7 @@ class EtcdServer final : public MemberCore,
     return installer_->Receive(message);
   }
   void OnUnreachable(raft::NodeId id) override;
+  void OnGone(raft::NodeId id) override;
   void OnSnapshotSent(raft::NodeId id, bool ok) override { images_->OnSent(id, ok); }
   void OnRemovedByOthers() override;
   bool IsRemoved(raft::NodeId id) const override { return cluster().IsRemoved(id); }
@@ -223,6 +224,8 @@ class EtcdServer final : public MemberCore,
   void InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapshot,
                        absl::AnyInvocable<void()> done) override;
   bool IsAwaited(uint64_t proposal_id) const override { return waiter_.Contains(proposal_id); }
+  void OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss) override;
+  void OnRemovalProposed() override { leadership_->HandOver([] {}); }
   void OnReadStates(absl::Span<const raft::ReadState> states) override;
   void OnSoftState(const raft::SoftState& state) override;
   void OnFatal(const absl::Status& status) override;

@@ -15,6 +15,7 @@ void EtcdServer::OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) {
   WithholdOldLog();
   reader_->OnApplied(applied_index());
   for (auto& [id, result] : effects.results) FinishRequest(id, std::move(result), now);
+  raft_->OnApplied(applied_term());
   if (effects.schedules_compaction) {
     ETCDD_FAILPOINT(compactAfterCommitScheduledCompact);
     compactions_->Kick();

@@ -132,13 +132,21 @@ void EtcdServer::ProposeMemberChange(raft::ConfChangeType type, uint64_t id, std
   change.context = base::Bytes::Copy(context);
   waiter_.Register(change.id, parts_.clock->Monotonic(), request_timeout_, context.size(),
                    kNotTimed, std::move(done));
-  raft_->ProposeConfChange(std::move(change));
+  raft_->ProposeConfChange(change);
 }
 
 void EtcdServer::Withdraw(ProposalId id) {
   std::optional<RequestWaiter::Waiter> waiter = waiter_.Take(id);
   if (waiter) waiter->done(absl::CancelledError("context canceled"), {});
   late_replies_->Cancel(id);
+}
+
+void EtcdServer::OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss) {
+  std::optional<RequestWaiter::Waiter> waiter = waiter_.Take(proposal_id);
+  if (!waiter) return;
+  metrics_->proposals_failed.Add();
+  const bool unknown = loss == consensus::ProposalQueue::Loss::kUnknown;
+  waiter->done(ApiError(unknown ? ErrorId::kTimeoutDueToLeaderFail : ErrorId::kNotLeader), {});
 }
 
 ProposalId EtcdServer::ProposeWithinQuota(RequestKind kind, std::string_view body, int64_t cost,

@@ -19,6 +19,8 @@ constexpr absl::Duration kVacancyTolerated = absl::Seconds(5);
 constexpr absl::Duration kVacancyLineInterval = absl::Seconds(10);
 // The new leader may need this member's vote, which leaves only once it is on the disk.
 constexpr absl::Duration kFarewell = absl::Milliseconds(300);
+// Election timeouts between two attempts of a leader with a stalled disk to hand over.
+constexpr int kStallRetryTimeouts = 3;
 
 }  // namespace
 
@@ -26,11 +28,13 @@ void Leadership::Start() { vacancy_line_due_ = parts_.clock->Monotonic() + kVaca
 
 void Leadership::OnTick() {
   FinishMoves();
+  WatchDisk();
   WarnOfVacancy();
 }
 
 void Leadership::OnLeader(uint64_t leader) {
   leader_ = leader;
+  stall_watch_ = StallWatch(options_.election_timeout / 2);
   FinishMoves();
   const absl::Duration now = parts_.clock->Monotonic();
   vacancy_line_due_ = now + kVacancyTolerated;
@@ -133,36 +137,60 @@ void Leadership::FinishMoves() {
   }
 }
 
-uint64_t Leadership::SteadiestVoter() const {
-  uint64_t longest = 0;
-  absl::Duration since = absl::InfiniteDuration();
-  for (uint64_t id : parts_.cluster->Voters()) {
-    if (id == parts_.cluster->local_member_id()) continue;
-    const auto active = parts_.network->ActiveSince(id);
-    if (active.has_value() && *active < since) {
-      since = *active;
-      longest = id;
-    }
+uint64_t Leadership::Successor() const {
+  const raft::NodeStatus status = parts_.raft_status();
+  uint64_t best = 0;
+  std::pair<uint64_t, absl::Duration> best_rank;
+  for (const raft::PeerStatus& peer : status.peers) {
+    const auto since = parts_.network->ActiveSince(peer.id);
+    if (peer.id == status.id || peer.learner || !since.has_value()) continue;
+    const std::pair rank(std::min(peer.match, status.hard_state.commit), -*since);
+    if (best != 0 && rank <= best_rank) continue;
+    best = peer.id;
+    best_rank = rank;
   }
-  return longest;
+  return best;
+}
+
+void Leadership::WatchDisk() {
+  if (!parts_.member->is_leader()) return;
+  const raft::NodeStatus status = parts_.raft_status();
+  const auto own = std::ranges::find(status.peers, status.id, &raft::PeerStatus::id);
+  if (own == status.peers.end()) return;
+  const auto stalled = stall_watch_.Check({status.last_index, status.hard_state.commit, own->match},
+                                          parts_.clock->Monotonic());
+  if (!stalled.has_value() || !moves_.empty()) return;
+  ETCDD_LOG(kWarn, "the leader's disk stalls while the others commit; transferring leadership",
+            {{"stalled-for", base::LogDuration(*stalled)}});
+  // If the transfer fails, writes go on for a while before the next one.
+  stall_watch_ = StallWatch(options_.election_timeout * kStallRetryTimeouts);
+  HandOver([] {});
 }
 
 void Leadership::HandOver(absl::AnyInvocable<void()> done) {
   if (parts_.member->stopped() || !parts_.member->is_leader()) return done();
-  const uint64_t target = SteadiestVoter();
+  const uint64_t target = Successor();
   if (target == 0) return done();
   BeginMove({target, parts_.clock->Monotonic() + options_.election_timeout, true,
-             [done = std::move(done)](const absl::Status& status, const base::Reply&) mutable {
+             [this, done = std::move(done)](const absl::Status& status, base::Reply) mutable {
                if (!status.ok()) {
                  ETCDD_LOG(kWarn, "leadership transfer failed", {base::LogField(status)});
                }
-               done();
+               FinishHandOver(std::move(done));
              }});
+}
+
+// In a later turn: this one passes on the proposals of others that waited for the new leader.
+void Leadership::FinishHandOver(absl::AnyInvocable<void()> done) {
+  if (parts_.member->stopped()) return done();
+  parts_.strand->Post([this, alive = alive_, done = std::move(done)]() mutable {
+    if (*alive) parts_.leases->WhenTimesAreHandedOver(std::move(done));
+  });
 }
 
 void Leadership::GiveUp(absl::AnyInvocable<void()> done) {
   given_up_ = std::move(done);
-  const uint64_t target = SteadiestVoter();
+  const uint64_t target = Successor();
   if (target == 0) return FinishGivingUp();
   ETCDD_LOG(kInfo, "transferring leadership before the storage is repaired",
             {{"transferee-member-id", base::LogId(target)}});

@@ -6,17 +6,21 @@
 // Confined to the server strand.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "raft/raw_node.h"
 #include "raft/types.h"
 #include "server/base/clock.h"
 #include "server/base/strand.h"
+#include "server/member/leases.h"
 #include "server/member/member_core.h"
 #include "server/member/network.h"
+#include "server/member/stall_watch.h"
 #include "server/membership/cluster.h"
 #include "server/metrics/server_metrics.h"
 
@@ -32,6 +36,8 @@ class Leadership {
     const Network* network = nullptr;
     ServerMetrics* metrics = nullptr;
     MemberCore* member = nullptr;
+    Leases* leases = nullptr;
+    std::function<raft::NodeStatus()> raft_status;
   };
   struct Options {
     absl::Duration election_timeout;
@@ -53,9 +59,9 @@ class Leadership {
 
   // To this voter, for a client.
   void Move(uint64_t target, Done done);
-  // For the stop: to the voter that has been connected longest, if this member leads. `done` when
-  // that succeeded, when the voter has gone (all members may stop at once), or after an election
-  // timeout, when raft gives it up.
+  // To the best successor, if this member leads. `done` when that has the leadership and the times
+  // of the leases, when it has gone (all members may stop at once), or after an election timeout,
+  // when raft gives the transfer up.
   void HandOver(absl::AnyInvocable<void()> done);
   // For a leader that has ended its service while raft goes on. `done` once the next one has its
   // vote, or after an election timeout.
@@ -76,9 +82,12 @@ class Leadership {
   };
   void BeginMove(Moving move);
   void FinishMoves();
+  void FinishHandOver(absl::AnyInvocable<void()> done);
   void FinishGivingUp();
-  // Another voter, the one that has been connected longest; 0: none is.
-  uint64_t SteadiestVoter() const;
+  // Another voter that is connected: one that has all committed entries if there is any, and of
+  // those the one that has been connected longest. 0: there is none.
+  uint64_t Successor() const;
+  void WatchDisk();
   void WarnOfVacancy();
   bool LostConnectionSince(absl::Duration started) const;
 
@@ -87,6 +96,7 @@ class Leadership {
   uint64_t leader_ = raft::kNoNode;
   absl::Duration elected_at_ = -absl::InfiniteDuration();
   absl::Duration vacancy_line_due_;  // while there is no leader
+  StallWatch stall_watch_{options_.election_timeout / 2};
   std::vector<Moving> moves_;
   absl::AnyInvocable<void()> given_up_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -15,6 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
@@ -291,6 +292,10 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
   Timer timer_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
+
+bool IsRefusal(const absl::Status& status) {
+  return absl::EndsWith(status.message(), absl::StrCat("connect: ", ErrorText(ECONNREFUSED)));
+}
 
 Dialer::Dialer(Options options) : options_(std::move(options)) {}
 

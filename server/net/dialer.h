@@ -34,6 +34,9 @@ struct DialTarget {
 // InvalidArgument with the URL in the text.
 absl::StatusOr<DialTarget> ParseDialUrl(std::string_view url);
 
+// Whether a dial failed because nothing listens at the address.
+bool IsRefusal(const absl::Status& status);
+
 // Puts TLS on a connected non-blocking socket, which it owns from then on. The handshake happens
 // inside the stream's Read and Write.
 using ClientTlsFactory =

@@ -76,6 +76,8 @@ class PeerHost {
   // Something reached the peer, or did not.
   virtual void OnActive() = 0;
   virtual void OnInactive(const absl::Status& why) = 0;
+  // The peer has ended a stream and refuses a new connection.
+  virtual void OnGone() = 0;
   // Raft is to be told that messages to this peer were lost.
   virtual void OnLost() = 0;
   // A message from the peer. False: the peer has been stopped meanwhile.

@@ -20,6 +20,8 @@ inline constexpr absl::Duration kDialWaitMax = absl::Seconds(5);
 // Pause before a stream is dialled again: doubles from failure to failure, up to the maximum. A
 // short one: a member that came back should not wait an election timeout for its first message.
 inline constexpr absl::Duration kRedialWaitMin = absl::Milliseconds(100);
+// The first pause after the loss of a stream. A dying process accepts connections for a moment.
+inline constexpr absl::Duration kRedialWaitAfterLoss = absl::Milliseconds(1);
 inline constexpr absl::Duration kRedialWaitMax = absl::Milliseconds(500);
 // What waits for a stream whose connection takes no more: messages (etcd), and bytes of entries.
 // Entries are shared with raft's log, so the bytes bound what keeps them from being released.

@@ -163,6 +163,12 @@ void Peer::OnInactive(const absl::Status& why) {
             {{"peer-id", base::LogId(id_)}, base::LogField(why)});
 }
 
+void Peer::OnGone() {
+  context_->Post([this, alive = alive_] {
+    if (*alive && !stopped_) context_->events->OnGone(id_);
+  });
+}
+
 void Peer::OnLost() {
   if (stopped_ || std::exchange(loss_reported_, true)) return;
   context_->Post([this, alive = alive_] {

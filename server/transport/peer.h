@@ -60,6 +60,7 @@ class Peer final : private PeerHost {
   void OnForeignCluster(const std::string& url, std::string_view cluster_id) override;
   void OnActive() override;
   void OnInactive(const absl::Status& why) override;
+  void OnGone() override;
   void OnLost() override;
   bool OnReceived(raft::Message message) override;
 

@@ -53,13 +53,14 @@ void StreamReader::Dial() {
 
 void StreamReader::OnHead(int status, const net::Http1Headers& headers) {
   status_ = status;
+  just_lost_ = false;
   cluster_id_ = net::FindHeader(headers, "X-Etcd-Cluster-ID");
   if (status != 200) return;
   if (!SpeaksStreams(net::FindHeader(headers, "X-Server-Version"))) {
     return Retry(absl::FailedPreconditionError("stream type is not supported by the remote peer"));
   }
   decoder_ = NewStreamDecoder(kind_, context_->self.id, host_->id());
-  redial_wait_ = kRedialWaitMin;
+  established_at_ = context_->loop->now();
   ETCDD_LOG(kInfo, "established TCP streaming connection with remote peer",
             {{"stream-reader-type", StreamTypeName(kind_)},
              {"local-member-id", base::LogId(context_->self.id)},
@@ -105,7 +106,10 @@ void StreamReader::OnRefused() {
   }
 }
 
-void StreamReader::OnFailed(const absl::Status& status) { Retry(status); }
+void StreamReader::OnFailed(const absl::Status& status) {
+  if (net::IsRefusal(status) && std::exchange(just_lost_, false)) host_->OnGone();
+  Retry(status);
+}
 
 void StreamReader::Retry(const absl::Status& why) {
   if (stopped_) return;
@@ -117,11 +121,15 @@ void StreamReader::Retry(const absl::Status& why) {
                {"local-member-id", base::LogId(context_->self.id)},
                {"remote-peer-id", base::LogId(host_->id())},
                base::LogField(why)});
+    just_lost_ = true;
+    // Streams that break as soon as they stand must not keep the loop busy.
+    const bool stood = context_->loop->now() - established_at_ >= kRedialWaitMin;
+    redial_wait_ = stood ? absl::ZeroDuration() : kRedialWaitMin;
   } else {
     host_->OnUrlFailed(url_);
   }
   redial_timer_.Schedule(&context_->loop->timers(), context_->loop->now() + redial_wait_);
-  redial_wait_ = std::min(redial_wait_ * 2, kRedialWaitMax);
+  redial_wait_ = std::clamp(redial_wait_ * 2, kRedialWaitAfterLoss, kRedialWaitMax);
   host_->OnInactive(why);
 }
 

@@ -1,7 +1,8 @@
 #pragma once
 
 // Our end of a stream from another member, which we dial: asks for it, decodes what comes, and
-// dials again after a pause whenever it breaks.
+// dials again whenever it breaks. It does so at once after a stream that stood: if the member
+// refuses the connection, its process has ended, and nobody need wait for an election timeout.
 //
 // Confined to the loop.
 
@@ -50,6 +51,8 @@ class StreamReader final : private net::Http1AnswerHandler {
   std::string cluster_id_;  // of who answered
   std::string error_text_;  // body of an answer that is no stream
   absl::Duration redial_wait_;
+  absl::Duration established_at_;
+  bool just_lost_ = false;  // a stream stood, and no dial has told since whether the member runs
   bool stopped_ = true;
   net::Timer redial_timer_;
 };

@@ -56,6 +56,7 @@ class RecordingEvents final : public consensus::TransportEvents {
   absl::StatusOr<std::unique_ptr<consensus::ImageSink>> OnImage(
       const raft::Message& message) override;
   void OnUnreachable(raft::NodeId id) override { ++unreachable[id]; }
+  void OnGone(raft::NodeId id) override { ++gone[id]; }
   void OnSnapshotSent(raft::NodeId id, bool ok) override { sent.emplace_back(id, ok); }
   void OnRemovedByOthers() override { ++removed_by_others; }
   bool IsRemoved(raft::NodeId id) const override { return removed.contains(id); }
@@ -63,6 +64,7 @@ class RecordingEvents final : public consensus::TransportEvents {
   std::vector<raft::Message> messages;
   std::function<void(const raft::Message&)> on_message;  // may be empty
   std::map<raft::NodeId, int> unreachable;
+  std::map<raft::NodeId, int> gone;
   std::vector<std::pair<raft::NodeId, bool>> sent;
   int removed_by_others = 0;
   std::map<raft::NodeId, bool> removed;

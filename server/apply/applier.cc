@@ -76,7 +76,7 @@ ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
     case RequestKind::kCompaction:
       return ApplyCompaction(*read, raft_term);
     case RequestKind::kLeaseGrant:
-      return ApplyLeaseGrant(request, *read, raft_term, batch);
+      return ApplyLeaseGrant(request, *read, position, batch);
     case RequestKind::kLeaseRevoke:
       return ApplyLeaseRevoke(request, *read, position, batch);
     case RequestKind::kLeaseCheckpoint:
@@ -280,7 +280,7 @@ ApplyResult Applier::ApplyCompaction(const ParsedRequest& read, uint64_t raft_te
 }
 
 ApplyResult Applier::ApplyLeaseGrant(const InternalRequest& internal, const ParsedRequest& read,
-                                     uint64_t raft_term, mvcc::Batch& batch) {
+                                     LogPosition position, mvcc::Batch& batch) {
   const auto& request = read.as<etcdserverpb::LeaseGrantRequest>();
   if (parts_.alarms->Active(kAlarmCorrupt)) return Refuse(ApiError(ErrorId::kCorrupt));
   if (parts_.alarms->Active(kAlarmNoSpace)) return Refuse(ApiError(ErrorId::kNoSpace));
@@ -288,7 +288,8 @@ ApplyResult Applier::ApplyLeaseGrant(const InternalRequest& internal, const Pars
   const bool fits = parts_.quota->Available(kLeaseGrantCostBytes);
   // LEASE-003. A member of etcdd has raised the TTL to its own minimum; others leave that to apply.
   const int64_t least = internal.marked ? 1 : lease::kLeaseTtlSecondsMinDefault;
-  auto ttl = parts_.lessor->Grant(request.id(), std::max(request.ttl(), least), batch);
+  auto ttl =
+      parts_.lessor->Grant(request.id(), std::max(request.ttl(), least), batch, position.index);
   if (!ttl.ok()) return Refuse(ttl.status());
   parts_.metrics->leases_granted.Add();
   parts_.metrics->lease_ttl_seconds.Observe(static_cast<double>(*ttl));
@@ -298,7 +299,7 @@ ApplyResult Applier::ApplyLeaseGrant(const InternalRequest& internal, const Pars
     applied.raise_no_space = true;
     return applied;
   }
-  AppendReplyHeader(raft_term, &applied.reply);
+  AppendReplyHeader(position.term, &applied.reply);
   base::AppendVarintField(2, static_cast<uint64_t>(request.id()), &applied.reply.text());
   base::AppendVarintField(3, static_cast<uint64_t>(*ttl), &applied.reply.text());
   return applied;

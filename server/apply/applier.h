@@ -109,7 +109,7 @@ class Applier {
                                                   base::PausableWork* work) const;
   ApplyResult ApplyCompaction(const ParsedRequest& read, uint64_t raft_term);
   ApplyResult ApplyLeaseGrant(const InternalRequest& internal, const ParsedRequest& read,
-                              uint64_t raft_term, mvcc::Batch& batch);
+                              LogPosition position, mvcc::Batch& batch);
   ApplyResult ApplyLeaseRevoke(const InternalRequest& internal, const ParsedRequest& read,
                                LogPosition position, mvcc::Batch& batch);
   ApplyResult ApplyLeaseCheckpoint(const ParsedRequest& read, uint64_t raft_term,

@@ -61,6 +61,9 @@ auth::AuthInfo CallerOf(const net::Http1Request& request) {
 }
 
 net::Http1Response LeaseError(int otherwise, const absl::Status& status) {
+  if (IsApiError(status, ErrorId::kTimeout)) {
+    return ErrorText(408, "waiting for node to catch up its applied index has timed out");
+  }
   const bool is_old = base::IsApiError(status, base::ErrorId::kAuthOldRevision);
   return ErrorText(is_old ? server::kHttpOldAuthRevision : otherwise, Text(status));
 }
@@ -71,7 +74,8 @@ void PeerPages::Serve(Exchange exchange) const {
   const Target target = ParseTarget(exchange->request().target);
   const std::string& method = exchange->request().method;
   const std::string& path = target.path;
-  const bool is_lease = path == "/leases" || path == "/leases/internal";
+  const bool is_lease =
+      path == "/leases" || path == "/leases/internal" || path == server::kLeaseTimesPath;
   const bool is_promotion = absl::StartsWith(path, Abseil(kPromotePath));
   const bool is_question = path == "/members" || path == "/version" ||
                            path == "/downgrade/enabled" || path == "/members/hashkv";
@@ -96,6 +100,7 @@ void PeerPages::Serve(Exchange exchange) const {
   if (path == "/etcdd/own-version") return ServeOwnVersion(std::move(exchange));
   if (is_rise) return ServeFeatureLevel(std::move(exchange));
   if (path == "/leases") return ServeLeaseRenewal(std::move(exchange));
+  if (path == server::kLeaseTimesPath) return ServeLeaseTimes(std::move(exchange));
   ServeLeaseInfo(std::move(exchange));
 }
 
@@ -246,47 +251,42 @@ void PeerPages::ServeFeatureLevel(Exchange exchange) const {
       });
 }
 
-void PeerPages::WhenCaughtUp(Exchange exchange, absl::AnyInvocable<void(Exchange)> then) const {
-  server_->WhenApplied(server_->Status().raft_index,
-                       [exchange = std::move(exchange),
-                        then = std::move(then)](absl::Status status) mutable {
-                         if (status.ok()) return then(std::move(exchange));
-                         exchange->Respond(ErrorText(
-                             408, "waiting for node to catch up its applied index has timed out"));
-                       });
-}
-
 void PeerPages::ServeLeaseRenewal(Exchange exchange) const {
   const std::optional<int64_t> id = server::ParseRenewalRequest(exchange->request().body);
   if (!id) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
-  WhenCaughtUp(std::move(exchange), [this, id = *id](Exchange caught_up) {
-    ETCDD_FAILPOINT(beforeServeHTTPLeaseRenew);
-    const auto answer = [id, caught_up](absl::Status status, int64_t ttl) {
-      if (!status.ok()) return caught_up->Respond(LeaseError(400, status));
-      if (ttl <= 0) return caught_up->Respond(ErrorText(404, "lease not found"));
-      caught_up->Respond(Ok(kProtobuf, server::RenewalReplyBody(id, ttl)));
-    };
-    server_->leases().RenewHere(id, answer, CallerOf(caught_up->request()));
-  });
+  ETCDD_FAILPOINT(beforeServeHTTPLeaseRenew);
+  const auto answer = [id = *id, exchange](absl::Status status, int64_t ttl) {
+    if (!status.ok()) return exchange->Respond(LeaseError(400, status));
+    if (ttl <= 0) return exchange->Respond(ErrorText(404, "lease not found"));
+    exchange->Respond(Ok(kProtobuf, server::RenewalReplyBody(id, ttl)));
+  };
+  server_->leases().RenewHere(*id, answer, CallerOf(exchange->request()));
 }
 
 void PeerPages::ServeLeaseInfo(Exchange exchange) const {
   const auto asked = server::ParseLeaseInfoRequest(exchange->request().body);
   if (!asked) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
-  WhenCaughtUp(std::move(exchange), [this, asked = *asked](Exchange caught_up) {
-    ETCDD_FAILPOINT(beforeLookupWhenForwardLeaseTimeToLive);
-    server_->leases().TimeToLiveHere(
-        asked.id, asked.with_keys,
-        [this, id = asked.id, caught_up](absl::StatusOr<server::LeaseInfo> lease) {
-          if (!lease.ok()) return caught_up->Respond(LeaseError(500, lease.status()));
-          if (lease->ttl_seconds < 0) return caught_up->Respond(ErrorText(404, "lease not found"));
-          std::string header;
-          server_->AppendHeader(&header);
-          caught_up->Respond(
-              Ok(kProtobuf, server::LeaseInfoReplyBody(std::move(header), id, *std::move(lease))));
-        },
-        CallerOf(caught_up->request()));
-  });
+  ETCDD_FAILPOINT(beforeLookupWhenForwardLeaseTimeToLive);
+  server_->leases().TimeToLiveHere(
+      asked->id, asked->with_keys,
+      [this, id = asked->id, exchange](absl::StatusOr<server::LeaseInfo> lease) {
+        if (!lease.ok()) return exchange->Respond(LeaseError(500, lease.status()));
+        if (lease->ttl_seconds < 0) return exchange->Respond(ErrorText(404, "lease not found"));
+        std::string header;
+        server_->AppendHeader(&header);
+        exchange->Respond(
+            Ok(kProtobuf, server::LeaseInfoReplyBody(std::move(header), id, *std::move(lease))));
+      },
+      CallerOf(exchange->request()));
+}
+
+void PeerPages::ServeLeaseTimes(Exchange exchange) const {
+  auto page = server::ParseLeaseTimesRequest(exchange->request().body);
+  if (!page) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
+  if (!server_->leases().TakeTimes(*std::move(page))) {
+    return exchange->Respond(ErrorText(412, "not the leader of the next term"));
+  }
+  exchange->Respond(Ok(kPlainText, ""));
 }
 
 }  // namespace etcdd::http

@@ -3,7 +3,7 @@
 // What members ask each other over the peer port outside of raft (peer-protocol.md section 1):
 // /members, /version, /downgrade/enabled, /members/promote/ID, /members/hashkv, /leases and
 // /leases/internal; and of members of etcdd alone /etcdd/image and /etcdd/replace, with which a
-// damaged one asks for help. The paths below /raft are the transport's.
+// damaged one asks for help, and /etcdd/lease-times. The paths below /raft are the transport's.
 //
 // Confined to the server strand.
 
@@ -35,13 +35,11 @@ class PeerPages {
   void ServeHashKv(Exchange exchange) const;
   void ServeLeaseRenewal(Exchange exchange) const;
   void ServeLeaseInfo(Exchange exchange) const;
+  void ServeLeaseTimes(Exchange exchange) const;
   void ServeImageRequest(Exchange exchange) const;
   void ServeReplacement(Exchange exchange) const;
   void ServeOwnVersion(Exchange exchange) const;
   void ServeFeatureLevel(Exchange exchange) const;
-  // Runs `then` once this member has applied what it has committed now, or answers 408: a lease
-  // granted a moment ago must be known.
-  void WhenCaughtUp(Exchange exchange, absl::AnyInvocable<void(Exchange)> then) const;
 
   server::EtcdServer* const server_;
 };

@@ -40,7 +40,7 @@ Lessor::Lessor(const base::Clock& clock, LessorOptions options)
 
 Lessor::~Lessor() = default;
 
-absl::Status Lessor::Restore(const mvcc::View& view) {
+absl::Status Lessor::Restore(const mvcc::View& view, uint64_t index) {
   ETCDD_CHECK(!hides_changes());
   leases_.clear();
   large_.clear();
@@ -48,6 +48,7 @@ absl::Status Lessor::Restore(const mvcc::View& view) {
   expiries_ = DueQueue();
   checkpoints_ = DueQueue();
   primary_ = false;
+  knows_renewals_ = false;
   absl::Status broken;
   auto status = view.Scan(
       mvcc::Bucket::kLease, "", "", [&](std::string_view key, std::string_view value) {
@@ -63,13 +64,15 @@ absl::Status Lessor::Restore(const mvcc::View& view) {
         lease->id = static_cast<int64_t>(base::ReadBigEndian64(key.data()));
         lease->ttl_seconds = std::max<int64_t>(record.ttl(), 1);
         lease->remaining_ttl_seconds = record.remainingttl();
+        lease->granted_by = index;
         leases_.emplace(lease->id, std::move(lease));
         return true;
       });
   return broken.ok() ? status : broken;
 }
 
-absl::StatusOr<int64_t> Lessor::Grant(int64_t id, int64_t ttl_seconds, mvcc::Batch& batch) {
+absl::StatusOr<int64_t> Lessor::Grant(int64_t id, int64_t ttl_seconds, mvcc::Batch& batch,
+                                      uint64_t index) {
   ETCDD_CHECK(id != 0);
   ETCDD_CHECK(!hides_changes());
   if (ttl_seconds > kLeaseTtlSecondsMax) {
@@ -79,8 +82,9 @@ absl::StatusOr<int64_t> Lessor::Grant(int64_t id, int64_t ttl_seconds, mvcc::Bat
   auto lease = std::make_unique<Lease>();
   lease->id = id;
   lease->ttl_seconds = std::max<int64_t>(ttl_seconds, 1);
+  lease->granted_by = index;
   WriteRecord(*lease, batch);
-  if (primary_) Start(*lease, clock_.Monotonic() + FullTerm(*lease));
+  if (primary_) Start(*lease, clock_.Now() + FullTerm(*lease), kCheckpointInterval);
   const int64_t ttl = lease->ttl_seconds;
   leases_.emplace(id, std::move(lease));
   return ttl;
@@ -113,10 +117,15 @@ void Lessor::ApplyCheckpoint(const Checkpoint& checkpoint, mvcc::Batch& batch) {
   if (lease == nullptr) return;
   lease->remaining_ttl_seconds = checkpoint.remaining_ttl_seconds;
   WriteRecord(*lease, batch);
-  if (primary_ && options_.checkpoint) {
-    lease->next_checkpoint = clock_.Monotonic() + kCheckpointInterval;
-    checkpoints_.emplace(lease->next_checkpoint, lease->id);
-  }
+  if (checkpoint.remaining_ttl_seconds > 0) lease->checkpoint_proposed = false;
+  if (primary_) QueueCheckpoint(*lease, NextCheckpointAfter(*lease));
+}
+
+// A lease that nobody renews must end even if no leader lasts for kCheckpointInterval. So a new
+// leader begins with short intervals, and doubles them.
+absl::Duration Lessor::NextCheckpointAfter(const Lease& lease) const {
+  if (lease.renewed) return kCheckpointInterval;
+  return std::clamp(clock_.Now() - promoted_at_, kFirstCheckpointAfter, kCheckpointInterval);
 }
 
 void Lessor::HideChanges() {
@@ -182,78 +191,87 @@ void Lessor::Promote(absl::Duration extend) {
   primary_ = true;
   expiries_ = DueQueue();
   checkpoints_ = DueQueue();
-  const absl::Duration now = clock_.Monotonic();
+  knows_renewals_ = true;
+  promoted_at_ = clock_.Now();
   for (auto& [id, lease] : leases_) {
     const int64_t left = lease->remaining_ttl_seconds;
-    Start(*lease, now + extend + (left > 0 ? absl::Seconds(left) : FullTerm(*lease)));
+    lease->renewed = false;
+    lease->checkpoint_proposed = false;
+    Start(*lease, promoted_at_ + extend + (left > 0 ? absl::Seconds(left) : FullTerm(*lease)),
+          extend + kFirstCheckpointAfter);
   }
-  if (leases_.size() >= kSpreadFromLeases) SpreadExpiries();
 }
 
-// Walks the leases by expiry; when a one-second window is full, later ones move into the next.
-void Lessor::SpreadExpiries() {
-  std::vector<Lease*> ordered;
-  ordered.reserve(leases_.size());
-  for (auto& [id, lease] : leases_) ordered.push_back(lease.get());
-  std::sort(ordered.begin(), ordered.end(), [](const Lease* a, const Lease* b) {
-    return std::pair(a->expiry, a->id) < std::pair(b->expiry, b->id);
-  });
-  expiries_ = DueQueue();
-  absl::Duration window = ordered.front()->expiry;
-  size_t in_window = 0;
-  for (Lease* lease : ordered) {
-    if (lease->expiry >= window + absl::Seconds(1)) {
-      window = lease->expiry;
-      in_window = 0;
-    } else if (in_window == kSpreadPerSecondMax) {
-      window += absl::Seconds(1);
-      in_window = 0;
-    }
-    lease->expiry = std::max(lease->expiry, window);
-    ++in_window;
-    QueueExpiry(*lease, lease->expiry);
-  }
+bool Lessor::IsInherited(int64_t id, uint64_t index) const {
+  const Lease* lease = Find(id);
+  return knows_renewals_ && lease != nullptr && !lease->renewed && lease->granted_by <= index;
+}
+
+void Lessor::Shorten(const TimeLeft& left) {
+  ETCDD_CHECK(primary_);
+  Lease* lease = Find(left.id);
+  ETCDD_CHECK(lease != nullptr);
+  const absl::Duration expiry = clock_.Now() + absl::Milliseconds(left.milliseconds);
+  if (expiry >= lease->expiry) return;
+  lease->expiry = expiry;
+  QueueExpiry(*lease, expiry);
 }
 
 // The entry of a revoked lease would stay until its TTL is over, which may be years.
 void Lessor::DropStaleExpiries() {
   expiries_ = DueQueue();
-  for (const auto& [id, lease] : leases_) expiries_.emplace(lease->queued_at, id);
+  for (const auto& [id, lease] : leases_) {
+    if (lease->queued_at != absl::InfiniteDuration()) expiries_.emplace(lease->queued_at, id);
+  }
 }
 
-void Lessor::Demote() {
+std::vector<TimeLeft> Lessor::Demote() {
+  if (!primary_) return {};
   primary_ = false;
   expiries_ = DueQueue();
   checkpoints_ = DueQueue();
   std::vector<GoneDone> waiting;
+  std::vector<TimeLeft> times;
+  times.reserve(leases_.size());
+  const absl::Duration now = clock_.Now();
   for (auto& [id, lease] : leases_) {
+    const absl::Duration left = lease->expiry - now;
+    times.push_back({id, left > absl::ZeroDuration() ? absl::ToInt64Milliseconds(left) + 1 : 0});
     lease->expiry = absl::InfiniteDuration();
+    lease->queued_at = absl::InfiniteDuration();
     lease->next_checkpoint = absl::InfiniteDuration();
     std::move(lease->on_gone.begin(), lease->on_gone.end(), std::back_inserter(waiting));
     lease->on_gone.clear();
   }
   for (GoneDone& done : waiting) done(false);
+  return times;
 }
 
 Renewal Lessor::Renew(int64_t id) {
   ETCDD_CHECK(primary_);
   Lease* lease = Find(id);
   if (lease == nullptr) return {};
-  if (lease->expiry <= clock_.Monotonic()) return {Renewal::Outcome::kExpired, 0};
+  const absl::Duration now = clock_.Now();
+  if (lease->expiry <= now) return {Renewal::Outcome::kExpired, 0};
   // Also without the feature: an earlier leader may have had it, and the next one would go by it.
-  if (lease->remaining_ttl_seconds > 0) return {Renewal::Outcome::kNeedsCheckpoint, 0};
-  return Extend(*lease);
+  if (lease->remaining_ttl_seconds > 0 || lease->checkpoint_proposed) {
+    return {Renewal::Outcome::kNeedsCheckpoint, 0};
+  }
+  return Extend(*lease, now);
 }
 
-Renewal Lessor::RenewAfterCheckpoint(int64_t id) {
+Renewal Lessor::Prolong(int64_t id) {
+  ETCDD_CHECK(primary_);
   Lease* lease = Find(id);
-  if (lease == nullptr || !primary_) return {};
-  if (lease->expiry <= clock_.Monotonic()) return {Renewal::Outcome::kExpired, 0};
-  return Extend(*lease);
+  if (lease == nullptr) return {};
+  const absl::Duration now = clock_.Now();
+  if (lease->expiry <= now) return {Renewal::Outcome::kExpired, 0};
+  return Extend(*lease, now);
 }
 
-Renewal Lessor::Extend(Lease& lease) {
-  lease.expiry = clock_.Monotonic() + FullTerm(lease);
+Renewal Lessor::Extend(Lease& lease, absl::Duration now) {
+  if (!std::exchange(lease.renewed, true)) QueueCheckpoint(lease, kCheckpointInterval);
+  lease.expiry = now + FullTerm(lease);
   // The queue may keep an earlier time: TakeExpired sees that the lease has been renewed. A later
   // one, from a promotion, would make it end late.
   if (lease.queued_at > lease.expiry) QueueExpiry(lease, lease.expiry);
@@ -273,16 +291,9 @@ void Lessor::OnGone(int64_t id, GoneDone done) {
   lease->on_gone.push_back(std::move(done));
 }
 
-bool Lessor::HasDue() const {
-  const absl::Duration now = clock_.Monotonic();
-  return (!expiries_.empty() && expiries_.top().first <= now) ||
-         (!checkpoints_.empty() && checkpoints_.top().first <= now);
-}
-
-std::vector<int64_t> Lessor::TakeExpired(size_t max, absl::Duration retry_after) {
-  std::vector<int64_t> expired;
-  const absl::Duration now = clock_.Monotonic();
-  while (expired.size() < max && !expiries_.empty() && expiries_.top().first <= now) {
+std::optional<int64_t> Lessor::TakeExpired() {
+  const absl::Duration now = clock_.Now();
+  while (!expiries_.empty() && expiries_.top().first <= now) {
     const auto [queued_at, id] = expiries_.top();
     expiries_.pop();
     Lease* lease = Find(id);
@@ -291,15 +302,21 @@ std::vector<int64_t> Lessor::TakeExpired(size_t max, absl::Duration retry_after)
       QueueExpiry(*lease, lease->expiry);
       continue;
     }
-    expired.push_back(id);
-    QueueExpiry(*lease, now + retry_after);
+    lease->queued_at = absl::InfiniteDuration();
+    return id;
   }
-  return expired;
+  return std::nullopt;
+}
+
+void Lessor::HandBack(int64_t id) {
+  Lease* lease = Find(id);
+  if (!primary_ || lease == nullptr || lease->queued_at != absl::InfiniteDuration()) return;
+  QueueExpiry(*lease, lease->expiry);
 }
 
 std::vector<Checkpoint> Lessor::TakeCheckpoints() {
   std::vector<Checkpoint> due;
-  const absl::Duration now = clock_.Monotonic();
+  const absl::Duration now = clock_.Now();
   while (due.size() < kCheckpointsPerEntryMax && !checkpoints_.empty() &&
          checkpoints_.top().first <= now) {
     const int64_t id = checkpoints_.top().second;
@@ -309,7 +326,8 @@ std::vector<Checkpoint> Lessor::TakeCheckpoints() {
     lease->next_checkpoint = absl::InfiniteDuration();
     const int64_t remaining =
         absl::ToInt64Seconds(absl::Ceil(lease->expiry - now, absl::Seconds(1)));
-    if (remaining <= 0 || remaining >= lease->ttl_seconds) continue;
+    if (remaining <= 0 || remaining >= lease->ttl_seconds || lease->checkpoint_proposed) continue;
+    lease->checkpoint_proposed = true;
     due.push_back({id, remaining});
   }
   return due;
@@ -321,7 +339,7 @@ TimeToLive Lessor::GetTimeToLive(int64_t id) const {
   int64_t remaining = lease->RemainingSeconds();
   if (lease->expiry != absl::InfiniteDuration()) {
     remaining = absl::ToInt64Seconds(
-        absl::Floor(lease->expiry - clock_.Monotonic(), absl::Seconds(1)));
+        absl::Floor(lease->expiry - clock_.Now(), absl::Seconds(1)));
   }
   return {std::max<int64_t>(remaining, 0), lease->ttl_seconds};
 }
@@ -409,7 +427,7 @@ void Lessor::CheckInvariants() const {
     ETCDD_CHECK(id != 0);
     ETCDD_CHECK(lease->ttl_seconds >= 1);
     ETCDD_CHECK(primary_ == (lease->expiry != absl::InfiniteDuration()));
-    ETCDD_CHECK(!primary_ || lease->queued_at != absl::InfiniteDuration());
+    ETCDD_CHECK(!primary_ || lease->queued_at <= lease->expiry || lease->expiry <= clock_.Now());
   }
   if (!hides_changes()) return;
   for (const auto& [id, keys] : hidden_->keys) {
@@ -424,13 +442,16 @@ Lessor::Lease* Lessor::Find(int64_t id) const {
   return found == leases_.end() ? nullptr : found->second.get();
 }
 
-void Lessor::Start(Lease& lease, absl::Duration expiry) {
+void Lessor::Start(Lease& lease, absl::Duration expiry, absl::Duration checkpoint_after) {
   lease.expiry = expiry;
   QueueExpiry(lease, expiry);
-  if (options_.checkpoint) {
-    lease.next_checkpoint = clock_.Monotonic() + kCheckpointInterval;
-    checkpoints_.emplace(lease.next_checkpoint, lease.id);
-  }
+  QueueCheckpoint(lease, checkpoint_after);
+}
+
+void Lessor::QueueCheckpoint(Lease& lease, absl::Duration after) {
+  if (!options_.checkpoint) return;
+  lease.next_checkpoint = clock_.Now() + after;
+  checkpoints_.emplace(lease.next_checkpoint, lease.id);
 }
 
 void Lessor::QueueExpiry(Lease& lease, absl::Duration at) {

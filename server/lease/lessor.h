@@ -4,7 +4,7 @@
 // TTL) are replicated state, changed only by applied entries; expiry times are the leader's local
 // matter and never enter the state (LEASE-014..018).
 //
-// Time is Clock::Monotonic(). A lessor starts as a follower's: nothing expires until Promote.
+// Time is that of a LeaseClock. A lessor starts as a follower's: nothing expires until Promote.
 //
 // Confined to the server strand.
 
@@ -30,22 +30,17 @@
 #include "mvcc/lease_attacher.h"
 #include "server/base/clock.h"
 #include "server/base/strand.h"
+#include "server/lease/lease_clock.h"
 
 namespace etcdd::lease {
 
 inline constexpr int64_t kLeaseTtlSecondsMax = 9'000'000'000;  // LEASE-002
 // The shortest TTL with the default election timeout (LEASE-003).
 inline constexpr int64_t kLeaseTtlSecondsMinDefault = 2;
-// LEASE-014: how much one expiry scan may hand out, and how often it runs.
-inline constexpr size_t kExpiredPerScanMax = 500;
-inline constexpr absl::Duration kExpiryScanInterval = absl::Milliseconds(500);
 // LEASE-019.
 inline constexpr absl::Duration kCheckpointInterval = absl::Minutes(5);
+inline constexpr absl::Duration kFirstCheckpointAfter = absl::Seconds(2);
 inline constexpr size_t kCheckpointsPerEntryMax = 1000;
-// LEASE-017: how many leases may expire in one second after a promotion, and from how many leases
-// on expiries are spread.
-inline constexpr size_t kSpreadFromLeases = 1000;
-inline constexpr size_t kSpreadPerSecondMax = 750;
 
 // A lease is large from so many keys on, or when they are so long together.
 inline constexpr uint64_t kLargeLeaseKeys = 1024;
@@ -84,6 +79,12 @@ struct Checkpoint {
   int64_t remaining_ttl_seconds = 0;
 };
 
+// What a lease had left when its leader stepped down.
+struct TimeLeft {
+  int64_t id = 0;
+  int64_t milliseconds = 0;  // rounded up
+};
+
 class Lessor final : public mvcc::LeaseAttacher {
  public:
   // `clock` must outlive the lessor.
@@ -91,13 +92,15 @@ class Lessor final : public mvcc::LeaseAttacher {
   ~Lessor() override;
 
   // Loads all lease records, dropping what was there. Keys are attached afterwards by the store's
-  // own restore (snap-format.md section 3).
-  absl::Status Restore(const mvcc::View& view);
+  // own restore (snap-format.md section 3). `index`: of the last entry in `view`.
+  absl::Status Restore(const mvcc::View& view, uint64_t index = 0);
 
   // --- Applied entries. Records go into `batch`. ---
 
   // Returns the TTL, which is 1 at least. Errors: too large TTL, lease exists. Requires: id != 0.
-  absl::StatusOr<int64_t> Grant(int64_t id, int64_t ttl_seconds, mvcc::Batch& batch);
+  // `index`: of the entry.
+  absl::StatusOr<int64_t> Grant(int64_t id, int64_t ttl_seconds, mvcc::Batch& batch,
+                                uint64_t index = 0);
   // Forgets the lease and its record, and tells those waiting in OnGone. Requires: it exists.
   void Remove(int64_t id, mvcc::Batch& batch);
   // LEASE-019. Unknown leases are ignored.
@@ -119,22 +122,30 @@ class Lessor final : public mvcc::LeaseAttacher {
 
   // This member leads: every lease runs for `extend` plus its remaining TTL from now (LEASE-016).
   void Promote(absl::Duration extend);
-  // This member no longer leads: nothing expires here.
-  void Demote();
+  // This member no longer leads: nothing expires here. Returns what each lease had left, by no
+  // order.
+  std::vector<TimeLeft> Demote();
   bool primary() const { return primary_; }
+  LeaseClock& clock() { return clock_; }
+  // Whether the leader before this member knew all renewals of the lease, if it had applied the
+  // log up to `index`: the lease is that old, and has not been renewed here since Promote. Also
+  // after Demote.
+  bool IsInherited(int64_t id, uint64_t index) const;
+  // Ends the lease after this time, unless it ends sooner. Requires: primary(), and it exists.
+  void Shorten(const TimeLeft& left);
   // Extends the lease by its full TTL. Requires: primary().
   Renewal Renew(int64_t id);
-  // As Renew, after the checkpoint has been reset.
-  Renewal RenewAfterCheckpoint(int64_t id);
+  // As Renew, whatever the checkpoint says. The next leader may go by that, so no client may hear
+  // of it before the checkpoint is reset. Requires: primary().
+  Renewal Prolong(int64_t id);
   // Runs `done` once the lease is gone (at once if it is).
   // False: this member was demoted first, and others decide about the lease now.
   using GoneDone = absl::AnyInvocable<void(bool gone)>;
   void OnGone(int64_t id, GoneDone done);
-  // Ids past their end, oldest first, at most `max`; each is handed out again only after
-  // `retry_after`, should the revoke not come through.
-  std::vector<int64_t> TakeExpired(size_t max, absl::Duration retry_after);
-  // Whether one of these two has something to give.
-  bool HasDue() const;
+  // The lease that is longest past its end, if there is one. It is handed out once.
+  std::optional<int64_t> TakeExpired();
+  // Its revocation has failed: TakeExpired gives it again, if it is still the same lease.
+  void HandBack(int64_t id);
   // Leases whose remaining TTL is due to be checkpointed, at most kCheckpointsPerEntryMax.
   std::vector<Checkpoint> TakeCheckpoints();
 
@@ -168,9 +179,12 @@ class Lessor final : public mvcc::LeaseAttacher {
     int64_t id = 0;
     int64_t ttl_seconds = 0;
     int64_t remaining_ttl_seconds = 0;  // from a checkpoint; 0 = none
+    uint64_t granted_by = 0;            // this entry of the log, or an earlier one
+    bool renewed = false;               // since Promote
+    bool checkpoint_proposed = false;   // and not applied yet
     absl::Duration expiry = absl::InfiniteDuration();
     // Time of its entry in expiries_; entries with another time are left over from a lease of the
-    // same id that has been revoked.
+    // same id that has been revoked. Infinite: it has none, as after TakeExpired.
     absl::Duration queued_at = absl::InfiniteDuration();
     absl::Duration next_checkpoint = absl::InfiniteDuration();
     absl::btree_set<std::string> keys;
@@ -205,17 +219,20 @@ class Lessor final : public mvcc::LeaseAttacher {
   // Before `key` is attached to the lease or detached from it.
   void HideKeyChange(const Lease& lease, std::string_view key, bool attach);
   void Forget(int64_t id);
-  void Start(Lease& lease, absl::Duration expiry);
+  void Start(Lease& lease, absl::Duration expiry, absl::Duration checkpoint_after);
   void QueueExpiry(Lease& lease, absl::Duration at);
-  void SpreadExpiries();
+  void QueueCheckpoint(Lease& lease, absl::Duration after);
+  absl::Duration NextCheckpointAfter(const Lease& lease) const;
   void DropStaleExpiries();
   void WriteRecord(const Lease& lease, mvcc::Batch& batch) const;
-  Renewal Extend(Lease& lease);
+  Renewal Extend(Lease& lease, absl::Duration now);
   absl::Duration FullTerm(const Lease& lease) const;
 
-  const base::Clock& clock_;
+  LeaseClock clock_;
   const LessorOptions options_;
   bool primary_ = false;
+  bool knows_renewals_ = false;  // Lease::renewed is valid: no Restore since Promote
+  absl::Duration promoted_at_;
   absl::flat_hash_map<int64_t, std::unique_ptr<Lease>> leases_;
   absl::flat_hash_set<int64_t> large_;
   uint64_t copies_bytes_ = 0;  // the memory of all keys

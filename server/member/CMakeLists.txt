@@ -14,6 +14,10 @@ etcdd_library(
     index_guard.cc
     late_replies.cc
     lease_exchange.cc
+    lease_expiry.cc
+    lease_forwarder.cc
+    lease_handover.cc
+    lease_uptime.cc
     leadership.cc
     leases.cc
     linearizable_reader.cc
@@ -38,6 +42,11 @@ etcdd_library(
     index_guard.h
     late_replies.h
     lease_exchange.h
+    lease_expiry.h
+    lease_forwarder.h
+    lease_handover.h
+    lease_parts.h
+    lease_uptime.h
     leadership.h
     leases.h
     linearizable_reader.h

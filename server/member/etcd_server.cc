@@ -62,9 +62,13 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
       ReadGate::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
   leases_ = std::make_unique<Leases>(
       Leases::Parts{parts_.strand, parts_.clock, parts_.random, metrics_, &state_->lessor(),
-                    &auth(), this, read_gate_.get(), parts_.reader},
-      Leases::Options{identity_.member_id, options_.tick_interval, options_.RequestTimeout(),
-                      options_.fast_lease_keep_alive});
+                    &auth(), this, read_gate_.get(), parts_.reader, &cluster(), &network_,
+                    [this] {
+                      return LogProgress{raft_->node().committed(), applied_index(),
+                                         applied_term()};
+                    }},
+      Leases::Options{identity_.member_id, options_.tick_interval, options_.timeouts().election,
+                      options_.RequestTimeout(), options_.fast_lease_keep_alive});
   members_ = std::make_unique<Members>(
       Members::Parts{parts_.strand, parts_.clock, &state_->cluster(), &network_, metrics_, this},
       Members::Options{options_.name, options_.client_urls, options_.strict_reconfig_check,
@@ -236,7 +240,6 @@ void EtcdServer::Start(absl::AnyInvocable<void()> on_ready) {
   raft_->Start();
   compactions_->Kick();
   Housekeeping();
-  leases_->Start();
   versions_->Start();
   if (!options_.initial_election_tick_advance) return;
   parts_.strand->PostAfter(kPeersAwaited, [this, alive = alive_] {
@@ -296,6 +299,9 @@ void EtcdServer::CheckInvariants() const {
 
 void EtcdServer::OnMessage(raft::Message message) {
   if (stopped_ && !leadership_->giving_up()) return;
+  if (message.type == raft::MessageType::kHeartbeatResp && message.term == raft_term()) {
+    leases_->OnHeartbeatAnswer(message.from);
+  }
   raft_->Step(std::move(message));
 }
 
@@ -323,11 +329,7 @@ void EtcdServer::OnSoftState(const raft::SoftState& state) {
     if (!leads) leadership_->OnSuccessor();
     return;
   }
-  if (leads && !state_->lessor().primary()) {
-    state_->lessor().Promote(options_.election_ticks * options_.tick_interval);
-  } else if (!leads && state_->lessor().primary()) {
-    state_->lessor().Demote();
-  }
+  leases_->OnLeader(state.leader);
   if (state.leader == leader()) return;
   leadership_->OnLeader(state.leader);
   if (has_leader()) reader_->OnNewLeader();

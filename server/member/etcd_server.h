@@ -249,7 +249,7 @@ class EtcdServer final : public MemberCore,
                            Done done) override;
   void TransferLeader(uint64_t target) override { raft_->TransferLeader(target); }
   void CatchUp(LinearizableReader::Ready ready) override {
-    WhenApplied(raft_->node().committed(), std::move(ready));
+    reader_->WhenApplied(raft_->node().committed(), request_timeout_, std::move(ready));
   }
   void AskLeader(PeerRequest request, PeerClient::Done done) override;
   uint64_t raft_term() const override { return raft_->node().term(); }

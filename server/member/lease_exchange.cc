@@ -166,4 +166,35 @@ LeaseInfo ParseLeaseInfoReply(const PeerReply& reply) {
   return info;
 }
 
+PeerRequest LeaseTimesRequest(const LeaseTimes& page) {
+  std::string body;
+  for (const uint64_t number : {page.cluster_id, page.term, page.applied_index}) {
+    base::AppendBigEndian64(number, &body);
+  }
+  for (const lease::TimeLeft& left : page.times) {
+    base::AppendBigEndian64(static_cast<uint64_t>(left.id), &body);
+    base::AppendBigEndian64(static_cast<uint64_t>(left.milliseconds), &body);
+  }
+  return {"POST", kLeaseTimesPath, "application/octet-stream", std::move(body), {}};
+}
+
+std::optional<LeaseTimes> ParseLeaseTimesRequest(std::string_view body) {
+  constexpr size_t kHeadBytes = 24;
+  constexpr size_t kLeaseBytes = 16;
+  if (body.size() < kHeadBytes || (body.size() - kHeadBytes) % kLeaseBytes != 0) {
+    return std::nullopt;
+  }
+  const auto take = [&body] {
+    const uint64_t number = base::ReadBigEndian64(body.data());
+    body.remove_prefix(sizeof(number));
+    return number;
+  };
+  LeaseTimes page{take(), take(), take(), {}};
+  while (!body.empty()) {
+    page.times.push_back({static_cast<int64_t>(take()), static_cast<int64_t>(take())});
+    if (page.times.back().milliseconds < 0) return std::nullopt;
+  }
+  return page;
+}
+
 }  // namespace etcdd::server

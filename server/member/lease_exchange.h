@@ -9,10 +9,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "server/auth/auth_info.h"
+#include "server/lease/lessor.h"
 #include "server/membership/peer_client.h"
 
 namespace etcdd::server {
@@ -73,5 +75,23 @@ PeerRequest LeaseInfoRequest(const LeaseInfoQuestion& question);
 std::optional<LeaseInfoQuestion> ParseLeaseInfoRequest(const std::string& body);
 std::string LeaseInfoReplyBody(std::string header, int64_t id, LeaseInfo info);
 LeaseInfo ParseLeaseInfoReply(const PeerReply& reply);
+
+// --- POST /etcdd/lease-times: from a former leader to the next one
+
+inline constexpr char kLeaseTimesPath[] = "/etcdd/lease-times";
+// So many fit into the 64 KiB of a request.
+inline constexpr size_t kLeaseTimesPerPageMax = 4000;
+
+// One page. It holds for the leases that the log had at `applied_index`, and counts all renewals up
+// to the end of `term`.
+struct LeaseTimes {
+  uint64_t cluster_id = 0;
+  uint64_t term = 0;
+  uint64_t applied_index = 0;
+  std::vector<lease::TimeLeft> times;
+};
+PeerRequest LeaseTimesRequest(const LeaseTimes& page);
+// nullopt: it is no such request.
+std::optional<LeaseTimes> ParseLeaseTimesRequest(std::string_view body);
 
 }  // namespace etcdd::server

@@ -1,16 +1,18 @@
 #include "server/member/leases.h"
 
+#include <algorithm>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/access.h"
 #include "server/apply/quota.h"
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
 #include "server/base/failpoint.h"
-#include "server/base/log.h"
-#include "server/base/status_macros.h"
+#include "server/member/lease_expiry.h"
+#include "server/member/lease_forwarder.h"
+#include "server/member/lease_handover.h"
+#include "server/member/lease_uptime.h"
 
 namespace etcdd::server {
 namespace {
@@ -19,21 +21,12 @@ using apply::RequestKind;
 using base::ApiError;
 using base::ErrorId;
 
-// A leader that could not answer is asked again this often (LEASE-008).
-constexpr absl::Duration kForwardRetryInterval = absl::Milliseconds(50);
-
 // The memory that LeaseLeases takes for a lease: in the reply, and for sorting.
 constexpr uint64_t kListedLeaseBytes = 13 + sizeof(lease::Lessor::End);
 // To sort so many leases takes about a millisecond. Fewer need not wait for a reader thread.
 constexpr size_t kSortedOnStrandMax = 8192;
 
 absl::Status NotPrimary() { return absl::UnknownError("not a primary lessor"); }
-
-// Whether it is of no use to ask the leader again.
-bool IsFinal(const absl::Status& status) {
-  return status.ok() || base::IsApiError(status, ErrorId::kStopped) ||
-         base::IsApiError(status, ErrorId::kAuthOldRevision);
-}
 
 uint64_t KeyFieldsBytes(const lease::Lessor& lessor, int64_t id) {
   const lease::LeaseSize size = lessor.SizeOf(id);
@@ -64,6 +57,23 @@ std::string ListFields(std::vector<lease::Lessor::End> ends) {
 }
 
 }  // namespace
+
+Leases::Leases(const Parts& parts, const Options& options)
+    : parts_(parts),
+      options_(options),
+      uptime_(std::make_unique<LeaseUptime>(parts_, options_)),
+      forwarder_(std::make_unique<LeaseForwarder>(parts_, options_)),
+      handover_(std::make_unique<LeaseHandover>(parts_, options_)) {}
+
+Leases::~Leases() { *alive_ = false; }
+
+void Leases::Stop() {
+  parts_.strand->Cancel(tick_timer_);
+  expiry_ = nullptr;
+  forwarder_->Stop();
+  FailWaiting(ApiError(ErrorId::kStopped));
+  handover_->Stop();
+}
 
 ProposalId Leases::Grant(int64_t id, int64_t ttl_seconds, Done done) {
   while (id == 0) {
@@ -120,76 +130,150 @@ void Leases::WhenInfoFits(int64_t id, bool with_keys, InfoDone done,
   });
 }
 
-// --- The leader's part ---------------------------------------------------------------------------
+// --- Changes of leader ---------------------------------------------------------------------------
 
-// LEASE-009. A leader that was paused or cut off may have been replaced without knowing. Its word
-// counts for one heartbeat after a majority has confirmed it.
-void Leases::EnsureLeadership(absl::AnyInvocable<void(bool)> done) {
-  if (parts_.member->stopped() || !parts_.member->is_leader()) return done(false);
-  if (parts_.member->is_only_voter()) return done(true);
-  const absl::Duration asked_at = parts_.clock->Monotonic();
-  const uint64_t term = parts_.member->raft_term();
-  if (leadership_.term == term && asked_at - leadership_.confirmed_at <= options_.confirmed_for) {
-    return done(true);
-  }
-  parts_.member->LinearizableRead(
-      [this, asked_at, term, done = std::move(done)](absl::Status status) mutable {
-        const bool leads =
-            status.ok() && parts_.member->is_leader() && parts_.member->raft_term() == term;
-        if (leads) leadership_ = {term, asked_at};
-        done(leads);
-      });
+void Leases::OnLeader(uint64_t leader) {
+  const bool leads = leader == options_.member_id;
+  if (term_ != 0 && (!leads || term_ != parts_.member->raft_term())) EndTerm();
+  if (leads && term_ == 0) BeginTerm();
+  handover_->OnLeader(leader);
+  forwarder_->OnLeader(leader);
 }
 
-void Leases::RenewHere(int64_t id, RenewDone done, const auth::AuthInfo& judged) {
-  EnsureLeadership([this, id, judged, done = std::move(done)](bool leads) mutable {
-    if (!leads || !parts_.lessor->primary()) return done(NotPrimary(), 0);
-    // LEASE-010: it may have been granted through another member a moment ago.
-    if (parts_.lessor->Exists(id) && options_.fast_keep_alive) {
-      return RenewAsLeader(id, judged, std::move(done));
-    }
-    parts_.member->CatchUp([this, id, judged, done = std::move(done)](absl::Status status) mutable {
-      if (!status.ok()) return done(std::move(status), 0);
-      if (!parts_.lessor->primary()) return done(NotPrimary(), 0);
-      RenewAsLeader(id, judged, std::move(done));
-    });
+void Leases::BeginTerm() {
+  term_ = parts_.member->raft_term();
+  confirmed_at_ = -absl::InfiniteDuration();
+  uptime_->BeginTerm(term_);
+  parts_.lessor->Promote(options_.election_timeout);
+  handover_->BeginTerm(term_);
+  expiry_ = std::make_unique<LeaseExpiry>(parts_);
+  Tick();
+  // The clock starts with the answer, so that even a term shorter than a tick counts.
+  if (parts_.lessor->size() > 0) WhenCurrent([](const absl::Status&) {});
+}
+
+void Leases::EndTerm() {
+  term_ = 0;
+  parts_.strand->Cancel(tick_timer_);
+  expiry_ = nullptr;
+  handover_->EndTerm(parts_.lessor->Demote());
+  FailWaiting(NotPrimary());
+}
+
+void Leases::Tick() {
+  uptime_->Observe();
+  expiry_->OnTick();
+  tick_timer_ = parts_.strand->PostAfter(kLeaseTickInterval, [this, alive = alive_] {
+    if (*alive) Tick();
   });
 }
 
-// Requires: this member's lessor is the primary one.
+void Leases::OnHeartbeatAnswer(uint64_t member) { uptime_->OnHeard(member); }
+
+bool Leases::TakeTimes(LeaseTimes page) {
+  if (parts_.member->stopped() || !handover_->Wants(page)) return false;
+  // This member may not have applied all grants yet.
+  WhenCurrent([this, page = std::move(page)](const absl::Status&) mutable {
+    handover_->Take(std::move(page));
+    if (expiry_ != nullptr) expiry_->RevokeSoon();
+  });
+  return true;
+}
+
+void Leases::WhenTimesAreHandedOver(absl::AnyInvocable<void()> done) {
+  handover_->WhenSent(std::move(done));
+}
+
+// --- The leader's part ---------------------------------------------------------------------------
+
+// Raft may have stepped down in this turn, and not told of it yet.
+bool Leases::Leads() const {
+  return parts_.member->is_leader() && term_ == parts_.member->raft_term() &&
+         parts_.lessor->primary() && !parts_.member->stopped();
+}
+
+// LEASE-009. A leader that was paused or cut off may have been replaced without knowing. Its word
+// counts for one heartbeat after a majority has confirmed it. Even an only voter first applies the
+// entries of earlier terms, which may revoke leases.
+bool Leases::IsConfirmed() const {
+  return Leads() &&
+         (parts_.clock->Monotonic() - confirmed_at_ <= options_.heartbeat_interval ||
+          (parts_.member->is_only_voter() && parts_.progress().applied_term == term_));
+}
+
+void Leases::WhenCurrent(Ready ready) {
+  if (!Leads()) return ready(NotPrimary());
+  if (IsConfirmed()) return parts_.member->CatchUp(WithinTerm(std::move(ready)));
+  parts_.member->LinearizableRead(
+      WithinTerm([this, asked_at = parts_.clock->Monotonic(),
+                  ready = std::move(ready)](absl::Status status) mutable {
+        if (status.ok()) {
+          confirmed_at_ = std::max(confirmed_at_, asked_at);
+          uptime_->OnConfirmed();
+        }
+        ready(std::move(status));
+      }));
+}
+
+// A member whose disk stalls applies nothing, but its callers must move on to the next leader.
+Leases::Ready Leases::WithinTerm(Ready ready) {
+  waiting_.emplace(++last_waiting_, std::move(ready));
+  return [this, number = last_waiting_](absl::Status status) {
+    auto waiting = waiting_.extract(number);
+    if (!waiting.empty()) waiting.mapped()(Leads() ? std::move(status) : NotPrimary());
+  };
+}
+
+void Leases::FailWaiting(const absl::Status& status) {
+  for (auto& [number, ready] : std::exchange(waiting_, {})) ready(status);
+}
+
+bool Leases::MayRenew(int64_t id, const auth::AuthInfo& judged) const {
+  if (IsOld(judged.revision)) return false;
+  return judged.username.empty() ||
+         apply::Access(parts_.auth, parts_.lessor, judged).Lease(id, auth::Access::kWrite).ok();
+}
+
+void Leases::RenewHere(int64_t id, RenewDone done, const auth::AuthInfo& judged) {
+  // The renewal has come in time: the wait for the majority must not cost the lease.
+  if (Leads() && MayRenew(id, judged)) parts_.lessor->Prolong(id);
+  // LEASE-010: it may have been granted through another member a moment ago.
+  WhenCurrent([this, id, judged, done = std::move(done)](absl::Status status) mutable {
+    if (!status.ok()) return done(std::move(status), 0);
+    RenewAsLeader(id, judged, std::move(done));
+  });
+}
+
+// Requires: Leads().
 void Leases::RenewAsLeader(int64_t id, const auth::AuthInfo& judged, RenewDone done) {
-  const apply::Access access(parts_.auth, parts_.lessor, judged);
-  if (IsOld(judged.revision) ||
-      (!judged.username.empty() && !access.Lease(id, auth::Access::kWrite).ok())) {
-    return done(ApiError(ErrorId::kAuthOldRevision), 0);
-  }
+  if (!MayRenew(id, judged)) return done(ApiError(ErrorId::kAuthOldRevision), 0);
   const lease::Renewal renewal = parts_.lessor->Renew(id);
-  switch (renewal.outcome) {
-    case lease::Renewal::Outcome::kRenewed:
-      parts_.metrics->leases_renewed.Add();
-      return done(absl::OkStatus(), renewal.ttl_seconds);
-    case lease::Renewal::Outcome::kNotFound:
-      return done(absl::OkStatus(), 0);
-    case lease::Renewal::Outcome::kExpired:  // LEASE-011
-      parts_.lessor->OnGone(id, [done = std::move(done)](bool gone) mutable {
-        done(gone ? absl::OkStatus() : NotPrimary(), 0);
-      });
-      return;
-    case lease::Renewal::Outcome::kNeedsCheckpoint: {
-      ETCDD_FAILPOINT(beforeCheckpointInLeaseRenew);
-      etcdserverpb::LeaseCheckpointRequest request;
-      request.add_checkpoints()->set_id(id);
-      parts_.member->Propose(
-          RequestKind::kLeaseCheckpoint, request.SerializeAsString(),
-          [this, id, done = std::move(done)](absl::Status status, std::string) mutable {
-            if (!status.ok()) return done(std::move(status), 0);
-            parts_.metrics->leases_renewed.Add();
-            done(absl::OkStatus(), parts_.lessor->RenewAfterCheckpoint(id).ttl_seconds);
-          },
-          Proposer::kLeaderOnly);
-      return;
-    }
+  if (renewal.outcome != lease::Renewal::Outcome::kNeedsCheckpoint) {
+    return AnswerRenewal(id, renewal, std::move(done));
   }
+  ETCDD_FAILPOINT(beforeCheckpointInLeaseRenew);
+  etcdserverpb::LeaseCheckpointRequest request;
+  request.add_checkpoints()->set_id(id);
+  Ready renew = WithinTerm([this, id, done = std::move(done)](absl::Status status) mutable {
+    if (!status.ok()) return done(std::move(status), 0);
+    AnswerRenewal(id, parts_.lessor->Prolong(id), std::move(done));
+  });
+  parts_.member->Propose(
+      RequestKind::kLeaseCheckpoint, request.SerializeAsString(),
+      [renew = std::move(renew)](absl::Status status, const base::Reply&) mutable {
+        renew(std::move(status));
+      },
+      Proposer::kLeaderOnly);
+}
+
+void Leases::AnswerRenewal(int64_t id, const lease::Renewal& renewal, RenewDone done) {
+  if (renewal.outcome == lease::Renewal::Outcome::kExpired) {  // LEASE-011
+    return parts_.lessor->OnGone(id, [done = std::move(done)](bool gone) mutable {
+      done(gone ? absl::OkStatus() : NotPrimary(), 0);
+    });
+  }
+  if (renewal.outcome == lease::Renewal::Outcome::kRenewed) parts_.metrics->leases_renewed.Add();
+  done(absl::OkStatus(), renewal.ttl_seconds);
 }
 
 void Leases::TimeToLiveHere(int64_t id, bool with_keys, InfoDone done,
@@ -202,89 +286,36 @@ void Leases::TimeToLiveHere(int64_t id, bool with_keys, InfoDone done,
 // A new leader does not know yet how far the others have committed: only once its leadership is
 // confirmed has it all leases that were granted before.
 void Leases::InfoAsLeader(const LeaseInfoQuestion& question, InfoDone done) {
-  EnsureLeadership([this, question, done = std::move(done)](bool leads) mutable {
-    if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped));
-    if (!leads) return done(NotPrimary());
-    parts_.member->CatchUp([this, question, done = std::move(done)](absl::Status status) mutable {
-      if (!status.ok()) return done(std::move(status));
-      if (!parts_.lessor->primary()) return done(NotPrimary());
-      if (IsOld(question.auth_revision)) return done(ApiError(ErrorId::kAuthOldRevision));
-      done(InfoOf(*parts_.lessor, question.id, question.with_keys));
-    });
+  WhenCurrent([this, question, done = std::move(done)](absl::Status status) mutable {
+    if (!status.ok()) return done(std::move(status));
+    if (IsOld(question.auth_revision)) return done(ApiError(ErrorId::kAuthOldRevision));
+    done(InfoOf(*parts_.lessor, question.id, question.with_keys));
   });
 }
 
-void Leases::Start() {
-  scan_timer_ = parts_.strand->PostAfter(lease::kExpiryScanInterval, [this, alive = alive_] {
-    if (!*alive || parts_.member->stopped()) return;
-    if (parts_.lessor->primary() && parts_.lessor->HasDue()) {
-      // LEASE-014.
-      EnsureLeadership([this](bool leads) {
-        if (leads && parts_.lessor->primary()) return RevokeExpired();
-        ETCDD_LOG(kWarn, "Ignore the lease revoking request because current member isn't a leader",
-                  {{"local-member-id", base::LogId(options_.member_id)}});
-      });
-    }
-    Start();
-  });
-}
-
-void Leases::WhenTimesAreHandedOver(absl::AnyInvocable<void()> done) { done(); }
-
-void Leases::RevokeExpired() {
-  for (int64_t id :
-       parts_.lessor->TakeExpired(lease::kExpiredPerScanMax, options_.request_timeout)) {
-    parts_.metrics->leases_expired.Add();
-    RevokeAsRoot(id);
-  }
-  const std::vector<lease::Checkpoint> checkpoints = parts_.lessor->TakeCheckpoints();
-  if (checkpoints.empty()) return;
-  etcdserverpb::LeaseCheckpointRequest request;
-  for (const auto& checkpoint : checkpoints) {
-    auto* out = request.add_checkpoints();
-    out->set_id(checkpoint.id);
-    out->set_remaining_ttl(checkpoint.remaining_ttl_seconds);
-  }
-  parts_.member->Propose(
-      RequestKind::kLeaseCheckpoint, request.SerializeAsString(), [](absl::Status, std::string) {},
-      Proposer::kLeaderOnly);
-}
-
-// AUTH-061. Users and roles may have changed on the way, and root's word with them.
-void Leases::RevokeAsRoot(int64_t id) {
-  std::string body;
-  base::AppendVarintField(1, static_cast<uint64_t>(id), &body);
-  parts_.member->Propose(
-      RequestKind::kLeaseRevoke, body,
-      [this, id](absl::Status status, std::string) {
-        if (status.ok() || base::IsApiError(status, ErrorId::kLeaseNotFound)) return;
-        if (base::IsApiError(status, ErrorId::kAuthOldRevision)) return RevokeAsRoot(id);
-        ETCDD_LOG(kWarn, "failed to revoke lease",
-                  {{"lease-id", base::LogId(static_cast<uint64_t>(id))}, base::LogField(status)});
-      },
-      Proposer::kLeaderOnly, parts_.auth->RootInfo());
-}
-
-// --- What other members pass on to it ------------------------------------------------------------
+// --- Requests of clients, which go to the leader -------------------------------------------------
 
 void Leases::Renew(int64_t id, RenewDone done, const auth::AuthInfo& judged) {
-  if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped), 0);
-  auto shared = std::make_shared<RenewDone>(std::move(done));
-  Forward(
-      RenewalRequest(id), judged, parts_.clock->Monotonic() + options_.request_timeout,
-      // What the leader itself does with it; this member may lead by then.
-      [this, id, judged, shared](Refused refused) {
-        auto answer = [shared, refused = std::move(refused)](absl::Status status,
-                                                             int64_t ttl) mutable {
-          if (!IsFinal(status)) return refused();
-          (*shared)(std::move(status), ttl);
-        };
-        RenewHere(id, std::move(answer), judged);
-      },
-      [shared](absl::StatusOr<PeerReply> reply) {
-        if (!reply.ok()) return (*shared)(reply.status(), 0);
-        (*shared)(absl::OkStatus(), ParseRenewalReply(*reply));
-      });
+  if (options_.fast_keep_alive && IsConfirmed() && MayRenew(id, judged)) {
+    const lease::Renewal renewal = parts_.lessor->Renew(id);
+    if (renewal.outcome == lease::Renewal::Outcome::kRenewed) {
+      return AnswerRenewal(id, renewal, std::move(done));
+    }
+  }
+  const auto here = [this, id, judged](InfoDone then) {
+    auto answer = [then = std::move(then)](absl::Status status, int64_t ttl) mutable {
+      if (!status.ok()) return then(std::move(status));
+      then(LeaseInfo{ttl, 0, {}});
+    };
+    RenewHere(id, std::move(answer), judged);
+  };
+  const auto parse = [](const PeerReply& reply) {
+    return LeaseInfo{ParseRenewalReply(reply), 0, {}};
+  };
+  forwarder_->Ask({here, RenewalRequest(id), parse}, judged,
+                  [done = std::move(done)](absl::StatusOr<LeaseInfo> info) mutable {
+                    done(info.status(), info.ok() ? info->ttl_seconds : 0);
+                  });
 }
 
 void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done, const auth::AuthInfo& judged) {
@@ -294,51 +325,12 @@ void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done, const auth::A
 }
 
 void Leases::AskForInfo(const LeaseInfoQuestion& question, InfoDone done) {
-  if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped));
-  auto shared = std::make_shared<InfoDone>(std::move(done));
-  Forward(
-      LeaseInfoRequest(question), {{}, question.auth_revision},
-      parts_.clock->Monotonic() + options_.request_timeout,
-      [this, question, shared](Refused refused) {
-        ETCDD_FAILPOINT(beforeLookupWhenLeaseTimeToLive);
-        InfoAsLeader(question, [this, shared, refused = std::move(refused)](
-                                   absl::StatusOr<LeaseInfo> info) mutable {
-          if (!IsFinal(info.status()) && !parts_.member->stopped()) return refused();
-          (*shared)(std::move(info));
-        });
-      },
-      [shared](absl::StatusOr<PeerReply> reply) {
-        if (!reply.ok()) return (*shared)(reply.status());
-        (*shared)(ParseLeaseInfoReply(*reply));
-      });
-}
-
-// Until `deadline` the leader of the moment is asked: with `here` if that is this member, else over
-// its peer URLs. `there` gets an answer that counts (OK or not found), or the error to report.
-void Leases::Forward(PeerRequest request, const auth::AuthInfo& judged, absl::Duration deadline,
-                     AskHere here, PeerClient::Done there) {
-  if (parts_.member->stopped()) return there(ApiError(ErrorId::kStopped));
-  if (!parts_.member->has_leader()) return there(ApiError(ErrorId::kNoLeader));
-  if (parts_.clock->Monotonic() >= deadline) return there(ApiError(ErrorId::kTimeout));
-  auto shared_there = std::make_shared<PeerClient::Done>(std::move(there));
-  auto retry = [this, alive = alive_, request, judged, deadline, here, shared_there] {
-    if (!*alive) return;
-    Forward(request, judged, deadline, here,
-            [shared_there](absl::StatusOr<PeerReply> reply) { (*shared_there)(std::move(reply)); });
+  const auto here = [this, question](InfoDone then) {
+    ETCDD_FAILPOINT(beforeLookupWhenLeaseTimeToLive);
+    InfoAsLeader(question, std::move(then));
   };
-  auto again = [this, retry = std::move(retry)] {
-    parts_.strand->PostAfter(kForwardRetryInterval, retry);
-  };
-  if (parts_.member->is_leader()) return here(std::move(again));
-  request.headers.emplace_back(kCallerHeader, EncodeCaller(judged));
-  parts_.member->AskLeader(std::move(request),
-                           [shared_there, again](absl::StatusOr<PeerReply> reply) {
-                             if (reply.ok() && reply->status == kHttpOldAuthRevision) {
-                               return (*shared_there)(ApiError(ErrorId::kAuthOldRevision));
-                             }
-                             if (!reply.ok() || !IsLeaseAnswer(*reply)) return again();
-                             (*shared_there)(std::move(reply));
-                           });
+  forwarder_->Ask({here, LeaseInfoRequest(question), ParseLeaseInfoReply},
+                  {{}, question.auth_revision}, std::move(done));
 }
 
 }  // namespace etcdd::server

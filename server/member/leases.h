@@ -6,7 +6,7 @@
 // Confined to the server strand.
 
 #include <cstdint>
-#include <functional>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -14,47 +14,33 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "server/auth/auth_store.h"
-#include "server/base/clock.h"
-#include "server/base/random.h"
-#include "server/base/strand.h"
-#include "server/lease/lessor.h"
 #include "server/member/lease_exchange.h"
-#include "server/member/member_core.h"
-#include "server/member/read_gate.h"
-#include "server/metrics/server_metrics.h"
+#include "server/member/lease_parts.h"
 
 namespace etcdd::server {
 
+class LeaseExpiry;
+class LeaseForwarder;
+class LeaseHandover;
+class LeaseUptime;
+
 class Leases {
  public:
-  // Borrowed, outliving this.
-  struct Parts {
-    base::Strand* strand = nullptr;
-    const base::Clock* clock = nullptr;
-    base::Random* random = nullptr;
-    ServerMetrics* metrics = nullptr;
-    lease::Lessor* lessor = nullptr;
-    auth::AuthStore* auth = nullptr;
-    MemberCore* member = nullptr;
-    ReadGate* gate = nullptr;
-    base::Executor* readers = nullptr;  // for long lists; null: the strand
-  };
-  struct Options {
-    uint64_t member_id = 0;
-    // A leader's word counts for so long after a majority has confirmed it.
-    absl::Duration confirmed_for;
-    absl::Duration request_timeout;
-    bool fast_keep_alive = true;
-  };
+  using Parts = LeaseParts;
+  using Options = LeaseOptions;
 
-  Leases(const Parts& parts, const Options& options) : parts_(parts), options_(options) {}
-  ~Leases() { *alive_ = false; }
+  Leases(const Parts& parts, const Options& options);
+  ~Leases();
 
-  // The leader ends those whose time is over, from here on until Stop.
-  void Start();
-  void Stop() { parts_.strand->Cancel(scan_timer_); }
+  // Raft has a new leader, this member or another, or none (0).
+  void OnLeader(uint64_t leader);
+  // A member has answered a heartbeat of this term.
+  void OnHeartbeatAnswer(uint64_t member);
+  // Answers all who wait.
+  void Stop();
 
+  // A page from the leader before this member. False: it is of no use here, nor are the others.
+  bool TakeTimes(LeaseTimes page);
   // `done` once the next leader has the remaining times of the leases, or cannot get them; at once
   // when nothing is to send. A member that has given its leadership away waits for it to stop.
   void WhenTimesAreHandedOver(absl::AnyInvocable<void()> done);
@@ -86,30 +72,40 @@ class Leases {
   bool IsOld(uint64_t auth_revision) const {
     return parts_.auth->enabled() && auth_revision < parts_.auth->revision();
   }
-  void EnsureLeadership(absl::AnyInvocable<void(bool leads)> done);
+  bool MayRenew(int64_t id, const auth::AuthInfo& judged) const;
+  void BeginTerm();
+  void EndTerm();
+  void Tick();
+  bool Leads() const;
+  bool IsConfirmed() const;
+  using Ready = LinearizableReader::Ready;
+  // OK once this member is known to lead, and has applied what is committed.
+  void WhenCurrent(Ready ready);
+  // The same callback, which gets an error as soon as this member's term ends.
+  Ready WithinTerm(Ready ready);
+  void FailWaiting(const absl::Status& status);
   void RenewAsLeader(int64_t id, const auth::AuthInfo& judged, RenewDone done);
+  void AnswerRenewal(int64_t id, const lease::Renewal& renewal, RenewDone done);
   // Calls `ask(done)` once there is memory for the answer, or `done` with the refusal.
   void WhenInfoFits(int64_t id, bool with_keys, InfoDone done,
                     absl::AnyInvocable<void(InfoDone)> ask);
   void AskForInfo(const LeaseInfoQuestion& question, InfoDone done);
   void InfoAsLeader(const LeaseInfoQuestion& question, InfoDone done);
-  void RevokeExpired();
-  void RevokeAsRoot(int64_t id);
-  // Called instead of an answer: this member turned out not to lead.
-  using Refused = absl::AnyInvocable<void()>;
-  using AskHere = std::function<void(Refused)>;
-  void Forward(PeerRequest request, const auth::AuthInfo& judged, absl::Duration deadline,
-               AskHere here, PeerClient::Done there);
 
   const Parts parts_;
   const Options options_;
-  // When this member, leading, was last known to be the leader.
-  struct Leadership {
-    uint64_t term = 0;
-    absl::Duration confirmed_at = -absl::InfiniteDuration();
-  };
-  Leadership leadership_;
-  base::TimerId scan_timer_ = 0;
+  const std::unique_ptr<LeaseUptime> uptime_;
+  const std::unique_ptr<LeaseForwarder> forwarder_;
+  const std::unique_ptr<LeaseHandover> handover_;
+
+  // While this member leads.
+  uint64_t term_ = 0;
+  absl::Duration confirmed_at_;  // when it was last known to be the leader
+  std::unique_ptr<LeaseExpiry> expiry_;
+  base::TimerId tick_timer_ = 0;
+  std::map<uint64_t, Ready> waiting_;  // by their numbers
+  uint64_t last_waiting_ = 0;
+
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

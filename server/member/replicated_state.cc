@@ -84,8 +84,8 @@ absl::Status ReplicatedState::RestoreAlarms(const Source& /*source*/, const mvcc
   return absl::OkStatus();
 }
 
-absl::Status ReplicatedState::RestoreLeases(const Source& /*source*/, const mvcc::View& view) {
-  return lessor_.Restore(view);
+absl::Status ReplicatedState::RestoreLeases(const Source& source, const mvcc::View& view) {
+  return lessor_.Restore(view, source.index);
 }
 
 absl::Status ReplicatedState::RestoreAuth(const Source& /*source*/, const mvcc::View& view) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -45,8 +46,10 @@ class LessorTest : public ::testing::Test {
     ASSERT_TRUE(lessor_->Restore(*backend_.NewView()).ok());
   }
   void Make() { lessor_ = std::make_unique<Lessor>(clock_, options_); }
-  std::vector<int64_t> Expired(size_t max = kExpiredPerScanMax) {
-    return lessor_->TakeExpired(max, absl::Seconds(7));
+  std::vector<int64_t> Expired() {
+    std::vector<int64_t> expired;
+    while (const std::optional<int64_t> id = lessor_->TakeExpired()) expired.push_back(*id);
+    return expired;
   }
 
   testing::FakeClock clock_;
@@ -139,19 +142,21 @@ TEST_F(LessorTest, FollowerExpiresNothing) {
   EXPECT_TRUE(Expired().empty());
 }
 
-TEST_F(LessorTest, LeaseEndsAtItsTimeAndIsHandedOutAgainLater) {
+TEST_F(LessorTest, LeaseEndsAtItsTimeAndIsHandedOutAgainOnlyIfHandedBack) {
   lessor_->Promote(absl::ZeroDuration());
   ASSERT_TRUE(Grant(1, 5).ok());
   clock_.AdvanceBy(absl::Seconds(5) - absl::Nanoseconds(1));
   EXPECT_TRUE(Expired().empty());
   clock_.AdvanceBy(absl::Nanoseconds(1));
   EXPECT_EQ(Expired(), std::vector<int64_t>{1});
+  clock_.AdvanceBy(absl::Hours(1));
   EXPECT_TRUE(Expired().empty());
-  clock_.AdvanceBy(absl::Seconds(7));
+  lessor_->HandBack(1);
   EXPECT_EQ(Expired(), std::vector<int64_t>{1});
   Remove(1);
-  clock_.AdvanceBy(absl::Seconds(7));
-  EXPECT_TRUE(Expired().empty());
+  ASSERT_TRUE(Grant(1, 5).ok());
+  lessor_->HandBack(1);
+  EXPECT_TRUE(Expired().empty()) << "the id belongs to a new lease";
 }
 
 TEST_F(LessorTest, RenewalGivesTheFullTimeButNeverResurrects) {
@@ -252,32 +257,57 @@ TEST_F(LessorTest, ListIsOrderedByRemainingTime) {
   EXPECT_EQ(lessor_->List(), (std::vector<int64_t>{2, 3, 1}));
 }
 
-TEST_F(LessorTest, OneScanHandsOutNoMoreThanItsLimit) {
+TEST_F(LessorTest, TimeBeyondTheClocksLimitDoesNotCount) {
   lessor_->Promote(absl::ZeroDuration());
-  for (int64_t id = 1; id <= 10; ++id) ASSERT_TRUE(Grant(id, 2).ok());
-  clock_.AdvanceBy(absl::Seconds(2));
-  EXPECT_EQ(Expired(4).size(), 4u);
-  EXPECT_EQ(Expired(4).size(), 4u);
-  EXPECT_EQ(Expired(4).size(), 2u);
+  ASSERT_TRUE(Grant(1, 5).ok());
+  lessor_->clock().RunUntil(clock_.Monotonic() + absl::Seconds(2));
+  clock_.AdvanceBy(absl::Hours(1));
+  EXPECT_EQ(lessor_->GetTimeToLive(1).ttl_seconds, 3);
+  lessor_->clock().RunUntil(absl::InfiniteDuration());
+  clock_.AdvanceBy(absl::Seconds(3) - absl::Nanoseconds(1));
+  EXPECT_TRUE(Expired().empty());
+  clock_.AdvanceBy(absl::Nanoseconds(1));
+  EXPECT_EQ(Expired(), std::vector<int64_t>{1});
 }
 
-TEST_F(LessorTest, ManyLeasesOfOneLengthAreSpreadAfterAPromotion) {
+TEST_F(LessorTest, ManyLeasesOfOneLengthEndTogetherAfterAPromotion) {
   constexpr int64_t kLeases = 3000;
   for (int64_t id = 1; id <= kLeases; ++id) ASSERT_TRUE(Grant(id, 10).ok());
   lessor_->Promote(absl::ZeroDuration());
-  clock_.AdvanceBy(absl::Seconds(10) - absl::Nanoseconds(1));
-  EXPECT_TRUE(Expired(kLeases).empty());
-  size_t total = 0;
-  size_t seconds = 0;
-  clock_.AdvanceBy(absl::Nanoseconds(1));
-  for (; total < kLeases; ++seconds) {
-    ASSERT_LT(seconds, 10u);
-    const size_t now = Expired(kLeases).size();
-    EXPECT_LE(now, kSpreadPerSecondMax);
-    total += now;
+  clock_.AdvanceBy(absl::Seconds(10));
+  EXPECT_EQ(Expired().size(), size_t{kLeases});
+}
+
+// Else the checkpoint would be applied after the renewal, and the next leader would go by it.
+TEST_F(LessorTest, ARenewalTakesBackACheckpointThatIsOnItsWay) {
+  options_.checkpoint = true;
+  Make();
+  lessor_->Promote(absl::ZeroDuration());
+  ASSERT_TRUE(Grant(1, 3600).ok());
+  clock_.AdvanceBy(kCheckpointInterval);
+  ASSERT_EQ(lessor_->TakeCheckpoints().size(), 1u);
+  EXPECT_EQ(lessor_->Renew(1).outcome, Renewal::Outcome::kNeedsCheckpoint);
+  ApplyCheckpoint(1, 3300);
+  ApplyCheckpoint(1, 0);
+  EXPECT_EQ(lessor_->Renew(1).outcome, Renewal::Outcome::kRenewed);
+}
+
+TEST_F(LessorTest, ANewLeaderSoonCheckpointsWhatNobodyRenews) {
+  options_.checkpoint = true;
+  Make();
+  ASSERT_TRUE(Grant(1, 60).ok() && Grant(2, 60).ok());
+  lessor_->Promote(absl::ZeroDuration());
+  lessor_->Renew(2);
+  std::vector<int64_t> remaining;
+  for (int second = 0; second < 20; ++second) {
     clock_.AdvanceBy(absl::Seconds(1));
+    for (const Checkpoint& due : lessor_->TakeCheckpoints()) {
+      EXPECT_EQ(due.id, 1);
+      remaining.push_back(due.remaining_ttl_seconds);
+      ApplyCheckpoint(due.id, due.remaining_ttl_seconds);
+    }
   }
-  EXPECT_EQ(seconds, kLeases / kSpreadPerSecondMax);
+  EXPECT_EQ(remaining, (std::vector<int64_t>{58, 56, 52, 44}));
 }
 
 TEST_F(LessorTest, CheckpointsShortenWhatANewLeaderGives) {
@@ -300,7 +330,7 @@ TEST_F(LessorTest, CheckpointsShortenWhatANewLeaderGives) {
   // A renewal first takes the checkpoint back.
   EXPECT_EQ(lessor_->Renew(1).outcome, Renewal::Outcome::kNeedsCheckpoint);
   ApplyCheckpoint(1, 0);
-  EXPECT_EQ(lessor_->RenewAfterCheckpoint(1).ttl_seconds, 3600);
+  EXPECT_EQ(lessor_->Prolong(1).ttl_seconds, 3600);
   EXPECT_EQ(lessor_->GetTimeToLive(1).ttl_seconds, 3600);
   ApplyCheckpoint(99, 5);  // no such lease: nothing happens
   EXPECT_EQ(lessor_->size(), 2u);

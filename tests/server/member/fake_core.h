@@ -58,8 +58,8 @@ class FakeCore final : public MemberCore {
   bool stopped() const override { return is_stopped; }
   bool has_leader() const override { return leader != 0; }
   bool is_leader() const override { return leads; }
-  uint64_t raft_term() const override { return 1; }
-  bool is_only_voter() const override { return true; }
+  uint64_t raft_term() const override { return term; }
+  bool is_only_voter() const override { return only_voter; }
 
   struct MemberChange {
     raft::ConfChange change;
@@ -75,6 +75,8 @@ class FakeCore final : public MemberCore {
   bool is_stopped = false;
   uint64_t leader = 1;
   bool leads = true;
+  uint64_t term = 1;
+  bool only_voter = true;
 };
 
 }  // namespace etcdd::server

@@ -10,6 +10,8 @@
 #include "gtest/gtest.h"
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
+#include "server/member/lease_expiry.h"
+#include "tests/server/member/fake_peers.h"
 #include "tests/server/member/part_fixture.h"
 
 namespace etcdd::server {
@@ -22,18 +24,35 @@ class LeasesTest : public PartTest {
  protected:
   static constexpr int64_t kLease = 7;
   static constexpr int64_t kTtlSeconds = 10;
+  static constexpr uint64_t kApplied = 50;
   static constexpr absl::Duration kTimeout = absl::Seconds(7);
 
   LeasesTest() {
     EXPECT_TRUE(lessor_.Grant(kLease, kTtlSeconds, *batch_).ok());
-    lessor_.Promote(absl::ZeroDuration());
-    leases_.Start();
+    network_.peers = &peers_;
+    leases_.OnLeader(kSelf);
   }
-  void Follow() {
-    lessor_.Demote();
-    core_.leads = false;
-    core_.leader = 2;
+  // In the next term. 0: nobody leads.
+  void Follow(uint64_t leader = 2) {
+    core_.leads = leader == kSelf;
+    core_.leader = leader;
+    progress_.applied_term = ++core_.term;
+    leases_.OnLeader(leader);
   }
+  // Applies the oldest proposal, a revocation.
+  void ApplyRevocation() {
+    FakeCore::Proposal proposal = core_.Take();
+    etcdserverpb::LeaseRevokeRequest request;
+    ASSERT_EQ(proposal.kind, RequestKind::kLeaseRevoke);
+    ASSERT_TRUE(request.ParseFromString(proposal.body));
+    lessor_.Remove(request.id(), *batch_);
+    proposal.done(absl::OkStatus(), {});
+  }
+  // Of the leader of `term`, which has applied kApplied entries.
+  LeaseTimes Page(uint64_t term, std::vector<lease::TimeLeft> times) const {
+    return {cluster_.cluster_id(), term, kApplied, std::move(times)};
+  }
+  int64_t SecondsLeft(int64_t id) const { return lessor_.GetTimeToLive(id).ttl_seconds; }
   // The answer is in answer_ and ttl_.
   void Renew(int64_t id) {
     ttl_.reset();
@@ -62,9 +81,12 @@ class LeasesTest : public PartTest {
   base::ClientMemory clients_;
   ReadGate gate_{&strand_, &clients_, {}};
   testing::FakeStrand readers_{&clock_};
-  Leases leases_{
-      {&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_, &gate_, &readers_},
-      {kSelf, absl::Milliseconds(100), kTimeout}};
+  FakePeers peers_{&strand_};
+  LogProgress progress_{kApplied, kApplied, 1};
+  // Without an election timeout a new leader adds nothing to a lease.
+  Leases leases_{{&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_, &gate_,
+                  &readers_, &cluster_, &network_, [this] { return progress_; }},
+                 {kSelf, absl::Milliseconds(100), absl::ZeroDuration(), kTimeout}};
   std::optional<int64_t> ttl_;
 };
 
@@ -109,6 +131,150 @@ TEST_F(LeasesTest, ASilentLeaderIsATimeoutAndNotALostLease) {
   EXPECT_GT(core_.asked_of_leader.size(), 1U);
   clock_.AdvanceBy(absl::Seconds(2));
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kTimeout)) << answer_;
+}
+
+TEST_F(LeasesTest, ARenewalWaitsForALeaderButNotForEver) {
+  Follow(0);
+  core_.leader_says = PeerReply{200, RenewalReplyBody(kLease, 42), ""};
+  Renew(kLease);
+  clock_.AdvanceBy(absl::Seconds(3));
+  EXPECT_FALSE(ttl_.has_value());
+  Follow(3);
+  strand_.RunReady();
+  EXPECT_EQ(ttl_, 42);
+
+  Follow(0);
+  Renew(kLease);
+  clock_.AdvanceBy(kTimeout);
+  EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kNoLeader)) << answer_;
+  Renew(kLease);
+  EXPECT_TRUE(ttl_.has_value()) << "after so long it is no change of leader";
+}
+
+TEST_F(LeasesTest, AFailedRevocationIsRepeatedOnceTheLogIsApplied) {
+  clock_.AdvanceBy(absl::Seconds(kTtlSeconds));
+  core_.Take().done(base::ApiError(ErrorId::kTimeout), {});
+  clock_.AdvanceBy(absl::Minutes(1));
+  ASSERT_EQ(core_.proposals.size(), 1U);
+  FakeCore::Proposal barrier = core_.Take();
+  EXPECT_EQ(barrier.kind, RequestKind::kLeaseCheckpoint);
+  barrier.done(absl::OkStatus(), {});
+  strand_.RunReady();
+  ApplyRevocation();
+  EXPECT_EQ(metrics_.leases_expired.value(), 1U);
+}
+
+TEST_F(LeasesTest, ManyLeasesEndWindowByWindowWithoutWaitingForATick) {
+  for (int64_t id = 100; id < 10'000; ++id) ASSERT_TRUE(lessor_.Grant(id, 10, *batch_).ok());
+  clock_.AdvanceBy(absl::Seconds(kTtlSeconds));
+  EXPECT_EQ(core_.proposals.size(), kRevocationsInFlightMax);
+  while (!core_.proposals.empty()) {
+    ASSERT_LE(core_.proposals.size(), kRevocationsInFlightMax);
+    for (int i = 0; i < 100 && !core_.proposals.empty(); ++i) ApplyRevocation();
+    strand_.RunReady();
+  }
+  EXPECT_EQ(lessor_.size(), 0U);
+}
+
+TEST_F(LeasesTest, ALeaseWithManyKeysFillsTheWindow) {
+  for (uint64_t i = 0; i < kRevocationsInFlightMax * kKeysPerRevocation; ++i) {
+    lessor_.Attach(kLease, std::to_string(i));
+  }
+  ASSERT_TRUE(lessor_.Grant(kLease + 1, kTtlSeconds, *batch_).ok());
+  clock_.AdvanceBy(absl::Seconds(kTtlSeconds + 1));
+  EXPECT_EQ(core_.proposals.size(), 1U);
+}
+
+TEST_F(LeasesTest, TimeCountsWhileApplyLagsButNotWhileItIsHeld) {
+  core_.only_voter = false;
+  const auto run = [this](int ticks, uint64_t applied_per_tick) {
+    for (int i = 0; i < ticks; ++i) {
+      progress_.committed += 10;
+      progress_.applied += applied_per_tick;
+      leases_.OnHeartbeatAnswer(2);
+      clock_.AdvanceBy(kLeaseTickInterval);
+    }
+  };
+  run(25, 1);
+  EXPECT_EQ(SecondsLeft(kLease), 7);
+  run(600, 0);
+  EXPECT_EQ(SecondsLeft(kLease), 7);
+  run(75, 1);
+  EXPECT_EQ(core_.proposals.size(), 1U);
+}
+
+TEST_F(LeasesTest, TimesOfTheLastLeaderShortenOnlyWhatItKnewAllAbout) {
+  Follow();
+  ASSERT_TRUE(lessor_.Grant(1, 60, *batch_, kApplied).ok());
+  ASSERT_TRUE(lessor_.Grant(2, 60, *batch_, kApplied).ok());
+  ASSERT_TRUE(lessor_.Grant(3, 60, *batch_, kApplied + 1).ok());  // its id is used again
+  Follow(kSelf);
+  Renew(2);
+  const LeaseTimes page = Page(2, {{1, 5000}, {2, 5000}, {3, 5000}, {4, 0}, {kLease, 99'000}});
+  EXPECT_FALSE(leases_.TakeTimes(Page(1, page.times))) << "another leader came in between";
+  EXPECT_FALSE(leases_.TakeTimes({page.cluster_id + 1, page.term, kApplied, page.times}));
+  EXPECT_EQ(SecondsLeft(1), 60);
+  EXPECT_TRUE(leases_.TakeTimes(page));
+  clock_.AdvanceBy(absl::Seconds(2));
+  EXPECT_TRUE(leases_.TakeTimes(page));
+  EXPECT_EQ(SecondsLeft(1), 3);
+  EXPECT_EQ(SecondsLeft(2), 58);
+  EXPECT_EQ(SecondsLeft(3), 58);
+  EXPECT_EQ(SecondsLeft(kLease), kTtlSeconds - 2);
+}
+
+TEST_F(LeasesTest, TimesGoToTheNextLeaderInPagesAndAStopWaitsForThem) {
+  for (int64_t id = 100; id < 30'000; ++id) ASSERT_TRUE(lessor_.Grant(id, 10, *batch_).ok());
+  clock_.AdvanceBy(absl::Seconds(4));
+  peers_.answers[Url(2)[0]] = "";
+  Follow();
+  bool sent = false;
+  leases_.WhenTimesAreHandedOver([&sent] { sent = true; });
+  EXPECT_FALSE(sent);
+  strand_.RunReady();
+  EXPECT_TRUE(sent);
+  size_t count = 0;
+  for (const PeerRequest& request : peers_.requests) {
+    EXPECT_LE(request.body.size(), size_t{64} << 10);
+    const std::optional<LeaseTimes> page = ParseLeaseTimesRequest(request.body);
+    ASSERT_TRUE(page.has_value());
+    EXPECT_EQ(page->term, 1U);
+    EXPECT_EQ(page->applied_index, kApplied);
+    EXPECT_EQ(page->times.at(0).milliseconds, 6001);
+    count += page->times.size();
+    EXPECT_FALSE(ParseLeaseTimesRequest(request.body + "x").has_value());
+  }
+  EXPECT_EQ(count, lessor_.size());
+}
+
+TEST_F(LeasesTest, TimesAreGivenUpForALaterLeaderAndForOneThatIsAway) {
+  Follow(0);
+  Follow(2);
+  EXPECT_TRUE(peers_.requests.empty());
+  Follow(kSelf);
+  Follow(3);
+  strand_.RunReady();
+  EXPECT_FALSE(peers_.requests.empty());
+  bool sent = false;
+  leases_.WhenTimesAreHandedOver([&sent] { sent = true; });
+  EXPECT_TRUE(sent);
+}
+
+TEST_F(LeasesTest, TimesThatComeAfterTheTermArePassedOn) {
+  Follow();
+  ASSERT_TRUE(lessor_.Grant(1, 60, *batch_, kApplied).ok());
+  Follow(kSelf);
+  Renew(kLease);
+  peers_.answers[Url(3)[0]] = "";
+  Follow(3);
+  strand_.RunReady();
+  EXPECT_TRUE(leases_.TakeTimes(Page(2, {{1, 5000}, {kLease, 5000}})));
+  const std::optional<LeaseTimes> page = ParseLeaseTimesRequest(peers_.requests.back().body);
+  ASSERT_TRUE(page.has_value());
+  EXPECT_EQ(page->term, 3U);
+  ASSERT_EQ(page->times.size(), 1U);
+  EXPECT_EQ(page->times[0].id, 1);
+  EXPECT_EQ(page->times[0].milliseconds, 5000);
 }
 
 TEST_F(LeasesTest, KeysThatCannotFitAreRefusedAndTheTimeIsTold) {

@@ -1,0 +1,59 @@
+#pragma once
+
+// Proposes the revocation of leases whose time is over, and checkpoints, for one term of a leader
+// (LEASE-014). Each revocation is an entry of its own, as every release applies it.
+//
+// A window limits what is proposed and not applied yet. So leases end as fast as the cluster
+// applies entries, and another write waits behind one window at most.
+//
+// A leader that has been replaced may propose without harm. If its entry commits at all, it comes
+// before the first entry of the next leader, who renews nothing until it has applied that.
+//
+// Confined to the server strand.
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "server/member/lease_parts.h"
+
+namespace etcdd::server {
+
+// The window, in revocations. It stays well below kUnappliedEntriesMax, where writes are refused.
+inline constexpr uint64_t kRevocationsInFlightMax = 2048;
+// To delete so many keys takes about as long as a revocation, and counts as one more.
+inline constexpr uint64_t kKeysPerRevocation = 4;
+// So many take about a millisecond to propose.
+inline constexpr uint64_t kRevocationsPerTurnMax = 512;
+// Nothing is revoked for so long after a revocation has failed.
+inline constexpr absl::Duration kRevocationPause = absl::Milliseconds(500);
+
+class LeaseExpiry {
+ public:
+  // `parts` outlives this.
+  explicit LeaseExpiry(const LeaseParts& parts) : parts_(parts) {}
+  ~LeaseExpiry() { *alive_ = false; }
+
+  // Called every kLeaseTickInterval.
+  void OnTick();
+  // Looks for expired leases in a later turn.
+  void RevokeSoon();
+
+ private:
+  void RevokeExpired();
+  void Revoke(int64_t id);
+  void OnRevoked(int64_t id, const absl::Status& status);
+  void ResumeAfterPause();
+  void ProposeCheckpoints();
+
+  const LeaseParts& parts_;
+
+  uint64_t in_flight_ = 0;       // of the window
+  std::vector<int64_t> failed_;  // not empty: it pauses
+  bool scheduled_ = false;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace etcdd::server

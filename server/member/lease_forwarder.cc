@@ -1,0 +1,109 @@
+#include "server/member/lease_forwarder.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/base/api_error.h"
+
+namespace etcdd::server {
+
+void LeaseForwarder::Ask(Question question, const auth::AuthInfo& judged, Done done) {
+  if (parts_.member->stopped()) return done(base::ApiError(base::ErrorId::kStopped));
+  if (IsLongWithoutLeader()) return done(base::ApiError(base::ErrorId::kNoLeader));
+  question.request.headers.emplace_back(kCallerHeader, EncodeCaller(judged));
+  const absl::Duration now = parts_.clock->Monotonic();
+  const uint64_t number = ++last_number_;
+  pending_.emplace(number, std::make_shared<Pending>(Pending{std::move(question), std::move(done),
+                                                             now, now + options_.request_timeout}));
+  Send(number);
+  if (sweep_timer_ == 0 && !pending_.empty()) SweepAfter(kForwardRetryInterval);
+}
+
+void LeaseForwarder::OnLeader(uint64_t leader) {
+  if (leader == leader_) return;
+  leader_ = leader;
+  const absl::Duration now = parts_.clock->Monotonic();
+  if (leader == 0) leader_lost_at_ = now;
+  for (const auto& [number, pending] : pending_) {
+    pending->on_its_way = false;
+    pending->deadline =
+        std::min(now, pending->asked_at + options_.request_timeout) + options_.request_timeout;
+  }
+  // The rest of the member learns of the leader in this turn.
+  if (!pending_.empty()) SweepAfter(absl::ZeroDuration());
+}
+
+void LeaseForwarder::Stop() {
+  parts_.strand->Cancel(std::exchange(sweep_timer_, 0));
+  while (!pending_.empty()) {
+    Finish(pending_.begin()->first, base::ApiError(base::ErrorId::kStopped));
+  }
+}
+
+void LeaseForwarder::Send(uint64_t number) {
+  if (leader_ == 0) return;
+  const std::shared_ptr<Pending> pending = pending_.at(number);
+  pending->on_its_way = true;
+  auto answer = [this, alive = alive_, number,
+                 attempt = ++pending->attempts](absl::StatusOr<LeaseInfo> info) {
+    if (*alive) OnAnswer(number, attempt, std::move(info));
+  };
+  if (leader_ == options_.member_id) return pending->question.ask_here(std::move(answer));
+  parts_.member->AskLeader(
+      pending->question.request,
+      [answer = std::move(answer),
+       parse = pending->question.parse](const absl::StatusOr<PeerReply>& reply) {
+        if (reply.ok() && IsLeaseAnswer(*reply)) return answer(parse(*reply));
+        const bool is_old = reply.ok() && reply->status == kHttpOldAuthRevision;
+        answer(base::ApiError(is_old ? base::ErrorId::kAuthOldRevision : base::ErrorId::kTimeout));
+      });
+}
+
+void LeaseForwarder::OnAnswer(uint64_t number, uint64_t attempt, absl::StatusOr<LeaseInfo> answer) {
+  const auto found = pending_.find(number);
+  if (found == pending_.end()) return;
+  if (answer.ok() || base::IsApiError(answer.status(), base::ErrorId::kAuthOldRevision)) {
+    return Finish(number, std::move(answer));
+  }
+  if (attempt == found->second->attempts) found->second->on_its_way = false;
+}
+
+void LeaseForwarder::Finish(uint64_t number, absl::StatusOr<LeaseInfo> answer) {
+  const auto finished = pending_.extract(number);
+  finished.mapped()->done(std::move(answer));
+}
+
+void LeaseForwarder::SweepAfter(absl::Duration delay) {
+  parts_.strand->Cancel(sweep_timer_);
+  sweep_timer_ = parts_.strand->PostAfter(delay, [this, alive = alive_] {
+    if (*alive) Sweep();
+  });
+}
+
+// An answer may end other questions, and bring new ones.
+void LeaseForwarder::Sweep() {
+  sweep_timer_ = 0;
+  const absl::Duration now = parts_.clock->Monotonic();
+  const bool is_hopeless = IsLongWithoutLeader();
+  const uint64_t last = last_number_;
+  for (auto next = pending_.begin(); next != pending_.end() && next->first <= last;) {
+    const uint64_t number = next->first;
+    if (is_hopeless || next->second->deadline <= now) {
+      Finish(number,
+             base::ApiError(leader_ == 0 ? base::ErrorId::kNoLeader : base::ErrorId::kTimeout));
+    } else if (!next->second->on_its_way) {
+      Send(number);
+    } else {
+      ++next;
+      continue;
+    }
+    next = pending_.upper_bound(number);
+  }
+  if (!pending_.empty()) SweepAfter(kForwardRetryInterval);
+}
+
+bool LeaseForwarder::IsLongWithoutLeader() const {
+  return leader_ == 0 && parts_.clock->Monotonic() - leader_lost_at_ >= options_.request_timeout;
+}
+
+}  // namespace etcdd::server

@@ -1,0 +1,77 @@
+#pragma once
+
+// Takes a question about a lease to whoever leads, this member or another (LEASE-008). A question
+// waits while there is no leader, and goes to a new one at once, without waiting for the old one's
+// answer. Renewals and questions for the time may be asked twice; the first answer counts.
+//
+// Confined to the server strand.
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "server/member/lease_exchange.h"
+#include "server/member/lease_parts.h"
+
+namespace etcdd::server {
+
+// A leader that could not answer is asked again this often.
+inline constexpr absl::Duration kForwardRetryInterval = absl::Milliseconds(50);
+
+class LeaseForwarder {
+ public:
+  using Done = absl::AnyInvocable<void(absl::StatusOr<LeaseInfo>)>;
+  struct Question {
+    std::function<void(Done)> ask_here;              // if this member leads
+    PeerRequest request;                             // if another one does
+    LeaseInfo (*parse)(const PeerReply&) = nullptr;  // its answer
+  };
+
+  // Both outlive this.
+  LeaseForwarder(const LeaseParts& parts, const LeaseOptions& options)
+      : parts_(parts), options_(options) {}
+  ~LeaseForwarder() { *alive_ = false; }
+
+  // Errors: kAuthOldRevision; kStopped; kNoLeader once there has been none for a request timeout;
+  // kTimeout after a request timeout, or two if the leader changes.
+  void Ask(Question question, const auth::AuthInfo& judged, Done done);
+  // 0: there is none.
+  void OnLeader(uint64_t leader);
+  void Stop();
+
+ private:
+  struct Pending {
+    Question question;
+    Done done;
+    absl::Duration asked_at;
+    absl::Duration deadline;
+    uint64_t attempts = 0;
+    bool on_its_way = false;  // the last attempt, to the present leader
+  };
+
+  void Send(uint64_t number);
+  void OnAnswer(uint64_t number, uint64_t attempt, absl::StatusOr<LeaseInfo> answer);
+  void Finish(uint64_t number, absl::StatusOr<LeaseInfo> answer);
+  void SweepAfter(absl::Duration delay);
+  // Sends what is not on its way, and fails what is late.
+  void Sweep();
+  bool IsLongWithoutLeader() const;
+
+  const LeaseParts& parts_;
+  const LeaseOptions& options_;
+
+  // Shared, because a question may be answered while it is being sent.
+  std::map<uint64_t, std::shared_ptr<Pending>> pending_;  // by their numbers
+  uint64_t last_number_ = 0;
+  uint64_t leader_ = 0;
+  absl::Duration leader_lost_at_ = -absl::InfiniteDuration();
+  base::TimerId sweep_timer_ = 0;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace etcdd::server

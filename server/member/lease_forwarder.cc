@@ -50,9 +50,8 @@ void LeaseForwarder::Send(uint64_t number) {
   };
   if (leader_ == options_.member_id) return pending->question.ask_here(std::move(answer));
   parts_.member->AskLeader(
-      pending->question.request,
-      [answer = std::move(answer),
-       parse = pending->question.parse](const absl::StatusOr<PeerReply>& reply) {
+      pending->question.request, [answer = std::move(answer), parse = pending->question.parse](
+                                     const absl::StatusOr<PeerReply>& reply) {
         if (reply.ok() && IsLeaseAnswer(*reply)) return answer(parse(*reply));
         const bool is_old = reply.ok() && reply->status == kHttpOldAuthRevision;
         answer(base::ApiError(is_old ? base::ErrorId::kAuthOldRevision : base::ErrorId::kTimeout));

@@ -196,9 +196,8 @@ bool Leases::Leads() const {
 // counts for one heartbeat after a majority has confirmed it. Even an only voter first applies the
 // entries of earlier terms, which may revoke leases.
 bool Leases::IsConfirmed() const {
-  return Leads() &&
-         (parts_.clock->Monotonic() - confirmed_at_ <= options_.heartbeat_interval ||
-          (parts_.member->is_only_voter() && parts_.progress().applied_term == term_));
+  return Leads() && (parts_.clock->Monotonic() - confirmed_at_ <= options_.heartbeat_interval ||
+                     (parts_.member->is_only_voter() && parts_.progress().applied_term == term_));
 }
 
 void Leases::WhenCurrent(Ready ready) {

@@ -131,8 +131,11 @@ class Client:
         if self._channels:
             self._connect()
 
+    def _open_channel(self, options):
+        return grpc.insecure_channel(self._endpoint, options=options)
+
     def _connect(self):
-        self.channel = grpc.insecure_channel(self._endpoint, options=_OPTIONS)
+        self.channel = self._open_channel(_OPTIONS)
         self._channels.append(self.channel)
         for method in METHODS.values():
             setattr(self, method.name, self._stub(method))

@@ -241,6 +241,7 @@ std::unique_ptr<Compaction> Store::NewCompaction() {
   if (revision <= state_->finished_compact_) return nullptr;
   // Members are in different places: a hash of a part, or of the rest, would tell them apart.
   if (revision < pending.revision) pending.keep_hash = false;
+  state_->begun_compact_ = std::max(state_->begun_compact_, revision);
   return std::unique_ptr<Compaction>(new Compaction(
       state_.get(), revision, pending.previous_revision, pending.keep_hash));
 }
@@ -266,8 +267,9 @@ std::unique_ptr<IndexWriter> Store::NewIndexWriter() {
   if (!due) return nullptr;
   {
     absl::MutexLock lock(&s.mu_);
-    // A compaction must not take keys out behind the writer's back.
-    if (s.index_is_written_ || s.pending_compaction_.revision > s.finished_compact_) return nullptr;
+    // A compaction must not take keys out behind the writer's back. One that has not begun can
+    // wait: under steady compactions another one is always pending.
+    if (s.index_is_written_ || s.begun_compact_ > s.finished_compact_) return nullptr;
     s.index_is_written_ = true;
   }
   s.journal_.BeginBase(s.latest_);

@@ -140,7 +140,7 @@ class Store {
   void TakeOffRemoved(Compaction* compaction);
 
   // What writes the index for the next start, if that is due, else null. Null as well while a
-  // compaction is pending: ask again when it is finished. Requires: no batch is open.
+  // compaction has begun: ask again when it is finished. Requires: no batch is open.
   std::unique_ptr<IndexWriter> NewIndexWriter();
 
   // ---- Any thread ----

@@ -305,6 +305,7 @@ void StoreState::Load(StoreContent* content) {
     live_changes_.clear();
     pending_compaction_ = pending;
     finished_compact_ = content->finished_compact;
+    begun_compact_ = content->scheduled_compact;
     orphans_ = std::move(content->orphans);
     compaction_hashes_.clear();
     held_.clear();

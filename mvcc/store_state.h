@@ -156,6 +156,8 @@ class StoreState {
   Inventory removed_early_ ABSL_GUARDED_BY(mu_);
   std::deque<HashKvResult> compaction_hashes_ ABSL_GUARDED_BY(mu_);
   int64_t finished_compact_ ABSL_GUARDED_BY(mu_) = -1;
+  // The highest revision up to which a compaction may have removed something.
+  int64_t begun_compact_ ABSL_GUARDED_BY(mu_) = -1;
   std::multiset<int64_t> held_ ABSL_GUARDED_BY(mu_);  // HistoryHold
   uint64_t loads_ ABSL_GUARDED_BY(mu_) = 0;           // how often the content was replaced
   bool index_is_written_ ABSL_GUARDED_BY(mu_) = false;  // an IndexWriter is alive

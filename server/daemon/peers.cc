@@ -1,5 +1,6 @@
 #include "server/daemon/peers.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "server/base/log.h"
@@ -39,7 +40,10 @@ absl::Status DaemonPeers::Listen(base::FileSystem* fs, const Config& config, abs
   if (door_.has_value()) return absl::OkStatus();
   ETCDD_LOG(kInfo, "configuring peer listeners",
             {{"listen-peer-urls", UrlTexts(config.listen_peer_urls)}});
-  timeouts_ = {config.raft_read_timeout, config.raft_write_timeout};
+  const Timeouts timeouts = config.timeouts();
+  timeouts_ = {.read = std::max(config.raft_read_timeout, timeouts.Silence()),
+               .write = std::max(config.raft_write_timeout, timeouts.Silence()),
+               .dial = timeouts.Dial()};
   dialer_.SetLocalAddress(config.PeerLocalAddress());
   ETCDD_ASSIGN_OR_RETURN(listen_tls_, NewPeerListenerTls(fs, config, now));
   ETCDD_ASSIGN_OR_RETURN(dial_tls_, NewPeerDialerTls(fs, config, now));

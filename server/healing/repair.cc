@@ -24,11 +24,11 @@ namespace {
 using server::Config;
 using server::DamagedPart;
 
-// How long another member may take to answer, and an image to grow.
-constexpr absl::Duration kAnswerTimeout = absl::Seconds(5);
-// The removal and the addition of a member are two changes, each of which may take a timeout.
-constexpr absl::Duration kJoinTimeout = absl::Seconds(20);
-constexpr absl::Duration kImageIdleMax = absl::Seconds(30);
+// Another member may take at least so long to answer, and an image to grow.
+constexpr absl::Duration kAnswerWaitMin = absl::Seconds(5);
+constexpr absl::Duration kImageWaitMin = absl::Seconds(30);
+// To replace a member is to remove one and to add one.
+constexpr int kRequestsToReplace = 2;
 constexpr absl::Duration kRetryInterval = absl::Seconds(1);
 constexpr absl::Duration kImagePollInterval = absl::Milliseconds(50);
 constexpr absl::Duration kComplaintInterval = absl::Seconds(10);
@@ -104,6 +104,9 @@ class Repairer {
   // Its new id. Unavailable: the others cannot do it now.
   absl::StatusOr<uint64_t> AskToJoin();
 
+  absl::Duration Patience(absl::Duration at_least) const {
+    return std::max(at_least, config_.timeouts().Question());
+  }
   // Cancelled when the process is asked to stop.
   absl::Status Pause(absl::Duration duration) {
     return host_.Wait(duration) ? absl::OkStatus() : absl::CancelledError("asked to stop");
@@ -218,7 +221,7 @@ void Repairer::AskForState(const std::vector<std::string>& urls, const LogFacts&
   body["member"] = base::LogId(log.member_id);
   body["index-min"] = log.begin_index;
   body["of-leader"] = of_leader;
-  const auto reply = host_.Ask(urls, Post("/etcdd/image", body), kAnswerTimeout);
+  const auto reply = host_.Ask(urls, Post("/etcdd/image", body), Patience(kAnswerWaitMin));
   if (reply.ok() && reply->status == 202) return WaitForState();
   if (reply.ok() && reply->status == 410) receiver_->OnRemovedByOthers();
   refusal_ = reply.ok() ? absl::StrCat(reply->status, ": ", reply->body)
@@ -228,7 +231,8 @@ void Repairer::AskForState(const std::vector<std::string>& urls, const LogFacts&
 void Repairer::WaitForState() {
   uint64_t bytes = receiver_->bytes();
   absl::Duration grew = clock_.Monotonic();
-  while (!receiver_->received().has_value() && clock_.Monotonic() < grew + kImageIdleMax) {
+  const absl::Duration idle_max = Patience(kImageWaitMin);
+  while (!receiver_->received().has_value() && clock_.Monotonic() < grew + idle_max) {
     if (!host_.Wait(kImagePollInterval)) return;
     if (receiver_->bytes() == bytes) continue;
     bytes = receiver_->bytes();
@@ -292,7 +296,7 @@ absl::StatusOr<std::optional<membership::Member>> Repairer::FindSelf() {
   std::sort(own.begin(), own.end());
   absl::Status last = absl::UnavailableError("no member answers");
   for (const std::vector<std::string>& urls : damage_.others) {
-    const auto reply = host_.Ask(urls, {"GET", "/members", {}, {}, {}}, kAnswerTimeout);
+    const auto reply = host_.Ask(urls, {"GET", "/members", {}, {}, {}}, Patience(kAnswerWaitMin));
     if (!reply.ok() || reply->status != 200) continue;
     auto members = membership::MembersFromJson(reply->body);
     if (!members.ok() || members->empty()) continue;
@@ -329,7 +333,8 @@ absl::StatusOr<uint64_t> Repairer::AskToJoin() {
   body["peer-urls"] = OwnUrls();
   absl::Status last = absl::UnavailableError("no member answers");
   for (const std::vector<std::string>& urls : damage_.others) {
-    const auto reply = host_.Ask(urls, Post("/etcdd/replace", body), kJoinTimeout);
+    const auto reply = host_.Ask(urls, Post("/etcdd/replace", body),
+                                 config_.timeouts().QuestionWithRequests(kRequestsToReplace));
     ETCDD_RETURN_IF_ERROR(CheckStop());
     if (!reply.ok()) continue;
     const uint64_t id = reply->status == 200 ? membership::MemberIdFromText(reply->body) : 0;

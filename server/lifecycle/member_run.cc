@@ -146,7 +146,7 @@ absl::Status MemberRun::AskOthers(BootstrapOptions* bootstrap) {
     std::vector<std::string> urls;
     for (const auto& one : rejoins_->others) urls.insert(urls.end(), one.begin(), one.end());
     while (true) {
-      auto cluster = JoinAgain(urls, rejoins_->new_id, ask);
+      auto cluster = JoinAgain(urls, rejoins_->new_id, config_.timeouts(), ask);
       if (cluster.ok()) {
         bootstrap->join = *std::move(cluster);
         return absl::OkStatus();

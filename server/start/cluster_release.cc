@@ -34,16 +34,18 @@ std::vector<membership::Member> OthersOf(const membership::Cluster& cluster, con
 }
 
 std::optional<membership::Version> RunningLevel(const std::vector<membership::Member>& others,
-                                                AskPeer ask) {
-  const auto running = FindRunningRelease(others, ask).value_or(std::nullopt);
+                                                Timeouts timeouts, AskPeer ask) {
+  const auto running = FindRunningRelease(others, timeouts, ask).value_or(std::nullopt);
   return running.has_value() ? std::optional(running->level) : std::nullopt;
 }
 
-// Members that are cut off delay a start by a second at most.
-bool AnyRunsEtcd37(const std::vector<membership::Member>& others, Host& host) {
+// Every start asks this. Members that are cut off share one second, and each gets what a longer
+// election timeout adds.
+bool AnyRunsEtcd37(const std::vector<membership::Member>& others, Timeouts timeouts, Host& host) {
   int64_t urls = 0;
   for (const membership::Member& other : others) urls += std::ssize(other.peer_urls);
-  const absl::Duration timeout = absl::Seconds(1) / std::max<int64_t>(urls, 2);
+  const absl::Duration timeout = absl::Seconds(1) / std::max<int64_t>(urls, 2) +
+                                 (timeouts.QuestionAtStart() - absl::Seconds(1));
   return std::ranges::any_of(others, [&](const membership::Member& other) {
     const auto reply = host.Ask(other.peer_urls, membership::VersionQuestion(), timeout);
     const auto version = reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
@@ -67,8 +69,8 @@ bool AreMajority(const membership::Cluster& cluster, const std::vector<membershi
 // The storage knows the minor version only, and the rules depend on the patch as well. So a member
 // that guessed could apply the log differently from the others.
 absl::StatusOr<std::optional<membership::Release>> AwaitRunningRelease(
-    const membership::Cluster& cluster, const std::vector<membership::Member>& others, AskPeer ask,
-    WaitForOthers wait) {
+    const membership::Cluster& cluster, const std::vector<membership::Member>& others,
+    Timeouts timeouts, AskPeer ask, WaitForOthers wait) {
   for (bool first = true; !others.empty(); first = false) {
     std::set<std::vector<std::string>> waiting;
     const auto ask_and_note = [&](const std::vector<std::string>& urls, PeerRequest request,
@@ -77,7 +79,7 @@ absl::StatusOr<std::optional<membership::Release>> AwaitRunningRelease(
       if (reply.ok() && reply->body.starts_with(kWaitsForRelease)) waiting.insert(urls);
       return reply;
     };
-    ETCDD_ASSIGN_OR_RETURN(const auto running, FindRunningRelease(others, ask_and_note));
+    ETCDD_ASSIGN_OR_RETURN(const auto running, FindRunningRelease(others, timeouts, ask_and_note));
     if (running.has_value()) return running;
     if (AreMajority(cluster, others, waiting)) break;
     if (first) {
@@ -112,6 +114,7 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     base::FileSystem& fs, const Config& config, const membership::Cluster& cluster, bool restarted,
     AskPeer ask, WaitForOthers wait) {
   const DataDir dir(config.data_dir, config.wal_dir);
+  const Timeouts timeouts = config.timeouts();
   const absl::StatusOr<std::string> text = ClusterRelease(fs, dir);
   if (!absl::IsDataLoss(text.status())) ETCDD_RETURN_IF_ERROR(text.status());
   const auto named = ReleaseNamedBy(text.value_or(""));
@@ -119,7 +122,8 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
   bool damaged = !text.ok();
   // An empty file means etcd 3.4, unless it was cut: then the storage or the others know better.
   if (restarted && named.has_value() && named->level == membership::kEtcd34) {
-    const auto level = version.has_value() ? version : RunningLevel(OthersOf(cluster, config), ask);
+    const auto level =
+        version.has_value() ? version : RunningLevel(OthersOf(cluster, config), timeouts, ask);
     damaged = level > membership::kEtcd34 && level < membership::kOwnLevel;
   }
   const bool names_own_level = named.has_value() && named->level == membership::kOwnLevel;
@@ -134,8 +138,9 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
     const std::vector<membership::Member> others = OthersOf(cluster, config);
     // A cluster of etcdd has version 3.0 until all its members have answered once.
     const bool must_know = !damaged && version >= membership::kEtcd34;
-    ETCDD_ASSIGN_OR_RETURN(running, must_know ? AwaitRunningRelease(cluster, others, ask, wait)
-                                              : FindRunningRelease(others, ask));
+    ETCDD_ASSIGN_OR_RETURN(running, must_know
+                                        ? AwaitRunningRelease(cluster, others, timeouts, ask, wait)
+                                        : FindRunningRelease(others, timeouts, ask));
     if (damaged && !others.empty() && !running.has_value()) {
       return absl::FailedPreconditionError(absl::StrCat(
           dir.EtcdClusterFile(), " is damaged, and no other member answers. Start one first"));
@@ -158,10 +163,13 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
   std::optional<membership::Release> writer;
   if (!restored && !must_know) writer = membership::NewestRelease(membership::kOwnLevel);
   if (others.empty()) return writer;
-  ETCDD_ASSIGN_OR_RETURN(auto running, must_know ? AwaitRunningRelease(cluster, others, ask, wait)
-                                                 : FindRunningRelease(others, ask));
+  const Timeouts timeouts = config.timeouts();
+  ETCDD_ASSIGN_OR_RETURN(auto running,
+                         must_know ? AwaitRunningRelease(cluster, others, timeouts, ask, wait)
+                                   : FindRunningRelease(others, timeouts, ask));
   // The others know better: the downgrade may have begun or ended since this member stopped.
-  const std::optional<bool> said = running.has_value() ? AskDowngrade(others, ask) : std::nullopt;
+  const std::optional<bool> said =
+      running.has_value() ? AskDowngrade(others, timeouts, ask) : std::nullopt;
   if (!restored && said.value_or(cluster.downgrade().enabled)) {
     return absl::FailedPreconditionError(
         "the cluster is being downgraded, so the data was not taken over. Start etcd again, and "
@@ -188,7 +196,7 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
   // A note in the log would come behind all that etcd has written while this member was away.
   const bool may_meet_etcd = !release.has_value() && !cluster.met_etcd() &&
                              cluster.feature_level() == 0 && !config.force_new_cluster;
-  if (may_meet_etcd && AnyRunsEtcd37(OthersOf(cluster, config), host)) {
+  if (may_meet_etcd && AnyRunsEtcd37(OthersOf(cluster, config), config.timeouts(), host)) {
     release = membership::NewestRelease(membership::kOwnLevel);
     ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs, dir, membership::ReleaseText(*release)));
   }

@@ -22,8 +22,8 @@ using membership::PeerVersion;
 using membership::Release;
 using membership::Version;
 
-constexpr absl::Duration kBootstrappedTimeout = absl::Seconds(1);
-constexpr absl::Duration kJoinTimeout = absl::Seconds(10);
+// A member cannot join without the answers, and one of them takes a linearizable read.
+absl::Duration JoinTimeout(Timeouts timeouts) { return timeouts.QuestionWithRequests(1); }
 
 struct RemoteCluster {
   uint64_t cluster_id = 0;
@@ -87,11 +87,12 @@ absl::StatusOr<RemoteCluster> FetchCluster(const std::vector<std::string>& urls,
 
 // From a peer that does not lag: it answers about a downgrade only after a linearizable read.
 absl::StatusOr<RemoteCluster> FetchPresentCluster(const std::vector<std::string>& urls,
-                                                  AskPeer ask) {
+                                                  Timeouts timeouts, AskPeer ask) {
   for (const std::string& url : urls) {
     Member peer;
     peer.peer_urls = {url};
-    if (AskDowngrade({peer}, ask).has_value()) return AskMembers(url, kJoinTimeout, ask);
+    if (!AskDowngrade({peer}, timeouts, ask).has_value()) continue;
+    return AskMembers(url, JoinTimeout(timeouts), ask);
   }
   return absl::UnavailableError("no member has caught up with its cluster");
 }
@@ -160,11 +161,12 @@ std::optional<PeerVersion> AskVersion(const Member& member, absl::Duration timeo
   return reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
 }
 
-std::vector<OtherMember> AskVersions(const RemoteCluster& cluster, uint64_t own_id, AskPeer ask) {
+std::vector<OtherMember> AskVersions(const RemoteCluster& cluster, uint64_t own_id,
+                                     Timeouts timeouts, AskPeer ask) {
   std::vector<OtherMember> others;
   for (const Member& member : cluster.members) {
     if (member.id != own_id) {
-      others.push_back({member, AskVersion(member, kJoinTimeout, ask)});
+      others.push_back({member, AskVersion(member, JoinTimeout(timeouts), ask)});
     }
   }
   return others;
@@ -213,14 +215,14 @@ absl::StatusOr<Release> FindRelease(const std::vector<OtherMember>& others) {
   return common.value_or(membership::NewestRelease(membership::kOwnLevel));
 }
 
-absl::Status CheckVersions(const std::vector<OtherMember>& others, AskPeer ask) {
+absl::Status CheckVersions(const std::vector<OtherMember>& others, Timeouts timeouts, AskPeer ask) {
   const Version own = *membership::ParseVersion(kEtcdVersion);
   Version lowest = membership::kMinClusterVersion;
   Version highest = own;
   std::vector<Member> members;
   members.reserve(others.size());
   for (const OtherMember& other : others) members.push_back(other.member);
-  if (AskDowngrade(members, ask).value_or(false)) {
+  if (AskDowngrade(members, timeouts, ask).value_or(false)) {
     ETCDD_LOG(kWarn, "the cluster is being downgraded; no member can join until that has ended");
     lowest = {own.major, own.minor + 1};
     highest = lowest;
@@ -259,7 +261,7 @@ std::vector<Member> OtherMembers(const Config& config) {
 }
 
 absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask) {
-  const auto cluster = FetchCluster(OtherPeerUrls(config), kBootstrappedTimeout, ask,
+  const auto cluster = FetchCluster(OtherPeerUrls(config), config.timeouts().QuestionAtStart(), ask,
                                     [](const Member&) { return true; });
   if (!cluster.ok()) return absl::OkStatus();
   const uint64_t own = membership::MakeMemberId(UrlTexts(config.initial_advertise_peer_urls),
@@ -273,7 +275,8 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
       return listed.name == config.name && same(UrlTexts(listed.peer_urls), member.peer_urls);
     });
   };
-  const auto cluster = FetchCluster(OtherPeerUrls(config), kJoinTimeout, ask, is_self);
+  const Timeouts timeouts = config.timeouts();
+  const auto cluster = FetchCluster(OtherPeerUrls(config), JoinTimeout(timeouts), ask, is_self);
   if (!cluster.ok()) {
     return absl::UnavailableError(
         absl::StrCat("cannot fetch cluster info from peer urls: ", cluster.status().message()));
@@ -281,14 +284,14 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
   ETCDD_ASSIGN_OR_RETURN(const uint64_t own, MatchMembers(config, *cluster, same));
   ETCDD_RETURN_IF_ERROR(CheckNeverStarted(config, *cluster, own));
   ETCDD_RETURN_IF_ERROR(CheckLearners(config, *cluster));
-  const std::vector<OtherMember> others = AskVersions(*cluster, own, ask);
+  const std::vector<OtherMember> others = AskVersions(*cluster, own, timeouts, ask);
   ETCDD_ASSIGN_OR_RETURN(const Release release, FindRelease(others));
   if (release.level == membership::kEtcd34 && !config.join_etcd_cluster) {
     return absl::FailedPreconditionError(
         "the members of this cluster run etcd 3.4. To join them is experimental, and needs "
         "--experimental-join-etcd-cluster");
   }
-  ETCDD_RETURN_IF_ERROR(CheckVersions(others, ask));
+  ETCDD_RETURN_IF_ERROR(CheckVersions(others, timeouts, ask));
   JoinedCluster joined{cluster->cluster_id, own, cluster->members};
   const bool beside_etcd = std::ranges::any_of(others, [](const OtherMember& other) {
     return other.version.has_value() && !other.version->is_etcdd;
@@ -298,11 +301,12 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
 }
 
 absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, uint64_t id,
-                                        AskPeer ask) {
+                                        Timeouts timeouts, AskPeer ask) {
   const auto is_self = [id](const Member& member) { return member.id == id; };
-  ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster, FetchCluster(urls, kJoinTimeout, ask, is_self));
+  ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster,
+                         FetchCluster(urls, JoinTimeout(timeouts), ask, is_self));
   if (!std::ranges::any_of(cluster.members, is_self)) {
-    ETCDD_ASSIGN_OR_RETURN(cluster, FetchPresentCluster(urls, ask));
+    ETCDD_ASSIGN_OR_RETURN(cluster, FetchPresentCluster(urls, timeouts, ask));
   }
   const bool listed = std::ranges::any_of(cluster.members, is_self);
   if (listed) return JoinedCluster{cluster.cluster_id, id, std::move(cluster.members)};
@@ -311,10 +315,10 @@ absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, ui
 }
 
 absl::StatusOr<std::optional<Release>> FindRunningRelease(const std::vector<Member>& others,
-                                                          AskPeer ask) {
+                                                          Timeouts timeouts, AskPeer ask) {
   std::vector<OtherMember> running;
   for (const Member& member : others) {
-    auto version = AskVersion(member, kBootstrappedTimeout, ask);
+    auto version = AskVersion(member, timeouts.QuestionAtStart(), ask);
     if (version.has_value()) running.push_back({member, std::move(version)});
   }
   if (running.empty()) return std::nullopt;
@@ -328,10 +332,11 @@ absl::StatusOr<std::optional<Release>> FindRunningRelease(const std::vector<Memb
       "all members of etcd first"));
 }
 
-std::optional<bool> AskDowngrade(const std::vector<Member>& members, AskPeer ask) {
+std::optional<bool> AskDowngrade(const std::vector<Member>& members, Timeouts timeouts,
+                                 AskPeer ask) {
   for (const Member& member : members) {
-    const auto reply =
-        ask(member.peer_urls, PeerRequest{"GET", "/downgrade/enabled", {}, {}, {}}, kJoinTimeout);
+    const auto reply = ask(member.peer_urls, PeerRequest{"GET", "/downgrade/enabled", {}, {}, {}},
+                           JoinTimeout(timeouts));
     if (!reply.ok() || reply->status != 200) continue;
     if (reply->body == "true") return true;
     if (reply->body == "false") return false;

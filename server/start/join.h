@@ -42,15 +42,16 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
 // The cluster of which some members have these URLs, for one that they have given `id` in place of
 // another: what --initial-cluster says is of an earlier time.
 absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, uint64_t id,
-                                        AskPeer ask);
+                                        Timeouts timeouts, AskPeer ask);
 
 // A restart on what may be etcd's data: the etcd by whose rules `others` live. An error when one of
 // them runs an etcd with which etcdd cannot be: what this member says in their log would end them
 // for good. Others that do not answer count as stopped; nullopt: none answers.
 absl::StatusOr<std::optional<membership::Release>> FindRunningRelease(
-    const std::vector<membership::Member>& others, AskPeer ask);
+    const std::vector<membership::Member>& others, Timeouts timeouts, AskPeer ask);
 
 // Whether a downgrade is under way, by the first member that tells. nullopt: none does.
-std::optional<bool> AskDowngrade(const std::vector<membership::Member>& members, AskPeer ask);
+std::optional<bool> AskDowngrade(const std::vector<membership::Member>& members, Timeouts timeouts,
+                                 AskPeer ask);
 
 }  // namespace etcdd::server

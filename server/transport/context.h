@@ -26,10 +26,12 @@
 
 namespace etcdd::transport {
 
-// Of the streams, when the operator gives them more time (--raft-read-timeout, -write-timeout).
+// Of the connections. They are longer when members are far apart, and when the operator says so
+// (--raft-read-timeout, --raft-write-timeout).
 struct StreamTimeouts {
   absl::Duration read = kStreamIdleMax;   // without a byte from the peer
   absl::Duration write = kStreamIdleMax;  // while the peer takes nothing
+  absl::Duration dial = kDialWaitMax;
 };
 
 struct Context {

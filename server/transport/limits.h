@@ -11,8 +11,8 @@
 namespace etcdd::transport {
 
 // --- streams ---
-// A connection without a byte for this long is dead; both sides count (etcd). At least this long:
-// see StreamTimeouts.
+// A connection without a byte for this long is dead; both sides count (etcd). This and the time
+// for a dial are the least: see StreamTimeouts.
 inline constexpr absl::Duration kStreamIdleMax = absl::Seconds(5);
 // Each writer sends a sign of life this often (etcd).
 inline constexpr absl::Duration kLinkHeartbeatInterval = absl::Milliseconds(1667);
@@ -35,7 +35,6 @@ inline constexpr uint64_t kFrameEntriesMax = 1 << 20;
 // --- pipeline ---
 inline constexpr size_t kPipelineWorkers = 4;    // (etcd)
 inline constexpr size_t kPipelineQueueMax = 64;  // messages (etcd)
-inline constexpr absl::Duration kPipelineWaitMax = absl::Seconds(5);
 // Longest body of POST /raft and message part of POST /raft/snapshot, bytes (etcd).
 inline constexpr size_t kPostedMessageBytesMax = 64 << 20;
 

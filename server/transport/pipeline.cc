@@ -34,8 +34,8 @@ class Pipeline::Worker final : private net::Http1AnswerHandler {
       net::Http1Client::Options options;
       options.dialer = pipeline_->context_->dialer;
       options.target = *target;
-      options.dial_wait_max = kDialWaitMax;
-      options.idle_wait_max = kPipelineWaitMax;
+      options.dial_wait_max = pipeline_->context_->timeouts.dial;
+      options.idle_wait_max = pipeline_->context_->timeouts.read;
       client_ = net::Http1Client::New(std::move(options));
     }
     net::Http1ClientRequest request;

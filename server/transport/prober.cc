@@ -1,5 +1,6 @@
 #include "server/transport/prober.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -69,10 +70,12 @@ void Prober::Stop() {
   report_timer_.Cancel();
   if (client_ != nullptr) client_->Close();
   client_.reset();
+  awaits_answer_ = false;
 }
 
 void Prober::Probe() {
   probe_timer_.Schedule(&context_->loop->timers(), context_->loop->now() + kProbeInterval);
+  if (awaits_answer_) return;  // of a member that is far away
   const std::string url = host_->PickUrl();
   if (client_ == nullptr || url != url_ || !client_->idle()) {
     if (client_ != nullptr) client_->Close();
@@ -82,10 +85,11 @@ void Prober::Probe() {
     net::Http1Client::Options options;
     options.dialer = context_->dialer;
     options.target = *target;
-    options.dial_wait_max = kProbeInterval;
-    options.idle_wait_max = kProbeInterval;
+    options.dial_wait_max = context_->timeouts.dial;
+    options.idle_wait_max = context_->timeouts.read;
     client_ = net::Http1Client::New(std::move(options));
   }
+  awaits_answer_ = true;
   status_ = 0;
   body_.clear();
   asked_ = context_->loop->clock().Monotonic();
@@ -99,6 +103,7 @@ void Prober::OnBody(std::string_view piece) {
 }
 
 void Prober::OnEnd() {
+  awaits_answer_ = false;
   const auto theirs = status_ == 200 ? ParseProbeBody(body_) : std::nullopt;
   if (!theirs) {
     return OnFailed(absl::UnavailableError(absl::StrCat("unhealthy answer, status ", status_)));
@@ -106,13 +111,15 @@ void Prober::OnEnd() {
   const absl::Duration took = context_->loop->clock().Monotonic() - asked_;
   round_trip_ =
       answered_ ? round_trip_ + (took - round_trip_) / kSmoothing : took;
-  // They looked at their clock half a round trip ago.
+  // They looked at their clock half a round trip ago, or later if the connection was new.
   clock_drift_ = context_->loop->clock().Wall() - *theirs - took / 2;
+  drift_error_ = took / 2;
   health_ = absl::OkStatus();
   if (!std::exchange(answered_, true)) Report();
 }
 
 void Prober::OnFailed(const absl::Status& status) {
+  awaits_answer_ = false;
   health_ = status;
   const absl::Duration now = context_->loop->now();
   if (now - last_unhealthy_line_ < kProbeUnhealthyInterval) return;
@@ -129,7 +136,7 @@ void Prober::Report() {
                          context_->loop->now() + kProbeStatusInterval);
   if (!answered_ || !health_.ok()) return;
   host_->metrics().round_trip_seconds->Observe(absl::ToDoubleSeconds(round_trip_));
-  if (absl::AbsDuration(clock_drift_) <= kClockDriftMax) return;
+  if (absl::AbsDuration(clock_drift_) <= std::max(kClockDriftMax, drift_error_)) return;
   ETCDD_LOG(kWarn, "prober found high clock drift",
             {{"round-tripper-name", kName},
              {"remote-peer-id", base::LogId(host_->id())},

@@ -55,6 +55,8 @@ class Prober final : private net::Http1AnswerHandler {
   absl::Duration asked_;
   absl::Duration round_trip_;   // smoothed
   absl::Duration clock_drift_;  // ours less theirs
+  absl::Duration drift_error_;  // how far that may be off
+  bool awaits_answer_ = false;
   absl::Status health_;
   bool answered_ = false;  // at least once
   absl::Duration last_unhealthy_line_ = -absl::InfiniteDuration();

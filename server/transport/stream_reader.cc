@@ -41,7 +41,7 @@ void StreamReader::Dial() {
   net::Http1Client::Options options;
   options.dialer = context_->dialer;
   options.target = *target;
-  options.dial_wait_max = kDialWaitMax;
+  options.dial_wait_max = context_->timeouts.dial;
   options.idle_wait_max = context_->timeouts.read;
   client_ = net::Http1Client::New(std::move(options));
   net::Http1ClientRequest request;

@@ -100,7 +100,7 @@ TEST_F(JoinTest, AsksTheNextPeerWhenOneHasNotAppliedTheAddition) {
   Serve("http://h:1", "/members",
         absl::StrCat("[", MemberJson(11, 1), ",", MemberJson(12, 2), "]"));
   const auto join_again = [this](uint64_t id) {
-    return JoinAgain({"http://h:1", "http://h:2"}, id,
+    return JoinAgain({"http://h:1", "http://h:2"}, id, Timeouts(),
                      [this](auto urls, auto request, auto) { return Ask(urls, request); });
   };
   for (const auto& joined : {Join(), join_again(13)}) {
@@ -195,7 +195,7 @@ TEST_F(JoinTest, NobodyGoesOnWithEtcdsDataWhileOthersRunEtcd) {
     std::vector<membership::Member> others(2);
     others[0].peer_urls = {"http://h:1"};
     others[1].peer_urls = {"http://h:2"};
-    return FindRunningRelease(others,
+    return FindRunningRelease(others, Timeouts(),
                               [this](auto urls, auto request, auto) { return Ask(urls, request); });
   };
   EXPECT_EQ(check().value(), std::nullopt) << "all are stopped";

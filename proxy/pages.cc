@@ -14,8 +14,9 @@ namespace etcdd::proxy {
 namespace {
 
 constexpr char kPlainText[] = "text/plain; charset=utf-8";
-// A cluster that answers later is not healthy, as for etcd's proxy.
-constexpr absl::Duration kHealthWaitMax = absl::Seconds(1);
+// The proxy does not know how far apart the members are. A follower's read takes up to four round
+// trips, and those of a healthy cluster may take two seconds.
+constexpr absl::Duration kHealthWaitMax = absl::Seconds(10);
 
 void Answer(net::Http1Exchange& exchange, int status, std::string body,
             std::string type = kPlainText) {

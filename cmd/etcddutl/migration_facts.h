@@ -62,7 +62,8 @@ class Questioner {
   transport::HttpPeerClient client_{&dialer_};
 };
 
-inline constexpr absl::Duration kAnswerTimeout = absl::Seconds(5);
+// Enough for a new connection with TLS and a linearizable read, at round trips of two seconds.
+inline constexpr absl::Duration kAnswerTimeout = absl::Seconds(20);
 
 // `changed`: the id of a member that is expected to run etcdd, or 0.
 absl::StatusOr<ClusterFacts> LookAt(Questioner& ask, const std::vector<std::string>& urls,

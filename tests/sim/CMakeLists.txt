@@ -9,10 +9,12 @@ etcdd_library(
     chaos.cc
     chaos_damage.cc
     chaos_members.cc
+    chaos_slow.cc
     client.cc
     client_requests.cc
     convergence.cc
     fiber.cc
+    health_log.cc
     history.cc
     kv_checker.cc
     lease_checker.cc
@@ -24,6 +26,7 @@ etcdd_library(
     needs.cc
     peer_exchange.cc
     probes.cc
+    progress_checker.cc
     recorder.cc
     request_side.cc
     rival.cc
@@ -49,6 +52,7 @@ etcdd_library(
     client.h
     convergence.h
     fiber.h
+    health_log.h
     history.h
     kv_checker.h
     lease_checker.h
@@ -62,6 +66,7 @@ etcdd_library(
     planted_bugs.h
     position.h
     probes.h
+    progress_checker.h
     recorder.h
     request_side.h
     rival.h
@@ -93,10 +98,12 @@ etcdd_library(
     etcdd_wal)
 etcdd_binary(NAME etcdd_sim SOURCES main.cc DEPENDS etcdd_failpoint etcdd_sim_cluster CLI11::CLI11)
 etcdd_test(NAME sim_checkers_test
-  SOURCES access_checker_test.cc checkers_test.cc lock_checker_test.cc scheduler_test.cc
+  SOURCES access_checker_test.cc checkers_test.cc lock_checker_test.cc progress_checker_test.cc
+          scheduler_test.cc
   DEPENDS etcdd_sim_cluster)
 etcdd_test(NAME sim_scenarios_test
   SOURCES
+    far_scenarios_test.cc
     feature_level_scenarios_test.cc
     membership_scenarios_test.cc
     repair_scenarios_test.cc

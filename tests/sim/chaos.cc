@@ -19,13 +19,14 @@ constexpr absl::Duration kWeatherMax = absl::Seconds(8);
 }  // namespace
 
 Chaos::Chaos(uint64_t seed, Scheduler* scheduler, SimStrand* world, SimCluster* cluster,
-             SimNetwork* network, Trace* trace)
+             SimNetwork* network, Trace* trace, double pace)
     : random_(base::NewSeededRandom(seed)),
       scheduler_(scheduler),
       world_(world),
       cluster_(cluster),
       network_(network),
-      trace_(trace) {}
+      trace_(trace),
+      pace_(pace) {}
 
 void Chaos::Start() {
   cluster_->OnRepair([this](SimMember* member) { DisturbRepair(member); });
@@ -34,7 +35,7 @@ void Chaos::Start() {
 
 absl::Duration Chaos::Up(absl::Duration at_most) {
   return absl::Microseconds(
-      random_->Uniform(static_cast<uint64_t>(absl::ToInt64Microseconds(at_most))) + 1);
+      random_->Uniform(static_cast<uint64_t>(absl::ToInt64Microseconds(at_most * pace_))) + 1);
 }
 
 void Chaos::Later() {
@@ -67,7 +68,7 @@ SimMember* Chaos::RandomAlive() {
 void Chaos::Strike() {
   RestartFallen();
   DisarmAlarms();
-  switch (random_->Uniform(25)) {
+  switch (random_->Uniform(27)) {
     case 0:
     case 1:
     case 2: return Crash();
@@ -91,12 +92,15 @@ void Chaos::Strike() {
     case 20:
     case 21: return Damage();
     case 22: return SmallQuota();
+    case 23: return StallDisk();
+    case 24: return HangName();
     default: return MoveLeader();
   }
 }
 
 void Chaos::StartIfDown(SimMember* member) {
   if (member->alive() || member->retired() || undecided_.contains(member)) return;
+  if (member == kept_down_) return;
   // The others would never let it join.
   if (member->life() == 0 && IsRemoved(member)) return member->Retire();
   cluster_->Start(member);
@@ -145,11 +149,11 @@ void Chaos::SlowDisk() {
   if (member == nullptr) return;
   Note(member, "slow disk");
   DiskSpeed speed;
-  speed.sync_max = absl::Milliseconds(50 + random_->Uniform(300));
+  speed.sync_max = absl::Milliseconds(50 + random_->Uniform(300)) * pace_;
   speed.stall_one_in = 20;
-  speed.stall_max = absl::Seconds(3);
+  speed.stall_max = absl::Seconds(3) * pace_;
   member->disk().set_speed(speed);
-  world_->PostAfter(Up(kSlowMax), [member] { member->disk().set_speed({}); });
+  world_->PostAfter(Up(kSlowMax), [member] { member->disk().EndSlowness(); });
 }
 
 // A write that does not fit ends the member; then somebody makes room.
@@ -264,16 +268,18 @@ void Chaos::BadWeather() {
 }
 
 void Chaos::Heal() {
-  healed_ = true;
+  const bool was_healed = std::exchange(healed_, true);
+  kept_down_ = nullptr;
   ++partition_;
   network_->RestoreAll();
   network_->set_weather({});
   for (const auto& member : cluster_->members()) {
     member->disk().Repair();
+    network_->SetNameHangs(*member, false);
     if (member->running() && member->paused()) member->SetPaused(false);
     RestartWithQuota(member.get(), 0);
   }
-  StartAll();
+  if (!was_healed) StartAll();
 }
 
 void Chaos::StartAll() {
@@ -281,7 +287,7 @@ void Chaos::StartAll() {
   DisarmAlarms();
   // A repair of the log needs the place of a learner.
   if (AnyLogDamaged()) PromoteLearner();
-  world_->PostAfter(absl::Seconds(1), [this] { StartAll(); });
+  world_->PostAfter(absl::Seconds(1) * pace_, [this] { StartAll(); });
 }
 
 }  // namespace etcdd::sim

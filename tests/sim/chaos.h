@@ -19,12 +19,15 @@ namespace etcdd::sim {
 
 class Chaos {
  public:
-  // Everything outlives the chaos.
+  // Everything outlives the chaos. All its times are multiplied by `pace`.
   Chaos(uint64_t seed, Scheduler* scheduler, SimStrand* world, SimCluster* cluster,
-        SimNetwork* network, Trace* trace);
+        SimNetwork* network, Trace* trace, double pace);
 
   void Start();
-  // Ends misfortune: all machines run, at normal speed, with room on their disks.
+  // As Heal; soon afterwards one member has a misfortune that lasts until Heal.
+  void SpareAMajority();
+  // Ends misfortune: all machines run, at their usual speed, with room on their disks. A stalled
+  // disk takes its time.
   void Heal();
   // After Heal: machines of whom it was not known whether they belong to the cluster are started or
   // retired, by what the most advanced member says. True once nothing is left to decide.
@@ -63,6 +66,10 @@ class Chaos {
   void MoveLeader();
   void Join(SimMember* machine, uint64_t id);
   bool IsRemoved(SimMember* machine);
+  // chaos_slow.cc.
+  void StallDisk();
+  void HangName();
+  void StrikeForLong();
   // Damaged files; chaos_damage.cc.
   void Damage();
   bool MayDamage(SimMember* member);
@@ -77,6 +84,8 @@ class Chaos {
   SimCluster* const cluster_;
   SimNetwork* const network_;
   Trace* const trace_;
+  const double pace_;
+  SimMember* kept_down_ = nullptr;
   std::set<SimMember*> undecided_;  // asked to be added, answer unknown or not yet started
   std::map<int, uint64_t> added_as_;  // ids, by machine
   std::set<uint64_t> asked_to_remove_;

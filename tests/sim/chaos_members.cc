@@ -137,7 +137,7 @@ bool Chaos::ResolveMembers() {
     decided &= known && !member->has_damage_note();
   }
   if (!decided || best->server().leader() == 0 ||
-      scheduler_->Now() < last_change_ + kChangeTimeout ||
+      scheduler_->Now() < last_change_ + kChangeTimeout * pace_ ||
       best->server().applied_index() < best->server().Status().raft_index) {
     return false;
   }

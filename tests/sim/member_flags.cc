@@ -36,7 +36,6 @@ MemberSettings DrawCommonSettings(base::Random& random) {
   DrawUpkeepFlags(random, &settings.flags);
   settings.flags.wal_files_max = 2;
   settings.flags.snapshot_files_max = 2;
-  settings.flags.watch_progress_notify_interval = absl::Milliseconds(300);
   settings.compaction_pause_max = absl::Milliseconds(random.Uniform(20));
   return settings;
 }

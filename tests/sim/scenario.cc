@@ -17,13 +17,19 @@ constexpr absl::Duration kLong = absl::Seconds(30);
 void Scenario::SetUpTestSuite() { base::SetLogLevel(base::LogLevel::kFatal); }
 
 void Scenario::Start(int members, std::function<void(MemberSettings*)> adjust) {
+  StartFar(members, Distance(), std::move(adjust));
+}
+
+void Scenario::StartFar(int members, Distance distance,
+                        std::function<void(MemberSettings*)> adjust) {
   SimulationOptions options;
+  options.distance = distance;
   options.members = members;
   options.chaos = false;
   options.adjust = std::move(adjust);
   sim_ = std::make_unique<Simulation>(std::move(options));
   sim_->StartCluster();
-  ASSERT_TRUE(RunUntil(kLong, [this] {
+  ASSERT_TRUE(RunUntil(kLong * sim_->pace(), [this] {
     for (const auto& member : sim_->cluster().members()) {
       if (!member->ready()) return false;
     }
@@ -42,7 +48,7 @@ void Scenario::Finish() {
 
 SimMember* Scenario::Leader(SimMember* other_than) {
   SimMember* leader = nullptr;
-  RunUntil(kLong, [&] {
+  RunUntil(kLong * sim_->pace(), [&] {
     leader = sim_->cluster().Leader();
     return leader != nullptr && leader != other_than;
   });
@@ -138,7 +144,7 @@ absl::Status Scenario::RunRequest(
   member->strand().Post([&request, member, answer] {
     request(member->server(), [answer](absl::Status status, std::string) { *answer = status; });
   });
-  RunUntil(kLong, [&] { return answer->has_value(); });
+  RunUntil(kLong * sim_->pace(), [&] { return answer->has_value(); });
   return answer->value_or(absl::DeadlineExceededError("no answer"));
 }
 
@@ -165,7 +171,7 @@ absl::Status Scenario::Remove(SimMember* through, uint64_t id) {
 void Scenario::RemoveAndWait(SimMember* member) {
   const absl::Status removed = Remove(Leader(), IdOf(member));
   ASSERT_TRUE(removed.ok()) << removed.ToString();
-  ASSERT_TRUE(RunUntil(absl::Seconds(20), [&] { return member->retired(); }));
+  ASSERT_TRUE(RunUntil(absl::Seconds(20) * sim_->pace(), [&] { return member->retired(); }));
   RunFor(absl::Seconds(6));
 }
 
@@ -185,7 +191,7 @@ SimMember* Scenario::Grow(bool is_learner) {
   SimMember* const machine = sim_->cluster().AddMachine();
   if (AddMember(Leader(), machine, is_learner) == 0) return nullptr;
   Restart(machine);
-  EXPECT_TRUE(RunUntil(kLong, [machine] { return machine->ready(); }));
+  EXPECT_TRUE(RunUntil(kLong * sim_->pace(), [machine] { return machine->ready(); }));
   RunFor(absl::Seconds(6));
   return machine;
 }

@@ -19,10 +19,17 @@ class Scenario : public ::testing::Test {
 
   // Starts a cluster and waits until all are ready to serve. `adjust` changes members' settings.
   void Start(int members, std::function<void(MemberSettings*)> adjust = nullptr);
+  // The same for members that are far apart, or have a long election timeout. The heartbeat
+  // interval is a tenth of it, and clients and all waits below are slower by Simulation::pace.
+  void StartFar(int members, Distance distance,
+                std::function<void(MemberSettings*)> adjust = nullptr);
   void StartClients() { sim_->StartClients(); }
+  // From now on, Finish judges progress too (progress_checker.h).
+  void JudgeProgress() { sim_->JudgeProgress(); }
   // Repairs, settles, checks; nothing may be wrong.
   void Finish();
 
+  absl::Duration Now() const { return sim_->scheduler().Now(); }
   void RunFor(absl::Duration duration) { sim_->RunFor(duration); }
   // True when it came true in time.
   bool RunUntil(absl::Duration at_most, const std::function<bool()>& done) {
@@ -50,13 +57,25 @@ class Scenario : public ::testing::Test {
                                            std::vector<etcdserverpb::WatchResponse>* heard);
 
   void Cut(SimMember* member, bool cut);  // off from all others, both ways
+  void SetRoundTrip(absl::Duration round_trip) { sim_->network().set_round_trip(round_trip); }
+  // For good: each sync takes between half of `sync` and all of it.
+  static void SlowDisk(SimMember* member, absl::Duration sync) {
+    member->disk().SetUsualSync(sync);
+  }
+  // No sync ends for so long. Finish waits for the end.
+  static void StallDisk(SimMember* member, absl::Duration duration) {
+    member->disk().Stall(duration);
+  }
+  // Processes that start from now on find no address for it.
+  void HangName(SimMember* member, bool hangs) { sim_->network().SetNameHangs(*member, hangs); }
   void Crash(SimMember* member, CrashKind kind = CrashKind::kKill) {
     sim_->cluster().Crash(member, kind);
   }
   // Also waits while it asks the others for their versions.
   void Restart(SimMember* member) {
     sim_->cluster().Start(member);
-    RunUntil(absl::Seconds(2), [member] { return member->running() || !member->alive(); });
+    RunUntil(absl::Seconds(2) * sim_->pace(),
+             [member] { return member->running() || !member->alive(); });
   }
 
   // Membership: `id` 0 = refused, with the error in `*error`.

@@ -35,7 +35,7 @@ Sender::Sender(int number, uint64_t seed, const ClientWorld& world)
     : number_(number), random_(base::NewSeededRandom(seed)), world_(world) {}
 
 void Sender::Within(absl::Duration at_most, std::function<void()> task) {
-  world_.strand->PostAfter(UpTo(at_most, *random_), [this, task = std::move(task)] {
+  world_.strand->PostAfter(UpTo(at_most * world_.pace, *random_), [this, task = std::move(task)] {
     if (!stopped_) task();
   });
 }
@@ -72,6 +72,7 @@ void Sender::Send(Operation operation, Done done) {
 
 void Sender::Send(SimMember* member, Operation operation, Done done) {
   operation.client = number_;
+  operation.patience *= world_.pace;
   operation.member = member->index();
   operation.member_life = member->life();
   operation.call = world_.scheduler->Now();

@@ -28,6 +28,7 @@ struct ClientWorld {
   const std::vector<std::unique_ptr<SimMember>>* members = nullptr;  // running or not
   History* history = nullptr;
   PlantedBugs planted;
+  double pace = 1;  // by which clients multiply their pauses and their patience
 };
 
 class Sender {

@@ -201,14 +201,20 @@ void SimDisk::ForgetDamage(bool of_log_too) {
 // --- Trouble -------------------------------------------------------------------------------------
 
 void SimDisk::ChargeSync() {
-  const int64_t span = absl::ToInt64Nanoseconds(speed_.sync_max - speed_.sync_min);
+  const DiskSpeed speed = speed_.value_or(usual_);
+  const int64_t span = absl::ToInt64Nanoseconds(speed.sync_max - speed.sync_min);
   absl::Duration took =
-      speed_.sync_min +
+      speed.sync_min +
       absl::Nanoseconds(random_->Uniform(static_cast<uint64_t>(span > 0 ? span : 1)));
-  if (speed_.stall_one_in > 0 && random_->Uniform(speed_.stall_one_in) == 0) {
-    took += speed_.stall_max / 100 * static_cast<int64_t>(random_->Uniform(100));
+  if (speed.stall_one_in > 0 && random_->Uniform(speed.stall_one_in) == 0) {
+    took += speed.stall_max / 100 * static_cast<int64_t>(random_->Uniform(100));
   }
-  scheduler_->Charge(took);
+  scheduler_->Charge(std::max(took, stalled_until_ - scheduler_->Now()));
+}
+
+void SimDisk::Stall(absl::Duration duration) {
+  stalled_until_ = std::max(stalled_until_, scheduler_->Now() + duration);
+  ++mishaps_;
 }
 
 void SimDisk::FailSoon(testing::FileFault fault) {
@@ -233,7 +239,7 @@ void SimDisk::Repair() {
   files_->SetCapacity(std::nullopt);
   files_->ClearFaults();
   files_->PowerOffAfter(std::numeric_limits<uint64_t>::max());
-  speed_ = {};
+  EndSlowness();
   rotten_ = nullptr;
 }
 

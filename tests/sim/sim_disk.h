@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -51,7 +52,24 @@ class SimDisk final : public base::FileSystem {
   absl::Status SyncDir(const std::string& path) override;
   absl::Status CheckWritable(const std::string& path) override;
 
-  void set_speed(const DiskSpeed& speed) { speed_ = speed; }
+  // Until Repair or EndSlowness.
+  void set_speed(const DiskSpeed& speed) {
+    speed_ = speed;
+    ++mishaps_;
+  }
+  void EndSlowness() { speed_.reset(); }
+  // For good: each sync takes between half of this time and all of it. The disk is sound.
+  void SetUsualSync(absl::Duration sync) { usual_ = {.sync_min = sync / 2, .sync_max = sync}; }
+  // No sync that begins within this time ends before it is over. Repair does not shorten it.
+  void Stall(absl::Duration duration);
+  bool stalled() const { return scheduler_->Now() < stalled_until_; }
+  // It is as fast as usual, and nothing below is wrong with it.
+  bool sound() const {
+    return !speed_.has_value() && !stalled() && !full_ && !faulty_ && !storage_damaged_ &&
+           !log_damaged_;
+  }
+  // Counts the times that it was slowed down.
+  uint64_t mishaps() const { return mishaps_; }
   // Sleeps for one sync, as a device does.
   void ChargeSync();
 
@@ -106,7 +124,10 @@ class SimDisk final : public base::FileSystem {
 
   Scheduler* const scheduler_;
   const std::unique_ptr<base::Random> random_;
-  DiskSpeed speed_;
+  DiskSpeed usual_;
+  std::optional<DiskSpeed> speed_;
+  absl::Duration stalled_until_;
+  uint64_t mishaps_ = 0;
   std::unique_ptr<testing::FaultFileSystem> files_;
   std::map<int, mvcc::MemBackend> backends_;  // by the number in the directory's file CURRENT
   int last_backend_ = 0;

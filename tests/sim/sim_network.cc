@@ -25,6 +25,7 @@ SimNetwork::SimNetwork(Scheduler* scheduler, SimStrand* world, Trace* trace, uin
 SimNetwork::~SimNetwork() { ETCDD_CHECK(endpoints_.empty()); }
 
 void SimNetwork::Cut(int from, int to, bool cut) {
+  if (cut != IsCut(from, to)) ++changes_;
   if (cut) {
     cuts_.insert({from, to});
   } else if (cuts_.erase({from, to}) > 0) {
@@ -34,6 +35,27 @@ void SimNetwork::Cut(int from, int to, bool cut) {
 
 void SimNetwork::RestoreAll() {
   for (const Link& link : std::set<Link>(cuts_)) Cut(link.first, link.second, false);
+}
+
+void SimNetwork::SetNameHangs(const SimMember& member, bool hangs) {
+  if (hangs == NameHangs(member)) return;
+  ++changes_;
+  if (hangs) {
+    name_hangs_since_[member.peer_urls().front()] = scheduler_->Now();
+  } else {
+    name_hangs_since_.erase(member.peer_urls().front());
+  }
+}
+
+bool SimNetwork::NameHangs(const SimMember& member) const {
+  return name_hangs_since_.contains(member.peer_urls().front());
+}
+
+bool SimNetwork::Resolves(const Endpoint& from, const std::vector<std::string>& urls) const {
+  return std::ranges::none_of(urls, [&](const std::string& url) {
+    const auto since = name_hangs_since_.find(url);
+    return since != name_hangs_since_.end() && since->second < from.started_;
+  });
 }
 
 std::unique_ptr<SimNetwork::Endpoint> SimNetwork::Attach(SimMember* member, SimStrand* loop,
@@ -65,7 +87,7 @@ SimNetwork::Endpoint* SimNetwork::Find(const std::vector<std::string>& urls) con
   return nullptr;
 }
 
-absl::Duration SimNetwork::Delay() {
+absl::Duration SimNetwork::Jitter() {
   const absl::Duration span = weather_.delay_max - weather_.delay_min;
   return weather_.delay_min +
          absl::Nanoseconds(
@@ -100,7 +122,9 @@ void SimNetwork::Send(Endpoint* from, const std::vector<std::string>& urls,
                       raft::Message message) {
   Endpoint* const to = Find(urls);
   const int sender = from->index();
-  if (to == nullptr || to->events_ == nullptr || IsCut(sender, to->index())) {
+  // A message takes the stream that its receiver has dialled, or a connection of its sender.
+  if (to == nullptr || to->events_ == nullptr || IsCut(sender, to->index()) ||
+      (!Resolves(*from, urls) && !Resolves(*to, from->member_->peer_urls()))) {
     trace_->Count("message into nothing");
     // The sender's connection breaks sooner or later.
     if (Chance(250)) {
@@ -165,7 +189,8 @@ SimNetwork::Endpoint::Endpoint(SimNetwork* network, SimMember* member, SimStrand
       member_(member),
       loop_(loop),
       blocking_(blocking),
-      number_(++network->attached_) {}
+      number_(++network->attached_),
+      started_(network->scheduler_->Now()) {}
 
 int SimNetwork::Endpoint::index() const { return member_->index(); }
 
@@ -240,6 +265,7 @@ void SimNetwork::Ask(Endpoint* from, const std::vector<std::string>& urls,
     if (*waiting) std::exchange(*waiting, nullptr)(std::move(reply));
   };
   from->loop_->PostAfter(timeout, [finish] { finish(absl::UnavailableError("no answer")); });
+  if (!Resolves(*from, urls)) return trace_->Count("question waits for a name");
   Endpoint* const to = Find(urls);
   if (to == nullptr) {
     from->loop_->PostAfter(Delay(), [finish] { finish(absl::UnavailableError("refused")); });
@@ -248,15 +274,20 @@ void SimNetwork::Ask(Endpoint* from, const std::vector<std::string>& urls,
   const int here = from->index();
   const int there = to->index();
   to->loop_->PostAt(
-      Arrival({here, there}),
-      [this, to, here, there, request = std::move(request), finish, asker = from->number_] {
+      Arrival({here, there}) +
+          (from->answered_by_.contains(to->number_) ? absl::ZeroDuration() : Handshake()),
+      [this, to, here, there, request = std::move(request), finish, waiting,
+       asker = from->number_] {
         if (IsCut(here, there)) return;
         auto answer = [=, this](server::PeerReply reply) {
           const auto back = endpoints_.find(here);
           if (back == endpoints_.end() || back->second->number_ != asker) return;
           if (IsCut(there, here) || to->member_->ending()) return;
-          back->second->loop_->PostAfter(Delay(),
-                                         [finish, reply = std::move(reply)] { finish(reply); });
+          back->second->loop_->PostAfter(Delay(), [finish, waiting, asking = back->second,
+                                                   asked = to->number_, reply = std::move(reply)] {
+            if (*waiting) asking->answered_by_.insert(asked);
+            finish(reply);
+          });
         };
         if (to->pages_ == nullptr) return answer({503, to->refusal_, ""});
         ServePeer(*to->pages_, request, std::move(answer));

@@ -1,8 +1,9 @@
 #pragma once
 
 // The network between the simulated members: messages that are late, lost, doubled and overtaken;
-// links that are cut in one or both directions; images that travel in pieces and break off; and
-// questions over peer URLs. Messages are encoded and decoded on the way, as on a wire.
+// members that are far apart; links that are cut in one or both directions; names that hang; images
+// that travel in pieces and break off; and questions over peer URLs. Messages are encoded and
+// decoded on the way, as on a wire.
 //
 // Confined to the simulator's thread.
 
@@ -39,6 +40,8 @@ struct Weather {
   uint32_t image_breaks_one_in = 0;
   // One piece in so many is damaged on the way; 0: none.
   uint32_t image_damaged_one_in = 0;
+
+  bool operator==(const Weather&) const = default;
 };
 
 class SimNetwork {
@@ -47,7 +50,17 @@ class SimNetwork {
   SimNetwork(Scheduler* scheduler, SimStrand* world, Trace* trace, uint64_t seed);
   ~SimNetwork();
 
-  void set_weather(const Weather& weather) { weather_ = weather; }
+  void set_weather(const Weather& weather) {
+    if (std::exchange(weather_, weather) != weather) ++changes_;
+  }
+  bool calm() const { return weather_ == Weather(); }
+  // Between any two machines, on top of the weather. A new connection takes two more.
+  void set_round_trip(absl::Duration round_trip) { round_trip_ = round_trip; }
+  // Look-ups of the machine's name get no answer. Processes that ran before still have its address.
+  void SetNameHangs(const SimMember& member, bool hangs);
+  bool NameHangs(const SimMember& member) const;
+  // Counts the changes of weather, cuts and names.
+  uint64_t changes() const { return changes_; }
   // Doubles many of the forwarded proposals. A transport on TCP that never sends anything twice
   // does not, and neither raft nor etcd is safe from it: for tests that want a promise broken.
   void set_doubles_proposals(bool doubles) { doubles_proposals_ = doubles; }
@@ -70,7 +83,13 @@ class SimNetwork {
 
   void Dial(Endpoint* endpoint);
   Endpoint* Find(const std::vector<std::string>& urls) const;
-  absl::Duration Delay();
+  // Whether `from` has an address for these URLs.
+  bool Resolves(const Endpoint& from, const std::vector<std::string>& urls) const;
+  // What the weather adds to each way.
+  absl::Duration Jitter();
+  absl::Duration Delay() { return round_trip_ / 2 + Jitter(); }
+  // TCP and TLS.
+  absl::Duration Handshake() const { return 2 * round_trip_; }
   // When something sent now over the link arrives.
   absl::Duration Arrival(const Link& link);
   bool Chance(uint32_t per_mille) { return random_->Uniform(1000) < per_mille; }
@@ -99,6 +118,9 @@ class SimNetwork {
   Trace* const trace_;
   const std::unique_ptr<base::Random> random_;
   Weather weather_;
+  absl::Duration round_trip_;
+  std::map<std::string, absl::Duration> name_hangs_since_;  // by peer URL
+  uint64_t changes_ = 0;
   bool doubles_proposals_ = false;
   std::set<Link> cuts_;
   std::map<Link, absl::Duration> restored_at_;
@@ -143,6 +165,8 @@ class SimNetwork::Endpoint final : public consensus::Transport, public server::P
   SimStrand* const loop_;
   SimStrand* const blocking_;
   const uint64_t number_;  // tells the endpoints of one machine apart
+  const absl::Duration started_;
+  std::set<uint64_t> answered_by_;  // numbers of the endpoints to which a connection is kept
   std::string refusal_ = "this member is starting";
   raft::NodeId id_ = raft::kNoNode;
   consensus::TransportEvents* events_ = nullptr;

@@ -60,10 +60,10 @@ void SimNetwork::StartTransfer(Endpoint* from, const std::vector<std::string>& u
                                                   : transfer->to->member_->name()));
   trace_->Count("image sent");
   if (transfer->to == nullptr || transfer->to->events_ == nullptr ||
-      !Connected(*from, *transfer->to)) {
+      !Connected(*from, *transfer->to) || !Resolves(*from, urls)) {
     return EndTransfer(transfer, false);
   }
-  transfer->to->loop_->PostAfter(Delay(), [this, transfer] { BeginImage(transfer); });
+  transfer->to->loop_->PostAfter(Handshake() + Delay(), [this, transfer] { BeginImage(transfer); });
 }
 
 void SimNetwork::BeginImage(const std::shared_ptr<Transfer>& transfer) {
@@ -80,9 +80,10 @@ void SimNetwork::BeginImage(const std::shared_ptr<Transfer>& transfer) {
     return EndTransfer(transfer, false);
   }
   transfer->sink = *std::move(sink);
-  transfer->from->blocking_->PostAfter(Delay(), [this, transfer] { PullPiece(transfer); });
+  transfer->from->blocking_->PostAfter(Jitter(), [this, transfer] { PullPiece(transfer); });
 }
 
+// Pieces follow each other without a round trip in between.
 void SimNetwork::PullPiece(const std::shared_ptr<Transfer>& transfer) {
   if (transfer->ended) return;
   if (transfer->rest.empty()) {
@@ -101,7 +102,7 @@ void SimNetwork::PullPiece(const std::shared_ptr<Transfer>& transfer) {
     piece[random_->Uniform(piece.size())] ^= static_cast<char>(1 << random_->Uniform(8));
   }
   transfer->to->blocking_->PostAfter(
-      Delay(), [this, transfer, piece = std::move(piece)] { TakePiece(transfer, piece); });
+      Jitter(), [this, transfer, piece = std::move(piece)] { TakePiece(transfer, piece); });
 }
 
 void SimNetwork::TakePiece(const std::shared_ptr<Transfer>& transfer, const std::string& piece) {
@@ -112,7 +113,7 @@ void SimNetwork::TakePiece(const std::shared_ptr<Transfer>& transfer, const std:
     trace_->Count("image refused by its receiver");
     return EndTransfer(transfer, false);
   }
-  transfer->from->blocking_->PostAfter(Delay(), [this, transfer] { PullPiece(transfer); });
+  transfer->from->blocking_->PostAfter(Jitter(), [this, transfer] { PullPiece(transfer); });
 }
 
 void SimNetwork::CommitImage(const std::shared_ptr<Transfer>& transfer) {

@@ -1,6 +1,7 @@
 #include "tests/sim/simulation.h"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "tests/sim/access_checker.h"
 #include "tests/sim/chaos.h"
 #include "tests/sim/convergence.h"
+#include "tests/sim/health_log.h"
 #include "tests/sim/kv_checker.h"
 #include "tests/sim/lease_checker.h"
 #include "tests/sim/lock_checker.h"
@@ -24,6 +26,8 @@ constexpr int kElectionTimeoutsToHeal = 20;
 constexpr absl::Duration kSettleMax = absl::Seconds(30);
 // A repair waits half a minute for an image that broke off, and 20 s for an answer that was lost.
 constexpr absl::Duration kRepairMax = absl::Seconds(90);
+// Longer than an election may take (progress_checker.h).
+constexpr absl::Duration kSparedFor = absl::Seconds(30);
 constexpr size_t kFailuresMax = 20;
 constexpr int kDeepTxnLevels = 50;  // protobuf reads no more by default
 // The numbers of clients.
@@ -75,10 +79,13 @@ Simulation::Simulation(SimulationOptions options) : options_(std::move(options))
     members = draw == 0 ? 1 : (draw < 8 ? 3 : 5);
   }
   if (options_.chaos) DrawWork();
+  if (options_.chaos) DrawDistance();
+  distance_ = options_.distance.value_or(distance_);
   SimCluster::World world;
   world.scheduler = scheduler_.get();
   world.strand = world_.get();
   network_ = std::make_unique<SimNetwork>(scheduler_.get(), world_.get(), &trace_, random.Next());
+  network_->set_round_trip(distance_.round_trip);
   world.network = network_.get();
   world.trace = &trace_;
   world.fail = [this](std::string text) { Fail(std::move(text)); };
@@ -92,7 +99,7 @@ Simulation::Simulation(SimulationOptions options) : options_(std::move(options))
   accounts_ = std::make_unique<Accounts>(kAccountsClient, random.Next(), MakeClientWorld(),
                                          &auth_log_);
   chaos_ = std::make_unique<Chaos>(random.Next(), scheduler_.get(), world_.get(), cluster_.get(),
-                                   network_.get(), &trace_);
+                                   network_.get(), &trace_, pace());
   network_->set_doubles_proposals(options_.planted.doubled_proposals);
   scheduler_->set_after_task([this](SimStrand* strand) { AfterTask(strand); });
 }
@@ -107,15 +114,50 @@ void Simulation::DrawWork() {
   if (random.Uniform(4) != 0) requests_.work_max = absl::Milliseconds(1 + random.Uniform(30));
 }
 
+void Simulation::DrawDistance() {
+  constexpr Distance kFar[] = {{absl::Milliseconds(200), absl::Seconds(1)},
+                               {absl::Milliseconds(350), absl::Milliseconds(3500)},
+                               {absl::Seconds(1), absl::Seconds(5)},
+                               {absl::Seconds(2), absl::Seconds(10)}};
+  base::Random& random = scheduler_->random();
+  if (random.Uniform(6) != 0) return;
+  distance_ = kFar[random.Uniform(std::size(kFar))];
+  // Rarely, because the members' timers make each simulated second cost time.
+  if (random.Uniform(16) == 0) distance_ = {absl::Seconds(2), absl::Seconds(50)};
+  trace_.Count("members are far apart");
+}
+
+// One disk or all of them, each sync in up to a tenth of the election timeout.
+void Simulation::DrawDisks() {
+  base::Random& random = scheduler_->random();
+  if (random.Uniform(5) != 0) return;
+  const absl::Duration sync = absl::Milliseconds(5 + random.Uniform(96)) * pace();
+  const bool all = random.Uniform(2) == 0;
+  for (const auto& member : cluster_->members()) {
+    if (all || member->index() == 0) member->disk().SetUsualSync(sync);
+  }
+  trace_.Add(scheduler_->Now(), absl::StrCat(all ? "all disks sync in " : "m0 syncs in ",
+                                             absl::FormatDuration(sync)));
+  trace_.Count("disk is slow for good");
+}
+
 void Simulation::Adjust(MemberSettings* settings) {
   settings->requests = requests_;
   settings->flags.bcrypt_cost = auth::kBcryptCostMin;
   settings->flags.client_tls.client_cert_auth = true;
+  const auto slower = [this](uint64_t ms) {
+    return std::min(static_cast<uint64_t>(static_cast<double>(ms) * pace()),
+                    server::kElectionTimeoutMaxMs);
+  };
+  settings->flags.heartbeat_interval_ms = slower(settings->flags.heartbeat_interval_ms);
+  settings->flags.election_timeout_ms = slower(settings->flags.election_timeout_ms);
+  settings->flags.watch_progress_notify_interval = absl::Milliseconds(300) * pace();
   if (options_.adjust) options_.adjust(settings);
 }
 
 ClientWorld Simulation::MakeClientWorld() {
-  return {scheduler_.get(), world_.get(), &cluster_->members(), &history_, options_.planted};
+  return {scheduler_.get(), world_.get(), &cluster_->members(), &history_, options_.planted,
+          pace()};
 }
 
 void Simulation::AfterTask(SimStrand* strand) {
@@ -184,6 +226,12 @@ void Simulation::StartClients() {
   if (with_accounts_) accounts_->Start();
 }
 
+void Simulation::JudgeProgress() {
+  health_ =
+      std::make_unique<HealthLog>(scheduler_.get(), world_.get(), cluster_.get(), network_.get());
+  health_->Start(distance_.election_timeout / 4);
+}
+
 void Simulation::RunFor(absl::Duration duration) {
   RunUntil(duration, [] { return false; });
 }
@@ -195,10 +243,20 @@ bool Simulation::RunUntil(absl::Duration at_most, const std::function<bool()>& d
 }
 
 void Simulation::Run() {
+  trace_.Add(scheduler_->Now(),
+             absl::StrCat("round trip ", absl::FormatDuration(distance_.round_trip),
+                          ", election timeout ", absl::FormatDuration(distance_.election_timeout)));
+  if (options_.chaos) DrawDisks();
   StartCluster();
   StartClients();
+  if (getenv("JUDGE")) JudgeProgress();
   if (options_.chaos) chaos_->Start();
-  RunFor(options_.length);
+  RunFor(options_.length * pace());
+  if (options_.chaos && failures_.empty() && scheduler_->random().Uniform(3) == 0) {
+    trace_.Add(scheduler_->Now(), "a majority is spared");
+    chaos_->SpareAMajority();
+    RunFor(kSparedFor * pace());
+  }
   if (failures_.empty()) Heal();
   if (failures_.empty()) Settle();
   if (failures_.empty()) Check();
@@ -220,7 +278,7 @@ Operation Simulation::Ask(SimMember* member, Operation operation, absl::Duration
   std::optional<Operation> answered;
   probe_->Send(member, std::move(operation),
                [&answered](const Operation& done) { answered = done; });
-  RunUntil(patience, [&answered] { return answered.has_value(); });
+  RunUntil(patience * pace(), [&answered] { return answered.has_value(); });
   ETCDD_CHECK_MSG(answered.has_value() || !failures_.empty() || patience < absl::Seconds(10),
                   "a client always comes back");
   return answered.value_or(Operation());
@@ -255,7 +313,7 @@ void Simulation::WaitForWrites() {
 
 void Simulation::WaitForEqualState() {
   std::string difference;
-  const bool equal = RunUntil(kSettleMax, [&] {
+  const bool equal = RunUntil(kSettleMax * pace(), [&] {
     if (!ProgressEqual(*cluster_)) return false;
     difference = FindDifference(*cluster_);
     return difference.empty();
@@ -268,7 +326,7 @@ void Simulation::WaitForEqualState() {
 
 // Nobody renews any more, so all leases have to end.
 void Simulation::WaitForLeases() {
-  const bool gone = RunUntil(kSettleMax, [this] {
+  const bool gone = RunUntil(kSettleMax * pace(), [this] {
     const std::vector<SimMember*> members = cluster_->Active();
     return std::all_of(members.begin(), members.end(), [](SimMember* member) {
       return member->running() && member->server().leases().List().empty();
@@ -291,7 +349,10 @@ void Simulation::CheckFinalReads() {
 }
 
 void Simulation::Settle() {
-  const bool resolved = RunUntil(kRepairMax, [this] { return chaos_->ResolveMembers(); });
+  for (const auto& member : cluster_->members()) {
+    while (member->disk().stalled() && failures_.empty()) RunFor(absl::Seconds(1));
+  }
+  const bool resolved = RunUntil(kRepairMax * pace(), [this] { return chaos_->ResolveMembers(); });
   if (!resolved && failures_.empty()) {
     Fail(absl::StrCat("joins and repairs do not end; ", DescribeProgress(*cluster_)));
   }
@@ -324,6 +385,12 @@ void Simulation::Check() {
   for (std::string& text : CheckAccess(records, &access)) Fail(std::move(text));
   for (const auto& [probe, count] : access) trace_.Count(probe, count);
   CountFacts(kv, leases, locks);
+  if (health_ == nullptr) return;
+  ProgressFacts progress;
+  for (std::string& text : CheckProgress(history_, health_->stretches(), &progress)) {
+    Fail(std::move(text));
+  }
+  for (const auto& [probe, count] : progress) trace_.Count(probe, count);
 }
 
 void Simulation::CountFacts(const KvFacts& kv, const LeaseFacts& leases, const LockFacts& locks) {

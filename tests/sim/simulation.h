@@ -13,6 +13,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,13 +33,22 @@
 namespace etcdd::sim {
 
 class Chaos;
+class HealthLog;
 struct KvFacts;
 struct LeaseFacts;
 struct LockFacts;
 
+// How far apart the members are, and the election timeout that their operator has chosen for it.
+struct Distance {
+  absl::Duration round_trip;
+  absl::Duration election_timeout = absl::Seconds(1);
+};
+
 struct SimulationOptions {
   uint64_t seed = 1;
-  // How long misfortunes go on; healing and settling come on top.
+  // nullopt: with `chaos` drawn from the seed, else near.
+  std::optional<Distance> distance;
+  // How long misfortunes go on; healing and settling come on top. It is multiplied by the pace.
   absl::Duration length = absl::Seconds(45);
   // 0: drawn from the seed.
   int members = 0;
@@ -66,6 +76,8 @@ class Simulation {
   // The phases of Run.
   void StartCluster();
   void StartClients();
+  // Check will judge the time from now on by progress_checker.h.
+  void JudgeProgress();
   // Runs for so long, or until the first failure.
   void RunFor(absl::Duration duration);
   // As above, or until `done`. False: the time was up.
@@ -78,6 +90,9 @@ class Simulation {
   // Empty: all is well.
   const std::vector<std::string>& failures() const { return failures_; }
   void Fail(std::string text);
+
+  // The election timeout in seconds. Clients, misfortunes and all waits are so many times slower.
+  double pace() const { return absl::ToDoubleSeconds(distance_.election_timeout); }
 
   Scheduler& scheduler() { return *scheduler_; }
   SimStrand& world() { return *world_; }
@@ -92,12 +107,14 @@ class Simulation {
   void Send(SimMember* member, Operation operation, Sender::Done done) {
     probe_->Send(member, std::move(operation), std::move(done));
   }
-  // The same, run to its end: at most `patience`.
+  // The same, run to its end: at most `patience`, times the pace.
   Operation Ask(SimMember* member, Operation operation,
                 absl::Duration patience = absl::Seconds(10));
 
  private:
   void DrawWork();
+  void DrawDistance();
+  void DrawDisks();
   void Adjust(MemberSettings* settings);
   ClientWorld MakeClientWorld();
   void AfterTask(SimStrand* strand);
@@ -117,6 +134,7 @@ class Simulation {
   MemberChecks member_checks_{&history_, &auth_log_};
   std::deque<WatchRun> watch_runs_;
   // What the seed has chosen.
+  Distance distance_;
   bool with_accounts_ = false;
   int rivals_wanted_ = 0;
   RequestSettings requests_;
@@ -130,6 +148,7 @@ class Simulation {
   std::unique_ptr<Sender> probe_;
   std::vector<std::unique_ptr<Watcher>> watchers_;
   std::unique_ptr<Chaos> chaos_;
+  std::unique_ptr<HealthLog> health_;  // null: progress is not judged
   uint64_t probe_values_ = 0;
 };
 

@@ -27,12 +27,13 @@ Watcher::Watcher(int client, uint64_t seed, const ClientWorld& world, Accounts* 
       members_(world.members),
       accounts_(accounts),
       runs_(runs),
-      planted_(world.planted) {}
+      planted_(world.planted),
+      pace_(world.pace) {}
 
 void Watcher::Start() { ConnectSoon(); }
 
 void Watcher::ConnectSoon() {
-  const auto span = static_cast<uint64_t>(absl::ToInt64Microseconds(kReconnectMax));
+  const auto span = static_cast<uint64_t>(absl::ToInt64Microseconds(kReconnectMax * pace_));
   world_->PostAfter(absl::Microseconds(random_->Uniform(span)), [this] { Connect(); });
 }
 
@@ -118,7 +119,7 @@ void Watcher::Connect() {
   }
   const absl::Duration life_max =
       random_->Uniform(6) == 0 ? absl::Milliseconds(20) : absl::Seconds(kWatchSecondsMax);
-  world_->PostAfter(UpTo(life_max, *random_), [this, connection] {
+  world_->PostAfter(UpTo(life_max * pace_, *random_), [this, connection] {
     if (connection == connection_ && session_ != nullptr && !settled_) Disconnect();
   });
 }

@@ -49,6 +49,7 @@ class Watcher {
   Accounts* const accounts_;
   std::deque<WatchRun>* const runs_;
   const PlantedBugs planted_;
+  const double pace_;
   etcdserverpb::WatchCreateRequest request_;
   int64_t next_ = 0;  // where to go on; 0: a new watch
   int64_t seen_revision_ = 0;

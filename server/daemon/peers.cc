@@ -33,8 +33,7 @@ DaemonPeers::DaemonPeers(Parts parts)
       body_policy_([this](const net::Http1Request& request) {
         if (raft_pages_.has_value()) return (*raft_pages_->body_policy())(request);
         return net::Http1BodyRule();
-      }) {
-}
+      }) {}
 
 absl::Status DaemonPeers::Listen(base::FileSystem* fs, const Config& config, absl::Time now) {
   if (door_.has_value()) return absl::OkStatus();

@@ -25,8 +25,8 @@ namespace etcdd::server {
 using AskPeer = absl::FunctionRef<absl::StatusOr<PeerReply>(
     std::vector<std::string> urls, PeerRequest request, absl::Duration timeout)>;
 // Whether two lists of URLs lead to the same places, once their names are resolved. In any order.
-using SameUrls = absl::FunctionRef<bool(const std::vector<std::string>& a,
-                                        const std::vector<std::string>& b)>;
+using SameUrls =
+    absl::FunctionRef<bool(const std::vector<std::string>& a, const std::vector<std::string>& b)>;
 
 // The members listed besides the local one, as config.initial_cluster has them.
 std::vector<membership::Member> OtherMembers(const Config& config);

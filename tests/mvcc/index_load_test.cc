@@ -139,6 +139,26 @@ TEST_F(IndexLoadTest, AnIndexAheadOfTheDataIsNotUsed) {
   EXPECT_EQ(store_->revision(), 59);
 }
 
+TEST_F(IndexLoadTest, OnlyACompactionThatHasBegunHoldsUpTheIndex) {
+  options_.index_changes_max = 0;
+  Open();
+  for (int i = 0; i < 40; ++i) Put("key" + std::to_string(i), Value(i));
+  ASSERT_TRUE(Schedule(60).ok());
+  ASSERT_FALSE(Remove(/*steps_max=*/1));
+  EXPECT_EQ(store_->NewIndexWriter(), nullptr);
+  Open();
+  EXPECT_EQ(store_->NewIndexWriter(), nullptr);
+  ASSERT_TRUE(Remove());
+  Delete("key5");
+  ASSERT_TRUE(Schedule(store_->revision()).ok());
+  WriteIndex();
+  ASSERT_TRUE(Remove());
+  const std::string content = Content();
+  Open();
+  EXPECT_TRUE(ReadKeysOnly());
+  EXPECT_EQ(Content(), content);
+}
+
 TEST_F(IndexLoadTest, UnusedRecordsGo) {
   const size_t names = IndexNames().size();
   {

@@ -37,8 +37,9 @@ const char* ProbeFor(const Operation& operation) {
 
 // A refusal for the request's own sake is an answer. One for the cluster's sake is not.
 bool IsServed(const Operation& operation) {
+  if (absl::StrContains(operation.error, "too many operations")) return true;
   if (operation.result == Result::kPending || operation.result == Result::kUnknown) return false;
-  for (const char* word : {"leader", "timed out", "deadline", "dropped", "stopped", "too many r"}) {
+  for (const char* word : {"leader", "timed out", "deadline", "dropped", "stopped", "too many"}) {
     if (absl::StrContains(operation.error, word)) return false;
   }
   return true;
@@ -146,21 +147,21 @@ class StretchJudge {
   void CheckSnapshots(int index) {
     uint64_t snapshot = samples_.front().members.at(index).snapshot;
     const HealthSample::Member* due = nullptr;
-    std::optional<absl::Duration> deadline;
+    absl::Duration deadline = absl::InfiniteDuration();
     for (const HealthSample& sample : samples_) {
       const HealthSample::Member& member = sample.members.at(index);
       if (due != nullptr && member.snapshot > due->snapshot) {
         due = nullptr;
-        deadline.reset();
+        deadline = absl::InfiniteDuration();
       }
       if (std::exchange(snapshot, member.snapshot) < member.snapshot) {
         ++(*facts_)["progress judged of a snapshot"];
       }
       if (due == nullptr) {
         if (member.applied > member.snapshot + member.snapshot_count) due = &member;
-      } else if (!deadline.has_value()) {
+      } else if (deadline == absl::InfiniteDuration()) {
         if (member.applied > due->applied) deadline = sample.time + kTimeoutsToSnapshot * timeout_;
-      } else if (sample.time > *deadline) {
+      } else if (sample.time > deadline) {
         return Fail(absl::StrCat("m", index, " takes no snapshot: it has applied ", member.applied,
                                  " and the last one is at ", member.snapshot));
       }

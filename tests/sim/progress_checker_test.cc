@@ -1,4 +1,4 @@
-// The judge of progress is judged: it passes a cluster that works, and names each kind of standstill.
+// The judge of progress is judged: it passes a cluster that works, and names each standstill.
 
 #include "tests/sim/progress_checker.h"
 

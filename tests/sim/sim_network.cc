@@ -54,7 +54,7 @@ bool SimNetwork::NameHangs(const SimMember& member) const {
 bool SimNetwork::Resolves(const Endpoint& from, const std::vector<std::string>& urls) const {
   return std::ranges::none_of(urls, [&](const std::string& url) {
     const auto since = name_hangs_since_.find(url);
-    return since != name_hangs_since_.end() && since->second < from.started_;
+    return since != name_hangs_since_.end() && since->second <= from.started_;
   });
 }
 

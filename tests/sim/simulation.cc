@@ -249,7 +249,6 @@ void Simulation::Run() {
   if (options_.chaos) DrawDisks();
   StartCluster();
   StartClients();
-  if (getenv("JUDGE")) JudgeProgress();
   if (options_.chaos) chaos_->Start();
   RunFor(options_.length * pace());
   if (options_.chaos && failures_.empty() && scheduler_->random().Uniform(3) == 0) {

@@ -67,6 +67,30 @@ TEST_F(LongChangesTest, ReadsGoOnAndWritesWait) {
   EXPECT_EQ(member_.Get("after"), "");
 }
 
+TEST_F(LongChangesTest, CompactionEndsThoughLongChangesFollowEachOtherWithoutAGap) {
+  constexpr int kChanges = 10;
+  const mvcc::Store& store = member_.server->store();
+  const int64_t revision = store.revision();
+  etcdserverpb::CompactionRequest compact;
+  compact.set_revision(revision);
+  compact.set_physical(true);
+  int64_t ended_at = 0;
+  member_.server->maintenance().Compact(
+      compact.SerializeAsString(),
+      [&](const absl::Status&, const base::Reply&) { ended_at = store.revision(); });
+  for (int i = 0; i < kChanges; ++i) {
+    etcdserverpb::TxnRequest txn;
+    auto* range = txn.add_success()->mutable_request_delete_range();
+    range->set_key(Key(i * kKeys / kChanges));
+    range->set_range_end(Key((i + 1) * kKeys / kChanges));
+    member_.TxnLater(txn);
+  }
+  member_.Run();
+  EXPECT_EQ(store.revision(), revision + kChanges);
+  EXPECT_GT(ended_at, revision);
+  EXPECT_LT(ended_at, revision + kChanges);
+}
+
 TEST_F(LongChangesTest, ARevokedLeaseTakesItsKeysWithIt) {
   EXPECT_TRUE(member_.LeaseRevoke(7).ok());
   EXPECT_EQ(member_.server->store().stats().keys, 0u);

@@ -47,13 +47,14 @@ class QuestionsTest : public ::testing::Test {
   Network net_;
   HttpPeerClient client_{&net_.dialer};
   std::vector<std::shared_ptr<net::Http1Exchange>> held_;
+  bool holds_all_ = false;
   std::string stream_version_ = "3.7.1";
   net::Http1Handler handler_ = [this](std::shared_ptr<net::Http1Exchange> exchange) {
     const net::Http1Request& request = exchange->request();
     if (request.target.starts_with("/raft/stream/")) {
       exchange->StartStream({200, "", {{"X-Server-Version", stream_version_}}, ""});
       held_.push_back(exchange);
-    } else if (request.target == "/hold") {
+    } else if (request.target == "/hold" || holds_all_) {
       held_.push_back(exchange);
     } else if (request.target == "/raft/probing") {
       exchange->Respond({200, "", {}, ProbeBody(net_.clock->Wall() - absl::Seconds(100))});
@@ -168,6 +169,17 @@ TEST_F(PartsTest, TheProberMeasuresClockAndRoundTrip) {
   EXPECT_LT(prober.clock_drift(), absl::Seconds(110));
   EXPECT_THAT(net_.metrics.TextPage(),
               HasSubstr("etcd_network_peer_round_trip_time_seconds_count{To=\"2\"} 1"));
+}
+
+TEST_F(PartsTest, TheProberWaitsForAnAnswerThatTakesLongerThanItsInterval) {
+  holds_all_ = true;
+  context_.timeouts.read = absl::Minutes(1);
+  Prober prober(&context_, &host_);
+  prober.Start();
+  ASSERT_TRUE(net_.Await([&] { return held_.size() == 1; }));
+  net_.RunFor(kProbeInterval + absl::Milliseconds(100));
+  held_[0]->Respond({200, "", {}, ProbeBody(net_.clock->Wall())});
+  EXPECT_TRUE(net_.Await([&] { return prober.round_trip() > kProbeInterval; }));
 }
 
 TEST_F(PartsTest, AReaderDropsABrokenStreamAndDialsAgain) {

@@ -80,7 +80,9 @@ void Pages::Serve(std::shared_ptr<net::Http1Exchange> exchange) {
   if (exchange->request().method != "GET") return Answer(*exchange, 405, "Method Not Allowed\n");
   if (health) return ServeHealth(std::move(exchange));
   if (path == "/metrics") return ServeMemberMetrics(std::move(exchange));
-  Answer(*exchange, 200, metrics_->TextPage(), base::Metrics::kTextPageType);
+  process_.Sample([this, exchange = std::move(exchange)] {
+    Answer(*exchange, 200, metrics_->TextPage(), base::Metrics::kTextPageType);
+  });
 }
 
 void Pages::ServeHealth(std::shared_ptr<net::Http1Exchange> exchange) {

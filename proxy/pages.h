@@ -9,6 +9,7 @@
 
 #include "proxy/upstream.h"
 #include "server/base/metrics.h"
+#include "server/base/process_metrics.h"
 #include "server/net/dialer.h"
 #include "server/net/http1/http1.h"
 
@@ -18,7 +19,7 @@ class Pages {
  public:
   // All must outlive the pages.
   Pages(Upstream* upstream, net::Dialer* dialer, const base::Metrics* metrics)
-      : upstream_(upstream), dialer_(dialer), metrics_(metrics) {}
+      : upstream_(upstream), dialer_(dialer), metrics_(metrics), process_(&dialer->loop()) {}
 
   void Serve(std::shared_ptr<net::Http1Exchange> exchange);
 
@@ -29,6 +30,7 @@ class Pages {
   Upstream* const upstream_;
   net::Dialer* const dialer_;
   const base::Metrics* const metrics_;
+  base::ProcessSampler process_;
 };
 
 }  // namespace etcdd::proxy

@@ -14,8 +14,7 @@ Process::Process(net::ClientTlsFactory tls)
     : clock_(base::NewSystemClock()),
       random_(base::NewSystemRandom()),
       loop_(clock_.get()),
-      resolver_(base::NewThreadStrand("resolver")),
-      dialer_({&loop_, resolver_.get(), std::move(tls)}) {
+      dialer_({&loop_, std::move(tls)}) {
   const sigset_t set = server::StopSignals();
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
   server::IgnoreHarmlessSignals();
@@ -27,9 +26,16 @@ absl::StatusOr<size_t> Process::ConnectionsMax() const {
 }
 
 void Process::NotifyReady() const {
-  const absl::Status status = server::NotifyServiceManager("READY=1");
-  if (!status.ok())
+  server::NotifyServiceManager("READY=1", [](const absl::Status& status) {
+    if (status.ok()) return;
     ETCDD_LOG(kError, "failed to notify systemd for readiness", {base::LogField(status)});
+  });
+}
+
+bool Process::GoesOn() {
+  const int signal = server::WaitForStop(absl::ZeroDuration());
+  if (signal != 0) server::EndBySignal(signal);
+  return signal == 0;
 }
 
 void Process::Run(Drain drain) {

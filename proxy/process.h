@@ -11,8 +11,8 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "server/base/clock.h"
+#include "server/base/detached.h"
 #include "server/base/random.h"
-#include "server/base/strand.h"
 #include "server/net/dialer.h"
 #include "server/net/event_loop.h"
 #include "server/process/signals.h"
@@ -29,6 +29,13 @@ class Process {
   // Clients that fit into the limit of file descriptors, where each needs a connection to a server.
   absl::StatusOr<size_t> ConnectionsMax() const;
 
+  // Makes a call of the start that may hang, such as a look-up; it owns all that it uses. A signal
+  // meanwhile ends the process. Cancelled: it is the first of a container, and must exit by itself.
+  template <typename Value>
+  static absl::StatusOr<Value> Await(absl::AnyInvocable<absl::StatusOr<Value>()> call) {
+    return base::DetachedCall<absl::StatusOr<Value>>(std::move(call)).AwaitWhile(GoesOn);
+  }
+
   // Tells systemd that the service is there.
   void NotifyReady() const;
 
@@ -39,7 +46,7 @@ class Process {
 
   // Another way to others, with another TLS. It must not outlive the process.
   net::Dialer MakeDialer(net::ClientTlsFactory tls) {
-    return net::Dialer({&loop_, resolver_.get(), std::move(tls)});
+    return net::Dialer({&loop_, std::move(tls)});
   }
 
   net::EventLoop& loop() { return loop_; }
@@ -48,10 +55,11 @@ class Process {
   const base::Clock& clock() const { return *clock_; }
 
  private:
+  static bool GoesOn();
+
   const std::unique_ptr<base::Clock> clock_;
   const std::unique_ptr<base::Random> random_;
   net::EventLoop loop_;
-  const std::unique_ptr<base::Strand> resolver_;
   net::Dialer dialer_;
 };
 

@@ -68,8 +68,13 @@ absl::Status CheckNoLoop(discovery::SrvResolver& resolver, const std::string& li
   if (!own.ok()) {
     return absl::InvalidArgumentError(absl::StrCat("failed to resolve listen host: ", url->host));
   }
+  std::vector<std::string> hosts;
+  for (const Endpoint& endpoint : endpoints) hosts.push_back(endpoint.host);
+  const discovery::HostAnswers answers =
+      resolver.LookupHosts(hosts, [](const discovery::HostAnswers&) { return true; });
   for (const Endpoint& endpoint : endpoints) {
-    const auto addresses = resolver.LookupHost(endpoint.host);
+    const base::HostAnswer& addresses = answers.at(endpoint.host);
+    if (absl::IsDeadlineExceeded(addresses.status())) continue;  // the others may serve
     if (!addresses.ok()) {
       return absl::InvalidArgumentError(
           absl::StrCat("failed to resolve endpoint host: ", endpoint.host));
@@ -85,16 +90,23 @@ absl::Status CheckNoLoop(discovery::SrvResolver& resolver, const std::string& li
   return absl::OkStatus();
 }
 
+absl::StatusOr<std::vector<Endpoint>> CheckedEndpoints(const GatewayCommand& command) {
+  const auto resolver = discovery::NewDnsResolver();
+  ETCDD_ASSIGN_OR_RETURN(std::vector<Endpoint> endpoints,
+                         FindEndpoints(*resolver, command, *base::NewSystemClock()));
+  ETCDD_RETURN_IF_ERROR(CheckNoLoop(*resolver, command.listen_address, endpoints));
+  return endpoints;
+}
+
 }  // namespace
 
 absl::Status RunGateway(const GatewayCommand& command) {
   Process process;
-  const auto resolver = discovery::NewDnsResolver();
   GatewayOptions options;
   options.listen_address = command.listen_address;
   options.retry_delay = command.retry_delay;
-  ETCDD_ASSIGN_OR_RETURN(options.endpoints, FindEndpoints(*resolver, command, process.clock()));
-  ETCDD_RETURN_IF_ERROR(CheckNoLoop(*resolver, command.listen_address, options.endpoints));
+  ETCDD_ASSIGN_OR_RETURN(options.endpoints, Process::Await<std::vector<Endpoint>>(
+                                                [command] { return CheckedEndpoints(command); }));
   ETCDD_ASSIGN_OR_RETURN(options.connections_max, process.ConnectionsMax());
   Gateway gateway(&process.dialer(), &process.random(), std::move(options));
   ETCDD_RETURN_IF_ERROR(gateway.Listen());

@@ -133,12 +133,12 @@ absl::StatusOr<std::unique_ptr<net::TlsClientContext>> MemberTls(base::FileSyste
   return net::TlsClientContext::Create(files, std::move(tls));
 }
 
-absl::StatusOr<std::vector<net::DialTarget>> FindMembers(const GrpcProxyCommand& command,
-                                                         const base::Clock& clock) {
+absl::StatusOr<std::vector<net::DialTarget>> FindMembers(const GrpcProxyCommand& command) {
   std::vector<std::string> urls = command.endpoints;
   if (!command.srv.domain.empty()) {
     const auto resolver = discovery::NewDnsResolver();
-    ETCDD_ASSIGN_OR_RETURN(const auto found, AskSrv(*resolver, command.srv, clock));
+    const auto clock = base::NewSystemClock();
+    ETCDD_ASSIGN_OR_RETURN(const auto found, AskSrv(*resolver, command.srv, *clock));
     urls.clear();
     for (const SrvEndpoint& each : found) urls.push_back(each.url());
   }
@@ -183,7 +183,8 @@ absl::Status RunGrpcProxy(const GrpcProxyCommand& command) {
   net::Dialer page_dialer = process.MakeDialer(with(page_tls.get()));
   ETCDD_ASSIGN_OR_RETURN(const auto listener_tls,
                          ListenerTls(files.get(), command, process.clock().Wall()));
-  ETCDD_ASSIGN_OR_RETURN(auto members, FindMembers(command, process.clock()));
+  ETCDD_ASSIGN_OR_RETURN(auto members, Process::Await<std::vector<net::DialTarget>>(
+                                           [command] { return FindMembers(command); }));
 
   base::Metrics metrics;
   base::AddProcessMetrics(&metrics);

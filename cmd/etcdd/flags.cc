@@ -18,6 +18,7 @@
 #include "cmd/etcdd/config_file.h"
 #include "cmd/etcdd/old_flags.h"
 #include "server/base/check.h"
+#include "server/base/log_queue.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
 
@@ -441,6 +442,7 @@ bool Report(const ParsedFlags& parsed) {
           ? base::SetRotatingLogOutput(config.log_outputs.front(), *config.log_rotation)
           : base::SetLogOutputs(config.log_outputs);
   if (!opened.ok()) ETCDD_LOG(kFatal, "cannot write the log", {base::LogField(opened)});
+  if (parsed.run) base::StartLogQueues();
   std::fputs(parsed.standard_output.c_str(), stdout);
   std::fflush(stdout);
   std::fputs(parsed.standard_error.c_str(), stderr);

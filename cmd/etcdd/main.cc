@@ -1,15 +1,31 @@
 // etcdd: one member of an etcd-compatible cluster, or a proxy in front of one.
 
 #include <cstdio>
+#include <cstdlib>
 #include <string>
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcdd/proxy_commands.h"
+#include "server/base/log_queue.h"
 #include "server/base/stacks.h"
 #include "server/base/uncaught.h"
 #include "server/daemon/daemon.h"
+
+namespace {
+
+int Run(const std::vector<std::string>& arguments) {
+  if (etcdd::cmd::IsProxyCommand(arguments)) return etcdd::cmd::RunProxyCommand(arguments);
+  const etcdd::cmd::ParsedFlags parsed =
+      etcdd::cmd::ParseFlags(arguments, etcdd::cmd::ProcessEnvironment());
+  const bool can_log = etcdd::cmd::Report(parsed);
+  if (!parsed.run) return parsed.exit_code;
+  if (!can_log) return 1;
+  return etcdd::server::RunDaemon(parsed.config);
+}
+
+}  // namespace
 
 int main(int argc, char** argv) {
 #ifdef NDEBUG
@@ -21,12 +37,8 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "etcdd: %s\n", std::string(stacks.message()).c_str());
     return 1;
   }
-  const std::vector<std::string> arguments(argv, argv + argc);
-  if (etcdd::cmd::IsProxyCommand(arguments)) return etcdd::cmd::RunProxyCommand(arguments);
-  const etcdd::cmd::ParsedFlags parsed =
-      etcdd::cmd::ParseFlags(arguments, etcdd::cmd::ProcessEnvironment());
-  const bool can_log = etcdd::cmd::Report(parsed);
-  if (!parsed.run) return parsed.exit_code;
-  if (!can_log) return 1;
-  return etcdd::server::RunDaemon(parsed.config);
+  const int code = Run({argv, argv + argc});
+  // An ordinary exit flushes stdio, and would wait for an output that has stalled.
+  if (!etcdd::base::FlushLog()) std::_Exit(code);
+  return code;
 }

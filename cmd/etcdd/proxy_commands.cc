@@ -8,6 +8,7 @@
 #include "proxy/run_gateway.h"
 #include "proxy/run_grpc_proxy.h"
 #include "server/base/log.h"
+#include "server/base/log_queue.h"
 
 namespace etcdd::cmd {
 namespace {
@@ -202,10 +203,11 @@ int RunProxyCommand(const std::vector<std::string>& arguments) {
     std::fprintf(stdout, "%s\n\n%s", command.start_help, StartUsage(command, flags).c_str());
     return 0;
   }
+  base::StartLogQueues();
   ETCDD_LOG(kInfo, "Running: ", {{"args", arguments}});
   const absl::Status started = command.start(flags);
-  if (started.ok()) return 0;
-  std::fprintf(stderr, "%s\n", std::string(started.message()).c_str());
+  if (started.ok() || absl::IsCancelled(started)) return 0;
+  if (base::FlushLog()) std::fprintf(stderr, "%s\n", std::string(started.message()).c_str());
   return 1;
 }
 

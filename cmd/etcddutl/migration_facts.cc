@@ -132,7 +132,7 @@ absl::StatusOr<uint64_t> BytesBelow(const std::string& path) {
 }  // namespace
 
 Questioner::Questioner()
-    : dialer_({&loop_, resolver_.get(), [this](int fd, const net::DialTarget& target) {
+    : dialer_({&loop_, [this](int fd, const net::DialTarget& target) {
                  return net::NewTlsClientStream(fd, tls_, target.host);
                }}) {}
 

@@ -53,7 +53,6 @@ class Questioner {
   const std::unique_ptr<base::FileSystem> fs_ = base::NewPosixFileSystem();
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
   net::EventLoop loop_{clock_.get()};
-  const std::unique_ptr<base::Strand> resolver_ = base::NewThreadStrand("resolver");
   std::map<std::string, std::string> health_urls_;
   std::unique_ptr<net::TlsClientContext> peer_tls_;
   std::unique_ptr<net::TlsClientContext> client_tls_;

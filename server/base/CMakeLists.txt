@@ -6,11 +6,15 @@ etcdd_library(
     check.cc
     clock.cc
     crc32c.cc
+    detached.cc
     file_system.cc
+    fresh_reading.cc
+    host_lookup.cc
     huge_pages.cc
     journal.cc
     json_string.cc
     log.cc
+    log_queue.cc
     log_rotation.cc
     metrics.cc
     pausable_work.cc
@@ -33,18 +37,23 @@ etcdd_library(
     clock.h
     coding.h
     crc32c.h
+    detached.h
     file_system.h
+    fresh_reading.h
     gate.h
     held_records.h
+    host_lookup.h
     huge_pages.h
     journal.h
     json_string.h
     log.h
+    log_queue.h
     log_rotation.h
     log_time.h
     metrics.h
     pausable_work.h
     pem.h
+    process_metrics.h
     random.h
     recent_clock.h
     repeated_lines.h
@@ -59,6 +68,7 @@ etcdd_library(
   DEPENDS
     absl::any_invocable
     absl::flat_hash_map
+    absl::function_ref
     absl::span
     absl::status
     absl::statusor

@@ -11,7 +11,9 @@
 #include <atomic>
 #include <charconv>
 #include <cmath>
+#include <csignal>
 #include <cstddef>
+#include <exception>
 #include <functional>
 #include <memory>
 
@@ -19,9 +21,11 @@
 #include "absl/time/clock.h"
 #include "server/base/journal.h"
 #include "server/base/json_string.h"
+#include "server/base/log_queue.h"
 #include "server/base/log_rotation.h"
 #include "server/base/log_time.h"
 #include "server/base/status_macros.h"
+#include "server/base/thread.h"
 
 namespace etcdd::base {
 namespace {
@@ -204,7 +208,73 @@ std::string ConsoleLine(LogLevel level, std::string_view logger, std::string_vie
   return text;
 }
 
+std::string FormatLine(LogLevel level, std::string_view logger, const char* file, int line,
+                       std::string_view msg, std::initializer_list<LogField> fields) {
+  std::string caller(ShortPath(file));
+  absl::StrAppend(&caller, ":", line);
+  return format_now.load(std::memory_order_relaxed) == LogFormat::kJson
+             ? JsonLine(level, logger, caller, msg, fields)
+             : ConsoleLine(level, logger, caller, msg, fields);
+}
+
+// One for each output, or none. Never destroyed, as the logger.
+std::vector<std::unique_ptr<LogQueue>>& Queues() {
+  static auto* const queues = new std::vector<std::unique_ptr<LogQueue>>();
+  return *queues;
+}
+
+LogQueue::Output QueueOutput(spdlog::sink_ptr sink) {
+  const auto write = [sink = std::move(sink)](LogLevel level, std::string_view line) {
+    try {
+      sink->log({{}, SinkLevel(level), spdlog::string_view_t(line.data(), line.size())});
+      sink->flush();
+    } catch (const std::exception&) {
+      // The line is lost: no server stops for its log.
+    }
+  };
+  return {write, [write](uint64_t count) {
+            write(LogLevel::kWarn,
+                  FormatLine(LogLevel::kWarn, "", __FILE__, __LINE__,
+                             "dropped log lines because the output was too slow",
+                             {{"dropped-lines", count}}));
+          }};
+}
+
+// What the signals of a crash did before, by number; a sanitizer has handlers of its own.
+std::array<struct sigaction, NSIG> actions_before_flush;
+
+void FlushAndCrash(int number, siginfo_t* info, void* /*context*/) {
+  FlushLog();
+  sigaction(number, &actions_before_flush[static_cast<size_t>(number)], nullptr);
+  // A fault comes again when the handler returns. A signal that was sent does not.
+  if (info->si_code <= 0) raise(number);
+}
+
 }  // namespace
+
+void StartLogQueues() {
+  for (const spdlog::sink_ptr& sink : Sink().sinks()) {
+    Queues().push_back(std::make_unique<LogQueue>(QueueOutput(sink)));
+  }
+  struct sigaction action {};
+  action.sa_sigaction = FlushAndCrash;
+  action.sa_flags = SA_SIGINFO | SA_ONSTACK;
+  for (const int number : kCrashSignals) {
+    sigaction(number, &action, &actions_before_flush[static_cast<size_t>(number)]);
+  }
+}
+
+bool FlushLog() {
+  bool written = true;
+  for (const auto& queue : Queues()) written &= queue->Flush();
+  return written;
+}
+
+uint64_t DroppedLogLines() {
+  uint64_t dropped = 0;
+  for (const auto& queue : Queues()) dropped += queue->dropped();
+  return dropped;
+}
 
 void SetLogLevel(LogLevel level) { level_min.store(level, std::memory_order_relaxed); }
 
@@ -257,12 +327,12 @@ absl::Status SetRotatingLogOutput(const std::string& path, const LogRotation& ro
 void Log(LogLevel level, std::string_view logger, const char* file, int line, std::string_view msg,
          std::initializer_list<LogField> fields) {
   if (!LogEnabled(level)) return;
-  std::string caller(ShortPath(file));
-  absl::StrAppend(&caller, ":", line);
-  const std::string text = format_now.load(std::memory_order_relaxed) == LogFormat::kJson
-                               ? JsonLine(level, logger, caller, msg, fields)
-                               : ConsoleLine(level, logger, caller, msg, fields);
-  Sink().log(SinkLevel(level), spdlog::string_view_t(text.data(), text.size()));
+  const std::string text = FormatLine(level, logger, file, line, msg, fields);
+  if (Queues().empty()) {
+    return Sink().log(SinkLevel(level), spdlog::string_view_t(text.data(), text.size()));
+  }
+  for (const auto& queue : Queues()) queue->Push(level, text);
+  if (level >= LogLevel::kPanic) FlushLog();
 }
 
 std::string LogTime(absl::Time time) {

@@ -1,4 +1,4 @@
-// The process_... metrics, from proc(5).
+#include "server/base/process_metrics.h"
 
 #include <sys/resource.h>
 #include <unistd.h>
@@ -6,13 +6,18 @@
 #include <algorithm>
 #include <cstddef>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "absl/base/thread_annotations.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "absl/synchronization/mutex.h"
 #include "server/base/file_system.h"
+#include "server/base/fresh_reading.h"
+#include "server/base/log_queue.h"
 #include "server/base/metrics.h"
 
 namespace etcdd::base {
@@ -95,16 +100,70 @@ double Limit(__rlimit_resource_t resource) {
   return getrlimit(resource, &limit) == 0 ? static_cast<double>(limit.rlim_cur) : 0;
 }
 
+struct ProcSample {
+  double resident_bytes = 0;
+  double virtual_bytes = 0;
+  double open_files = 0;
+  double received_bytes = 0;
+  double sent_bytes = 0;
+};
+
+// The last sample of this process.
+class ProcSamples {
+ public:
+  // Never destroyed: a reading may outlive main.
+  static ProcSamples& Get() {
+    static auto* const samples = new ProcSamples();
+    return *samples;
+  }
+
+  // Blocks.
+  void Take() {
+    const ProcSample sample{StatField(24) * static_cast<double>(getpagesize()), StatField(23),
+                            OpenFiles(), IpOctets("InOctets"), IpOctets("OutOctets")};
+    const absl::MutexLock lock(&mu_);
+    last_ = sample;
+  }
+  ProcSample last() {
+    const absl::MutexLock lock(&mu_);
+    return last_;
+  }
+  FreshReading& reading() { return reading_; }
+
+ private:
+  absl::Mutex mu_;
+  ProcSample last_ ABSL_GUARDED_BY(mu_);
+  FreshReading reading_{[this] { Take(); }};
+};
+
+std::function<double()> Sampled(double ProcSample::*field) {
+  return [field] { return ProcSamples::Get().last().*field; };
+}
+
 }  // namespace
 
+void ProcessSampler::Sample(Task then) {
+  const auto wait = waits_.emplace(waits_.end());
+  *wait =
+      ProcSamples::Get().reading().Await(strand_, [this, wait, then = std::move(then)]() mutable {
+        waits_.erase(wait);
+        then();
+      });
+}
+
 void AddProcessMetrics(Metrics* metrics) {
+  ProcSamples::Get().Take();
+  metrics->AddCounterFunction("etcdd_log_dropped_lines_total",
+                              "Log lines that were dropped because their output was too slow.", {},
+                              [] { return static_cast<double>(DroppedLogLines()); });
   metrics->AddCounterFunction("process_cpu_seconds_total",
                               "Total user and system CPU time spent in seconds.", {}, CpuSeconds);
   metrics->AddGaugeFunction("process_resident_memory_bytes", "Resident memory size in bytes.", {},
-                            [] { return StatField(24) * static_cast<double>(getpagesize()); });
+                            Sampled(&ProcSample::resident_bytes));
   metrics->AddGaugeFunction("process_virtual_memory_bytes", "Virtual memory size in bytes.", {},
-                            [] { return StatField(23); });
-  metrics->AddGaugeFunction("process_open_fds", "Number of open file descriptors.", {}, OpenFiles);
+                            Sampled(&ProcSample::virtual_bytes));
+  metrics->AddGaugeFunction("process_open_fds", "Number of open file descriptors.", {},
+                            Sampled(&ProcSample::open_files));
   metrics->AddGaugeFunction("process_max_fds", "Maximum number of open file descriptors.", {},
                             [] { return Limit(RLIMIT_NOFILE); });
   metrics->AddGaugeFunction("process_virtual_memory_max_bytes",
@@ -112,12 +171,13 @@ void AddProcessMetrics(Metrics* metrics) {
                             [] { return Limit(RLIMIT_AS); });
   metrics->AddCounterFunction("process_network_receive_bytes_total",
                               "Number of bytes received by the process over the network.", {},
-                              [] { return IpOctets("InOctets"); });
+                              Sampled(&ProcSample::received_bytes));
   metrics->AddCounterFunction("process_network_transmit_bytes_total",
                               "Number of bytes sent by the process over the network.", {},
-                              [] { return IpOctets("OutOctets"); });
+                              Sampled(&ProcSample::sent_bytes));
   // etcd's own names for the two, which its dashboards have.
-  metrics->AddGaugeFunction("os_fd_used", "Number of open file descriptors.", {}, OpenFiles);
+  metrics->AddGaugeFunction("os_fd_used", "Number of open file descriptors.", {},
+                            Sampled(&ProcSample::open_files));
   metrics->AddGaugeFunction("os_fd_limit", "Maximum number of open file descriptors.", {},
                             [] { return Limit(RLIMIT_NOFILE); });
   const double start = StartTimeSeconds();

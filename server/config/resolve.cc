@@ -1,11 +1,9 @@
 #include "server/config/resolve.h"
 
-#include <netdb.h>
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <set>
 
+#include "server/base/host_lookup.h"
 #include "server/config/url.h"
 
 namespace etcdd::server {
@@ -13,20 +11,9 @@ namespace {
 
 // The numeric addresses of a host; empty when it is not known.
 std::set<std::string> Addresses(const std::string& host) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  std::set<std::string> addresses;
-  if (getaddrinfo(host.c_str(), nullptr, &hints, &found) != 0) return addresses;
-  for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
-    char text[NI_MAXHOST];
-    if (getnameinfo(one->ai_addr, one->ai_addrlen, text, sizeof text, nullptr, 0,
-                    NI_NUMERICHOST) == 0) {
-      addresses.insert(text);
-    }
-  }
-  freeaddrinfo(found);
-  return addresses;
+  const base::HostAnswer found = base::LookUpAddresses(host);
+  if (!found.ok()) return {};
+  return {found->begin(), found->end()};
 }
 
 bool LeadsToTheSame(const std::string& a, const std::string& b) {

@@ -3,6 +3,7 @@ etcdd_library(
   SOURCES
     clients.cc
     daemon.cc
+    disk_space.cc
     failpoints.cc
     host.cc
     memory.cc
@@ -15,6 +16,7 @@ etcdd_library(
   HEADERS
     clients.h
     daemon.h
+    disk_space.h
     failpoints.h
     host.h
     memory.h

@@ -11,6 +11,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/daemon/tls.h"
+#include "server/member/etcd_server.h"
 #include "server/rpc/reflection_service.h"
 
 namespace etcdd::server {
@@ -109,6 +110,8 @@ void DaemonClients::Open(EtcdServer* server, rpc::ServiceDispatcher* services) {
   const rpc::StreamHandler watch = [this](auto stream) { health_.Dispatch(std::move(stream)); };
   services->Handle("/grpc.health.v1.Health/Watch", watch);
   rpc::RegisterReflection(services);
+  services_ = services;
+  services->SetReady(false);
   late_dispatcher_.Set(services);
   http::ClientSiteOptions options;
   options.cors_origins = config_.cors_origins;
@@ -122,9 +125,28 @@ void DaemonClients::Open(EtcdServer* server, rpc::ServiceDispatcher* services) {
   for (const Url& url : config_.listen_metrics_urls) {
     ETCDD_LOG(kInfo, "serving metrics", {{"address", url.ToString()}});
   }
+  LetInIfNoLeaderComes(server);
+}
+
+void DaemonClients::LetInIfNoLeaderComes(EtcdServer* server) {
+  if (!server->leadership().VacancyIsLong()) {
+    leader_check_ = loop_->PostAfter(server->options().tick_interval,
+                                     [this, server] { LetInIfNoLeaderComes(server); });
+    return;
+  }
+  ETCDD_LOG(kWarn, "not ready without a leader; clients get only status, member list and probes");
+  door_->HoldConnections(false);
+}
+
+void DaemonClients::ServePage(std::shared_ptr<net::Http1Exchange> exchange,
+                              net::Http1Handler* serve) {
+  if (!exchange->request().target.starts_with("/metrics")) return (*serve)(std::move(exchange));
+  process_.Sample([serve, exchange = std::move(exchange)] { (*serve)(exchange); });
 }
 
 void DaemonClients::Serve() {
+  loop_->Cancel(leader_check_);
+  services_->SetReady(true);
   health_.SetServing(true);
   door_->HoldConnections(false);
   for (const Served& served : served_) {
@@ -136,6 +158,7 @@ void DaemonClients::Serve() {
 }
 
 void DaemonClients::Drain(absl::Duration wait_max, absl::AnyInvocable<void()> done) {
+  loop_->Cancel(leader_check_);
   health_.SetServing(false);
   door_->Drain(wait_max, std::move(done));
 }

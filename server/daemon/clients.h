@@ -2,6 +2,8 @@
 
 // What a member shows to clients and to monitoring: the listeners of their URLs, and the services
 // and pages behind them. Bound before the member is ready (SRV-001), served once it is.
+// Until then connections wait in the kernel, so clients turn to other members. A member that finds
+// no leader lets them in earlier: it tells what it holds, and refuses the rest.
 //
 //   listen: Listen -> Open (there is a server) -> Serve (it is ready) -> Drain -> Close
 //
@@ -18,6 +20,7 @@
 #include "absl/time/time.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
+#include "server/base/process_metrics.h"
 #include "server/config/config.h"
 #include "server/http/client_site.h"
 #include "server/http/pages.h"
@@ -36,7 +39,7 @@ class DaemonClients {
  public:
   // All outlive it; `encoder` makes JSON of long replies.
   DaemonClients(net::EventLoop* loop, const base::Clock* clock, base::Executor* encoder)
-      : loop_(loop), clock_(clock), encoder_(encoder) {}
+      : loop_(loop), clock_(clock), encoder_(encoder), process_(loop) {}
 
   // Binds all URLs for clients and monitoring; clients may have `connections_max` connections.
   // `memory`, where what they hold is counted, outlives this object.
@@ -56,21 +59,31 @@ class DaemonClients {
   void StartIoThreads();
   absl::Status ListenOn(const Url& url, const net::ListenOptions& options);
   absl::Status ListenForMonitoring();
+  void LetInIfNoLeaderComes(EtcdServer* server);
+  // Gives the exchange to `serve`; one for the metrics after /proc has been read.
+  void ServePage(std::shared_ptr<net::Http1Exchange> exchange, net::Http1Handler* serve);
 
   net::EventLoop* const loop_;
   const base::Clock* const clock_;
   base::Executor* const encoder_;
   base::ClientMemory* memory_ = nullptr;
+  base::ProcessSampler process_;
+  rpc::ServiceDispatcher* services_ = nullptr;
+  base::TimerId leader_check_ = 0;
   Config config_;
   net::HealthService health_;
   std::optional<http::ClientSite> site_;
   std::optional<http::Pages> monitoring_pages_;
   // Clients are not served before the pages are there.
-  net::Http1Handler handler_ = [this](auto exchange) { site_->Serve(std::move(exchange)); };
+  net::Http1Handler serve_site_ = [this](auto exchange) { site_->Serve(std::move(exchange)); };
+  net::Http1Handler handler_ = [this](auto each) { ServePage(std::move(each), &serve_site_); };
   net::Http1BodyPolicy body_policy_ = [this](const net::Http1Request& head) {
     return site_->BodyRule(head);
   };
   net::Http1Handler monitoring_handler_ = [this](auto exchange) {
+    ServePage(std::move(exchange), &serve_monitoring_);
+  };
+  net::Http1Handler serve_monitoring_ = [this](auto exchange) {
     // While the others are asked who they are, the loop turns already.
     if (monitoring_pages_.has_value()) return monitoring_pages_->Serve(std::move(exchange));
     exchange->Respond(http::ErrorText(503, "this member is starting"));

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/synchronization/notification.h"
 #include "mvcc/backend/rocks_backend.h"
 #include "server/backup/import_etcd.h"
 #include "server/backup/receive_database.h"
@@ -20,6 +21,7 @@
 #include "server/base/strand.h"
 #include "server/config/data_dir.h"
 #include "server/daemon/clients.h"
+#include "server/daemon/disk_space.h"
 #include "server/daemon/failpoints.h"
 #include "server/daemon/host.h"
 #include "server/daemon/memory.h"
@@ -116,13 +118,19 @@ class Daemon {
     parts.listen = [this] {
       return clients_.Listen(fs_.get(), config_, connections_max_, &memory_.clients());
     };
-    if (discovery::Wanted(config_)) {
-      parts.discover = [this] {
-        return discovery::Discover(config_,
-                                   [this](absl::Duration at_most) { return !host_.Wait(at_most); });
-      };
-    }
+    if (discovery::Wanted(config_)) parts.discover = [this] { return Discover(); };
     return parts;
+  }
+
+  absl::StatusOr<Config> Discover() {
+    const auto given_up = std::make_shared<absl::Notification>();
+    absl::StatusOr<Config> found = host_.Await<Config>([config = config_, given_up] {
+      return discovery::Discover(config, [&given_up](absl::Duration at_most) {
+        return given_up->WaitForNotificationWithTimeout(at_most);
+      });
+    });
+    given_up->Notify();
+    return found;
   }
 
   EtcdServer::Parts ServerParts() {
@@ -142,7 +150,7 @@ class Daemon {
     parts.metrics = &counts_;
     parts.clients = &memory_.clients();
     parts.process_bytes = [this] { return AnonymousBytes(*fs_); };
-    parts.disk_free_bytes = [this] { return DiskFreeBytes(dir_.WalDir()); };
+    parts.disk_free_bytes = [this] { return disk_space_.free_bytes(); };
     parts.on_fatal = [this](const absl::Status&) {
       failed_ = true;
       loop_.Stop();
@@ -166,6 +174,7 @@ class Daemon {
 
   void Serve() {
     SignalWatcher signals(&loop_, [this](int number) { BeginStop(number); });
+    disk_space_.Start();
     host_.Serve(server_);
     for (const Url& url : config_.listen_peer_urls) {
       ETCDD_LOG(kInfo, "serving peer traffic", {{"address", url.ToString()}});
@@ -192,17 +201,18 @@ class Daemon {
 
   static void TellReady() {
     ETCDD_LOG(kInfo, "notifying init daemon");
-    const absl::Status told = NotifyServiceManager("READY=1");
-    if (told.ok()) {
-      ETCDD_LOG(kInfo, "successfully notified init daemon");
-    } else {
-      ETCDD_LOG(kError, "failed to notify systemd for readiness", {base::LogField(told)});
-    }
+    NotifyServiceManager("READY=1", [](const absl::Status& told) {
+      if (told.ok()) {
+        ETCDD_LOG(kInfo, "successfully notified init daemon");
+      } else {
+        ETCDD_LOG(kError, "failed to notify systemd for readiness", {base::LogField(told)});
+      }
+    });
   }
 
   void BeginStop(int signal_number) {
     if (std::exchange(stop_signal_, signal_number) != 0) return;
-    NotifyServiceManager("STOPPING=1").IgnoreError();
+    NotifyServiceManager("STOPPING=1", [](const absl::Status&) {});
     upkeep_->Stop();
     clients_.Drain(server_->options().RequestTimeout(), [this] {
       server_->leadership().HandOver([this] {
@@ -260,6 +270,7 @@ class Daemon {
   std::unique_ptr<base::Strand> history_ = base::NewThreadStrand("etcdd-history");
   std::unique_ptr<base::Strand> passwords_ = NewPatientStrand("etcdd-passwords", kMostPatientNice);
   DaemonHost host_{{fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_}};
+  DiskSpace disk_space_{&loop_, dir_.WalDir()};
   size_t connections_max_ = 0;
   std::optional<MemberRun> run_;
   EtcdServer* server_ = nullptr;  // the run's, until Close

@@ -35,7 +35,7 @@ absl::StatusOr<PeerReply> DaemonHost::Ask(std::vector<std::string> urls, PeerReq
 }
 
 bool DaemonHost::SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) {
-  return LeadToTheSame(a, b);
+  return Await<bool>([a, b] { return LeadToTheSame(a, b); }).value_or(false);
 }
 
 void DaemonHost::Connect(Identity self) {
@@ -43,10 +43,7 @@ void DaemonHost::Connect(Identity self) {
       {self.member_id, self.cluster_id, std::move(self.peer_urls), std::move(self.release)});
 }
 
-void DaemonHost::JoinThreads() {
-  resolver_.reset();
-  images_.reset();
-}
+void DaemonHost::JoinThreads() { images_.reset(); }
 
 void DaemonHost::Disconnect() {
   JoinThreads();

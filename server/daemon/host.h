@@ -7,8 +7,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "server/base/detached.h"
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
 #include "server/daemon/peers.h"
@@ -44,6 +46,15 @@ class DaemonHost final : public Host {
   void Receive(consensus::TransportEvents* events) override { peers_.Start(events); }
   void Disconnect() override;
 
+  // Makes a call that may hang, such as a look-up, while the loop turns. The call owns all that it
+  // uses. Cancelled: the process is to stop.
+  template <typename Value>
+  absl::StatusOr<Value> Await(absl::AnyInvocable<absl::StatusOr<Value>()> call) {
+    return base::DetachedCall<absl::StatusOr<Value>>(std::move(call)).AwaitWhile([this] {
+      return Wait(absl::Milliseconds(1));
+    });
+  }
+
   // Serves the others from now on, in place of Receive. `server` lives until Disconnect.
   void Serve(EtcdServer* server) { peers_.Start(server); }
   // The first half of Disconnect.
@@ -51,10 +62,9 @@ class DaemonHost final : public Host {
 
  private:
   const Parts parts_;
-  // Names of peers, and images on their way to and from them.
-  std::unique_ptr<base::Strand> resolver_ = base::NewThreadStrand("etcdd-resolver");
+  // Images on their way to and from peers.
   std::unique_ptr<base::Strand> images_ = NewPatientStrand("etcdd-images");
-  DaemonPeers peers_{{parts_.loop, resolver_.get(), images_.get(), parts_.metrics}};
+  DaemonPeers peers_{{parts_.loop, images_.get(), parts_.metrics}};
 };
 
 }  // namespace etcdd::server

@@ -20,11 +20,14 @@ constexpr absl::Duration kTurnMax = absl::Milliseconds(100);
 
 DaemonPeers::DaemonPeers(Parts parts)
     : parts_(std::move(parts)),
-      caller_names_(parts_.loop, parts_.resolver),
-      dialer_({parts_.loop, parts_.resolver,
+      caller_names_(parts_.loop),
+      // A name may go while its member runs. An address that has gone to a stranger does no harm:
+      // members check the cluster's id.
+      dialer_({parts_.loop,
                [this](int fd, const net::DialTarget& target) {
                  return net::NewTlsClientStream(fd, dial_tls_.get(), target.host);
-               }}),
+               },
+               {base::LookUpReachableAddresses, net::Resolver::GoneNames::kKeep}}),
       client_(&dialer_),
       handler_([this](std::shared_ptr<net::Http1Exchange> exchange) {
         if (raft_pages_.has_value()) return (*raft_pages_->handler())(std::move(exchange));

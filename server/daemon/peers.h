@@ -44,7 +44,6 @@ class DaemonPeers {
   // All outlive this object.
   struct Parts {
     net::EventLoop* loop = nullptr;
-    base::Strand* resolver = nullptr;  // looks names up
     base::Strand* blocking = nullptr;  // images on their way
     base::Metrics* metrics = nullptr;
   };
@@ -74,7 +73,7 @@ class DaemonPeers {
   void ServePages(std::shared_ptr<net::Http1Exchange> exchange);
 
   const Parts parts_;
-  const net::CallerNames caller_names_;
+  net::CallerNames caller_names_;
   transport::StreamTimeouts timeouts_;
   std::string starting_text_ = "this member is starting";
   std::unique_ptr<net::TlsServerContext> listen_tls_;  // null: plain

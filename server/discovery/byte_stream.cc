@@ -12,6 +12,8 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
+#include "server/base/detached.h"
+#include "server/base/host_lookup.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::discovery {
@@ -99,18 +101,21 @@ absl::StatusOr<std::unique_ptr<ByteStream>> DialAddress(const addrinfo& address,
 absl::StatusOr<std::unique_ptr<ByteStream>> DialTcp(const std::string& host, uint16_t port,
                                                     const base::Clock& clock,
                                                     absl::Duration deadline) {
-  addrinfo hints{};
-  hints.ai_family = AF_UNSPEC;
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  const int error = getaddrinfo(host.c_str(), absl::StrCat(port).c_str(), &hints, &found);
-  if (error != 0) {
-    return absl::UnavailableError(absl::StrCat("lookup ", host, ": ", gai_strerror(error)));
+  const base::DetachedCall<base::HostAnswer> lookup([host] { return base::LookUpAddresses(host); });
+  const base::HostAnswer* const addresses = lookup.Await(deadline - clock.Monotonic());
+  if (addresses == nullptr) {
+    return absl::DeadlineExceededError(absl::StrCat("lookup ", host, ": i/o timeout"));
   }
-  const absl::Cleanup release = [found] { freeaddrinfo(found); };
+  if (!addresses->ok()) return absl::UnavailableError(addresses->status().message());
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
   absl::Status last = absl::UnavailableError(absl::StrCat("lookup ", host, ": no address"));
-  for (const addrinfo* address = found; address != nullptr; address = address->ai_next) {
-    auto stream = DialAddress(*address, clock, deadline);
+  for (const std::string& address : **addresses) {
+    addrinfo* found = nullptr;
+    if (getaddrinfo(address.c_str(), absl::StrCat(port).c_str(), &hints, &found) != 0) continue;
+    const absl::Cleanup release = [found] { freeaddrinfo(found); };
+    auto stream = DialAddress(*found, clock, deadline);
     if (stream.ok()) return stream;
     last = stream.status();
   }

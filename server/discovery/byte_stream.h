@@ -29,8 +29,8 @@ class ByteStream {
   virtual absl::Status WriteAll(std::string_view bytes, absl::Duration deadline) = 0;
 };
 
-// Connects to the first address of `host` that answers. The look-up of the name itself takes as
-// long as the system's resolver takes. `clock` must outlive the stream.
+// Connects to the first address of `host` that answers. The deadline holds for the look-up of the
+// name, too. `clock` must outlive the stream.
 absl::StatusOr<std::unique_ptr<ByteStream>> DialTcp(const std::string& host, uint16_t port,
                                                     const base::Clock& clock,
                                                     absl::Duration deadline);

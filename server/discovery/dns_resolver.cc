@@ -7,18 +7,27 @@
 #include <resolv.h>
 #include <sys/socket.h>
 
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "server/base/clock.h"
+#include "server/base/detached.h"
 
 namespace etcdd::discovery {
 namespace {
 
 constexpr size_t kAnswerBytesMax = NS_MAXMSG;  // the longest DNS message
 constexpr int kSrvHeadBytes = 6;               // priority, weight, port
+
+// For a host that the caller needs: the system's resolver tries several servers, 5 s each.
+constexpr absl::Duration kLookupWaitMax = absl::Seconds(30);
+// For hosts that the caller can do without.
+constexpr absl::Duration kSpareLookupWaitMax = absl::Seconds(1);
+constexpr absl::Duration kPollInterval = absl::Milliseconds(10);
 
 absl::Status LookupFailed(const std::string& name, int error) {
   const std::string text = absl::StrCat("lookup ", name, ": ", hstrerror(error));
@@ -79,28 +88,36 @@ class DnsResolver final : public SrvResolver {
   }
 
   absl::StatusOr<std::vector<std::string>> LookupHost(const std::string& host) override {
-    addrinfo hints{};
-    hints.ai_family = AF_UNSPEC;
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* found = nullptr;
-    const int error = getaddrinfo(host.c_str(), nullptr, &hints, &found);
-    if (error != 0) {
-      return absl::UnavailableError(absl::StrCat("lookup ", host, ": ", gai_strerror(error)));
+    return LookupHosts({host}, [](const HostAnswers&) { return false; }).at(host);
+  }
+
+  HostAnswers LookupHosts(const std::vector<std::string>& hosts,
+                          absl::FunctionRef<bool(const HostAnswers&)> enough) override {
+    std::map<std::string, base::DetachedCall<base::HostAnswer>> calls;
+    for (const std::string& host : hosts) {
+      calls.try_emplace(host, [host] { return base::LookUpAddresses(host); });
     }
-    const absl::Cleanup release = [found] { freeaddrinfo(found); };
-    std::vector<std::string> addresses;
-    for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
-      char text[NI_MAXHOST];
-      if (getnameinfo(each->ai_addr, each->ai_addrlen, text, sizeof text, nullptr, 0,
-                      NI_NUMERICHOST) == 0) {
-        addresses.push_back(text);
-      }
+    HostAnswers answers;
+    const absl::Duration began = clock_->Monotonic();
+    while (!calls.empty() &&
+           clock_->Monotonic() - began < (enough(answers) ? kSpareLookupWaitMax : kLookupWaitMax)) {
+      calls.begin()->second.Await(kPollInterval);
+      std::erase_if(calls, [&answers](const auto& call) {
+        const base::HostAnswer* const answer = call.second.Await(absl::ZeroDuration());
+        if (answer != nullptr) answers.emplace(call.first, *answer);
+        return answer != nullptr;
+      });
     }
-    return addresses;
+    for (const auto& [host, call] : calls) {
+      answers.emplace(host,
+                      absl::DeadlineExceededError(absl::StrCat("lookup ", host, ": i/o timeout")));
+    }
+    return answers;
   }
 
  private:
   const std::optional<uint16_t> dns_port_;
+  const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
 };
 
 }  // namespace

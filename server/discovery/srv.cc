@@ -49,32 +49,53 @@ std::vector<OwnUrl> ResolveOwn(SrvResolver& resolver, const std::vector<Url>& ur
   return own;
 }
 
-// The advertised URL that `record` is about; null for another member's.
-const OwnUrl* FindOwn(SrvResolver& resolver, const std::vector<OwnUrl>& own,
-                      const SrvRecord& record) {
+// The advertised URL that `record` names as text; null if none does.
+const OwnUrl* FindOwnByName(const std::vector<OwnUrl>& own, const SrvRecord& record) {
   for (const OwnUrl& each : own) {
     if (each.url.port == record.port && HostKey(each.url.host) == HostKey(record.target)) {
       return &each;
     }
   }
-  const bool port_known = std::any_of(own.begin(), own.end(), [&record](const OwnUrl& each) {
-    return each.url.port == record.port;
-  });
-  if (!port_known) return nullptr;
-  const auto addresses = resolver.LookupHost(record.target);
-  if (!addresses.ok()) {
-    // It is still a member: others may be able to look it up, and all must see the same cluster.
-    ETCDD_LOG(kWarn, "failed to resolve the target of an SRV record",
-              {{"target", record.target}, base::LogField(addresses.status())});
-    return nullptr;
-  }
+  return nullptr;
+}
+
+// The advertised URL that `record` is about; null for another member's.
+const OwnUrl* FindOwn(const HostAnswers& answers, const std::vector<OwnUrl>& own,
+                      const SrvRecord& record) {
+  if (const OwnUrl* named = FindOwnByName(own, record)) return named;
+  const auto answer = answers.find(record.target);
+  if (answer == answers.end() || !answer->second.ok()) return nullptr;
   for (const OwnUrl& each : own) {
     if (each.url.port != record.port) continue;
-    for (const std::string& address : *addresses) {
+    for (const std::string& address : *answer->second) {
       if (each.addresses.count(address) > 0) return &each;
     }
   }
   return nullptr;
+}
+
+// Looks up the targets that may be this member under another name.
+HostAnswers ResolveTargets(SrvResolver& resolver, const std::vector<OwnUrl>& own,
+                           const std::vector<SrvRecord>& records) {
+  std::vector<std::string> targets;
+  for (const SrvRecord& record : records) {
+    const bool port_known = std::any_of(own.begin(), own.end(), [&record](const OwnUrl& each) {
+      return each.url.port == record.port;
+    });
+    if (port_known && FindOwnByName(own, record) == nullptr) targets.push_back(record.target);
+  }
+  HostAnswers answers = resolver.LookupHosts(targets, [&](const HostAnswers& so_far) {
+    return std::any_of(records.begin(), records.end(), [&](const SrvRecord& record) {
+      return FindOwn(so_far, own, record) != nullptr;
+    });
+  });
+  for (const auto& [target, addresses] : answers) {
+    if (addresses.ok()) continue;
+    // It is still a member: others may be able to look it up, and all must see the same cluster.
+    ETCDD_LOG(kWarn, "failed to resolve the target of an SRV record",
+              {{"target", target}, base::LogField(addresses.status())});
+  }
+  return answers;
 }
 
 struct Service {
@@ -121,10 +142,11 @@ class SrvMembers {
     std::sort(records.begin(), records.end(), [](const SrvRecord& a, const SrvRecord& b) {
       return std::pair(a.target, a.port) < std::pair(b.target, b.port);
     });
+    const HostAnswers answers = ResolveTargets(resolver_, own_, records);
     for (const SrvRecord& record : records) {
       const std::string address = AddressText(record.target, record.port);
       const std::string text = absl::StrCat(scheme, "://", address);
-      const OwnUrl* const own = FindOwn(resolver_, own_, record);
+      const OwnUrl* const own = FindOwn(answers, own_, record);
       if (own != nullptr && own->url.scheme != scheme) {
         ETCDD_LOG(kWarn, "an SRV record of this member has another scheme than it advertises",
                   {{"record", text}, {"advertised", own->url.ToString()}});
@@ -172,6 +194,13 @@ class SrvMembers {
 };
 
 }  // namespace
+
+HostAnswers SrvResolver::LookupHosts(const std::vector<std::string>& hosts,
+                                     absl::FunctionRef<bool(const HostAnswers&)> /*enough*/) {
+  HostAnswers answers;
+  for (const std::string& host : hosts) answers.emplace(host, LookupHost(host));
+  return answers;
+}
 
 absl::StatusOr<std::vector<InitialMember>> MembersFromSrv(SrvResolver& resolver,
                                                           const SrvOptions& options) {

@@ -6,10 +6,13 @@
 // Thread-safe: no state.
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "server/base/host_lookup.h"
 #include "server/config/config.h"
 
 namespace etcdd::discovery {
@@ -21,6 +24,9 @@ struct SrvRecord {
   uint16_t weight = 0;    // among those of one priority
 };
 
+// By host.
+using HostAnswers = std::map<std::string, base::HostAnswer>;
+
 // The DNS, or what a test makes of it. Blocks.
 class SrvResolver {
  public:
@@ -29,6 +35,10 @@ class SrvResolver {
   virtual absl::StatusOr<std::vector<SrvRecord>> LookupSrv(const std::string& name) = 0;
   // The IP addresses of a host name, or of the address itself, as texts.
   virtual absl::StatusOr<std::vector<std::string>> LookupHost(const std::string& host) = 0;
+  // The same for each of `hosts`, side by side if the resolver can. Once the answers are `enough`
+  // it does not wait long for the rest, which get DeadlineExceeded.
+  virtual HostAnswers LookupHosts(const std::vector<std::string>& hosts,
+                                  absl::FunctionRef<bool(const HostAnswers&)> enough);
 };
 
 struct SrvOptions {

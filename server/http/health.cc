@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/http/health_text.h"
@@ -97,6 +98,9 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
                         : std::nullopt);
     }
     ETCDD_CHECK(name == kSerializableRead || name == kLinearizableRead);
+    if (name == kLinearizableRead && server_->leadership().IsCutOff()) {
+      return End(i, std::string(base::ApiErrorText(base::ErrorId::kNoLeader)));
+    }
     Read(server_, name == kSerializableRead,
          [self = shared_from_this(), i](absl::Status status, std::string) {
            self->End(i, status.ok() ? std::nullopt

@@ -60,7 +60,7 @@ absl::Status MemberRun::Open() {
 void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
   server_->Start([this, on_ready = std::move(on_ready)]() mutable {
     on_ready();
-    if (rejoins_.has_value() && rejoins_->stays_learner) EndRejoin();
+    if (rejoins_.has_value() && rejoins_->stays_learner) EndRejoin([] {});
     if (rejoins_.has_value()) AskForVote();
   });
 }
@@ -255,15 +255,19 @@ void MemberRun::AskForVote() {
       });
       return;
     }
-    EndRejoin();
-    ETCDD_LOG(kInfo, "this member has its vote again", {{"local-member-id", base::LogId(id)}});
+    EndRejoin([id] {
+      ETCDD_LOG(kInfo, "this member has its vote again", {{"local-member-id", base::LogId(id)}});
+    });
   });
 }
 
-void MemberRun::EndRejoin() {
-  const absl::Status removed = healing::RemoveNote(fs_, dir_);
-  if (!removed.ok()) ETCDD_LOG(kWarn, "failed to remove a note", {base::LogField(removed)});
+void MemberRun::EndRejoin(base::Task then) {
   rejoins_.reset();
+  parts_.server.background->Post([this, then = std::move(then)]() mutable {
+    const absl::Status removed = healing::RemoveNote(fs_, dir_);
+    if (!removed.ok()) ETCDD_LOG(kWarn, "failed to remove a note", {base::LogField(removed)});
+    then();
+  });
 }
 
 }  // namespace etcdd::server

@@ -97,7 +97,8 @@ class MemberRun {
   // Returns `status`.
   absl::Status NoteDamage(absl::Status status);
   void AskForVote();
-  void EndRejoin();
+  // Removes the note on the background strand, and runs `then` there.
+  void EndRejoin(base::Task then);
 
   Config& config_;
   const Parts parts_;

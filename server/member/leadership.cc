@@ -14,6 +14,8 @@ namespace {
 using base::ApiError;
 using base::ErrorId;
 
+// Election timeouts: a member campaigns within two, and the vote may be split.
+constexpr int kElectionTimeoutsMax = 3;
 // How long there may be no leader before the log complains, and how often it does.
 constexpr absl::Duration kVacancyTolerated = absl::Seconds(5);
 constexpr absl::Duration kVacancyLineInterval = absl::Seconds(10);
@@ -24,7 +26,10 @@ constexpr int kStallRetryTimeouts = 3;
 
 }  // namespace
 
-void Leadership::Start() { vacancy_line_due_ = parts_.clock->Monotonic() + kVacancyTolerated; }
+void Leadership::Start() {
+  vacant_since_ = parts_.clock->Monotonic();
+  vacancy_line_due_ = vacant_since_ + kVacancyTolerated;
+}
 
 void Leadership::OnTick() {
   FinishMoves();
@@ -37,6 +42,7 @@ void Leadership::OnLeader(uint64_t leader) {
   stall_watch_ = StallWatch(options_.election_timeout / 2);
   FinishMoves();
   const absl::Duration now = parts_.clock->Monotonic();
+  vacant_since_ = leader_ == raft::kNoNode ? now : absl::InfiniteDuration();
   vacancy_line_due_ = now + kVacancyTolerated;
   if (leader_ == raft::kNoNode) return;
   parts_.metrics->leader_changes.Add();
@@ -45,6 +51,19 @@ void Leadership::OnLeader(uint64_t leader) {
             absl::StrCat("raft.node: ", base::LogId(parts_.cluster->local_member_id()),
                          " elected leader ", base::LogId(leader_), " at term ",
                          parts_.member->raft_term()));
+}
+
+bool Leadership::VacancyIsLong() const {
+  const absl::Duration vacancy = parts_.clock->Monotonic() - vacant_since_;
+  return vacancy >= kElectionTimeoutsMax * options_.election_timeout;
+}
+
+bool Leadership::ReachesMajority() const {
+  const std::vector<uint64_t> voters = parts_.cluster->Voters();
+  const auto reached = std::ranges::count_if(voters, [this](uint64_t id) {
+    return id == parts_.cluster->local_member_id() || parts_.network->ActiveSince(id).has_value();
+  });
+  return static_cast<size_t>(reached) > voters.size() / 2;
 }
 
 // Raft's own lines tell what it tries; this one what is missing.

@@ -54,6 +54,12 @@ class Leadership {
   void OnStop() { FinishMoves(); }
 
   uint64_t leader() const { return leader_; }  // raft::kNoNode: there is none
+  // There has been no leader for longer than an election takes.
+  bool VacancyIsLong() const;
+  // There is no leader, and too few voters are connected to elect one.
+  bool IsCutOff() const { return leader_ == raft::kNoNode && !ReachesMajority(); }
+  // Requests that need a leader do not wait for one.
+  bool LacksMajority() const { return VacancyIsLong() && !ReachesMajority(); }
   // Raft follows another leader, or none.
   void OnLeader(uint64_t leader);
 
@@ -89,13 +95,15 @@ class Leadership {
   uint64_t Successor() const;
   void WatchDisk();
   void WarnOfVacancy();
+  bool ReachesMajority() const;
   bool LostConnectionSince(absl::Duration started) const;
 
   const Parts parts_;
   const Options options_;
   uint64_t leader_ = raft::kNoNode;
   absl::Duration elected_at_ = -absl::InfiniteDuration();
-  absl::Duration vacancy_line_due_;  // while there is no leader
+  absl::Duration vacant_since_ = absl::InfiniteDuration();  // infinite: there is a leader
+  absl::Duration vacancy_line_due_;                         // while there is no leader
   StallWatch stall_watch_{options_.election_timeout / 2};
   std::vector<Moving> moves_;
   absl::AnyInvocable<void()> given_up_;

@@ -46,7 +46,7 @@ std::optional<Field> TakeField(std::string_view* rest) {
 }
 
 PeerRequest Question(const char* path, std::string body) {
-  return {"POST", path, "application/protobuf", std::move(body), {}};
+  return {"POST", path, "application/protobuf", std::move(body), {}, /*repeatable=*/true};
 }
 
 }  // namespace

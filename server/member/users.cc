@@ -1,5 +1,6 @@
 #include "server/member/users.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -52,39 +53,57 @@ void Users::Authenticate(Login login, Done done) {
 }
 
 void Users::CheckPassword(Login login, std::string hash, Done done) {
-  struct Question {
-    Login login;
-    std::string hash;
-    bool matches = false;
-    Done done;
-  };
-  auto question = std::make_shared<Question>(
-      Question{std::move(login), std::move(hash), false, std::move(done)});
+  std::string key;
+  base::AppendBytesField(1, login.name, &key);
+  base::AppendBytesField(2, hash, &key);
+  base::AppendBytesField(3, login.password, &key);
+  std::vector<WaitingLogin>& sharing = comparisons_[key];
+  if (sharing.size() >= kHashesWaitingMax) return done(ApiError(ErrorId::kTooManyRequests), {});
+  sharing.push_back({std::move(login), std::move(done)});
+  if (sharing.size() > 1) return;
+
+  const auto matches = std::make_shared<bool>(false);
   BcryptQueue::Job job;
-  job.wanted = [question] { return question->login.wanted(); };
-  job.work = [question] {
-    question->matches = auth::PasswordMatches(question->login.password, question->hash);
+  job.wanted = [this, key] {
+    const auto is_wanted = [](const WaitingLogin& each) { return each.login.wanted(); };
+    if (std::ranges::any_of(comparisons_.at(key), is_wanted)) return true;
+    comparisons_.erase(key);
+    return false;
   };
-  job.done = [this, question](absl::Status status) {
-    if (!status.ok()) return question->done(std::move(status), {});
-    const Login& asked = question->login;
-    // The answer counts only if the password is still the one that was compared. A token that is
-    // dropped here was never told to anybody.
-    const auto has_changed = [this, question] {
-      const auto hash_now = parts_.auth->PasswordHash(question->login.name);
-      return !hash_now.ok() || *hash_now != question->hash;
-    };
-    const auto answer = [this, question, has_changed](absl::Status outcome, base::Reply reply) {
-      if (has_changed() && !base::IsPlanted(base::Fault::kLoginJudgedBeforeItsEntry)) {
-        return Authenticate(question->login, std::move(question->done));
+  job.work = [matches, password = sharing.front().login.password, hash] {
+    *matches = auth::PasswordMatches(password, hash);
+  };
+  job.done = [this, key, hash = std::move(hash), matches](const absl::Status& status) {
+    auto finished = comparisons_.extract(key);
+    for (WaitingLogin& each : finished.mapped()) {
+      if (status.ok()) {
+        FinishLogin(std::move(each), hash, *matches);
+      } else {
+        each.done(status, {});
       }
-      question->done(std::move(outcome), std::move(reply));
-    };
-    if (question->matches && !has_changed()) return IssueToken(asked.name, answer);
-    if (!question->matches) ETCDD_LOG(kInfo, "invalid password", {{"user-name", asked.name}});
-    answer(ApiError(ErrorId::kAuthFailed), {});
+    }
   };
-  bcrypt_.Add(question->login.name, std::move(job));
+  bcrypt_.Add(std::string(sharing.front().login.name), std::move(job));
+}
+
+// The answer counts only if the password is still the one that was compared. A token that is
+// dropped here was never told to anybody.
+void Users::FinishLogin(WaitingLogin waiting, const std::string& hash, bool matches) {
+  const std::string name = waiting.login.name;
+  const auto has_changed = [this, name, hash] {
+    const auto hash_now = parts_.auth->PasswordHash(name);
+    return !hash_now.ok() || *hash_now != hash;
+  };
+  Done answer = [this, waiting = std::move(waiting), has_changed](absl::Status outcome,
+                                                                  base::Reply reply) mutable {
+    if (has_changed() && !base::IsPlanted(base::Fault::kLoginJudgedBeforeItsEntry)) {
+      return Authenticate(std::move(waiting.login), std::move(waiting.done));
+    }
+    waiting.done(std::move(outcome), std::move(reply));
+  };
+  if (matches && !has_changed()) return IssueToken(name, std::move(answer));
+  if (!matches) ETCDD_LOG(kInfo, "invalid password", {{"user-name", name}});
+  answer(ApiError(ErrorId::kAuthFailed), {});
 }
 
 void Users::IssueToken(const std::string& name, Done done) {

@@ -9,6 +9,8 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <unordered_map>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -58,11 +60,20 @@ class Users {
   absl::StatusOr<std::string> GivenHash(std::string_view user, std::string_view encoded) const;
 
  private:
+  struct WaitingLogin {
+    Login login;
+    Done done;
+  };
+
   void CheckPassword(Login login, std::string hash, Done done);
+  void FinishLogin(WaitingLogin waiting, const std::string& hash, bool matches);
   void IssueToken(const std::string& name, Done done);
 
   const Parts parts_;
   const int bcrypt_cost_;
+  // Logins with the same name, hash and password share one comparison: all instances of a service
+  // log in at once after a restart.
+  std::unordered_map<std::string, std::vector<WaitingLogin>> comparisons_;
   BcryptQueue bcrypt_;
 };
 

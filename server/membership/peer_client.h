@@ -22,6 +22,8 @@ struct PeerRequest {
   std::string content_type;
   std::string body;
   std::vector<std::pair<std::string, std::string>> headers;
+  // It does no harm if the peer gets it twice. A GET never does.
+  bool repeatable = false;
 };
 
 struct PeerReply {

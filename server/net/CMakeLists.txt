@@ -25,6 +25,7 @@ etcdd_library(
     input_gate.cc
     push_queue.cc
     request_feed.cc
+    resolver.cc
     socket_stream.cc
     timer_queue.cc
   HEADERS
@@ -37,6 +38,7 @@ etcdd_library(
     receive_buffer.h
     remote_peer.h
     request_feed.h
+    resolver.h
     timer_queue.h
   DEPENDS
     Boost::headers

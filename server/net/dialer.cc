@@ -49,30 +49,24 @@ Lookup UnixSocket(const std::string& path) {
   return {{address}, ""};
 }
 
-Lookup LookUp(const DialTarget& target, bool numeric_only) {
-  if (!target.path.empty()) return UnixSocket(target.path);
+// Those of `hosts` that are numeric addresses. Asks no resolver.
+Lookup NumericAddresses(const std::vector<std::string>& hosts, uint16_t port) {
   addrinfo hints{};
   hints.ai_family = AF_UNSPEC;
   hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_NUMERICSERV | (numeric_only ? AI_NUMERICHOST : AI_ADDRCONFIG);
-  addrinfo* found = nullptr;
-  const int error =
-      ::getaddrinfo(target.host.c_str(), absl::StrCat(target.port).c_str(), &hints, &found);
+  hints.ai_flags = AI_NUMERICSERV | AI_NUMERICHOST;
   Lookup result;
-  if (error != 0) {
-    const bool unknown = error == EAI_NONAME || error == EAI_NODATA;
-    result.error = absl::StrCat("dial tcp: lookup ", target.host, ": ",
-                                unknown ? "no such host" : ::gai_strerror(error));
-    return result;
+  for (const std::string& host : hosts) {
+    addrinfo* found = nullptr;
+    if (::getaddrinfo(host.c_str(), absl::StrCat(port).c_str(), &hints, &found) != 0) {
+      result.error = absl::StrCat("dial tcp: lookup ", host, ": no such host");
+      continue;
+    }
+    SocketAddress& address = result.addresses.emplace_back();
+    std::memcpy(&address.storage, found->ai_addr, found->ai_addrlen);
+    address.size = found->ai_addrlen;
+    ::freeaddrinfo(found);
   }
-  for (const addrinfo* info = found; info != nullptr; info = info->ai_next) {
-    SocketAddress address;
-    if (info->ai_addrlen > sizeof address.storage) continue;
-    std::memcpy(&address.storage, info->ai_addr, info->ai_addrlen);
-    address.size = info->ai_addrlen;
-    result.addresses.push_back(address);
-  }
-  ::freeaddrinfo(found);
   return result;
 }
 
@@ -160,20 +154,18 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
     CloseSocket();
   }
 
-  void Start() {
+  void Start(Resolver* resolver) {
     timer_.Schedule(&loop().timers(), deadline_);
     // Posted: `done` must not be called from within Dial.
     if (target_.tls && !options_->tls) {
       return Post({{}, absl::StrCat("dial tcp ", target_.authority, ": no TLS configured")});
     }
-    Lookup numeric = LookUp(target_, true);
-    if (!numeric.addresses.empty() || options_->resolver == nullptr) {
-      return Post(std::move(numeric));
-    }
-    options_->resolver->Post([loop = options_->loop, target = target_, alive = alive_, this] {
-      loop->Post([found = LookUp(target, false), alive, this]() mutable {
-        if (*alive) OnLookup(std::move(found));
-      });
+    if (!target_.path.empty()) return Post(UnixSocket(target_.path));
+    Lookup numeric = NumericAddresses({target_.host}, target_.port);
+    if (!numeric.addresses.empty()) return Post(std::move(numeric));
+    looking_up_ = resolver->Resolve(target_.host, [this](const base::HostAnswer& answer) {
+      if (answer.ok()) return OnLookup(NumericAddresses(*answer, target_.port));
+      OnLookup({{}, absl::StrCat("dial tcp: ", answer.status().message())});
     });
   }
 
@@ -275,6 +267,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
 
   void Tell(Result result) {
     timer_.Cancel();
+    looking_up_ = nullptr;
     Done done = std::exchange(done_, nullptr);
     done(std::move(result));  // may destroy this
   }
@@ -284,6 +277,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
   const DialTarget target_;
   const absl::Duration deadline_;
   Done done_;
+  std::shared_ptr<void> looking_up_;
   Lookup found_;
   size_t next_ = 0;  // the address being tried
   int fd_ = -1;
@@ -297,14 +291,13 @@ bool IsRefusal(const absl::Status& status) {
   return absl::EndsWith(status.message(), absl::StrCat("connect: ", ErrorText(ECONNREFUSED)));
 }
 
-Dialer::Dialer(Options options) : options_(std::move(options)) {}
+Dialer::Dialer(Options options)
+    : options_(std::move(options)), resolver_(options_.loop, options_.names) {}
 
 void Dialer::SetLocalAddress(const std::string& address) {
   source_ = nullptr;
   if (address.empty()) return;
-  DialTarget self;
-  self.host = address;
-  const Lookup found = LookUp(self, /*numeric_only=*/true);
+  const Lookup found = NumericAddresses({address}, /*port=*/0);
   ETCDD_CHECK_MSG(!found.addresses.empty(), found.error);
   source_ = std::make_shared<Source>(Source{found.addresses.front()});
 }
@@ -313,7 +306,7 @@ std::unique_ptr<Dialer::Attempt> Dialer::Dial(DialTarget target, absl::Duration 
                                               Done done) {
   auto attempt = std::make_unique<Connecting>(&options_, source_, std::move(target), wait_max,
                                               std::move(done));
-  attempt->Start();
+  attempt->Start(&resolver_);
   return attempt;
 }
 

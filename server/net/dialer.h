@@ -1,8 +1,7 @@
 #pragma once
 
-// Outbound TCP connections of an event loop: names are looked up on a strand that may block, their
-// addresses tried one after the other without blocking, and TLS is put on top where the URL says
-// https.
+// Outbound TCP connections of an event loop: names are looked up by a resolver.h, their addresses
+// tried one after the other without blocking, and TLS is put on top where the URL says https.
 //
 // Confined to the loop.
 
@@ -15,10 +14,10 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "server/base/strand.h"
 #include "server/net/byte_stream.h"
 #include "server/net/event_loop.h"
 #include "server/net/receive_buffer.h"
+#include "server/net/resolver.h"
 
 namespace etcdd::net {
 
@@ -46,10 +45,8 @@ class Dialer {
  public:
   struct Options {
     EventLoop* loop = nullptr;
-    // Looks names up; may block. Must have ended its work before the loop is destroyed. Null: only
-    // numeric addresses can be dialled.
-    base::Strand* resolver = nullptr;
-    ClientTlsFactory tls;  // null: https is refused
+    ClientTlsFactory tls = nullptr;  // null: https is refused
+    Resolver::Options names = {};
   };
 
   using Result = absl::StatusOr<std::unique_ptr<ByteStream>>;
@@ -81,6 +78,7 @@ class Dialer {
   struct Source;
 
   const Options options_;
+  Resolver resolver_;
   std::shared_ptr<const Source> source_;  // null: the system chooses; shared with attempts
   const ReceiveBuffer receive_buffer_;
 };

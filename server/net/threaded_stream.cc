@@ -52,7 +52,7 @@ class AwayEnd final : public std::enable_shared_from_this<AwayEnd>, private IoHa
         stream_(std::move(stream)),
         told_ready_(stream_->ready()) {}
 
-  void Start() { loop_->Watch(stream_->fd(), this); }
+  void Start() { stream_->Watch(loop_, this); }
 
   void Write(OutputBuffer output) {
     if (stream_ == nullptr) return;
@@ -118,7 +118,7 @@ class AwayEnd final : public std::enable_shared_from_this<AwayEnd>, private IoHa
 
   void Close() {
     if (stream_ == nullptr) return;
-    loop_->Unwatch(stream_->fd(), this);
+    stream_->Unwatch(loop_, this);
     stream_.reset();
     output_.Clear();
   }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "server/base/log.h"
+#include "server/base/log_queue.h"
 
 namespace etcdd::server {
 
@@ -27,6 +28,7 @@ int WaitForStop(absl::Duration at_most) {
 
 void EndBySignal(int number) {
   if (getpid() == 1) return;
+  base::FlushLog();
   signal(number, SIG_DFL);
   sigset_t set;
   sigemptyset(&set);

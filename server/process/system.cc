@@ -17,6 +17,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
+#include "server/base/detached.h"
 #include "server/net/front_door.h"
 
 namespace etcdd::server {
@@ -33,6 +34,30 @@ bool MayLockAnything() {
   __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3] = {};
   if (::syscall(SYS_capget, &header, data) != 0) return false;
   return (data[0].effective & (1u << CAP_IPC_LOCK)) != 0;
+}
+
+// ResourceExhausted: the socket is full, and `flags` forbid to wait.
+absl::Status SendToServiceManager(const std::string& message, int flags) {
+  const char* const path = std::getenv("NOTIFY_SOCKET");
+  if (path == nullptr || *path == '\0') return absl::OkStatus();
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  const size_t length = std::strlen(path);
+  if (length >= sizeof address.sun_path) {
+    return absl::InvalidArgumentError(absl::StrCat("NOTIFY_SOCKET is too long: ", path));
+  }
+  std::memcpy(address.sun_path, path, length);
+  if (address.sun_path[0] == '@') address.sun_path[0] = '\0';  // an abstract address
+  const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (fd < 0) return absl::UnavailableError(absl::StrCat("socket: ", std::strerror(errno)));
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length);
+  const ssize_t sent = ::sendto(fd, message.data(), message.size(), MSG_NOSIGNAL | flags,
+                                reinterpret_cast<const sockaddr*>(&address), size);
+  const int error = errno;
+  ::close(fd);
+  if (sent == static_cast<ssize_t>(message.size())) return absl::OkStatus();
+  if (error == EAGAIN) return absl::ResourceExhaustedError("the socket is full");
+  return absl::UnavailableError(absl::StrCat("sendto ", path, ": ", std::strerror(error)));
 }
 
 }  // namespace
@@ -82,26 +107,13 @@ uint64_t DiskFreeBytes(const std::string& path) {
   return uint64_t{disk.f_bavail} * disk.f_frsize;
 }
 
-absl::Status NotifyServiceManager(std::string_view message) {
-  const char* const path = std::getenv("NOTIFY_SOCKET");
-  if (path == nullptr || *path == '\0') return absl::OkStatus();
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  const size_t length = std::strlen(path);
-  if (length >= sizeof address.sun_path) {
-    return absl::InvalidArgumentError(absl::StrCat("NOTIFY_SOCKET is too long: ", path));
-  }
-  std::memcpy(address.sun_path, path, length);
-  if (address.sun_path[0] == '@') address.sun_path[0] = '\0';  // an abstract address
-  const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return absl::UnavailableError(absl::StrCat("socket: ", std::strerror(errno)));
-  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + length);
-  const ssize_t sent = ::sendto(fd, message.data(), message.size(), MSG_NOSIGNAL,
-                                reinterpret_cast<const sockaddr*>(&address), size);
-  const int error = errno;
-  ::close(fd);
-  if (sent == static_cast<ssize_t>(message.size())) return absl::OkStatus();
-  return absl::UnavailableError(absl::StrCat("sendto ", path, ": ", std::strerror(error)));
+void NotifyServiceManager(const std::string& message,
+                          const std::function<void(const absl::Status&)>& done) {
+  const absl::Status sent = SendToServiceManager(message, MSG_DONTWAIT);
+  if (!absl::IsResourceExhausted(sent)) return done(sent);
+  const absl::Status started =
+      base::RunDetached([message, done] { done(SendToServiceManager(message, /*flags=*/0)); });
+  if (!started.ok()) done(started);
 }
 
 }  // namespace etcdd::server

@@ -7,8 +7,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
-#include <string_view>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -26,8 +26,10 @@ absl::Status LockMemory();
 // What this process may still write to the disk that `path` is on; UINT64_MAX: it cannot be told.
 uint64_t DiskFreeBytes(const std::string& path);
 
-// Sends a message such as "READY=1" to the socket that systemd names in NOTIFY_SOCKET. OK as well
-// when there is none.
-absl::Status NotifyServiceManager(std::string_view message);
+// Sends a message such as "READY=1" to the socket that systemd names in NOTIFY_SOCKET, without
+// waiting for a socket that is full. `done` runs within the call, or later on another thread; it
+// gets OK as well when there is no socket.
+void NotifyServiceManager(const std::string& message,
+                          const std::function<void(const absl::Status&)>& done);
 
 }  // namespace etcdd::server

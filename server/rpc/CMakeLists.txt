@@ -23,6 +23,7 @@ etcdd_library(NAME etcdd_rpc
     lease_service.cc
     lock_service.cc
     maintenance_service.cc
+    majority_gate.cc
     permissions.cc
     range_chunks.cc
     range_stream.cc
@@ -40,6 +41,7 @@ etcdd_library(NAME etcdd_rpc
     dispatch.h
     judge.h
     judged_stream.h
+    majority_gate.h
     permissions.h
     range_chunks.h
     range_stream.h

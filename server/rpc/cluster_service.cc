@@ -69,7 +69,8 @@ absl::StatusOr<std::vector<std::string>> PeerUrls(const Message& request) {
 // A member without a majority cannot catch up, so it first tells what `check` finds by itself.
 template <typename Check>
 EtcdServer* AdmitChange(const Request& request, const Check& check) {
-  EtcdServer* const server = request.Admit(Effect::kRead);
+  EtcdServer* const server =
+      request.Admit(request.is_cut_off() ? Effect::kLocalRead : Effect::kRead);
   if (server == nullptr) return nullptr;
   absl::Status status = check(*server);
   if (status.ok()) return request.Admit(Effect::kChange);

@@ -62,6 +62,13 @@ bool RequiresLeader(const CallContext& context) {
   return leader.has_value() && *leader == "true";
 }
 
+// An operator needs these two to choose the member from which to recover the cluster.
+MajorityGate::Need NeedAtStart(const Method& method) {
+  const bool shows_member = method.path == "/etcdserverpb.Maintenance/Status" ||
+                            method.path == "/etcdserverpb.Cluster/MemberList";
+  return shows_member ? MajorityGate::Need::kOwnLog : MajorityGate::Need::kReady;
+}
+
 }  // namespace
 
 ServiceDispatcher::ServiceDispatcher(server::EtcdServer* server)
@@ -149,7 +156,8 @@ void ServiceDispatcher::Dispatch(std::shared_ptr<Call> call) {
   call->CountReceived(call->request().size());
   if (!begun.ok()) return call->Finish(std::move(begun), {});
   if (entry.unary != nullptr) return entry.unary(std::move(call));
-  entry.route.handler(Request(std::move(call)));
+  if (judge_.gate().ready()) return entry.route.handler(Request(std::move(call)));
+  Request(std::move(call)).RunAgainWith(NeedAtStart(*entry.route.method));
 }
 
 void ServiceDispatcher::Dispatch(std::shared_ptr<Stream> stream) {

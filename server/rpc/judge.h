@@ -17,6 +17,7 @@
 #include "server/auth/auth_info.h"
 #include "server/member/etcd_server.h"
 #include "server/rpc/call.h"
+#include "server/rpc/majority_gate.h"
 #include "server/rpc/methods.h"
 
 namespace etcdd::rpc {
@@ -50,6 +51,7 @@ class Judge {
 
   server::EtcdServer* server() const { return server_; }
   const auth::AuthStore& auth() const { return *auth_; }
+  MajorityGate& gate() { return gate_; }
 
   // By the token, else by the client's certificate (AUTH-047). kNobody while authentication is off
   // (AUTH-003). Errors: AuthStore::Identify.
@@ -89,6 +91,7 @@ class Judge {
 
   server::EtcdServer* const server_;
   auth::AuthStore* const auth_;
+  MajorityGate gate_{server_};
   // Shared with the server's callbacks, which may outlive the judge.
   const std::shared_ptr<OpenRequests> open_ = std::make_shared<OpenRequests>();
   const std::shared_ptr<size_t> tokens_awaited_ = std::make_shared<size_t>(0);

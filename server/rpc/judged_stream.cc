@@ -33,18 +33,30 @@ void JudgedStream::Serve(Judge* judge, const Method* method, std::shared_ptr<Str
   self->inner_->SetEvents(std::move(events));
   judge->Add(self);
   handler(self);
-  // Changes from before the login must not end the stream. That holds also while authentication is
-  // off here: this member may be about to learn that it is on.
-  const auto go_on = [self] {
+  if (judge->gate().ready()) return self->AwaitLogin();
+  self->Pause();
+  judge->gate().Await(MajorityGate::Need::kReady, [self](absl::Status status) {
+    if (!status.ok()) return self->Finish(std::move(status));
+    if (self->over_) return;
+    self->paused_ = false;
+    self->AwaitLogin();
+    self->DeliverHeld();
+  });
+}
+
+// Changes from before the login must not end the stream. That holds also while authentication is
+// off here: this member may be about to learn that it is on.
+void JudgedStream::AwaitLogin() {
+  const auto go_on = [self = shared_from_this()] {
     self->paused_ = false;
     self->DeliverHeld();
   };
-  if (judge->IsTokenAhead(*self->inner_)) {
-    self->Pause();
-    judge->AwaitToken(*self->inner_, go_on);
-  } else if (judge->CanCatchUp() && judge->IsSignedLater(*self->inner_)) {
-    self->Pause();
-    judge->CatchUp([go_on](const absl::Status&) { go_on(); });
+  if (judge_->IsTokenAhead(*inner_)) {
+    Pause();
+    judge_->AwaitToken(*inner_, go_on);
+  } else if (judge_->CanCatchUp() && judge_->IsSignedLater(*inner_)) {
+    Pause();
+    judge_->CatchUp([go_on](const absl::Status&) { go_on(); });
   }
 }
 

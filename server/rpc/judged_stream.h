@@ -77,6 +77,7 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
 
  private:
   struct Leash;
+  void AwaitLogin();
   void OnMessage(std::string_view message);
   void OnDone();
   void Deliver(std::string_view message);

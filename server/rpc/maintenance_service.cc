@@ -115,7 +115,8 @@ void MoveLeader(Request request) {
   etcdserverpb::MoveLeaderRequest asked;
   if (!request.Parse(&asked)) return;
   // Other members refuse it at once, also without a leader.
-  EtcdServer* const server = request.Admit(Effect::kRead);
+  EtcdServer* const server =
+      request.Admit(request.is_cut_off() ? Effect::kLocalRead : Effect::kRead);
   if (server == nullptr) return;
   if (server->is_leader() && request.Admit(Effect::kChange) == nullptr) return;
   server->leadership().Move(asked.targetid(), std::move(request).Answer());

@@ -46,6 +46,9 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     absl::Status status = CheckRangeStream(range_);
     if (!status.ok()) return Finish(std::move(status));
     if (range_.serializable) return Begin(absl::OkStatus());
+    if (server_->leadership().LacksMajority()) {
+      return Finish(base::ApiError(base::ErrorId::kNoLeader));
+    }
     server_->LinearizableRead(
         [self = shared_from_this()](absl::Status ready) { self->Begin(std::move(ready)); });
   }

@@ -40,6 +40,10 @@ server::EtcdServer* Request::Admit(Effect effect) const {
   Judge& judge = this->judge();
   const Method& method = *route().method;
   ETCDD_CHECK(effect != Effect::kWrite || IsCheckedByApply(method.permission));
+  if (effect != Effect::kLocalRead && is_cut_off()) {
+    RunAgainWith(MajorityGate::Need::kMajority);
+    return nullptr;
+  }
   // Asked only where it decides: reads and writes that pass do not pay for it.
   const auto may_lag = [&] { return !admission.has_caught_up && judge.MayLag(); };
   if (effect == Effect::kChange && may_lag()) {
@@ -75,6 +79,14 @@ void Request::RunAgain() const {
   call_->admission().effect = Effect::kNone;
   if (call_->cancelled()) return call_->Finish(absl::CancelledError("context canceled"), {});
   route().handler(*this);
+}
+
+void Request::RunAgainWith(MajorityGate::Need need) const {
+  judge().gate().Await(need, [request = *this](absl::Status status) {
+    if (status.ok()) return request.RunAgain();
+    Call& call = *request.call_;
+    call.Finish(Judge::Refusal(call, *request.route().method, std::move(status)), {});
+  });
 }
 
 void Request::CatchUpAndRunAgain(Effect effect) const {

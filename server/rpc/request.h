@@ -67,6 +67,10 @@ class Request {
   }
   const server::EtcdServerOptions& options() const { return judge().server()->options(); }
   bool is_on_learner() const { return judge().server()->is_learner(); }
+  // From a majority. Only a kLocalRead is admitted then.
+  bool is_cut_off() const { return judge().server()->leadership().IsCutOff(); }
+  // Runs the handler once the member has what is needed, or refuses the request.
+  void RunAgainWith(MajorityGate::Need need) const;
 
   // Null: the request has been refused, or will run again. May be called again after a wait.
   [[nodiscard]] server::EtcdServer* Admit(Effect effect) const;

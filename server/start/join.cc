@@ -105,12 +105,22 @@ absl::StatusOr<uint64_t> MatchMembers(const Config& config, const RemoteCluster&
   if (cluster.members.size() != config.initial_cluster.size()) {
     return absl::InvalidArgumentError(prefix + "member count is unequal");
   }
+  // URLs that are equal as text need no look-up, and the name of a dead member may hang.
+  const auto spelled_alike = [](const InitialMember& listed, const Member& existing) {
+    return std::ranges::is_permutation(UrlTexts(listed.peer_urls), existing.peer_urls);
+  };
   uint64_t own = 0;
   for (const Member& existing : cluster.members) {
-    const auto found = std::find_if(config.initial_cluster.begin(), config.initial_cluster.end(),
-                                    [&](const InitialMember& listed) {
-                                      return same(UrlTexts(listed.peer_urls), existing.peer_urls);
-                                    });
+    auto found = std::ranges::find_if(config.initial_cluster, [&](const InitialMember& listed) {
+      return spelled_alike(listed, existing);
+    });
+    if (found == config.initial_cluster.end()) {
+      found = std::ranges::find_if(config.initial_cluster, [&](const InitialMember& listed) {
+        const auto takes_it = [&](const Member& other) { return spelled_alike(listed, other); };
+        return std::ranges::none_of(cluster.members, takes_it) &&
+               same(UrlTexts(listed.peer_urls), existing.peer_urls);
+      });
+    }
     if (found == config.initial_cluster.end()) {
       return absl::InvalidArgumentError(absl::StrCat(
           prefix, "PeerURLs: no match found for existing member (", base::LogId(existing.id), ", [",

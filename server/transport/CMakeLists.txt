@@ -2,6 +2,7 @@
 etcdd_library(
   NAME etcdd_transport
   SOURCES
+    connection_pool.cc
     http_peer_client.cc
     identity.cc
     peer.cc
@@ -16,6 +17,7 @@ etcdd_library(
     stream_writer.cc
     transport.cc
   HEADERS
+    connection_pool.h
     context.h
     http_peer_client.h
     identity.h

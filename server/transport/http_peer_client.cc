@@ -11,6 +11,7 @@ namespace etcdd::transport {
 
 // Shared: it leaves its client's set while its own callbacks run.
 class HttpPeerClient::Question final : public std::enable_shared_from_this<Question>,
+                                       public ConnectionPool::Borrower,
                                        private net::Http1AnswerHandler {
  public:
   Question(HttpPeerClient* owner, std::vector<std::string> urls, server::PeerRequest request,
@@ -22,28 +23,36 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
         done_(std::move(done)),
         timer_([this] {
           const auto self = shared_from_this();
-          OnFailed(absl::UnavailableError(absl::StrCat(url_, ": i/o timeout")));
+          if (on_used_connection_) pool_->CloseIdle();
+          GiveUpUrl(absl::UnavailableError(absl::StrCat(url_, ": i/o timeout")));
         }) {}
-  ~Question() { Close(); }
+  ~Question() {
+    if (client_ != nullptr) client_->Close();
+  }
 
   void TryNext() {
     Close();
     const absl::Duration left = deadline_ - loop().now();
     if (next_ >= urls_.size() || left <= absl::ZeroDuration()) return Finish(error_);
-    timer_.Schedule(&loop().timers(),
-                    loop().now() + left / static_cast<int64_t>(urls_.size() - next_));
+    url_deadline_ = loop().now() + left / static_cast<int64_t>(urls_.size() - next_);
+    timer_.Schedule(&loop().timers(), url_deadline_);
     url_ = urls_[next_++];
     const auto target = net::ParseDialUrl(url_);
     if (!target.ok()) {
       error_ = absl::UnavailableError(target.status().message());
       return TryNext();
     }
-    net::Http1Client::Options options;
-    options.dialer = owner_->dialer_;
-    options.target = *target;
-    options.dial_wait_max = left;  // the timer ends it earlier
-    options.idle_wait_max = absl::InfiniteDuration();
-    client_ = net::Http1Client::New(std::move(options));
+    pool_ = &owner_->pools_.try_emplace(url_, owner_->dialer_, *target).first->second;
+    const bool repeatable = request_.repeatable || request_.method == "GET";
+    Borrow(repeatable ? ConnectionPool::Wanted::kAny : ConnectionPool::Wanted::kUnused);
+  }
+
+  void OnConnection(std::shared_ptr<net::Http1Client> client) override {
+    place_ = nullptr;
+    client_ = std::move(client);
+    on_used_connection_ = client_->connected();
+    // A little less than the timer, so that the error tells what the dial was waiting for.
+    client_->SetDialWait(url_deadline_ - loop().now() - absl::Milliseconds(1));
     net::Http1ClientRequest request;
     request.method = request_.method;
     request.target = request_.path;
@@ -51,7 +60,6 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
     if (!request_.content_type.empty()) {
       request.headers.emplace_back("Content-Type", request_.content_type);
     }
-    request.headers.emplace_back("Connection", "close");
     request.body.Append(request_.body);
     reply_ = server::PeerReply();
     client_->Send(std::move(request), this);
@@ -60,10 +68,26 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
  private:
   net::EventLoop& loop() const { return owner_->dialer_->loop(); }
 
+  void Borrow(ConnectionPool::Wanted wanted) {
+    place_ = std::make_shared<bool>();
+    pool_->Borrow(std::shared_ptr<Borrower>(place_, this), wanted);
+  }
+
+  void GiveBack() {
+    place_ = nullptr;
+    on_used_connection_ = false;
+    if (client_ != nullptr) pool_->GiveBack(std::exchange(client_, nullptr));
+  }
+
   void Close() {
     timer_.Cancel();
-    if (client_ != nullptr) client_->Close();
-    client_.reset();
+    GiveBack();
+  }
+
+  void GiveUpUrl(absl::Status status) {
+    const auto self = shared_from_this();
+    error_ = std::move(status);
+    TryNext();
   }
 
   void OnHead(int status, const net::Http1Headers& headers) override {
@@ -72,7 +96,7 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
   }
   void OnBody(std::string_view piece) override {
     if (reply_.body.size() + piece.size() > kReplyBytesMax) {
-      return OnFailed(absl::UnavailableError(absl::StrCat(url_, ": answer too long")));
+      return GiveUpUrl(absl::UnavailableError(absl::StrCat(url_, ": answer too long")));
     }
     reply_.body.append(piece);
   }
@@ -81,9 +105,9 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
     Finish(std::move(reply_));
   }
   void OnFailed(const absl::Status& status) override {
-    const auto self = shared_from_this();
-    error_ = status;
-    TryNext();
+    if (!on_used_connection_ || reply_.status != 0) return GiveUpUrl(status);
+    GiveBack();
+    Borrow(ConnectionPool::Wanted::kUnused);
   }
 
   void Finish(absl::StatusOr<server::PeerReply> result) {
@@ -100,7 +124,11 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
   Done done_;
   size_t next_ = 0;
   std::string url_;
+  absl::Duration url_deadline_;
+  ConnectionPool* pool_ = nullptr;  // of `url_`
+  std::shared_ptr<void> place_;     // in the pool's queue
   std::shared_ptr<net::Http1Client> client_;
+  bool on_used_connection_ = false;
   server::PeerReply reply_;
   absl::Status error_ = absl::UnavailableError("no peer URL to ask");
   net::Timer timer_;

@@ -1,9 +1,12 @@
 #pragma once
 
-// server::PeerClient over HTTP/1.1: one short-lived connection for each question.
+// server::PeerClient over HTTP/1.1, with a pool of connections for each URL. If a used connection
+// breaks before the answer begins, the question is asked again on a new one. So a question that is
+// not repeatable gets a new connection at once.
 //
 // Confined to the loop.
 
+#include <map>
 #include <memory>
 #include <string>
 #include <unordered_set>
@@ -11,6 +14,7 @@
 
 #include "server/membership/peer_client.h"
 #include "server/net/dialer.h"
+#include "server/transport/connection_pool.h"
 
 namespace etcdd::transport {
 
@@ -30,6 +34,7 @@ class HttpPeerClient final : public server::PeerClient {
   class Question;
 
   net::Dialer* const dialer_;
+  std::map<std::string, ConnectionPool> pools_;  // by URL
   std::unordered_set<std::shared_ptr<Question>> questions_;
 };
 

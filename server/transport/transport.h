@@ -4,7 +4,7 @@
 // is for, each peer with its own connections, all on one event loop. Inbound messages are handed
 // over on the loop within the turn in which they arrived.
 //
-//   Dialer dialer({&loop, resolver.get()});
+//   Dialer dialer({&loop});
 //   Transport transport(parts, identity);
 //   PeerHttp peer_http(&transport, &pages);   // what a front door for peer URLs serves
 //   ... server made with &transport ...

@@ -17,7 +17,7 @@ import certificates
 import member
 from case import ProcessesTest
 from etcdctl import Etcdctl
-from logins import PASSWORD, UserAddRequest, add_user, log_in, turn_on
+from logins import PASSWORD, AuthenticateRequest, UserAddRequest, add_user, log_in, turn_on
 
 _FAST = ("--bcrypt-cost", "4")
 
@@ -42,6 +42,13 @@ class AuthTest(ProcessesTest):
 
     def put(self, client, key, metadata=None):
         return client.Put(api.PutRequest(key=key, value=b"v"), timeout=20, metadata=metadata)
+
+    def test_many_logins_of_one_user_at_once(self):
+        client = self.client(self.member("--bcrypt-cost", "8").start())
+        turn_on(client)
+        login = AuthenticateRequest(name="root", password=PASSWORD)
+        calls = [client.Authenticate.future(login, member.PATIENCE_SECONDS) for _ in range(100)]
+        self.assertEqual(len({call.result().token for call in calls}), 100)
 
     def denied(self, text, client, key, metadata=None):
         with self.assertRaises(grpc.RpcError) as caught:

@@ -3,6 +3,7 @@
 Every member has a fresh temporary directory and a free port of its own, both gone after stop().
 """
 
+import contextlib
 import fcntl
 import functools
 import json
@@ -67,6 +68,21 @@ def deadline(seconds=PATIENCE_SECONDS):
     """A function that is true once this time is over."""
     end = time.monotonic() + seconds
     return lambda: time.monotonic() > end
+
+
+def await_log_threads(pid):
+    """Waits until the threads that write the process's log have nothing to do. Then the log has all
+    lines from before the last answer, however busy the machine is."""
+    def is_busy(thread):
+        with open(f"/proc/{pid}/task/{thread}/stat", "rb") as stat:
+            return stat.read().split()[1:3] in ([b"(etcdd-log)", b"R"], [b"(etcdd-log)", b"D"])
+
+    over = deadline(2)
+    with contextlib.suppress(OSError):  # the process has ended
+        # They are among its first threads.
+        threads = os.listdir(f"/proc/{pid}/task")[:8]
+        while any(map(is_busy, threads)) and not over():
+            time.sleep(0.001)
 
 
 class Member:
@@ -191,6 +207,8 @@ class Member:
     # --- log
 
     def log_text(self):
+        if self.process is not None and self.process.returncode is None:
+            await_log_threads(self.process.pid)
         with open(self.log_path, encoding="utf-8", errors="replace") as log:
             return log.read()
 

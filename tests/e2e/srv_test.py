@@ -5,34 +5,17 @@ that is part of the test. Needs the right to make them (root, or user namespaces
 skipped.
 """
 
-import fcntl
-import os
 import socket
 import struct
-import subprocess
-import sys
-import tempfile
 import threading
-import unittest
 
 import api
 import certificates
+import own_network
 import proxies
 
-INSIDE = "ETCDD_E2E_IN_NAMESPACE"
 SRV = 33
 NO_SUCH_NAME = 3
-
-
-def make_world():
-    """In the namespaces: loopback up, and nothing but loopback to ask for names."""
-    with socket.socket() as any_socket:
-        ifreq = struct.pack("16sh14x", b"lo", 1 | 0x40)  # up, running
-        fcntl.ioctl(any_socket, 0x8914, ifreq)
-    with tempfile.NamedTemporaryFile("w", suffix=".conf", delete=False) as conf:
-        conf.write("nameserver 127.0.0.1\nsearch corp.test\noptions timeout:9 attempts:1\n")
-    subprocess.run(["mount", "--bind", conf.name, os.path.realpath("/etc/resolv.conf")], check=True)
-    os.unlink(conf.name)
 
 
 def labels(name):
@@ -163,18 +146,5 @@ class SrvTest(proxies.ProxyTest):
                              rf'"endpoints":\["https://localhost:{members[0].port}"\]')
 
 
-def main():
-    if os.environ.get(INSIDE):
-        make_world()
-        unittest.main()
-    for extra in ([], ["--user", "--map-root-user"]):
-        unshare = ["unshare", *extra, "--mount", "--net"]
-        tried = subprocess.run([*unshare, "true"], stderr=subprocess.DEVNULL, check=False)
-        if tried.returncode == 0:
-            os.environ[INSIDE] = "1"
-            os.execvp("unshare", [*unshare, sys.executable, *sys.argv])
-    print("skipped: no right to make namespaces")
-
-
 if __name__ == "__main__":
-    main()
+    own_network.main()

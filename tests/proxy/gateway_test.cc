@@ -141,7 +141,7 @@ class GatewayTest : public ::testing::Test {
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
   const std::unique_ptr<base::Random> random_ = base::NewSeededRandom(1);
   net::EventLoop loop_{clock_.get()};
-  net::Dialer dialer_{{&loop_, nullptr, nullptr}};
+  net::Dialer dialer_{{&loop_}};
   std::unique_ptr<Gateway> gateway_;
 };
 

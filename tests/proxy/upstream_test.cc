@@ -105,7 +105,7 @@ class UpstreamTest : public ::testing::Test {
 
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
   net::EventLoop loop_{clock_.get()};
-  net::Dialer dialer_{{&loop_, nullptr, nullptr}};
+  net::Dialer dialer_{{&loop_}};
   std::vector<std::unique_ptr<Member>> members_;
   std::unique_ptr<Upstream> upstream_;
 };

@@ -9,6 +9,7 @@ etcdd_library(
   HEADERS
     fake_clock.h
     fault_file_system.h
+    held_call.h
     hex.h
     memory_file.h
     temp_dir.h

@@ -7,6 +7,8 @@ EXEMPTIONS = [
      "std::mutex: timers wait on the steady clock, which absl::Mutex cannot"),
     ("banned_calls", "server/base/failpoint.cc",
      "the term sleep(...) is there to hold up the thread that passes the point"),
+    ("banned_calls", "server/base/log_queue.cc",
+     "nanosleep: a signal handler waits for the last lines, and may not take a lock"),
     ("banned_calls", "mvcc/backend/rocks_files.cc",
      "open: base::FileSystem gives no file to another owner"),
     ("banned_calls", "tests/server/net/front_door_test.cc",

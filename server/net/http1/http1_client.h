@@ -75,11 +75,13 @@ class Http1Client final : public std::enable_shared_from_this<Http1Client>,
   // queued (wait for OnWritable) or the request has ended.
   bool WriteBody(OutputBuffer* piece);
   void EndBody();
+  void SetDialWait(absl::Duration wait_max) { options_.dial_wait_max = wait_max; }
   void SetIdleWait(absl::Duration wait_max);
   // Ends everything without a further callback.
   void Close();
 
   bool idle() const { return handler_ == nullptr; }
+  bool connected() const { return stream_ != nullptr; }
   size_t queued_bytes() const { return output_.size(); }
 
  private:

@@ -36,6 +36,15 @@ class EitherStream final : public ByteStream {
     if (inner_ != nullptr) inner_->ShutdownWrite();
   }
   int fd() const override { return fd_; }
+  void Watch(EventLoop* loop, IoHandler* handler) override {
+    loop_ = loop;
+    handler_ = handler;
+    loop->Watch(fd_, handler);
+  }
+  void Unwatch(EventLoop* loop, IoHandler* handler) override {
+    if (inner_ != nullptr) return inner_->Unwatch(loop, handler);
+    loop->Unwatch(fd_, handler);
+  }
 
   bool has_pending() const override { return inner_ != nullptr && inner_->has_pending(); }
   bool holds_output() const override { return inner_ != nullptr && inner_->holds_output(); }
@@ -66,6 +75,10 @@ class EitherStream final : public ByteStream {
     inner_ = first == kTlsHandshake ? NewTlsServerStream(fd_, context_, std::move(remote_), now_)
                                     : NewSocketStream(fd_);
     inner_->OnHandshakeProgress(std::move(on_progress_));
+    if (loop_ != nullptr) {
+      loop_->Unwatch(fd_, handler_);
+      inner_->Watch(loop_, handler_);
+    }
     return IoResult::kOk;
   }
 
@@ -73,6 +86,8 @@ class EitherStream final : public ByteStream {
   TlsServerContext* const context_;
   std::string remote_;
   const absl::Duration now_;
+  EventLoop* loop_ = nullptr;  // with the handler, for the inner stream
+  IoHandler* handler_ = nullptr;
   absl::AnyInvocable<void()> on_progress_;
   std::unique_ptr<ByteStream> inner_;  // owns the socket; null until the client has spoken
 };

@@ -56,7 +56,59 @@ int ChooseProtocol(SSL*, const unsigned char** chosen, unsigned char* chosen_siz
 
 }  // namespace
 
-bool TlsContext::Watched::TakeChange() {
+// One reading at a time works on it.
+class TlsContext::Files {
+ public:
+  Files(TlsConfig config, Role role);
+
+  absl::Status Open(base::FileSystem& fs);
+  // Re-reads what has changed; blocks.
+  void Refresh();
+  // Does not wait for a reading.
+  std::shared_ptr<const TlsState> state() {
+    const absl::MutexLock lock(&state_mu_);
+    return state_;
+  }
+
+ private:
+  // The name of a file, and what it looked like when it was last read.
+  struct Watched {
+    std::string path;
+    FileStamp stamp;
+    // True when the file differs from what was read last; it counts as read from now on.
+    bool TakeChange();
+  };
+
+  bool AnyChange();
+  absl::Status ReadKey(base::FileSystem& fs);
+  absl::Status ReadCa(base::FileSystem& fs);
+  absl::Status ReadCrl(base::FileSystem& fs);
+  // Makes a new state of what was read.
+  absl::Status Build(base::FileSystem& fs);
+  absl::Status UseKey(SSL_CTX* context) const;
+  absl::Status UseCa(base::FileSystem& fs, SSL_CTX* context) const;
+  absl::Status UseVersions(SSL_CTX* context) const;
+  void LogKeyError(const absl::Status& status) const;
+
+  const TlsConfig config_;
+  const Role role_;
+  std::string ciphers_;  // OpenSSL's names
+  std::string alpn_;     // in wire form, by preference
+
+  absl::Mutex reading_mu_;  // held through a Refresh
+  Watched cert_;
+  Watched key_;
+  Watched ca_;
+  Watched crl_;
+  CertificateAndKey own_;
+  std::vector<X509Ptr> authorities_;
+  std::shared_ptr<const RevokedSerials> revoked_;
+
+  absl::Mutex state_mu_;
+  std::shared_ptr<const TlsState> state_ ABSL_GUARDED_BY(state_mu_);
+};
+
+bool TlsContext::Files::Watched::TakeChange() {
   if (path.empty()) return false;
   const FileStamp now = StampOf(path);
   if (now == stamp) return false;
@@ -64,8 +116,8 @@ bool TlsContext::Watched::TakeChange() {
   return true;
 }
 
-TlsContext::TlsContext(base::FileSystem* fs, TlsConfig config, Role role)
-    : fs_(fs), config_(std::move(config)), role_(role), alpn_(AlpnWire(config_.alpn_protocols)) {
+TlsContext::Files::Files(TlsConfig config, Role role)
+    : config_(std::move(config)), role_(role), alpn_(AlpnWire(config_.alpn_protocols)) {
   const bool own_client_cert = role == Role::kClient && !config_.client_cert_file.empty();
   cert_.path = own_client_cert ? config_.client_cert_file : config_.cert_file;
   key_.path = own_client_cert ? config_.client_key_file : config_.key_file;
@@ -73,9 +125,7 @@ TlsContext::TlsContext(base::FileSystem* fs, TlsConfig config, Role role)
   crl_.path = config_.crl_file;
 }
 
-TlsContext::~TlsContext() = default;
-
-absl::Status TlsContext::Open() {
+absl::Status TlsContext::Files::Open(base::FileSystem& fs) {
   ETCDD_RETURN_IF_ERROR(CheckTlsConfig(config_, role_ == Role::kServer));
   ETCDD_ASSIGN_OR_RETURN(CipherSuites suites, ChooseCipherSuites(config_.cipher_suites));
   ciphers_ = std::move(suites.openssl);
@@ -84,47 +134,38 @@ absl::Status TlsContext::Open() {
               {{"cipher-suites", suites.missing}});
   }
   AnyChange();  // Looked at before they are read: a change in between is found later.
-  ETCDD_RETURN_IF_ERROR(ReadKey());
-  ETCDD_RETURN_IF_ERROR(ReadCa());
-  ETCDD_RETURN_IF_ERROR(ReadCrl());
-  ETCDD_ASSIGN_OR_RETURN(state_, Build());
-  return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(ReadKey(fs));
+  ETCDD_RETURN_IF_ERROR(ReadCa(fs));
+  ETCDD_RETURN_IF_ERROR(ReadCrl(fs));
+  return Build(fs);
 }
 
-bool TlsContext::AnyChange() {
+bool TlsContext::Files::AnyChange() {
   bool any = false;
   for (Watched* file : {&cert_, &key_, &ca_, &crl_}) any |= file->TakeChange();
   return any;
 }
 
-std::shared_ptr<const TlsState> TlsContext::Current() {
-  if (!AnyChange()) return state_;
+void TlsContext::Files::Refresh() {
+  const absl::MutexLock lock(&reading_mu_);
+  if (!AnyChange()) return;
+  const std::unique_ptr<base::FileSystem> own_fs = base::NewPosixFileSystem();
+  base::FileSystem& fs = *own_fs;
   // Each by itself: a bad certificate must not keep a new CRL out.
-  if (const absl::Status status = ReadKey(); !status.ok()) LogKeyError(status);
-  if (const absl::Status status = ReadCa(); !status.ok()) {
+  if (const absl::Status status = ReadKey(fs); !status.ok()) LogKeyError(status);
+  if (const absl::Status status = ReadCa(fs); !status.ok()) {
     ETCDD_LOG(kError, "failed to load trusted CA file; the one read before stays in force",
               {{"trusted-ca-file", ca_.path}, base::LogField(status)});
   }
-  if (const absl::Status status = ReadCrl(); !status.ok()) {
+  if (const absl::Status status = ReadCrl(fs); !status.ok()) {
     ETCDD_LOG(kError, "failed to load CRL file; the one read before stays in force",
               {{"crl-file", crl_.path}, base::LogField(status)});
   }
-  absl::StatusOr<std::shared_ptr<const TlsState>> built = Build();
-  if (built.ok()) {
-    state_ = *std::move(built);
-  } else {
-    LogKeyError(built.status());
-  }
-  return state_;
-}
-
-uint64_t TlsContext::TimesToLog(std::string_view caller_and_reason, absl::Duration now) {
-  const absl::MutexLock lock(&refusals_mu_);
-  return refusals_.Note(caller_and_reason, now);
+  if (const absl::Status status = Build(fs); !status.ok()) LogKeyError(status);
 }
 
 // etcd's two texts: "peer" for what is shown when accepting, "client" when dialing.
-void TlsContext::LogKeyError(const absl::Status& status) const {
+void TlsContext::Files::LogKeyError(const absl::Status& status) const {
   const bool server = role_ == Role::kServer;
   if (status.code() == absl::StatusCode::kNotFound) {
     ETCDD_LOG(kWarn,
@@ -137,26 +178,26 @@ void TlsContext::LogKeyError(const absl::Status& status) const {
             {{"cert-file", cert_.path}, {"key-file", key_.path}, base::LogField(status)});
 }
 
-absl::Status TlsContext::ReadKey() {
+absl::Status TlsContext::Files::ReadKey(base::FileSystem& fs) {
   if (cert_.path.empty()) return absl::OkStatus();
-  ETCDD_ASSIGN_OR_RETURN(own_, LoadCertificateAndKey(*fs_, cert_.path, key_.path));
+  ETCDD_ASSIGN_OR_RETURN(own_, LoadCertificateAndKey(fs, cert_.path, key_.path));
   return absl::OkStatus();
 }
 
-absl::Status TlsContext::ReadCa() {
+absl::Status TlsContext::Files::ReadCa(base::FileSystem& fs) {
   if (ca_.path.empty()) return absl::OkStatus();
-  ETCDD_ASSIGN_OR_RETURN(authorities_, LoadAuthorities(*fs_, ca_.path));
+  ETCDD_ASSIGN_OR_RETURN(authorities_, LoadAuthorities(fs, ca_.path));
   return absl::OkStatus();
 }
 
-absl::Status TlsContext::ReadCrl() {
+absl::Status TlsContext::Files::ReadCrl(base::FileSystem& fs) {
   if (crl_.path.empty()) return absl::OkStatus();
-  ETCDD_ASSIGN_OR_RETURN(RevokedSerials serials, LoadRevokedSerials(*fs_, crl_.path));
+  ETCDD_ASSIGN_OR_RETURN(RevokedSerials serials, LoadRevokedSerials(fs, crl_.path));
   revoked_ = std::make_shared<const RevokedSerials>(std::move(serials));
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::shared_ptr<const TlsState>> TlsContext::Build() const {
+absl::Status TlsContext::Files::Build(base::FileSystem& fs) {
   const bool server = role_ == Role::kServer;
   SslContextPtr context(SSL_CTX_new(server ? TLS_server_method() : TLS_client_method()));
   if (context == nullptr) return OpensslFailure("cannot make a context");
@@ -177,13 +218,13 @@ absl::StatusOr<std::shared_ptr<const TlsState>> TlsContext::Build() const {
   SSL_CTX_set_read_ahead(raw, 1);
   ETCDD_RETURN_IF_ERROR(UseKey(raw));
   const bool verifies = server ? config_.RequiresClientCert() : !config_.skip_server_verification;
-  if (verifies) ETCDD_RETURN_IF_ERROR(UseCa(raw));
+  if (verifies) ETCDD_RETURN_IF_ERROR(UseCa(fs, raw));
   SSL_CTX_set_cert_verify_callback(raw, VerifyCertificate, nullptr);
   if (server) {
     const int require = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     SSL_CTX_set_verify(raw, verifies ? require : SSL_VERIFY_NONE, nullptr);
     if (!alpn_.empty()) {
-      SSL_CTX_set_alpn_select_cb(raw, ChooseProtocol, const_cast<std::string*>(&alpn_));
+      SSL_CTX_set_alpn_select_cb(raw, ChooseProtocol, &alpn_);
     }
   } else {
     SSL_CTX_set_verify(raw, verifies ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
@@ -196,10 +237,12 @@ absl::StatusOr<std::shared_ptr<const TlsState>> TlsContext::Build() const {
   auto state = std::make_shared<TlsState>();
   state->context = std::move(context);
   state->revoked = revoked_;
-  return state;
+  const absl::MutexLock lock(&state_mu_);
+  state_ = std::move(state);
+  return absl::OkStatus();
 }
 
-absl::Status TlsContext::UseVersions(SSL_CTX* context) const {
+absl::Status TlsContext::Files::UseVersions(SSL_CTX* context) const {
   int min = VersionNumber(config_.min_version);
   if (min == 0) min = TLS1_2_VERSION;
   // All chosen suites are TLS 1.3's: nothing is left for 1.2.
@@ -214,7 +257,7 @@ absl::Status TlsContext::UseVersions(SSL_CTX* context) const {
   return absl::OkStatus();
 }
 
-absl::Status TlsContext::UseKey(SSL_CTX* context) const {
+absl::Status TlsContext::Files::UseKey(SSL_CTX* context) const {
   if (own_.leaf == nullptr) return absl::OkStatus();
   if (SSL_CTX_use_certificate(context, own_.leaf.get()) != 1 ||
       SSL_CTX_use_PrivateKey(context, own_.key.get()) != 1) {
@@ -228,14 +271,15 @@ absl::Status TlsContext::UseKey(SSL_CTX* context) const {
   return absl::OkStatus();
 }
 
-absl::Status TlsContext::UseCa(SSL_CTX* context) const {
+absl::Status TlsContext::Files::UseCa(base::FileSystem& fs, SSL_CTX* context) const {
+  X509_STORE* const store = SSL_CTX_get_cert_store(context);
   if (ca_.path.empty()) {
-    if (SSL_CTX_set_default_verify_paths(context) != 1) {
+    if (SSL_CTX_set_default_verify_file(context) != 1) {
       return OpensslFailure("cannot use the system's authorities");
     }
+    LoadSystemDirectories(fs, store);
     return absl::OkStatus();
   }
-  X509_STORE* const store = SSL_CTX_get_cert_store(context);
   for (const X509Ptr& each : authorities_) {
     if (X509_STORE_add_cert(store, each.get()) != 1) return OpensslFailure("cannot use the CA");
     if (role_ == Role::kServer && SSL_CTX_add_client_CA(context, each.get()) != 1) {
@@ -245,19 +289,40 @@ absl::Status TlsContext::UseCa(SSL_CTX* context) const {
   return absl::OkStatus();
 }
 
+TlsContext::TlsContext(TlsConfig config, Role role)
+    : config_(std::move(config)),
+      files_(std::make_shared<Files>(config_, role)),
+      reading_([files = files_] { files->Refresh(); }) {}
+
+TlsContext::~TlsContext() = default;
+
+absl::Status TlsContext::Open(base::FileSystem& fs) { return files_->Open(fs); }
+
+std::shared_ptr<const TlsState> TlsContext::Current() {
+  files_->Refresh();
+  return files_->state();
+}
+
+std::shared_ptr<void> TlsContext::AwaitCurrent(base::Strand* loop, StateDone done) {
+  return reading_.Await(loop, [this, done = std::move(done)]() mutable { done(files_->state()); });
+}
+
+uint64_t TlsContext::TimesToLog(std::string_view caller_and_reason, absl::Duration now) {
+  const absl::MutexLock lock(&refusals_mu_);
+  return refusals_.Note(caller_and_reason, now);
+}
+
 absl::StatusOr<std::unique_ptr<TlsServerContext>> TlsServerContext::Create(base::FileSystem* fs,
                                                                            TlsConfig config) {
-  std::unique_ptr<TlsServerContext> context(
-      new TlsServerContext(fs, std::move(config), Role::kServer));
-  ETCDD_RETURN_IF_ERROR(context->Open());
+  std::unique_ptr<TlsServerContext> context(new TlsServerContext(std::move(config), Role::kServer));
+  ETCDD_RETURN_IF_ERROR(context->Open(*fs));
   return context;
 }
 
 absl::StatusOr<std::unique_ptr<TlsClientContext>> TlsClientContext::Create(base::FileSystem* fs,
                                                                            TlsConfig config) {
-  std::unique_ptr<TlsClientContext> context(
-      new TlsClientContext(fs, std::move(config), Role::kClient));
-  ETCDD_RETURN_IF_ERROR(context->Open());
+  std::unique_ptr<TlsClientContext> context(new TlsClientContext(std::move(config), Role::kClient));
+  ETCDD_RETURN_IF_ERROR(context->Open(*fs));
   return context;
 }
 

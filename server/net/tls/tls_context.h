@@ -1,9 +1,9 @@
 #pragma once
 
 // From a TlsConfig to what new connections need of OpenSSL, and the files behind it kept fresh:
-// every handshake looks whether certificate, key, CA bundle or CRL have changed (one stat each) and
-// then reads them anew. Running connections keep what they began with. A new file that is missing
-// or wrong changes nothing but the log: what was read before it stays in force.
+// before every handshake a detached thread looks whether certificate, key, CA bundle or CRL have
+// changed (one stat each) and then reads them anew. Running connections keep what they began with.
+// A new file that is missing, wrong or hangs changes nothing: what was read before stays in force.
 //
 //   ETCDD_ASSIGN_OR_RETURN(auto tls, TlsServerContext::Create(&fs, config));
 //   door.Listen("https://127.0.0.1:2379", {.tls = tls.get()});
@@ -11,7 +11,7 @@
 // Sessions are never resumed: each connection shows its certificates again, so that a CRL or a new
 // CA bundle is asked about every one.
 //
-// Confined to one loop.
+// Thread-safe, but for SetCallerNames.
 
 #include <memory>
 #include <string>
@@ -19,11 +19,13 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
 #include "server/base/file_system.h"
+#include "server/base/fresh_reading.h"
 #include "server/base/repeated_lines.h"
 #include "server/net/tls/caller_names.h"
 #include "server/net/tls/openssl.h"
@@ -45,8 +47,11 @@ class TlsContext {
   TlsContext& operator=(const TlsContext&) = delete;
   ~TlsContext();
 
-  // For a new connection. Re-reads what has changed. Never null.
+  // Re-reads what has changed; blocks. Never null.
   std::shared_ptr<const TlsState> Current();
+  // The same for a loop, as base::FreshReading::Await. The context outlives the result.
+  using StateDone = absl::AnyInvocable<void(std::shared_ptr<const TlsState>)>;
+  [[nodiscard]] std::shared_ptr<void> AwaitCurrent(base::Strand* loop, StateDone done);
   const TlsConfig& config() const { return config_; }
   // A caller was refused, and will come back: how often since the last line about it, when it is
   // time for one; else 0. From any thread.
@@ -54,44 +59,16 @@ class TlsContext {
 
  protected:
   enum class Role { kServer, kClient };
-  // `fs` must outlive the context.
-  TlsContext(base::FileSystem* fs, TlsConfig config, Role role);
+  TlsContext(TlsConfig config, Role role);
   // The first reading. Errors: CheckTlsConfig's, and those of tls_files.h.
-  absl::Status Open();
+  absl::Status Open(base::FileSystem& fs);
 
  private:
-  // The name of a file, and what it looked like when it was last read.
-  struct Watched {
-    std::string path;
-    FileStamp stamp;
-    // True when the file differs from what was read last; it counts as read from now on.
-    bool TakeChange();
-  };
+  class Files;
 
-  bool AnyChange();
-  absl::Status ReadKey();
-  absl::Status ReadCa();
-  absl::Status ReadCrl();
-  absl::StatusOr<std::shared_ptr<const TlsState>> Build() const;
-  absl::Status UseKey(SSL_CTX* context) const;
-  absl::Status UseCa(SSL_CTX* context) const;
-  absl::Status UseVersions(SSL_CTX* context) const;
-  void LogKeyError(const absl::Status& status) const;
-
-  base::FileSystem* const fs_;
   const TlsConfig config_;
-  const Role role_;
-  std::string ciphers_;  // OpenSSL's names
-  std::string alpn_;     // in wire form, by preference
-
-  Watched cert_;
-  Watched key_;
-  Watched ca_;
-  Watched crl_;
-  CertificateAndKey own_;
-  std::vector<X509Ptr> authorities_;
-  std::shared_ptr<const RevokedSerials> revoked_;
-  std::shared_ptr<const TlsState> state_;
+  const std::shared_ptr<Files> files_;  // shared with a reading that hangs
+  base::FreshReading reading_;
   absl::Mutex refusals_mu_;
   base::RepeatedLines refusals_ ABSL_GUARDED_BY(refusals_mu_);
 };
@@ -103,13 +80,13 @@ class TlsServerContext final : public TlsContext {
                                                                   TlsConfig config);
   // Who looks names up for check_client_address; it outlives the handshakes. Null: nobody, and
   // callers whose certificate has names but not their address are refused.
-  void SetCallerNames(const CallerNames* names) { caller_names_ = names; }
-  const CallerNames* caller_names() const { return caller_names_; }
+  void SetCallerNames(CallerNames* names) { caller_names_ = names; }
+  CallerNames* caller_names() const { return caller_names_; }
 
  private:
   using TlsContext::TlsContext;
 
-  const CallerNames* caller_names_ = nullptr;
+  CallerNames* caller_names_ = nullptr;
 };
 
 // For dialing. A certificate of our own is optional.

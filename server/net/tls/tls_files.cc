@@ -4,12 +4,15 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <memory>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "server/base/log.h"
 #include "server/base/pem.h"
 #include "server/base/status_macros.h"
@@ -156,6 +159,31 @@ absl::StatusOr<std::vector<X509Ptr>> LoadAuthorities(base::FileSystem& fs,
     all.pop_back();
   }
   return all;
+}
+
+// Such a directory names each file by the hash of its subject: 5ad8a5d6.0 (openssl-rehash(1)).
+void LoadSystemDirectories(base::FileSystem& fs, X509_STORE* store) {
+  std::set<std::string> known;
+  const STACK_OF(X509_OBJECT)* const objects = X509_STORE_get0_objects(store);
+  for (int i = 0; i < sk_X509_OBJECT_num(objects); ++i) {
+    X509* const certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i));
+    if (certificate == nullptr) continue;
+    known.insert(absl::StrFormat("%08x", X509_subject_name_hash(certificate)));
+  }
+  const char* const chosen = std::getenv(X509_get_default_cert_dir_env());
+  const std::vector<std::string> directories = absl::StrSplit(
+      chosen != nullptr ? chosen : X509_get_default_cert_dir(), ':', absl::SkipEmpty());
+  constexpr size_t kHashDigits = 8;
+  for (const std::string& directory : directories) {
+    for (const std::string& name : fs.List(directory).value_or(std::vector<std::string>())) {
+      const bool is_hashed = name.find_first_not_of("0123456789abcdef") == kHashDigits &&
+                             name.find_last_not_of("0123456789") == kHashDigits &&
+                             name[kHashDigits] == '.';
+      if (!is_hashed || known.contains(name.substr(0, kHashDigits))) continue;
+      X509_STORE_load_file(store, base::JoinPath(directory, name).c_str());
+    }
+  }
+  ERR_clear_error();  // a file that cannot be read is not trusted
 }
 
 absl::StatusOr<RevokedSerials> LoadRevokedSerials(base::FileSystem& fs, const std::string& path) {

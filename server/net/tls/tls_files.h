@@ -49,6 +49,10 @@ absl::StatusOr<CertificateAndKey> LoadCertificateAndKey(base::FileSystem& fs,
 // none, or anything else.
 absl::StatusOr<std::vector<X509Ptr>> LoadAuthorities(base::FileSystem& fs, const std::string& path);
 
+// Adds the system's directories of authorities (SSL_CERT_DIR), but for subjects that `store` has.
+// Left to OpenSSL, they would be read in the middle of a handshake.
+void LoadSystemDirectories(base::FileSystem& fs, X509_STORE* store);
+
 // The serial numbers, as bytes, which the lists in the file revoke; PEM or DER.
 using RevokedSerials = std::set<std::string, std::less<>>;
 absl::StatusOr<RevokedSerials> LoadRevokedSerials(base::FileSystem& fs, const std::string& path);

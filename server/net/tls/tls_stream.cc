@@ -1,6 +1,7 @@
 #include "server/net/tls/tls_stream.h"
 
 #include <openssl/err.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -137,26 +138,18 @@ class SocketBio {
 class TlsStream final : public ByteStream {
  public:
   // `remote` is set on the accepting side only, which tells in the log whom it refused `now`.
-  TlsStream(int fd, TlsContext* context, std::string remote, const CallerNames* caller_names,
-            absl::Duration now)
+  // `hostname` is set on the dialing side only.
+  TlsStream(int fd, TlsContext* context, std::string remote, CallerNames* caller_names,
+            absl::Duration now, std::optional<std::string> hostname)
       : context_(context),
         remote_(std::move(remote)),
         began_(now),
         caller_names_(caller_names),
-        socket_(fd),
-        state_(context->Current()) {
-    ssl_.reset(SSL_new(state_->context.get()));
-    ETCDD_CHECK(ssl_ != nullptr);
-    BIO* bio = socket_.New();
-    SSL_set_bio(ssl_.get(), bio, bio);
-    facts_.config = &context->config();
-    facts_.revoked = state_->revoked;
-    SetHandshakeFacts(ssl_.get(), &facts_);
-  }
+        hostname_(std::move(hostname)),
+        socket_(fd) {}
 
-  void Accept() { SSL_set_accept_state(ssl_.get()); }
-  void Connect(const std::string& hostname) { ConnectTo(hostname, ssl_.get(), &facts_); }
-
+  void Watch(EventLoop* loop, IoHandler* handler) override;
+  void Unwatch(EventLoop* loop, IoHandler* handler) override;
   IoResult Read(char* into, size_t capacity, size_t* count) override;
   IoResult Write(OutputBuffer* output) override;
   void ShutdownWrite() override;
@@ -174,6 +167,7 @@ class TlsStream final : public ByteStream {
   }
 
  private:
+  void Begin(std::shared_ptr<const TlsState> state);
   IoResult Handshake();
   // OpenSSL is content; the rest of the rules.
   IoResult OnShaken();
@@ -192,11 +186,12 @@ class TlsStream final : public ByteStream {
   TlsContext* const context_;
   const std::string remote_;
   const absl::Duration began_;
-  const CallerNames* const caller_names_;  // may be null
+  CallerNames* const caller_names_;  // may be null
+  const std::optional<std::string> hostname_;
   SocketBio socket_;
   std::shared_ptr<const TlsState> state_;  // until the handshake is over
   TlsHandshakeFacts facts_;
-  SslPtr ssl_;
+  SslPtr ssl_;  // null until the context's files have been looked at
   bool ready_ = false;
   bool refused_ = false;            // the handshake has failed
   bool close_after_output_ = false;  // ShutdownWrite waits for what the kernel did not take
@@ -204,9 +199,40 @@ class TlsStream final : public ByteStream {
   std::string common_name_;
   std::string error_;
   absl::AnyInvocable<void()> on_progress_;
-  std::shared_ptr<void> looking_up_;  // while the answer is awaited
-  std::optional<bool> names_fit_;     // the answer
+  std::shared_ptr<void> waiting_;  // for the files, or for the caller's names
+  std::optional<bool> names_fit_;
 };
+
+void TlsStream::Watch(EventLoop* loop, IoHandler* handler) {
+  loop->Watch(fd(), handler);
+  if (ssl_ != nullptr) return;
+  waiting_ = context_->AwaitCurrent(loop, [this, handler](std::shared_ptr<const TlsState> state) {
+    waiting_ = nullptr;
+    Begin(std::move(state));
+    handler->OnReady(EPOLLIN | EPOLLOUT);  // what came meanwhile is not announced again
+  });
+}
+
+void TlsStream::Unwatch(EventLoop* loop, IoHandler* handler) {
+  waiting_ = nullptr;
+  loop->Unwatch(fd(), handler);
+}
+
+void TlsStream::Begin(std::shared_ptr<const TlsState> state) {
+  state_ = std::move(state);
+  ssl_.reset(SSL_new(state_->context.get()));
+  ETCDD_CHECK(ssl_ != nullptr);
+  BIO* bio = socket_.New();
+  SSL_set_bio(ssl_.get(), bio, bio);
+  facts_.config = &context_->config();
+  facts_.revoked = state_->revoked;
+  SetHandshakeFacts(ssl_.get(), &facts_);
+  if (hostname_.has_value()) {
+    ConnectTo(*hostname_, ssl_.get(), &facts_);
+  } else {
+    SSL_set_accept_state(ssl_.get());
+  }
+}
 
 IoResult TlsStream::After(int outcome) {
   switch (SSL_get_error(ssl_.get(), outcome)) {
@@ -219,7 +245,8 @@ IoResult TlsStream::After(int outcome) {
 
 IoResult TlsStream::Handshake() {
   if (refused_) return IoResult::kFailed;
-  if (looking_up_ != nullptr) return IoResult::kWouldBlock;
+  if (waiting_ != nullptr) return IoResult::kWouldBlock;
+  if (ssl_ == nullptr) Begin(context_->Current());  // no loop watches this stream
   ERR_clear_error();
   const int outcome = SSL_do_handshake(ssl_.get());
   const IoResult result = outcome == 1 ? IoResult::kOk : After(outcome);
@@ -259,13 +286,13 @@ IoResult TlsStream::CheckCaller(const Certificate* certificate) {
   const std::string address = AddressOf(remote_);
   const std::string refusal = AddressRefusal(*certificate, address);
   if (refusal.empty() || names_fit_.value_or(false)) return IoResult::kOk;
-  std::vector<std::string> names = certificate->extensions.alt_names.dns;
+  const std::vector<std::string>& names = certificate->extensions.alt_names.dns;
   if (names.empty() || caller_names_ == nullptr || names_fit_.has_value()) {
     Refuse(refusal, true);
     return IoResult::kFailed;
   }
-  looking_up_ = caller_names_->Check(address, std::move(names), [this](bool belongs) {
-    looking_up_ = nullptr;
+  waiting_ = caller_names_->Check(address, names, [this](bool belongs) {
+    waiting_ = nullptr;
     names_fit_ = belongs;
     if (on_progress_) on_progress_();
   });
@@ -282,7 +309,8 @@ void TlsStream::Refuse(std::string why, bool worth_a_warning) {
 void TlsStream::LogRefusal(bool warn) const {
   const char* message = context_->config().for_peers ? "rejected connection on peer endpoint"
                                                      : "rejected connection on client endpoint";
-  const char* asked = SSL_get_servername(ssl_.get(), TLSEXT_NAMETYPE_host_name);
+  const char* asked =
+      ssl_ == nullptr ? nullptr : SSL_get_servername(ssl_.get(), TLSEXT_NAMETYPE_host_name);
   const std::string server_name = asked == nullptr ? "" : asked;
   const base::LogLevel level = warn ? base::LogLevel::kWarn : base::LogLevel::kDebug;
   if (!base::LogEnabled(level)) return;
@@ -420,18 +448,14 @@ void TlsStream::ShutdownWrite() {
 
 std::unique_ptr<ByteStream> NewTlsServerStream(int fd, TlsServerContext* context,
                                                std::string remote, absl::Duration now) {
-  auto stream =
-      std::make_unique<TlsStream>(fd, context, std::move(remote), context->caller_names(), now);
-  stream->Accept();
-  return stream;
+  return std::make_unique<TlsStream>(fd, context, std::move(remote), context->caller_names(), now,
+                                     std::nullopt);
 }
 
 std::unique_ptr<ByteStream> NewTlsClientStream(int fd, TlsClientContext* context,
                                                const std::string& hostname) {
-  auto stream =
-      std::make_unique<TlsStream>(fd, context, std::string(), nullptr, absl::ZeroDuration());
-  stream->Connect(hostname);
-  return stream;
+  return std::make_unique<TlsStream>(fd, context, std::string(), nullptr, absl::ZeroDuration(),
+                                     hostname);
 }
 
 }  // namespace etcdd::net

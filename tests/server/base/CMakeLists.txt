@@ -14,6 +14,7 @@ etcdd_test(
     file_system_test.cc
     gate_test.cc
     journal_test.cc
+    log_queue_test.cc
     log_rotation_test.cc
     log_test.cc
     memory_file_test.cc

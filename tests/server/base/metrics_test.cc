@@ -122,7 +122,7 @@ TEST(Metrics, EveryFamilyHasHelpAndTypeAndStandsTogether) {
     }
   }
   EXPECT_TRUE(std::is_sorted(families.begin(), families.end()));
-  EXPECT_EQ(families.size(), 13u);
+  EXPECT_EQ(families.size(), 14u);
 }
 
 TEST(Metrics, ProcessMetricsAreThisProcess) {

@@ -57,6 +57,15 @@ TEST_F(UsersTest, APasswordThatIsChangedDuringTheComparisonIsRefused) {
   EXPECT_TRUE(core_.proposals.empty());
 }
 
+TEST_F(UsersTest, LoginsWithOnePasswordShareItsComparison) {
+  const size_t logins = 2 * kHashesWaitingPerUserMax;
+  for (size_t i = 0; i < logins; ++i) LogIn("secret");
+  LogIn("wrong");
+  clock_.RunReady();
+  EXPECT_EQ(core_.proposals.size(), logins);
+  EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthFailed)) << answer_;
+}
+
 TEST_F(UsersTest, AMemberThatMayBeBehindLetsNoUserIn) {
   core_.read_status = base::ApiError(ErrorId::kNoLeader);
   LogIn("secret");

@@ -27,6 +27,7 @@ etcdd_test(
     codec_test.cc
     event_loop_test.cc
     front_door_test.cc
+    hanging_calls_test.cc
     header_codec_test.cc
     http1_body_reader_test.cc
     http1_client_test.cc

@@ -119,8 +119,7 @@ class Http1ClientTest : public ::testing::Test {
 
   std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
   EventLoop loop_{clock_.get()};
-  std::unique_ptr<base::Strand> resolver_ = base::NewThreadStrand("resolver");
-  Dialer dialer_{{&loop_, resolver_.get(), nullptr}};
+  Dialer dialer_{{&loop_}};
   absl::Duration idle_wait_max_ = absl::Seconds(5);
   Http1Handler handler_ = [](std::shared_ptr<Http1Exchange> exchange) {
     const Http1Request& request = exchange->request();

@@ -214,7 +214,7 @@ TEST_F(ThreadedStreamTest, HandshakesHappenAway) {
   auto client = NewTlsClientStream(std::exchange(other_, -1), client_.get(), "localhost");
   OutputBuffer request;
   request.Append("over TLS");
-  for (int i = 0; i < 10 && received_.empty(); ++i) {
+  while (received_.empty() && end_ == IoResult::kOk) {
     client->Write(&request);
     Turn(1);
   }
@@ -232,7 +232,7 @@ TEST_F(ThreadedStreamTest, AFailedHandshakeIsTold) {
   MakeContexts();
   Open(NewTlsServerStream(ours_, server_.get(), "192.0.2.1:1"));
   ASSERT_EQ(::send(other_, "GET / HTTP/1.1\r\n\r\n", 18, 0), 18);
-  Turn();
+  while (end_ == IoResult::kOk) Turn();
   EXPECT_EQ(end_, IoResult::kFailed);
   EXPECT_FALSE(stream_->ready());
   EXPECT_THAT(stream_->error_text(), HasSubstr("first record does not look like a TLS handshake"));

@@ -19,7 +19,6 @@
 #include "server/net/tls/caller_names.h"
 #include "server/net/tls/tls_verify.h"
 #include "tests/server/net/tls_fixture.h"
-#include "tests/support/fake_clock.h"
 
 namespace etcdd::net {
 namespace {
@@ -198,11 +197,10 @@ TEST_F(ClientCertificateTest, TheCallersAddress) {
 
 // Names that lead to the caller, or not, once they have been looked up.
 TEST_F(ClientCertificateTest, TheCallersNamesAreLookedUp) {
-  testing::FakeClock clock;
-  testing::FakeStrand loop(&clock);
-  testing::FakeStrand resolver(&clock);
-  const CallerNames names(
-      &loop, &resolver,
+  const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
+  EventLoop loop(clock.get());
+  CallerNames names(
+      &loop,
       {[](const std::string&) { return std::vector<std::string>{"host.a.example."}; },
        [](const std::string& name) {
          return std::vector<std::string>{name == "b.example" ? "192.0.2.1" : "192.0.2.2"};
@@ -217,8 +215,7 @@ TEST_F(ClientCertificateTest, TheCallersNamesAreLookedUp) {
     pair.server->OnHandshakeProgress([&progress] { progress = true; });
     EXPECT_FALSE(pair.server->ready()) << "not before the answer";
     EXPECT_EQ(pair.server_end, IoResult::kOk);
-    clock.RunReady();
-    EXPECT_TRUE(progress);
+    while (!progress) loop.RunTurn(absl::Seconds(1));
     pair.ClientSays("ping");
     pair.Run();
     return pair;
@@ -238,14 +235,7 @@ TEST_F(ClientCertificateTest, TheCallersNamesAreLookedUp) {
   server_->SetCallerNames(&names);
   TlsPair gone = Connect();
   gone.server.reset();
-  clock.RunReady();
-}
-
-TEST(CallerNamesTest, TheSystemKnowsThisMachine) {
-  const HostLookup lookup = SystemHostLookup();
-  EXPECT_TRUE(BelongsToNames(lookup, "127.0.0.1", {"no.such.host.invalid", "localhost"}));
-  EXPECT_FALSE(BelongsToNames(lookup, "192.0.2.1", {"localhost"}));
-  EXPECT_FALSE(BelongsToNames(lookup, "no address", {"localhost"}));
+  loop.RunTurn(absl::Milliseconds(50));
 }
 
 TEST(CallerNamesTest, AddressesOfCallers) {

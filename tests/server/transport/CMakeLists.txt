@@ -10,6 +10,7 @@ etcdd_library(
 etcdd_test(
   NAME transport_test
   SOURCES
+    connection_pool_test.cc
     peer_http_test.cc
     questions_test.cc
     snapshot_size_test.cc

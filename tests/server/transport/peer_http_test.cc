@@ -92,7 +92,7 @@ class PeerHttpTest : public ::testing::Test {
 
   std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
   net::EventLoop loop_{clock_.get()};
-  net::Dialer dialer_{{&loop_, nullptr, nullptr}};
+  net::Dialer dialer_{{&loop_}};
   base::Metrics metrics_;
   std::unique_ptr<base::Strand> blocking_ = base::NewThreadStrand("blocking");
   RecordingEvents events_;

@@ -130,6 +130,7 @@ class PlainHost final : public PeerHost {
   void OnForeignCluster(const std::string&, std::string_view) override {}
   void OnActive() override { ++active; }
   void OnInactive(const absl::Status& why) override { inactive.emplace_back(why.message()); }
+  void OnGone() override {}
   void OnLost() override {}
   bool OnReceived(raft::Message message) override {
     messages.push_back(std::move(message));

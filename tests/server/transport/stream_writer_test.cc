@@ -66,6 +66,7 @@ class StreamWriterTest : public ::testing::Test, private PeerHost {
   void OnForeignCluster(const std::string&, std::string_view) override {}
   void OnActive() override {}
   void OnInactive(const absl::Status&) override { ++inactive_; }
+  void OnGone() override {}
   void OnLost() override { ++lost_; }
   bool OnReceived(raft::Message) override { return true; }
 

@@ -62,7 +62,6 @@ Network::~Network() {
   for (const auto& member : members) member->door.reset();
   members.clear();
   blocking.reset();
-  resolver.reset();
   loop.RunTurn(absl::ZeroDuration());
 }
 

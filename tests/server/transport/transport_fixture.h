@@ -97,8 +97,7 @@ class Network {
   net::EventLoop loop{clock.get()};
   base::Metrics metrics;
   std::unique_ptr<base::Strand> blocking = base::NewThreadStrand("blocking");
-  std::unique_ptr<base::Strand> resolver = base::NewThreadStrand("resolver");
-  net::Dialer dialer{{&loop, resolver.get(), nullptr}};
+  net::Dialer dialer{{&loop}};
   std::vector<std::unique_ptr<Member>> members;
 };
 

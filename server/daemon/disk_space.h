@@ -1,0 +1,37 @@
+#pragma once
+
+// The free space of a disk, for a loop that must not ask the disk: a detached thread measures it
+// once a second.
+//
+// Confined to the loop.
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "server/base/fresh_reading.h"
+#include "server/base/strand.h"
+
+namespace etcdd::server {
+
+class DiskSpace {
+ public:
+  // Of the disk that `path` is on. `loop` outlives this object.
+  DiskSpace(base::Strand* loop, std::string path);
+  ~DiskSpace() { loop_->Cancel(timer_); }
+
+  void Start();
+  // As last measured; UINT64_MAX: not known.
+  uint64_t free_bytes() const { return *free_bytes_; }
+
+ private:
+  base::Strand* const loop_;
+  // Shared with a reading that hangs.
+  const std::shared_ptr<std::atomic<uint64_t>> free_bytes_ =
+      std::make_shared<std::atomic<uint64_t>>(UINT64_MAX);
+  base::FreshReading reading_;
+  base::TimerId timer_ = 0;
+};
+
+}  // namespace etcdd::server

@@ -1,0 +1,57 @@
+#include "server/rpc/majority_gate.h"
+
+#include <utility>
+
+#include "server/base/api_error.h"
+
+namespace etcdd::rpc {
+
+void MajorityGate::SetReady(bool ready) {
+  ready_ = ready;
+  // Not from here: the member becomes ready in the middle of an apply.
+  server_->strand().Post([this, alive = alive_] {
+    if (*alive) Review();
+  });
+}
+
+bool MajorityGate::Has(Need need) const {
+  if (need == Need::kMajority) return !server_->leadership().IsCutOff();
+  if (ready_ || need == Need::kReady) return ready_;
+  // Entries that are still to be applied may take a caller's permissions away.
+  return !server_->has_leader() && server_->applied_index() >= server_->Status().raft_index;
+}
+
+void MajorityGate::Await(Need need, Done done) {
+  const absl::Duration now = server_->clock().Monotonic();
+  AnswerOrKeep({need, now + server_->options().RequestTimeout(), std::move(done)});
+}
+
+std::optional<absl::Status> MajorityGate::Verdict(const Waiter& waiter) const {
+  using base::ErrorId;
+  if (server_->stopped()) return base::ApiError(ErrorId::kStopped);
+  if (Has(waiter.need)) return absl::OkStatus();
+  if (waiter.need != Need::kOwnLog && server_->leadership().LacksMajority()) {
+    return base::ApiError(ErrorId::kNoLeader);
+  }
+  if (server_->clock().Monotonic() < waiter.deadline) return std::nullopt;
+  return base::ApiError(server_->has_leader() ? ErrorId::kTimeout : ErrorId::kNoLeader);
+}
+
+void MajorityGate::AnswerOrKeep(Waiter waiter) {
+  if (std::optional<absl::Status> verdict = Verdict(waiter)) {
+    return waiter.done(*std::move(verdict));
+  }
+  waiters_.push_back(std::move(waiter));
+  if (std::exchange(review_due_, true)) return;
+  server_->strand().PostAfter(server_->options().tick_interval, [this, alive = alive_] {
+    if (!*alive) return;
+    review_due_ = false;
+    Review();
+  });
+}
+
+void MajorityGate::Review() {
+  for (Waiter& waiter : std::exchange(waiters_, {})) AnswerOrKeep(std::move(waiter));
+}
+
+}  // namespace etcdd::rpc

@@ -76,7 +76,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
                        options_.learners_max});
   leadership_ = std::make_unique<Leadership>(
       Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &network_, metrics_, this,
-                        leases_.get(), [this] { return raft_->Status(); }},
+                        [this](auto done) { leases_->WhenTimesAreHandedOver(std::move(done)); },
+                        [this] { return raft_->Status(); }},
       Leadership::Options{options_.election_ticks * options_.tick_interval,
                           options_.RequestTimeout()});
   versions_ = std::make_unique<Versions>(

@@ -203,7 +203,7 @@ void Leadership::HandOver(absl::AnyInvocable<void()> done) {
 void Leadership::FinishHandOver(absl::AnyInvocable<void()> done) {
   if (parts_.member->stopped()) return done();
   parts_.strand->Post([this, alive = alive_, done = std::move(done)]() mutable {
-    if (*alive) parts_.leases->WhenTimesAreHandedOver(std::move(done));
+    if (*alive) parts_.await_leases(std::move(done));
   });
 }
 

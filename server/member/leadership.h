@@ -17,7 +17,6 @@
 #include "raft/types.h"
 #include "server/base/clock.h"
 #include "server/base/strand.h"
-#include "server/member/leases.h"
 #include "server/member/member_core.h"
 #include "server/member/network.h"
 #include "server/member/stall_watch.h"
@@ -36,7 +35,8 @@ class Leadership {
     const Network* network = nullptr;
     ServerMetrics* metrics = nullptr;
     MemberCore* member = nullptr;
-    Leases* leases = nullptr;
+    // Calls back once the next leader has the times of the leases.
+    std::function<void(absl::AnyInvocable<void()>)> await_leases;
     std::function<raft::NodeStatus()> raft_status;
   };
   struct Options {

@@ -34,6 +34,7 @@ if(TARGET etcdd AND ETCDD_E2E_PYTHON)
   etcdd_e2e_test(NAME api_test TIMEOUT 180)
   etcdd_e2e_test(NAME deep_txn_test TIMEOUT 180)
   etcdd_e2e_test(NAME cluster_test TIMEOUT 400)
+  etcdd_e2e_test(NAME leader_change_test TIMEOUT 200)
   etcdd_e2e_test(NAME etcd_cluster_test TIMEOUT 200)
   # The first time on a machine it builds etcd, of modules from the network. 77: not possible.
   etcdd_e2e_test(NAME mixed_cluster_test TIMEOUT 900)

@@ -191,12 +191,18 @@ class SignedTokenTest(LaggingCase):
         status = self.ahead.AuthStatus(api.message("AuthStatusRequest")(), timeout=20)
         token = signed({"username": "alice", "revision": status.authRevision})
         self.behind.Put(PUT, timeout=20, metadata=token)
-        self.ahead.UserChangePassword(
-            api.message("AuthUserChangePasswordRequest")(name="alice", password="new"), timeout=20,
-            metadata=self.root)
-        self.expect_refused("revision of auth store is old", self.send(
-            token, Put=PUT, Lock=api.LockRequest(name=b"alice", lease=LEASE),
-            Campaign=api.CampaignRequest(name=b"alice", lease=LEASE)))
+        requests = dict(Put=PUT, Lock=api.LockRequest(name=b"alice", lease=LEASE),
+                        Campaign=api.CampaignRequest(name=b"alice", lease=LEASE))
+        with self.paused():
+            self.ahead.UserChangePassword(
+                api.message("AuthUserChangePasswordRequest")(name="alice", password="new"),
+                timeout=20, metadata=self.root)
+            calls = self.send(token, **requests)
+        # The text tells whether the member had let the request in. Clients log in again after both.
+        for name, call in calls.items():
+            self.assertRegex(call.exception().details(),
+                             "revision of auth store is old|invalid auth token", name)
+        self.expect_refused("revision of auth store is old", self.send(token, **requests))
         self.assertEqual(self.ahead.Range(api.RangeRequest(key=b"alice/", range_end=b"alice0"),
                                           timeout=20, metadata=self.root).count, 0)
 

@@ -10,6 +10,7 @@ etcdd_test(
     datadriven.cc
     election_scenario_test.cc
     election_test.cc
+    failover_test.cc
     interaction_env.cc
     leader_scenario_test.cc
     log_test.cc

@@ -136,7 +136,8 @@ void Simulation::RareEvent() {
       Count("transfer");
       return;
     case 7:
-      node->raft->ForgetLeader();
+      if (node->raft->term() % 2 == 0) return node->raft->ForgetLeader();
+      node->raft->ReportLeaderGone(node->raft->leader());
       return;
     case 8:
       node->raft->ReportUnreachable(RandomNode()->id);

@@ -105,6 +105,7 @@ etcdd_test(NAME sim_scenarios_test
   SOURCES
     far_scenarios_test.cc
     feature_level_scenarios_test.cc
+    leader_scenarios_test.cc
     majority_scenarios_test.cc
     membership_scenarios_test.cc
     repair_scenarios_test.cc

@@ -68,7 +68,7 @@ SimMember* Chaos::RandomAlive() {
 void Chaos::Strike() {
   RestartFallen();
   DisarmAlarms();
-  switch (random_->Uniform(27)) {
+  switch (random_->Uniform(28)) {
     case 0:
     case 1:
     case 2: return Crash();
@@ -94,6 +94,7 @@ void Chaos::Strike() {
     case 22: return SmallQuota();
     case 23: return StallDisk();
     case 24: return HangName();
+    case 25: return ResetLinks();
     default: return MoveLeader();
   }
 }
@@ -249,6 +250,16 @@ void Chaos::CutOneWay() {
   world_->PostAfter(Up(kPartitionMax), [this, partition = ++partition_] {
     if (partition == partition_) network_->RestoreAll();
   });
+}
+
+// Some members take one that runs for gone.
+void Chaos::ResetLinks() {
+  SimMember* const member = random_->Uniform(2) == 0 ? cluster_->Leader() : RandomRunning();
+  if (member == nullptr) return;
+  Note(member, "links reset");
+  for (const auto& other : cluster_->members()) {
+    if (random_->Uniform(3) != 0) network_->Reset(member->index(), other->index());
+  }
 }
 
 void Chaos::BadWeather() {

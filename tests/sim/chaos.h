@@ -57,6 +57,7 @@ class Chaos {
   void JumpClock();
   void Partition();
   void CutOneWay();
+  void ResetLinks();
   void BadWeather();
   // Membership; chaos_members.cc.
   void AddMembers();

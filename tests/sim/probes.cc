@@ -26,6 +26,7 @@ constexpr const char* kExpected[] = {
     "learner promoted",
     "lease ended by time",
     "lease prolonged by a new leader",
+    "links reset",
     "log found damaged at a start",
     "log found damaged while running",
     "log healed",

@@ -111,6 +111,9 @@ void SimCluster::Start(SimMember* member) {
 void SimCluster::Crash(SimMember* member, CrashKind kind) {
   Note(member, kind == CrashKind::kKill ? "kill" : "power off");
   if (member->running() && member->server().is_leader()) world_.trace->Count("leader crashed");
+  for (const auto& other : members()) {
+    if (kind == CrashKind::kKill) world_.network->Reset(member->index(), other->index());
+  }
   member->Crash(kind);
 }
 

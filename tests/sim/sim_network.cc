@@ -58,6 +58,16 @@ bool SimNetwork::Resolves(const Endpoint& from, const std::vector<std::string>& 
   });
 }
 
+void SimNetwork::Reset(int from, int to) {
+  if (from == to || !endpoints_.contains(from) || !endpoints_.contains(to)) return;
+  Endpoint* const witness = endpoints_[to];
+  if (witness->pages_ == nullptr || !Connected(*endpoints_[from], *witness)) return;
+  // The reset comes behind the last message; the refusal takes a round trip more.
+  const absl::Duration refused_at = Arrival({from, to}) + 2 * Delay();
+  witness->loop_->PostAt(refused_at,
+                         [witness, id = endpoints_[from]->id_] { witness->events_->OnGone(id); });
+}
+
 std::unique_ptr<SimNetwork::Endpoint> SimNetwork::Attach(SimMember* member, SimStrand* loop,
                                                          SimStrand* blocking) {
   auto endpoint = std::make_unique<Endpoint>(this, member, loop, blocking);

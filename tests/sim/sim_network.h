@@ -68,6 +68,8 @@ class SimNetwork {
   void Cut(int from, int to, bool cut);
   bool IsCut(int from, int to) const { return cuts_.contains({from, to}); }
   void RestoreAll();
+  // The connections of machine `from` to machine `to` are reset, and a new one is refused.
+  void Reset(int from, int to);
 
   // One process on the network.
   class Endpoint;

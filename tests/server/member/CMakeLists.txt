@@ -25,5 +25,6 @@ etcdd_test(NAME server_test
   DEPENDS etcdd_backup_stream etcdd_member_fixture etcdd_whole_log)
 # The parts of a member, each without the rest.
 etcdd_test(NAME member_parts_test
-  SOURCES leadership_test.cc leases_test.cc members_test.cc users_test.cc versions_test.cc
+  SOURCES leadership_test.cc leases_test.cc members_test.cc stall_watch_test.cc users_test.cc
+          versions_test.cc
   DEPENDS etcdd_backend etcdd_member etcdd_proto etcdd_test_support)

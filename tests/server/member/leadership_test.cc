@@ -32,7 +32,17 @@ class LeadershipTest : public PartTest {
     leadership_.OnTick();
   }
 
-  Leadership leadership_{{&strand_, &clock_, &cluster_, &network_, &metrics_, &core_},
+  raft::NodeStatus raft_{.id = kSelf,
+                         .hard_state = {.commit = 9},
+                         .soft_state = {},
+                         .last_index = 9,
+                         .conf_state = {},
+                         .peers = {{.id = kSelf, .match = 9},
+                                   {.id = 2, .match = 9},
+                                   {.id = 3, .match = 9},
+                                   {.id = 4, .learner = true, .match = 9}}};
+  Leadership leadership_{{&strand_, &clock_, &cluster_, &network_, &metrics_, &core_,
+                          [](auto done) { done(); }, [this] { return raft_; }},
                          {kElection, absl::Seconds(7)}};
 };
 
@@ -65,7 +75,14 @@ TEST_F(LeadershipTest, AStopWaitsForTheNextLeader) {
   Advance(kElection / 2);
   EXPECT_FALSE(done);
   leadership_.OnLeader(2);
+  strand_.RunUntilIdle();
   EXPECT_TRUE(done);
+}
+
+TEST_F(LeadershipTest, AVoterThatLagsIsNoSuccessor) {
+  raft_.peers[1].match = 8;
+  leadership_.HandOver([] {});
+  EXPECT_THAT(core_.transfers, ElementsAre(3));
 }
 
 TEST_F(LeadershipTest, AStopWaitsForNobodyWhoIsOutOfReach) {

@@ -58,6 +58,23 @@ TEST_F(TransportTest, APeerIsActiveOnceItsStreamsStand) {
   ASSERT_TRUE(net_.Await([&] { return !a_.transport->ActiveSince(2).has_value(); }));
 }
 
+TEST_F(TransportTest, APeerThatEndsItsStreamsAndRefusesNewOnesIsGone) {
+  ConnectBoth();
+  ASSERT_TRUE(net_.Await([&] { return a_.transport->ActiveSince(2).has_value(); }));
+  b_.StopListening();
+  ASSERT_TRUE(net_.Await([&] { return a_.events.gone[2] > 0; }));
+  net_.RunFor(absl::Milliseconds(400));
+  EXPECT_LE(a_.events.gone[2], 2) << "once for each stream";
+}
+
+TEST_F(TransportTest, APeerThatOnlyEndsItsStreamsIsNotGone) {
+  ConnectBoth();
+  b_.transport->RemovePeer(1);
+  ASSERT_TRUE(net_.Await([&] { return !a_.transport->ActiveSince(2).has_value(); }));
+  net_.RunFor(absl::Milliseconds(200));
+  EXPECT_EQ(a_.events.gone[2], 0);
+}
+
 TEST_F(TransportTest, AMemberWithoutStreamsGetsPosts) {
   a_.transport->AddRemote(2, {b_.url()});
   for (uint64_t term = 1; term <= 20; ++term) a_.transport->Send(Heartbeat(1, 2, term));

@@ -1,0 +1,51 @@
+#include "server/member/stall_watch.h"
+
+#include <cstdint>
+#include <optional>
+
+#include "gtest/gtest.h"
+
+namespace etcdd::server {
+namespace {
+
+struct Disk {
+  int sync_ms = 1;
+  int first_sync_at_ms = 0;
+
+  // An entry is appended each millisecond, and a sync covers all that are there when it begins.
+  uint64_t SyncedAt(int now_ms) const {
+    const int syncs = (now_ms - first_sync_at_ms) / sync_ms;
+    return syncs < 1 ? 0 : static_cast<uint64_t>(first_sync_at_ms + (syncs - 1) * sync_ms);
+  }
+};
+
+std::optional<int> FirstStallMs(const Disk& own, const Disk& others) {
+  StallWatch watch(absl::Milliseconds(500));
+  for (int now = 100; now < 600'000; now += 100) {
+    const StallWatch::Log log{static_cast<uint64_t>(now), others.SyncedAt(now), own.SyncedAt(now)};
+    if (watch.Check(log, absl::Milliseconds(now)).has_value()) return now;
+  }
+  return std::nullopt;
+}
+
+TEST(StallWatchTest, FindsAStallWithinAnElectionTimeout) {
+  EXPECT_EQ(FirstStallMs({.sync_ms = 60'000}, {.sync_ms = 1}), 600);
+  EXPECT_EQ(FirstStallMs({.sync_ms = 60'000}, {.sync_ms = 80}), 900);
+}
+
+TEST(StallWatchTest, EqualDisksAreNoStallHoweverSlow) {
+  for (const int sync_ms : {1, 130, 300, 700, 3'000, 60'000}) {
+    for (int tenth = 0; tenth < 10; ++tenth) {
+      const Disk shifted{sync_ms, sync_ms * tenth / 10};
+      EXPECT_EQ(FirstStallMs({sync_ms, 0}, shifted), std::nullopt) << sync_ms << " " << tenth;
+      EXPECT_EQ(FirstStallMs(shifted, {sync_ms, 0}), std::nullopt) << sync_ms << " " << tenth;
+    }
+  }
+}
+
+TEST(StallWatchTest, ADiskThatIsMerelySlowerIsNoStall) {
+  EXPECT_EQ(FirstStallMs({.sync_ms = 200}, {.sync_ms = 1}), std::nullopt);
+}
+
+}  // namespace
+}  // namespace etcdd::server

@@ -1,0 +1,217 @@
+// Changes of leader, planned or not: how long they take, and what becomes of the requests.
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "gmock/gmock.h"
+#include "tests/sim/scenario.h"
+
+namespace etcdd::sim {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+
+constexpr absl::Duration kElectionTimeout = absl::Seconds(1);
+constexpr absl::Duration kAtOnce = absl::Milliseconds(100);
+
+// Finish has the checkers find a write that took effect twice.
+class LeaderScenario : public Scenario {
+ protected:
+  // A put and a get through each of them, every few milliseconds, until ExpectAllAnswered.
+  void Load(std::vector<SimMember*> members) {
+    loaded_ = std::move(members);
+    SendMore();
+    RunFor(absl::Milliseconds(50));
+  }
+
+  void ExpectAllAnswered(absl::Duration within) {
+    RunFor(absl::Milliseconds(50));
+    loaded_.clear();
+    EXPECT_TRUE(RunUntil(absl::Seconds(11), [this] { return open_ == 0; }));
+    EXPECT_THAT(failed_, IsEmpty());
+    EXPECT_LE(longest_, within);
+    Finish();
+  }
+
+  std::vector<SimMember*> Followers() {
+    std::vector<SimMember*> members = sim_->cluster().Active();
+    std::erase(members, Leader());
+    return members;
+  }
+
+  uint64_t Term() { return Leader()->server().RaftStatus().hard_state.term; }
+
+ private:
+  void SendMore() {
+    if (loaded_.empty()) return;
+    for (SimMember* const member : loaded_) {
+      Send(member, Client::Put("k", absl::StrCat("load-", ++sent_)));
+      Send(member, Client::Read("k", "", /*serializable=*/false));
+    }
+    sim_->world().PostAfter(absl::Milliseconds(7), [this] { SendMore(); });
+  }
+
+  void Send(SimMember* member, Operation operation) {
+    ++open_;
+    sim_->Send(member, std::move(operation), [this](const Operation& answered) {
+      --open_;
+      longest_ = std::max(longest_, answered.end - answered.call);
+      if (answered.result != Result::kOk) failed_.push_back(answered.Describe());
+    });
+  }
+
+  std::vector<SimMember*> loaded_;
+  int sent_ = 0;
+  int open_ = 0;
+  absl::Duration longest_;
+  std::vector<std::string> failed_;
+};
+
+TEST_F(LeaderScenario, MovesFailNoRequest) {
+  Start(3);
+  Load(sim_->cluster().Active());
+  for (int move = 0; move < 20; ++move) {
+    EXPECT_TRUE(MoveLeader(Leader(), IdOf(Follower(move % 2))).ok());
+    RunFor(absl::Milliseconds(move * 3));
+  }
+  ExpectAllAnswered(kAtOnce);
+}
+
+TEST_F(LeaderScenario, AMoveThatFailsFailsNoOtherRequest) {
+  Start(3);
+  SimMember* const away = Follower(0);
+  Load({Leader(), Follower(1)});
+  Cut(away, /*cut=*/true);
+  EXPECT_FALSE(MoveLeader(Leader(), IdOf(away)).ok());
+  ExpectAllAnswered(2 * kElectionTimeout);
+}
+
+TEST_F(LeaderScenario, AStopFailsNoRequest) {
+  Start(3);
+  SimMember* const leader = Leader();
+  Load(Followers());
+  bool handed_over = false;
+  leader->strand().Post(
+      [&] { leader->server().leadership().HandOver([&handed_over] { handed_over = true; }); });
+  ASSERT_TRUE(RunUntil(kAtOnce, [&] { return handed_over; }));
+  Crash(leader, CrashKind::kPowerOff);
+  ExpectAllAnswered(kAtOnce);
+}
+
+TEST_F(LeaderScenario, RemovalThroughTheLeaderFailsNoRequest) {
+  Start(3);
+  Load(Followers());
+  EXPECT_TRUE(Remove(Leader(), IdOf(Leader())).ok());
+  RunFor(3 * kElectionTimeout);
+  ExpectAllAnswered(kAtOnce);
+}
+
+TEST_F(LeaderScenario, RemovalThroughAFollowerFailsNoRequest) {
+  Start(3);
+  Load(Followers());
+  EXPECT_TRUE(Remove(Follower(), IdOf(Leader())).ok());
+  RunFor(3 * kElectionTimeout);
+  ExpectAllAnswered(kAtOnce);
+}
+
+// Had the leader committed its own removal, the other voter might never learn of that commit, and
+// would wait for the vote of a member that has stopped.
+TEST_F(LeaderScenario, TheLastVoterLeadsBeforeTheOtherIsRemoved) {
+  Start(2);
+  SimMember* const removed = Leader();
+  SimMember* const last = Follower();
+  const uint64_t id = IdOf(removed);
+  removed->strand().Post([removed, id] {
+    removed->server().members().Remove(id, [](const absl::Status&, const base::Reply&) {});
+  });
+  ASSERT_TRUE(RunUntil(kAtOnce, [&] {
+    return removed->server().cluster().IsRemoved(id) || last->server().cluster().IsRemoved(id);
+  }));
+  EXPECT_TRUE(last->server().is_leader());
+  Cut(removed, /*cut=*/true);
+  Put(last, "k", "alone");
+  Finish();
+}
+
+TEST_F(LeaderScenario, AKilledLeaderOfThreeIsReplacedAtOnce) {
+  Start(3);
+  const uint64_t term = Term();
+  Load(Followers());
+  Crash(Leader());
+  RunFor(kAtOnce);
+  EXPECT_EQ(Term(), term + 1);
+  ExpectAllAnswered(kAtOnce);
+}
+
+TEST_F(LeaderScenario, KilledLeadersOfFiveSplitNoVote) {
+  Start(5);
+  for (int round = 0; round < 30; ++round) {
+    SimMember* const leader = Leader();
+    const uint64_t term = Term();
+    sim_->Send(leader, Client::Put("k", absl::StrCat("under-way-", round)), nullptr);
+    RunFor(absl::Microseconds(100 * round));
+    Crash(leader);
+    RunFor(kAtOnce);
+    ASSERT_NE(sim_->cluster().Leader(), nullptr) << round;
+    EXPECT_EQ(Term(), term + 1) << round;
+    Restart(leader);
+    RunFor(2 * kElectionTimeout);
+  }
+  Finish();
+}
+
+TEST_F(LeaderScenario, ASilentLeaderTakesTheElectionTimeoutAndFailsNoRequest) {
+  Start(3);
+  SimMember* const leader = Leader();
+  Load(Followers());
+  Crash(leader, CrashKind::kPowerOff);
+  RunFor(kElectionTimeout * 0.8);
+  EXPECT_EQ(sim_->cluster().Leader(), nullptr);
+  Leader();
+  ExpectAllAnswered(4 * kElectionTimeout);
+}
+
+TEST_F(LeaderScenario, OneBrokenLinkDeposesNoLeader) {
+  Start(3);
+  SimMember* const leader = Leader();
+  SimMember* const follower = Follower();
+  const uint64_t term = Term();
+  Load(sim_->cluster().Active());
+  for (int reset = 0; reset < 10; ++reset) {
+    sim_->network().Reset(leader->index(), follower->index());
+    RunFor(kElectionTimeout / 4);
+  }
+  EXPECT_EQ(Term(), term);
+  ExpectAllAnswered(2 * kAtOnce);
+}
+
+// The put may be in the image, so it must not be proposed again.
+TEST_F(LeaderScenario, AnImageHidesTheFateOfAWrite) {
+  Start(3, [](MemberSettings* settings) {
+    settings->flags.snapshot_count = 5;
+    settings->flags.snapshot_catchup_entries = 1;
+  });
+  SimMember* const leader = Leader();
+  SimMember* const deaf = Follower(0);
+  SimMember* const other = Follower(1);
+  for (const SimMember* const from : {leader, other}) {
+    sim_->network().Cut(from->index(), deaf->index(), /*cut=*/true);
+  }
+  Operation put;
+  sim_->Send(deaf, Client::Put("k", "once"), [&put](const Operation& answered) { put = answered; });
+  PutMany(leader, 20);
+  ASSERT_TRUE(MoveLeader(leader, IdOf(other)).ok());
+  PutMany(other, 20);
+  sim_->network().RestoreAll();
+  ASSERT_TRUE(RunUntil(3 * kElectionTimeout, [&put] { return put.result != Result::kPending; }));
+  EXPECT_THAT(put.error, HasSubstr("possibly due to previous leader failure"));
+  Finish();
+}
+
+}  // namespace
+}  // namespace etcdd::sim

@@ -5,9 +5,9 @@ milliseconds and without waiting for the earlier puts, until one is acknowledged
 of etcdd alternate, each round on the same cluster of three, whose killed member is started again
 before the next.
 
-  failover.py [--rounds 20] [--etcd PATH] [--etcdd PATH] [--heartbeat MS] [--election MS]
+  failover.py [--rounds 50] [--tls] [--etcd PATH] [--etcdd PATH] [--heartbeat MS] [--election MS]
 
-Prints a Markdown table; progress goes to stderr.
+Prints a Markdown table; progress goes to stderr. --tls puts TLS between the members.
 """
 
 import argparse
@@ -35,8 +35,8 @@ _RETRY_SECONDS = 0.004
 class _EtcdCluster(member.Cluster):
     """The same cluster of another binary."""
 
-    def __init__(self, program, *args):
-        super().__init__(3, *args)
+    def __init__(self, program, *args, scheme):
+        super().__init__(3, *args, scheme=scheme)
         for made in self.members:
             made.program = program
 
@@ -83,8 +83,8 @@ def _round(cluster):
     for client in clients.values():
         client.put(b"k", b"before")   # the connections stand
     time.sleep(random.uniform(*_REST_SECONDS))
-    leader.kill()
     began = time.monotonic()
+    leader.kill()
     _first_write(clients)
     took = time.monotonic() - began
     for client in clients.values():
@@ -95,18 +95,20 @@ def _round(cluster):
 
 def main():
     parser = argparse.ArgumentParser()
-    parser.add_argument("--rounds", type=int, default=20)
-    parser.add_argument("--etcd", default="/usr/bin/etcd")
+    parser.add_argument("--rounds", type=int, default=50)
+    parser.add_argument("--tls", action="store_true")
+    parser.add_argument("--etcd", default=os.path.join(_ROOT, "build/etcd37/etcd"))
     parser.add_argument("--etcdd", default=os.path.join(_ROOT, "build/release/cmd/etcdd/etcdd"))
     parser.add_argument("--heartbeat", type=int, default=100)
     parser.add_argument("--election", type=int, default=1000)
     args = parser.parse_args()
     flags = ["--heartbeat-interval", str(args.heartbeat), "--election-timeout", str(args.election),
-             "--logger", "zap"]
+             "--logger", "zap", *(["--peer-auto-tls"] if args.tls else [])]
     os.environ.setdefault("ETCDD_BINARY", args.etcdd)
     programs = {"etcd": args.etcd, "etcdd": args.etcdd}
     took = {name: [] for name in programs}
-    clusters = {name: _EtcdCluster(program, *flags) for name, program in programs.items()}
+    clusters = {name: _EtcdCluster(program, *flags, scheme="https" if args.tls else "http")
+                for name, program in programs.items()}
     try:
         for cluster in clusters.values():
             for m in cluster.members:
@@ -119,12 +121,13 @@ def main():
     finally:
         for cluster in clusters.values():
             cluster.stop()
-    print("| kill -9 of the leader to the first acknowledged put | median s | least | most |")
+    print("| kill -9 of the leader to the first acknowledged put | median s | 9 of 10 | most |")
     print("|---|---|---|---|")
     for name, times in took.items():
-        print(f"| {name} | {statistics.median(times):.3f} | {min(times):.3f} | {max(times):.3f} |")
+        ninth = sorted(times)[(len(times) * 9 - 1) // 10]
+        print(f"| {name} | {statistics.median(times):.3f} | {ninth:.3f} | {max(times):.3f} |")
     ratio = statistics.median(took["etcdd"]) / statistics.median(took["etcd"])
-    print(f"| etcdd / etcd | {ratio:.2f}x | | |")
+    print(f"| etcdd / etcd | {ratio:.3f}x | | |")
 
 
 if __name__ == "__main__":

@@ -193,7 +193,7 @@ TEST_F(LeaderScenario, OneBrokenLinkDeposesNoLeader) {
 // The put may be in the image, so it must not be proposed again.
 TEST_F(LeaderScenario, AnImageHidesTheFateOfAWrite) {
   Start(3, [](MemberSettings* settings) {
-    settings->flags.snapshot_count = 5;
+    settings->flags.snapshot_count_entries = 5;
     settings->flags.snapshot_catchup_entries = 1;
   });
   SimMember* const leader = Leader();

@@ -75,7 +75,7 @@ TEST_F(LeadershipTest, AStopWaitsForTheNextLeader) {
   Advance(kElection / 2);
   EXPECT_FALSE(done);
   leadership_.OnLeader(2);
-  strand_.RunUntilIdle();
+  strand_.RunReady();
   EXPECT_TRUE(done);
 }
 

@@ -43,10 +43,11 @@ if(TARGET etcdd AND ETCDD_E2E_PYTHON)
   etcdd_e2e_test(NAME mixed_requests_test TIMEOUT 900)
   etcdd_e2e_test(NAME mixed_rules_test TIMEOUT 900)
   etcdd_e2e_test(NAME mixed_log_test TIMEOUT 900)
+  etcdd_e2e_test(NAME mixed_leader_test TIMEOUT 900)
   etcdd_e2e_test(NAME mixed_soak_test TIMEOUT 900)
   set_tests_properties(e2e_mixed_cluster_test e2e_mixed_chaos_test e2e_mixed_requests_test
                        e2e_mixed_rules_test e2e_mixed_log_test e2e_mixed_soak_test
-                       e2e_live_change_test PROPERTIES SKIP_RETURN_CODE 77)
+                       e2e_live_change_test e2e_mixed_leader_test PROPERTIES SKIP_RETURN_CODE 77)
   etcdd_e2e_test(NAME chaos_test TIMEOUT 400)
   etcdd_e2e_test(NAME partition_test TIMEOUT 200)
   etcdd_e2e_test(NAME corruption_test TIMEOUT 120)

@@ -4,48 +4,18 @@ import signal
 import unittest
 
 import api
-from case import ProcessesTest
-from counted_writes import CountedWrites
+from leader_case import LeaderCase
 
 REQUIRE_LEADER = [("hasleader", "true")]
 GONE = "is gone at term"
 
 
-class LeaderChangeTest(ProcessesTest):
-
-    def start(self, *flags):
-        self.members = self.started(3, *flags).members
-        self.leader = self.leader_among(self.members)
-        self.others = [m for m in self.members if m is not self.leader]
-
-    def id_of(self, one):
-        return self.clients[one].status().header.member_id
-
-    def write_through(self, members, metadata=None):
-        self.writes = CountedWrites([self.clients[m] for m in members] * 3, 1000, metadata)
-        self.addCleanup(self.writes.stop)
-        self.await_writes()
-
-    def await_writes(self):
-        before = len(self.writes.seconds)
-        self.until("writes", lambda: len(self.writes.seconds) > before + 30)
-
-    def expect_each_write_once(self):
-        self.await_writes()
-        self.writes.stop()
-        self.assertEqual(self.writes.failures, [])
-        self.assertEqual(self.writes.versions(self.clients[self.others[0]]),
-                         [1] * len(self.writes.seconds))
+class LeaderChangeTest(LeaderCase):
 
     def test_moves_fail_no_write(self):
         self.start()
         self.write_through(self.members, REQUIRE_LEADER)
-        for _ in range(10):
-            leader = self.leader_among(self.members)
-            target = self.members[self.members.index(leader) - 1]
-            self.clients[leader].MoveLeader(
-                api.message("MoveLeaderRequest")(targetID=self.id_of(target)), timeout=30)
-            self.await_writes()
+        self.move_round(10)
         self.expect_each_write_once()
 
     def test_a_stop_of_the_leader_fails_no_write(self):

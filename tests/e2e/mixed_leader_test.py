@@ -1,0 +1,51 @@
+"""Changes of leader beside a member of etcd or of etcdd 6f185a9. Writes through this release are
+proposed again, and that other program must not let their first attempt in as well."""
+
+import lzma
+import os
+import tempfile
+import unittest
+
+import mixed_case
+from leader_case import LeaderCase
+from released_test import PROGRAMS
+
+_FIRST_RELEASE = [packed for packed in PROGRAMS if packed.parent.name == "6f185a9"]
+
+
+class MixedLeaderTest(LeaderCase):
+
+    def move_and_kill(self, program):
+        self.start(places=[{"program": program}, {}, {}])
+        other, *ours = self.members
+        self.write_through(ours)
+        self.move_round(9)
+        self.move_to(other)
+        self.await_writes()
+        other.kill()
+        self.await_writes()
+        other.start()
+        self.expect_each_write_once()
+        # The other program knows no failover, and its vote is needed.
+        self.write_through(ours[1:])
+        self.move_to(ours[0])
+        self.await_writes()
+        ours[0].kill()
+        self.expect_each_write_once()
+
+    def test_beside_etcd(self):
+        self.move_and_kill(mixed_case.program(mixed_case.MixedCase.release))
+
+    @unittest.skipUnless(_FIRST_RELEASE, "no program of 6f185a9 for this system")
+    def test_beside_the_first_release(self):
+        scratch = tempfile.TemporaryDirectory(prefix="etcdd-e2e-")
+        self.addCleanup(scratch.cleanup)
+        program = os.path.join(scratch.name, "etcdd")
+        with lzma.open(_FIRST_RELEASE[0]) as source, open(program, "wb") as target:
+            target.write(source.read())
+        os.chmod(program, 0o755)
+        self.move_and_kill(program)
+
+
+if __name__ == "__main__":
+    unittest.main()

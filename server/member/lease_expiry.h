@@ -22,11 +22,11 @@
 namespace etcdd::server {
 
 // The window, in revocations. It stays well below kUnappliedEntriesMax, where writes are refused.
-inline constexpr uint64_t kRevocationsInFlightMax = 2048;
+inline constexpr uint64_t kRevocationsInFlightMax = 1024;
 // To delete so many keys takes about as long as a revocation, and counts as one more.
 inline constexpr uint64_t kKeysPerRevocation = 4;
-// So many take about a millisecond to propose.
-inline constexpr uint64_t kRevocationsPerTurnMax = 512;
+// So many are proposed before other requests have a turn.
+inline constexpr uint64_t kRevocationsPerTurnMax = 256;
 // Nothing is revoked for so long after a revocation has failed.
 inline constexpr absl::Duration kRevocationPause = absl::Milliseconds(500);
 

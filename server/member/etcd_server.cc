@@ -61,12 +61,13 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
       parts_.strand, parts_.clients,
       ReadGate::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
   leases_ = std::make_unique<Leases>(
-      Leases::Parts{parts_.strand, parts_.clock, parts_.random, metrics_, &state_->lessor(),
-                    &auth(), this, read_gate_.get(), parts_.reader, &cluster(), &network_,
-                    [this] {
-                      return LogProgress{raft_->node().committed(), applied_index(),
-                                         applied_term()};
-                    }},
+      Leases::Parts{
+          parts_.strand, parts_.clock, parts_.random, metrics_, &state_->lessor(), &auth(), this,
+          read_gate_.get(), parts_.reader, &cluster(), &network_,
+          [this] {
+            return LogProgress{raft_->node().committed(), applied_index(), applied_term()};
+          },
+          [this] { return leadership_->LacksMajority(); }},
       Leases::Options{identity_.member_id, options_.tick_interval, options_.timeouts().election,
                       options_.RequestTimeout(), options_.fast_lease_keep_alive});
   members_ = std::make_unique<Members>(
@@ -372,12 +373,14 @@ void EtcdServer::OnSelfRemoved() {
 }
 
 void EtcdServer::OnRemovedByOthers() {
-  if (stopped_) return;
-  ETCDD_LOG(kWarn, "server error",
-            {{"error", "the member has been permanently removed from the cluster"}});
-  ETCDD_LOG(kWarn, "data-dir used by this member must be removed");
-  Stop(ApiError(ErrorId::kStopped));
-  parts_.on_removed();
+  leases_->WhenTimesAreHandedOver([this] {
+    if (stopped_) return;
+    ETCDD_LOG(kWarn, "server error",
+              {{"error", "the member has been permanently removed from the cluster"}});
+    ETCDD_LOG(kWarn, "data-dir used by this member must be removed");
+    Stop(ApiError(ErrorId::kStopped));
+    parts_.on_removed();
+  });
 }
 
 // Of the raft loop: whatever is lost there is the log's.

@@ -119,7 +119,13 @@ void Leadership::Move(uint64_t target, Done done) {
   if (member == nullptr || member->is_learner) {
     return done(ApiError(ErrorId::kBadLeaderTransferee), {});
   }
-  BeginMove({target, parts_.clock->Monotonic() + options_.request_timeout, false, std::move(done)});
+  // The caller may stop this member next.
+  Done moved = [this, done = std::move(done)](absl::Status status, const base::Reply&) mutable {
+    if (!status.ok()) return done(std::move(status), {});
+    parts_.await_leases([done = std::move(done)]() mutable { done(absl::OkStatus(), {}); });
+  };
+  BeginMove(
+      {target, parts_.clock->Monotonic() + options_.request_timeout, false, std::move(moved)});
 }
 
 void Leadership::BeginMove(Moving move) {

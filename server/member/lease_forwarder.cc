@@ -9,7 +9,7 @@ namespace etcdd::server {
 
 void LeaseForwarder::Ask(Question question, const auth::AuthInfo& judged, Done done) {
   if (parts_.member->stopped()) return done(base::ApiError(base::ErrorId::kStopped));
-  if (IsLongWithoutLeader()) return done(base::ApiError(base::ErrorId::kNoLeader));
+  if (parts_.lacks_majority()) return done(base::ApiError(base::ErrorId::kNoLeader));
   question.request.headers.emplace_back(kCallerHeader, EncodeCaller(judged));
   const absl::Duration now = parts_.clock->Monotonic();
   const uint64_t number = ++last_number_;
@@ -23,7 +23,6 @@ void LeaseForwarder::OnLeader(uint64_t leader) {
   if (leader == leader_) return;
   leader_ = leader;
   const absl::Duration now = parts_.clock->Monotonic();
-  if (leader == 0) leader_lost_at_ = now;
   for (const auto& [number, pending] : pending_) {
     pending->on_its_way = false;
     pending->deadline =
@@ -83,7 +82,7 @@ void LeaseForwarder::SweepAfter(absl::Duration delay) {
 void LeaseForwarder::Sweep() {
   sweep_timer_ = 0;
   const absl::Duration now = parts_.clock->Monotonic();
-  const bool is_hopeless = IsLongWithoutLeader();
+  const bool is_hopeless = parts_.lacks_majority();
   const uint64_t last = last_number_;
   for (auto next = pending_.begin(); next != pending_.end() && next->first <= last;) {
     const uint64_t number = next->first;
@@ -99,10 +98,6 @@ void LeaseForwarder::Sweep() {
     next = pending_.upper_bound(number);
   }
   if (!pending_.empty()) SweepAfter(kForwardRetryInterval);
-}
-
-bool LeaseForwarder::IsLongWithoutLeader() const {
-  return leader_ == 0 && parts_.clock->Monotonic() - leader_lost_at_ >= options_.request_timeout;
 }
 
 }  // namespace etcdd::server

@@ -37,8 +37,8 @@ class LeaseForwarder {
       : parts_(parts), options_(options) {}
   ~LeaseForwarder() { *alive_ = false; }
 
-  // Errors: kAuthOldRevision; kStopped; kNoLeader once there has been none for a request timeout;
-  // kTimeout after a request timeout, or two if the leader changes.
+  // Errors: kAuthOldRevision; kStopped; kNoLeader once this member lacks a majority; kTimeout or
+  // kNoLeader after a request timeout, or two if the leader changes.
   void Ask(Question question, const auth::AuthInfo& judged, Done done);
   // 0: there is none.
   void OnLeader(uint64_t leader);
@@ -60,7 +60,6 @@ class LeaseForwarder {
   void SweepAfter(absl::Duration delay);
   // Sends what is not on its way, and fails what is late.
   void Sweep();
-  bool IsLongWithoutLeader() const;
 
   const LeaseParts& parts_;
   const LeaseOptions& options_;
@@ -69,7 +68,6 @@ class LeaseForwarder {
   std::map<uint64_t, std::shared_ptr<Pending>> pending_;  // by their numbers
   uint64_t last_number_ = 0;
   uint64_t leader_ = 0;
-  absl::Duration leader_lost_at_ = -absl::InfiniteDuration();
   base::TimerId sweep_timer_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -43,6 +43,7 @@ struct LeaseParts {
   const membership::Cluster* cluster = nullptr;
   const Network* network = nullptr;
   std::function<LogProgress()> progress;
+  std::function<bool()> lacks_majority;  // Leadership::LacksMajority
 };
 
 struct LeaseOptions {

@@ -106,6 +106,7 @@ etcdd_test(NAME sim_scenarios_test
     far_scenarios_test.cc
     feature_level_scenarios_test.cc
     leader_scenarios_test.cc
+    lease_scenarios_test.cc
     majority_scenarios_test.cc
     membership_scenarios_test.cc
     repair_scenarios_test.cc

@@ -82,11 +82,13 @@ class LeasesTest : public PartTest {
   ReadGate gate_{&strand_, &clients_, {}};
   testing::FakeStrand readers_{&clock_};
   FakePeers peers_{&strand_};
+  bool lacks_majority_ = false;
   LogProgress progress_{kApplied, kApplied, 1};
   // Without an election timeout a new leader adds nothing to a lease.
-  Leases leases_{{&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_, &gate_,
-                  &readers_, &cluster_, &network_, [this] { return progress_; }},
-                 {kSelf, absl::Milliseconds(100), absl::ZeroDuration(), kTimeout}};
+  Leases leases_{
+      {&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_, &gate_, &readers_,
+       &cluster_, &network_, [this] { return progress_; }, [this] { return lacks_majority_; }},
+      {kSelf, absl::Milliseconds(100), absl::ZeroDuration(), kTimeout}};
   std::optional<int64_t> ttl_;
 };
 
@@ -148,7 +150,9 @@ TEST_F(LeasesTest, ARenewalWaitsForALeaderButNotForEver) {
   clock_.AdvanceBy(kTimeout);
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kNoLeader)) << answer_;
   Renew(kLease);
-  EXPECT_TRUE(ttl_.has_value()) << "after so long it is no change of leader";
+  lacks_majority_ = true;
+  clock_.AdvanceBy(absl::Milliseconds(100));
+  EXPECT_TRUE(ttl_.has_value());
 }
 
 TEST_F(LeasesTest, AFailedRevocationIsRepeatedOnceTheLogIsApplied) {

@@ -29,6 +29,12 @@ const absl::Status& UnavailableError() {
   return *status;
 }
 
+const absl::Status& EntriesPendingError() {
+  static const auto* const status =
+      new absl::Status(absl::StatusCode::kDeadlineExceeded, "requested entries are being read");
+  return *status;
+}
+
 const absl::Status& SnapshotTemporarilyUnavailableError() {
   static const auto* const status =
       new absl::Status(absl::StatusCode::kUnavailable, "snapshot is temporarily unavailable");
@@ -73,6 +79,10 @@ bool IsCompacted(const absl::Status& status) {
 
 bool IsEntryUnavailable(const absl::Status& status) {
   return status.code() == absl::StatusCode::kNotFound;
+}
+
+bool AreEntriesPending(const absl::Status& status) {
+  return status.code() == absl::StatusCode::kDeadlineExceeded;
 }
 
 bool IsSnapshotTemporarilyUnavailable(const absl::Status& status) {

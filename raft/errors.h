@@ -14,6 +14,8 @@ namespace etcdd::raft {
 const absl::Status& CompactedError();
 // Storage: the index lies after the last one stored.                          kNotFound
 const absl::Status& UnavailableError();
+// Storage: the entries are being read; it calls RawNode::OnEntriesRead.        kDeadlineExceeded
+const absl::Status& EntriesPendingError();
 // Storage: no snapshot just now; the library asks again later, not fatal.      kUnavailable
 const absl::Status& SnapshotTemporarilyUnavailableError();
 // Storage: a snapshot older than the stored one was offered.                   kFailedPrecondition
@@ -34,6 +36,7 @@ const absl::Status& StepPeerNotFoundError();
 
 bool IsCompacted(const absl::Status& status);
 bool IsEntryUnavailable(const absl::Status& status);
+bool AreEntriesPending(const absl::Status& status);
 bool IsSnapshotTemporarilyUnavailable(const absl::Status& status);
 bool IsDropped(const absl::Status& status);
 

@@ -173,12 +173,13 @@ bool Log::HasNextCommitted(bool allow_unstable) const {
   return applying_ < AppliableIndex(allow_unstable);
 }
 
-absl::Status Log::NextCommitted(bool allow_unstable, std::vector<Entry>* entries) const {
+absl::Status Log::NextCommitted(bool allow_unstable, std::vector<Entry>* entries) {
   if (!HasNextCommitted(allow_unstable)) return absl::OkStatus();
   ETCDD_CHECK(applying_bytes_ < applying_bytes_max_);
   const absl::Status status = Entries(applying_ + 1, AppliableIndex(allow_unstable) + 1,
                                       applying_bytes_max_ - applying_bytes_, entries);
-  if (status.ok()) return status;
+  applying_paused_ = AreEntriesPending(status);
+  if (status.ok() || applying_paused_) return absl::OkStatus();
   return absl::DataLossError(
       absl::StrCat("unexpected error when getting unapplied entries: ", status.message()));
 }

@@ -57,7 +57,7 @@ class Log {
   EntryId FindConflictByTerm(uint64_t index, uint64_t term) const;
 
   // Appends entries [low, high) under a byte limit to *entries; at least one if low < high.
-  // Errors: CompactedError(). Requires: high <= LastIndex() + 1.
+  // Errors: CompactedError(), EntriesPendingError(). Requires: high <= LastIndex() + 1.
   absl::Status Entries(uint64_t low, uint64_t high, uint64_t bytes_max,
                        std::vector<Entry>* entries) const;
   // Calls `visit` with each entry of [low, high), a page at a time, until it returns false.
@@ -86,8 +86,9 @@ class Log {
   // Whether there are committed entries to hand out. `allow_unstable`: also those not stable yet.
   bool HasNextCommitted(bool allow_unstable) const;
   // Appends them to *entries under the outstanding-bytes limit. DataLoss: the storage no longer has
-  // them.
-  absl::Status NextCommitted(bool allow_unstable, std::vector<Entry>* entries) const;
+  // them. While it reads them there are none, until ResumeApplying.
+  absl::Status NextCommitted(bool allow_unstable, std::vector<Entry>* entries);
+  void ResumeApplying() { applying_paused_ = applying_bytes_ >= applying_bytes_max_; }
   // Entries up to `index`, of `bytes`, were handed out.
   void AcceptApplying(uint64_t index, uint64_t bytes, bool allow_unstable);
   // What may be handed out and not acknowledged, from now on; see the constructor.

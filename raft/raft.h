@@ -47,6 +47,10 @@ class Raft {
   void ReportLeaderGone(NodeId leader);
   // Activates a committed configuration change.
   ConfState ApplyConfChange(const ConfChangeV2& change);
+  // As RawNode's.
+  void OnEntriesRead();
+  void set_storage_slow(bool slow) { storage_slow_ = slow; }
+  void set_storage_full(bool full) { storage_full_ = full; }
 
   // State -------------------------------------------------------------------------------------
 
@@ -61,6 +65,8 @@ class Raft {
   // Term of the hard state the node started from; below term() at start after a torn write.
   uint64_t stored_term() const { return stored_term_; }
   bool learner() const { return learner_; }
+  bool storage_full() const { return storage_full_; }
+  bool applies_unstable() const { return storage_slow_ || !config_.async_storage_writes; }
   const Config& config() const { return config_; }
   const Log& log() const { return log_; }
   bool MayHavePendingConfChange() const { return pending_conf_index_ > log_.applied(); }
@@ -163,6 +169,7 @@ class Raft {
   // Sends an append or a snapshot if the member may get one now; an empty append only if
   // `even_if_empty`. Returns whether something was sent.
   bool MaybeSendAppend(NodeId to, Progress* progress, bool even_if_empty);
+  bool MaybeSendBehindCommit(NodeId to, uint64_t commit, const Progress& progress);
   bool MaybeSendSnapshot(NodeId to, Progress* progress);
   void SendTimeoutNow(NodeId to);
   void HandleAppendResp(const Message& message, Progress* progress);
@@ -183,6 +190,8 @@ class Raft {
   NodeId leader_ = kNoNode;  // in term_, if known
   StateType state_ = StateType::kFollower;
   bool learner_ = false;  // in the active configuration
+  bool storage_slow_ = false;
+  bool storage_full_ = false;
   Log log_;
   Tracker tracker_;
   ReadOnly read_only_;

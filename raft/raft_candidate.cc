@@ -36,7 +36,7 @@ bool Raft::HasUnappliedConfChanges() const {
                   found = entry.type != EntryType::kNormal;
                   return !found;
                 });
-  // What cannot be read may hold one; the next Ready tells that this node cannot go on.
+  // What cannot be read, or not at once, may hold one.
   return found || !status.ok();
 }
 

@@ -17,7 +17,7 @@ absl::Status Raft::StepFollower(Message m) {
     case MessageType::kApp:
       election_elapsed_ = 0;
       leader_ = m.from;
-      return HandleAppend(std::move(m));
+      return storage_full_ ? absl::OkStatus() : HandleAppend(std::move(m));
     case MessageType::kHeartbeat:
       election_elapsed_ = 0;
       leader_ = m.from;
@@ -134,6 +134,8 @@ absl::Status Raft::HandleHeartbeat(const Message& m) {
   response.type = MessageType::kHeartbeatResp;
   response.to = m.from;
   response.context = m.context;
+  // Its acknowledgements wait for the storage, so the leader cannot tell how far it is.
+  if (storage_slow_ && !storage_full_) response.commit = log_.committed();
   Send(std::move(response));
   return absl::OkStatus();
 }

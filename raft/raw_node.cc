@@ -151,6 +151,10 @@ void RawNode::ReportSnapshot(NodeId id, bool ok) {
   ETCDD_CHECK(status.ok());
 }
 
+void RawNode::OnEntriesRead() { raft_->OnEntriesRead(); }
+void RawNode::SetStorageSlow(bool slow) { raft_->set_storage_slow(slow); }
+void RawNode::SetStorageFull(bool full) { raft_->set_storage_full(full); }
+
 // Readies -----------------------------------------------------------------------------------------
 
 bool RawNode::HasReady() const {
@@ -158,7 +162,7 @@ bool RawNode::HasReady() const {
   if (!raft.messages().empty() || !raft.messages_after_append().empty()) return true;
   const Log& log = raft.log();
   if (!log.unstable().NextEntries().empty()) return true;
-  if (log.HasNextCommitted(/*allow_unstable=*/!raft.config().async_storage_writes)) return true;
+  if (log.HasNextCommitted(raft.applies_unstable())) return true;
   const HardState hard_state = raft.hard_state();
   if (!hard_state.empty() && hard_state != previous_hard_state_) return true;
   if (raft.soft_state() != previous_soft_state_) return true;
@@ -191,7 +195,7 @@ void RawNode::TakeReady(Ready* ready) {
   ready->must_sync = ready->must_sync || !entries.empty();
   ready->entries.assign(entries.begin(), entries.end());
   ready->snapshot = log.unstable().NextSnapshot();
-  ready->failure = log.NextCommitted(/*allow_unstable=*/!async, &ready->committed_entries);
+  ready->failure = log.NextCommitted(raft_->applies_unstable(), &ready->committed_entries);
   ready->read_states.swap(raft_->read_states());
   ready->messages.swap(raft_->messages());
 
@@ -255,7 +259,7 @@ void RawNode::FillStorageApply(Ready* ready) {
   uint64_t bytes = 0;
   for (const Entry& entry : ready->committed_entries) bytes += EncodedSize(entry);
   raft_->mutable_log().AcceptApplying(ready->committed_entries.back().index, bytes,
-                                      /*allow_unstable=*/!async);
+                                      raft_->applies_unstable());
   Message ack;
   ack.type = MessageType::kStorageApplyResp;
   ack.to = raft_->id();
@@ -313,6 +317,7 @@ SoftState RawNode::soft_state() const { return raft_->soft_state(); }
 NodeId RawNode::transfer_target() const { return raft_->transfer_target(); }
 bool RawNode::MayHavePendingConfChange() const { return raft_->MayHavePendingConfChange(); }
 bool RawNode::IsLearner() const { return raft_->learner(); }
+bool RawNode::storage_full() const { return raft_->storage_full(); }
 
 bool RawNode::IsVoter() const {
   return raft_->tracker().configuration().voters.Contains(raft_->id());

@@ -133,6 +133,18 @@ class RawNode {
   // The fate of a MsgSnap sent to `id`.
   void ReportSnapshot(NodeId id, bool ok);
 
+  // The storage has entries for which it returned EntriesPendingError(). A leader asks for them in
+  // this call, and the next Ready does.
+  void OnEntriesRead();
+
+  // How the application's writes of the log are doing. Asynchronous mode.
+  // Slow: committed entries are handed out before they are stable, and the application must not
+  // make their effects durable earlier. A follower asks its leader for entries beyond those that it
+  // has acknowledged.
+  void SetStorageSlow(bool slow);
+  // Full: a follower ignores appends. The application holds back a leader's proposals.
+  void SetStorageFull(bool full);
+
   // Outputs -----------------------------------------------------------------------------------
 
   bool HasReady() const;
@@ -169,6 +181,7 @@ class RawNode {
   bool MayHavePendingConfChange() const;
   bool IsVoter() const;            // in either half of its own configuration
   bool IsLearner() const;
+  bool storage_full() const;
   ConfState conf_state() const;
   NodeStatus Status() const;
 

@@ -34,7 +34,8 @@ class Storage {
   // Appends entries [low, high) to *entries, stopping before the encoded sizes of this call's
   // entries exceed bytes_max; the first is always returned however large. Fewer entries than the
   // limit allows is fine as long as there is one.
-  // Errors: CompactedError() if low < FirstIndex(); UnavailableError() if high > LastIndex() + 1.
+  // Errors: CompactedError() if low < FirstIndex(); UnavailableError() if high > LastIndex() + 1;
+  // EntriesPendingError() instead of waiting for a disk.
   // Requires: low < high.
   virtual absl::Status Entries(uint64_t low, uint64_t high, uint64_t bytes_max,
                                std::vector<Entry>* entries) const = 0;

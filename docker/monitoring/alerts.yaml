@@ -126,6 +126,26 @@ groups:
             {{ $labels.job }}: one batch in a hundred takes the storage longer than
             {{ $value | humanizeDuration }} at {{ $labels.instance }}.
 
+      # Not one of etcd's: its histograms show a sync only after it has ended.
+      - alert: etcdDiskStalled
+        expr: etcdd_disk_stalled{job=~".*etcd.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.job }}: the disk under the {{ $labels.part }} of {{ $labels.instance }} does
+            not answer.
+          description: The member is not ready, and may not count towards a majority.
+
+      - alert: etcdDiskSlow
+        expr: increase(etcdd_disk_slow_total{job=~".*etcd.*"}[15m]) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.job }}: the {{ $labels.part }} of {{ $labels.instance }} waited long for its
+            disk {{ $value | humanize }} times in 15 minutes.
+          description: Use a faster disk, or raise --election-timeout on all members.
+
       - alert: etcdDatabaseQuotaLowSpace
         expr: |
           etcd_mvcc_db_total_size_in_bytes{job=~".*etcd.*"}

@@ -25,6 +25,8 @@ tests:
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="a", le="+Inf"}', values: '0+100x300'}
       - {series: 'etcd_disk_backend_commit_duration_seconds_bucket{job="etcd", instance="a", le="0.008"}', values: '0+100x300'}
       - {series: 'etcd_disk_backend_commit_duration_seconds_bucket{job="etcd", instance="a", le="+Inf"}', values: '0+100x300'}
+      - {series: 'etcdd_disk_stalled{job="etcd", instance="a", part="wal"}', values: '0x100 1 0x200'}
+      - {series: 'etcdd_disk_slow_total{job="etcd", instance="a", part="wal"}', values: '0x100 1x200'}
       - {series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd", instance="a"}', values: '1000+1x300'}
       - {series: 'etcd_server_quota_backend_bytes{job="etcd", instance="a"}', values: '2000x300'}
       # etcd shows a quota that is off as a negative one.
@@ -94,6 +96,19 @@ tests:
           - {labels: '{alertname="etcdHighFsyncDurations", severity="warning"}', value: 1}
           - {labels: '{alertname="etcdHighFsyncDurations", severity="critical"}', value: 1}
           - {labels: '{alertname="etcdHighCommitDurations", severity="warning"}', value: 1}
+
+  - name: one disk stalls for good and another again and again
+    interval: 1m
+    input_series:
+      - {series: 'etcdd_disk_stalled{job="etcd", instance="a", part="wal"}', values: '0x10 1x20'}
+      - {series: 'etcdd_disk_slow_total{job="etcd", instance="a", part="wal"}', values: '0x10 1x20'}
+      - {series: 'etcdd_disk_slow_total{job="etcd", instance="b", part="storage"}', values: '0+1x30'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="etcdDiskStalled", instance="a"}', value: 1}
+          - {labels: '{alertname="etcdDiskSlow", instance="b"}', value: 1}
 
   - name: the quota comes nearer and is reached
     interval: 1m

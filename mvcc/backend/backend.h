@@ -14,8 +14,10 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "absl/types/span.h"
 #include "server/base/strand.h"
+#include "server/base/wal_fence.h"
 
 namespace etcdd::mvcc {
 
@@ -88,6 +90,9 @@ struct BackendMemory {
   uint64_t write_buffer_bytes = 32ull << 20;
 };
 
+// A writer that must not block asks Backend::HasRoom again after this time.
+inline constexpr absl::Duration kRoomAwaited = absl::Milliseconds(2);
+
 class Backend {
  public:
   virtual ~Backend() = default;
@@ -96,6 +101,14 @@ class Backend {
   // Applies the batch atomically; visible to views made afterwards. Not durable until Flush. An
   // error means the store is broken and the member must stop.
   virtual absl::Status Write(Batch& batch) = 0;
+  // True: the next Write does not wait for the disk. False: earlier batches fill the memory, and
+  // further ones may block until those are flushed.
+  virtual bool HasRoom() { return true; }
+  // How long the oldest write or sync that is under way has lasted.
+  virtual absl::Duration DiskWait() const { return absl::ZeroDuration(); }
+  // From now on no batch becomes durable before the fence lets it, and one that it never lets is
+  // lost when the backend is closed.
+  virtual void SetFence(std::shared_ptr<const base::WalFence> /*fence*/) {}
 
   // Cheaper than batches for a whole store at once. Requires: the backend is empty, and nobody else
   // writes before the loader is gone; it must not outlive the backend.

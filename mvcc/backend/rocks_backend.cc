@@ -6,9 +6,11 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/strings/numbers.h"
 #include "absl/synchronization/mutex.h"
 #include "mvcc/backend/rocks_compaction.h"
 #include "mvcc/backend/rocks_directory.h"
+#include "mvcc/backend/rocks_disk.h"
 #include "mvcc/backend/rocks_files.h"
 #include "mvcc/backend/rocks_loader.h"
 #include "mvcc/backend/rocks_options.h"
@@ -126,11 +128,12 @@ class FailureListener : public rocksdb::EventListener {
 
 class RocksBackend : public Backend {
  public:
-  RocksBackend(std::unique_ptr<rocksdb::DB> db, Families families,
+  RocksBackend(std::unique_ptr<RocksDisk> disk, std::unique_ptr<rocksdb::DB> db, Families families,
                std::shared_ptr<rocksdb::WriteBufferManager> memtables,
                std::shared_ptr<rocksdb::Cache> cache, std::shared_ptr<FailureListener> listener,
                bool keeps_tables)
-      : db_(std::move(db)),
+      : disk_(std::move(disk)),
+        db_(std::move(db)),
         families_(families),
         memtables_(std::move(memtables)),
         cache_(std::move(cache)),
@@ -144,8 +147,8 @@ class RocksBackend : public Backend {
     stop_compaction_.store(true);
     compaction_strand_.reset();
     const KeptTables kept(db_->GetEnv(), db_->GetName(), /*torn=*/false);
-    // When broken, closing must not try to write once more.
-    if (!listener_->health().Get().ok()) {
+    // When broken or ahead of the WAL, closing must not try to write once more.
+    if (!listener_->health().Get().ok() || disk_->IsAheadOfWal()) {
       (void)db_->SetDBOptions({{"avoid_flush_during_shutdown", "true"}});
     }
     (void)db_->DestroyColumnFamilyHandle(families_.key);
@@ -167,8 +170,21 @@ class RocksBackend : public Backend {
       return listener_->health().Fail(ToStatus("backend write failed", status));
     }
     const uint64_t bytes = batch.bytes() + batch.count() * kRecordOverheadBytes;
-    if (unmeasured_bytes_.fetch_add(bytes) + bytes >= kSizeRefreshBytes) RefreshSize();
+    if (unmeasured_bytes_.fetch_add(bytes) + bytes >= kSizeRefreshBytes) {
+      RefreshSize();
+      full_.store(IsFull());
+    }
     return absl::OkStatus();
+  }
+
+  // A broken backend has room: the next Write tells of the failure.
+  bool HasRoom() override {
+    if (full_.load()) full_.store(IsFull());
+    return !full_.load() || !listener_->health().Get().ok();
+  }
+  absl::Duration DiskWait() const override { return disk_->Wait(); }
+  void SetFence(std::shared_ptr<const base::WalFence> fence) override {
+    disk_->SetFence(std::move(fence));
   }
 
   std::unique_ptr<Loader> NewLoader() override {
@@ -254,6 +270,20 @@ class RocksBackend : public Backend {
     return total;
   }
 
+  bool IsFull() const {
+    return IsFull(families_.key, kKeyLevel0FilesMax) ||
+           IsFull(families_.other, kOtherLevel0FilesMax);
+  }
+  bool IsFull(rocksdb::ColumnFamilyHandle* family, int level0_files_max) const {
+    uint64_t memtables = 0;
+    (void)db_->GetIntProperty(family, rocksdb::DB::Properties::kNumImmutableMemTable, &memtables);
+    std::string text;
+    int files = 0;
+    (void)db_->GetProperty(family, rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &text);
+    return memtables >= kWaitingMemtablesMax ||
+           (absl::SimpleAtoi(text, &files) && files >= level0_files_max);
+  }
+
   void RefreshSize() {
     (void)SizeBytes();  // raises the high-water mark to what was counted so far
     const uint64_t bytes = Property(rocksdb::DB::Properties::kLiveSstFilesSize) +
@@ -285,6 +315,7 @@ class RocksBackend : public Backend {
   }
 
   // Fixed after construction.
+  const std::unique_ptr<RocksDisk> disk_;
   const std::unique_ptr<rocksdb::DB> db_;
   const Families families_;
   const std::shared_ptr<rocksdb::WriteBufferManager> memtables_;
@@ -297,6 +328,8 @@ class RocksBackend : public Backend {
   std::atomic<uint64_t> measured_bytes_ = 0;
   std::atomic<uint64_t> unmeasured_bytes_ = 0;
   mutable std::atomic<uint64_t> high_water_bytes_ = 0;
+  // When RocksDB was last asked. A memtable holds many times what is written in between.
+  std::atomic<bool> full_ = false;
 
   std::atomic<bool> stop_compaction_ = false;
   absl::Mutex hint_mu_;
@@ -315,7 +348,8 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& dir
   ETCDD_RETURN_IF_ERROR(TakeFromOthers(env, directory));
   auto listener = std::make_shared<FailureListener>();
   rocksdb::DBOptions db_options = MakeDbOptions(memory, listener);
-  db_options.env = env;
+  auto disk = std::make_unique<RocksDisk>(env, directory);
+  db_options.env = disk->env();
   db_options.create_if_missing = !exists;
   bool torn = false;
   if (exists) {
@@ -339,7 +373,7 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& dir
   if (!status.ok()) return OpenError(directory, status);
   const Families families{handles[0], handles[1]};
   auto backend = std::make_unique<RocksBackend>(
-      std::unique_ptr<rocksdb::DB>(db), families, db_options.write_buffer_manager,
+      std::move(disk), std::unique_ptr<rocksdb::DB>(db), families, db_options.write_buffer_manager,
       family_options.cache, std::move(listener), keeps_tables);
   ETCDD_RETURN_IF_ERROR(CheckBlobFiles(db, families));
   ETCDD_RETURN_IF_ERROR(CheckFormat(db, families, directory));

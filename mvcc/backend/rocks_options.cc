@@ -36,7 +36,9 @@ namespace {
 constexpr int kBackgroundThreads = 3;
 constexpr int kCompactionNice = 5;
 constexpr int kOpenFilesMax = 512;
-constexpr int kMemtablesMax = 4;
+constexpr int kMemtablesMax = kWaitingMemtablesMax + 1;
+// More than the flushes that may be under way when a family has no more room.
+constexpr int kSpareLevel0Files = 8;
 // Memory grows in steps of this, so that a nearly empty store is small.
 constexpr uint64_t kArenaBlockBytes = 64ull << 10;
 // Files are handed to the disk in steps while they are written, not all at the end.
@@ -92,6 +94,7 @@ rocksdb::DBOptions MakeDbOptions(const BackendMemory& ours,
   // each value of a scan alone.
   options.advise_random_on_open = false;
   options.bytes_per_sync = kSyncStepBytes;
+  options.avoid_unnecessary_blocking_io = true;  // no reader or writer deletes files
   options.info_log = std::make_shared<MembersLog>();
   options.stats_dump_period_sec = 0;
   options.stats_persist_period_sec = 0;
@@ -111,21 +114,22 @@ FamilyOptions MakeFamilyOptions(const BackendMemory& ours) {
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   options.compression = rocksdb::kLZ4Compression;
   options.write_buffer_size = ours.write_buffer_bytes;
-  options.max_write_buffer_number = kMemtablesMax;
+  // RocksDB delays writes when one less than this many wait.
+  options.max_write_buffer_number = kWaitingMemtablesMax + 2;
   options.arena_block_size = kArenaBlockBytes;
   options.level0_file_num_compaction_trigger = 8;
   // Files of the key family do not overlap, so many in level 0 cost reads little; writes are not
   // held up for them.
-  options.level0_slowdown_writes_trigger = 48;
-  options.level0_stop_writes_trigger = 96;
+  options.level0_slowdown_writes_trigger = kKeyLevel0FilesMax + kSpareLevel0Files;
+  options.level0_stop_writes_trigger = options.level0_slowdown_writes_trigger;
   rocksdb::ColumnFamilyOptions key = options;
   key.enable_blob_files = true;
   key.min_blob_size = kBlobBytesMin;
   key.blob_compression_type = rocksdb::kLZ4Compression;
   // Each compaction of the other family writes the whole index again, and only a start reads it.
   options.level0_file_num_compaction_trigger = 24;
-  options.level0_slowdown_writes_trigger = 128;
-  options.level0_stop_writes_trigger = 256;
+  options.level0_slowdown_writes_trigger = kOtherLevel0FilesMax + kSpareLevel0Files;
+  options.level0_stop_writes_trigger = options.level0_slowdown_writes_trigger;
   return {options, key, table.block_cache};
 }
 

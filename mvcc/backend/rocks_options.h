@@ -15,6 +15,12 @@ namespace etcdd::mvcc {
 // Values from this size on are kept in blob files, apart from their keys.
 inline constexpr uint64_t kBlobBytesMin = 4 << 10;
 
+// A family has no room (Backend::HasRoom) with so many memtables that wait for their flush, or so
+// many files in level 0. RocksDB itself holds up writes only some way beyond that.
+inline constexpr int kWaitingMemtablesMax = 3;
+inline constexpr int kKeyLevel0FilesMax = 88;
+inline constexpr int kOtherLevel0FilesMax = 248;
+
 // Of all memtables together.
 uint64_t MemtablesBytesMax(const BackendMemory& ours);
 

@@ -49,6 +49,18 @@ void ReadLater(OldPairs pairs, uint32_t field, ApplyResult* applied) {
   };
 }
 
+// The keys whose values the puts of all branches keep.
+void AddKeptKeys(const etcdserverpb::TxnRequest& txn, std::vector<std::string_view>* keys) {
+  for (const auto* ops : {&txn.success(), &txn.failure()}) {
+    for (const etcdserverpb::RequestOp& op : *ops) {
+      if (op.has_request_txn()) AddKeptKeys(op.request_txn(), keys);
+      if (op.has_request_put() && op.request_put().ignore_value()) {
+        keys->push_back(op.request_put().key());
+      }
+    }
+  }
+}
+
 }  // namespace
 
 ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
@@ -99,6 +111,23 @@ ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
   return {};  // etcd's ranges and its test of a downgrade change nothing
 }
 
+// The put itself then finds the value in the store's memory or in a cache, or it finds the error.
+std::optional<ApplyResult> Applier::FetchValues(absl::Span<const std::string_view> keys,
+                                                base::PausableWork* work) const {
+  if (keys.empty() || !parts_.short_range_keys_max) return std::nullopt;
+  const auto read = [keys](const mvcc::ReadTxn& txn) {
+    for (const std::string_view key : keys) (void)txn.Lookup(key, /*want_value=*/true);
+  };
+  mvcc::MemoryReads memory;
+  mvcc::WriteTxn txn = parts_.store->NewWriteTxn();  // it sees the entries before it in the batch
+  read(txn.Within(&memory));
+  txn.End();
+  if (!memory.missed()) return std::nullopt;
+  if (work == nullptr) return Long();
+  if (work->Await([&] { read(parts_.store->NewReadTxn()); })) return std::nullopt;
+  return Refuse(ApiError(ErrorId::kStopped));
+}
+
 bool Applier::IsLongChange(int64_t keys) const {
   return parts_.changes_at_once_max && keys > *parts_.changes_at_once_max;
 }
@@ -116,6 +145,9 @@ ApplyResult Applier::ApplyPut(const InternalRequest& request, const PutView& put
   if (parts_.alarms->Active(kAlarmNoSpace)) return Refuse(ApiError(ErrorId::kNoSpace));
   absl::Status may = MaySender(request, [&](const Access& access) { return access.Put(put); });
   if (!may.ok()) return Refuse(std::move(may));
+  if (put.ignore_value) {
+    if (auto ended = FetchValues({put.key}, position.work)) return *std::move(ended);
+  }
   const bool fits = parts_.quota->Available(PutCost(put.key.size(), put.value.size()));
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn();
   const bool wants_prev = put.prev_kv && position.awaited;
@@ -199,6 +231,9 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   if (cost > 0 && parts_.alarms->Active(kAlarmNoSpace)) return Refuse(ApiError(ErrorId::kNoSpace));
   absl::Status may = MaySender(internal, may_do);
   if (!may.ok()) return Refuse(std::move(may));
+  std::vector<std::string_view> kept;
+  AddKeptKeys(request, &kept);
+  if (auto ended = FetchValues(kept, position.work)) return *std::move(ended);
   const bool fits = parts_.quota->Available(cost);
   std::optional<absl::StatusOr<TxnPath>> path = FindPath(request, position.work);
   if (!path) return Long();

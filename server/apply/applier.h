@@ -15,6 +15,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/types/span.h"
 #include "mvcc/store.h"
 #include "server/apply/alarm_store.h"
 #include "server/apply/quota.h"
@@ -104,6 +105,9 @@ class Applier {
                                LogPosition position);
   ApplyResult ApplyTxn(const InternalRequest& internal, ParsedRequest read, LogPosition position);
   bool IsLongChange(int64_t keys) const;
+  // Has the worker read those values of `keys` that are on disk. A result ends this attempt.
+  std::optional<ApplyResult> FetchValues(absl::Span<const std::string_view> keys,
+                                         base::PausableWork* work) const;
   // nullopt: the compares take long, and there is no `work` to await them.
   std::optional<absl::StatusOr<TxnPath>> FindPath(const etcdserverpb::TxnRequest& request,
                                                   base::PausableWork* work) const;

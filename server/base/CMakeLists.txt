@@ -65,6 +65,7 @@ etcdd_library(
     thread.h
     uncaught.h
     utf8.h
+    wal_fence.h
   DEPENDS
     absl::any_invocable
     absl::flat_hash_map

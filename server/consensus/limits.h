@@ -18,6 +18,9 @@ struct LogLimits {
   // Appends on their way to one follower. It stays below what a connection queues
   // (transport/limits.h): a dropped message has raft begin again behind what was acknowledged.
   uint64_t inflight_bytes = 16 << 20;
+  // Entries that wait for the WAL. Beyond it a follower ignores appends, and a leader whose disk is
+  // behind holds back proposals.
+  uint64_t unsaved_bytes = 32 << 20;
   // A raft snapshot is due when the log has grown by so much since the last one: a start reads all
   // of it.
   uint64_t snapshot_bytes = 128 << 20;
@@ -35,6 +38,7 @@ inline LogLimits LogLimitsWithin(uint64_t entries_bytes, uint64_t apply_bytes) {
   LogLimits limits;
   limits.memory_bytes = std::min(usual.memory_bytes, entries_bytes / 2);
   limits.inflight_bytes = std::min(usual.inflight_bytes, entries_bytes / 4);
+  limits.unsaved_bytes = std::min(usual.unsaved_bytes, entries_bytes / 2);
   limits.apply_bytes = std::min(usual.apply_bytes, apply_bytes);
   return limits;
 }

@@ -9,9 +9,34 @@
 #include "server/base/status_macros.h"
 
 namespace etcdd::consensus {
+namespace {
+
+// First the sizes, then the copies: looking at a payload waits for memory, and between the counted
+// references of copies each wait would stand alone.
+template <typename Entries>
+void CopyEntries(const Entries& from, uint64_t low, uint64_t high, uint64_t bytes_max,
+                 std::vector<raft::Entry>* to) {
+  const auto first = from.begin() + static_cast<std::ptrdiff_t>(low - from.front().index);
+  uint64_t bytes = 0;
+  std::ptrdiff_t count = 0;
+  for (const auto limit = static_cast<std::ptrdiff_t>(high - low); count < limit; ++count) {
+    bytes += raft::EncodedSize(first[count]);
+    if (count > 0 && bytes > bytes_max) break;
+  }
+  to->insert(to->end(), first, first + count);
+}
+
+}  // namespace
 
 absl::StatusOr<raft::Storage::InitialState> LogStorage::GetInitialState() const {
   return InitialState{hard_state_, snapshot_->conf_state};
+}
+
+void LogStorage::ReadInBackground(base::Executor* reader, base::Strand* strand,
+                                  std::function<void()> on_read) {
+  reader_ = reader;
+  strand_ = strand;
+  on_read_ = std::move(on_read);
 }
 
 absl::Status LogStorage::Entries(uint64_t low, uint64_t high, uint64_t bytes_max,
@@ -20,30 +45,56 @@ absl::Status LogStorage::Entries(uint64_t low, uint64_t high, uint64_t bytes_max
   if (low < FirstIndex()) return raft::CompactedError();
   if (high > last_ + 1) return raft::UnavailableError();
   const uint64_t in_memory = memory_first();
-  if (low >= in_memory) {
-    // First the sizes, then the copies: looking at a payload waits for memory, and between the
-    // counted references of copies each wait would stand alone.
-    const auto first = tail_.begin() + static_cast<std::ptrdiff_t>(low - in_memory);
-    uint64_t bytes = 0;
-    std::ptrdiff_t count = 0;
-    for (const auto limit = static_cast<std::ptrdiff_t>(high - low); count < limit; ++count) {
-      bytes += raft::EncodedSize(first[count]);
-      if (count > 0 && bytes > bytes_max) break;
-    }
-    entries->insert(entries->end(), first, first + count);
+  if (low < in_memory) return EntriesFromFiles(low, std::min(high, in_memory), bytes_max, entries);
+  CopyEntries(tail_, low, high, bytes_max, entries);
+  return absl::OkStatus();
+}
+
+absl::Status LogStorage::EntriesFromFiles(uint64_t low, uint64_t high, uint64_t bytes_max,
+                                          std::vector<raft::Entry>* entries) const {
+  if (!just_read_.empty() && just_read_.front().index <= low && low <= just_read_.back().index) {
+    CopyEntries(just_read_, low, std::min(high, just_read_.back().index + 1), bytes_max, entries);
     return absl::OkStatus();
   }
-  const size_t before = entries->size();
-  const absl::Status status = saved_.Read(low, std::min(high, in_memory), bytes_max, entries);
-  if (status.ok()) return status;
+  if (reader_ != nullptr) {
+    if (being_read_.insert(low).second) StartReading(saved_.Locate(low, high, bytes_max));
+    return raft::EntriesPendingError();
+  }
+  const Read read = saved_.Locate(low, high, bytes_max).Run();
+  if (!read.ok()) {
+    GiveUpFiles(low, read.status());
+    return raft::CompactedError();
+  }
+  entries->insert(entries->end(), read->begin(), read->end());
+  return absl::OkStatus();
+}
+
+void LogStorage::StartReading(SavedEntries::Reading reading) const {
+  reader_->Post([this, alive = alive_, cuts = cuts_, reading = std::move(reading)] {
+    strand_->Post([this, alive, cuts, low = reading.low, read = reading.Run()]() mutable {
+      if (*alive) OnRead(low, cuts, std::move(read));
+    });
+  });
+}
+
+void LogStorage::OnRead(uint64_t low, uint64_t cuts, Read read) const {
+  being_read_.erase(low);
+  if (cuts == cuts_ && read.ok()) {
+    just_read_ = *std::move(read);
+  } else if (cuts == cuts_ && low >= FirstIndex()) {
+    GiveUpFiles(low, read.status());
+  }
+  on_read_();
+  just_read_ = std::vector<raft::Entry>();
+}
+
+void LogStorage::GiveUpFiles(uint64_t low, const absl::Status& error) const {
   ETCDD_LOG(kError,
             "failed to read entries back from the WAL; members that lag behind get a snapshot "
             "instead. Check the disk: a restart of this member needs its WAL",
-            {{"first-index", low}, base::LogField(status)});
-  entries->resize(before);
-  unreadable_before_ = in_memory;
-  read_error_ = status;
-  return raft::CompactedError();
+            {{"first-index", low}, base::LogField(error)});
+  unreadable_before_ = memory_first();
+  read_error_ = error;
 }
 
 absl::StatusOr<uint64_t> LogStorage::Term(uint64_t index) const {
@@ -79,7 +130,7 @@ void LogStorage::AddSaved(const wal::EntryView& entry, const wal::Place& place) 
   if (entry.index <= last_) CutBehind(entry.index - 1);
   last_ = entry.index;
   AddTerm(entry.index, entry.term);
-  saved_.Add(place, entry.index, entry.index, entry.data.size());
+  saved_.Add(place, /*segment=*/nullptr, entry.index, entry.index, entry.data.size());
 }
 
 void LogStorage::CutBehind(uint64_t index) {
@@ -92,10 +143,12 @@ void LogStorage::CutBehind(uint64_t index) {
   last_ = index;
   while (terms_.back().first > index) terms_.pop_back();
   saved_.CutBehind(index);
+  ++cuts_;
   unreadable_before_ = std::min(unreadable_before_, index + 1);
 }
 
-void LogStorage::Append(absl::Span<const raft::Entry> entries, const wal::Place& place) {
+void LogStorage::Append(absl::Span<const raft::Entry> entries, const wal::Place& place,
+                        SavedEntries::Segment segment) {
   if (entries.empty()) return;
   const uint64_t first = entries.front().index;
   ETCDD_CHECK(first_ <= first && first <= last_ + 1);
@@ -109,7 +162,7 @@ void LogStorage::Append(absl::Span<const raft::Entry> entries, const wal::Place&
     ++last_;
   }
   tail_bytes_ += bytes;
-  saved_.Add(place, first, last_, bytes);
+  saved_.Add(place, std::move(segment), first, last_, bytes);
 }
 
 void LogStorage::Shrink(uint64_t applied) {

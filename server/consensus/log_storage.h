@@ -5,7 +5,8 @@
 // Entries are asked for long after they were written: by the application after a start, by members
 // that lag behind or take in an image, which may mean gigabytes. So only about
 // `LogLimits::memory_bytes` of payload stay in memory, and after a start none; what was before is
-// read back, a message's worth at a time (ADR 0009).
+// read back, a message's worth at a time (ADR 0009). In a running member another thread reads
+// (ReadInBackground).
 //
 // What cannot be read back counts as compacted: a member that needs it gets an image. When this
 // member itself has yet to apply it, raft says so (Ready::failure) and the member stops.
@@ -15,7 +16,9 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,6 +28,7 @@
 #include "absl/types/span.h"
 #include "raft/storage.h"
 #include "server/base/file_system.h"
+#include "server/base/strand.h"
 #include "server/consensus/limits.h"
 #include "server/consensus/saved_entries.h"
 #include "wal/types.h"
@@ -36,6 +40,18 @@ class LogStorage final : public raft::Storage {
   // An empty log. `fs` outlives it.
   LogStorage(base::FileSystem& fs, std::string wal_dir, const LogLimits& limits)
       : limits_(limits), saved_(fs, std::move(wal_dir), limits.piece_bytes) {}
+  ~LogStorage() override { *alive_ = false; }
+
+  // From now on no method waits for the disk. For entries that are not in memory, Entries has
+  // `reader` read them and returns EntriesPendingError(). When a reading has ended, `on_read` runs
+  // on `strand`, and during that call Entries gives what was read.
+  // `reader` is joined before this object goes.
+  void ReadInBackground(base::Executor* reader, base::Strand* strand,
+                        std::function<void()> on_read);
+  // For Append. Waits for the disk; on any thread.
+  SavedEntries::Segment Open(const wal::SegmentName& name) const { return saved_.Open(name); }
+  // The files that are no longer needed. Closing them waits for the disk.
+  std::vector<SavedEntries::Segment> TakeDroppedFiles() { return saved_.TakeDropped(); }
 
   // --- What raft asks for ---
   absl::StatusOr<InitialState> GetInitialState() const override;
@@ -61,8 +77,9 @@ class LogStorage final : public raft::Storage {
   void SetHardState(const raft::HardState& state) { hard_state_ = state; }
 
   // Adds entries, which were saved from `place` on, and drops the known ones from the first of them
-  // on. Requires: contiguous, none compacted, no gap.
-  void Append(absl::Span<const raft::Entry> entries, const wal::Place& place);
+  // on. Requires: contiguous, none compacted, no gap. `segment` as in SavedEntries::Add.
+  void Append(absl::Span<const raft::Entry> entries, const wal::Place& place,
+              SavedEntries::Segment segment = nullptr);
   // Gives up memory beyond the limit. Entries behind `applied` are about to be needed: they may
   // take as much again.
   void Shrink(uint64_t applied);
@@ -102,7 +119,14 @@ class LogStorage final : public raft::Storage {
     uint64_t term = 0;
   };
 
+  using Read = absl::StatusOr<std::vector<raft::Entry>>;
+
   void AddTerm(uint64_t index, uint64_t term);
+  absl::Status EntriesFromFiles(uint64_t low, uint64_t high, uint64_t bytes_max,
+                                std::vector<raft::Entry>* entries) const;
+  void StartReading(SavedEntries::Reading reading) const;
+  void OnRead(uint64_t low, uint64_t cuts, Read read) const;
+  void GiveUpFiles(uint64_t low, const absl::Status& error) const;
 
   LogLimits limits_;
   raft::HardState hard_state_;
@@ -116,6 +140,14 @@ class LogStorage final : public raft::Storage {
   // Found out by reading, hence mutable. At most last_ + 1.
   mutable uint64_t unreadable_before_ = 0;
   mutable absl::Status read_error_;
+
+  base::Executor* reader_ = nullptr;
+  base::Strand* strand_ = nullptr;
+  std::function<void()> on_read_;
+  uint64_t cuts_ = 0;  // how often entries were replaced; a reading from before is void
+  mutable std::set<uint64_t> being_read_;       // the first entry of each reading
+  mutable std::vector<raft::Entry> just_read_;  // during on_read_
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
 }  // namespace etcdd::consensus

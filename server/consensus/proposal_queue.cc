@@ -43,7 +43,8 @@ bool ProposalQueue::Flush() {
 }
 
 bool ProposalQueue::RaftTakesProposals() const {
-  return node_->leader() != raft::kNoNode && node_->transfer_target() == raft::kNoNode;
+  return node_->leader() != raft::kNoNode && node_->transfer_target() == raft::kNoNode &&
+         !(node_->storage_full() && leads());
 }
 
 // Raft ignores a change while it has not applied the one before. Other members may have applied and

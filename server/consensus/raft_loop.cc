@@ -3,40 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "proto/raft.pb.h"
 #include "server/base/check.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
-#include "server/base/status_macros.h"
 
 namespace etcdd::consensus {
 
-std::string EncodeConfState(const raft::ConfState& state) {
-  raftpb::ConfState out;
-  for (raft::NodeId id : state.voters) out.add_voters(id);
-  for (raft::NodeId id : state.learners) out.add_learners(id);
-  for (raft::NodeId id : state.voters_outgoing) out.add_voters_outgoing(id);
-  for (raft::NodeId id : state.learners_next) out.add_learners_next(id);
-  out.set_auto_leave(state.auto_leave);
-  return out.SerializeAsString();
-}
-
 namespace {
-
-wal::SnapshotRecord ToWalRecord(const raft::Snapshot& snapshot) {
-  return {snapshot.index, snapshot.term, EncodeConfState(snapshot.conf_state)};
-}
-
-absl::Status SaveMark(wal::Wal& wal, const wal::SnapshotRecord& record) {
-  ETCDD_FAILPOINT(raftBeforeWALSaveSnaphot);
-  return wal.SaveSnapshot(record);
-}
-
-absl::Status ReleaseLog(wal::Wal& wal, uint64_t index) {
-  ETCDD_RETURN_IF_ERROR(wal.ReleaseTo(index));
-  ETCDD_FAILPOINT(raftAfterWALRelease);
-  return absl::OkStatus();
-}
 
 // Whether tests let a message leave.
 bool PassSendFailpoints(const raft::Message& message, bool leads) {
@@ -53,13 +26,16 @@ bool PassSendFailpoints(const raft::Message& message, bool leads) {
 
 RaftLoop::RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::RawNode> node,
                    std::unique_ptr<LogStorage> storage, std::unique_ptr<wal::Wal> wal)
-    : parts_(parts),
+    : parts_(std::move(parts)),
       options_(options),
       storage_(std::move(storage)),
       node_(std::move(node)),
-      wal_(std::move(wal)),
-      proposals_(node_.get(), parts.application, parts.clock,
-                 {options.request_timeout, storage_->limits().inflight_bytes}) {}
+      writer_(parts_.writer, std::move(wal), storage_.get(),
+              [this](WalJob& job) { FinishWalJob(job); }),
+      proposals_(node_.get(), parts_.application, parts_.clock,
+                 {options.request_timeout, storage_->limits().inflight_bytes}) {
+  storage_->ReadInBackground(parts_.reader, parts_.strand, [this] { OnEntriesRead(); });
+}
 
 RaftLoop::~RaftLoop() { *alive_ = false; }
 
@@ -72,6 +48,7 @@ void RaftLoop::Start() {
 void RaftLoop::Stop() {
   stopped_ = true;
   parts_.strand->Cancel(tick_timer_);
+  fence_->Close();
 }
 
 void RaftLoop::Propose(uint64_t id, base::Bytes data) {
@@ -153,12 +130,8 @@ raft::ConfState RaftLoop::ApplyConfChange(uint64_t index, const raft::ConfChange
 
 void RaftLoop::SaveSnapshotMark(wal::SnapshotRecord record, raft::ConfState conf_state,
                                 uint64_t catch_up_entries, absl::AnyInvocable<void()> done) {
-  WalJob job;
-  job.mark = std::move(record);
-  job.mark_conf_state = std::move(conf_state);
-  job.catch_up_entries = catch_up_entries;
-  job.mark_done = std::move(done);
-  waiting_marks_.push_back(std::move(job));
+  waiting_marks_.push_back(
+      {std::move(record), std::move(conf_state), catch_up_entries, std::move(done)});
   ScheduleDrive();
 }
 
@@ -197,6 +170,7 @@ void RaftLoop::CampaignIfAlone() {
 }
 
 void RaftLoop::HandleReady() {
+  const bool may_be_unsaved = wal_is_slow_;
   node_->TakeReady(&ready_);
   const absl::Status& read = storage_->read_error();
   // No image replaces entries that are not committed: a leader would send images for ever.
@@ -212,13 +186,16 @@ void RaftLoop::HandleReady() {
   if (!ready_.read_states.empty()) parts_.application->OnReadStates(ready_.read_states);
   if (!ready_.messages.empty()) Deliver(std::exchange(ready_.messages, {}));
   if (ready_.storage_append.has_value()) {
-    waiting_appends_.push_back(*std::exchange(ready_.storage_append, std::nullopt));
+    writer_.Add(*std::exchange(ready_.storage_append, std::nullopt));
   }
   // The WAL may start before the apply below: the next sync then runs meanwhile.
   StartWalJob();
-  if (ready_.storage_apply.has_value() && !stopped_) {
-    Apply(*std::exchange(ready_.storage_apply, std::nullopt));
+  if (!ready_.storage_apply.has_value() || stopped_) return;
+  if (may_be_unsaved) {
+    applied_ahead_ = ready_.storage_apply->entries.back().index;
+    fence_->Require(applied_ahead_);
   }
+  Apply(*std::exchange(ready_.storage_apply, std::nullopt));
 }
 
 void RaftLoop::Apply(raft::Message apply) {
@@ -238,49 +215,38 @@ void RaftLoop::ContinueApply() {
   ScheduleDrive();
 }
 
+// A mark goes with the next job, so steady writes cannot starve it.
 void RaftLoop::StartWalJob() {
-  while (!wal_busy_ && !stopped_) {
-    WalJob job;
-    job.appends = std::exchange(waiting_appends_, {});
-    for (const auto& append : job.appends) job.entry_count += append.entries.size();
-    if (job.appends.empty()) {
-      if (installing() || waiting_marks_.empty()) return;
-      job = std::move(waiting_marks_.front());
+  if (stopped_) return;
+  if (!writer_.busy()) {
+    std::optional<WalWriter::Mark> mark;
+    while (!mark && !waiting_marks_.empty() && !installing() && !writer_.has_snapshot()) {
+      mark = std::move(waiting_marks_.front());
       waiting_marks_.pop_front();
+      if (mark->record.index >= received_index_) break;
       // A received snapshot has overtaken it: the WAL no longer leads from this mark to the end.
-      if (job.mark->index < received_index_) {
-        if (job.mark_done) job.mark_done();
-        continue;
-      }
+      if (mark->done) mark->done();
+      mark.reset();
     }
-    auto shared = std::make_shared<WalJob>(std::move(job));
-    wal_busy_ = true;
-    if (IsInline(*shared)) {
-      const absl::Status status = TimeWalJob(parts_, *wal_, *shared);
-      if (!status.ok()) return Fail(status);
-      FinishWalJob(*shared);
-      continue;
+    if (mark.has_value() || writer_.waiting_bytes() > 0) {
+      // A leader's own sync runs while the others do theirs, and it must hear their answers.
+      writer_.Start(std::move(mark), node_->state() != raft::StateType::kLeader || IsAlone());
     }
-    parts_.wal_strand->Post([this, alive = alive_, shared, wal = wal_.get(), parts = parts_] {
-      absl::Status status = TimeWalJob(parts, *wal, *shared);
-      parts.strand->Post([this, alive, shared, status = std::move(status)] {
-        if (!*alive || stopped_) return;
-        if (!status.ok()) return Fail(status);
-        FinishWalJob(*shared);
-        Drive();
-      });
-    });
   }
+  JudgeWal();
 }
 
-// A leader's own sync runs while the others do theirs, and must not keep its messages from leaving.
-bool RaftLoop::IsInline(const WalJob& job) const {
-  if (parts_.wal_strand == nullptr) return true;
-  if (job.mark.has_value() || job.entry_count > kInlineSyncEntriesMax) return false;
-  for (const raft::Message& append : job.appends) {
-    if (append.snapshot != nullptr) return false;
+void RaftLoop::JudgeWal() {
+  const absl::Duration wait = writer_.Wait();
+  wal_is_slow_ = std::max(wait, writer_.last_sync()) > options_.tick_interval / 2 && !IsAlone();
+  node_->SetStorageSlow(wal_is_slow_);
+  bool full = writer_.waiting_bytes() > storage_->limits().unsaved_bytes;
+  // Each member limits what its clients wait for. A leader needs a limit of its own only once they
+  // get answers without its disk, or give up.
+  if (full && node_->state() == raft::StateType::kLeader) {
+    full = node_->committed() >= writer_.first_waiting() || wait > options_.request_timeout / 2;
   }
-  return node_->state() != raft::StateType::kLeader || IsAlone();
+  node_->SetStorageFull(full);
 }
 
 bool RaftLoop::IsAlone() const {
@@ -288,65 +254,30 @@ bool RaftLoop::IsAlone() const {
   return state.voters == std::vector<raft::NodeId>{node_->id()} && state.learners.empty();
 }
 
-absl::Status RaftLoop::TimeWalJob(const Parts& parts, wal::Wal& wal, WalJob& job) {
-  if (parts.wal_write_seconds == nullptr) return RunWalJob(parts, wal, job);
-  const absl::Duration begin = parts.clock->Monotonic();
-  absl::Status status = RunWalJob(parts, wal, job);
-  parts.wal_write_seconds->Observe(absl::ToDoubleSeconds(parts.clock->Monotonic() - begin));
-  return status;
-}
-
-absl::Status RaftLoop::RunWalJob(const Parts& parts, wal::Wal& wal, WalJob& job) {
-  if (job.mark.has_value()) {
-    ETCDD_RETURN_IF_ERROR(SaveMark(wal, *job.mark));
-    return ReleaseLog(wal, job.mark->index);
-  }
-  ETCDD_FAILPOINT(raftBeforeSave);
-  bool needs_sync = false;
-  uint64_t snapshot_index = 0;
-  for (const raft::Message& append : job.appends) {
-    if (append.snapshot != nullptr) {
-      // In this order a crash leaves a file without a mark, never a mark without its file.
-      ETCDD_RETURN_IF_ERROR(parts.save_snapshot(*append.snapshot));
-      ETCDD_RETURN_IF_ERROR(SaveMark(wal, ToWalRecord(*append.snapshot)));
-      snapshot_index = append.snapshot->index;
-    }
-    ETCDD_RETURN_IF_ERROR(SaveAppend(wal, append, &job.saved, &needs_sync));
-  }
-  // The mark counts only once the commit index behind it is durable, and next the image becomes the
-  // backend, which must not be ahead of the log.
-  if (needs_sync || snapshot_index > 0) ETCDD_RETURN_IF_ERROR(wal.Sync());
-  ETCDD_FAILPOINT(raftAfterSave);
-  return snapshot_index > 0 ? ReleaseLog(wal, snapshot_index) : absl::OkStatus();
-}
-
-absl::Status RaftLoop::SaveAppend(wal::Wal& wal, const raft::Message& append,
-                                  std::vector<Saved>* saved, bool* needs_sync) {
-  std::vector<wal::EntryView> views;
-  views.reserve(append.entries.size());
-  absl::Span<const raft::Entry> left = append.entries;
-  do {
-    views.clear();
-    for (uint64_t bytes = 0; views.size() < left.size() && bytes < kSavedBytesMax;) {
-      const raft::Entry& entry = left[views.size()];
-      views.push_back(
-          {static_cast<int32_t>(entry.type), entry.term, entry.index, entry.data.view()});
-      bytes += entry.data.size();
-    }
-    if (!views.empty()) saved->push_back({&append, left.subspan(0, views.size()), wal.end()});
-    left.remove_prefix(views.size());
-    const wal::HardState state{append.term, append.vote, append.commit};
-    ETCDD_ASSIGN_OR_RETURN(const bool sync,
-                           wal.Save(left.empty() ? state : wal::HardState(), views));
-    *needs_sync |= sync;
-  } while (!left.empty());
-  return absl::OkStatus();
-}
-
 void RaftLoop::FinishWalJob(WalJob& job) {
-  wal_busy_ = false;
-  if (job.mark.has_value()) return FinishMark(job);
-  FinishAppends(job);
+  if (stopped_) return;
+  if (!job.status.ok()) return Fail(job.status);
+  if (!job.appends.empty()) FinishAppends(job);
+  if (stopped_) return;
+  saved_commit_ = storage_->hard_state().commit;
+  fence_->Reach(saved_commit_);
+  if (job.mark.has_value()) FinishMark(*job.mark, job.disk_free_bytes);
+  while (!await_saved_.empty() && await_saved_.front().first <= saved_commit_) {
+    base::Task task = std::move(await_saved_.front().second);
+    await_saved_.pop_front();
+    task();
+  }
+  TellEntryReaders();
+  Drive();
+}
+
+uint64_t RaftLoop::SavedOfApplied(uint64_t index) const {
+  return applied_ahead_ > saved_commit_ ? std::min(index, saved_commit_) : index;
+}
+
+void RaftLoop::WhenAppliedIsSaved(base::Task task) {
+  if (applied_ahead_ <= saved_commit_) return task();
+  await_saved_.emplace_back(applied_ahead_, std::move(task));
 }
 
 void RaftLoop::FinishAppends(WalJob& job) {
@@ -365,9 +296,10 @@ void RaftLoop::FinishAppends(WalJob& job) {
     const raft::HardState hard_state{append.term, append.vote, append.commit};
     if (!hard_state.empty()) storage_->SetHardState(hard_state);
     for (; saved != job.saved.end() && saved->append == &append; ++saved) {
-      storage_->Append(saved->entries, saved->place);
+      storage_->Append(saved->entries, saved->place, std::move(saved->segment));
     }
     if (snapshot != nullptr) {
+      CloseDroppedFiles();
       next_to_install_ = snapshot;  // instead of an older one
       InstallNext();
     }
@@ -405,18 +337,20 @@ std::vector<raft::Message> RaftLoop::TakeVotes(std::vector<raft::Message> respon
   return votes;
 }
 
-void RaftLoop::FinishMark(WalJob& job) {
-  const uint64_t index = job.mark->index;
-  const absl::Status status = storage_->CreateSnapshot(index, job.mark_conf_state);
+void RaftLoop::FinishMark(WalWriter::Mark& mark, uint64_t disk_free_bytes) {
+  const uint64_t index = mark.record.index;
+  const absl::Status status = storage_->CreateSnapshot(index, mark.conf_state);
   // Refused only when a newer one is there already, which then serves as well.
   if (!status.ok()) {
     ETCDD_LOG(kDebug, "snapshot mark is older than the newest one", {base::LogField(status)});
   }
-  const uint64_t by_count = index - std::min(index, job.catch_up_entries);
+  const uint64_t by_count = index - std::min(index, mark.catch_up_entries);
   droppable_before_ = std::max(by_count, std::min(index, storage_->FirstForCatchUp()));
-  std::erase_if(holds_, [this](const auto& hold) { return !MayHold(hold.first, hold.second); });
+  std::erase_if(holds_, [&](const auto& hold) {
+    return !MayHold(hold.first, hold.second, disk_free_bytes);
+  });
   DropEntries();
-  if (job.mark_done) job.mark_done();
+  if (mark.done) mark.done();
 }
 
 void RaftLoop::HoldEntries(const std::string& holder, uint64_t first) {
@@ -435,32 +369,56 @@ void RaftLoop::WithholdEntries(uint64_t last) {
   DropEntries();
 }
 
-bool RaftLoop::MayHold(const std::string& holder, uint64_t first) const {
+bool RaftLoop::MayHold(const std::string& holder, uint64_t first, uint64_t disk_free_bytes) const {
   const uint64_t in_files = storage_->FileBytesFrom(first);
-  const uint64_t free = parts_.disk_free_bytes != nullptr ? parts_.disk_free_bytes() : UINT64_MAX;
-  if (in_files <= std::min(kHeldFileBytesMax, free)) return true;
+  if (in_files <= std::min(kHeldFileBytesMax, disk_free_bytes)) return true;
   ETCDD_LOG(kWarn,
             "too many entries to keep for a member that takes in a snapshot; if it lags behind, it "
             "will get another one. Fewer writes, or more free disk space, let it catch up",
             {{"holder", holder},
              {"first-index", first},
              {"wal-bytes", in_files},
-             {"disk-free-bytes", free}});
+             {"disk-free-bytes", disk_free_bytes}});
   return false;
 }
 
 void RaftLoop::DropEntries() {
   uint64_t index = droppable_before_;  // of the first entry that stays
   for (const auto& [holder, first] : holds_) index = std::min(index, first);
-  index = std::max(index, std::min(withheld_last_, node_->applied()) + 1);
+  index = std::max(index, std::min(withheld_last_, SavedOfApplied(node_->applied())) + 1);
   const uint64_t step = std::min(index, storage_->FirstIndex() + kReleasedEntriesMax);
   if (step <= storage_->FirstIndex()) return;
   const absl::Status compacted = storage_->Compact(step - 1);
   ETCDD_CHECK_MSG(compacted.ok(), std::string(compacted.message()));
+  CloseDroppedFiles();
   if (step == index) return;
   parts_.strand->Post([this, alive = alive_] {
     if (*alive && !stopped_) DropEntries();
   });
+}
+
+void RaftLoop::CloseDroppedFiles() {
+  if (stopped_) return;  // the reader may be gone
+  std::vector<SavedEntries::Segment> files = storage_->TakeDroppedFiles();
+  if (!files.empty()) parts_.reader->Post([files = std::move(files)] {});
+}
+
+absl::Status RaftLoop::ReadEntries(uint64_t first, uint64_t last, uint64_t bytes_max,
+                                   std::vector<raft::Entry>* entries) const {
+  last = SavedOfApplied(last);
+  if (first > last) return raft::EntriesPendingError();
+  return storage_->Entries(first, last + 1, bytes_max, entries);
+}
+
+void RaftLoop::OnEntriesRead() {
+  if (stopped_) return;
+  node_->OnEntriesRead();
+  TellEntryReaders();
+  Drive();
+}
+
+void RaftLoop::TellEntryReaders() {
+  for (base::Task& task : std::exchange(entry_readers_, {})) task();
 }
 
 void RaftLoop::SetLogLimits(const LogLimits& limits) {

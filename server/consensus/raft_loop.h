@@ -3,9 +3,11 @@
 // Drives one raft node: Ready -> WAL -> send -> apply, and back. The only caller of raft and wal.
 //
 // Proposals that arrive in one turn of the strand go into raft together and share one WAL write.
-// While a sync runs on the WAL strand new proposals keep entering raft and all share the next sync
-// (group commit). A lone proposal is synced inline instead: handing it to another thread costs more
-// than the sync saves (ADR 0002).
+// While a sync runs, new proposals keep entering raft and all share the next one (wal_writer.h).
+// Nothing here waits for the disk.
+//
+// While the WAL is slow, entries that the others have committed are applied before it has them. The
+// fence keeps their effects off the disk until it does (ADR 0014).
 //
 // Confined to `strand`. The Application's methods are called on it.
 
@@ -16,6 +18,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -27,19 +30,16 @@
 #include "server/base/clock.h"
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
+#include "server/base/wal_fence.h"
 #include "server/consensus/entry_keeper.h"
 #include "server/consensus/log_storage.h"
 #include "server/consensus/proposal_queue.h"
 #include "server/consensus/transport.h"
+#include "server/consensus/wal_writer.h"
 #include "wal/wal.h"
 
 namespace etcdd::consensus {
 
-// Up to this many entries a batch is written and synced on the strand itself.
-inline constexpr size_t kInlineSyncEntriesMax = 3;
-// A batch is written to the WAL in parts of about this payload: entries are read back from the
-// beginning of the part they are in.
-inline constexpr uint64_t kSavedBytesMax = 256 << 10;
 // Held entries (HoldEntries) are given up when they take so much of the disk, or more than is left
 // free of it: the log and the backend have to go on.
 inline constexpr uint64_t kHeldFileBytesMax = uint64_t{16} << 30;
@@ -47,9 +47,6 @@ inline constexpr uint64_t kHeldFileBytesMax = uint64_t{16} << 30;
 inline constexpr uint64_t kReleasedEntriesMax = 50'000;
 // A leader's tick that fires later than this many intervals after it was due is reported.
 inline constexpr int kLateTickIntervals = 2;
-
-// Encoded raftpb.ConfState, as .snap files and the WAL hold it.
-std::string EncodeConfState(const raft::ConfState& state);
 
 class Application : public ProposalQueue::Owner {
  public:
@@ -80,20 +77,15 @@ struct RaftLoopOptions {
 
 class RaftLoop final : public EntryKeeper {
  public:
-  // All pointers are borrowed and outlive the loop. `wal_strand` null: every write is inline.
+  // All pointers are borrowed and outlive the loop.
   struct Parts {
     base::Strand* strand = nullptr;
-    base::Strand* wal_strand = nullptr;
     const base::Clock* clock = nullptr;
     Application* application = nullptr;
-    // Makes the .snap file of a received snapshot durable, before its mark is put into the WAL. On
-    // the thread that writes the WAL.
-    std::function<absl::Status(const raft::Snapshot&)> save_snapshot;
-    // Of the disk with the WAL; null: there is always room.
-    std::function<uint64_t()> disk_free_bytes;
-    // Metrics, either may be null: ticks that came late, and the time of each WAL batch.
-    base::Counter* late_ticks = nullptr;
-    base::Histogram* wal_write_seconds = nullptr;
+    WalWriter::Parts writer;
+    // Reads entries back from the WAL's files, and closes those.
+    base::Executor* reader = nullptr;
+    base::Counter* late_ticks = nullptr;  // may be null
   };
   RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::RawNode> node,
            std::unique_ptr<LogStorage> storage, std::unique_ptr<wal::Wal> wal);
@@ -143,12 +135,19 @@ class RaftLoop final : public EntryKeeper {
   // Nobody may apply them again, so no hold keeps them.
   void WithholdEntries(uint64_t last);
   // Appends entries of [first, last] to `entries`: at least one, and about `bytes_max` at most.
-  // May read the WAL's files. raft::CompactedError(): the log has `first` no more.
+  // raft::CompactedError(): the log has `first` no more. raft::EntriesPendingError(): they are on
+  // their way from the WAL's files or into them; ask again from WhenEntriesMayBeRead.
   // Requires: first <= last, and `last` is applied.
   absl::Status ReadEntries(uint64_t first, uint64_t last, uint64_t bytes_max,
-                           std::vector<raft::Entry>* entries) const {
-    return storage_->Entries(first, last + 1, bytes_max, entries);
-  }
+                           std::vector<raft::Entry>* entries) const;
+  // Runs `task` once, after the next reading or job of the WAL.
+  void WhenEntriesMayBeRead(base::Task task) { entry_readers_.push_back(std::move(task)); }
+  // Runs `task` once the WAL has all entries that were applied so far, which may be at once.
+  void WhenAppliedIsSaved(base::Task task);
+  // For the storage that entries are applied to.
+  std::shared_ptr<const base::WalFence> fence() const { return fence_; }
+  // How long the WAL's present write or sync has lasted; zero without one.
+  absl::Duration WalWait() const { return writer_.Wait(); }
 
   // EntryKeeper
   void HoldEntries(const std::string& holder, uint64_t first) override;
@@ -170,22 +169,7 @@ class RaftLoop final : public EntryKeeper {
   const raft::RawNode& node() const { return *node_; }
 
  private:
-  // Entries of an append, and where they went.
-  struct Saved {
-    const raft::Message* append = nullptr;
-    absl::Span<const raft::Entry> entries;
-    wal::Place place;
-  };
-  // One unit of WAL work: a raft append, or a snapshot mark.
-  struct WalJob {
-    std::vector<raft::Message> appends;
-    std::vector<Saved> saved;  // what became of them
-    std::optional<wal::SnapshotRecord> mark;
-    raft::ConfState mark_conf_state;
-    uint64_t catch_up_entries = 0;
-    absl::AnyInvocable<void()> mark_done;
-    size_t entry_count = 0;
-  };
+  using WalJob = WalWriter::Job;
 
   void ScheduleDrive();
   void Drive();
@@ -193,23 +177,24 @@ class RaftLoop final : public EntryKeeper {
   void HandleReady();
   void Apply(raft::Message apply);
   void StartWalJob();
-  // Measured; on whichever thread.
-  static absl::Status TimeWalJob(const Parts& parts, wal::Wal& wal, WalJob& job);
-  static absl::Status RunWalJob(const Parts& parts, wal::Wal& wal, WalJob& job);
-  static absl::Status SaveAppend(wal::Wal& wal, const raft::Message& append,
-                                 std::vector<Saved>* saved, bool* needs_sync);
-  bool IsInline(const WalJob& job) const;
   bool IsAlone() const;
+  // Tells raft whether the WAL is slow, and whether too much waits for it.
+  void JudgeWal();
   void FinishWalJob(WalJob& job);
+  // The last one of the applied entries up to `index` that the WAL is known to have.
+  uint64_t SavedOfApplied(uint64_t index) const;
+  void OnEntriesRead();
+  void TellEntryReaders();
+  void CloseDroppedFiles();
   void FinishAppends(WalJob& job);
   void InstallNext();
   // A received snapshot is in the log but not yet the application's state.
   bool installing() const { return install_running_ || next_to_install_ != nullptr; }
   // What may leave while a snapshot is being installed; the rest is held.
   std::vector<raft::Message> TakeVotes(std::vector<raft::Message> responses);
-  void FinishMark(WalJob& job);
+  void FinishMark(WalWriter::Mark& mark, uint64_t disk_free_bytes);
   // Whether there is room for the entries of a hold; logs why not.
-  bool MayHold(const std::string& holder, uint64_t first) const;
+  bool MayHold(const std::string& holder, uint64_t first, uint64_t disk_free_bytes) const;
   // Drops entries that neither a restart, a holder nor, as far as is known, another member needs,
   // and those that are withheld. In steps.
   void DropEntries();
@@ -222,20 +207,23 @@ class RaftLoop final : public EntryKeeper {
   const RaftLoopOptions options_;
   const std::unique_ptr<LogStorage> storage_;
   const std::unique_ptr<raft::RawNode> node_;
-  // Used by whichever thread runs the current job; nobody else touches it meanwhile.
-  const std::unique_ptr<wal::Wal> wal_;
+  WalWriter writer_;
+  const std::shared_ptr<base::WalFence> fence_ = std::make_shared<base::WalFence>();
 
   ProposalQueue proposals_;
   Transport* transport_ = nullptr;
   raft::Ready ready_;
-  std::vector<raft::Message> waiting_appends_;
-  std::deque<WalJob> waiting_marks_;
+  std::deque<WalWriter::Mark> waiting_marks_;
+  bool wal_is_slow_ = false;
+  uint64_t applied_ahead_ = 0;  // the last entry that was handed out while it was
+  uint64_t saved_commit_ = 0;   // the last committed entry that the WAL is known to have
+  std::deque<std::pair<uint64_t, base::Task>> await_saved_;  // by the saved_commit_ they need
+  std::vector<base::Task> entry_readers_;
   uint64_t received_index_ = 0;  // of the newest snapshot received from another member
   std::vector<raft::Message> waiting_applies_;  // not empty: the application takes its time
   bool install_running_ = false;
   std::shared_ptr<const raft::Snapshot> next_to_install_;  // the newest one
   std::vector<raft::Message> held_responses_;  // until all are installed
-  bool wal_busy_ = false;
   bool drive_scheduled_ = false;
   bool driving_ = false;
   bool campaigned_ = false;

@@ -11,15 +11,13 @@
 
 namespace etcdd::consensus {
 
-std::shared_ptr<const SavedEntries::OpenSegment> SavedEntries::Open(
-    const wal::SegmentName& name) const {
+SavedEntries::Segment SavedEntries::Open(const wal::SegmentName& name) const {
   std::string path = base::JoinPath(wal_dir_, wal::FormatSegmentName(name));
-  // An error waits for whoever wants to read.
   auto file = fs_.Open(path, base::OpenMode::kRead);
-  return std::make_shared<const OpenSegment>(OpenSegment{std::move(path), std::move(file)});
+  return std::make_shared<const OpenSegment>(OpenSegment{name, std::move(path), std::move(file)});
 }
 
-void SavedEntries::Add(const wal::Place& place, uint64_t first, uint64_t last,
+void SavedEntries::Add(const wal::Place& place, Segment segment, uint64_t first, uint64_t last,
                        uint64_t payload_bytes) {
   while (!pieces_.empty() && pieces_.back().first >= first) pieces_.pop_back();
   const bool follows = !pieces_.empty() && first == next_;
@@ -29,7 +27,8 @@ void SavedEntries::Add(const wal::Place& place, uint64_t first, uint64_t last,
   const uint64_t begin = same_segment ? pieces_.back().begin + since : end_;
   end_ = begin + payload_bytes;
   if (follows && same_segment && since < piece_bytes_) return;
-  auto segment = same_segment ? pieces_.back().segment : Open(place.segment);
+  if (same_segment) segment = pieces_.back().segment;
+  if (segment == nullptr) segment = Open(place.segment);
   pieces_.push_back({first, place, std::move(segment), follows && same_segment, begin});
 }
 
@@ -39,12 +38,18 @@ void SavedEntries::CutBehind(uint64_t index) {
 }
 
 void SavedEntries::DropBefore(uint64_t index) {
-  while (pieces_.size() > 1 && pieces_[1].first <= index) pieces_.pop_front();
+  while (pieces_.size() > 1 && pieces_[1].first <= index) DropFirstPiece();
 }
 
 void SavedEntries::Clear() {
-  pieces_.clear();
+  while (!pieces_.empty()) DropFirstPiece();
   next_ = 0;
+}
+
+void SavedEntries::DropFirstPiece() {
+  Segment segment = std::move(pieces_.front().segment);
+  pieces_.pop_front();
+  if (pieces_.empty() || pieces_.front().segment != segment) dropped_.push_back(std::move(segment));
 }
 
 SavedEntries::Pieces::const_iterator SavedEntries::Behind(uint64_t index) const {
@@ -70,17 +75,19 @@ uint64_t SavedEntries::FirstWithin(uint64_t bytes) const {
   return first == pieces_.end() ? UINT64_MAX : first->first;
 }
 
-absl::Status SavedEntries::Read(uint64_t low, uint64_t high, uint64_t bytes_max,
-                                std::vector<raft::Entry>* entries) const {
+SavedEntries::Reading SavedEntries::Locate(uint64_t low, uint64_t high, uint64_t bytes_max) const {
   auto next = Behind(low);
   ETCDD_CHECK(next != pieces_.begin());
   ETCDD_CHECK(low < high);
   const Piece& piece = *std::prev(next);
   while (next != pieces_.end() && next->continues && next->first < high) ++next;
   if (next != pieces_.end()) high = std::min(high, next->first);
+  return {piece.segment, piece.place, low, high, bytes_max};
+}
 
-  const OpenSegment& segment = *piece.segment;
-  ETCDD_RETURN_IF_ERROR(segment.file.status());
+absl::StatusOr<std::vector<raft::Entry>> SavedEntries::Reading::Run() const {
+  ETCDD_RETURN_IF_ERROR(segment->file.status());
+  std::vector<raft::Entry> entries;
   uint64_t index = low;
   uint64_t bytes = 0;
   bool in_order = true;
@@ -92,12 +99,13 @@ absl::Status SavedEntries::Read(uint64_t low, uint64_t high, uint64_t bytes_max,
                       base::Bytes::Copy(saved.data)};
     bytes += raft::EncodedSize(entry);
     if (index > low && bytes > bytes_max) return false;
-    entries->push_back(std::move(entry));
+    entries.push_back(std::move(entry));
     return ++index < high;
   };
-  ETCDD_RETURN_IF_ERROR(wal::ReadEntries(**segment.file, segment.path, piece.place, take));
-  if (in_order) return absl::OkStatus();
-  return absl::DataLossError(absl::StrCat(segment.path, ": entry ", index, " is not where it was"));
+  ETCDD_RETURN_IF_ERROR(wal::ReadEntries(**segment->file, segment->path, place, take));
+  if (in_order) return entries;
+  return absl::DataLossError(
+      absl::StrCat(segment->path, ": entry ", index, " is not where it was"));
 }
 
 }  // namespace etcdd::consensus

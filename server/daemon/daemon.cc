@@ -137,6 +137,7 @@ class Daemon {
     EtcdServer::Parts parts;
     parts.strand = &loop_;
     parts.wal_strand = wal_strand_.get();
+    parts.quick_wal = &loop_.between_turns();
     parts.background = background_.get();
     parts.hasher = hasher_.get();
     parts.reader = readers_.get();

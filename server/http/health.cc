@@ -23,6 +23,7 @@ constexpr std::string_view kSerializableRead = "serializable_read";
 constexpr std::string_view kLinearizableRead = "linearizable_read";
 constexpr std::string_view kDataCorruption = "data_corruption";
 constexpr std::string_view kNonLearner = "non_learner";
+constexpr std::string_view kDisk = "disk";
 
 absl::string_view View(std::string_view text) { return {text.data(), text.size()}; }
 
@@ -97,6 +98,7 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
                         ? std::optional<std::string>("not supported for learner")
                         : std::nullopt);
     }
+    if (name == kDisk) return End(i, server_->disk().Stall());
     ETCDD_CHECK(name == kSerializableRead || name == kLinearizableRead);
     if (name == kLinearizableRead && server_->leadership().IsCutOff()) {
       return End(i, std::string(base::ApiErrorText(base::ErrorId::kNoLeader)));
@@ -121,7 +123,7 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
       if (check.failure) {
         absl::StrAppend(&lines, "[-]", View(check.name), " failed: ", *check.failure, "\n");
         failed.push_back(absl::StrCat(View(check.name), ": ", *check.failure));
-      } else {
+      } else if (check.name != kDisk || checks_.size() == 1) {  // a sound page reads as etcd's
         absl::StrAppend(&lines, "[+]", View(check.name), " ok\n");
       }
     }
@@ -177,7 +179,7 @@ std::vector<std::string_view> ChecksOf(std::string_view path) {
     all = {kSerializableRead};
     rest = path.substr(kLivez.size());
   } else if (path.substr(0, kReadyz.size()) == kReadyz) {
-    all = {kDataCorruption, kSerializableRead, kLinearizableRead, kNonLearner};
+    all = {kDataCorruption, kSerializableRead, kLinearizableRead, kNonLearner, kDisk};
     rest = path.substr(kReadyz.size());
   }
   if (rest.empty()) return all;
@@ -198,6 +200,10 @@ void ServeChecks(EtcdServer* server, const Target& target, Exchange exchange) {
       ETCDD_LOG(kWarn, "some health checks cannot be excluded",
                 {{"missing-health-checks", unknown}});
     }
+  }
+  // The answer is known, and must not wait for a read that needs the disk.
+  if (std::ranges::count(names, kDisk) > 0 && server->disk().Stall().has_value()) {
+    std::erase(names, kLinearizableRead);
   }
   std::make_shared<CheckRun>(server, target, std::move(exchange))->Start(names);
 }

@@ -25,6 +25,12 @@ void SnapshotPolicy::Start(SnapshotPoint point) {
              {"local-member-snapshot-index", last_index_},
              {"local-member-snapshot-count", count_},
              {"snapshot-forced", IsForced(point.index)}});
+  loop_->WhenAppliedIsSaved([this, alive = alive_, point = std::move(point)]() mutable {
+    if (*alive) Save(std::move(point));
+  });
+}
+
+void SnapshotPolicy::Save(SnapshotPoint point) {
   parts_.background->Post([this, alive = alive_, point = std::move(point)]() mutable {
     ETCDD_FAILPOINT(backendBeforeFlush);
     absl::Status status = point.backend->Flush();

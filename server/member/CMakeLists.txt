@@ -5,6 +5,7 @@ etcdd_library(
     apply_loop.cc
     backup_queue.cc
     bcrypt_queue.cc
+    disk_watch.cc
     etcd_server.cc
     etcd_server_apply.cc
     etcd_server_memory.cc
@@ -35,6 +36,7 @@ etcdd_library(
     apply_loop.h
     backup_queue.h
     bcrypt_queue.h
+    disk_watch.h
     etcd_server.h
     etcd_server_limits.h
     etcd_server_options.h

@@ -18,21 +18,35 @@ AppliedStream::AppliedStream(ApplyLoop* loop, std::string name, uint64_t first,
 }
 
 AppliedStream::~AppliedStream() {
+  *alive_ = false;
   loop_->streams_.erase(name_);
   loop_->parts_.raft->ReleaseEntries(name_);
 }
 
 absl::StatusOr<std::vector<raft::Entry>> AppliedStream::Next(uint64_t bytes_max) {
-  std::vector<raft::Entry> entries;
-  if (next_ > loop_->index()) return entries;
   consensus::RaftLoop& log = *loop_->parts_.raft;
-  if (!log.ReadEntries(next_, loop_->index(), bytes_max, &entries).ok()) {
+  if (const absl::Status status = Fetch(bytes_max); raft::IsCompacted(status)) {
     log.ReleaseEntries(name_);
     return absl::OutOfRangeError(absl::StrCat("this member's log has entry ", next_, " no more"));
   }
-  next_ += entries.size();
-  log.HoldEntries(name_, next_);
-  return entries;
+  next_ += fetched_.size();
+  if (!fetched_.empty()) log.HoldEntries(name_, next_);
+  return std::exchange(fetched_, {});
+}
+
+absl::Status AppliedStream::Fetch(uint64_t bytes_max) {
+  if (!fetched_.empty() || next_ > loop_->index()) return absl::OkStatus();
+  consensus::RaftLoop& log = *loop_->parts_.raft;
+  absl::Status status = log.ReadEntries(next_, loop_->index(), bytes_max, &fetched_);
+  if (!raft::AreEntriesPending(status) || std::exchange(awaits_entries_, true)) return status;
+  log.WhenEntriesMayBeRead([this, alive = alive_, bytes_max] {
+    if (!*alive) return;
+    awaits_entries_ = false;
+    if (raft::AreEntriesPending(Fetch(bytes_max))) return;
+    const std::function<void()> tell = loop_->streams_.at(name_);  // it may destroy the stream
+    tell();
+  });
+  return status;
 }
 
 }  // namespace etcdd::server

@@ -1,8 +1,8 @@
 #pragma once
 
 // The entries that a member has applied, each once and in order, for a reader with a pace of its
-// own. A stream is a position in the log and buffers nothing: the log holds the entries from there
-// on, under the stream's name (consensus/entry_keeper.h). A slow reader never holds up apply.
+// own. A stream is a position in the log and buffers one reading: the log holds the entries from
+// there on, under the stream's name (consensus/entry_keeper.h). A slow reader never holds up apply.
 //
 //   AppliedStream stream(&server.apply_loop(), "backup", base_index + 1, [&] { ...read soon... });
 //   auto entries = stream.Next(1 << 20);
@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -33,16 +34,22 @@ class AppliedStream {
   AppliedStream(const AppliedStream&) = delete;
   AppliedStream& operator=(const AppliedStream&) = delete;
 
-  // The next entries: about `bytes_max` at most, but at least one; none when all were read. Old
-  // ones are read from the WAL's files. OutOfRange: the log has lost the next one, to an image, a
-  // restart or the limit on held entries, and the stream is at its end.
+  // The next entries: about `bytes_max` at most, but at least one; none when all were read, or
+  // while old ones are read from the WAL's files: then `on_applied` runs when they have come.
+  // OutOfRange: the log has lost the next one, to an image, a restart or the limit on held entries,
+  // and the stream is at its end.
   absl::StatusOr<std::vector<raft::Entry>> Next(uint64_t bytes_max);
   uint64_t next_index() const { return next_; }
 
  private:
+  absl::Status Fetch(uint64_t bytes_max);
+
   ApplyLoop* const loop_;
   const std::string name_;
-  uint64_t next_;  // only grows
+  uint64_t next_;                     // only grows
+  std::vector<raft::Entry> fetched_;  // from next_ on
+  bool awaits_entries_ = false;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
 }  // namespace etcdd::server

@@ -107,7 +107,9 @@ ApplyLoop::ApplyLoop(const Parts& parts, const apply::ApplierParts& applier, uin
       index_(index),
       term_(StoredTermOr(*parts.state->backend(), log_term)),
       conf_state_(parts.raft->node().conf_state()),
-      batch_(parts.state->backend()->NewBatch()) {}
+      batch_(parts.state->backend()->NewBatch()) {
+  parts.state->backend()->SetFence(parts.raft->fence());
+}
 
 ApplyLoop::~ApplyLoop() {
   *alive_ = false;
@@ -123,7 +125,7 @@ size_t ApplyLoop::Apply(absl::Span<const raft::Entry> entries) {
   while (done < entries.size() && !stopped()) {
     if (state_ == State::kWritten) {
       Commit(entries.subspan(done++, 1));
-    } else if (suspended()) {
+    } else if (suspended() || !BackendHasRoom()) {
       return done;
     } else if (bytes_left > 0) {
       done += ApplyBatch(entries.subspan(done), &bytes_left);
@@ -136,6 +138,23 @@ size_t ApplyLoop::Apply(absl::Span<const raft::Entry> entries) {
     }
   }
   return entries.size();
+}
+
+bool ApplyLoop::BackendHasRoom() {
+  if (parts_.state->backend()->HasRoom()) {
+    awaits_room_since_.reset();
+    return true;
+  }
+  if (!awaits_room_since_.has_value()) awaits_room_since_ = parts_.clock->Monotonic();
+  parts_.strand->PostAfter(mvcc::kRoomAwaited, [this, alive = alive_] {
+    if (*alive) parts_.raft->ContinueApply();
+  });
+  return false;
+}
+
+absl::Duration ApplyLoop::StorageWait() const {
+  const absl::Duration now = parts_.clock->Monotonic();
+  return std::max(now - awaits_room_since_.value_or(now), parts_.state->backend()->DiskWait());
 }
 
 // Clients hear of an entry from a member that has applied it. They may have seen later entries
@@ -487,6 +506,7 @@ absl::Status ApplyLoop::SwitchTo(const raft::Snapshot& snapshot, InstalledImage 
   ReplicatedState& state = *parts_.state;
   const std::vector<membership::Member> former = state.cluster().members();
   ETCDD_RETURN_IF_ERROR(state.Restore({image.backend, snapshot.index, image.content}));
+  state.backend()->SetFence(parts_.raft->fence());
   batch_ = state.backend()->NewBatch();
   index_ = snapshot.index;
   term_ = snapshot.term;

@@ -15,12 +15,15 @@
 //              kDeciding
 //   kReady -> kInstalling -> kReady                             another member's image
 //
+// No batch begins while the backend has no room for it, so no write on the strand waits for a disk.
+//
 // Confined to the server strand. The worker is joined before this is destroyed.
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -116,6 +119,8 @@ class ApplyLoop {
   const raft::ConfState& conf_state() const { return conf_state_; }
   // A long entry holds up those behind it.
   bool suspended() const { return work_ != nullptr; }
+  // How long apply has waited for room in the backend, or the backend for its disk; the longer.
+  absl::Duration StorageWait() const;
   // Whether no client can have heard of an entry that this member has not applied.
   bool IsSoleSourceOfReplies() const;
 
@@ -147,6 +152,8 @@ class ApplyLoop {
   void Enter(State state);
   bool stopped() const { return state_ == State::kStopped; }
 
+  // False: Apply is called again soon.
+  bool BackendHasRoom();
   // Applies and commits short entries until `*bytes_left` is used up. Returns how many.
   size_t ApplyBatch(absl::Span<const raft::Entry> entries, uint64_t* bytes_left);
   void OpenBatch(State state);
@@ -189,6 +196,7 @@ class ApplyLoop {
   uint64_t room_for_results_ = 0;  // bytes
   absl::Duration began_;
   absl::Duration write_began_;
+  std::optional<absl::Duration> awaits_room_since_;
 
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   // The suspended entry, up to its commit.

@@ -118,14 +118,17 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   config.random = parts_.random;
   config.logger = raft_log_.get();
   ETCDD_ASSIGN_OR_RETURN(auto node, raft::RawNode::Create(config, bootstrapped.storage.get()));
+  const auto save_snapshot = [save = parts_.save_snapshot](const raft::Snapshot& snapshot) {
+    return save({snapshot.index, snapshot.term, snapshot.conf_state,
+                 std::string(snapshot.data.view()), nullptr});
+  };
+  const consensus::WalWriter::Parts writer{
+      parts_.strand, parts_.wal_strand,      parts_.quick_wal,            parts_.clock,
+      save_snapshot, parts_.disk_free_bytes, &metrics_->wal_write_seconds};
+  base::Executor* const reader = parts_.cold_reader ? parts_.cold_reader : parts_.history;
   raft_ = std::make_unique<consensus::RaftLoop>(
-      consensus::RaftLoop::Parts{parts_.strand, parts_.wal_strand, parts_.clock, this,
-                                 [save = parts_.save_snapshot](const raft::Snapshot& snapshot) {
-                                   return save({snapshot.index, snapshot.term, snapshot.conf_state,
-                                                std::string(snapshot.data.view()), nullptr});
-                                 },
-                                 parts_.disk_free_bytes, &metrics_->late_heartbeats,
-                                 &metrics_->wal_write_seconds},
+      consensus::RaftLoop::Parts{parts_.strand, parts_.clock, this, writer, reader,
+                                 &metrics_->late_heartbeats},
       consensus::RaftLoopOptions{options_.tick_interval, request_timeout_}, std::move(node),
       std::move(bootstrapped.storage), std::move(bootstrapped.wal));
   return absl::OkStatus();
@@ -215,6 +218,10 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
       ImageSender::Parts{parts_.strand, parts_.clock, &cluster(), raft_.get(), state_to_send},
       options_.snapshot_catchup_entries, options_.timeouts());
   MakeCompactionRunner();
+  disk_ = std::make_unique<DiskWatch>(
+      DiskWatch::Parts{parts_.clock, &metrics_->registry, [this] { return raft_->WalWait(); },
+                       [this] { return apply_->StorageWait(); }},
+      options_.timeouts().election);
 }
 
 void EtcdServer::SetNetwork(consensus::Transport* transport, PeerClient* peers) {
@@ -368,11 +375,16 @@ double EtcdServer::LogPartOf(uint64_t id) const {
 
 void EtcdServer::OnSelfRemoved() {
   parts_.strand->PostAfter(kRemovalGrace, [this, alive = alive_] {
-    if (*alive) OnRemovedByOthers();
+    if (*alive) StopAsRemoved();
   });
 }
 
+// The removal may be among the entries that still wait for this member's disk, and a client for it.
 void EtcdServer::OnRemovedByOthers() {
+  raft_->node().committed() > applied_index() ? OnSelfRemoved() : StopAsRemoved();
+}
+
+void EtcdServer::StopAsRemoved() {
   leases_->WhenTimesAreHandedOver([this] {
     if (stopped_) return;
     ETCDD_LOG(kWarn, "server error",
@@ -409,6 +421,7 @@ void EtcdServer::Housekeeping() {
   housekeeping_timer_ = parts_.strand->PostAfter(kHousekeepingInterval, [this, alive = alive_] {
     if (!*alive || stopped_) return;
     reader_->OnTick();
+    disk_->OnTick();
     leadership_->OnTick();
     members_->NoteEtcd(versions_->beside_etcd());
     compactions_->Kick();  // a read may have held one up

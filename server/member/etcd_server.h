@@ -46,6 +46,7 @@
 #include "server/lease/lessor.h"
 #include "server/member/apply_loop.h"
 #include "server/member/backup_queue.h"
+#include "server/member/disk_watch.h"
 #include "server/member/etcd_server_limits.h"
 #include "server/member/etcd_server_options.h"
 #include "server/member/index_guard.h"
@@ -142,6 +143,7 @@ class EtcdServer final : public MemberCore,
   uint64_t applied_index() const { return apply_->index(); }
   bool has_leader() const override { return leader() != raft::kNoNode; }
   bool is_leader() const override { return raft_->node().state() == raft::StateType::kLeader; }
+  const DiskWatch& disk() const { return *disk_; }
   const lease::Lessor& lessor() const { return state_->lessor(); }
   const membership::Cluster& cluster() const { return state_->cluster(); }
   const apply::AlarmStore& alarms() const { return state_->alarms(); }
@@ -207,6 +209,7 @@ class EtcdServer final : public MemberCore,
   // Whether a watch that is behind may get another response.
   bool HasRoomForEvents() const { return RoomForUnread() > 0; }
   void OnSelfRemoved() override;
+  void StopAsRemoved();
   // This member cannot go on.
   void Fail(const absl::Status& status) override;
   // All of Stop but raft.
@@ -296,6 +299,7 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<LateReplies> late_replies_;
   std::unique_ptr<SnapshotPolicy> snapshots_;
   std::unique_ptr<CompactionRunner> compactions_;
+  std::unique_ptr<DiskWatch> disk_;
 
   RequestIdGenerator request_ids_;
   RequestWaiter waiter_;

@@ -76,7 +76,9 @@ struct EtcdServerOptions {
 // Borrowed, outliving the server, unless owned by their type.
 struct EtcdServerParts {
   base::Strand* strand = nullptr;
-  base::Strand* wal_strand = nullptr;  // syncs; null: inline
+  base::Executor* wal_strand = nullptr;  // writes and syncs the WAL
+  // Does that for small batches without waking a thread (ADR 0002); null: `wal_strand` does.
+  base::Executor* quick_wal = nullptr;
   base::Strand* background = nullptr;  // flush, snapshots, compaction
   base::Strand* hasher = nullptr;      // hashes of the whole store: nobody waits behind them
   // Long reads; null: inline. Txns, which may take a hundred times as long as a range, have
@@ -85,7 +87,8 @@ struct EtcdServerParts {
   base::Executor* reader = nullptr;
   base::Executor* txn_reader = nullptr;
   base::Executor* decider = nullptr;
-  // Short reads of values that are not in memory; null: `reader` does them.
+  // Short reads of values that are not in memory; null: `reader` does them. Also old entries of the
+  // log; null: `history` reads them.
   base::Executor* cold_reader = nullptr;
   base::Strand* history = nullptr;    // what watches have missed
   base::Strand* passwords = nullptr;  // bcrypt; null: inline
@@ -107,7 +110,7 @@ struct EtcdServerParts {
   // Makes a received image the member's backend, durably. Called on `background`.
   std::function<absl::StatusOr<std::shared_ptr<mvcc::Backend>>(uint64_t index)> install_image;
   std::function<void()> purge_files;
-  // Of the disk with the WAL; null: there is always room.
+  // Of the disk with the WAL; null: there is always room. Called on `wal_strand`.
   std::function<uint64_t()> disk_free_bytes;
   // Memory of the process that cannot be taken away; null: it is not known.
   std::function<uint64_t()> process_bytes;

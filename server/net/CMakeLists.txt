@@ -27,6 +27,7 @@ etcdd_library(
     request_feed.cc
     resolver.cc
     socket_stream.cc
+    stand_in.cc
     timer_queue.cc
   HEADERS
     byte_stream.h
@@ -39,6 +40,7 @@ etcdd_library(
     remote_peer.h
     request_feed.h
     resolver.h
+    stand_in.h
     timer_queue.h
   DEPENDS
     Boost::headers

@@ -13,6 +13,7 @@
 #include "boost/asio/executor_work_guard.hpp"
 #include "boost/asio/posix/stream_descriptor.hpp"
 #include "server/base/check.h"
+#include "server/net/stand_in.h"
 
 namespace etcdd::net {
 namespace {
@@ -23,6 +24,8 @@ constexpr int kTaskRoundsMax = 64;
 // Long work posts its next step as a task. So further rounds also end this long after the first.
 constexpr absl::Duration kTaskRoundsTimeMax = absl::Microseconds(500);
 constexpr int kAsioHandlersPerTurn = 64;
+// A lone write takes two: the sync of its entry, and the record of its commit.
+constexpr int kBlockingTasksPerTurn = 2;
 
 int MustOpen(int fd, const char* what) {
   ETCDD_CHECK_MSG(fd >= 0, what);
@@ -63,6 +66,12 @@ EventLoop::EventLoop(const base::Clock* clock)
       epoll_fd_(MustOpen(::epoll_create1(EPOLL_CLOEXEC), "epoll_create1")),
       wake_fd_(MustOpen(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC), "eventfd")),
       now_(clock->Monotonic()) {
+  stand_in_ = std::make_unique<StandIn>(
+      [this] {
+        woken_.exchange(false, std::memory_order_acq_rel);
+        Turn(absl::InfiniteDuration());
+      },
+      [this] { Post([] {}); });
   epoll_event event{};
   event.events = EPOLLIN | EPOLLET;
   event.data.ptr = nullptr;
@@ -70,6 +79,7 @@ EventLoop::EventLoop(const base::Clock* clock)
 }
 
 EventLoop::~EventLoop() {
+  stand_in_.reset();
   asio_.reset();
   ::close(wake_fd_);
   ::close(epoll_fd_);
@@ -128,10 +138,31 @@ void EventLoop::Stop() {
 void EventLoop::Run() {
   owner_.store(std::this_thread::get_id());
   while (!stop_.load(std::memory_order_acquire)) RunTurn(absl::InfiniteDuration());
+  while (!between_turns_.queue.empty()) RunBlockingTask();
   stop_.store(false);
 }
 
 void EventLoop::RunTurn(absl::Duration wait_max) {
+  Turn(between_turns_.queue.empty() ? wait_max : absl::ZeroDuration());
+  for (int i = 0; i < kBlockingTasksPerTurn && !between_turns_.queue.empty(); ++i) {
+    RunBlockingTask();
+    FinishTurn();
+  }
+}
+
+void EventLoop::RunBlockingTask() {
+  base::Task task = std::move(between_turns_.queue.front());
+  between_turns_.queue.pop_front();
+  owner_.store(std::thread::id(), std::memory_order_relaxed);
+  // What the task posts needs no system call: whoever goes on with the loop looks for it first.
+  woken_.exchange(true, std::memory_order_acq_rel);
+  stand_in_->Cover(std::move(task));
+  woken_.exchange(false, std::memory_order_acq_rel);
+  owner_.store(std::this_thread::get_id(), std::memory_order_relaxed);
+  now_ = clock_->Monotonic();
+}
+
+void EventLoop::Turn(absl::Duration wait_max) {
   owner_.store(std::this_thread::get_id(), std::memory_order_relaxed);
   if (!next_hooks_.empty() || !end_hooks_.empty() || !last_hooks_.empty() || !tasks_.empty() ||
       foreign_pending_.load(std::memory_order_acquire)) {
@@ -143,6 +174,10 @@ void EventLoop::RunTurn(absl::Duration wait_max) {
   WaitAndDispatch(wait_max);
   RunHooks(&next_hooks_, &running_hooks_);
   FireTimers();
+  FinishTurn();
+}
+
+void EventLoop::FinishTurn() {
   RunTaskRounds();
   RunHooks(&end_hooks_, &running_hooks_);
   RunHooks(&last_hooks_, &running_hooks_);

@@ -10,6 +10,7 @@
 //   3. hooks deferred to the end of the turn run once each: connections write their output here, so
 //      all replies of a turn leave in one write per connection
 //   4. hooks that asked to be last, in the same way
+//   5. a call that may block (between_turns), and after it steps 2 to 4 once more
 //
 // A turn without work of ours allocates nothing; Post from the loop's own thread makes no system
 // call. Readiness is edge-triggered and a descriptor is registered once, so a turn costs one wait
@@ -18,9 +19,11 @@
 // somebody asked for it.
 //
 // Thread-safe: Post, PostAfter, Cancel, Stop. Everything else: the loop's thread (or before Run).
+// While step 5 hangs, "the loop's thread" is another one: keep no state of the loop thread-local.
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <thread>
@@ -62,6 +65,8 @@ class TurnHook {
   bool queued_ = false;
 };
 
+class StandIn;
+
 class EventLoop final : public base::Strand {
  public:
   // `clock` must outlive the loop.
@@ -80,6 +85,11 @@ class EventLoop final : public base::Strand {
   void RunTurn(absl::Duration wait_max);
   // Ends Run after the current turn.
   void Stop();
+
+  // Runs tasks that are short but may hang, one at a time and without waking a thread. Another
+  // thread runs the loop while one lasts (stand_in.h), so a task must treat the loop as a foreign
+  // thread does. Post on the loop's thread only. Run does not return before all have run.
+  base::Executor& between_turns() { return between_turns_; }
 
   // Time of the current turn, Clock::Monotonic read once per turn.
   absl::Duration now() const { return now_; }
@@ -108,6 +118,10 @@ class EventLoop final : public base::Strand {
 
  private:
   struct AsioGuest;
+  struct BlockingTasks final : base::Executor {
+    void Post(base::Task task) override { queue.push_back(std::move(task)); }
+    std::deque<base::Task> queue;
+  };
   using TimerKey = std::pair<absl::Duration, base::TimerId>;
 
   static void Defer(TurnHook* hook, std::vector<TurnHook*>* list) {
@@ -119,6 +133,10 @@ class EventLoop final : public base::Strand {
     return owner_.load(std::memory_order_relaxed) == std::this_thread::get_id();
   }
   void Wake();
+  // Steps 1 to 4, and their part from the tasks on.
+  void Turn(absl::Duration wait_max);
+  void FinishTurn();
+  void RunBlockingTask();
   absl::Duration TimeToNextTimer();
   void WaitAndDispatch(absl::Duration wait_max);
   void DispatchReady(int wait_ms);
@@ -147,6 +165,8 @@ class EventLoop final : public base::Strand {
   int ready_begin_ = 0;
   int ready_end_ = 0;
   std::unique_ptr<AsioGuest> asio_;
+  BlockingTasks between_turns_;
+  std::unique_ptr<StandIn> stand_in_;
 
   absl::Mutex mu_;
   std::vector<base::Task> foreign_tasks_ ABSL_GUARDED_BY(mu_);

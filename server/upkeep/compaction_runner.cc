@@ -62,6 +62,13 @@ void CompactionRunner::RunStep(absl::Duration pause) {
 void CompactionRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr<bool> more,
                               absl::Duration took) {
   const bool is_last = more.ok() && !*more;
+  if (more.ok() && *more && !parts_.backend->HasRoom()) {
+    parts_.strand->PostAfter(
+        mvcc::kRoomAwaited, [this, alive = alive_, batch = std::move(batch), took]() mutable {
+          if (*alive && !stopped_) OnStep(std::move(batch), /*more=*/true, took);
+        });
+    return;
+  }
   if (is_last && parts_.store->batch_open()) {
     last_step_ = [this, batch = std::move(batch), took]() mutable {
       OnStep(std::move(batch), /*more=*/false, took);

@@ -79,6 +79,13 @@ void IndexRunner::RunStep(absl::Duration pause) {
 }
 
 void IndexRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, bool more, absl::Duration took) {
+  if (!parts_.backend->HasRoom()) {
+    parts_.strand->PostAfter(
+        mvcc::kRoomAwaited, [this, alive = alive_, batch = std::move(batch), more, took]() mutable {
+          if (*alive) OnStep(std::move(batch), more, took);
+        });
+    return;
+  }
   const absl::Status written = parts_.backend->Write(*batch);
   if (!written.ok()) return parts_.on_fatal(written);
   if (more) return RunStep(PauseAfter(took));

@@ -74,7 +74,8 @@ if(TARGET etcdd AND ETCDD_E2E_PYTHON)
                  ENVIRONMENT "ETCDDUTL_BINARY=$<TARGET_FILE:etcddutl>")
   endif()
   etcdd_e2e_test(NAME disk_faults_test TIMEOUT 600)
-  set_property(TEST e2e_disk_faults_test APPEND PROPERTY
+  etcdd_e2e_test(NAME disk_stall_test TIMEOUT 600)
+  set_property(TEST e2e_disk_faults_test e2e_disk_stall_test APPEND PROPERTY
                ENVIRONMENT "FAULTY_DISK_LIBRARY=$<TARGET_FILE:faulty_disk>")
   etcdd_e2e_test(NAME lifecycle_test TIMEOUT 180)
   etcdd_e2e_test(NAME data_dir_test TIMEOUT 600)

@@ -1,6 +1,7 @@
 """A member on a disk that fails at a chosen call (tests/faulty_disk)."""
 
 import collections
+import contextlib
 import os
 import pathlib
 import shutil
@@ -51,6 +52,17 @@ class FaultyDisk:
     def struck(self):
         """Whether the member came to the call of the fault."""
         return self._trace.read_text() != ""
+
+    @contextlib.contextmanager
+    def stall(self, pattern):
+        """Calls hang whose site matches the shell pattern. Yields a function that lists them."""
+        hung = pathlib.Path(self.root + ".stalled")
+        hung.write_text("")
+        os.symlink(pattern, self.root + ".stall")
+        try:
+            yield lambda: hung.read_text().splitlines()
+        finally:
+            os.remove(self.root + ".stall")
 
     def restore_power(self):
         """After the member has ended: its directory is what a power loss left, if there was one."""

@@ -2,11 +2,14 @@
 
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
 #include <csignal>
 #include <cstdarg>
 #include <cstdio>
@@ -16,6 +19,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <thread>
 
 #include "tests/faulty_disk/synced_tree.h"
 
@@ -52,8 +56,9 @@ class Disk {
   template <typename Real>
   auto Call(std::string_view act, const std::string& path, Real real) -> decltype(real(nullptr)) {
     if (!(path + "/").starts_with(root_ + "/")) return real(nullptr);
-    const std::lock_guard lock(mutex_);
     inside = true;
+    AwaitEndOfStall(act, path);
+    const std::lock_guard lock(mutex_);
     const int error = Decide(act, path);
     const auto result = error == 0 ? real(tree_ ? &*tree_ : nullptr) : -1;
     inside = false;
@@ -61,10 +66,33 @@ class Disk {
     return result;
   }
 
+  // For a call that may hang, but never fails.
+  void Pass(std::string_view act, const std::string& path) const {
+    if (inside || !(path + "/").starts_with(root_ + "/")) return;
+    inside = true;
+    AwaitEndOfStall(act, path);
+    inside = false;
+  }
+
  private:
+  std::string SiteOf(std::string_view act, const std::string& path) const {
+    return std::string(act) + " ." + WithoutNumbers(path.substr(root_.size()));
+  }
+
+  // Calls hang while the link ROOT.stall exists and its text, a shell pattern, matches their site.
+  void AwaitEndOfStall(std::string_view act, const std::string& path) const {
+    for (bool noted = false;; noted = true) {
+      std::error_code missing;
+      const auto pattern = std::filesystem::read_symlink(root_ + ".stall", missing);
+      if (missing || fnmatch(pattern.c_str(), SiteOf(act, path).c_str(), 0) != 0) return;
+      if (!noted) std::ofstream(root_ + ".stalled", std::ios::app) << SiteOf(act, path) + "\n";
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+  }
+
   // The errno of this call, or 0.
   int Decide(std::string_view act, const std::string& path) {
-    const std::string site = std::string(act) + " ." + WithoutNumbers(path.substr(root_.size()));
+    const std::string site = SiteOf(act, path);
     if (fault_.empty()) trace_ << site << std::endl;
     if (site == site_ && --calls_left_ == 0) return Strike(path);
     if (is_full_ && (act == "write" || act == "reserve" || act == "mkdir")) return ENOSPC;
@@ -179,6 +207,10 @@ int ftruncate(int fd, off_t size) noexcept {
     if (tree != nullptr) tree->BeforeChange(PathOf(fd), size, UINT64_MAX);
     return REAL(ftruncate)(fd, size);
   });
+}
+int statvfs(const char* path, struct statvfs* found) noexcept {
+  if (disk != nullptr) disk->Pass("measure", path);
+  return REAL(statvfs)(path, found);
 }
 int fsync(int fd) { return Sync(fd); }
 int fdatasync(int fd) { return Sync(fd); }

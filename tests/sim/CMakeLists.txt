@@ -103,6 +103,7 @@ etcdd_test(NAME sim_checkers_test
   DEPENDS etcdd_sim_cluster)
 etcdd_test(NAME sim_scenarios_test
   SOURCES
+    disk_scenarios_test.cc
     far_scenarios_test.cc
     feature_level_scenarios_test.cc
     leader_scenarios_test.cc

@@ -17,8 +17,6 @@ namespace {
 using absl::Milliseconds;
 using absl::Seconds;
 
-void WithWalThread(MemberSettings* settings) { settings->with_wal_strand = true; }
-
 class LeaseScenario : public Scenario {
  protected:
   // A client that keeps a lease alive through one member, with one renewal at a time.
@@ -112,7 +110,7 @@ class LeaseScenario : public Scenario {
 
   // One of them is 3 s from its end, the other is held through a follower.
   void StartWithTwoLeases() {
-    Start(3, WithWalThread);
+    Start(3);
     Hold(Follower(), 2, 3);
     GrantWithKey(1, 20);
     RunFor(Seconds(17));
@@ -143,7 +141,7 @@ void WithUsualLimits(MemberSettings* settings) {
 // --- Outages do not count ---
 
 TEST_F(LeaseScenario, LeadersDiskStalls) {
-  Start(3, WithWalThread);
+  Start(3);
   SimMember* const old = Leader();
   for (int i = 0; i < 6; ++i) Hold(&member(i % 3), i + 1, 5);
   StallDisk(old, Seconds(30));
@@ -158,7 +156,7 @@ TEST_F(LeaseScenario, LeadersDiskStalls) {
 }
 
 TEST_F(LeaseScenario, AllDisksStall) {
-  Start(3, WithWalThread);
+  Start(3);
   for (int i = 0; i < 3; ++i) Hold(&member(i), i + 1, 3);
   for (int i = 0; i < 3; ++i) StallDisk(&member(i), Seconds(20));
   sim_->Send(Leader(), Client::Put("k", "nobody can store this", 0), nullptr);
@@ -194,7 +192,7 @@ TEST_F(LeaseScenario, LeaderLosesItsMajorityForLessThanAnElection) {
 
 // The others commit the revocation. Nobody may tell the client that the lease lives.
 TEST_F(LeaseScenario, LeaseEndsJustAsTheLeadersDiskStalls) {
-  Start(3, WithWalThread);
+  Start(3);
   for (int64_t lease = 1; lease <= 10; ++lease) {
     SimMember* const old = Leader();
     SimMember* const follower = Follower();
@@ -215,7 +213,7 @@ TEST_F(LeaseScenario, LeaseEndsJustAsTheLeadersDiskStalls) {
 }
 
 TEST_F(LeaseScenario, LeaseEndsOnTimeUnderSteadyLoadOnSlowDisks) {
-  Start(3, WithWalThread);
+  Start(3);
   for (int i = 0; i < 3; ++i) SlowDisk(&member(i), Milliseconds(100));
   StartClients();
   GrantWithKey(1, 10);
@@ -366,7 +364,7 @@ TEST_F(LeaseScenario, LeaseEndsHoweverOftenTheLeadershipMoves) {
 
 // The old leader has not heard that the id was revoked and granted again when it sends its times.
 TEST_F(LeaseScenario, TimesOfAnOldLeaseDoNotShortenANewOneWithItsId) {
-  Start(3, WithWalThread);
+  Start(3);
   SimMember* const old = Leader();
   SimMember* const follower = Follower();
   const auto ignore = [](const absl::Status&, const base::Reply&) {};

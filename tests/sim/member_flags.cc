@@ -22,6 +22,7 @@ void GiveLittleMemory(base::Random& random, MemberSettings* settings) {
   settings->log.apply_bytes = 1 + random.Uniform(1000);
   settings->log.snapshot_bytes = 1000 + random.Uniform(10'000);
   settings->log.catch_up_bytes = 1000 + random.Uniform(10'000);
+  settings->log.unsaved_bytes = 5000 + random.Uniform(50'000);
   settings->log.piece_bytes = 1 + random.Uniform(1000);
   settings->store.resident_bytes_max = random.Uniform(400);
   settings->store.full_scan_bytes_max = 0;
@@ -42,7 +43,6 @@ MemberSettings DrawCommonSettings(base::Random& random) {
 
 void DrawSizes(base::Random& random, MemberSettings* settings) {
   const MemberSettings plenty;
-  settings->with_wal_strand = !OneIn(3, random);
   // Members that do a part of a Txn elsewhere, beside others that do not.
   const bool splits = OneIn(2, random);
   settings->short_range_keys_max =

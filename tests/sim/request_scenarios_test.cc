@@ -85,12 +85,16 @@ TEST_F(RequestScenario, AnonymousReadOnAFollowerThatMissedAuthEnable) {
 }
 
 TEST_F(RequestScenario, MemberThatAppliesItsLogAgainDoesNotTakeItselfForTheCluster) {
-  Start(1, [](MemberSettings* settings) { settings->log.apply_bytes = 1; });
+  Start(1, [](MemberSettings* settings) {
+    settings->log = {.apply_bytes = 1};
+    settings->flags.snapshot_count_entries = 10'000;
+  });
   PutMany(Leader(), 50);
   for (int i = 0; i < 2; ++i) ASSERT_NE(Grow(), nullptr);
   AddUsers();
   Change({.kind = Kind::kEnable});
   SimMember* const first = &member(0);
+  first->disk().NeverFlushUnasked();
   Crash(first);
   sim_->cluster().Start(first);
   ASSERT_TRUE(RunUntil(kAnswerMax, [first] {

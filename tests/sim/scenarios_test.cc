@@ -63,7 +63,7 @@ TEST_F(Scenario, PowerFailureOfAllMembers) {
 
 // A leader whose disk stalls does not stop a healthy majority for longer than an election.
 TEST_F(Scenario, LeaderWithAStallingDiskDoesNotStopTheOthers) {
-  Start(3, [](MemberSettings* settings) { settings->with_wal_strand = true; });
+  Start(3);
   SimMember* const leader = Leader();
   DiskSpeed stalled;
   stalled.sync_min = absl::Seconds(20);

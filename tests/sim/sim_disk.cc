@@ -72,7 +72,15 @@ class OpenedView final : public mvcc::View {
 class OpenedBackend final : public mvcc::Backend {
  public:
   OpenedBackend(SimDisk* disk, mvcc::MemBackend* backend) : disk_(disk), backend_(backend) {}
+  // As RocksDB, it does not flush what is ahead of the WAL.
+  ~OpenedBackend() override {
+    if (backend_->fenced_batches() > 0) backend_->Crash(backend_->unflushed_batches());
+  }
 
+  bool HasRoom() override { return disk_->BackendHasRoom(); }
+  void SetFence(std::shared_ptr<const base::WalFence> fence) override {
+    backend_->SetFence(std::move(fence));
+  }
   std::unique_ptr<mvcc::Batch> NewBatch() override { return backend_->NewBatch(); }
   absl::Status Write(mvcc::Batch& batch) override { return backend_->Write(batch); }
   absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
@@ -247,7 +255,7 @@ void SimDisk::CrashBackends() {
   faulty_ = false;
   // RocksDB may have flushed by itself, up to any batch.
   for (auto& [id, backend] : backends_) {
-    backend.Crash(random_->Uniform(backend.unflushed_batches() + 1));
+    backend.Crash(flushes_unasked_ ? random_->Uniform(backend.unflushed_batches() + 1) : 0);
   }
 }
 

@@ -100,6 +100,8 @@ class SimDisk final : public base::FileSystem {
   bool storage_damaged() const { return storage_damaged_; }
   bool log_damaged() const { return log_damaged_; }
   void ForgetDamage(bool of_log_too);
+  // The backend of a disk that is not sound is full now and then.
+  bool BackendHasRoom() { return sound() || random_->Uniform(4) != 0; }
   // For each access to a backend.
   absl::Status Touch(const mvcc::MemBackend* backend);
 
@@ -109,6 +111,8 @@ class SimDisk final : public base::FileSystem {
   // The process is gone, the machine runs on: the files stay, what backends did not flush may be
   // gone. Requires here and below: no backend is open.
   void KillProcess();
+  // From now on a crash loses all of that.
+  void NeverFlushUnasked() { flushes_unasked_ = false; }
   // Power failure: of what was not synced, anything may be there.
   void PowerOff();
 
@@ -135,6 +139,7 @@ class SimDisk final : public base::FileSystem {
   uint64_t rotten_one_in_ = 1;
   bool storage_damaged_ = false;
   bool log_damaged_ = false;
+  bool flushes_unasked_ = true;
   bool full_ = false;
   bool faulty_ = false;
   absl::Duration repaired_at_ = -absl::InfiniteDuration();

@@ -52,7 +52,7 @@ struct SimMember::Run {
     server::MemberRun::Parts parts;
     parts.host = &host;
     parts.server.strand = &host.loop();
-    parts.server.wal_strand = settings.with_wal_strand ? &*wal : nullptr;
+    parts.server.wal_strand = &*wal;
     parts.server.background = &*background;
     parts.server.hasher = &*background;
     parts.server.clock = &member->clock_;

@@ -35,7 +35,6 @@ struct MemberSettings {
   RequestSettings requests;
 
   // What no flag sets.
-  bool with_wal_strand = true;
   uint64_t segment_bytes = 64 * 1024;
   consensus::LogLimits log;
   mvcc::StoreOptions store;

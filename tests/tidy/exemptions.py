@@ -5,6 +5,10 @@ reported, so the list only shrinks."""
 EXEMPTIONS = [
     ("banned_calls", "server/base/thread_strand.cc",
      "std::mutex: timers wait on the steady clock, which absl::Mutex cannot"),
+    ("banned_calls", "server/net/stand_in.h", "std::mutex: as in thread_strand.cc"),
+    ("banned_calls", "server/net/stand_in.cc", "std::mutex: as in thread_strand.cc"),
+    ("banned_calls", "tests/server/net/stand_in_test.cc", "the stand-in follows real time"),
+    ("banned_calls", "tests/faulty_disk/calls.cc", "a stalled call sleeps, as on a real disk"),
     ("banned_calls", "server/base/failpoint.cc",
      "the term sleep(...) is there to hold up the thread that passes the point"),
     ("banned_calls", "server/base/log_queue.cc",

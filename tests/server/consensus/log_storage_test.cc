@@ -253,5 +253,28 @@ TEST_F(LogStorageTest, EntriesForMembersThatLagTakeALimitedPartOfTheDisk) {
   EXPECT_GT(storage_->FirstForCatchUp(), 1001u);
 }
 
+TEST_F(LogStorageTest, AnotherThreadReadsAndWhatWasReplacedMeanwhileIsReadAgain) {
+  for (uint64_t index = 1; index <= 50; index += 10) Append(index, 10, 1);
+  Restart(0);
+  testing::FakeStrand strand(&clock_);
+  testing::FakeStrand reader(&clock_);
+  std::vector<raft::Entry> read;
+  absl::Status status;
+  const auto ask = [&] { status = storage_->Entries(1, 31, raft::kNoLimit, &read); };
+  storage_->ReadInBackground(&reader, &strand, ask);
+  ask();
+  ask();
+  EXPECT_TRUE(raft::AreEntriesPending(status));
+  EXPECT_EQ(reader.RunReady(), 1u);
+  Append(21, 10, 2, /*bytes=*/1000);
+  storage_->Shrink(30);
+  strand.RunReady();
+  EXPECT_TRUE(raft::AreEntriesPending(status));
+  clock_.RunReady();
+  ASSERT_TRUE(status.ok()) << status;
+  ASSERT_FALSE(read.empty());
+  for (const raft::Entry& entry : read) EXPECT_EQ(entry.term, entry.index <= 20 ? 1u : 2u);
+}
+
 }  // namespace
 }  // namespace etcdd::consensus

@@ -21,6 +21,7 @@ etcdd_test(NAME server_test
     long_txn_test.cc
     read_gate_test.cc
     reader_test.cc
+    slow_disk_test.cc
     write_costs_test.cc
   DEPENDS etcdd_backup_stream etcdd_member_fixture etcdd_whole_log)
 # The parts of a member, each without the rest.

@@ -126,7 +126,7 @@ class AppliedStreamTest : public ::testing::Test {
     }
   }
   // The keys of puts, and "?" for other entries, up to the newest one. nullopt: a gap.
-  static std::optional<std::vector<std::string>> Read(AppliedStream& stream) {
+  std::optional<std::vector<std::string>> Read(AppliedStream& stream) {
     std::vector<std::string> keys;
     while (true) {
       uint64_t index = stream.next_index();
@@ -135,7 +135,8 @@ class AppliedStreamTest : public ::testing::Test {
         EXPECT_TRUE(absl::IsOutOfRange(entries.status())) << entries.status();
         return std::nullopt;
       }
-      if (entries->empty()) return keys;
+      if (index > member_.server->applied_index()) return keys;
+      if (entries->empty()) member_.Run();  // they are read from the files
       EXPECT_LE(entries->size(), 5u);
       for (const raft::Entry& entry : *entries) {
         EXPECT_EQ(entry.index, index++);

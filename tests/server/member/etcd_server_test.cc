@@ -96,22 +96,19 @@ TEST_F(EtcdServerTest, LongRangesOfAReadOnlyTxnAreReadOffTheStrand) {
 }
 
 TEST_F(EtcdServerTest, WhatWasAcknowledgedSurvivesACrash) {
-  for (const bool with_wal_strand : {false, true}) {
-    MemberFixture member;
-    member.with_wal_strand = with_wal_strand;
-    ASSERT_TRUE(member.Start().ok());
-    for (int i = 0; i < 20; ++i) ASSERT_TRUE(member.Put(absl::StrCat("k", i), "v").ok());
-    ASSERT_TRUE(member.Delete("k3").ok());
-    ASSERT_TRUE(member.LeaseGrant(7, 60).ok());
-    const int64_t revision = member.server->store().revision();
-    member.Crash();
-    ASSERT_TRUE(member.Start().ok());
-    EXPECT_EQ(member.server->store().revision(), revision);
-    EXPECT_EQ(member.Get("k19"), "v");
-    EXPECT_EQ(member.Get("k3"), std::nullopt);
-    EXPECT_EQ(member.server->leases().List(), std::vector<int64_t>{7});
-    EXPECT_TRUE(member.Put("after", "v").ok());
-  }
+  MemberFixture member;
+  ASSERT_TRUE(member.Start().ok());
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(member.Put(absl::StrCat("k", i), "v").ok());
+  ASSERT_TRUE(member.Delete("k3").ok());
+  ASSERT_TRUE(member.LeaseGrant(7, 60).ok());
+  const int64_t revision = member.server->store().revision();
+  member.Crash();
+  ASSERT_TRUE(member.Start().ok());
+  EXPECT_EQ(member.server->store().revision(), revision);
+  EXPECT_EQ(member.Get("k19"), "v");
+  EXPECT_EQ(member.Get("k3"), std::nullopt);
+  EXPECT_EQ(member.server->leases().List(), std::vector<int64_t>{7});
+  EXPECT_TRUE(member.Put("after", "v").ok());
 }
 
 // The member crashes after every single change of its disk, with a flush of the backend and the
@@ -164,9 +161,7 @@ TEST_F(EtcdServerTest, FailingWalStopsTheMemberAndAnswersEverybody) {
   EXPECT_TRUE(base::IsApiError(member_.Put("k", "w").status, ErrorId::kStopped));
 }
 
-// As above, with more entries than are synced inline.
-TEST_F(EtcdServerTest, WalThatFailsOnItsStrandStopsTheMemberToo) {
-  member_.with_wal_strand = true;
+TEST_F(EtcdServerTest, WalThatFailsAnswersAllWritesOfTheBatch) {
   StartMember();
   testing::FileFault fault;
   fault.op = testing::FileOp::kSync;
@@ -183,7 +178,6 @@ TEST_F(EtcdServerTest, WalThatFailsOnItsStrandStopsTheMemberToo) {
 }
 
 TEST_F(EtcdServerTest, SlowAppliesAreCountedByBatch) {
-  member_.with_wal_strand = true;
   member_.options.warning_apply_duration = -absl::Nanoseconds(1);  // everything is slow
   StartMember();
   const uint64_t before = member_.metrics->slow_applies.value();
@@ -369,7 +363,6 @@ TEST_F(EtcdServerTest, InterruptedCompactionGoesOnAfterACrash) {
 }
 
 TEST_F(EtcdServerTest, StopAnswersThoseWhoWait) {
-  member_.with_wal_strand = true;
   StartMember();
   std::vector<OutcomePointer> waiting;
   for (int i = 0; i < 10; ++i) waiting.push_back(member_.PutLater("k", "v"));

@@ -216,5 +216,25 @@ TEST_F(LeaderTest, AStopWaitsForASilentHeirAnElectionTimeout) {
   EXPECT_TRUE(done);
 }
 
+TEST_F(LeaderTest, ALeaderWhoseDiskStallsStaysWithinItsMemory) {
+  member_.wal.held = true;
+  const std::string value(1 << 20, 'v');
+  // Clients that give up and try again.
+  for (int tick = 0; tick < 120; ++tick) {
+    member_.PutLater("k", value);
+    member_.clock.AdvanceBy(absl::Milliseconds(100));
+    AnswerAll();
+  }
+  ASSERT_TRUE(member_.server->is_leader());
+  const uint64_t in_log = member_.server->RaftStatus().last_index - member_.server->applied_index();
+  EXPECT_LE(in_log, 40u);
+  EXPECT_GE(in_log, 32u);
+  member_.wal.Release();
+  const OutcomePointer put = member_.PutLater("k", "v");
+  member_.Run();
+  AnswerAll();
+  EXPECT_TRUE(put->ok()) << put->status;
+}
+
 }  // namespace
 }  // namespace etcdd::server

@@ -40,7 +40,8 @@ absl::Status MemberFixture::Start(bool wait_until_ready) {
   parts.txn_reader = &reader;
   parts.decider = &reader;
   parts.history = strands_[3].get();
-  if (with_wal_strand) parts.wal_strand = strands_[2].get();
+  wal.strand = strands_[2].get();
+  parts.wal_strand = &wal;
   parts.clock = &clock;
   parts.clients = &clients;
   parts.random = random.get();
@@ -66,6 +67,7 @@ void MemberFixture::Stop() {
   if (server == nullptr) return;
   server->Stop(absl::UnavailableError("etcdserver: server stopped"));
   reader.waiting.clear();
+  wal.waiting.clear();
   strands_.clear();
   server.reset();
 }

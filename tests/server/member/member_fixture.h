@@ -99,9 +99,9 @@ class MemberFixture {
   // To be set before Start.
   EtcdServerOptions options;
   BootstrapOptions bootstrap;
-  bool with_wal_strand = false;
   consensus::Transport* transport = nullptr;
   HeldReader reader;
+  HeldReader wal;  // the thread that writes it
   base::ClientMemory clients;
   std::function<absl::StatusOr<std::shared_ptr<mvcc::Backend>>(uint64_t index)> install_image;
   std::function<uint64_t()> disk_free_bytes;

@@ -26,6 +26,7 @@ etcdd_test(
   SOURCES
     codec_test.cc
     event_loop_test.cc
+    stand_in_test.cc
     front_door_test.cc
     hanging_calls_test.cc
     header_codec_test.cc

@@ -1,0 +1,140 @@
+#include "mvcc/backend/rocks_disk.h"
+
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "rocksdb/file_system.h"
+
+namespace etcdd::mvcc {
+
+using rocksdb::IODebugContext;
+using rocksdb::IOOptions;
+using rocksdb::IOStatus;
+
+class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
+ public:
+  File(std::unique_ptr<rocksdb::FSWritableFile> file, RocksDisk* disk, bool is_manifest)
+      : FSWritableFileOwnerWrapper(std::move(file)), disk_(disk), is_manifest_(is_manifest) {}
+
+  IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
+                  IODebugContext* debug) override {
+    IOStatus status = is_manifest_ ? disk_->BeforeManifestWrite() : IOStatus::OK();
+    if (!status.ok()) return status;
+    return disk_->Timed([&] { return target()->Append(data, options, debug); });
+  }
+  IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
+                  const rocksdb::DataVerificationInfo& /*checksum*/,
+                  IODebugContext* debug) override {
+    return Append(data, options, debug);
+  }
+  IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
+    return disk_->Timed([&] { return target()->Sync(options, debug); });
+  }
+  IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
+    return disk_->Timed([&] { return target()->Fsync(options, debug); });
+  }
+  IOStatus RangeSync(uint64_t offset, uint64_t bytes, const IOOptions& options,
+                     IODebugContext* debug) override {
+    return disk_->Timed([&] { return target()->RangeSync(offset, bytes, options, debug); });
+  }
+
+ private:
+  RocksDisk* const disk_;
+  const bool is_manifest_;
+};
+
+class RocksDisk::Directory final : public rocksdb::FSDirectoryWrapper {
+ public:
+  Directory(std::unique_ptr<rocksdb::FSDirectory> directory, RocksDisk* disk)
+      : FSDirectoryWrapper(std::move(directory)), disk_(disk) {}
+
+  IOStatus FsyncWithDirOptions(const IOOptions& options, IODebugContext* debug,
+                               const rocksdb::DirFsyncOptions& why) override {
+    if (why.reason != rocksdb::DirFsyncOptions::kNewFileSynced) {
+      return FSDirectoryWrapper::FsyncWithDirOptions(options, debug, why);
+    }
+    disk_->has_unsynced_names_ = true;
+    return IOStatus::OK();
+  }
+
+ private:
+  RocksDisk* const disk_;
+};
+
+class RocksDisk::Files final : public rocksdb::FileSystemWrapper {
+ public:
+  explicit Files(RocksDisk* disk) : FileSystemWrapper(disk->below_->GetFileSystem()), disk_(disk) {}
+  const char* Name() const override { return "RocksDisk"; }
+
+  IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
+                           std::unique_ptr<rocksdb::FSWritableFile>* file,
+                           IODebugContext* debug) override {
+    IOStatus status =
+        disk_->Timed([&] { return target()->NewWritableFile(path, options, file, debug); });
+    if (!status.ok()) return status;
+    const bool is_manifest = absl::StartsWith(path.substr(path.rfind('/') + 1), "MANIFEST-");
+    *file = std::make_unique<File>(std::move(*file), disk_, is_manifest);
+    return status;
+  }
+  IOStatus NewDirectory(const std::string& path, const IOOptions& options,
+                        std::unique_ptr<rocksdb::FSDirectory>* directory,
+                        IODebugContext* debug) override {
+    IOStatus status = target()->NewDirectory(path, options, directory, debug);
+    if (status.ok()) *directory = std::make_unique<Directory>(std::move(*directory), disk_);
+    return status;
+  }
+
+ private:
+  RocksDisk* const disk_;
+};
+
+RocksDisk::RocksDisk(rocksdb::Env* below, std::string directory)
+    : below_(below),
+      directory_(std::move(directory)),
+      env_(rocksdb::NewCompositeEnv(std::make_shared<Files>(this))) {}
+
+absl::Duration RocksDisk::Wait() const {
+  const absl::MutexLock lock(&mu_);
+  if (calls_began_.empty()) return absl::ZeroDuration();
+  return clock_->Monotonic() - *calls_began_.begin();
+}
+
+void RocksDisk::SetFence(std::shared_ptr<const base::WalFence> fence) {
+  const absl::MutexLock lock(&mu_);
+  fence_ = std::move(fence);
+}
+
+bool RocksDisk::IsAheadOfWal() const {
+  const auto wal = fence();
+  return wal != nullptr && wal->required() > wal->reached();
+}
+
+std::shared_ptr<const base::WalFence> RocksDisk::fence() const {
+  const absl::MutexLock lock(&mu_);
+  return fence_;
+}
+
+IOStatus RocksDisk::Timed(absl::FunctionRef<IOStatus()> call) {
+  mu_.Lock();
+  const auto began = calls_began_.insert(clock_->Monotonic());
+  mu_.Unlock();
+  IOStatus status = call();
+  const absl::MutexLock lock(&mu_);
+  calls_began_.erase(began);
+  return status;
+}
+
+// RocksDB writes the manifest on one thread at a time, and without its mutex.
+IOStatus RocksDisk::BeforeManifestWrite() {
+  if (const auto wal = fence(); wal != nullptr && !wal->Await()) {
+    return IOStatus::IOError("the member stops before its WAL has the flushed entries");
+  }
+  if (!has_unsynced_names_.exchange(false)) return IOStatus::OK();
+  return Timed([this] {
+    std::unique_ptr<rocksdb::FSDirectory> directory;
+    IOStatus status = below_->GetFileSystem()->NewDirectory(directory_, {}, &directory, nullptr);
+    return status.ok() ? directory->Fsync({}, nullptr) : status;
+  });
+}
+
+}  // namespace etcdd::mvcc

@@ -1,0 +1,61 @@
+#pragma once
+
+// Stands between one database and its files, for the time when a disk stalls:
+//
+//   * It knows how long the oldest write or sync has lasted.
+//   * It holds the manifest at the fence. No file is part of the database before the manifest names
+//     it, so no flush counts earlier.
+//   * It syncs the directory for new files just before the manifest names them. RocksDB would do so
+//     while it holds the mutex that writes, views and sizes need.
+//
+// Thread-safe. Private to this folder.
+
+#include <atomic>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/functional/function_ref.h"
+#include "absl/synchronization/mutex.h"
+#include "absl/time/time.h"
+#include "rocksdb/env.h"
+#include "rocksdb/io_status.h"
+#include "server/base/clock.h"
+#include "server/base/wal_fence.h"
+
+namespace etcdd::mvcc {
+
+class RocksDisk {
+ public:
+  RocksDisk(rocksdb::Env* below, std::string directory);
+
+  // For the database, which must not outlive this object.
+  rocksdb::Env* env() const { return env_.get(); }
+  // As Backend::DiskWait and Backend::SetFence.
+  absl::Duration Wait() const;
+  void SetFence(std::shared_ptr<const base::WalFence> fence);
+  // Whether something was written that the WAL does not have.
+  bool IsAheadOfWal() const;
+
+ private:
+  class Files;
+  class File;
+  class Directory;
+
+  std::shared_ptr<const base::WalFence> fence() const;
+  rocksdb::IOStatus Timed(absl::FunctionRef<rocksdb::IOStatus()> call);
+  rocksdb::IOStatus BeforeManifestWrite();
+
+  rocksdb::Env* const below_;
+  const std::string directory_;
+  const std::unique_ptr<rocksdb::Env> env_;
+  const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
+  std::atomic<bool> has_unsynced_names_ = false;
+
+  mutable absl::Mutex mu_;
+  std::multiset<absl::Duration> calls_began_ ABSL_GUARDED_BY(mu_);
+  std::shared_ptr<const base::WalFence> fence_ ABSL_GUARDED_BY(mu_);
+};
+
+}  // namespace etcdd::mvcc

@@ -1,0 +1,133 @@
+#pragma once
+
+// Writes raft's appends and the snapshot marks to the WAL, one job at a time. A job takes all that
+// has waited, and makes one sync for it (group commit). No job holds up the strand.
+//
+// Confined to `strand`.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "absl/types/span.h"
+#include "raft/types.h"
+#include "server/base/clock.h"
+#include "server/base/metrics.h"
+#include "server/base/strand.h"
+#include "server/consensus/log_storage.h"
+#include "wal/wal.h"
+
+namespace etcdd::consensus {
+
+// A job of up to this many entries is not worth waking another thread for (ADR 0002),
+inline constexpr size_t kQuickJobEntriesMax = 3;
+// unless the last sync took longer than this.
+inline constexpr absl::Duration kQuickSyncMax = absl::Milliseconds(5);
+// A batch is written to the WAL in parts of about this payload: entries are read back from the
+// beginning of the part they are in.
+inline constexpr uint64_t kSavedBytesMax = 256 << 10;
+
+// Encoded raftpb.ConfState, as .snap files and the WAL hold it.
+std::string EncodeConfState(const raft::ConfState& state);
+
+class WalWriter {
+ public:
+  // Of a snapshot that this member has taken.
+  struct Mark {
+    wal::SnapshotRecord record;
+    raft::ConfState conf_state;
+    uint64_t catch_up_entries = 0;
+    absl::AnyInvocable<void()> done;
+  };
+  // Entries of an append, and where they went.
+  struct Saved {
+    const raft::Message* append = nullptr;
+    absl::Span<const raft::Entry> entries;
+    wal::Place place;
+    SavedEntries::Segment segment;
+  };
+  struct Job {
+    std::vector<raft::Message> appends;
+    std::optional<Mark> mark;  // it follows the appends
+    // The outcome.
+    absl::Status status;
+    std::vector<Saved> saved;
+    uint64_t disk_free_bytes = UINT64_MAX;  // measured with a mark
+    bool synced = false;
+    absl::Duration took;
+  };
+
+  // All pointers are borrowed and outlive the writer. The functions run on the thread of a job.
+  struct Parts {
+    base::Strand* strand = nullptr;
+    base::Executor* thread = nullptr;
+    // Runs small jobs without waking a thread; null: `thread` runs them.
+    base::Executor* quick = nullptr;
+    const base::Clock* clock = nullptr;
+    // Makes the .snap file of a received snapshot durable, before its mark is put into the WAL.
+    std::function<absl::Status(const raft::Snapshot&)> save_snapshot;
+    // Of the disk with the WAL; null: there is always room.
+    std::function<uint64_t()> disk_free_bytes;
+    base::Histogram* job_seconds = nullptr;  // may be null
+  };
+  // `on_done` gets each job back on the strand. The executors are joined before the writer goes.
+  WalWriter(Parts parts, std::unique_ptr<wal::Wal> wal, const LogStorage* storage,
+            std::function<void(Job&)> on_done);
+  ~WalWriter() { *alive_ = false; }
+  WalWriter(const WalWriter&) = delete;
+  WalWriter& operator=(const WalWriter&) = delete;
+
+  // Queues a MsgStorageAppend for the next job.
+  void Add(raft::Message append);
+  // Begins a job, unless there is nothing to write. `may_be_quick`: the strand can spare its thread
+  // for the length of a healthy sync. Requires: not busy; no mark while a snapshot waits.
+  void Start(std::optional<Mark> mark, bool may_be_quick);
+
+  bool busy() const { return busy_; }
+  // Of the appends that wait: a snapshot from another member is among them.
+  bool has_snapshot() const { return has_snapshot_; }
+  // The index of their first entry; UINT64_MAX without one.
+  uint64_t first_waiting() const { return first_waiting_; }
+  // The memory that they hold, about.
+  uint64_t waiting_bytes() const { return waiting_bytes_; }
+  // How long the present job has lasted; zero without one.
+  absl::Duration Wait() const;
+  // How long the last job with a sync took.
+  absl::Duration last_sync() const { return last_sync_; }
+
+ private:
+  void Finish(Job& job);
+
+  // On the thread of the job.
+  void Run(Job& job);
+  absl::Status Write(Job& job);
+  absl::Status SaveAppend(const raft::Message& append, Job& job);
+  absl::Status SaveMark(const wal::SnapshotRecord& record);
+  absl::Status ReleaseLog(uint64_t index);
+
+  const Parts parts_;
+  const LogStorage* const storage_;
+  const std::function<void(Job&)> on_done_;
+
+  // Only the present job touches these.
+  const std::unique_ptr<wal::Wal> wal_;
+  SavedEntries::Segment tail_;  // where the last entry went
+
+  std::vector<raft::Message> waiting_;
+  size_t waiting_entries_ = 0;
+  uint64_t first_waiting_ = UINT64_MAX;
+  uint64_t waiting_bytes_ = 0;
+  bool has_snapshot_ = false;
+  bool busy_ = false;
+  absl::Duration began_;
+  absl::Duration last_sync_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace etcdd::consensus

@@ -126,12 +126,10 @@ class LeaseScenario : public Scenario {
 };
 
 void WithLongElections(MemberSettings* settings) {
-  WithWalThread(settings);
   settings->flags.election_timeout_ms = 5000;
 }
 // Members of the simulator otherwise have room for a few entries only.
 void WithUsualLimits(MemberSettings* settings) {
-  WithWalThread(settings);
   settings->log = {};
   settings->store = {};
   settings->segment_bytes = 8 << 20;

@@ -111,7 +111,7 @@ void DaemonClients::Open(EtcdServer* server, rpc::ServiceDispatcher* services) {
   services->Handle("/grpc.health.v1.Health/Watch", watch);
   rpc::RegisterReflection(services);
   services_ = services;
-  services->SetReady(false);
+  services->gate().SetReady(false);
   late_dispatcher_.Set(services);
   http::ClientSiteOptions options;
   options.cors_origins = config_.cors_origins;
@@ -129,7 +129,9 @@ void DaemonClients::Open(EtcdServer* server, rpc::ServiceDispatcher* services) {
 }
 
 void DaemonClients::LetInIfNoLeaderComes(EtcdServer* server) {
-  if (!server->leadership().VacancyIsLong()) {
+  using Need = rpc::MajorityGate::Need;
+  // A member does not campaign while it applies its log again: that is an ordinary start.
+  if (!server->leadership().VacancyIsLong() || !services_->gate().Has(Need::kOwnLog)) {
     leader_check_ = loop_->PostAfter(server->options().tick_interval,
                                      [this, server] { LetInIfNoLeaderComes(server); });
     return;
@@ -146,7 +148,7 @@ void DaemonClients::ServePage(std::shared_ptr<net::Http1Exchange> exchange,
 
 void DaemonClients::Serve() {
   loop_->Cancel(leader_check_);
-  services_->SetReady(true);
+  services_->gate().SetReady(true);
   health_.SetServing(true);
   door_->HoldConnections(false);
   for (const Served& served : served_) {

@@ -57,9 +57,9 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   // one of loop and server, and outlives the dispatcher. To be called once, before the first
   // request.
   void TimeCalls(const base::RecentClock* clock, absl::Duration slow, bool histograms);
-  // For a member that lets clients in before it is ready: until then it serves only Status, its
-  // member list and the methods of Handle (majority_gate.h).
-  void SetReady(bool ready) { judge_.gate().SetReady(ready); }
+  // Until it says that the member is ready, only Status, the member list and the methods of Handle
+  // are served.
+  MajorityGate& gate() { return judge_.gate(); }
   // `observer` sees every call that was dispatched, once, at its end.
   void Observe(std::function<void(const FinishedCall&)> observer) {
     observers_.push_back(std::move(observer));

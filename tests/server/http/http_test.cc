@@ -181,12 +181,10 @@ TEST_F(PagesTest, StalledMemberIsAliveButNotReady) {
   pages.Serve(ready);
   EXPECT_EQ(live->answers, 1);
   EXPECT_EQ(live->answer.status, 200);
-  EXPECT_EQ(ready->answers, 0);
-  member_.server->Stop(absl::UnavailableError("etcdserver: server stopped"));
   ASSERT_EQ(ready->answers, 1);
   ExpectErrorText(ready->answer, 503,
                   "[+]data_corruption ok\n[+]serializable_read ok\n"
-                  "[-]linearizable_read failed: etcdserver: server stopped\n"
+                  "[-]linearizable_read failed: etcdserver: no leader\n"
                   "[+]non_learner ok\n\n");
 }
 

@@ -1,9 +1,11 @@
 // From files to contexts: what is refused at the start, what is read again later.
 
+#include "absl/strings/str_format.h"
 #include "server/net/tls/tls_context.h"
 
 #include <sys/stat.h>
 
+#include <cstdlib>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -128,6 +130,22 @@ TEST_F(TlsContextTest, ANewAuthorityIsTrustedAndTheOldOneIsNot) {
   before.ClientSays("still here");
   before.Run();
   EXPECT_EQ(before.at_server, "still here");
+}
+
+TEST_F(TlsContextTest, TheSystemsDirectoryIsReadBeforeTheHandshake) {
+  const auto authorities = LoadAuthorities(*fs_, File("ca.pem", ca_.certificate()));
+  ASSERT_TRUE(authorities.ok());
+  client_config_.trusted_ca_file.clear();
+  ASSERT_EQ(::setenv("SSL_CERT_DIR", PathOf("").c_str(), 1), 0);
+  MakeContexts();
+  EXPECT_FALSE(Connect().both_ready()) << "only a file with a hashed name counts";
+  const std::string hashed =
+      File(absl::StrFormat("%08x.0", X509_subject_name_hash(authorities->front().get())),
+           ca_.certificate());
+  MakeContexts();
+  ::unsetenv("SSL_CERT_DIR");
+  ASSERT_TRUE(fs_->RemoveFile(hashed).ok());
+  EXPECT_TRUE(Connect().both_ready());
 }
 
 TEST_F(TlsContextTest, ANewCrlTakesEffectThoughTheCertificateIsBroken) {

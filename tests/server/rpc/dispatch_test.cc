@@ -43,6 +43,34 @@ TEST(MethodsDeathTest, AMethodWithoutARowEndsTheProcess) {
   EXPECT_DEATH(rpc::MethodAt("/etcdserverpb.KV/Peek"), "");
 }
 
+TEST_F(DispatchTest, RequestsWaitUntilTheMemberIsReady) {
+  dispatcher_->gate().SetReady(false);
+  const auto begin = [this](const char* method, const char* body) {
+    auto call = std::make_shared<rpc::FakeCall>(method, body);
+    dispatcher_->Dispatch(std::shared_ptr<rpc::Call>(call));
+    return call;
+  };
+  const auto put = begin("/etcdserverpb.KV/Put", "\n\x01k");
+  const auto given_up = begin("/etcdserverpb.KV/Put", "\n\x01k");
+  // It has a leader, so it may be about to learn that authentication is on.
+  const auto status = begin("/etcdserverpb.Maintenance/Status", "");
+  const auto watch = std::make_shared<rpc::FakeStream>("/etcdserverpb.Watch/Watch");
+  dispatcher_->Dispatch(std::shared_ptr<rpc::Stream>(watch));
+  watch->Receive("\n\x03\n\x01w");
+  member_.clock.AdvanceBy(absl::Seconds(1));
+  EXPECT_FALSE(put->finished || status->finished);
+  EXPECT_TRUE(watch->sent.empty());
+
+  given_up->Cancel();
+  dispatcher_->gate().SetReady(true);
+  member_.Run();
+  EXPECT_TRUE(put->status.ok()) << put->status;
+  EXPECT_TRUE(status->status.ok()) << status->status;
+  EXPECT_EQ(watch->sent.size(), 1U);
+  EXPECT_EQ(member_.server->store().revision(), 2);
+  watch->Close();
+}
+
 // The message is valid for all: a key or name, and a peer URL.
 TEST_F(DispatchTest, EveryUnaryMethodButTheOpenOnesRefusesAStranger) {
   EnableAuth();

@@ -72,4 +72,9 @@ bool PasswordMatches(std::string_view password, const std::string& hash) {
          CRYPTO_memcmp(computed.data(), setting.data(), setting.size()) == 0;
 }
 
+bool IsSamePassword(std::string_view a, std::string_view b) {
+  return a.size() == b.size() && a.size() <= kPasswordBytesMax &&
+         CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
+}
+
 }  // namespace etcdd::auth

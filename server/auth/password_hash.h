@@ -32,4 +32,7 @@ absl::StatusOr<std::string> HashPassword(std::string_view password, int cost,
 // Whether `hash` was made of `password`. False for a hash that is none.
 bool PasswordMatches(std::string_view password, const std::string& hash);
 
+// Compares in constant time. False for passwords that are longer than kPasswordBytesMax.
+bool IsSamePassword(std::string_view a, std::string_view b);
+
 }  // namespace etcdd::auth

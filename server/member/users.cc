@@ -53,37 +53,44 @@ void Users::Authenticate(Login login, Done done) {
 }
 
 void Users::CheckPassword(Login login, std::string hash, Done done) {
-  std::string key;
-  base::AppendBytesField(1, login.name, &key);
-  base::AppendBytesField(2, hash, &key);
-  base::AppendBytesField(3, login.password, &key);
-  std::vector<WaitingLogin>& sharing = comparisons_[key];
-  if (sharing.size() >= kHashesWaitingMax) return done(ApiError(ErrorId::kTooManyRequests), {});
-  sharing.push_back({std::move(login), std::move(done)});
-  if (sharing.size() > 1) return;
+  for (auto [each, end] = comparisons_.equal_range(login.name); each != end; ++each) {
+    std::deque<WaitingLogin>& logins = each->second->logins;
+    if (each->second->hash == hash && logins.size() < kHashesWaitingMax &&
+        auth::IsSamePassword(logins.front().login.password, login.password)) {
+      return logins.push_back({std::move(login), std::move(done)});
+    }
+  }
+  const auto comparison = std::make_shared<Comparison>();
+  comparison->hash = std::move(hash);
+  comparison->logins.push_back({std::move(login), std::move(done)});
+  Compare(comparison);
+}
 
-  const auto matches = std::make_shared<bool>(false);
+// The password is not copied: a copy would stay in freed memory, and so in a core file.
+void Users::Compare(const std::shared_ptr<Comparison>& comparison) {
+  const Login* const first = &comparison->logins.front().login;
+  const auto listed = comparisons_.emplace(first->name, comparison);
   BcryptQueue::Job job;
-  job.wanted = [this, key] {
+  job.wanted = [this, comparison, listed] {
     const auto is_wanted = [](const WaitingLogin& each) { return each.login.wanted(); };
-    if (std::ranges::any_of(comparisons_.at(key), is_wanted)) return true;
-    comparisons_.erase(key);
+    if (std::ranges::any_of(comparison->logins, is_wanted)) return true;
+    comparisons_.erase(listed);
     return false;
   };
-  job.work = [matches, password = sharing.front().login.password, hash] {
-    *matches = auth::PasswordMatches(password, hash);
+  job.work = [comparison, first] {
+    comparison->matches = auth::PasswordMatches(first->password, comparison->hash);
   };
-  job.done = [this, key, hash = std::move(hash), matches](const absl::Status& status) {
-    auto finished = comparisons_.extract(key);
-    for (WaitingLogin& each : finished.mapped()) {
+  job.done = [this, comparison, listed](const absl::Status& status) {
+    comparisons_.erase(listed);
+    for (WaitingLogin& each : comparison->logins) {
       if (status.ok()) {
-        FinishLogin(std::move(each), hash, *matches);
+        FinishLogin(std::move(each), comparison->hash, comparison->matches);
       } else {
         each.done(status, {});
       }
     }
   };
-  bcrypt_.Add(std::string(sharing.front().login.name), std::move(job));
+  bcrypt_.Add(first->name, std::move(job));
 }
 
 // The answer counts only if the password is still the one that was compared. A token that is

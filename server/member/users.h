@@ -5,12 +5,12 @@
 //
 // Confined to the server strand.
 
+#include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <unordered_map>
-#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -64,16 +64,22 @@ class Users {
     Login login;
     Done done;
   };
+  // Logins with the same name, hash and password share one: all instances of a service log in at
+  // once after a restart.
+  struct Comparison {
+    std::string hash;
+    std::deque<WaitingLogin> logins;  // never empty; the thread reads the first one's password
+    bool matches = false;
+  };
 
   void CheckPassword(Login login, std::string hash, Done done);
+  void Compare(const std::shared_ptr<Comparison>& comparison);
   void FinishLogin(WaitingLogin waiting, const std::string& hash, bool matches);
   void IssueToken(const std::string& name, Done done);
 
   const Parts parts_;
   const int bcrypt_cost_;
-  // Logins with the same name, hash and password share one comparison: all instances of a service
-  // log in at once after a restart.
-  std::unordered_map<std::string, std::vector<WaitingLogin>> comparisons_;
+  std::multimap<std::string, std::shared_ptr<Comparison>> comparisons_;  // by name
   BcryptQueue bcrypt_;
 };
 

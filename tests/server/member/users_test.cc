@@ -60,7 +60,7 @@ TEST_F(UsersTest, APasswordThatIsChangedDuringTheComparisonIsRefused) {
 TEST_F(UsersTest, LoginsWithOnePasswordShareItsComparison) {
   const size_t logins = 2 * kHashesWaitingPerUserMax;
   for (size_t i = 0; i < logins; ++i) LogIn("secret");
-  LogIn("wrong");
+  LogIn("secreT");
   clock_.RunReady();
   EXPECT_EQ(core_.proposals.size(), logins);
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthFailed)) << answer_;

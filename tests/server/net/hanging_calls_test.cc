@@ -45,6 +45,12 @@ class HangingCallsTest : public ::testing::Test {
       return std::vector<std::string>{"192.0.2." + std::to_string(*says)};
     };
   }
+  Resolver::Options Options(Resolver::GoneNames gone_names = Resolver::GoneNames::kForget) {
+    Resolver::Options options;
+    options.look_up = LookUp();
+    options.gone_names = gone_names;
+    return options;
+  }
   static std::unique_ptr<Asked> Ask(Resolver& resolver, const std::string& name) {
     auto asked = std::make_unique<Asked>();
     asked->waiting = resolver.Resolve(
@@ -74,7 +80,7 @@ class HangingCallsTest : public ::testing::Test {
 };
 
 TEST_F(HangingCallsTest, NamesThatHangHoldUpNoOtherAndTakeOneThreadEach) {
-  Resolver resolver(&loop_, {LookUp()});
+  Resolver resolver(&loop_, Options());
   held_->Hold();
   std::vector<std::unique_ptr<Asked>> hanging;
   hanging.reserve(200);
@@ -86,7 +92,7 @@ TEST_F(HangingCallsTest, NamesThatHangHoldUpNoOtherAndTakeOneThreadEach) {
 }
 
 TEST_F(HangingCallsTest, TheLastGoodAddressStandsInForOneThatHangs) {
-  Resolver resolver(&loop_, {LookUp()});
+  Resolver resolver(&loop_, Options());
   EXPECT_EQ(Await(Ask(resolver, "held")), "192.0.2.1");
   held_->Hold();
   *says_ = 2;
@@ -99,8 +105,8 @@ TEST_F(HangingCallsTest, TheLastGoodAddressStandsInForOneThatHangs) {
 }
 
 TEST_F(HangingCallsTest, ANameThatIsGoneIsForgottenUnlessItIsToBeKept) {
-  Resolver forgets(&loop_, {LookUp()});
-  Resolver keeps(&loop_, {LookUp(), Resolver::GoneNames::kKeep});
+  Resolver forgets(&loop_, Options());
+  Resolver keeps(&loop_, Options(Resolver::GoneNames::kKeep));
   const auto both = [&](int says) {
     *says_ = says;
     return std::vector<std::string>{Await(Ask(forgets, "a")), Await(Ask(keeps, "a"))};
@@ -115,7 +121,7 @@ TEST_F(HangingCallsTest, ANameThatIsGoneIsForgottenUnlessItIsToBeKept) {
 
 TEST_F(HangingCallsTest, AResolverEndsWhileItsLookUpHangs) {
   held_->Hold();
-  auto resolver = std::make_unique<Resolver>(&loop_, Resolver::Options{LookUp()});
+  auto resolver = std::make_unique<Resolver>(&loop_, Options());
   const auto asked = Ask(*resolver, "held");
   RunUntil([this] { return held_->calls() == 1; });
   resolver.reset();

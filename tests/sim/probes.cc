@@ -56,6 +56,18 @@ constexpr const char* kExpected[] = {
     "torn WAL tail",
     "watch cancelled by a compaction",
     "write without an answer that happened",
+    // Of a slow world.
+    "disk is slow for good",
+    "disk stalls",
+    "disk stalls for a minute",
+    "is gone, and its name hangs",
+    "members are far apart",
+    "progress judged of a lease's end",
+    "progress judged of a read",
+    "progress judged of a renewal",
+    "progress judged of a snapshot",
+    "progress judged of a write",
+    "question waits for a name",
     // Of requests and their callers.
     "anonymous caller refused",
     "anonymous watch ended by AuthEnable",

@@ -249,6 +249,7 @@ void Simulation::Run() {
   if (options_.chaos) DrawDisks();
   StartCluster();
   StartClients();
+  JudgeProgress();
   if (options_.chaos) chaos_->Start();
   RunFor(options_.length * pace());
   if (options_.chaos && failures_.empty() && scheduler_->random().Uniform(3) == 0) {

@@ -3,9 +3,11 @@
 // Tells a leader that its own disk stalls while those of the others work.
 //
 // It follows one fresh entry at a time. The disk stalls when the others have committed that entry
-// without the leader, and the leader has needed several times as long and still lacks it. Where all
-// disks are slow the others take long as well, so the leadership does not go round.
+// or a later one without the leader, and the leader has needed several times as long and still
+// lacks it. Where all disks are slow the others take long as well, so the leadership does not go
+// round.
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
@@ -33,12 +35,17 @@ class StallWatch {
     if (log.last != newest_.index) newest_ = {log.last, now};
     if (log.synced >= followed_.index) {
       followed_ = newest_;
-      others_took_.reset();
+      timed_ = newest_;
+      others_took_ = absl::InfiniteDuration();
     }
-    if (log.synced >= followed_.index || log.committed < followed_.index) return std::nullopt;
+    if (log.synced >= followed_.index) return std::nullopt;
+    // The first entry may have waited for a member that was away, so later ones are timed too.
+    if (log.committed >= timed_.index) {
+      others_took_ = std::min(others_took_, now - timed_.seen_at);
+      timed_ = newest_;
+    }
     const absl::Duration waited = now - followed_.seen_at;
-    if (!others_took_.has_value()) others_took_ = waited;
-    if (waited < wait_min_ || waited < kStallFactor * *others_took_) return std::nullopt;
+    if (waited < wait_min_ || waited < kStallFactor * others_took_) return std::nullopt;
     return waited;
   }
 
@@ -51,7 +58,8 @@ class StallWatch {
   absl::Duration wait_min_;
   Seen newest_;
   Seen followed_;
-  std::optional<absl::Duration> others_took_;  // for `followed_`
+  Seen timed_;                                             // `followed_` or a later entry
+  absl::Duration others_took_ = absl::InfiniteDuration();  // the least since `followed_`
 };
 
 }  // namespace etcdd::server

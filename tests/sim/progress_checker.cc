@@ -37,7 +37,9 @@ const char* ProbeFor(const Operation& operation) {
 
 // A refusal for the request's own sake is an answer. One for the cluster's sake is not.
 bool IsServed(const Operation& operation) {
-  if (absl::StrContains(operation.error, "too many operations")) return true;
+  for (const char* limit : {"too many operations", "more than 50 levels"}) {
+    if (absl::StrContains(operation.error, limit)) return true;
+  }
   if (operation.result == Result::kPending || operation.result == Result::kUnknown) return false;
   for (const char* word : {"leader", "timed out", "deadline", "dropped", "stopped", "too many"}) {
     if (absl::StrContains(operation.error, word)) return false;

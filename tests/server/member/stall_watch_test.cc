@@ -30,7 +30,7 @@ std::optional<int> FirstStallMs(const Disk& own, const Disk& others) {
 
 TEST(StallWatchTest, FindsAStallWithinAnElectionTimeout) {
   EXPECT_EQ(FirstStallMs({.sync_ms = 60'000}, {.sync_ms = 1}), 600);
-  EXPECT_EQ(FirstStallMs({.sync_ms = 60'000}, {.sync_ms = 80}), 900);
+  EXPECT_EQ(FirstStallMs({.sync_ms = 60'000}, {.sync_ms = 80}), 600);
 }
 
 TEST(StallWatchTest, EqualDisksAreNoStallHoweverSlow) {
@@ -41,6 +41,16 @@ TEST(StallWatchTest, EqualDisksAreNoStallHoweverSlow) {
       EXPECT_EQ(FirstStallMs(shifted, {sync_ms, 0}), std::nullopt) << sync_ms << " " << tenth;
     }
   }
+}
+
+TEST(StallWatchTest, FindsAStallSoonAfterTheOthersHaveAMajorityAgain) {
+  StallWatch watch(absl::Milliseconds(500));
+  const auto stalls = [&watch](uint64_t now, uint64_t committed) {
+    return watch.Check({now, committed, 0}, absl::Milliseconds(now)).has_value();
+  };
+  for (uint64_t now = 100; now < 20'000; now += 100) ASSERT_FALSE(stalls(now, 0));
+  EXPECT_FALSE(stalls(20'000, 19'900));
+  EXPECT_TRUE(stalls(20'100, 20'000));
 }
 
 TEST(StallWatchTest, ADiskThatIsMerelySlowerIsNoStall) {

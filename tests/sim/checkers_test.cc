@@ -117,6 +117,15 @@ TEST_F(KvCheckerTest, UnansweredChangeMayHappenOnceButNotTwice) {
   ExpectFound("all who may have asked for it have been served");
 }
 
+TEST_F(KvCheckerTest, EndOfALeaseLeavesAnUnansweredDeletionToALaterRevision) {
+  const Operation& open = author_.Begin(Author::Deletion("b"));
+  author_.Do(Client::Put("b", "1", /*lease=*/7));
+  author_.AppendUnasked(open);
+  author_.Put("b", "2");
+  author_.AppendUnasked(open);
+  EXPECT_THAT(CheckKv(author_.history, author_.log), IsEmpty());
+}
+
 TEST_F(KvCheckerTest, UnansweredChangeMayNeverHappen) {
   author_.Begin(Client::Put("b", "1"));
   EXPECT_THAT(CheckKv(author_.history, author_.log), IsEmpty());

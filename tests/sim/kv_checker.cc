@@ -147,6 +147,9 @@ class Checker {
       if (IsLeaseEnd(rev)) facts_->askers[rev].push_back(nullptr);
       orphans.push_back(std::move(orphan));
     }
+    // The end of a lease needs no request, so it must not take one that another revision needs.
+    std::stable_partition(orphans.begin(), orphans.end(),
+                          [this](const Orphan& orphan) { return !IsLeaseEnd(orphan.revision); });
     owner_.assign(open_.size(), SIZE_MAX);
     for (size_t i = 0; i < orphans.size(); ++i) {
       std::set<size_t> tried;

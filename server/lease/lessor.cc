@@ -115,6 +115,12 @@ void Lessor::ApplyCheckpoint(const Checkpoint& checkpoint, mvcc::Batch& batch) {
   ETCDD_CHECK(!hides_changes());
   Lease* lease = Find(checkpoint.id);
   if (lease == nullptr) return;
+  // A renewal takes a checkpoint back. The previous leader may have answered it, while this member
+  // was promoted before it applied the entry, and began with the checkpoint's time.
+  const bool takes_back = lease->remaining_ttl_seconds > 0 && checkpoint.remaining_ttl_seconds == 0;
+  if (primary_ && takes_back && lease->expiry > clock_.Now()) {
+    lease->expiry = std::max(lease->expiry, clock_.Now() + FullTerm(*lease));
+  }
   lease->remaining_ttl_seconds = checkpoint.remaining_ttl_seconds;
   WriteRecord(*lease, batch);
   if (checkpoint.remaining_ttl_seconds > 0) lease->checkpoint_proposed = false;

@@ -11,6 +11,9 @@ constexpr int64_t kMillion = 1'000'000;
 // A member's steady clock begins somewhere; not at zero, so that nobody takes zero for "never".
 constexpr absl::Duration kMonotonicStart = absl::Seconds(1000);
 
+// However long a run is, a time service keeps calendars this close, unless they jump.
+constexpr absl::Duration kCalendarDriftMax = absl::Milliseconds(500);
+
 absl::Time WallStart() {
   return absl::FromCivil(absl::CivilSecond(2026, 1, 1), absl::UTCTimeZone());
 }
@@ -88,7 +91,12 @@ absl::Duration SimClock::Monotonic() const {
   return kMonotonicStart + now + now * options_.drift_ppm / kMillion;
 }
 
-absl::Time SimClock::Wall() const { return WallStart() + Monotonic() + options_.wall_offset; }
+absl::Time SimClock::Wall() const {
+  const absl::Duration exact = kMonotonicStart + scheduler_->Now();
+  const absl::Duration drift =
+      std::clamp(Monotonic() - exact, -kCalendarDriftMax, kCalendarDriftMax);
+  return WallStart() + exact + drift + options_.wall_offset;
+}
 
 absl::Duration SimClock::ToTrue(absl::Duration duration) const {
   return duration * kMillion / (kMillion + options_.drift_ppm) + absl::Nanoseconds(2);

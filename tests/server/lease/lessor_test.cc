@@ -292,6 +292,17 @@ TEST_F(LessorTest, ARenewalTakesBackACheckpointThatIsOnItsWay) {
   EXPECT_EQ(lessor_->Renew(1).outcome, Renewal::Outcome::kRenewed);
 }
 
+TEST_F(LessorTest, ARenewalOfThePreviousLeaderCountsThoughItIsAppliedAfterThePromotion) {
+  ASSERT_TRUE(Grant(1, 60).ok());
+  ApplyCheckpoint(1, 3);
+  lessor_->Promote(absl::ZeroDuration());
+  ApplyCheckpoint(1, 0);
+  clock_.AdvanceBy(absl::Seconds(59));
+  EXPECT_FALSE(lessor_->TakeExpired().has_value());
+  clock_.AdvanceBy(absl::Seconds(1));
+  EXPECT_EQ(lessor_->TakeExpired(), 1);
+}
+
 TEST_F(LessorTest, ANewLeaderSoonCheckpointsWhatNobodyRenews) {
   options_.checkpoint = true;
   Make();

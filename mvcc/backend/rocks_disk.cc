@@ -18,8 +18,9 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
 
   IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
                   IODebugContext* debug) override {
-    IOStatus status = is_manifest_ ? disk_->BeforeManifestWrite() : IOStatus::OK();
-    if (!status.ok()) return status;
+    if (is_manifest_) {
+      if (IOStatus status = disk_->BeforeManifestWrite(); !status.ok()) return status;
+    }
     return disk_->Timed([&] { return target()->Append(data, options, debug); });
   }
   IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,

@@ -68,7 +68,7 @@ bool ProposalQueue::FlushOwn() {
     return false;
   }
   // A client that gave up meanwhile may have asked elsewhere.
-  if (std::exchange(unsent_have_waited_, false)) DropUnawaited();
+  if (std::exchange(unsent_have_waited_, false)) DropUnwanted();
   const size_t count = unsent_.size();
   std::vector<base::Bytes> batch;
   batch.reserve(count);
@@ -158,7 +158,7 @@ void ProposalQueue::OnImage(uint64_t term) {
 }
 
 void ProposalQueue::OnTick() {
-  DropUnawaited();
+  DropUnwanted();
   std::erase_if(sent_, [this](const Proposal& sent) { return !owner_->IsAwaited(sent.id); });
   const absl::Duration now = clock_->Monotonic();
   std::erase_if(held_, [this, now](const Forwarded& forwarded) {
@@ -168,8 +168,8 @@ void ProposalQueue::OnTick() {
   });
 }
 
-void ProposalQueue::DropUnawaited() {
-  std::erase_if(unsent_, [this](const Proposal& unsent) { return !owner_->IsAwaited(unsent.id); });
+void ProposalQueue::DropUnwanted() {
+  std::erase_if(unsent_, [this](const Proposal& unsent) { return !owner_->IsWanted(unsent.id); });
 }
 
 uint64_t ProposalQueue::MemoryBytes() const {

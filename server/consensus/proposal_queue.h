@@ -35,6 +35,8 @@ class ProposalQueue {
    public:
     // Whether anybody waits for this proposal. False from the moment its entry is applied.
     virtual bool IsAwaited(uint64_t proposal_id) const = 0;
+    // Whether it is awaited, and its client has not given up.
+    virtual bool IsWanted(uint64_t proposal_id) const = 0;
     // This member will never apply the proposal's entry.
     virtual void OnLost(uint64_t proposal_id, Loss loss) = 0;
     // This leader is to be removed. The removal waits for another leader: one that removes itself
@@ -54,7 +56,7 @@ class ProposalQueue {
   ProposalQueue(raft::RawNode* node, Owner* owner, const base::Clock* clock, const Limits& limits)
       : node_(node), owner_(owner), clock_(clock), limits_(limits) {}
 
-  // A proposal that nobody awaits any more is not sent (SRV-023). `as_leader`: it holds only for
+  // A proposal that nobody wants any more is not sent (SRV-023). `as_leader`: it holds only for
   // the present leadership of this member.
   void Add(uint64_t id, base::Bytes data, bool as_leader);
   void Add(const raft::ConfChange& change);
@@ -97,7 +99,7 @@ class ProposalQueue {
   bool FlushForwarded();
   // False: it has to wait.
   bool Step(Forwarded& forwarded);
-  void DropUnawaited();
+  void DropUnwanted();
 
   raft::RawNode* const node_;
   Owner* const owner_;

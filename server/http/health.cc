@@ -158,7 +158,7 @@ void ServeHealth(EtcdServer* server, const Target& target, Exchange exchange) {
   const std::vector<std::string> serializable_values = target.Values("serializable");
   const bool serializable =
       !serializable_values.empty() && serializable_values.front() == "true";
-  if (!serializable && !server->has_leader()) {
+  if (!serializable && !server->expects_leader()) {
     ETCDD_LOG(kWarn, "serving /health false; no leader");
     return AnswerHealth(server, *exchange, "RAFT NO LEADER");
   }

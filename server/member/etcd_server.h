@@ -111,6 +111,8 @@ class EtcdServer final : public MemberCore,
   // The client has given up: its write is answered with Canceled, and not made if it still waits
   // for a leader (SRV-023). Later it may happen all the same.
   void Withdraw(ProposalId id);
+  // The same, but the write is answered as usual: it is only not sent to another leader.
+  void DoNotRepeat(ProposalId id) { waiter_.MarkUnwanted(id); }
   // OK once a read of local state is linearizable.
   void LinearizableRead(LinearizableReader::Ready ready) override {
     reader_->Read(std::move(ready));
@@ -142,6 +144,8 @@ class EtcdServer final : public MemberCore,
   uint64_t applied_term() const { return apply_->term(); }
   uint64_t applied_index() const { return apply_->index(); }
   bool has_leader() const override { return leader() != raft::kNoNode; }
+  // It has one, or will have one in a moment: an election has begun while it had one.
+  bool expects_leader() const { return leadership_->ExpectsLeader(); }
   bool is_leader() const override { return raft_->node().state() == raft::StateType::kLeader; }
   const DiskWatch& disk() const { return *disk_; }
   const lease::Lessor& lessor() const { return state_->lessor(); }
@@ -227,6 +231,7 @@ class EtcdServer final : public MemberCore,
   void InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapshot,
                        absl::AnyInvocable<void()> done) override;
   bool IsAwaited(uint64_t proposal_id) const override { return waiter_.Contains(proposal_id); }
+  bool IsWanted(uint64_t proposal_id) const override { return waiter_.IsWanted(proposal_id); }
   void OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss) override;
   void OnRemovalProposed() override { leadership_->HandOver([] {}); }
   void OnReadStates(absl::Span<const raft::ReadState> states) override;

@@ -39,6 +39,8 @@ void Leadership::OnTick() {
 
 void Leadership::OnLeader(uint64_t leader) {
   leader_ = leader;
+  const uint64_t term = parts_.member->raft_term();
+  deposed_ = std::exchange(leader_term_, term) < term;
   stall_watch_ = StallWatch(options_.election_timeout / 2);
   FinishMoves();
   const absl::Duration now = parts_.clock->Monotonic();
@@ -51,6 +53,11 @@ void Leadership::OnLeader(uint64_t leader) {
             absl::StrCat("raft.node: ", base::LogId(parts_.cluster->local_member_id()),
                          " elected leader ", base::LogId(leader_), " at term ",
                          parts_.member->raft_term()));
+}
+
+bool Leadership::ExpectsLeader() const {
+  if (leader_ != raft::kNoNode) return true;
+  return deposed_ && parts_.clock->Monotonic() - vacant_since_ < options_.election_timeout;
 }
 
 bool Leadership::VacancyIsLong() const {

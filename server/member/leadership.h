@@ -54,6 +54,9 @@ class Leadership {
   void OnStop() { FinishMoves(); }
 
   uint64_t leader() const { return leader_; }  // raft::kNoNode: there is none
+  // There is a leader, or its successor is being elected: the term has risen under it, as in a
+  // transfer, less than an election timeout ago.
+  bool ExpectsLeader() const;
   // There has been no leader for longer than an election takes.
   bool VacancyIsLong() const;
   // There is no leader, and too few voters are connected to elect one.
@@ -101,6 +104,8 @@ class Leadership {
   const Parts parts_;
   const Options options_;
   uint64_t leader_ = raft::kNoNode;
+  uint64_t leader_term_ = 0;  // of the last leader
+  bool deposed_ = false;      // a later term has ended its leadership
   absl::Duration elected_at_ = -absl::InfiniteDuration();
   absl::Duration vacant_since_ = absl::InfiniteDuration();  // infinite: there is a leader
   absl::Duration vacancy_line_due_;                         // while there is no leader

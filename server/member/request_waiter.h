@@ -57,6 +57,14 @@ class RequestWaiter {
   }
 
   bool Contains(uint64_t id) const { return Find(id) < queue_.size(); }
+  // Its client has given up. It waits on, since its entry still takes memory.
+  void MarkUnwanted(uint64_t id) {
+    if (const size_t position = Find(id); position < queue_.size()) queue_[position].wanted = false;
+  }
+  bool IsWanted(uint64_t id) const {
+    const size_t position = Find(id);
+    return position < queue_.size() && queue_[position].wanted;
+  }
   size_t size() const { return size_; }
   uint64_t waiting_bytes() const { return waiting_bytes_; }
 
@@ -79,6 +87,7 @@ class RequestWaiter {
     size_t bytes;
     absl::Duration deadline;
     Waiter waiter;  // without `done` once it was taken
+    bool wanted = true;
   };
 
   // Position of the one who waits for `id`; the queue's size when there is none.

@@ -135,7 +135,7 @@ void MemberPromote(Request request) {
   etcdserverpb::MemberPromoteRequest promote;
   if (!request.Parse(&promote)) return;
   EtcdServer* const server = AdmitChange(request, [](const EtcdServer& member) {
-    return member.has_leader() ? absl::OkStatus() : base::ApiError(base::ErrorId::kNoLeader);
+    return member.expects_leader() ? absl::OkStatus() : base::ApiError(base::ErrorId::kNoLeader);
   });
   if (server == nullptr) return;
   const std::string token(request.token());

@@ -228,7 +228,7 @@ absl::Status ServiceDispatcher::Begin(const Entry& entry, CallContext& context) 
   const std::string_view version = context.metadata("client-api-version").value_or("unknown");
   if (!base::IsUtf8(version)) return base::ApiError(base::ErrorId::kInvalidClientAPIVersion);
   client_versions_.Count(version, entry.route.is_stream);
-  if (RequiresLeader(context) && !server_->has_leader()) {
+  if (RequiresLeader(context) && !server_->expects_leader()) {
     return base::ApiError(base::ErrorId::kNoLeader);
   }
   return absl::OkStatus();

@@ -75,7 +75,7 @@ class Judge {
 
   // Whether other members may have acknowledged what this one has not applied.
   bool MayLag() const;
-  bool CanCatchUp() const { return MayLag() && server_->has_leader(); }
+  bool CanCatchUp() const { return MayLag() && server_->expects_leader(); }
   // OK once all that was committed before this call is applied. Outlasts changes of leader.
   void CatchUp(absl::AnyInvocable<void(absl::Status)> done);
 

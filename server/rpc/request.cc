@@ -67,7 +67,7 @@ server::EtcdServer* Request::Admit(Effect effect) const {
       !std::exchange(admission.has_awaited_token, true)) {
     judge.AwaitToken(*call_, [request = *this] { request.RunAgain(); });
   } else if (effect != Effect::kLocalRead && may_lag() &&
-             (!has_bad_token || judge.server()->has_leader())) {
+             (!has_bad_token || judge.server()->expects_leader())) {
     CatchUpAndRunAgain(effect);
   } else {
     call_->Finish(Judge::Refusal(*call_, method, std::move(may)), {});

@@ -94,8 +94,11 @@ class Request {
     server::EtcdServer* const server = judge().server();
     Call* const waiting = call_.get();  // the callback keeps it
     const server::ProposalId id = propose(std::move(*this).Answer());
-    if (id != 0 && (long_answer || !server->has_leader())) {
+    if (id == 0) return;
+    if (long_answer || !server->has_leader()) {
       waiting->OnCancel([server, id] { server->Withdraw(id); });
+    } else {
+      waiting->OnCancel([server, id] { server->DoNotRepeat(id); });
     }
   }
 

@@ -138,6 +138,53 @@ TEST_F(LeaderScenario, TheLastVoterLeadsBeforeTheOtherIsRemoved) {
   Finish();
 }
 
+TEST_F(LeaderScenario, AStalledDiskFailsNoRequest) {
+  Start(3);
+  SimMember* const leader = Leader();
+  Load(sim_->cluster().Active());
+  StallDisk(leader, absl::Seconds(10));
+  RunFor(kElectionTimeout);
+  ASSERT_NE(sim_->cluster().Leader(), nullptr);
+  EXPECT_NE(sim_->cluster().Leader(), leader);
+  RunFor(kElectionTimeout);
+  ExpectAllAnswered(kElectionTimeout);
+}
+
+TEST_F(LeaderScenario, SlowDisksEverywhereMoveNoLeader) {
+  Start(3);
+  const uint64_t term = Term();
+  for (const int sync_ms : {200, 600, 1500}) {
+    for (SimMember* const each : sim_->cluster().Active()) {
+      SlowDisk(each, absl::Milliseconds(sync_ms));
+    }
+    for (int put = 0; put < 100; ++put) {
+      sim_->Send(Follower(), Client::Put("k", absl::StrCat(sync_ms, "-", put)), nullptr);
+      RunFor(absl::Milliseconds(130));
+    }
+  }
+  for (SimMember* const each : sim_->cluster().Active()) StallDisk(each, absl::Seconds(20));
+  sim_->Send(Follower(), Client::Put("k", "stalled"), nullptr);
+  RunFor(absl::Seconds(25));
+  EXPECT_EQ(Term(), term);
+  for (SimMember* const each : sim_->cluster().Active()) SlowDisk(each, absl::Milliseconds(1));
+  Finish();
+}
+
+// Its client may have written a newer value through another member since.
+TEST_F(LeaderScenario, AWriteThatWasGivenUpIsNotProposedAgain) {
+  Start(3);
+  SimMember* const leader = Leader();
+  SimMember* const follower = Follower();
+  Crash(leader, CrashKind::kPowerOff);
+  Operation put = Client::Put("k", "given up");
+  put.patience = kAtOnce;
+  sim_->Send(follower, std::move(put), nullptr);
+  Leader();
+  RunFor(kElectionTimeout);
+  EXPECT_EQ(Get(follower, "k").response.responses(0).response_range().kvs_size(), 0);
+  Finish();
+}
+
 TEST_F(LeaderScenario, AKilledLeaderOfThreeIsReplacedAtOnce) {
   Start(3);
   const uint64_t term = Term();

@@ -78,7 +78,8 @@ void PeerPages::Serve(Exchange exchange) const {
       path == "/leases" || path == "/leases/internal" || path == server::kLeaseTimesPath;
   const bool is_promotion = absl::StartsWith(path, Abseil(kPromotePath));
   const bool is_question = path == "/members" || path == "/version" ||
-                           path == "/downgrade/enabled" || path == "/members/hashkv";
+                           path == "/downgrade/enabled" || path == "/members/hashkv" ||
+                           path == server::kStorageHealthPath;
   const bool is_rise = base::kHasFailpoints && path == "/etcdd/feature-level";
   const bool is_help = path == "/etcdd/image" || path == "/etcdd/replace" ||
                        path == "/etcdd/own-version" || is_rise;
@@ -87,6 +88,11 @@ void PeerPages::Serve(Exchange exchange) const {
   if (method != allowed) return exchange->Respond(MethodNotAllowed(allowed));
   if (path == "/members") return exchange->Respond(Members());
   if (path == "/version") return exchange->Respond(Version());
+  if (path == server::kStorageHealthPath) {
+    return exchange->Respond(server_->leadership().StorageKeepsUp()
+                                 ? Ok(kJson, "{}")
+                                 : ErrorText(503, "the storage is slow"));
+  }
   if (path == "/downgrade/enabled") return ServeDowngradeEnabled(std::move(exchange));
   if (path == "/members/hashkv") return ServeHashKv(std::move(exchange));
   if (is_promotion) {

@@ -153,8 +153,12 @@ bool ApplyLoop::BackendHasRoom() {
 }
 
 absl::Duration ApplyLoop::StorageWait() const {
+  return std::max(RoomWait(), parts_.state->backend()->DiskWait());
+}
+
+absl::Duration ApplyLoop::RoomWait() const {
   const absl::Duration now = parts_.clock->Monotonic();
-  return std::max(now - awaits_room_since_.value_or(now), parts_.state->backend()->DiskWait());
+  return now - awaits_room_since_.value_or(now);
 }
 
 // Clients hear of an entry from a member that has applied it. They may have seen later entries

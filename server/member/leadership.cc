@@ -23,6 +23,8 @@ constexpr absl::Duration kVacancyLineInterval = absl::Seconds(10);
 constexpr absl::Duration kFarewell = absl::Milliseconds(300);
 // Election timeouts between two attempts of a leader with a stalled disk to hand over.
 constexpr int kStallRetryTimeouts = 3;
+// For so many election timeouts after apply has waited for it, a storage is no better than others.
+constexpr int kStorageSuspectTimeouts = 60;
 
 }  // namespace
 
@@ -33,7 +35,8 @@ void Leadership::Start() {
 
 void Leadership::OnTick() {
   FinishMoves();
-  WatchDisk();
+  WatchWal();
+  WatchStorage();
   WarnOfVacancy();
 }
 
@@ -184,7 +187,7 @@ uint64_t Leadership::Successor() const {
   return best;
 }
 
-void Leadership::WatchDisk() {
+void Leadership::WatchWal() {
   if (!parts_.member->is_leader()) return;
   const raft::NodeStatus status = parts_.raft_status();
   const auto own = std::ranges::find(status.peers, status.id, &raft::PeerStatus::id);
@@ -197,6 +200,31 @@ void Leadership::WatchDisk() {
   // If the transfer fails, writes go on for a while before the next one.
   stall_watch_ = StallWatch(options_.election_timeout * kStallRetryTimeouts);
   HandOver([] {});
+}
+
+// Raft does not show how far others have applied, so the successor is asked. Under more writes than
+// any storage takes, it has had to wait as well, and the leadership stays.
+void Leadership::WatchStorage() {
+  const absl::Duration timeout = options_.election_timeout;
+  const absl::Duration wait = parts_.storage_wait();
+  if (wait < timeout / 10) return;
+  const absl::Duration now = parts_.clock->Monotonic();
+  storage_suspect_until_ = now + kStorageSuspectTimeouts * timeout;
+  if (wait < timeout / 2 || now < next_storage_question_ || !parts_.member->is_leader()) return;
+  const membership::Member* const successor = parts_.cluster->member(Successor());
+  if (successor == nullptr) return;
+  next_storage_question_ = now + kStallRetryTimeouts * timeout;
+  PeerRequest question;
+  question.path = kStorageHealthPath;
+  parts_.network->peers->Ask(
+      successor->peer_urls, std::move(question), timeout,
+      [this, alive = alive_, id = successor->id](const absl::StatusOr<PeerReply>& reply) {
+        if (!*alive || !reply.ok() || reply->status != 200 || !moves_.empty()) return;
+        if (parts_.storage_wait() == absl::ZeroDuration()) return;
+        ETCDD_LOG(kWarn, "the leader's storage stalls; transferring leadership",
+                  {{"stalled-for", base::LogDuration(parts_.storage_wait())}});
+        Move(id, [](const absl::Status&, const base::Reply&) {});
+      });
 }
 
 void Leadership::HandOver(absl::AnyInvocable<void()> done) {

@@ -25,6 +25,9 @@
 
 namespace etcdd::server {
 
+// Members ask each other here whether their storage keeps up; 200: it does.
+inline constexpr char kStorageHealthPath[] = "/etcdd/storage-health";
+
 class Leadership {
  public:
   // Borrowed, outliving this.
@@ -38,6 +41,8 @@ class Leadership {
     // Calls back once the next leader has the times of the leases.
     std::function<void(absl::AnyInvocable<void()>)> await_leases;
     std::function<raft::NodeStatus()> raft_status;
+    // How long apply has waited for the storage to take writes.
+    std::function<absl::Duration()> storage_wait;
   };
   struct Options {
     absl::Duration election_timeout;
@@ -79,6 +84,9 @@ class Leadership {
   // Raft says that this member, which gives up, leads no more.
   void OnSuccessor();
 
+  // Whether apply has not had to wait long for the storage lately.
+  bool StorageKeepsUp() const { return parts_.clock->Monotonic() >= storage_suspect_until_; }
+
   // Why a request that began then was not answered in time (SRV-021, SRV-023).
   absl::Status TimeoutStatus(absl::Duration started) const;
 
@@ -96,7 +104,8 @@ class Leadership {
   // Another voter that is connected: one that has all committed entries if there is any, and of
   // those the one that has been connected longest. 0: there is none.
   uint64_t Successor() const;
-  void WatchDisk();
+  void WatchWal();
+  void WatchStorage();
   void WarnOfVacancy();
   bool ReachesMajority() const;
   bool LostConnectionSince(absl::Duration started) const;
@@ -110,6 +119,8 @@ class Leadership {
   absl::Duration vacant_since_ = absl::InfiniteDuration();  // infinite: there is a leader
   absl::Duration vacancy_line_due_;                         // while there is no leader
   StallWatch stall_watch_{options_.election_timeout / 2};
+  absl::Duration storage_suspect_until_ = -absl::InfiniteDuration();
+  absl::Duration next_storage_question_ = -absl::InfiniteDuration();
   std::vector<Moving> moves_;
   absl::AnyInvocable<void()> given_up_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

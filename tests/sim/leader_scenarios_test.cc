@@ -150,6 +150,23 @@ TEST_F(LeaderScenario, AStalledDiskFailsNoRequest) {
   ExpectAllAnswered(kElectionTimeout);
 }
 
+TEST_F(LeaderScenario, AStalledStorageMovesTheLeaderOnlyToOneThatWorks) {
+  Start(3);
+  SimMember* const leader = Leader();
+  Load(Followers());
+  leader->disk().StallBackend(true);
+  RunFor(kElectionTimeout);
+  ASSERT_NE(sim_->cluster().Leader(), nullptr);
+  EXPECT_NE(sim_->cluster().Leader(), leader);
+  const uint64_t term = Term();
+  for (const bool stalls : {true, false}) {
+    for (SimMember* const each : sim_->cluster().Active()) each->disk().StallBackend(stalls);
+    RunFor(2 * kElectionTimeout);
+  }
+  EXPECT_EQ(Term(), term);
+  ExpectAllAnswered(3 * kElectionTimeout);
+}
+
 TEST_F(LeaderScenario, SlowDisksEverywhereMoveNoLeader) {
   Start(3);
   const uint64_t term = Term();

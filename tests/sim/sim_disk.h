@@ -101,7 +101,9 @@ class SimDisk final : public base::FileSystem {
   bool log_damaged() const { return log_damaged_; }
   void ForgetDamage(bool of_log_too);
   // The backend of a disk that is not sound is full now and then.
-  bool BackendHasRoom() { return sound() || random_->Uniform(4) != 0; }
+  bool BackendHasRoom() { return !backend_stalls_ && (sound() || random_->Uniform(4) != 0); }
+  // The backend takes no writes, while the WAL works.
+  void StallBackend(bool stalls) { backend_stalls_ = stalls; }
   // For each access to a backend.
   absl::Status Touch(const mvcc::MemBackend* backend);
 
@@ -138,6 +140,7 @@ class SimDisk final : public base::FileSystem {
   const mvcc::MemBackend* rotten_ = nullptr;
   uint64_t rotten_one_in_ = 1;
   bool storage_damaged_ = false;
+  bool backend_stalls_ = false;
   bool log_damaged_ = false;
   bool flushes_unasked_ = true;
   bool full_ = false;

@@ -124,7 +124,8 @@ class Raft {
 
   // raft_failover.cc
   bool InFailover() const;
-  void RepeatPreVotes();
+  bool AwaitsMorePreVotes() const;
+  void TickFailover();
   // Whether the sender is the best rival so far. Else it is asked for its own pre-vote.
   bool SupportRival(const Message& pre_vote);
 
@@ -210,6 +211,8 @@ class Raft {
     NodeId id = kNoNode;
   };
   Rival best_rival_;
+  NodeId gone_leader_ = kNoNode;
+  int majority_suffices_at_ = 0;  // of election_elapsed_
 
   // Ticks since: the term or leader was last heard of (follower, candidate), the last check-quorum
   // round (leader).

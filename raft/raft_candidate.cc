@@ -13,7 +13,7 @@ namespace etcdd::raft {
 
 void Raft::TickElection() {
   ++election_elapsed_;
-  if (InFailover()) return RepeatPreVotes();
+  if (InFailover()) return TickFailover();
   best_rival_ = {};
   if (!Promotable() || election_elapsed_ < randomized_election_timeout_) return;
   election_elapsed_ = 0;
@@ -123,7 +123,7 @@ void Raft::HandleVoteResp(const Message& m) {
   switch (tally.result) {
     case VoteResult::kWon:
       if (state_ == StateType::kPreCandidate) {
-        Campaign(CampaignType::kElection);
+        if (!AwaitsMorePreVotes()) Campaign(CampaignType::kElection);
       } else if (tracker_.HasVoted(config_.id) || config_.win_before_own_vote_is_durable) {
         BecomeLeader();
         BroadcastAppend();

@@ -1,16 +1,24 @@
 // Electing a leader at once when the old one is known to be gone.
 //
-// Every member that learns it asks for pre-votes, without a random wait. They split no vote, since
-// each supports only the best rival that it knows: the one with the newest log, then the lowest id.
-// Members that still hear of the leader ignore pre-votes, so a false report deposes nobody. Only
-// pre-votes are sent or withheld here: safety does not depend on any of it.
+// Every member that learns it asks for pre-votes, without a random wait. Each supports only the
+// best rival that it knows: the one with the newest log, then the lowest id. The rival that all
+// support is the only candidate, so no vote is split. Members that still hear of the leader ignore
+// pre-votes, so a false report deposes nobody. Only pre-votes are sent or withheld here: safety
+// does not depend on any of it.
 
+#include <algorithm>
 #include <tuple>
 
 #include "raft/logging.h"
 #include "raft/raft.h"
 
 namespace etcdd::raft {
+namespace {
+
+// At least one whole interval passes until the second tick.
+constexpr int kTicksForAllPreVotes = 2;
+
+}  // namespace
 
 void Raft::ReportLeaderGone(NodeId leader) {
   if (state_ != StateType::kFollower || leader_ != leader || leader == kNoNode) return;
@@ -20,6 +28,8 @@ void Raft::ReportLeaderGone(NodeId leader) {
   leader_ = kNoNode;
   if (!Promotable() || HasUnappliedConfChanges()) return;
   best_rival_ = {log_.LastEntry(), config_.id};
+  gone_leader_ = leader;
+  majority_suffices_at_ = election_elapsed_ + kTicksForAllPreVotes;
   Campaign(CampaignType::kPreElection);
 }
 
@@ -30,9 +40,21 @@ bool Raft::InFailover() const {
          election_elapsed_ < config_.election_ticks;
 }
 
-// A voter may have ignored the request, and have learned since that the leader is gone.
-void Raft::RepeatPreVotes() {
+// Two rivals can both have a majority, when the better one asks later. Silent voters are waited for
+// only briefly: they may be down as well.
+bool Raft::AwaitsMorePreVotes() const {
+  if (!InFailover() || election_elapsed_ >= majority_suffices_at_) return false;
+  return std::ranges::any_of(tracker_.configuration().voters.All(), [this](NodeId id) {
+    return id != gone_leader_ && !tracker_.HasVoted(id);
+  });
+}
+
+void Raft::TickFailover() {
   if (state_ != StateType::kPreCandidate) return;
+  if (tracker_.TallyVotes().result == VoteResult::kWon && !AwaitsMorePreVotes()) {
+    return Campaign(CampaignType::kElection);
+  }
+  // A voter may have ignored the request, and have learned since that the leader is gone.
   for (const NodeId id : tracker_.configuration().voters.All()) {
     if (id != config_.id && !tracker_.HasVoted(id)) RequestVote(id, CampaignType::kPreElection);
   }

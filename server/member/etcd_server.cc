@@ -379,9 +379,12 @@ void EtcdServer::OnSelfRemoved() {
   });
 }
 
-// The removal may be among the entries that still wait for this member's disk, and a client for it.
+// The others send this member nothing more, so it may never apply its own removal.
 void EtcdServer::OnRemovedByOthers() {
-  raft_->node().committed() > applied_index() ? OnSelfRemoved() : StopAsRemoved();
+  std::optional<RequestWaiter::Waiter> removal = waiter_.Take(own_removal_);
+  if (removal) removal->done(absl::OkStatus(), {});
+  const bool has_replies = own_removal_ != 0 || raft_->node().committed() > applied_index();
+  has_replies ? OnSelfRemoved() : StopAsRemoved();
 }
 
 void EtcdServer::StopAsRemoved() {

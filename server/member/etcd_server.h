@@ -308,6 +308,7 @@ class EtcdServer final : public MemberCore,
 
   RequestIdGenerator request_ids_;
   RequestWaiter waiter_;
+  ProposalId own_removal_ = 0;  // the last proposal to remove this member
 
   bool no_space_pending_ = false;
   absl::AnyInvocable<void()> on_ready_;

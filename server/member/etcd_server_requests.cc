@@ -130,6 +130,9 @@ void EtcdServer::ProposeMemberChange(raft::ConfChangeType type, uint64_t id, std
   change.type = type;
   change.node_id = id;
   change.context = base::Bytes::Copy(context);
+  if (type == raft::ConfChangeType::kRemoveNode && id == identity_.member_id) {
+    own_removal_ = change.id;
+  }
   waiter_.Register(change.id, parts_.clock->Monotonic(), request_timeout_, context.size(),
                    kNotTimed, std::move(done));
   raft_->ProposeConfChange(change);

@@ -16,6 +16,8 @@ void LeaseHandover::BeginTerm(uint64_t term) {
 }
 
 void LeaseHandover::EndTerm(const std::vector<lease::TimeLeft>& times) {
+  // Entries of earlier terms may take back the checkpoints from which these times were counted.
+  if (parts_.progress().applied_term < term_) return;
   const uint64_t applied = parts_.progress().applied;
   for (size_t first = 0; first < times.size(); first += kLeaseTimesPerPageMax) {
     const auto part = absl::MakeConstSpan(times).subspan(first, kLeaseTimesPerPageMax);

@@ -99,12 +99,16 @@ void MemberAdd(Request request) {
                         });
 }
 
+// A member that hears of its own removal from the others still lists itself.
 template <typename Response>
-server::Done FinishWithMembers(EtcdServer* server, Request request) {
-  return [server, request = std::move(request)](absl::Status status, std::string) {
+server::Done FinishWithMembers(EtcdServer* server, Request request, uint64_t removed = 0) {
+  return [server, request = std::move(request), removed](absl::Status status, std::string) {
     if (!status.ok()) return request.Finish(std::move(status));
     Response response;
     Fill(*server, &response);
+    auto& members = *response.mutable_members();
+    const auto is_removed = [removed](const auto& member) { return member.id() == removed; };
+    members.erase(std::remove_if(members.begin(), members.end(), is_removed), members.end());
     request.Finish(absl::OkStatus(), response.SerializeAsString());
   };
 }
@@ -116,7 +120,7 @@ void MemberRemove(Request request) {
       request, [&](const EtcdServer& member) { return member.members().CheckRemove(remove.id()); });
   if (server == nullptr) return;
   server->members().Remove(remove.id(), FinishWithMembers<etcdserverpb::MemberRemoveResponse>(
-                                            server, std::move(request)));
+                                            server, std::move(request), remove.id()));
 }
 
 void MemberUpdate(Request request) {

@@ -64,6 +64,16 @@ TEST(Failover, NeedsNoTickAndOneTermInEveryOrder) {
   }
 }
 
+TEST(Failover, AMajoritySufficesWhenAnotherVoterIsDown) {
+  Cluster cluster(5, AsServer);
+  cluster.Elect(1);
+  cluster.Isolate(5);
+  LoseLeader(cluster, {4, 3, 2}, /*together=*/false);
+  EXPECT_EQ(cluster.Leader(), 1u);
+  cluster.Tick(2);
+  EXPECT_EQ(cluster.Leader(), 2u);
+}
+
 TEST(Failover, OneFalseReportDeposesNobody) {
   for (auto* configure : {AsServer, WithoutPreVote}) {
     Cluster cluster(3, configure);

@@ -117,6 +117,7 @@ class FailureListener : public rocksdb::EventListener {
     // The thread that read what is damaged calls this.
     const absl::Status failure =
         health_.Fail(ReadStatus("backend background work failed", *status));
+    if (status->ToString().ends_with(kStopsBeforeWal)) return;
     ETCDD_LOG(kError, "storage background work failed",
               {{"error", std::string(failure.message())}});
   }

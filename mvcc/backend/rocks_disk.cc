@@ -44,6 +44,25 @@ class RocksDisk::File final : public rocksdb::FSWritableFileOwnerWrapper {
   const bool is_manifest_;
 };
 
+class RocksDisk::ReadFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
+ public:
+  ReadFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, RocksDisk* disk)
+      : FSRandomAccessFileOwnerWrapper(std::move(file)), disk_(disk) {}
+
+  IOStatus Read(uint64_t offset, size_t bytes, const IOOptions& options, rocksdb::Slice* result,
+                char* scratch, IODebugContext* debug) const override {
+    return disk_->Timed(
+        [&] { return target()->Read(offset, bytes, options, result, scratch, debug); });
+  }
+  IOStatus MultiRead(rocksdb::FSReadRequest* requests, size_t count, const IOOptions& options,
+                     IODebugContext* debug) override {
+    return disk_->Timed([&] { return target()->MultiRead(requests, count, options, debug); });
+  }
+
+ private:
+  RocksDisk* const disk_;
+};
+
 class RocksDisk::Directory final : public rocksdb::FSDirectoryWrapper {
  public:
   Directory(std::unique_ptr<rocksdb::FSDirectory> directory, RocksDisk* disk)
@@ -75,6 +94,14 @@ class RocksDisk::Files final : public rocksdb::FileSystemWrapper {
     if (!status.ok()) return status;
     const bool is_manifest = absl::StartsWith(path.substr(path.rfind('/') + 1), "MANIFEST-");
     *file = std::make_unique<File>(std::move(*file), disk_, is_manifest);
+    return status;
+  }
+  IOStatus NewRandomAccessFile(const std::string& path, const rocksdb::FileOptions& options,
+                               std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                               IODebugContext* debug) override {
+    IOStatus status =
+        disk_->Timed([&] { return target()->NewRandomAccessFile(path, options, file, debug); });
+    if (status.ok()) *file = std::make_unique<ReadFile>(std::move(*file), disk_);
     return status;
   }
   IOStatus NewDirectory(const std::string& path, const IOOptions& options,
@@ -128,7 +155,7 @@ IOStatus RocksDisk::Timed(absl::FunctionRef<IOStatus()> call) {
 // RocksDB writes the manifest on one thread at a time, and without its mutex.
 IOStatus RocksDisk::BeforeManifestWrite() {
   if (const auto wal = fence(); wal != nullptr && !wal->Await()) {
-    return IOStatus::IOError("the member stops before its WAL has the flushed entries");
+    return IOStatus::IOError(kStopsBeforeWal);
   }
   if (!has_unsynced_names_.exchange(false)) return IOStatus::OK();
   return Timed([this] {

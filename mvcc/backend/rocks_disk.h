@@ -2,7 +2,7 @@
 
 // Stands between one database and its files, for the time when a disk stalls:
 //
-//   * It knows how long the oldest write or sync has lasted.
+//   * It knows how long the oldest read, write or sync has lasted.
 //   * It holds the manifest at the fence. No file is part of the database before the manifest names
 //     it, so no flush counts earlier.
 //   * It syncs the directory for new files just before the manifest names them. RocksDB would do so
@@ -26,6 +26,9 @@
 
 namespace etcdd::mvcc {
 
+// How a flush fails that the fence holds back at a stop. Nothing is wrong with the storage.
+inline constexpr char kStopsBeforeWal[] = "the member stops before its WAL has the flushed entries";
+
 class RocksDisk {
  public:
   RocksDisk(rocksdb::Env* below, std::string directory);
@@ -41,6 +44,7 @@ class RocksDisk {
  private:
   class Files;
   class File;
+  class ReadFile;
   class Directory;
 
   std::shared_ptr<const base::WalFence> fence() const;

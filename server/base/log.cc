@@ -6,6 +6,8 @@
 #include <spdlog/sinks/base_sink.h>
 #include <spdlog/sinks/basic_file_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
+// Defines the templates of the header above.
+#include <spdlog/sinks/stdout_sinks-inl.h>
 
 #include <array>
 #include <atomic>
@@ -16,6 +18,7 @@
 #include <exception>
 #include <functional>
 #include <memory>
+#include <mutex>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
@@ -282,6 +285,19 @@ bool LogEnabled(LogLevel level) { return level >= level_min.load(std::memory_ord
 
 void SetLogFormat(LogFormat format) { format_now.store(format, std::memory_order_relaxed); }
 
+namespace {
+
+// The library's console sinks share one mutex: a full stderr would hold up stdout.
+struct StdoutMutex {
+  using mutex_t = std::mutex;
+  static mutex_t& mutex() {
+    static auto* const mutex = new mutex_t;
+    return *mutex;
+  }
+};
+
+}  // namespace
+
 absl::Status SetLogOutputs(const std::vector<std::string>& outputs) {
   if (outputs.empty()) return absl::InvalidArgumentError("no log output given");
   std::vector<spdlog::sink_ptr> sinks;
@@ -297,7 +313,7 @@ absl::Status SetLogOutputs(const std::vector<std::string>& outputs) {
     } else if (output == "systemd/journal") {
       sinks.push_back(JournalSink());
     } else if (output == "stdout") {
-      sinks.push_back(std::make_shared<spdlog::sinks::stdout_sink_mt>());
+      sinks.push_back(std::make_shared<spdlog::sinks::stdout_sink<StdoutMutex>>());
     } else {
       try {  // the library's exceptions end here
         sinks.push_back(std::make_shared<spdlog::sinks::basic_file_sink_mt>(output));

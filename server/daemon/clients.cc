@@ -129,9 +129,8 @@ void DaemonClients::Open(EtcdServer* server, rpc::ServiceDispatcher* services) {
 }
 
 void DaemonClients::LetInIfNoLeaderComes(EtcdServer* server) {
-  using Need = rpc::MajorityGate::Need;
   // A member does not campaign while it applies its log again: that is an ordinary start.
-  if (!server->leadership().VacancyIsLong() || !services_->gate().Has(Need::kOwnLog)) {
+  if (!server->leadership().VacancyIsLong() || !services_->gate().HasAppliedOwnLog()) {
     leader_check_ = loop_->PostAfter(server->options().tick_interval,
                                      [this, server] { LetInIfNoLeaderComes(server); });
     return;

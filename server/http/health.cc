@@ -100,7 +100,9 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
     }
     if (name == kDisk) return End(i, server_->disk().Stall());
     ETCDD_CHECK(name == kSerializableRead || name == kLinearizableRead);
-    if (name == kLinearizableRead && server_->leadership().IsCutOff()) {
+    const bool is_refused = name == kLinearizableRead ? server_->leadership().IsCutOff()
+                                                      : page_ == "readyz" && !server_->ready();
+    if (is_refused) {
       return End(i, std::string(base::ApiErrorText(base::ErrorId::kNoLeader)));
     }
     Read(server_, name == kSerializableRead,

@@ -153,10 +153,11 @@ bool ApplyLoop::BackendHasRoom() {
 }
 
 absl::Duration ApplyLoop::StorageWait() const {
-  return std::max(RoomWait(), parts_.state->backend()->DiskWait());
+  return std::max(HeldByStorage(), parts_.state->backend()->DiskWait());
 }
 
-absl::Duration ApplyLoop::RoomWait() const {
+absl::Duration ApplyLoop::HeldByStorage() const {
+  if (state_ == State::kDeciding) return parts_.state->backend()->DiskWait();
   const absl::Duration now = parts_.clock->Monotonic();
   return now - awaits_room_since_.value_or(now);
 }

@@ -122,7 +122,7 @@ class ApplyLoop {
   // How long apply has waited for room in the backend, or the backend for its disk; the longer.
   absl::Duration StorageWait() const;
   // The part of it that holds up apply.
-  absl::Duration RoomWait() const;
+  absl::Duration HeldByStorage() const;
   // Whether no client can have heard of an entry that this member has not applied.
   bool IsSoleSourceOfReplies() const;
 

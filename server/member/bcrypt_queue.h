@@ -21,7 +21,7 @@ namespace etcdd::server {
 
 // Hashes waiting at one time, of all users and of one. More are refused with `too many requests`.
 inline constexpr size_t kHashesWaitingMax = 4096;
-inline constexpr size_t kHashesWaitingPerUserMax = 1024;
+inline constexpr size_t kHashesWaitingPerUserMax = 64;
 
 class BcryptQueue {
  public:

@@ -168,6 +168,7 @@ class EtcdServer final : public MemberCore,
   // What leases and watches take, or keep free. Values must give way to it. From any thread.
   uint64_t bytes_beside_index() const { return bytes_beside_index_; }
   ServerMetrics& metrics() const { return *metrics_; }
+  bool ready() const { return on_ready_ == nullptr; }  // after Start
   bool stopped() const override { return stopped_; }
   const base::Clock& clock() const { return *parts_.clock; }
   base::Strand& strand() const { return *parts_.strand; }

@@ -143,10 +143,18 @@ void Leadership::BeginMove(Moving move) {
             {{"local-member-id", base::LogId(parts_.cluster->local_member_id())},
              {"current-leader-member-id", base::LogId(leader_)},
              {"transferee-member-id", base::LogId(move.target)}});
-  const uint64_t target = move.target;
+  move.awaited_index = parts_.raft_status().hard_state.commit;
   moves_.push_back(std::move(move));
-  parts_.member->TransferLeader(target);
   FinishMoves();
+}
+
+void Leadership::TransferIfCaughtUp(Moving& move) {
+  if (!move.awaited_index.has_value() || !parts_.network->ActiveSince(move.target)) return;
+  const raft::NodeStatus status = parts_.raft_status();
+  const auto target = std::ranges::find(status.peers, move.target, &raft::PeerStatus::id);
+  if (target == status.peers.end() || target->match < *move.awaited_index) return;
+  move.awaited_index.reset();
+  parts_.member->TransferLeader(move.target);
 }
 
 void Leadership::FinishMoves() {
@@ -167,6 +175,7 @@ void Leadership::FinishMoves() {
       move.done(absl::UnknownError("etcdserver: request timed out, leader transfer took too long"),
                 {});
     } else {
+      TransferIfCaughtUp(move);
       moves_.push_back(std::move(move));
     }
   }

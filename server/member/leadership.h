@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -41,7 +42,7 @@ class Leadership {
     // Calls back once the next leader has the times of the leases.
     std::function<void(absl::AnyInvocable<void()>)> await_leases;
     std::function<raft::NodeStatus()> raft_status;
-    // How long apply has waited for the storage to take writes.
+    // How long apply has waited for the storage.
     std::function<absl::Duration()> storage_wait;
   };
   struct Options {
@@ -96,8 +97,12 @@ class Leadership {
     absl::Duration deadline;
     bool while_connected;  // given up when the target cannot be reached any more
     Done done;
+    // Raft takes no proposals during a transfer. So it begins only once the target is connected and
+    // has the entries up to here; nullopt: it has begun.
+    std::optional<uint64_t> awaited_index = std::nullopt;
   };
   void BeginMove(Moving move);
+  void TransferIfCaughtUp(Moving& move);
   void FinishMoves();
   void FinishHandOver(absl::AnyInvocable<void()> done);
   void FinishGivingUp();

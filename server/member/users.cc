@@ -53,10 +53,13 @@ void Users::Authenticate(Login login, Done done) {
 }
 
 void Users::CheckPassword(Login login, std::string hash, Done done) {
+  const bool may_share =
+      sharing_ < kHashesWaitingMax && login.password.size() <= kSharedPasswordBytesMax;
   for (auto [each, end] = comparisons_.equal_range(login.name); each != end; ++each) {
     std::deque<WaitingLogin>& logins = each->second->logins;
-    if (each->second->hash == hash && logins.size() < kHashesWaitingMax &&
+    if (may_share && each->second->hash == hash &&
         auth::IsSamePassword(logins.front().login.password, login.password)) {
+      ++sharing_;
       return logins.push_back({std::move(login), std::move(done)});
     }
   }
@@ -74,6 +77,7 @@ void Users::Compare(const std::shared_ptr<Comparison>& comparison) {
   job.wanted = [this, comparison, listed] {
     const auto is_wanted = [](const WaitingLogin& each) { return each.login.wanted(); };
     if (std::ranges::any_of(comparison->logins, is_wanted)) return true;
+    sharing_ -= comparison->logins.size() - 1;
     comparisons_.erase(listed);
     return false;
   };
@@ -81,6 +85,7 @@ void Users::Compare(const std::shared_ptr<Comparison>& comparison) {
     comparison->matches = auth::PasswordMatches(first->password, comparison->hash);
   };
   job.done = [this, comparison, listed](const absl::Status& status) {
+    sharing_ -= comparison->logins.size() - 1;
     comparisons_.erase(listed);
     for (WaitingLogin& each : comparison->logins) {
       if (status.ok()) {

@@ -31,6 +31,9 @@ struct Login {
   std::function<bool()> wanted;  // whether the client still waits
 };
 
+// Each login that shares a comparison holds its own copy of the password meanwhile.
+inline constexpr size_t kSharedPasswordBytesMax = 1 << 10;
+
 class Users {
  public:
   // Borrowed, outliving this.
@@ -80,6 +83,7 @@ class Users {
   const Parts parts_;
   const int bcrypt_cost_;
   std::multimap<std::string, std::shared_ptr<Comparison>> comparisons_;  // by name
+  size_t sharing_ = 0;  // logins that have joined a comparison
   BcryptQueue bcrypt_;
 };
 

@@ -17,6 +17,11 @@ void MajorityGate::SetReady(bool ready) {
 bool MajorityGate::Has(Need need) const {
   if (need == Need::kMajority) return !server_->leadership().IsCutOff();
   if (ready_ || need == Need::kReady) return ready_;
+  // A member that joins has an empty log.
+  return HasAppliedOwnLog() && server_->cluster().member(server_->identity().member_id) != nullptr;
+}
+
+bool MajorityGate::HasAppliedOwnLog() const {
   // Entries that are still to be applied may take a caller's permissions away.
   return !server_->has_leader() && server_->applied_index() >= server_->Status().raft_index;
 }

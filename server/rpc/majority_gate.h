@@ -20,7 +20,7 @@ namespace etcdd::rpc {
 class MajorityGate {
  public:
   enum class Need {
-    kOwnLog,   // the member is ready, or has applied all that it can without a leader
+    kOwnLog,   // the member is ready, or has applied its own log and knows its cluster
     kReady,    // the member is ready
     kMajority  // it has a leader, or reaches enough voters to elect one
   };
@@ -34,6 +34,8 @@ class MajorityGate {
   void SetReady(bool ready);
 
   bool Has(Need need) const;
+  // Whether it has applied all that it can without a leader.
+  bool HasAppliedOwnLog() const;
   // OK once the member has what is needed. `done` may run within Await.
   using Done = absl::AnyInvocable<void(absl::Status)>;
   void Await(Need need, Done done);

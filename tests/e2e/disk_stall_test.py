@@ -121,6 +121,23 @@ class DiskStallTest(ProcessesTest):
                 self.expect_recovery(m)
                 m.kill()
 
+    def test_a_leader_whose_apply_waits_for_a_read_hands_over(self):
+        members = self.start(3, *SMALL)
+        self.write(members[0], 400)
+        leader = self.leader_among(members)
+        follower = next(m for m in members if m is not leader)
+        keys = (b"large%d" % number for number in range(0, 400, 7))
+        with self.disks[leader].stall("read *etcdd.db*") as hung:
+            def put_keeps_a_value_that_is_not_in_memory():
+                request = api.PutRequest(key=next(keys), ignore_value=True)
+                self.clients[follower].Put(request, timeout=60)
+                return hung()
+            self.until("a read", put_keeps_a_value_that_is_not_in_memory)
+            self.until("not ready", lambda: page(leader, "/readyz/disk")[0] == 503)
+            self.assertEqual(page(leader, "/livez")[0], 200)
+            self.until("another leader", lambda: self.leader_among(members) is not leader)
+        self.expect_recovery(leader)
+
     def test_calls_around_snapshots_and_segments_stall(self):
         (m,) = self.start(1, "--snapshot-count", "10")
         for pattern in ("measure *", "sync *.snap*", "remove *.snap"):

@@ -51,6 +51,7 @@ class NoMajorityTest(ProcessesTest):
         code, text = page(alone, "/readyz")
         self.assertEqual(code, 503)
         self.assertIn("linearizable_read failed: etcdserver: no leader", text)
+        self.assertEqual(page(alone, "/readyz/serializable_read")[0], 503)
 
         self.assert_no_leader(client.put, b"refused", b"v")
         self.assert_no_leader(client.get, b"k")
@@ -73,6 +74,19 @@ class NoMajorityTest(ProcessesTest):
         self.assert_code(invalid, "user name is empty", client.MemberList, MemberListRequest())
         self.assert_no_leader(logins.log_in, client, "root")
         self.assertEqual(alone.terminate(), 0)
+
+    def test_a_member_that_joins_tells_no_empty_list(self):
+        cluster = self.started(1)
+        (founder,) = cluster.members
+        joiner = cluster.joiner()
+        self.clients[founder].MemberAdd(
+            api.message("MemberAddRequest")(peerURLs=[joiner.peer_url]), timeout=20)
+        # With this timeout it does not campaign, and so sends the joiner nothing.
+        founder.kill()
+        founder.args += ["--election-timeout", "50000", "--initial-election-tick-advance=false"]
+        founder.launch().wait_for_log("serving peer traffic")
+        joiner.launch().wait_for_log(LETS_IN)
+        self.assert_no_leader(self.client(joiner).MemberList, MemberListRequest(), timeout=20)
 
     def test_clients_of_an_ordinary_start_wait(self):
         cluster = self.cluster(2, "--election-timeout", "3000")

@@ -28,6 +28,10 @@ class LeaderScenario : public Scenario {
     SendMore();
     RunFor(absl::Milliseconds(50));
   }
+  void LoadAfter(absl::Duration delay, std::vector<SimMember*> members) {
+    loaded_ = std::move(members);
+    sim_->world().PostAfter(delay, [this] { SendMore(); });
+  }
 
   void ExpectAllAnswered(absl::Duration within) {
     RunFor(absl::Milliseconds(50));
@@ -82,12 +86,22 @@ TEST_F(LeaderScenario, MovesFailNoRequest) {
   ExpectAllAnswered(kAtOnce);
 }
 
+TEST_F(LeaderScenario, AMoveToAStalledMemberHoldsUpNoRequest) {
+  Start(3);
+  SimMember* const stalled = Follower(0);
+  StallDisk(stalled, absl::Seconds(10));
+  Load({Leader(), Follower(1)});
+  EXPECT_FALSE(MoveLeader(Leader(), IdOf(stalled)).ok());
+  ExpectAllAnswered(kAtOnce);
+}
+
 TEST_F(LeaderScenario, AMoveThatFailsFailsNoOtherRequest) {
   Start(3);
-  SimMember* const away = Follower(0);
-  Load({Leader(), Follower(1)});
-  Cut(away, /*cut=*/true);
-  EXPECT_FALSE(MoveLeader(Leader(), IdOf(away)).ok());
+  SimMember* const paused = Follower(0);
+  paused->SetPaused(true);
+  LoadAfter(absl::Milliseconds(5), {Leader(), Follower(1)});
+  EXPECT_FALSE(MoveLeader(Leader(), IdOf(paused)).ok());
+  paused->SetPaused(false);
   ExpectAllAnswered(2 * kElectionTimeout);
 }
 

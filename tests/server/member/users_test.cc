@@ -66,6 +66,12 @@ TEST_F(UsersTest, LoginsWithOnePasswordShareItsComparison) {
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthFailed)) << answer_;
 }
 
+TEST_F(UsersTest, LoginsWithALongPasswordDoNotPileUp) {
+  const std::string password(kSharedPasswordBytesMax + 1, 'x');
+  for (size_t i = 0; i < 2 * kHashesWaitingPerUserMax; ++i) LogIn(password);
+  while (!base::IsApiError(answer_, ErrorId::kTooManyRequests)) ASSERT_TRUE(strand_.RunOne());
+}
+
 TEST_F(UsersTest, AMemberThatMayBeBehindLetsNoUserIn) {
   core_.read_status = base::ApiError(ErrorId::kNoLeader);
   LogIn("secret");

@@ -26,7 +26,8 @@ void Raft::ReportLeaderGone(NodeId leader) {
   ETCDD_RAFT_LOG(config_.logger, kInfo, "%x found that leader %x is gone at term %d", config_.id,
                  leader_, term_);
   leader_ = kNoNode;
-  if (!Promotable() || HasUnappliedConfChanges()) return;
+  // A candidate cannot win before its own vote is on its disk.
+  if (storage_slow_ || !Promotable() || HasUnappliedConfChanges()) return;
   best_rival_ = {log_.LastEntry(), config_.id};
   gone_leader_ = leader;
   majority_suffices_at_ = election_elapsed_ + kTicksForAllPreVotes;

@@ -48,9 +48,10 @@ bool ProposalQueue::RaftTakesProposals() const {
 }
 
 // Raft ignores a change while it has not applied the one before. Other members may have applied and
-// answered that one already, and their clients go on to the next.
+// answered that one already, and their clients go on to the next. A new leader of etcd even ignores
+// it until it has applied the entries of earlier terms, so a follower gives it a tick for that.
 bool ProposalQueue::AdmitChange(const raft::ConfChangeV2& change, uint64_t* removal_told_in) {
-  if (!leads()) return true;
+  if (!leads()) return settled_term_ == node_->term();
   if (node_->MayHavePendingConfChange()) return false;
   const bool removes_leader = std::ranges::any_of(change.changes, [this](const auto& single) {
     return single.type == raft::ConfChangeType::kRemoveNode && single.node_id == node_->id();
@@ -132,6 +133,7 @@ bool ProposalQueue::Step(Forwarded& forwarded) {
 }
 
 void ProposalQueue::OnApplied(uint64_t term) {
+  applied_term_ = term;
   std::vector<Proposal> again;
   std::vector<uint64_t> unknown;
   for (; !sent_.empty(); sent_.pop_front()) {
@@ -158,6 +160,7 @@ void ProposalQueue::OnImage(uint64_t term) {
 }
 
 void ProposalQueue::OnTick() {
+  settled_term_ = std::exchange(applied_term_at_tick_, applied_term_);
   DropUnwanted();
   std::erase_if(sent_, [this](const Proposal& sent) { return !owner_->IsAwaited(sent.id); });
   const absl::Duration now = clock_->Monotonic();

@@ -111,6 +111,9 @@ class ProposalQueue {
   std::deque<Proposal> sent_;  // terms never fall
   std::vector<Forwarded> held_;
   uint64_t held_bytes_ = 0;
+  uint64_t applied_term_ = 0;
+  uint64_t applied_term_at_tick_ = 0;
+  uint64_t settled_term_ = 0;  // applied for a whole tick
   bool removal_proposed_ = false;  // the owner is yet to hear of it
 };
 

@@ -310,6 +310,7 @@ void EtcdServer::OnMessage(raft::Message message) {
   if (stopped_ && !leadership_->giving_up()) return;
   if (message.type == raft::MessageType::kHeartbeatResp && message.term == raft_term()) {
     leases_->OnHeartbeatAnswer(message.from);
+    leadership_->OnHeartbeatAnswer(message.from);
   }
   raft_->Step(std::move(message));
 }

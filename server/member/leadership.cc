@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -42,6 +43,7 @@ void Leadership::OnTick() {
 
 void Leadership::OnLeader(uint64_t leader) {
   leader_ = leader;
+  heard_at_.clear();
   const uint64_t term = parts_.member->raft_term();
   deposed_ = std::exchange(leader_term_, term) < term;
   stall_watch_ = StallWatch(options_.election_timeout / 2);
@@ -184,11 +186,14 @@ void Leadership::FinishMoves() {
 uint64_t Leadership::Successor() const {
   const raft::NodeStatus status = parts_.raft_status();
   uint64_t best = 0;
-  std::pair<uint64_t, absl::Duration> best_rank;
+  std::tuple<bool, uint64_t, absl::Duration> best_rank;
+  const absl::Duration lately = parts_.clock->Monotonic() - options_.election_timeout / 3;
   for (const raft::PeerStatus& peer : status.peers) {
     const auto since = parts_.network->ActiveSince(peer.id);
     if (peer.id == status.id || peer.learner || !since.has_value()) continue;
-    const std::pair rank(std::min(peer.match, status.hard_state.commit), -*since);
+    const auto heard = heard_at_.find(peer.id);
+    const std::tuple rank(heard != heard_at_.end() && heard->second >= lately,
+                          std::min(peer.match, status.hard_state.commit), -*since);
     if (best != 0 && rank <= best_rank) continue;
     best = peer.id;
     best_rank = rank;
@@ -203,7 +208,7 @@ void Leadership::WatchWal() {
   if (own == status.peers.end()) return;
   const auto stalled = stall_watch_.Check({status.last_index, status.hard_state.commit, own->match},
                                           parts_.clock->Monotonic());
-  if (!stalled.has_value() || !moves_.empty()) return;
+  if (!stalled.has_value() || status.transfer_target != raft::kNoNode) return;
   ETCDD_LOG(kWarn, "the leader's disk stalls while the others commit; transferring leadership",
             {{"stalled-for", base::LogDuration(*stalled)}});
   // If the transfer fails, writes go on for a while before the next one.
@@ -228,7 +233,7 @@ void Leadership::WatchStorage() {
   parts_.network->peers->Ask(
       successor->peer_urls, std::move(question), timeout,
       [this, alive = alive_, id = successor->id](const absl::StatusOr<PeerReply>& reply) {
-        if (!*alive || !reply.ok() || reply->status != 200 || !moves_.empty()) return;
+        if (!*alive || !reply.ok() || reply->status != 200) return;
         if (parts_.storage_wait() == absl::ZeroDuration()) return;
         ETCDD_LOG(kWarn, "the leader's storage stalls; transferring leadership",
                   {{"stalled-for", base::LogDuration(parts_.storage_wait())}});
@@ -236,17 +241,18 @@ void Leadership::WatchStorage() {
       });
 }
 
-void Leadership::HandOver(absl::AnyInvocable<void()> done) {
+void Leadership::HandOver(uint64_t failed, absl::AnyInvocable<void()> done) {
   if (parts_.member->stopped() || !parts_.member->is_leader()) return done();
   const uint64_t target = Successor();
-  if (target == 0) return done();
+  if (target == 0 || target == failed) return done();
+  Done moved = [this, target, failed, done = std::move(done)](const absl::Status& status,
+                                                              const base::Reply&) mutable {
+    if (!status.ok()) ETCDD_LOG(kWarn, "leadership transfer failed", {base::LogField(status)});
+    const bool again = !status.ok() && failed == raft::kNoNode && parts_.member->is_leader();
+    again ? HandOver(target, std::move(done)) : FinishHandOver(std::move(done));
+  };
   BeginMove({target, parts_.clock->Monotonic() + options_.election_timeout, true,
-             [this, done = std::move(done)](const absl::Status& status, base::Reply) mutable {
-               if (!status.ok()) {
-                 ETCDD_LOG(kWarn, "leadership transfer failed", {base::LogField(status)});
-               }
-               FinishHandOver(std::move(done));
-             }});
+             std::move(moved)});
 }
 
 // In a later turn: this one passes on the proposals of others that waited for the new leader.

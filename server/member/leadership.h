@@ -7,8 +7,10 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -71,13 +73,14 @@ class Leadership {
   bool LacksMajority() const { return VacancyIsLong() && !ReachesMajority(); }
   // Raft follows another leader, or none.
   void OnLeader(uint64_t leader);
+  void OnHeartbeatAnswer(uint64_t member) { heard_at_[member] = parts_.clock->Monotonic(); }
 
   // To this voter, for a client.
   void Move(uint64_t target, Done done);
   // To the best successor, if this member leads. `done` when that has the leadership and the times
   // of the leases, when it has gone (all members may stop at once), or after an election timeout,
-  // when raft gives the transfer up.
-  void HandOver(absl::AnyInvocable<void()> done);
+  // when raft gives the transfer up. Then it tries once more, if another voter has become the best.
+  void HandOver(absl::AnyInvocable<void()> done) { HandOver(raft::kNoNode, std::move(done)); }
   // For a leader that has ended its service while raft goes on. `done` once the next one has its
   // vote, or after an election timeout.
   void GiveUp(absl::AnyInvocable<void()> done);
@@ -104,10 +107,11 @@ class Leadership {
   void BeginMove(Moving move);
   void TransferIfCaughtUp(Moving& move);
   void FinishMoves();
+  void HandOver(uint64_t failed, absl::AnyInvocable<void()> done);
   void FinishHandOver(absl::AnyInvocable<void()> done);
   void FinishGivingUp();
-  // Another voter that is connected: one that has all committed entries if there is any, and of
-  // those the one that has been connected longest. 0: there is none.
+  // Another voter that is connected; 0: there is none. Best is one that answers heartbeats, then
+  // one that has all committed entries, then the one that has been connected longest.
   uint64_t Successor() const;
   void WatchWal();
   void WatchStorage();
@@ -126,6 +130,7 @@ class Leadership {
   StallWatch stall_watch_{options_.election_timeout / 2};
   absl::Duration storage_suspect_until_ = -absl::InfiniteDuration();
   absl::Duration next_storage_question_ = -absl::InfiniteDuration();
+  std::map<uint64_t, absl::Duration> heard_at_;  // by member, in this leadership
   std::vector<Moving> moves_;
   absl::AnyInvocable<void()> given_up_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

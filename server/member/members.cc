@@ -243,7 +243,26 @@ void Members::Replace(uint64_t former_id, std::vector<std::string> peer_urls, Ad
 
 void Members::Promote(uint64_t id, Done done, const std::string& token) {
   if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped), {});
-  if (parts_.member->is_leader()) return PromoteHere(id, std::move(done));
+  // 0: any leader is a new one.
+  const uint64_t term = parts_.member->has_leader() ? parts_.member->raft_term() : 0;
+  auto answer = [this, id, token, term, done = std::move(done)](absl::Status status,
+                                                                const base::Reply&) mutable {
+    // A member that leads no more tells another one only of an internal error.
+    const bool may_have_moved = base::IsApiError(status, ErrorId::kNotLeader) ||
+                                base::IsApiError(status, ErrorId::kNoLeader) ||
+                                absl::IsUnknown(status);
+    if (!may_have_moved) return done(std::move(status), {});
+    parts_.member->LinearizableRead([this, id, token, term, status = std::move(status),
+                                     done = std::move(done)](const absl::Status& read) mutable {
+      if (!read.ok() || parts_.member->raft_term() == term) return done(std::move(status), {});
+      Promote(id, std::move(done), token);
+    });
+  };
+  if (parts_.member->is_leader()) return PromoteHere(id, std::move(answer));
+  AskLeaderToPromote(id, token, std::move(answer));
+}
+
+void Members::AskLeaderToPromote(uint64_t id, const std::string& token, Done done) {
   PeerRequest request;
   request.method = "POST";
   request.path = absl::StrCat("/members/promote/", id);

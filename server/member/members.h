@@ -100,6 +100,7 @@ class Members {
   absl::Status CheckReconfiguration(
       absl::FunctionRef<absl::Status(const membership::Connections&)> check) const;
   void ProposeAddition(const membership::Member& member, AddDone done);
+  void AskLeaderToPromote(uint64_t id, const std::string& token, Done done);
   void PromoteOnceReady(uint64_t id, absl::Duration at_latest, Done answer);
   absl::Status ApplyRemoval(uint64_t id, mvcc::Batch& batch);
   absl::Status ApplyUpdate(membership::Member member, mvcc::Batch& batch);

@@ -6,6 +6,7 @@ import os
 import tempfile
 import unittest
 
+import api
 import mixed_case
 from leader_case import LeaderCase
 from released_test import PROGRAMS
@@ -35,6 +36,15 @@ class MixedLeaderTest(LeaderCase):
 
     def test_beside_etcd(self):
         self.move_and_kill(mixed_case.program(mixed_case.MixedCase.release))
+
+    def test_the_leader_is_removed_and_etcd_takes_over(self):
+        etcd = {"program": mixed_case.program(mixed_case.MixedCase.release)}
+        self.start("--strict-reconfig-check=false", places=[{}, etcd, etcd])
+        self.move_to(self.members[0])
+        self.write_through(self.members)
+        self.clients[self.leader].MemberRemove(
+            api.message("MemberRemoveRequest")(ID=self.id_of(self.leader)), timeout=30)
+        self.assertEqual(self.leader.wait(), 0)
 
     @unittest.skipUnless(_FIRST_RELEASE, "no program of 6f185a9 for this system")
     def test_beside_the_first_release(self):

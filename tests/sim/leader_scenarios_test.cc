@@ -133,6 +133,38 @@ TEST_F(LeaderScenario, RemovalThroughAFollowerFailsNoRequest) {
   ExpectAllAnswered(kAtOnce);
 }
 
+TEST_F(LeaderScenario, ARemovalOutlivesASilentSuccessor) {
+  for (int silent = 0; silent < 4; ++silent) {
+    Start(5);
+    SimMember* const paused = Follower(silent);
+    paused->SetPaused(true);
+    EXPECT_TRUE(Remove(Leader(), IdOf(Leader())).ok()) << silent;
+    paused->SetPaused(false);
+    Finish();
+  }
+}
+
+TEST_F(LeaderScenario, APromotionGoesOnToTheNextLeader) {
+  for (const bool through_leader : {true, false}) {
+    Start(3);
+    SimMember* const through = through_leader ? Leader() : Follower(0);
+    SimMember* const next = Follower(1);
+    SimMember* const learner = sim_->cluster().AddMachine();
+    const uint64_t id = AddMember(Leader(), learner, /*is_learner=*/true);
+    absl::Status answer = absl::CancelledError("no answer");
+    through->strand().Post([&answer, through, id] {
+      through->server().members().Promote(
+          id, [&answer](absl::Status status, const base::Reply&) { answer = std::move(status); });
+    });
+    RunFor(kAtOnce);
+    ASSERT_TRUE(MoveLeader(Leader(), IdOf(next)).ok());
+    Restart(learner);
+    RunFor(3 * kElectionTimeout);
+    EXPECT_TRUE(answer.ok()) << answer;
+    Finish();
+  }
+}
+
 // Had the leader committed its own removal, the other voter might never learn of that commit, and
 // would wait for the vote of a member that has stopped.
 TEST_F(LeaderScenario, TheLastVoterLeadsBeforeTheOtherIsRemoved) {
@@ -241,6 +273,20 @@ TEST_F(LeaderScenario, KilledLeadersOfFiveSplitNoVote) {
     RunFor(2 * kElectionTimeout);
   }
   Finish();
+}
+
+TEST_F(LeaderScenario, AFollowerWithAStalledDiskDoesNotStandInAFailover) {
+  for (int stalled = 0; stalled < 4; ++stalled) {
+    Start(5);
+    SimMember* const leader = Leader();
+    StallDisk(Follower(stalled), absl::Seconds(5));
+    Put(leader, "k", "v");
+    RunFor(kElectionTimeout / 2);
+    Crash(leader);
+    RunFor(3 * kAtOnce);
+    EXPECT_NE(sim_->cluster().Leader(), nullptr) << stalled;
+    Finish();
+  }
 }
 
 TEST_F(LeaderScenario, ASilentLeaderTakesTheElectionTimeoutAndFailsNoRequest) {

@@ -366,6 +366,8 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& dir
   {
     const KeptTables kept(env, directory, torn);
     keeps_tables = kept.any();
+    // Otherwise another thread deletes them, which knows nothing of `kept`.
+    if (keeps_tables) db_options.avoid_unnecessary_blocking_io = false;
     status = rocksdb::DB::Open(db_options, directory,
                                {{rocksdb::kDefaultColumnFamilyName, family_options.other},
                                 {kKeyFamily, family_options.key}},

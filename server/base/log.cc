@@ -18,9 +18,9 @@
 #include <exception>
 #include <functional>
 #include <memory>
-#include <mutex>
 
 #include "absl/strings/str_cat.h"
+#include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
 #include "server/base/journal.h"
 #include "server/base/json_string.h"
@@ -289,7 +289,11 @@ namespace {
 
 // The library's console sinks share one mutex: a full stderr would hold up stdout.
 struct StdoutMutex {
-  using mutex_t = std::mutex;
+  struct mutex_t {
+    void lock() ABSL_NO_THREAD_SAFETY_ANALYSIS { mu.Lock(); }
+    void unlock() ABSL_NO_THREAD_SAFETY_ANALYSIS { mu.Unlock(); }
+    absl::Mutex mu;
+  };
   static mutex_t& mutex() {
     static auto* const mutex = new mutex_t;
     return *mutex;

@@ -78,7 +78,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   leadership_ = std::make_unique<Leadership>(
       Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &network_, metrics_, this,
                         [this](auto done) { leases_->WhenTimesAreHandedOver(std::move(done)); },
-                        [this] { return raft_->Status(); }, [this] { return apply_->HeldByStorage(); }},
+                        [this] { return raft_->Status(); },
+                        [this] { return apply_->HeldByStorage(); }},
       Leadership::Options{options_.election_ticks * options_.tick_interval,
                           options_.RequestTimeout()});
   versions_ = std::make_unique<Versions>(

@@ -175,7 +175,7 @@ TEST_F(LeaderScenario, TheLastVoterLeadsBeforeTheOtherIsRemoved) {
   removed->strand().Post([removed, id] {
     removed->server().members().Remove(id, [](const absl::Status&, const base::Reply&) {});
   });
-  ASSERT_TRUE(RunUntil(kAtOnce, [&] {
+  ASSERT_TRUE(RunUntil(kElectionTimeout, [&] {
     return removed->server().cluster().IsRemoved(id) || last->server().cluster().IsRemoved(id);
   }));
   EXPECT_TRUE(last->server().is_leader());

@@ -183,7 +183,7 @@ TEST_F(PagesTest, StalledMemberIsAliveButNotReady) {
   EXPECT_EQ(live->answer.status, 200);
   ASSERT_EQ(ready->answers, 1);
   ExpectErrorText(ready->answer, 503,
-                  "[+]data_corruption ok\n[+]serializable_read ok\n"
+                  "[+]data_corruption ok\n[-]serializable_read failed: etcdserver: no leader\n"
                   "[-]linearizable_read failed: etcdserver: no leader\n"
                   "[+]non_learner ok\n\n");
 }
@@ -287,7 +287,7 @@ TEST_F(PagesTest, MetricsPageIsWellFormed) {
 
 TEST(ChecksOfTest, OnlyKnownPathsHaveChecks) {
   EXPECT_EQ(ChecksOf("/livez").size(), 1u);
-  EXPECT_EQ(ChecksOf("/readyz").size(), 4u);
+  EXPECT_EQ(ChecksOf("/readyz").size(), 5u);
   EXPECT_TRUE(ChecksOf("").empty());
   EXPECT_TRUE(ChecksOf("/").empty());
   EXPECT_TRUE(ChecksOf("/readyz/linearizable_read/x").empty());

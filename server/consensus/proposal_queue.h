@@ -113,7 +113,7 @@ class ProposalQueue {
   uint64_t held_bytes_ = 0;
   uint64_t applied_term_ = 0;
   uint64_t applied_term_at_tick_ = 0;
-  uint64_t settled_term_ = 0;  // applied for a whole tick
+  uint64_t settled_term_ = 0;      // applied for a whole tick
   bool removal_proposed_ = false;  // the owner is yet to hear of it
 };
 

@@ -123,9 +123,13 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
     return save({snapshot.index, snapshot.term, snapshot.conf_state,
                  std::string(snapshot.data.view()), nullptr});
   };
-  const consensus::WalWriter::Parts writer{
-      parts_.strand, parts_.wal_strand,      parts_.quick_wal,            parts_.clock,
-      save_snapshot, parts_.disk_free_bytes, &metrics_->wal_write_seconds};
+  const consensus::WalWriter::Parts writer{parts_.strand,
+                                           parts_.wal_strand,
+                                           parts_.quick_wal,
+                                           parts_.clock,
+                                           save_snapshot,
+                                           parts_.disk_free_bytes,
+                                           &metrics_->wal_write_seconds};
   base::Executor* const reader = parts_.cold_reader ? parts_.cold_reader : parts_.history;
   raft_ = std::make_unique<consensus::RaftLoop>(
       consensus::RaftLoop::Parts{parts_.strand, parts_.clock, this, writer, reader,

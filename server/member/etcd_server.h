@@ -234,7 +234,9 @@ class EtcdServer final : public MemberCore,
   bool IsAwaited(uint64_t proposal_id) const override { return waiter_.Contains(proposal_id); }
   bool IsWanted(uint64_t proposal_id) const override { return waiter_.IsWanted(proposal_id); }
   void OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss) override;
-  void OnRemovalProposed() override { leadership_->HandOver([] {}); }
+  void OnRemovalProposed() override {
+    leadership_->HandOver([] {});
+  }
   void OnReadStates(absl::Span<const raft::ReadState> states) override;
   void OnSoftState(const raft::SoftState& state) override;
   void OnFatal(const absl::Status& status) override;

@@ -251,8 +251,8 @@ void Leadership::HandOver(uint64_t failed, absl::AnyInvocable<void()> done) {
     const bool again = !status.ok() && failed == raft::kNoNode && parts_.member->is_leader();
     again ? HandOver(target, std::move(done)) : FinishHandOver(std::move(done));
   };
-  BeginMove({target, parts_.clock->Monotonic() + options_.election_timeout, true,
-             std::move(moved)});
+  BeginMove(
+      {target, parts_.clock->Monotonic() + options_.election_timeout, true, std::move(moved)});
 }
 
 // In a later turn: this one passes on the proposals of others that waited for the new leader.

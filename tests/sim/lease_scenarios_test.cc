@@ -125,9 +125,7 @@ class LeaseScenario : public Scenario {
   int puts_ = 0;
 };
 
-void WithLongElections(MemberSettings* settings) {
-  settings->flags.election_timeout_ms = 5000;
-}
+void WithLongElections(MemberSettings* settings) { settings->flags.election_timeout_ms = 5000; }
 // Members of the simulator otherwise have room for a few entries only.
 void WithUsualLimits(MemberSettings* settings) {
   settings->log = {};

@@ -41,10 +41,10 @@ class LeadershipTest : public PartTest {
                                    {.id = 2, .match = 9},
                                    {.id = 3, .match = 9},
                                    {.id = 4, .learner = true, .match = 9}}};
-  Leadership leadership_{{&strand_, &clock_, &cluster_, &network_, &metrics_, &core_,
-                          [](auto done) { done(); }, [this] { return raft_; },
-                          [] { return absl::ZeroDuration(); }},
-                         {kElection, absl::Seconds(7)}};
+  Leadership leadership_{
+      {&strand_, &clock_, &cluster_, &network_, &metrics_, &core_, [](auto done) { done(); },
+       [this] { return raft_; }, [] { return absl::ZeroDuration(); }},
+      {kElection, absl::Seconds(7)}};
 };
 
 TEST_F(LeadershipTest, AClientMovesItToAVoter) {

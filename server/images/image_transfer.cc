@@ -29,12 +29,50 @@ class BackendSource : public consensus::ImageSource {
   mvcc::ImageReader reader_;
 };
 
+// A store in which no user or role was ever changed has no record of its auth revision, which is 1.
+// etcd takes it for 0 in an image, and its tokens would be a revision behind from then on.
+class AuthRevisionView final : public mvcc::View {
+ public:
+  explicit AuthRevisionView(std::unique_ptr<const mvcc::View> view) : view_(std::move(view)) {}
+
+  absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
+    auto value = view_->Get(bucket, key);
+    if (bucket != mvcc::Bucket::kAuth || key != kKey || !absl::IsNotFound(value.status())) {
+      return value;
+    }
+    return std::string(kFirst);
+  }
+
+  // It is the last key of its bucket.
+  absl::Status Scan(
+      mvcc::Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view, std::string_view)> visit) const override {
+    if (bucket != mvcc::Bucket::kAuth) return view_->Scan(bucket, begin, end, visit);
+    bool is_due = begin <= kKey && (end.empty() || kKey < end);
+    ETCDD_RETURN_IF_ERROR(
+        view_->Scan(bucket, begin, end, [&](std::string_view key, std::string_view value) {
+          const bool goes_on = visit(key, value);
+          is_due = is_due && goes_on && key < kKey;
+          return goes_on;
+        }));
+    if (is_due) visit(kKey, kFirst);
+    return absl::OkStatus();
+  }
+
+ private:
+  static constexpr std::string_view kKey = "authRevision";
+  static constexpr std::string_view kFirst{"\0\0\0\0\0\0\0\1", 8};
+
+  const std::unique_ptr<const mvcc::View> view_;
+};
+
 class DatabaseSource : public consensus::ImageSource {
  public:
   DatabaseSource(std::shared_ptr<const mvcc::Backend> backend,
                  std::unique_ptr<const mvcc::View> view)
       : backend_(std::move(backend)),
-        file_(mvcc::CheckedView(std::move(view), mvcc::LogOfReader::kAnother)) {}
+        file_(std::make_unique<AuthRevisionView>(
+            mvcc::CheckedView(std::move(view), mvcc::LogOfReader::kAnother))) {}
 
   absl::StatusOr<std::string> Next() override {
     while (!measured_) {

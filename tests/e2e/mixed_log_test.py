@@ -106,6 +106,18 @@ class MixedLogTest(MixedCase):
         self.assertEqual(self.keys(ours), (3, []))
         self.assertEqual(self.keys(etcd), (3, []))
 
+    def test_etcd_gets_the_auth_revision_of_a_store_without_users(self):
+        cluster = self.started(1, *self.ticks, *OURS, *self.flags)
+        ours, = cluster.members
+        for _ in range(400):  # so that the new member needs an image
+            self.clients[ours].put(b"k", b"v")
+        etcd = self.add(cluster, kind_of(self.release), (*ETCD_FLAGS, *self.flags))
+        self.assertIn("applied snapshot", etcd.messages())
+        logins.turn_on(self.clients[ours])
+        status = api.message("AuthStatusRequest")()
+        self.assertEqual([self.root(m).AuthStatus(status, timeout=20).authRevision
+                          for m in (ours, etcd)], [3, 3])
+
     def with_two_of_etcd(self):
         """A new cluster in which only the members of etcd have started."""
         cluster = self.cluster(3, *self.ticks, *self.flags)

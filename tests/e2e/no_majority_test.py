@@ -76,13 +76,15 @@ class NoMajorityTest(ProcessesTest):
         self.assertEqual(alone.terminate(), 0)
 
     def test_a_member_that_joins_tells_no_empty_list(self):
-        cluster = self.started(1)
-        (founder,) = cluster.members
+        cluster = self.started(2, "--strict-reconfig-check=false")
+        founder, other = cluster.members
         joiner = cluster.joiner()
         self.clients[founder].MemberAdd(
             api.message("MemberAddRequest")(peerURLs=[joiner.peer_url]), timeout=20)
-        # With this timeout it does not campaign, and so sends the joiner nothing.
+        self.clients[founder].grant(600)  # its record has the addition's commit index
+        other.kill()
         founder.kill()
+        # With this timeout it does not campaign, and so sends the joiner nothing.
         founder.args += ["--election-timeout", "50000", "--initial-election-tick-advance=false"]
         founder.launch().wait_for_log("serving peer traffic")
         joiner.launch().wait_for_log(LETS_IN)

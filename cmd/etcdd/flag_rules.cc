@@ -156,6 +156,8 @@ void FillMember(const FlagValues& values, Config* config) {
   config->take_over_etcd_data = values.Bool("take-over-etcd-data");
   config->io_threads = values.Int("io-threads");
   config->memory_limit_bytes = values.Uint("memory-limit-bytes");
+  config->auto_repair = values.Bool("auto-repair");
+  config->auto_disarm_nospace = values.Bool("auto-disarm-nospace");
   config->allow_etcd34_clients = values.Bool("allow-etcd34-clients");
   config->join_etcd_cluster = values.Bool("experimental-join-etcd-cluster");
   config->memory_lock = values.Bool("memory-mlock");

@@ -265,6 +265,11 @@ constexpr FlagRow kFlags[] = {
     {"memory-limit-bytes", T::kUint, "0", "", G::kOwn, S::kWorks,
      "memory that this process may use; 0: the limit of its control group, or three quarters of "
      "the machine's memory"},
+    {"auto-repair", T::kBool, "true", "", G::kOwn, S::kWorks,
+     "repair damaged files with the help of the other members; false: stop and say what to run"},
+    {"auto-disarm-nospace", T::kBool, "true", "", G::kOwn, S::kWorks,
+     "end a NOSPACE alarm that a member raised when there is room again; false: only `etcdctl "
+     "alarm disarm` ends it, as in etcd"},
     {"allow-etcd34-clients", T::kBool, "false", "", G::kOwn, S::kWorks,
      "with authentication on, let clients without a user list the members and keep leases alive, "
      "as in etcd 3.4"},

@@ -107,6 +107,10 @@ struct Config {
   int64_t io_threads = -1;
   // What the process may use; 0: what can be found out (memory_limit.h).
   uint64_t memory_limit_bytes = 0;
+  // A member with damaged files repairs itself with the help of the others; else it stops.
+  bool auto_repair = true;
+  // A NOSPACE alarm that a member raised ends when there is room again.
+  bool auto_disarm_nospace = true;
   // Clients may list the members and keep leases alive without a user, as with etcd 3.4.
   bool allow_etcd34_clients = false;
   // Joins also a cluster whose members run etcd.

@@ -41,6 +41,8 @@ struct EtcdServerOptions {
   uint64_t snapshot_count = 10000;
   uint64_t snapshot_catchup_entries = 5000;
   int64_t quota_bytes = 0;
+  // A NOSPACE alarm that a member raised ends when there is room again.
+  bool auto_disarm_nospace = true;
   uint64_t request_bytes_max = 1572864;
   int txn_ops_max = 128;
   // What looks at more keys than this does it on threads for long reads, and is not tried before.

@@ -1,5 +1,5 @@
 # Generates C++ from the .proto files into ${CMAKE_BINARY_DIR}/gen, so that includes read
-# "proto/rpc.pb.h". There are no stubs of gRPC: the server speaks it through server/net.
+# "proto/rpc.pb.h". gRPC's stubs are for clients: the server speaks it through server/net.
 set(gen ${CMAKE_BINARY_DIR}/gen)
 file(MAKE_DIRECTORY ${gen})
 
@@ -33,3 +33,16 @@ target_include_directories(etcdd_proto_parse PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(etcdd_proto_parse PRIVATE protobuf::libprotobuf)
 target_compile_options(etcdd_proto_parse PRIVATE ${ETCDD_WARNINGS})
 target_link_libraries(etcdd_proto PRIVATE etcdd_proto_parse)
+
+find_program(GRPC_CPP_PLUGIN grpc_cpp_plugin REQUIRED)
+add_custom_command(
+  OUTPUT ${gen}/proto/rpc.grpc.pb.cc ${gen}/proto/rpc.grpc.pb.h
+  COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --grpc_out=${gen}
+          --plugin=protoc-gen-grpc=${GRPC_CPP_PLUGIN} proto/rpc.proto
+  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+  DEPENDS ${proto_files}
+  VERBATIM)
+add_library(etcdd_stubs STATIC ${gen}/proto/rpc.grpc.pb.cc)
+# By name: gRPC's own package for CMake adds definitions that void our precompiled headers.
+target_link_libraries(etcdd_stubs PUBLIC etcdd_proto grpc++ grpc gpr absl::synchronization)
+target_compile_options(etcdd_stubs PRIVATE -w -O1 -g0)

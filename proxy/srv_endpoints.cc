@@ -27,10 +27,10 @@ std::vector<std::string> Urls(const std::vector<SrvEndpoint>& endpoints) {
 
 // Whether the member shows a certificate for the domain.
 absl::Status AskForCertificate(const Endpoint& endpoint, const std::string& domain,
-                               discovery::TlsClient* tls, const base::Clock& clock) {
+                               client::TlsClient* tls, const base::Clock& clock) {
   const absl::Duration deadline = clock.Monotonic() + kAskWaitMax;
   ETCDD_ASSIGN_OR_RETURN(auto stream,
-                         discovery::DialTcp(endpoint.host, endpoint.port, clock, deadline));
+                         client::DialTcp(endpoint.host, endpoint.port, clock, deadline));
   return tls->Handshake(std::move(stream), domain, deadline).status();
 }
 
@@ -62,11 +62,11 @@ absl::StatusOr<std::vector<SrvEndpoint>> AskSrv(discovery::SrvResolver& resolver
   ETCDD_LOG(kInfo, "discovered cluster from SRV",
             {{"srv-server", question.domain}, {"endpoints", Urls(found)}});
   if (question.insecure) return found;
-  std::unique_ptr<discovery::TlsClient> tls;
+  std::unique_ptr<client::TlsClient> tls;
   if (!question.trusted_ca_file.empty()) {
-    discovery::TlsOptions options;
+    client::TlsOptions options;
     options.ca_file = question.trusted_ca_file;
-    ETCDD_ASSIGN_OR_RETURN(tls, discovery::TlsClient::Make(options));
+    ETCDD_ASSIGN_OR_RETURN(tls, client::TlsClient::Make(options));
   }
   std::vector<SrvEndpoint> good;
   for (const SrvEndpoint& each : found) {

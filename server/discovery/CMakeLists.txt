@@ -1,29 +1,4 @@
-# Targets of server/discovery/. The gRPC client stands alone.
-etcdd_library(
-  NAME etcdd_grpc_client
-  SOURCES
-    byte_stream.cc
-    grpc_client.cc
-    grpc_connection.cc
-    tls.cc
-  HEADERS
-    byte_stream.h
-    grpc_client.h
-    grpc_connection.h
-    tls.h
-  DEPENDS
-    absl::status
-    absl::statusor
-    absl::time
-    etcdd_base
-  PRIVATE_DEPENDS
-    absl::cleanup
-    absl::strings
-    etcdd_config
-    etcdd_net
-    OpenSSL::SSL
-    PkgConfig::nghttp2)
-
+# Targets of server/discovery/.
 etcdd_library(
   NAME etcdd_discovery
   SOURCES
@@ -44,7 +19,7 @@ etcdd_library(
     absl::statusor
     absl::time
     etcdd_config
-    etcdd_grpc_client
+    etcdd_client
   PRIVATE_DEPENDS
     absl::cleanup
     absl::strings

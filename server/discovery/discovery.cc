@@ -29,17 +29,18 @@ absl::Status WithText(const absl::Status& status, const std::string& text) {
 
 absl::StatusOr<std::vector<InitialMember>> Join(const Config& config, const Wait& wait) {
   const DiscoveryConfig& flags = config.discovery;
-  GrpcClientOptions client_options;
+  client::ClientOptions client_options;
   client_options.endpoints = flags.endpoints;
   client_options.dial_timeout = flags.dial_timeout;
   client_options.request_timeout = flags.request_timeout;
   client_options.insecure_transport = flags.insecure_transport;
   client_options.tls = {flags.cert_file, flags.key_file, flags.ca_file,
                         flags.insecure_skip_tls_verify};
+  client_options.user = flags.user;
+  client_options.password = flags.password;
   const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
-  ETCDD_ASSIGN_OR_RETURN(auto client, GrpcClient::Make(std::move(client_options), *clock));
-  const auto registry = NewEtcdRegistry(std::move(client),
-                                        {flags.token, flags.user, flags.password});
+  ETCDD_ASSIGN_OR_RETURN(auto client, client::Client::Make(client_options, *clock));
+  const auto registry = NewEtcdRegistry(std::move(client), flags.token);
   JoinOptions join;
   join.self = {config.name, config.initial_advertise_peer_urls};
   join.cluster_token = flags.token;

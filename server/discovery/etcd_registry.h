@@ -11,20 +11,13 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "server/discovery/grpc_client.h"
+#include "server/client/client.h"
 #include "server/discovery/registry.h"
 
 namespace etcdd::discovery {
 
-struct EtcdRegistryOptions {
-  std::string token;     // not empty
-  std::string user;      // empty: requests carry no credentials
-  std::string password;
-};
-
-// With a user the first request is preceded by Authenticate, and a token that the cluster no longer
-// knows is replaced once per request. A cluster without authentication is asked without.
-std::unique_ptr<Registry> NewEtcdRegistry(std::unique_ptr<GrpcClient> client,
-                                          EtcdRegistryOptions options);
+// Requires: `token` is not empty.
+std::unique_ptr<Registry> NewEtcdRegistry(std::unique_ptr<client::Client> client,
+                                          const std::string& token);
 
 }  // namespace etcdd::discovery

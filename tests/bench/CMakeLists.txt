@@ -30,12 +30,10 @@ etcdd_test(
 add_test(NAME bench_smoke_etcd
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/smoke.sh $<TARGET_FILE:etcdd-bench> etcd)
 set_tests_properties(bench_smoke_etcd PROPERTIES LABELS bench-smoke SKIP_RETURN_CODE 77 TIMEOUT 120)
-if(TARGET etcdd)
-  add_test(NAME bench_smoke_etcdd
-           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/smoke.sh $<TARGET_FILE:etcdd-bench>
-                   $<TARGET_FILE:etcdd>)
-  set_tests_properties(bench_smoke_etcdd PROPERTIES LABELS bench-smoke TIMEOUT 120)
-endif()
+add_test(NAME bench_smoke_etcdd
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/smoke.sh $<TARGET_FILE:etcdd-bench>
+                 $<TARGET_FILE:etcdd>)
+set_tests_properties(bench_smoke_etcdd PROPERTIES LABELS bench-smoke TIMEOUT 120)
 
 # The store by itself, see mvcc_bench.cc.
 etcdd_binary(NAME mvcc_bench SOURCES mvcc_bench.cc

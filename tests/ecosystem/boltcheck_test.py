@@ -61,8 +61,6 @@ class BoltcheckTest(unittest.TestCase):
             ctl.run("lease", "grant", "1000")
             backup = os.path.join(m.scratch, "backup")
             saved = ctl.run("snapshot", "save", backup)
-            if "not supported yet" in saved.err:
-                self.skipTest("no backups yet")
             self.assertEqual(saved.code, 0, saved)
             result = boltcheck(backup)
             self.assertEqual((result.returncode, result.stderr), (0, ""))

@@ -38,12 +38,7 @@ class KubeadmTest(MemberTest):
             "--snapshot-count=10000", f"--trusted-ca-file={authority.ca}",
             "--watch-progress-notify-interval=5s"]
         m.launch()
-        try:
-            m.wait_for_log("ready to serve client requests")
-        except AssertionError:
-            if "InitialCorruptCheck" in m.log_text() and "not supported yet" in m.log_text():
-                self.skipTest("no InitialCorruptCheck yet")
-            raise
+        m.wait_for_log("ready to serve client requests")
         for path in PROBES:
             with urllib.request.urlopen(f"http://{metrics}{path}", timeout=30) as reply:
                 self.assertEqual(reply.status, 200, path)

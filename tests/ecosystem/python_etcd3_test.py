@@ -170,8 +170,6 @@ class PythonEtcd3Test(BesideEtcdTest):
         m = self.member().start()
         file = io.BytesIO()
         refused = outcome(connect(m).snapshot, file)
-        if refused and refused[0] == "UNIMPLEMENTED":
-            self.skipTest("no backups yet")
         self.assertIsNone(refused)
         self.assertEqual(file.getvalue()[16:20], b"\xed\xda\x0c\xed")
         self.assertEqual(len(file.getvalue()) % 512, 32)
@@ -190,8 +188,6 @@ class PythonEtcd3Test(BesideEtcdTest):
                             "role grant-permission app readwrite --prefix app/",
                             "user add app:pass", "user grant-role app app", "auth enable"):
                 result = ctl.run("--cacert", m.authority.ca, *command.split())
-                if "not supported yet" in result.err:
-                    self.skipTest("no authentication yet")
                 self.assertEqual(result.code, 0, (command, result))
 
             def login(password):

@@ -162,7 +162,7 @@ function(etcdd_forbid_links target)
   endwhile()
   foreach(name ${seen})
     if(name MATCHES "gRPC::|RocksDB::|nghttp2" OR
-       name MATCHES "^etcdd_(net|transport|daemon|rocks_backend)$")
+       name MATCHES "^etcdd_(stubs|net|transport|daemon|rocks_backend)$")
       message(FATAL_ERROR "${target} must not depend on ${name}")
     endif()
   endforeach()

@@ -1,9 +1,6 @@
 # The house's linter as a test, and the linter's own tests.
-find_program(PYTHON3 python3)
-if(PYTHON3)
-  add_test(NAME tidy COMMAND ${PYTHON3} -B tidy.py ${PROJECT_SOURCE_DIR}
-           WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  add_test(NAME tidy_test COMMAND ${PYTHON3} -B -m unittest tidy_test
-           WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(tidy tidy_test PROPERTIES LABELS fast TIMEOUT 300)
-endif()
+add_test(NAME tidy COMMAND python3 -B tidy.py ${PROJECT_SOURCE_DIR}
+         WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+add_test(NAME tidy_test COMMAND python3 -B -m unittest tidy_test
+         WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+set_tests_properties(tidy tidy_test PROPERTIES LABELS fast TIMEOUT 300)

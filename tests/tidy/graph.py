@@ -43,15 +43,15 @@ OURS = {
     "server/process/": ["server/base/", "server/net/"],
     "server/transport/": _FLOOR + [
         "raft/", "server/consensus/transport.h", "server/membership/peer_client.h", "server/net/"],
-    "server/discovery/": _FLOOR + [
-        "server/config/", "server/membership/", "server/net/http2/grpc_codec.h",
-        "server/net/tls/tls_context.h", "server/net/tls/tls_verify.h"],
+    "server/client/": _FLOOR + [
+        "server/config/url.h", "server/net/tls/tls_context.h", "server/net/tls/tls_verify.h"],
+    "server/discovery/": _FLOOR + ["server/client/", "server/config/", "server/membership/"],
     "server/http/": _FLOOR + [
         "raft/describe.h", "server/member/", "server/rpc/", "server/net/http1/http1.h"],
     "server/daemon/": ["raft/", "wal/", "snap/", "mvcc/", "proto/", "server/"],
     "proxy/": [
         "proto/", "server/base/", "server/discovery/", "server/http/health_text.h", "server/net/",
-        "server/process/", "server/rpc/call.h", "server/rpc/methods.h"],
+        "server/client/", "server/process/", "server/rpc/call.h", "server/rpc/methods.h"],
     "cmd/etcdd/": ["server/", "proxy/"],
     "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/"],
     "cmd/etcdd-bench/": ["server/base/", "proto/"],
@@ -59,7 +59,7 @@ OURS = {
     "tests/support/": _FLOOR,
 }
 
-_RIM = ["server/net/", "server/http/", "server/transport/", "server/discovery/", "server/process/",
+_RIM = ["server/net/", "server/http/", "server/transport/", "server/client/", "server/process/",
         "server/daemon/", "proxy/", "cmd/", "tests/"]
 
 # Header name pattern -> where it may be included, and what to do instead.
@@ -70,7 +70,7 @@ THIRD_PARTY = [
     (r"nghttp2/|boost/", _RIM, "the network lives at the rim; take an interface"),
     (r"openssl/|crypt\.h", _RIM + ["server/auth/", "server/backup/", "server/membership/"],
      "cryptography lives at the rim, in auth, backup (checksums) and membership (ids)"),
-    (r"grpc\+\+/|grpcpp/|grpc/", ["tests/"], "the server does not use the gRPC library"),
+    (r"grpc\+\+/|grpcpp/|grpc/", ["server/client/", "tests/"], "call with server/client/client.h"),
     (r"gtest/|gmock/|benchmark/", ["tests/"], "test libraries stay in tests/"),
     (r"CLI/|yaml-cpp/", ["cmd/", "server/daemon/", "tests/"], "configuration is read in cmd/"),
     (r"google/protobuf/", ["proto/", "server/http/", "server/rpc/", "proxy/", "cmd/", "tests/"],

@@ -14,18 +14,14 @@ etcdd_test(
     etcdd_whole_log
     etcdd_test_support)
 
-# Only where a real etcd is installed.
-find_program(ETCD_PROGRAM etcd)
-find_program(ETCDCTL_PROGRAM etcdctl)
-if(ETCD_PROGRAM AND ETCDCTL_PROGRAM)
-  etcdd_test(
-    NAME wal_etcd_conformance_test
-    SOURCES
-      etcd_conformance_test.cc
-      etcd_process.cc
-    DEPENDS
-      etcdd_snap
-      etcdd_whole_log
-      etcdd_test_support
-    LABELS conformance)
-endif()
+# Against the installed etcd.
+etcdd_test(
+  NAME wal_etcd_conformance_test
+  SOURCES
+    etcd_conformance_test.cc
+    etcd_process.cc
+  DEPENDS
+    etcdd_snap
+    etcdd_whole_log
+    etcdd_test_support
+  LABELS conformance)

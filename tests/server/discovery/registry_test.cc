@@ -20,17 +20,18 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/synchronization/notification.h"
-#include "proto/rpc.pb.h"
+#include "proto/rpc.grpc.pb.h"
 #include "server/base/check.h"
 #include "server/base/clock.h"
+#include "server/client/client.h"
 #include "server/discovery/discovery.h"
-#include "server/discovery/grpc_client.h"
 #include "tests/support/temp_dir.h"
 #include "tests/wal/etcd_process.h"
 
 namespace etcdd::discovery {
 namespace {
 
+using client::TlsOptions;
 using server::Config;
 
 constexpr char kSizeKey[] = "/_etcd/registry/tok/_config/size";
@@ -223,24 +224,50 @@ class RealRegistrySecurity : public RealRegistry {
   // What a request for the size key comes to: "found", or the error.
   std::string Ask(const std::string& endpoint, const TlsOptions& tls) {
     const auto clock = base::NewSystemClock();
-    GrpcClientOptions options;
+    client::ClientOptions options;
     options.endpoints = {endpoint};
     options.insecure_transport = false;
     options.tls = tls;
-    auto client = GrpcClient::Make(options, *clock);
+    auto client = client::Client::Make(options, *clock);
     if (!client.ok()) return std::string(client.status().message());
     etcdserverpb::RangeRequest request;
     request.set_key(kSizeKey);
-    const auto reply =
-        (*client)->Call({"/etcdserverpb.KV/Range", request.SerializeAsString(), {}});
-    if (!reply.ok()) return reply.status().ToString();
     etcdserverpb::RangeResponse response;
-    ETCDD_CHECK(response.ParseFromString(*reply));
+    const absl::Status status = (*client)->Call(&etcdserverpb::KV::Stub::Range, request, &response);
+    if (!status.ok()) return status.ToString();
     return response.count() == 1 ? "found" : "nothing";
   }
 
   std::string url_;  // with TLS
 };
+
+TEST_F(RealRegistrySecurity, LongRequestsAndRepliesOverTls) {
+  RestartWithTls();
+  const auto clock = base::NewSystemClock();
+  client::ClientOptions options;
+  options.endpoints = {url_};
+  options.tls = GoodTls();
+  options.request_timeout = absl::Minutes(1);
+  const auto client = client::Client::Make(options, *clock);
+  ASSERT_TRUE(client.ok()) << client.status();
+  etcdserverpb::PutRequest put;
+  put.set_value(std::string(1'000'000, 'v'));
+  etcdserverpb::PutResponse done;
+  for (char key = '0'; key <= '9'; ++key) {
+    put.set_key(std::string(1, key));
+    ASSERT_EQ((*client)->Call(&etcdserverpb::KV::Stub::Put, put, &done), absl::OkStatus());
+  }
+  etcdserverpb::RangeRequest range;
+  range.set_key("0");
+  range.set_range_end("8");
+  etcdserverpb::RangeResponse pairs;
+  ASSERT_EQ((*client)->Call(&etcdserverpb::KV::Stub::Range, range, &pairs), absl::OkStatus());
+  ASSERT_EQ(pairs.kvs_size(), 8);
+  EXPECT_EQ(pairs.kvs(7).value(), put.value());
+  range.set_range_end("a");
+  EXPECT_EQ((*client)->Call(&etcdserverpb::KV::Stub::Range, range, &pairs).code(),
+            absl::StatusCode::kResourceExhausted);
+}
 
 TEST_F(RealRegistrySecurity, TlsBothWays) {
   SetSize("1");

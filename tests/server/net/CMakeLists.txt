@@ -53,16 +53,12 @@ etcdd_test(
   SOURCES stream_memory_test.cc
   DEPENDS etcdd_heap_use net_test_support)
 
-# A client of the gRPC C++ library, where that is installed.
-find_package(gRPC CONFIG QUIET)
-if(gRPC_FOUND)
-  etcdd_binary(NAME grpcpp_client SOURCES grpcpp_client.cc DEPENDS gRPC::grpc++)
-  # gRPC defines what changes the precompiled headers.
-  set_target_properties(grpcpp_client PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
-  # The library comes without sanitizers, which then see races in it that are none.
-  target_compile_options(grpcpp_client PRIVATE -fno-sanitize=all)
-  target_link_options(grpcpp_client PRIVATE -fno-sanitize=all)
-  add_dependencies(net_test grpcpp_client)
-  target_compile_definitions(net_test PRIVATE
-    ETCDD_GRPCPP_CLIENT="$<TARGET_FILE:grpcpp_client>")
-endif()
+# A client of the gRPC C++ library.
+etcdd_binary(NAME grpcpp_client SOURCES grpcpp_client.cc
+             DEPENDS grpc++ grpc gpr absl::synchronization)
+# The library comes without sanitizers, which then see races in it that are none.
+set_target_properties(grpcpp_client PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+target_compile_options(grpcpp_client PRIVATE -fno-sanitize=all)
+target_link_options(grpcpp_client PRIVATE -fno-sanitize=all)
+add_dependencies(net_test grpcpp_client)
+target_compile_definitions(net_test PRIVATE ETCDD_GRPCPP_CLIENT="$<TARGET_FILE:grpcpp_client>")

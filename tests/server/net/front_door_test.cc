@@ -495,14 +495,10 @@ TEST_P(FrontDoorTest, PythonGrpcClient) {
 }
 
 TEST_P(FrontDoorTest, CppGrpcClient) {
-#ifdef ETCDD_GRPCPP_CLIENT
   Start();
   const auto [status, output] = Shell(absl::StrCat(ETCDD_GRPCPP_CLIENT " ", addresses_[0]));
   EXPECT_EQ(status, 0) << output;
   EXPECT_THAT(output, HasSubstr("all passed"));
-#else
-  GTEST_SKIP() << "libgrpc++-dev was not installed when this was built";
-#endif
 }
 
 TEST_P(FrontDoorTest, Etcdctl) {

@@ -19,15 +19,11 @@ etcdd_test(
     transport_test.cc
   DEPENDS transport_test_support etcdd_test_support)
 
-# Only where a real etcd is installed.
-find_program(ETCD_PROGRAM etcd)
-find_program(ETCDCTL_PROGRAM etcdctl)
-if(ETCD_PROGRAM AND ETCDCTL_PROGRAM)
-  etcdd_test(
-    NAME transport_etcd_test
-    SOURCES
-      etcd_interop_test.cc
-      ${PROJECT_SOURCE_DIR}/tests/wal/etcd_process.cc
-    DEPENDS transport_test_support etcdd_test_support
-    LABELS conformance)
-endif()
+# Against the installed etcd.
+etcdd_test(
+  NAME transport_etcd_test
+  SOURCES
+    etcd_interop_test.cc
+    ${PROJECT_SOURCE_DIR}/tests/wal/etcd_process.cc
+  DEPENDS transport_test_support etcdd_test_support
+  LABELS conformance)

@@ -1,4 +1,4 @@
-#include "server/discovery/tls.h"
+#include "server/client/tls.h"
 
 #include <openssl/err.h>
 
@@ -12,7 +12,7 @@
 #include "server/net/tls/tls_context.h"
 #include "server/net/tls/tls_verify.h"
 
-namespace etcdd::discovery {
+namespace etcdd::client {
 namespace {
 
 // TLS between two memory buffers; what comes out of one goes to the stream below, what the stream
@@ -51,6 +51,8 @@ class TlsStream final : public ByteStream {
     }
     return absl::OkStatus();
   }
+
+  int socket() const override { return below_->socket(); }
 
  private:
   // Calls `operation` until it needs no more of the other side. Returns what it returned, 0 when
@@ -126,4 +128,4 @@ absl::StatusOr<std::unique_ptr<TlsClient>> TlsClient::Make(const TlsOptions& opt
   return client;
 }
 
-}  // namespace etcdd::discovery
+}  // namespace etcdd::client

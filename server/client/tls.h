@@ -1,6 +1,6 @@
 #pragma once
 
-// The client's side of TLS for the registry's endpoints: certificates from files, the server's name
+// The client's side of TLS: certificates from files, and the server's name
 // checked against its certificate.
 //
 // Thread-safe; the streams it makes are not.
@@ -10,9 +10,9 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "server/discovery/byte_stream.h"
+#include "server/client/byte_stream.h"
 
-namespace etcdd::discovery {
+namespace etcdd::client {
 
 struct TlsOptions {
   std::string cert_file;  // PEM; both of these or none
@@ -34,4 +34,4 @@ class TlsClient {
                                                                 absl::Duration deadline) = 0;
 };
 
-}  // namespace etcdd::discovery
+}  // namespace etcdd::client

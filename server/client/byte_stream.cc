@@ -1,6 +1,7 @@
-#include "server/discovery/byte_stream.h"
+#include "server/client/byte_stream.h"
 
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -16,7 +17,7 @@
 #include "server/base/host_lookup.h"
 #include "server/base/status_macros.h"
 
-namespace etcdd::discovery {
+namespace etcdd::client {
 namespace {
 
 // One wait in poll: the deadline is looked at again after it.
@@ -57,6 +58,8 @@ class TcpStream final : public ByteStream {
     return absl::OkStatus();
   }
 
+  int socket() const override { return fd_; }
+
   // Waits until a connect that is under way has come to its end.
   absl::Status FinishConnect(absl::Duration deadline) {
     ETCDD_RETURN_IF_ERROR(Await(POLLOUT, deadline));
@@ -90,6 +93,10 @@ absl::StatusOr<std::unique_ptr<ByteStream>> DialAddress(const addrinfo& address,
   const int fd = socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return SystemError("socket", errno);
   auto stream = std::make_unique<TcpStream>(fd, clock);
+  const int on = 1;
+  if (setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0) {
+    return SystemError("setsockopt", errno);
+  }
   if (connect(fd, address.ai_addr, address.ai_addrlen) == 0) return stream;
   if (errno != EINPROGRESS) return SystemError("connect", errno);
   ETCDD_RETURN_IF_ERROR(stream->FinishConnect(deadline));
@@ -97,6 +104,10 @@ absl::StatusOr<std::unique_ptr<ByteStream>> DialAddress(const addrinfo& address,
 }
 
 }  // namespace
+
+std::unique_ptr<ByteStream> StreamOfSocket(int fd, const base::Clock& clock) {
+  return std::make_unique<TcpStream>(fd, clock);
+}
 
 absl::StatusOr<std::unique_ptr<ByteStream>> DialTcp(const std::string& host, uint16_t port,
                                                     const base::Clock& clock,
@@ -122,4 +133,4 @@ absl::StatusOr<std::unique_ptr<ByteStream>> DialTcp(const std::string& host, uin
   return last;
 }
 
-}  // namespace etcdd::discovery
+}  // namespace etcdd::client

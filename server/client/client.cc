@@ -1,0 +1,154 @@
+#include "server/client/client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "grpc/support/time.h"
+#include "proto/rpc.grpc.pb.h"
+#include "server/base/status_macros.h"
+#include "server/config/url.h"
+
+namespace etcdd::client {
+namespace {
+
+absl::Status AtEndpoint(const std::string& endpoint, const absl::Status& status) {
+  return absl::Status(status.code(), absl::StrCat(endpoint, ": ", status.message()));
+}
+
+// A new login helps: the token has expired, users or roles have changed since it was signed, or
+// authentication was enabled meanwhile.
+bool NeedsNewToken(const absl::Status& status) {
+  for (const char* text : {"etcdserver: invalid auth token", "etcdserver: user name is empty",
+                           "etcdserver: revision of auth store is old"}) {
+    if (status.message() == text) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+Client::Client(const ClientOptions& options, const base::Clock& clock)
+    : options_(options), clock_(clock) {}
+
+absl::StatusOr<std::unique_ptr<Client>> Client::Make(const ClientOptions& options,
+                                                     const base::Clock& clock) {
+  if (options.endpoints.empty()) return absl::InvalidArgumentError("no endpoints are given");
+  const TlsOptions& tls = options.tls;
+  const bool secure_by_default = !options.insecure_transport || !tls.cert_file.empty() ||
+                                 !tls.key_file.empty() || !tls.ca_file.empty();
+  std::unique_ptr<Client> client(new Client(options, clock));
+  bool secure = false;
+  for (const std::string& text : options.endpoints) {
+    ETCDD_ASSIGN_OR_RETURN(Endpoint endpoint, ParseEndpoint(text, secure_by_default));
+    secure = secure || endpoint.secure;
+    client->endpoints_.push_back(std::move(endpoint));
+  }
+  if (secure) {
+    ETCDD_ASSIGN_OR_RETURN(client->tls_, TlsClient::Make(tls));
+  }
+  return client;
+}
+
+absl::StatusOr<Client::Endpoint> Client::ParseEndpoint(const std::string& text,
+                                                       bool secure_by_default) {
+  std::string url_text = text;
+  if (!absl::StrContains(text, "://")) {
+    url_text = absl::StrCat(secure_by_default ? "https://" : "http://", text);
+  }
+  const size_t path = url_text.find('/', url_text.find("://") + 3);
+  absl::StatusOr<server::Url> url = server::ParseUrl(url_text.substr(0, path));
+  if (!url.ok()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("endpoint \"", text, "\": ", url.status().message()));
+  }
+  if (url->IsUnix() || url->host.empty() || url->port == 0) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("endpoint \"", text, "\" must name a host and a port"));
+  }
+  return Endpoint{text, url->host, url->port, url->IsTls(), url->address};
+}
+
+absl::Status Client::CallAsUser(Attempt attempt) {
+  if (options_.user.empty()) return CallAnyEndpoint(attempt);
+  if (!logged_in_) ETCDD_RETURN_IF_ERROR(LogIn());
+  absl::Status status = CallAnyEndpoint(attempt);
+  if (!NeedsNewToken(status)) return status;
+  ETCDD_RETURN_IF_ERROR(LogIn());
+  return CallAnyEndpoint(attempt);
+}
+
+absl::Status Client::LogIn() {
+  logged_in_ = false;
+  token_.clear();
+  etcdserverpb::AuthenticateRequest request;
+  request.set_name(options_.user);
+  request.set_password(options_.password);
+  etcdserverpb::AuthenticateResponse response;
+  absl::Status status = CallAnyEndpoint([&](const Channel& channel, grpc::ClientContext* context) {
+    return etcdserverpb::Auth::Stub(channel.grpc()).Authenticate(context, request, &response);
+  });
+  if (status.ok()) {
+    // The library ends the process at metadata that is not printable.
+    if (response.token().empty() ||
+        !std::all_of(response.token().begin(), response.token().end(), absl::ascii_isprint)) {
+      return absl::UnavailableError("unreadable reply to Authenticate");
+    }
+    token_ = response.token();
+  } else if (status.message() != "etcdserver: authentication is not enabled") {
+    return status;
+  }
+  logged_in_ = true;
+  return absl::OkStatus();
+}
+
+absl::Status Client::CallAnyEndpoint(Attempt attempt) {
+  absl::Status status;
+  if (channel_ != nullptr) {
+    status = CallOnChannel(attempt);
+    if (channel_ != nullptr) return status;
+  }
+  for (size_t i = 0; i < endpoints_.size(); ++i) {
+    const size_t index = (current_ + i) % endpoints_.size();
+    auto channel = Dial(endpoints_[index]);
+    status = channel.status();
+    if (channel.ok()) {
+      channel_ = *std::move(channel);
+      status = CallOnChannel(attempt);
+    }
+    if (channel_ != nullptr) {
+      current_ = index;
+      break;
+    }
+    status = AtEndpoint(endpoints_[index].text, status);
+  }
+  return status;
+}
+
+absl::StatusOr<std::unique_ptr<Channel>> Client::Dial(const Endpoint& endpoint) {
+  const absl::Duration deadline = clock_.Monotonic() + options_.dial_timeout;
+  ETCDD_ASSIGN_OR_RETURN(auto stream, DialTcp(endpoint.host, endpoint.port, clock_, deadline));
+  if (endpoint.secure) {
+    ETCDD_ASSIGN_OR_RETURN(stream, tls_->Handshake(std::move(stream), endpoint.host, deadline));
+  }
+  return Channel::Open(std::move(stream), endpoint.secure, endpoint.authority, clock_);
+}
+
+absl::Status Client::CallOnChannel(Attempt attempt) {
+  grpc::ClientContext context;
+  context.set_deadline(
+      gpr_time_from_micros(absl::ToInt64Microseconds(options_.request_timeout), GPR_TIMESPAN));
+  if (!token_.empty()) context.AddMetadata("token", token_);
+  const grpc::Status result = attempt(*channel_, &context);
+  absl::Status status(static_cast<absl::StatusCode>(result.error_code()), result.error_message());
+  if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status)) {
+    if (absl::Status failure = channel_->failure(); !failure.ok()) status = std::move(failure);
+    channel_.reset();
+  }
+  return status;
+}
+
+}  // namespace etcdd::client

@@ -1,0 +1,94 @@
+#pragma once
+
+// A blocking client of a cluster, on the gRPC library and its generated stubs. It chooses an
+// endpoint that answers, and logs in.
+//
+//   ETCDD_ASSIGN_OR_RETURN(auto client, Client::Make(options, clock));
+//   ETCDD_RETURN_IF_ERROR(client->Call(&etcdserverpb::KV::Stub::Range, request, &response));
+//
+// Confined to one thread at a time.
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "grpcpp/client_context.h"
+#include "server/base/clock.h"
+#include "server/client/channel.h"
+#include "server/client/tls.h"
+
+namespace etcdd::client {
+
+struct ClientOptions {
+  // "http://host:port" is plain, "https://host:port" is TLS; "host:port" is TLS when
+  // `insecure_transport` is off or a file is named. What follows the port is ignored.
+  std::vector<std::string> endpoints;
+  absl::Duration dial_timeout = absl::Seconds(2);     // TCP and TLS together, for one endpoint
+  absl::Duration request_timeout = absl::Seconds(5);  // of one attempt
+  bool insecure_transport = true;
+  TlsOptions tls;
+  std::string user;  // empty: requests carry no token
+  std::string password;
+};
+
+class Client {
+ public:
+  // Connects to nobody yet. InvalidArgument: an endpoint that cannot be read, or a TLS file.
+  // `clock` must outlive the client.
+  static absl::StatusOr<std::unique_ptr<Client>> Make(const ClientOptions& options,
+                                                      const base::Clock& clock);
+
+  // Asks the endpoint that answered last, then each other one in the given order. If the old
+  // connection is broken, the first one is asked again over a new one. Unavailable and
+  // DeadlineExceeded are no answers; if nobody answers, the error is that of the last endpoint.
+  //
+  // With a user the client logs in first, unless the cluster has no authentication. It replaces a
+  // token that the cluster refuses, once for each call.
+  //
+  // Requires: the request may be executed twice, even by two servers, without harm.
+  template <typename Stub, typename Request, typename Response>
+  absl::Status Call(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
+                    const Request& request, Response* response) {
+    return CallAsUser([&](const Channel& channel, grpc::ClientContext* context) {
+      return (Stub(channel.grpc()).*method)(context, request, response);
+    });
+  }
+
+ private:
+  using Attempt = absl::FunctionRef<grpc::Status(const Channel&, grpc::ClientContext*)>;
+
+  struct Endpoint {
+    std::string text;  // as given
+    std::string host;
+    uint16_t port = 0;
+    bool secure = false;
+    std::string authority;
+  };
+
+  Client(const ClientOptions& options, const base::Clock& clock);
+
+  static absl::StatusOr<Endpoint> ParseEndpoint(const std::string& text, bool secure_by_default);
+  absl::Status CallAsUser(Attempt attempt);
+  absl::Status LogIn();
+  absl::Status CallAnyEndpoint(Attempt attempt);
+  absl::StatusOr<std::unique_ptr<Channel>> Dial(const Endpoint& endpoint);
+  // Drops the channel if the endpoint does not answer.
+  absl::Status CallOnChannel(Attempt attempt);
+
+  // Fixed after construction.
+  const ClientOptions options_;
+  const base::Clock& clock_;
+  std::vector<Endpoint> endpoints_;  // not empty
+  std::unique_ptr<TlsClient> tls_;   // null when no endpoint is secure
+
+  size_t current_ = 0;                // the endpoint that answered last
+  std::unique_ptr<Channel> channel_;  // to it; null when broken
+  bool logged_in_ = false;            // or the cluster has no authentication
+  std::string token_;                 // empty: none is sent
+};
+
+}  // namespace etcdd::client

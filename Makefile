@@ -12,6 +12,9 @@ JOBS ?= $(shell nproc)
 DATA_DIR ?= default.etcd
 CLUSTER_DIR ?= cluster.etcd
 PREFIX ?= /usr/local
+# Runs ctest, and ends with what passed, failed and was skipped.
+REPORT = python3 -B tests/report/report.py
+NOT_SHORT = long|docker|slow|ecosystem
 # The plugin of today or the program of Debian 12, whichever is there.
 COMPOSE = $$(docker compose version >/dev/null 2>&1 && echo docker compose || \
             echo docker-compose) -f docker/compose.yaml
@@ -29,7 +32,7 @@ define install_missing
 endef
 
 .PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
-.PHONY: lint test-ecosystem deps deps-test install-test-packages build release image
+.PHONY: lint test-long test-ecosystem deps deps-test install-test-packages build release image
 .PHONY: install install-names package deps-arm64 package-arm64 test-arm64
 
 help:
@@ -38,7 +41,8 @@ help:
 	@echo 'make compose   the same in Docker; make compose-down removes all of it, data too'
 	@echo 'make install   PREFIX=$(PREFIX): programs, service, manual pages (docs/install.md)'
 	@echo 'make package   Debian packages of the same, in build/packages'
-	@echo 'make test      build and pass all tests'
+	@echo 'make test      build, and run the short tests'
+	@echo 'make test-long the long ones: Docker, beside etcd and earlier releases, many faults'
 	@echo 'make lint      the usual linters on newer files'
 	@echo 'make test-ecosystem  run Patroni, Go and Python clients, Prometheus on etcdd'
 	@echo 'make mutation  break raft/ rule by rule and see whether its tests notice'
@@ -113,9 +117,16 @@ compose: image
 compose-down:
 	$(COMPOSE) down --volumes
 
+# Tests of processes run after the others: the simulator would take their processors.
 test: build
-	ctest --preset dev -j $(JOBS) -LE 'slow|ecosystem|e2e|conformance'
-	ctest --preset dev -j $(JOBS) -L 'e2e|conformance' -LE 'slow|ecosystem'
+	@$(REPORT) dev "-j $(JOBS) -LE '$(NOT_SHORT)|e2e|conformance'" \
+	  "-j $(JOBS) -L 'e2e|conformance' -LE '$(NOT_SHORT)'"
+
+# What takes minutes, Docker, or programs that must be built first: etcd and earlier releases.
+test-long: build
+	@command -v go >/dev/null || [ -x /usr/local/go/bin/go ] || \
+	  $(MAKE) --no-print-directory install-test-packages TEST_PACKAGES=golang-go
+	@$(REPORT) dev "-j $(JOBS) -L 'long|docker'"
 
 # clang-format, clang-tidy, shellcheck and flake8 on files that are new since 7bcdc80.
 lint: build
@@ -123,11 +134,11 @@ lint: build
 
 # With the tests that take minutes or judge the machine's speed.
 test-slow: build
-	ctest --preset dev -LE 'mutation|ecosystem'
+	@$(REPORT) dev "-LE 'mutation|ecosystem'"
 
 # The programs that people run on etcd; installs them.
 test-ecosystem: build
-	ctest --preset dev -L ecosystem
+	@$(REPORT) dev '-L ecosystem'
 
 # Breaks raft/ rule by rule: would its tests notice?
 mutation: build

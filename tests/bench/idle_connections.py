@@ -21,7 +21,7 @@ import tempfile
 import time
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(_HERE), "e2e"))
+sys.path.insert(0, os.path.join(os.path.dirname(_HERE), "e2e/harness"))
 
 import certificates  # noqa: E402
 import member        # noqa: E402

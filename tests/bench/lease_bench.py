@@ -12,7 +12,7 @@ from typing import Callable, Iterator, Optional
 
 import grpc
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "e2e"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../e2e/harness"))
 
 import api           # noqa: E402
 import certificates  # noqa: E402

@@ -8,7 +8,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))),
-                                "e2e"))
+                                "e2e/harness"))
 
 import member  # noqa: E402 pylint: disable=wrong-import-position
 import memory_group  # noqa: E402 pylint: disable=wrong-import-position

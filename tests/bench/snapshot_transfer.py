@@ -26,7 +26,7 @@ import time
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
 _ROOT = os.path.dirname(os.path.dirname(_HERE))
-sys.path.insert(0, os.path.join(os.path.dirname(_HERE), "e2e"))
+sys.path.insert(0, os.path.join(os.path.dirname(_HERE), "e2e/harness"))
 
 import api      # noqa: E402
 import member   # noqa: E402

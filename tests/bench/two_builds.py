@@ -13,7 +13,7 @@ import subprocess
 import sys
 
 _ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(_ROOT / "tests" / "e2e"))
+sys.path.insert(0, str(_ROOT / "tests" / "e2e/harness"))
 
 import member  # noqa: E402
 

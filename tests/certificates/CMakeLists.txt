@@ -4,6 +4,5 @@ if(NOT CMAKE_CROSSCOMPILING)
   add_test(NAME certificates_against_go
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/compare.sh $<TARGET_FILE:certificate_verdicts>)
   # 77: no Go, or an old one.
-  set_tests_properties(certificates_against_go PROPERTIES LABELS conformance TIMEOUT 600
-                                                          SKIP_RETURN_CODE 77)
+  set_tests_properties(certificates_against_go PROPERTIES LABELS long TIMEOUT 600)
 endif()

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import grpc
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "e2e"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "e2e/harness"))
 import api  # noqa: E402
 
 rpc = api.package("etcdserverpb")

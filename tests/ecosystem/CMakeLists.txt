@@ -8,8 +8,8 @@ function(ecosystem_test)
   if(ARG_FOR)
     string(APPEND name _${ARG_FOR})
   endif()
-  add_test(NAME ${name} COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${ARG_NAME}.py
-                                ${ARG_FOR})
+  add_test(NAME ${name} COMMAND ${PROJECT_SOURCE_DIR}/tests/e2e/run.py
+                                ${CMAKE_CURRENT_SOURCE_DIR}/${ARG_NAME}.py ${ARG_FOR})
   set_tests_properties(
     ${name} PROPERTIES ENVIRONMENT "ETCDD_BINARY=$<TARGET_FILE:etcdd>"
                                      LABELS ecosystem SKIP_RETURN_CODE 77 TIMEOUT ${ARG_TIMEOUT})

@@ -11,7 +11,7 @@ import tempfile
 import unittest
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(_HERE), "e2e"))
+sys.path.insert(0, os.path.join(os.path.dirname(_HERE), "e2e/harness"))
 
 # What ctest takes for "not run".
 SKIPPED = 77
@@ -50,7 +50,7 @@ def need_packages(*packages):
     installed = subprocess.run(install, env=environment, capture_output=True, text=True,
                                check=False)
     if installed.returncode != 0:
-        skip(f"apt-get install {' '.join(missing)}: {installed.stderr.strip()[-500:]}")
+        sys.exit(f"apt-get install {' '.join(missing)}: {installed.stderr.strip()[-500:]}")
     if os.path.isdir("/run/systemd/system"):
         for package in missing:
             if package in _SERVICES:
@@ -59,22 +59,15 @@ def need_packages(*packages):
 
 
 def _go(name, *command):
-    """Builds go/NAME with this command of Go and returns the path of the program; skips without a
-    Go toolchain or modules.
+    """Builds go/NAME with this command of Go and returns the path of the program.
 
-    The module proxy is asked once; then all is in Go's caches. A fault in the program itself is an
-    error, not a reason to skip.
+    The module proxy is asked once; then all is in Go's caches.
     """
     def go(*arguments):
-        return subprocess.run(["go", *arguments], cwd=os.path.join(_HERE, "go"), text=True,
-                              env=dict(os.environ, GOTOOLCHAIN="local", CGO_ENABLED="0"),
+        return subprocess.run([os.path.join(_HERE, "..", "go.sh"), *arguments],
+                              cwd=os.path.join(_HERE, "go"), text=True,
+                              env=dict(os.environ, CGO_ENABLED="0"),
                               capture_output=True, check=False)
-    try:
-        modules = go("list", "-deps", "-test", "./" + name)
-    except FileNotFoundError:
-        skip("no Go toolchain")
-    if modules.returncode != 0:
-        skip(f"go modules: {modules.stderr.strip()[-500:]}")
     path = os.path.join(tempfile.gettempdir(), f"etcdd-ecosystem-{os.getuid()}", name)
     built = go(*command, "-trimpath", "-o", path, "./" + name)
     if built.returncode != 0:

@@ -1,0 +1,76 @@
+"""The container image of the programs under test. The base image and the image `etcdd-runtime` stay
+on the machine, for the next time."""
+
+import os
+import pathlib
+import platform
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import backup_case
+import member
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+OWN_RELEASE = platform.freedesktop_os_release()["VERSION_CODENAME"]
+# The release of Debian that the programs are for.
+RELEASE = os.environ.get("ETCDD_DEBIAN", OWN_RELEASE)
+_RUNTIME_IMAGE = "etcdd-runtime"
+_SKIPPED = 77  # SKIP_RETURN_CODE in CMakeLists.txt
+
+
+def run(*command, **options):
+    """Runs a command to its end and returns what it prints; fails with all its words."""
+    done = subprocess.run(command, capture_output=True, text=True, check=False, **options)
+    if done.returncode != 0:
+        raise AssertionError(f"{command}: exit {done.returncode}\n{done.stdout}{done.stderr}")
+    return done.stdout.strip()
+
+
+def works(*command):
+    return shutil.which(command[0]) is not None and subprocess.run(
+        command, capture_output=True, check=False).returncode == 0
+
+
+def compose_command():
+    """Docker Compose as this machine has it, or None."""
+    for command in (["docker", "compose"], ["docker-compose"]):
+        if works(*command, "version"):
+            return command
+    return None
+
+
+def base():
+    """The image of that Debian. Raises AssertionError where none can be had."""
+    return run(str(ROOT / "docker" / "base-image.sh"), RELEASE)
+
+
+def build(tag):
+    """Makes the image of the binaries under test. Raises AssertionError without a base image."""
+    run("docker", "build", "--target", "runtime", "--build-arg", f"BASE_IMAGE={base()}",
+        "--file", "docker/Dockerfile", "--tag", _RUNTIME_IMAGE, ".", cwd=ROOT)
+    with tempfile.TemporaryDirectory(prefix="etcdd-image-") as context:
+        for program in (member.etcdd_binary(), backup_case.utl_binary()):
+            run("strip", "-o", os.path.join(context, os.path.basename(program)), program)
+        run("docker", "build", "--build-arg", f"RUNTIME_IMAGE={_RUNTIME_IMAGE}", "--file",
+            str(ROOT / "docker" / "Dockerfile.binary"), "--tag", tag, context)
+
+
+def remove(tag):
+    subprocess.run(["docker", "rmi", "--force", tag], capture_output=True, check=False)
+
+
+def main():
+    """Runs the tests of the calling program, or skips all where containers cannot run."""
+    reason = None
+    if not works("docker", "info"):
+        reason = "no Docker engine answers `docker info`"
+    elif compose_command() is None:
+        reason = "neither `docker compose` nor docker-compose is installed"
+    if reason is not None:
+        print(reason, file=sys.stderr)
+        sys.exit(_SKIPPED)
+    base()
+    unittest.main(module="__main__")

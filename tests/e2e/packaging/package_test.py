@@ -1,0 +1,138 @@
+#!/usr/bin/env python3
+"""The Debian packages on a fresh machine: a container of Debian with nothing but its package
+manager and systemd."""
+
+import os
+import pathlib
+import re
+import shutil
+import tempfile
+import uuid
+
+import case
+import image
+import member
+import released
+
+# The first process of the machine. systemd needs to write to the container's own control group.
+_BOOT = """
+if ! command -v systemctl; then
+  apt-get update -qq
+  apt-get install -qq --no-install-recommends systemd
+  rm -f /usr/sbin/policy-rc.d  # Debian's image forbids packages to start services
+  systemctl mask systemd-binfmt.service proc-sys-fs-binfmt_misc.automount systemd-sysctl.service
+fi
+umount --recursive /sys/fs/cgroup
+mount -t cgroup2 none /sys/fs/cgroup
+exec /lib/systemd/systemd
+"""
+_FOR_SYSTEMD = ("--cap-add", "SYS_ADMIN", "--security-opt", "apparmor=unconfined", "--cgroupns",
+                "private", "--tmpfs", "/run", "--env", "container=docker", "--stop-signal",
+                "SIGRTMIN+3")
+_OLD_VERSION = "0.1.0-1~deb12"
+
+
+class PackageTest(case.ClusterTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = tempfile.mkdtemp(prefix="etcdd-packages-")
+        cls.addClassCleanup(shutil.rmtree, cls.folder)
+        build = pathlib.Path(member.etcdd_binary()).parents[3]
+        image.run("cpack", "--config", str(build / "CPackConfig.cmake"), "-B", cls.folder)
+        for path in pathlib.Path(cls.folder).glob("*.deb"):
+            path.rename(path.with_name(re.sub("_.*", ".deb", path.name)))
+        cls.make_older()
+
+    @classmethod
+    def make_older(cls):
+        """old.deb: the package with an earlier version, an earlier text of the settings, and the
+        released program."""
+        tree = os.path.join(cls.folder, "old")
+        image.run("dpkg-deb", "-R", os.path.join(cls.folder, "etcdd.deb"), tree)
+        pathlib.Path(tree, "usr/bin/etcdd").write_bytes(
+            pathlib.Path(released.program(released.COMMITS[0])).read_bytes())
+        control = pathlib.Path(tree, "DEBIAN", "control")
+        control.write_text(re.sub("(?m)^Version: .*", f"Version: {_OLD_VERSION}",
+                                  control.read_text("utf-8")), "utf-8")
+        with open(os.path.join(tree, "etc/default/etcdd"), "a", encoding="utf-8") as settings:
+            settings.write("# of an earlier version\n")
+        image.run("dpkg-deb", "--root-owner-group", "-b", tree, os.path.join(cls.folder, "old.deb"))
+
+    def setUp(self):
+        self.machine = "etcdd-test-" + uuid.uuid4().hex[:8]
+        self.addCleanup(image.run, "docker", "rm", "--force", self.machine)
+        image.run("docker", "run", *_FOR_SYSTEMD, "--detach", "--name", self.machine, "--volume",
+                  f"{self.folder}:/packages:ro", "--env", "DEBIAN_FRONTEND=noninteractive",
+                  image.base(), "sh", "-ec", _BOOT)
+        self.wait_for_boot()
+
+    def wait_for_boot(self):
+        self.on_machine("until systemctl -q is-active multi-user.target; do sleep 0.2; done")
+
+    def on_machine(self, command):
+        return image.run("docker", "exec", self.machine, "bash", "-ec", command)
+
+    def apt(self, arguments):
+        return self.on_machine(f"apt-get -qq --no-install-recommends {arguments} 2>&1")
+
+    def main_pid(self):
+        return self.on_machine("systemctl show --value -p MainPID etcdd")
+
+    def test_from_installation_to_purge(self):
+        self.apt("install /packages/old.deb etcd-client")
+        self.on_machine("etcdctl put k v")
+        self.assertEqual(self.on_machine("stat -c '%U %a' /var/lib/etcdd"), "etcdd 700")
+        old_pid = self.main_pid()
+
+        # With a setting of the administrator's own, which an upgrade keeps.
+        self.on_machine("echo ETCD_LOG_LEVEL=debug >>/etc/default/etcdd")
+        self.apt("-o Dpkg::Options::=--force-confold install /packages/etcdd.deb")
+        self.assertNotEqual(self.on_machine("dpkg-query -W -f '${Version}' etcdd"), _OLD_VERSION)
+        self.assertIn("ETCD_LOG_LEVEL=debug", self.on_machine("cat /etc/default/etcdd"))
+        self.assertNotEqual(self.main_pid(), old_pid)
+        self.assertEqual(self.on_machine("etcdctl get k"), "k\nv")
+
+        image.run("docker", "restart", self.machine)
+        self.wait_for_boot()
+        self.assertEqual(self.on_machine("etcdctl get k"), "k\nv")
+
+        self.apt("remove etcdd")
+        self.assertEqual(self.main_pid(), "0")
+        self.on_machine("! command -v etcdd && test -e /etc/default/etcdd")
+        self.apt("install /packages/etcdd.deb")
+        self.assertEqual(self.on_machine("etcdctl get k"), "k\nv")
+
+        # Without an answer the data stays; with a yes it goes.
+        self.apt("purge etcdd")
+        self.on_machine("test -e /var/lib/etcdd/member && test ! -e /etc/default/etcdd")
+        self.apt("install /packages/etcdd.deb")
+        self.on_machine("echo etcdd etcdd/remove-data boolean true | debconf-set-selections")
+        self.apt("purge etcdd")
+        self.on_machine("test ! -e /var/lib/etcdd")
+
+    def test_the_page_s_way_from_debian_s_etcd(self):
+        self.apt("install etcd-server etcd-client")
+        self.on_machine("etcdctl put k v")
+        self.apt("install /packages/etcdd.deb")
+        page = pathlib.Path(__file__).parents[2].joinpath("docs/install.md").read_text("utf-8")
+        commands = re.search(r"### From Debian's.*?\n\n(    .*?)\n\n", page, re.DOTALL).group(1)
+        self.on_machine(commands)
+        image.run("docker", "restart", self.machine)
+        self.wait_for_boot()
+        self.on_machine("systemctl is-active etcdd && ! systemctl is-active etcd")
+        self.assertEqual(self.on_machine("etcdctl get k"), "k\nv")
+
+    def test_names_of_etcd_and_the_unit(self):
+        self.apt("install /packages/etcdd.deb etcd-server")
+        self.apt("install /packages/etcd-is-etcdd.deb")
+        self.on_machine("systemctl restart etcd && systemctl is-active etcdd")
+        self.assertIn("etcdd Version", self.on_machine("etcd --version"))
+        self.assertIn("etcdutl version", self.on_machine("etcdutl version"))
+        self.on_machine("! dpkg-query -W -f '${Status}' etcd-server | grep -q '^install ok'")
+        for name in "etcdd", "etcd":
+            verify = f"systemd-analyze --man=no verify {name}.service 2>&1"
+            self.assertEqual(self.on_machine(verify), "")
+
+
+if __name__ == "__main__":
+    image.main()

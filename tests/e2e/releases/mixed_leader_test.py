@@ -1,0 +1,49 @@
+"""Changes of leader beside a member of etcd or of etcdd 6f185a9. Writes through this release are
+proposed again, and that other program must not let their first attempt in as well."""
+
+import unittest
+
+import api
+import mixed_case
+import released
+from leader_case import LeaderCase
+
+
+class MixedLeaderTest(LeaderCase):
+
+    def move_and_kill(self, program):
+        self.start(places=[{"program": program}, {}, {}])
+        other, *ours = self.members
+        self.write_through(ours)
+        self.move_round(9)
+        self.move_to(other)
+        self.await_writes()
+        other.kill()
+        self.await_writes()
+        other.start()
+        self.expect_each_write_once()
+        # The other program knows no failover, and its vote is needed.
+        self.write_through(ours[1:])
+        self.move_to(ours[0])
+        self.await_writes()
+        ours[0].kill()
+        self.expect_each_write_once()
+
+    def test_beside_etcd(self):
+        self.move_and_kill(mixed_case.program(mixed_case.MixedCase.release))
+
+    def test_the_leader_is_removed_and_etcd_takes_over(self):
+        etcd = {"program": mixed_case.program(mixed_case.MixedCase.release)}
+        self.start("--strict-reconfig-check=false", places=[{}, etcd, etcd])
+        self.move_to(self.members[0])
+        self.write_through(self.members)
+        self.clients[self.leader].MemberRemove(
+            api.message("MemberRemoveRequest")(ID=self.id_of(self.leader)), timeout=30)
+        self.assertEqual(self.leader.wait(), 0)
+
+    def test_beside_the_first_release(self):
+        self.move_and_kill(released.program("6f185a9"))
+
+
+if __name__ == "__main__":
+    unittest.main()

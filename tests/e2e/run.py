@@ -1,0 +1,58 @@
+#!/usr/bin/python3 -B
+"""Runs one test script with the harness on its path, and says what was skipped.
+
+    tests/e2e/run.py kill_test --rounds 500
+
+The first argument is the name of a script in a folder below this one, or a path. ETCDD_BINARY and
+ETCDDUTL_BINARY name the programs under test; by default they are those of build/dev.
+"""
+
+import os
+import runpy
+import sys
+import unittest
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+BUILD = HERE.parents[1] / "build" / "dev"
+
+
+class Result(unittest.TextTestResult):
+    """Prints the lines that tests/report reads."""
+
+    passed = 0
+
+    def addSuccess(self, test):
+        super().addSuccess(test)
+        self.passed += 1
+
+    def wasSuccessful(self):
+        """A script that runs no test has checked nothing."""
+        return super().wasSuccessful() and bool(self.testsRun or self.skipped)
+
+    def stopTestRun(self):
+        print()
+        for test, reason in self.skipped:
+            print(f"SKIPPED {test.id().removeprefix('__main__.')}: {' '.join(reason.split())}")
+        failed = len(self.failures) + len(self.errors) + len(self.unexpectedSuccesses)
+        print(f"CASES {self.passed} passed, {failed} failed", flush=True)
+
+
+def main():
+    if len(sys.argv) < 2 or sys.argv[1].startswith("-"):
+        sys.exit(__doc__)
+    name = Path(sys.argv[1])
+    script = name if name.is_file() else next(HERE.glob(f"*/{name.stem}.py"), None)
+    if script is None:
+        sys.exit(f"no folder below {HERE} has a script {name.stem}.py")
+    os.environ.setdefault("ETCDD_BINARY", str(BUILD / "cmd/etcdd/etcdd"))
+    os.environ.setdefault("ETCDDUTL_BINARY", str(BUILD / "cmd/etcddutl/etcddutl"))
+    os.environ.setdefault("FAULTY_DISK_LIBRARY", str(BUILD / "tests/faulty_disk/libfaulty_disk.so"))
+    sys.path[:1] = [str(script.resolve().parent), str(HERE / "harness")]
+    sys.argv = sys.argv[1:]
+    unittest.TextTestRunner.resultclass = Result
+    runpy.run_path(str(script.resolve()), run_name="__main__")
+
+
+if __name__ == "__main__":
+    main()

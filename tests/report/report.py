@@ -1,0 +1,109 @@
+"""Runs ctest and ends with what passed, failed and was skipped; see README.md.
+
+    python3 tests/report/report.py PRESET 'CTEST OPTIONS'...
+
+Each argument after the preset is one run of ctest.
+"""
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+from dataclasses import dataclass, field
+from pathlib import Path
+from xml.etree import ElementTree
+
+HERE = Path(__file__).resolve().parent
+# ctest keeps only the beginning of a test's output unless it is told otherwise.
+OUTPUT_BYTES_MAX = str(64 << 20)
+
+
+@dataclass
+class Tally:
+    passed: int = 0
+    failed: list[str] = field(default_factory=list)
+    skipped: list[tuple[str, str]] = field(default_factory=list)  # test and reason
+
+    def add_run(self, junit: str) -> None:
+        for test in ElementTree.fromstring(junit).iter("testcase"):
+            name = test.attrib["name"]
+            output = test.findtext("system-out", "")
+            skip = test.find("skipped")
+            if skip is not None and skip.get("message", "").startswith("SKIP_RETURN_CODE"):
+                self.skipped.append((name, (output.strip() or "no reason").splitlines()[-1]))
+                continue
+            self.skipped += [(f"{name} {case}", why) for case, why in skipped_cases(output)]
+            passed = passed_cases(output)
+            if test.get("status") == "run":
+                self.passed += 1 if passed is None else passed
+            else:
+                self.passed += passed or 0
+                self.failed.append(name)
+
+
+def passed_cases(output: str) -> int | None:
+    """As GoogleTest and tests/e2e/run.py count them; None if the program does not."""
+    counts = re.findall(r"^(?:\[  PASSED  \]|CASES) (\d+) ", output, re.MULTILINE)
+    return sum(map(int, counts)) if counts else None
+
+
+def skipped_cases(output: str) -> list[tuple[str, str]]:
+    of_python = re.findall(r"^SKIPPED (.*?): (.*)$", output, re.MULTILINE)
+    of_gtest = re.findall(r": Skipped\n(.*?)^\[  SKIPPED \] ([^\s,]+)", output,
+                          re.MULTILINE | re.DOTALL)
+    return of_python + [(case, " ".join(why.split())) for why, case in of_gtest]
+
+
+def allowed_skips(table: str) -> list[tuple[str, str]]:
+    """Of each row, the pattern of the tests and that of the reason."""
+    rows = [line.split("\t") for line in table.splitlines()[1:]]
+    return [(tests, reason) for tests, reason, _why in rows]
+
+
+def summary(tally: Tally, allowed: list[tuple[str, str]] | None) -> tuple[list[str], bool]:
+    """The last lines of the run, and whether it is green. `allowed` is None outside of CI."""
+    lines = []
+    failed = list(tally.failed)
+    for test, reason in tally.skipped:
+        if allowed is None or any(re.search(tests, test) and re.search(words, reason)
+                                  for tests, words in allowed):
+            lines.append(f"skipped: {test}: {reason}")
+        else:
+            failed.append(f"{test} was skipped, and allowed_skips.tsv does not name it: {reason}")
+    skipped = len(lines)
+    lines += [f"FAILED: {test}" for test in failed]
+    lines.append(f"{tally.passed} passed, {len(failed)} failed, {skipped} skipped")
+    return lines, not failed and tally.passed > 0
+
+
+def run_ctest(preset: str, options: str, tally: Tally) -> None:
+    with tempfile.TemporaryDirectory() as scratch:
+        junit = Path(scratch, "junit.xml")
+        failed_before = len(tally.failed)
+        code = subprocess.run(
+            ["ctest", "--preset", preset, "--no-tests=error", "--output-junit", str(junit),
+             "--test-output-size-passed", OUTPUT_BYTES_MAX,
+             "--test-output-size-failed", OUTPUT_BYTES_MAX, *shlex.split(options)],
+            check=False).returncode
+        if junit.is_file():
+            tally.add_run(junit.read_text("utf-8", errors="replace"))
+        if code != 0 and len(tally.failed) == failed_before:
+            tally.failed.append(f"ctest {options} ended with {code}")
+
+
+def main() -> int:
+    if len(sys.argv) < 3:
+        sys.exit(__doc__)
+    tally = Tally()
+    for options in sys.argv[2:]:
+        run_ctest(sys.argv[1], options, tally)
+    allowed = allowed_skips((HERE / "allowed_skips.tsv").read_text("utf-8"))
+    lines, green = summary(tally, allowed if os.environ.get("CI") == "true" else None)
+    print("", *lines, sep="\n")
+    return 0 if green else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

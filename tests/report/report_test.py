@@ -1,0 +1,74 @@
+"""report.py on a small project of its own, under the real ctest."""
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+RUN = HERE.parent / "e2e" / "run.py"
+SCRIPT = """
+import unittest
+class Some(unittest.TestCase):
+    def test_passes(self):
+        print("x" * 100_000)
+    def test_skips(self):
+        self.skipTest("no such tool")
+unittest.main()
+"""
+GTEST = r"""
+printf '[ RUN      ] %s\na.cc:1: Skipped\n%s\n[  SKIPPED ] %s (0 ms)\n' "$1" "$2" "$1"
+printf '[  PASSED  ] 7 tests.\n[  SKIPPED ] 1 test, listed below:\n[  SKIPPED ] %s\n' "$1"
+"""
+
+
+class ReportTest(unittest.TestCase):
+
+    def report(self, tests, ci=False):
+        """(exit code, last lines) of a run of these tests; each is a name and a command."""
+        with tempfile.TemporaryDirectory() as scratch:
+            Path(scratch, "some_test.py").write_text(SCRIPT)
+            Path(scratch, "empty_test.py").write_text("import unittest\nunittest.main()\n")
+            Path(scratch, "gtest.sh").write_text(GTEST)
+            Path(scratch, "CMakePresets.json").write_text(json.dumps({
+                "version": 3, "configurePresets": [{"name": "p", "binaryDir": "${sourceDir}"}],
+                "testPresets": [{"name": "p", "configurePreset": "p"}]}))
+            Path(scratch, "CTestTestfile.cmake").write_text("".join(
+                f"add_test({name} {command})\n"
+                f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77)\n"
+                for name, command in tests.items()))
+            done = subprocess.run([sys.executable, HERE / "report.py", "p", ""], cwd=scratch,
+                                  env={**os.environ, "CI": "true" if ci else ""},
+                                  capture_output=True, text=True, check=False)
+        return done.returncode, done.stdout.rsplit("\n\n", 1)[-1].strip().splitlines()
+
+    SKIPPING = {"python": f'"{RUN}" some_test.py', "gtest": 'sh gtest.sh A.B "no disk"',
+                "whole": 'sh -c "echo no engine && exit 77"', "plain": "true"}
+
+    def test_each_kind_of_skip_is_listed_with_its_reason(self):
+        self.assertEqual(self.report(self.SKIPPING), (0, [
+            "skipped: python Some.test_skips: no such tool", "skipped: gtest A.B: no disk",
+            "skipped: whole: no engine", "9 passed, 0 failed, 3 skipped"]))
+
+    def test_in_ci_a_skip_fails(self):
+        code, lines = self.report(self.SKIPPING, ci=True)
+        self.assertEqual((code, lines[-1]), (1, "9 passed, 3 failed, 0 skipped"))
+
+    def test_in_ci_a_listed_skip_passes_for_its_reason_alone(self):
+        for reason, code in ("this machine has no IPv6 loopback", 0), ("another", 1):
+            tests = {"net_test": f'sh gtest.sh A.B "{reason}"'}
+            self.assertEqual(self.report(tests, ci=True)[0], code)
+
+    def test_what_checked_nothing_fails(self):
+        tests = {"fails": "false", "missing": "./nothing", "empty": f'"{RUN}" empty_test.py',
+                 "plain": "true"}
+        self.assertEqual(self.report(tests), (1, [
+            "FAILED: fails", "FAILED: missing", "FAILED: empty", "1 passed, 3 failed, 0 skipped"]))
+        self.assertEqual(self.report({})[0], 1)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -6,8 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/discovery/byte_stream.h"
-#include "server/discovery/tls.h"
+#include "server/client/byte_stream.h"
+#include "server/client/tls.h"
 
 namespace etcdd::proxy {
 namespace {

@@ -13,7 +13,6 @@
 #include "server/base/status_macros.h"
 #include "server/discovery/dns_resolver.h"
 #include "server/discovery/etcd_registry.h"
-#include "server/discovery/grpc_client.h"
 #include "server/discovery/srv.h"
 
 namespace etcdd::discovery {

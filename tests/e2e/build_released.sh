@@ -1,6 +1,6 @@
 #!/bin/bash
 # build_released.sh COMMIT: prints the path of the etcdd that was released at this commit.
-# The program is unpacked from ETCDD_RELEASED/COMMIT/etcdd.xz if that exists and runs on this system;
+# The program is unpacked from ETCDD_RELEASED/COMMIT/etcdd.xz if that exists and runs here;
 # ETCDD_RELEASED is shared/released beside the checkout by default. Otherwise it is built from git's
 # history, which takes some minutes, once.
 set -euo pipefail

@@ -1,4 +1,4 @@
-// The C library's functions on files, each with a fault on request (tests/e2e/harness/faulty_disk.py).
+// The C library's functions on files, each with a fault on request (faulty_disk.py in tests/e2e).
 
 #include <dlfcn.h>
 #include <fcntl.h>

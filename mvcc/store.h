@@ -17,8 +17,9 @@
 // nothing they may need is still on its way to the backend.
 //
 // Threads: methods under "apply strand" are confined to it. Methods under "any thread" are
-// thread-safe; they hold a shared lock for one bounded slice at a time and never during I/O. The
-// observer and the lease attacher are called on the apply strand with no lock held.
+// thread-safe. They hold the store's lock for one bounded slice at a time and never during I/O:
+// reads share it, compactions and eviction take it alone. The observer and the lease attacher are
+// called on the apply strand with no lock held. Another thread may write a long batch (HideWrites).
 
 #include <cstdint>
 #include <memory>

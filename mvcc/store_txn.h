@@ -1,6 +1,7 @@
 #pragma once
 
-// Transactions of the store: a read one is pinned to a revision, a write one is an applied entry.
+// Transactions of the store: a read one is pinned to a revision, a write one holds the changes of
+// one entry.
 // Both answer compares and ranges the same way, so the code that runs a Txn request needs only a
 // ReadTxn& for everything but puts and deletes.
 
@@ -37,8 +38,8 @@ struct KeyLookup {
   base::Bytes record;
 };
 
-// Confined to one thread; cheap to make and to drop. Must not outlive the store. Copying copies
-// the pin.
+// One thread at a time may use it; cheap to make and to drop. Must not outlive the store. A copy
+// reads the same revision.
 class ReadTxn {
  public:
   // The store revision as this transaction's headers show it (KV-009): of a write transaction the

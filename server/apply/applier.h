@@ -1,8 +1,11 @@
 #pragma once
 
 // One committed request in, one result out. Everything an entry changes goes into one transaction
-// of the store and one batch of the backend; applying waits for nothing and is deterministic: no
-// clock, no random, no local configuration but the quota (CONS-013, KV-082).
+// of the store and one batch of the backend. The log alone decides what an entry changes: no clock,
+// no random number, no flag (CONS-013). The member's own quota only changes the reply (KV-082).
+//
+// Apply never blocks its thread. A long entry is suspended instead (LogPosition::work), while a
+// worker runs its compares or reads its values.
 //
 // Confined to the server strand. The caller opens the store's batch and writes it (mvcc/store.h).
 

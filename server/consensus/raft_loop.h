@@ -1,10 +1,11 @@
 #pragma once
 
-// Drives one raft node: Ready -> WAL -> send -> apply, and back. The only caller of raft and wal.
+// Drives one raft node: Ready -> WAL -> send -> apply, and back. Once a member runs, nothing else
+// steps its node or writes its WAL.
 //
 // Proposals that arrive in one turn of the strand go into raft together and share one WAL write.
 // While a sync runs, new proposals keep entering raft and all share the next one (wal_writer.h).
-// Nothing here waits for the disk.
+// No method waits for the disk. Between two turns, the thread may sync a small batch (ADR 0002).
 //
 // While the WAL is slow, entries that the others have committed are applied before it has them. The
 // fence keeps their effects off the disk until it does (ADR 0014).
@@ -93,10 +94,10 @@ class RaftLoop final : public EntryKeeper {
 
   // Where messages to other members go; null: dropped. Set before Start, outlives the loop.
   void SetTransport(Transport* transport) { transport_ = transport; }
-  // Starts ticking; a lone voter campaigns as soon as it may (CONS-018). The node's clock begins
-  // `ticks` ahead: a member that has waited for others need not wait out a whole election timeout
-  // again (--initial-election-tick-advance).
+  // Starts ticking; a lone voter campaigns as soon as it may (CONS-018).
   void Start();
+  // Moves the node's clock ahead: a member that has waited for others need not wait out a whole
+  // election timeout again (--initial-election-tick-advance).
   void AdvanceTicks(int ticks);
   // Ends ticking and waits for nothing: an unfinished WAL write is abandoned to its strand, whose
   // owner joins it before this object goes. Afterwards no Application method is called.
@@ -111,7 +112,7 @@ class RaftLoop final : public EntryKeeper {
   void ProposeConfChange(const raft::ConfChange& change);
   // The application has answered the proposals of all entries up to one of this term.
   void OnApplied(uint64_t term);
-  // The answer arrives as a ReadState with this context. False: dropped (no leader).
+  // The answer arrives as a ReadState with this context. Without a leader none does: ask again.
   void ReadIndex(base::Bytes context);
   void Step(raft::Message message);
   void ReportUnreachable(raft::NodeId id);

@@ -1,7 +1,7 @@
 etcdd_test(NAME conformance_test SOURCES proto_conformance_test.cc
            DEPENDS etcdd_proto absl::strings)
 
-# That rules.md and docs/compatibility.md name tests that exist.
+# That rules.md and requests.md name tests that exist.
 find_program(PYTHON3 python3)
 if(PYTHON3)
   add_test(NAME rules_check COMMAND ${PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/rules_check.py)

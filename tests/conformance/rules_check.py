@@ -1,5 +1,5 @@
-"""Does every test exist that rules.md and the table of docs/compatibility.md name, and has every
-RPC of the API a line there?"""
+"""Does every test exist that rules.md and requests.md name, and has every RPC of the API a line
+in the latter?"""
 
 import pathlib
 import re
@@ -7,7 +7,6 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 TESTS = HERE.parent
-ROOT = TESTS.parent
 # Registered with ctest by our own functions; the first argument is the name.
 _REGISTERED = re.compile(r"(?:add_test\(NAME|etcdd_test\(\s*NAME|etcdd_e2e_test\(NAME|"
                          r"conformance_script\()\s*(\w+)")
@@ -55,10 +54,10 @@ def rpcs():
 def main():
     known = known_tests()
     rules = (HERE / "rules.md").read_text()
-    page = (ROOT / "docs" / "compatibility.md").read_text()
-    problems = problems_of("rules.md", rules, known) + problems_of("compatibility.md", page, known)
+    page = (HERE / "requests.md").read_text()
+    problems = problems_of("rules.md", rules, known) + problems_of("requests.md", page, known)
     listed = {subject for subject, _, _ in rows(page)}
-    problems += [f"compatibility.md: {name} has no line" for name in sorted(rpcs() - listed)]
+    problems += [f"requests.md: {name} has no line" for name in sorted(rpcs() - listed)]
     print("\n".join(problems) or f"{sum(1 for _ in rows(rules))} rules, {len(listed)} RPCs")
     return 1 if problems else 0
 

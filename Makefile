@@ -11,6 +11,7 @@ JOBS ?= $(shell nproc)
 # Where `make run` and `make cluster` keep their data.
 DATA_DIR ?= default.etcd
 CLUSTER_DIR ?= cluster.etcd
+VERSION = $(word 3,$(shell grep '^project.etcdd ' CMakeLists.txt))
 PREFIX ?= /usr/local
 # The plugin of today or the program of Debian 12, whichever is there.
 COMPOSE = $$(docker compose version >/dev/null 2>&1 && echo docker compose || \
@@ -38,6 +39,7 @@ help:
 	@echo 'make compose   the same in Docker; make compose-down removes all of it, data too'
 	@echo 'make install   PREFIX=$(PREFIX): programs, service, manual pages (docs/install.md)'
 	@echo 'make package   Debian packages of the same, in build/packages'
+	@echo 'make image     the container image etcdd:$(VERSION)'
 	@echo 'make test      build and pass all tests'
 	@echo 'make lint      the usual linters on newer files'
 	@echo 'make test-ecosystem  run Patroni, Go and Python clients, Prometheus on etcdd'
@@ -81,6 +83,7 @@ install: release
 # The programs under the names `etcd` and `etcdutl`, too.
 install-names: install
 	cmake --install build/release --prefix "$(PREFIX)" --component names
+	cmake --install build/release --prefix "$(PREFIX)" --component unit_name
 
 package: release
 	$(call install_missing,dpkg-dev file)
@@ -104,7 +107,8 @@ test-arm64: deps-arm64
 
 image:
 	base=$$(docker/base-image.sh) && docker build --build-arg BASE_IMAGE="$$base" \
-	  --build-arg JOBS=$(JOBS) -f docker/Dockerfile -t etcdd .
+	  --build-arg JOBS=$(JOBS) --label org.opencontainers.image.version=$(VERSION) \
+	  -f docker/Dockerfile -t etcdd:$(VERSION) -t etcdd:latest .
 
 compose: image
 	$(COMPOSE) up -d

@@ -47,6 +47,12 @@ foreach(program etcdd etcddutl)
           RENAME ${program} COMPONENT etcdd)
   install(FILES ${from}/${program}.fish DESTINATION share/fish/vendor_completions.d COMPONENT etcdd)
 endforeach()
+# The manual keeps its folders, so that its links work.
+set(manual share/doc/etcdd)
+install(FILES README.md DESTINATION ${manual} COMPONENT etcdd)
+install(FILES docker/README.md DESTINATION ${manual}/docker COMPONENT etcdd)
+install(DIRECTORY docs DESTINATION ${manual} COMPONENT etcdd)
+install(DIRECTORY docker/monitoring DESTINATION ${manual}/docker COMPONENT etcdd)
 install(FILES ${packaging}/etcdd.sysusers DESTINATION lib/sysusers.d RENAME etcdd.conf
         COMPONENT etcdd)
 # What depends on the prefix, which is known only then: the unit names the program, and Debian's zsh
@@ -77,4 +83,8 @@ etcdd_install_name(etcd etcdd ${CMAKE_INSTALL_BINDIR})
 etcdd_install_name(etcdutl etcddutl ${CMAKE_INSTALL_BINDIR})
 etcdd_install_name(etcd.1.gz etcdd.1.gz ${CMAKE_INSTALL_MANDIR}/man1)
 etcdd_install_name(etcdutl.1.gz etcddutl.1.gz ${CMAKE_INSTALL_MANDIR}/man1)
-etcdd_install_name(etcd.service etcdd.service lib/systemd/system)
+# Not in the Debian package, where a unit must lie in the same package as its link; its postinst
+# makes this one.
+file(CREATE_LINK etcdd.service ${pages}/names/etcd.service SYMBOLIC)
+install(FILES ${pages}/names/etcd.service DESTINATION lib/systemd/system COMPONENT unit_name
+        EXCLUDE_FROM_ALL)

@@ -7,13 +7,12 @@ include(cmake/install.cmake)
 set(debian ${packaging}/debian)
 install(FILES ${debian}/etcdd.default DESTINATION /etc/default RENAME etcdd
         COMPONENT debian EXCLUDE_FROM_ALL)
-install(FILES ${debian}/copyright DESTINATION share/doc/etcdd COMPONENT debian EXCLUDE_FROM_ALL)
-install(FILES ${debian}/copyright DESTINATION share/doc/etcd-is-etcdd
-        COMPONENT debian_names EXCLUDE_FROM_ALL)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME etcdd)
-set(CPACK_PACKAGE_CONTACT "etcdd maintainers <root@localhost>")
+set(ETCDD_MAINTAINER "etcdd maintainers <maintainers@etcdd.example>"
+    CACHE STRING "Who answers for the Debian packages")
+set(CPACK_PACKAGE_CONTACT "${ETCDD_MAINTAINER}")
 # The unit names the program below the prefix, so that has to be the true one.
 set(CPACK_SET_DESTDIR ON)
 set(CPACK_INSTALL_PREFIX /usr)
@@ -37,18 +36,30 @@ set(CPACK_DEBIAN_PACKAGE_RELEASE "1~deb${release}")
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
 
+# Debian wants a changelog in each package, whose first entry has the package's version.
+string(TIMESTAMP date "%a, %d %b %Y %H:%M:%S +0000" UTC)
+configure_file(${debian}/changelog.in ${pages}/changelog.Debian @ONLY)
+execute_process(COMMAND gzip -9nf ${pages}/changelog.Debian COMMAND_ERROR_IS_FATAL ANY)
+foreach(file ${debian}/copyright ${pages}/changelog.Debian.gz)
+  install(FILES ${file} DESTINATION share/doc/etcdd COMPONENT debian EXCLUDE_FROM_ALL)
+  install(FILES ${file} DESTINATION share/doc/etcd-is-etcdd COMPONENT debian_names EXCLUDE_FROM_ALL)
+endforeach()
+
 set(CPACK_DEBIAN_ETCDD_PACKAGE_NAME etcdd)
 set(CPACK_DEBIAN_ETCDD_DESCRIPTION "key-value store that speaks etcd's API
-etcdd runs a member of a cluster that keeps the data a distributed system stands on. It takes the
-place of etcd: clients, flags, variables and backups are the same.
+etcdd runs a member of a cluster that keeps the data a distributed system
+stands on. It takes the place of etcd: clients, flags, variables and backups
+are the same.
 
-The package runs one as a service. The client etcdctl is in the package etcd-client.")
+The package runs one as a service. The client etcdctl is in the package
+etcd-client.")
 set(CPACK_DEBIAN_ETCDD_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_ETCDD_PACKAGE_DEPENDS
     "debconf (>= 0.5) | debconf-2.0, systemd-standalone-sysusers | systemd-sysusers")
 set(CPACK_DEBIAN_ETCDD_PACKAGE_SUGGESTS etcd-client)
 set(CPACK_DEBIAN_ETCDD_PACKAGE_CONTROL_EXTRA
-    ${debian}/conffiles ${debian}/postinst ${debian}/prerm ${debian}/postrm ${debian}/templates)
+    ${debian}/conffiles ${debian}/config ${debian}/postinst ${debian}/prerm ${debian}/postrm
+    ${debian}/templates)
 
 set(CPACK_DEBIAN_NAMES_PACKAGE_NAME etcd-is-etcdd)
 set(CPACK_DEBIAN_NAMES_PACKAGE_ARCHITECTURE all)

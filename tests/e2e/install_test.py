@@ -26,12 +26,13 @@ class InstallTest(unittest.TestCase):
     def test_programs_unit_and_pages(self):
         self.install()
         self.install("--component", "names")
+        self.install("--component", "unit_name")
         programs = self.prefix / "bin"
         self.assertEqual(sorted(path.name for path in programs.iterdir()),
                          ["etcd", "etcdd", "etcdd-bench", "etcddutl", "etcdutl"])
         self.assertIn("etcdd Version", self.run_there(str(programs / "etcd"), "--version"))
         self.assertIn("API version", self.run_there(str(programs / "etcdutl"), "version"))
-        unit = (self.prefix / "lib/systemd/system/etcdd.service").read_text("utf-8")
+        unit = (self.prefix / "lib/systemd/system/etcd.service").read_text("utf-8")
         self.assertIn(f"ExecStart={programs}/etcdd\n", unit)
         for page, text in (("etcdd", "listen\\-client\\-urls"), ("etcdutl", "skip\\-hash\\-check"),
                            ("etcdd-bench", "restart\\-probe"),

@@ -134,6 +134,8 @@ class PackageTest(case.ClusterTest):
         for name in "etcdd", "etcd":
             verify = f"systemd-analyze --man=no verify {name}.service 2>&1"
             self.assertEqual(self.on_machine(verify), "")
+        self.apt("remove etcd-is-etcdd")
+        self.on_machine("! systemctl cat etcd && systemctl is-active etcdd")
 
 
 if __name__ == "__main__":

@@ -1,0 +1,38 @@
+#!/usr/bin/env python3
+"""The form of the Debian packages: lintian finds no error, and the manual is in them."""
+
+import pathlib
+import re
+import tempfile
+import unittest
+
+import image
+import member
+
+
+class LintianTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        scratch = tempfile.TemporaryDirectory(prefix="etcdd-packages-")
+        cls.addClassCleanup(scratch.cleanup)
+        cls.folder = pathlib.Path(scratch.name)
+        build = pathlib.Path(member.etcdd_binary()).parents[2]
+        image.run("cpack", "--config", build / "CPackConfig.cmake", "-B", cls.folder)
+
+    def test_no_error(self):
+        packages = list(self.folder.glob("*.deb"))
+        self.assertEqual(len(packages), 2)
+        image.run("lintian", "--no-override", "--fail-on", "error", *packages)
+
+    def test_the_manual_is_whole_and_its_links_work(self):
+        image.run("dpkg-deb", "--extract", *self.folder.glob("etcdd_*.deb"), self.folder / "root")
+        manual = self.folder / "root/usr/share/doc/etcdd"
+        for path in [image.ROOT / "README.md", *image.ROOT.glob("docs/**/*.md")]:
+            self.assertTrue((manual / path.relative_to(image.ROOT)).is_file(), path)
+        for path in manual.rglob("*.md"):
+            for link in re.findall(r"\]\(([^)\s#:]+)[)#]", path.read_text("utf-8")):
+                self.assertTrue((path.parent / link).exists(), f"{path}: {link}")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -121,7 +121,7 @@ trap bring_back USR1
 endpoints=$(printf '127.0.0.1:%s,' "${client_ports[@]}")
 cat <<TEXT
 Three members serve; Ctrl-C stops them. Logs and data are in $2.
-  export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=${endpoints%,}
+  export ETCDCTL_ENDPOINTS=${endpoints%,}
   etcdctl endpoint status -w table
   kill -9 ${pids[0]}         # etcdd1; etcdd2 is ${pids[1]}, etcdd3 ${pids[2]}
   kill -USR1 $$      # brings back who has ended

@@ -1,4 +1,4 @@
-"""The procedure of docs/operations.md, "Live, member by member", with authentication on and at
+"""The procedure of docs/migration.md, "Live, member by member", with authentication on and at
 1,000 puts a second: three members of etcd become members of etcdd in place, and are replaced by
 etcd again. Users and roles change after each member. Prints the pauses of writes beside those of
 etcd's own rolling restart.

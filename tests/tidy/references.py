@@ -21,6 +21,10 @@ _ADR = re.compile(r"\bADR (\d{4})\b|\badr/(\d{4})\b")
 _DECISION = re.compile(r"architecture\.md (D\d+)\b")
 _LINK = re.compile(r"\]\(([^)\s#:]+)(?:#[^)\s]*)?\)")
 
+# A page with a heading in quotes behind a comma, and a link to a heading.
+_HEADING = re.compile(r'([\w./-]+\.md)[`)]*,\s+"([^"]+)"')
+_ANCHOR = re.compile(r"\]\(([^)\s#:]*)#([^)\s]+)\)")
+
 
 class _Index:
     """What there is to refer to."""
@@ -43,6 +47,25 @@ class _Index:
     def has_section(self, name, number):
         heading = re.compile(rf"^## {number}\. ", re.MULTILINE)
         return any(heading.search(self.texts.get(path, "")) for path in self.pages(name))
+
+    def headings(self, paths):
+        return [heading for path in paths
+                for heading in re.findall(r"^#+ (.*)", self.texts.get(path, ""), re.MULTILINE)]
+
+
+def _missing_headings(source, index):
+    for match in _HEADING.finditer(source.text):
+        pages = index.pages(match.group(1))
+        wanted = re.sub(r"\s+(?:(?://|#) )?", " ", match.group(2))
+        if pages and not any(wanted in heading for heading in index.headings(pages)):
+            yield match.start(), f'{match.group(1)} has no heading "{wanted}"'
+    for match in _ANCHOR.finditer(source.text if source.path.endswith(".md") else ""):
+        name, anchor = match.groups()
+        path = posixpath.normpath(posixpath.join(source.folder, name)) if name else source.path
+        anchors = [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
+                   for heading in index.headings([path])]
+        if path in index.texts and anchor not in anchors:
+            yield match.start(), f"{path} has no heading #{anchor}"
 
 
 def _missing(source, index):
@@ -81,5 +104,5 @@ def _missing(source, index):
 def references(tree):
     index = _Index(tree)
     for source in tree.sources:
-        for position, text in _missing(source, index):
+        for position, text in [*_missing(source, index), *_missing_headings(source, index)]:
             yield source.path, source.line_of(position), text

@@ -202,7 +202,7 @@ class ReferencesTest(unittest.TestCase):
     PAGES = [
         Source("docs/reference/behaviour.md", "## 1. Keys\n\n- KV-001 One.\n- KV-003 Three.\n"),
         Source("docs/architecture.md", "| D6 | RocksDB |\n"),
-        Source("docs/adr/0003-jemalloc.md", ""),
+        Source("docs/adr/0003-jemalloc.md", "# Why\n## Time, and memory\n"),
         Source("tests/raft/rules.md", "| R7 an old leader | test |\n"),
     ]
 
@@ -228,11 +228,18 @@ class ReferencesTest(unittest.TestCase):
         self.assertEqual(self.missing("raft/a.h", '#include "absl/time/time.h"\n'), [])
 
     def test_links(self):
-        for link in ("reference/behaviour.md", "reference", "adr/0003-jemalloc.md#why", "#here",
-                     "https://a.b/c"):
+        for link in ("reference/behaviour.md", "reference", "adr/0003-jemalloc.md#why",
+                     "adr/0003-jemalloc.md#time-and-memory", "https://a.b/c#d"):
             self.assertEqual(self.missing("docs/a.md", f"[x]({link})\n"), [], link)
-        for link in ("b.png", "../reference", "reference/b.txt#here"):
+        for link in ("b.png", "../reference", "reference/b.txt#here", "#here",
+                     "adr/0003-jemalloc.md#how"):
             self.assertEqual(self.missing("docs/a.md", f"[x]({link})\n"), [1], link)
+
+    def test_headings(self):
+        self.assertEqual(self.missing("docs/a.md", "# Here\n[x](#here)\n"), [])
+        for heading, lines in ("Time,\n// and memory", []), ("How", [1]):
+            text = f'// `0003-jemalloc.md`, "{heading}"\n'
+            self.assertEqual(self.missing("raft/a.h", text), lines)
 
 
 class BannedCallsTest(unittest.TestCase):

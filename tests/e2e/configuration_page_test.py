@@ -1,0 +1,43 @@
+#!/usr/bin/env python3
+"""The commands and the file of docs/configuration.md do what it says."""
+
+from manual import reader
+
+
+class ConfigurationPageTest(reader.PageTest):
+    page = "docs/configuration.md"
+
+    def test_flags_and_variables(self):
+        m = self.machine("m1")
+        for command in self.below("Where options come from")[:2]:
+            self.follow(command, m)
+            self.assertIn(", m1, ", m.do("etcdctl member list"))
+            m.end()
+            m.do("rm -r /var/lib/etcdd/member")
+
+    def test_the_file_closes_both_ports(self):
+        m = self.machine("m1")
+        start, file = self.below("Where options come from")[2:4]
+        reader.give_certificates(m, "/etc/etcdd")
+        m.write("/etc/etcdd.yaml", self.content(file))
+        self.follow(start, m)
+        for port in 2379, 2380:
+            ask = f"curl -sf --cacert /etc/etcdd/ca.crt https://10.0.0.1:{port}/version"
+            self.assertNotEqual(m.run(ask)[0], 0)
+            m.do(ask + " --cert /etc/etcdd/peer.crt --key /etc/etcdd/peer.key")
+
+    def test_a_key_without_effect(self):
+        m = self.machine("m1")
+        m.write("etcdd.yaml", "quota_backend_bytes: 1000000000\n")
+        log = m.serve("etcdd --config-file etcdd.yaml")
+        self.assert_logged(self.below("Where options come from")[4:], log)
+
+    def test_a_cluster(self):
+        machines = self.three()
+        self.follow(self.below("A cluster"), *machines)
+        machines[0].insist("etcdctl --endpoints 10.0.0.1:2379 put k v")
+        self.assert_value(machines[0], "k", "v", "10.0.0.3:2379")
+
+
+if __name__ == "__main__":
+    reader.main(ConfigurationPageTest)

@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""The commands of docs/kubernetes.md take the static pods of kubeadm to etcdd and back."""
+
+import json
+import shutil
+import string
+
+import yaml
+
+import certificates
+import member
+from manual import machine, page, reader
+
+ETCD_IMAGE = "registry.k8s.io/etcd:3.6.4-0"
+MANIFESTS = "/etc/kubernetes/manifests"
+OTHER_PODS = "kube-apiserver", "kube-controller-manager", "kube-scheduler"
+KEY = "namespace"
+
+
+class KubernetesPageTest(reader.PageTest):
+    page = "docs/kubernetes.md"
+    not_run = {"make image": "image_test runs the image", "docker ": "needs a registry"}
+    etcd_release = "3.6.4"
+
+    def setUp(self):
+        super().setUp()
+        self.image = self.below("Publish the image")[-1].text.split()[-1]
+        self.nodes = self.three("cp")
+        authority = certificates.Authority(machine.scratch())
+        for node in self.nodes:
+            for name in "server", "peer", "healthcheck-client":
+                authority.issue(name, f"IP:127.0.0.1,IP:{node.ip}")
+            shutil.copytree(authority.folder, node.path("/etc/kubernetes/pki/etcd"))
+            self.fill_registry(node)
+            self.write_manifests(node, ETCD_IMAGE, self.nodes)
+            node.start("kubelet")
+        self.follow(self.below("Prepare a shell on each node"), *self.nodes)
+        self.await_all(None)
+        self.nodes[0].insist(f"etcdctl put {KEY} first")
+        # As after `kubeadm upgrade`, the manifest of a member with data names no other member.
+        self.write_manifests(self.nodes[0], ETCD_IMAGE, self.nodes[:1], "/etc/kubernetes/upgraded")
+        self.nodes[0].do("old=$(crictl ps -q --name etcd); mv upgraded/etcd.yaml manifests/; "
+                         "while [ -e /proc/$old ]; do sleep 0.1; done")
+        self.await_all("first")
+
+    def fill_registry(self, node):
+        programs = self.programs()
+        images = {ETCD_IMAGE: {name: programs[name] for name in ("etcd", "etcdctl", "etcdutl")},
+                  # The image has Debian's etcdctl.
+                  self.image: {"etcd": programs["etcdd"], "etcddutl": programs["etcddutl"],
+                               "etcdctl": member.installed("etcdctl") or programs["etcdctl"]},
+                  "other": {"sleep": shutil.which("sleep")}}
+        for image, content in images.items():
+            for name, path in content.items():
+                node.install(f"/run/registry/{image}/{name}", path)
+
+    def write_manifests(self, node, image, members, folder=MANIFESTS):
+        template = string.Template(page.read("tests/e2e/manual/static-pod.yaml"))
+        peers = ",".join(f"{m.name}=https://{m.ip}:2380" for m in members)
+        node.write(f"{folder}/etcd.yaml",
+                   template.substitute(name=node.name, ip=node.ip, image=image, peers=peers))
+        for name in OTHER_PODS:
+            container = {"name": name, "image": "other", "command": ["sleep", "infinity"]}
+            node.write(f"{folder}/{name}.yaml", json.dumps(
+                {"metadata": {"name": name}, "spec": {"containers": [container]}}))
+
+    def await_all(self, value, runs=None):
+        """Each node passes kubeadm's probes, and its member has this value and this program."""
+        for node in self.nodes:
+            for probe in "readyz", "livez":
+                node.insist(f"curl -sf 127.0.0.1:2381/{probe}")
+            if value:
+                self.assert_value(node, KEY, value)
+            if runs:
+                metrics = node.do("curl -s 127.0.0.1:2381/metrics")
+                self.assertEqual("etcdd" if "\netcdd_" in metrics else "etcd", runs)
+
+    def change_to_etcdd(self):
+        for node in self.nodes:
+            self.follow(self.below("Change to etcdd")[:-1], node)
+        self.await_all("first", "etcdd")
+
+    def test_there_and_back_member_by_member(self):
+        self.change_to_etcdd()
+        replace = self.below("Replace a member")
+        self.follow(replace, self.nodes[0])
+        self.await_all("first", "etcdd")
+        self.nodes[0].insist(f"etcdctl put {KEY} later")
+        self.follow(self.below("Back to etcd"), *self.nodes)
+        check, as_etcd = self.below("Member by member")
+        for node in self.nodes:
+            self.follow([check, *replace[:3], as_etcd, *replace[3:]], node)
+        self.await_all("later", "etcd")
+
+    def test_final_change_restore_and_back_by_a_backup(self):
+        first = self.nodes[0]
+        self.change_to_etcdd()
+        self.follow([self.below("Change to etcdd")[-1], *self.below("Back up")], first)
+        for node in self.nodes[1:]:
+            shutil.copy(first.path("/var/lib/etcd-backup.db"), node.path("/var/lib"))
+        restore = self.below("Restore")
+        self.follow(self.below("Back to etcd"), *self.nodes)
+        with_etcd = [*restore[:4], *self.below("By a backup"), *restore[5:]]
+        for steps, runs in (restore, "etcdd"), (with_etcd, "etcd"):
+            first.insist(f"etcdctl put {KEY} later")
+            self.follow(steps, *self.nodes)
+            self.await_all("first", runs)
+            self.assertRegex(first.do(f"etcdctl get {KEY} -w json"), r'"revision":1\d{9},')
+            machine.until("all pods", lambda: len(first.do("crictl ps -q --name .").split()) == 4)
+
+        local = yaml.safe_load(self.content(*self.below("Tell kubeadm")))["etcd"]["local"]
+        self.assertEqual(f"{local['imageRepository']}/etcd:{local['imageTag']}", self.image)
+
+
+if __name__ == "__main__":
+    reader.main(KubernetesPageTest)

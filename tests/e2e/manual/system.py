@@ -1,0 +1,119 @@
+"""Stand-ins for the programs of a Debian machine: `system.py PROGRAM ARGUMENT...`. Each knows the
+forms that the manual uses, and fails on others."""
+
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import time
+
+_UNIT = pathlib.Path(__file__).resolve().parents[3] / "cmd/etcdd/etcdd.service"
+_READY = "ready to serve client requests"
+
+
+class Service:
+    """etcdd as its unit says; etcd in the same way, under its own name. It is not restarted."""
+
+    def __init__(self, name):
+        self._unit = _UNIT.read_text("utf-8").replace("/etcdd\n", f"/{name}\n")
+        self._pid_file = pathlib.Path(f"/run/{name}.pid")
+        self.journal = pathlib.Path(f"/run/{name}.log")
+
+    def _setting(self, key):
+        return re.findall(rf"^{key}=-?(.*)", self._unit.replace("%H", os.uname().nodename), re.M)
+
+    def _runs(self):
+        return self._pid_file.exists() and os.path.exists(f"/proc/{self._pid_file.read_text()}")
+
+    def start(self, block):
+        if not self._runs():
+            self._spawn()
+        while block and _READY not in self.journal.read_text("utf-8"):
+            if not self._runs():
+                sys.exit("the service failed")
+            time.sleep(0.05)
+
+    def _spawn(self):
+        lines = self._setting("Environment")
+        for file in map(pathlib.Path, self._setting("EnvironmentFile")):
+            lines += file.read_text("utf-8").splitlines() if file.exists() else []
+        variables = dict(line.split("=", 1) for line in lines)
+        user, = self._setting("User")
+        if not os.path.exists(variables["ETCD_DATA_DIR"]):
+            os.mkdir(variables["ETCD_DATA_DIR"], 0o700)
+            shutil.chown(variables["ETCD_DATA_DIR"], user, user)
+        signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # leaves no zombie that seems to run
+        with self.journal.open("w") as journal:
+            stream = os.fstat(journal.fileno())
+            variables["JOURNAL_STREAM"] = f"{stream.st_dev}:{stream.st_ino}"
+            process = subprocess.Popen(self._setting("ExecStart"), env=variables, cwd="/",
+                                       user=user, group=user, extra_groups=[], stdout=journal,
+                                       stderr=journal, stdin=subprocess.DEVNULL)
+        self._pid_file.write_text(str(process.pid))
+
+    def stop(self):
+        if self._runs():
+            os.kill(int(self._pid_file.read_text()), signal.SIGTERM)
+        while self._runs():
+            time.sleep(0.05)
+
+
+def systemctl(verb, *words):
+    *options, name = words
+    assert verb in ("start", "stop", "restart") and options in ([], ["--no-block"])
+    if name == "kubelet":  # its restart leaves the pods alone
+        assert verb == "restart"
+        return
+    if verb != "start":
+        Service(name).stop()
+    if verb != "stop":
+        Service(name).start(block=not options)
+
+
+def journalctl(*words):
+    """As in the journal, a line without a priority in front counts as information."""
+    lines = re.findall(r"^(?:<(\d)>)?(.+)", Service("etcdd").journal.read_text("utf-8"), re.M)
+    if words[:3] == ("-u", "etcdd", "-n"):
+        lines = lines[-int(words[3]):]
+    else:
+        assert words == ("-u", "etcdd", "-p", "warning")
+        lines = [line for line in lines if int(line[0] or 6) <= 4]
+    print(*(text for _, text in lines), sep="\n")
+
+
+def apt(verb, package):
+    """The package holds the program under test. An older one is mounted over that."""
+    assert verb == "install" and os.path.isfile(package)
+    program = "/usr/local/bin/etcdd"
+    if pathlib.Path("/proc/self/mountinfo").read_text("utf-8").count(f" {program} ") > 1:
+        subprocess.run(["umount", "-n", "--lazy", program], check=True)
+    systemctl("restart", "etcdd")
+
+
+def _shell_of(host):
+    return pathlib.Path(os.environ["MACHINES"], host.removeprefix("root@") + ".pid").read_text()
+
+
+def ssh(*words):
+    host, *command = [word for word in words if word != "--"]
+    os.execvp("nsenter", ["nsenter", "--target", _shell_of(host), "--mount", "--net", "--uts",
+                          "--wd", "sh", "-c", " ".join(command)])
+
+
+def scp(*words):
+    *files, target = words
+    assert target.endswith(":")
+    for file in files:
+        shutil.copy(file, f"/proc/{_shell_of(target[:-1])}/cwd")
+
+
+def make(target):
+    """The real one, without the build."""
+    os.execv("/usr/bin/make", ["make", "--old-file=release", target])
+
+
+if __name__ == "__main__":
+    globals()[sys.argv[1]](*sys.argv[2:])

@@ -1,0 +1,31 @@
+#!/usr/bin/env python3
+"""The commands of docs/memory.md do what it says."""
+
+import re
+
+from manual import reader
+
+
+class MemoryPageTest(reader.PageTest):
+    page = "docs/memory.md"
+    not_run = {"sudo systemctl set-property": "needs systemd; memory_test lowers a group's limit"}
+
+    def test_the_page(self):
+        m = self.machine("m1")
+        log = m.serve("etcdd --memory-limit-bytes 1073741824")
+        line, = self.below("Give a member its memory")
+        line.text = re.sub(r'"processors":\d+', '"processors":...', line.text)
+        self.assert_logged([line], log)
+        m.do("etcdctl put k v")
+        self.follow(self.below("See what takes the memory"), m)
+        self.follow(self.below("Change the limit of a running member")[1], m)
+        m.do("exec 7<>/dev/tcp/127.0.0.1/2379")
+        count, = self.below("While connections and streams are refused")
+        self.follow(count, m)
+        self.assertRegex(m.do(count.text), r"\d 127\.0\.0\.1\n")
+        self.follow(self.below("Make room for keys"), m)
+        self.assertIn("has been compacted", m.run("etcdctl get k --rev 1")[1])
+
+
+if __name__ == "__main__":
+    reader.main(MemoryPageTest)

@@ -1,0 +1,93 @@
+#!/usr/bin/env python3
+"""The commands of docs/migration.md take etcd's data to etcdd and back."""
+
+import re
+
+import member
+from manual import machine, reader
+
+SWITCH = """#!/bin/sh -e
+systemctl stop etcd
+mv /var/lib/etcd /var/lib/etcdd
+echo ETCD_TAKE_OVER_ETCD_DATA=true | cat /etc/default/etcd - > /etc/default/etcdd
+systemctl start etcdd
+"""
+
+
+class MigrationPageTest(reader.PageTest):
+    page = "docs/migration.md"
+    etcd_release = "3.6.4"
+
+    def start_etcd(self, machines):
+        for m in machines:
+            flags = " ".join(f"--{flag} {value}" for flag, value in reader.flags(m).items())
+            m.launch(f"etcd --data-dir {m.name}.etcd {flags}")
+        for m in machines:
+            m.await_servers()
+        m.insist("etcdctl --endpoints m1:2379 put greeting hello")
+
+    def await_step(self, m, text, options=""):
+        ask = f"etcddutl migrate-cluster --peer-urls http://{m.ip}:2380 {options}"
+        machine.until(text, lambda: text in m.run(ask)[1])
+
+    def test_live_there_and_back(self):
+        machines = self.three()
+        self.start_etcd(machines)
+        ask, *change = self.below("Live, member by member")
+        self.follow(ask, machines[0])
+        # One member stays with etcd, to save time: test_in_one_go changes all.
+        for changed, m in enumerate(machines[:2], 1):
+            m.end()
+            self.follow(change, m)
+            self.await_step(m, f"{3 - changed} of 3 members run etcd.")
+        ask, *replace = self.below("The way back")
+        for m in machines[:2]:
+            self.follow(ask, m)
+            m.end()
+            self.follow(replace, m)
+            self.assert_value(m, "greeting", "hello")
+        self.await_step(m, "All members run etcd. It is done", "--back")
+
+    def test_in_one_go(self):
+        machines = self.three()
+        self.start_services(machines, "etcd")
+        for m in machines:
+            m.write("switch-to-etcdd", SWITCH, 0o755)
+        desk = self.machine("desk")
+        self.await_step(machines[0], "3 of 3 members run etcd.")
+        self.follow(self.below("All members in one go") + self.below("The end"), desk)
+        self.await_step(machines[0], "All members run etcdd. It is done")
+        self.assert_value(desk, "greeting", "hello", "m1:2379")
+
+    def test_one_member_there_and_back(self):
+        m = self.machine("m1")
+        m.serve("etcd")
+        m.do("etcdctl put greeting hello")
+        before, start, after, convert = self.below("Stop and take over")
+        self.follow(before, m)
+        old_hash = re.search(r", \d+", m.do(before.text))[0]
+        m.end()
+        self.follow([convert, start, after], m)
+        self.assertIn(old_hash, m.do(after.text))
+        m.do("etcdctl put greeting later && etcdctl snapshot save backup.db")
+        for heading, value in (("Back to etcd by a backup", "later"),
+                               ("Back to etcd's files", "hello")):
+            m.end()
+            self.follow(self.below(heading), m)
+            self.assert_value(m, "greeting", value)
+        m.end()
+        m.serve("etcdd --data-dir new.etcd")
+        self.assert_value(m, "greeting", "hello")
+
+    def test_beside_etcd_3_4(self):
+        machines, fourth = self.three(), self.machine("m4")
+        if "Version: 3.4.23" not in fourth.run("/usr/bin/etcd --version")[1]:
+            self.skipTest("Debian 12's etcd is not installed")
+        for m in machines:
+            m.install("etcd", member.installed("etcd"))
+        self.start_etcd(machines)
+        self.follow(self.below("Beside etcd 3.4"), fourth)
+
+
+if __name__ == "__main__":
+    reader.main(MigrationPageTest)

@@ -1,0 +1,38 @@
+#!/usr/bin/env python3
+"""The commands of docs/security.md do what it says."""
+
+from manual import reader
+
+
+class SecurityPageTest(reader.PageTest):
+    page = "docs/security.md"
+
+    def test_tls(self):
+        m = self.machine("m1")
+        reader.give_certificates(m, ".")
+        open_server, put, *closed = self.below("TLS for clients")
+        self.follow([open_server, put], m)
+        m.end()
+        self.follow(closed, m)
+        self.assertNotEqual(m.run(put.text + " --command-timeout 1s")[0], 0)
+        m.end()
+        m.do("rm -r default.etcd")
+        self.follow(self.below("TLS between members"), m)
+        ask = "curl -sf --cacert ca.crt https://10.0.0.1:2380/version"
+        self.assertNotEqual(m.run(ask)[0], 0)
+        m.do(ask + " --cert peer.crt --key peer.key")
+
+    def test_users_and_signed_tokens(self):
+        m = self.machine("m1")
+        m.serve("etcdd")
+        *users, keys, server = self.below("Users, roles and permissions")
+        self.follow([*users, keys], m)
+        m.end()
+        self.follow(server, m)
+        login = m.do("""curl -s 127.0.0.1:2379/v3/auth/authenticate \\
+                     -d '{"name": "alice", "password": "secret"}'""")
+        self.assertIn('"token":"eyJ', login)
+
+
+if __name__ == "__main__":
+    reader.main(SecurityPageTest)

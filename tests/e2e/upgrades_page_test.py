@@ -1,0 +1,39 @@
+#!/usr/bin/env python3
+"""The commands of docs/upgrades.md do what it says."""
+
+import lzma
+
+from manual import machine, reader
+from released_test import PROGRAMS
+
+
+class UpgradesPageTest(reader.PageTest):
+    page = "docs/upgrades.md"
+
+    def test_member_by_member(self):
+        """From a released program where there is one, else from this one."""
+        machines = self.three()
+        for released in PROGRAMS[:1]:
+            old = machine.scratch() / "released"
+            old.write_bytes(lzma.decompress(released.read_bytes()))
+            old.chmod(0o755)
+            for m in machines:
+                m.install("etcdd", old)
+        self.start_services(machines)
+        for m in machines:
+            m.write("etcdd_1.deb", "")
+            self.follow(self.below("Install a newer etcdd"), m)
+            self.follow(self.below("Upgrades and versions"), m)
+            self.assert_value(m, "greeting", "hello", f"{m.ip}:2379")
+
+    def test_downgrade(self):
+        m = self.machine("m1")
+        if "version: 3.4." in m.do("etcdctl version"):
+            self.skipTest("etcdctl 3.4 has no command `downgrade`")
+        m.serve("etcdd")
+        machine.until("a version", lambda: 'cluster":"3' in m.do("curl 127.0.0.1:2379/version"))
+        self.follow(self.below("Downgrade"), m)
+
+
+if __name__ == "__main__":
+    reader.main(UpgradesPageTest)

@@ -11,6 +11,7 @@ JOBS ?= $(shell nproc)
 # Where `make run` and `make cluster` keep their data.
 DATA_DIR ?= default.etcd
 CLUSTER_DIR ?= cluster.etcd
+VERSION = $(word 3,$(shell grep '^project.etcdd ' CMakeLists.txt))
 PREFIX ?= /usr/local
 # Runs ctest, and ends with what passed, failed and was skipped.
 REPORT = python3 -B tests/report/report.py
@@ -43,6 +44,7 @@ help:
 	@echo 'make package   Debian packages of the same, in build/packages'
 	@echo 'make test      build, and run the short tests'
 	@echo 'make test-long the long ones: Docker, beside etcd and earlier releases, many faults'
+	@echo 'make image     the container image etcdd:$(VERSION)'
 	@echo 'make lint      the usual linters on newer files'
 	@echo 'make test-ecosystem  run Patroni, Go and Python clients, Prometheus on etcdd'
 	@echo 'make mutation  break raft/ rule by rule and see whether its tests notice'
@@ -85,6 +87,7 @@ install: release
 # The programs under the names `etcd` and `etcdutl`, too.
 install-names: install
 	cmake --install build/release --prefix "$(PREFIX)" --component names
+	cmake --install build/release --prefix "$(PREFIX)" --component unit_name
 
 package: release
 	$(call install_missing,dpkg-dev file)
@@ -108,7 +111,8 @@ test-arm64: deps-arm64
 
 image:
 	base=$$(docker/base-image.sh) && docker build --build-arg BASE_IMAGE="$$base" \
-	  --build-arg JOBS=$(JOBS) -f docker/Dockerfile -t etcdd .
+	  --build-arg JOBS=$(JOBS) --label org.opencontainers.image.version=$(VERSION) \
+	  -f docker/Dockerfile -t etcdd:$(VERSION) -t etcdd:latest .
 
 compose: image
 	$(COMPOSE) up -d

@@ -104,13 +104,28 @@ etcdd_e2e_test(NAME tcp_gateway_test TIMEOUT 180)
 
 # manual/
 etcdd_e2e_test(NAME local_cluster_test TIMEOUT 180)
-etcdd_e2e_test(NAME membership_page_test TIMEOUT 180)
-etcdd_e2e_test(NAME readme_test TIMEOUT 60)
+etcdd_e2e_test(NAME manual_test TIMEOUT 60)
+etcdd_e2e_test(NAME backup_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME configuration_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME damage_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME install_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME kubernetes_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME membership_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME memory_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME migration_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME operations_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME proxies_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME readme_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME security_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME tls_cluster_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME troubleshooting_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME upgrades_page_test TIMEOUT 900 LABELS long)
 
 # packaging/
 etcdd_e2e_test(NAME compose_test TIMEOUT 1200 LABELS docker)
 etcdd_e2e_test(NAME image_test TIMEOUT 1200 LABELS docker)
 etcdd_e2e_test(NAME install_test TIMEOUT 60)
+etcdd_e2e_test(NAME lintian_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME package_test TIMEOUT 1200 LABELS docker)
 
 # The long forms; an hour together.

@@ -37,7 +37,7 @@ class PackageTest(case.ClusterTest):
     def setUpClass(cls):
         cls.folder = tempfile.mkdtemp(prefix="etcdd-packages-")
         cls.addClassCleanup(shutil.rmtree, cls.folder)
-        build = pathlib.Path(member.etcdd_binary()).parents[3]
+        build = pathlib.Path(member.etcdd_binary()).parents[2]
         image.run("cpack", "--config", str(build / "CPackConfig.cmake"), "-B", cls.folder)
         for path in pathlib.Path(cls.folder).glob("*.deb"):
             path.rename(path.with_name(re.sub("_.*", ".deb", path.name)))
@@ -50,7 +50,7 @@ class PackageTest(case.ClusterTest):
         tree = os.path.join(cls.folder, "old")
         image.run("dpkg-deb", "-R", os.path.join(cls.folder, "etcdd.deb"), tree)
         pathlib.Path(tree, "usr/bin/etcdd").write_bytes(
-            pathlib.Path(released.program(released.COMMITS[0])).read_bytes())
+            pathlib.Path(released.program("6f185a9")).read_bytes())
         control = pathlib.Path(tree, "DEBIAN", "control")
         control.write_text(re.sub("(?m)^Version: .*", f"Version: {_OLD_VERSION}",
                                   control.read_text("utf-8")), "utf-8")
@@ -114,7 +114,7 @@ class PackageTest(case.ClusterTest):
         self.apt("install etcd-server etcd-client")
         self.on_machine("etcdctl put k v")
         self.apt("install /packages/etcdd.deb")
-        page = pathlib.Path(__file__).parents[2].joinpath("docs/install.md").read_text("utf-8")
+        page = pathlib.Path(__file__).parents[3].joinpath("docs/install.md").read_text("utf-8")
         commands = re.search(r"### From Debian's.*?\n\n(    .*?)\n\n", page, re.DOTALL).group(1)
         self.on_machine(commands)
         image.run("docker", "restart", self.machine)
@@ -132,6 +132,8 @@ class PackageTest(case.ClusterTest):
         for name in "etcdd", "etcd":
             verify = f"systemd-analyze --man=no verify {name}.service 2>&1"
             self.assertEqual(self.on_machine(verify), "")
+        self.apt("remove etcd-is-etcdd")
+        self.on_machine("! systemctl cat etcd && systemctl is-active etcdd")
 
 
 if __name__ == "__main__":

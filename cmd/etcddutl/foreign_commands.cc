@@ -15,7 +15,7 @@ struct Advice {
 constexpr Advice kInsteadOfBbolt[] = {
     {" check surgery ",
      "etcdd's data is not in a bbolt file. `etcddutl check DATA-DIR` checks a stopped member, and "
-     "`etcddutl salvage` saves its undamaged data. `etcddutl hashkv FILE` reads all of a backup"},
+     "`etcddutl salvage` saves its undamaged data. `etcddutl check FILE` checks a backup"},
     {" compact ",
      "etcdd's storage gives space back while a member runs: nothing is to be compacted"},
     {" buckets dump get inspect keys page page-item pages ",

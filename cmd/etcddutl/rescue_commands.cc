@@ -9,7 +9,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/source.h"
+#include "mvcc/record_facts.h"
 #include "server/backup/check_dir.h"
+#include "server/backup/damaged_store.h"
 #include "server/backup/progress.h"
 #include "server/backup/salvage.h"
 #include "server/base/status_macros.h"
@@ -59,8 +61,48 @@ void PrintJson(const Json& reply) {
   std::puts(reply.dump(-1, ' ', false, Json::error_handler_t::replace).c_str());
 }
 
+// Fills `report`; says whether the file has a checksum.
+absl::StatusOr<bool> ReadBackup(const std::string& path, backup::DirReport* report) {
+  ETCDD_ASSIGN_OR_RETURN(const Source source, OpenSource(ThisMachine({}), path));
+  const mvcc::View& view = *source.view;
+  ETCDD_RETURN_IF_ERROR(mvcc::CountLiveKeys(view).status());  // reads each record
+  ETCDD_ASSIGN_OR_RETURN(report->revision, mvcc::LastRevision(view));
+  ETCDD_ASSIGN_OR_RETURN(const backup::StoreFacts facts, backup::ReadFacts(view));
+  report->compact_revision = facts.compact_revision;
+  ETCDD_RETURN_IF_ERROR(
+      view.Scan(mvcc::Bucket::kKey, {}, {}, [report](std::string_view, std::string_view) {
+        ++report->records;
+        return true;
+      }));
+  return source.has_checksum;
+}
+
+absl::Status CheckBackup(const std::string& path, const std::string& form) {
+  backup::DirReport report;
+  const absl::StatusOr<bool> has_checksum = ReadBackup(path, &report);
+  const absl::Status& status = has_checksum.status();
+  if (!status.ok() && !absl::IsDataLoss(status)) return status;
+  if (!status.ok()) report.findings.push_back({path, std::string(status.message()), ""});
+  if (form == "json") {
+    PrintJson({{"whole", status.ok()},
+               {"checksum", has_checksum.value_or(false)},
+               {"revision", report.revision},
+               {"compactRevision", report.compact_revision},
+               {"records", report.records},
+               {"findings", ToJson(report.findings)}});
+  } else if (status.ok()) {
+    std::printf("whole: revision %ld, %lu revisions of keys, %s\n", report.revision, report.records,
+                *has_checksum ? "the checksum is right"
+                              : "no checksum: a changed key or value would not show");
+  }
+  return status;
+}
+
 absl::Status Check(const DirFlags& flags, const std::string& form) {
   ETCDD_RETURN_IF_ERROR(CheckForm(form));
+  std::error_code error;
+  const std::filesystem::file_status kind = std::filesystem::status(flags.dir, error);
+  if (!error && !std::filesystem::is_directory(kind)) return CheckBackup(flags.dir, form);
   const server::DataDir dir(flags.dir, flags.wal_dir);
   ETCDD_ASSIGN_OR_RETURN(backup::DirReport report, backup::CheckDir(ThisMachine({}), dir));
   ETCDD_ASSIGN_OR_RETURN(const auto note, healing::ReadNote(*base::NewPosixFileSystem(), dir));
@@ -129,8 +171,10 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
 void AddRescueCommands(CLI::App& app, const std::string& form, std::function<absl::Status()>& run) {
   const auto flags = std::make_shared<DirFlags>();
   CLI::App& check = *app.add_subcommand(
-      "check", "Look for damage in a data directory; exit code 0: there is none");
-  check.add_option("DATA-DIR", flags->dir, "Data directory of a stopped member; it is not changed")
+      "check", "Look for damage in a data directory or a backup; exit code 0: there is none");
+  check
+      .add_option("DATA-DIR", flags->dir,
+                  "Data directory of a stopped member, or a backup; it is not changed")
       ->required();
   check.add_option("--wal-dir", flags->wal_dir, "WAL directory, if it is separate");
   check.callback([&form, &run, flags] { run = [&form, flags] { return Check(*flags, form); }; });

@@ -77,10 +77,11 @@ absl::StatusOr<Source> OpenSource(const backup::Offline& offline, const std::str
   const server::DataDir dir(path);
   if (offline.fs->Exists(dir.VersionFile())) return OpenMember(offline, dir);
   const std::string file = offline.fs->Exists(dir.EtcdDbFile()) ? dir.EtcdDbFile() : path;
-  ETCDD_ASSIGN_OR_RETURN(auto reader, bolt::FileReader::Open(*offline.fs, file));
-  ETCDD_RETURN_IF_ERROR(reader->Check());
-  const uint64_t bytes = reader->data_bytes();
-  return Source{nullptr, std::make_unique<bolt::FileView>(std::move(reader)), bytes};
+  ETCDD_ASSIGN_OR_RETURN(auto opened, backup::OpenDatabaseFile(*offline.fs, file));
+  ETCDD_RETURN_IF_ERROR(opened.reader->Check());
+  const uint64_t bytes = opened.reader->data_bytes();
+  return Source{nullptr, std::make_unique<bolt::FileView>(std::move(opened.reader)), bytes,
+                opened.has_checksum};
 }
 
 }  // namespace etcdd::utl

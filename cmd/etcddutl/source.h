@@ -21,10 +21,11 @@ struct Source {
   std::shared_ptr<const void> owner;  // outlives the view
   std::unique_ptr<const mvcc::View> view;
   uint64_t file_bytes = 0;  // of the database in a file; 0 for a directory
+  bool has_checksum = false;
 };
 
 // FailedPrecondition: a member runs on the directory, or its log holds entries that its database
-// does not contain yet.
+// does not contain yet. DataLoss: a file is damaged (backup::OpenDatabaseFile).
 absl::StatusOr<Source> OpenSource(const backup::Offline& offline, const std::string& path);
 
 }  // namespace etcdd::utl

@@ -46,6 +46,7 @@ class FileReader {
   // Bytes of the database: the file may be longer (a checksum, room to grow).
   uint64_t data_bytes() const { return meta_.pages * meta_.page_bytes; }
   uint64_t file_bytes() const { return file_bytes_; }
+  uint64_t page_bytes() const { return meta_.page_bytes; }
   // Read so far by all scans, for showing progress; a scan of everything reads data_bytes() less
   // what is free.
   uint64_t bytes_read() const { return bytes_read_; }

@@ -1,6 +1,8 @@
 #include "server/backup/backup_file.h"
 
 #include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -13,14 +15,11 @@ namespace {
 constexpr uint64_t kPieceBytes = 1 << 20;
 // Pages are a multiple of this, so what is left over is the hash.
 constexpr uint64_t kPageBytesMin = 512;
+constexpr char kUseAnother[] = ". Copy it again, or use another backup";
 
-absl::Status CheckHash(base::File& file, const std::string& path) {
-  ETCDD_ASSIGN_OR_RETURN(const uint64_t size, file.Size());
-  if (size % kPageBytesMin != kSha256Bytes) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("snapshot missing hash but --skip-hash-check=false: ", path,
-                     " is no file that `snapshot save` has written whole"));
-  }
+bool EndsWithHash(uint64_t size) { return size % kPageBytesMin == kSha256Bytes; }
+
+absl::Status CheckHash(base::File& file, uint64_t size, const std::string& path) {
   Sha256 hash;
   std::string piece;
   for (uint64_t at = 0; at < size - kSha256Bytes; at += piece.size()) {
@@ -35,7 +34,67 @@ absl::Status CheckHash(base::File& file, const std::string& path) {
   if (found == expected) return absl::OkStatus();
   return absl::DataLossError(absl::StrCat(path, " is damaged: expected sha256 ",
                                           absl::BytesToHexString(expected), ", got ",
-                                          absl::BytesToHexString(found)));
+                                          absl::BytesToHexString(found), kUseAnother));
+}
+
+// A database is whole pages, and behind those that it uses come only zeros or more pages. Anything
+// else there is a checksum that was cut, or that is no longer the end of the file.
+absl::Status CheckEnd(base::File& file, const bolt::FileReader& reader, const std::string& path) {
+  std::string behind;
+  ETCDD_RETURN_IF_ERROR(file.ReadAt(reader.data_bytes(), kSha256Bytes, &behind));
+  if (reader.file_bytes() % reader.page_bytes() == 0 &&
+      (behind.find_first_not_of('\0') == std::string::npos ||
+       (behind.size() >= bolt::kPageHeaderBytes &&
+        bolt::ReadPageHeader(behind).id == reader.data_bytes() / reader.page_bytes()))) {
+    return absl::OkStatus();
+  }
+  const uint64_t rest = reader.file_bytes() - reader.data_bytes();
+  return absl::DataLossError(absl::StrCat(
+      path, " is damaged: ", rest, " bytes follow the database, and a checksum has ", kSha256Bytes,
+      rest < kSha256Bytes ? ": the file is cut short" : ": bytes were appended", kUseAnother));
+}
+
+// etcd can run on a backup that was copied into its directory, and leaves the old checksum at the
+// end. The two metas of a backup name the same tree; after a write they do not.
+absl::StatusOr<bool> HasEtcdWrittenTo(base::File& file, const std::string& path) {
+  if (!path.ends_with("/snap/db")) return false;
+  std::string page;
+  ETCDD_RETURN_IF_ERROR(file.ReadAt(0, kPageBytesMin, &page));
+  const std::optional<bolt::Meta> first = bolt::ReadMeta(page);
+  if (!first.has_value()) return false;
+  ETCDD_RETURN_IF_ERROR(file.ReadAt(first->page_bytes, kPageBytesMin, &page));
+  const std::optional<bolt::Meta> second = bolt::ReadMeta(page);
+  return second.has_value() && second->root != first->root;
+}
+
+enum class Checksum { kRequired, kIfThere, kIgnored };
+
+absl::StatusOr<DatabaseFile> OpenChecked(base::FileSystem& fs, const std::string& path,
+                                         Checksum wanted) {
+  ETCDD_ASSIGN_OR_RETURN(auto owned, fs.Open(path, base::OpenMode::kRead));
+  base::File& file = *owned;
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t size, file.Size());
+  if (size == 0) {
+    return absl::DataLossError(absl::StrCat(
+        path, " is empty, or is a pipe. A backup must be a file: save it as one first"));
+  }
+  if (wanted == Checksum::kRequired && !EndsWithHash(size)) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("snapshot missing hash but --skip-hash-check=false: ", path,
+                     " is no file that `snapshot save` has written whole"));
+  }
+  if (wanted == Checksum::kIfThere) {
+    ETCDD_ASSIGN_OR_RETURN(const bool written, HasEtcdWrittenTo(file, path));
+    if (written) wanted = Checksum::kIgnored;
+  }
+  DatabaseFile opened;
+  opened.has_checksum = wanted != Checksum::kIgnored && EndsWithHash(size);
+  if (opened.has_checksum) ETCDD_RETURN_IF_ERROR(CheckHash(file, size, path));
+  ETCDD_ASSIGN_OR_RETURN(opened.reader, bolt::FileReader::Open(std::move(owned), path));
+  if (wanted == Checksum::kIfThere && !opened.has_checksum) {
+    ETCDD_RETURN_IF_ERROR(CheckEnd(file, *opened.reader, path));
+  }
+  return opened;
 }
 
 absl::Status WriteTo(base::File& file, BackupStream& stream, const Progress& progress) {
@@ -61,9 +120,13 @@ absl::Status WriteTo(base::File& file, BackupStream& stream, const Progress& pro
 absl::StatusOr<std::unique_ptr<bolt::FileReader>> OpenBackup(base::FileSystem& fs,
                                                              const std::string& path,
                                                              bool skip_hash_check) {
-  ETCDD_ASSIGN_OR_RETURN(auto file, fs.Open(path, base::OpenMode::kRead));
-  if (!skip_hash_check) ETCDD_RETURN_IF_ERROR(CheckHash(*file, path));
-  return bolt::FileReader::Open(std::move(file), path);
+  const Checksum wanted = skip_hash_check ? Checksum::kIgnored : Checksum::kRequired;
+  ETCDD_ASSIGN_OR_RETURN(DatabaseFile opened, OpenChecked(fs, path, wanted));
+  return std::move(opened.reader);
+}
+
+absl::StatusOr<DatabaseFile> OpenDatabaseFile(base::FileSystem& fs, const std::string& path) {
+  return OpenChecked(fs, path, Checksum::kIfThere);
 }
 
 absl::Status SaveBackup(base::FileSystem& fs, BackupStream& stream, const std::string& path,

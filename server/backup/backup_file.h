@@ -27,6 +27,15 @@ absl::StatusOr<std::unique_ptr<bolt::FileReader>> OpenBackup(base::FileSystem& f
                                                              const std::string& path,
                                                              bool skip_hash_check);
 
+struct DatabaseFile {
+  std::unique_ptr<bolt::FileReader> reader;
+  bool has_checksum = false;  // and it is right
+};
+// Opens a backup, or a database without a checksum. DataLoss: the checksum is wrong, is partly cut
+// off, or has bytes behind it; or the database is cut short. A backup that has lost exactly its
+// checksum is a database without one.
+absl::StatusOr<DatabaseFile> OpenDatabaseFile(base::FileSystem& fs, const std::string& path);
+
 // Writes a backup: whole and durable under its name, or not there. One that is there is replaced.
 absl::Status SaveBackup(base::FileSystem& fs, BackupStream& stream, const std::string& path,
                         const Progress& progress);

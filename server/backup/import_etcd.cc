@@ -64,8 +64,8 @@ absl::StatusOr<uint64_t> ConsistentIndex(const mvcc::View& view) {
 
 absl::StatusOr<std::unique_ptr<bolt::FileView>> OpenDatabase(base::FileSystem& fs,
                                                              const std::string& path) {
-  ETCDD_ASSIGN_OR_RETURN(auto reader, bolt::FileReader::Open(fs, path));
-  return std::make_unique<bolt::FileView>(std::move(reader), bolt::OwnBuckets::kHidden);
+  ETCDD_ASSIGN_OR_RETURN(DatabaseFile file, OpenDatabaseFile(fs, path));
+  return std::make_unique<bolt::FileView>(std::move(file.reader), bolt::OwnBuckets::kHidden);
 }
 
 // The database, or the one that the leader sent and etcd did not get to use (snap-format.md 4).

@@ -40,6 +40,8 @@ absl::StatusOr<uint32_t> HashBackend(const View& view) {
               bucket == Bucket::kMeta &&
               (key == "consistent_index" || key == "term" || key == "storageVersion" ||
                key == kProgressKey);
+          // It says who raised the alarm, which other releases do not note.
+          if (bucket == Bucket::kAlarm) value = {};
           if (!ignored) hash = base::Crc32c(base::Crc32c(hash, key), value);
           return true;
         }));

@@ -8,7 +8,9 @@
 namespace etcdd::apply {
 namespace {
 
-// An alarm's record key: encoded etcdserverpb.AlarmMember; the value is empty.
+constexpr std::string_view kFromMember = "member";  // a record's value; else it is empty
+
+// An alarm's record key: encoded etcdserverpb.AlarmMember.
 std::string RecordKey(const Alarm& alarm) {
   std::string key;
   base::AppendVarintField(1, alarm.member_id, &key);
@@ -43,9 +45,10 @@ std::string AlarmText(const Alarm& alarm) {
 
 absl::Status AlarmStore::Restore(const mvcc::View& view) {
   alarms_.clear();
+  lost_.clear();
   absl::Status broken;
   auto status =
-      view.Scan(mvcc::Bucket::kAlarm, "", "", [&](std::string_view key, std::string_view) {
+      view.Scan(mvcc::Bucket::kAlarm, "", "", [&](std::string_view key, std::string_view value) {
         Alarm alarm;
         if (!ParseRecordKey(key, &alarm)) {
           broken = absl::DataLossError(
@@ -53,31 +56,43 @@ absl::Status AlarmStore::Restore(const mvcc::View& view) {
               "backup or from its cluster");
           return false;
         }
-        alarms_.insert(alarm);
+        alarms_[alarm] = value == kFromMember ? AlarmSender::kMember : AlarmSender::kClient;
         return true;
       });
   return broken.ok() ? status : broken;
 }
 
-void AlarmStore::Activate(const Alarm& alarm, mvcc::Batch& batch) {
-  if (alarm.type == kAlarmNone || !alarms_.insert(alarm).second) return;
-  batch.Put(mvcc::Bucket::kAlarm, RecordKey(alarm), "");
+void AlarmStore::Activate(const Alarm& alarm, mvcc::Batch& batch, AlarmSender sender) {
+  if (alarm.type == kAlarmNone) return;
+  const bool from_member = sender == AlarmSender::kMember;
+  if (from_member && alarms_.contains(alarm)) return;
+  if (!from_member) lost_.erase(alarm);
+  alarms_[alarm] = sender;
+  batch.Put(mvcc::Bucket::kAlarm, RecordKey(alarm), from_member ? kFromMember : "");
 }
 
-bool AlarmStore::Deactivate(const Alarm& alarm, mvcc::Batch& batch) {
-  if (alarms_.erase(alarm) == 0) return false;
+bool AlarmStore::Deactivate(const Alarm& alarm, mvcc::Batch& batch, AlarmSender sender) {
+  if (sender == AlarmSender::kClient) lost_.erase(alarm);
+  if (!alarms_.contains(alarm)) return false;
+  if (sender == AlarmSender::kMember && !IsFromMember(alarm)) lost_.insert(alarm);
+  alarms_.erase(alarm);
   batch.Delete(mvcc::Bucket::kAlarm, RecordKey(alarm));
   return true;
 }
 
+bool AlarmStore::IsFromMember(const Alarm& alarm) const {
+  const auto found = alarms_.find(alarm);
+  return found != alarms_.end() && found->second == AlarmSender::kMember;
+}
+
 bool AlarmStore::Active(int32_t type) const {
   auto first = alarms_.lower_bound({type, 0});
-  return first != alarms_.end() && first->type == type;
+  return first != alarms_.end() && first->first.type == type;
 }
 
 std::vector<Alarm> AlarmStore::List(int32_t type) const {
   std::vector<Alarm> result;
-  for (const Alarm& alarm : alarms_) {
+  for (const auto& [alarm, sender] : alarms_) {
     if (type == kAlarmNone || alarm.type == type) result.push_back(alarm);
   }
   return result;

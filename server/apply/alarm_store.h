@@ -3,9 +3,14 @@
 // The alarms in force, replicated and durable (MAINT-001, MAINT-002). They act on the whole
 // cluster whichever member they name.
 //
+// A record's value says whether a member raised the alarm by itself. Other releases and etcd leave
+// it empty and do not read it. So it never decides whether an alarm is in force, and the hash of
+// the storage leaves it out.
+//
 // Confined to the server strand.
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -35,22 +40,33 @@ struct Alarm {
 // without a name is told by its number.
 std::string AlarmText(const Alarm& alarm);
 
+// Who has sent an entry about an alarm. What etcd and etcdd 6f185a9 send counts as a client's.
+enum class AlarmSender { kClient, kMember };
+
 class AlarmStore {
  public:
   // Loads what the alarm bucket holds, dropping what was there.
   absl::Status Restore(const mvcc::View& view);
 
-  // No effect when it is in force already.
-  void Activate(const Alarm& alarm, mvcc::Batch& batch);
+  // An alarm that is in force already stays a client's, or becomes one when a client raises it.
+  void Activate(const Alarm& alarm, mvcc::Batch& batch, AlarmSender sender = AlarmSender::kClient);
   // False when it was not in force.
-  bool Deactivate(const Alarm& alarm, mvcc::Batch& batch);
+  bool Deactivate(const Alarm& alarm, mvcc::Batch& batch,
+                  AlarmSender sender = AlarmSender::kClient);
+
+  // It is in force, and no client has raised it.
+  bool IsFromMember(const Alarm& alarm) const;
+  // Alarms that a client raised while a member's entry to end them was on its way. That entry ends
+  // them, as in every other release, so they must be raised again. In memory only.
+  const std::set<Alarm>& lost() const { return lost_; }
 
   bool Active(int32_t type) const;
   // kAlarmNone: all of them. Ordered by type, then member.
   std::vector<Alarm> List(int32_t type) const;
 
  private:
-  std::set<Alarm> alarms_;
+  std::map<Alarm, AlarmSender> alarms_;
+  std::set<Alarm> lost_;
 };
 
 }  // namespace etcdd::apply

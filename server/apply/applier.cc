@@ -61,6 +61,24 @@ void AddKeptKeys(const etcdserverpb::TxnRequest& txn, std::vector<std::string_vi
   }
 }
 
+void LogRaised(const Alarm& alarm, const Quota& quota) {
+  const base::LogField name("alarm", AlarmName(alarm.type));
+  const base::LogField from("from", base::LogId(alarm.member_id));
+  if (alarm.type != kAlarmNoSpace) {
+    ETCDD_LOG(kWarn, "alarm raised", {name, from});
+    return;
+  }
+  ETCDD_LOG(kWarn, "alarm raised",
+            {name,
+             from,
+             {"db-size-bytes", quota.used_bytes()},
+             {"quota-size-bytes", quota.limit_bytes()},
+             {"remedy",
+              "delete keys, then run `etcdctl compact REVISION` and `etcdctl defrag --cluster`; or "
+              "raise --quota-backend-bytes; or add memory, if that member logs that it has none "
+              "for new keys. If the alarm stays after that, run `etcdctl alarm disarm`"}});
+}
+
 }  // namespace
 
 ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
@@ -94,7 +112,8 @@ ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
     case RequestKind::kLeaseCheckpoint:
       return ApplyLeaseCheckpoint(*read, raft_term, batch);
     case RequestKind::kAlarm:
-      return ApplyAlarm(*read, raft_term, batch);
+      return ApplyAlarm(*read, request.marked ? AlarmSender::kMember : AlarmSender::kClient,
+                        raft_term, batch);
     case RequestKind::kClusterMemberAttrSet:
       return ApplyMemberAttributes(request.body, *read, batch);
     case RequestKind::kClusterVersionSet:
@@ -387,7 +406,8 @@ ApplyResult Applier::ApplyLeaseCheckpoint(const ParsedRequest& read, uint64_t ra
   return applied;
 }
 
-ApplyResult Applier::ApplyAlarm(const ParsedRequest& read, uint64_t raft_term, mvcc::Batch& batch) {
+ApplyResult Applier::ApplyAlarm(const ParsedRequest& read, AlarmSender sender, uint64_t raft_term,
+                                mvcc::Batch& batch) {
   const auto& request = read.as<etcdserverpb::AlarmRequest>();
   const Alarm alarm{request.alarm(), request.memberid()};
   std::vector<Alarm> listed;
@@ -397,14 +417,13 @@ ApplyResult Applier::ApplyAlarm(const ParsedRequest& read, uint64_t raft_term, m
       break;
     case etcdserverpb::AlarmRequest::ACTIVATE:
       if (alarm.type == kAlarmNone) break;  // MAINT-001: a no-op
-      parts_.alarms->Activate(alarm, batch);
+      parts_.alarms->Activate(alarm, batch, sender);
       listed.push_back(alarm);
       parts_.metrics->SetAlarm(alarm.member_id, AlarmName(alarm.type), true);
-      ETCDD_LOG(kWarn, "alarm raised",
-                {{"alarm", AlarmName(alarm.type)}, {"from", base::LogId(alarm.member_id)}});
+      LogRaised(alarm, *parts_.quota);
       break;
     case etcdserverpb::AlarmRequest::DEACTIVATE:
-      if (!parts_.alarms->Deactivate(alarm, batch)) break;
+      if (!parts_.alarms->Deactivate(alarm, batch, sender)) break;
       listed.push_back(alarm);
       parts_.metrics->SetAlarm(alarm.member_id, AlarmName(alarm.type), false);
       break;

@@ -118,7 +118,8 @@ class Applier {
                                LogPosition position, mvcc::Batch& batch);
   ApplyResult ApplyLeaseCheckpoint(const ParsedRequest& read, uint64_t raft_term,
                                    mvcc::Batch& batch);
-  ApplyResult ApplyAlarm(const ParsedRequest& read, uint64_t raft_term, mvcc::Batch& batch);
+  ApplyResult ApplyAlarm(const ParsedRequest& read, AlarmSender sender, uint64_t raft_term,
+                         mvcc::Batch& batch);
   ApplyResult ApplyMemberAttributes(std::string_view body, const ParsedRequest& read,
                                     mvcc::Batch& batch);
   ApplyResult ApplyClusterVersion(std::string_view body, const ParsedRequest& read,

@@ -163,7 +163,7 @@ absl::StatusOr<base::Bytes> EncodeForLog(membership::Version level, const Reques
         "make the request as another user");
   }
   RequestHeader own = header;
-  own.marked = kind == RequestKind::kLeaseGrant ||
+  own.marked = header.marked || kind == RequestKind::kLeaseGrant ||
                kind == ToRequestKind(AuthRequestKind::kRoleGrantPermission);
   return EncodeInternalRequest(own, kind, body);
 }

@@ -39,8 +39,9 @@ class Quota {
   // Cost 0 always passes.
   bool Available(int64_t cost) const {
     if (cost == 0 || limit_bytes_ < 0) return true;
-    return static_cast<int64_t>(backend_->SizeBytes()) + cost < limit_bytes_;
+    return used_bytes() + cost < limit_bytes_;
   }
+  int64_t used_bytes() const { return static_cast<int64_t>(backend_->SizeBytes()); }
   int64_t limit_bytes() const { return limit_bytes_; }
 
  private:

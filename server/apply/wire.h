@@ -87,7 +87,8 @@ struct RequestHeader {
   std::string_view username = {};
   uint64_t auth_revision = 0;
   // etcdd's mark, in a field that other programs skip and no client can set. It tells requests that
-  // are decided by etcdd's rules from those of etcd, and of etcdd 6f185a9.
+  // are decided by etcdd's rules from those of etcd, and of etcdd 6f185a9. On an alarm it says
+  // that a member has sent it by itself.
   bool marked = false;
 };
 

@@ -24,6 +24,7 @@ etcdd_library(
     linearizable_reader.cc
     maintenance.cc
     members.cc
+    no_space_alarm.cc
     read_gate.cc
     reads.cc
     replicated_state.cc
@@ -57,6 +58,7 @@ etcdd_library(
     member_status.h
     members.h
     network.h
+    no_space_alarm.h
     raft_log.h
     read_gate.h
     reads.h

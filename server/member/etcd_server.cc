@@ -9,8 +9,10 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
+#include "server/member/no_space_alarm.h"
 #include "server/member/raft_log.h"
 #include "server/start/damage.h"
+#include "server/upkeep/defragmenter.h"
 
 namespace etcdd::server {
 namespace {
@@ -223,6 +225,15 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
       ImageSender::Parts{parts_.strand, parts_.clock, &cluster(), raft_.get(), state_to_send},
       options_.snapshot_catchup_entries, options_.timeouts());
   MakeCompactionRunner();
+  defragmenter_ = std::make_unique<Defragmenter>(
+      Defragmenter::Parts{parts_.strand, &store(), [this] { return has_leader(); },
+                          [this](Defragmenter::Done done) { LinearizableRead(std::move(done)); },
+                          [this](int64_t revision, base::Task done) {
+                            compactions_->WhenFinished(revision, std::move(done));
+                          }});
+  no_space_ = std::make_unique<NoSpaceAlarm>(
+      NoSpaceAlarm::Parts{parts_.clock, &options_, &alarms(), &cluster(), quota_.get(),
+                          &index_guard_, this, parts_.disk_free_bytes});
   disk_ = std::make_unique<DiskWatch>(
       DiskWatch::Parts{parts_.clock, &metrics_->registry, [this] { return raft_->WalWait(); },
                        [this] { return apply_->StorageWait(); }},
@@ -292,6 +303,7 @@ void EtcdServer::EndService(const absl::Status& status) {
   leases_->Stop();
   versions_->Stop();
   compactions_->Stop();
+  defragmenter_->Stop(status);
   reader_->Stop(status);
   read_gate_->Stop(status);
   users_->Stop(status);
@@ -434,7 +446,9 @@ void EtcdServer::Housekeeping() {
     leadership_->OnTick();
     members_->NoteEtcd(versions_->beside_etcd());
     compactions_->Kick();  // a read may have held one up
+    defragmenter_->OnTick();
     WatchIndex();
+    no_space_->OnTick();
     for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
       metrics_->proposals_failed.Add();
       expired.done(leadership_->TimeoutStatus(expired.started), {});

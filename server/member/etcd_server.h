@@ -75,6 +75,9 @@
 
 namespace etcdd::server {
 
+class Defragmenter;
+class NoSpaceAlarm;
+
 class EtcdServer final : public MemberCore,
                          private consensus::Application,
                          private ApplyLoop::Host,
@@ -100,6 +103,7 @@ class EtcdServer final : public MemberCore,
   BackupQueue& backups() const { return *backups_; }
   Writes& writes() const { return *writes_; }
   Maintenance& maintenance() const { return *maintenance_; }
+  Defragmenter& defragmenter() const { return *defragmenter_; }
   Leases& leases() const { return *leases_; }
   Users& users() const { return *users_; }
   Members& members() const { return *members_; }
@@ -266,6 +270,7 @@ class EtcdServer final : public MemberCore,
   uint64_t raft_term() const override { return raft_->node().term(); }
   bool is_only_voter() const override { return cluster().Voters().size() == 1; }
   double LogPartOf(uint64_t id) const override;
+  // As NoSpaceAlarm::Raise, where no request's cost is known.
   void RaiseNoSpace(absl::AnyInvocable<void()> then);
 
   // --- What it is made of ---
@@ -307,13 +312,14 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<LateReplies> late_replies_;
   std::unique_ptr<SnapshotPolicy> snapshots_;
   std::unique_ptr<CompactionRunner> compactions_;
+  std::unique_ptr<Defragmenter> defragmenter_;
+  std::unique_ptr<NoSpaceAlarm> no_space_;
   std::unique_ptr<DiskWatch> disk_;
 
   RequestIdGenerator request_ids_;
   RequestWaiter waiter_;
   ProposalId own_removal_ = 0;  // the last proposal to remove this member
 
-  bool no_space_pending_ = false;
   absl::AnyInvocable<void()> on_ready_;
   base::TimerId housekeeping_timer_ = 0;
   bool stopped_ = false;

@@ -7,6 +7,7 @@
 #include "server/base/failpoint.h"
 #include "server/member/etcd_server.h"
 #include "server/start/applied_revision.h"
+#include "server/upkeep/defragmenter.h"
 #include "snap/membership_json.h"
 
 namespace etcdd::server {
@@ -94,6 +95,7 @@ void EtcdServer::OnSwitched() {
     compactions_->WhenFinished(revision, std::move(finished));
   }
   compactions_->Kick();
+  defragmenter_->OnSwitched();
   snapshots_->OnInstalled(applied_index());
   reader_->OnApplied(applied_index());
 }

@@ -112,7 +112,7 @@ struct EtcdServerParts {
   // Makes a received image the member's backend, durably. Called on `background`.
   std::function<absl::StatusOr<std::shared_ptr<mvcc::Backend>>(uint64_t index)> install_image;
   std::function<void()> purge_files;
-  // Of the disk with the WAL; null: there is always room. Called on `wal_strand`.
+  // Of the disk with the WAL; null: there is always room. Called on any thread; must not block.
   std::function<uint64_t()> disk_free_bytes;
   // Memory of the process that cannot be taken away; null: it is not known.
   std::function<uint64_t()> process_bytes;

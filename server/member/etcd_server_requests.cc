@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "proto/parse.h"
-#include "proto/rpc.pb.h"
 #include "server/apply/disputed.h"
 #include "server/apply/etcd_log.h"
 #include "server/apply/request_reader.h"
@@ -14,6 +13,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/member/etcd_server.h"
+#include "server/member/no_space_alarm.h"
 #include "server/membership/cluster_version.h"
 
 namespace etcdd::server {
@@ -101,7 +101,8 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
     return 0;
   }
   const uint64_t id = request_ids_.Next();
-  const apply::RequestHeader header{id, who.username, apply::RevisionForLog(kind, who, auth())};
+  const apply::RequestHeader header{id, who.username, apply::RevisionForLog(kind, who, auth()),
+                                    proposer == Proposer::kMemberItself};
   auto encoded = apply::EncodeForLog(versions_->level(), header, kind, body);
   if (!encoded.ok()) {
     done(encoded.status(), {});
@@ -163,24 +164,13 @@ ProposalId EtcdServer::ProposeWithinQuota(RequestKind kind, std::string_view bod
   if (quota_->Available(cost)) {
     return Propose(kind, body, std::move(done), Proposer::kAnyone, who);
   }
-  RaiseNoSpace([done = std::move(done)]() mutable { done(ApiError(ErrorId::kNoSpace), {}); });
+  no_space_->Raise(cost,
+                   [done = std::move(done)]() mutable { done(ApiError(ErrorId::kNoSpace), {}); });
   return 0;
 }
 
-// One alarm proposal at a time is enough however many requests hit the quota; all of them wait for
-// it only if it is theirs, since the answer is the same.
 void EtcdServer::RaiseNoSpace(absl::AnyInvocable<void()> then) {
-  if (alarms().Active(apply::kAlarmNoSpace) || no_space_pending_ || stopped_) return then();
-  no_space_pending_ = true;
-  etcdserverpb::AlarmRequest request;
-  request.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
-  request.set_memberid(identity_.member_id);
-  request.set_alarm(etcdserverpb::NOSPACE);
-  Propose(RequestKind::kAlarm, request.SerializeAsString(),
-          [this, then = std::move(then)](absl::Status, std::string) mutable {
-            no_space_pending_ = false;
-            then();
-          });
+  no_space_->Raise(/*cost=*/0, std::move(then));
 }
 
 // --- Status --------------------------------------------------------------------------------------

@@ -36,10 +36,4 @@ void Maintenance::HashKv(int64_t revision, HashKvDone done) {
       [store = parts_.store, revision] { return store->HashKv(revision); }, std::move(done));
 }
 
-void Maintenance::Defragment(absl::AnyInvocable<void()> done) {
-  (*parts_.backend)->WhenCompacted([strand = parts_.strand, done = std::move(done)]() mutable {
-    strand->Post(std::move(done));
-  });
-}
-
 }  // namespace etcdd::server

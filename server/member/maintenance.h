@@ -1,6 +1,6 @@
 #pragma once
 
-// Operators' requests about the store: compactions, alarms, hashes and defragmentation.
+// Operators' requests about the store: compactions, alarms and hashes.
 //
 // Confined to the server strand. Hashes read the whole store, so they run on a thread of their own.
 
@@ -41,10 +41,6 @@ class Maintenance {
   void Hash(HashDone done);
   using HashKvDone = absl::AnyInvocable<void(absl::StatusOr<mvcc::HashKvResult>)>;
   void HashKv(int64_t revision, HashKvDone done);
-
-  // Runs `done` once the storage has given back the space of all compactions so far, so that the
-  // quota sees the smaller size.
-  void Defragment(absl::AnyInvocable<void()> done);
 
  private:
   template <typename Work, typename Answer>

@@ -21,8 +21,13 @@ namespace etcdd::server {
 // What EtcdServer::Withdraw takes; 0: there is nothing to withdraw.
 using ProposalId = uint64_t;
 
-// What only the leader may decide must not reach the next leader as this member's wish.
-enum class Proposer { kAnyone, kLeaderOnly };
+enum class Proposer {
+  kAnyone,
+  // What only the leader may decide must not reach the next leader as this member's wish.
+  kLeaderOnly,
+  // As kAnyone, and the entry is marked: no client has asked for it.
+  kMemberItself,
+};
 
 class MemberCore {
  public:

@@ -9,6 +9,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
 #include "server/rpc/services.h"
+#include "server/upkeep/defragmenter.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -107,8 +108,8 @@ void Defragment(Request request) {
     return request.Finish(std::move(status));
   }
   ETCDD_LOG(kInfo, "defragmentation is not needed: freed space is returned in the background");
-  server->maintenance().Defragment(
-      [request = std::move(request)] { request.Finish(absl::OkStatus()); });
+  server->defragmenter().Run([request] { return request.cancelled(); },
+                             [request](absl::Status status) { request.Finish(std::move(status)); });
 }
 
 void MoveLeader(Request request) {

@@ -4,11 +4,13 @@ etcdd_library(
     auto_compactor.cc
     compaction_runner.cc
     corruption_checker.cc
+    defragmenter.cc
     index_runner.cc
   HEADERS
     auto_compactor.h
     compaction_runner.h
     corruption_checker.h
+    defragmenter.h
     index_runner.h
   DEPENDS
     absl::any_invocable

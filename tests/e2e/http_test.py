@@ -125,7 +125,8 @@ class HttpTest(MemberTest):
 
     def test_out_of_space_and_back(self):
         """Quota, alarm, health page, deletion, compaction, disarm: etcd's way out of NOSPACE."""
-        m = self.member("--quota-backend-bytes", str(8 << 20), "--unsafe-no-fsync").start()
+        m = self.member("--quota-backend-bytes", str(8 << 20), "--unsafe-no-fsync",
+                        "--auto-disarm-nospace=false").start()
         client = self.client(m)
         with self.assertRaises(grpc.RpcError) as caught:
             for i in range(64):

@@ -24,6 +24,7 @@ etcdd_test(NAME server_test
     slow_disk_test.cc
     write_costs_test.cc
   DEPENDS etcdd_backup_stream etcdd_member_fixture etcdd_whole_log)
+etcdd_test(NAME no_space_alarm_test SOURCES no_space_alarm_test.cc DEPENDS etcdd_member_fixture)
 # The parts of a member, each without the rest.
 etcdd_test(NAME member_parts_test
   SOURCES leadership_test.cc leases_test.cc members_test.cc stall_watch_test.cc users_test.cc

@@ -1,0 +1,115 @@
+"""A full database: etcd's recipe works at once, and the alarm of a member ends by itself."""
+
+import lzma
+import os
+import pathlib
+import unittest
+
+import grpc
+
+import api
+import backup_case
+import case
+import released_test
+
+QUOTA = 8 << 20
+ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
+
+
+class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
+
+    def fill(self, client):
+        with self.assertRaisesRegex(grpc.RpcError, "database space exceeded"):
+            for _ in range(1000):
+                client.txn([api.RequestOp(request_put={"key": b"k%d" % i, "value": os.urandom(900)})
+                            for i in range(100)])
+
+    def defragment(self, client, timeout=60):
+        client.Defragment(api.message("DefragmentRequest")(), timeout=timeout)
+
+    def alarms(self, client):
+        return {alarm.memberID for alarm in client.alarm().alarms}
+
+    def one_small_of_three(self, *args):
+        """A cluster whose first member has the small quota."""
+        cluster = self.cluster(3, "--unsafe-no-fsync", *args)
+        cluster.members[0].args += ["--quota-backend-bytes", str(QUOTA)]
+        return cluster
+
+    def run_cluster(self, cluster):
+        self.clients = {m: self.client(m) for m in cluster.start().members}
+        return self.clients.values()
+
+    def test_sizes_are_final_on_every_member_when_defragment_returns(self):
+        cluster = self.one_small_of_three("--auto-disarm-nospace=false",
+                                          "--compaction-sleep-interval=200ms")
+        small, second, third = self.run_cluster(cluster)
+        self.fill(small)
+        line = cluster.members[0].wait_for_log("alarm raised")
+        self.assertEqual(line["quota-size-bytes"], QUOTA)
+        self.assertGreater(line["db-size-bytes"], QUOTA * 0.9)
+        self.assertIn("etcdctl defrag", line["remedy"])
+
+        second.compact(second.get(b"k").header.revision, physical=False)
+        self.assert_code(grpc.StatusCode.DEADLINE_EXCEEDED, "", self.defragment, third, 0.01)
+        for client in (third, small, second):
+            self.defragment(client)
+            self.assertLess(client.status().dbSize, QUOTA / 4)
+        full, = self.alarms(small)
+        small.alarm(DEACTIVATE, full, NOSPACE)
+        small.put(b"k", b"v")
+        self.no_errors(cluster)
+
+    def test_automatic_compaction_ends_it(self):
+        client = self.client(self.member("--quota-backend-bytes", str(QUOTA), "--unsafe-no-fsync",
+                                         "--auto-compaction-retention=3s").start())
+        client.put(b"k", b"v")
+        with self.assertRaisesRegex(grpc.RpcError, "database space exceeded"):
+            for _ in range(1000):
+                client.put(b"k", os.urandom(500_000))
+        self.until("a put", lambda: client.put(b"k", b"v"))
+
+    def test_it_ends_with_its_member_and_that_of_a_client_stays(self):
+        cluster = self.one_small_of_three("--snapshot-count=10", "--snapshot-catchup-entries=1")
+        small, second, third = self.run_cluster(cluster)
+        ids = [client.status().header.member_id for client in (small, second, third)]
+        # The third member learns of both alarms from an image.
+        cluster.members[2].terminate()
+        self.fill(small)
+        second.alarm(ACTIVATE, ids[2], NOSPACE)
+        for _ in range(30):
+            second.delete(b"none")
+        for m in cluster.members[:2]:  # they keep entries in memory for one that is away
+            m.terminate()
+        for m in cluster.members:
+            m.launch()
+        for m in cluster.members:
+            m.wait_for_log(m.ready)
+        self.assertEqual(self.alarms(third), {ids[0], ids[2]})
+        backup = self.save(cluster.members[1], "backup")
+
+        self.until("the removal", lambda: second.MemberRemove(
+            api.message("MemberRemoveRequest")(ID=ids[0]), timeout=10))
+        self.until("the end of one alarm", lambda: self.alarms(third) == {ids[2]})
+        restored = self.client(self.from_backup(backup, "restored", stock=False))
+        self.until("the end of one alarm", lambda: self.alarms(restored) == {ids[2]})
+
+    @unittest.skipUnless(released_test.PROGRAMS, "no released program")
+    def test_members_of_a_release_decide_the_same(self):
+        program = pathlib.Path(self.path("etcdd"))
+        program.write_bytes(lzma.decompress(released_test.PROGRAMS[0].read_bytes()))
+        program.chmod(0o700)
+        cluster = self.one_small_of_three()
+        cluster.members[2].program = str(program)
+        small, _, released = self.run_cluster(cluster)
+        self.fill(small)
+        self.assertEqual(self.alarms(released), {small.status().header.member_id})
+        small.compact(small.get(b"k").header.revision)
+        self.defragment(small)
+        self.until("a put", lambda: released.put(b"k", b"v"))
+        self.same_hashes(cluster.members)
+        self.no_errors(cluster)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -9,7 +9,9 @@ etcdd_library(
     flag_table.cc
     flag_values.cc
     flags.cc
+    nearest_key.cc
     old_flags.cc
+    unit_advice.cc
     yaml_value.cc
   HEADERS
     command_flags.h
@@ -17,7 +19,9 @@ etcdd_library(
     flag_table.h
     flag_values.h
     flags.h
+    nearest_key.h
     old_flags.h
+    unit_advice.h
     yaml_value.h
   DEPENDS
     absl::span

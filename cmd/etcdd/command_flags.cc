@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cmd/etcdd/flag_values.h"
+#include "cmd/etcdd/unit_advice.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 
@@ -96,7 +97,8 @@ absl::Status CommandFlags::Set(const CommandFlag& flag, const std::string& text)
   const std::string name(flag.name);
   if (const absl::Status status = CheckCommandText(flag.type, text); !status.ok()) {
     return Invalid(absl::StrCat("invalid argument \"", text, "\" for \"--", name,
-                                "\" flag: ", status.message()));
+                                "\" flag: ", status.message(),
+                                UnitAdvice("\n", name, flag.type == Type::kDuration, text)));
   }
   const auto [entry, first] = given_.try_emplace(name, text);
   if (first) return absl::OkStatus();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -11,7 +12,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "cmd/etcdd/nearest_key.h"
 #include "cmd/etcdd/old_flags.h"
+#include "cmd/etcdd/unit_advice.h"
 #include "cmd/etcdd/yaml_value.h"
 #include "server/base/status_macros.h"
 
@@ -60,6 +63,11 @@ constexpr NestedKey kNestedKeys[] = {
     {"socket-options.reuse-address", "socket-reuse-address"},
 };
 
+constexpr std::string_view kClientNamesKey = "client-transport-security.allowed-cn";
+// A file that is no configuration at all must not fill the log.
+constexpr size_t kIgnoredKeysMax = 200;
+constexpr size_t kShownKeyBytesMax = 200;
+
 absl::Status InvalidKey(std::string_view key, std::string_view reason) {
   return absl::InvalidArgumentError(
       absl::StrCat("config file: ", std::string(key), ": ", std::string(reason)));
@@ -70,6 +78,26 @@ bool IsGroup(std::string_view key) {
   return std::any_of(std::begin(kNestedKeys), std::end(kNestedKeys), [key](const NestedKey& each) {
     return each.key.size() > key.size() && each.key.starts_with(key) && each.key[key.size()] == '.';
   });
+}
+
+absl::Status InvalidValue(std::string_view key, const FlagRow* row, const std::string& text,
+                          const absl::Status& reason) {
+  return InvalidKey(key, absl::StrCat("invalid value \"", text, "\": ", reason.message(),
+                                      UnitAdvice(". ", row, text)));
+}
+
+std::vector<RightKey> RightKeys() {
+  std::vector<RightKey> keys;
+  for (const FlagRow& row : AllFlags()) {
+    if (FlagOfKey(row.name) != nullptr) keys.push_back({row.name, row.name});
+  }
+  for (const NestedKey& nested : kNestedKeys) {
+    keys.push_back({nested.key, nested.flag});
+    const std::string_view group = nested.key.substr(0, nested.key.rfind('.'));
+    keys.push_back({group, group});
+  }
+  keys.push_back({kClientNamesKey, "client-cert-allowed-cn"});
+  return keys;
 }
 
 // The text that the flag would have; none: the default.
@@ -106,9 +134,9 @@ class KeyReader {
   explicit KeyReader(ConfigFile* file) : file_(file) {}
 
   absl::Status ReadMap(const YamlValue& map, const std::string& prefix) {
+    for (const std::string& name : map.replaced) repeated_.insert(prefix + name);
     for (const auto& [name, value] : map.entries) {
-      // Go's JSON, in which etcd reads its file, does not mind the case.
-      ETCDD_RETURN_IF_ERROR(Read(prefix + absl::AsciiStrToLower(name), value));
+      ETCDD_RETURN_IF_ERROR(Read(prefix + name, value));
     }
     return absl::OkStatus();
   }
@@ -123,32 +151,102 @@ class KeyReader {
       const FlagRow* const row = old->gate.empty() ? FindFlag(old->flag) : nullptr;
       std::string text = value.plain.empty() ? value.text : value.plain;
       if (row != nullptr) text = TextOf(*row, value).value_or("");
+      const bool is_overruled = row != nullptr && file_->values.Given(row->name);
       const absl::Status status = TakeOldFlag(*old, text, &file_->values);
-      if (!status.ok()) {
-        return InvalidKey(name, absl::StrCat("invalid value \"", text, "\": ", status.message()));
+      if (!status.ok()) return InvalidValue(name, row, text, status);
+      if (is_overruled) {
+        Warn(name, absl::StrCat("has no effect: the file also sets its successor, \"",
+                                std::string(row->name), "\". Remove it"));
+      } else {
+        file_->warnings.push_back(OldFlagWarning(*old, name, text));
       }
-      file_->warnings.push_back(OldFlagWarning(*old, name, text));
+      if (row != nullptr) WarnOfNanoseconds(name, *row, text);
     }
     return absl::OkStatus();
   }
 
+  // Once all values are known.
+  void WarnOfIgnoredKeys() {
+    for (const std::string& key : repeated_) {
+      if (!MayWarn()) break;
+      Warn(key, "is given more than once, and only one value has an effect. Remove the others");
+    }
+    for (const auto& [key, value] : unknown_) WarnOfUnknown(key, *value);
+    if (ignored_keys_ > kIgnoredKeysMax) {
+      file_->warnings.emplace_back("config file: more keys have no effect");
+    }
+  }
+
  private:
-  absl::Status Read(const std::string& key, const YamlValue& value) {
+  bool MayWarn() { return ++ignored_keys_ <= kIgnoredKeysMax; }
+
+  void Warn(const std::string& key, const std::string& text) {
+    file_->warnings.push_back(
+        absl::StrCat("config file: the key \"", key.substr(0, kShownKeyBytesMax), "\" ", text));
+  }
+
+  void WarnOfUnknown(const std::string& key, const YamlValue& value) {
+    if (!MayWarn()) return;
+    // Some flags, such as --version, have no key.
+    const bool is_flag = FindFlag(key) != nullptr;
+    const std::optional<RightKey> right = NearestKey(key, right_keys_);
+    if (right.has_value() && (!is_flag || right->flag == key)) {
+      Warn(key, absl::StrCat("has no effect. ", KeyAdvice(key, right->key),
+                             OpenPort(right->flag, value)));
+    } else {
+      Warn(key, "has no effect. Remove it");
+    }
+    if (right.has_value() && !IsGroup(right->key)) return;
+    for (const auto& [name, below] : value.entries) {
+      WarnOfUnknown(absl::StrCat(key.substr(0, kShownKeyBytesMax), ".", name), below);
+    }
+  }
+
+  // What follows when the key for `flag` was meant to ask for certificates, and no other one does.
+  std::string OpenPort(std::string_view flag, const YamlValue& value) const {
+    const std::string peer = flag.starts_with("peer-") ? "peer-" : "";
+    const std::string auth = peer + "client-cert-auth";
+    const std::string authority = peer + "trusted-ca-file";
+    const bool asks = flag == auth ? value.plain == "true" || ParseBool(value.text).value_or(false)
+                                   : flag == authority && !value.text.empty();
+    if (!asks || file_->values.Bool(auth) || !file_->values.Text(authority).empty()) return "";
+    return absl::StrCat(" Until then the ", peer.empty() ? "client" : "peer",
+                        " port stays open to anyone without a certificate");
+  }
+
+  // etcd reads a number as nanoseconds, so it is no error; nobody means less than a millisecond.
+  void WarnOfNanoseconds(const std::string& key, const FlagRow& row, const std::string& text) {
+    if (row.type != FlagType::kDuration || !text.ends_with("ns")) return;
+    const absl::Duration duration = ParseDuration(text).value_or(absl::ZeroDuration());
+    if (duration <= absl::ZeroDuration() || duration >= absl::Milliseconds(1)) return;
+    const std::string number = text.substr(0, text.size() - 2);
+    Warn(key, absl::StrCat("means ", number, " nanoseconds", UnitAdvice(". ", &row, number)));
+  }
+
+  absl::Status Read(const std::string& written, const YamlValue& value) {
+    // Go's JSON, in which etcd reads its file, does not mind the case.
+    const std::string key = absl::AsciiStrToLower(written);
+    const OldFlag* const old = FindOldFlag(key);
+    const FlagRow* const row = FlagOfKey(key);
+    if (old == nullptr && row == nullptr && !IsGroup(key) && key != kClientNamesKey) {
+      if (key != "discovery-fallback") unknown_.emplace_back(written, &value);  // see FlagOfKey
+      return absl::OkStatus();
+    }
     if (value.kind == YamlValue::Kind::kNull) return absl::OkStatus();
+    if (!IsGroup(key) && !seen_.insert(key).second) repeated_.insert(key);
     if (IsGroup(key)) {
       if (value.kind == YamlValue::Kind::kMap) return ReadMap(value, key + ".");
       return InvalidKey(key, "keys below it are expected");
     }
-    if (key == "client-transport-security.allowed-cn") {
+    if (key == kClientNamesKey) {
       ETCDD_ASSIGN_OR_RETURN(file_->client_allowed_cns, Items(key, value));
       return absl::OkStatus();
     }
-    if (const OldFlag* old = FindOldFlag(key); old != nullptr) {
+    if (old != nullptr) {
       old_.emplace_back(old, value);
       return absl::OkStatus();
     }
-    const FlagRow* const row = FlagOfKey(key);
-    return row == nullptr ? absl::OkStatus() : Set(key, *row, value);
+    return Set(key, *row, value);
   }
 
   absl::Status Set(const std::string& key, const FlagRow& row, const YamlValue& value) {
@@ -169,8 +267,9 @@ class KeyReader {
     }
     if (!text.has_value()) return absl::OkStatus();
     if (const absl::Status status = CheckText(row, *text); !status.ok()) {
-      return InvalidKey(key, absl::StrCat("invalid value \"", *text, "\": ", status.message()));
+      return InvalidValue(key, &row, *text, status);
     }
+    WarnOfNanoseconds(key, row, *text);
     file_->values.Set(row, *text);
     return absl::OkStatus();
   }
@@ -197,6 +296,11 @@ class KeyReader {
 
   ConfigFile* const file_;
   std::vector<std::pair<const OldFlag*, YamlValue>> old_;
+  const std::vector<RightKey> right_keys_ = RightKeys();
+  std::set<std::string> seen_;
+  std::set<std::string> repeated_;
+  std::vector<std::pair<std::string, const YamlValue*>> unknown_;  // the document outlives this
+  size_t ignored_keys_ = 0;
 };
 
 }  // namespace
@@ -232,6 +336,7 @@ absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text) {
   KeyReader reader(&file);
   ETCDD_RETURN_IF_ERROR(reader.ReadMap(*root, ""));
   ETCDD_RETURN_IF_ERROR(reader.TakeOld());
+  reader.WarnOfIgnoredKeys();
   return file;
 }
 

@@ -28,8 +28,8 @@ struct ConfigFile {
   std::vector<std::string> warnings;
 };
 
-// `text` is the file's content. Unknown keys are ignored, as etcd does, and empty values of most
-// keys mean the default. Errors name the key.
+// `text` is the file's content. Unknown and repeated keys are ignored, as etcd does, but each gets
+// a warning. Empty values of most keys mean the default. Errors name the key.
 absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text);
 
 // The flag that a key sets, with dots between its levels ("client-transport-security.cert-file");

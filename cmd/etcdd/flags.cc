@@ -17,7 +17,9 @@
 #include "absl/strings/str_replace.h"
 #include "cmd/etcdd/config_file.h"
 #include "cmd/etcdd/old_flags.h"
+#include "cmd/etcdd/unit_advice.h"
 #include "server/base/check.h"
+#include "server/base/journal.h"
 #include "server/base/log_queue.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
@@ -130,7 +132,8 @@ ScannedLine ScanLine(const std::vector<std::string>& arguments) {
     if (old != nullptr) status.Update(CheckHarmless(*old, *value));
     if (!status.ok()) {
       const bool is_bool = old == nullptr ? row->type == FlagType::kBool : is_switch;
-      scanned.error = ValueError(is_bool, *value, "flag -" + name, status);
+      scanned.error = ValueError(is_bool, *value, "flag -" + name, status) +
+                      UnitAdvice("\n", old == nullptr ? row : FindFlag(old->flag), *value);
       return scanned;
     }
     if (old == nullptr) {
@@ -198,7 +201,8 @@ absl::Status AddOldVariables(const std::vector<std::string>& environment, FlagVa
     if (found == environment.end() || found->size() == name.size() + 1) continue;
     const std::string text = found->substr(name.size() + 1);
     if (const absl::Status status = TakeOldFlag(old, text, values); !status.ok()) {
-      return absl::InvalidArgumentError(ValueError(false, text, name, status));
+      return absl::InvalidArgumentError(ValueError(false, text, name, status) +
+                                        UnitAdvice(". ", FindFlag(old.flag), text));
     }
     notices->push_back({base::LogLevel::kWarn, OldFlagWarning(old, name, text), {}});
   }
@@ -225,7 +229,8 @@ absl::StatusOr<std::string> AddVariables(const std::vector<std::string>& environ
     if (row->name == "version" || text.empty()) continue;
     if (values->Given(row->name)) return name;
     if (const absl::Status status = CheckText(*row, text); !status.ok()) {
-      return absl::InvalidArgumentError(ValueError(false, text, name, status));
+      return absl::InvalidArgumentError(ValueError(false, text, name, status) +
+                                        UnitAdvice(". ", row, text));
     }
     values->Set(*row, text);
   }
@@ -445,7 +450,11 @@ bool Report(const ParsedFlags& parsed) {
   if (parsed.run) base::StartLogQueues();
   std::fputs(parsed.standard_output.c_str(), stdout);
   std::fflush(stdout);
-  std::fputs(parsed.standard_error.c_str(), stderr);
+  // The usage behind a mistake is no error itself.
+  const std::string& text = parsed.standard_error;
+  const size_t usage = std::min(text.rfind(kUsage), text.size());
+  base::PrintError(std::string_view(text).substr(0, usage));
+  std::fputs(text.c_str() + usage, stderr);
   for (const Notice& notice : parsed.notices) {
     ETCDD_CHECK(notice.fields.size() <= 1);
     if (!base::LogEnabled(notice.level)) continue;

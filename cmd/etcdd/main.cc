@@ -1,6 +1,5 @@
 // etcdd: one member of an etcd-compatible cluster, or a proxy in front of one.
 
-#include <cstdio>
 #include <cstdlib>
 #include <string>
 #include <vector>
@@ -8,6 +7,7 @@
 #include "absl/synchronization/mutex.h"
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcdd/proxy_commands.h"
+#include "server/base/journal.h"
 #include "server/base/log_queue.h"
 #include "server/base/stacks.h"
 #include "server/base/uncaught.h"
@@ -34,7 +34,7 @@ int main(int argc, char** argv) {
 #endif
   etcdd::base::LogUncaughtExceptions();
   if (const absl::Status stacks = etcdd::base::EnsureLargeStacks(); !stacks.ok()) {
-    std::fprintf(stderr, "etcdd: %s\n", std::string(stacks.message()).c_str());
+    etcdd::base::PrintError("etcdd: " + std::string(stacks.message()) + "\n");
     return 1;
   }
   const int code = Run({argv, argv + argc});

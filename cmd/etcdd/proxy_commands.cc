@@ -7,6 +7,7 @@
 #include "cmd/etcdd/command_flags.h"
 #include "proxy/run_gateway.h"
 #include "proxy/run_grpc_proxy.h"
+#include "server/base/journal.h"
 #include "server/base/log.h"
 #include "server/base/log_queue.h"
 
@@ -191,8 +192,8 @@ int RunProxyCommand(const std::vector<std::string>& arguments) {
   CommandFlags flags(command.flags);
   const absl::Status parsed = flags.Parse(absl::MakeSpan(arguments).subspan(2));
   if (!parsed.ok()) {
-    std::fprintf(stderr, "Error: %s\n%s\n", std::string(parsed.message()).c_str(),
-                 StartUsage(command, flags).c_str());
+    base::PrintError(absl::StrCat("Error: ", parsed.message(), "\n"));
+    std::fprintf(stderr, "%s\n", StartUsage(command, flags).c_str());
     return 1;
   }
   if (flags.first_word() != "start") {
@@ -207,7 +208,7 @@ int RunProxyCommand(const std::vector<std::string>& arguments) {
   ETCDD_LOG(kInfo, "Running: ", {{"args", arguments}});
   const absl::Status started = command.start(flags);
   if (started.ok() || absl::IsCancelled(started)) return 0;
-  if (base::FlushLog()) std::fprintf(stderr, "%s\n", std::string(started.message()).c_str());
+  if (base::FlushLog()) base::PrintError(absl::StrCat(started.message(), "\n"));
   return 1;
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cmath>
 #include <optional>
+#include <set>
 #include <sstream>
 #include <utility>
 
@@ -13,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "cmd/etcdd/flag_values.h"
 
 namespace etcdd::cmd {
@@ -153,7 +155,8 @@ class DocumentReader final : public YAML::EventHandler {
     YAML::Mark mark;
     YAML::anchor_t anchor;
     Node node;
-    std::optional<Node> key;  // whose value comes next
+    std::optional<Node> key;             // whose value comes next
+    std::set<std::string> written = {};  // keys whose value has not come by a merge
   };
 
   static YamlValue ScalarOf(const std::string& tag, const std::string& text) {
@@ -222,11 +225,13 @@ class DocumentReader final : public YAML::EventHandler {
       return;
     }
     Node key = *std::exchange(parent.key, std::nullopt);
-    if (key.merges) return Merge(mark, std::move(node.value), &outer);
+    if (key.merges) return Merge(mark, std::move(node.value), &parent);
+    if (!parent.written.insert(key.value.text).second) outer.replaced.push_back(key.value.text);
     outer.entries.insert_or_assign(std::move(key.value.text), std::move(node.value));
   }
 
-  static void Merge(const YAML::Mark& mark, YamlValue value, YamlValue* out) {
+  static void Merge(const YAML::Mark& mark, YamlValue value, Open* into) {
+    YamlValue& out = into->node.value;
     std::vector<YamlValue> maps;
     if (value.kind == YamlKind::kList) {
       maps = std::move(value.items);
@@ -238,7 +243,10 @@ class DocumentReader final : public YAML::EventHandler {
       if (map->kind != YamlKind::kMap) {
         Refuse(mark, "map merge requires map or sequence of maps as the value");
       }
-      for (auto& [key, entry] : map->entries) out->entries.insert_or_assign(key, std::move(entry));
+      for (auto& [key, entry] : map->entries) {
+        if (into->written.erase(key) > 0) out.replaced.push_back(key);
+        out.entries.insert_or_assign(key, std::move(entry));
+      }
     }
   }
 
@@ -248,6 +256,21 @@ class DocumentReader final : public YAML::EventHandler {
   size_t values_ = 0;
   size_t bytes_ = 0;
 };
+
+// The library's errors for a tab seldom name it. JSON may be indented with tabs.
+std::string TabAdvice(const std::string& text) {
+  const size_t begin = text.find_first_not_of(" \t\n");
+  if (begin == text.npos || text[begin] == '{') return "";
+  int number = 0;
+  for (const absl::string_view line : absl::StrSplit(text, '\n')) {
+    ++number;
+    const size_t first = line.find_first_not_of(" \t");
+    if (first == line.npos || line.find('\t') > first) continue;
+    return absl::StrCat(". Line ", number,
+                        " is indented with a tab, which YAML does not allow: use spaces");
+  }
+  return "";
+}
 
 }  // namespace
 
@@ -268,7 +291,7 @@ absl::StatusOr<YamlValue> ParseYaml(std::string_view text) {
   try {  // the library's exceptions end here
     YAML::Parser(input).HandleNextDocument(reader);
   } catch (const YAML::Exception& error) {
-    return absl::InvalidArgumentError(error.what());
+    return absl::InvalidArgumentError(error.what() + TabAdvice(lines));
   }
   return reader.TakeRoot();
 }

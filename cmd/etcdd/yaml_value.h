@@ -26,6 +26,8 @@ struct YamlValue {
   // A key that is repeated has its last value; what a merge key ("<<") brings counts as written in
   // its place.
   std::map<std::string, YamlValue> entries;
+  // Keys that were written in this map, and whose value a later one has replaced.
+  std::vector<std::string> replaced;
 };
 
 // Errors name the line, or the key.

@@ -10,6 +10,6 @@ etcdd_library(
 
 etcdd_binary(NAME etcddutl
              SOURCES command_line.cc completion.cc foreign_commands.cc main.cc migrate_cluster.cc
-               migration_facts.cc rescue_commands.cc
+               migration_facts.cc rescue_commands.cc tls_advice.cc
              DEPENDS etcdd_utl etcdd_config etcdd_healing etcdd_membership etcdd_net etcdd_transport
                CLI11::CLI11)

@@ -15,6 +15,7 @@
 #include "cmd/etcddutl/foreign_commands.h"
 #include "cmd/etcddutl/migrate_cluster.h"
 #include "cmd/etcddutl/rescue_commands.h"
+#include "server/base/journal.h"
 #include "server/base/log.h"
 #include "server/base/stacks.h"
 #include "server/base/uncaught.h"
@@ -168,7 +169,7 @@ void AddOtherCommands(CLI::App& app, Flags& flags, Command& run) {
 // Prints the error, if there is one; returns the exit code.
 int Exit(const absl::Status& status) {
   if (status.ok()) return 0;
-  std::fprintf(stderr, "Error: %s\n", std::string(status.message()).c_str());
+  base::PrintError("Error: " + std::string(status.message()) + "\n");
   if (absl::IsInvalidArgument(status)) return kBadArguments;
   return absl::IsUnimplemented(status) ? kBadFeature : kFailed;
 }
@@ -217,7 +218,7 @@ int Main(int argc, char** argv) {
 int main(int argc, char** argv) {
   etcdd::base::LogUncaughtExceptions();
   if (const absl::Status stacks = etcdd::base::EnsureLargeStacks(); !stacks.ok()) {
-    std::fprintf(stderr, "Error: %s\n", std::string(stacks.message()).c_str());
+    etcdd::base::PrintError("Error: " + std::string(stacks.message()) + "\n");
     return 1;
   }
   return etcdd::utl::Main(argc, argv);

@@ -9,6 +9,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/tls_advice.h"
 #include "server/base/status_macros.h"
 #include "server/membership/etcd_release.h"
 #include "server/net/tls/tls_stream.h"
@@ -154,7 +155,12 @@ absl::StatusOr<PeerReply> Questioner::Ask(net::TlsClientContext* tls,
   client_.Ask(urls, std::move(request), timeout,
               [&answer](absl::StatusOr<PeerReply> reply) { answer = std::move(reply); });
   while (!answer.has_value()) loop_.RunTurn(kTurnMax);
-  return *std::move(answer);
+  if (answer->ok() || urls.empty()) return *std::move(answer);
+  // The error is that of the last URL.
+  return WithTlsAdvice(answer->status(), {.url = urls.back(),
+                                          .is_client_url = tls == client_tls_.get(),
+                                          .has_authority = !tls->config().trusted_ca_file.empty(),
+                                          .has_certificate = !tls->config().cert_file.empty()});
 }
 
 absl::StatusOr<PeerReply> Questioner::AskPeer(const std::vector<std::string>& urls,
@@ -183,7 +189,9 @@ absl::StatusOr<ClusterFacts> LookAt(Questioner& ask, const std::vector<std::stri
   if (!listed.ok()) {
     return absl::UnavailableError(
         absl::StrCat("cannot list the members: ", listed.status().message(),
-                     ". --peer-urls must name a running member, as in http://host:2380"));
+                     absl::IsFailedPrecondition(listed.status())
+                         ? ""
+                         : ". --peer-urls must name a running member, as in http://host:2380"));
   }
   ETCDD_ASSIGN_OR_RETURN(const auto members, membership::MembersFromJson(listed->body));
   if (members.empty()) return absl::UnavailableError("that member lists no members yet. Ask again");
@@ -193,6 +201,9 @@ absl::StatusOr<ClusterFacts> LookAt(Questioner& ask, const std::vector<std::stri
     facts.member = member;
     const auto version = ask.AskPeer(member.peer_urls, Get("/version"), kAnswerTimeout);
     if (version.ok()) facts.version = membership::ParsePeerVersion(*version);
+    if (absl::IsFailedPrecondition(version.status())) {
+      facts.version_error = std::string(version.status().message());
+    }
     if (facts.version.has_value() && !member.is_learner) {
       AskHealth(ask, &facts);
       facts.serves_v2 = facts.health_error.empty() && ServesV2(ask, facts);

@@ -35,7 +35,8 @@ class Questioner {
   };
   static absl::StatusOr<std::unique_ptr<Questioner>> Create(const Options& options);
 
-  // On peer URLs. An answer with a status from 300 on is an error.
+  // On peer URLs. An answer with a status from 300 on is an error. FailedPrecondition: something
+  // listens there, and the error names the remedy (tls_advice.h).
   absl::StatusOr<server::PeerReply> AskPeer(const std::vector<std::string>& urls,
                                             server::PeerRequest request, absl::Duration timeout);
   // A page for clients, with whatever status.

@@ -53,6 +53,9 @@ std::optional<NextStep> FindDoubtOfReleases(const ClusterFacts& cluster) {
   std::optional<Release> common;
   for (const MemberFacts& one : cluster.members) {
     const std::string name = NameOf(one.member);
+    if (!one.version_error.empty()) {
+      return Wait(absl::StrCat("cannot ask ", name, ": ", one.version_error));
+    }
     if (!one.version.has_value()) {
       return Wait(absl::StrCat(name, " does not answer. Start it, or remove it from the cluster"));
     }

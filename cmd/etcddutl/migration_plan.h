@@ -24,6 +24,7 @@ struct MemberFacts {
   std::string health_error;                        // why it could not be asked for its health
   std::string hash_error;                          // why there is no hash; empty: it is behind
   bool serves_v2 = false;
+  std::string version_error = "";  // it may run, but no connection to it was set up
 };
 
 // Of the member that is to be changed next.

@@ -1,14 +1,42 @@
 #include "server/base/journal.h"
 
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <cstdio>
+#include <cstdlib>
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
 
 namespace etcdd::base {
+
+// A child inherits the variable, also when its output goes elsewhere (systemd.exec(5)).
+bool IsJournalStream(int fd) {
+  const char* const named = std::getenv("JOURNAL_STREAM");
+  struct stat info {};
+  return named != nullptr && ::fstat(fd, &info) == 0 &&
+         absl::StrCat(info.st_dev, ":", info.st_ino) == named;
+}
+
+std::string WithPriority(int priority, std::string_view text) {
+  const std::string prefix = absl::StrCat("<", priority, ">");
+  std::string lines;
+  for (const char c : text) {
+    if (lines.empty() || lines.back() == '\n') lines += prefix;
+    lines += c;
+  }
+  return lines;
+}
+
+void PrintError(std::string_view lines) {
+  constexpr int kError = 3;
+  const std::string text =
+      IsJournalStream(STDERR_FILENO) ? WithPriority(kError, lines) : std::string(lines);
+  (void)std::fwrite(text.data(), 1, text.size(), stderr);
+}
 
 std::unique_ptr<Journal> Journal::Connect(const std::string& socket) {
   sockaddr_un address{};

@@ -1,7 +1,7 @@
 #pragma once
 
-// Log lines for systemd's journal over its own protocol, each with its priority, so that
-// `journalctl -p warning` finds what it should.
+// Lines for systemd's journal, each with its priority, so that `journalctl -p warning` finds what
+// it should: over stderr or stdout, or over the journal's own protocol.
 //
 // Thread-safe.
 
@@ -10,6 +10,13 @@
 #include <string_view>
 
 namespace etcdd::base {
+
+// Whether systemd has connected this descriptor to the journal: JOURNAL_STREAM names it.
+bool IsJournalStream(int fd);
+// Each line of `text` behind "<priority>", which the journal takes off such a stream.
+std::string WithPriority(int priority, std::string_view text);
+// Writes whole lines to stderr that say why the program ends, and are no lines of the log.
+void PrintError(std::string_view lines);
 
 class Journal {
  public:

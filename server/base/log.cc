@@ -8,6 +8,7 @@
 #include <spdlog/sinks/stdout_sinks.h>
 // Defines the templates of the header above.
 #include <spdlog/sinks/stdout_sinks-inl.h>
+#include <unistd.h>
 
 #include <array>
 #include <atomic>
@@ -109,18 +110,6 @@ std::string_view ShortPath(std::string_view path) {
   return before == std::string_view::npos ? path : path.substr(before + 1);
 }
 
-// Never destroyed: static objects may log while the process ends.
-spdlog::logger& Sink() {
-  static spdlog::logger* const logger = [] {
-    auto* made = new spdlog::logger("etcdd", std::make_shared<spdlog::sinks::stderr_sink_mt>());
-    made->set_pattern("%v");
-    made->set_level(spdlog::level::trace);
-    made->flush_on(spdlog::level::trace);
-    return made;
-  }();
-  return *logger;
-}
-
 spdlog::level::level_enum SinkLevel(LogLevel level) {
   switch (level) {
     case LogLevel::kDebug: return spdlog::level::debug;
@@ -155,12 +144,37 @@ int JournalPriority(spdlog::level::level_enum level) {
   return level == spdlog::level::err ? 3 : 2;
 }
 
+// `sink` writes to the descriptor `fd`. Where that leads to the journal, lines get their priority.
+spdlog::sink_ptr StreamSink(int fd, spdlog::sink_ptr sink) {
+  sink->set_pattern("%v");
+  if (!IsJournalStream(fd)) return sink;
+  return std::make_shared<OurSink>([sink](spdlog::level::level_enum level, std::string_view line) {
+    const std::string text = WithPriority(JournalPriority(level), line);
+    sink->log({{}, level, spdlog::string_view_t(text.data(), text.size())});
+  });
+}
+
+spdlog::sink_ptr StderrSink() {
+  return StreamSink(STDERR_FILENO, std::make_shared<spdlog::sinks::stderr_sink_mt>());
+}
+
+// Never destroyed: static objects may log while the process ends.
+spdlog::logger& Sink() {
+  static spdlog::logger* const logger = [] {
+    auto* made = new spdlog::logger("etcdd", StderrSink());
+    made->set_pattern("%v");
+    made->set_level(spdlog::level::trace);
+    made->flush_on(spdlog::level::trace);
+    return made;
+  }();
+  return *logger;
+}
+
 // What the journal does not take goes to stderr, which systemd reads as well.
 spdlog::sink_ptr JournalSink() {
-  auto errors = std::make_shared<spdlog::sinks::stderr_sink_mt>();
+  spdlog::sink_ptr errors = StderrSink();
   std::shared_ptr<Journal> journal = Journal::Connect();
   if (journal == nullptr) return errors;
-  errors->set_pattern("%v");
   return std::make_shared<OurSink>(
       [journal, errors](spdlog::level::level_enum level, std::string_view line) {
         if (journal->Send(JournalPriority(level), line)) return;
@@ -313,11 +327,12 @@ absl::Status SetLogOutputs(const std::vector<std::string>& outputs) {
     if (output == "/dev/null") {
       silent = true;
     } else if (output == "default" || output == "stderr") {
-      sinks.push_back(std::make_shared<spdlog::sinks::stderr_sink_mt>());
+      sinks.push_back(StderrSink());
     } else if (output == "systemd/journal") {
       sinks.push_back(JournalSink());
     } else if (output == "stdout") {
-      sinks.push_back(std::make_shared<spdlog::sinks::stdout_sink<StdoutMutex>>());
+      sinks.push_back(
+          StreamSink(STDOUT_FILENO, std::make_shared<spdlog::sinks::stdout_sink<StdoutMutex>>()));
     } else {
       try {  // the library's exceptions end here
         sinks.push_back(std::make_shared<spdlog::sinks::basic_file_sink_mt>(output));

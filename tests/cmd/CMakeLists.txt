@@ -4,6 +4,7 @@ set_source_files_properties(config_file_test.cc flags_refused_test.cc flags_test
 etcdd_test(
   NAME flags_test
   SOURCES
+    advice_test.cc
     command_flags_test.cc
     config_file_test.cc
     flags_refused_test.cc

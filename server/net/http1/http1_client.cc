@@ -244,6 +244,8 @@ void Http1Client::OnReady(uint32_t events) {
 
 void Http1Client::ReadInput() {
   if (stream_ == nullptr) return;
+  // A write may have failed the handshake. A read would only find the end of the connection.
+  if (!stream_->ready() && !stream_->error_text().empty()) return Fail(stream_->error_text());
   char* const buffer = options_.dialer->receive_buffer().data();
   size_t count = 0;
   switch (stream_->Read(buffer, kReceiveBufferBytes, &count)) {

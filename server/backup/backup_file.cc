@@ -1,7 +1,6 @@
 #include "server/backup/backup_file.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -19,52 +18,57 @@ constexpr char kUseAnother[] = ". Copy it again, or use another backup";
 
 bool EndsWithHash(uint64_t size) { return size % kPageBytesMin == kSha256Bytes; }
 
-absl::Status CheckHash(base::File& file, uint64_t size, const std::string& path) {
+// Of the first `bytes` of the file.
+absl::StatusOr<std::string> HashOf(base::File& file, uint64_t bytes, const std::string& path) {
   Sha256 hash;
   std::string piece;
-  for (uint64_t at = 0; at < size - kSha256Bytes; at += piece.size()) {
-    ETCDD_RETURN_IF_ERROR(
-        file.ReadAt(at, std::min(kPieceBytes, size - kSha256Bytes - at), &piece));
+  for (uint64_t at = 0; at < bytes; at += piece.size()) {
+    ETCDD_RETURN_IF_ERROR(file.ReadAt(at, std::min(kPieceBytes, bytes - at), &piece));
     if (piece.empty()) return absl::DataLossError(absl::StrCat(path, " became shorter"));
     hash.Add(piece);
   }
-  std::string expected;
-  ETCDD_RETURN_IF_ERROR(file.ReadAt(size - kSha256Bytes, kSha256Bytes, &expected));
-  const std::string found = hash.Finish();
-  if (found == expected) return absl::OkStatus();
-  return absl::DataLossError(absl::StrCat(path, " is damaged: expected sha256 ",
-                                          absl::BytesToHexString(expected), ", got ",
-                                          absl::BytesToHexString(found), kUseAnother));
+  return hash.Finish();
 }
 
-// A database is whole pages, and behind those that it uses come only zeros or more pages. Anything
-// else there is a checksum that was cut, or that is no longer the end of the file.
-absl::Status CheckEnd(base::File& file, const bolt::FileReader& reader, const std::string& path) {
-  std::string behind;
-  ETCDD_RETURN_IF_ERROR(file.ReadAt(reader.data_bytes(), kSha256Bytes, &behind));
-  if (reader.file_bytes() % reader.page_bytes() == 0 &&
-      (behind.find_first_not_of('\0') == std::string::npos ||
-       (behind.size() >= bolt::kPageHeaderBytes &&
-        bolt::ReadPageHeader(behind).id == reader.data_bytes() / reader.page_bytes()))) {
-    return absl::OkStatus();
+absl::Status CheckHash(base::File& file, uint64_t size, const std::string& path) {
+  ETCDD_ASSIGN_OR_RETURN(const std::string found, HashOf(file, size - kSha256Bytes, path));
+  std::string expected;
+  ETCDD_RETURN_IF_ERROR(file.ReadAt(size - kSha256Bytes, kSha256Bytes, &expected));
+  if (found == expected) return absl::OkStatus();
+  std::string text =
+      absl::StrCat(path, " is damaged: expected sha256 ", absl::BytesToHexString(expected),
+                   ", got ", absl::BytesToHexString(found), kUseAnother);
+  if (path.ends_with("/snap/db")) {
+    absl::StrAppend(&text, ". If etcd has run on this backup since it was copied here, cut off ",
+                    "the old checksum: truncate -s -32 ", path);
   }
+  return absl::DataLossError(text);
+}
+
+// Whether more than pages follows the database. Behind the pages that etcd uses there are zeros,
+// or whatever pages a crash has left.
+absl::StatusOr<bool> HasWrongEnd(base::File& file, const bolt::FileReader& reader,
+                                 const std::string& path) {
+  if (reader.file_bytes() % reader.page_bytes() != 0) return true;
+  std::string page;
+  ETCDD_RETURN_IF_ERROR(file.ReadAt(reader.data_bytes(), reader.page_bytes(), &page));
+  const size_t last = page.find_last_not_of('\0');
+  if (last == std::string::npos || page.size() < kSha256Bytes ||
+      bolt::ReadPageHeader(page).id == reader.data_bytes() / reader.page_bytes()) {
+    return false;
+  }
+  if (last < kSha256Bytes) return true;  // a checksum, padded to a block
+  ETCDD_ASSIGN_OR_RETURN(const std::string hash, HashOf(file, reader.data_bytes(), path));
+  return page.starts_with(hash);
+}
+
+absl::Status CheckEnd(base::File& file, const bolt::FileReader& reader, const std::string& path) {
+  ETCDD_ASSIGN_OR_RETURN(const bool wrong, HasWrongEnd(file, reader, path));
+  if (!wrong) return absl::OkStatus();
   const uint64_t rest = reader.file_bytes() - reader.data_bytes();
   return absl::DataLossError(absl::StrCat(
       path, " is damaged: ", rest, " bytes follow the database, and a checksum has ", kSha256Bytes,
       rest < kSha256Bytes ? ": the file is cut short" : ": bytes were appended", kUseAnother));
-}
-
-// etcd can run on a backup that was copied into its directory, and leaves the old checksum at the
-// end. The two metas of a backup name the same tree; after a write they do not.
-absl::StatusOr<bool> HasEtcdWrittenTo(base::File& file, const std::string& path) {
-  if (!path.ends_with("/snap/db")) return false;
-  std::string page;
-  ETCDD_RETURN_IF_ERROR(file.ReadAt(0, kPageBytesMin, &page));
-  const std::optional<bolt::Meta> first = bolt::ReadMeta(page);
-  if (!first.has_value()) return false;
-  ETCDD_RETURN_IF_ERROR(file.ReadAt(first->page_bytes, kPageBytesMin, &page));
-  const std::optional<bolt::Meta> second = bolt::ReadMeta(page);
-  return second.has_value() && second->root != first->root;
 }
 
 enum class Checksum { kRequired, kIfThere, kIgnored };
@@ -82,10 +86,6 @@ absl::StatusOr<DatabaseFile> OpenChecked(base::FileSystem& fs, const std::string
     return absl::FailedPreconditionError(
         absl::StrCat("snapshot missing hash but --skip-hash-check=false: ", path,
                      " is no file that `snapshot save` has written whole"));
-  }
-  if (wanted == Checksum::kIfThere) {
-    ETCDD_ASSIGN_OR_RETURN(const bool written, HasEtcdWrittenTo(file, path));
-    if (written) wanted = Checksum::kIgnored;
   }
   DatabaseFile opened;
   opened.has_checksum = wanted != Checksum::kIgnored && EndsWithHash(size);

@@ -45,6 +45,7 @@ class DamagedBackupTest(backup_case.BackupTest):
                    "a page less": good[:-32 - PAGE], "half": good[:len(good) // 2], "empty": b"",
                    "a new line": good + b"\n", "512 more": good + bytes(512), "twice": good + good,
                    "padded to a page": good + bytes(PAGE - 32),
+                   "filled to a page": good + b"x" * (PAGE - 32),
                    "changed and padded": in_value + bytes(PAGE - 32)}
         for name, content in damaged.items():
             path = self.file(content)
@@ -89,6 +90,8 @@ class DamagedBackupTest(backup_case.BackupTest):
         etcd.terminate()
         database = pathlib.Path(etcd.data_dir, "member", "snap", "db")
         self.assertIn("no checksum", self.utl("check", self.file(database.read_bytes())))
+        used = json.loads(self.utl("snapshot", "status", database, "-w", "json"))["totalSize"]
+        self.utl("check", self.file(database.read_bytes()[:used] + b"left by a crash." * 256))
 
         database.write_bytes(flipped(backup, backup.index(b"the-stored-value")))
         self.assertIn("sha256", self.utl("import", "--data-dir", etcd.data_dir, "--to",
@@ -96,14 +99,6 @@ class DamagedBackupTest(backup_case.BackupTest):
         taker = self.member("--take-over-etcd-data", data_dir=etcd.data_dir)
         self.assertEqual(taker.run_to_end(), 1)
         self.assertIn("sha256", taker.log_text())
-
-        # What etcd writes leaves a checksum behind that no longer means anything.
-        database.write_bytes(backup)
-        self.client(etcd.start()).put(b"k", b"later")
-        etcd.terminate()
-        database.write_bytes(database.read_bytes()[:database.stat().st_size // PAGE * PAGE]
-                             + backup[-32:])
-        self.utl("import", "--data-dir", etcd.data_dir, "--to", self.path("imported"))
 
 
 if __name__ == "__main__":

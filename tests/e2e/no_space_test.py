@@ -86,6 +86,7 @@ class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
         for m in cluster.members:
             m.wait_for_log(m.ready)
         self.assertEqual(self.alarms(third), {ids[0], ids[2]})
+        cluster.members[2].wait_for_log("applied snapshot", seconds=5)
         backup = self.save(cluster.members[1], "backup")
 
         self.until("the removal", lambda: second.MemberRemove(

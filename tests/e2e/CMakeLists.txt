@@ -62,6 +62,7 @@ etcdd_e2e_test(NAME disk_faults_test TIMEOUT 600)
 etcdd_e2e_test(NAME disk_stall_test TIMEOUT 600)
 etcdd_e2e_test(NAME kill_test TIMEOUT 600)
 etcdd_e2e_test(NAME restart_test TIMEOUT 300)
+etcdd_e2e_test(NAME no_space_test TIMEOUT 1800 LABELS long)
 
 # recovery/
 etcdd_e2e_test(NAME backup_test TIMEOUT 600)
@@ -69,6 +70,7 @@ etcdd_e2e_test(NAME damage_matrix_test TIMEOUT 300)
 etcdd_e2e_test(NAME etcdutl_test TIMEOUT 60)
 etcdd_e2e_test(NAME healing_test TIMEOUT 400)
 etcdd_e2e_test(NAME salvage_test TIMEOUT 200)
+etcdd_e2e_test(NAME damaged_backup_test TIMEOUT 300)
 
 # memory/
 etcdd_e2e_test(NAME memory_reads_test TIMEOUT 400)
@@ -81,6 +83,7 @@ etcdd_e2e_test(NAME lifecycle_test TIMEOUT 180)
 etcdd_e2e_test(NAME monitoring_test TIMEOUT 60)
 etcdd_e2e_test(NAME operation_test TIMEOUT 120)
 etcdd_e2e_test(NAME stalled_files_test TIMEOUT 180)
+etcdd_e2e_test(NAME messages_test TIMEOUT 180)
 
 # releases/; the first time, these build etcd and the released programs
 etcdd_e2e_test(NAME etcd_cluster_test TIMEOUT 200)

@@ -1,8 +1,6 @@
 """A full database: etcd's recipe works at once, and the alarm of a member ends by itself."""
 
-import lzma
 import os
-import pathlib
 import unittest
 
 import grpc
@@ -10,7 +8,7 @@ import grpc
 import api
 import backup_case
 import case
-import released_test
+import released
 
 QUOTA = 8 << 20
 ACTIVATE, DEACTIVATE, NOSPACE = 1, 2, 1
@@ -95,19 +93,15 @@ class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
         restored = self.client(self.from_backup(backup, "restored", stock=False))
         self.until("the end of one alarm", lambda: self.alarms(restored) == {ids[2]})
 
-    @unittest.skipUnless(released_test.PROGRAMS, "no released program")
     def test_members_of_a_release_decide_the_same(self):
-        program = pathlib.Path(self.path("etcdd"))
-        program.write_bytes(lzma.decompress(released_test.PROGRAMS[0].read_bytes()))
-        program.chmod(0o700)
         cluster = self.one_small_of_three()
-        cluster.members[2].program = str(program)
-        small, _, released = self.run_cluster(cluster)
+        cluster.members[2].program = released.program("6f185a9")
+        small, _, old = self.run_cluster(cluster)
         self.fill(small)
-        self.assertEqual(self.alarms(released), {small.status().header.member_id})
+        self.assertEqual(self.alarms(old), {small.status().header.member_id})
         small.compact(small.get(b"k").header.revision)
         self.defragment(small)
-        self.until("a put", lambda: released.put(b"k", b"v"))
+        self.until("a put", lambda: old.put(b"k", b"v"))
         self.same_hashes(cluster.members)
         self.no_errors(cluster)
 

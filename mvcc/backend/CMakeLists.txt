@@ -9,7 +9,8 @@ etcdd_library(NAME etcdd_backend
 etcdd_library(NAME etcdd_rocks_backend
   SOURCES rocks_backend.cc rocks_compaction.cc rocks_compaction.h rocks_directory.cc
           rocks_directory.h rocks_disk.cc rocks_disk.h
-          rocks_files.cc rocks_files.h rocks_loader.cc rocks_loader.h
+          rocks_files.cc rocks_files.h rocks_held_files.cc rocks_held_files.h
+          rocks_loader.cc rocks_loader.h
           rocks_manifest.cc rocks_manifest.h rocks_options.cc rocks_options.h rocks_part.cc
           rocks_part.h rocks_read_places.cc rocks_read_places.h rocks_reads.cc rocks_reads.h
           rocks_sealed_files.cc rocks_sealed_files.h rocks_status.h rocks_rescue.cc

@@ -12,6 +12,7 @@
 #include "mvcc/backend/rocks_directory.h"
 #include "mvcc/backend/rocks_disk.h"
 #include "mvcc/backend/rocks_files.h"
+#include "mvcc/backend/rocks_held_files.h"
 #include "mvcc/backend/rocks_loader.h"
 #include "mvcc/backend/rocks_options.h"
 #include "mvcc/backend/rocks_read_places.h"
@@ -343,14 +344,23 @@ class RocksBackend : public Backend {
 
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& directory,
                                                           const BackendMemory& memory) {
-  rocksdb::Env* const env = OwnersEnv();
+  const auto wanted = [directory, parent = ParentOf(directory)](std::string_view path) {
+    return path == directory || path == parent;
+  };
+  return OpenRocksBackend(directory, memory, std::make_shared<base::HeldPaths>(wanted));
+}
+
+absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
+    const std::string& directory, const BackendMemory& memory,
+    const std::shared_ptr<base::HeldPaths>& held) {
+  auto disk = std::make_unique<RocksDisk>(HeldFiles(held), directory);
+  rocksdb::Env* const env = disk->env();
   ETCDD_ASSIGN_OR_RETURN(const bool exists, LookAtDirectory(env, directory));
   ETCDD_RETURN_IF_ERROR(CheckSpaceToOpen(env, exists ? directory : ParentOf(directory)));
-  ETCDD_RETURN_IF_ERROR(TakeFromOthers(env, directory));
+  TakeFromOthers(*held, directory);
   auto listener = std::make_shared<FailureListener>();
   rocksdb::DBOptions db_options = MakeDbOptions(memory, listener);
-  auto disk = std::make_unique<RocksDisk>(env, directory);
-  db_options.env = disk->env();
+  db_options.env = env;
   db_options.create_if_missing = !exists;
   bool torn = false;
   if (exists) {

@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
+#include "server/base/held_paths.h"
 
 namespace etcdd::mvcc {
 
@@ -28,5 +29,9 @@ namespace etcdd::mvcc {
 // SizeInUseBytes never exceeds it.
 absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(const std::string& directory,
                                                           const BackendMemory& memory);
+// The same, with all files reached through `held`. The form above holds `directory` by itself.
+absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
+    const std::string& directory, const BackendMemory& memory,
+    const std::shared_ptr<base::HeldPaths>& held);
 
 }  // namespace etcdd::mvcc

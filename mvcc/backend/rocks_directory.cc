@@ -8,6 +8,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "mvcc/backend/rocks_held_files.h"
 #include "mvcc/backend/rocks_manifest.h"
 #include "mvcc/backend/rocks_read_places.h"
 #include "mvcc/backend/rocks_sealed_files.h"
@@ -19,10 +20,7 @@ namespace etcdd::mvcc {
 namespace {
 
 bool IsHeldLock(const rocksdb::Status& status) {
-  if (!status.IsIOError()) return false;
-  const std::string text = status.ToString();
-  return absl::StrContains(text, "While lock file") ||
-         absl::StrContains(text, "lock hold by current process");
+  return status.IsIOError() && absl::StrContains(status.ToString(), kLockAct);
 }
 
 // RocksDB does not always say which table it could not open: the first one, in words.

@@ -83,7 +83,7 @@ class RocksDisk::Directory final : public rocksdb::FSDirectoryWrapper {
 
 class RocksDisk::Files final : public rocksdb::FileSystemWrapper {
  public:
-  explicit Files(RocksDisk* disk) : FileSystemWrapper(disk->below_->GetFileSystem()), disk_(disk) {}
+  explicit Files(RocksDisk* disk) : FileSystemWrapper(disk->below_), disk_(disk) {}
   const char* Name() const override { return "RocksDisk"; }
 
   IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
@@ -116,8 +116,8 @@ class RocksDisk::Files final : public rocksdb::FileSystemWrapper {
   RocksDisk* const disk_;
 };
 
-RocksDisk::RocksDisk(rocksdb::Env* below, std::string directory)
-    : below_(below),
+RocksDisk::RocksDisk(std::shared_ptr<rocksdb::FileSystem> below, std::string directory)
+    : below_(std::move(below)),
       directory_(std::move(directory)),
       env_(rocksdb::NewCompositeEnv(std::make_shared<Files>(this))) {}
 
@@ -160,7 +160,7 @@ IOStatus RocksDisk::BeforeManifestWrite() {
   if (!has_unsynced_names_.exchange(false)) return IOStatus::OK();
   return Timed([this] {
     std::unique_ptr<rocksdb::FSDirectory> directory;
-    IOStatus status = below_->GetFileSystem()->NewDirectory(directory_, {}, &directory, nullptr);
+    IOStatus status = below_->NewDirectory(directory_, {}, &directory, nullptr);
     return status.ok() ? directory->Fsync({}, nullptr) : status;
   });
 }

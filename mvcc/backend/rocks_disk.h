@@ -31,7 +31,7 @@ inline constexpr char kStopsBeforeWal[] = "the member stops before its WAL has t
 
 class RocksDisk {
  public:
-  RocksDisk(rocksdb::Env* below, std::string directory);
+  RocksDisk(std::shared_ptr<rocksdb::FileSystem> below, std::string directory);
 
   // For the database, which must not outlive this object.
   rocksdb::Env* env() const { return env_.get(); }
@@ -51,7 +51,7 @@ class RocksDisk {
   rocksdb::IOStatus Timed(absl::FunctionRef<rocksdb::IOStatus()> call);
   rocksdb::IOStatus BeforeManifestWrite();
 
-  rocksdb::Env* const below_;
+  const std::shared_ptr<rocksdb::FileSystem> below_;
   const std::string directory_;
   const std::unique_ptr<rocksdb::Env> env_;
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();

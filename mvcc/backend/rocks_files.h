@@ -1,34 +1,32 @@
 #pragma once
 
-// How RocksDB's files come to be. They hold the hashes of passwords, and RocksDB lets every user of
-// the machine read them. Private to this folder.
+// What a start does about RocksDB's files before it opens them. Private to this folder.
 
 #include <string>
 
 #include "absl/status/status.h"
 #include "rocksdb/env.h"
+#include "server/base/held_paths.h"
 
 namespace etcdd::mvcc {
 
 // What a start writes before anything can be deleted: a manifest, options, a log.
 inline constexpr uint64_t kFreeBytesToOpen = 4 << 20;
 
-// RocksDB's default environment, whose new files are their owner's alone. Lives as long as the
-// process.
-rocksdb::Env* OwnersEnv();
-
 // Opening and closing a store delete the files with records that its manifest does not name. After
 // a torn manifest they may be all there is: then they stay, through further starts too, until the
 // store has been flushed by a member that could go on with it.
 class KeptTables {
  public:
-  // Around a call that opens or closes `directory` with OwnersEnv, on the same thread.
+  // Around a call that opens or closes `directory` with HeldFiles, on the same thread.
   KeptTables(rocksdb::Env* env, const std::string& directory, bool torn);
   ~KeptTables();
   KeptTables(const KeptTables&) = delete;
   KeptTables& operator=(const KeptTables&) = delete;
 
   bool any() const { return any_; }
+  // Whether this thread must leave `path` alone.
+  static bool Keeps(const std::string& path);
   // The next start may delete them.
   static void GiveUp(rocksdb::Env* env, const std::string& directory);
 
@@ -36,8 +34,9 @@ class KeptTables {
   bool any_ = false;
 };
 
-// The same for the files that older releases made. The directory may be absent.
-absl::Status TakeFromOthers(rocksdb::Env* env, const std::string& directory);
+// Older releases let every user of the machine read their files, which hold the hashes of
+// passwords. The directory may be absent.
+void TakeFromOthers(base::HeldPaths& held, const std::string& directory);
 
 // ResourceExhausted when too little space is free around `directory`. The text says how much a
 // start needs, which RocksDB would not.

@@ -9,6 +9,7 @@ etcdd_library(
     detached.cc
     file_system.cc
     fresh_reading.cc
+    held_paths.cc
     host_lookup.cc
     huge_pages.cc
     journal.cc
@@ -37,10 +38,12 @@ etcdd_library(
     clock.h
     coding.h
     crc32c.h
+    descriptor.h
     detached.h
     file_system.h
     fresh_reading.h
     gate.h
+    held_paths.h
     held_records.h
     host_lookup.h
     huge_pages.h

@@ -1,6 +1,5 @@
 // FileSystem on Linux system calls.
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
@@ -8,21 +7,19 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
-#include <filesystem>
 #include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
+#include "server/base/descriptor.h"
 #include "server/base/file_system.h"
+#include "server/base/held_paths.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::base {
 namespace {
 
-constexpr mode_t kFileMode = 0600;
-constexpr mode_t kDirectoryMode = 0700;
 // Linux takes at most IOV_MAX pieces a call.
 constexpr size_t kPiecesPerCallMax = 1024;
 
@@ -49,33 +46,15 @@ absl::Status SystemError(int error, const char* act, const std::string& path) {
                       absl::StrCat(act, " ", path, ": ", std::system_category().message(error)));
 }
 
-// Calls `call` until it is not interrupted by a signal.
-template <typename Call>
-auto Retry(Call call) {
-  auto result = call();
-  while (result < 0 && errno == EINTR) result = call();
-  return result;
+// For what HeldPaths returns.
+absl::Status StatusOf(int result, const char* act, const std::string& path) {
+  return result < 0 ? SystemError(-result, act, path) : absl::OkStatus();
 }
-
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  Descriptor& operator=(Descriptor&&) = delete;
-  ~Descriptor() {
-    if (fd_ >= 0) close(fd_);
-  }
-  int get() const { return fd_; }
-
- private:
-  int fd_;
-};
 
 class PosixFile final : public File {
  public:
-  PosixFile(Descriptor fd, std::string path) : fd_(std::move(fd)), path_(std::move(path)) {}
+  PosixFile(Descriptor fd, std::string path, std::shared_ptr<HeldPaths> held)
+      : fd_(std::move(fd)), path_(std::move(path)), held_(std::move(held)) {}
 
   absl::Status ReadAt(uint64_t offset, size_t size, std::string* out) override {
     out->resize(size);
@@ -152,7 +131,10 @@ class PosixFile final : public File {
     struct flock lock {};
     lock.l_type = F_WRLCK;
     lock.l_whence = SEEK_SET;  // with start 0 and length 0: the whole file
-    if (Retry([&] { return fcntl(fd_.get(), F_OFD_SETLK, &lock); }) == 0) return true;
+    if (Retry([&] { return fcntl(fd_.get(), F_OFD_SETLK, &lock); }) == 0) {
+      hold_ = held_->HoldFile(path_, fd_.get());
+      return true;
+    }
     if (errno == EAGAIN || errno == EACCES) return false;
     return SystemError(errno, "lock", path_);
   }
@@ -184,10 +166,14 @@ class PosixFile final : public File {
 
   const Descriptor fd_;
   const std::string path_;
+  const std::shared_ptr<HeldPaths> held_;
+  std::shared_ptr<void> hold_;
 };
 
 class PosixFileSystem final : public FileSystem {
  public:
+  explicit PosixFileSystem(std::shared_ptr<HeldPaths> held) : held_(std::move(held)) {}
+
   absl::StatusOr<std::unique_ptr<File>> Open(const std::string& path, OpenMode mode) override {
     int flags = O_CLOEXEC;
     switch (mode) {
@@ -204,70 +190,51 @@ class PosixFileSystem final : public FileSystem {
         flags |= O_RDWR | O_CREAT | O_TRUNC;
         break;
     }
-    const int fd = Retry([&] { return open(path.c_str(), flags, kFileMode); });
-    if (fd < 0) return SystemError(errno, "open", path);
-    return std::make_unique<PosixFile>(Descriptor(fd), path);
+    const int fd = held_->Open(path, flags);
+    ETCDD_RETURN_IF_ERROR(StatusOf(fd, "open", path));
+    return std::make_unique<PosixFile>(Descriptor(fd), path, held_);
   }
 
   absl::Status Rename(const std::string& from, const std::string& to) override {
-    if (rename(from.c_str(), to.c_str()) != 0) {
-      return SystemError(errno, "rename", absl::StrCat(from, " to ", to));
-    }
-    return absl::OkStatus();
+    return StatusOf(held_->Rename(from, to), "rename", absl::StrCat(from, " to ", to));
   }
 
   absl::Status RemoveFile(const std::string& path) override {
-    if (unlink(path.c_str()) != 0) return SystemError(errno, "remove", path);
-    return absl::OkStatus();
+    return StatusOf(held_->RemoveFile(path), "remove", path);
   }
 
   absl::Status RemoveTree(const std::string& path) override {
-    std::error_code error;
-    std::filesystem::remove_all(path, error);
-    if (error) return SystemError(error.value(), "remove", path);
-    return absl::OkStatus();
+    return StatusOf(held_->RemoveTree(path), "remove", path);
   }
 
   absl::Status CreateDirs(const std::string& path) override {
+    if (IsDirectory(path)) return absl::OkStatus();
     for (size_t end = 1; end <= path.size(); ++end) {
       if (end < path.size() && path[end] != '/') continue;
       if (path[end - 1] == '/') continue;
       const std::string part = path.substr(0, end);
-      if (mkdir(part.c_str(), kDirectoryMode) == 0) continue;
-      const int error = errno;
+      const int made = held_->MakeDirectory(part);
       // A parent which we may not write to but which is there already is as good (EACCES, EROFS).
-      struct stat info {};
-      if (stat(part.c_str(), &info) == 0 && S_ISDIR(info.st_mode)) continue;
-      return SystemError(error, "mkdir", part);
+      if (made < 0 && !IsDirectory(part)) return StatusOf(made, "mkdir", part);
     }
     return absl::OkStatus();
   }
 
   absl::StatusOr<std::vector<std::string>> List(const std::string& path) override {
-    DIR* const raw = opendir(path.c_str());
-    if (raw == nullptr) return SystemError(errno, "open", path);
-    const std::unique_ptr<DIR, int (*)(DIR*)> directory(raw, closedir);
     std::vector<std::string> names;
-    errno = 0;
-    while (const dirent* entry = readdir(raw)) {
-      const std::string_view name = entry->d_name;
-      if (name != "." && name != "..") names.emplace_back(name);
-      errno = 0;
-    }
-    if (errno != 0) return SystemError(errno, "read", path);
+    ETCDD_RETURN_IF_ERROR(StatusOf(held_->List(path, &names), "open", path));
     std::sort(names.begin(), names.end());
     return names;
   }
 
   bool Exists(const std::string& path) override {
     struct stat info {};
-    return stat(path.c_str(), &info) == 0;
+    return held_->Stat(path, &info) == 0;
   }
 
   absl::Status SyncDir(const std::string& path) override {
-    const Descriptor fd(
-        Retry([&] { return open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
-    if (fd.get() < 0) return SystemError(errno, "open", path);
+    const Descriptor fd(held_->Open(path, O_RDONLY | O_DIRECTORY));
+    ETCDD_RETURN_IF_ERROR(StatusOf(fd.get(), "open", path));
     if (Retry([&] { return fsync(fd.get()); }) != 0) return SystemError(errno, "fsync", path);
     return absl::OkStatus();
   }
@@ -277,10 +244,24 @@ class PosixFileSystem final : public FileSystem {
     ETCDD_RETURN_IF_ERROR(Open(probe, OpenMode::kTruncate).status());
     return RemoveFile(probe);
   }
+
+ private:
+  bool IsDirectory(const std::string& path) {
+    struct stat info {};
+    return held_->Stat(path, &info) == 0 && S_ISDIR(info.st_mode);
+  }
+
+  const std::shared_ptr<HeldPaths> held_;
 };
 
 }  // namespace
 
-std::unique_ptr<FileSystem> NewPosixFileSystem() { return std::make_unique<PosixFileSystem>(); }
+std::unique_ptr<FileSystem> NewPosixFileSystem(std::shared_ptr<HeldPaths> held) {
+  return std::make_unique<PosixFileSystem>(std::move(held));
+}
+
+std::unique_ptr<FileSystem> NewPosixFileSystem() {
+  return NewPosixFileSystem(std::make_shared<HeldPaths>([](std::string_view) { return false; }));
+}
 
 }  // namespace etcdd::base

@@ -127,10 +127,18 @@ class Disk {
 // Null while the libraries before this one start. Never destroyed: threads outlive main.
 Disk* const disk = new Disk();
 
-std::string PathOf(const char* path) { return path; }
 std::string PathOf(int fd) {
   std::error_code ignored;
   return std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(fd), ignored);
+}
+struct NameIn {
+  int directory;
+  const char* name;
+};
+std::string PathOf(NameIn file) {
+  if (file.directory == AT_FDCWD || file.name[0] == '/') return file.name;
+  return PathOf(file.directory) +
+         (file.name == std::string(".") ? "" : std::string("/") + file.name);
 }
 
 template <typename File, typename Real>
@@ -165,28 +173,35 @@ int Sync(int fd) {
     return reinterpret_cast<decltype(&(::name))>(function); \
   }()
 
+static int Open(NameIn file, int flags, va_list more) {
+  const mode_t mode = (flags & O_CREAT) != 0 ? va_arg(more, mode_t) : 0;
+  const auto real = [&](SyncedTree* tree) {
+    if (tree != nullptr && (flags & O_TRUNC) != 0) tree->BeforeChange(PathOf(file), 0, UINT64_MAX);
+    return REAL(openat)(file.directory, file.name, flags, mode);
+  };
+  // To find or list a directory never fails.
+  if ((flags & (O_PATH | O_NONBLOCK)) != 0) return real(nullptr);
+  return OnDisk((flags & O_CREAT) != 0 ? "create" : "open", file, real);
+}
+
 extern "C" {
 
 int open(const char* path, int flags, ...) {
-  if ((flags & O_CREAT) == 0) {
-    return OnDisk("open", path, [&](auto) { return openat(AT_FDCWD, path, flags); });
-  }
   va_list more;
   va_start(more, flags);
-  const mode_t mode = va_arg(more, mode_t);
+  const int fd = Open({AT_FDCWD, path}, flags, more);
   va_end(more);
-  return OnDisk("create", path, [&](SyncedTree* tree) {
-    if (tree != nullptr && (flags & O_TRUNC) != 0) tree->BeforeChange(path, 0, UINT64_MAX);
-    return openat(AT_FDCWD, path, flags, mode);
-  });
+  return fd;
+}
+int openat(int directory, const char* name, int flags, ...) {
+  va_list more;
+  va_start(more, flags);
+  const int fd = Open({directory, name}, flags, more);
+  va_end(more);
+  return fd;
 }
 ssize_t pread(int fd, void* bytes, size_t size, off_t offset) {
   return OnDisk("read", fd, [&](auto) { return REAL(pread)(fd, bytes, size, offset); });
-}
-// RocksDB reads CURRENT and the manifest with it. The parentheses keep a macro of that name away.
-size_t(fread_unlocked)(void* bytes, size_t size, size_t count, FILE* file) {
-  if (OnDisk("read", fileno(file), [](auto) { return 0; }) != 0) return 0;
-  return fread(bytes, size, count, file);
 }
 ssize_t write(int fd, const void* bytes, size_t size) {
   return Write(fd, std::nullopt, size, [&] { return REAL(write)(fd, bytes, size); });
@@ -214,24 +229,22 @@ int statvfs(const char* path, struct statvfs* found) noexcept {
 }
 int fsync(int fd) { return Sync(fd); }
 int fdatasync(int fd) { return Sync(fd); }
-int mkdir(const char* path, mode_t mode) noexcept {
-  return OnDisk("mkdir", path, [&](auto) { return REAL(mkdir)(path, mode); });
+int mkdirat(int directory, const char* name, mode_t mode) noexcept {
+  return OnDisk("mkdir", NameIn{directory, name},
+                [&](auto) { return REAL(mkdirat)(directory, name, mode); });
 }
-int rename(const char* from, const char* to) noexcept {
-  return OnDisk("rename", to, [&](auto) { return REAL(rename)(from, to); });
+int renameat(int from_directory, const char* from, int directory, const char* to) noexcept {
+  return OnDisk("rename", NameIn{directory, to},
+                [&](auto) { return REAL(renameat)(from_directory, from, directory, to); });
 }
-int link(const char* from, const char* to) noexcept {
-  return OnDisk("link", to, [&](auto) { return REAL(link)(from, to); });
+int linkat(int from_directory, const char* from, int directory, const char* to,
+           int flags) noexcept {
+  return OnDisk("link", NameIn{directory, to},
+                [&](auto) { return REAL(linkat)(from_directory, from, directory, to, flags); });
 }
-int unlink(const char* path) noexcept {
-  return OnDisk("remove", path, [&](auto) { return REAL(unlink)(path); });
-}
-int remove(const char* path) noexcept {
-  return OnDisk("remove", path, [&](auto) { return REAL(remove)(path); });
-}
-// std::filesystem::remove_all empties a directory with it.
 int unlinkat(int directory, const char* name, int flags) noexcept {
-  return OnDisk("remove", directory, [&](auto) { return REAL(unlinkat)(directory, name, flags); });
+  return OnDisk("remove", NameIn{directory, name},
+                [&](auto) { return REAL(unlinkat)(directory, name, flags); });
 }
 
 }  // extern "C"

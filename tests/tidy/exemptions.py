@@ -13,8 +13,6 @@ EXEMPTIONS = [
      "the term sleep(...) is there to hold up the thread that passes the point"),
     ("banned_calls", "server/base/log_queue.cc",
      "nanosleep: a signal handler waits for the last lines, and may not take a lock"),
-    ("banned_calls", "mvcc/backend/rocks_files.cc",
-     "open: base::FileSystem gives no file to another owner"),
     ("banned_calls", "tests/server/net/front_door_test.cc",
      "real sockets and real time; skips, with a message, what a machine may lack: IPv6, clients"),
     ("columns", "docker/monitoring/alerts_test.yaml", "promtool's series are one line each"),

@@ -37,7 +37,7 @@ BANNED = [
     (_FREE + r"(?:fopen|open|openat|creat|opendir)\s*\(", ["server/base/", "cmd/", "tests/"],
      "base::FileSystem"),
     (r"\bstd::(?:if|of|f)stream\b|\bstd::filesystem\b",
-     ["server/base/posix_file_system.cc"] + _OUTSIDE, "base::FileSystem"),
+     _OUTSIDE, "base::FileSystem"),
     (r"\bstd::(?:recursive_|shared_|timed_)?mutex\b|\bstd::condition_variable", _OUTSIDE,
      "absl::Mutex with ABSL_GUARDED_BY"),
     (r"\bthrow\b", ["cmd/etcdd/yaml_value.cc"], "absl::Status"),

@@ -13,6 +13,7 @@ etcdd_test(
     fault_file_system_test.cc
     file_system_test.cc
     gate_test.cc
+    held_paths_test.cc
     journal_test.cc
     log_queue_test.cc
     log_rotation_test.cc

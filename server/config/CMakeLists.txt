@@ -4,12 +4,14 @@ etcdd_library(
     backend_dir.cc
     config.cc
     data_dir.cc
+    own_dir.cc
     resolve.cc
     url.cc
   HEADERS
     backend_dir.h
     config.h
     data_dir.h
+    own_dir.h
     resolve.h
     timeouts.h
     url.h

@@ -3,6 +3,7 @@ etcdd_library(
   SOURCES
     clients.cc
     daemon.cc
+    directory_watch.cc
     disk_space.cc
     failpoints.cc
     host.cc
@@ -16,6 +17,7 @@ etcdd_library(
   HEADERS
     clients.h
     daemon.h
+    directory_watch.h
     disk_space.h
     failpoints.h
     host.h

@@ -7,12 +7,14 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
 #include "mvcc/backend/rocks_backend.h"
 #include "server/backup/import_etcd.h"
 #include "server/backup/receive_database.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
+#include "server/base/held_paths.h"
 #include "server/base/log.h"
 #include "server/base/metrics.h"
 #include "server/base/random.h"
@@ -20,7 +22,9 @@
 #include "server/base/status_macros.h"
 #include "server/base/strand.h"
 #include "server/config/data_dir.h"
+#include "server/config/own_dir.h"
 #include "server/daemon/clients.h"
+#include "server/daemon/directory_watch.h"
 #include "server/daemon/disk_space.h"
 #include "server/daemon/failpoints.h"
 #include "server/daemon/host.h"
@@ -47,12 +51,34 @@ namespace {
 // They wait for the disk most of the time.
 constexpr int kColdReaderThreads = 4;
 
+// In place of a signal: the process stops because its directory is not its own any more.
+constexpr int kDirectoryLost = -1;
+// EX_CONFIG. The unit for systemd does not restart after it: on an empty directory the member would
+// begin a new cluster.
+constexpr int kDirectoryLostExitCode = 78;
+
+// Has the process stop, with no repair, unless `lost` is OK.
+void StopIfLost(const absl::Status& lost, int* stop_signal) {
+  if (lost.ok() || std::exchange(*stop_signal, kDirectoryLost) == kDirectoryLost) return;
+  ETCDD_LOG(
+      kFatal, "this member has lost its directory and stops",
+      {{"error",
+        absl::StrCat(lost.message(),
+                     " while the member ran. It wrote nothing into another directory. Put its "
+                     "files back, or restore a backup, and start it again; if the cluster has "
+                     "other members, you can also remove this one and add it again")}});
+}
+
 // One run of the member, with real threads and sockets.
 class Daemon {
  public:
   // `stop_signal` gets the signal that asks the process to stop.
-  Daemon(const Config& config, const RepairCounts& repairs, int* stop_signal)
-      : config_(config), dir_(config.data_dir, config.wal_dir), stop_signal_(*stop_signal) {
+  Daemon(const Config& config, std::shared_ptr<base::HeldPaths> held, const RepairCounts& repairs,
+         int* stop_signal)
+      : config_(config),
+        dir_(config.data_dir, config.wal_dir),
+        held_(std::move(held)),
+        stop_signal_(*stop_signal) {
     for (const auto& [name, count] :
          {std::pair("storage", repairs.storage), std::pair("log", repairs.log)}) {
       metrics_
@@ -65,8 +91,11 @@ class Daemon {
 
   // Returns the exit code.
   int Run() {
-    const absl::Status opened = Open();
+    absl::Status opened = Open();
     if (!opened.ok()) {
+      StopIfLost(held_->Check(), &stop_signal_);
+      access_refused_ = IsAccessRefused(opened);
+      if (access_refused_) opened = WithOwnerAdvice(opened, dir_);
       if (server_ != nullptr) Close();
       if (stop_signal_ != 0) return 0;
       if (damage().has_value()) return 1;
@@ -74,12 +103,14 @@ class Daemon {
       return 1;
     }
     Serve();
+    // The watch may not have seen a loss yet. Close writes, and a failure would lead to a repair.
+    StopIfLost(held_->Check(), &stop_signal_);
     Close();
     return failed_ ? 1 : 0;
   }
   // Why this member ended, if its files were found damaged.
   std::optional<healing::Damage> damage() const {
-    return run_.has_value() ? run_->damage() : std::nullopt;
+    return run_.has_value() && !access_refused_ ? run_->damage() : std::nullopt;
   }
 
  private:
@@ -107,7 +138,8 @@ class Daemon {
     parts.memory = memory_.budget();
     parts.open_backend = [this](const std::string& path) {
       const MemoryBudget memory = memory_.budget();
-      return mvcc::OpenRocksBackend(path, {memory.block_cache_bytes, memory.write_buffer_bytes});
+      return mvcc::OpenRocksBackend(path, {memory.block_cache_bytes, memory.write_buffer_bytes},
+                                    held_);
     };
     parts.receive_state = [this](snap::DbFiles& files, const raft::Snapshot& snapshot) {
       return backup::ReceiveState(*fs_, dir_.SnapDir(), files, snapshot);
@@ -188,7 +220,14 @@ class Daemon {
       clients_.Serve();
       TellReady();
     });
+    serving_ = true;
     loop_.Run();
+  }
+
+  // At once: a write that is acknowledged now is lost at the next start.
+  void OnDirectoryLost() {
+    StopIfLost(held_->lost(), &stop_signal_);
+    if (serving_) End();
   }
 
   // Members that each ran alone first are separate clusters, whatever their flags say later.
@@ -216,11 +255,14 @@ class Daemon {
     NotifyServiceManager("STOPPING=1", [](const absl::Status&) {});
     upkeep_->Stop();
     clients_.Drain(server_->options().RequestTimeout(), [this] {
-      server_->leadership().HandOver([this] {
-        server_->Stop(absl::UnavailableError("etcdserver: server stopped"));
-        loop_.Stop();
-      });
+      // --force-new-cluster finds only those answered writes that are in this member's WAL.
+      server_->leadership().HandOver([this] { server_->WhenAppliedIsSaved([this] { End(); }); });
     });
+  }
+
+  void End() {
+    server_->Stop(absl::UnavailableError("etcdserver: server stopped"));
+    loop_.Stop();
   }
 
   // Threads first: what they may still run uses the server. Then the connections, whose streams
@@ -248,11 +290,12 @@ class Daemon {
 
   Config config_;  // fixed once discovery, if asked for, has answered
   const DataDir dir_;
+  const std::shared_ptr<base::HeldPaths> held_;
   int& stop_signal_;
   const std::unique_ptr<base::Clock> system_clock_ = base::NewSystemClock();
   const base::RecentClock clock_{system_clock_.get()};
   const std::unique_ptr<base::Random> random_ = base::NewSystemRandom();
-  const std::unique_ptr<base::FileSystem> fs_ = base::NewPosixFileSystem();
+  const std::unique_ptr<base::FileSystem> fs_ = base::NewPosixFileSystem(held_);
   base::Metrics metrics_;
   ServerMetrics counts_{&metrics_};
   DaemonMemory memory_{*fs_, config_};
@@ -272,21 +315,26 @@ class Daemon {
   std::unique_ptr<base::Strand> passwords_ = NewPatientStrand("etcdd-passwords", kMostPatientNice);
   DaemonHost host_{{fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_}};
   DiskSpace disk_space_{&loop_, dir_.WalDir()};
+  DirectoryWatch directory_watch_{&loop_, held_, [this] { OnDirectoryLost(); }};
   size_t connections_max_ = 0;
   std::optional<MemberRun> run_;
   EtcdServer* server_ = nullptr;  // the run's, until Close
   std::unique_ptr<rpc::ServiceDispatcher> dispatcher_;
   DaemonClients clients_{&loop_, &clock_, encoder_.get()};
   std::optional<DaemonUpkeep> upkeep_;
+  bool access_refused_ = false;
+  bool serving_ = false;
   bool failed_ = false;
 };
 
 absl::StatusOr<DamagedPart> RepairFiles(const Config& config, const healing::Damage& damage,
+                                        const std::shared_ptr<base::HeldPaths>& held,
                                         const base::Clock& clock, int* stop_signal) {
-  const std::unique_ptr<base::FileSystem> fs = base::NewPosixFileSystem();
+  const std::unique_ptr<base::FileSystem> fs = base::NewPosixFileSystem(held);
   base::Metrics metrics;
   net::EventLoop loop(&clock);
   DaemonHost host({fs.get(), &clock, &loop, &metrics, stop_signal});
+  const DirectoryWatch watch(&loop, held, [&] { StopIfLost(held->lost(), stop_signal); });
   return healing::Repair(host, config, damage);
 }
 
@@ -302,6 +350,8 @@ int RunDaemon(const Config& config) {
     return 1;
   }
   const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
+  // Through all runs and repairs, so that none of them works in another directory.
+  const auto held = HoldDataDir(DataDir(config.data_dir, config.wal_dir));
   int stop_signal = 0;
   int code = 0;
   const absl::Status repaired = RunAndRepair(
@@ -309,13 +359,15 @@ int RunDaemon(const Config& config) {
       [&](const RepairCounts& repairs) -> std::optional<healing::Damage> {
         code = 0;
         if (stop_signal != 0) return std::nullopt;  // in the last moment of a repair
-        Daemon daemon(config, repairs, &stop_signal);
+        Daemon daemon(config, held, repairs, &stop_signal);
         code = daemon.Run();
         return stop_signal == 0 ? daemon.damage() : std::nullopt;
       },
       [&](const healing::Damage& damage) {
-        return RepairFiles(config, damage, *clock, &stop_signal);
+        return RepairFiles(config, damage, held, *clock, &stop_signal);
       });
+  if (!repaired.ok()) StopIfLost(held->Check(), &stop_signal);
+  if (stop_signal == kDirectoryLost) return kDirectoryLostExitCode;
   if (!repaired.ok()) {
     code = stop_signal == 0 ? 1 : 0;
     if (code != 0) ETCDD_LOG(kFatal, "discovery failed", {base::LogField(repaired)});

@@ -13,6 +13,7 @@ etcdd_library(
     segment_reader.cc
     synced_end.cc
     wal.cc
+    whole_append.cc
   HEADERS
     entry_reader.h
     prewriter.h
@@ -25,6 +26,7 @@ etcdd_library(
     synced_end.h
     types.h
     wal.h
+    whole_append.h
   DEPENDS
     etcdd_base
   PRIVATE_DEPENDS

@@ -141,6 +141,8 @@ Place Wal::end() const {
 
 absl::Status Wal::WriteEncoded() {
   const uint64_t bytes = encoder_->bytes();
+  ETCDD_CHECK(failed_.ok());
+  ETCDD_CHECK(position_ % 8 == 0);
   if (prewriter_ != nullptr) ETCDD_RETURN_IF_ERROR(prewriter_->Claim(position_ + bytes));
   ETCDD_RETURN_IF_ERROR(segments_.back().file->WriteAt(position_, encoder_->Pieces()));
   encoder_->Clear();
@@ -185,6 +187,7 @@ absl::Status Wal::SaveSnapshot(const SnapshotRecord& record) {
 }
 
 absl::Status Wal::Cut() {
+  ETCDD_CHECK(encoder_->bytes() == 0);
   if (prewriter_ != nullptr) ETCDD_RETURN_IF_ERROR(prewriter_->Stop());
   prewriter_.reset();
   // Without its unused space the old segment ends where its data ends.

@@ -5,6 +5,7 @@ etcdd_library(
     bootstrap.cc
     cluster_release.cc
     damage.cc
+    force_new_cluster.cc
     join.cc
   HEADERS
     applied_revision.h
@@ -12,6 +13,7 @@ etcdd_library(
     cluster_release.h
     damage.h
     first_log.h
+    force_new_cluster.h
     host.h
     join.h
   DEPENDS

@@ -1,7 +1,6 @@
 #include "server/start/bootstrap.h"
 
 #include <algorithm>
-#include <map>
 #include <set>
 #include <utility>
 #include <vector>
@@ -10,12 +9,13 @@
 #include "proto/raft.pb.h"
 #include "proto/wal_metadata.pb.h"
 #include "raft/conf_change.h"
+#include "server/base/check.h"
 #include "server/base/coding.h"
-#include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/membership/cluster.h"
 #include "server/start/damage.h"
 #include "server/start/first_log.h"
+#include "server/start/force_new_cluster.h"
 
 namespace etcdd::server {
 namespace {
@@ -45,29 +45,17 @@ raft::ConfChange AddChange(const membership::Member& member) {
   return change;
 }
 
-// Appends `changes` as committed entries behind `last_index` and syncs. With no changes one empty
-// entry: the log ends there, whatever followed.
-absl::Status AppendCommitted(wal::Wal& wal, uint64_t term, uint64_t vote, uint64_t last_index,
-                             absl::Span<const raft::ConfChange> changes) {
-  std::vector<base::Bytes> data;
-  for (const raft::ConfChange& change : changes) data.push_back(raft::Encode(change));
-  std::vector<wal::EntryView> entries;
-  for (const base::Bytes& bytes : data) {
-    entries.push_back({static_cast<int32_t>(raft::EntryType::kConfChange), term, ++last_index,
-                       bytes.view()});
-  }
-  if (entries.empty()) {
-    entries.push_back({static_cast<int32_t>(raft::EntryType::kNormal), term, ++last_index, {}});
-  }
-  ETCDD_RETURN_IF_ERROR(wal.Save({term, vote, last_index}, entries).status());
-  return wal.Sync();
-}
-
 // The log of a cluster that has just been made: one conf change entry per member, committed.
 absl::Status WriteFirstEntries(wal::Wal& wal, absl::Span<const membership::Member> members) {
-  std::vector<raft::ConfChange> changes;
-  for (const membership::Member& member : members) changes.push_back(AddChange(member));
-  return AppendCommitted(wal, 1, 0, 0, changes);
+  std::vector<base::Bytes> data;
+  for (const membership::Member& member : members) data.push_back(raft::Encode(AddChange(member)));
+  std::vector<wal::EntryView> entries;
+  for (const base::Bytes& bytes : data) {
+    entries.push_back(
+        {static_cast<int32_t>(raft::EntryType::kConfChange), 1, entries.size() + 1, bytes.view()});
+  }
+  ETCDD_RETURN_IF_ERROR(wal.Save({1, 0, entries.size()}, entries).status());
+  return wal.Sync();
 }
 
 // A WAL with metadata and nothing behind it: of a member that joined and was told nothing yet, or
@@ -86,18 +74,11 @@ std::vector<membership::Member> LostFirstEntries(const BootstrapOptions& options
   return {self};
 }
 
-// A change of membership in the log.
-struct LoggedChange {
-  uint64_t index = 0;
-  raft::ConfChange change;
-};
-
 // The log as a start finds it.
 struct FoundLog {
   std::unique_ptr<wal::Wal> wal;
   wal::Summary summary;
   std::unique_ptr<consensus::LogStorage> storage;
-  std::vector<LoggedChange> changes;
 };
 
 // What was there before is closed first.
@@ -110,22 +91,14 @@ absl::Status OpenLog(base::FileSystem& fs, const BootstrapOptions& options,
   snapshot.term = start.term;
   ETCDD_RETURN_IF_ERROR(
       found->storage->ApplySnapshot(std::make_shared<const raft::Snapshot>(std::move(snapshot))));
-  const auto forget_changes_behind = [found](uint64_t index) {
-    std::erase_if(found->changes, [index](const LoggedChange& c) { return c.index > index; });
-  };
   const auto visit = [&](const wal::EntryView& entry, const wal::Place& place) {
     found->storage->AddSaved(entry, place);
-    forget_changes_behind(entry.index - 1);
-    if (entry.type != static_cast<int32_t>(raft::EntryType::kConfChange)) return;
-    auto change = raft::DecodeConfChange(entry.data);
-    if (change.ok()) found->changes.push_back({entry.index, *std::move(change)});
   };
   ETCDD_ASSIGN_OR_RETURN(auto opened,
                          wal::Wal::Open(fs, options.wal, options.wal_dir, start, visit));
   found->wal = std::move(opened.wal);
   found->summary = std::move(opened.summary);
   found->storage->CutBehind(found->summary.last_index);
-  forget_changes_behind(found->summary.last_index);
   return absl::OkStatus();
 }
 
@@ -150,75 +123,6 @@ absl::StatusOr<raft::ConfState> AppliedConfState(const mvcc::Backend& backend,
   state.voters = std::move(ids.voters);
   state.learners = std::move(ids.learners);
   return state;
-}
-
-// The members that are left to remove, and what makes this one a voter, once all changes of the log
-// up to `commit` have been applied on top of `cluster`.
-std::vector<raft::ConfChange> ChangesToBeAlone(const BootstrapOptions& options, uint64_t self,
-                                               const membership::Cluster& cluster, uint64_t applied,
-                                               uint64_t commit,
-                                               absl::Span<const LoggedChange> logged) {
-  std::map<uint64_t, bool> is_learner;
-  for (const membership::Member& member : cluster.members()) {
-    is_learner[member.id] = member.is_learner;
-  }
-  for (const auto& [index, change] : logged) {
-    if (index <= applied || index > commit) continue;
-    switch (change.type) {
-      case raft::ConfChangeType::kAddNode: is_learner[change.node_id] = false; break;
-      case raft::ConfChangeType::kAddLearnerNode: is_learner[change.node_id] = true; break;
-      case raft::ConfChangeType::kRemoveNode: is_learner.erase(change.node_id); break;
-      case raft::ConfChangeType::kUpdateNode: break;
-    }
-  }
-  std::vector<raft::ConfChange> changes;
-  const auto found = is_learner.find(self);
-  if (found == is_learner.end()) {
-    membership::Member member;
-    member.id = self;
-    member.name = options.name;
-    member.peer_urls = options.peer_urls;
-    changes.push_back(AddChange(member));
-  } else if (found->second) {
-    raft::ConfChange promote;
-    promote.node_id = self;
-    promote.context = base::Bytes::Copy(membership::PromotionToJson(self));
-    changes.push_back(std::move(promote));
-  }
-  for (const auto& [id, learner] : is_learner) {
-    if (id == self) continue;
-    raft::ConfChange remove;
-    remove.type = raft::ConfChangeType::kRemoveNode;
-    remove.node_id = id;
-    changes.push_back(std::move(remove));
-  }
-  return changes;
-}
-
-// BOOT-007. Returns whether the log was changed, so that it has to be read again.
-absl::StatusOr<bool> ForceNewCluster(const BootstrapOptions& options, uint64_t self,
-                                     const membership::Cluster& cluster, uint64_t applied,
-                                     const FoundLog& found) {
-  const wal::HardState& state = found.summary.hard_state;
-  const uint64_t commit = std::max(state.commit, applied);
-  const uint64_t last_index = found.summary.last_index;
-  const uint64_t uncommitted = last_index - std::min(last_index, commit);
-  if (uncommitted > 0) {
-    ETCDD_LOG(kInfo, "discarding uncommitted WAL entries",
-              {{"entry-index", commit + 1},
-               {"commit-index-from-wal", commit},
-               {"number-of-discarded-entries", uncommitted}});
-  }
-  const auto changes = ChangesToBeAlone(options, self, cluster, applied, commit, found.changes);
-  ETCDD_LOG(kInfo, "forcing restart member",
-            {{"cluster-id", base::LogId(cluster.cluster_id())},
-             {"local-member-id", base::LogId(self)},
-             {"commit-index", commit},
-             {"changes", changes.size()}});
-  if (changes.empty() && uncommitted == 0) return false;
-  const uint64_t term = std::max<uint64_t>(state.term, 1);
-  ETCDD_RETURN_IF_ERROR(AppendCommitted(*found.wal, term, state.vote, commit, changes));
-  return true;
 }
 
 // Why a backend that does not reach the log's snapshot cannot be used (BOOT-035).
@@ -261,8 +165,8 @@ absl::Status CreateFirstLog(base::FileSystem& fs, const BootstrapOptions& option
     metadata.set_nodeid(membership::MakeMemberId(options.peer_urls, options.cluster_token));
     metadata.set_clusterid(ClusterIdOf(members));
   }
-  ETCDD_ASSIGN_OR_RETURN(auto wal, wal::Wal::Create(fs, options.wal, options.wal_dir,
-                                                    metadata.SerializeAsString()));
+  ETCDD_ASSIGN_OR_RETURN(
+      auto wal, wal::Wal::Create(fs, options.wal, options.wal_dir, metadata.SerializeAsString()));
   if (!options.join.has_value()) ETCDD_RETURN_IF_ERROR(WriteFirstEntries(*wal, members));
   return wal->Close();
 }
@@ -296,9 +200,9 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
               "data-dir")));
     }
     if (!options.wal.synced_end_path.empty() && fs.Exists(options.wal.synced_end_path)) {
-      return LogDamage(absl::DataLossError(
-          absl::StrCat("there is no WAL in ", options.wal_dir, ", but ",
-                       options.wal.synced_end_path, " shows that this member had one")));
+      return LogDamage(absl::DataLossError(absl::StrCat("there is no WAL in ", options.wal_dir,
+                                                        ", but ", options.wal.synced_end_path,
+                                                        " shows that this member had one")));
     }
     ETCDD_RETURN_IF_ERROR(CreateFirstLog(fs, options));
   }
@@ -307,8 +211,7 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
   if (!newest.ok()) return LogDamage(newest.status());
   const wal::SnapshotRecord& start = *newest;
   if (result.applied < start.index) {
-    return DamageOf(DamagedPart::kStorage,
-                             BackendBehind(options, result.applied, start.index));
+    return DamageOf(DamagedPart::kStorage, BackendBehind(options, result.applied, start.index));
   }
   FoundLog found;
   ETCDD_RETURN_IF_ERROR(LogDamage(OpenLog(fs, options, start, &found)));
@@ -341,10 +244,10 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
   membership::Cluster cluster(result.cluster_id, result.member_id);
   ETCDD_RETURN_IF_ERROR(cluster.Restore(*backend.NewView()));
   if (options.force_new_cluster && result.restarted) {
-    ETCDD_ASSIGN_OR_RETURN(const bool changed,
-                           ForceNewCluster(options, result.member_id, cluster, result.applied,
-                                           found));
-    if (changed) ETCDD_RETURN_IF_ERROR(OpenLog(fs, options, start, &found));
+    ETCDD_RETURN_IF_ERROR(found.wal->Close());
+    ETCDD_RETURN_IF_ERROR(ForceNewCluster(fs, options, start, cluster, result.applied));
+    ETCDD_RETURN_IF_ERROR(OpenLog(fs, options, start, &found));
+    ETCDD_CHECK(found.summary.last_index >= last_index);
   }
   raft::ConfState conf_state;
   if (result.applied > 0) {
@@ -358,6 +261,8 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
   // may be ahead of it (wal-format.md section 7).
   const wal::HardState& state = found.summary.hard_state;
   found.storage->SetHardState({state.term, state.vote, std::max(state.commit, result.applied)});
+  ETCDD_CHECK(result.snapshot_index <= result.applied);
+  ETCDD_CHECK(result.applied <= found.storage->LastIndex());
   result.wal = std::move(found.wal);
   result.storage = std::move(found.storage);
   if (!result.restarted && options.join.has_value()) result.remotes = options.join->members;

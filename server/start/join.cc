@@ -28,6 +28,10 @@ absl::Duration JoinTimeout(Timeouts timeouts) { return timeouts.QuestionWithRequ
 struct RemoteCluster {
   uint64_t cluster_id = 0;
   std::vector<Member> members;
+
+  bool Lists(uint64_t id) const {
+    return std::ranges::find(members, id, &Member::id) != members.end();
+  }
 };
 
 std::string ListedText(const std::vector<InitialMember>& listed) {
@@ -69,29 +73,33 @@ absl::StatusOr<RemoteCluster> AskMembers(const std::string& url, absl::Duration 
   return RemoteCluster{cluster_id, *std::move(members)};
 }
 
-// The answer of the first peer that lists a `wanted` member, else the first answer of all. A peer
-// that lags does not list a member that was just added. No later peer overrules one that lists it:
-// the later one may lag, and not know that the member has run before.
+// The answer of the first peer that lists the member with this id, else the first answer of all. A
+// peer that lags does not list a member that was just added, nor does one of another cluster.
 absl::StatusOr<RemoteCluster> FetchCluster(const std::vector<std::string>& urls,
-                                           absl::Duration timeout, AskPeer ask,
-                                           absl::FunctionRef<bool(const Member&)> wanted) {
+                                           absl::Duration timeout, AskPeer ask, uint64_t id) {
   absl::StatusOr<RemoteCluster> first = absl::UnavailableError("no peer URL to ask");
   for (const std::string& url : urls) {
     auto cluster = AskMembers(url, timeout, ask);
-    if (first.ok() && (!cluster.ok() || cluster->cluster_id != first->cluster_id)) continue;
-    if (cluster.ok() && std::ranges::any_of(cluster->members, wanted)) return cluster;
+    if (cluster.ok() && cluster->Lists(id)) return cluster;
     if (!first.ok()) first = std::move(cluster);
   }
   return first;
 }
 
-// From a peer that does not lag: it answers about a downgrade only after a linearizable read.
+// A peer answers this only after a linearizable read. So one that answers does not lag.
+std::optional<bool> AskDowngradeAt(const std::vector<std::string>& urls, absl::Duration timeout,
+                                   AskPeer ask) {
+  const auto reply = ask(urls, PeerRequest{"GET", "/downgrade/enabled", {}, {}, {}}, timeout);
+  if (!reply.ok() || reply->status != 200) return std::nullopt;
+  if (reply->body != "true" && reply->body != "false") return std::nullopt;
+  return reply->body == "true";
+}
+
+// From a peer that does not lag.
 absl::StatusOr<RemoteCluster> FetchPresentCluster(const std::vector<std::string>& urls,
                                                   Timeouts timeouts, AskPeer ask) {
   for (const std::string& url : urls) {
-    Member peer;
-    peer.peer_urls = {url};
-    if (!AskDowngrade({peer}, timeouts, ask).has_value()) continue;
+    if (!AskDowngradeAt({url}, JoinTimeout(timeouts), ask).has_value()) continue;
     return AskMembers(url, JoinTimeout(timeouts), ask);
   }
   return absl::UnavailableError("no member has caught up with its cluster");
@@ -161,6 +169,76 @@ absl::Status CheckNeverStarted(const Config& config, const RemoteCluster& cluste
       "`, and start it with --initial-cluster-state=existing"));
 }
 
+// What one peer's list of members means for a member that wants to join.
+struct Offer {
+  RemoteCluster cluster;
+  absl::StatusOr<uint64_t> own_id;  // or why it cannot join by this list
+  std::optional<bool> downgrading;  // known if the peer is up to date
+};
+
+Offer MakeOffer(const Config& config, RemoteCluster cluster, std::optional<bool> downgrading,
+                SameUrls same) {
+  absl::StatusOr<uint64_t> id = MatchMembers(config, cluster, same);
+  const absl::Status unused = id.ok() ? CheckNeverStarted(config, cluster, *id) : id.status();
+  if (!unused.ok()) id = unused;
+  return {std::move(cluster), std::move(id), downgrading};
+}
+
+// Of peers that may all lag: their cluster has no majority without this member, or runs etcd 3.4.
+// The id that most of them give counts. One peer that knows of an earlier start under that id is
+// enough to refuse it.
+Offer LikeliestOffer(const Config& config, const std::vector<Offer>& offers) {
+  std::map<uint64_t, int> votes;
+  for (const Offer& offer : offers) {
+    if (offer.own_id.ok()) ++votes[*offer.own_id];
+  }
+  Offer best = *std::ranges::max_element(offers, {}, [&votes](const Offer& offer) {
+    return offer.own_id.ok() ? votes[*offer.own_id] : 0;
+  });
+  for (const Offer& offer : offers) {
+    if (!best.own_id.ok()) break;
+    const absl::Status unused = CheckNeverStarted(config, offer.cluster, *best.own_id);
+    if (!unused.ok()) best.own_id = unused;
+  }
+  return best;
+}
+
+// A peer that lags may list the member that had this one's URL before, or none at all. So a peer
+// that is up to date speaks for its cluster. If that cluster has no place for this member, a peer
+// of another cluster may still have one. The first round is short, so that a peer that is cut off
+// costs little.
+absl::StatusOr<Offer> FindOffer(const Config& config, AskPeer ask, SameUrls same) {
+  const std::vector<std::string> urls = OtherPeerUrls(config);
+  const Timeouts timeouts = config.timeouts();
+  absl::Status silence = absl::UnavailableError("no peer URL to ask");
+  std::map<uint64_t, Offer> refusals;             // by cluster
+  std::map<std::string, RemoteCluster> unproved;  // by URL
+  for (const absl::Duration timeout : {timeouts.QuestionAtStart(), JoinTimeout(timeouts)}) {
+    for (const std::string& url : urls) {
+      absl::StatusOr<RemoteCluster> cluster = AskMembers(url, timeout, ask);
+      if (!cluster.ok()) silence = cluster.status();
+      if (!cluster.ok() || refusals.contains(cluster->cluster_id)) continue;
+      unproved[url] = *cluster;
+      const std::optional<bool> downgrading = AskDowngradeAt({url}, timeout, ask);
+      if (!downgrading.has_value()) continue;
+      cluster = AskMembers(url, timeout, ask);
+      if (!cluster.ok()) continue;
+      Offer offer = MakeOffer(config, *cluster, downgrading, same);
+      if (offer.own_id.ok()) return offer;
+      refusals.emplace(cluster->cluster_id, std::move(offer));
+    }
+  }
+  std::vector<Offer> offers;
+  for (auto& [id, refusal] : refusals) offers.push_back(refusal);
+  for (auto& [url, cluster] : unproved) {
+    if (refusals.contains(cluster.cluster_id)) continue;
+    offers.push_back(MakeOffer(config, std::move(cluster), std::nullopt, same));
+  }
+  if (!offers.empty()) return LikeliestOffer(config, offers);
+  return absl::UnavailableError(
+      absl::StrCat("cannot fetch cluster info from peer urls: ", silence.message()));
+}
+
 struct OtherMember {
   Member member;
   std::optional<PeerVersion> version;  // nullopt: it does not answer
@@ -225,14 +303,11 @@ absl::StatusOr<Release> FindRelease(const std::vector<OtherMember>& others) {
   return common.value_or(membership::NewestRelease(membership::kOwnLevel));
 }
 
-absl::Status CheckVersions(const std::vector<OtherMember>& others, Timeouts timeouts, AskPeer ask) {
+absl::Status CheckVersions(const std::vector<OtherMember>& others, bool downgrading) {
   const Version own = *membership::ParseVersion(kEtcdVersion);
   Version lowest = membership::kMinClusterVersion;
   Version highest = own;
-  std::vector<Member> members;
-  members.reserve(others.size());
-  for (const OtherMember& other : others) members.push_back(other.member);
-  if (AskDowngrade(members, timeouts, ask).value_or(false)) {
+  if (downgrading) {
     ETCDD_LOG(kWarn, "the cluster is being downgraded; no member can join until that has ended");
     lowest = {own.major, own.minor + 1};
     highest = lowest;
@@ -271,28 +346,18 @@ std::vector<Member> OtherMembers(const Config& config) {
 }
 
 absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask) {
-  const auto cluster = FetchCluster(OtherPeerUrls(config), config.timeouts().QuestionAtStart(), ask,
-                                    [](const Member&) { return true; });
-  if (!cluster.ok()) return absl::OkStatus();
   const uint64_t own = membership::MakeMemberId(UrlTexts(config.initial_advertise_peer_urls),
                                                 config.initial_cluster_token);
-  return CheckNeverStarted(config, *cluster, own);
+  const auto cluster =
+      FetchCluster(OtherPeerUrls(config), config.timeouts().QuestionAtStart(), ask, own);
+  return cluster.ok() ? CheckNeverStarted(config, *cluster, own) : absl::OkStatus();
 }
 
 absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, SameUrls same) {
-  const auto is_self = [&](const Member& member) {
-    return std::ranges::any_of(config.initial_cluster, [&](const InitialMember& listed) {
-      return listed.name == config.name && same(UrlTexts(listed.peer_urls), member.peer_urls);
-    });
-  };
   const Timeouts timeouts = config.timeouts();
-  const auto cluster = FetchCluster(OtherPeerUrls(config), JoinTimeout(timeouts), ask, is_self);
-  if (!cluster.ok()) {
-    return absl::UnavailableError(
-        absl::StrCat("cannot fetch cluster info from peer urls: ", cluster.status().message()));
-  }
-  ETCDD_ASSIGN_OR_RETURN(const uint64_t own, MatchMembers(config, *cluster, same));
-  ETCDD_RETURN_IF_ERROR(CheckNeverStarted(config, *cluster, own));
+  ETCDD_ASSIGN_OR_RETURN(const Offer offer, FindOffer(config, ask, same));
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t own, offer.own_id);
+  const RemoteCluster* const cluster = &offer.cluster;
   ETCDD_RETURN_IF_ERROR(CheckLearners(config, *cluster));
   const std::vector<OtherMember> others = AskVersions(*cluster, own, timeouts, ask);
   ETCDD_ASSIGN_OR_RETURN(const Release release, FindRelease(others));
@@ -301,7 +366,7 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
         "the members of this cluster run etcd 3.4. To join them is experimental, and needs "
         "--experimental-join-etcd-cluster");
   }
-  ETCDD_RETURN_IF_ERROR(CheckVersions(others, timeouts, ask));
+  ETCDD_RETURN_IF_ERROR(CheckVersions(others, offer.downgrading.value_or(false)));
   JoinedCluster joined{cluster->cluster_id, own, cluster->members};
   const bool beside_etcd = std::ranges::any_of(others, [](const OtherMember& other) {
     return other.version.has_value() && !other.version->is_etcdd;
@@ -312,14 +377,11 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
 
 absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, uint64_t id,
                                         Timeouts timeouts, AskPeer ask) {
-  const auto is_self = [id](const Member& member) { return member.id == id; };
-  ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster,
-                         FetchCluster(urls, JoinTimeout(timeouts), ask, is_self));
-  if (!std::ranges::any_of(cluster.members, is_self)) {
+  ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster, FetchCluster(urls, JoinTimeout(timeouts), ask, id));
+  if (!cluster.Lists(id)) {
     ETCDD_ASSIGN_OR_RETURN(cluster, FetchPresentCluster(urls, timeouts, ask));
   }
-  const bool listed = std::ranges::any_of(cluster.members, is_self);
-  if (listed) return JoinedCluster{cluster.cluster_id, id, std::move(cluster.members)};
+  if (cluster.Lists(id)) return JoinedCluster{cluster.cluster_id, id, std::move(cluster.members)};
   return absl::FailedPreconditionError(
       absl::StrCat("member ", base::LogId(id), " is not in the cluster any more"));
 }
@@ -345,11 +407,8 @@ absl::StatusOr<std::optional<Release>> FindRunningRelease(const std::vector<Memb
 std::optional<bool> AskDowngrade(const std::vector<Member>& members, Timeouts timeouts,
                                  AskPeer ask) {
   for (const Member& member : members) {
-    const auto reply = ask(member.peer_urls, PeerRequest{"GET", "/downgrade/enabled", {}, {}, {}},
-                           JoinTimeout(timeouts));
-    if (!reply.ok() || reply->status != 200) continue;
-    if (reply->body == "true") return true;
-    if (reply->body == "false") return false;
+    const auto enabled = AskDowngradeAt(member.peer_urls, JoinTimeout(timeouts), ask);
+    if (enabled.has_value()) return enabled;
   }
   return std::nullopt;
 }

@@ -36,7 +36,8 @@ std::vector<membership::Member> OtherMembers(const Config& config);
 absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask);
 
 // State `existing`. The errors are etcd's. So is the one of CheckNotBootstrapped, which etcd does
-// not look for here. Unlike etcd it asks the next peer when one does not list this member.
+// not look for here. Unlike etcd it does not trust the first peer: that one may lag, be cut off,
+// or belong to another cluster.
 absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, SameUrls same);
 
 // The cluster of which some members have these URLs, for one that they have given `id` in place of

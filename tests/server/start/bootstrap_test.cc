@@ -6,8 +6,10 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "raft/conf_change.h"
+#include "server/apply/wire.h"
 #include "server/base/coding.h"
 #include "tests/server/member/member_fixture.h"
 #include "tests/wal/whole_log.h"
@@ -195,7 +197,8 @@ TEST_F(SeveralMembersTest, LostFirstEntriesAreWrittenAgainForAll) {
   ASSERT_TRUE(whole.ok());
   ASSERT_TRUE(member_.fs.RemoveTree(member_.bootstrap.wal_dir).ok());
   ASSERT_TRUE(wal::Wal::Create(member_.fs, member_.bootstrap.wal, member_.bootstrap.wal_dir,
-                               whole->metadata).ok());
+                               whole->metadata)
+                  .ok());
   const auto started = Start();
   ASSERT_TRUE(started.ok()) << started.status();
   EXPECT_EQ(started->storage->LastIndex(), 3u);
@@ -222,32 +225,103 @@ TEST_F(SeveralMembersTest, AJoiningMemberBeginsWithNothingAndTheIdsItWasGiven) {
   EXPECT_TRUE(again->remotes.empty());
 }
 
-// BOOT-007.
-TEST_F(SeveralMembersTest, ForceNewClusterDropsTheOthersAndWhatWasNotCommitted) {
-  MakeOneOfThree("a", &member_);
-  uint64_t self = 0;
-  {
-    auto started = Start();
-    ASSERT_TRUE(started.ok());
-    self = started->member_id;
-    const wal::EntryView uncommitted{0, 1, 4, "never agreed on"};
-    ASSERT_TRUE(started->wal->Save({1, 0, 3}, absl::MakeConstSpan(&uncommitted, 1)).ok());
-    ASSERT_TRUE(started->wal->Close().ok());
+// One of three, whose log ends with entries that it does not show as committed.
+class ForcedMemberTest : public SeveralMembersTest {
+ protected:
+  struct Logged {
+    raft::EntryType type;
+    base::Bytes data;
+  };
+  static Logged Put(const std::string& key) {
+    etcdserverpb::PutRequest put;
+    put.set_key(key);
+    put.set_value("v");
+    return {raft::EntryType::kNormal,
+            apply::EncodeInternalRequest({}, apply::RequestKind::kPut, put.SerializeAsString())};
   }
-  member_.bootstrap.force_new_cluster = true;
-  const absl::Status status = member_.Start();
-  ASSERT_TRUE(status.ok()) << status;
-  EXPECT_TRUE(member_.ready);
-  EXPECT_TRUE(member_.server->is_leader());
-  EXPECT_EQ(member_.server->identity().member_id, self);
-  ASSERT_EQ(member_.server->cluster().members().size(), 1u);
-  EXPECT_EQ(member_.server->cluster().removed_ids().size(), 2u);
-  EXPECT_TRUE(member_.Put("k", "v").ok());
-  for (const wal::Entry& entry : LogOf(member_)) EXPECT_NE(entry.data.view(), "never agreed on");
+  static Logged Change(raft::ConfChangeType type, uint64_t id) {
+    membership::Member member = Named("elsewhere");
+    member.id = id;
+    raft::ConfChange change;
+    change.type = type;
+    change.node_id = id;
+    change.context = base::Bytes::Copy(membership::MemberToJson(member));
+    return {raft::EntryType::kConfChange, raft::Encode(change)};
+  }
+  // They have a later term than the hard state, as after a torn write.
+  static void Prepare(MemberFixture& member, const std::vector<Logged>& end, uint64_t commit = 3) {
+    MakeOneOfThree("a", &member);
+    auto started = Bootstrap(member.fs, member.bootstrap, *member.backend);
+    ASSERT_TRUE(started.ok());
+    std::vector<wal::EntryView> entries;
+    for (const Logged& one : end) {
+      entries.push_back({static_cast<int32_t>(one.type), 2, 4 + entries.size(), one.data.view()});
+    }
+    ASSERT_TRUE(started->wal->Save({1, 0, commit}, entries).ok());
+    ASSERT_TRUE(started->wal->Close().ok());
+    member.bootstrap.force_new_cluster = true;
+  }
+  std::vector<Logged> RequestsAndChanges() const {
+    using Type = raft::ConfChangeType;
+    return {Put("1"), Change(Type::kAddNode, 77),       Put("2"), Change(Type::kUpdateNode, self_),
+            Put("3"), Change(Type::kRemoveNode, self_), Put("4")};
+  }
+  void ExpectAloneWithAllRequests(MemberFixture& member) const {
+    const absl::Status status = member.Start();
+    ASSERT_TRUE(status.ok()) << status;
+    EXPECT_TRUE(member.server->is_leader());
+    const auto members = member.server->cluster().members();
+    ASSERT_EQ(members.size(), 1u);
+    EXPECT_EQ(members[0].id, self_);
+    EXPECT_EQ(members[0].peer_urls, Named("a").peer_urls);
+    EXPECT_EQ(member.server->cluster().removed_ids().size(), 2u);
+    for (const char* key : {"1", "2", "3", "4"}) EXPECT_EQ(member.Get(key), "v") << key;
+  }
+
+  const uint64_t self_ = membership::MakeMemberId(Named("a").peer_urls, "etcd-cluster");
+};
+
+// BOOT-007.
+TEST_F(ForcedMemberTest, KeepsRequestsAndDropsChangesOfMembership) {
+  Prepare(member_, RequestsAndChanges());
+  ExpectAloneWithAllRequests(member_);
   // Once more, with nothing left to remove.
   member_.Stop();
-  ASSERT_TRUE(member_.Start().ok());
-  EXPECT_EQ(member_.Get("k"), "v");
+  ExpectAloneWithAllRequests(member_);
+}
+
+TEST_F(ForcedMemberTest, LosesNothingWhenInterruptedAndRepeated) {
+  bool survived = false;
+  for (uint64_t operations = 0; !survived; ++operations) {
+    ASSERT_LT(operations, 200u);
+    for (uint64_t seed = 0; seed < 4; ++seed) {
+      SCOPED_TRACE(absl::StrCat(operations, " operations, seed ", seed));
+      MemberFixture member;
+      Prepare(member, RequestsAndChanges());
+      member.fs.PowerOffAfter(operations);
+      survived = Bootstrap(member.fs, member.bootstrap, *member.backend).ok();
+      seed == 0 ? member.fs.Crash() : member.fs.CrashAtRandom(*base::NewSeededRandom(seed));
+      ExpectAloneWithAllRequests(member);
+    }
+  }
+}
+
+TEST_F(ForcedMemberTest, TakesNewPeerUrlsButNotTheDefault) {
+  Prepare(member_, {});
+  const std::vector<std::string> of_removed = Named("b").peer_urls;
+  for (const auto& flag : {of_removed, {"http://localhost:2380"}}) {
+    member_.bootstrap.peer_urls = flag;
+    ASSERT_TRUE(member_.Start().ok());
+    EXPECT_EQ(member_.server->cluster().member(self_)->peer_urls, of_removed);
+    member_.Stop();
+  }
+}
+
+TEST_F(ForcedMemberTest, RefusesAMemberThatWasRemoved) {
+  Prepare(member_, {Change(raft::ConfChangeType::kRemoveNode, self_)}, /*commit=*/4);
+  const absl::Status status = Start().status();
+  EXPECT_TRUE(absl::StrContains(status.message(), "was removed from its cluster")) << status;
+  EXPECT_EQ(LogOf(member_).size(), 4u);
 }
 
 TEST_F(SeveralMembersTest, ForceNewClusterMakesALearnerAVoter) {

@@ -99,6 +99,7 @@ TEST_F(JoinTest, AsksTheNextPeerWhenOneHasNotAppliedTheAddition) {
   ServeCluster();
   Serve("http://h:1", "/members",
         absl::StrCat("[", MemberJson(11, 1), ",", MemberJson(12, 2), "]"));
+  answers_.erase("http://h:1/downgrade/enabled");
   const auto join_again = [this](uint64_t id) {
     return JoinAgain({"http://h:1", "http://h:2"}, id, Timeouts(),
                      [this](auto urls, auto request, auto) { return Ask(urls, request); });
@@ -110,9 +111,6 @@ TEST_F(JoinTest, AsksTheNextPeerWhenOneHasNotAppliedTheAddition) {
   }
   EXPECT_EQ(join_again(14).status().message(), "member e is not in the cluster any more");
 
-  // A second answer from another cluster does not count, and neither does a missing one.
-  answers_["http://h:2/members"].cluster_id = "f00d";
-  EXPECT_TRUE(absl::StrContains(Join().status().message(), "member count is unequal"));
   answers_.erase("http://h:2/members");
   EXPECT_TRUE(absl::StrContains(Join().status().message(), "member count is unequal"));
 }
@@ -125,6 +123,46 @@ TEST_F(JoinTest, APeerThatLagsDoesNotOverruleOneThatListsTheMember) {
                      MemberJson(13, 3, false, R"(,"clientURLs":["http://h:33"])"), ",",
                      MemberJson(14, 4, true), "]"));
   EXPECT_TRUE(absl::StrContains(Join().status().message(), "member count is unequal"));
+}
+
+TEST_F(JoinTest, APeerThatIsCutOffStillListsTheMemberThatWasReplaced) {
+  for (const char* client_urls : {R"(,"clientURLs":["http://h:33"])", ""}) {
+    ServeCluster();
+    Serve("http://h:1", "/members",
+          absl::StrCat("[", MemberJson(11, 1), ",", MemberJson(12, 2), ",",
+                       MemberJson(9, 3, false, client_urls), "]"));
+    answers_.erase("http://h:1/downgrade/enabled");
+    const auto joined = Join();
+    ASSERT_TRUE(joined.ok()) << joined.status();
+    EXPECT_EQ(joined->member_id, 13u);
+  }
+}
+
+TEST_F(JoinTest, TheFirstPeerIsOfAnotherCluster) {
+  ServeCluster();
+  Serve("http://h:1", "/members",
+        absl::StrCat("[", MemberJson(1, 1), ",", MemberJson(2, 2), ",",
+                     MemberJson(3, 3, false, R"(,"clientURLs":["http://h:33"])"), "]"));
+  answers_["http://h:1/members"].cluster_id = "f00d";
+  const auto joined = Join();
+  ASSERT_TRUE(joined.ok()) << joined.status();
+  EXPECT_EQ(joined->cluster_id, 0xbeefu);
+  EXPECT_EQ(joined->member_id, 13u);
+}
+
+TEST_F(JoinTest, WithoutAMajorityOnlyAnIdThatNoPeerSawStartedCounts) {
+  ServeCluster();
+  answers_.erase("http://h:1/downgrade/enabled");
+  answers_.erase("http://h:2/downgrade/enabled");
+  const auto list_as_started = [this](uint64_t id) {
+    Serve("http://h:1", "/members",
+          absl::StrCat("[", MemberJson(11, 1), ",", MemberJson(12, 2), ",",
+                       MemberJson(id, 3, false, R"(,"clientURLs":["http://h:33"])"), "]"));
+  };
+  list_as_started(9);
+  EXPECT_EQ(Join().value().member_id, 13u);
+  list_as_started(13);
+  ExpectAdvice(Join().status(), 13);
 }
 
 TEST_F(JoinTest, NobodyAnswers) {

@@ -19,6 +19,8 @@ absl::StatusOr<DataDirDraft> DataDirDraft::Begin(base::FileSystem& fs, const std
   ETCDD_RETURN_IF_ERROR(fs.RemoveTree(path));
   DataDirDraft draft(fs, root, server::DataDir(path, wal_dir));
   ETCDD_RETURN_IF_ERROR(server::InitDataDir(fs, draft.dir()));
+  // Else the first command that looks at it would make the file, perhaps as another user.
+  ETCDD_RETURN_IF_ERROR(server::TryLockDataDir(fs, draft.dir()).status());
   return draft;
 }
 
@@ -45,8 +47,14 @@ absl::Status CheckFree(base::FileSystem& fs, const char* flag, const std::string
   const bool free = names.ok() && (names->empty() || (names->size() == 1 &&
                                                       names->front() == kDraftName));
   if (free) return absl::OkStatus();
+  const std::string why =
+      names.ok()
+          ? absl::StrCat("it holds ", names->front(), ". Stop the member that uses it and move ",
+                         "what it holds elsewhere, or name a new directory")
+          : absl::StrCat(names.status().message(), ". Run this as its owner or as root, or name ",
+                         "a new directory");
   return absl::FailedPreconditionError(
-      absl::StrCat(flag, " \"", path, "\" not empty or could not be read"));
+      absl::StrCat(flag, " \"", path, "\" not empty or could not be read: ", why));
 }
 
 }  // namespace etcdd::backup

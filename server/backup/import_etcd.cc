@@ -171,11 +171,29 @@ absl::Status CorrectMembers(base::FileSystem& fs, const DataDir& from, mvcc::Bac
   return backend.Write(*batch);
 }
 
+// Members are imported one by one, and one of several must not differ from the others: only an
+// entry in their log can cancel their downgrade.
+absl::Status EndDowngrade(mvcc::Backend& backend) {
+  membership::Cluster cluster(0, 0);
+  ETCDD_RETURN_IF_ERROR(cluster.Restore(*backend.NewView()));
+  if (!cluster.downgrade().enabled) return absl::OkStatus();
+  if (cluster.members().size() > 1) {
+    ETCDD_LOG(kWarn,
+              "the cluster is being downgraded, and no member can join it; once it runs, end that "
+              "with `etcdctl downgrade cancel`");
+    return absl::OkStatus();
+  }
+  const std::unique_ptr<mvcc::Batch> batch = backend.NewBatch();
+  cluster.SetDowngrade({}, *batch);
+  return backend.Write(*batch);
+}
+
 absl::Status Convert(const Offline& offline, const Source& source, const DataDir& from,
                      const DataDir& to) {
   const auto amend = [&](mvcc::Backend& backend) -> absl::Status {
     if (!IsFreshlyRestored(*offline.fs, from)) {
-      return CorrectMembers(*offline.fs, from, backend);
+      ETCDD_RETURN_IF_ERROR(CorrectMembers(*offline.fs, from, backend));
+      return EndDowngrade(backend);
     }
     ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfLog(*offline.fs, from));
     const std::unique_ptr<mvcc::Batch> batch = backend.NewBatch();

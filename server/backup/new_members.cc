@@ -2,6 +2,8 @@
 
 #include <string_view>
 
+#include "proto/membership.pb.h"
+#include "server/apply/wire.h"
 #include "server/membership/cluster.h"
 #include "server/start/bootstrap.h"
 
@@ -32,9 +34,24 @@ absl::Status ReplaceMembers(const mvcc::View& view, const std::vector<membership
   if (!status.ok()) return status;
   membership::Cluster cluster(0, 0);
   for (const membership::Member& member : members) cluster.Add(member, batch);
+  status = view.Get(Bucket::kCluster, "downgrade").status();
+  if (status.ok()) cluster.SetDowngrade({}, batch);
+  if (!status.ok() && !absl::IsNotFound(status)) return status;
   batch.Put(Bucket::kMeta, server::kConfStateKey,
             membership::ConfStateToJson(VotersOf(members).voters, {}));
   return absl::OkStatus();
+}
+
+std::optional<bool> DowngradeIn(std::string_view entry) {
+  const auto request = apply::ParseInternalRequest(entry);
+  if (!request || request->kind != apply::RequestKind::kDowngradeInfoSet) return std::nullopt;
+  membershippb::DowngradeInfoSetRequest downgrade;
+  return downgrade.ParseFromString(std::string(request->body)) && downgrade.enabled();
+}
+
+base::Bytes CancelOfDowngrade() {
+  return apply::EncodeInternalRequest({}, apply::RequestKind::kDowngradeInfoSet,
+                                      membershippb::DowngradeInfoSetRequest().SerializeAsString());
 }
 
 }  // namespace etcdd::backup

@@ -15,6 +15,7 @@
 #include "server/backup/damaged_log.h"
 #include "server/backup/damaged_store.h"
 #include "server/backup/data_dir_draft.h"
+#include "server/backup/new_members.h"
 #include "server/base/coding.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
@@ -194,7 +195,9 @@ class Salvager {
     ETCDD_ASSIGN_OR_RETURN(const auto log, wal::Wal::Create(fs_, options, dir.WalDir(), metadata_));
     if (index_ > 0) ETCDD_RETURN_IF_ERROR(WriteMark(dir, *log));
     wal::HardState state = log->hard_state();
+    bool downgrading = cluster_.downgrade().enabled;
     const auto save = [&](const wal::EntryView& entry) {
+      if (entry.type == 0) downgrading = DowngradeIn(entry.data).value_or(downgrading);
       ++report_.entries;
       state.term = std::max(state.term, entry.term);
       return log->Save({}, absl::MakeConstSpan(&entry, 1)).status();
@@ -207,6 +210,11 @@ class Salvager {
       state.vote = log_.hard_state.vote;
     }
     state.commit = std::max(state.commit, std::min(log_.hard_state.commit, log->last_index()));
+    if (downgrading) {
+      const base::Bytes cancel = CancelOfDowngrade();
+      const wal::EntryView last{0, state.term, log->last_index() + 1, cancel.view()};
+      ETCDD_RETURN_IF_ERROR(log->Save({}, absl::MakeConstSpan(&last, 1)).status());
+    }
     ETCDD_RETURN_IF_ERROR(log->Save(state, {}).status());
     return log->Close();
   }

@@ -13,6 +13,7 @@
 #include "server/backup/progress.h"
 #include "server/backup/salvage.h"
 #include "server/base/status_macros.h"
+#include "server/config/own_dir.h"
 #include "server/healing/damage_note.h"
 
 namespace etcdd::utl {
@@ -104,9 +105,12 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   ETCDD_RETURN_IF_ERROR(CheckForm(form));
   backup::Offline offline = ThisMachine({});
   offline.progress = backup::LogProgress(*offline.clock, "saving what is whole", {});
+  const auto fs = base::NewPosixFileSystem(server::HoldDataDir(server::DataDir(flags.to)));
+  offline.fs = fs.get();
   ETCDD_ASSIGN_OR_RETURN(const backup::SalvageReport report,
                          backup::Salvage(offline, server::DataDir(flags.dir, flags.wal_dir),
                                          server::DataDir(flags.to), FreeBytes));
+  server::WarnIfOwnedByRoot(server::DataDir(flags.to));
   if (form == "json") {
     PrintJson({{"complete", report.lost.empty()},
                {"revision", report.revision},

@@ -15,6 +15,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
+#include "server/config/own_dir.h"
 #include "server/start/join.h"
 
 namespace etcdd::utl {
@@ -57,7 +58,11 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
   const server::DataDir target(data_dir, flags.wal_dir);
   ETCDD_LOG(kInfo, "restoring snapshot",
             {{"path", flags.path}, {"wal-dir", target.WalDir()}, {"data-dir", data_dir}});
-  ETCDD_RETURN_IF_ERROR(backup::Restore(Telling("restoring snapshot"), options, target));
+  backup::Offline offline = Telling("restoring snapshot");
+  const auto fs = base::NewPosixFileSystem(server::HoldDataDir(target));
+  offline.fs = fs.get();
+  ETCDD_RETURN_IF_ERROR(backup::Restore(offline, options, target));
+  server::WarnIfOwnedByRoot(target);
   ETCDD_LOG(kInfo, "restored snapshot",
             {{"path", flags.path}, {"wal-dir", target.WalDir()}, {"data-dir", data_dir}});
   return absl::OkStatus();
@@ -80,7 +85,11 @@ absl::Status Import(const ImportFlags& flags) {
   const server::DataDir from(flags.from, flags.from_wal_dir);
   const server::DataDir to(flags.to, flags.to_wal_dir);
   ETCDD_LOG(kInfo, "importing an etcd data directory", {{"from", from.root()}, {"to", to.root()}});
-  ETCDD_RETURN_IF_ERROR(backup::ImportEtcd(Telling("importing an etcd data directory"), from, to));
+  backup::Offline offline = Telling("importing an etcd data directory");
+  const auto fs = base::NewPosixFileSystem(server::HoldDataDir(to));
+  offline.fs = fs.get();
+  ETCDD_RETURN_IF_ERROR(backup::ImportEtcd(offline, from, to));
+  server::WarnIfOwnedByRoot(to);
   ETCDD_LOG(kInfo, "imported an etcd data directory", {{"from", from.root()}, {"to", to.root()}});
   return absl::OkStatus();
 }

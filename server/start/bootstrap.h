@@ -43,7 +43,7 @@ struct BootstrapOptions {
   std::string cluster_token;
   // Set: without a WAL the member joins this cluster instead of making a new one.
   std::optional<JoinedCluster> join;
-  // Restart as the only member, under the same ids; everything uncommitted is dropped (BOOT-007).
+  // Restart as the only member, under the same ids (force_new_cluster.h).
   bool force_new_cluster = false;
   wal::Options wal;
   consensus::LogLimits log;

@@ -262,11 +262,8 @@ void RaftLoop::FinishWalJob(WalJob& job) {
   saved_commit_ = storage_->hard_state().commit;
   fence_->Reach(saved_commit_);
   if (job.mark.has_value()) FinishMark(*job.mark, job.disk_free_bytes);
-  while (!await_saved_.empty() && await_saved_.front().first <= saved_commit_) {
-    base::Task task = std::move(await_saved_.front().second);
-    await_saved_.pop_front();
-    task();
-  }
+  RunUpTo(saved_commit_, await_saved_);
+  RunUpTo(saved_commit_, held_replies_);
   TellEntryReaders();
   Drive();
 }
@@ -278,6 +275,20 @@ uint64_t RaftLoop::SavedOfApplied(uint64_t index) const {
 void RaftLoop::WhenAppliedIsSaved(base::Task task) {
   if (applied_ahead_ <= saved_commit_) return task();
   await_saved_.emplace_back(applied_ahead_, std::move(task));
+}
+
+bool RaftLoop::RepliesMustWait() const {
+  return applied_ahead_ > saved_commit_ && writer_.Wait() <= options_.stall_timeout;
+}
+
+void RaftLoop::SendHeldReplies() { RunUpTo(UINT64_MAX, held_replies_); }
+
+void RaftLoop::RunUpTo(uint64_t index, WaitingTasks& tasks) {
+  while (!tasks.empty() && tasks.front().first <= index) {
+    base::Task task = std::move(tasks.front().second);
+    tasks.pop_front();
+    task();
+  }
 }
 
 void RaftLoop::FinishAppends(WalJob& job) {
@@ -472,6 +483,7 @@ void RaftLoop::Tick() {
   }
   node_->Tick();
   proposals_.OnTick();
+  if (!RepliesMustWait()) SendHeldReplies();
   // Due times are kept on the grid, but a late tick is not made up for by a burst.
   tick_due_ = std::max(tick_due_ + options_.tick_interval, now);
   tick_timer_ = parts_.strand->PostAfter(tick_due_ - now, [this] { Tick(); });

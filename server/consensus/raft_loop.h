@@ -8,7 +8,7 @@
 // No method waits for the disk. Between two turns, the thread may sync a small batch (ADR 0002).
 //
 // While the WAL is slow, entries that the others have committed are applied before it has them. The
-// fence keeps their effects off the disk until it does (ADR 0014).
+// fence keeps their effects off the disk until it does, and their replies wait (ADR 0014).
 //
 // Confined to `strand`. The Application's methods are called on it.
 
@@ -74,6 +74,8 @@ class Application : public ProposalQueue::Owner {
 struct RaftLoopOptions {
   absl::Duration tick_interval = absl::Milliseconds(100);
   absl::Duration request_timeout = absl::Seconds(7);
+  // A write or sync of the WAL that takes longer counts as stalled.
+  absl::Duration stall_timeout = absl::Seconds(1);
 };
 
 class RaftLoop final : public EntryKeeper {
@@ -145,6 +147,11 @@ class RaftLoop final : public EntryKeeper {
   void WhenEntriesMayBeRead(base::Task task) { entry_readers_.push_back(std::move(task)); }
   // Runs `task` once the WAL has all entries that were applied so far, which may be at once.
   void WhenAppliedIsSaved(base::Task task);
+  // Whether the replies to applied entries must wait: the WAL lacks some, and is not stalled.
+  bool RepliesMustWait() const;
+  // Runs `send` once the WAL has all that was applied so far, or stalls, or at SendHeldReplies.
+  void HoldReply(base::Task send) { held_replies_.emplace_back(applied_ahead_, std::move(send)); }
+  void SendHeldReplies();
   // For the storage that entries are applied to.
   std::shared_ptr<const base::WalFence> fence() const { return fence_; }
   // How long the WAL's present write or sync has lasted; zero without one.
@@ -171,7 +178,9 @@ class RaftLoop final : public EntryKeeper {
 
  private:
   using WalJob = WalWriter::Job;
+  using WaitingTasks = std::deque<std::pair<uint64_t, base::Task>>;  // by the saved_commit_ needed
 
+  static void RunUpTo(uint64_t index, WaitingTasks& tasks);
   void ScheduleDrive();
   void Drive();
   void CampaignIfAlone();
@@ -218,7 +227,8 @@ class RaftLoop final : public EntryKeeper {
   bool wal_is_slow_ = false;
   uint64_t applied_ahead_ = 0;  // the last entry that was handed out while it was
   uint64_t saved_commit_ = 0;   // the last committed entry that the WAL is known to have
-  std::deque<std::pair<uint64_t, base::Task>> await_saved_;  // by the saved_commit_ they need
+  WaitingTasks await_saved_;
+  WaitingTasks held_replies_;
   std::vector<base::Task> entry_readers_;
   uint64_t received_index_ = 0;  // of the newest snapshot received from another member
   std::vector<raft::Message> waiting_applies_;  // not empty: the application takes its time

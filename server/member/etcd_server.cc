@@ -136,8 +136,9 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   raft_ = std::make_unique<consensus::RaftLoop>(
       consensus::RaftLoop::Parts{parts_.strand, parts_.clock, this, writer, reader,
                                  &metrics_->late_heartbeats},
-      consensus::RaftLoopOptions{options_.tick_interval, request_timeout_}, std::move(node),
-      std::move(bootstrapped.storage), std::move(bootstrapped.wal));
+      consensus::RaftLoopOptions{options_.tick_interval, request_timeout_,
+                                 options_.timeouts().election},
+      std::move(node), std::move(bootstrapped.storage), std::move(bootstrapped.wal));
   return absl::OkStatus();
 }
 
@@ -310,6 +311,7 @@ void EtcdServer::EndService(const absl::Status& status) {
   store().EndReads();
   for (Done& done : waiter_.TakeAll()) done(status, {});
   late_replies_->Stop(status);
+  raft_->SendHeldReplies();
   images_->Stop();
   installer_->Stop();
   leadership_->OnStop();

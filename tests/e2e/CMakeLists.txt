@@ -63,6 +63,7 @@ etcdd_e2e_test(NAME disk_stall_test TIMEOUT 600)
 etcdd_e2e_test(NAME kill_test TIMEOUT 600)
 etcdd_e2e_test(NAME restart_test TIMEOUT 300)
 etcdd_e2e_test(NAME no_space_test TIMEOUT 1800 LABELS long)
+etcdd_e2e_test(NAME own_directory_test TIMEOUT 300)
 
 # recovery/
 etcdd_e2e_test(NAME backup_test TIMEOUT 600)
@@ -71,6 +72,7 @@ etcdd_e2e_test(NAME etcdutl_test TIMEOUT 60)
 etcdd_e2e_test(NAME healing_test TIMEOUT 400)
 etcdd_e2e_test(NAME salvage_test TIMEOUT 200)
 etcdd_e2e_test(NAME damaged_backup_test TIMEOUT 300)
+etcdd_e2e_test(NAME recovery_test TIMEOUT 300)
 
 # memory/
 etcdd_e2e_test(NAME memory_reads_test TIMEOUT 400)

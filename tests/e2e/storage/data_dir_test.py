@@ -4,7 +4,6 @@ A start that is refused must say why, end with exit code 1, and leave the member
 were: after the damage is undone the member starts and has everything.
 """
 
-import hashlib
 import os
 import shutil
 import subprocess
@@ -17,20 +16,7 @@ import member
 import small_disk
 import wal_file
 from case import MemberTest
-
-NOBODY = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
-IS_ROOT = os.geteuid() == 0
-
-
-def digest(root):
-    """path -> hash of the contents, for all files below root."""
-    found = {}
-    for folder, _, names in os.walk(root):
-        for name in names:
-            path = os.path.join(folder, name)
-            with open(path, "rb") as file:
-                found[path] = hashlib.sha256(file.read()).hexdigest()
-    return found
+from directories import IS_ROOT, NOBODY, digest
 
 
 class DataDirTest(MemberTest):

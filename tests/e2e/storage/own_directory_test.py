@@ -14,7 +14,7 @@ import grpc
 import backup_case
 import small_disk
 from case import ProcessesTest
-from data_dir_test import IS_ROOT, digest
+from directories import IS_ROOT, digest
 
 LOST = "this member has lost its directory and stops"
 EXIT_LOST = 78

@@ -14,7 +14,7 @@ import api
 import backup_case
 import member
 from case import ProcessesTest
-from data_dir_test import IS_ROOT, NOBODY, digest
+from directories import IS_ROOT, NOBODY, digest
 from failpoints import Failpoints
 
 _TICKS = ("--heartbeat-interval", "50", "--election-timeout", "500")
@@ -36,17 +36,17 @@ class ForceTest(RecoveryTest):
     def test_the_last_answered_write_stays(self):
         for leads in (True, False):
             with self.subTest(leads=leads):
-                # No sync takes half of this heartbeat, so no member answers ahead of its WAL.
-                cluster = self.cluster(3, "--heartbeat-interval", "400", "--election-timeout",
-                                       "2000")
+                cluster = self.cluster(3, "--heartbeat-interval", "20", "--election-timeout",
+                                       "3000")
                 points = {m: Failpoints(m) for m in cluster.members}
                 self.clients = {m: self.client(m) for m in cluster.start().members}
                 leader = self.leader_of(cluster)
                 m = leader if leads else next(m for m in cluster.members if m is not leader)
                 self.clients[m].put(b"k", b"earlier")
-                # The commit index follows each entry into the WAL, and is late from now on.
+                # From here on the others commit each entry long before this WAL has it.
                 points[m].arm("raftBeforeSave", "sleep(100)")
-                self.clients[m].put(b"k", b"answered")
+                for value in b"first", b"second", b"answered":
+                    self.clients[m].put(b"k", value)
                 for one in (m, *cluster.members):
                     one.kill()
                 self.assertEqual(self.forced(m).value(b"k"), b"answered")

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "server/base/arenas.h"
 #include "server/base/check.h"
 
 namespace etcdd::base {
@@ -30,6 +31,7 @@ std::thread StartThread(const char* name, Function run) {
   // The thread names itself: from here it could have ended already.
   return std::thread([name, run = std::move(run)]() mutable {
     ETCDD_CHECK(pthread_setname_np(pthread_self(), name) == 0);
+    JoinArena();
     run();
   });
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -12,6 +11,7 @@
 #include "server/base/status_macros.h"
 #include "server/daemon/tls.h"
 #include "server/member/etcd_server.h"
+#include "server/process/processors.h"
 #include "server/rpc/reflection_service.h"
 
 namespace etcdd::server {
@@ -21,6 +21,8 @@ namespace {
 constexpr uint64_t kReceiveAllowanceBytes = 512 << 10;
 // Out of the reserve of descriptors: monitoring gets through when clients have taken all of theirs.
 constexpr size_t kMonitoringConnectionsMax = 32;
+constexpr int64_t kMonitoringConnectionsBytesMax = 8 << 20;
+constexpr int64_t kMonitoringRequestsBytesMax = 1 << 20;
 
 uint64_t ReceivedBytesMax(const Config& config) {
   return std::min(config.request_bytes_max, UINT64_MAX - kReceiveAllowanceBytes) +
@@ -83,7 +85,7 @@ absl::Status DaemonClients::ListenOn(const Url& url, const net::ListenOptions& o
 
 void DaemonClients::StartIoThreads() {
   const int count = config_.io_threads < 0
-                        ? net::IoThreads::CountFor(std::thread::hardware_concurrency())
+                        ? net::IoThreads::CountFor(static_cast<unsigned>(UsableProcessors()))
                         : static_cast<int>(config_.io_threads);
   if (count > 0) io_threads_ = std::make_unique<net::IoThreads>(clock_, count);
 }
@@ -92,6 +94,11 @@ absl::Status DaemonClients::ListenForMonitoring() {
   net::FrontDoorOptions options;
   options.connections_max = kMonitoringConnectionsMax;
   options.reuse_port = config_.socket_reuse_port;
+  // All connections stay newcomers, so that idle ones make way for a probe.
+  monitoring_memory_.open_bytes_max = 0;
+  monitoring_memory_.newcomer_bytes_max = kMonitoringConnectionsBytesMax;
+  monitoring_memory_.requests_bytes_max = kMonitoringRequestsBytesMax;
+  options.client_memory = &monitoring_memory_;
   options.http1.handler = &monitoring_handler_;
   monitoring_door_.emplace(loop_, options);
   net::ListenOptions listen;

@@ -112,6 +112,7 @@ class DaemonClients {
     std::string address;
   };
   std::vector<Served> served_;
+  base::ClientMemory monitoring_memory_;  // apart: clients cannot take it
   std::optional<net::FrontDoor> monitoring_door_;
 };
 

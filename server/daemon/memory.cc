@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -9,6 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "server/base/log.h"
 #include "server/member/etcd_server.h"
+#include "server/process/processors.h"
 
 // jemalloc's, null where it is not linked.
 extern "C" int mallctl(const char* name, void* old_value, size_t* old_size, void* new_value,
@@ -78,6 +80,14 @@ void DaemonMemory::LimitClients(const MemoryBudget& budget) {
   clients_.replies_bytes_max = static_cast<int64_t>(budget.replies_bytes_max);
 }
 
+void DaemonMemory::LimitPeers(base::ClientMemory* peers) const {
+  const auto requests = static_cast<int64_t>(budget().requests_bytes_max);
+  // The longest entry still fits into what may be unfinished.
+  peers->requests_bytes_max = requests / 2;
+  peers->open_bytes_max = std::clamp<int64_t>(requests / 2, 4 << 20, 64 << 20);
+  peers->newcomer_bytes_max = peers->open_bytes_max;
+}
+
 void DaemonMemory::LogDivision(const MemoryBudget& budget, const std::string& source) {
   ETCDD_LOG(kInfo, "memory that this member may use",
             {{"limit-bytes", budget.limit_bytes},
@@ -88,7 +98,8 @@ void DaemonMemory::LogDivision(const MemoryBudget& budget, const std::string& so
              {"requests-bytes-max", budget.requests_bytes_max},
              {"replies-bytes-max", budget.replies_bytes_max},
              {"write-buffer-bytes", budget.write_buffer_bytes},
-             {"block-cache-bytes", budget.block_cache_bytes}});
+             {"block-cache-bytes", budget.block_cache_bytes},
+             {"processors", UsableProcessors()}});
   if (budget.limit_bytes == 0 || budget.limit_bytes >= kMemoryLimitBytesMin) return;
   ETCDD_LOG(kWarn, "there is less memory than a member needs; the kernel may end it",
             {{"limit-bytes", budget.limit_bytes}, {"needed-bytes", kMemoryLimitBytesMin}});
@@ -146,6 +157,10 @@ void DaemonMemory::AddMetrics(base::Metrics* metrics) const {
                             "Memory of the process that no file backs, which the kernel cannot "
                             "take away.",
                             {}, [fs = &fs_] { return static_cast<double>(AnonymousBytes(*fs)); });
+  metrics->AddCounterFunction("etcdd_memory_refusals_total",
+                              "Connections, streams, headers and watches of clients that were "
+                              "refused for lack of memory.",
+                              {}, [this] { return static_cast<double>(clients_.refusals); });
 }
 
 void DaemonMemory::Govern(EtcdServer* server, base::Strand* loop) {

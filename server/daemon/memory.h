@@ -40,6 +40,8 @@ class DaemonMemory {
   void Log() const;
   // Lowers the longest request to what this member can hold, and says so.
   void LimitRequests(Config* config) const;
+  // Sets what connections to the peer URLs may hold.
+  void LimitPeers(base::ClientMemory* peers) const;
   // What is in force. From any thread.
   MemoryBudget budget() const;
   // Where the front door counts.

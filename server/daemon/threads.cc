@@ -5,10 +5,10 @@
 
 #include <algorithm>
 #include <string>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
+#include "server/process/processors.h"
 
 // jemalloc's, null where it is not linked.
 extern "C" int mallctl(const char* name, void* old_value, size_t* old_size, void* new_value,
@@ -19,7 +19,9 @@ namespace etcdd::server {
 namespace {
 
 // Where the machine has one or two processors, a request still does not wait for the one before it.
-constexpr int kReaderThreadsMin = 2;
+constexpr uint64_t kReaderThreadsMin = 2;
+// Of the limit, for each thread of a pool: its stack, cache and arena are outside of all shares.
+constexpr uint64_t kLimitBytesPerReader = uint64_t{64} << 20;
 
 // On Linux a thread has a priority of its own.
 void BePatient(int nice) {
@@ -52,10 +54,13 @@ std::unique_ptr<base::Strand> NewPatientStrand(const char* thread_name, int nice
   return strand;
 }
 
-std::unique_ptr<base::Executor> NewReaders(const char* thread_name) {
-  const int threads =
-      std::max(kReaderThreadsMin, static_cast<int>(std::thread::hardware_concurrency()));
-  return base::NewThreadPool(thread_name, threads, [] {
+std::unique_ptr<base::Executor> NewReaders(const char* thread_name, const MemoryBudget& memory) {
+  auto threads = static_cast<uint64_t>(UsableProcessors());
+  if (memory.limit_bytes > 0) {
+    threads = std::min(threads, memory.limit_bytes / kLimitBytesPerReader);
+  }
+  threads = std::max(threads, kReaderThreadsMin);
+  return base::NewThreadPool(thread_name, static_cast<int>(threads), [] {
     BePatient(kPatientNice);
     ReturnFreedSoon();
   });

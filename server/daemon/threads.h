@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "server/base/strand.h"
+#include "server/memory/memory_budget.h"
 
 namespace etcdd::server {
 
@@ -20,9 +21,9 @@ inline constexpr int kMostPatientNice = 10;
 // As base::NewThreadStrand, for work that may wait: on a busy machine requests come first.
 std::unique_ptr<base::Strand> NewPatientStrand(const char* thread_name, int nice = kPatientNice);
 
-// Threads for long reads: as many as the machine has processors, and patient, so that the loop
-// waits for none.
-std::unique_ptr<base::Executor> NewReaders(const char* thread_name);
+// Threads for long reads: one for each usable processor, as far as there is memory for them.
+// Patient, so that the loop waits for none.
+std::unique_ptr<base::Executor> NewReaders(const char* thread_name, const MemoryBudget& memory);
 
 // From now on the strand's thread allocates from the calling thread's part of the heap. For a
 // strand that loads what the caller then replaces bit by bit: a block returns to the part it came

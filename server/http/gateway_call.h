@@ -25,7 +25,7 @@ struct GatewayParts {
   base::Strand* strand = nullptr;  // the loop's
   const base::Clock* clock = nullptr;
   base::Executor* encoder = nullptr;      // makes JSON of long replies; null: the loop does
-  base::ClientMemory* clients = nullptr;  // counts long replies; may be null
+  base::ClientMemory* clients = nullptr;  // counts what streams and replies hold; may be null
 };
 
 // Longer replies take long to encode: about a millisecond for each 100 KB.

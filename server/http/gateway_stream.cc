@@ -22,7 +22,8 @@ GatewayStream::GatewayStream(const GatewayParts& parts, const GatewayRoute& rout
                              GatewayRequest request, Limits limits,
                              std::shared_ptr<net::Http1Exchange> exchange)
     : parts_(parts), route_(route), request_(std::move(request)), limits_(limits),
-      exchange_(std::move(exchange)), splitter_(limits.json_bytes_max) {
+      exchange_(std::move(exchange)), splitter_(limits.json_bytes_max),
+      arriving_(parts.clients != nullptr ? &parts.clients->arriving_bytes : nullptr) {
   if (request_.timeout != absl::InfiniteDuration()) {
     deadline_ = parts_.clock->Monotonic() + request_.timeout;
   }
@@ -75,6 +76,12 @@ void GatewayStream::DeliverMessages() {
     }
   }
   if (exchange_ == nullptr) return;
+  const size_t before = arriving_.bytes();
+  arriving_.Set(splitter_.Shrink());
+  if (arriving_.bytes() > before && parts_.clients != nullptr &&
+      parts_.clients->HasTooManyUnfinished()) {
+    return Finish(base::TooManyUnfinishedError());
+  }
   if (!body_ended_) exchange_->HoldBody(send_blocked_);
   if (!body_ended_ || send_blocked_ || std::exchange(half_close_told_, true)) return;
   if (!splitter_.empty()) return Finish(absl::InvalidArgumentError("unexpected EOF"));
@@ -185,6 +192,7 @@ void GatewayStream::OnDeadline() {
 
 void GatewayStream::Close() {
   exchange_ = nullptr;
+  arriving_.Set(0);
   queued_.clear();
   CountQueued(0);
   if (timer_ != 0) parts_.strand->Cancel(std::exchange(timer_, 0));

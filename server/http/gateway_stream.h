@@ -77,6 +77,7 @@ class GatewayStream final : public rpc::Stream,
   base::TimerId timer_ = 0;
   Events events_;
   MessageSplitter splitter_;
+  base::CountedBytes arriving_;    // in it
   std::list<std::string> queued_;  // messages behind the one that the encoder has
   bool encoding_ = false;
   int64_t queued_bytes_ = 0;         // since the encoder was last idle

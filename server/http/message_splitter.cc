@@ -11,12 +11,15 @@ constexpr std::string_view kWhiteSpace = " \t\r\n";
 
 }  // namespace
 
-void MessageSplitter::Append(std::string_view piece) {
-  // Here, and not for each object: a piece may hold thousands.
+void MessageSplitter::Append(std::string_view piece) { buffer_.append(piece); }
+
+// Not for each object: a piece may hold thousands.
+size_t MessageSplitter::Shrink() {
   buffer_.erase(0, begin_);
   scanned_ -= std::min(scanned_, begin_);
   begin_ = 0;
-  buffer_.append(piece);
+  if (buffer_.size() < buffer_.capacity() / 4) buffer_.shrink_to_fit();
+  return buffer_.size();
 }
 
 bool MessageSplitter::empty() const {

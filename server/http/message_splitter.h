@@ -26,6 +26,8 @@ class MessageSplitter {
   absl::StatusOr<std::optional<std::string>> Next();
   // True when nothing but white space is left.
   bool empty() const;
+  // Frees what was given out. Returns the bytes that are left.
+  size_t Shrink();
 
  private:
   std::string buffer_;

@@ -6,6 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
 #include "server/member/etcd_server.h"
 
 namespace etcdd::server {
@@ -13,6 +15,18 @@ namespace {
 
 // Of a new watch's keys, with the one in its request.
 constexpr uint64_t kWatchKeyCopies = 3;
+// Some dozen TLS handshakes at a time.
+constexpr int64_t kNewcomerBytesMin = 6 << 20;
+
+// Clients get three quarters of what the keys leave free, so that there is room for new keys. A
+// third of all that they get is for reserves and newcomers (net/connection_memory.h).
+void ShareWithClients(uint64_t own_bytes, uint64_t left_by_keys, base::ClientMemory* clients) {
+  const uint64_t all = own_bytes + left_by_keys / 4 * 3;
+  clients->open_bytes_max =
+      static_cast<int64_t>(std::min<uint64_t>(all / 3 * 2, base::ClientMemory::kPlentyBytes));
+  clients->newcomer_bytes_max = std::max(clients->open_bytes_max / 4, kNewcomerBytesMin);
+  clients->NoteRoom();
+}
 
 // Without the keys, which are part of the records as well as of the index.
 uint64_t ValueBytes(const mvcc::StoreStats& store) {
@@ -33,7 +47,10 @@ void EtcdServer::SetMemory(const MemoryBudget& memory) {
   raft_->SetLogLimits(
       consensus::LogLimitsWithin(memory.raft_entries_bytes_max, memory.apply_bytes_max));
   state_->backend()->SetMemory({memory.block_cache_bytes, memory.write_buffer_bytes});
-  if (!stopped_) WatchIndex();
+  if (stopped_) return;
+  WatchIndex();
+  const absl::Status fits = CheckLeaseEndFits(store().stats(), state_->lessor(), memory_);
+  if (!fits.ok()) ETCDD_LOG(kWarn, "too little memory for a lease", {base::LogField(fits)});
 }
 
 uint64_t EtcdServer::RoomForUnread() const {
@@ -57,15 +74,40 @@ uint64_t EtcdServer::WatchBytes() const { return watch_hub_->stats().watcher_byt
 
 // Watches with long keys arrive faster than the guard is updated.
 absl::Status EtcdServer::CheckRoomForWatch(size_t key_bytes) const {
-  return index_guard_.CheckWatch(WatchBytes() + kWatchKeyCopies * key_bytes);
+  ETCDD_RETURN_IF_ERROR(index_guard_.CheckLease());
+  base::ClientMemory* const clients = parts_.clients;
+  if (clients == nullptr) return absl::OkStatus();
+  clients->watch_bytes = static_cast<int64_t>(WatchBytes());
+  if (clients->HasRoom(kWatchKeyCopies * key_bytes)) return absl::OkStatus();
+  clients->Refuse().IgnoreError();  // watches have a text of their own
+  return absl::ResourceExhaustedError(
+      "etcdserver: no memory for new leases and watches on this member; cancel some watches, use "
+      "another member, or raise this member's memory limit");
 }
 
 void EtcdServer::MeasureIndex() {
   const mvcc::StoreStats store = state_->store().stats();
   index_guard_.Settle([this](uint64_t id) { return waiter_.Contains(id); });
-  index_guard_.Update(store, state_->lessor(), watch_hub_->stats().watchers, WatchBytes());
+  base::ClientMemory* const clients = parts_.clients;
+  uint64_t open = WatchBytes();
+  if (clients != nullptr) {
+    clients->watch_bytes = static_cast<int64_t>(open);
+    open += static_cast<uint64_t>(clients->open_bytes + clients->newcomer_bytes);
+  }
+  const uint64_t own = std::min(open, memory_.open_bytes_min);
+  index_guard_.Update(store, state_->lessor(), watch_hub_->stats().watchers, open - own);
   bytes_unseen_by_guard_ = 0;
-  bytes_beside_index_ = index_guard_.bytes() - store.key_bytes;
+  bytes_beside_index_ = index_guard_.bytes() - store.key_bytes + own;
+  if (clients != nullptr) {
+    ShareWithClients(memory_.open_bytes_min, index_guard_.bytes_left_by_keys(), clients);
+  }
+  if (ready() || stopped_) return;
+  // A lease may come with the log or an image, after the storage was opened.
+  absl::Status fits = CheckLeaseEndFits(store, state_->lessor(), memory_);
+  if (fits.ok()) return;
+  parts_.strand->Post([this, alive = alive_, fits = std::move(fits)] {
+    if (*alive) Fail(fits);
+  });
 }
 
 // A member with less memory than others must not be sent what it cannot hold.
@@ -86,10 +128,13 @@ std::vector<EtcdServer::MemoryPart> EtcdServer::MemoryParts() const {
   const auto unsign = [](int64_t bytes) {
     return static_cast<uint64_t>(std::max<int64_t>(bytes, 0));
   };
+  const uint64_t open_max =
+      parts_.clients != nullptr ? unsign(clients.open_bytes_max) : most.index_bytes_max;
   return {{"values", ValueBytes(store), most.values_bytes_max},
           {"index", store.key_bytes, most.index_bytes_max},
           {"leases", state_->lessor().bytes(), most.index_bytes_max},
-          {"watches", WatchBytes(), most.index_bytes_max},
+          {"watches", WatchBytes(), open_max},
+          {"connections", unsign(clients.open_bytes + clients.newcomer_bytes), open_max},
           {"storage", state_->backend()->MemoryBytes(), StorageBytesMax(most)},
           {"raft_entries", raft_->MemoryBytes(), most.raft_entries_bytes_max},
           {"requests", unsign(clients.arriving_bytes + clients.unanswered_bytes),

@@ -61,6 +61,30 @@ absl::Status CheckIndexFits(const mvcc::IndexSize& index, const MemoryBudget& bu
                    "; give it more (the container's limit, or --memory-limit-bytes)"));
 }
 
+absl::Status CheckLeaseEndFits(const mvcc::StoreStats& stats, const lease::Lessor& lessor,
+                               const MemoryBudget& budget) {
+  const Deletion end = LargestLease(lessor);
+  const uint64_t held = stats.key_bytes + lessor.bytes();
+  const auto fits = [&](const MemoryBudget& within) {
+    return held + end.bytes() + EmptyMemberBytes(within) <
+           std::max(within.limit_bytes, kMemoryLimitBytesMin);
+  };
+  if (budget.limit_bytes == 0 || end.keys == 0 || fits(budget)) return absl::OkStatus();
+  uint64_t enough = kMemoryLimitBytesMin;
+  while (!fits(DivideMemory(enough))) enough += kMemoryLimitBytesMin;
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the end of the largest lease deletes ", end.keys, " keys at once and takes about ",
+      end.bytes(), " bytes of memory; keys and leases take ", held, ", the rest ",
+      EmptyMemberBytes(budget), ", and this member may use ", budget.limit_bytes, "; give it ",
+      enough,
+      " or more (the container's limit, or --memory-limit-bytes) until that lease has ended"));
+}
+
+uint64_t IndexGuard::bytes_left_by_keys() const {
+  const uint64_t most = kRefusing * (bytes_max_ / kWhole);
+  return most - std::min(most, bytes_ - open_bytes_);
+}
+
 IndexGuard::State IndexGuard::StateAt(uint64_t bytes) const {
   const uint64_t step = bytes_max_ / kWhole;
   if (bytes >= kFull * step) return State::kFull;
@@ -69,13 +93,16 @@ IndexGuard::State IndexGuard::StateAt(uint64_t bytes) const {
 }
 
 void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor,
-                        uint64_t watches, uint64_t watch_bytes) {
+                        uint64_t watches, uint64_t open_bytes) {
   largest_lease_ = LargestLease(lessor);
-  bytes_ = stats.key_bytes + lessor.bytes() + largest_lease_.bytes() + watch_bytes;
+  const uint64_t open_before = std::exchange(open_bytes_, 0);
+  bytes_ = stats.key_bytes + lessor.bytes() + largest_lease_.bytes();
+  // Clients may overdraw their share for a while. That must not stop the writes of a cluster.
+  open_bytes_ = std::min(open_bytes, std::max(open_before, bytes_left_by_keys() / 4 * 3));
+  bytes_ += open_bytes_;
   keys_ = stats.index_keys;
   leases_ = lessor.size();
   watches_ = watches;
-  watch_bytes_ = watch_bytes;
   State now = StateAt(bytes_);
   if (now < state_) now = std::min(state_, StateAt(bytes_ + bytes_max_ / kWhole));
   const State before = std::exchange(state_, now);
@@ -98,6 +125,7 @@ void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& less
                {"watches", watches_},
                {"index-bytes", bytes_},
                {"index-bytes-max", bytes_max_},
+               {"connections-and-watches-bytes", open_bytes_},
                {"largest-lease-keys", largest_lease_.keys}});
   }
 }
@@ -150,9 +178,8 @@ absl::Status IndexGuard::NoRoom(uint64_t attached) const {
       absl::StrCat(text, "; compact, delete keys in portions, or give the member more memory"));
 }
 
-absl::Status IndexGuard::CheckWatch(uint64_t watch_bytes) const {
-  const State with_it = StateAt(bytes_ - watch_bytes_ + watch_bytes);
-  if (std::max(state_, with_it) < State::kRefusing) return absl::OkStatus();
+absl::Status IndexGuard::CheckLease() const {
+  if (state_ < State::kRefusing) return absl::OkStatus();
   return absl::ResourceExhaustedError(
       "etcdserver: no memory for new leases and watches on this member; its log has the numbers");
 }

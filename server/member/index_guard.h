@@ -1,9 +1,9 @@
 #pragma once
 
-// Keys and their revisions must fit in memory, unlike values, and so must leases and watches. This
-// says in time when they will not: first in the log, then new ones are refused, and at last the
-// member raises the NOSPACE alarm, which keeps other members from writing what this one cannot
-// hold.
+// Keys and their revisions must fit in memory, unlike values, and so must leases and what clients
+// have open. This says in time when they will not: first in the log, then new ones are refused, and
+// at last the member raises the NOSPACE alarm, which keeps other members from writing what this one
+// cannot hold.
 //
 // A lease that expires deletes all its keys at once, and that cannot be refused. So the memory for
 // deleting the largest lease counts as taken. One is enough: deletions are applied in turn.
@@ -34,6 +34,9 @@ namespace etcdd::server {
 // OK unless a start would need more memory for keys than the process may have in all: then it is
 // better told than killed.
 absl::Status CheckIndexFits(const mvcc::IndexSize& index, const MemoryBudget& budget);
+// The same for the end of the largest lease, beside all keys and leases.
+absl::Status CheckLeaseEndFits(const mvcc::StoreStats& stats, const lease::Lessor& lessor,
+                               const MemoryBudget& budget);
 
 class IndexGuard {
  public:
@@ -46,9 +49,10 @@ class IndexGuard {
 
   explicit IndexGuard(uint64_t bytes_max) : bytes_max_(bytes_max) {}
 
-  // What there is now. Logs what has changed.
+  // What there is now. Logs what has changed. `open_bytes`: what connections and watches take
+  // beyond their own share.
   void Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor, uint64_t watches,
-              uint64_t watch_bytes);
+              uint64_t open_bytes);
 
   // What keys take once a put, or the puts of a Txn, have attached them to a lease.
   static uint64_t AttachedBytes(std::string_view key, int64_t lease);
@@ -67,11 +71,12 @@ class IndexGuard {
   // How much more there is than may be.
   uint64_t bytes_over() const { return bytes_ - std::min(bytes_, bytes_max_); }
 
-  // OK unless there is no room for another lease. Says nothing of what the member holds: any client
-  // may ask for one.
-  absl::Status CheckLease() const { return CheckWatch(watch_bytes_); }
-  // The same for a watch, with which all watches would take `watch_bytes`.
-  absl::Status CheckWatch(uint64_t watch_bytes) const;
+  // How much keys and leases alone may grow before new ones are refused.
+  uint64_t bytes_left_by_keys() const;
+
+  // OK unless there is no room for another lease or watch. Says nothing of what the member holds:
+  // any client may ask for one.
+  absl::Status CheckLease() const;
   // OK unless the put would make a key, or attach one to `lease`, and there is no room for that.
   absl::Status CheckPut(std::string_view key, int64_t lease, const mvcc::Store& store) const;
   // The same for all puts of a Txn, whichever branch it will take.
@@ -99,7 +104,7 @@ class IndexGuard {
   uint64_t keys_ = 0;
   uint64_t leases_ = 0;
   uint64_t watches_ = 0;
-  uint64_t watch_bytes_ = 0;
+  uint64_t open_bytes_ = 0;
   Deletion largest_lease_;
   Expected older_;
   Expected newer_;

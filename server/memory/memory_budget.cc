@@ -10,7 +10,8 @@ constexpr uint64_t kGiB = uint64_t{1} << 30;
 
 // Code, stacks, threads' heaps, connections: what a member has before it holds anything.
 constexpr uint64_t kProcessBytes = 40 * kMiB;
-constexpr uint64_t kWriteBuffers = 4;  // of RocksDB
+constexpr uint64_t kConnectionsBytes = 9 * kMiB;  // their part of it
+constexpr uint64_t kWriteBuffers = 4;             // of RocksDB
 // A request as it arrived, and as an entry of the log.
 constexpr uint64_t kRequestCopies = 2;
 // A reply grows as it is made, and grows by copying.
@@ -58,8 +59,9 @@ MemoryBudget DivideMemory(uint64_t limit_bytes, uint64_t values_bytes_max) {
   // Values give way to it. Most of a long reply is records, which it refers to.
   budget.reply_bytes_max = budget.replies_bytes_max + left / 4;
   budget.values_bytes_max = std::min(left, values_bytes_max);
-  budget.values_bytes_min = std::min(left / 8, budget.values_bytes_max);
-  budget.index_bytes_max = left - budget.values_bytes_min;
+  budget.values_bytes_min = std::min(left / 16, budget.values_bytes_max);
+  budget.open_bytes_min = kConnectionsBytes + left / 16;
+  budget.index_bytes_max = left - left / 16 - budget.values_bytes_min;
   return budget;
 }
 

@@ -47,6 +47,9 @@ struct MemoryBudget {
   uint64_t reply_bytes_max = UINT64_MAX;
   // Recent revisions, ready for watches.
   uint64_t watch_ring_bytes_max = uint64_t{8} << 20;
+  // Connections, open requests and watches have this whatever the keys take, and beyond it a part
+  // of what the keys leave free.
+  uint64_t open_bytes_min = uint64_t{1} << 30;
 };
 
 // A member with less works as if it had this, and may be killed.

@@ -36,7 +36,13 @@ absl::Duration MemoryGovernor::Look() {
   }
   const StoreUse store = levers_.store_use();
   uint64_t process_bytes = levers_.process_bytes();
-  if (process_bytes > usable_bytes_ / 8 * 7) {
+  // The allocator gives memory back only while it is used, and clients that have left use none.
+  constexpr uint64_t kWorthReturningBytes = uint64_t{4} << 20;
+  index_bytes_peak_ = std::max(index_bytes_peak_, store.index_bytes);
+  const bool has_shrunk =
+      index_bytes_peak_ - store.index_bytes > std::max(kWorthReturningBytes, index_bytes_peak_ / 4);
+  if (has_shrunk || process_bytes > usable_bytes_ / 8 * 7) {
+    index_bytes_peak_ = store.index_bytes;
     levers_.return_freed();
     process_bytes = levers_.process_bytes();
   }

@@ -32,7 +32,7 @@ inline constexpr absl::Duration kBudgetInterval = absl::Seconds(1);
 class MemoryGovernor {
  public:
   struct StoreUse {
-    uint64_t index_bytes = 0;  // keys and revisions, without values
+    uint64_t index_bytes = 0;  // all that cannot give way: keys, leases, connections, watches
     uint64_t value_bytes = 0;
   };
   // What it reads and moves; each is called on the strand.
@@ -69,6 +69,7 @@ class MemoryGovernor {
   const Levers levers_;
   MemoryBudget budget_;
   uint64_t usable_bytes_ = 0;
+  uint64_t index_bytes_peak_ = 0;  // since freed memory was given back
   absl::Duration budget_age_ = absl::InfiniteDuration();
   const std::shared_ptr<std::atomic<bool>> stopped_ = std::make_shared<std::atomic<bool>>(false);
 };

@@ -1,12 +1,14 @@
 #include "server/memory/memory_limit.h"
 
-#include <algorithm>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "server/memory/control_groups.h"
 
 namespace etcdd::server {
 namespace {
@@ -14,20 +16,6 @@ namespace {
 constexpr char kMemInfo[] = "/proc/meminfo";
 // What the kernel writes for "no limit" is a little below 2^63, rounded to whole pages.
 constexpr uint64_t kNoLimitBytes = uint64_t{1} << 60;
-
-// Files of the kernel have no size: read until they end. Empty when there is none.
-std::string ReadKernelFile(base::FileSystem& fs, const std::string& path) {
-  constexpr size_t kPieceBytes = 16 << 10;
-  constexpr size_t kBytesMax = 4 << 20;
-  auto file = fs.Open(path, base::OpenMode::kRead);
-  std::string content;
-  std::string piece(kPieceBytes, '\0');
-  while (file.ok() && piece.size() == kPieceBytes && content.size() < kBytesMax) {
-    if (!(*file)->ReadAt(content.size(), kPieceBytes, &piece).ok()) return {};
-    content += piece;
-  }
-  return content;
-}
 
 // The number behind `name` in lines such as "MemTotal:  123 kB" or "limit 123"; 0: none.
 uint64_t NumberBehind(std::string_view name, const std::string& text) {
@@ -43,66 +31,6 @@ uint64_t NumberBehind(std::string_view name, const std::string& text) {
   return 0;
 }
 
-// In mountinfo a blank in a path is \040, and so on.
-std::string Unescaped(absl::string_view path) {
-  std::string result;
-  for (size_t i = 0; i < path.size(); ++i) {
-    const auto is_octal = [&](size_t at) { return path[at] >= '0' && path[at] <= '7'; };
-    if (path[i] == '\\' && i + 3 < path.size() && is_octal(i + 1) && is_octal(i + 2) &&
-        is_octal(i + 3)) {
-      result.push_back(static_cast<char>((path[i + 1] - '0') * 64 + (path[i + 2] - '0') * 8 +
-                                         (path[i + 3] - '0')));
-      i += 3;
-    } else {
-      result.push_back(path[i]);
-    }
-  }
-  return result;
-}
-
-struct Mount {
-  bool v2 = false;
-  std::string root;  // the group that is shown at `point`
-  std::string point;
-};
-
-bool Lists(absl::string_view list, absl::string_view item) {
-  for (const absl::string_view each : absl::StrSplit(list, ',')) {
-    if (each == item) return true;
-  }
-  return false;
-}
-
-std::vector<Mount> MemoryMounts(std::string_view mounts) {
-  std::vector<Mount> found;
-  for (const absl::string_view line :
-       absl::StrSplit(absl::string_view(mounts.data(), mounts.size()), '\n')) {
-    // ID PARENT DEVICE ROOT POINT OPTIONS [MORE...] - TYPE SOURCE SUPER-OPTIONS (proc(5))
-    const std::vector<absl::string_view> halves = absl::StrSplit(line, absl::MaxSplits(" - ", 1));
-    if (halves.size() != 2) continue;
-    const std::vector<absl::string_view> place = absl::StrSplit(halves[0], ' ');
-    const std::vector<absl::string_view> kind = absl::StrSplit(halves[1], ' ');
-    if (place.size() < 5 || kind.size() < 3) continue;
-    const bool v2 = kind[0] == "cgroup2";
-    if (!v2 && !(kind[0] == "cgroup" && Lists(kind[2], "memory"))) continue;
-    found.push_back({v2, Unescaped(place[3]), Unescaped(place[4])});
-  }
-  return found;
-}
-
-// The directory of `group` below the mount. A container may be told its group's name as the host
-// knows it, and then sees that group at the mount itself.
-std::string DirectoryOf(const std::string& group, const Mount& mount) {
-  const std::string root = mount.root == "/" ? "" : mount.root;
-  const bool below = group.compare(0, root.size(), root) == 0 &&
-                     (group.size() == root.size() || group[root.size()] == '/') &&
-                     group.find("/..") == std::string::npos;
-  if (!below) return mount.point;
-  std::string rest = group.substr(root.size());
-  if (rest == "/") rest.clear();
-  return mount.point + rest;
-}
-
 // Takes `bytes` when it is a limit and less than the one so far.
 void Take(uint64_t bytes, std::string source, MemoryLimit* limit) {
   if (bytes == 0 || bytes >= kNoLimitBytes) return;
@@ -110,12 +38,11 @@ void Take(uint64_t bytes, std::string source, MemoryLimit* limit) {
   *limit = {bytes, std::move(source)};
 }
 
-void TakeLimitOf(base::FileSystem& fs, const MemoryGroup& group, MemoryLimit* limit) {
+void TakeLimitOf(base::FileSystem& fs, const ControlGroup& group, MemoryLimit* limit) {
   std::vector<std::string> names = {"memory.limit_in_bytes"};
   // Above `high` the kernel slows a group down rather than end it.
   if (group.v2) names = {"memory.max", "memory.high"};
-  std::string directory = group.directory;
-  while (true) {
+  for (const std::string& directory : group.Upwards()) {
     for (const std::string& name : names) {
       const std::string path = base::JoinPath(directory, name);
       uint64_t bytes = 0;
@@ -123,8 +50,6 @@ void TakeLimitOf(base::FileSystem& fs, const MemoryGroup& group, MemoryLimit* li
         Take(bytes, path, limit);
       }
     }
-    if (directory.size() <= group.top.size()) break;
-    directory.resize(directory.rfind('/'));
   }
   if (group.v2) return;
   // With the groups that a container cannot see.
@@ -134,30 +59,9 @@ void TakeLimitOf(base::FileSystem& fs, const MemoryGroup& group, MemoryLimit* li
 
 }  // namespace
 
-std::vector<MemoryGroup> FindMemoryGroups(std::string_view cgroup, std::string_view mounts) {
-  std::vector<MemoryGroup> groups;
-  const std::vector<Mount> known = MemoryMounts(mounts);
-  for (const absl::string_view line :
-       absl::StrSplit(absl::string_view(cgroup.data(), cgroup.size()), '\n')) {
-    // HIERARCHY:CONTROLLERS:GROUP, and 0::GROUP for v2 (cgroups(7))
-    const std::vector<std::string> fields = absl::StrSplit(line, absl::MaxSplits(':', 2));
-    if (fields.size() != 3) continue;
-    const bool v2 = fields[0] == "0" && fields[1].empty();
-    if (!v2 && !Lists(fields[1], "memory")) continue;
-    const auto mount =
-        std::find_if(known.begin(), known.end(), [v2](const Mount& each) { return each.v2 == v2; });
-    if (mount == known.end()) continue;
-    groups.push_back({v2, DirectoryOf(fields[2], *mount), mount->point});
-  }
-  return groups;
-}
-
 MemoryLimit FindGroupLimit(base::FileSystem& fs) {
   MemoryLimit limit;
-  for (const MemoryGroup& group : FindMemoryGroups(ReadKernelFile(fs, "/proc/self/cgroup"),
-                                                   ReadKernelFile(fs, "/proc/self/mountinfo"))) {
-    TakeLimitOf(fs, group, &limit);
-  }
+  for (const ControlGroup& group : OwnControlGroups("memory", fs)) TakeLimitOf(fs, group, &limit);
   return limit;
 }
 

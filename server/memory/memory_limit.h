@@ -7,8 +7,6 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "server/base/file_system.h"
 
@@ -23,19 +21,6 @@ struct MemoryLimit {
 MemoryLimit FindMemoryLimit(base::FileSystem& fs);
 // What the control groups allow: the kernel ends processes that take more.
 MemoryLimit FindGroupLimit(base::FileSystem& fs);
-
-// --- The parts, for tests.
-
-// Where the kernel may say a limit for the memory of a process.
-struct MemoryGroup {
-  bool v2 = false;
-  std::string directory;  // of the process's own group
-  std::string top;        // where the mounted hierarchy begins: `directory` or above it
-};
-
-// `cgroup`: /proc/self/cgroup; `mounts`: /proc/self/mountinfo. Groups that no mount shows are left
-// out.
-std::vector<MemoryGroup> FindMemoryGroups(std::string_view cgroup, std::string_view mounts);
 
 // The part of the machine's memory that a member takes when nothing limits it: others live there
 // too.

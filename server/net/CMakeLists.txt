@@ -31,6 +31,7 @@ etcdd_library(
     timer_queue.cc
   HEADERS
     byte_stream.h
+    connection_memory.h
     dialer.h
     event_loop.h
     input_gate.h

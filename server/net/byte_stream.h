@@ -55,6 +55,8 @@ class ByteStream {
   // True when the stream itself holds bytes the kernel did not take (parts of a handshake, records
   // of a Write). When output space is announced, call Write, with an empty buffer if need be.
   virtual bool holds_output() const { return false; }
+  // The memory of these bytes.
+  virtual size_t output_bytes() const { return 0; }
   // False until the handshake is over. Once a handshake has failed, Read still takes and drops
   // what comes, so that the owner can linger until the other side has read why.
   virtual bool ready() const { return true; }

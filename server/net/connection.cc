@@ -20,12 +20,15 @@ Connection::Connection(LoopShared* shared, const Services* services, Owner* owne
     : shared_(shared),
       services_(services),
       owner_(owner),
+      memory_(shared->memory),
+      unsent_in_stream_(&shared->memory->unread_bytes),
       stream_(std::move(stream)),
       peer_(std::make_shared<const RemotePeer>(RemotePeer{std::move(peer), {}})),
       shaking_hands_(!stream_->ready()),
       flush_hook_(this, &Connection::Flush),
       read_hook_(this, &Connection::ReadInput),
       timer_([this] { OnTimeout(); }) {
+  CountItself();
   stream_->Watch(&loop(), this);
   if (shaking_hands_) {
     stream_->OnHandshakeProgress([this] { loop().NextTurn(&read_hook_); });
@@ -110,6 +113,14 @@ void Connection::OnHandshakeDone() {
   peer_ = std::make_shared<const RemotePeer>(
       RemotePeer{peer_->address, std::string(stream_->peer_common_name()), stream_->encrypted()});
   timer_.Cancel();
+  CountItself();
+}
+
+void Connection::CountItself() {
+  own_bytes_.Set(shaking_hands_         ? kTlsHandshakeBytes
+                 : stream_->encrypted() ? kTlsConnectionBytes
+                                        : kPlainConnectionBytes);
+  Settle();
 }
 
 void Connection::OnTimeout() {
@@ -168,6 +179,7 @@ IoResult Connection::Write(OutputBuffer* output) {
 
 void Connection::CountUnsent(bool counts) {
   if (unsent_ == nullptr) return;
+  unsent_in_stream_.Set(counts ? stream_->output_bytes() : 0);
   base::ClientMemory& memory = *shared_->memory;
   int64_t own = 0;
   unsent_->ForEachPiece([&](size_t size, const PieceOwner& owner) {
@@ -243,6 +255,14 @@ void Connection::Drain() {
   }
 }
 
+void Connection::MakeWay() {
+  const absl::Status why = shared_->memory->Refuse();
+  if (shaking_hands_) stream_->AbandonHandshake("no memory for more TLS handshakes");
+  if (session_ != nullptr) session_->SayWhyClosed(why);
+  Flush();
+  Close();
+}
+
 void Connection::Close() {
   if (stream_ == nullptr) return;
   timer_.Cancel();
@@ -258,6 +278,7 @@ void Connection::Close() {
   stream_.reset();
   CountUnsent(false);
   unsent_.reset();
+  own_bytes_.Set(0);
   owner_->OnConnectionClosed(this);
 }
 

@@ -81,6 +81,10 @@ class Connection final : private SessionHost, private IoHandler, private PushQue
   void Drain();
   // Ends it now. Requires: not inside the session.
   void Close();
+  // The same because others need its memory.
+  void MakeWay();
+  // Whether it has a place among the connections that stay, or gets one now.
+  bool Settle() { return !shaking_hands_ && memory_.Settle(); }
 
  private:
   struct Hook final : TurnHook {
@@ -96,7 +100,7 @@ class Connection final : private SessionHost, private IoHandler, private PushQue
   bool is_turn_of_pushes() const override { return writing_pushes_; }
   void WantInput() override;
   const std::shared_ptr<const RemotePeer>& peer() const override { return peer_; }
-  base::ClientMemory& client_memory() override { return *shared_->memory; }
+  ConnectionMemory& open_memory() override { return memory_; }
   void OnInputGate() override { WantInput(); }
   void OnReady(uint32_t events) override;
 
@@ -105,6 +109,8 @@ class Connection final : private SessionHost, private IoHandler, private PushQue
   bool MayShakeHands();
   // The handshake is over: from here on the connection is like any other.
   void OnHandshakeDone();
+  // Counts what the connection itself takes.
+  void CountItself();
   void OnTimeout();
   void Process(std::string_view bytes);
   // Makes the session as soon as the first bytes tell which; false when the connection was ended.
@@ -120,6 +126,9 @@ class Connection final : private SessionHost, private IoHandler, private PushQue
   LoopShared* const shared_;
   const Services* const services_;
   Owner* const owner_;
+  ConnectionMemory memory_;
+  ConnectionMemory::Part own_bytes_{&memory_};
+  base::CountedBytes unsent_in_stream_;
   std::unique_ptr<ByteStream> stream_;  // nullptr once closed
   std::shared_ptr<const RemotePeer> peer_;  // replaced once, when a handshake told the name
   std::unique_ptr<ProtocolSession> session_;

@@ -14,7 +14,8 @@ FrontDoor::FrontDoor(EventLoop* loop, FrontDoorOptions options)
     : loop_(loop),
       options_(std::move(options)),
       shared_(loop, options_.client_memory),
-      drain_timer_([this] { CloseAll(); }) {}
+      drain_timer_([this] { CloseAll(); }),
+      newcomer_timer_([this] { loop_->NextTurn(this); }) {}
 
 FrontDoor::~FrontDoor() {
   drained_ = nullptr;
@@ -75,7 +76,37 @@ std::vector<std::string> FrontDoor::addresses() const {
   return result;
 }
 
+bool FrontDoor::IsFull() const {
+  return connections_.size() >= options_.connections_max ||
+         !ConnectionMemory::TakesNewcomers(*shared_.memory);
+}
+
+const FrontDoor::Newcomer* FrontDoor::OldestNewcomer() {
+  while (!newcomers_.empty() && newcomers_.front().connection->Settle()) {
+    connections_.at(newcomers_.front().connection).newcomer.reset();
+    newcomers_.pop_front();
+  }
+  return newcomers_.empty() ? nullptr : &newcomers_.front();
+}
+
+bool FrontDoor::MayAccept() {
+  if (holding_) return false;
+  const Newcomer* const oldest = OldestNewcomer();
+  if (!IsFull()) return true;
+  if (oldest == nullptr) return false;
+  if (loop_->now() >= oldest->stays_until) return true;
+  // A handshake that ends makes room as well, and nobody tells.
+  newcomer_timer_.Schedule(&loop_->timers(), loop_->now() + kNewcomerTimeMin / 50);
+  return false;
+}
+
 void FrontDoor::OnAccepted(Listener* listener, int fd, std::string peer) {
+  shared_.memory->NoteRoom();
+  for (const Newcomer* oldest = OldestNewcomer();
+       oldest != nullptr && IsFull() && loop_->now() >= oldest->stays_until;
+       oldest = OldestNewcomer()) {
+    oldest->connection->MakeWay();
+  }
   for (const auto& port : ports_) {
     if (port->listener.get() != listener) continue;
     Connection::Owner* const owner = this;
@@ -89,7 +120,12 @@ void FrontDoor::OnAccepted(Listener* listener, int fd, std::string peer) {
     auto connection = std::make_unique<Connection>(&shared_, &port->services, owner,
                                                    std::move(stream), std::move(peer));
     Connection* key = connection.get();
-    connections_.emplace(key, std::move(connection));
+    Accepted& accepted = connections_[key];
+    accepted.connection = std::move(connection);
+    if (!key->Settle()) {
+      accepted.newcomer =
+          newcomers_.insert(newcomers_.end(), {key, loop_->now() + kNewcomerTimeMin});
+    }
     return;
   }
   ETCDD_CHECK_MSG(false, "a connection from an unknown listener");
@@ -98,7 +134,8 @@ void FrontDoor::OnAccepted(Listener* listener, int fd, std::string peer) {
 void FrontDoor::OnConnectionClosed(Connection* connection) {
   const auto entry = connections_.find(connection);
   ETCDD_CHECK(entry != connections_.end());
-  closed_.push_back(std::move(entry->second));
+  if (entry->second.newcomer.has_value()) newcomers_.erase(*entry->second.newcomer);
+  closed_.push_back(std::move(entry->second.connection));
   connections_.erase(entry);
   loop_->NextTurn(this);
 }

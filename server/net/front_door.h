@@ -8,11 +8,17 @@
 //   ETCDD_RETURN_IF_ERROR(door.Listen("http://127.0.0.1:2379"));
 //   ... door.Drain(absl::Seconds(5), [] { ... });
 //
+// A connection for which there is no room is accepted all the same, as a newcomer
+// (connection_memory.h): a health check passes, and a stream gets a refusal that says why. When
+// newcomers have filled their share, the oldest is closed for the next.
+//
 // Confined to the loop (or its thread before Run). Destroy it outside of a turn, or from a posted
 // task, never from a handler.
 
 #include <cstddef>
+#include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -87,9 +93,19 @@ class FrontDoor final : private Listener::Owner, private Connection::Owner, priv
     std::unique_ptr<Listener> listener;
   };
 
-  bool MayAccept() override {
-    return !holding_ && connections_.size() < options_.connections_max;
-  }
+  struct Newcomer {
+    Connection* connection = nullptr;
+    absl::Duration stays_until;  // at least
+  };
+  struct Accepted {
+    std::unique_ptr<Connection> connection;
+    std::optional<std::list<Newcomer>::iterator> newcomer;
+  };
+
+  bool MayAccept() override;
+  bool IsFull() const;
+  // Null: there is none. Older ones get their places on the way.
+  const Newcomer* OldestNewcomer();
   void OnAccepted(Listener* listener, int fd, std::string peer) override;
   void OnConnectionClosed(Connection* connection) override;
   void OnTurn() override;
@@ -101,10 +117,12 @@ class FrontDoor final : private Listener::Owner, private Connection::Owner, priv
   bool holding_ = false;
   // Ports stay (connections point to their services); Drain drops only the listeners.
   std::vector<std::unique_ptr<Port>> ports_;
-  std::unordered_map<Connection*, std::unique_ptr<Connection>> connections_;
+  std::unordered_map<Connection*, Accepted> connections_;
+  std::list<Newcomer> newcomers_;  // oldest first; some may have found a place since
   std::vector<std::unique_ptr<Connection>> closed_;  // destroyed at the next turn
   absl::AnyInvocable<void()> drained_;
   Timer drain_timer_;
+  Timer newcomer_timer_;  // until the oldest may be closed
 };
 
 }  // namespace etcdd::net

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "server/base/arenas.h"
 #include "server/base/check.h"
 
 namespace etcdd::net {
@@ -27,6 +28,7 @@ IoThreads::IoThreads(const base::Clock* clock, int count) {
   for (int i = 0; i < count; ++i) {
     Worker& worker = *workers_.emplace_back(std::make_unique<Worker>(clock));
     worker.thread = std::thread([&worker] {
+      base::JoinArena();
       pthread_setname_np(pthread_self(), "io");
       worker.loop.Run();
     });

@@ -26,6 +26,9 @@ inline constexpr size_t kSharedPieceBytesMin = 4 << 10;
 // not taken, written and not sent.
 inline constexpr size_t kThreadedUnreadBytesMax = 512 << 10;
 inline constexpr size_t kThreadedUnwrittenBytesMax = 1 << 20;
+// Above so much of all connections together, each holds one short piece that is not taken.
+inline constexpr size_t kThreadedUnreadTotalBytesMax = 4 << 20;
+inline constexpr size_t kThreadedShortPieceBytes = 4 << 10;
 inline constexpr int kListenBacklog = 4096;
 // Connections accepted per readiness event before others get their turn.
 inline constexpr int kAcceptsPerTurnMax = 64;
@@ -53,6 +56,27 @@ inline constexpr size_t kTlsBatchBytes = 256 << 10;
 inline constexpr size_t kTlsFileBytesMax = 32 << 20;
 // Time a closing connection waits for the client to read the last bytes and close.
 inline constexpr absl::Duration kLingerMax = absl::Milliseconds(500);
+
+// --- what is open (connection_memory.h) ---
+// What each takes before it holds headers or messages: with its handler, and with what the kernel
+// keeps for a socket.
+inline constexpr size_t kPlainConnectionBytes = 8 << 10;
+inline constexpr size_t kTlsConnectionBytes = 32 << 10;
+inline constexpr size_t kTlsHandshakeBytes = 80 << 10;
+inline constexpr size_t kWebSocketBytes = 12 << 10;
+inline constexpr size_t kCallBytes = 1 << 10;
+inline constexpr size_t kStreamBytes = 2 << 10;
+inline constexpr size_t kPageBytes = 4 << 10;
+// The header of a page exists as it was read, for its handler, and as metadata of the gateway.
+inline constexpr size_t kPageHeadCopies = 3;
+// Memory of a header that needs no room: enough for a signed token.
+inline constexpr size_t kShortHeadBytesMax = 12 << 10;
+// Of one connection, in the reserve: unary calls, and renewals and pages. The first of each is
+// always taken.
+inline constexpr size_t kReserveCallsMax = 128;
+inline constexpr size_t kReserveStreamsMax = 8;
+// A newcomer has so long before it must make way.
+inline constexpr absl::Duration kNewcomerTimeMin = absl::Milliseconds(250);
 
 // --- HTTP/2 ---
 // What a request may send before it is granted more. Where requests may take less than 512 MiB it
@@ -98,9 +122,6 @@ inline constexpr size_t kSentMessageBytesMax = 0x7fffffff;
 inline constexpr int64_t kOpenHeadsBytesMax = 32 << 20;
 // Request messages of one connection that are still arriving; the stream that exceeds it fails.
 inline constexpr int64_t kAssemblingBytesMax = 256 << 20;
-// The same for all connections together, in shares of what requests may take (client_memory.h):
-// those that are half there cannot wait, so memory would end here.
-inline constexpr int64_t kArrivingSharesMax = 4;
 // Queued bytes of one stream above which Send says false; on_writable comes at a quarter of it.
 inline constexpr size_t kStreamQueueBytesHigh = 1 << 20;
 // The same once the streams of the connection together have queued kConnectionQueueBytesHigh, or

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "server/base/client_memory.h"
+#include "server/net/connection_memory.h"
 #include "server/net/event_loop.h"
 #include "server/net/input_gate.h"
 #include "server/net/output_buffer.h"
@@ -33,7 +34,8 @@ class SessionHost {
   virtual void WantInput() = 0;
   virtual const std::shared_ptr<const RemotePeer>& peer() const = 0;
   // Where the session counts what its client makes it hold.
-  virtual base::ClientMemory& client_memory() = 0;
+  virtual ConnectionMemory& open_memory() = 0;
+  base::ClientMemory& client_memory() { return open_memory().all(); }
 
  protected:
   ~SessionHost() = default;
@@ -58,6 +60,8 @@ class ProtocolSession {
   virtual bool failed() const { return false; }
   // The connection has gone; ends all requests. Nothing else is called afterwards.
   virtual void OnConnectionLost() = 0;
+  // The connection is about to be closed: tells the client why, if the protocol has a way.
+  virtual void SayWhyClosed(const absl::Status&) {}
   // Finishes what runs, takes nothing new; then finished().
   virtual void Drain() = 0;
 };

@@ -13,10 +13,16 @@
 namespace etcdd::net {
 namespace {
 
+// Counts::unread of all streams. Connections that wait for memory are not read, and what is read
+// ahead for them must not grow with their number.
+std::atomic<size_t> unread_of_all_streams{0};
+
 // What the two sides know of each other without a message. Each flag is set by the side that waits
 // and taken by the one it waits for, after which the count is looked at again: nobody sleeps while
 // there is room.
 struct Counts {
+  ~Counts() { unread_of_all_streams.fetch_sub(unread.load()); }
+
   std::atomic<size_t> unread{0};     // bytes received that the connection has not taken
   std::atomic<size_t> unwritten{0};  // bytes to send that the kernel has not taken
   std::atomic<bool> reader_waits{false};
@@ -82,12 +88,15 @@ class AwayEnd final : public std::enable_shared_from_this<AwayEnd>, private IoHa
     if (stream_ == nullptr || ended_) return;
     // Of this thread: no stream needs it between two calls.
     static thread_local const ReceiveBuffer buffer;
-    if (counts_->unread.load() >= kThreadedUnreadBytesMax) {
+    const bool crowded = unread_of_all_streams.load() > kThreadedUnreadTotalBytesMax;
+    const size_t unread_max = crowded ? 1 : kThreadedUnreadBytesMax;
+    if (counts_->unread.load() >= unread_max) {
       counts_->reader_waits.store(true);
-      if (counts_->unread.load() >= kThreadedUnreadBytesMax) return;
+      if (counts_->unread.load() >= unread_max) return;
     }
+    const size_t capacity = crowded ? kThreadedShortPieceBytes : kReceiveBufferBytes;
     size_t count = 0;
-    const IoResult result = stream_->Read(buffer.data(), kReceiveBufferBytes, &count);
+    const IoResult result = stream_->Read(buffer.data(), capacity, &count);
     News news;
     if (!told_ready_ && stream_->ready()) {
       news.ready = told_ready_ = true;
@@ -98,6 +107,7 @@ class AwayEnd final : public std::enable_shared_from_this<AwayEnd>, private IoHa
         // Bytes behind a failed handshake are nobody's.
         if (told_ready_) news.input.assign(buffer.data(), count);
         counts_->unread.fetch_add(news.input.size());
+        unread_of_all_streams.fetch_add(news.input.size());
         break;
       case IoResult::kWouldBlock:
         break;
@@ -110,7 +120,7 @@ class AwayEnd final : public std::enable_shared_from_this<AwayEnd>, private IoHa
         break;
     }
     if (news.ready || news.end != IoResult::kOk || !news.input.empty()) Tell(std::move(news));
-    const bool more = count == kReceiveBufferBytes || hung_up_ || stream_->has_pending();
+    const bool more = count == capacity || hung_up_ || stream_->has_pending();
     if (more && !ended_ && result != IoResult::kWouldBlock) {
       loop_->Post([self = shared_from_this()] { self->Read(); });
     }
@@ -227,6 +237,7 @@ class ThreadedStream final : public ByteStream {
     counts_->writer_waits.store(true);
     return counts_->unwritten.load() != 0;
   }
+  size_t output_bytes() const override { return counts_->unwritten.load(); }
   bool ready() const override { return ready_; }
   std::string_view peer_common_name() const override { return common_name_; }
   std::string error_text() const override { return error_; }
@@ -254,6 +265,7 @@ class ThreadedStream final : public ByteStream {
  private:
   void Took(size_t count) {
     taken_ += count;
+    unread_of_all_streams.fetch_sub(count);
     if (taken_ == input_.size()) {
       std::string().swap(input_);  // an idle connection holds none
       taken_ = 0;

@@ -2,9 +2,11 @@
 etcdd_library(
   NAME etcdd_process
   SOURCES
+    processors.cc
     signals.cc
     system.cc
   HEADERS
+    processors.h
     signals.h
     system.h
   DEPENDS
@@ -12,4 +14,5 @@ etcdd_library(
     absl::status
     absl::statusor
     absl::time
+    etcdd_memory
     etcdd_net)

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <cstdint>
 #include <cstdlib>
@@ -27,6 +28,8 @@ namespace {
 // has to stop. etcd's figure; and on top of it, while there is room, what the storage keeps open.
 constexpr uint64_t kReservedDescriptorsMin = 150;
 constexpr uint64_t kReservedDescriptorsMax = kReservedDescriptorsMin + 512;
+
+std::atomic<bool> memory_is_locked = false;
 
 // Whether the process may lock more memory than its limit says.
 bool MayLockAnything() {
@@ -93,6 +96,7 @@ absl::Status LockMemory() {
         "the service); it is ",
         limit.rlim_cur, " bytes"));
   }
+  memory_is_locked = true;
   // On first use, or the stacks of all threads would be filled with pages nobody touches.
   if (::mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {
     return absl::FailedPreconditionError(
@@ -117,3 +121,15 @@ void NotifyServiceManager(const std::string& message,
 }
 
 }  // namespace etcdd::server
+
+// jemalloc gives freed pages back with MADV_DONTNEED, which the kernel refuses for locked ones. It
+// calls this function through the dynamic linker, which takes the program's own definition first;
+// unlike its hooks that covers arenas that are made later. It holds locks meanwhile, so nothing
+// here may allocate. MADV_DONTNEED_LOCKED would need Linux 5.18.
+extern "C" int madvise(void* address, size_t bytes, int advice) noexcept {
+  const bool unlocks = advice == MADV_DONTNEED && etcdd::server::memory_is_locked;
+  if (unlocks) ::syscall(SYS_munlock, address, bytes);
+  const auto result = static_cast<int>(::syscall(SYS_madvise, address, bytes, advice));
+  if (unlocks) ::syscall(SYS_mlock2, address, bytes, MLOCK_ONFAULT);
+  return result;
+}

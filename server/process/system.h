@@ -19,8 +19,9 @@ namespace etcdd::server {
 // returns how many connections of clients fit. An error when none do.
 absl::StatusOr<size_t> MakeRoomForConnections();
 
-// Keeps all pages of the process in memory from their first use on (--memory-mlock). An error when
-// the process may not lock as much as it will need: it would fail later, in the middle of its work.
+// Keeps all pages of the process in memory from their first use until the allocator gives them back
+// (--memory-mlock). An error when the process may not lock as much as it will need: it would fail
+// later, in the middle of its work.
 absl::Status LockMemory();
 
 // What this process may still write to the disk that `path` is on; UINT64_MAX: it cannot be told.

@@ -9,10 +9,16 @@
 #include <string>
 #include <utility>
 
+#include "server/base/client_memory.h"
 #include "server/concurrency/contender.h"
 #include "server/rpc/request.h"
 
 namespace etcdd::rpc {
+
+// A request that waits for its place, beside what the front door counts for it: so much, and so
+// many copies of its name and value.
+inline constexpr size_t kContenderBytes = 1536;
+inline constexpr size_t kContenderCopies = 8;
 
 // Without a lease a recipe grants one (LOCK-001), and apply does not ask who may do that.
 inline Effect EffectWithLease(int64_t lease) {
@@ -25,13 +31,21 @@ inline void Contend(const Request& request, std::shared_ptr<concurrency::Claims>
   using concurrency::Contender;
   server::EtcdServer* const server = request.Admit(EffectWithLease(options.lease));
   if (server == nullptr) return;
+  base::ClientMemory* const memory = server->client_memory();
+  const size_t bytes = kContenderBytes + kContenderCopies * request.body().size();
+  if (memory != nullptr && !memory->HasRoom(bytes)) return request.Finish(memory->Refuse());
+  const auto counted =
+      std::make_shared<base::CountedBytes>(memory != nullptr ? &memory->open_bytes : nullptr);
+  counted->Set(bytes);
   options.who = request.who();
-  auto contender = std::make_shared<Contender>(
-      server, std::move(claims), std::move(options),
-      [request, make_reply = std::move(make_reply)](absl::StatusOr<Contender::Place> place) {
-        if (!place.ok()) return request.Finish(place.status());
-        request.Finish(absl::OkStatus(), make_reply(*place));
-      });
+  auto contender =
+      std::make_shared<Contender>(server, std::move(claims), std::move(options),
+                                  [request, counted, make_reply = std::move(make_reply)](
+                                      absl::StatusOr<Contender::Place> place) {
+                                    counted->Set(0);
+                                    if (!place.ok()) return request.Finish(place.status());
+                                    request.Finish(absl::OkStatus(), make_reply(*place));
+                                  });
   request.WaitForOthers([contender] { contender->Cancel(); });
   contender->Start();
 }

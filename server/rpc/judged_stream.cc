@@ -3,6 +3,24 @@
 #include "server/base/api_error.h"
 
 namespace etcdd::rpc {
+namespace {
+
+// A message in a list, beside its bytes.
+constexpr size_t kBytesPerHeldMessage = 48;
+// What the front door counts for a stream covers such a message.
+constexpr size_t kOrdinaryMessageBytesMax = 256;
+// With those that a handler keeps, such as the name of an election in its ranges and watches.
+constexpr size_t kLastMessageCopies = 6;
+
+}  // namespace
+
+JudgedStream::JudgedStream(Judge* judge, const Method* method, std::shared_ptr<Stream> inner)
+    : judge_(judge),
+      method_(method),
+      inner_(std::move(inner)),
+      memory_(judge->server()->client_memory()),
+      last_message_bytes_(memory_ != nullptr ? &memory_->open_bytes : nullptr),
+      held_bytes_(memory_ != nullptr ? &memory_->arriving_bytes : nullptr) {}
 
 // Held by the events of the stream below, which go once none of them can run any more; and with
 // them the handler's, which own the handler and so this stream.
@@ -69,16 +87,22 @@ void JudgedStream::Finish(absl::Status status) {
 void JudgedStream::OnDone() {
   over_ = true;
   held_.clear();
+  held_bytes_.Set(0);
+  last_message_bytes_.Set(0);
   if (auto on_done = std::exchange(events_.on_done, nullptr)) on_done();
 }
 
 void JudgedStream::OnMessage(std::string_view message) {
   if (over_) return;
   if (paused_ || delivering_ || !held_.empty()) {
-    if (held_bytes_ + held_.size() * sizeof(std::string) >= kHeldBytesMax) {
+    if (held_bytes_.bytes() >= kHeldBytesMax) {
       return Finish(base::ApiError(base::ErrorId::kTooManyRequests));
     }
-    held_bytes_ += message.size();
+    if (memory_ != nullptr && memory_->HasTooManyUnfinished() &&
+        held_bytes_.bytes() + message.size() > kOrdinaryMessageBytesMax) {
+      return Finish(base::TooManyUnfinishedError());
+    }
+    held_bytes_.Set(held_bytes_.bytes() + kBytesPerHeldMessage + message.size());
     held_.emplace_back(message);
     return;
   }
@@ -89,6 +113,7 @@ void JudgedStream::OnMessage(std::string_view message) {
 
 void JudgedStream::Resume() {
   last_message_.reset();  // it is answered
+  last_message_bytes_.Set(0);
   paused_ = false;
   DeliverHeld();
 }
@@ -99,7 +124,7 @@ void JudgedStream::DeliverHeld() {
   while (!paused_ && !over_ && !held_.empty()) {
     const std::string message = std::move(held_.front());
     held_.pop_front();
-    held_bytes_ -= message.size();
+    held_bytes_.Set(held_bytes_.bytes() - kBytesPerHeldMessage - message.size());
     inner_->admission().repeats = 0;
     Deliver(message);
   }
@@ -116,6 +141,20 @@ absl::Status JudgedStream::Check(std::string_view message) {
   return may;
 }
 
+bool JudgedStream::Remember(std::string_view message) {
+  if (memory_ != nullptr && message.size() > kOrdinaryMessageBytesMax) {
+    const size_t bytes = kLastMessageCopies * message.size();
+    last_message_bytes_.Set(0);
+    if (!memory_->HasRoom(bytes)) {
+      Finish(memory_->Refuse());
+      return false;
+    }
+    last_message_bytes_.Set(bytes);
+  }
+  last_message_ = message;
+  return true;
+}
+
 void JudgedStream::Deliver(std::string_view message) {
   const bool has_caught_up = caught_up_for_ > 0;
   if (has_caught_up) --caught_up_for_;
@@ -127,7 +166,7 @@ void JudgedStream::Deliver(std::string_view message) {
     may = Judge::Refusal(*inner_, *method_, std::move(may));
     return parts_.has_value() ? parts_->refuse(may) : Finish(std::move(may));
   }
-  if (!parts_.has_value()) last_message_ = message;
+  if (!parts_.has_value() && !Remember(message)) return;
   delivering_ = true;
   if (events_.on_message) events_.on_message(message);
   delivering_ = false;

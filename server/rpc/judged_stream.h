@@ -9,8 +9,8 @@
 // Confined to the server strand.
 
 #include <cstddef>
-#include <deque>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,6 +19,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "server/base/client_memory.h"
 #include "server/rpc/call.h"
 #include "server/rpc/judge.h"
 
@@ -33,8 +34,7 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
   // `judge` and `method` must outlive the stream.
   static void Serve(Judge* judge, const Method* method, std::shared_ptr<Stream> inner,
                     const Handler& handler);
-  JudgedStream(Judge* judge, const Method* method, std::shared_ptr<Stream> inner)
-      : judge_(judge), method_(method), inner_(std::move(inner)) {}
+  JudgedStream(Judge* judge, const Method* method, std::shared_ptr<Stream> inner);
 
   // --- As in Stream ---
 
@@ -84,15 +84,19 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
   void DeliverHeld();
   void CatchUpAndDeliver(std::string message, bool must_succeed);
   absl::Status Check(std::string_view message);
+  // False: there is no memory for it, and the stream has ended.
+  bool Remember(std::string_view message);
 
   Judge* const judge_;
   const Method* const method_;
   const std::shared_ptr<Stream> inner_;
-  Stream::Events events_;  // the handler's
+  base::ClientMemory* const memory_;  // may be null
+  Stream::Events events_;             // the handler's
   std::optional<Parts> parts_;
   std::optional<std::string> last_message_;  // without parts_
-  std::deque<std::string> held_;
-  size_t held_bytes_ = 0;
+  base::CountedBytes last_message_bytes_;
+  std::list<std::string> held_;
+  base::CountedBytes held_bytes_;
   size_t caught_up_for_ = 0;  // so many of the next messages
   bool paused_ = false;
   bool delivering_ = false;

@@ -71,7 +71,7 @@ class SessionHost final : public net::SessionHost {
   void WantFlush() override {}
   void WantInput() override {}
   const std::shared_ptr<const net::RemotePeer>& peer() const override { return peer_; }
-  base::ClientMemory& client_memory() override { return memory_; }
+  net::ConnectionMemory& open_memory() override { return open_memory_; }
 
   SmallEcho services;
   net::Http1Options http;
@@ -123,6 +123,7 @@ class SessionHost final : public net::SessionHost {
   }
 
   base::ClientMemory memory_;
+  net::ConnectionMemory open_memory_{&memory_};
   net::ManualClock clock_;
   net::EventLoop loop_{&clock_};
   const std::shared_ptr<const net::RemotePeer> peer_ =

@@ -23,6 +23,10 @@ class Http1HeadParser {
   Outcome Read(std::string* input);
   bool done() const { return done_; }
   size_t bytes() const { return bytes_; }  // taken
+  // A field of three bytes takes twenty times as much.
+  size_t memory_bytes() const {
+    return bytes_ + head_.headers.capacity() * sizeof(Http1Headers::value_type);
+  }
 
   // Method, target and fields, as far as they have come.
   const Http1Request& head() const { return head_; }

@@ -155,7 +155,9 @@ class Http1Session::Exchange final : public Http1Exchange {
   bool Written() {
     session_->CountMemory();
     session_->host_->WantFlush();
-    if (session_->output_.size() <= kHttp1QueueBytesHigh) return true;
+    if (session_->output_.size() <= Http1QueueBytesHigh(session_->host_->client_memory())) {
+      return true;
+    }
     session_->write_refused_ = true;
     return false;
   }
@@ -181,6 +183,7 @@ Http1Session::Http1Session(const Http1Options* options, SessionHost* host)
       host_(host),
       request_timer_([this] { OnTimeout(); }),
       stall_timer_([this] { OnStalled(); }),
+      head_bytes_(&host->open_memory()),
       arriving_(&host->client_memory().arriving_bytes),
       unanswered_(&host->client_memory().unanswered_bytes),
       unread_(&host->client_memory().unread_bytes) {
@@ -192,7 +195,7 @@ Http1Session::~Http1Session() { OnConnectionLost(); }
 void Http1Session::NextRequest() {
   parser_.emplace();
   body_reader_ = Http1BodyReader();
-  body_.clear();
+  std::string().swap(body_);
   in_pieces_ = false;
   body_held_ = false;
   expects_continue_ = false;
@@ -237,6 +240,11 @@ void Http1Session::Receive(std::string_view bytes) {
   if (begins) ScheduleTimeout();
   input_.append(bytes);
   Advance();
+  if (arriving_.bytes() > kPooledStringBytesMax && !in_pieces_ && !closing_ &&
+      host_->client_memory().HasTooManyUnfinished()) {
+    OnMalformed(503, std::string(base::TooManyUnfinishedError().message()));
+    CountMemory();
+  }
 }
 
 bool Http1Session::MayParse() const {
@@ -246,7 +254,7 @@ bool Http1Session::MayParse() const {
     return in_pieces_ && !body_held_ && !body_reader_.done() && exchange_->reads_body();
   }
   // Answers wait for a client that reads them: Produce goes on with the requests behind.
-  return !closing_ && output_.size() <= kHttp1QueueBytesHigh;
+  return !closing_ && output_.size() <= Http1QueueBytesHigh(host_->client_memory());
 }
 
 void Http1Session::Advance() {
@@ -261,18 +269,34 @@ void Http1Session::Advance() {
 }
 
 void Http1Session::CountMemory() {
-  const bool arrives = exchange_ == nullptr && parser_.has_value();
-  arriving_.Set(input_.size() + (arrives ? parser_->bytes() + body_.size() : 0));
-  unanswered_.Set(exchange_ != nullptr ? parser_->bytes() + exchange_->request().body.size() : 0);
+  if (input_.capacity() > kPooledStringBytesMax + 4 * input_.size()) input_.shrink_to_fit();
+  head_bytes_.Set(HeadBytes() + (exchange_ != nullptr ? kPageBytes : 0));
+  arriving_.Set((reads_head_ ? 0 : input_.size()) + body_.size());
+  unanswered_.Set(exchange_ != nullptr ? exchange_->request().body.size() : 0);
   unread_.Set(output_.size());
 }
 
+size_t Http1Session::HeadBytes() const {
+  return kPageHeadCopies * parser_->memory_bytes() + (reads_head_ ? input_.size() : 0);
+}
+
+bool Http1Session::KeepHead() {
+  const size_t bytes = HeadBytes();
+  ConnectionMemory& memory = host_->open_memory();
+  if (!head_bytes_.Set(bytes) || memory.MayKeepHead(bytes)) return true;
+  SendError(431, absl::StrCat("request header too large for the memory that is left: ",
+                              memory.all().Refuse().message()));
+  return false;
+}
+
 bool Http1Session::ParseHeader() {
-  switch (parser_->Read(&input_)) {
-    case Http1HeadParser::Outcome::kNeedMore: return false;
+  const Http1HeadParser::Outcome outcome = parser_->Read(&input_);
+  reads_head_ = outcome == Http1HeadParser::Outcome::kNeedMore;
+  switch (outcome) {
+    case Http1HeadParser::Outcome::kNeedMore: return !KeepHead();
     case Http1HeadParser::Outcome::kTooLong: OnMalformed(431, "request header too large"); break;
     case Http1HeadParser::Outcome::kMalformed: OnMalformed(400, "400 Bad Request"); break;
-    case Http1HeadParser::Outcome::kDone: return !OnHeader() || ParseBody();
+    case Http1HeadParser::Outcome::kDone: return !KeepHead() || !OnHeader() || ParseBody();
   }
   return true;
 }
@@ -358,6 +382,9 @@ bool Http1Session::OnHeader() {
 
 void Http1Session::Upgrade(const Http1BodyRule& rule) {
   request_timer_.Cancel();
+  if (!host_->open_memory().HasRoom(kWebSocketBytes)) {
+    return SendError(503, std::string(host_->client_memory().Refuse().message()));
+  }
   successor_ = NewWebSocketSession(options_, host_, Head(), rule);
   if (successor_ == nullptr) return SendError(503, "no descriptors left");
   const std::string rest = std::exchange(input_, std::string());
@@ -427,6 +454,9 @@ void Http1Session::SendError(int status, std::string_view text) {
   keep_alive_ = false;
   closing_ = true;
   input_.clear();
+  // At once: many requests may be refused in one turn.
+  std::string().swap(body_);
+  parser_.emplace();
   Http1Response response;
   response.status = status;
   response.content_type = "text/plain; charset=utf-8";
@@ -502,7 +532,8 @@ void Http1Session::Produce(OutputBuffer* out) {
     CountMemory();
     if (exchange_ == nullptr && !closing_ && !input_.empty()) host_->loop().NextTurn(this);
   }
-  if (write_refused_ && exchange_ != nullptr && output_.size() <= kHttp1QueueBytesHigh / 4) {
+  if (write_refused_ && exchange_ != nullptr &&
+      output_.size() <= Http1QueueBytesHigh(host_->client_memory()) / 4) {
     write_refused_ = false;
     const std::shared_ptr<Exchange> exchange = exchange_;
     exchange->TellWritable();
@@ -531,6 +562,10 @@ void Http1Session::OnConnectionLost() {
   output_.Clear();
   AbandonExchange();
   CountMemory();
+}
+
+void Http1Session::SayWhyClosed(const absl::Status& why) {
+  if (successor_ == nullptr && !closing_) OnMalformed(503, std::string(why.message()));
 }
 
 void Http1Session::Drain() {

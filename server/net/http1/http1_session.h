@@ -35,6 +35,12 @@ struct Http1Options {
   absl::Duration request_wait_max = kHttp1RequestWaitMax;
 };
 
+// Queued bytes of an answer above which its handler waits. Thousands of connections may each have a
+// queue.
+inline size_t Http1QueueBytesHigh(const base::ClientMemory& memory) {
+  return memory.unread_bytes > memory.replies_bytes_max ? 0 : kHttp1QueueBytesHigh;
+}
+
 // The value of an answer's Date field.
 std::string HttpDate(absl::Time now);
 
@@ -50,11 +56,12 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   bool wants_input() const override;
   InputGate::Requests requests() const override {
     if (exchange_ != nullptr && !in_pieces_) return InputGate::Requests::kComplete;
-    return input_.empty() ? InputGate::Requests::kNone : InputGate::Requests::kArriving;
+    return arriving_.bytes() == 0 ? InputGate::Requests::kNone : InputGate::Requests::kArriving;
   }
   bool finished() const override;
   bool failed() const override { return failed_; }
   void OnConnectionLost() override;
+  void SayWhyClosed(const absl::Status& why) override;
   void Drain() override;
 
  private:
@@ -62,6 +69,10 @@ class Http1Session final : public ProtocolSession, private TurnHook {
 
   void OnTurn() override;
   void CountMemory();
+  // The memory of the request's header, as far as it has come.
+  size_t HeadBytes() const;
+  // False: there is no memory for it, and the request is refused.
+  bool KeepHead();
   void NextRequest();
   void ScheduleTimeout();
   void OnTimeout();
@@ -73,7 +84,7 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   // These two return false when they need more input.
   bool ParseHeader();
   bool ParseBody();
-  // What is no HTTP: the connection ends.
+  // What is no HTTP, or cannot be held: the connection ends.
   void OnMalformed(int status, std::string_view text);
   // The header is complete; false when the request was refused.
   bool OnHeader();
@@ -109,6 +120,7 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   std::shared_ptr<Exchange> exchange_;  // the request being handled; handlers hold it too
   std::unique_ptr<ProtocolSession> successor_;  // after an upgrade, everything is its business
   bool advancing_ = false;
+  bool reads_head_ = false;  // input_ is a line of a header, and has not ended
   bool keep_alive_ = true;   // of the request being handled
   bool head_only_ = false;   // it was a HEAD request
   bool http_1_0_ = false;    // its client knows no chunks
@@ -121,6 +133,7 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   bool failed_ = false;
   Timer request_timer_;
   Timer stall_timer_;
+  ConnectionMemory::Part head_bytes_;
   base::CountedBytes arriving_;
   base::CountedBytes unanswered_;
   base::CountedBytes unread_;

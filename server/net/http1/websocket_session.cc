@@ -1,6 +1,7 @@
 #include "server/net/http1/websocket_session.h"
 
 #include <deque>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -105,6 +106,7 @@ class Wire {
     if (input_.empty() || !read_) return;
     const size_t count = fill_(input_);
     input_.erase(0, count);
+    if (input_.empty() && input_.capacity() > kPooledStringBytesMax) input_.shrink_to_fit();
     Complete(std::exchange(read_, nullptr), count);
   }
   // Never from within the function that began the operation.
@@ -179,7 +181,11 @@ class Conversation final : public Http1Exchange, public std::enable_shared_from_
         rule_(rule),
         completions_(Completions::OfThisThread()),
         socket_(std::make_unique<Socket>(completions_->context())),
-        close_timer_([this] { Over(); }) {}
+        close_timer_([this] { Over(); }),
+        open_(std::in_place, &host->open_memory()),
+        arriving_(&host->client_memory().arriving_bytes),
+        unanswered_(&host->client_memory().unanswered_bytes),
+        unread_(&host->client_memory().unread_bytes) {}
 
   void Start(const Http1Request& upgrade);
 
@@ -204,12 +210,12 @@ class Conversation final : public Http1Exchange, public std::enable_shared_from_
   bool wants_input() const {
     // Pings are answered: a client that reads no answers may not send more of them.
     return socket_ != nullptr && socket_->next_layer().received() <= kPieceBytesMax &&
-           socket_->next_layer().output.size() <= kHttp1QueueBytesHigh;
+           socket_->next_layer().output.size() <= Http1QueueBytesHigh(host_->client_memory());
   }
   bool finished() const { return over_ && socket_->next_layer().output.empty(); }
   // Nothing is sent or received any more.
   void Lose();
-  void Close(websocket::close_code code);
+  void Close(const websocket::close_reason& reason);
 
  private:
   using Socket = websocket::stream<Wire, /*deflateSupported=*/false>;
@@ -225,6 +231,7 @@ class Conversation final : public Http1Exchange, public std::enable_shared_from_
   }
   // Lets begun operations go on.
   void Run();
+  void CountMemory();
   // Goes on reading, but not from within the call that allowed it.
   void ReadLater();
   size_t queued_bytes() const { return message_bytes_ + socket_->next_layer().output.size(); }
@@ -263,12 +270,26 @@ class Conversation final : public Http1Exchange, public std::enable_shared_from_
   absl::AnyInvocable<void()> on_cancel_;
   BodySink sink_;
   Timer close_timer_;
+  std::optional<ConnectionMemory::Part> open_;  // while there is a connection
+  base::CountedBytes arriving_;
+  base::CountedBytes unanswered_;
+  base::CountedBytes unread_;
 };
 
 void Conversation::Run() {
   const std::shared_ptr<Conversation> self = shared_from_this();
   completions_->Run();
-  if (host_ != nullptr) host_->WantFlush();
+  if (host_ == nullptr) return;
+  CountMemory();
+  host_->WantFlush();
+}
+
+void Conversation::CountMemory() {
+  open_->Set(kWebSocketBytes);
+  unanswered_.Set(dispatched_ ? request_.body.size() : 0);
+  arriving_.Set(socket_->next_layer().received() + held_piece_.size() +
+                (dispatched_ ? 0 : request_.body.size()));
+  unread_.Set(queued_bytes());
 }
 
 void Conversation::ReadLater() {
@@ -316,6 +337,7 @@ void Conversation::OnRead(error_code error, size_t) {
   }
   const std::string piece(static_cast<const char*>(piece_.data().data()), piece_.size());
   piece_.consume(piece_.size());
+  if (piece_.capacity() > kPooledStringBytesMax) piece_.shrink_to_fit();
   if (held_back_ && !ended_) {
     held_piece_ = piece;
     return;
@@ -368,7 +390,8 @@ bool Conversation::Write(std::string chunk) {
   }
   Send();
   Run();
-  write_refused_ = queued_bytes() > kHttp1QueueBytesHigh;
+  write_refused_ =
+      host_ != nullptr && queued_bytes() > Http1QueueBytesHigh(host_->client_memory());
   return !write_refused_;
 }
 
@@ -404,12 +427,12 @@ void Conversation::OnSent(error_code error, size_t) {
   Send();
 }
 
-void Conversation::Close(websocket::close_code code) {
+void Conversation::Close(const websocket::close_reason& reason) {
   if (std::exchange(closing_, true) || host_ == nullptr) return;
   Cancel();
   close_timer_.Schedule(&host_->loop().timers(), host_->loop().now() + kLingerMax);
   if (!accepted_) return;
-  socket_->async_close(code, Then(&Conversation::OnClosed));
+  socket_->async_close(reason, Then(&Conversation::OnClosed));
 }
 
 void Conversation::Cancel() {
@@ -429,6 +452,14 @@ void Conversation::Receive(std::string_view bytes) {
   if (over_) return;
   socket_->next_layer().Receive(bytes);
   Run();
+  if (host_ == nullptr || arriving_.bytes() <= kPooledStringBytesMax ||
+      !host_->client_memory().HasTooManyUnfinished()) {
+    return;
+  }
+  Close({websocket::close_code::try_again_later,
+         std::string(base::TooManyUnfinishedError().message())});
+  if (!dispatched_) std::string().swap(request_.body);
+  Run();
 }
 
 void Conversation::Produce(OutputBuffer* out) {
@@ -441,6 +472,8 @@ void Conversation::Produce(OutputBuffer* out) {
     owner.text = std::make_shared<const std::string>(std::exchange(output, std::string()));
     out->AppendShared(*owner.text, owner);
   }
+  CountMemory();
+  if (wants_input()) host_->WantInput();
   if (!std::exchange(write_refused_, false) || !on_writable_) return;
   auto callback = std::exchange(on_writable_, nullptr);
   callback();
@@ -451,6 +484,10 @@ void Conversation::Lose() {
   close_timer_.Cancel();
   over_ = true;
   host_ = nullptr;
+  open_.reset();
+  arriving_.Set(0);
+  unanswered_.Set(0);
+  unread_.Set(0);
   Cancel();
   socket_.reset();
 }

@@ -7,6 +7,7 @@ etcdd_library(
     hpack_field.cc
     http2_frame.cc
     http2_input.cc
+    http2_memory.cc
     http2_output.cc
     http2_session.cc
     http_stream.cc

@@ -70,6 +70,16 @@ void SendQueue::PushMessage(base::Reply message) {
   char prefix[kMessagePrefixBytes];
   WriteMessagePrefix(message.size(), prefix);
   if (message.records().empty() && message.size() < kSharedPieceBytesMin) {
+    // An item takes many times the memory of a short message.
+    Item* const last = items_.empty() ? nullptr : &items_.back();
+    if (last != nullptr && last->long_text == nullptr && last->records.empty() &&
+        last->short_text.size() + message.size() < kSharedPieceBytesMin) {
+      last->Uncount(memory_);
+      last->short_text.append(prefix, sizeof prefix).append(message.text());
+      last->Count(memory_);
+      size_ += sizeof prefix + message.size();
+      return;
+    }
     message.text().insert(0, prefix, sizeof prefix);
   } else {
     Push(std::string(prefix, sizeof prefix));
@@ -159,6 +169,11 @@ void GrpcStream::Abort(const absl::Status& status) {
   if (!finish_set_) cancelled_ = true;
   SetFinish(status);
   TellHandler();
+}
+
+void GrpcStream::DropInput() {
+  reader_.Reset(0, MessageEncoding::kIdentity, {});
+  CountAssembling(0);
 }
 
 void GrpcStream::OnDeadline() {
@@ -302,13 +317,24 @@ void StreamCall::OnData(std::string_view piece) {
   if (finish_set_) return;
   if (!Accepting() || !waiting_input_.empty()) {
     waiting_input_.append(piece);
-    return;
+    return CountAssembling(reader_.assembling() + waiting_input_.size());
   }
-  const size_t size = piece.size();
-  ReadMessages(&piece);
+  ReadOrKeep(piece);
+}
+
+void StreamCall::ReadOrKeep(std::string_view input) {
+  std::string_view rest = input;
+  ReadMessages(&rest);
   if (closed()) return;
-  waiting_input_.assign(piece);
-  session_->ConsumeStream(this, size - piece.size());
+  reader_.DropDelivered();
+  waiting_input_.assign(rest);
+  CountAssembling(reader_.assembling() + rest.size());
+  session_->ConsumeStream(this, input.size() - rest.size());
+}
+
+void StreamCall::DropInput() {
+  std::string().swap(waiting_input_);
+  GrpcStream::DropInput();
 }
 
 void StreamCall::OnEndOfInput() {
@@ -333,12 +359,7 @@ void StreamCall::OnQueueShrunk() {
 
 void StreamCall::DrainWaitingInput() {
   if (!waiting_input_.empty() && Accepting()) {
-    const std::string input = std::exchange(waiting_input_, std::string());
-    std::string_view rest = input;
-    ReadMessages(&rest);
-    if (closed()) return;
-    waiting_input_.assign(rest);
-    session_->ConsumeStream(this, input.size() - rest.size());
+    ReadOrKeep(std::exchange(waiting_input_, std::string()));
   }
   if (!input_ended_ || half_close_told_ || !waiting_input_.empty() || !Accepting()) return;
   half_close_told_ = true;

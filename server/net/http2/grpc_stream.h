@@ -97,6 +97,8 @@ struct StreamWire {
   int64_t receive_window = 0;
   uint32_t owed_window = 0;   // request bytes dealt with and not yet given back as window
   int64_t body_left = -1;     // by its content-length; -1: any number of bytes
+  uint32_t open_bytes = 0;    // what it counts for in its connection's memory
+  bool in_reserve = false;    // it is one of kReserveStreamsMax
   bool headers_sent = false;
   std::optional<RequestFeed::Place> feed;  // while its first window was not enough
   StreamList* list = nullptr;
@@ -127,6 +129,9 @@ class GrpcStream {
   void Close();
   // Ends the request with `status` from our side, whatever the handler does later.
   void Abort(const absl::Status& status);
+  // Frees what has arrived of messages: the end of an aborted request may wait long for its client.
+  // Requires: open, and not within OnData.
+  virtual void DropInput();
 
   int32_t id() const { return id_; }
   bool input_ended() const { return input_ended_; }
@@ -141,6 +146,8 @@ class GrpcStream {
   // Moves the first `count` queued bytes to `out`.
   virtual void Take(size_t count, OutputBuffer* out) { queue_.Take(count, out); }
   bool unknown_encoding() const { return head_->encoding() == MessageEncoding::kUnknown; }
+  // It holds a part of a request, or messages that wait.
+  bool has_unfinished_input() const { return counted_assembling_ > 0; }
   StreamWire& wire() { return wire_; }
   // Requires: open.
   std::shared_ptr<GrpcStream> Share() const { return self_; }
@@ -217,6 +224,7 @@ class StreamCall final : public GrpcStream, public rpc::Stream {
   void OnData(std::string_view piece) override;
   void OnEndOfInput() override;
   void OnQueueShrunk() override;
+  void DropInput() override;
   void Take(size_t count, OutputBuffer* out) override;
 
  private:
@@ -229,6 +237,8 @@ class StreamCall final : public GrpcStream, public rpc::Stream {
   // True while the handler may be given input.
   bool Accepting() const { return !closed() && !finish_set_ && !send_blocked_; }
   void DrainWaitingInput();
+  // Gives the handler the messages of `input` that it may have, and keeps the rest.
+  void ReadOrKeep(std::string_view input);
 
   Events events_;
   bool told_ = false;

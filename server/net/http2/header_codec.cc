@@ -14,6 +14,10 @@ namespace {
 // Blocks remembered per connection, and the longest of them: ten fields of one byte are usual.
 constexpr size_t kKnownBlocksMax = 8;
 constexpr size_t kKnownBlockBytesMax = 32;
+// Each of its bytes may stand for the whole table.
+constexpr size_t kKnownHeadBytesMax = 4 << 10;
+// What nghttp2 allocates for an entry of the table, beside the size that HPACK counts.
+constexpr size_t kBytesPerTableEntry = 160;
 // Of a name or a value as it arrives; nghttp2 refuses the connection for longer ones.
 constexpr size_t kFieldBytesMax = 64 << 10;
 
@@ -79,14 +83,25 @@ HeaderDecoder::~HeaderDecoder() { nghttp2_hd_inflate_del(inflater_); }
 std::shared_ptr<const RequestHead> HeaderDecoder::Decode(std::string_view block) {
   if (!OnlyReferences(block)) {
     known_.clear();
-    return Inflate(block);
+    known_bytes_ = 0;
+    std::shared_ptr<const RequestHead> head = Inflate(block);
+    const size_t entries =
+        nghttp2_hd_inflate_get_num_table_entries(inflater_) + 1 - kFirstDynamicIndex;
+    table_bytes_ =
+        nghttp2_hd_inflate_get_dynamic_table_size(inflater_) + entries * kBytesPerTableEntry;
+    return head;
   }
   for (const Known& known : known_) {
     if (known.block == block) return known.head;
   }
   std::shared_ptr<const RequestHead> head = Inflate(block);
-  if (head != nullptr && block.size() <= kKnownBlockBytesMax) {
-    if (known_.size() == kKnownBlocksMax) known_.erase(known_.begin());
+  if (head != nullptr && block.size() <= kKnownBlockBytesMax &&
+      head->memory_bytes() <= kKnownHeadBytesMax) {
+    if (known_.size() == kKnownBlocksMax) {
+      known_bytes_ -= known_.front().head->memory_bytes();
+      known_.erase(known_.begin());
+    }
+    known_bytes_ += head->memory_bytes();
     known_.push_back({std::string(block), head});
   }
   return head;

@@ -32,6 +32,8 @@ class HeaderDecoder {
   // Requires: a complete block, in the order received. Null when it is malformed; the connection
   // cannot go on then.
   std::shared_ptr<const RequestHead> Decode(std::string_view block);
+  // Of the table and the blocks that are known, about.
+  size_t memory_bytes() const { return table_bytes_ + known_bytes_; }
 
  private:
   struct Known {
@@ -47,6 +49,8 @@ class HeaderDecoder {
 
   nghttp2_hd_inflater* inflater_ = nullptr;
   std::vector<Known> known_;
+  size_t table_bytes_ = 0;
+  size_t known_bytes_ = 0;
 };
 
 // Names, in lower case, and values.

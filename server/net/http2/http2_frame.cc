@@ -66,6 +66,7 @@ FrameReader::Outcome FrameReader::Next(std::string_view* input, FrameHeader* hea
     partial_.clear();
     if (partial_.capacity() > kPooledStringBytesMax) partial_.shrink_to_fit();
   }
+  if (data_.length > 0) return NextPieceOfData(input, header, payload);
   if (partial_.empty() && input->size() >= kFrameHeaderBytes) {
     *header = ReadFrameHeader(input->data());
     if (header->length > kFrameBytesMax) return Outcome::kTooLong;
@@ -78,9 +79,27 @@ FrameReader::Outcome FrameReader::Next(std::string_view* input, FrameHeader* hea
   if (!Fill(input, kFrameHeaderBytes)) return Outcome::kNeedMore;
   *header = ReadFrameHeader(partial_.data());
   if (header->length > kFrameBytesMax) return Outcome::kTooLong;
+  if (header->type == NGHTTP2_DATA && header->length > kPooledStringBytesMax &&
+      !header->Has(NGHTTP2_FLAG_PADDED)) {
+    data_ = *header;
+    partial_.clear();
+    return NextPieceOfData(input, header, payload);
+  }
   if (!Fill(input, kFrameHeaderBytes + header->length)) return Outcome::kNeedMore;
   delivered_ = true;
   *payload = std::string_view(partial_).substr(kFrameHeaderBytes);
+  return Outcome::kFrame;
+}
+
+FrameReader::Outcome FrameReader::NextPieceOfData(std::string_view* input, FrameHeader* header,
+                                                  std::string_view* payload) {
+  if (input->empty()) return Outcome::kNeedMore;
+  *payload = input->substr(0, data_.length);
+  input->remove_prefix(payload->size());
+  *header = data_;
+  header->length = static_cast<uint32_t>(payload->size());
+  data_.length -= header->length;
+  if (data_.length > 0) header->flags = NGHTTP2_FLAG_NONE;
   return Outcome::kFrame;
 }
 

@@ -37,7 +37,8 @@ bool DependsOnItself(const FrameHeader& header, std::string_view priority);
 // fit into the frame, or make no sense.
 std::optional<std::string_view> FrameContent(const FrameHeader& header, std::string_view payload);
 
-// Cuts received bytes into frames. Frames that lie whole in the input are views into it.
+// Cuts received bytes into frames. Frames that lie whole in the input are views into it. A long
+// DATA frame that comes in pieces is handed out as several, so that nothing of it waits here.
 class FrameReader {
  public:
   enum class Outcome { kFrame, kNeedMore, kTooLong };
@@ -46,11 +47,15 @@ class FrameReader {
   // than `input`'s bytes. kNeedMore: `input` is empty. kTooLong: above kFrameBytesMax; nothing more
   // can be read.
   Outcome Next(std::string_view* input, FrameHeader* header, std::string_view* payload);
+  // Held of a frame that is not complete.
+  size_t partial_bytes() const { return delivered_ ? 0 : partial_.size(); }
 
  private:
+  Outcome NextPieceOfData(std::string_view* input, FrameHeader* header, std::string_view* payload);
   // Fills partial_ up to `size` bytes; false when the input ends before.
   bool Fill(std::string_view* input, size_t size);
 
+  FrameHeader data_;        // of such a DATA frame, with the length that is still to come
   std::string partial_;     // a frame that came in pieces
   bool delivered_ = false;  // the last payload was in partial_
 };

@@ -29,6 +29,7 @@ void Http2Session::Receive(std::string_view bytes) {
   } else if (TakePreface(&bytes)) {
     ReadFrames(bytes);
   }
+  CountBuffers();
 }
 
 void Http2Session::ReadFrames(std::string_view bytes) {
@@ -53,6 +54,7 @@ void Http2Session::ReadKeptInput() {
   const std::string input = std::exchange(kept_input_, std::string());
   host_->WantFlush();
   ReadFrames(input);
+  CountBuffers();
   if (kept_input_.empty()) host_->WantInput();
 }
 
@@ -119,9 +121,9 @@ void Http2Session::OnData(const FrameHeader& frame, std::string_view payload) {
   if (!ends) stream->OnInputGoesOn();
   if (assembling_bytes_ > kAssemblingBytesMax) {
     stream->Abort(absl::ResourceExhaustedError("too many unfinished requests on this connection"));
-  } else if (memory_->arriving_bytes > kArrivingSharesMax * memory_->requests_bytes_max) {
-    stream->Abort(absl::ResourceExhaustedError(
-        "too many unfinished requests for the memory of this member"));
+  } else if (memory_->HasTooManyUnfinished() && stream->has_unfinished_input()) {
+    stream->Abort(base::TooManyUnfinishedError());
+    stream->DropInput();
   }
   if (ends) stream->OnEndOfInput();
 }
@@ -193,7 +195,6 @@ void Http2Session::OnHeaders(const FrameHeader& frame, std::string_view payload)
   block_ends_stream_ = end_stream;
   block_pieces_ = 0;
   block_.assign(*content);
-  arriving_block_.Set(block_.size());
 }
 
 void Http2Session::OnContinuation(const FrameHeader& frame, std::string_view payload) {
@@ -203,9 +204,7 @@ void Http2Session::OnContinuation(const FrameHeader& frame, std::string_view pay
     return EndConnection(NGHTTP2_ENHANCE_YOUR_CALM);
   }
   block_.append(payload);
-  arriving_block_.Set(block_.size());
   if (!frame.Has(NGHTTP2_FLAG_END_HEADERS)) return;
-  arriving_block_.Set(0);
   const std::string block = std::exchange(block_, std::string());
   OnHeaderBlock(std::exchange(block_stream_, 0), block_ends_stream_, block);
 }

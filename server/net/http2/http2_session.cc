@@ -21,10 +21,13 @@ Http2Session::Http2Session(const Http2Options* options, SessionHost* host, CallP
       outputs_(outputs),
       http_(http),
       memory_(&host->client_memory()),
+      open_memory_(&host->open_memory()),
       stream_window_bytes_(static_cast<uint32_t>(std::clamp<int64_t>(
           memory_->requests_bytes_max / 1024, kStreamWindowBytesMin, kStreamWindowBytes))),
-      arriving_block_(&memory_->arriving_bytes),
+      arriving_head_(open_memory_),
+      tables_(open_memory_),
       feed_(feed),
+      kept_input_bytes_(&memory_->arriving_bytes),
       input_timer_([this] { ReadKeptInput(); }),
       drain_timer_([this] { SendFinalGoaway(); }),
       resets_counted_at_(host->loop().now()),
@@ -99,14 +102,8 @@ void Http2Session::OnRequest(int32_t id, bool end_stream,
   if (AnswerBadHead(id, end_stream, page, *head)) return closed_.Add(id, end_stream);
   const rpc::Dispatcher::MethodKind kind =
       page ? rpc::Dispatcher::MethodKind::kUnary : options_->dispatcher->Classify(head->path());
-  std::shared_ptr<GrpcStream> stream;
-  if (page) {
-    stream = std::make_shared<HttpStream>(http_);
-  } else if (kind == rpc::Dispatcher::MethodKind::kUnary) {
-    stream = calls_->Acquire();
-  } else if (kind == rpc::Dispatcher::MethodKind::kStream) {
-    stream = std::make_shared<StreamCall>();
-  } else {
+  const bool unary = kind == rpc::Dispatcher::MethodKind::kUnary;
+  if (!unary && kind != rpc::Dispatcher::MethodKind::kStream) {
     const auto path = ParseMethodPath(head->path());
     closed_.Add(id, end_stream);
     return WriteTrailersOnly(id, end_stream, "200",
@@ -115,6 +112,24 @@ void Http2Session::OnRequest(int32_t id, bool end_stream,
                                  : UnknownServiceError(path->service),
                              false);
   }
+  const RequestKind what = page    ? RequestKind::kPage
+                           : unary ? RequestKind::kCall
+                                   : RequestKind::kStream;
+  const size_t bytes = OpenBytes(what, *head);
+  const bool has_room = open_memory_->HasRoom(bytes);
+  if (!has_room && !FitsReserve(what, *head)) return RefuseRequest(id, end_stream, what);
+  std::shared_ptr<GrpcStream> stream;
+  if (page) {
+    stream = std::make_shared<HttpStream>(http_);
+  } else if (unary) {
+    stream = calls_->Acquire();
+  } else {
+    stream = std::make_shared<StreamCall>();
+  }
+  open_memory_->Add(static_cast<int64_t>(bytes));
+  stream->wire().open_bytes = static_cast<uint32_t>(bytes);
+  stream->wire().in_reserve = !has_room && what != RequestKind::kCall;
+  if (stream->wire().in_reserve) ++reserve_streams_;
   streams_.emplace(id, stream.get());
   newest_ = stream.get();
   if (stream->unary()) ++unary_open_;
@@ -181,6 +196,8 @@ std::vector<std::shared_ptr<GrpcStream>> Http2Session::OpenStreams() const {
 
 void Http2Session::CloseStream(GrpcStream* stream, bool by_client) {
   if (stream->unary()) --unary_open_;
+  if (stream->wire().in_reserve) --reserve_streams_;
+  open_memory_->Add(-int64_t{stream->wire().open_bytes});
   if (newest_ == stream) newest_ = nullptr;
   if (StreamList* const list = stream->wire().list) list->Remove(stream);
   const int32_t id = stream->id();
@@ -255,6 +272,8 @@ void Http2Session::WatchReplies() {
 }
 
 size_t Http2Session::StreamQueueBytesHigh() const {
+  // Thousands of streams may each have a queue.
+  if (memory_->unread_bytes > memory_->replies_bytes_max) return 0;
   const bool crowded = stream_queue_bytes_ > static_cast<int64_t>(kConnectionQueueBytesHigh) ||
                        memory_->unread() > memory_->replies_bytes_max / 2;
   return crowded ? kStreamQueueBytesHighCrowded : kStreamQueueBytesHigh;

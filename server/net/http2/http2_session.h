@@ -10,7 +10,7 @@
 // in its stream's queue until Produce takes it piece by piece.
 //
 // Files: http2_session.cc (life of the connection and its requests), http2_input.cc (frames of the
-// client), http2_output.cc (frames to the client).
+// client), http2_output.cc (frames to the client), http2_memory.cc (what they may hold).
 //
 // Confined to the connection's loop.
 
@@ -70,13 +70,14 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   InputGate::Requests requests() const override {
     // What waits for its window comes no further by reading.
     const bool arriving = fed_requests_ > 0 || (assembling_bytes_ > 0 && unfed_requests_ == 0);
-    if (arriving || block_stream_ != 0) return InputGate::Requests::kArriving;
+    if (arriving) return InputGate::Requests::kArriving;
     const bool none = held_requests_bytes_ == 0 && assembling_bytes_ == 0;
     return none ? InputGate::Requests::kNone : InputGate::Requests::kComplete;
   }
   bool finished() const override;
   bool failed() const override { return failed_; }
   void OnConnectionLost() override;
+  void SayWhyClosed(const absl::Status& why) override;
   // GOAWAY; new streams are refused; when the last unary call is answered, open streams end with
   // Unavailable and the connection is finished.
   void Drain() override;
@@ -148,6 +149,16 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   std::vector<std::shared_ptr<GrpcStream>> OpenStreams() const;
   void CloseStream(GrpcStream* stream, bool by_client = false);
   void TellShrunk();
+
+  // --- memory
+  enum class RequestKind { kCall, kStream, kPage };
+  // What a request counts for while it is open.
+  static size_t OpenBytes(RequestKind kind, const RequestHead& head);
+  // Whether a request for which there is no room is taken all the same.
+  bool FitsReserve(RequestKind kind, const RequestHead& head) const;
+  void RefuseRequest(int32_t id, bool end_stream, RequestKind kind);
+  // Counts what the frames so far have left behind, and ends the connection if that is too much.
+  void CountBuffers();
 
   // --- the connection
   void OnKeepaliveTimer();
@@ -249,6 +260,7 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   OutputPool* const outputs_;
   const Http1Options* const http_;
   base::ClientMemory* const memory_;  // what is counted below, of all clients
+  ConnectionMemory* const open_memory_;
   const uint32_t stream_window_bytes_;
 
   // Input.
@@ -262,12 +274,14 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   bool block_ends_stream_ = false;
   int block_pieces_ = 0;
   std::string block_;
-  base::CountedBytes arriving_block_;
+  ConnectionMemory::Part arriving_head_;  // block_, and a frame in pieces
+  ConnectionMemory::Part tables_;
   int64_t receive_window_ = kConnectionWindowBytes;
   RequestFeed* const feed_;
   size_t unfed_requests_ = 0;  // wait for their window
   size_t fed_requests_ = 0;    // have got it, and are not whole
   std::string kept_input_;  // received, and left for a later turn
+  base::CountedBytes kept_input_bytes_;
   Timer input_timer_;       // that turn
   size_t owed_window_ = 0;            // dealt with and not yet given back
   size_t withheld_window_bytes_ = 0;  // not given back while too much is held
@@ -284,11 +298,13 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   int64_t initial_window_ = kWindowBytesDefault;  // of the client's streams
   size_t frame_bytes_max_ = 16384;
   bool output_blocked_ = false;
+  size_t refusals_ = 0;  // for lack of room, since the socket last took all
 
   // Requests. A stream with something to send is in one of the lists.
   absl::flat_hash_map<int32_t, GrpcStream*> streams_;
   GrpcStream* newest_ = nullptr;  // of the last request, while open: its body comes next
   size_t unary_open_ = 0;
+  size_t reserve_streams_ = 0;
   int finite_open_ = 0;
   StreamList short_replies_;       // sent to their end, first
   StreamList sharing_;             // streams and long replies take turns frame by frame

@@ -69,6 +69,7 @@ void HttpStream::OnData(std::string_view piece) {
   WaitForMore();
   if (rule_.in_pieces) {
     waiting_.append(piece);
+    CountAssembling(waiting_.size());
     return DeliverWaiting();
   }
   session_->ConsumeStream(this, piece.size());
@@ -77,6 +78,9 @@ void HttpStream::OnData(std::string_view piece) {
   }
   request_.body.append(piece);
   CountAssembling(request_.body.size());
+  if (request_.body.size() > kPooledStringBytesMax && session_->memory().HasTooManyUnfinished()) {
+    Refuse(503, std::string(base::TooManyUnfinishedError().message()));
+  }
 }
 
 void HttpStream::Refuse(int status, std::string_view why) {
@@ -130,6 +134,7 @@ void HttpStream::DeliverWaiting() {
   };
   if (!waiting_.empty() && !held_back_ && sink_) {
     std::string piece = std::exchange(waiting_, std::string());
+    CountAssembling(0);
     session_->ConsumeStream(this, piece.size());
     deliver(std::move(piece));
   }

@@ -11,13 +11,13 @@
 namespace etcdd::net {
 namespace {
 
-// Reserved at once for a message in pieces; the rest follows when so much has really arrived, so
-// that a client cannot make us allocate with prefixes alone.
+// Reserved for a message in pieces once a page of it is there; the rest follows when so much has
+// really arrived, so that a client cannot make us allocate with prefixes alone.
 constexpr size_t kFirstReserveBytes = 128 << 10;
 
-void ShrinkForPool(std::string* text) {
+void FreeText(std::string* text) {
+  if (text->capacity() > std::string().capacity()) std::string().swap(*text);
   text->clear();
-  if (text->capacity() > kPooledStringBytesMax) text->shrink_to_fit();
 }
 
 }  // namespace
@@ -28,9 +28,11 @@ void MessageReader::Reset(size_t size_max, MessageEncoding encoding,
   encoding_ = encoding;
   encoding_name_ = encoding_name;
   prefix_have_ = 0;
-  ShrinkForPool(&buffer_);
-  ShrinkForPool(&delivered_);
+  FreeText(&buffer_);
+  DropDelivered();
 }
+
+void MessageReader::DropDelivered() { FreeText(&delivered_); }
 
 MessageReader::Outcome MessageReader::Next(std::string_view* input, std::string_view* message,
                                            absl::Status* error) {
@@ -58,7 +60,9 @@ MessageReader::Outcome MessageReader::Next(std::string_view* input, std::string_
     return Deliver(raw, message, error);
   }
   const size_t count = std::min(input->size(), missing);
-  if (buffer_.empty()) buffer_.reserve(std::min<size_t>(prefix_.size, kFirstReserveBytes));
+  if (buffer_.size() + count > kPooledStringBytesMax) {
+    buffer_.reserve(std::min<size_t>(prefix_.size, kFirstReserveBytes));
+  }
   if (buffer_.size() + count > kFirstReserveBytes) buffer_.reserve(prefix_.size);
   buffer_.append(input->substr(0, count));
   input->remove_prefix(count);

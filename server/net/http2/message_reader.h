@@ -33,6 +33,9 @@ class MessageReader {
   // Puts the message that Next has just handed out into `out`, without a copy if it can.
   void Take(std::string_view message, std::string* out);
 
+  // Frees the message that Next has handed out.
+  void DropDelivered();
+
   // Bytes held of a message that is not complete.
   size_t assembling() const { return buffer_.size(); }
   // Bytes to come of a message that has begun. Known once its prefix is there.

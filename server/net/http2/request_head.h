@@ -39,6 +39,9 @@ class RequestHead {
   }
   // Size as SETTINGS_MAX_HEADER_LIST_SIZE counts it.
   size_t list_bytes() const { return list_bytes_; }
+  size_t memory_bytes() const {
+    return sizeof(*this) + text_.capacity() + fields_.capacity() * sizeof(Entry);
+  }
 
   // Of the fields that open a request. A page is judged by RFC 9113 (sections 8.2 and 8.3), but for
   // blanks around a value. A gRPC call is judged as grpc-go's server does, which takes more: its

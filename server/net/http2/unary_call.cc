@@ -12,7 +12,9 @@
 namespace etcdd::net {
 
 void UnaryCall::SetWaitsForOthers() {
-  if (!closed() && unary()) session_->MakeEndless(this);
+  if (closed() || !unary()) return;
+  session_->MakeEndless(this);
+  SetHeld(0, 0);  // others must not wait until it is answered; its handler counts it
 }
 
 void UnaryCall::OnCancel(absl::AnyInvocable<void()> callback) {
@@ -75,7 +77,12 @@ void UnaryCall::OnEndOfInput() {
     return;
   }
   CountAssembling(0);
-  if (session_->held_bytes() > kHeldBytesMax) {
+  // One read may bring many long requests if they are compressed.
+  const base::ClientMemory& memory = session_->memory();
+  const bool overruns =
+      request_.size() > kPooledStringBytesMax &&
+      memory.unanswered_bytes > base::ClientMemory::kArrivingSharesMax * memory.requests_bytes_max;
+  if (overruns || session_->held_bytes() > kHeldBytesMax) {
     return Abort(base::ApiError(base::ErrorId::kTooManyRequests));
   }
   SetHeld(request_.size(), 0);

@@ -77,6 +77,7 @@ class SocketBio {
   }
 
   bool holds_output() const { return sent_ < waiting_.size(); }
+  size_t output_bytes() const { return waiting_.size(); }
   bool ended() const { return ended_; }
   int broken() const { return broken_; }  // errno of the socket's failure; 0: none
   int fd() const { return fd_; }
@@ -156,6 +157,7 @@ class TlsStream final : public ByteStream {
   int fd() const override { return socket_.fd(); }
   bool has_pending() const override { return end_ != IoResult::kOk && !refused_; }
   bool holds_output() const override { return socket_.holds_output(); }
+  size_t output_bytes() const override { return socket_.output_bytes(); }
   bool ready() const override { return ready_; }
   std::string_view peer_common_name() const override { return common_name_; }
   std::string error_text() const override { return error_; }

@@ -37,6 +37,7 @@ etcdd_test(
 etcdd_test(NAME huge_pages_test SOURCES huge_pages_test.cc DEPENDS etcdd_base)
 if(NOT ETCDD_SANITIZE)
   target_link_libraries(huge_pages_test PRIVATE PkgConfig::jemalloc)
+  etcdd_test(NAME arenas_test SOURCES arenas_test.cc DEPENDS etcdd_base PkgConfig::jemalloc)
 endif()
 
 if(CMAKE_CROSSCOMPILING)

@@ -139,6 +139,20 @@ TEST_F(IndexGuardTest, WithoutALimitNothingIsRefused) {
   for (int i = 0; i < 1000; ++i) ASSERT_TRUE(member_.Put(absl::StrCat("key", i), "v").ok());
 }
 
+TEST(IndexGuardAloneTest, ClientsThatOverdrawTheirShareStopNoWrites) {
+  const MemberFixture member;
+  const lease::Lessor lessor(member.clock, {});
+  IndexGuard guard(64'000);
+  mvcc::StoreStats stats;
+  stats.key_bytes = 30'000;
+  guard.Update(stats, lessor, 0, 1'000'000);
+  EXPECT_LT(guard.state(), IndexGuard::State::kRefusing);
+  // What they may keep is not there for keys.
+  stats.key_bytes = 40'000;
+  guard.Update(stats, lessor, 0, 1'000'000);
+  EXPECT_EQ(guard.state(), IndexGuard::State::kRefusing);
+}
+
 TEST(CheckIndexFitsTest, MoreKeysThanMemoryAreToldWithTheNumbers) {
   const MemoryBudget budget = DivideMemory(uint64_t{200} << 20);
   EXPECT_TRUE(CheckIndexFits({1000, 100'000}, budget).ok());

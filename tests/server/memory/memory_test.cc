@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "server/memory/control_groups.h"
+#include "server/memory/cpu_quota.h"
 #include "server/memory/memory_budget.h"
 #include "server/memory/memory_governor.h"
 #include "server/memory/memory_limit.h"
@@ -106,8 +108,8 @@ TEST_F(MemoryLimitTest, V2TakesTheLeastOfMaxAndHigh) {
 TEST(MemoryGroupTest, ContainersFindTheirGroupAtTheMount) {
   const std::string mount = "/sys/fs/cgroup/memory";
   const auto v1 = [&](const std::string& group, const std::string& root) {
-    const auto groups = FindMemoryGroups(
-        "4:memory:" + group + "\n",
+    const auto groups = FindControlGroups(
+        "memory", "4:memory:" + group + "\n",
         "35 31 0:32 " + root + " " + mount + " ro,relatime - cgroup cgroup rw,memory\n");
     return groups.size() == 1 ? groups[0].directory : std::string("none");
   };
@@ -120,15 +122,45 @@ TEST(MemoryGroupTest, ContainersFindTheirGroupAtTheMount) {
 }
 
 TEST(MemoryGroupTest, OddTextsGiveNoGroups) {
-  EXPECT_TRUE(FindMemoryGroups("", "").empty());
-  EXPECT_TRUE(FindMemoryGroups("4:memory:/a\n0::/a\n", "").empty());
-  EXPECT_TRUE(FindMemoryGroups("4:memory\nx\n::\n", kV1Mounts).empty());
-  EXPECT_TRUE(FindMemoryGroups("5:devices:/a\n", kV1Mounts).empty());
+  EXPECT_TRUE(FindControlGroups("memory", "", "").empty());
+  EXPECT_TRUE(FindControlGroups("memory", "4:memory:/a\n0::/a\n", "").empty());
+  EXPECT_TRUE(FindControlGroups("memory", "4:memory\nx\n::\n", kV1Mounts).empty());
+  EXPECT_TRUE(FindControlGroups("memory", "5:devices:/a\n", kV1Mounts).empty());
   // A mount point with a blank, and controllers that share a hierarchy.
-  const auto groups = FindMemoryGroups("3:cpu,memory:/a\n",
-                                       "1 2 0:3 / /a\\040b rw - cgroup cgroup rw,cpu,memory\n");
+  const auto groups = FindControlGroups("memory", "3:cpu,memory:/a\n",
+                                        "1 2 0:3 / /a\\040b rw - cgroup cgroup rw,cpu,memory\n");
   ASSERT_EQ(groups.size(), 1);
   EXPECT_EQ(groups[0].directory, "/a b/a");
+}
+
+// --- The processors ------------------------------------------------------------------------------
+
+using CpuQuotaTest = MemoryLimitTest;
+
+TEST_F(CpuQuotaTest, V2TakesTheLowestOfAllGroupsAndRoundsUp) {
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 192);
+  Process("0::/pod/etcdd\n", kV2Mounts);
+  Write("/sys/fs/cgroup/pod/etcdd/cpu.max", "max 100000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 192);
+  Write("/sys/fs/cgroup/pod/etcdd/cpu.max", "800000 100000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 8);
+  EXPECT_EQ(ProcessorsWithinQuota(4, fs_), 4);
+  Write("/sys/fs/cgroup/pod/cpu.max", "125000 50000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 3);
+  Write("/sys/fs/cgroup/cpu.max", "10000 100000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 1);
+}
+
+TEST_F(CpuQuotaTest, V1HasTwoFiles) {
+  Process("4:memory:/other\n2:cpuset:/other\n1:cpu:/pod/etcdd\n0::/\n", kV1Mounts);
+  Write("/sys/fs/cgroup/cpu/pod/etcdd/cpu.cfs_quota_us", "-1\n");
+  Write("/sys/fs/cgroup/cpu/pod/etcdd/cpu.cfs_period_us", "100000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 192);
+  Write("/sys/fs/cgroup/cpu/pod/cpu.cfs_quota_us", "200000\n");
+  Write("/sys/fs/cgroup/cpu/pod/cpu.cfs_period_us", "0\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 192);
+  Write("/sys/fs/cgroup/cpu/pod/cpu.cfs_period_us", "100000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 2);
 }
 
 // --- The division --------------------------------------------------------------------------------
@@ -237,7 +269,7 @@ TEST_F(MemoryGovernorTest, AGrowingIndexTakesFromTheValues) {
   governor.Look();
   EXPECT_LE(values_max_, before - 70 * kMiB);
   EXPECT_EQ(values_, values_max_);  // dropped without waiting for a write
-  index_ = budget_.index_bytes_max;
+  index_ = budget_.index_bytes_max + budget_.open_bytes_min;
   governor.Look();
   EXPECT_EQ(values_max_, budget_.values_bytes_min);
 }
@@ -267,6 +299,18 @@ TEST_F(MemoryGovernorTest, FreedMemoryGoesBackBeforeValuesDo) {
   governor.Look();
   EXPECT_EQ(freed_, 0);
   EXPECT_EQ(values_max_, before);
+}
+
+TEST_F(MemoryGovernorTest, MemoryGoesBackWhenClientsLeave) {
+  MemoryGovernor governor(&strand_, Levers());
+  index_ = 50 * kMiB;
+  freed_ = kMiB;
+  governor.Look();
+  EXPECT_EQ(freed_, kMiB);
+  index_ -= 40 * kMiB;
+  freed_ += 40 * kMiB;
+  governor.Look();
+  EXPECT_EQ(freed_, 0);
 }
 
 TEST_F(MemoryGovernorTest, WithPlentyNothingMoves) {

@@ -25,6 +25,7 @@ etcdd_test(
   NAME net_test
   SOURCES
     codec_test.cc
+    connection_memory_test.cc
     event_loop_test.cc
     stand_in_test.cc
     front_door_test.cc

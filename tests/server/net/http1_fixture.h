@@ -74,6 +74,7 @@ class Http1SessionTest : public ::testing::Test, private SessionHost {
     return rule;
   };
   base::ClientMemory memory_;
+  ConnectionMemory open_memory_{&memory_};
   std::unique_ptr<Http1Session> session_;
   OutputBuffer produced_;
   std::string output_;
@@ -91,7 +92,7 @@ class Http1SessionTest : public ::testing::Test, private SessionHost {
   bool is_turn_of_pushes() const override { return turn_of_pushes_; }
   void WantInput() override {}
   const std::shared_ptr<const RemotePeer>& peer() const override { return peer_; }
-  base::ClientMemory& client_memory() override { return memory_; }
+  ConnectionMemory& open_memory() override { return open_memory_; }
 };
 
 }  // namespace etcdd::net

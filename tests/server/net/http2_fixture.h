@@ -154,12 +154,13 @@ class TestServer final : private SessionHost {
   }
   void WantInput() override {}
   const std::shared_ptr<const RemotePeer>& peer() const override { return peer_; }
-  base::ClientMemory& client_memory() override { return memory; }
+  ConnectionMemory& open_memory() override { return open_memory_; }
   void Flush();
 
   ManualClock clock_;
   EventLoop loop_{&clock_};
   const std::shared_ptr<const RemotePeer> peer_;
+  ConnectionMemory open_memory_{&memory};
   RequestFeed feed_{&loop_, &memory};
   OutputPool outputs_;
   CallPool calls_;

@@ -270,8 +270,8 @@ TEST(ClientMemoryTest, WhereMemoryWouldEndUnfinishedRequestsAreRefused) {
     pair.Exchange();
     ++opened;
   }
-  EXPECT_EQ(opened, kArrivingSharesMax * 2 + 1);
-  EXPECT_LE(pair.server.memory.arriving_bytes, kArrivingSharesMax * 100'000);
+  EXPECT_EQ(opened, base::ClientMemory::kArrivingSharesMax * 2 + 1);
+  EXPECT_LE(pair.server.memory.arriving_bytes, base::ClientMemory::kArrivingSharesMax * 100'000);
 }
 
 }  // namespace

@@ -1,0 +1,98 @@
+#pragma once
+
+// The problem: each connection, stream and header has a bound of its own, but clients choose how
+// many there are. So a connection counts all that it holds open in one sum (base::ClientMemory),
+// and asks before it takes more. When the room is used up, clients that are in must still get
+// small requests through, and new ones must get an answer:
+//
+// - What lasts, or is long, needs room: streams, long headers, a place for a connection.
+// - Short calls and renewals may take an eighth more, the reserve.
+// - Tables and buffers may take another eighth. Beyond that a connection that grows is closed.
+// - A connection is a newcomer during its handshake, and until there is room for it. Newcomers
+//   have a share of their own, in which the oldest makes way for the next (front_door.h).
+//
+// Confined to the loop.
+
+#include <cstddef>
+#include <cstdint>
+
+#include "server/base/client_memory.h"
+#include "server/net/limits.h"
+
+namespace etcdd::net {
+
+class ConnectionMemory {
+ public:
+  // What one thing of the connection holds.
+  class Part {
+   public:
+    // `whole` outlives it.
+    explicit Part(ConnectionMemory* whole) : whole_(whole) {}
+    ~Part() { Set(0); }
+    Part(const Part&) = delete;
+    Part& operator=(const Part&) = delete;
+
+    // Returns whether it has grown.
+    bool Set(size_t bytes) {
+      const int64_t change = static_cast<int64_t>(bytes) - bytes_;
+      bytes_ += change;
+      whole_->Add(change);
+      return change > 0;
+    }
+
+   private:
+    ConnectionMemory* const whole_;
+    int64_t bytes_ = 0;
+  };
+
+  // `all` outlives it.
+  explicit ConnectionMemory(base::ClientMemory* all) : all_(all), sum_(&all->newcomer_bytes) {}
+  ConnectionMemory(const ConnectionMemory&) = delete;
+  ConnectionMemory& operator=(const ConnectionMemory&) = delete;
+
+  base::ClientMemory& all() const { return *all_; }
+  void Add(int64_t change) {
+    bytes_ += change;
+    *sum_ += change;
+  }
+
+  bool is_newcomer() const { return sum_ != &all_->open_bytes; }
+  // Gives a newcomer its place if there is room. False: it stays one.
+  bool Settle() {
+    if (!is_newcomer()) return true;
+    if (all_->room() < bytes_) return false;
+    *sum_ -= bytes_;
+    sum_ = &all_->open_bytes;
+    *sum_ += bytes_;
+    return true;
+  }
+
+  bool HasRoom(size_t bytes) { return Settle() && all_->HasRoom(bytes); }
+  bool HasReserve(size_t bytes) const { return static_cast<int64_t>(bytes) <= LeftWith(1); }
+  // Whether a header of so many bytes, which is counted already, may stay.
+  bool MayKeepHead(size_t bytes) {
+    if (bytes <= kShortHeadBytesMax) return true;
+    return Settle() ? all_->HasRoom(0) : TakesNewcomers(*all_);
+  }
+  // The same for tables and buffers.
+  bool MayKeepBuffers(size_t bytes) const {
+    return bytes <= kShortHeadBytesMax || LeftWith(2) >= 0;
+  }
+
+  // The last quarter of their share is for the requests of those that are there.
+  static bool TakesNewcomers(const base::ClientMemory& all) {
+    return all.newcomer_bytes <= all.newcomer_bytes_max / 4 * 3;
+  }
+
+ private:
+  int64_t LeftWith(int64_t eighths) const {
+    if (is_newcomer()) return all_->newcomer_bytes_max - all_->newcomer_bytes;
+    return all_->room() + all_->open_bytes_max / 8 * eighths;
+  }
+
+  base::ClientMemory* const all_;
+  int64_t* sum_;  // the one of all_ in which this connection counts
+  int64_t bytes_ = 0;
+};
+
+}  // namespace etcdd::net

@@ -1,0 +1,77 @@
+// What a connection and its requests may hold open (connection_memory.h).
+
+#include <nghttp2/nghttp2.h>
+
+#include <algorithm>
+#include <string>
+
+#include "server/net/http2/http2_session.h"
+
+namespace etcdd::net {
+namespace {
+
+// A slot in the table of streams, which keeps its size when they end.
+constexpr size_t kBytesPerStreamSlot = 17;
+// A client that reads gets its refusals long before there are so many.
+constexpr size_t kUnreadRefusalsMax = 256;
+
+}  // namespace
+
+size_t Http2Session::OpenBytes(RequestKind kind, const RequestHead& head) {
+  if (kind == RequestKind::kPage) {
+    return kPageBytes + head.memory_bytes() + kPageHeadCopies * head.list_bytes();
+  }
+  return (kind == RequestKind::kCall ? kCallBytes : kStreamBytes) + head.memory_bytes();
+}
+
+bool Http2Session::FitsReserve(RequestKind kind, const RequestHead& head) const {
+  const size_t bytes = OpenBytes(kind, head);
+  if (bytes > kShortHeadBytesMax) return false;
+  if (kind == RequestKind::kStream && !head.path().ends_with("/LeaseKeepAlive")) return false;
+  // All calls count, so that a client that has filled the room with them gets none of the reserve.
+  const bool call = kind == RequestKind::kCall;
+  const size_t open = call ? unary_open_ : reserve_streams_;
+  return open == 0 ||
+         (open < (call ? kReserveCallsMax : kReserveStreamsMax) && open_memory_->HasReserve(bytes));
+}
+
+void Http2Session::RefuseRequest(int32_t id, bool end_stream, RequestKind kind) {
+  closed_.Add(id, end_stream);
+  const absl::Status why = memory_->Refuse();
+  // Refusals take memory, too.
+  refusals_ = output_blocked_ ? refusals_ + 1 : 0;
+  if (refusals_ > kUnreadRefusalsMax && memory_->NeedsReplies()) return Fail();
+  if (kind != RequestKind::kPage) return WriteTrailersOnly(id, end_stream, "200", why, false);
+  header_block_.clear();
+  encoder_.AppendPage("503", {{"content-type", "text/plain; charset=utf-8"}}, &header_block_);
+  WriteHeaderBlock(id, NGHTTP2_FLAG_NONE, header_block_);
+  std::string text(why.message());
+  if (std::min(send_window_, initial_window_) < static_cast<int64_t>(text.size())) text.clear();
+  send_window_ -= static_cast<int64_t>(text.size());
+  WriteFrame(NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, id, text);
+  if (!end_stream) WriteReset(id, NGHTTP2_NO_ERROR);
+  BoundOutput();
+}
+
+void Http2Session::CountBuffers() {
+  kept_input_bytes_.Set(kept_input_.size());
+  const size_t head = block_.size() + reader_.partial_bytes();
+  const size_t tables = decoder_.memory_bytes() + streams_.capacity() * kBytesPerStreamSlot +
+                        (output_blocked_ && pending_ != nullptr ? pending_->size() : 0);
+  const bool head_fits = !arriving_head_.Set(head) || open_memory_->MayKeepHead(head);
+  const bool tables_fit = !tables_.Set(tables) || open_memory_->MayKeepBuffers(tables);
+  if ((head_fits && tables_fit) || deaf_) return;
+  // One request cannot be refused alone: its header block may have moved the table.
+  SayWhyClosed(memory_->Refuse());
+  if (output_blocked_) Fail();
+  std::string().swap(block_);
+  arriving_head_.Set(reader_.partial_bytes());
+}
+
+void Http2Session::SayWhyClosed(const absl::Status& why) {
+  if (deaf_) return;
+  deaf_ = closing_ = true;
+  WriteGoaway(last_stream_, NGHTTP2_ENHANCE_YOUR_CALM, std::string(why.message()));
+}
+
+}  // namespace etcdd::net

@@ -1,0 +1,17 @@
+#pragma once
+
+// How many processors this process may use. A container sees all those of its host, and what is
+// made for each of them costs memory that the container does not have.
+//
+// Thread-safe.
+
+namespace etcdd::server {
+
+// Those of the affinity, as far as the CPU quota keeps them busy; 1 at least. Found out once.
+int UsableProcessors();
+
+// From here on the allocator's arenas, and libraries that ask for the number of processors, go by
+// UsableProcessors. Call it before threads start.
+void FollowUsableProcessors();
+
+}  // namespace etcdd::server

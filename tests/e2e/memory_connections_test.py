@@ -1,0 +1,123 @@
+"""Connections to every port, and their headers, stay within the memory limit together."""
+
+import ssl
+import tempfile
+import unittest
+import urllib.request
+
+import member
+from certificates import Authority
+from crowd import (CONTINUATION, HEADERS, HELLO, LIMIT, NO_ROOM, UNFINISHED, Crowd, CrowdTest,
+                   block, headers, text)
+from http2_frames import frame
+from http_test import fetch
+from memory_test import status_bytes
+
+GET = b"GET /version HTTP/1.1\r\nHost: localhost\r\n"
+LONG_HEADER = GET + (b"Note: " + b"x" * 990 + b"\r\n") * 1000
+UPGRADE = (b"GET %s HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+           b"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Version: 13\r\n\r\n")
+WATCH = block(b"/etcdserverpb.Watch/Watch")
+
+
+def unfinished_post(path, begin=b""):
+    return (b"POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2000000\r\n\r\n" % path
+            + begin + b"x" * 1_500_000)
+
+
+class ClientPortTest(CrowdTest):
+    def setUp(self):
+        super().setUp()
+        self.start()
+
+    def test_idle_connections(self):
+        self.check(4000, HELLO, NO_ROOM)
+
+    def test_headers_that_do_not_end(self):
+        self.check(250, LONG_HEADER, b"431 Request Header Fields Too Large")
+
+    def test_a_line_that_does_not_end(self):
+        self.check(250, GET + b"Note: " + b"x" * 1_000_000, NO_ROOM)
+
+    def test_headers_of_many_short_fields(self):
+        self.check(20, GET + b"a:\n" * 340_000 + b"\r\n", NO_ROOM)
+
+    def test_short_headers_that_do_not_end(self):
+        self.check(3000, GET + b"Note: " + b"x" * 11_000, NO_ROOM)
+
+    def test_bodies_that_do_not_end(self):
+        self.check(120, unfinished_post(b"/v3/kv/put"), UNFINISHED)
+
+    def test_messages_of_the_gateway_that_do_not_end(self):
+        self.check(120, unfinished_post(b"/v3/watch", b'{"a":"'), UNFINISHED)
+
+    def test_websockets(self):
+        self.check(1500, UPGRADE % b"/v3/watch", b"503 Service Unavailable")
+
+    def test_messages_of_websockets_that_do_not_end(self):
+        begin = b"\x82\xff" + (2_000_000).to_bytes(8, "big") + bytes(4)
+        self.check(120, UPGRADE % b"/v3/kv/put" + begin + b"x" * 1_500_000, UNFINISHED)
+
+    def test_header_blocks_that_do_not_end(self):
+        self.check(150, HELLO + headers(1, b"\0\1n" + text(b"x" * 1_500_000), ends=False), NO_ROOM)
+
+    def test_frames_that_do_not_end(self):
+        self.check(2000, HELLO + frame(HEADERS, 0, 1, WATCH)
+                   + frame(CONTINUATION, 0, 1, bytes(65000))[:-1], NO_ROOM)
+
+    def test_full_header_tables(self):
+        self.check(2000, HELLO + headers(1, WATCH + b"\x40\1n\1v" * 130), NO_ROOM)
+
+
+class OtherPortsTest(CrowdTest):
+    def test_the_metrics_port(self):
+        port = member.free_port()
+        self.start("--listen-metrics-urls", f"http://127.0.0.1:{port}")
+        for sent in (b"", LONG_HEADER, unfinished_post(b"/metrics")):
+            crowd = self.crowd(100, sent, port=port)
+            self.assertEqual(fetch(port, "/health")[0], 200)
+            self.assert_serves()
+            crowd.leave()
+
+    def test_a_member_joins_again_beside_a_crowd_at_the_peer_port(self):
+        cluster = self.started(2, "--memory-limit-bytes", str(LIMIT))
+        crowded, other = cluster.members
+        for count, sent, refusal in ((1500, GET, NO_ROOM), (150, LONG_HEADER, NO_ROOM),
+                                     (100, unfinished_post(b"/raft"), UNFINISHED)):
+            crowd = Crowd(crowded.peer_port, count, sent)
+            self.addCleanup(crowd.leave)
+            self.assertTrue(crowd.all_sent.wait(120))
+            self.until("a refusal", lambda: crowd.has_heard(refusal))
+        other.kill()
+        other.start()
+        self.put_somewhere([other], b"k", b"v")
+        pid = crowded.process.pid
+        self.assertLess(status_bytes(pid, "VmHWM") - status_bytes(pid, "RssFile"), LIMIT)
+
+    def check_handshakes(self, *flags):
+        scratch = tempfile.TemporaryDirectory()
+        self.addCleanup(scratch.cleanup)
+        authority = Authority(scratch.name)
+        certificate, key = authority.issue("server")
+        plain, port = member.free_port(), member.free_port()
+        self.start("--cert-file", certificate, "--key-file", key, "--listen-client-urls",
+                   f"http://127.0.0.1:{plain},https://127.0.0.1:{port}", *flags, port=plain)
+        # The first bytes of a ClientHello of 128 KiB, for which OpenSSL makes room at once.
+        self.crowd(900, bytes.fromhex("1603010006 0101ffff 0303"), port=port)
+        context = ssl.create_default_context(cafile=authority.ca)
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
+                                             urllib.request.HTTPSHandler(context=context))
+        with opener.open(f"https://127.0.0.1:{port}/health", timeout=60) as answer:
+            self.assertEqual(answer.status, 200)
+        self.assert_serves()
+        self.assertIn("no memory for more TLS handshakes", self.running.log_text())
+
+    def test_handshakes_that_do_not_end(self):
+        self.check_handshakes("--io-threads", "0")
+
+    def test_handshakes_on_other_threads(self):
+        self.check_handshakes("--io-threads", "1")
+
+
+if __name__ == "__main__":
+    unittest.main()

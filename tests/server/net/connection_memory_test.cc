@@ -1,0 +1,102 @@
+// What connections hold open is counted, bounded in the sum, and given back.
+
+#include "server/net/connection_memory.h"
+
+#include <string>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "gtest/gtest.h"
+#include "server/net/http2/http2_frame.h"
+#include "tests/server/net/http1_fixture.h"
+#include "tests/server/net/http2_fixture.h"
+
+namespace etcdd::net {
+namespace {
+
+constexpr int kResourceExhausted = 8;
+
+TEST(ConnectionMemoryTest, ANewcomerGetsItsPlaceWhenThereIsRoom) {
+  base::ClientMemory all;
+  all.open_bytes_max = 800;
+  all.watch_bytes = 500;
+  ConnectionMemory connection(&all);
+  {
+    ConnectionMemory::Part part(&connection);
+    part.Set(400);
+    EXPECT_FALSE(connection.HasRoom(1));
+    EXPECT_EQ(all.newcomer_bytes, 400);
+    all.watch_bytes = 300;
+    EXPECT_TRUE(connection.HasRoom(100));
+    EXPECT_EQ(all.newcomer_bytes, 0);
+    EXPECT_EQ(all.open_bytes, 400);
+    EXPECT_FALSE(connection.HasRoom(101));
+    EXPECT_TRUE(connection.HasReserve(200));
+    EXPECT_FALSE(connection.HasReserve(201));
+  }
+  EXPECT_EQ(all.open_bytes, 0);
+}
+
+TEST(ConnectionMemoryTest, StreamsAreRefusedWhileCallsPass) {
+  Http2Pair pair;
+  base::ClientMemory& memory = pair.server.memory;
+  memory.open_bytes_max = 100'000;
+  std::vector<int32_t> ids(100);
+  for (int32_t& id : ids) {
+    id = pair.client.Request(TestClient::GrpcHeaders("/test.Echo/Stream"), "", false);
+  }
+  pair.Exchange();
+  EXPECT_FALSE(pair.client.stream(ids.front()).closed);
+  EXPECT_EQ(pair.client.stream(ids.back()).grpc_status(), kResourceExhausted);
+  EXPECT_EQ(pair.server.session()->open_streams() + memory.refusals, ids.size());
+
+  // Also when others have taken the whole reserve.
+  memory.watch_bytes = memory.open_bytes_max;
+  const int32_t call = pair.client.Call("/test.Echo/Unary", "small");
+  pair.Exchange();
+  EXPECT_EQ(pair.client.stream(call).grpc_status(), 0);
+  pair.client.Call("/test.Echo/Hold", "first");
+  const int32_t second = pair.client.Call("/test.Echo/Hold", "second");
+  pair.Exchange();
+  EXPECT_EQ(pair.client.stream(second).grpc_status(), kResourceExhausted);
+  pair.server.LoseConnection();
+  EXPECT_EQ(memory.open_bytes + memory.newcomer_bytes, 0);
+}
+
+TEST(ConnectionMemoryTest, ALongDataFrameDoesNotWaitForItsEnd) {
+  const std::string body(10'000, 'b');
+  const std::string frame = Frame(NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, 1, body);
+  FrameReader reader;
+  FrameHeader header;
+  std::string received;
+  for (size_t at = 0; at < frame.size(); at += 7) {
+    std::string_view input = std::string_view(frame).substr(at, 7);
+    std::string_view payload;
+    while (reader.Next(&input, &header, &payload) == FrameReader::Outcome::kFrame) {
+      received.append(payload);
+      ASSERT_EQ(header.length, payload.size());
+      ASSERT_EQ(header.Has(NGHTTP2_FLAG_END_STREAM), received.size() == body.size());
+    }
+    ASSERT_LT(reader.partial_bytes(), kFrameHeaderBytes);
+  }
+  EXPECT_EQ(received, body);
+}
+
+TEST_F(Http1SessionTest, ALongHeaderNeedsRoomAndAShortOneDoesNot) {
+  Receive("GET / HTTP/1.1\r\nHost: a\r\nNote: " + std::string(20'000, 'x') + "\r\n\r\n");
+  ASSERT_EQ(exchanges_.size(), 1);
+  EXPECT_GT(memory_.open_bytes, 20'000);
+  exchange().Respond({});
+  memory_.open_bytes_max = 0;
+  Receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+  ASSERT_EQ(exchanges_.size(), 2);
+  exchange().Respond({});
+  Receive("GET / HTTP/1.1\r\nHost: a\r\nNote: " + std::string(20'000, 'x'));
+  EXPECT_TRUE(absl::StrContains(TakeOutput(), "HTTP/1.1 431 "));
+  EXPECT_TRUE(session_->finished());
+  session_.reset();
+  EXPECT_EQ(memory_.open_bytes + memory_.newcomer_bytes, 0);
+}
+
+}  // namespace
+}  // namespace etcdd::net

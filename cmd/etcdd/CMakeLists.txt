@@ -39,6 +39,7 @@ etcdd_binary(
   DEPENDS
     etcdd_daemon
     etcdd_flags
+    etcdd_process
     etcdd_proxy)
 if(NOT ETCDD_SANITIZE)
   target_link_libraries(etcdd PRIVATE PkgConfig::jemalloc)  # ADR 0003

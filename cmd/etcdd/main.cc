@@ -12,6 +12,7 @@
 #include "server/base/stacks.h"
 #include "server/base/uncaught.h"
 #include "server/daemon/daemon.h"
+#include "server/process/processors.h"
 
 namespace {
 
@@ -37,6 +38,7 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "etcdd: %s\n", std::string(stacks.message()).c_str());
     return 1;
   }
+  etcdd::server::FollowUsableProcessors();
   const int code = Run({argv, argv + argc});
   // An ordinary exit flushes stdio, and would wait for an output that has stalled.
   if (!etcdd::base::FlushLog()) std::_Exit(code);

@@ -3,7 +3,9 @@ etcdd_library(
   NAME etcdd_base
   SOURCES
     api_error.cc
+    arenas.cc
     check.cc
+    client_memory.cc
     clock.cc
     crc32c.cc
     detached.cc
@@ -31,6 +33,7 @@ etcdd_library(
   HEADERS
     abseil.h
     api_error.h
+    arenas.h
     bytes.h
     check.h
     client_memory.h

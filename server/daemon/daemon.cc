@@ -261,8 +261,8 @@ class Daemon {
   std::unique_ptr<base::Strand> wal_background_ = base::NewThreadStrand("etcdd-walnext");
   std::unique_ptr<base::Strand> background_ = NewPatientStrand("etcdd-backgrnd");
   std::unique_ptr<base::Strand> hasher_ = NewPatientStrand("etcdd-hash");
-  std::unique_ptr<base::Executor> readers_ = NewReaders("etcdd-reader");
-  std::unique_ptr<base::Executor> txn_readers_ = NewReaders("etcdd-txnreader");
+  std::unique_ptr<base::Executor> readers_ = NewReaders("etcdd-reader", memory_.budget());
+  std::unique_ptr<base::Executor> txn_readers_ = NewReaders("etcdd-txnreader", memory_.budget());
   // Not patient: a client that asks for one key does not wait behind long ranges.
   std::unique_ptr<base::Executor> cold_readers_ =
       base::NewThreadPool("etcdd-coldread", kColdReaderThreads);

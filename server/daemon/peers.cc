@@ -5,6 +5,7 @@
 
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/daemon/memory.h"
 #include "server/daemon/tls.h"
 #include "server/http/response.h"
 #include "server/member/etcd_server.h"
@@ -59,6 +60,8 @@ absl::Status DaemonPeers::Listen(base::FileSystem* fs, const Config& config, abs
   if (listen_tls_ != nullptr) listen_tls_->SetCallerNames(&caller_names_);
   net::FrontDoorOptions door;
   door.reuse_port = config.socket_reuse_port;
+  DaemonMemory(*fs, config).LimitPeers(&door_memory_);
+  door.client_memory = &door_memory_;
   door.http1.handler = &handler_;
   door.http1.body_policy = &body_policy_;
   door_.emplace(parts_.loop, door);

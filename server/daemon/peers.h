@@ -86,6 +86,7 @@ class DaemonPeers {
   net::Http1Handler pages_handler_ = [this](auto exchange) { ServePages(std::move(exchange)); };
   net::Http1Handler handler_;
   net::Http1BodyPolicy body_policy_;
+  base::ClientMemory door_memory_;  // apart: clients cannot take it
   std::optional<net::FrontDoor> door_;
 };
 

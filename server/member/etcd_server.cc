@@ -352,6 +352,7 @@ void EtcdServer::OnSoftState(const raft::SoftState& state) {
 }
 
 void EtcdServer::BecomeReady() {
+  MeasureIndex();
   versions_->Ask();
   if (on_ready_) std::exchange(on_ready_, nullptr)();
 }

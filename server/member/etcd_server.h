@@ -167,6 +167,7 @@ class EtcdServer final : public MemberCore,
   const MemoryBudget& memory() const { return memory_; }
   // What leases and watches take, or keep free. Values must give way to it. From any thread.
   uint64_t bytes_beside_index() const { return bytes_beside_index_; }
+  base::ClientMemory* client_memory() const { return parts_.clients; }  // may be null
   ServerMetrics& metrics() const { return *metrics_; }
   bool ready() const { return on_ready_ == nullptr; }  // after Start
   bool stopped() const override { return stopped_; }

@@ -98,6 +98,7 @@ absl::Status ReplicatedState::RestoreStore(const Source& source, const mvcc::Vie
   } else {
     ETCDD_RETURN_IF_ERROR(CheckIndexFits(mvcc::StoredIndexSize(view), options_.memory));
     ETCDD_ASSIGN_OR_RETURN(store_, mvcc::Store::Open(source.backend, &lessor_, options_.store));
+    ETCDD_RETURN_IF_ERROR(CheckLeaseEndFits(store_->stats(), lessor_, options_.memory));
   }
   backend_ = store_->backend();
   return CheckAppliedRevision(view, source.index, *store_);

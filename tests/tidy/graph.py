@@ -40,7 +40,7 @@ OURS = {
     "server/lifecycle/": _MEMBER + ["server/healing/"],
     "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/"],
     "server/net/": ["server/base/", "server/rpc/call.h"],
-    "server/process/": ["server/base/", "server/net/"],
+    "server/process/": ["server/base/", "server/memory/", "server/net/"],
     "server/transport/": _FLOOR + [
         "raft/", "server/consensus/transport.h", "server/membership/peer_client.h", "server/net/"],
     "server/discovery/": _FLOOR + [

@@ -38,6 +38,10 @@ void Http2Session::Produce(OutputBuffer* out) {
   if (failed_) return;
   FinishDrain();
   unsent_answers_ = 0;
+  // The refusals of a crowd make many long buffers at once, which the pool would keep for good.
+  if (pending_ != nullptr && memory_->has_warned && pending_->size() > kOutputCopiedBytesMax) {
+    out->AppendAll(std::exchange(pending_, nullptr).get());
+  }
   if (pending_ != nullptr) outputs_->Empty(std::move(pending_), out);
   producing_ = out;
   const bool all = host_->is_turn_of_pushes();

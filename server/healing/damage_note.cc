@@ -16,12 +16,15 @@ using server::DamagedPart;
 constexpr char kStorage[] = "storage";
 constexpr char kLog[] = "log";
 
-constexpr char kFormerId[] = "former-member-id";
-constexpr char kOwnUrls[] = "own-peer-urls";
-constexpr char kAskedToJoin[] = "asked-to-join";
+constexpr char kMemberId[] = "member-id";
+constexpr char kClusterId[] = "cluster-id";
+constexpr char kAppliedIndex[] = "applied-index";
 constexpr char kStaysLearner[] = "stays-learner";
 constexpr char kNewId[] = "new-member-id";
 constexpr char kCleared[] = "cleared";
+// Only etcdd 6f185a9 writes these two.
+constexpr char kFormerId[] = "former-member-id";
+constexpr char kAskedToJoin[] = "asked-to-join";
 
 const char* NameOf(DamagedPart part) { return part == DamagedPart::kStorage ? kStorage : kLog; }
 
@@ -63,11 +66,15 @@ absl::StatusOr<std::optional<Damage>> ReadNote(base::FileSystem& fs, const serve
   const auto found = note.find("found");
   if (found != note.end() && found->is_string()) damage.found = found->get<std::string>();
   damage.others = ParseUrls(note.value("others", nlohmann::json()));
-  damage.former_id = ParseId(note, kFormerId);
-  const auto own = ParseUrls(nlohmann::json::array({note.value(kOwnUrls, nlohmann::json())}));
-  if (!own.empty()) damage.own_urls = own.front();
-  damage.asked_to_join = note.value(kAskedToJoin, nlohmann::json()) == true;
-  damage.stays_learner = note.value(kStaysLearner, nlohmann::json()) == true;
+  const uint64_t former_id = ParseId(note, kFormerId);
+  damage.member_id = former_id != 0 ? former_id : ParseId(note, kMemberId);
+  damage.cluster_id = ParseId(note, kClusterId);
+  const auto applied = note.value(kAppliedIndex, nlohmann::json());
+  if (applied.is_number_unsigned()) damage.applied_index = applied.get<uint64_t>();
+  // etcdd 6f185a9 leaves out what is false.
+  if (note.contains(kStaysLearner) || note.contains(kAskedToJoin) || former_id != 0) {
+    damage.stays_learner = note.value(kStaysLearner, nlohmann::json()) == true;
+  }
   damage.new_id = ParseId(note, kNewId);
   damage.cleared = note.value(kCleared, nlohmann::json()) == true;
   return damage;
@@ -78,28 +85,32 @@ absl::Status WriteNote(base::FileSystem& fs, const server::DataDir& dir, const D
   note["part"] = NameOf(damage.part);
   note["found"] = damage.found;
   note["others"] = damage.others;
-  if (damage.former_id != 0) note[kFormerId] = base::LogId(damage.former_id);
-  if (!damage.own_urls.empty()) note[kOwnUrls] = damage.own_urls;
-  if (damage.asked_to_join) note[kAskedToJoin] = true;
-  if (damage.stays_learner) note[kStaysLearner] = true;
+  if (damage.member_id != 0) note[kMemberId] = base::LogId(damage.member_id);
+  if (damage.cluster_id != 0) note[kClusterId] = base::LogId(damage.cluster_id);
+  if (damage.applied_index != 0) note[kAppliedIndex] = damage.applied_index;
+  if (damage.stays_learner.has_value()) note[kStaysLearner] = *damage.stays_learner;
   if (damage.new_id != 0) note[kNewId] = base::LogId(damage.new_id);
   if (damage.cleared) note[kCleared] = true;
-  const std::string draft = NotePath(dir) + ".tmp";
-  {
-    ETCDD_ASSIGN_OR_RETURN(const auto file, fs.Open(draft, base::OpenMode::kTruncate));
-    const std::string text =
-        note.dump(2, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
-    ETCDD_RETURN_IF_ERROR(file->WriteAt(0, text));
-    ETCDD_RETURN_IF_ERROR(file->Sync());
-  }
-  ETCDD_RETURN_IF_ERROR(fs.Rename(draft, NotePath(dir)));
-  return fs.SyncDir(dir.MemberDir());
+  return WriteDurably(
+      fs, NotePath(dir),
+      note.dump(2, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n");
 }
 
 absl::Status RemoveNote(base::FileSystem& fs, const server::DataDir& dir) {
   if (!fs.Exists(NotePath(dir))) return absl::OkStatus();
   ETCDD_RETURN_IF_ERROR(fs.RemoveFile(NotePath(dir)));
   return fs.SyncDir(dir.MemberDir());
+}
+
+absl::Status WriteDurably(base::FileSystem& fs, const std::string& path, std::string_view text) {
+  const std::string draft = path + ".tmp";
+  {
+    ETCDD_ASSIGN_OR_RETURN(const auto file, fs.Open(draft, base::OpenMode::kTruncate));
+    ETCDD_RETURN_IF_ERROR(file->WriteAt(0, text));
+    ETCDD_RETURN_IF_ERROR(file->Sync());
+  }
+  ETCDD_RETURN_IF_ERROR(fs.Rename(draft, path));
+  return fs.SyncDir(server::ParentOf(path));
 }
 
 }  // namespace etcdd::healing

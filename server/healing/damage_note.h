@@ -1,7 +1,7 @@
 #pragma once
 
-// The note about damaged files that lies beside them until the member is whole again, so that one
-// which is stopped meanwhile does not go on with what was found damaged.
+// The note about damaged files that lies beside them until the member is whole again. It tells the
+// next start what to check again, and how far a member has come that joins its cluster anew.
 //
 // Thread-safe: no state.
 
@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -34,21 +35,26 @@ struct Damage {
   KnownMembers stored;               // in the storage, if it could be read
   bool found_while_running = false;  // a start might not find it again
 
+  // Whose files are damaged; 0: not known.
+  uint64_t member_id = 0;
+  uint64_t cluster_id = 0;
+  uint64_t applied_index = 0;  // of the storage beside a damaged log; 0: not known
+
   // A member with a damaged log joins its cluster anew; how far that is.
-  uint64_t former_id = 0;             // under which it must not come back; 0: that is not known
-  std::vector<std::string> own_urls;  // its peer URLs, as the others listed them
-  bool asked_to_join = false;         // the others may have removed it already
-  bool stays_learner = false;         // it had no vote before the damage
-  uint64_t new_id = 0;                // 0: they have not given it one
+  std::optional<bool> stays_learner;  // it had no vote before the damage
+  uint64_t new_id = 0;                // 0: the others have not given it one
   bool cleared = false;               // nothing of the former member's files is left
 };
 
 std::string NotePath(const server::DataDir& dir);
-// nullopt: there is none. One that cannot be read says that the log is damaged, which is the safe
-// way to read it. Other errors are the disk's.
+// nullopt: there is none. One that cannot be read is taken for a note about the log. Errors are
+// the disk's.
 absl::StatusOr<std::optional<Damage>> ReadNote(base::FileSystem& fs, const server::DataDir& dir);
 // Durable when it returns.
 absl::Status WriteNote(base::FileSystem& fs, const server::DataDir& dir, const Damage& damage);
 absl::Status RemoveNote(base::FileSystem& fs, const server::DataDir& dir);
+
+// Replaces a small file, whole or not at all.
+absl::Status WriteDurably(base::FileSystem& fs, const std::string& path, std::string_view text);
 
 }  // namespace etcdd::healing

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "proto/wal_metadata.pb.h"
 #include "raft/conf_change.h"
@@ -126,6 +127,26 @@ uint64_t FollowDamagedLog(base::FileSystem& fs, const server::DataDir& dir, Know
   return self;
 }
 
+// How far a leader knows this member's log to reach, if that is the damage. The words are etcd's,
+// and so the same in notes of every release.
+uint64_t AcknowledgedIndex(const std::string& found) {
+  constexpr std::string_view kBefore = "tocommit(";
+  const size_t at = found.find(kBefore);
+  if (at == std::string::npos) return 0;
+  const size_t begin = at + kBefore.size();
+  uint64_t index = 0;
+  return absl::SimpleAtoi(found.substr(begin, found.find(')', begin) - begin), &index) ? index : 0;
+}
+
+absl::Status ScanWholeLog(base::FileSystem& fs, const std::string& dir) {
+  ETCDD_ASSIGN_OR_RETURN(const auto names, wal::ListSegments(fs, dir));
+  if (names.empty()) return absl::NotFoundError(absl::StrCat(dir, ": no WAL segments"));
+  ETCDD_ASSIGN_OR_RETURN(auto segments,
+                         wal::OpenSegments(fs, dir, names, wal::SegmentAccess::kRead));
+  const auto pass = [](const wal::Record&, const wal::RecordPlace&) { return absl::OkStatus(); };
+  return wal::ScanSegments(absl::MakeSpan(segments), /*ends_log=*/true, pass).status();
+}
+
 }  // namespace
 
 absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDir& dir) {
@@ -151,6 +172,7 @@ absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDi
   facts.member_id = metadata.nodeid();
   facts.cluster_id = metadata.clusterid();
   facts.begin_index = start->index;
+  facts.last_index = log->last_index;
   UrlsById members;
   if (start->index > 0) {
     auto known = ReadMembers(fs, dir, {start->term, start->index});
@@ -162,6 +184,15 @@ absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDi
   }
   facts.others = Without(std::move(members), facts.member_id);
   return facts;
+}
+
+absl::Status CheckLogAgain(base::FileSystem& fs, const server::DataDir& dir, const Damage& damage) {
+  ETCDD_RETURN_IF_ERROR(LogDamage(ScanWholeLog(fs, dir.WalDir())));
+  ETCDD_ASSIGN_OR_RETURN(const LogFacts log, ReadLogFacts(fs, dir));
+  const uint64_t had = std::max(damage.applied_index, AcknowledgedIndex(damage.found));
+  if (log.last_index >= had) return absl::OkStatus();
+  return LogDamage(absl::DataLossError(absl::StrCat("the WAL in ", dir.WalDir(), " ends at index ",
+                                                    log.last_index, ", not at ", had)));
 }
 
 FormerMembers MembersInDamagedFiles(base::FileSystem& fs, const server::DataDir& dir,

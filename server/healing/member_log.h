@@ -27,6 +27,7 @@ struct LogFacts {
   uint64_t cluster_id = 0;
   // The state that the log goes on from; 0: it begins with the first entry, and holds everything.
   uint64_t begin_index = 0;
+  uint64_t last_index = 0;
   // Of the other members.
   PeerUrls others;
   bool knows_all_others = true;  // false: the .snap file at begin_index cannot be read
@@ -34,6 +35,10 @@ struct LogFacts {
 
 // Reads the whole log. An error for which PartDamagedBy says kLog when it is damaged.
 absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDir& dir);
+
+// Reads every segment, also those that a start leaves out. OK: the log is whole, and has all
+// entries that `damage` shows this member to have had. Otherwise as ReadLogFacts.
+absl::Status CheckLogAgain(base::FileSystem& fs, const server::DataDir& dir, const Damage& damage);
 
 struct FormerMembers {
   uint64_t self = 0;               // this member's id; 0: not known

@@ -13,8 +13,11 @@
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/version.h"
+#include "server/healing/complaint.h"
 #include "server/healing/image_receiver.h"
 #include "server/healing/member_log.h"
+#include "server/healing/owner.h"
+#include "server/healing/rejoin.h"
 #include "server/membership/member.h"
 #include "snap/db_file.h"
 
@@ -27,11 +30,7 @@ using server::DamagedPart;
 // Another member may take at least so long to answer, and an image to grow.
 constexpr absl::Duration kAnswerWaitMin = absl::Seconds(5);
 constexpr absl::Duration kImageWaitMin = absl::Seconds(30);
-// To replace a member is to remove one and to add one.
-constexpr int kRequestsToReplace = 2;
-constexpr absl::Duration kRetryInterval = absl::Seconds(1);
 constexpr absl::Duration kImagePollInterval = absl::Milliseconds(50);
-constexpr absl::Duration kComplaintInterval = absl::Seconds(10);
 
 server::PeerRequest Post(std::string path, const nlohmann::json& body) {
   return {"POST", std::move(path), "application/json", body.dump(), {}};
@@ -51,22 +50,6 @@ PeerUrls OthersIn(const Config& config) {
   }
   return urls;
 }
-
-// Says at once, and then every few seconds, what is waited for.
-class Complaint {
- public:
-  explicit Complaint(const base::Clock& clock) : clock_(clock) {}
-  bool IsDue() {
-    const absl::Duration now = clock_.Monotonic();
-    if (now < due_) return false;
-    due_ = now + kComplaintInterval;
-    return true;
-  }
-
- private:
-  const base::Clock& clock_;
-  absl::Duration due_ = -absl::InfiniteDuration();
-};
 
 class Repairer {
  public:
@@ -90,19 +73,16 @@ class Repairer {
   void AddFormerOthers();
   // There is no member to get the state from.
   absl::Status Alone() const;
+  absl::Status TurnedOff();
   absl::Status RemoveStorage();
 
   // OK once another member's state is on the disk.
   absl::Status ReceiveState(const LogFacts& log);
+  // Those of the others that answer for this cluster. An error: this process is not its member.
+  absl::StatusOr<PeerUrls> FindSenders(const LogFacts& log);
   void AskForState(const std::vector<std::string>& urls, const LogFacts& log, bool of_leader);
   // Until the image is complete, or nothing of it has come for a while.
   void WaitForState();
-
-  std::vector<std::string> OwnUrls() const;
-  // This member as the others list it, if they do; an error when none of them answers.
-  absl::StatusOr<std::optional<membership::Member>> FindSelf();
-  // Its new id. Unavailable: the others cannot do it now.
-  absl::StatusOr<uint64_t> AskToJoin();
 
   absl::Duration Patience(absl::Duration at_least) const {
     return std::max(at_least, config_.timeouts().Question());
@@ -122,17 +102,18 @@ class Repairer {
   snap::DbFiles images_;
   std::optional<ImageReceiver> receiver_;
   std::unique_ptr<base::File> lock_;
-  std::string refusal_;     // why another member gave no state, of late
-  uint64_t logged_id_ = 0;  // of this member, if the damaged log still has it
+  std::string refusal_;  // why another member gave no state, of late
 };
 
 absl::Status Repairer::Run() {
+  if (!config_.auto_repair) return TurnedOff();
   ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
   if (lock_ == nullptr) return absl::UnavailableError("another process has the data directory");
   if (damage_.part == DamagedPart::kStorage) {
     absl::Status healed = HealStorage();
     if (server::PartDamagedBy(healed) != DamagedPart::kLog) return healed;
     damage_.part = DamagedPart::kLog;
+    damage_.cleared = false;
     absl::StrAppend(&damage_.found, "; ", healed.message());
   }
   return HealLog();
@@ -141,7 +122,6 @@ absl::Status Repairer::Run() {
 void Repairer::AddFormerOthers() {
   const std::vector<std::string> own = UrlTexts(config_.initial_advertise_peer_urls);
   const auto known = MembersInDamagedFiles(fs_, dir_, own, damage_.stored);
-  logged_id_ = known.self;
   if (known.others.has_value()) AddNew(*known.others, {}, &damage_.others);
   // After --force-new-cluster the flags may name the members of another cluster.
   const bool known_alone = known.others.has_value() && damage_.others.empty();
@@ -155,9 +135,17 @@ absl::Status Repairer::Alone() const {
       " --to NEW` saves what is whole; or restore a backup"));
 }
 
+absl::Status Repairer::TurnedOff() {
+  const std::optional<Owner> owner = FindOwner(fs_, dir_).value_or(std::nullopt);
+  return absl::FailedPreconditionError(absl::StrCat(
+      damage_.found, ". Nothing is repaired, because of --auto-repair=false. `etcddutl check ",
+      dir_.root(), "` lists what is damaged. To repair it, start the member once with ",
+      "--auto-repair=true. ", HowToReplace(config_, owner.has_value() ? owner->member_id : 0)));
+}
+
 absl::Status Repairer::RemoveStorage() {
   ETCDD_RETURN_IF_ERROR(server::RemoveBackendDirs(fs_, dir_.SnapDir()));
-  return RemoveNote(fs_, dir_);
+  return damage_.cleared ? absl::OkStatus() : RemoveNote(fs_, dir_);
 }
 
 // --- The storage ---------------------------------------------------------------------------------
@@ -176,8 +164,14 @@ absl::Status Repairer::HealStorage() {
             {{"error", damage_.found},
              {"local-member-id", base::LogId(log.member_id)},
              {"log-begins-behind", log.begin_index}});
-  ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
+  // The note of a member that has joined again stays until it has its vote.
+  if (!damage_.cleared) ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
   ETCDD_RETURN_IF_ERROR(ReceiveState(log));
+  ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> owner, FindOwner(fs_, dir_));
+  if (!owner || owner->member_id != log.member_id || owner->cluster_id != log.cluster_id) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the files in ", dir_.root(), " were exchanged; start the member again"));
+  }
   const raft::Snapshot& state = *receiver_->received();
   ETCDD_RETURN_IF_ERROR(ContinueLogBehind(fs_, clock_, dir_, state));
   ETCDD_RETURN_IF_ERROR(RemoveStorage());
@@ -194,9 +188,10 @@ absl::Status Repairer::ReceiveState(const LogFacts& log) {
   host_.Receive(&*receiver_);
   Complaint complaint(clock_);
   while (true) {
+    ETCDD_ASSIGN_OR_RETURN(const PeerUrls senders, FindSenders(log));
     // The leader's is the newest, and it keeps the entries behind it.
     for (const bool of_leader : {true, false}) {
-      for (const std::vector<std::string>& urls : damage_.others) {
+      for (const std::vector<std::string>& urls : senders) {
         AskForState(urls, log, of_leader);
         if (receiver_->received().has_value()) return absl::OkStatus();
         ETCDD_RETURN_IF_ERROR(CheckStop());
@@ -213,6 +208,43 @@ absl::Status Repairer::ReceiveState(const LogFacts& log) {
     }
     ETCDD_RETURN_IF_ERROR(Pause(kRetryInterval));
   }
+}
+
+absl::StatusOr<PeerUrls> Repairer::FindSenders(const LogFacts& log) {
+  PeerUrls senders;
+  Owner self{log.member_id, log.cluster_id, {}, {}};
+  const bool has_served = fs_.Exists(OwnerPath(dir_));
+  size_t strangers = 0;
+  for (const std::vector<std::string>& urls : damage_.others) {
+    const auto reply = host_.Ask(urls, {"GET", "/members", {}, {}, {}}, Patience(kAnswerWaitMin));
+    ETCDD_RETURN_IF_ERROR(CheckStop());
+    if (!reply.ok() || reply->status != 200) {
+      refusal_ = absl::StrCat(urls.front(), " does not serve");
+    } else if (membership::MemberIdFromText(reply->cluster_id) != log.cluster_id) {
+      refusal_ = absl::StrCat(urls.front(), " is of cluster ", reply->cluster_id);
+      ++strangers;
+    } else {
+      const auto members =
+          membership::MembersFromJson(reply->body).value_or(std::vector<membership::Member>());
+      const auto listed = std::ranges::find(members, log.member_id, &membership::Member::id);
+      if (listed != members.end()) self.peer_urls = listed->peer_urls;
+      // A restore with the same names, URLs and token makes the same ids.
+      if (has_served && listed != members.end() && listed->client_urls.empty()) {
+        refusal_ = absl::StrCat(urls.front(), " has not seen this member run; it may have been ",
+                                "restored from a backup. ", HowToReplace(config_, log.member_id));
+      } else {
+        senders.push_back(urls);
+      }
+    }
+  }
+  if (strangers == damage_.others.size()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(damage_.found, ". No other member of cluster ", base::LogId(log.cluster_id),
+                     " is left: ", refusal_, ". ", HowToReplace(config_, 0)));
+  }
+  // The state goes to the member's URLs, whoever has asked for it.
+  ETCDD_RETURN_IF_ERROR(CheckNoTwin(host_, config_, self));
+  return senders;
 }
 
 void Repairer::AskForState(const std::vector<std::string>& urls, const LogFacts& log,
@@ -245,103 +277,7 @@ void Repairer::WaitForState() {
 absl::Status Repairer::HealLog() {
   AddFormerOthers();
   if (damage_.others.empty()) return Alone();
-  ETCDD_LOG(kWarn,
-            "the log is damaged; this member leaves its cluster and joins it again, since it may "
-            "have forgotten what it acknowledged",
-            {{"error", damage_.found}});
-  // What a start has found, the next one finds again, unless it was a disk that was not mounted.
-  if (damage_.found_while_running) ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
-  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
-  Complaint complaint(clock_);
-  while (damage_.new_id == 0) {
-    absl::StatusOr<uint64_t> id = AskToJoin();
-    if (absl::IsFailedPrecondition(id.status())) return id.status();
-    if (id.ok()) {
-      damage_.new_id = *id;
-      break;
-    }
-    if (complaint.IsDue()) {
-      ETCDD_LOG(kWarn, "the other members cannot add this member again now; trying again",
-                {base::LogField(id.status())});
-    }
-    ETCDD_RETURN_IF_ERROR(Pause(kRetryInterval));
-  }
-  ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
-  // The member that these files belonged to is no more.
-  for (const std::string& directory : {dir_.WalDir(), dir_.SnapDir()}) {
-    const auto names = fs_.List(directory);
-    if (absl::IsNotFound(names.status())) continue;
-    ETCDD_RETURN_IF_ERROR(names.status());
-    for (const std::string& name : *names) {
-      ETCDD_RETURN_IF_ERROR(fs_.RemoveTree(base::JoinPath(directory, name)));
-    }
-    ETCDD_RETURN_IF_ERROR(fs_.SyncDir(directory));
-  }
-  damage_.cleared = true;
-  ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
-  ETCDD_LOG(kInfo, "this member joins its cluster again; its old files are removed",
-            {{"local-member-id", base::LogId(damage_.new_id)}});
-  return absl::OkStatus();
-}
-
-std::vector<std::string> Repairer::OwnUrls() const {
-  return damage_.own_urls.empty() ? UrlTexts(config_.initial_advertise_peer_urls)
-                                  : damage_.own_urls;
-}
-
-// The flag for the peer URLs may be left out after the first start, and its default may be the URL
-// of another member. So the id counts first, and URLs count only together with the name.
-absl::StatusOr<std::optional<membership::Member>> Repairer::FindSelf() {
-  std::vector<std::string> own = OwnUrls();
-  std::sort(own.begin(), own.end());
-  absl::Status last = absl::UnavailableError("no member answers");
-  for (const std::vector<std::string>& urls : damage_.others) {
-    const auto reply = host_.Ask(urls, {"GET", "/members", {}, {}, {}}, Patience(kAnswerWaitMin));
-    if (!reply.ok() || reply->status != 200) continue;
-    auto members = membership::MembersFromJson(reply->body);
-    if (!members.ok() || members->empty()) continue;
-    for (const membership::Member& member : *members) {
-      if (member.id == logged_id_) return member;
-    }
-    for (membership::Member& member : *members) {
-      if (!member.name.empty() && member.name != config_.name) continue;
-      std::sort(member.peer_urls.begin(), member.peer_urls.end());
-      if (member.peer_urls == own) return member;
-    }
-    return std::nullopt;
-  }
-  return last;
-}
-
-absl::StatusOr<uint64_t> Repairer::AskToJoin() {
-  if (!damage_.asked_to_join) {
-    ETCDD_ASSIGN_OR_RETURN(const auto self, FindSelf());
-    if (!self.has_value()) {  // by an operator
-      return absl::FailedPreconditionError(absl::StrCat(
-          damage_.found, ". No member of the cluster has this one's id, or its --name and ",
-          "--initial-advertise-peer-urls. If it was removed, remove its data directory and add it ",
-          "to the cluster"));
-    }
-    // With a former id it is a learner because of a repair that has not ended.
-    if (damage_.former_id == 0) damage_.stays_learner = self->is_learner;
-    damage_.own_urls = self->peer_urls;
-    damage_.asked_to_join = true;
-    ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
-  }
-  nlohmann::json body;
-  body["former-member"] = base::LogId(damage_.former_id);
-  body["peer-urls"] = OwnUrls();
-  absl::Status last = absl::UnavailableError("no member answers");
-  for (const std::vector<std::string>& urls : damage_.others) {
-    const auto reply = host_.Ask(urls, Post("/etcdd/replace", body),
-                                 config_.timeouts().QuestionWithRequests(kRequestsToReplace));
-    ETCDD_RETURN_IF_ERROR(CheckStop());
-    if (!reply.ok()) continue;
-    const uint64_t id = reply->status == 200 ? membership::MemberIdFromText(reply->body) : 0;
-    if (id != 0) return id;
-    last = absl::UnavailableError(reply->body);
-  }
-  return last;
+  return LeaveCluster(host_, config_, damage_);
 }
 
 }  // namespace

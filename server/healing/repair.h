@@ -9,10 +9,10 @@
 //            member.
 //   log      What the member acknowledged and voted for may be forgotten, so it must not go on
 //            under its id. The others remove it and add it again as a learner; it begins with
-//            nothing, and gets its vote back when it has caught up.
+//            nothing, and gets its vote back when it has caught up (rejoin.h).
 //
 // Meanwhile it serves no client and takes no part in raft. A kill at any point is harmless: the
-// note (damage_note.h) says at the next start that this is not finished.
+// next start finds the damage again, with the help of the note (damage_note.h).
 //
 // Blocks; no member runs on the directory.
 

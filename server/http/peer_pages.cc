@@ -19,6 +19,7 @@
 #include "server/http/response.h"
 #include "server/member/etcd_server.h"
 #include "server/member/lease_exchange.h"
+#include "server/member/replacement.h"
 
 namespace etcdd::http {
 namespace {
@@ -32,6 +33,11 @@ constexpr char kProtobuf[] = "application/protobuf";
 constexpr char kClusterIdHeader[] = "X-Etcd-Cluster-ID";
 // Requests about leases and members are a few bytes.
 constexpr size_t kRequestBytesMax = 64 << 10;
+// etcdd 6f185a9 names neither its cluster nor its id, so it may be a copy or a removed member. It
+// writes this text into its log.
+constexpr char kAskerIsTooOld[] =
+    "this release of etcdd cannot prove which member it is. Upgrade it, and it repairs itself; or "
+    "replace it with `etcdctl member remove` and `etcdctl member add`";
 
 net::Http1Response Ok(const char* type, std::string body) {
   net::Http1Response response;
@@ -82,7 +88,7 @@ void PeerPages::Serve(Exchange exchange) const {
                            path == server::kStorageHealthPath;
   const bool is_rise = base::kHasFailpoints && path == "/etcdd/feature-level";
   const bool is_help = path == "/etcdd/image" || path == "/etcdd/replace" ||
-                       path == "/etcdd/own-version" || is_rise;
+                       path == server::kRejoinPath || path == "/etcdd/own-version" || is_rise;
   if (!is_lease && !is_promotion && !is_question && !is_help) return exchange->Respond(NotFound());
   const char* const allowed = is_question ? "GET" : "POST";
   if (method != allowed) return exchange->Respond(MethodNotAllowed(allowed));
@@ -102,7 +108,8 @@ void PeerPages::Serve(Exchange exchange) const {
     return exchange->Respond(ErrorText(413, "request body too large"));
   }
   if (path == "/etcdd/image") return ServeImageRequest(std::move(exchange));
-  if (path == "/etcdd/replace") return ServeReplacement(std::move(exchange));
+  if (path == "/etcdd/replace") return exchange->Respond(ErrorText(503, kAskerIsTooOld));
+  if (path == server::kRejoinPath) return ServeReplacement(std::move(exchange));
   if (path == "/etcdd/own-version") return ServeOwnVersion(std::move(exchange));
   if (is_rise) return ServeFeatureLevel(std::move(exchange));
   if (path == "/leases") return ServeLeaseRenewal(std::move(exchange));
@@ -215,25 +222,16 @@ void PeerPages::ServeImageRequest(Exchange exchange) const {
   exchange->Respond(std::move(accepted));
 }
 
-// {"former-member":"8e9e05c52164694d","peer-urls":["http://10.0.0.1:2380"]}. The answer is the id.
 void PeerPages::ServeReplacement(Exchange exchange) const {
-  const auto body = nlohmann::json::parse(exchange->request().body, nullptr, false);
-  std::vector<std::string> urls;
-  if (body.is_object() && body.contains("peer-urls") && body["peer-urls"].is_array()) {
-    for (const auto& url : body["peer-urls"]) {
-      if (url.is_string()) urls.push_back(url.get<std::string>());
-    }
-  }
-  if (urls.empty() || !body.contains("former-member") || !body["former-member"].is_string()) {
-    return exchange->Respond(ErrorText(400, "error unmarshalling request"));
-  }
-  server_->members().Replace(membership::MemberIdFromText(body["former-member"].get<std::string>()),
-                             std::move(urls),
-                             [exchange = std::move(exchange)](absl::StatusOr<uint64_t> id) {
-                               if (!id.ok())
-                                 return exchange->Respond(ErrorText(503, Text(id.status())));
-                               exchange->Respond(Ok(kPlainText, base::LogId(*id)));
-                             });
+  auto request = server::ParseReplacementRequest(exchange->request().body);
+  if (!request) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
+  server::ReplaceMember(
+      server_, *std::move(request),
+      [exchange = std::move(exchange)](const absl::StatusOr<server::Successor>& successor) {
+        const server::PeerReply reply = server::ReplacementReply(successor);
+        exchange->Respond(successor.ok() ? Ok(kJson, reply.body)
+                                         : ErrorText(reply.status, reply.body));
+      });
 }
 
 // No body. 412 with the reason when the cluster cannot take etcdd's version now.

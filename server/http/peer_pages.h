@@ -2,7 +2,7 @@
 
 // What members ask each other over the peer port outside of raft (peer-protocol.md section 1):
 // /members, /version, /downgrade/enabled, /members/promote/ID, /members/hashkv, /leases and
-// /leases/internal; and of members of etcdd alone /etcdd/image and /etcdd/replace, with which a
+// /leases/internal; and of members of etcdd alone /etcdd/image and /etcdd/rejoin, with which a
 // damaged one asks for help, and /etcdd/lease-times. The paths below /raft are the transport's.
 //
 // Confined to the server strand.

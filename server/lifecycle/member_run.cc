@@ -5,9 +5,13 @@
 #include <vector>
 
 #include "absl/functional/bind_front.h"
+#include "absl/strings/str_cat.h"
+#include "mvcc/backend/buckets.h"
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/healing/member_log.h"
+#include "server/healing/rejoin.h"
 #include "server/lifecycle/options.h"
 #include "server/membership/cluster.h"
 #include "server/start/cluster_release.h"
@@ -21,7 +25,7 @@ namespace {
 // after the first second.
 constexpr absl::Duration kLockRetryInterval = absl::Milliseconds(200);
 constexpr absl::Duration kLockWarningAfter = absl::Seconds(1);
-// A member that joins its cluster again asks this often for what the others cannot do yet.
+// A member that has joined its cluster again asks this often for its vote.
 constexpr absl::Duration kRejoinInterval = absl::Seconds(1);
 
 // None if the storage cannot be read.
@@ -33,6 +37,23 @@ healing::KnownMembers MembersIn(const mvcc::Backend* backend) {
   healing::KnownMembers known{{}, *index};
   for (const membership::Member& one : cluster.members()) known.urls[one.id] = one.peer_urls;
   return known;
+}
+
+// A start reads little of the storage, and would miss a damaged block.
+absl::Status ReadAllRecords(const mvcc::View& view) {
+  for (const mvcc::Bucket bucket : mvcc::ReplicatedBuckets()) {
+    ETCDD_RETURN_IF_ERROR(
+        view.Scan(bucket, "", "", [](std::string_view, std::string_view) { return true; }));
+  }
+  return absl::OkStatus();
+}
+
+// False if an operator has put the files of another member beside the note.
+bool IsAbout(const healing::Damage& note, const std::optional<healing::Owner>& owner) {
+  if (!owner.has_value()) return true;
+  const uint64_t id = note.cleared ? note.new_id : note.member_id;
+  return (id == 0 || id == owner->member_id) &&
+         (note.cluster_id == 0 || note.cluster_id == owner->cluster_id);
 }
 
 }  // namespace
@@ -50,17 +71,24 @@ MemberRun::MemberRun(Config* config, Parts parts)
 absl::Status MemberRun::Open() {
   ETCDD_RETURN_IF_ERROR(OpenDataDir());
   ETCDD_RETURN_IF_ERROR(LockDataDir());
+  ETCDD_ASSIGN_OR_RETURN(owner_, healing::FindOwner(fs_, dir_));
   ETCDD_RETURN_IF_ERROR(ReadDamageNote());
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
   if (parts_.listen) ETCDD_RETURN_IF_ERROR(parts_.listen());
-  ETCDD_RETURN_IF_ERROR(NoteDamage(storage_.Open()));
-  return NoteDamage(OpenServer());
+  ETCDD_RETURN_IF_ERROR(NoteDamage(OpenStorage()));
+  ETCDD_RETURN_IF_ERROR(CheckNoTwin());
+  ETCDD_RETURN_IF_ERROR(NoteDamage(OpenServer()));
+  if (!doubted_note_.has_value()) return absl::OkStatus();
+  ETCDD_LOG(kWarn, "the damage that an earlier run has noted is not there; this member goes on",
+            {{"error", std::exchange(doubted_note_, std::nullopt)->found}});
+  return healing::RemoveNote(fs_, dir_);
 }
 
 void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
   server_->Start([this, on_ready = std::move(on_ready)]() mutable {
+    RecordOwner();
     on_ready();
-    if (rejoins_.has_value() && rejoins_->stays_learner) EndRejoin([] {});
+    if (rejoins_.has_value() && rejoins_->stays_learner.value_or(false)) EndRejoin([] {});
     if (rejoins_.has_value()) AskForVote();
   });
 }
@@ -117,10 +145,38 @@ absl::Status MemberRun::LockDataDir() {
 }
 
 absl::Status MemberRun::ReadDamageNote() {
-  ETCDD_ASSIGN_OR_RETURN(rejoins_, healing::ReadNote(fs_, dir_));
-  if (!rejoins_.has_value() || rejoins_->cleared) return absl::OkStatus();
-  damage_ = std::exchange(rejoins_, std::nullopt);
-  return absl::DataLossError(damage_->found);
+  ETCDD_ASSIGN_OR_RETURN(std::optional<healing::Damage> note, healing::ReadNote(fs_, dir_));
+  if (!note.has_value()) return absl::OkStatus();
+  if (!IsAbout(*note, owner_)) return healing::RemoveNote(fs_, dir_);
+  if (note->cleared) {
+    rejoins_ = std::move(note);
+    return absl::OkStatus();
+  }
+  // With a new id the files may be half removed. The repair asks the others whether it still holds.
+  absl::Status found = note->new_id != 0 ? absl::DataLossError(note->found) : absl::OkStatus();
+  if (found.ok() && note->part == DamagedPart::kLog && !config_.force_new_cluster) {
+    found = healing::CheckLogAgain(fs_, dir_, *note);
+  }
+  if (found.ok()) doubted_note_ = note;
+  if (PartDamagedBy(found).has_value()) damage_ = note;
+  return found;
+}
+
+absl::Status MemberRun::OpenStorage() {
+  ETCDD_RETURN_IF_ERROR(storage_.Open());
+  if (!doubted_note_ || doubted_note_->part != DamagedPart::kStorage) return absl::OkStatus();
+  return ReadAllRecords(*storage_.backend()->NewView());
+}
+
+absl::Status MemberRun::CheckNoTwin() {
+  if (!owner_.has_value() || config_.force_new_cluster) return absl::OkStatus();
+  healing::Owner self = *owner_;
+  // It was alone when it last started, or an older release ran it.
+  if (self.peer_urls.empty() && self.data_dir != dir_.root()) {
+    healing::KnownMembers stored = MembersIn(storage_.backend().get());
+    if (stored.urls.size() > 1) self.peer_urls = stored.urls[self.member_id];
+  }
+  return healing::CheckNoTwin(host_, config_, self);
 }
 
 bool MemberRun::HadWal() const {
@@ -143,18 +199,12 @@ absl::Status MemberRun::DiscoverCluster() {
 absl::Status MemberRun::AskOthers(BootstrapOptions* bootstrap) {
   const auto ask = absl::bind_front(&Host::Ask, &host_);
   if (rejoins_.has_value()) {
-    std::vector<std::string> urls;
-    for (const auto& one : rejoins_->others) urls.insert(urls.end(), one.begin(), one.end());
-    while (true) {
-      auto cluster = JoinAgain(urls, rejoins_->new_id, config_.timeouts(), ask);
-      if (cluster.ok()) {
-        bootstrap->join = *std::move(cluster);
-        return absl::OkStatus();
-      }
-      if (!absl::IsUnavailable(cluster.status()) || !host_.Wait(kRejoinInterval)) {
-        return cluster.status();
-      }
-    }
+    ETCDD_ASSIGN_OR_RETURN(bootstrap->join, healing::FindClusterAgain(host_, config_, *rejoins_));
+    return absl::OkStatus();
+  }
+  if (owner_.has_value() || doubted_note_.has_value()) {
+    return LogDamage(absl::NotFoundError(
+        absl::StrCat("there is no WAL in ", dir_.WalDir(), ", but this member had one")));
   }
   if (config_.initial_cluster_state == "existing") {
     ETCDD_ASSIGN_OR_RETURN(bootstrap->join,
@@ -228,13 +278,16 @@ absl::Status MemberRun::NoteDamage(absl::Status status) {
   healing::Damage& damage = damage_.emplace();
   damage.part = *part;
   damage.found = std::string(status.message());
-  if (rejoins_.has_value()) {
-    damage.former_id = rejoins_->new_id;
-    damage.own_urls = rejoins_->own_urls;
-    damage.stays_learner = rejoins_->stays_learner;
-    damage.others = rejoins_->others;
+  if (const auto& note = rejoins_.has_value() ? rejoins_ : doubted_note_) {
+    damage.stays_learner = note->stays_learner;
+    damage.others = note->others;
   }
-  if (*part == DamagedPart::kLog) damage.stored = MembersIn(storage_.backend().get());
+  if (*part == DamagedPart::kLog) {
+    damage.stored = MembersIn(storage_.backend().get());
+    damage.applied_index = damage.stored.index;
+  } else {
+    damage.cleared = rejoins_.has_value();
+  }
   if (server_ == nullptr) return status;
   damage.found_while_running = true;
   damage.others.clear();
@@ -242,6 +295,17 @@ absl::Status MemberRun::NoteDamage(absl::Status status) {
     if (member.id != server_->identity().member_id) damage.others.push_back(member.peer_urls);
   }
   return status;
+}
+
+void MemberRun::RecordOwner() {
+  const membership::Cluster& cluster = server_->cluster();
+  healing::Owner owner{cluster.local_member_id(), cluster.cluster_id(), dir_.root(), {}};
+  const membership::Member* self = cluster.member(owner.member_id);
+  if (self != nullptr && cluster.members().size() > 1) owner.peer_urls = self->peer_urls;
+  parts_.server.background->Post([this, owner = std::move(owner)] {
+    const absl::Status written = healing::RecordOwner(fs_, dir_, owner);
+    if (!written.ok()) ETCDD_LOG(kWarn, "failed to write a note", {base::LogField(written)});
+  });
 }
 
 // This member had a vote before its log was damaged.

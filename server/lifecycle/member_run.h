@@ -4,9 +4,10 @@
 // damage. This is the only place that knows the order of a start:
 //
 //   1. the data directory is inspected, made and locked;
-//   2. a note about an unfinished repair ends the run at once;
+//   2. the files must be of one member; damage that a note names is checked again;
 //   3. the listeners are bound;
-//   4. the storage is opened, and an image that a crash left is installed;
+//   4. the storage is opened, and an image that a crash left is installed; a copy of a member
+//      that runs ends here;
 //   5. a member without a log asks the others; the log is made or opened;
 //   6. the member learns by the rules of which release it applies entries;
 //   7. the server restores its state.
@@ -30,6 +31,7 @@
 #include "server/config/config.h"
 #include "server/config/data_dir.h"
 #include "server/healing/damage_note.h"
+#include "server/healing/owner.h"
 #include "server/lifecycle/storage.h"
 #include "server/member/etcd_server.h"
 #include "server/start/bootstrap.h"
@@ -84,6 +86,8 @@ class MemberRun {
   absl::Status OpenDataDir();
   absl::Status LockDataDir();
   absl::Status ReadDamageNote();
+  absl::Status OpenStorage();
+  absl::Status CheckNoTwin();
   // Also if the log is lost: such a member must not start as a new one.
   bool HadWal() const;
   absl::Status DiscoverCluster();
@@ -96,6 +100,7 @@ class MemberRun {
   void OnDamagedRead(const absl::Status& status);
   // Returns `status`.
   absl::Status NoteDamage(absl::Status status);
+  void RecordOwner();
   void AskForVote();
   // Removes the note on the background strand, and runs `then` there.
   void EndRejoin(base::Task then);
@@ -109,7 +114,10 @@ class MemberRun {
   std::optional<membership::Release> taken_over_;
   bool restarted_ = false;
   std::atomic<bool> damage_told_ = false;
+  std::optional<healing::Owner> owner_;  // of the files, as the start found them
   std::optional<healing::Damage> damage_;
+  // A note whose damage this start has not found yet. It goes once the member is open.
+  std::optional<healing::Damage> doubted_note_;
   // This member is a learner in place of the one it was; until it has its vote again.
   std::optional<healing::Damage> rejoins_;
   MemberStorage storage_;

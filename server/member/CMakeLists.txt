@@ -26,6 +26,7 @@ etcdd_library(
     members.cc
     read_gate.cc
     reads.cc
+    replacement.cc
     replicated_state.cc
     users.cc
     versions.cc
@@ -60,6 +61,7 @@ etcdd_library(
     raft_log.h
     read_gate.h
     reads.h
+    replacement.h
     replicated_state.h
     request_id.h
     request_waiter.h

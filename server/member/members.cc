@@ -25,6 +25,8 @@ constexpr double kLearnerReadyPart = 0.9;
 // for the promotion in between is not refused.
 constexpr int kLearnerPatienceTicks = 10;
 constexpr absl::Duration kLearnerLookInterval = absl::Milliseconds(5);
+// The context of a removal by a repair. Members of etcd and of etcdd 6f185a9 do not read it.
+constexpr char kRemovalForRepair[] = R"({"etcddRepair":true})";
 
 // What a peer answers to a promotion it refused, back as the error it was (http-endpoints.md).
 absl::Status PromotionStatus(const PeerReply& reply) {
@@ -64,11 +66,6 @@ bool IsInDoubt(membership::Cluster& cluster, uint64_t id, mvcc::Batch& batch) {
   if (!kept) return false;
   cluster.KeepRefusedLearner(*std::move(kept), batch);
   return cluster.member(id)->client_urls.empty();
-}
-
-std::vector<std::string> Sorted(std::vector<std::string> urls) {
-  std::sort(urls.begin(), urls.end());
-  return urls;
 }
 
 }  // namespace
@@ -216,26 +213,37 @@ void Members::Update(uint64_t id, std::vector<std::string> peer_urls, Done done)
                                      membership::MemberToJson(member), std::move(done));
 }
 
-void Members::Replace(uint64_t former_id, std::vector<std::string> peer_urls, AddDone done) {
-  if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped));
-  peer_urls = Sorted(std::move(peer_urls));
-  uint64_t to_remove = 0;
-  for (const membership::Member& member : parts_.cluster->members()) {
-    if (Sorted(member.peer_urls) != peer_urls) continue;
-    // It has not started: this is the learner that was added for who asks.
-    const bool is_new = member.is_learner && member.client_urls.empty() && member.id != former_id;
-    if (is_new) return done(member.id);
-    to_remove = member.id;
+// --- Repairs -------------------------------------------------------------------------------------
+
+absl::Status Members::CheckReplace(uint64_t id) const {
+  return CheckReconfiguration([&](const membership::Connections& connections) {
+    return membership::MayReplace(*parts_.cluster, connections, id);
+  });
+}
+
+void Members::RemoveForRepair(uint64_t id, Done done) {
+  parts_.member->ProposeMemberChange(raft::ConfChangeType::kRemoveNode, id, kRemovalForRepair,
+                                     std::move(done));
+}
+
+const membership::Member* Members::Vacancy(uint64_t id) const {
+  const auto found = std::ranges::find(vacancies_, id, &membership::Member::id);
+  return found == vacancies_.end() ? nullptr : &*found;
+}
+
+void Members::TrackVacancies(const raft::ConfChange& removal) {
+  if (removal.context.view() == kRemovalForRepair) {
+    const membership::Member* member = parts_.cluster->member(removal.node_id);
+    if (member != nullptr) vacancies_.push_back(*member);
+    return;
   }
-  const auto add = [this, peer_urls](AddDone added) {
-    Add(peer_urls, /*is_learner=*/true, std::move(added));
-  };
-  if (to_remove == 0) return add(std::move(done));
-  ETCDD_LOG(kWarn, "replacing a member whose log is damaged",
-            {{"member-id", base::LogId(to_remove)}, {"peer-urls", peer_urls}});
-  Remove(to_remove, [add, done = std::move(done)](absl::Status status, const base::Reply&) mutable {
-    if (!status.ok()) return done(std::move(status));
-    add(std::move(done));
+  const bool forced = removal.id == 0;  // no request has made it
+  std::erase_if(vacancies_, [&](const auto& one) { return forced || one.id == removal.node_id; });
+}
+
+void Members::FillVacancies(const std::vector<std::string>& peer_urls) {
+  std::erase_if(vacancies_, [&](const membership::Member& one) {
+    return std::ranges::find_first_of(peer_urls, one.peer_urls) != peer_urls.end();
   });
 }
 
@@ -328,7 +336,10 @@ void Members::PromoteOnceReady(uint64_t id, absl::Duration at_latest, Done answe
 // --- Applying ------------------------------------------------------------------------------------
 
 absl::Status Members::Apply(const raft::ConfChange& change, mvcc::Batch& batch) {
-  if (change.type == raft::ConfChangeType::kRemoveNode) return ApplyRemoval(change.node_id, batch);
+  if (change.type == raft::ConfChangeType::kRemoveNode) {
+    TrackVacancies(change);
+    return ApplyRemoval(change.node_id, batch);
+  }
   ETCDD_ASSIGN_OR_RETURN(membership::MemberChange context,
                          membership::MemberChangeFromJson(change.context.view()));
   membership::Member& member = context.member;
@@ -363,6 +374,7 @@ absl::Status Members::ApplyUpdate(membership::Member member, mvcc::Batch& batch)
     parts_.cluster->KeepRefusedLearner(member, batch);
   }
   ETCDD_RETURN_IF_ERROR(parts_.cluster->CheckUpdate(member));
+  FillVacancies(member.peer_urls);
   ETCDD_LOG(kInfo, "updated member",
             {{"cluster-id", base::LogId(parts_.cluster->cluster_id())},
              {"local-member-id", base::LogId(self())},
@@ -439,12 +451,14 @@ void Members::Admit(membership::Member member, mvcc::Batch& batch) {
              {"added-peer-peer-urls", member.peer_urls},
              {"added-peer-is-learner", member.is_learner}});
   ConnectTo(member);
+  FillVacancies(member.peer_urls);
   parts_.cluster->Add(std::move(member), batch);
 }
 
 // --- Connections ---------------------------------------------------------------------------------
 
 void Members::Connect(absl::Span<const membership::Member> former) {
+  vacancies_.clear();  // an image does not say what became of them
   if (parts_.network->transport == nullptr) return;
   for (const membership::Member& member : former) {
     if (parts_.cluster->member(member.id) == nullptr) Disconnect(member.id);

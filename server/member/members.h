@@ -81,10 +81,20 @@ class Members {
   // The same, only if this member leads. Whoever passed it on has asked for the caller's rights;
   // and who speaks on peer URLs could write to the log himself.
   void PromoteHere(uint64_t id, Done done);
-  // What a member asks for whose log is damaged: the one with its URLs leaves the cluster, and a
-  // learner takes its place. Repeated, it goes on where it was. The answer is the learner's id,
-  // which is not `former_id`.
-  void Replace(uint64_t former_id, std::vector<std::string> peer_urls, AddDone done);
+
+  // --- The steps of replacement.h ---
+
+  // Whether the cluster may remove this member, add a learner, and promote that one.
+  absl::Status CheckReplace(uint64_t id) const;
+  // Without the checks of Remove and Add. The removal leaves a vacancy.
+  void RemoveForRepair(uint64_t id, Done done);
+  void ProposeAddition(const membership::Member& member, AddDone done);
+  // The member that a repair has removed, until its URLs are taken, an operator removes it too, or
+  // the cluster is forced anew. Null also if this process has not applied that removal itself. It
+  // is not replicated, and must not decide what an entry does.
+  const membership::Member* Vacancy(uint64_t id) const;
+  const Network& network() const { return *parts_.network; }
+  uint64_t learners_max() const { return options_.learners_max; }
 
   // --- Committed changes ---
 
@@ -99,9 +109,10 @@ class Members {
   std::string OwnAttributes() const;
   absl::Status CheckReconfiguration(
       absl::FunctionRef<absl::Status(const membership::Connections&)> check) const;
-  void ProposeAddition(const membership::Member& member, AddDone done);
   void AskLeaderToPromote(uint64_t id, const std::string& token, Done done);
   void PromoteOnceReady(uint64_t id, absl::Duration at_latest, Done answer);
+  void TrackVacancies(const raft::ConfChange& removal);
+  void FillVacancies(const std::vector<std::string>& peer_urls);
   absl::Status ApplyRemoval(uint64_t id, mvcc::Batch& batch);
   absl::Status ApplyUpdate(membership::Member member, mvcc::Batch& batch);
   absl::Status ApplyPromotion(uint64_t id, mvcc::Batch& batch);
@@ -112,6 +123,7 @@ class Members {
 
   const Parts parts_;
   const Options options_;
+  std::vector<membership::Member> vacancies_;
   uint64_t publish_attempts_ = 0;
   bool published_ = false;
   bool noting_etcd_ = false;

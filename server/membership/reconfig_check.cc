@@ -82,4 +82,11 @@ absl::Status MayPromote(const Cluster& cluster, uint64_t id) {
   return ApiError(ErrorId::kMemberNotEnoughStarted);
 }
 
+absl::Status MayReplace(const Cluster& cluster, const Connections& connections, uint64_t id) {
+  const size_t needed = Majority(cluster.Voters().size());
+  if (StartedVoters(cluster, id) < needed) return ApiError(ErrorId::kMemberNotEnoughStarted);
+  if (ConnectedVoters(cluster, connections) < needed) return ApiError(ErrorId::kUnhealthy);
+  return absl::OkStatus();
+}
+
 }  // namespace etcdd::membership

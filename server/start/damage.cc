@@ -1,8 +1,12 @@
 #include "server/start/damage.h"
 
+#include <cerrno>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/cord.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
 
 namespace etcdd::server {
 namespace {
@@ -14,6 +18,12 @@ constexpr char kLog[] = "log";
 }  // namespace
 
 absl::Status DamageOf(DamagedPart part, absl::Status status) {
+  if (part == DamagedPart::kLog &&
+      absl::StrContains(status.message(), std::system_category().message(EIO))) {
+    return absl::InternalError(absl::StrCat(
+        status.message(), ". The disk may be away for a while: see `dmesg`, and start the member ",
+        "again. If the error stays, run `etcddutl check` and replace the member"));
+  }
   status.SetPayload(kPayload, absl::Cord(part == DamagedPart::kStorage ? kStorage : kLog));
   return status;
 }

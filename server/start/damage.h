@@ -16,7 +16,8 @@ enum class DamagedPart {
   kLog,      // the WAL: the member may not know any more what it acknowledged and voted for
 };
 
-// `status`, which is not OK, with the part in it.
+// `status`, which is not OK, with the part in it. An I/O error of the log names no part: the disk
+// may come back, and a member cannot take back that it has given up its id.
 absl::Status DamageOf(DamagedPart part, absl::Status status);
 // For an error of reading the log: damage of it if data is lost or missing. Any other error, such
 // as a lack of descriptors, says nothing about the files and stays as it is; so does OK.

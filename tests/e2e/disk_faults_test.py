@@ -194,7 +194,7 @@ class DiskFaultsTest(case.ProcessesTest):
             return result
         self.try_all(trial)
 
-    def test_a_member_replaces_a_log_that_it_cannot_read(self):
+    def test_a_member_keeps_a_log_that_it_cannot_read_for_a_while(self):
         cluster = self.cluster(3)
         m = cluster.members[0]
         disk = FaultyDisk(m)
@@ -205,10 +205,11 @@ class DiskFaultsTest(case.ProcessesTest):
         old_id = client.status().header.member_id
         m.terminate()
         disk.launch(Fault(faulty_disk.ERROR, "read ./data/member/wal/N-N.wal", 1))
+        self.assertEqual(m.wait(), 1)
+        self.assertRegex(m.log()[-1]["error"], "Input/output error.*start the member again")
+        disk.launch(None)
         m.wait_for_log(m.ready)
-        self.assertRegex(m.log_text(), "the log is damaged.*Input/output error")
-        self.until("its vote", lambda: not client.status().isLearner)
-        self.assertNotEqual(client.status().header.member_id, old_id)
+        self.assertEqual(client.status().header.member_id, old_id)
         writer.check(client)
 
     def test_the_disk_loses_what_was_not_synced(self):

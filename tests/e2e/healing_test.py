@@ -141,6 +141,8 @@ class HealingTest(case.ProcessesTest):
             kind = self.rng.choice(damaged_files.KINDS)
             if (part, kind) == ("version", damaged_files.FLIP):
                 kind = damaged_files.CUT  # one bit can name a newer format, which is refused
+            if (part, kind, len(paths)) == ("wal", damaged_files.REMOVE, 1):
+                kind = damaged_files.CUT  # without any segment the disk may not be mounted
             done = damaged_files.damage(directory, kind, self.rng.choice(paths), self.rng,
                                         self.copies[m])
             if done:
@@ -235,7 +237,7 @@ class HealingTest(case.ProcessesTest):
         self.until("member add", lambda: voter.MemberAdd(api.message("MemberAddRequest")(
             peerURLs=[m.peer_url], isLearner=True), timeout=20))
         self.assertEqual(m.start().terminate(), 0)
-        os.remove(m.wal_segments()[0])
+        os.truncate(m.wal_segments()[0], 200)
         m.start()
         self.assertEqual(self.outcome(m), "joined again")
         note = os.path.join(m.data_dir, "member", "etcdd.damaged")
@@ -299,11 +301,11 @@ class WithoutSnapshotsTest(case.ProcessesTest):
             m.wait_for_log(m.ready)
         self.assert_all_there(members)
 
-    def test_a_removed_log(self):
+    def test_an_emptied_log(self):
         members = self.started(3, *_TICKS).members
         self.fill(members[1])
         members[0].kill()
-        os.remove(members[0].wal_segments()[0])
+        os.truncate(members[0].wal_segments()[0], 0)
         members[0].start()
         self.assert_all_there(members)
 
@@ -327,8 +329,7 @@ class WithoutSnapshotsTest(case.ProcessesTest):
             m.kill()
             os.rename(m.wal_dir(), m.wal_dir() + ".away")
         for m in cluster.members:
-            m.launch().wait_for_log(_WAITS_TO_JOIN)
-            m.kill()
+            self.assertEqual(m.run_to_end(), 1)
             os.rename(m.wal_dir() + ".away", m.wal_dir())
         self.assert_all_there(cluster.start().members)
 

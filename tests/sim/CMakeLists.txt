@@ -9,6 +9,7 @@ etcdd_library(
     chaos.cc
     chaos_damage.cc
     chaos_members.cc
+    chaos_operator.cc
     chaos_slow.cc
     client.cc
     client_requests.cc

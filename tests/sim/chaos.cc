@@ -30,6 +30,10 @@ Chaos::Chaos(uint64_t seed, Scheduler* scheduler, SimStrand* world, SimCluster* 
 
 void Chaos::Start() {
   cluster_->OnRepair([this](SimMember* member) { DisturbRepair(member); });
+  cluster_->OnRemoval([this](SimMember* member) {
+    if (dismissed_.contains(member)) return;
+    cluster_->Fail(absl::StrCat(member->name(), " is lost, though no operator has removed it"));
+  });
   Later();
 }
 
@@ -68,7 +72,7 @@ SimMember* Chaos::RandomAlive() {
 void Chaos::Strike() {
   RestartFallen();
   DisarmAlarms();
-  switch (random_->Uniform(28)) {
+  switch (random_->Uniform(31)) {
     case 0:
     case 1:
     case 2: return Crash();
@@ -95,13 +99,16 @@ void Chaos::Strike() {
     case 23: return StallDisk();
     case 24: return HangName();
     case 25: return ResetLinks();
+    case 26:
+    case 27:
+    case 28: return Operate();
     default: return MoveLeader();
   }
 }
 
 void Chaos::StartIfDown(SimMember* member) {
   if (member->alive() || member->retired() || undecided_.contains(member)) return;
-  if (member == kept_down_) return;
+  if (member == kept_down_ || held_.contains(member)) return;
   // The others would never let it join.
   if (member->life() == 0 && IsRemoved(member)) return member->Retire();
   cluster_->Start(member);

@@ -6,6 +6,7 @@
 // Confined to the simulator's thread; runs on the world strand.
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -64,6 +65,8 @@ class Chaos {
   void AddMember(SimMember* through, bool is_learner);
   void PromoteLearner();
   void RemoveMember();
+  void RemoveMember(SimMember* through, const membership::Member& chosen);
+  void RetireIfGone(SimMember* machine, SimMember* best);
   void MoveLeader();
   void Join(SimMember* machine, uint64_t id);
   bool IsRemoved(SimMember* machine);
@@ -76,6 +79,16 @@ class Chaos {
   bool MayDamage(SimMember* member);
   void DisturbRepair(SimMember* member);
   bool AnyLogDamaged();
+  // Mistakes of an operator; chaos_operator.cc.
+  void Operate();
+  void StartCopy(SimMember* original, const SimDisk::Files& older_log);
+  void RollBack(SimMember* member, const SimDisk::Files& files);
+  void RollBackAll(SimMember* member, const SimDisk::Files& files);
+  void MountWrongDisk(SimMember* member);
+  void ForceNewCluster();
+  void GoOnAlone(SimMember* survivor, SimMember* returns);
+  // Calls `done` again and again, until it is true.
+  void Await(std::function<bool()> done);
   absl::Duration Up(absl::Duration at_most);
   void Note(SimMember* member, const char* what);
 
@@ -90,6 +103,11 @@ class Chaos {
   std::set<SimMember*> undecided_;  // asked to be added, answer unknown or not yet started
   std::map<int, uint64_t> added_as_;  // ids, by machine
   std::set<uint64_t> asked_to_remove_;
+  // These three are for look-ups only: their order is that of addresses.
+  std::set<SimMember*> held_;               // down until the operator has finished
+  std::set<SimMember*> dismissed_;          // the operator may have removed them
+  std::map<SimMember*, uint64_t> removed_;  // the operator has removed them, under these ids
+  bool operating_ = false;                  // no damage and no change of members meanwhile
   absl::Duration last_change_ = -absl::InfiniteDuration();  // of membership asked for
   uint64_t partition_ = 0;  // counts, so that the end of an old one does not end a new one
   bool healed_ = false;

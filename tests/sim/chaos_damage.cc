@@ -22,7 +22,7 @@ bool Chaos::AnyLogDamaged() {
 
 // One member at a time. The others keep a majority without it, and it knows who they are.
 bool Chaos::MayDamage(SimMember* member) {
-  if (!member->ready() || member->disk().troubled() || AnyLogDamaged()) return false;
+  if (operating_ || !member->ready() || member->disk().troubled() || AnyLogDamaged()) return false;
   for (SimMember* const other : cluster_->Active()) {
     if (other->disk().storage_damaged()) return false;
   }
@@ -67,7 +67,7 @@ void Chaos::Damage() {
 
 void Chaos::DisturbRepair(SimMember* member) {
   if (healed_) return;
-  const uint64_t kind = random_->Uniform(4);
+  const uint64_t kind = random_->Uniform(5);
   if (kind == 0) {
     Note(member, "power will go in a repair");
     member->disk().LosePowerAfter(random_->Uniform(kRepairWrites));
@@ -77,6 +77,19 @@ void Chaos::DisturbRepair(SimMember* member) {
       if (!member->running()) Note(member, "killed in a repair");
       cluster_->Crash(member, random_->Uniform(2) == 0 ? CrashKind::kKill : CrashKind::kPowerOff);
       StartLater(member, kDamagedDownMax);
+    });
+  } else if (kind == 2 && member->disk().log_damaged()) {
+    // Before the repair's own changes, between them, or behind them.
+    world_->PostAfter(Up(absl::Milliseconds(30)), [this, member] {
+      if (healed_) return;
+      if (random_->Uniform(4) == 0) return ForceNewCluster();
+      SimMember* const through = RandomRunning();
+      if (through == nullptr) return;
+      for (const membership::Member& listed : through->server().cluster().members()) {
+        if (listed.peer_urls != member->peer_urls()) continue;
+        Note(member, "is to be removed in a repair");
+        RemoveMember(through, listed);
+      }
     });
   }
 }

@@ -30,6 +30,7 @@ void Chaos::AddMembers() {
 }
 
 void Chaos::AddMember(SimMember* through, bool is_learner) {
+  if (operating_) return;
   if (cluster_->members().size() >= kMachinesMax || cluster_->Active().size() >= kActiveMax) return;
   last_change_ = scheduler_->Now();
   SimMember* const machine = cluster_->AddMachine();
@@ -81,22 +82,50 @@ void Chaos::RemoveMember() {
   if (through == nullptr || cluster_->Active().size() <= kActiveMin) return;
   const auto members = through->server().cluster().members();
   if (members.size() <= kActiveMin) return;
-  const membership::Member& chosen = members[random_->Uniform(members.size())];
-  // A damaged member needs the others. One with a damaged log would add itself again.
-  if (AnyLogDamaged()) return;
+  RemoveMember(through, members[random_->Uniform(members.size())]);
+}
+
+void Chaos::RemoveMember(SimMember* through, const membership::Member& chosen) {
+  if (operating_) return;
+  SimMember* machine = nullptr;
   for (SimMember* const member : cluster_->Active()) {
-    if (member->disk().storage_damaged() && member->peer_urls() != chosen.peer_urls) return;
+    if (member->peer_urls() == chosen.peer_urls) {
+      machine = member;
+    } else if (member->disk().storage_damaged() || member->disk().log_damaged() ||
+               member->has_damage_note()) {
+      return;  // a damaged member needs the others
+    }
   }
   last_change_ = scheduler_->Now();
   const uint64_t id = chosen.id;
   asked_to_remove_.insert(id);
-  through->strand().Post([this, through, id] {
-    through->server().members().Remove(id, [this, through, id](absl::Status status, std::string) {
+  dismissed_.insert(machine);
+  through->strand().Post([this, through, machine, id] {
+    through->server().members().Remove(id, [=, this](absl::Status status, std::string) {
       if (through->ending()) return;
       trace_->Add(scheduler_->Now(), absl::StrCat("removing ", id, ": ", status.ToString()));
-      if (status.ok()) trace_->Count("member removed");
+      if (!status.ok()) return;
+      trace_->Count("member removed");
+      removed_[machine] = id;
     });
   });
+}
+
+// A member whose repair is refused stops, and its service manager starts it again and again.
+void Chaos::RetireIfGone(SimMember* machine, SimMember* best) {
+  const membership::Cluster& known = best->server().cluster();
+  const bool listed = std::ranges::any_of(
+      known.members(), [&](const auto& one) { return one.peer_urls == machine->peer_urls(); });
+  const auto removed = removed_.find(machine);
+  if (listed && removed != removed_.end() && known.IsRemoved(removed->second)) {
+    cluster_->Fail(absl::StrCat(machine->name(), " is back, though an operator has removed it"));
+  }
+  if (listed || machine->alive() || !machine->disk().log_damaged() ||
+      !known.IsRemoved(machine->id()) || best->server().members().Vacancy(machine->id())) {
+    return;
+  }
+  Note(machine, dismissed_.contains(machine) ? "stays removed" : "is left to the operator");
+  machine->Retire();
 }
 
 void Chaos::MoveLeader() {
@@ -116,7 +145,10 @@ void Chaos::MoveLeader() {
 
 bool Chaos::ResolveMembers() {
   SimMember* const best = cluster_->MostAdvanced();
-  if (best == nullptr) return false;
+  if (best == nullptr || operating_) return false;
+  for (const auto& machine : cluster_->members()) {
+    if (!machine->retired()) RetireIfGone(machine.get(), best);
+  }
   const auto members = best->server().cluster().members();
   bool decided = true;
   for (SimMember* const machine : cluster_->Active()) {

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "gtest/gtest.h"
+#include "server/config/data_dir.h"
 #include "tests/sim/scenario.h"
 
 namespace etcdd::sim {
@@ -21,6 +22,16 @@ class RepairScenario : public Scenario {
     return RunUntil(absl::Seconds(90),
                     [member] { return member->ready() && !member->has_damage_note(); });
   }
+
+  // Returns its id. The member is down afterwards.
+  uint64_t DamageLog(SimMember* member) {
+    const uint64_t id = IdOf(member);
+    Crash(member);
+    member->disk().LoseLogEnd();
+    return id;
+  }
+  bool IsListed(uint64_t id) { return Leader()->server().cluster().member(id) != nullptr; }
+  size_t MemberCount() { return Leader()->server().cluster().members().size(); }
 
   // The power goes at the first write of the repair, in the next cluster at the second, and so on,
   // until a repair ends before that. Returns how many were interrupted.
@@ -161,6 +172,148 @@ TEST_F(RepairScenario, LearnerWithADamagedLogStaysALearner) {
   RunFor(absl::Seconds(5));
   EXPECT_EQ(probe("log healed"), 1);
   EXPECT_TRUE(learner->server().is_learner());
+  Finish();
+}
+
+// The original is down, then cut off, then back.
+TEST_F(RepairScenario, CopyWithADamagedLogReplacesNobody) {
+  Start(3);
+  SimMember* const original = Follower();
+  const uint64_t id = IdOf(original);
+  SimMember* const copy = sim_->cluster().AddCopy(original);
+  copy->settings().flags.initial_advertise_peer_urls =
+      original->settings().flags.initial_advertise_peer_urls;
+  copy->disk().LoseLogEnd();
+  Crash(original);
+  copy->Start();
+  RunFor(absl::Seconds(30));
+  Cut(original, true);
+  Restart(original);
+  RunFor(absl::Seconds(30));
+  EXPECT_TRUE(copy->alive());
+  Cut(original, false);
+  EXPECT_TRUE(RunUntil(absl::Seconds(60), [copy] { return !copy->alive(); }));
+  EXPECT_EQ(probe("copy is refused"), 1);
+  EXPECT_TRUE(IsListed(id));
+  Finish();
+}
+
+TEST_F(RepairScenario, WholeCopyDoesNotServeBesideItsOriginal) {
+  Start(3);
+  sim_->cluster().AddCopy(Follower())->Start();
+  RunFor(absl::Seconds(5));
+  EXPECT_EQ(probe("copy is refused"), 1);
+  Finish();
+}
+
+// Whoever is first, the repair or the operator: a removal that succeeds is final.
+TEST_F(RepairScenario, OperatorRemovesTheMemberAtEachMomentOfItsRepair) {
+  bool came_too_late = false;
+  int in_time = 0;
+  for (int ms = 0; !came_too_late && !HasFailure(); ms += 2) {
+    SCOPED_TRACE(ms);
+    Start(3);
+    SimMember* const damaged = Follower();
+    const uint64_t id = DamageLog(damaged);
+    sim_->cluster().Start(damaged);
+    RunFor(absl::Milliseconds(ms));
+    const bool removed = Remove(Leader(), id).ok();
+    RunFor(absl::Seconds(30));
+    in_time += removed ? 1 : 0;
+    came_too_late = damaged->ready();
+    EXPECT_EQ(MemberCount(), came_too_late ? 3U : 2U);
+    EXPECT_FALSE(removed && came_too_late);
+    Finish();
+  }
+  EXPECT_GT(in_time, 0);
+}
+
+// The member that has removed it cannot add the learner any more, and another one does.
+TEST_F(RepairScenario, RepairGoesOnWhenItsHelperDiesBetweenTheTwoChanges) {
+  Start(5);
+  SimMember* const damaged = Follower();
+  const uint64_t id = DamageLog(damaged);
+  sim_->cluster().Start(damaged);
+  SimMember* first = nullptr;
+  ASSERT_TRUE(RunUntil(absl::Seconds(30), [&] {
+    first = sim_->cluster().MostAdvanced();
+    return first->server().IsRemoved(id);
+  }));
+  Crash(damaged);
+  for (SimMember* const one : sim_->cluster().Active()) Cut(one, true);
+  RunFor(absl::Seconds(20));
+  for (SimMember* const one : sim_->cluster().Active()) Cut(one, false);
+  RunFor(absl::Seconds(10));
+  ASSERT_EQ(MemberCount(), 4U);
+  Restart(damaged);
+  ASSERT_TRUE(WaitUntilWhole(damaged));
+  EXPECT_FALSE(damaged->server().is_learner());
+  Finish();
+}
+
+TEST_F(RepairScenario, RepairWaitsForThePlaceOfALearner) {
+  Start(3);
+  SimMember* const damaged = Follower();
+  SimMember* const learner = Grow(/*is_learner=*/true);
+  const uint64_t id = DamageLog(damaged);
+  Restart(damaged);
+  RunFor(absl::Seconds(30));
+  EXPECT_TRUE(IsListed(id));
+  ASSERT_TRUE(Promote(Leader(), IdOf(learner)).ok());
+  ASSERT_TRUE(WaitUntilWhole(damaged));
+  Finish();
+}
+
+// The files of a repair that was interrupted are put back after the repair has ended.
+TEST_F(RepairScenario, OldFilesDoNotStartAgainUnderTheNewId) {
+  Start(3);
+  SimMember* const damaged = Follower();
+  DamageLog(damaged);
+  SimMember* const before = sim_->cluster().AddCopy(damaged);
+  Restart(damaged);
+  ASSERT_TRUE(RunUntil(absl::Seconds(30), [this] { return probe("log healed") == 1; }));
+  SimMember* const cleared = sim_->cluster().AddCopy(damaged);
+  ASSERT_TRUE(WaitUntilWhole(damaged));
+  const uint64_t id = IdOf(damaged);
+  Crash(damaged);
+  for (SimMember* const copy : {before, cleared}) {
+    copy->Start();
+    EXPECT_TRUE(RunUntil(absl::Seconds(30), [copy] { return !copy->alive(); }));
+  }
+  EXPECT_EQ(probe("copy is refused"), 2);
+  EXPECT_TRUE(IsListed(id));
+  Finish();
+}
+
+// The leader finds it, and the note says so to the next start. The right files end the matter.
+TEST_F(RepairScenario, NoteAboutLostEntriesHoldsUntilTheyAreBack) {
+  Start(3);
+  SimMember* const leader = Leader();
+  SimMember* const member = Follower(0);
+  SimMember* const other = Follower(1);
+  const uint64_t id = IdOf(member);
+  const server::DataDir dir(kDataDir);
+  const SimDisk::Files old = member->disk().CopyFiles(kDataDir);
+  PutMany(leader, 5);
+  RunFor(absl::Seconds(1));
+  Crash(member);
+  const SimDisk::Files log = member->disk().CopyFiles(dir.WalDir());
+  member->disk().PutFiles(old);
+  member->disk().MarkLogDamaged();
+  sim_->cluster().Start(member);
+  ASSERT_TRUE(RunUntil(absl::Seconds(10), [member] { return member->has_damage_note(); }));
+  Crash(member);
+  Crash(leader);
+  Restart(member);
+  RunFor(absl::Seconds(20));
+  EXPECT_FALSE(member->running());
+  Crash(member);
+  member->disk().PutFiles(log);
+  member->disk().ForgetDamage(/*of_log_too=*/true);
+  Restart(member);
+  ASSERT_TRUE(WaitUntilWhole(member));
+  EXPECT_EQ(IdOf(member), id);
+  Put(other, "k", "two of three");
   Finish();
 }
 

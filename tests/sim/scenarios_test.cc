@@ -91,34 +91,6 @@ TEST_F(Scenario, ReplacedMemberComesBackUnderANewId) {
   Finish();
 }
 
-// A member whose log is damaged asks for it by itself: removed, and a learner in its place, however
-// often it asks.
-TEST_F(Scenario, MemberWithADamagedLogIsReplaced) {
-  Start(3, SmallLogs);
-  PutMany(Leader(), 10);
-  SimMember* const lost = Follower();
-  const uint64_t old_id = IdOf(lost);
-  Crash(lost);
-  lost->Retire();
-  RunFor(absl::Seconds(6));
-  std::vector<uint64_t> ids;
-  SimMember* const helper = Leader();
-  for (size_t asked = 1; asked <= 3; ++asked) {
-    helper->strand().Post([&] {
-      helper->server().members().Replace(
-          old_id, lost->peer_urls(),
-          [&](absl::StatusOr<uint64_t> id) { ids.push_back(id.value_or(0)); });
-    });
-    ASSERT_TRUE(RunUntil(absl::Seconds(10), [&] { return ids.size() == asked; }));
-  }
-  EXPECT_NE(ids[0], 0u);
-  EXPECT_NE(ids[0], old_id);
-  EXPECT_EQ(ids, std::vector<uint64_t>(3, ids[0]));
-  EXPECT_TRUE(helper->server().cluster().IsRemoved(old_id));
-  ASSERT_TRUE(Remove(helper, ids[0]).ok());  // no machine runs it here
-  Finish();
-}
-
 // The state of any other member does, even of one that is behind: the log has the rest.
 TEST_F(Scenario, DamagedStorageIsReplacedByTheStateOfAMemberThatLags) {
   Start(3, SmallLogs);

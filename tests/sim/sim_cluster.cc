@@ -10,6 +10,8 @@
 namespace etcdd::sim {
 namespace {
 
+constexpr int kFirstCopy = 100;  // index
+
 server::InitialMember Listed(SimMember& member) {
   return {member.name(), member.settings().flags.initial_advertise_peer_urls};
 }
@@ -54,6 +56,36 @@ SimMember* SimCluster::AddMachine() {
   members_.push_back(std::make_unique<SimMember>(
       std::move(world), DrawSettings(static_cast<int>(members_.size())), random_->Next()));
   return members_.back().get();
+}
+
+SimMember* SimCluster::AddCopy(SimMember* original) {
+  SimMember::World world;
+  world.scheduler = world_.scheduler;
+  world.strand = world_.strand;
+  world.network = world_.network;
+  world.on_recorded = [](SimMember*, const auto&) {};
+  world.on_running = [this](SimMember* copy) {
+    Note(copy, "copy serves");
+    world_.strand->Post([copy] {
+      if (copy->alive()) copy->Crash(CrashKind::kKill);
+    });
+  };
+  world.on_damage = [this](SimMember* copy, const auto& damage) {
+    Note(copy, "copy finds damage", damage.found);
+  };
+  world.on_repaired = [this](SimMember* copy, Repaired what) {
+    if (what == Repaired::kLog) Fail(absl::StrCat("a copy has taken the place of ", copy->name()));
+  };
+  world.on_exit = [this](SimMember* copy, const absl::Status& status) {
+    Note(copy, Says(status, "is a copy") ? "copy is refused" : "copy stops", status.ToString());
+  };
+  MemberSettings settings = original->settings();
+  settings.index = kFirstCopy + static_cast<int>(copies_.size());
+  SimMember* const copy =
+      copies_.emplace_back(std::make_unique<SimMember>(world, settings, random_->Next())).get();
+  copy->settings().flags.name = original->name();
+  copy->disk().PutFiles(original->disk().CopyFiles(kDataDir));
+  return copy;
 }
 
 std::vector<SimMember*> SimCluster::Active() const {
@@ -137,11 +169,10 @@ void SimCluster::OnDamage(SimMember* member, const healing::Damage& damage) {
        absl::StrCat(of_log ? "log" : "storage", " found damaged ",
                     damage.found_while_running ? "while running" : "at a start"),
        damage.found);
-  if (damage.asked_to_join) world_.trace->Count("repair goes on after it asked to join");
   if (damage.new_id != 0) world_.trace->Count("repair goes on with its new id");
   const SimDisk& disk = member->disk();
-  const bool planted = of_log ? disk.log_damaged() : disk.storage_damaged();
-  if (!planted && !member->has_damage_note()) {
+  const bool planted = of_log ? disk.log_damaged() || disk.mislaid() : disk.storage_damaged();
+  if (!planted && damage.new_id == 0) {
     world_.fail(absl::StrCat(member->name(), " takes whole files for damaged: ", damage.found));
   }
   if (on_repair_) on_repair_(member);
@@ -166,8 +197,13 @@ void SimCluster::OnExit(SimMember* member, const absl::Status& status) {
   } else {
     member->disk().KillProcess();
   }
+  // Another member may know more, or know more later.
+  if (member->disk().log_damaged() && Says(status, "It is not repaired")) {
+    return Note(member, "repair refused", status.ToString());
+  }
   if (status.ok() || Says(status, "permanently removed")) {
     Note(member, "member stopped after its removal");
+    if (on_removal_) on_removal_(member);
     return member->Retire();
   }
   if (member->life() == 0 && CannotJoinYet(status)) {
@@ -230,6 +266,13 @@ SimMember* SimCluster::Leader() {
     }
   }
   return leader;
+}
+
+bool SimCluster::KnowsAll(SimMember* member) const {
+  const server::MemberStatus status = member->server().Status();
+  return status.applied_index == status.raft_index &&
+         status.applied_index >= states_.rbegin()->first &&
+         leaders_.rbegin()->second == member->index();
 }
 
 SimMember* SimCluster::MostAdvanced() {

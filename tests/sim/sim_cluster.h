@@ -46,6 +46,12 @@ class SimCluster {
 
   // A new machine, empty and not running. Once added to the cluster, it joins when it is started.
   SimMember* AddMachine();
+  // A machine with the files and flags of `original`, not running. It has an address of its own and
+  // is not among members(). It is killed as soon as it serves: it would be a second such member.
+  SimMember* AddCopy(SimMember* original);
+  // `removed` is told whenever a member has stopped since it is none any more.
+  void OnRemoval(std::function<void(SimMember*)> removed) { on_removal_ = std::move(removed); }
+  void Fail(std::string text) const { world_.fail(std::move(text)); }
   // `start` is told whenever a member begins a repair, within its process.
   void OnRepair(std::function<void(SimMember*)> start) { on_repair_ = std::move(start); }
 
@@ -57,6 +63,8 @@ class SimCluster {
   SimMember* Leader();
   // The running member that has applied most; nullptr: none runs.
   SimMember* MostAdvanced();
+  // It has applied all that any member has applied or may know as committed, and seen every leader.
+  bool KnowsAll(SimMember* member) const;
 
  private:
   // Of one member, as of its last task.
@@ -79,8 +87,10 @@ class SimCluster {
   const World world_;
   const std::unique_ptr<base::Random> random_;
   std::vector<std::unique_ptr<SimMember>> members_;
+  std::vector<std::unique_ptr<SimMember>> copies_;
   MemberSettings common_;
   std::function<void(SimMember*)> on_repair_;
+  std::function<void(SimMember*)> on_removal_;
   std::map<uint64_t, int> leaders_;  // by term
   std::map<int, Seen> seen_;         // by member
   // By log index: who applied it first, and what that member had then.

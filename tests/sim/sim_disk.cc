@@ -7,6 +7,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/buckets.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
@@ -189,8 +190,17 @@ void SimDisk::LoseLogEnd() {
   if (!end.has_value()) return;
   const std::string path = base::JoinPath(dir.WalDir(), wal::FormatSegmentName(end->place.segment));
   switch (random_->Uniform(3)) {
-    case 0: ETCDD_CHECK(RemoveTree(dir.WalDir()).ok()); break;
-    case 1: ETCDD_CHECK(RemoveFile(path).ok()); break;
+    case 0:
+      ETCDD_CHECK(RemoveTree(dir.WalDir()).ok());
+      ETCDD_CHECK(CreateDirs(dir.WalDir()).ok());
+      [[fallthrough]];
+    case 1:
+      RemoveFile(path).IgnoreError();
+      // Without any segment the member takes its disk for not mounted.
+      if (wal::ListSegments(*this, dir.WalDir())->empty()) {
+        ETCDD_CHECK(Open(path, base::OpenMode::kCreate).ok());
+      }
+      break;
     default:
       ETCDD_CHECK(Open(path, base::OpenMode::kCreate)
                       .value()
@@ -204,6 +214,64 @@ void SimDisk::LoseLogEnd() {
 void SimDisk::ForgetDamage(bool of_log_too) {
   storage_damaged_ = false;
   if (of_log_too) log_damaged_ = false;
+}
+
+// --- Copies --------------------------------------------------------------------------------------
+
+SimDisk::Files SimDisk::CopyFiles(const std::string& dir) {
+  Files files;
+  files.dir = dir;
+  if (Exists(dir)) CopyTree(dir, &files);
+  return files;
+}
+
+void SimDisk::CopyTree(const std::string& path, Files* files) {
+  const auto names = List(path);
+  if (!names.ok()) {
+    files->contents[path] = base::ReadFile(*this, path).value();
+    return;
+  }
+  files->dirs.push_back(path);
+  for (const std::string& name : *names) {
+    if (name != kBackendFile) CopyTree(base::JoinPath(path, name), files);
+  }
+  const auto backend = BackendIn(path);
+  if (!backend.ok()) return;
+  Files::Records& records = files->backends[path];
+  std::vector<mvcc::Bucket> buckets = mvcc::ReplicatedBuckets();
+  buckets.push_back(mvcc::Bucket::kIndex);
+  for (const mvcc::Bucket bucket : buckets) {
+    const auto take = [&](std::string_view key, std::string_view value) {
+      records.emplace_back(bucket, key, value);
+      return true;
+    };
+    ETCDD_CHECK((*backend)->NewView()->Scan(bucket, "", "", take).ok());
+  }
+}
+
+void SimDisk::PutFiles(const Files& files) {
+  Repair();
+  files_->KillProcess();  // the power is back
+  if (Exists(files.dir)) ETCDD_CHECK(RemoveTree(files.dir).ok());
+  for (const std::string& dir : files.dirs) ETCDD_CHECK(CreateDirs(dir).ok());
+  const auto write = [this](const std::string& path, const std::string& content) {
+    ETCDD_CHECK(files_->Open(path, base::OpenMode::kTruncate).value()->WriteAt(0, content).ok());
+  };
+  for (const auto& [path, content] : files.contents) write(path, content);
+  for (const auto& [dir, records] : files.backends) {
+    write(base::JoinPath(dir, kBackendFile), absl::StrCat(++last_backend_));
+    mvcc::MemBackend& backend = backends_[last_backend_];
+    const auto batch = backend.NewBatch();
+    for (const auto& [bucket, key, value] : records) batch->Put(bucket, key, value);
+    ETCDD_CHECK(backend.Write(*batch).ok());
+  }
+  MakeAllDurable();
+}
+
+bool SimDisk::FlushAll() {
+  MakeAllDurable();
+  return std::ranges::all_of(backends_,
+                             [](const auto& one) { return one.second.unflushed_batches() == 0; });
 }
 
 // --- Trouble -------------------------------------------------------------------------------------

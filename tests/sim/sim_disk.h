@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "absl/time/time.h"
@@ -66,7 +67,7 @@ class SimDisk final : public base::FileSystem {
   // It is as fast as usual, and nothing below is wrong with it.
   bool sound() const {
     return !speed_.has_value() && !stalled() && !full_ && !faulty_ && !storage_damaged_ &&
-           !log_damaged_;
+           !log_damaged_ && !mislaid_;
   }
   // Counts the times that it was slowed down.
   uint64_t mishaps() const { return mishaps_; }
@@ -80,7 +81,7 @@ class SimDisk final : public base::FileSystem {
   void Repair();
   // Something of the above may be the cause of an error, also of one that is told only now.
   bool troubled() const {
-    return full_ || faulty_ || scheduler_->Now() < repaired_at_ + kTroubleLasts;
+    return full_ || faulty_ || mislaid_ || scheduler_->Now() < repaired_at_ + kTroubleLasts;
   }
 
   // The power went in a write (LosePowerAfter).
@@ -94,8 +95,10 @@ class SimDisk final : public base::FileSystem {
   void BreakStorage();
   // Changes a byte in the part of the log that was synced.
   void FlipLogByte();
-  // The newest segment is cut or gone, or all are. Requires: the log is not open.
+  // The newest segment is cut or gone, or all are, and an empty one is left. Requires: the log is not
+  // open.
   void LoseLogEnd();
+  void MarkLogDamaged() { log_damaged_ = true; }
   // Of the above, until ForgetDamage.
   bool storage_damaged() const { return storage_damaged_; }
   bool log_damaged() const { return log_damaged_; }
@@ -106,6 +109,28 @@ class SimDisk final : public base::FileSystem {
   void StallBackend(bool stalls) { backend_stalls_ = stalls; }
   // For each access to a backend.
   absl::Status Touch(const mvcc::MemBackend* backend);
+
+  // What an operator does with files.
+
+  // A directory with all below it.
+  struct Files {
+    using Records = std::vector<std::tuple<mvcc::Bucket, std::string, std::string>>;
+    std::string dir;
+    std::vector<std::string> dirs;  // none: it does not exist
+    std::map<std::string, std::string> contents;
+    std::map<std::string, Records> backends;  // by directory
+
+    bool operator==(const Files&) const = default;
+  };
+  // All at one moment. Requires: not troubled() by a fault.
+  Files CopyFiles(const std::string& dir);
+  // In place of what is there, and durable. Requires: no process runs.
+  void PutFiles(const Files& files);
+  // The log's directory holds something else for a while.
+  void set_mislaid(bool mislaid) { mislaid_ = mislaid; }
+  bool mislaid() const { return mislaid_; }
+  // As an orderly stop does. False: a backend is ahead of the log.
+  bool FlushAll();
 
   // From now on nothing reaches the disk: the process is about to end, and what its objects do when
   // they are destroyed does not happen.
@@ -125,6 +150,7 @@ class SimDisk final : public base::FileSystem {
  private:
   void CrashBackends();
   void MakeAllDurable();
+  void CopyTree(const std::string& path, Files* files);
   absl::StatusOr<mvcc::MemBackend*> BackendIn(const std::string& path);
   absl::Status MakeBackend(const std::string& path);
 
@@ -143,6 +169,7 @@ class SimDisk final : public base::FileSystem {
   bool backend_stalls_ = false;
   bool log_damaged_ = false;
   bool flushes_unasked_ = true;
+  bool mislaid_ = false;
   bool full_ = false;
   bool faulty_ = false;
   absl::Duration repaired_at_ = -absl::InfiniteDuration();

@@ -219,6 +219,7 @@ void SimMember::Serve(Run& run) {
   run_ = &run;
   server_ = run.run.server();
   strand_ = &run.host.loop();
+  id_ = server_->identity().member_id;
   ++life_;
   started_from_storage_ = server_->applied_index() > 0;
   requests_.Open(server_, strand_);

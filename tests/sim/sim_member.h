@@ -100,6 +100,8 @@ class SimMember {
   // a torn tail of the WAL was cut.
   bool started_from_storage() const { return started_from_storage_; }
   bool cut_torn_tail() const { return cut_torn_tail_; }
+  // Of its last server; 0: it has had none.
+  uint64_t id() const { return id_; }
   // Counts the servers that it has had.
   uint64_t life() const { return life_; }
   // Requires: running().
@@ -139,6 +141,7 @@ class SimMember {
   SimDisk disk_;
   SimClock clock_;
   RequestSide requests_{world_.scheduler, world_.strand, &clock_};
+  uint64_t id_ = 0;
   uint64_t life_ = 0;
   bool retired_ = false;
   bool started_from_storage_ = false;

@@ -14,6 +14,7 @@
 #include "server/healing/damage_note.h"
 #include "server/healing/damage_watch.h"
 #include "server/healing/member_log.h"
+#include "server/healing/owner.h"
 #include "server/membership/member.h"
 #include "server/start/damage.h"
 #include "snap/membership_json.h"
@@ -36,6 +37,11 @@ TEST(DamageTest, AnErrorSaysWhatIsDamaged) {
             DamagedPart::kLog);
   EXPECT_EQ(PartDamagedBy(DamageOf(DamagedPart::kStorage, absl::NotFoundError("a file"))),
             DamagedPart::kStorage);
+}
+
+TEST(DamageTest, AnIoErrorIsNoDamageOfTheLog) {
+  const absl::Status failed = absl::DataLossError("read 0-0.wal: Input/output error");
+  EXPECT_EQ(PartDamagedBy(server::LogDamage(failed)), std::nullopt);
 }
 
 class HealingTest : public ::testing::Test {
@@ -63,21 +69,37 @@ TEST_F(HealingTest, TheNoteSurvivesACrash) {
   EXPECT_EQ(read->others, damage.others);
   EXPECT_EQ(read->new_id, 0u);
   damage.part = DamagedPart::kLog;
-  damage.former_id = 3;
-  damage.asked_to_join = true;
+  damage.member_id = 3;
+  damage.cluster_id = 4;
+  damage.applied_index = 5;
+  damage.stays_learner = false;
   damage.new_id = 0xabc;
   damage.cleared = true;
   ASSERT_TRUE(WriteNote(fs_, dir_, damage).ok());
   fs_.Crash();
   read = *ReadNote(fs_, dir_);
   EXPECT_EQ(read->part, DamagedPart::kLog);
-  EXPECT_EQ(read->former_id, 3u);
-  EXPECT_TRUE(read->asked_to_join);
+  EXPECT_EQ(read->member_id, 3u);
+  EXPECT_EQ(read->cluster_id, 4u);
+  EXPECT_EQ(read->applied_index, 5u);
+  EXPECT_EQ(read->stays_learner, false);
   EXPECT_EQ(read->new_id, 0xabcu);
   EXPECT_TRUE(read->cleared);
   ASSERT_TRUE(RemoveNote(fs_, dir_).ok());
   fs_.Crash();
   EXPECT_FALSE(ReadNote(fs_, dir_)->has_value());
+}
+
+TEST_F(HealingTest, ANoteOfTheFormerReleaseIsUnderstood) {
+  ASSERT_TRUE(
+      WriteDurably(fs_, NotePath(dir_), R"({"part":"log","found":"x","others":[["http://a:1"]],
+      "former-member-id":"3","own-peer-urls":["http://b:1"],"asked-to-join":true,
+      "new-member-id":"abc"})")
+          .ok());
+  const Damage note = ReadNote(fs_, dir_).value().value_or(Damage());
+  EXPECT_EQ(note.member_id, 3u);
+  EXPECT_EQ(note.stays_learner, false);
+  EXPECT_EQ(note.new_id, 0xabcu);
 }
 
 // Taken for the storage's, it could bring a member back that has forgotten its votes.
@@ -264,6 +286,33 @@ TEST_F(MemberLogTest, ALogCutAmongTheFoundersDoesNotProveTheMemberAlone) {
   ASSERT_TRUE((*wal)->Save({1, 0, 1}, {}).ok());
   ASSERT_TRUE((*wal)->Close().ok());
   EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}).others, PeerUrls()) << "the list is whole";
+}
+
+TEST_F(MemberLogTest, ALogIsWholeAgainOnceItHasWhatWasAcknowledged) {
+  MakeLog(20);
+  Damage damage;
+  damage.found = "tocommit(20) is out of range [lastIndex(15)].";
+  EXPECT_TRUE(CheckLogAgain(fs_, dir_, damage).ok());
+  damage.applied_index = 21;
+  EXPECT_EQ(PartDamagedBy(CheckLogAgain(fs_, dir_, damage)), DamagedPart::kLog);
+  damage.applied_index = 0;
+  damage.found = "tocommit(21) is out of range [lastIndex(20)].";
+  EXPECT_EQ(PartDamagedBy(CheckLogAgain(fs_, dir_, damage)), DamagedPart::kLog);
+}
+
+TEST_F(MemberLogTest, TheLogAndTheStorageMustHaveOneOwner) {
+  const auto found = [this] { return FindOwner(fs_, dir_).value().value_or(Owner()); };
+  EXPECT_EQ(found().member_id, 0u);
+  MakeLog(20);
+  EXPECT_EQ(found().member_id, kSelf);
+  ASSERT_TRUE(RecordOwner(fs_, dir_, {kSelf, kClusterId, "/a \xff\n", {"http://self:1"}}).ok());
+  EXPECT_EQ(found().data_dir, "/a \xff\n");
+  for (const Owner& other : {Owner{kSelf + 1, kClusterId, {}, {}}, Owner{kSelf, 1, {}, {}}}) {
+    ASSERT_TRUE(RecordOwner(fs_, dir_, other).ok());
+    EXPECT_TRUE(absl::IsFailedPrecondition(FindOwner(fs_, dir_).status()));
+  }
+  fs_.Corrupt(OwnerPath(dir_), 23, 1);
+  EXPECT_EQ(found().cluster_id, kClusterId) << "a damaged file says nothing";
 }
 
 TEST_F(MemberLogTest, ADamagedLogSaysSo) {

@@ -160,18 +160,39 @@ TEST_F(MembersTest, AFollowerPassesAPromotionOn) {
   EXPECT_TRUE(answer_.ok()) << answer_;
 }
 
-// Each question of the damaged member finds what the one before it has done.
-TEST_F(MembersTest, AMemberWithADamagedLogIsReplacedByALearner) {
-  members_.Replace(3, Url(3), RecordId());
+TEST_F(MembersTest, OnlyTheRemovalOfARepairLeavesAVacancy) {
+  members_.Remove(2, Record());
+  members_.RemoveForRepair(2, [](const absl::Status&, const base::Reply&) {});
   EXPECT_TRUE(Commit().ok());
-  EXPECT_TRUE(cluster_.IsRemoved(3));
+  EXPECT_FALSE(Commit().ok());
+  EXPECT_EQ(members_.Vacancy(2), nullptr);
+  members_.RemoveForRepair(3, Record());
   EXPECT_TRUE(Commit().ok());
-  ASSERT_TRUE(added_.ok()) << added_.status();
-  const uint64_t id = *added_;
-  EXPECT_TRUE(cluster_.member(id)->is_learner);
-  members_.Replace(3, Url(3), RecordId());
-  EXPECT_EQ(added_.value_or(0), id);
-  EXPECT_TRUE(core_.member_changes.empty());
+  ASSERT_NE(members_.Vacancy(3), nullptr);
+  EXPECT_EQ(members_.Vacancy(3)->peer_urls, Url(3));
+}
+
+TEST_F(MembersTest, AVacancyEndsWhenItsUrlsAreTaken) {
+  members_.RemoveForRepair(3, Record());
+  EXPECT_TRUE(Commit().ok());
+  AddLearner(3);
+  EXPECT_EQ(members_.Vacancy(3), nullptr);
+}
+
+TEST_F(MembersTest, AVacancyEndsWithAnOperatorsRemovalOfItOrAForcedOne) {
+  const auto remove = [this](uint64_t request_id, uint64_t member_id) {
+    members_.Apply({request_id, raft::ConfChangeType::kRemoveNode, member_id, {}}, *batch_)
+        .IgnoreError();
+  };
+  for (const uint64_t id : {2, 3}) {
+    members_.RemoveForRepair(id, Record());
+    EXPECT_TRUE(Commit().ok());
+  }
+  remove(7, 2);
+  EXPECT_EQ(members_.Vacancy(2), nullptr);
+  EXPECT_NE(members_.Vacancy(3), nullptr);
+  remove(0, 9);
+  EXPECT_EQ(members_.Vacancy(3), nullptr);
 }
 
 TEST_F(MembersTest, ItSaysOnceInTheLogThatEtcdIsThere) {

@@ -1,0 +1,252 @@
+#include "server/member/replacement.h"
+
+#include <array>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "server/base/check.h"
+#include "server/base/log.h"
+#include "server/member/etcd_server.h"
+
+namespace etcdd::server {
+namespace {
+
+constexpr std::array<std::pair<absl::StatusCode, int>, 4> kRefusalStatuses = {
+    {{absl::StatusCode::kUnimplemented, 421},
+     {absl::StatusCode::kNotFound, 410},
+     {absl::StatusCode::kAlreadyExists, 409},
+     {absl::StatusCode::kFailedPrecondition, 412}}};
+
+// One request. Each step judges the cluster anew, since anything may have changed in its wait.
+class Replacement : public std::enable_shared_from_this<Replacement> {
+ public:
+  Replacement(EtcdServer* server, ReplacementRequest request, ReplacementDone done)
+      : server_(*server),
+        cluster_(server->cluster()),
+        members_(server->members()),
+        request_(std::move(request)),
+        name_(absl::StrCat("member ", base::LogId(request_.member_id))),
+        done_(std::move(done)) {}
+
+  void Start() {
+    if (request_.cluster_id != cluster_.cluster_id()) {
+      return done_(absl::UnimplementedError(
+          absl::StrCat("it is of cluster ", base::LogId(cluster_.cluster_id()), ", not of ",
+                       base::LogId(request_.cluster_id))));
+    }
+    if (NeedsItsVote()) {  // no read would end
+      return CallBack(cluster_.member(request_.member_id)->peer_urls,
+                      [this] { done_(NoMajorityWithout()); });
+    }
+    server_.LinearizableRead([this, self = shared_from_this()](const absl::Status& read) {
+      if (!read.ok()) {
+        return done_(absl::UnavailableError(
+            absl::StrCat("the other members have no majority (", read.message(), ")")));
+      }
+      const absl::StatusOr<membership::Member> place = FindPlace();
+      if (!place.ok()) return done_(place.status());
+      CallBack(place->peer_urls, [this, urls = place->peer_urls] { Act(urls); });
+    });
+  }
+
+ private:
+  // The same for every member that is asked, so that a former id has one successor at most.
+  uint64_t SuccessorId(bool was_learner) const {
+    return membership::MakeMemberId(
+        {}, absl::StrCat(was_learner ? "learner " : "voter ", request_.member_id, " of ",
+                         request_.cluster_id));
+  }
+
+  bool NeedsItsVote() const {
+    const membership::Member* former = cluster_.member(request_.member_id);
+    return former != nullptr && !former->is_learner && cluster_.Voters().size() <= 2;
+  }
+
+  absl::Status NoMajorityWithout() const {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the cluster has no majority without ", name_,
+        ". Start the other member once with --force-new-cluster, which removes this one"));
+  }
+
+  // Whose URLs the asker must have: the former member's, or those of its successor.
+  absl::StatusOr<membership::Member> FindPlace() const {
+    for (const bool was_learner : {false, true}) {
+      const uint64_t id = SuccessorId(was_learner);
+      if (cluster_.IsRemoved(id)) return Removed();
+      const membership::Member* successor = cluster_.member(id);
+      if (successor == nullptr) continue;
+      if (successor->client_urls.empty()) return *successor;
+      return absl::AlreadyExistsError(
+          absl::StrCat(name_, " was repaired before, and is member ", base::LogId(id), " now"));
+    }
+    const membership::Member* former = cluster_.member(request_.member_id);
+    if (former == nullptr) former = members_.Vacancy(request_.member_id);
+    if (former == nullptr) return Removed();
+    // A restore with the same names, URLs and token makes the same ids.
+    if (former->client_urls.empty() || request_.applied_index > server_.applied_index()) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("the cluster has not seen ", name_,
+                       " run with these files; it may have been restored from a backup"));
+    }
+    return *former;
+  }
+
+  absl::Status Removed() const {
+    return absl::NotFoundError(
+        absl::StrCat(name_, " has been permanently removed from the cluster"));
+  }
+
+  // Runs `then` if the asker is who answers at `urls`. Silence proves nothing: the member may be
+  // away for a moment, or cut off from this one.
+  void CallBack(const std::vector<std::string>& urls, absl::AnyInvocable<void()> then) {
+    PeerClient* const peers = members_.network().peers;
+    if (peers == nullptr || server_.stopped()) return done_(absl::UnavailableError("stopped"));
+    peers->Ask(urls, {"GET", "/members", {}, {}, {}}, server_.options().timeouts().Question(),
+               [this, self = shared_from_this(), at = absl::StrJoin(urls, ","),
+                then = std::move(then)](const absl::StatusOr<PeerReply>& reply) mutable {
+                 if (reply.ok() && reply->status == 200) {
+                   return done_(absl::AlreadyExistsError(
+                       absl::StrCat("another process runs at ", at, ", the address of ", name_)));
+                 }
+                 if (reply.ok() && absl::StripAsciiWhitespace(reply->body) == request_.token) {
+                   return then();
+                 }
+                 done_(absl::UnavailableError(
+                     absl::StrCat("this process is not reached at ", at, ", the address of ", name_,
+                                  ". If it runs on a copy of that member's directory, stop it")));
+               });
+  }
+
+  // Whether all steps can be taken: the removal, the addition, and the promotion.
+  absl::Status CheckCanFinish(const membership::Member& former) const {
+    if (NeedsItsVote()) return NoMajorityWithout();
+    const Versions& versions = server_.versions();
+    if (!former.is_learner && versions.beside_etcd() && server_.auth().enabled()) {
+      return absl::FailedPreconditionError(
+          "authentication is on, and members of etcd promote a learner only for a user");
+    }
+    // Older programs apply their own limit, which is 1 or more.
+    const bool all_take_limit = !versions.beside_etcd() && !versions.MayBeBesideFirstRelease();
+    std::vector<uint64_t> learners = cluster_.Learners();
+    std::erase(learners, former.id);
+    if (learners.size() >= (all_take_limit ? members_.learners_max() : 1)) {
+      const std::string id = base::LogId(learners.front());
+      return absl::UnavailableError(
+          absl::StrCat("the cluster has no room for another learner. Run `etcdctl member promote ",
+                       id, "` or `etcdctl member remove ", id, "`"));
+    }
+    if (cluster_.member(former.id) == nullptr) return absl::OkStatus();
+    if (members_.network().ActiveSince(former.id).has_value()) {
+      return absl::UnavailableError(absl::StrCat("another process is connected as ", name_));
+    }
+    const absl::Status may = members_.CheckReplace(former.id);
+    return may.ok() ? may : absl::UnavailableError(may.message());
+  }
+
+  // The asker has just answered at `urls`.
+  void Act(const std::vector<std::string>& urls) {
+    const absl::StatusOr<membership::Member> place = FindPlace();
+    if (!place.ok()) return done_(place.status());
+    if (place->peer_urls != urls) return done_(absl::UnavailableError("its URLs have changed"));
+    if (place->id != request_.member_id) {
+      return done_(Successor{place->id, place->id == SuccessorId(/*was_learner=*/true)});
+    }
+    if (absl::Status may = CheckCanFinish(*place); !may.ok()) return done_(std::move(may));
+    if (cluster_.member(place->id) == nullptr) return AddSuccessor(*place);
+    ETCDD_LOG(kWarn, "replacing a member whose log is damaged",
+              {{"member-id", base::LogId(place->id)}, {"peer-urls", urls}});
+    members_.RemoveForRepair(place->id, [this, self = shared_from_this(), urls](
+                                            const absl::Status& removed, const base::Reply&) {
+      if (!removed.ok()) return done_(absl::UnavailableError(removed.message()));
+      Act(urls);
+    });
+  }
+
+  void AddSuccessor(const membership::Member& former) {
+    ETCDD_CHECK(cluster_.IsRemoved(former.id));
+    membership::Member learner;
+    learner.id = SuccessorId(former.is_learner);
+    learner.peer_urls = former.peer_urls;
+    learner.is_learner = true;
+    members_.ProposeAddition(learner,
+                             [this, self = shared_from_this(),
+                              was_learner = former.is_learner](absl::StatusOr<uint64_t> id) {
+                               if (!id.ok())
+                                 return done_(absl::UnavailableError(id.status().message()));
+                               done_(Successor{*id, was_learner});
+                             });
+  }
+
+  EtcdServer& server_;
+  const membership::Cluster& cluster_;
+  Members& members_;
+  const ReplacementRequest request_;
+  const std::string name_;
+  ReplacementDone done_;
+};
+
+std::string TextField(const nlohmann::json& object, const char* key) {
+  const auto found = object.find(key);
+  return found != object.end() && found->is_string() ? found->get<std::string>() : "";
+}
+
+}  // namespace
+
+void ReplaceMember(EtcdServer* server, ReplacementRequest request, ReplacementDone done) {
+  std::make_shared<Replacement>(server, std::move(request), std::move(done))->Start();
+}
+
+PeerRequest ReplacementQuestion(const ReplacementRequest& request) {
+  nlohmann::json body;
+  body["cluster"] = base::LogId(request.cluster_id);
+  body["member"] = base::LogId(request.member_id);
+  body["applied-index"] = request.applied_index;
+  body["token"] = request.token;
+  return {"POST", kRejoinPath, "application/json", body.dump(), {}, /*repeatable=*/true};
+}
+
+std::optional<ReplacementRequest> ParseReplacementRequest(std::string_view body) {
+  const auto object = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
+  const auto index = object.find("applied-index");
+  if (index == object.end() || !index->is_number_unsigned()) return std::nullopt;
+  ReplacementRequest request{membership::MemberIdFromText(TextField(object, "cluster")),
+                             membership::MemberIdFromText(TextField(object, "member")),
+                             index->get<uint64_t>(), TextField(object, "token")};
+  // Every member that starts answers with some text; only a repair answers with such a one.
+  const bool has_token = request.token.starts_with(kRepairTokenPrefix);
+  if (request.cluster_id == 0 || request.member_id == 0 || !has_token) return std::nullopt;
+  return request;
+}
+
+PeerReply ReplacementReply(const absl::StatusOr<Successor>& answer) {
+  if (answer.ok()) {
+    nlohmann::json body;
+    body["member"] = base::LogId(answer->id);
+    body["was-learner"] = answer->was_learner;
+    return {200, body.dump(), {}};
+  }
+  PeerReply reply{503, std::string(answer.status().message()), {}};
+  for (const auto& [code, status] : kRefusalStatuses) {
+    if (code == answer.status().code()) reply.status = status;
+  }
+  return reply;
+}
+
+absl::StatusOr<Successor> ParseReplacementReply(const PeerReply& reply) {
+  if (reply.status == 404) return absl::UnimplementedError("it runs etcd or an older etcdd");
+  const absl::string_view text = absl::StripAsciiWhitespace(reply.body);
+  for (const auto& [code, status] : kRefusalStatuses) {
+    if (status == reply.status) return absl::Status(code, text);
+  }
+  const auto object = nlohmann::json::parse(reply.body, nullptr, /*allow_exceptions=*/false);
+  const uint64_t id = membership::MemberIdFromText(TextField(object, "member"));
+  if (reply.status != 200 || id == 0) return absl::UnavailableError(text);
+  return Successor{id, object.value("was-learner", nlohmann::json()) == true};
+}
+
+}  // namespace etcdd::server

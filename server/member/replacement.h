@@ -1,0 +1,54 @@
+#pragma once
+
+// How the cluster gives a member with a damaged log a new id: it removes the former id, and adds a
+// learner at the same URLs. Why that does no harm: server/healing/README.md.
+//
+// Confined to the server strand; the text forms are thread-safe.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/statusor.h"
+#include "server/membership/peer_client.h"
+
+namespace etcdd::server {
+
+class EtcdServer;
+
+inline constexpr char kRejoinPath[] = "/etcdd/rejoin";
+inline constexpr char kRepairTokenPrefix[] = "this member repairs its log, attempt ";
+
+struct ReplacementRequest {
+  uint64_t cluster_id = 0;
+  uint64_t member_id = 0;
+  uint64_t applied_index = 0;  // of its storage; 0: not known
+  // What the process that asks answers on its peer URLs. No other process does.
+  std::string token;
+};
+
+struct Successor {
+  uint64_t id = 0;
+  bool was_learner = false;  // the former member had no vote
+};
+
+// Asked again, it goes on where it was. The errors have texts for the operator:
+//   Unimplemented       this member is of another cluster;
+//   NotFound            the member is none any more, and no repair has made it so;
+//   AlreadyExists       another process is that member;
+//   FailedPrecondition  only an operator can replace it;
+//   any other           not now.
+using ReplacementDone = absl::AnyInvocable<void(absl::StatusOr<Successor>)>;
+void ReplaceMember(EtcdServer* server, ReplacementRequest request, ReplacementDone done);
+
+// --- POST /etcdd/rejoin ---
+
+PeerRequest ReplacementQuestion(const ReplacementRequest& request);
+std::optional<ReplacementRequest> ParseReplacementRequest(std::string_view body);
+PeerReply ReplacementReply(const absl::StatusOr<Successor>& answer);
+// Unimplemented also for members of etcd and of etcdd 6f185a9, which do not know the path.
+absl::StatusOr<Successor> ParseReplacementReply(const PeerReply& reply);
+
+}  // namespace etcdd::server

@@ -1,0 +1,125 @@
+"""A repair leaves alone what an operator has decided, and begins only what it can finish."""
+
+import glob
+import os
+import shutil
+import subprocess
+import unittest
+
+import api
+from repair_case import WAITS, RepairCase, damage_log, note_of, owner_file_of
+
+_REMOVED = "has been permanently removed from the cluster"
+
+
+class RepairMembersTest(RepairCase):
+
+    def damaged(self, m):
+        """Returns the id of the member, which is down afterwards."""
+        member_id = self.id_of(m)
+        m.terminate()
+        damage_log(m)
+        return member_id
+
+    def test_two_members_and_then_a_forced_cluster(self):
+        other, m = self.serving(2).members
+        self.damaged(m)
+        self.assert_stops(m, "--force-new-cluster")
+        other.kill()
+        other.args.append("--force-new-cluster")
+        other.start()
+        self.assert_stops(m, _REMOVED)
+        self.assertEqual(len(self.listed(other)), 1)
+
+    def test_removed_and_another_added_at_its_url(self):
+        m, other, _ = self.serving(3).members
+        self.remove(other, self.damaged(m))
+        self.assert_stops(m, _REMOVED)
+        self.add(other, m.peer_url, isLearner=True)
+        before = self.listed(other)
+        self.assert_stops(m, _REMOVED)
+        self.assertEqual(self.listed(other), before)
+
+    def test_the_others_are_restored(self):
+        cluster = self.serving(3, "--snapshot-count", "2")
+        m, *others = cluster.members
+        m.wait_for_log("saved snapshot")
+        m.terminate()
+        whole = shutil.copy(m.wal_segments()[-1], m.scratch)
+        damage_log(m)
+        backup = os.path.join(m.scratch, "backup.db")
+        for token, text in (("another", "is of cluster"),
+                            (cluster.token, "restored from a backup")):
+            for one in others:
+                one.terminate()
+            if not os.path.exists(backup):
+                self.utl("snapshot", "export", others[0].data_dir, backup)
+            for one in others:
+                one.data_dir = os.path.join(one.scratch, token)
+                self.utl("snapshot", "restore", backup, "--data-dir", one.data_dir,
+                         "--name", one.name, "--initial-cluster", cluster.initial_cluster(),
+                         "--initial-advertise-peer-urls", one.peer_url,
+                         "--initial-cluster-token", token)
+                one.launch()
+            for one in others:
+                one.wait_for_log(one.ready)
+            before = self.listed(others[0])
+            self.assert_stops(m, text)
+            self.assertEqual(self.listed(others[0]), before)
+        shutil.copy(whole, m.wal_dir())
+        for storage in glob.glob(m.backend_dir() + "*"):
+            shutil.rmtree(storage)
+        waits = m.launch().wait_for_log("no other member can send its state now; trying again")
+        self.assertIn("restored from a backup", waits["error"])
+
+    def utl(self, *args):
+        subprocess.run([os.environ["ETCDDUTL_BINARY"], *args], check=True, capture_output=True)
+
+    def test_beside_a_learner(self):
+        cluster = self.serving(3)
+        m, other, _ = cluster.members
+        learner_id = self.add(other, cluster.joiner().peer_url, isLearner=True)
+        member_id = self.damaged(m)
+        self.assertIn(f"etcdctl member remove {learner_id:x}",
+                      m.launch().wait_for_log(WAITS)["error"])
+        self.assertIn(member_id, self.listed(other))
+        self.remove(other, learner_id)
+        self.assert_repaired(m, member_id)
+
+    def test_with_authentication(self):
+        m, other, _ = self.serving(3).members
+        member_id = self.damaged(m)
+        client = self.clients[other]
+        self.put_somewhere([other], b"k", b"v")
+        client.UserAdd(api.message("AuthUserAddRequest")(name="root", password="secret"))
+        client.RoleAdd(api.message("AuthRoleAddRequest")(name="root"))
+        client.UserGrantRole(api.message("AuthUserGrantRoleRequest")(user="root", role="root"))
+        client.AuthEnable(api.message("AuthEnableRequest")())
+        line = m.launch().wait_for_log("this member has its vote again")
+        self.assertNotEqual(int(line["local-member-id"], 16), member_id)
+
+    def test_only_on_request(self):
+        m, other, _ = self.serving(3).members
+        member_id = self.damaged(m)
+        m.args.append("--auto-repair=false")
+        self.assert_stops(m, f"etcdctl member remove {member_id:x}")
+        self.assertFalse(os.path.exists(note_of(m)))
+        self.assertIn(member_id, self.listed(other))
+        m.args.pop()
+        self.assert_repaired(m.launch(), member_id)
+
+    def test_nothing_says_who_it_is(self):
+        m, other, _ = self.serving(3).members
+        member_id = self.id_of(m)
+        m.terminate()
+        os.truncate(m.wal_segments()[0], 0)
+        owner = owner_file_of(m)
+        os.rename(owner, os.path.join(m.scratch, "owner"))
+        self.assert_stops(m, "No readable file says which member this is")
+        self.assertIn(member_id, self.listed(other))
+        os.rename(os.path.join(m.scratch, "owner"), owner)
+        self.assert_repaired(m.launch(), member_id)
+
+
+if __name__ == "__main__":
+    unittest.main()

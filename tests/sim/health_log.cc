@@ -66,6 +66,7 @@ void HealthLog::Look() {
 bool HealthLog::IsHealthy(SimMember& member) const {
   return member.running() && !member.paused() && !member.server().stopped() &&
          member.disk().sound() && member.server().options().quota_bytes == 0 &&
+         member.server().alarms().List(apply::kAlarmNoSpace).empty() &&
          !network_->NameHangs(member);
 }
 

@@ -233,7 +233,8 @@ void SimDisk::CopyTree(const std::string& path, Files* files) {
   }
   files->dirs.push_back(path);
   for (const std::string& name : *names) {
-    if (name != kBackendFile) CopyTree(base::JoinPath(path, name), files);
+    // The probe of CheckWritable may be back after a power failure.
+    if (name != kBackendFile && name != ".touch") CopyTree(base::JoinPath(path, name), files);
   }
   const auto backend = BackendIn(path);
   if (!backend.ok()) return;

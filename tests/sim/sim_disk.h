@@ -95,8 +95,7 @@ class SimDisk final : public base::FileSystem {
   void BreakStorage();
   // Changes a byte in the part of the log that was synced.
   void FlipLogByte();
-  // The newest segment is cut or gone, or all are, and an empty one is left. Requires: the log is not
-  // open.
+  // The newest segment is cut or gone, or all are but an empty one. Requires: the log is not open.
   void LoseLogEnd();
   void MarkLogDamaged() { log_damaged_ = true; }
   // Of the above, until ForgetDamage.

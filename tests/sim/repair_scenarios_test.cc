@@ -270,7 +270,7 @@ TEST_F(RepairScenario, OldFilesDoNotStartAgainUnderTheNewId) {
   SimMember* const damaged = Follower();
   DamageLog(damaged);
   SimMember* const before = sim_->cluster().AddCopy(damaged);
-  Restart(damaged);
+  sim_->cluster().Start(damaged);
   ASSERT_TRUE(RunUntil(absl::Seconds(30), [this] { return probe("log healed") == 1; }));
   SimMember* const cleared = sim_->cluster().AddCopy(damaged);
   ASSERT_TRUE(WaitUntilWhole(damaged));

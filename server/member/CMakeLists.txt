@@ -27,6 +27,7 @@ etcdd_library(
     no_space_alarm.cc
     read_gate.cc
     reads.cc
+    replacement.cc
     replicated_state.cc
     users.cc
     versions.cc
@@ -62,6 +63,7 @@ etcdd_library(
     raft_log.h
     read_gate.h
     reads.h
+    replacement.h
     replicated_state.h
     request_id.h
     request_waiter.h

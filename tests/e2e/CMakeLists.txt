@@ -73,12 +73,18 @@ etcdd_e2e_test(NAME healing_test TIMEOUT 400)
 etcdd_e2e_test(NAME salvage_test TIMEOUT 200)
 etcdd_e2e_test(NAME damaged_backup_test TIMEOUT 300)
 etcdd_e2e_test(NAME recovery_test TIMEOUT 300)
+etcdd_e2e_test(NAME repair_copies_test TIMEOUT 400)
+etcdd_e2e_test(NAME repair_members_test TIMEOUT 600 LABELS long)
+etcdd_e2e_test(NAME repair_mixed_test TIMEOUT 1800 LABELS long)
 
 # memory/
 etcdd_e2e_test(NAME memory_reads_test TIMEOUT 400)
 etcdd_e2e_test(NAME memory_test TIMEOUT 400)
 etcdd_e2e_test(NAME memory_watch_test TIMEOUT 400)
 etcdd_e2e_test(NAME memory_writes_test TIMEOUT 400)
+etcdd_e2e_test(NAME memory_streams_test TIMEOUT 400)
+etcdd_e2e_test(NAME memory_connections_test TIMEOUT 400 LABELS long)
+etcdd_e2e_test(NAME memory_process_test TIMEOUT 400 LABELS long)
 
 # daemon/
 etcdd_e2e_test(NAME lifecycle_test TIMEOUT 180)

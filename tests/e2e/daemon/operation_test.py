@@ -3,7 +3,6 @@
 import gzip
 import json
 import os
-import resource
 import shutil
 import signal
 import socket
@@ -15,6 +14,7 @@ import unittest
 import api
 import member
 from case import MemberTest, ProcessesTest
+from process_memory import may_lock
 
 _ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
 
@@ -211,7 +211,7 @@ class MemoryLockTest(MemberTest):
                     "prlimit", "--memlock=65536:65536"]
         self.assertEqual(m.run_to_end(), 1)
         self.assertIn("--memory-mlock needs an unlimited RLIMIT_MEMLOCK", m.log()[-1]["error"])
-        if not _may_lock():
+        if not may_lock():
             self.skipTest("the other half needs CAP_IPC_LOCK or an unlimited RLIMIT_MEMLOCK")
         m.prefix = []
         m.start()
@@ -222,12 +222,6 @@ class MemoryLockTest(MemberTest):
 def _status_of(pid, name):
     with open(f"/proc/{pid}/status", encoding="utf-8") as file:
         return next(line for line in file if line.startswith(name + ":")).split(":")[1].strip()
-
-
-def _may_lock():
-    ipc_lock = 1 << 14
-    return (int(_status_of("self", "CapEff"), 16) & ipc_lock != 0
-            or resource.getrlimit(resource.RLIMIT_MEMLOCK)[1] == resource.RLIM_INFINITY)
 
 
 if __name__ == "__main__":

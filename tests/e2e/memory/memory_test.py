@@ -14,8 +14,8 @@ import memory_group
 from case import ClusterTest
 from http2_frames import PREFACE, WIDE_CONNECTION, WIDE_SETTINGS, grpc_request
 from http_pages import fetch
+from process_memory import MIB, anonymous_bytes, status_bytes
 
-MIB = 1 << 20
 VALUE_BYTES = 100_000
 CLIENTS = 16
 
@@ -23,16 +23,6 @@ CLIENTS = 16
 def value(number, turn):
     """100 kB that differ for each key and turn, and that compression does not make smaller."""
     return random.Random(number * 1000 + turn).randbytes(VALUE_BYTES)
-
-
-def status_bytes(pid, field):
-    with open(f"/proc/{pid}/status", encoding="ascii") as status:
-        return int(re.search(field + r":\s+(\d+) kB", status.read()).group(1)) * 1024
-
-
-def anonymous_bytes(pid):
-    """Memory of the process that the kernel cannot take away."""
-    return status_bytes(pid, "RssAnon")
 
 
 class MemoryTest(ClusterTest):

@@ -9,7 +9,7 @@ import memory_test
 from case import ClusterTest
 from http2_frames import EMPTY_SETTINGS, PREFACE, grpc_request
 from http_pages import fetch, metric
-from memory_test import MIB, status_bytes
+from process_memory import MIB, status_bytes
 
 LIMIT = 192 * MIB
 PREFIX = {"key": b"key", "range_end": b"kez"}

@@ -16,7 +16,7 @@ import memory_group
 from case import ClusterTest
 from http2_frames import PREFACE, WIDE_CONNECTION, WIDE_SETTINGS, grpc_request
 from http_pages import fetch
-from memory_test import MIB, status_bytes
+from process_memory import MIB, status_bytes
 
 LIMIT = 192 * MIB
 LARGE = random.Random(1).randbytes(1_000_000)

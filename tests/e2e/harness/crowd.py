@@ -10,8 +10,8 @@ import threading
 import api
 from case import ProcessesTest
 from http2_frames import EMPTY_SETTINGS, PREFACE, WIDE_CONNECTION, frame
-from http_test import fetch
-from memory_test import MIB, status_bytes
+from http_pages import fetch
+from process_memory import MIB, status_bytes
 
 LIMIT = 128 * MIB
 NO_ROOM = b"no memory for more connections and streams"

@@ -1,31 +1,19 @@
 """Repairs of a log beside members of etcd and of etcdd 6f185a9."""
 
-import lzma
-import os
-import tempfile
 import unittest
 
 import api
 import member
 import mixed_case
-from released_test import PROGRAMS
+import released
 from repair_case import WAITS, RepairCase, damage_log
 
-_FIRST_RELEASE = [packed for packed in PROGRAMS if packed.parent.name == "6f185a9"]
 
-
-@unittest.skipUnless(_FIRST_RELEASE, "no program of 6f185a9 for this system")
 class BesideTheFirstReleaseTest(RepairCase):
 
     @classmethod
     def setUpClass(cls):
-        scratch = tempfile.TemporaryDirectory(prefix="etcdd-e2e-")
-        cls.addClassCleanup(scratch.cleanup)
-        program = os.path.join(scratch.name, "etcdd")
-        with lzma.open(_FIRST_RELEASE[0]) as source, open(program, "wb") as target:
-            target.write(source.read())
-        os.chmod(program, 0o755)
-        cls.old = {"program": program}
+        cls.old = {"program": released.program("6f185a9")}
 
     def test_it_is_refused_until_it_is_upgraded(self):
         m, other, _ = self.serving(3, places=[self.old, {}, {}]).members

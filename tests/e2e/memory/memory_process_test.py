@@ -12,9 +12,8 @@ import grpc
 
 import api
 from case import ProcessesTest
-from memory_test import MIB, anonymous_bytes, status_bytes
 from memory_writes_test import LEASE, TXN_KEYS, key, puts
-from operation_test import _may_lock
+from process_memory import MIB, anonymous_bytes, may_lock, status_bytes
 
 LIMIT = 128 * MIB
 LITTLE = ["--memory-limit-bytes", str(LIMIT)]
@@ -27,7 +26,7 @@ def peak_bytes(running):
 
 
 class LockedMemoryTest(ProcessesTest):
-    @unittest.skipUnless(_may_lock(), "needs CAP_IPC_LOCK or an unlimited RLIMIT_MEMLOCK")
+    @unittest.skipUnless(may_lock(), "needs CAP_IPC_LOCK or an unlimited RLIMIT_MEMLOCK")
     def test_freed_memory_goes_back_and_the_rest_stays_locked(self):
         running = self.member("--memory-limit-bytes", str(1024 * MIB), "--memory-mlock").start()
         client = self.client(running)

@@ -10,8 +10,8 @@ from certificates import Authority
 from crowd import (CONTINUATION, HEADERS, HELLO, LIMIT, NO_ROOM, UNFINISHED, Crowd, CrowdTest,
                    block, headers, text)
 from http2_frames import frame
-from http_test import fetch
-from memory_test import status_bytes
+from http_pages import fetch
+from process_memory import status_bytes
 
 GET = b"GET /version HTTP/1.1\r\nHost: localhost\r\n"
 LONG_HEADER = GET + (b"Note: " + b"x" * 990 + b"\r\n") * 1000

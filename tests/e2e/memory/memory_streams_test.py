@@ -5,7 +5,7 @@ import unittest
 import api
 from crowd import (DATA, HELLO, NO_ROOM, UNFINISHED, CrowdTest, block, framed, headers, streams)
 from http2_frames import PREFACE, frame
-from memory_test import MIB, anonymous_bytes
+from process_memory import MIB, anonymous_bytes
 
 WATCH = block(b"/etcdserverpb.Watch/Watch")
 CREATE = framed(api.WatchRequest(create_request={"key": b"key"}))

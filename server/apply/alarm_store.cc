@@ -45,6 +45,7 @@ std::string AlarmText(const Alarm& alarm) {
 
 absl::Status AlarmStore::Restore(const mvcc::View& view) {
   alarms_.clear();
+  taken_over_.clear();
   lost_.clear();
   absl::Status broken;
   auto status =
@@ -66,7 +67,8 @@ void AlarmStore::Activate(const Alarm& alarm, mvcc::Batch& batch, AlarmSender se
   if (alarm.type == kAlarmNone) return;
   const bool from_member = sender == AlarmSender::kMember;
   if (from_member && alarms_.contains(alarm)) return;
-  if (!from_member) lost_.erase(alarm);
+  if (IsFromMember(alarm)) taken_over_.insert(alarm);
+  lost_.erase(alarm);
   alarms_[alarm] = sender;
   batch.Put(mvcc::Bucket::kAlarm, RecordKey(alarm), from_member ? kFromMember : "");
 }
@@ -74,7 +76,7 @@ void AlarmStore::Activate(const Alarm& alarm, mvcc::Batch& batch, AlarmSender se
 bool AlarmStore::Deactivate(const Alarm& alarm, mvcc::Batch& batch, AlarmSender sender) {
   if (sender == AlarmSender::kClient) lost_.erase(alarm);
   if (!alarms_.contains(alarm)) return false;
-  if (sender == AlarmSender::kMember && !IsFromMember(alarm)) lost_.insert(alarm);
+  if (taken_over_.erase(alarm) > 0 && sender == AlarmSender::kMember) lost_.insert(alarm);
   alarms_.erase(alarm);
   batch.Delete(mvcc::Bucket::kAlarm, RecordKey(alarm));
   return true;

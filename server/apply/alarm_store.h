@@ -56,8 +56,8 @@ class AlarmStore {
 
   // It is in force, and no client has raised it.
   bool IsFromMember(const Alarm& alarm) const;
-  // Alarms that a client raised while a member's entry to end them was on its way. That entry ends
-  // them, as in every other release, so they must be raised again. In memory only.
+  // Alarms that a client raised on top of a member's, and that a member's entry has ended since, as
+  // in every other release. In memory only, until the next entry that raises the alarm.
   const std::set<Alarm>& lost() const { return lost_; }
 
   bool Active(int32_t type) const;
@@ -66,6 +66,8 @@ class AlarmStore {
 
  private:
   std::map<Alarm, AlarmSender> alarms_;
+  // A client has raised these on top of a member's. An empty value does not prove that.
+  std::set<Alarm> taken_over_;
   std::set<Alarm> lost_;
 };
 

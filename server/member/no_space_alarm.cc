@@ -55,18 +55,19 @@ void NoSpaceAlarm::OnTick() {
   } else if (!room_since_.has_value()) {
     room_since_ = now;
   }
-  if (changing_ || (!FindNeedless().has_value() && parts_.alarms->lost().empty())) return;
+  std::erase_if(ends_proposed_at_,
+                [now](const auto& end) { return now - end.second > kEndRemembered; });
+  if (changing_ || (!FindNeedless().has_value() && !FindLost().has_value())) return;
   changing_ = true;
   // A member that lags may not know yet what clients have done with the alarm.
   parts_.member->LinearizableRead([this](const absl::Status& status) {
     changing_ = false;
     if (!status.ok()) return;
-    for (const apply::Alarm& alarm : parts_.alarms->lost()) {
-      if (!IsInCharge(alarm)) continue;
+    if (const std::optional<apply::Alarm> lost = FindLost()) {
       changing_ = true;
       parts_.member->Propose(
           apply::RequestKind::kAlarm,
-          NoSpaceRequest(etcdserverpb::AlarmRequest::ACTIVATE, alarm.member_id),
+          NoSpaceRequest(etcdserverpb::AlarmRequest::ACTIVATE, lost->member_id),
           [this](const absl::Status&, const base::Reply&) { changing_ = false; });
       return;
     }
@@ -97,6 +98,13 @@ std::optional<apply::Alarm> NoSpaceAlarm::FindNeedless() const {
   return std::nullopt;
 }
 
+std::optional<apply::Alarm> NoSpaceAlarm::FindLost() const {
+  for (const apply::Alarm& alarm : parts_.alarms->lost()) {
+    if (ends_proposed_at_.contains(alarm)) return alarm;
+  }
+  return std::nullopt;
+}
+
 // Every member looks after the alarm of one that has left: the leader may run another program.
 bool NoSpaceAlarm::IsInCharge(const apply::Alarm& alarm) const {
   return alarm.member_id == parts_.cluster->local_member_id() ||
@@ -105,6 +113,7 @@ bool NoSpaceAlarm::IsInCharge(const apply::Alarm& alarm) const {
 
 void NoSpaceAlarm::End(const apply::Alarm& alarm) {
   changing_ = true;
+  ends_proposed_at_[alarm] = parts_.clock->Monotonic();
   parts_.member->Propose(
       apply::RequestKind::kAlarm,
       NoSpaceRequest(etcdserverpb::AlarmRequest::DEACTIVATE, alarm.member_id),

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -29,6 +30,9 @@ namespace etcdd::server {
 inline constexpr absl::Duration kRoomLastsMin = absl::Seconds(2);
 // A refused request must fit, too, unless its client has not sent it again for so long.
 inline constexpr absl::Duration kRefusalRemembered = absl::Minutes(1);
+// A member's entry that ends an alarm may come behind a client's that raises it. The member that
+// proposed it raises the alarm again, for so long. Others do not, nor does a replay of the log.
+inline constexpr absl::Duration kEndRemembered = absl::Minutes(1);
 
 class NoSpaceAlarm {
  public:
@@ -55,6 +59,8 @@ class NoSpaceAlarm {
   bool HasRoom() const;
   // An alarm that is to end now.
   std::optional<apply::Alarm> FindNeedless() const;
+  // A client's alarm that this member has ended.
+  std::optional<apply::Alarm> FindLost() const;
   // Whether this member looks after the alarm.
   bool IsInCharge(const apply::Alarm& alarm) const;
   void End(const apply::Alarm& alarm);
@@ -65,6 +71,7 @@ class NoSpaceAlarm {
   int64_t refused_cost_ = 0;
   absl::Duration refused_at_;
   std::optional<absl::Duration> room_since_;  // while this member's own alarm is in force
+  std::map<apply::Alarm, absl::Duration> ends_proposed_at_;
 };
 
 }  // namespace etcdd::server

@@ -50,6 +50,17 @@ class NoSpaceAlarmTest : public ::testing::Test {
         [](const absl::Status& status, const base::Reply&) { EXPECT_TRUE(status.ok()); }, proposer);
     member_.Run();
   }
+  // The member ends an alarm by itself, so a late entry of it may follow.
+  void EndOnce(uint64_t id) {
+    Propose(AlarmRequest::ACTIVATE, id, Proposer::kMemberItself);
+    ASSERT_FALSE(StaysFor());
+  }
+  void EndAClientsAlarm(uint64_t id) {
+    Propose(AlarmRequest::ACTIVATE, id, Proposer::kMemberItself);
+    Propose(AlarmRequest::ACTIVATE, id, Proposer::kAnyone);
+    Propose(AlarmRequest::DEACTIVATE, id, Proposer::kMemberItself);
+    ASSERT_FALSE(IsRaised());  // as on members of other releases
+  }
   bool IsRaised() const { return member_.server->alarms().Active(apply::kAlarmNoSpace); }
   bool StaysFor(absl::Duration time = 3 * kRoomLastsMin) {
     member_.clock.AdvanceBy(time);
@@ -147,13 +158,39 @@ TEST_F(NoSpaceAlarmTest, AClientsAlarmStaysBelowOrAboveTheMembersOwn) {
 }
 
 TEST_F(NoSpaceAlarmTest, AClientsAlarmThatALateEntryHasEndedComesBack) {
-  Propose(AlarmRequest::ACTIVATE, id_, Proposer::kAnyone);
-  Propose(AlarmRequest::DEACTIVATE, id_, Proposer::kMemberItself);
-  EXPECT_FALSE(IsRaised());  // as on members of other releases
+  EndOnce(id_);
+  EndAClientsAlarm(id_);
   EXPECT_TRUE(StaysFor());
-
-  Propose(AlarmRequest::DEACTIVATE, id_, Proposer::kMemberItself);
   Propose(AlarmRequest::DEACTIVATE, id_, Proposer::kAnyone);
+
+  EndAClientsAlarm(id_);
+  Propose(AlarmRequest::DEACTIVATE, id_, Proposer::kAnyone);
+  EXPECT_FALSE(StaysFor());
+}
+
+// etcdd 6f185a9 stores a member's alarm as it stores a client's.
+TEST_F(NoSpaceAlarmTest, OneOfAnUnknownSenderDoesNotComeBack) {
+  Propose(AlarmRequest::ACTIVATE, id_ + 1, Proposer::kAnyone);
+  Restart();
+  Propose(AlarmRequest::DEACTIVATE, id_ + 1, Proposer::kMemberItself);
+  EXPECT_TRUE(member_.server->alarms().lost().empty());
+  EXPECT_FALSE(StaysFor());
+}
+
+TEST_F(NoSpaceAlarmTest, AnOldOneDoesNotComeBack) {
+  EndOnce(id_ + 1);
+  EXPECT_FALSE(StaysFor(kEndRemembered));
+  EndAClientsAlarm(id_ + 1);
+  EXPECT_FALSE(StaysFor());
+  EndOnce(id_ + 1);
+  EXPECT_FALSE(StaysFor());
+}
+
+TEST_F(NoSpaceAlarmTest, AReplayOfTheLogBringsNoneBack) {
+  EndOnce(id_);
+  EndAClientsAlarm(id_);
+  member_.Crash();
+  ASSERT_TRUE(member_.Start().ok());
   EXPECT_FALSE(StaysFor());
 }
 

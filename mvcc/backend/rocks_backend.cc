@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -12,6 +13,7 @@
 #include "mvcc/backend/rocks_directory.h"
 #include "mvcc/backend/rocks_disk.h"
 #include "mvcc/backend/rocks_files.h"
+#include "mvcc/backend/rocks_hints.h"
 #include "mvcc/backend/rocks_loader.h"
 #include "mvcc/backend/rocks_options.h"
 #include "mvcc/backend/rocks_read_places.h"
@@ -140,13 +142,14 @@ class RocksBackend : public Backend {
         cache_(std::move(cache)),
         listener_(std::move(listener)),
         keeps_tables_(keeps_tables),
-        compaction_strand_(base::NewThreadStrand("etcdd-compact")) {
+        hints_(std::make_unique<RocksHints>(db_.get(),
+                                            std::bind_front(&RocksBackend::RunCompaction, this))) {
     RefreshSize();
   }
 
   ~RocksBackend() override {
     stop_compaction_.store(true);
-    compaction_strand_.reset();
+    hints_.reset();
     const KeptTables kept(db_->GetEnv(), db_->GetName(), /*torn=*/false);
     // When broken or ahead of the WAL, closing must not try to write once more.
     if (!listener_->health().Get().ok() || disk_->IsAheadOfWal()) {
@@ -215,23 +218,8 @@ class RocksBackend : public Backend {
     return listener_->health().Get();
   }
 
-  void CompactHint(std::string_view key_bucket_end) override {
-    {
-      absl::MutexLock lock(&hint_mu_);
-      const bool posted = !hint_end_.empty();
-      hint_end_ = std::max(hint_end_, std::string(key_bucket_end));
-      if (posted || hint_end_.empty()) return;
-    }
-    compaction_strand_->Post([this] { RunCompaction(/*thorough=*/false); });
-  }
-
-  // The strand runs in order, so what was hinted before is done before.
-  void WhenCompacted(base::Task done) override {
-    compaction_strand_->Post([this, done = std::move(done)]() mutable {
-      RunCompaction(/*thorough=*/true);
-      done();
-    });
-  }
+  void CompactHint(std::string_view key_bucket_end) override { hints_->Add(key_bucket_end); }
+  void WhenCompacted(base::Task done) override { hints_->WhenCompacted(std::move(done)); }
 
   uint64_t SizeBytes() const override {
     const uint64_t measured = measured_bytes_.load() + unmeasured_bytes_.load();
@@ -294,16 +282,11 @@ class RocksBackend : public Backend {
     measured_bytes_.store(bytes);
   }
 
-  // On the compaction strand: what was hinted, and with `thorough` all garbage.
-  void RunCompaction(bool thorough) {
-    std::string end;
-    {
-      absl::MutexLock lock(&hint_mu_);
-      end.swap(hint_end_);
-    }
+  // On the thread of `hints_`.
+  void RunCompaction(std::string_view end, bool thorough, bool again) {
     if (stop_compaction_.load() || !listener_->health().Get().ok()) return;
     const rocksdb::Status status =
-        CompactKeys(db_.get(), families_, end, thorough, &stop_compaction_);
+        CompactKeys(db_.get(), families_, end, thorough, again, &stop_compaction_);
     if (!status.ok()) {
       // Nothing is lost; a fault of the disk reaches the listener as well.
       if (!stop_compaction_.load()) {
@@ -333,10 +316,7 @@ class RocksBackend : public Backend {
   std::atomic<bool> full_ = false;
 
   std::atomic<bool> stop_compaction_ = false;
-  absl::Mutex hint_mu_;
-  // Highest end asked for and not yet begun; empty = none.
-  std::string hint_end_ ABSL_GUARDED_BY(hint_mu_);
-  std::unique_ptr<base::Strand> compaction_strand_;
+  std::unique_ptr<RocksHints> hints_;
 };
 
 }  // namespace

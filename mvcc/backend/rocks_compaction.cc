@@ -82,11 +82,15 @@ size_t BlobFilesToEmpty(const std::vector<rocksdb::BlobMetaData>& files, uint64_
 }
 
 rocksdb::Status CompactKeys(rocksdb::DB* db, const Families& families, std::string_view end,
-                            bool thorough, std::atomic<bool>* canceled) {
+                            bool thorough, bool again, std::atomic<bool>* canceled) {
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
   // Files of the last level are rewritten only where deletions above them overlap.
   options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kIfHaveCompactionFilter;
+  // What a view has kept lies there already, beside its deletion.
+  if (again) {
+    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  }
   options.canceled = canceled;
   if (!end.empty()) {
     rocksdb::Status status = CompactRange(db, families, options, end);

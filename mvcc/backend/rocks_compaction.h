@@ -21,8 +21,8 @@ size_t BlobFilesToEmpty(const std::vector<rocksdb::BlobMetaData>& files, uint64_
 // Drops the records of the key bucket that are deleted, up to and including `end`, and what they
 // take in table files; in blob files as far as it is worth the work, or with `thorough` all that is
 // more than a small part. Blocks for as long as that takes; `*canceled` ends it early, with an
-// error.
+// error. `again`: a view has kept an earlier call from dropping them.
 rocksdb::Status CompactKeys(rocksdb::DB* db, const Families& families, std::string_view end,
-                            bool thorough, std::atomic<bool>* canceled);
+                            bool thorough, bool again, std::atomic<bool>* canceled);
 
 }  // namespace etcdd::mvcc

@@ -69,6 +69,18 @@ class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
                 client.put(b"k", os.urandom(500_000))
         self.until("a put", lambda: client.put(b"k", b"v"))
 
+    def test_what_a_backup_has_kept_is_given_back_when_it_ends(self):
+        m = self.member("--quota-backend-bytes", str(QUOTA), "--unsafe-no-fsync").start()
+        client = self.client(m)
+        self.fill(client)
+        # With a window that does not grow, the backup waits for its reader.
+        with grpc.insecure_channel(m.endpoint, [("grpc.http2.bdp_probe", 0)]) as channel:
+            backup = channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"")
+            next(backup)
+            client.compact(client.get(b"k").header.revision)
+            self.assert_code(grpc.StatusCode.DEADLINE_EXCEEDED, "", self.defragment, client, 1)
+        self.until("a put", lambda: client.put(b"k", b"v"))
+
     def test_it_ends_with_its_member_and_that_of_a_client_stays(self):
         cluster = self.one_small_of_three("--snapshot-count=10", "--snapshot-catchup-entries=1")
         small, second, third = self.run_cluster(cluster)

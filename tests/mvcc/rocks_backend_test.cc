@@ -108,6 +108,32 @@ class RocksBackendTest : public ::testing::Test {
   std::unique_ptr<Backend> backend_;
 };
 
+TEST_F(RocksBackendTest, WhatAViewHasKeptGoesWithIt) {
+  for (const size_t bytes : {size_t{500}, kValueBytes}) {
+    Put(0, 1000, bytes);
+    auto older = backend_->NewView();
+    Delete(0, 990);
+    backend_->CompactHint(Key(1000));
+    const auto newer = backend_->NewView();
+    absl::Notification done;
+    backend_->WhenCompacted([&done] { done.Notify(); });
+    EXPECT_FALSE(done.WaitForNotificationWithTimeout(absl::Milliseconds(500)));
+    older.reset();
+    done.WaitForNotification();
+    EXPECT_LT(backend_->SizeBytes(), 200 * bytes);
+  }
+}
+
+TEST_F(RocksBackendTest, ClosesWhileACompactionWaitsForAView) {
+  Put(0, 10);
+  auto view = backend_->NewView();
+  Delete(0, 10);
+  backend_->CompactHint(Key(10));
+  backend_->WhenCompacted([] {});
+  view.reset();
+  Open();
+}
+
 void Damage(const std::filesystem::path& file, int64_t offset) {
   std::fstream bytes(file, std::ios::in | std::ios::out | std::ios::binary);
   bytes.seekg(offset);

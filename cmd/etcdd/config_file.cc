@@ -166,12 +166,18 @@ class KeyReader {
   }
 
   // Once all values are known.
-  void WarnOfIgnoredKeys() {
+  void WarnOfIgnoredKeys(const YamlValue& later_document) {
     for (const std::string& key : repeated_) {
       if (!MayWarn()) break;
       Warn(key, "is given more than once, and only one value has an effect. Remove the others");
     }
     for (const auto& [key, value] : unknown_) WarnOfUnknown(key, *value);
+    if (later_document.kind != YamlValue::Kind::kNull) {
+      file_->warnings.emplace_back(
+          "config file: only its first YAML document has an effect. Remove each \"---\" or "
+          "\"...\" between the keys");
+      WarnOfLater(later_document, "");
+    }
     if (ignored_keys_ > kIgnoredKeysMax) {
       file_->warnings.emplace_back("config file: more keys have no effect");
     }
@@ -202,6 +208,19 @@ class KeyReader {
     }
   }
 
+  void WarnOfLater(const YamlValue& map, const std::string& prefix) {
+    for (const auto& [name, value] : map.entries) {
+      const std::string key = prefix + absl::AsciiStrToLower(name);
+      if (IsGroup(key)) {
+        WarnOfLater(value, key + ".");
+      } else if (MayWarn()) {
+        const FlagRow* const row = FlagOfKey(key);
+        Warn(key, absl::StrCat("has no effect. Move it into the first document.",
+                               row == nullptr ? "" : OpenPort(row->name, value)));
+      }
+    }
+  }
+
   // What follows when the key for `flag` was meant to ask for certificates, and no other one does.
   std::string OpenPort(std::string_view flag, const YamlValue& value) const {
     const std::string peer = flag.starts_with("peer-") ? "peer-" : "";
@@ -211,7 +230,7 @@ class KeyReader {
                                    : flag == authority && !value.text.empty();
     if (!asks || file_->values.Bool(auth) || !file_->values.Text(authority).empty()) return "";
     return absl::StrCat(" Until then the ", peer.empty() ? "client" : "peer",
-                        " port stays open to anyone without a certificate");
+                        " ", std::string(kPortStaysOpen));
   }
 
   // etcd reads a number as nanoseconds, so it is no error; nobody means less than a millisecond.
@@ -229,7 +248,7 @@ class KeyReader {
     const OldFlag* const old = FindOldFlag(key);
     const FlagRow* const row = FlagOfKey(key);
     if (old == nullptr && row == nullptr && !IsGroup(key) && key != kClientNamesKey) {
-      if (key != "discovery-fallback") unknown_.emplace_back(written, &value);  // see FlagOfKey
+      unknown_.emplace_back(written, &value);
       return absl::OkStatus();
     }
     if (value.kind == YamlValue::Kind::kNull) return absl::OkStatus();
@@ -270,6 +289,7 @@ class KeyReader {
       return InvalidValue(key, &row, *text, status);
     }
     WarnOfNanoseconds(key, row, *text);
+    if (row.support == FlagSupport::kNoEffect) Warn(key, "has no effect in etcdd. Remove it");
     file_->values.Set(row, *text);
     return absl::OkStatus();
   }
@@ -324,19 +344,19 @@ absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text) {
     return absl::InvalidArgumentError(
         absl::StrCat("config file: it is too long: at most ", kConfigFileBytesMax >> 20, " MiB"));
   }
-  const absl::StatusOr<YamlValue> root = ParseYaml(text);
-  if (!root.ok()) {
-    return absl::InvalidArgumentError(absl::StrCat("config file: ", root.status().message()));
+  const absl::StatusOr<YamlFile> yaml = ParseYaml(text);
+  if (!yaml.ok()) {
+    return absl::InvalidArgumentError(absl::StrCat("config file: ", yaml.status().message()));
   }
-  ConfigFile file;
-  if (root->kind == YamlValue::Kind::kNull) return file;
-  if (root->kind != YamlValue::Kind::kMap) {
+  const YamlValue& root = yaml->first;
+  if (root.kind != YamlValue::Kind::kNull && root.kind != YamlValue::Kind::kMap) {
     return absl::InvalidArgumentError("config file: it holds no keys");
   }
+  ConfigFile file;
   KeyReader reader(&file);
-  ETCDD_RETURN_IF_ERROR(reader.ReadMap(*root, ""));
+  ETCDD_RETURN_IF_ERROR(reader.ReadMap(root, ""));
   ETCDD_RETURN_IF_ERROR(reader.TakeOld());
-  reader.WarnOfIgnoredKeys();
+  reader.WarnOfIgnoredKeys(yaml->later);
   return file;
 }
 

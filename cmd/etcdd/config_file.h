@@ -20,6 +20,9 @@
 namespace etcdd::cmd {
 
 inline constexpr size_t kConfigFileBytesMax = 16 << 20;
+// The end of each warning that is logged whatever the log level is.
+inline constexpr std::string_view kPortStaysOpen =
+    "port stays open to anyone without a certificate";
 
 struct ConfigFile {
   FlagValues values;
@@ -28,8 +31,9 @@ struct ConfigFile {
   std::vector<std::string> warnings;
 };
 
-// `text` is the file's content. Unknown and repeated keys are ignored, as etcd does, but each gets
-// a warning. Empty values of most keys mean the default. Errors name the key.
+// `text` is the file's content. Unknown and repeated keys and later documents are ignored, as etcd
+// does. Each key without effect gets a warning. Empty values of most keys mean the default. Errors
+// name the key.
 absl::StatusOr<ConfigFile> ParseConfigFile(std::string_view text);
 
 // The flag that a key sets, with dots between its levels ("client-transport-security.cert-file");

@@ -10,6 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "cmd/etcdd/flag_values.h"
 #include "cmd/etcdd/flags.h"
+#include "cmd/etcdd/unit_advice.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::cmd {
@@ -117,8 +118,10 @@ absl::Status FillCompaction(const FlagValues& values, Config* config) {
   }
   const absl::StatusOr<absl::Duration> period = ParseDuration(retention);
   if (!period.ok()) {
+    std::string advice = UnitAdvice(". ", "", /*is_duration=*/true, retention);
+    if (!advice.empty() && mode == "revision") advice = ". Write a number of revisions, in digits";
     return Invalid(absl::StrCat("error parsing CompactionRetention: time: invalid duration \"",
-                                retention, "\""));
+                                retention, "\"", advice));
   }
   if (mode == "revision") {
     config->auto_compaction_revisions = absl::ToInt64Nanoseconds(*period);

@@ -457,12 +457,13 @@ bool Report(const ParsedFlags& parsed) {
   std::fputs(text.c_str() + usage, stderr);
   for (const Notice& notice : parsed.notices) {
     ETCDD_CHECK(notice.fields.size() <= 1);
-    if (!base::LogEnabled(notice.level)) continue;
+    if (notice.message.ends_with(kPortStaysOpen)) base::SetLogLevel(notice.level);
     if (notice.fields.empty()) {
       base::Log(notice.level, "", __FILE__, __LINE__, notice.message);
     } else {
       base::Log(notice.level, "", __FILE__, __LINE__, notice.message, {notice.fields.front()});
     }
+    base::SetLogLevel(config.log_level);
   }
   return opened.ok();
 }

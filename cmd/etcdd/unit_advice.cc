@@ -54,6 +54,18 @@ std::string AdviceFor(std::string_view flag, bool is_duration, const std::string
   return "";
 }
 
+// For a number that has no unit: "10k", "10,000".
+std::string NumberAdvice(std::string_view separator, const std::string& text) {
+  const size_t end = text.find_first_not_of("0123456789.");
+  double number = 0;
+  if (end == text.npos || !absl::SimpleAtod(text.substr(0, end), &number)) return "";
+  std::string advice = std::string(separator) + "Write a whole number, in digits only";
+  if (absl::AsciiStrToLower(text.substr(end)) == "k") {
+    absl::StrAppendFormat(&advice, ": %.0f", number * 1000);
+  }
+  return advice;
+}
+
 }  // namespace
 
 std::string UnitAdvice(std::string_view separator, std::string_view flag, bool is_duration,
@@ -64,7 +76,11 @@ std::string UnitAdvice(std::string_view separator, std::string_view flag, bool i
 
 std::string UnitAdvice(std::string_view separator, const FlagRow* row, const std::string& text) {
   if (row == nullptr) return "";
-  return UnitAdvice(separator, row->name, row->type == FlagType::kDuration, text);
+  const std::string advice =
+      UnitAdvice(separator, row->name, row->type == FlagType::kDuration, text);
+  const bool is_number =
+      row->type == FlagType::kInt || row->type == FlagType::kUint || row->type == FlagType::kUint32;
+  return advice.empty() && is_number ? NumberAdvice(separator, text) : advice;
 }
 
 }  // namespace etcdd::cmd

@@ -15,7 +15,7 @@ namespace etcdd::cmd {
 // A sentence behind `separator`; empty: the flag has no unit, or `text` begins with no number.
 std::string UnitAdvice(std::string_view separator, std::string_view flag, bool is_duration,
                        const std::string& text);
-// `row` may be null.
+// `row` may be null. This one also advises on a plain number, such as "10k".
 std::string UnitAdvice(std::string_view separator, const FlagRow* row, const std::string& text);
 
 }  // namespace etcdd::cmd

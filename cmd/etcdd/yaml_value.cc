@@ -257,24 +257,41 @@ class DocumentReader final : public YAML::EventHandler {
   size_t bytes_ = 0;
 };
 
-// The library's errors for a tab seldom name it. JSON may be indented with tabs.
-std::string TabAdvice(const std::string& text) {
+// The library's errors for a tab seldom name it; they are in its line, or in the nearest one above
+// that is not empty. Tabs elsewhere may be legal, and JSON may be indented with them.
+std::string TabAdvice(const std::string& text, const YAML::Mark& error) {
   const size_t begin = text.find_first_not_of(" \t\n");
-  if (begin == text.npos || text[begin] == '{') return "";
+  if (error.is_null() || begin == text.npos || text[begin] == '{') return "";
   int number = 0;
   for (const absl::string_view line : absl::StrSplit(text, '\n')) {
-    ++number;
     const size_t first = line.find_first_not_of(" \t");
-    if (first == line.npos || line.find('\t') > first) continue;
-    return absl::StrCat(". Line ", number,
-                        " is indented with a tab, which YAML does not allow: use spaces");
+    if (number++ < error.line || first == line.npos) continue;
+    if (line.find('\t') < first) {
+      return absl::StrCat(". Line ", number,
+                          " is indented with a tab, which YAML does not allow: use spaces");
+    }
+    if (number > error.line + 1) break;
   }
   return "";
 }
 
+// etcd never reads these, so nothing in them is an error.
+YamlValue LaterDocument(YAML::Parser& parser) {
+  DocumentReader reader;
+  YamlValue later;
+  try {
+    while (later.kind == YamlKind::kNull && parser.HandleNextDocument(reader)) {
+      later = reader.TakeRoot();
+    }
+  } catch (const YAML::Exception&) {
+    later.kind = YamlKind::kText;
+  }
+  return later;
+}
+
 }  // namespace
 
-absl::StatusOr<YamlValue> ParseYaml(std::string_view text) {
+absl::StatusOr<YamlFile> ParseYaml(std::string_view text) {
   std::string lines(text);
   // A lone CR ends a line, too, which the library does not know: all behind a comment would be part
   // of it. (Not in UTF-16, where it is half a character.)
@@ -289,11 +306,12 @@ absl::StatusOr<YamlValue> ParseYaml(std::string_view text) {
   std::istringstream input(lines);
   DocumentReader reader;
   try {  // the library's exceptions end here
-    YAML::Parser(input).HandleNextDocument(reader);
+    YAML::Parser parser(input);
+    parser.HandleNextDocument(reader);
+    return YamlFile{reader.TakeRoot(), LaterDocument(parser)};
   } catch (const YAML::Exception& error) {
-    return absl::InvalidArgumentError(error.what() + TabAdvice(lines));
+    return absl::InvalidArgumentError(error.what() + TabAdvice(lines, error.mark));
   }
-  return reader.TakeRoot();
 }
 
 }  // namespace etcdd::cmd

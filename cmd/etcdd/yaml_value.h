@@ -30,7 +30,13 @@ struct YamlValue {
   std::vector<std::string> replaced;
 };
 
+struct YamlFile {
+  YamlValue first;
+  // The first later document that is not empty; a text when it is no YAML.
+  YamlValue later;
+};
+
 // Errors name the line, or the key.
-absl::StatusOr<YamlValue> ParseYaml(std::string_view text);
+absl::StatusOr<YamlFile> ParseYaml(std::string_view text);
 
 }  // namespace etcdd::cmd

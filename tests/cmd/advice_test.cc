@@ -91,7 +91,7 @@ TEST(Advice, AWarningSaysWhenAPortStaysOpen) {
 TEST(Advice, AValueThatAnotherReplacesGetsAWarning) {
   for (const char* text :
        {"name: a\nname: b", "name: a\nname:", "NAME: a\nname: b", "name: a\n<<: {name: b}",
-        "socket-options: {reuse-port: true}\nsocket-options: {reuse-address: true}",
+        "socket-options: {reuse-port: true}\nsocket-options: {}",
         "socket-options: {reuse-port: true, reuse-port: false}"}) {
     EXPECT_THAT(WarningsOf(text), ElementsAre(HasSubstr("is given more than once"))) << text;
   }
@@ -99,9 +99,30 @@ TEST(Advice, AValueThatAnotherReplacesGetsAWarning) {
               ElementsAre(HasSubstr("has no effect")));
 }
 
+TEST(Advice, KeysOfALaterDocumentGetAWarning) {
+  const auto general = HasSubstr("only its first YAML document");
+  for (const char* first : {"name: a\n---\n", "---\n---\n", "name: a\n...\n---\n---\n"}) {
+    EXPECT_THAT(
+        WarningsOf(absl::StrCat(first, "client-transport-security: {client-cert-auth: on}")),
+        ElementsAre(general, HasSubstr("client port stays open")))
+        << first;
+  }
+  EXPECT_THAT(WarningsOf("name: a\n---\nb: ["), ElementsAre(general));
+  EXPECT_THAT(WarningsOf("---\nname: a\n---\n# the end\n"), IsEmpty());
+}
+
+TEST(Advice, AKnownKeyWithoutEffectGetsAWarning) {
+  for (const char* text : {"backend-batch-limit: 5", "discovery-fallback: proxy",
+                           "socket-options: {reuse-address: true}"}) {
+    EXPECT_THAT(WarningsOf(text),
+                ElementsAre(AllOf(HasSubstr("has no effect"), HasSubstr("Remove it"))))
+        << text;
+  }
+}
+
 TEST(Advice, RightKeysGetNoWarning) {
   for (const char* text :
-       {"Name: a", "wal-dir:", "discovery:", "discovery-fallback: proxy", "<<: {name: a}\nname: b",
+       {"Name: a", "wal-dir:", "discovery:", "<<: {name: a}\nname: b",
         "client-transport-security: {allowed-cn: [a]}", "auto-repair: false",
         "auto-disarm-nospace: false", "corrupt-check-time: 0", "raft-read-timeout: 5000000000"}) {
     EXPECT_THAT(WarningsOf(text), IsEmpty()) << text;
@@ -128,6 +149,7 @@ TEST(Advice, AWrongUnitGetsTheValueToWrite) {
       {"max-request-bytes", "1.5 MiB", "bytes, without a unit: 1572864"},
       {"heartbeat-interval", "100ms", "milliseconds, without a unit: 100"},
       {"election-timeout", "1s", "milliseconds, without a unit: 1000"},
+      {"snapshot-count", "10k", "in digits only: 10000"},
       {"auth-token-ttl", "5m", "seconds, without a unit: 300"},
       {"experimental-corrupt-check-time", "1d", "one of the units ms, s, m and h"},
   };
@@ -136,6 +158,13 @@ TEST(Advice, AWrongUnitGetsTheValueToWrite) {
     EXPECT_THAT(ErrorOf(Parse({}, {VariableName(c.flag) + "=" + c.text})), HasSubstr(c.advice));
     EXPECT_THAT(RefusalOf(absl::StrCat(c.flag, ": ", c.text)), HasSubstr(c.advice));
   }
+}
+
+TEST(Advice, AWrongRetentionGetsItsUnits) {
+  EXPECT_THAT(ErrorOf(Parse({"--auto-compaction-retention=1d"})), HasSubstr("such as 24h"));
+  EXPECT_THAT(
+      ErrorOf(Parse({"--auto-compaction-retention=10k", "--auto-compaction-mode=revision"})),
+      HasSubstr("a number of revisions"));
 }
 
 TEST(Advice, ADurationNeedsAUnit) {
@@ -153,6 +182,9 @@ TEST(Advice, ATabIsNamedWithItsLine) {
     EXPECT_THAT(RefusalOf(text), HasSubstr("Line 2 is indented with a tab")) << text;
   }
   EXPECT_THAT(WarningsOf("{\n\t\"name\": \"a\"\n}"), IsEmpty());
+  for (const char* text : {"x: |\n  a\n  \tb\ny: [", "a: b: c\nname: a\nx: |\n  a\n  \tb\n"}) {
+    EXPECT_THAT(RefusalOf(text), AllOf(HasSubstr("line"), Not(HasSubstr("a tab")))) << text;
+  }
 }
 
 }  // namespace

@@ -102,6 +102,9 @@ absl::Status Check(const DirFlags& flags, const std::string& form) {
   ETCDD_RETURN_IF_ERROR(CheckForm(form));
   std::error_code error;
   const std::filesystem::file_status kind = std::filesystem::status(flags.dir, error);
+  if (kind.type() == std::filesystem::file_type::not_found) {
+    return absl::NotFoundError(absl::StrCat(flags.dir, ": no such file or directory"));
+  }
   if (!error && !std::filesystem::is_directory(kind)) return CheckBackup(flags.dir, form);
   const server::DataDir dir(flags.dir, flags.wal_dir);
   ETCDD_ASSIGN_OR_RETURN(backup::DirReport report, backup::CheckDir(ThisMachine({}), dir));

@@ -67,6 +67,12 @@ absl::Status SnapshotExport(const std::string& source_path, const std::string& p
                             const std::string& target_version) {
   const backup::Offline offline = Telling("writing snapshot");
   ETCDD_ASSIGN_OR_RETURN(Source source, OpenSource(offline, source_path));
+  if (source.file_bytes > 0 && !source.has_checksum) {
+    ETCDD_LOG(kWarn,
+              "the source has no checksum: a changed key or value would not show, and the new "
+              "backup's checksum will cover it",
+              {{"source", source_path}});
+  }
   if (!target_version.empty()) {
     ETCDD_ASSIGN_OR_RETURN(source.view, LowerVersion(std::move(source.view), target_version));
   }

@@ -1,6 +1,7 @@
 #include "server/backup/backup_file.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -45,6 +46,18 @@ absl::Status CheckHash(base::File& file, uint64_t size, const std::string& path)
   return absl::DataLossError(text);
 }
 
+// Whether the metas are those that only a backup has. Each commit of etcd puts an even transaction
+// into the first one or an odd one into the second, and etcdd's backups have 2 and 1.
+absl::StatusOr<bool> HasMetasOfBackup(base::File& file, uint64_t page_bytes) {
+  std::string page;
+  ETCDD_RETURN_IF_ERROR(file.ReadAt(0, page_bytes, &page));
+  const std::optional<bolt::Meta> first = bolt::ReadMeta(page);
+  ETCDD_RETURN_IF_ERROR(file.ReadAt(page_bytes, page_bytes, &page));
+  const std::optional<bolt::Meta> second = bolt::ReadMeta(page);
+  return first.has_value() && second.has_value() && first->transaction == second->transaction + 1 &&
+         (first->transaction % 2 == 1 || first->transaction == 2);
+}
+
 // Whether more than pages follows the database. Behind the pages that etcd uses there are zeros,
 // or whatever pages a crash has left.
 absl::StatusOr<bool> HasWrongEnd(base::File& file, const bolt::FileReader& reader,
@@ -58,6 +71,9 @@ absl::StatusOr<bool> HasWrongEnd(base::File& file, const bolt::FileReader& reade
     return false;
   }
   if (last < kSha256Bytes) return true;  // a checksum, padded to a block
+  // A crash leaves other bytes here than a page's header or zeros only when a commit follows it.
+  ETCDD_ASSIGN_OR_RETURN(const bool is_backup, HasMetasOfBackup(file, reader.page_bytes()));
+  if (is_backup && page.find_first_not_of('\0') < kSha256Bytes) return true;
   ETCDD_ASSIGN_OR_RETURN(const std::string hash, HashOf(file, reader.data_bytes(), path));
   return page.starts_with(hash);
 }

@@ -46,7 +46,8 @@ class DamagedBackupTest(backup_case.BackupTest):
                    "a new line": good + b"\n", "512 more": good + bytes(512), "twice": good + good,
                    "padded to a page": good + bytes(PAGE - 32),
                    "filled to a page": good + b"x" * (PAGE - 32),
-                   "changed and padded": in_value + bytes(PAGE - 32)}
+                   "changed and padded": in_value + bytes(PAGE - 32),
+                   "changed and filled": in_value + b"\xff" * (PAGE - 32)}
         for name, content in damaged.items():
             path = self.file(content)
             for command in [*self.readers(path),
@@ -63,11 +64,17 @@ class DamagedBackupTest(backup_case.BackupTest):
                 self.utl(*command)
             self.assertIn("the checksum is right" if has_checksum else "no checksum",
                           self.utl("check", path))
+            said = subprocess.run([backup_case.utl_binary(), *self.readers(path)[-1]], check=True,
+                                  capture_output=True, timeout=member.PATIENCE_SECONDS).stderr
+            self.assertEqual(b"the source has no checksum" in said, not has_checksum)
             found = json.loads(self.utl("check", path, "-w", "json"))
             self.assertEqual([found[key] for key in ("whole", "checksum", "revision", "records")],
                              [True, has_checksum, 31, 30])
         said = self.utl("check", self.file(self.good[:-1]), "-w", "json", code=1)
         self.assertFalse(json.loads(said.splitlines()[0])["whole"])
+
+    def test_check_says_that_a_file_is_missing(self):
+        self.assertIn("no such file", self.utl("check", self.path("missing.db"), code=1))
 
     def test_skip_hash_check_skips_it(self):
         for i, content in enumerate((flipped(self.good, -1), self.good[:-7], self.good[:-32])):

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cstdio>
 #include <functional>
+#include <iostream>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -203,7 +205,10 @@ int Main(int argc, char** argv) {
   try {
     app.parse(std::move(words));
   } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : kFailed;
+    std::ostringstream mistake;
+    const int code = app.exit(error, std::cout, mistake);
+    base::PrintError(mistake.str());
+    return code == 0 ? 0 : kFailed;
   }
   if (!run) {
     std::fputs(app.help().c_str(), stdout);  // of the command that lacks another one

@@ -50,6 +50,7 @@ class JournalTest(case.MemberTest):
                 ([etcdd, "grpc-proxy", "start", "--max-send-bytes=2Mi"], "<3>Write .* 2097152"),
                 ([etcdd, "gateway", "start", "--retry-delay=5"], "<3>Add a unit"),
                 ([etcdd, "grpc-proxy", "start", "--experimental-leasing-prefix=p"], "<3>--exp"),
+                ([backup_case.utl_binary(), "hashkv"], "<3>FILE is required"),
                 ([backup_case.utl_binary(), "hashkv", "/dev/null"], "<3>Error: ")):
             lines = self.lines(*command)
             self.assertTrue(any(re.match(last, line) for line in lines), lines)
@@ -67,6 +68,19 @@ class ConfigFileTest(case.MemberTest):
         warnings = "\n".join(line["msg"] for line in m.start().log() if line["level"] == "warn")
         self.assertRegex(warnings, '"quota_backend_bytes" has no effect.*"quota-backend-bytes"')
         self.assertRegex(warnings, '"client-cert-auth" has no effect.*port stays open')
+
+    def test_no_log_level_hides_an_open_port(self):
+        m = self.member()
+        path = pathlib.Path(m.scratch, "etcd.yaml")
+        # The missing certificate ends the member.
+        path.write_text(f"data-dir: {m.data_dir}\nlisten-client-urls: https://{m.endpoint}\n"
+                        f"listen-peer-urls: http://{m.host}:{m.peer_port}\n"
+                        "client-transport-security: {cert-file: missing, key-file: missing}\n"
+                        "log-level: fatal\nclient-cert-auth: true\nx: 1\n", encoding="utf-8")
+        m.args += ["--config-file", str(path)]
+        self.assertEqual(m.run_to_end(), 1)
+        warning, = (line["msg"] for line in m.log() if line["level"] == "warn")
+        self.assertIn("port stays open", warning)
 
 
 class MigrateClusterTest(case.ProcessesTest):

@@ -1,5 +1,6 @@
 #include "server/backup/import_etcd.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -16,10 +17,12 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/start/bootstrap.h"
+#include "server/start/downgrade_in_log.h"
 #include "snap/db_file.h"
 #include "snap/snapshot_file.h"
 #include "wal/segment.h"
 #include "wal/wal.h"
+#include "wal/whole_append.h"
 
 namespace etcdd::backup {
 namespace {
@@ -171,30 +174,38 @@ absl::Status CorrectMembers(base::FileSystem& fs, const DataDir& from, mvcc::Bac
   return backend.Write(*batch);
 }
 
-// Members are imported one by one, and one of several must not differ from the others: only an
-// entry in their log can cancel their downgrade.
-absl::Status EndDowngrade(mvcc::Backend& backend) {
+// Members are imported one by one, and one of several must not differ from the others: only their
+// leader can cancel their downgrade. `wal_dir` has the copy of the log.
+absl::Status EndDowngrade(base::FileSystem& fs, const Source& source, const std::string& wal_dir) {
   membership::Cluster cluster(0, 0);
-  ETCDD_RETURN_IF_ERROR(cluster.Restore(*backend.NewView()));
-  if (!cluster.downgrade().enabled) return absl::OkStatus();
-  if (cluster.members().size() > 1) {
+  ETCDD_RETURN_IF_ERROR(cluster.Restore(*source.database));
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ConsistentIndex(*source.database));
+  server::DowngradeInLog downgrade(cluster, applied);
+  uint64_t term = source.mark.term;
+  const auto visit = [&](const wal::EntryView& entry, const wal::Place&) {
+    downgrade.Take(entry);
+    term = std::max(term, entry.term);
+  };
+  ETCDD_ASSIGN_OR_RETURN(const wal::Summary log, wal::ReadLog(fs, wal_dir, source.mark, visit));
+  if (!downgrade.IsEnabledAt(log.last_index)) return absl::OkStatus();
+  const wal::HardState& state = log.hard_state;
+  const bool is_whole = log.last_index >= std::max(applied, state.commit) && state.term >= term;
+  etcdserverpb::Metadata ids;
+  if (!is_whole || !ids.ParseFromString(log.metadata) || !downgrade.KnowsOnly(ids.nodeid())) {
     ETCDD_LOG(kWarn,
               "the cluster is being downgraded, and no member can join it; once it runs, end that "
               "with `etcdctl downgrade cancel`");
     return absl::OkStatus();
   }
-  const std::unique_ptr<mvcc::Batch> batch = backend.NewBatch();
-  cluster.SetDowngrade({}, *batch);
-  return backend.Write(*batch);
+  const base::Bytes cancel = server::CancelOfDowngrade();
+  return wal::AppendWhole(fs, wal_dir, log, state,
+                          {{0, state.term, log.last_index + 1, cancel.view()}});
 }
 
 absl::Status Convert(const Offline& offline, const Source& source, const DataDir& from,
                      const DataDir& to) {
   const auto amend = [&](mvcc::Backend& backend) -> absl::Status {
-    if (!IsFreshlyRestored(*offline.fs, from)) {
-      ETCDD_RETURN_IF_ERROR(CorrectMembers(*offline.fs, from, backend));
-      return EndDowngrade(backend);
-    }
+    if (!IsFreshlyRestored(*offline.fs, from)) return CorrectMembers(*offline.fs, from, backend);
     ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfLog(*offline.fs, from));
     const std::unique_ptr<mvcc::Batch> batch = backend.NewBatch();
     ETCDD_RETURN_IF_ERROR(ReplaceMembers(*backend.NewView(), members, *batch));
@@ -216,6 +227,9 @@ absl::Status ImportEtcd(const Offline& offline, const DataDir& from, const DataD
       fs, to.root(), HasOwnWalDir(to) ? to.WalDir() : ""));
   absl::Status status = Convert(offline, source, from, draft.dir());
   if (status.ok()) status = CopyLog(fs, source, from.WalDir(), draft.dir().WalDir());
+  if (status.ok() && !IsFreshlyRestored(fs, from)) {
+    status = EndDowngrade(fs, source, draft.dir().WalDir());
+  }
   if (status.ok()) status = draft.PublishAs(to.MemberDir());
   if (!status.ok()) draft.Abandon();
   return status;

@@ -2,8 +2,6 @@
 
 #include <string_view>
 
-#include "proto/membership.pb.h"
-#include "server/apply/wire.h"
 #include "server/membership/cluster.h"
 #include "server/start/bootstrap.h"
 
@@ -40,18 +38,6 @@ absl::Status ReplaceMembers(const mvcc::View& view, const std::vector<membership
   batch.Put(Bucket::kMeta, server::kConfStateKey,
             membership::ConfStateToJson(VotersOf(members).voters, {}));
   return absl::OkStatus();
-}
-
-std::optional<bool> DowngradeIn(std::string_view entry) {
-  const auto request = apply::ParseInternalRequest(entry);
-  if (!request || request->kind != apply::RequestKind::kDowngradeInfoSet) return std::nullopt;
-  membershippb::DowngradeInfoSetRequest downgrade;
-  return downgrade.ParseFromString(std::string(request->body)) && downgrade.enabled();
-}
-
-base::Bytes CancelOfDowngrade() {
-  return apply::EncodeInternalRequest({}, apply::RequestKind::kDowngradeInfoSet,
-                                      membershippb::DowngradeInfoSetRequest().SerializeAsString());
 }
 
 }  // namespace etcdd::backup

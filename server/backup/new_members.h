@@ -3,14 +3,11 @@
 // A new cluster takes the place of the one that a database knows. It has other members, and it is
 // not being downgraded: no member could join it.
 
-#include <optional>
-#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "mvcc/backend/backend.h"
 #include "raft/types.h"
-#include "server/base/bytes.h"
 #include "server/membership/member.h"
 
 namespace etcdd::backup {
@@ -20,10 +17,5 @@ raft::ConfState VotersOf(const std::vector<membership::Member>& members);
 // Into `batch`, what `view` has of others is removed, and a downgrade is cancelled.
 absl::Status ReplaceMembers(const mvcc::View& view, const std::vector<membership::Member>& members,
                             mvcc::Batch& batch);
-
-// Whether the data of an entry enables a downgrade or cancels one. nullopt: neither.
-std::optional<bool> DowngradeIn(std::string_view entry);
-// The data of an entry that cancels a downgrade.
-base::Bytes CancelOfDowngrade();
 
 }  // namespace etcdd::backup

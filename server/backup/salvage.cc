@@ -15,7 +15,6 @@
 #include "server/backup/damaged_log.h"
 #include "server/backup/damaged_store.h"
 #include "server/backup/data_dir_draft.h"
-#include "server/backup/new_members.h"
 #include "server/base/coding.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
@@ -23,6 +22,7 @@
 #include "server/membership/cluster.h"
 #include "server/start/applied_revision.h"
 #include "server/start/bootstrap.h"
+#include "server/start/downgrade_in_log.h"
 #include "snap/membership_json.h"
 #include "snap/snapshotter.h"
 #include "wal/wal.h"
@@ -75,13 +75,13 @@ class Salvager {
   absl::StatusOr<SalvageReport> Write() {
     ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft, DataDirDraft::Begin(fs_, to_.root(), ""));
     absl::Status status = WriteStore(draft.dir().BackendDir());
+    Report();
     if (status.ok()) status = WriteLog(draft.dir());
     if (status.ok()) status = draft.PublishAs(to_.MemberDir());
     if (!status.ok()) {
       draft.Abandon();
       return status;
     }
-    Report();
     return std::move(report_);
   }
 
@@ -195,9 +195,9 @@ class Salvager {
     ETCDD_ASSIGN_OR_RETURN(const auto log, wal::Wal::Create(fs_, options, dir.WalDir(), metadata_));
     if (index_ > 0) ETCDD_RETURN_IF_ERROR(WriteMark(dir, *log));
     wal::HardState state = log->hard_state();
-    bool downgrading = cluster_.downgrade().enabled;
+    server::DowngradeInLog downgrade(cluster_, index_);
     const auto save = [&](const wal::EntryView& entry) {
-      if (entry.type == 0) downgrading = DowngradeIn(entry.data).value_or(downgrading);
+      downgrade.Take(entry);
       ++report_.entries;
       state.term = std::max(state.term, entry.term);
       return log->Save({}, absl::MakeConstSpan(&entry, 1)).status();
@@ -210,8 +210,12 @@ class Salvager {
       state.vote = log_.hard_state.vote;
     }
     state.commit = std::max(state.commit, std::min(log_.hard_state.commit, log->last_index()));
-    if (downgrading) {
-      const base::Bytes cancel = CancelOfDowngrade();
+    // What is lost may have added a member. Where others may exist, the forced start cancels.
+    const bool downgrading = downgrade.IsEnabledAt(log->last_index());
+    const bool alone = downgrade.KnowsOnly(member_id_) && report_.lost.empty();
+    if (downgrading && !alone) report_.had_others = true;
+    if (downgrading && alone) {
+      const base::Bytes cancel = server::CancelOfDowngrade();
       const wal::EntryView last{0, state.term, log->last_index() + 1, cancel.view()};
       ETCDD_RETURN_IF_ERROR(log->Save({}, absl::MakeConstSpan(&last, 1)).status());
     }

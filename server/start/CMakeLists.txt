@@ -5,6 +5,7 @@ etcdd_library(
     bootstrap.cc
     cluster_release.cc
     damage.cc
+    downgrade_in_log.cc
     force_new_cluster.cc
     join.cc
   HEADERS
@@ -12,6 +13,7 @@ etcdd_library(
     bootstrap.h
     cluster_release.h
     damage.h
+    downgrade_in_log.h
     first_log.h
     force_new_cluster.h
     host.h
@@ -28,4 +30,5 @@ etcdd_library(
     etcdd_mvcc
     etcdd_snap
   PRIVATE_DEPENDS
+    etcdd_apply_wire
     etcdd_proto)

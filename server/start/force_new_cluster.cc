@@ -12,6 +12,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
+#include "server/start/downgrade_in_log.h"
 #include "wal/wal.h"
 #include "wal/whole_append.h"
 
@@ -40,10 +41,12 @@ struct Log {
   std::vector<raft::ConfChange> changes;
   // From the first change of membership on that is not committed.
   Entries doubtful;
+  bool downgrading = false;  // once all of it is applied
 };
 
 absl::StatusOr<Log> Read(base::FileSystem& fs, const std::string& dir,
-                         const wal::SnapshotRecord& start, uint64_t applied) {
+                         const wal::SnapshotRecord& start, const membership::Cluster& cluster,
+                         uint64_t applied) {
   // The commit index is known only at the end, and the log need not fit into memory.
   Log log;
   ETCDD_ASSIGN_OR_RETURN(log.summary, wal::ReadLog(fs, dir, start, wal::IgnoreEntries));
@@ -54,7 +57,9 @@ absl::StatusOr<Log> Read(base::FileSystem& fs, const std::string& dir,
                                             log.summary.last_index, ", before its commit index"));
   }
   Entries entries;
+  DowngradeInLog downgrade(cluster, applied);
   const auto visit = [&](const wal::EntryView& entry, const wal::Place&) {
+    downgrade.Take(entry);
     entries.erase(entries.lower_bound(entry.index), entries.end());
     log.term = std::max(log.term, entry.term);
     if (entry.index <= applied || entry.index > log.summary.last_index) return;
@@ -62,6 +67,7 @@ absl::StatusOr<Log> Read(base::FileSystem& fs, const std::string& dir,
     entries[entry.index] = {entry.type, entry.term, std::string(entry.data)};
   };
   ETCDD_RETURN_IF_ERROR(wal::ReadLog(fs, dir, start, visit).status());
+  log.downgrading = downgrade.IsEnabledAt(log.summary.last_index);
   for (auto& [index, entry] : entries) {
     if (index > log.commit) {
       if (entry.type != kNormal || !log.doubtful.empty()) log.doubtful[index] = std::move(entry);
@@ -100,6 +106,7 @@ absl::StatusOr<Members> MembersAfter(const membership::Cluster& cluster,
       "`etcddutl snapshot export` and `etcddutl snapshot restore`"));
 }
 
+// Its id stays 0, which tells a forced change from one that a client asked for.
 raft::ConfChange Change(ConfChangeType type, uint64_t id, const std::string& context) {
   raft::ConfChange change;
   change.type = type;
@@ -167,7 +174,7 @@ void EmptyChangesOfMembership(uint64_t commit, Entries* entries) {
 absl::Status ForceNewCluster(base::FileSystem& fs, const BootstrapOptions& options,
                              const wal::SnapshotRecord& start, const membership::Cluster& cluster,
                              uint64_t applied) {
-  ETCDD_ASSIGN_OR_RETURN(Log log, Read(fs, options.wal_dir, start, applied));
+  ETCDD_ASSIGN_OR_RETURN(Log log, Read(fs, options.wal_dir, start, cluster, applied));
   ETCDD_ASSIGN_OR_RETURN(const Members members, MembersAfter(cluster, log.changes));
   const auto changes = ChangesToBeAlone(options, cluster.local_member_id(), members);
   Entries end = std::move(log.doubtful);
@@ -181,6 +188,10 @@ absl::Status ForceNewCluster(base::FileSystem& fs, const BootstrapOptions& optio
              {"changes", changes.size()}});
   for (const raft::ConfChange& change : changes) {
     end[++last_index] = {kConfChange, log.term, std::string(raft::Encode(change).view())};
+  }
+  if (log.downgrading) {
+    ETCDD_LOG(kWarn, "--force-new-cluster cancels the downgrade of the cluster");
+    end[++last_index] = {kNormal, log.term, std::string(CancelOfDowngrade().view())};
   }
   if (end.empty()) return absl::OkStatus();  // the only voter commits its log by itself
   std::vector<wal::EntryView> views;

@@ -6,6 +6,7 @@
 // A member answers a write before its WAL says that the entry is committed. So every request in the
 // log stays, committed or not; one that was never answered may take effect, as after any timeout.
 // A change of membership that the log does not show as committed becomes an empty entry.
+// A downgrade is cancelled.
 //
 // Blocks; runs before the server's strand does.
 

@@ -184,6 +184,19 @@ Offer MakeOffer(const Config& config, RemoteCluster cluster, std::optional<bool>
   return {std::move(cluster), std::move(id), downgrading};
 }
 
+// Whether the cluster of this list has a majority only once this member has joined. Until then no
+// peer can show that it is up to date.
+bool WaitsForThisMember(const Config& config, const RemoteCluster& cluster, SameUrls same) {
+  int voters = 0;
+  int started = 0;
+  for (const Member& member : cluster.members) {
+    if (member.is_learner) continue;
+    ++voters;
+    if (!member.client_urls.empty()) ++started;
+  }
+  return 2 * started <= voters && MakeOffer(config, cluster, std::nullopt, same).own_id.ok();
+}
+
 // Of peers that may all lag: their cluster has no majority without this member, or runs etcd 3.4.
 // The id that most of them give counts. One peer that knows of an earlier start under that id is
 // enough to refuse it.
@@ -219,6 +232,7 @@ absl::StatusOr<Offer> FindOffer(const Config& config, AskPeer ask, SameUrls same
       if (!cluster.ok()) silence = cluster.status();
       if (!cluster.ok() || refusals.contains(cluster->cluster_id)) continue;
       unproved[url] = *cluster;
+      if (WaitsForThisMember(config, *cluster, same)) continue;
       const std::optional<bool> downgrading = AskDowngradeAt({url}, timeout, ask);
       if (!downgrading.has_value()) continue;
       cluster = AskMembers(url, timeout, ask);

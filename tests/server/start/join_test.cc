@@ -24,6 +24,7 @@ class JoinTest : public ::testing::Test {
   }
   static std::string MemberJson(uint64_t id, int port, bool learner = false,
                                 const char* client_urls = "") {
+    if (port <= 2) client_urls = R"(,"clientURLs":["http://h:11"])";  // these have started
     return absl::StrCat(R"({"id":)", id, R"(,"peerURLs":["http://h:)", port, R"("])",
                         learner ? R"(,"isLearner":true)" : "", client_urls, "}");
   }
@@ -68,6 +69,7 @@ class JoinTest : public ::testing::Test {
   absl::StatusOr<PeerReply> Ask(const std::vector<std::string>& urls, const PeerRequest& request) {
     for (const std::string& url : urls) {
       EXPECT_NE(url, "http://h:3") << "asked itself";
+      ++asked_[request.path];
       auto found = answers_.find(url + request.path);
       if (found != answers_.end()) return found->second;
     }
@@ -76,6 +78,7 @@ class JoinTest : public ::testing::Test {
 
   Config config_;
   std::map<std::string, PeerReply> answers_;
+  std::map<std::string, int> asked_;  // by path
 };
 
 TEST_F(JoinTest, TakesOverTheIdsOfTheCluster) {
@@ -163,6 +166,17 @@ TEST_F(JoinTest, WithoutAMajorityOnlyAnIdThatNoPeerSawStartedCounts) {
   EXPECT_EQ(Join().value().member_id, 13u);
   list_as_started(13);
   ExpectAdvice(Join().status(), 13);
+}
+
+TEST_F(JoinTest, TheSecondVoterWaitsForNoReadThatNeedsIt) {
+  ServeCluster();
+  config_.initial_cluster = ParseInitialCluster("a=http://h:1,c=http://h:3").value();
+  for (const bool learner : {false, true}) {
+    Serve("http://h:1", "/members",
+          absl::StrCat("[", MemberJson(11, 1), ",", MemberJson(13, 3, learner), "]"));
+    EXPECT_EQ(Join().value().member_id, 13u);
+    EXPECT_EQ(asked_["/downgrade/enabled"], learner ? 1 : 0);
+  }
 }
 
 TEST_F(JoinTest, NobodyAnswers) {

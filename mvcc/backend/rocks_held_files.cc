@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/synchronization/mutex.h"
 #include "mvcc/backend/rocks_files.h"
 #include "mvcc/backend/rocks_read_places.h"
 #include "server/base/descriptor.h"
@@ -20,6 +21,7 @@ namespace etcdd::mvcc {
 namespace {
 
 using base::Retry;
+using Fixed = base::HeldPaths::Fixed;
 using rocksdb::FileOptions;
 using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
@@ -284,7 +286,9 @@ class Files final : public rocksdb::FileSystem {
   }
   IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions&,
                       IODebugContext*) override {
-    return StatusOf(held_->Rename(from, to), "rename", absl::StrCat(from, " to ", to));
+    const int renamed = held_->Rename(from, to);
+    if (renamed == 0 && to.ends_with("/CURRENT")) HoldCurrent(to);
+    return StatusOf(renamed, "rename", absl::StrCat(from, " to ", to));
   }
   // Where the file system has no links, RocksDB copies.
   IOStatus LinkFile(const std::string& from, const std::string& to, const IOOptions&,
@@ -330,7 +334,7 @@ class Files final : public rocksdb::FileSystem {
     if (opened.fd() < 0) return StatusOf(opened.fd(), "open", path);
     const off_t size = lseek(opened.fd(), 0, SEEK_END);
     if (size < 0) return opened.Outcome(size, "seek");
-    std::shared_ptr<void> hold = held_->HoldFile(path, opened.fd());
+    std::shared_ptr<void> hold = held_->HoldFile(path, opened.fd(), Fixed::kAll);
     *file = std::make_unique<WritableFile>(std::move(opened), size, std::move(hold));
     return IOStatus::OK();
   }
@@ -342,7 +346,17 @@ class Files final : public rocksdb::FileSystem {
     return StatusOf(result, "stat", path);
   }
 
+  // A storage that is copied over this one may have no other name in common with it.
+  void HoldCurrent(const std::string& path) {
+    const base::Descriptor fd(held_->Open(path, O_RDONLY));
+    std::shared_ptr<void> hold = held_->HoldFile(path, fd.get(), Fixed::kAll);
+    const absl::MutexLock lock(&mu_);
+    current_ = std::move(hold);
+  }
+
   const std::shared_ptr<base::HeldPaths> held_;
+  absl::Mutex mu_;
+  std::shared_ptr<void> current_ ABSL_GUARDED_BY(mu_);
 };
 
 }  // namespace

@@ -2,9 +2,12 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/capability.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <utility>
@@ -16,6 +19,8 @@ namespace {
 
 constexpr mode_t kFileMode = 0600;
 constexpr mode_t kDirectoryMode = 0700;
+// How much Check compares of a file that only grows.
+constexpr size_t kHeadBytesMax = 4096;
 
 int Result(int of_system_call) { return of_system_call < 0 ? -errno : of_system_call; }
 
@@ -62,6 +67,21 @@ int RemoveTreeAt(int directory, const char* name) {
   return result == -ENOENT || result == -ENOTDIR ? 0 : result;
 }
 
+// A container may leave root the right to give a file away, but not the rights to use it then.
+bool MayUseFilesOfOthers() {
+  __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
+  std::array<__user_cap_data_struct, _LINUX_CAPABILITY_U32S_3> sets{};
+  constexpr uint32_t kNeeded = (1U << CAP_DAC_OVERRIDE) | (1U << CAP_FOWNER);
+  return syscall(SYS_capget, &header, sets.data()) == 0 && (sets[0].effective & kNeeded) == kNeeded;
+}
+
+bool IsEmptyAndOfRoot(int directory) {
+  struct stat info {};
+  std::vector<std::string> names;
+  return fstat(directory, &info) == 0 && info.st_uid == 0 && ListAt(directory, ".", &names) == 0 &&
+         names.empty();
+}
+
 // The folder in which root is about to create something. Its owner may change names meanwhile, so
 // the creation starts from this descriptor and follows no link.
 class OthersFolder {
@@ -81,19 +101,20 @@ class OthersFolder {
   int CreateFile(int flags) const {
     const int fd = OpenAt(fd_.get(), last_.c_str(), flags | O_EXCL);
     if (fd >= 0) Give(fd);
-    return fd;
+    return fd == -EEXIST ? OpenAt(fd_.get(), last_.c_str(), flags | O_NOFOLLOW) : fd;
   }
   int MakeDirectory() const {
     if (mkdirat(fd_.get(), last_.c_str(), kDirectoryMode) != 0) return -errno;
     const Descriptor made(OpenToList(fd_.get(), last_.c_str(), O_NOFOLLOW));
-    if (made.get() >= 0) Give(made.get());
+    // The owner may have put another directory in its place.
+    if (made.get() >= 0 && IsEmptyAndOfRoot(made.get())) Give(made.get());
     return 0;
   }
 
  private:
   // A file system that refuses has no owners to speak of.
   void Give(int fd) const {
-    if (fchown(fd, info_.st_uid, info_.st_gid) != 0) errno = 0;
+    if (MayUseFilesOfOthers() && fchown(fd, info_.st_uid, info_.st_gid) != 0) errno = 0;
   }
 
   const std::string last_;
@@ -111,8 +132,7 @@ int HeldPaths::Open(const std::string& path, int flags) {
   return At(path, reach, [flags](int directory, const char* name) {
     if ((flags & O_CREAT) == 0) return OpenAt(directory, name, flags);
     const OthersFolder folder(directory, name);
-    const int given = folder.exists() ? folder.CreateFile(flags) : -EEXIST;
-    return given == -EEXIST ? OpenAt(directory, name, flags) : given;
+    return folder.exists() ? folder.CreateFile(flags) : OpenAt(directory, name, flags);
   });
 }
 
@@ -139,7 +159,10 @@ int HeldPaths::MakeDirectory(const std::string& path) {
 
 int HeldPaths::SetMode(const std::string& path, mode_t mode) {
   return At(path, Reach::kFolder, [mode](int directory, const char* name) {
-    return Result(fchmodat(directory, name, mode, 0));
+    // Without /proc, fchmodat cannot refuse a link. It is for a file that its owner may not read.
+    const Descriptor fd(OpenAt(directory, name, O_RDONLY | O_NONBLOCK | O_NOFOLLOW));
+    if (fd.get() == -EACCES) return Result(fchmodat(directory, name, mode, AT_SYMLINK_NOFOLLOW));
+    return fd.get() < 0 ? fd.get() : Result(fchmod(fd.get(), mode));
   });
 }
 
@@ -181,14 +204,46 @@ int HeldPaths::RemoveTree(const std::string& path) {
 }
 
 // Also a file that is not wanted: it may get a name that is.
-std::shared_ptr<void> HeldPaths::HoldFile(const std::string& path, int fd) {
+std::shared_ptr<void> HeldPaths::HoldFile(const std::string& path, int fd, Fixed fixed) {
   struct stat info {};
   if (fstat(fd, &info) != 0) return nullptr;
   std::shared_ptr<void> user = std::make_shared<char>();
+  Held file{info.st_dev, info.st_ino, nullptr, user, fixed, {}};
+  if (info.st_size > 0) file.seen = See(file, fd).value_or(Seen());
   const absl::MutexLock lock(&mu_);
   std::erase_if(held_, [](const auto& one) { return !one.second.IsInUse(); });
-  held_[path] = {info.st_dev, info.st_ino, nullptr, user};
+  held_[path] = std::move(file);
   return user;
+}
+
+std::optional<HeldPaths::Seen> HeldPaths::See(const Held& file, int fd) {
+  struct stat info {};
+  if (fd < 0 || fstat(fd, &info) != 0 || !file.Is(info)) return std::nullopt;
+  const bool all = file.fixed == Fixed::kAll;
+  std::string head(std::min<size_t>(info.st_size, all ? kHeadBytesMax : kHeaderBytes), '\0');
+  const ssize_t got = Retry([&] { return pread(fd, head.data(), head.size(), 0); });
+  if (got != std::ssize(head)) return std::nullopt;
+  // Zeros at the end may be space that is yet to be written.
+  head.resize(head.find_last_not_of('\0') + 1);
+  return Seen{all ? info.st_size : 0, std::move(head)};
+}
+
+bool HeldPaths::IsOverwritten(const std::string& path, const Held& file) {
+  if (file.directory != nullptr) return false;
+  // A new time of access would be one more thing to write. Only the owner may leave it out.
+  constexpr int kFlags = O_RDONLY | O_NONBLOCK;
+  const int quiet = OpenAt(AT_FDCWD, path.c_str(), kFlags | O_NOATIME);
+  const Descriptor fd(quiet == -EPERM ? OpenAt(AT_FDCWD, path.c_str(), kFlags) : quiet);
+  std::optional<Seen> seen = See(file, fd.get());
+  if (!seen.has_value()) return false;
+  if (seen->size < file.seen.size || !seen->head.starts_with(file.seen.head)) return true;
+  const absl::MutexLock lock(&mu_);
+  const auto now = held_.find(path);
+  const std::shared_ptr<void> user = file.file_user.lock();
+  if (user != nullptr && now != held_.end() && now->second.file_user.lock() == user) {
+    now->second.seen = *std::move(seen);
+  }
+  return false;
 }
 
 absl::Status HeldPaths::Check() {
@@ -204,15 +259,17 @@ absl::Status HeldPaths::Check() {
     struct stat info {};
     const int error = stat(path.c_str(), &info) == 0 ? 0 : errno;
     const bool is_gone = error == ENOENT || error == ENOTDIR || error == ELOOP || error == ESTALE;
-    if (!is_gone && (error != 0 || held.Is(info))) continue;
+    const bool is_same = error == 0 && held.Is(info);
+    if (is_same ? !IsOverwritten(path, held) : error != 0 && !is_gone) continue;
     // This object may have renamed or removed it meanwhile, and gives it up before it does.
     const absl::MutexLock lock(&mu_);
     const auto now = held_.find(path);
     const bool still_held = now != held_.end() && now->second.directory == held.directory &&
                             now->second.inode == held.inode && held.IsInUse();
     if (!still_held) continue;
+    const char* const change = is_same ? " was overwritten" : " was replaced";
     lost_.Update(absl::FailedPreconditionError(
-        absl::StrCat(path, is_gone ? " was moved or deleted" : " was replaced")));
+        absl::StrCat(path, is_gone ? " was moved or deleted" : change)));
     wrong.push_back(path);
     // Somebody exchanges the files of a directory that stays. New ones may have any name of ours.
     const auto folder = held_.find(path.substr(0, path.rfind('/')));
@@ -265,7 +322,7 @@ int HeldPaths::HoldDirectory(std::string_view path, int above, const std::string
   if (fstat(fd->get(), &info) != 0) return -errno;
   const absl::MutexLock lock(&mu_);
   Held& held = held_[std::string(path)];
-  if (held.directory == nullptr) held = {info.st_dev, info.st_ino, fd, {}};
+  if (held.directory == nullptr) held = {info.st_dev, info.st_ino, fd, {}, {}, {}};
   return 0;
 }
 

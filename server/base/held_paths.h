@@ -9,7 +9,8 @@
 // come to mean something else.
 //
 // What root creates below a held directory goes to the owner of the folder it is created in, so
-// that root's work in the directory of a service leaves nothing that the service cannot open.
+// that root's work in the directory of a service leaves nothing that the service cannot open. Root
+// creates nothing through a link in such a folder, and keeps what it could not use afterwards.
 //
 // Thread-safe. Calls block, except `lost`. Those that return an int are system calls: a negative
 // result is minus the error's number.
@@ -19,6 +20,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,6 +45,7 @@ class HeldPaths {
   int List(const std::string& path, std::vector<std::string>* names);
   // With mode 0700.
   int MakeDirectory(const std::string& path);
+  // Follows no link.
   int SetMode(const std::string& path, mode_t mode);
   int Link(const std::string& from, const std::string& to);
   // These three answer ESTALE where something else has taken the name of what is held.
@@ -50,8 +53,16 @@ class HeldPaths {
   int RemoveFile(const std::string& path);
   int RemoveTree(const std::string& path);
 
+  // What the holder of a file never changes once it is written. Check knows by it that somebody
+  // has copied another file over this one.
+  enum class Fixed {
+    kHeader,  // the first kHeaderBytes
+    kAll,     // the file only grows
+  };
+  // In a WAL segment they name the member, and tell the segment by the checksum of those before it.
+  static constexpr size_t kHeaderBytes = 48;
   // Holds the file that is open as `fd`, until the result is destroyed: do that before the close.
-  [[nodiscard]] std::shared_ptr<void> HoldFile(const std::string& path, int fd);
+  [[nodiscard]] std::shared_ptr<void> HoldFile(const std::string& path, int fd, Fixed fixed);
 
   // Looks whether every held path still leads to what is held. FailedPrecondition names the
   // outermost one that does not, and is final. A path that cannot be looked at counts as right.
@@ -61,11 +72,18 @@ class HeldPaths {
   absl::Status lost() const;
 
  private:
+  // Of the fixed part of a file.
+  struct Seen {
+    off_t size = 0;
+    std::string head;
+  };
   struct Held {
     dev_t device = 0;
     ino_t inode = 0;
     std::shared_ptr<const Descriptor> directory;  // null for a file
     std::weak_ptr<void> file_user;
+    Fixed fixed = Fixed::kHeader;
+    Seen seen;
 
     bool IsInUse() const { return directory != nullptr || !file_user.expired(); }
     bool Is(const struct stat& info) const { return info.st_dev == device && info.st_ino == inode; }
@@ -78,6 +96,10 @@ class HeldPaths {
   };
   using Call = absl::FunctionRef<int(int directory, const char* name)>;
 
+  // nullopt: `fd` cannot be read, or is another file.
+  static std::optional<Seen> See(const Held& file, int fd);
+  // Remembers what it has seen for the next call.
+  bool IsOverwritten(const std::string& path, const Held& file);
   // Runs `call`, which returns as this class does, from the innermost held directory.
   int At(const std::string& path, Reach reach, Call call);
   std::shared_ptr<const Descriptor> FindDirectory(std::string_view path) const;

@@ -102,6 +102,7 @@ class PosixFile final : public File {
   }
 
   absl::Status Truncate(uint64_t size) override {
+    if (size < HeldPaths::kHeaderBytes) hold_.reset();  // else it would count as overwritten
     if (Retry([&] { return ftruncate(fd_.get(), static_cast<off_t>(size)); }) != 0) {
       return SystemError(errno, "truncate", path_);
     }
@@ -132,7 +133,7 @@ class PosixFile final : public File {
     lock.l_type = F_WRLCK;
     lock.l_whence = SEEK_SET;  // with start 0 and length 0: the whole file
     if (Retry([&] { return fcntl(fd_.get(), F_OFD_SETLK, &lock); }) == 0) {
-      hold_ = held_->HoldFile(path_, fd_.get());
+      hold_ = held_->HoldFile(path_, fd_.get(), HeldPaths::Fixed::kHeader);
       return true;
     }
     if (errno == EAGAIN || errno == EACCES) return false;

@@ -80,8 +80,10 @@ std::optional<std::string> OwnerAdvice(const DataDir& dir) {
       absl::StrCat("`", ChownCommand(absl::StrCat(geteuid(), ":", getegid()), trees), "`");
   for (const std::string& tree : trees) {
     if (const auto closed = FindClosedParent(tree)) {
-      return absl::StrCat(*closed, " is closed to others, and ", user, ". As root, run `chmod a+x ",
-                          *closed, "` and ", chown);
+      return absl::StrCat(*closed, " is closed to others, and ", user, ". Move ", tree,
+                          " to a place that this user can reach; or, if every user may enter ",
+                          *closed, ", run `chmod a+x ", *closed, "`. The files must belong to ",
+                          "this user too: as root, run ", chown);
     }
     if (const auto foreign = FindForeign(*fs, tree, 0)) {
       return absl::StrCat(*foreign, ", and ", user, ". As root, run ", chown);
@@ -103,7 +105,8 @@ std::shared_ptr<base::HeldPaths> HoldDataDir(const DataDir& dir) {
     // The names of later storages begin with that of the first.
     if (!path.starts_with(storage)) return false;
     const size_t slash = path.find('/', storage.size());
-    return slash == std::string_view::npos || path.substr(slash).starts_with("/MANIFEST-");
+    if (slash == std::string_view::npos) return true;
+    return path.substr(slash) == "/CURRENT" || path.substr(slash).starts_with("/MANIFEST-");
   });
 }
 

@@ -97,8 +97,21 @@ class OwnDirectoryTest(backup_case.BackupTest, ProcessesTest):
                 os.replace(self.path("copy/" + name), os.path.join(m.backend_dir(), name))
             copied = digest(m.backend_dir())
             m.signal(signal.SIGTERM)
-        self.assert_lost(m, "MANIFEST")
+        self.assert_lost(m, "CURRENT was replaced")
         self.assertEqual(digest(m.backend_dir()), copied)
+
+    def test_a_restore_is_copied_over_the_files(self):
+        origin = self.member().start()
+        self.utl("snapshot", "restore", self.save(origin, "backup"), "--data-dir", self.path("new"),
+                 "--initial-cluster-token", "another")
+        for part, name in (("/member/wal", ".wal"), ("/member/snap/etcdd.db", "CURRENT")):
+            with self.subTest(part):
+                m = self.member()
+                m.start().terminate()
+                m.start()  # with a manifest of another name than the restored one
+                with paused(m):
+                    shutil.copytree(self.path("new") + part, m.data_dir + part, dirs_exist_ok=True)
+                self.assert_lost(m, name + " was overwritten")
 
     def test_links_are_pointed_elsewhere(self):
         for name in ("data", "wal"):

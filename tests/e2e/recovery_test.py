@@ -31,6 +31,57 @@ class RecoveryTest(backup_case.BackupTest, ProcessesTest):
         return client.MemberList(api.message("MemberListRequest")(), timeout=20).members
 
 
+class DowngradeTest(RecoveryTest):
+
+    def enable(self, client):
+        self.until("a downgrade", lambda: client.Downgrade(
+            api.message("DowngradeRequest")(action=_ENABLE, version="3.6"), timeout=20))
+
+    def test_a_salvaged_follower_misses_nothing_and_a_forced_start_cancels(self):
+        cluster = self.started(3)
+        leader = self.leader_of(cluster)
+        m = next(m for m in cluster.members if m is not leader)
+        self.enable(self.clients[leader])
+        self.until("version 3.6", lambda: self.clients[m].status().storageVersion == "3.6.0")
+        m.terminate()
+        self.clients[leader].put(b"k", b"missed")
+        self.utl("salvage", m.data_dir, "--to", self.path("salvaged"))
+        m.data_dir = self.path("salvaged")
+        client = self.client(m.start())
+        self.assertEqual(client.value(b"k"), b"missed")
+        self.assertTrue(client.status().downgradeInfo.enabled)
+        for one in cluster.members:
+            one.kill()
+        self.assertFalse(self.forced(m).status().downgradeInfo.enabled)
+
+    def test_a_downgrade_that_only_the_log_has(self):
+        for alone in (True, False):
+            with self.subTest(alone=alone):
+                m = self.member().start()
+                client = self.client(m)
+                # What a killed etcd leaves: a database that is behind the log.
+                of_etcd, imported = self.path(f"etcd-{alone}"), self.path(f"imported-{alone}")
+                os.makedirs(of_etcd + "/member/snap")
+                os.rename(self.save(m, "backup"), of_etcd + "/member/snap/db")
+                self.enable(client)
+                if not alone:
+                    client.MemberAdd(api.message("MemberAddRequest")(
+                        peerURLs=[f"http://{m.host}:{member.free_port()}"], isLearner=True),
+                        timeout=20)
+                m.kill()
+                shutil.copytree(m.data_dir + "/member/wal", of_etcd + "/member/wal")
+                said = subprocess.run(
+                    [backup_case.utl_binary(), "import", "--data-dir", of_etcd, "--to", imported],
+                    stderr=subprocess.PIPE, encoding="utf-8", check=True).stderr
+                self.assertEqual("`etcdctl downgrade cancel`" in said, not alone, said)
+                salvaged = self.path(f"salvaged-{alone}")
+                self.utl("salvage", m.data_dir, "--to", salvaged)
+                for data_dir in (imported, salvaged):
+                    new = self.client(self.member(data_dir=data_dir).start())
+                    self.assertEqual(new.status().downgradeInfo.enabled, not alone, data_dir)
+                self.assertFalse(self.forced(m).status().downgradeInfo.enabled)
+
+
 class ForceTest(RecoveryTest):
 
     def test_the_last_answered_write_stays(self):
@@ -135,9 +186,11 @@ class OwnerTest(RecoveryTest):
         before = digest(m.data_dir)
         self.assertEqual(m.run_to_end(), 1)
         self.assertEqual(digest(m.data_dir), before)
-        for command in re.findall("`(ch[^`]*)`", m.log()[-1]["error"]):
+        advice = m.log()[-1]["error"]
+        for command in re.findall("`(ch[^`]*)`", advice):
             subprocess.run(command.split(), check=True)
         self.assert_serves(m)
+        return advice
 
     def test_what_root_writes_into_the_directory_of_a_service_is_the_services(self):
         self.utl("snapshot", "restore", self.backup, "--data-dir", self.of_nobody("restored"))
@@ -157,7 +210,34 @@ class OwnerTest(RecoveryTest):
                                "--data-dir", data_dir, "--wal-dir", wal_dir],
                               stderr=subprocess.PIPE, encoding="utf-8", check=True).stderr
         self.assertIn(f"chown -R USER: {data_dir} {wal_dir}", said)
-        self.follow_advice(self.member("--wal-dir", wal_dir, data_dir=data_dir, prefix=NOBODY))
+        m = self.member("--wal-dir", wal_dir, data_dir=data_dir, prefix=NOBODY)
+        self.assertRegex(self.follow_advice(m), f"Move {data_dir} to a place .* `chmod a\\+x ")
+
+    def test_root_keeps_what_it_could_not_use_as_anothers(self):
+        for number, rights in enumerate(("+chown", "+chown,+dac_override", "+chown,+fowner")):
+            with self.subTest(rights):
+                data_dir = self.of_nobody(f"data-{number}")
+                os.chmod(data_dir, 0o777)
+                m = self.member(data_dir=data_dir,
+                                prefix=["setpriv", "--bounding-set=-all," + rights])
+                self.client(m.start()).put(b"k", b"v")
+                self.assertEqual(os.stat(data_dir + "/member").st_uid, 0)
+
+    def test_root_changes_nothing_through_a_link_of_the_service(self):
+        m, target = self.origin, self.path("of-root")
+        with open(target, "wb") as file:
+            file.write(b"kept")
+        os.chmod(target, 0o644)
+        subprocess.run(["chown", "-R", "65534:65534", m.data_dir], check=True)
+        os.symlink(target, os.path.join(m.backend_dir(), "link"))
+        self.assert_serves(m)
+        self.assertEqual(os.stat(target).st_mode & 0o777, 0o644)
+        note = m.data_dir + "/member/etcdd.lock"
+        os.remove(note)
+        os.symlink(target + "-new", note)
+        self.assertEqual(m.run_to_end(), 1)
+        self.assertIn(note, m.log()[-1]["error"])
+        self.assertFalse(os.path.exists(target + "-new"))
 
     def test_a_storage_file_of_root_is_not_taken_for_damage(self):
         m = self.member(data_dir=self.origin.data_dir, prefix=NOBODY)

@@ -2,6 +2,8 @@
 
 #include "server/base/held_paths.h"
 
+#include <fcntl.h>
+
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -97,6 +99,30 @@ TEST_F(HeldPathsTest, AFileIsHeldWhileItIsLocked) {
   EXPECT_EQ(held_->Check().message(), log_ + " was replaced");
   outside::rename(aside_, log_);
   EXPECT_FALSE(held_->Check().ok()) << "a loss is final";
+}
+
+TEST_F(HeldPathsTest, ALockedFileKeepsItsHeader) {
+  const auto file = fs_->Open(log_, OpenMode::kCreate).value();
+  ASSERT_TRUE(file->TryLock().value());
+  ASSERT_TRUE(file->Preallocate(4096).ok());
+  EXPECT_EQ(held_->Check(), absl::OkStatus());
+  ASSERT_TRUE(file->WriteAt(0, std::string(200, 'a')).ok());
+  EXPECT_EQ(held_->Check(), absl::OkStatus());
+  ASSERT_TRUE(file->Truncate(100).ok());
+  EXPECT_EQ(held_->Check(), absl::OkStatus());
+  std::ofstream(log_) << std::string(4096, 'b');
+  EXPECT_EQ(held_->Check().message(), log_ + " was overwritten");
+}
+
+TEST_F(HeldPathsTest, AFileThatOnlyGrowsBecomesShorter) {
+  const Descriptor fd(held_->Open(log_, O_WRONLY | O_CREAT));
+  const auto hold = held_->HoldFile(log_, fd.get(), HeldPaths::Fixed::kAll);
+  for (int i = 0; i < 3; ++i) {
+    std::ofstream(log_, std::ios::app) << std::string(3000, 'a');
+    EXPECT_EQ(held_->Check(), absl::OkStatus());
+  }
+  std::ofstream(log_) << std::string(8000, 'a');
+  EXPECT_EQ(held_->Check().message(), log_ + " was overwritten");
 }
 
 TEST_F(HeldPathsTest, RemovingATreeFollowsNoLink) {

@@ -13,7 +13,7 @@ namespace {
 constexpr unsigned kArenasPerProcessor = 4;
 
 std::atomic<unsigned> shared_arenas = 0;  // 0: jemalloc's own number is low enough
-std::atomic<unsigned> threads_in_arenas = 1;
+std::atomic<unsigned> threads_in_arenas = 0;
 
 }  // namespace
 
@@ -28,7 +28,8 @@ void LimitArenas(int processors) {
 void JoinArena() {
   const unsigned arenas = shared_arenas;
   if (arenas == 0) return;
-  unsigned arena = threads_in_arenas++ % arenas;
+  // Arena 0 is the loop's, and readers shorten the decay time of theirs.
+  unsigned arena = 1 + threads_in_arenas++ % (arenas - 1);
   // If this fails, the thread keeps the arena that it has.
   mallctl("thread.arena", nullptr, nullptr, &arena, sizeof(arena));
 }

@@ -28,6 +28,21 @@ void ShareWithClients(uint64_t own_bytes, uint64_t left_by_keys, base::ClientMem
   clients->NoteRoom();
 }
 
+// A start is refused only if the end of a lease cannot fit. This tells that it may not.
+void WarnOfLeaseEnd(const IndexGuard& guard, const lease::Lessor& lessor,
+                    const MemoryBudget& memory) {
+  const auto fits = [&](uint64_t limit) {
+    return guard.bytes() + EmptyMemberBytes(DivideMemory(limit)) < limit;
+  };
+  uint64_t enough = std::max(memory.limit_bytes, kMemoryLimitBytesMin);
+  if (memory.limit_bytes == 0 || lessor.LargeLeases().empty() || fits(enough)) return;
+  while (!fits(enough)) enough += kMemoryLimitBytesMin;
+  ETCDD_LOG(kWarn,
+            "too little memory for a lease; when the largest one ends, the member may pass its "
+            "limit",
+            {{"limit-bytes", memory.limit_bytes}, {"needed-bytes", enough}});
+}
+
 // Without the keys, which are part of the records as well as of the index.
 uint64_t ValueBytes(const mvcc::StoreStats& store) {
   const uint64_t resident = store.keys - std::min(store.keys, store.evicted_values);
@@ -48,9 +63,10 @@ void EtcdServer::SetMemory(const MemoryBudget& memory) {
       consensus::LogLimitsWithin(memory.raft_entries_bytes_max, memory.apply_bytes_max));
   state_->backend()->SetMemory({memory.block_cache_bytes, memory.write_buffer_bytes});
   if (stopped_) return;
+  const IndexGuard::State before = index_guard_.state();
   WatchIndex();
-  const absl::Status fits = CheckLeaseEndFits(store().stats(), state_->lessor(), memory_);
-  if (!fits.ok()) ETCDD_LOG(kWarn, "too little memory for a lease", {base::LogField(fits)});
+  // MeasureIndex has looked if the state has changed.
+  if (index_guard_.state() == before) WarnOfLeaseEnd(index_guard_, state_->lessor(), memory_);
 }
 
 uint64_t EtcdServer::RoomForUnread() const {
@@ -95,7 +111,9 @@ void EtcdServer::MeasureIndex() {
     open += static_cast<uint64_t>(clients->open_bytes + clients->newcomer_bytes);
   }
   const uint64_t own = std::min(open, memory_.open_bytes_min);
+  const IndexGuard::State before = index_guard_.state();
   index_guard_.Update(store, state_->lessor(), watch_hub_->stats().watchers, open - own);
+  if (index_guard_.state() != before) WarnOfLeaseEnd(index_guard_, state_->lessor(), memory_);
   bytes_unseen_by_guard_ = 0;
   bytes_beside_index_ = index_guard_.bytes() - store.key_bytes + own;
   if (clients != nullptr) {

@@ -20,6 +20,11 @@ constexpr uint64_t kWhole = 64;
 // A key in the index and in its lease, beside the two copies of its bytes.
 constexpr uint64_t kBytesPerAttachedKey = 128;
 
+// What the end of a lease takes in a member that does nothing else; Deletion::bytes allows for
+// watches and full buffers of the storage. Fitted to measured peaks.
+constexpr uint64_t kIdleMemberBytes = 12 << 20;
+uint64_t LeastBytes(const Deletion& end) { return end.keys * 300 + 3 * end.key_bytes; }
+
 using Operations = google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>;
 
 // Whether the put makes a key, or attaches one to another lease.
@@ -65,17 +70,19 @@ absl::Status CheckLeaseEndFits(const mvcc::StoreStats& stats, const lease::Lesso
                                const MemoryBudget& budget) {
   const Deletion end = LargestLease(lessor);
   const uint64_t held = stats.key_bytes + lessor.bytes();
-  const auto fits = [&](const MemoryBudget& within) {
-    return held + end.bytes() + EmptyMemberBytes(within) <
-           std::max(within.limit_bytes, kMemoryLimitBytesMin);
-  };
-  if (budget.limit_bytes == 0 || end.keys == 0 || fits(budget)) return absl::OkStatus();
+  const uint64_t least = held + LeastBytes(end) + kIdleMemberBytes;
+  if (budget.limit_bytes == 0 || end.keys == 0 ||
+      least < std::max(budget.limit_bytes, kMemoryLimitBytesMin)) {
+    return absl::OkStatus();
+  }
   uint64_t enough = kMemoryLimitBytesMin;
-  while (!fits(DivideMemory(enough))) enough += kMemoryLimitBytesMin;
+  while (held + end.bytes() + EmptyMemberBytes(DivideMemory(enough)) >= enough) {
+    enough += kMemoryLimitBytesMin;
+  }
   return absl::FailedPreconditionError(absl::StrCat(
       "the end of the largest lease deletes ", end.keys, " keys at once and takes about ",
-      end.bytes(), " bytes of memory; keys and leases take ", held, ", the rest ",
-      EmptyMemberBytes(budget), ", and this member may use ", budget.limit_bytes, "; give it ",
+      LeastBytes(end), " bytes of memory; keys and leases take ", held, ", the rest ",
+      kIdleMemberBytes, ", and this member may use ", budget.limit_bytes, "; give it ",
       enough,
       " or more (the container's limit, or --memory-limit-bytes) until that lease has ended"));
 }

@@ -1,8 +1,13 @@
 #include "server/net/connection.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/epoll.h>
+#include <sys/socket.h>
 
 #include <algorithm>
+#include <array>
+#include <cstdint>
 #include <utility>
 
 #include "server/base/check.h"
@@ -12,6 +17,9 @@ namespace {
 
 // No HTTP/1.1 method begins like this, so three bytes of the HTTP/2 preface decide.
 constexpr std::string_view kHttp2Start = "PRI";
+// So little output in a stream is not counted: to hear when it has left may take a message from
+// another thread.
+constexpr size_t kUncountedOutputBytesMax = 16 << 10;
 
 }  // namespace
 
@@ -20,14 +28,15 @@ Connection::Connection(LoopShared* shared, const Services* services, Owner* owne
     : shared_(shared),
       services_(services),
       owner_(owner),
-      memory_(shared->memory),
+      memory_(shared->memory, &shared->reserve),
       unsent_in_stream_(&shared->memory->unread_bytes),
       stream_(std::move(stream)),
       peer_(std::make_shared<const RemotePeer>(RemotePeer{std::move(peer), {}})),
       shaking_hands_(!stream_->ready()),
       flush_hook_(this, &Connection::Flush),
       read_hook_(this, &Connection::ReadInput),
-      timer_([this] { OnTimeout(); }) {
+      timer_([this] { OnTimeout(); }),
+      stall_timer_([this] { OnStalled(); }) {
   CountItself();
   stream_->Watch(&loop(), this);
   if (shaking_hands_) {
@@ -54,6 +63,10 @@ void Connection::WantInput() {
 
 void Connection::OnReady(uint32_t events) {
   if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) hung_up_ = true;
+  if ((events & EPOLLOUT) != 0 && unsent_in_stream_.bytes() > 0) {
+    stall_timer_.Cancel();
+    CountOutputOfStream();
+  }
   if ((events & EPOLLOUT) != 0 && (unsent_ != nullptr || ending_)) {
     // Much of it has to wait for its turn, as it had to before.
     if (unsent_ != nullptr && unsent_->size() > kFrameBytesMax) {
@@ -90,6 +103,7 @@ void Connection::ReadInput() {
   if (count == kReceiveBufferBytes || hung_up_ || stream_->has_pending()) {
     loop().NextTurn(&read_hook_);
   }
+  if (!shaking_hands_ && memory_.is_newcomer()) owner_->OnNewcomerHeard(this);
   if (!lingering_) Process({buffer, count});
   shared_->input_gate.OnRead(this);
 }
@@ -114,6 +128,7 @@ void Connection::OnHandshakeDone() {
       RemotePeer{peer_->address, std::string(stream_->peer_common_name()), stream_->encrypted()});
   timer_.Cancel();
   CountItself();
+  owner_->OnNewcomerHeard(this);
 }
 
 void Connection::CountItself() {
@@ -174,12 +189,27 @@ IoResult Connection::Write(OutputBuffer* output) {
   const size_t before = output->size();
   const IoResult result = stream_->Write(output);
   written_ += before - output->size();
+  CountOutputOfStream();
   return result;
+}
+
+void Connection::CountOutputOfStream() {
+  const size_t bytes = stream_->output_bytes();
+  const bool counts = bytes > kUncountedOutputBytesMax && stream_->holds_output();
+  unsent_in_stream_.Set(counts ? bytes : 0);
+  if (!counts) return stall_timer_.Cancel();
+  if (stall_timer_.scheduled()) return;
+  stall_timer_.Schedule(&loop().timers(), loop().now() + kAbandonedReplyTime);
+}
+
+void Connection::OnStalled() {
+  // A session that knows of blocked output decides for itself.
+  if (unsent_ == nullptr && shared_->memory->NeedsReplies()) return Close();
+  stall_timer_.Schedule(&loop().timers(), loop().now() + kAbandonedReplyTime / 10);
 }
 
 void Connection::CountUnsent(bool counts) {
   if (unsent_ == nullptr) return;
-  unsent_in_stream_.Set(counts ? stream_->output_bytes() : 0);
   base::ClientMemory& memory = *shared_->memory;
   int64_t own = 0;
   unsent_->ForEachPiece([&](size_t size, const PieceOwner& owner) {
@@ -255,9 +285,22 @@ void Connection::Drain() {
   }
 }
 
-void Connection::MakeWay() {
-  const absl::Status why = shared_->memory->Refuse();
-  if (shaking_hands_) stream_->AbandonHandshake("no memory for more TLS handshakes");
+bool Connection::ClientHasSpoken() const {
+  // The kernel's tcp_info up to tcpi_bytes_received, which the one of glibc lacks.
+  std::array<uint64_t, 17> info{};
+  socklen_t size = sizeof info;
+  return ::getsockopt(stream_->fd(), IPPROTO_TCP, TCP_INFO, info.data(), &size) != 0 ||
+         size < sizeof info || info.back() > 0;
+}
+
+void Connection::MakeWay(bool for_memory) {
+  const absl::Status why =
+      for_memory ? shared_->memory->Refuse()
+                 : absl::ResourceExhaustedError("too many connections to this address; try again");
+  if (shaking_hands_) {
+    stream_->AbandonHandshake(for_memory ? "no memory for more TLS handshakes"
+                                         : "too many connections");
+  }
   if (session_ != nullptr) session_->SayWhyClosed(why);
   Flush();
   Close();
@@ -266,6 +309,7 @@ void Connection::MakeWay() {
 void Connection::Close() {
   if (stream_ == nullptr) return;
   timer_.Cancel();
+  stall_timer_.Cancel();
   if (session_ != nullptr) {
     session_->OnConnectionLost();
     session_.reset();
@@ -278,6 +322,7 @@ void Connection::Close() {
   stream_.reset();
   CountUnsent(false);
   unsent_.reset();
+  unsent_in_stream_.Set(0);
   own_bytes_.Set(0);
   owner_->OnConnectionClosed(this);
 }

@@ -40,6 +40,7 @@ struct LoopShared {
   EventLoop* const loop;
   base::ClientMemory own_memory;
   base::ClientMemory* const memory;
+  ReserveUse reserve;
   ReceiveBuffer receive_buffer;
   OutputBuffer output;  // empty between flushes
   // Steps of TLS handshakes taken in the turn that began at handshake_turn.
@@ -65,6 +66,8 @@ class Connection final : private SessionHost, private IoHandler, private PushQue
    public:
     // The connection is closed; the owner destroys it, but not within this call.
     virtual void OnConnectionClosed(Connection* connection) = 0;
+    // A newcomer has ended its handshake, or has sent something after it.
+    virtual void OnNewcomerHeard(Connection* connection) = 0;
 
    protected:
     ~Owner() = default;
@@ -81,8 +84,10 @@ class Connection final : private SessionHost, private IoHandler, private PushQue
   void Drain();
   // Ends it now. Requires: not inside the session.
   void Close();
-  // The same because others need its memory.
-  void MakeWay();
+  // The same because others need its memory, or else its descriptor.
+  void MakeWay(bool for_memory);
+  // Whether any byte has come, be it still in the kernel. True where the socket cannot tell.
+  bool ClientHasSpoken() const;
   // Whether it has a place among the connections that stay, or gets one now.
   bool Settle() { return !shaking_hands_ && memory_.Settle(); }
 
@@ -120,6 +125,10 @@ class Connection final : private SessionHost, private IoHandler, private PushQue
   IoResult Write(OutputBuffer* output);
   // What the socket did not take counts among what clients leave unread, or no longer.
   void CountUnsent(bool counts);
+  // The same for what the stream has taken and not sent.
+  void CountOutputOfStream();
+  // The stream has sent nothing of that for long.
+  void OnStalled();
   // The last byte was written: waits a moment for the client to read it.
   void Linger();
 
@@ -145,6 +154,7 @@ class Connection final : private SessionHost, private IoHandler, private PushQue
   Hook flush_hook_;
   Hook read_hook_;
   Timer timer_;  // handshake, protocol choice, then linger
+  Timer stall_timer_;
 };
 
 }  // namespace etcdd::net

@@ -6,13 +6,17 @@
 // small requests through, and new ones must get an answer:
 //
 // - What lasts, or is long, needs room: streams, long headers, a place for a connection.
-// - Short calls and renewals may take an eighth more, the reserve.
-// - Tables and buffers may take another eighth. Beyond that a connection that grows is closed.
+// - Short calls, renewals and backups may take an eighth more, the reserve.
+// - Output that a client leaves unread may take another eighth. Beyond that a connection whose
+//   output grows is closed.
 // - A connection is a newcomer during its handshake, and until there is room for it. Newcomers
-//   have a share of their own, in which the oldest makes way for the next (front_door.h).
+//   have a share of their own, in which one makes way for the next (front_door.h).
+//
+// The room shrinks when keys grow, also below what is open. So each eighth has a sum of its own.
 //
 // Confined to the loop.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
@@ -20,6 +24,12 @@
 #include "server/net/limits.h"
 
 namespace etcdd::net {
+
+// Of all connections of a front door. Both are parts of the sums in base::ClientMemory.
+struct ReserveUse {
+  int64_t request_bytes = 0;  // requests that found no room
+  int64_t output_bytes = 0;   // frames that wait behind a full socket
+};
 
 class ConnectionMemory {
  public:
@@ -45,12 +55,14 @@ class ConnectionMemory {
     int64_t bytes_ = 0;
   };
 
-  // `all` outlives it.
-  explicit ConnectionMemory(base::ClientMemory* all) : all_(all), sum_(&all->newcomer_bytes) {}
+  // `all` and `reserve` outlive it.
+  ConnectionMemory(base::ClientMemory* all, ReserveUse* reserve)
+      : all_(all), reserve_(reserve), sum_(&all->newcomer_bytes) {}
   ConnectionMemory(const ConnectionMemory&) = delete;
   ConnectionMemory& operator=(const ConnectionMemory&) = delete;
 
   base::ClientMemory& all() const { return *all_; }
+  ReserveUse& reserve() const { return *reserve_; }
   void Add(int64_t change) {
     bytes_ += change;
     *sum_ += change;
@@ -68,29 +80,35 @@ class ConnectionMemory {
   }
 
   bool HasRoom(size_t bytes) { return Settle() && all_->HasRoom(bytes); }
-  bool HasReserve(size_t bytes) const { return static_cast<int64_t>(bytes) <= LeftWith(1); }
+  bool HasReserve(size_t bytes) const {
+    return static_cast<int64_t>(bytes) <= LeftOfEighth(reserve_->request_bytes);
+  }
   // Whether a header of so many bytes, which is counted already, may stay.
   bool MayKeepHead(size_t bytes) {
     if (bytes <= kShortHeadBytesMax) return true;
     return Settle() ? all_->HasRoom(0) : TakesNewcomers(*all_);
   }
-  // The same for tables and buffers.
-  bool MayKeepBuffers(size_t bytes) const {
-    return bytes <= kShortHeadBytesMax || LeftWith(2) >= 0;
+  // The same for output.
+  bool MayKeepOutput(size_t bytes) const {
+    return bytes <= kShortHeadBytesMax || LeftOfEighth(reserve_->output_bytes) >= 0;
   }
 
-  // The last quarter of their share is for the requests of those that are there.
+  // The last quarter of their share is for the requests of those that are there. Handshakes take
+  // much for a short time, so they borrow half of the free room.
   static bool TakesNewcomers(const base::ClientMemory& all) {
-    return all.newcomer_bytes <= all.newcomer_bytes_max / 4 * 3;
+    return all.newcomer_bytes <=
+           all.newcomer_bytes_max / 4 * 3 + std::max<int64_t>(all.room(), 0) / 2;
   }
 
  private:
-  int64_t LeftWith(int64_t eighths) const {
+  // What is `used` counts only as far as the room does not cover it.
+  int64_t LeftOfEighth(int64_t used) const {
     if (is_newcomer()) return all_->newcomer_bytes_max - all_->newcomer_bytes;
-    return all_->room() + all_->open_bytes_max / 8 * eighths;
+    return all_->open_bytes_max / 8 - std::min(used, -all_->room());
   }
 
   base::ClientMemory* const all_;
+  ReserveUse* const reserve_;
   int64_t* sum_;  // the one of all_ in which this connection counts
   int64_t bytes_ = 0;
 };

@@ -9,6 +9,13 @@
 #include "server/net/tls/tls_stream.h"
 
 namespace etcdd::net {
+namespace {
+
+// A handshake has so long before it must make way: clients that start together share processors.
+constexpr absl::Duration kHandshakeTimeMin = absl::Seconds(3);
+constexpr absl::Duration kSilentHandshakeTimeMin = absl::Seconds(1);
+
+}  // namespace
 
 FrontDoor::FrontDoor(EventLoop* loop, FrontDoorOptions options)
     : loop_(loop),
@@ -81,20 +88,41 @@ bool FrontDoor::IsFull() const {
          !ConnectionMemory::TakesNewcomers(*shared_.memory);
 }
 
-const FrontDoor::Newcomer* FrontDoor::OldestNewcomer() {
+void FrontDoor::Queue(Accepted* accepted, std::list<Newcomer>* line) {
+  const absl::Duration since =
+      line != nullptr && line == accepted->line ? accepted->place->since : loop_->now();
+  if (accepted->line != nullptr) accepted->line->erase(accepted->place);
+  accepted->line = line;
+  if (line == nullptr) return;
+  accepted->place = line->insert(line->end(), {accepted->connection.get(), since});
+}
+
+void FrontDoor::OnNewcomerHeard(Connection* connection) {
+  Queue(&connections_.at(connection), connection->Settle() ? nullptr : &newcomers_);
+}
+
+Connection* FrontDoor::NextToMakeWay() {
   while (!newcomers_.empty() && newcomers_.front().connection->Settle()) {
-    connections_.at(newcomers_.front().connection).newcomer.reset();
-    newcomers_.pop_front();
+    Queue(&connections_.at(newcomers_.front().connection), nullptr);
   }
-  return newcomers_.empty() ? nullptr : &newcomers_.front();
+  if (!IsFull()) return nullptr;
+  if (!handshakes_.empty()) {
+    const Newcomer& oldest = handshakes_.front();
+    const absl::Duration age = loop_->now() - oldest.since;
+    if (age >= kHandshakeTimeMin ||
+        (age >= kSilentHandshakeTimeMin && !oldest.connection->ClientHasSpoken())) {
+      return oldest.connection;
+    }
+  }
+  const bool due =
+      !newcomers_.empty() && loop_->now() - newcomers_.front().since >= kNewcomerTimeMin;
+  return due ? newcomers_.front().connection : nullptr;
 }
 
 bool FrontDoor::MayAccept() {
   if (holding_) return false;
-  const Newcomer* const oldest = OldestNewcomer();
-  if (!IsFull()) return true;
-  if (oldest == nullptr) return false;
-  if (loop_->now() >= oldest->stays_until) return true;
+  if (NextToMakeWay() != nullptr || !IsFull()) return true;
+  if (handshakes_.empty() && newcomers_.empty()) return false;
   // A handshake that ends makes room as well, and nobody tells.
   newcomer_timer_.Schedule(&loop_->timers(), loop_->now() + kNewcomerTimeMin / 50);
   return false;
@@ -102,10 +130,8 @@ bool FrontDoor::MayAccept() {
 
 void FrontDoor::OnAccepted(Listener* listener, int fd, std::string peer) {
   shared_.memory->NoteRoom();
-  for (const Newcomer* oldest = OldestNewcomer();
-       oldest != nullptr && IsFull() && loop_->now() >= oldest->stays_until;
-       oldest = OldestNewcomer()) {
-    oldest->connection->MakeWay();
+  while (Connection* const next = NextToMakeWay()) {
+    next->MakeWay(/*for_memory=*/!ConnectionMemory::TakesNewcomers(*shared_.memory));
   }
   for (const auto& port : ports_) {
     if (port->listener.get() != listener) continue;
@@ -115,17 +141,16 @@ void FrontDoor::OnAccepted(Listener* listener, int fd, std::string peer) {
         : port->plain_too    ? NewEitherStream(fd, port->tls, peer, loop_->now())
                              : NewTlsServerStream(fd, port->tls, peer, loop_->now());
     if (port->io_threads != nullptr) {
-      stream = NewThreadedStream(loop_, port->io_threads->Next(), std::move(stream));
+      stream = NewThreadedStream(loop_, port->io_threads->Next(), std::move(stream),
+                                 shared_.memory);
     }
+    const bool shakes_hands = !stream->ready();
     auto connection = std::make_unique<Connection>(&shared_, &port->services, owner,
                                                    std::move(stream), std::move(peer));
     Connection* key = connection.get();
     Accepted& accepted = connections_[key];
     accepted.connection = std::move(connection);
-    if (!key->Settle()) {
-      accepted.newcomer =
-          newcomers_.insert(newcomers_.end(), {key, loop_->now() + kNewcomerTimeMin});
-    }
+    if (!key->Settle()) Queue(&accepted, shakes_hands ? &handshakes_ : &newcomers_);
     return;
   }
   ETCDD_CHECK_MSG(false, "a connection from an unknown listener");
@@ -134,7 +159,7 @@ void FrontDoor::OnAccepted(Listener* listener, int fd, std::string peer) {
 void FrontDoor::OnConnectionClosed(Connection* connection) {
   const auto entry = connections_.find(connection);
   ETCDD_CHECK(entry != connections_.end());
-  if (entry->second.newcomer.has_value()) newcomers_.erase(*entry->second.newcomer);
+  Queue(&entry->second, nullptr);
   closed_.push_back(std::move(entry->second.connection));
   connections_.erase(entry);
   loop_->NextTurn(this);

@@ -10,7 +10,8 @@
 //
 // A connection for which there is no room is accepted all the same, as a newcomer
 // (connection_memory.h): a health check passes, and a stream gets a refusal that says why. When
-// newcomers have filled their share, the oldest is closed for the next.
+// newcomers have filled their share, a handshake that has had its time is closed for the next, or
+// else the newcomer that has been silent longest. Until then the next waits in the backlog.
 //
 // Confined to the loop (or its thread before Run). Destroy it outside of a turn, or from a posted
 // task, never from a handler.
@@ -18,7 +19,6 @@
 #include <cstddef>
 #include <list>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -95,17 +95,22 @@ class FrontDoor final : private Listener::Owner, private Connection::Owner, priv
 
   struct Newcomer {
     Connection* connection = nullptr;
-    absl::Duration stays_until;  // at least
+    absl::Duration since;  // its accept, or the end of its handshake
   };
   struct Accepted {
     std::unique_ptr<Connection> connection;
-    std::optional<std::list<Newcomer>::iterator> newcomer;
+    std::list<Newcomer>* line = nullptr;  // null: it is in none
+    std::list<Newcomer>::iterator place;
   };
 
   bool MayAccept() override;
   bool IsFull() const;
-  // Null: there is none. Older ones get their places on the way.
-  const Newcomer* OldestNewcomer();
+  // Who has to make way for another connection now. Null: nobody. Newcomers get their places on
+  // the way.
+  Connection* NextToMakeWay();
+  // Puts it at the end of `line`, or into none.
+  void Queue(Accepted* accepted, std::list<Newcomer>* line);
+  void OnNewcomerHeard(Connection* connection) override;
   void OnAccepted(Listener* listener, int fd, std::string peer) override;
   void OnConnectionClosed(Connection* connection) override;
   void OnTurn() override;
@@ -118,11 +123,12 @@ class FrontDoor final : private Listener::Owner, private Connection::Owner, priv
   // Ports stay (connections point to their services); Drain drops only the listeners.
   std::vector<std::unique_ptr<Port>> ports_;
   std::unordered_map<Connection*, Accepted> connections_;
-  std::list<Newcomer> newcomers_;  // oldest first; some may have found a place since
+  std::list<Newcomer> handshakes_;  // oldest first
+  std::list<Newcomer> newcomers_;   // the others, longest silent first; some may have a place
   std::vector<std::unique_ptr<Connection>> closed_;  // destroyed at the next turn
   absl::AnyInvocable<void()> drained_;
   Timer drain_timer_;
-  Timer newcomer_timer_;  // until the oldest may be closed
+  Timer newcomer_timer_;  // until one of them may be closed
 };
 
 }  // namespace etcdd::net

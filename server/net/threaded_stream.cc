@@ -2,6 +2,7 @@
 
 #include <sys/epoll.h>
 
+#include <algorithm>
 #include <atomic>
 #include <string>
 #include <utility>
@@ -16,6 +17,9 @@ namespace {
 // Counts::unread of all streams. Connections that wait for memory are not read, and what is read
 // ahead for them must not grow with their number.
 std::atomic<size_t> unread_of_all_streams{0};
+
+// Instead of kThreadedUnwrittenBytesMax while replies are over their share.
+constexpr size_t kCrowdedUnwrittenBytesMax = 64 << 10;
 
 // What the two sides know of each other without a message. Each flag is set by the side that waits
 // and taken by the one it waits for, after which the count is looked at again: nobody sleeps while
@@ -144,17 +148,18 @@ class AwayEnd final : public std::enable_shared_from_this<AwayEnd>, private IoHa
   void Flush() {
     if (write_failed_) return;
     const IoResult result = stream_->Write(&output_);
-    if (result == IoResult::kWouldBlock) return;
-    if (result != IoResult::kOk) {
+    if (result != IoResult::kOk && result != IoResult::kWouldBlock) {
       write_failed_ = true;
       News news;
       news.end = IoResult::kFailed;
       news.error = stream_->error_text();
       return Tell(std::move(news));
     }
-    // Not piece by piece: TLS holds records that the kernel did not take.
-    counts_->unwritten.fetch_sub(std::exchange(accepted_, 0));
-    if (std::exchange(shutdown_wanted_, false)) stream_->ShutdownWrite();
+    // TLS holds records that the kernel did not take.
+    const size_t left = std::min(accepted_, output_.size() + stream_->output_bytes());
+    if (result == IoResult::kWouldBlock && left == accepted_) return;
+    counts_->unwritten.fetch_sub(std::exchange(accepted_, left) - left);
+    if (left == 0 && std::exchange(shutdown_wanted_, false)) stream_->ShutdownWrite();
     if (counts_->writer_waits.exchange(false)) {
       News news;
       news.writable = true;
@@ -181,8 +186,10 @@ class AwayEnd final : public std::enable_shared_from_this<AwayEnd>, private IoHa
 // The side of the connection.
 class ThreadedStream final : public ByteStream {
  public:
-  ThreadedStream(EventLoop* home, EventLoop* away, std::unique_ptr<ByteStream> stream)
+  ThreadedStream(EventLoop* home, EventLoop* away, std::unique_ptr<ByteStream> stream,
+                 const base::ClientMemory* memory)
       : away_loop_(away),
+        memory_(memory),
         fd_(stream->fd()),
         ready_(stream->ready()),
         mailbox_(std::make_shared<Mailbox>(Mailbox{home, this})),
@@ -215,14 +222,20 @@ class ThreadedStream final : public ByteStream {
   IoResult Write(OutputBuffer* output) override {
     if (end_ == IoResult::kFailed) return IoResult::kFailed;
     if (output->empty()) return IoResult::kOk;
-    if (counts_->unwritten.load() >= kThreadedUnwrittenBytesMax && holds_output()) {
-      return IoResult::kWouldBlock;
+    const bool crowded = memory_->unread_bytes > memory_->replies_bytes_max;
+    const size_t most = crowded ? kCrowdedUnwrittenBytesMax : kThreadedUnwrittenBytesMax;
+    if (counts_->unwritten.load() >= most && holds_output()) return IoResult::kWouldBlock;
+    OutputBuffer taken;
+    if (crowded && output->size() > most) {
+      taken.AppendFront(output, most);
+      counts_->writer_waits.store(true);
+    } else {
+      std::swap(taken, *output);
     }
-    counts_->unwritten.fetch_add(output->size());
-    away_loop_->Post([away = away_, taken = std::exchange(*output, OutputBuffer())]() mutable {
-      away->Write(std::move(taken));
-    });
-    return IoResult::kOk;
+    counts_->unwritten.fetch_add(taken.size());
+    away_loop_->Post(
+        [away = away_, taken = std::move(taken)]() mutable { away->Write(std::move(taken)); });
+    return output->empty() ? IoResult::kOk : IoResult::kWouldBlock;
   }
 
   void ShutdownWrite() override {
@@ -231,7 +244,7 @@ class ThreadedStream final : public ByteStream {
 
   int fd() const override { return fd_; }
   bool has_pending() const override { return taken_ < input_.size() || end_ != IoResult::kOk; }
-  // Whoever asks and hears yes is told when all of it has left.
+  // Whoever asks and hears yes is told when more of it has left.
   bool holds_output() const override {
     if (counts_->unwritten.load() == 0) return false;
     counts_->writer_waits.store(true);
@@ -276,6 +289,7 @@ class ThreadedStream final : public ByteStream {
   }
 
   EventLoop* const away_loop_;
+  const base::ClientMemory* const memory_;
   const int fd_;
   bool ready_;
   const std::shared_ptr<Mailbox> mailbox_;
@@ -298,8 +312,9 @@ void AwayEnd::Tell(News news) {
 }  // namespace
 
 std::unique_ptr<ByteStream> NewThreadedStream(EventLoop* home, EventLoop* away,
-                                              std::unique_ptr<ByteStream> stream) {
-  return std::make_unique<ThreadedStream>(home, away, std::move(stream));
+                                              std::unique_ptr<ByteStream> stream,
+                                              const base::ClientMemory* memory) {
+  return std::make_unique<ThreadedStream>(home, away, std::move(stream), memory);
 }
 
 }  // namespace etcdd::net

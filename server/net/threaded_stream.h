@@ -6,6 +6,7 @@
 
 #include <memory>
 
+#include "server/base/client_memory.h"
 #include "server/net/byte_stream.h"
 #include "server/net/event_loop.h"
 
@@ -13,8 +14,10 @@ namespace etcdd::net {
 
 // To be used on `home`; `stream` moves to `away`. Both loops outlive it, and `away` runs what was
 // posted to it before it ends. `stream` must need nothing of `home` but what it holds: no lookup of
-// callers' names (TlsConfig::check_client_address).
+// callers' names (TlsConfig::check_client_address). While replies are over their share in
+// `memory`, which outlives it, it takes output in short pieces.
 std::unique_ptr<ByteStream> NewThreadedStream(EventLoop* home, EventLoop* away,
-                                              std::unique_ptr<ByteStream> stream);
+                                              std::unique_ptr<ByteStream> stream,
+                                              const base::ClientMemory* memory);
 
 }  // namespace etcdd::net

@@ -130,6 +130,8 @@ extern "C" int madvise(void* address, size_t bytes, int advice) noexcept {
   const bool unlocks = advice == MADV_DONTNEED && etcdd::server::memory_is_locked;
   if (unlocks) ::syscall(SYS_munlock, address, bytes);
   const auto result = static_cast<int>(::syscall(SYS_madvise, address, bytes, advice));
+  const int error = errno;
   if (unlocks) ::syscall(SYS_mlock2, address, bytes, MLOCK_ONFAULT);
+  errno = error;
   return result;
 }

@@ -54,6 +54,14 @@ def streams(count, fields, body=b"", end=False):
                             for stream in range(1, 2 * count, 2))
 
 
+def read_until(connection, words, times=1):
+    """What comes up to these words, or up to the end."""
+    heard = b""
+    while heard.count(words) < times and (more := connection.recv(1 << 20)):
+        heard += more
+    return heard
+
+
 class Crowd:
     """Connections that each send the same bytes, as far as the member takes them, and stay."""
 
@@ -134,6 +142,17 @@ class CrowdTest(ProcessesTest):
         made = Crowd(port or self.running.port, count, sent, **how)
         self.addCleanup(made.leave)
         self.assertTrue(made.all_sent.wait(120), "the member neither reads nor refuses")
+        return made
+
+    def connection(self, port, narrow=False):
+        """The kernel holds little for a narrow one."""
+        made = socket.socket()
+        self.addCleanup(made.close)
+        made.settimeout(60)
+        if narrow:
+            made.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            made.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
+        made.connect(("127.0.0.1", port))
         return made
 
     def part_bytes(self, part):

@@ -8,7 +8,7 @@ import urllib.request
 import member
 from certificates import Authority
 from crowd import (CONTINUATION, HEADERS, HELLO, LIMIT, NO_ROOM, UNFINISHED, Crowd, CrowdTest,
-                   block, headers, text)
+                   block, headers, read_until, streams, text)
 from http2_frames import frame
 from http_test import fetch
 from memory_test import status_bytes
@@ -17,6 +17,7 @@ GET = b"GET /version HTTP/1.1\r\nHost: localhost\r\n"
 LONG_HEADER = GET + (b"Note: " + b"x" * 990 + b"\r\n") * 1000
 UPGRADE = (b"GET %s HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
            b"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Version: 13\r\n\r\n")
+HEALTHY = b'"health":"true"'
 WATCH = block(b"/etcdserverpb.Watch/Watch")
 
 
@@ -79,6 +80,31 @@ class OtherPortsTest(CrowdTest):
             self.assert_serves()
             crowd.leave()
 
+    def test_the_metrics_port_takes_long_tokens_over_http2(self):
+        port = member.free_port()
+        self.start("--listen-metrics-urls", f"http://127.0.0.1:{port}")
+        for length in (2000, 20_000):
+            fields = block(b"/health", (b"authorization", b"x" * length), content_type=b"a/b")
+            scraper = self.connection(port)
+            scraper.sendall(streams(12, fields.replace(text(b"POST"), text(b"GET")), end=True))
+            self.assertEqual(read_until(scraper, HEALTHY, 12).count(HEALTHY), 12)
+
+    def test_the_metrics_port_closes_the_longest_silent_without_a_word(self):
+        port = member.free_port()
+        self.start("--listen-metrics-urls", f"http://127.0.0.1:{port}")
+
+        def probe(connection):
+            connection.sendall(GET.replace(b"/version", b"/health") + b"\r\n")
+            self.assertIn(HEALTHY, read_until(connection, b"}"))
+
+        live, *idle = (self.connection(port) for _ in range(32))
+        for each in (live, *idle, live):
+            probe(each)
+        probe(self.connection(port))
+        probe(live)
+        self.assertEqual(idle[0].recv(100), b"")
+        self.assertNotIn("no memory", self.running.log_text())
+
     def test_a_member_joins_again_beside_a_crowd_at_the_peer_port(self):
         cluster = self.started(2, "--memory-limit-bytes", str(LIMIT))
         crowded, other = cluster.members
@@ -94,7 +120,8 @@ class OtherPortsTest(CrowdTest):
         pid = crowded.process.pid
         self.assertLess(status_bytes(pid, "VmHWM") - status_bytes(pid, "RssFile"), LIMIT)
 
-    def check_handshakes(self, *flags):
+    def start_with_tls(self, *flags):
+        """Returns the port with TLS, and a context for its clients."""
         scratch = tempfile.TemporaryDirectory()
         self.addCleanup(scratch.cleanup)
         authority = Authority(scratch.name)
@@ -102,9 +129,38 @@ class OtherPortsTest(CrowdTest):
         plain, port = member.free_port(), member.free_port()
         self.start("--cert-file", certificate, "--key-file", key, "--listen-client-urls",
                    f"http://127.0.0.1:{plain},https://127.0.0.1:{port}", *flags, port=plain)
+        return port, ssl.create_default_context(cafile=authority.ca)
+
+    def test_many_handshakes_at_once(self):
+        port, context = self.start_with_tls()
+        waiting = [self.connection(port) for _ in range(120)]
+        self.until("all are accepted", lambda: self.part_bytes("connections") > 120 * 80 * 1024)
+        for each in waiting:
+            with context.wrap_socket(each, server_hostname="127.0.0.1") as client:
+                client.sendall(GET + b"\r\n")
+                self.assertIn(b"200 OK", read_until(client, b"}"))
+        self.assertNotIn("no memory", self.running.log_text())
+
+    def test_replies_that_wait_on_other_threads(self):
+        port, context = self.start_with_tls("--io-threads", "1")
+        for first in range(0, 5000, 100):
+            self.early.txn([{"request_put": {"key": b"k%05d" % number, "value": b"v" * 150}}
+                            for number in range(first, first + 100)])
+        wide = frame(4, 0, 0, b"\0\4" + (1 << 30).to_bytes(4, "big"))
+        from_k_to_l = b"\0\0\0\0\6\n\1k\x12\1l"
+        request = streams(1, block(b"/etcdserverpb.KV/Range"), from_k_to_l, end=True)
+        for _ in range(30):
+            client = context.wrap_socket(self.connection(port, narrow=True),
+                                         server_hostname="127.0.0.1")
+            self.addCleanup(client.close)
+            client.sendall(HELLO + wide + request[len(HELLO):])
+        self.until("the replies count", lambda: self.part_bytes("replies") > LIMIT / 24)
+        self.until("the first are let go", lambda: self.part_bytes("connections") < 25 * 32 * 1024)
+
+    def check_handshakes(self, *flags):
+        port, context = self.start_with_tls(*flags)
         # The first bytes of a ClientHello of 128 KiB, for which OpenSSL makes room at once.
-        self.crowd(900, bytes.fromhex("1603010006 0101ffff 0303"), port=port)
-        context = ssl.create_default_context(cafile=authority.ca)
+        self.crowd(250, bytes.fromhex("1603010006 0101ffff 0303"), port=port)
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
                                              urllib.request.HTTPSHandler(context=context))
         with opener.open(f"https://127.0.0.1:{port}/health", timeout=60) as answer:

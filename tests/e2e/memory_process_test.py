@@ -137,15 +137,16 @@ class LargestLeaseTest(ProcessesTest):
         self.check_a_start_with_less(30_000, 1000, lambda running: running.terminate())
 
     def test_long_keys_in_the_log_alone(self):
-        self.check_a_start_with_less(13_000, 1000, lambda running: running.kill())
+        self.check_a_start_with_less(28_000, 1000, lambda running: running.kill())
 
     def test_the_largest_lease_with_which_a_member_starts(self):
-        for keys, length in ((10_000, 1000), (150_000, 20)):
+        for keys, length in ((20_000, 1000), (200_000, 20)):
             running = self.member().start()
             self.attach(self.client(running), keys, length)
             running.terminate()
             running.args += LITTLE
             self.revoke(self.client(running.start()))
+            self.assertIn("too little memory for a lease", running.log_text())
             self.assertLess(peak_bytes(running), LIMIT)
 
     def test_a_follower_with_less_memory_stops_the_lease_from_growing(self):

@@ -3,7 +3,8 @@
 import unittest
 
 import api
-from crowd import (DATA, HELLO, NO_ROOM, UNFINISHED, CrowdTest, block, framed, headers, streams)
+from crowd import (DATA, HELLO, NO_ROOM, UNFINISHED, CrowdTest, block, framed, headers,
+                   read_until, streams)
 from http2_frames import PREFACE, frame
 from memory_test import MIB, anonymous_bytes
 
@@ -37,6 +38,25 @@ class StreamsTest(CrowdTest):
 
     def test_watches_of_few_streams(self):
         self.check(20, streams(100, WATCH, CREATE * 300), b"no memory for new leases and watches")
+
+    def test_keys_that_take_the_room_leave_old_connections_their_calls(self):
+        old = self.connection(self.running.port)
+        old.sendall(streams(500, WATCH, CREATE))
+        self.until("its watches", lambda: self.part_bytes("watches") > 500 * 256)
+        crowd = self.crowd(5, streams(1000, WATCH, CREATE))
+        self.until("a refusal", lambda: crowd.has_heard(b"no memory"))
+        for first in range(0, 9000, 100):
+            self.early.txn([{"request_put": {"key": b"%01000d" % number}}
+                            for number in range(first, first + 100)])
+        self.early.put(b"%01000d" % 0, b"before")
+        # Each call adds an entry to the table of HPACK, and all are open together.
+        calls = range(2001, 2021, 2)
+        put = framed(api.message("PutRequest")(key=b"%01000d" % 0, value=b"before", prev_kv=True))
+        old.sendall(b"".join(headers(call, PUT + b"\x40\1n\4%d" % call) for call in calls)
+                    + b"".join(frame(DATA, 1, call, put) for call in calls))
+        self.assertEqual(read_until(old, b"before", len(calls)).count(b"before"), len(calls))
+        backup = self.client(self.running).Snapshot(api.message("SnapshotRequest")(), timeout=60)
+        self.assertGreater(sum(len(piece.blob) for piece in backup), 0)
 
     def test_renewal_streams(self):
         self.check(20, streams(3000, RENEW, RENEWAL), NO_ROOM)

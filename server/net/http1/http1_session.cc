@@ -565,7 +565,10 @@ void Http1Session::OnConnectionLost() {
 }
 
 void Http1Session::SayWhyClosed(const absl::Status& why) {
-  if (successor_ == nullptr && !closing_) OnMalformed(503, std::string(why.message()));
+  if (successor_ != nullptr || closing_) return;
+  // An idle client would take the answer for that to its next request.
+  if (exchange_ == nullptr && input_.empty() && parser_->bytes() == 0) return;
+  OnMalformed(503, std::string(why.message()));
 }
 
 void Http1Session::Drain() {

@@ -99,6 +99,7 @@ struct StreamWire {
   int64_t body_left = -1;     // by its content-length; -1: any number of bytes
   uint32_t open_bytes = 0;    // what it counts for in its connection's memory
   bool in_reserve = false;    // it is one of kReserveStreamsMax
+  bool uses_reserve = false;  // it counts in ReserveUse::request_bytes
   bool headers_sent = false;
   std::optional<RequestFeed::Place> feed;  // while its first window was not enough
   StreamList* list = nullptr;

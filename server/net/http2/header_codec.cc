@@ -80,10 +80,14 @@ HeaderDecoder::HeaderDecoder() { ETCDD_CHECK(nghttp2_hd_inflate_new(&inflater_) 
 
 HeaderDecoder::~HeaderDecoder() { nghttp2_hd_inflate_del(inflater_); }
 
+void HeaderDecoder::ForgetBlocks() {
+  known_.clear();
+  known_bytes_ = 0;
+}
+
 std::shared_ptr<const RequestHead> HeaderDecoder::Decode(std::string_view block) {
   if (!OnlyReferences(block)) {
-    known_.clear();
-    known_bytes_ = 0;
+    ForgetBlocks();
     std::shared_ptr<const RequestHead> head = Inflate(block);
     const size_t entries =
         nghttp2_hd_inflate_get_num_table_entries(inflater_) + 1 - kFirstDynamicIndex;

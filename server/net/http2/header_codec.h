@@ -34,6 +34,8 @@ class HeaderDecoder {
   std::shared_ptr<const RequestHead> Decode(std::string_view block);
   // Of the table and the blocks that are known, about.
   size_t memory_bytes() const { return table_bytes_ + known_bytes_; }
+  // Frees the blocks that are known. They only save time.
+  void ForgetBlocks();
 
  private:
   struct Known {

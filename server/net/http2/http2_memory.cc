@@ -26,13 +26,21 @@ size_t Http2Session::OpenBytes(RequestKind kind, const RequestHead& head) {
 
 bool Http2Session::FitsReserve(RequestKind kind, const RequestHead& head) const {
   const size_t bytes = OpenBytes(kind, head);
-  if (bytes > kShortHeadBytesMax) return false;
-  if (kind == RequestKind::kStream && !head.path().ends_with("/LeaseKeepAlive")) return false;
+  if (kind == RequestKind::kStream && !head.path().ends_with("/LeaseKeepAlive") &&
+      !head.path().ends_with("Maintenance/Snapshot")) {
+    return false;
+  }
   // All calls count, so that a client that has filled the room with them gets none of the reserve.
   const bool call = kind == RequestKind::kCall;
   const size_t open = call ? unary_open_ : reserve_streams_;
-  return open == 0 ||
-         (open < (call ? kReserveCallsMax : kReserveStreamsMax) && open_memory_->HasReserve(bytes));
+  if (open == 0 && bytes <= kShortHeadBytesMax) return true;
+  if (!open_memory_->HasReserve(bytes)) return false;
+  const bool is_short = head.list_bytes() <= kShortHeadBytesMax;
+  // At a metrics URL every connection is a newcomer.
+  if (kind == RequestKind::kPage && open_memory_->is_newcomer()) {
+    return (is_short && open < kReserveStreamsMax) || ConnectionMemory::TakesNewcomers(*memory_);
+  }
+  return is_short && open < (call ? kReserveCallsMax : kReserveStreamsMax);
 }
 
 void Http2Session::RefuseRequest(int32_t id, bool end_stream, RequestKind kind) {
@@ -53,14 +61,21 @@ void Http2Session::RefuseRequest(int32_t id, bool end_stream, RequestKind kind) 
   BoundOutput();
 }
 
+bool Http2Session::CountBlockedOutput() {
+  const size_t bytes = output_blocked_ && pending_ != nullptr ? pending_->size() : 0;
+  output_in_reserve_.Set(bytes);
+  return !blocked_output_.Set(bytes) || open_memory_->MayKeepOutput(bytes);
+}
+
 void Http2Session::CountBuffers() {
   kept_input_bytes_.Set(kept_input_.size());
   const size_t head = block_.size() + reader_.partial_bytes();
-  const size_t tables = decoder_.memory_bytes() + streams_.capacity() * kBytesPerStreamSlot +
-                        (output_blocked_ && pending_ != nullptr ? pending_->size() : 0);
+  // Tables close no connection: HPACK bounds the one, and the other grows with admitted streams.
+  if (!memory_->HasRoom(0)) decoder_.ForgetBlocks();
+  tables_.Set(decoder_.memory_bytes() + streams_.capacity() * kBytesPerStreamSlot);
   const bool head_fits = !arriving_head_.Set(head) || open_memory_->MayKeepHead(head);
-  const bool tables_fit = !tables_.Set(tables) || open_memory_->MayKeepBuffers(tables);
-  if ((head_fits && tables_fit) || deaf_) return;
+  const bool output_fits = CountBlockedOutput();
+  if ((head_fits && output_fits) || deaf_) return;
   // One request cannot be refused alone: its header block may have moved the table.
   SayWhyClosed(memory_->Refuse());
   if (output_blocked_) Fail();

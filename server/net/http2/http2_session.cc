@@ -26,6 +26,8 @@ Http2Session::Http2Session(const Http2Options* options, SessionHost* host, CallP
           memory_->requests_bytes_max / 1024, kStreamWindowBytesMin, kStreamWindowBytes))),
       arriving_head_(open_memory_),
       tables_(open_memory_),
+      blocked_output_(open_memory_),
+      output_in_reserve_(&open_memory_->reserve().output_bytes),
       feed_(feed),
       kept_input_bytes_(&memory_->arriving_bytes),
       input_timer_([this] { ReadKeptInput(); }),
@@ -130,6 +132,10 @@ void Http2Session::OnRequest(int32_t id, bool end_stream,
   stream->wire().open_bytes = static_cast<uint32_t>(bytes);
   stream->wire().in_reserve = !has_room && what != RequestKind::kCall;
   if (stream->wire().in_reserve) ++reserve_streams_;
+  stream->wire().uses_reserve = !has_room && !open_memory_->is_newcomer();
+  if (stream->wire().uses_reserve) {
+    open_memory_->reserve().request_bytes += stream->wire().open_bytes;
+  }
   streams_.emplace(id, stream.get());
   newest_ = stream.get();
   if (stream->unary()) ++unary_open_;
@@ -197,6 +203,9 @@ std::vector<std::shared_ptr<GrpcStream>> Http2Session::OpenStreams() const {
 void Http2Session::CloseStream(GrpcStream* stream, bool by_client) {
   if (stream->unary()) --unary_open_;
   if (stream->wire().in_reserve) --reserve_streams_;
+  if (stream->wire().uses_reserve) {
+    open_memory_->reserve().request_bytes -= stream->wire().open_bytes;
+  }
   open_memory_->Add(-int64_t{stream->wire().open_bytes});
   if (newest_ == stream) newest_ = nullptr;
   if (StreamList* const list = stream->wire().list) list->Remove(stream);
@@ -252,7 +261,10 @@ void Http2Session::CountStreamQueue(int64_t change) {
 
 void Http2Session::SetOutputBlocked(bool blocked) {
   output_blocked_ = blocked;
-  if (!blocked) return ResumeInput();
+  if (!blocked) {
+    CountBlockedOutput();
+    return ResumeInput();
+  }
   last_reply_bytes_ = loop().now();
   WatchReplies();
 }

@@ -159,6 +159,8 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   void RefuseRequest(int32_t id, bool end_stream, RequestKind kind);
   // Counts what the frames so far have left behind, and ends the connection if that is too much.
   void CountBuffers();
+  // False: it has grown, and may not stay.
+  bool CountBlockedOutput();
 
   // --- the connection
   void OnKeepaliveTimer();
@@ -276,6 +278,8 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   std::string block_;
   ConnectionMemory::Part arriving_head_;  // block_, and a frame in pieces
   ConnectionMemory::Part tables_;
+  ConnectionMemory::Part blocked_output_;
+  base::CountedBytes output_in_reserve_;  // the same bytes
   int64_t receive_window_ = kConnectionWindowBytes;
   RequestFeed* const feed_;
   size_t unfed_requests_ = 0;  // wait for their window

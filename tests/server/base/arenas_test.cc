@@ -20,8 +20,8 @@ extern "C" int mallctl(const char* name, void* old_value, size_t* old_size, void
 namespace etcdd::base {
 namespace {
 
-// How many arenas twenty threads use that run at the same time.
-size_t ArenasOfManyThreads() {
+// The arenas that twenty threads use at the same time.
+std::set<unsigned> ArenasOfManyThreads() {
   std::vector<unsigned> arenas(20);
   std::latch all_run(static_cast<ptrdiff_t>(arenas.size()));
   std::vector<std::thread> threads;
@@ -34,13 +34,14 @@ size_t ArenasOfManyThreads() {
     }));
   }
   for (std::thread& thread : threads) thread.join();
-  return std::set<unsigned>(arenas.begin(), arenas.end()).size();
+  return {arenas.begin(), arenas.end()};
 }
 
 TEST(ArenasTest, ThreadsShareFourForEachProcessor) {
-  EXPECT_GT(ArenasOfManyThreads(), 8);
+  EXPECT_GT(ArenasOfManyThreads().size(), 8);
   LimitArenas(2);
-  EXPECT_EQ(ArenasOfManyThreads(), 8);
+  // The first one stays with the loop.
+  EXPECT_EQ(ArenasOfManyThreads(), (std::set<unsigned>{1, 2, 3, 4, 5, 6, 7}));
 }
 
 }  // namespace

@@ -20,7 +20,8 @@ TEST(ConnectionMemoryTest, ANewcomerGetsItsPlaceWhenThereIsRoom) {
   base::ClientMemory all;
   all.open_bytes_max = 800;
   all.watch_bytes = 500;
-  ConnectionMemory connection(&all);
+  ReserveUse reserve;
+  ConnectionMemory connection(&all, &reserve);
   {
     ConnectionMemory::Part part(&connection);
     part.Set(400);
@@ -33,6 +34,14 @@ TEST(ConnectionMemoryTest, ANewcomerGetsItsPlaceWhenThereIsRoom) {
     EXPECT_FALSE(connection.HasRoom(101));
     EXPECT_TRUE(connection.HasReserve(200));
     EXPECT_FALSE(connection.HasReserve(201));
+    // A room that shrinks below what is open leaves the reserve.
+    all.open_bytes_max = 80;
+    reserve.request_bytes = 4;
+    EXPECT_TRUE(connection.HasReserve(6));
+    EXPECT_FALSE(connection.HasReserve(7));
+    EXPECT_TRUE(connection.MayKeepOutput(kShortHeadBytesMax + 1));
+    reserve.output_bytes = 11;
+    EXPECT_FALSE(connection.MayKeepOutput(kShortHeadBytesMax + 1));
   }
   EXPECT_EQ(all.open_bytes, 0);
 }
@@ -50,8 +59,8 @@ TEST(ConnectionMemoryTest, StreamsAreRefusedWhileCallsPass) {
   EXPECT_EQ(pair.client.stream(ids.back()).grpc_status(), kResourceExhausted);
   EXPECT_EQ(pair.server.session()->open_streams() + memory.refusals, ids.size());
 
-  // Also when others have taken the whole reserve.
-  memory.watch_bytes = memory.open_bytes_max;
+  // Also when nothing is left of the reserve.
+  memory.open_bytes_max = 0;
   const int32_t call = pair.client.Call("/test.Echo/Unary", "small");
   pair.Exchange();
   EXPECT_EQ(pair.client.stream(call).grpc_status(), 0);
@@ -61,6 +70,16 @@ TEST(ConnectionMemoryTest, StreamsAreRefusedWhileCallsPass) {
   EXPECT_EQ(pair.client.stream(second).grpc_status(), kResourceExhausted);
   pair.server.LoseConnection();
   EXPECT_EQ(memory.open_bytes + memory.newcomer_bytes, 0);
+}
+
+TEST(ConnectionMemoryTest, HandshakesBorrowHalfOfTheFreeRoom) {
+  base::ClientMemory all;
+  all.open_bytes_max = 1000;
+  all.newcomer_bytes_max = 400;
+  all.newcomer_bytes = 800;
+  EXPECT_TRUE(ConnectionMemory::TakesNewcomers(all));
+  all.open_bytes = 2;
+  EXPECT_FALSE(ConnectionMemory::TakesNewcomers(all));
 }
 
 TEST(ConnectionMemoryTest, ALongDataFrameDoesNotWaitForItsEnd) {

@@ -160,7 +160,8 @@ class TestServer final : private SessionHost {
   ManualClock clock_;
   EventLoop loop_{&clock_};
   const std::shared_ptr<const RemotePeer> peer_;
-  ConnectionMemory open_memory_{&memory};
+  ReserveUse reserve_;
+  ConnectionMemory open_memory_{&memory, &reserve_};
   RequestFeed feed_{&loop_, &memory};
   OutputPool outputs_;
   CallPool calls_;

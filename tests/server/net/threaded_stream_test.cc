@@ -51,7 +51,7 @@ class ThreadedStreamTest : public TlsTest, public IoHandler {
   }
 
   void Open(std::unique_ptr<ByteStream> stream) {
-    stream_ = NewThreadedStream(&home_, &away_, std::move(stream));
+    stream_ = NewThreadedStream(&home_, &away_, std::move(stream), &memory_);
     stream_->Watch(&home_, this);
     Turn();
   }
@@ -93,6 +93,7 @@ class ThreadedStreamTest : public TlsTest, public IoHandler {
     return all;
   }
 
+  base::ClientMemory memory_;
   ManualClock clock_;
   EventLoop home_{&clock_};
   EventLoop away_{&clock_};
@@ -151,6 +152,23 @@ TEST_F(ThreadedStreamTest, AClientThatDoesNotReadHoldsTheWriterBack) {
   EXPECT_TRUE(arrived == all);
   Turn();
   EXPECT_FALSE(stream_->holds_output());
+}
+
+TEST_F(ThreadedStreamTest, OutputCrossesInShortPiecesWhileRepliesAreOverTheirShare) {
+  Open(NewSocketStream(ours_));
+  memory_.unread_bytes = memory_.replies_bytes_max + 1;
+  const std::string all = Scrambled(1 << 20);
+  OutputBuffer output;
+  output.Append(all);
+  std::string arrived;
+  while (stream_->Write(&output) == IoResult::kWouldBlock) {
+    Turn();
+    arrived += TakeOther();
+    ASSERT_TRUE(std::exchange(writable_, false));
+  }
+  EXPECT_LT(stream_->output_bytes(), all.size() / 8);
+  Turn();
+  EXPECT_TRUE(arrived + TakeOther() == all);
 }
 
 TEST_F(ThreadedStreamTest, AConnectionThatDoesNotReadHoldsTheClientBack) {

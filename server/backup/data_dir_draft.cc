@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/config/restored_mark.h"
 
 namespace etcdd::backup {
 namespace {
@@ -25,6 +26,12 @@ absl::StatusOr<DataDirDraft> DataDirDraft::Begin(base::FileSystem& fs, const std
 }
 
 absl::Status DataDirDraft::PublishAs(const std::string& member_dir) {
+  // A take-over publishes under another name. It goes on with what the member had.
+  if (member_dir == server::DataDir(root_).MemberDir()) {
+    ETCDD_ASSIGN_OR_RETURN(const auto mark,
+                           fs_->Open(server::RestoredMarkPath(dir_), base::OpenMode::kCreate));
+    ETCDD_RETURN_IF_ERROR(mark->Sync());
+  }
   ETCDD_RETURN_IF_ERROR(fs_->SyncDir(dir_.SnapDir()));
   ETCDD_RETURN_IF_ERROR(fs_->SyncDir(dir_.MemberDir()));
   ETCDD_RETURN_IF_ERROR(fs_->Rename(dir_.MemberDir(), member_dir));

@@ -11,6 +11,7 @@ etcdd_library(
     backend_dir.h
     config.h
     data_dir.h
+    restored_mark.h
     own_dir.h
     resolve.h
     timeouts.h

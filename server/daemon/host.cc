@@ -1,6 +1,10 @@
 #include "server/daemon/host.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 #include "server/config/resolve.h"
@@ -13,6 +17,13 @@ namespace {
 constexpr absl::Duration kWaitingTurnMax = absl::Milliseconds(50);
 
 }  // namespace
+
+Host::Location DaemonHost::Locate(const std::string& path) {
+  std::error_code error;
+  const std::filesystem::path real = std::filesystem::weakly_canonical(path, error);
+  struct stat facts = {};
+  return {error ? path : real.string(), ::stat(path.c_str(), &facts) == 0 ? facts.st_dev : 0};
+}
 
 bool DaemonHost::Wait(absl::Duration duration) {
   const absl::Duration end = clock().Monotonic() + duration;

@@ -33,6 +33,7 @@ class DaemonHost final : public Host {
   explicit DaemonHost(const Parts& parts) : parts_(parts) {}
 
   base::FileSystem& fs() override { return *parts_.fs; }
+  Location Locate(const std::string& path) override;
   const base::Clock& clock() override { return *parts_.clock; }
   bool Wait(absl::Duration duration) override;
   absl::Status Listen(const Config& config) override;

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "proto/wal_metadata.pb.h"
@@ -11,12 +12,16 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/healing/damage_note.h"
+#include "server/member/replacement.h"
 #include "server/membership/member.h"
 #include "server/start/damage.h"
 #include "wal/replay.h"
 
 namespace etcdd::healing {
 namespace {
+
+// Behind some routers a member does not reach its own peer URLs, and waits so long at each start.
+constexpr absl::Duration kTwinWaitInOwnDirectory = absl::Milliseconds(250);
 
 std::string Checksummed(const std::string& text) {
   return absl::StrCat(absl::Hex(base::Crc32c(0, text), absl::kZeroPad8), " ", text);
@@ -28,9 +33,10 @@ std::string EncodeOwner(const Owner& owner) {
   object["cluster-id"] = base::LogId(owner.cluster_id);
   object["peer-urls"] = owner.peer_urls;
   // A path need not be UTF-8, as JSON must.
-  return Checksummed(
-      absl::StrCat(object.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace),
-                   "\n", owner.data_dir));
+  object["data-dir"] = absl::CEscape(owner.place.data_dir);
+  object["wal-dir"] = absl::CEscape(owner.place.wal_dir);
+  object["wal-has-device"] = owner.place.wal_has_device;
+  return Checksummed(object.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace));
 }
 
 // nullopt: the file is missing or damaged.
@@ -41,12 +47,15 @@ absl::StatusOr<std::optional<Owner>> ReadOwnerFile(base::FileSystem& fs,
   if (absl::IsDataLoss(content.status())) return std::nullopt;
   ETCDD_RETURN_IF_ERROR(content.status());
   const std::string text = content->substr(content->find(' ') + 1);
-  const size_t line_end = text.find('\n');
-  const auto object = nlohmann::json::parse(text.substr(0, line_end), nullptr, false);
+  const auto object = nlohmann::json::parse(text, nullptr, false);
   if (*content != Checksummed(text) || !object.is_object()) return std::nullopt;
+  Place place;
+  absl::CUnescape(object.value("data-dir", ""), &place.data_dir);
+  absl::CUnescape(object.value("wal-dir", ""), &place.wal_dir);
+  place.wal_has_device = object.value("wal-has-device", false);
   return Owner{membership::MemberIdFromText(object.value("member-id", "")),
-               membership::MemberIdFromText(object.value("cluster-id", "")),
-               text.substr(line_end + 1), object.value("peer-urls", std::vector<std::string>())};
+               membership::MemberIdFromText(object.value("cluster-id", "")), std::move(place),
+               object.value("peer-urls", std::vector<std::string>())};
 }
 
 // nullopt: its first records are damaged.
@@ -68,11 +77,51 @@ absl::StatusOr<std::optional<Owner>> ReadSegmentOwner(base::FileSystem& fs, cons
 }
 
 std::string DescribeOwner(const Owner& owner) {
-  return absl::StrCat("member ", base::LogId(owner.member_id), " of cluster ",
-                      base::LogId(owner.cluster_id));
+  return server::IdentityText(owner.cluster_id, owner.member_id);
+}
+
+std::string DescribeLogPlace(const Place& place) {
+  return absl::StrCat(place.wal_dir.empty() ? "the data directory" : place.wal_dir,
+                      place.wal_has_device ? ", on another disk than" : ", on the same disk as",
+                      " the storage");
+}
+
+// All that etcd and etcdd 6f185a9 tell: whether some member of the owner's cluster answers at URLs
+// that it lists as the owner's.
+bool MayAnswerAsOwner(server::Host& host, const Owner& owner, absl::Duration timeout) {
+  const auto reply = host.Ask(owner.peer_urls, {"GET", "/members", {}, {}, {}}, timeout);
+  if (!reply.ok() || reply->status != 200 ||
+      membership::MemberIdFromText(reply->cluster_id) != owner.cluster_id) {
+    return false;
+  }
+  const auto is_owner = [&owner](const membership::Member& member) {
+    return member.id == owner.member_id &&
+           std::ranges::is_permutation(member.peer_urls, owner.peer_urls);
+  };
+  const auto members = membership::MembersFromJson(reply->body);
+  return members.ok() && std::ranges::any_of(*members, is_owner);
 }
 
 }  // namespace
+
+Place FindPlace(server::Host& host, const server::DataDir& dir) {
+  const std::string root = host.Locate(dir.root()).path;
+  const server::Host::Location wal = host.Locate(dir.WalDir());
+  return {root, wal.path == server::DataDir(root).WalDir() ? "" : wal.path,
+          wal.device != host.Locate(dir.SnapDir()).device};
+}
+
+absl::Status CheckLogPlace(server::Host& host, const server::DataDir& dir, const Owner& owner) {
+  const Place& last = owner.place;
+  const Place here = FindPlace(host, dir);
+  const bool same = last.wal_dir == here.wal_dir && last.wal_has_device == here.wal_has_device;
+  if (same || last.data_dir.empty()) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("This may be an old log: it is in ", DescribeLogPlace(here),
+                   ", but the member last had it in ", DescribeLogPlace(last),
+                   ". Correct --wal-dir or mount the disk, and start the member again. ",
+                   "If you have moved the log, run `rm ", OwnerPath(dir), "` first"));
+}
 
 std::string OwnerPath(const server::DataDir& dir) {
   return base::JoinPath(dir.SnapDir(), "etcdd.owner");
@@ -91,7 +140,10 @@ absl::StatusOr<std::optional<Owner>> FindOwner(base::FileSystem& fs, const serve
   if (absl::IsNotFound(names.status())) return owner;
   ETCDD_RETURN_IF_ERROR(names.status());
   for (const wal::SegmentName& name : *names) {
-    ETCDD_ASSIGN_OR_RETURN(const auto logged, ReadSegmentOwner(fs, dir.WalDir(), name));
+    const auto read = ReadSegmentOwner(fs, dir.WalDir(), name);
+    // A start may not need an older segment. If it does, it fails when it reads the log.
+    if (!read.ok() && &name == &names->back()) return read.status();
+    const std::optional<Owner> logged = read.value_or(std::nullopt);
     if (!logged.has_value()) continue;
     const std::string path = base::JoinPath(dir.WalDir(), wal::FormatSegmentName(name));
     if (!owner.has_value()) {
@@ -110,19 +162,24 @@ absl::StatusOr<std::optional<Owner>> FindOwner(base::FileSystem& fs, const serve
 
 absl::Status CheckNoTwin(server::Host& host, const server::Config& config, const Owner& owner) {
   if (owner.peer_urls.empty()) return absl::OkStatus();
-  const auto reply = host.Ask(owner.peer_urls, {"GET", "/members", {}, {}, {}},
-                              config.timeouts().QuestionAtStart());
-  if (!reply.ok() || reply->status != 200 ||
-      membership::MemberIdFromText(reply->cluster_id) != owner.cluster_id) {
+  const bool in_own_directory =
+      owner.place.data_dir == host.Locate(server::DataDir(config.data_dir).root()).path;
+  const absl::Duration timeout =
+      in_own_directory ? kTwinWaitInOwnDirectory : config.timeouts().QuestionAtStart();
+  const auto reply = host.Ask(owner.peer_urls, {"GET", server::kIdentityPath, {}, {}, {}}, timeout);
+  if (!reply.ok()) return absl::OkStatus();
+  if (reply->status != 404) {
+    // The URLs may have gone to another member.
+    if (reply->body != DescribeOwner(owner)) return absl::OkStatus();
+  } else if (!MayAnswerAsOwner(host, owner, timeout)) {
+    return absl::OkStatus();
+  } else if (in_own_directory) {
+    ETCDD_LOG(kWarn,
+              "another process of this cluster answers at the peer URLs of this member; if it is "
+              "the same member, stop one of the two",
+              {{"peer-urls", owner.peer_urls}});
     return absl::OkStatus();
   }
-  // The URLs may have gone to another member.
-  const auto is_owner = [&owner](const membership::Member& member) {
-    return member.id == owner.member_id &&
-           std::ranges::is_permutation(member.peer_urls, owner.peer_urls);
-  };
-  const auto members = membership::MembersFromJson(reply->body);
-  if (!members.ok() || std::ranges::none_of(*members, is_owner)) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       DescribeOwner(owner), " runs already, at ", absl::StrJoin(owner.peer_urls, ","), ", so ",
       config.data_dir,

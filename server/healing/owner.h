@@ -20,13 +20,25 @@
 
 namespace etcdd::healing {
 
+// Where a member's files lie. The paths are real ones: no spelling changes them.
+struct Place {
+  std::string data_dir;
+  std::string wal_dir;          // empty: at its usual place in the data directory
+  bool wal_has_device = false;  // another one than the storage has
+};
+
 struct Owner {
   uint64_t member_id = 0;
   uint64_t cluster_id = 0;
   // These two are empty without the file.
-  std::string data_dir;
+  Place place;
   std::vector<std::string> peer_urls;  // as its cluster lists them; none if it was alone
 };
+
+Place FindPlace(server::Host& host, const server::DataDir& dir);
+// FailedPrecondition if the log is not where `owner` last had it. An old log of the same member may
+// lie here, and looks like one that has lost its end.
+absl::Status CheckLogPlace(server::Host& host, const server::DataDir& dir, const Owner& owner);
 
 std::string OwnerPath(const server::DataDir& dir);
 // Does nothing if the file says so already.

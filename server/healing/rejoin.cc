@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "server/base/check.h"
@@ -73,12 +72,15 @@ class Leaver {
     if (!owner.has_value()) {
       return Refusal("No readable file says which member this is", HowToReplace(config_, 0));
     }
-    if (!owner->data_dir.empty() && owner->data_dir != dir_.root()) {
+    const std::string& last_dir = owner->place.data_dir;
+    if (!last_dir.empty() && last_dir != host_.Locate(dir_.root()).path) {
       return Refusal(absl::StrCat("This may be a copy: member ", base::LogId(owner->member_id),
-                                  " last ran in ", owner->data_dir),
+                                  " last ran in ", last_dir),
                      absl::StrCat("If you have moved the directory, run `rm ", OwnerPath(dir_),
                                   "` and start the member again"));
     }
+    const absl::Status place = CheckLogPlace(host_, dir_, *owner);
+    if (!place.ok()) return Refusal("Nothing was changed", place.message());
     return *owner;
   }
 
@@ -204,17 +206,34 @@ absl::Status LeaveCluster(server::Host& host, const server::Config& config, Dama
 absl::StatusOr<server::JoinedCluster> FindClusterAgain(server::Host& host,
                                                        const server::Config& config,
                                                        const Damage& damage) {
+  const std::string name = absl::StrCat("member ", base::LogId(damage.new_id));
+  if (config.force_new_cluster) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "a repair has made this ", name, ", which has no data yet. Start it without ",
+        "--force-new-cluster. If the majority is lost, give that flag to another member"));
+  }
+  // A URL may have gone to a member of another cluster, which knows nothing of this one.
+  const auto ask = [&](std::vector<std::string> at, server::PeerRequest request,
+                       absl::Duration timeout) -> absl::StatusOr<server::PeerReply> {
+    auto reply = host.Ask(std::move(at), std::move(request), timeout);
+    const uint64_t cluster_id = reply.ok() ? membership::MemberIdFromText(reply->cluster_id) : 0;
+    if (cluster_id == 0 || damage.cluster_id == 0 || cluster_id == damage.cluster_id) return reply;
+    return absl::UnavailableError(absl::StrCat("it is of cluster ", reply->cluster_id));
+  };
   std::vector<std::string> urls;
   for (const auto& one : damage.others) urls.insert(urls.end(), one.begin(), one.end());
   absl::StatusOr<server::JoinedCluster> cluster;
+  Complaint complaint(host.clock());
   while (true) {
-    cluster = server::JoinAgain(urls, damage.new_id, config.timeouts(),
-                                absl::bind_front(&server::Host::Ask, &host));
+    cluster = server::JoinAgain(urls, damage.new_id, config.timeouts(), ask);
     if (!absl::IsUnavailable(cluster.status())) break;
+    if (complaint.IsDue()) {
+      ETCDD_LOG(kWarn, "this member cannot find its cluster to join it again; trying again",
+                {{"peer-urls", urls}, base::LogField(cluster.status())});
+    }
     if (!host.Wait(kRetryInterval)) return absl::CancelledError("asked to stop");
   }
-  const std::string name = absl::StrCat("member ", base::LogId(damage.new_id));
-  if (!cluster.ok() || (damage.cluster_id != 0 && cluster->cluster_id != damage.cluster_id)) {
+  if (!cluster.ok()) {
     return absl::FailedPreconditionError(
         absl::StrCat("a repair has made this ", name, ", which has been permanently removed from ",
                      "the cluster. To add it again, ", HowToAdd(config)));

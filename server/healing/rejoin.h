@@ -22,7 +22,8 @@ namespace etcdd::healing {
 absl::Status LeaveCluster(server::Host& host, const server::Config& config, Damage damage);
 
 // The cluster in which the new id of `damage` waits for its first start; asks until a member
-// answers. FailedPrecondition: that id was removed, or has run. Requires: `host` listens.
+// answers. FailedPrecondition: that id was removed or has run, or the start is a forced one.
+// Requires: `host` listens.
 absl::StatusOr<server::JoinedCluster> FindClusterAgain(server::Host& host,
                                                        const server::Config& config,
                                                        const Damage& damage);

@@ -12,6 +12,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
+#include "server/config/restored_mark.h"
 #include "server/config/version.h"
 #include "server/healing/complaint.h"
 #include "server/healing/image_receiver.h"
@@ -74,6 +75,7 @@ class Repairer {
   // There is no member to get the state from.
   absl::Status Alone() const;
   absl::Status TurnedOff();
+  absl::Status JustRestored() const;
   absl::Status RemoveStorage();
 
   // OK once another member's state is on the disk.
@@ -106,6 +108,7 @@ class Repairer {
 };
 
 absl::Status Repairer::Run() {
+  if (fs_.Exists(server::RestoredMarkPath(dir_))) return JustRestored();
   if (!config_.auto_repair) return TurnedOff();
   ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
   if (lock_ == nullptr) return absl::UnavailableError("another process has the data directory");
@@ -143,6 +146,15 @@ absl::Status Repairer::TurnedOff() {
       "--auto-repair=true. ", HowToReplace(config_, owner.has_value() ? owner->member_id : 0)));
 }
 
+absl::Status Repairer::JustRestored() const {
+  return absl::FailedPreconditionError(absl::StrCat(
+      damage_.found, ". Nothing is repaired: ", dir_.root(),
+      " was restored from a backup, salvaged or imported, and has not served yet. If the other ",
+      "members still run the former cluster, stop all members, restore all, and then start them. ",
+      "To take the state of the others in place of these files, run `rm ",
+      server::RestoredMarkPath(dir_), "` and start the member again"));
+}
+
 absl::Status Repairer::RemoveStorage() {
   ETCDD_RETURN_IF_ERROR(server::RemoveBackendDirs(fs_, dir_.SnapDir()));
   return damage_.cleared ? absl::OkStatus() : RemoveNote(fs_, dir_);
@@ -152,6 +164,11 @@ absl::Status Repairer::RemoveStorage() {
 
 absl::Status Repairer::HealStorage() {
   ETCDD_ASSIGN_OR_RETURN(const LogFacts log, ReadLogFacts(fs_, dir_));
+  ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> recorded, FindOwner(fs_, dir_));
+  if (const auto place = CheckLogPlace(host_, dir_, recorded.value_or(Owner())); !place.ok()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(damage_.found, ". Nothing was changed. ", place.message()));
+  }
   if (log.begin_index == 0) {
     ETCDD_LOG(kWarn, "the storage is damaged; it is rebuilt from the log, which is complete",
               {{"error", damage_.found}});

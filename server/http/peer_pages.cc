@@ -85,7 +85,7 @@ void PeerPages::Serve(Exchange exchange) const {
   const bool is_promotion = absl::StartsWith(path, Abseil(kPromotePath));
   const bool is_question = path == "/members" || path == "/version" ||
                            path == "/downgrade/enabled" || path == "/members/hashkv" ||
-                           path == server::kStorageHealthPath;
+                           path == server::kStorageHealthPath || path == server::kIdentityPath;
   const bool is_rise = base::kHasFailpoints && path == "/etcdd/feature-level";
   const bool is_help = path == "/etcdd/image" || path == "/etcdd/replace" ||
                        path == server::kRejoinPath || path == "/etcdd/own-version" || is_rise;
@@ -94,6 +94,11 @@ void PeerPages::Serve(Exchange exchange) const {
   if (method != allowed) return exchange->Respond(MethodNotAllowed(allowed));
   if (path == "/members") return exchange->Respond(Members());
   if (path == "/version") return exchange->Respond(Version());
+  if (path == server::kIdentityPath) {
+    const auto& self = server_->identity();
+    return exchange->Respond(
+        Ok("text/plain", server::IdentityText(self.cluster_id, self.member_id)));
+  }
   if (path == server::kStorageHealthPath) {
     return exchange->Respond(server_->leadership().StorageKeepsUp()
                                  ? Ok(kJson, "{}")

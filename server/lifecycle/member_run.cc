@@ -10,6 +10,7 @@
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/config/restored_mark.h"
 #include "server/healing/member_log.h"
 #include "server/healing/rejoin.h"
 #include "server/lifecycle/options.h"
@@ -48,6 +49,12 @@ absl::Status ReadAllRecords(const mvcc::View& view) {
   return absl::OkStatus();
 }
 
+absl::Status RemoveRestoredMark(base::FileSystem& fs, const DataDir& dir) {
+  if (!fs.Exists(RestoredMarkPath(dir))) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(fs.RemoveFile(RestoredMarkPath(dir)));
+  return fs.SyncDir(dir.SnapDir());
+}
+
 // False if an operator has put the files of another member beside the note.
 bool IsAbout(const healing::Damage& note, const std::optional<healing::Owner>& owner) {
   if (!owner.has_value()) return true;
@@ -78,6 +85,7 @@ absl::Status MemberRun::Open() {
   ETCDD_RETURN_IF_ERROR(NoteDamage(OpenStorage()));
   ETCDD_RETURN_IF_ERROR(CheckNoTwin());
   ETCDD_RETURN_IF_ERROR(NoteDamage(OpenServer()));
+  place_ = healing::FindPlace(host_, dir_);
   if (!doubted_note_.has_value()) return absl::OkStatus();
   ETCDD_LOG(kWarn, "the damage that an earlier run has noted is not there; this member goes on",
             {{"error", std::exchange(doubted_note_, std::nullopt)->found}});
@@ -171,10 +179,10 @@ absl::Status MemberRun::OpenStorage() {
 absl::Status MemberRun::CheckNoTwin() {
   if (!owner_.has_value() || config_.force_new_cluster) return absl::OkStatus();
   healing::Owner self = *owner_;
-  // It was alone when it last started, or an older release ran it.
-  if (self.peer_urls.empty() && self.data_dir != dir_.root()) {
-    healing::KnownMembers stored = MembersIn(storage_.backend().get());
-    if (stored.urls.size() > 1) self.peer_urls = stored.urls[self.member_id];
+  // The owner's file is as old as the last start of this release.
+  const healing::KnownMembers stored = MembersIn(storage_.backend().get());
+  if (const auto own = stored.urls.find(self.member_id); own != stored.urls.end()) {
+    self.peer_urls = stored.urls.size() > 1 ? own->second : std::vector<std::string>();
   }
   return healing::CheckNoTwin(host_, config_, self);
 }
@@ -299,11 +307,12 @@ absl::Status MemberRun::NoteDamage(absl::Status status) {
 
 void MemberRun::RecordOwner() {
   const membership::Cluster& cluster = server_->cluster();
-  healing::Owner owner{cluster.local_member_id(), cluster.cluster_id(), dir_.root(), {}};
+  healing::Owner owner{cluster.local_member_id(), cluster.cluster_id(), place_, {}};
   const membership::Member* self = cluster.member(owner.member_id);
   if (self != nullptr && cluster.members().size() > 1) owner.peer_urls = self->peer_urls;
   parts_.server.background->Post([this, owner = std::move(owner)] {
-    const absl::Status written = healing::RecordOwner(fs_, dir_, owner);
+    absl::Status written = RemoveRestoredMark(fs_, dir_);
+    written.Update(healing::RecordOwner(fs_, dir_, owner));
     if (!written.ok()) ETCDD_LOG(kWarn, "failed to write a note", {base::LogField(written)});
   });
 }

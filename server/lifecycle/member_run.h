@@ -100,6 +100,7 @@ class MemberRun {
   void OnDamagedRead(const absl::Status& status);
   // Returns `status`.
   absl::Status NoteDamage(absl::Status status);
+  // Writes down that the member has served from these files.
   void RecordOwner();
   void AskForVote();
   // Removes the note on the background strand, and runs `then` there.
@@ -115,6 +116,7 @@ class MemberRun {
   bool restarted_ = false;
   std::atomic<bool> damage_told_ = false;
   std::optional<healing::Owner> owner_;  // of the files, as the start found them
+  healing::Place place_;                 // of this run
   std::optional<healing::Damage> damage_;
   // A note whose damage this start has not found yet. It goes once the member is open.
   std::optional<healing::Damage> doubted_note_;

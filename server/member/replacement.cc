@@ -1,6 +1,8 @@
 #include "server/member/replacement.h"
 
+#include <algorithm>
 #include <array>
+#include <iterator>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -40,8 +42,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
                        base::LogId(request_.cluster_id))));
     }
     if (NeedsItsVote()) {  // no read would end
-      return CallBack(cluster_.member(request_.member_id)->peer_urls,
-                      [this] { done_(NoMajorityWithout()); });
+      return CallBack(*cluster_.member(request_.member_id), [this] { done_(NoMajorityWithout()); });
     }
     server_.LinearizableRead([this, self = shared_from_this()](const absl::Status& read) {
       if (!read.ok()) {
@@ -50,7 +51,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
       }
       const absl::StatusOr<membership::Member> place = FindPlace();
       if (!place.ok()) return done_(place.status());
-      CallBack(place->peer_urls, [this, urls = place->peer_urls] { Act(urls); });
+      CallBack(*place, [this, urls = place->peer_urls] { Act(urls); });
     });
   }
 
@@ -101,15 +102,17 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
         absl::StrCat(name_, " has been permanently removed from the cluster"));
   }
 
-  // Runs `then` if the asker is who answers at `urls`. Silence proves nothing: the member may be
-  // away for a moment, or cut off from this one.
-  void CallBack(const std::vector<std::string>& urls, absl::AnyInvocable<void()> then) {
+  // Runs `then` if the asker is who answers at the URLs of `place`. Silence proves nothing: the
+  // member may be away for a moment, or cut off from this one.
+  void CallBack(const membership::Member& place, absl::AnyInvocable<void()> then) {
     PeerClient* const peers = members_.network().peers;
     if (peers == nullptr || server_.stopped()) return done_(absl::UnavailableError("stopped"));
-    peers->Ask(urls, {"GET", "/members", {}, {}, {}}, server_.options().timeouts().Question(),
-               [this, self = shared_from_this(), at = absl::StrJoin(urls, ","),
+    peers->Ask(place.peer_urls, {"GET", kIdentityPath, {}, {}, {}},
+               server_.options().timeouts().Question(),
+               [this, self = shared_from_this(), at = absl::StrJoin(place.peer_urls, ","),
+                identity = IdentityText(request_.cluster_id, place.id),
                 then = std::move(then)](const absl::StatusOr<PeerReply>& reply) mutable {
-                 if (reply.ok() && reply->status == 200) {
+                 if (reply.ok() && reply->status == 200 && reply->body == identity) {
                    return done_(absl::AlreadyExistsError(
                        absl::StrCat("another process runs at ", at, ", the address of ", name_)));
                  }
@@ -122,6 +125,32 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
                });
   }
 
+  absl::Status CheckRoomForLearner(const membership::Member& former) const {
+    uint64_t room = members_.learners_max();
+    if (room == 0) {
+      return absl::FailedPreconditionError(
+          "a repair adds a learner, and the other members allow none. Start them with "
+          "--max-learners 1, and then this member");
+    }
+    // Older programs apply their own limit, which is 1 or more.
+    const Versions& versions = server_.versions();
+    if (versions.beside_etcd() || versions.MayBeBesideFirstRelease()) room = 1;
+    std::vector<uint64_t> taken = cluster_.Learners();
+    std::erase(taken, former.id);
+    // A vacancy is promised a learner. Two vacancies must not wait for each other.
+    if (cluster_.member(former.id) != nullptr) {
+      std::ranges::copy_if(cluster_.removed_ids(), std::back_inserter(taken),
+                           [this](uint64_t id) { return members_.Vacancy(id) != nullptr; });
+    }
+    if (taken.size() < room) return absl::OkStatus();
+    const std::string id = base::LogId(taken.front());
+    return absl::UnavailableError(absl::StrCat(
+        "the cluster has no room for another learner. ",
+        cluster_.IsRemoved(taken.front()) ? "Let the repair of member " + id + " end, or run"
+                                          : "Run `etcdctl member promote " + id + "` or",
+        " `etcdctl member remove ", id, "`"));
+  }
+
   // Whether all steps can be taken: the removal, the addition, and the promotion.
   absl::Status CheckCanFinish(const membership::Member& former) const {
     if (NeedsItsVote()) return NoMajorityWithout();
@@ -130,16 +159,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
       return absl::FailedPreconditionError(
           "authentication is on, and members of etcd promote a learner only for a user");
     }
-    // Older programs apply their own limit, which is 1 or more.
-    const bool all_take_limit = !versions.beside_etcd() && !versions.MayBeBesideFirstRelease();
-    std::vector<uint64_t> learners = cluster_.Learners();
-    std::erase(learners, former.id);
-    if (learners.size() >= (all_take_limit ? members_.learners_max() : 1)) {
-      const std::string id = base::LogId(learners.front());
-      return absl::UnavailableError(
-          absl::StrCat("the cluster has no room for another learner. Run `etcdctl member promote ",
-                       id, "` or `etcdctl member remove ", id, "`"));
-    }
+    if (absl::Status room = CheckRoomForLearner(former); !room.ok()) return room;
     if (cluster_.member(former.id) == nullptr) return absl::OkStatus();
     if (members_.network().ActiveSince(former.id).has_value()) {
       return absl::UnavailableError(absl::StrCat("another process is connected as ", name_));
@@ -199,6 +219,10 @@ std::string TextField(const nlohmann::json& object, const char* key) {
 
 void ReplaceMember(EtcdServer* server, ReplacementRequest request, ReplacementDone done) {
   std::make_shared<Replacement>(server, std::move(request), std::move(done))->Start();
+}
+
+std::string IdentityText(uint64_t cluster_id, uint64_t member_id) {
+  return absl::StrCat("member ", base::LogId(member_id), " of cluster ", base::LogId(cluster_id));
 }
 
 PeerRequest ReplacementQuestion(const ReplacementRequest& request) {

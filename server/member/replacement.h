@@ -18,6 +18,7 @@ namespace etcdd::server {
 
 class EtcdServer;
 
+inline constexpr char kIdentityPath[] = "/etcdd/identity";
 inline constexpr char kRejoinPath[] = "/etcdd/rejoin";
 inline constexpr char kRepairTokenPrefix[] = "this member repairs its log, attempt ";
 
@@ -42,6 +43,11 @@ struct Successor {
 //   any other           not now.
 using ReplacementDone = absl::AnyInvocable<void(absl::StatusOr<Successor>)>;
 void ReplaceMember(EtcdServer* server, ReplacementRequest request, ReplacementDone done);
+
+// --- GET /etcdd/identity ---
+
+// What a member that serves says there. Members of etcd and of etcdd 6f185a9 answer 404.
+std::string IdentityText(uint64_t cluster_id, uint64_t member_id);
 
 // --- POST /etcdd/rejoin ---
 

@@ -32,9 +32,15 @@ class Host {
     std::string release;  // three numbers, such as 3.7.1
   };
 
+  struct Location {
+    std::string path;     // absolute, and without links
+    uint64_t device = 0;  // 0: the path does not exist
+  };
+
   virtual ~Host() = default;
 
   virtual base::FileSystem& fs() = 0;
+  virtual Location Locate(const std::string& path) = 0;
   virtual const base::Clock& clock() = 0;
   // Lets so much time pass, which may be none. False: the process is asked to stop.
   virtual bool Wait(absl::Duration duration) = 0;

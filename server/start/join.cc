@@ -100,7 +100,8 @@ absl::StatusOr<RemoteCluster> FetchPresentCluster(const std::vector<std::string>
                                                   Timeouts timeouts, AskPeer ask) {
   for (const std::string& url : urls) {
     if (!AskDowngradeAt({url}, JoinTimeout(timeouts), ask).has_value()) continue;
-    return AskMembers(url, JoinTimeout(timeouts), ask);
+    auto cluster = AskMembers(url, JoinTimeout(timeouts), ask);
+    if (cluster.ok()) return cluster;
   }
   return absl::UnavailableError("no member has caught up with its cluster");
 }

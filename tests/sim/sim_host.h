@@ -24,6 +24,7 @@ class SimHost final : public server::Host {
   SimHost(SimMember* member, Scheduler* scheduler, SimNetwork* network);
 
   base::FileSystem& fs() override;
+  Location Locate(const std::string& path) override { return {path, 1}; }
   const base::Clock& clock() override;
   bool Wait(absl::Duration duration) override;
   absl::Status Listen(const server::Config& config) override;

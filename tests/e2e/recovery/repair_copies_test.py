@@ -3,9 +3,12 @@
 import json
 import os
 import shutil
+import tempfile
 import unittest
 
+import api
 import damaged_files
+import member
 from repair_case import WAITS, RepairCase, damage_log, note_of, owner_file_of
 
 
@@ -50,6 +53,32 @@ class CopyTest(RepairCase):
         self.assert_nobody_lost()
 
 
+class AddressTest(RepairCase):
+
+    def test_two_members_swap_their_addresses(self):
+        m, other, _ = self.serving(3).members
+        m.terminate()
+        other.terminate()
+        m.peer_port, other.peer_port = other.peer_port, m.peer_port
+        other.start()
+        m.start()
+
+    def test_a_copy_after_member_update(self):
+        m, other, _ = self.serving(3).members
+        member_id = self.id_of(m)
+        m.terminate()
+        m.peer_port = member.free_port()
+        m.start()
+        update = api.message("MemberUpdateRequest")(
+            ID=member_id, peerURLs=[f"http://127.0.0.1:{m.peer_port}"])
+        self.until("member update", lambda: self.clients[other].MemberUpdate(update, timeout=10))
+        self.put_somewhere([m], b"k", b"v")
+        m.terminate()
+        copy = self.copy_of(m)
+        m.start()
+        self.assert_stops(copy, "is a copy of its directory")
+
+
 class LateDiskTest(RepairCase):
 
     def setUp(self):
@@ -76,6 +105,38 @@ class LateDiskTest(RepairCase):
         shutil.rmtree(wal)
         os.rename(wal + ".unmounted", wal)
         self.assert_it_is_as_before()
+
+    def write_and_stop(self):
+        self.put_somewhere([self.m.start()], b"k", b"v")
+        self.m.terminate()
+
+    def test_an_old_log_without_the_flag(self):
+        flag = ["--wal-dir", shutil.copytree(self.m.wal_dir(), self.m.scratch + "/wal")]
+        self.m.args += flag
+        self.write_and_stop()
+        del self.m.args[-2:]
+        self.assert_stops(self.m, "may be an old log")
+        self.m.args += flag
+        self.assert_it_is_as_before()
+
+    def test_an_old_log_under_the_mount_point(self):
+        disk = tempfile.mkdtemp(dir="/dev/shm")
+        self.addCleanup(shutil.rmtree, disk)
+        shutil.copytree(self.m.wal_dir(), disk, dirs_exist_ok=True)
+        mounted = ["unshare", "--map-root-user", "--mount", "sh", "-c",
+                   'mount --bind "$0" "$1" && shift && exec "$@"', disk, self.m.wal_dir()]
+        self.m.prefix = mounted
+        self.write_and_stop()
+        self.m.prefix = []
+        self.assert_stops(self.m, "on another disk")
+        self.m.prefix = mounted
+        self.assert_it_is_as_before()
+
+    def test_a_link_to_the_directory_is_no_copy(self):
+        damage_log(self.m)
+        os.symlink(self.m.data_dir, self.m.data_dir + ".link")
+        self.m.data_dir += ".link"
+        self.assert_repaired(self.m.launch(), self.id)
 
     def test_a_note_is_not_obeyed(self):
         """The first is as etcdd 6f185a9 leaves it after a start without the log."""

@@ -1,6 +1,7 @@
 """A repair leaves alone what an operator has decided, and begins only what it can finish."""
 
 import glob
+import json
 import os
 import shutil
 import subprocess
@@ -56,10 +57,7 @@ class RepairMembersTest(RepairCase):
                 self.utl("snapshot", "export", others[0].data_dir, backup)
             for one in others:
                 one.data_dir = os.path.join(one.scratch, token)
-                self.utl("snapshot", "restore", backup, "--data-dir", one.data_dir,
-                         "--name", one.name, "--initial-cluster", cluster.initial_cluster(),
-                         "--initial-advertise-peer-urls", one.peer_url,
-                         "--initial-cluster-token", token)
+                self.restore(backup, one, cluster, token)
                 one.launch()
             for one in others:
                 one.wait_for_log(one.ready)
@@ -71,6 +69,67 @@ class RepairMembersTest(RepairCase):
             shutil.rmtree(storage)
         waits = m.launch().wait_for_log("no other member can send its state now; trying again")
         self.assertIn("restored from a backup", waits["error"])
+
+    def test_a_restore_is_not_undone(self):
+        cluster = self.serving(3)
+        leader_id = self.clients[cluster.members[0]].status().leader
+        m, other = [one for one in cluster.members if self.id_of(one) != leader_id]
+        before = self.listed(other)
+        m.terminate()
+        backup = os.path.join(m.scratch, "backup.db")
+        self.utl("snapshot", "export", m.data_dir, backup)
+        self.put_somewhere([other], b"k", b"bad")
+        shutil.rmtree(m.data_dir)
+        self.restore(backup, m, cluster, cluster.token)
+        self.assert_stops(m, "stop all members, restore all")
+        self.assertEqual(self.listed(other), before)
+
+        for one in cluster.members:
+            if one.alive():
+                one.terminate()
+            shutil.rmtree(one.data_dir)
+            self.restore(backup, one, cluster, cluster.token)
+        cluster.start()
+        member_id = self.damaged(m)
+        self.assert_repaired(m.launch(), member_id)
+
+    def restore(self, backup, m, cluster, token):
+        self.utl("snapshot", "restore", backup, "--data-dir", m.data_dir, "--name", m.name,
+                 "--initial-cluster", cluster.initial_cluster(),
+                 "--initial-advertise-peer-urls", m.peer_url, "--initial-cluster-token", token)
+
+    def test_no_learner_is_allowed(self):
+        m, *others = self.serving(3, "--max-learners", "0").members
+        member_id = self.damaged(m)
+        self.assert_stops(m, "--max-learners 1")
+        for other in others:
+            self.assertIn(member_id, self.listed(other))
+
+    def test_another_cluster_at_a_listed_url(self):
+        stranger, other, *_, m = sorted(self.serving(5).members, key=self.id_of)
+        stranger.terminate()
+        shutil.rmtree(stranger.data_dir)
+        stranger.args += ["--initial-cluster", f"{stranger.name}={stranger.peer_url}",
+                          "--initial-cluster-token", "another"]
+        stranger.start()
+        self.put_somewhere([other], b"k", b"v")
+        member_id = self.damaged(m)
+        self.assert_repaired(m.launch(), member_id)
+
+        # Its files are removed, and only the stranger is left to ask.
+        cluster_id = self.clients[m].status().header.cluster_id
+        m.terminate()
+        for directory in m.wal_dir(), os.path.dirname(m.backend_dir()):
+            shutil.rmtree(directory)
+        with open(note_of(m), "w", encoding="utf-8") as note:
+            json.dump({"part": "log", "cluster-id": f"{cluster_id:x}", "new-member-id": "abc",
+                       "cleared": True, "others": [[stranger.peer_url]]}, note)
+        m.launch().wait_for_log("this member cannot find its cluster to join it again; "
+                                "trying again")
+        m.kill()
+        m.args.append("--force-new-cluster")
+        self.assertEqual(m.run_to_end(), 1)
+        self.assertIn("Start it without --force-new-cluster", m.log()[-1]["error"])
 
     def utl(self, *args):
         subprocess.run([os.environ["ETCDDUTL_BINARY"], *args], check=True, capture_output=True)

@@ -37,6 +37,34 @@ class BesideTheFirstReleaseTest(RepairCase):
         other.start()
         self.assert_repaired(m.launch(), member_id)
 
+    def test_no_learner_is_allowed(self):
+        m, other, _ = self.serving(3, "--max-learners", "0", places=[{}, {}, self.old]).members
+        member_id = self.id_of(m)
+        m.terminate()
+        damage_log(m)
+        self.assert_stops(m, "--max-learners 1")
+        self.assertIn(member_id, self.listed(other))
+
+    def test_it_has_made_a_copy_a_cluster_of_its_own(self):
+        m = self.serving(3).members[0]
+        m.terminate()
+        copy = self.copy_of(m)
+        m.start()
+        copy.program = self.old["program"]
+        copy.args.append("--force-new-cluster")
+        copy.start().terminate()
+        copy.args.pop()
+        copy.program = m.program
+        copy.start()
+
+    def test_it_answers_at_the_address_of_another_member(self):
+        m, old, _ = self.serving(3, places=[{}, self.old, {}]).members
+        m.terminate()
+        old.terminate()
+        m.peer_port, old.peer_port = old.peer_port, m.peer_port
+        old.start()
+        self.assertIn("answers at the peer URLs of this member", m.start().log_text())
+
 
 class BesideEtcdTest(RepairCase):
 

@@ -305,14 +305,27 @@ TEST_F(MemberLogTest, TheLogAndTheStorageMustHaveOneOwner) {
   EXPECT_EQ(found().member_id, 0u);
   MakeLog(20);
   EXPECT_EQ(found().member_id, kSelf);
-  ASSERT_TRUE(RecordOwner(fs_, dir_, {kSelf, kClusterId, "/a \xff\n", {"http://self:1"}}).ok());
-  EXPECT_EQ(found().data_dir, "/a \xff\n");
+  ASSERT_TRUE(RecordOwner(fs_, dir_, {kSelf, kClusterId, {"/a \xff\n", "/w", true}, {"http://s:1"}}).ok());
+  EXPECT_EQ(found().place.data_dir, "/a \xff\n");
+  EXPECT_EQ(found().place.wal_dir, "/w");
+  EXPECT_TRUE(found().place.wal_has_device);
   for (const Owner& other : {Owner{kSelf + 1, kClusterId, {}, {}}, Owner{kSelf, 1, {}, {}}}) {
     ASSERT_TRUE(RecordOwner(fs_, dir_, other).ok());
     EXPECT_TRUE(absl::IsFailedPrecondition(FindOwner(fs_, dir_).status()));
   }
   fs_.Corrupt(OwnerPath(dir_), 23, 1);
   EXPECT_EQ(found().cluster_id, kClusterId) << "a damaged file says nothing";
+}
+
+TEST_F(MemberLogTest, AnOldSegmentThatCannotBeOpenedHidesNoOwner) {
+  MakeLog(20);
+  const std::string old = base::JoinPath(dir_.WalDir(), "0000000000000000-0000000000000000.wal");
+  const std::string last = base::JoinPath(dir_.WalDir(), "0000000000000001-0000000000000001.wal");
+  ASSERT_TRUE(fs_.Rename(old, last).ok());
+  ASSERT_TRUE(fs_.CreateDirs(old).ok());
+  const auto owner = FindOwner(fs_, dir_);
+  ASSERT_TRUE(owner.ok()) << owner.status();
+  EXPECT_EQ(owner->value_or(Owner()).member_id, kSelf);
 }
 
 TEST_F(MemberLogTest, ADamagedLogSaysSo) {

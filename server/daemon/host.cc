@@ -3,8 +3,9 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <filesystem>
-#include <system_error>
+#include <array>
+#include <climits>
+#include <cstdlib>
 #include <utility>
 
 #include "server/config/resolve.h"
@@ -19,10 +20,12 @@ constexpr absl::Duration kWaitingTurnMax = absl::Milliseconds(50);
 }  // namespace
 
 Host::Location DaemonHost::Locate(const std::string& path) {
-  std::error_code error;
-  const std::filesystem::path real = std::filesystem::weakly_canonical(path, error);
+  std::array<char, PATH_MAX> real = {};
   struct stat facts = {};
-  return {error ? path : real.string(), ::stat(path.c_str(), &facts) == 0 ? facts.st_dev : 0};
+  if (::realpath(path.c_str(), real.data()) == nullptr || ::stat(real.data(), &facts) != 0) {
+    return {path, 0};
+  }
+  return {real.data(), facts.st_dev};
 }
 
 bool DaemonHost::Wait(absl::Duration duration) {

@@ -305,7 +305,8 @@ TEST_F(MemberLogTest, TheLogAndTheStorageMustHaveOneOwner) {
   EXPECT_EQ(found().member_id, 0u);
   MakeLog(20);
   EXPECT_EQ(found().member_id, kSelf);
-  ASSERT_TRUE(RecordOwner(fs_, dir_, {kSelf, kClusterId, {"/a \xff\n", "/w", true}, {"http://s:1"}}).ok());
+  const Place place{"/a \xff\n", "/w", true};
+  ASSERT_TRUE(RecordOwner(fs_, dir_, {kSelf, kClusterId, place, {"http://self:1"}}).ok());
   EXPECT_EQ(found().place.data_dir, "/a \xff\n");
   EXPECT_EQ(found().place.wal_dir, "/w");
   EXPECT_TRUE(found().place.wal_has_device);

@@ -45,6 +45,8 @@ absl::Status DaemonHost::Listen(const Config& config) {
 
 absl::StatusOr<PeerReply> DaemonHost::Ask(std::vector<std::string> urls, PeerRequest request,
                                           absl::Duration timeout) {
+  // The timeout counts from the loop's last turn, and a start blocks for long between turns.
+  parts_.loop->RunTurn(absl::ZeroDuration());
   return peers_.AskNow(std::move(urls), std::move(request), timeout);
 }
 

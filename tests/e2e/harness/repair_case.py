@@ -1,5 +1,6 @@
 """What the tests of repairs beside an operator have in common."""
 
+import http.client
 import os
 import shutil
 
@@ -62,6 +63,23 @@ class RepairCase(case.ProcessesTest):
         copy = self.member(*m.args, program=m.program)
         shutil.copytree(m.data_dir, copy.data_dir)
         return copy
+
+    def assert_starts_after_swap(self, m, other):
+        """Each listens at the peer URL of the other one, so they need not become ready."""
+        def other_serves():
+            connection = http.client.HTTPConnection(other.host, other.peer_port, timeout=20)
+            try:
+                connection.request("GET", "/members")
+                return connection.getresponse().status == 200
+            finally:
+                connection.close()
+
+        m.terminate()
+        other.terminate()
+        m.peer_port, other.peer_port = other.peer_port, m.peer_port
+        other.launch().wait_for_log("restarting local member")
+        self.until("the other member", other_serves)
+        m.launch().wait_for_log("restarting local member")
 
     def assert_stops(self, m, text):
         """The member ends by itself, says this, and keeps its log."""

@@ -57,11 +57,7 @@ class AddressTest(RepairCase):
 
     def test_two_members_swap_their_addresses(self):
         m, other, _ = self.serving(3).members
-        m.terminate()
-        other.terminate()
-        m.peer_port, other.peer_port = other.peer_port, m.peer_port
-        other.start()
-        m.start()
+        self.assert_starts_after_swap(m, other)
 
     def test_a_copy_after_member_update(self):
         m, other, _ = self.serving(3).members

@@ -59,11 +59,7 @@ class BesideTheFirstReleaseTest(RepairCase):
 
     def test_it_answers_at_the_address_of_another_member(self):
         m, old, _ = self.serving(3, places=[{}, self.old, {}]).members
-        m.terminate()
-        old.terminate()
-        m.peer_port, old.peer_port = old.peer_port, m.peer_port
-        old.start()
-        m.start()
+        self.assert_starts_after_swap(m, old)
 
 
 class BesideEtcdTest(RepairCase):

@@ -1,6 +1,11 @@
 #include "server/daemon/host.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
+#include <array>
+#include <climits>
+#include <cstdlib>
 #include <utility>
 
 #include "server/config/resolve.h"
@@ -13,6 +18,15 @@ namespace {
 constexpr absl::Duration kWaitingTurnMax = absl::Milliseconds(50);
 
 }  // namespace
+
+Host::Location DaemonHost::Locate(const std::string& path) {
+  std::array<char, PATH_MAX> real = {};
+  struct stat facts = {};
+  if (::realpath(path.c_str(), real.data()) == nullptr || ::stat(real.data(), &facts) != 0) {
+    return {path, 0};
+  }
+  return {real.data(), facts.st_dev};
+}
 
 bool DaemonHost::Wait(absl::Duration duration) {
   const absl::Duration end = clock().Monotonic() + duration;
@@ -31,6 +45,8 @@ absl::Status DaemonHost::Listen(const Config& config) {
 
 absl::StatusOr<PeerReply> DaemonHost::Ask(std::vector<std::string> urls, PeerRequest request,
                                           absl::Duration timeout) {
+  // The timeout counts from the loop's last turn, and a start blocks for long between turns.
+  parts_.loop->RunTurn(absl::ZeroDuration());
   return peers_.AskNow(std::move(urls), std::move(request), timeout);
 }
 

@@ -35,34 +35,6 @@ absl::Status LookupFailed(const std::string& name, int error) {
   return absl::UnavailableError(text);
 }
 
-// The SRV records in a DNS message.
-absl::StatusOr<std::vector<SrvRecord>> ParseAnswer(const std::vector<unsigned char>& answer,
-                                                   int size, const std::string& name) {
-  const absl::Status unreadable =
-      absl::UnavailableError(absl::StrCat("lookup ", name, ": unreadable answer"));
-  ns_msg message{};
-  if (ns_initparse(answer.data(), size, &message) != 0) return unreadable;
-  std::vector<SrvRecord> records;
-  for (int i = 0; i < ns_msg_count(message, ns_s_an); ++i) {
-    ns_rr record{};
-    if (ns_parserr(&message, ns_s_an, i, &record) != 0) return unreadable;
-    if (ns_rr_type(record) != ns_t_srv) continue;
-    if (ns_rr_rdlen(record) <= kSrvHeadBytes) return unreadable;
-    const unsigned char* const data = ns_rr_rdata(record);
-    char target[NS_MAXDNAME];
-    if (ns_name_uncompress(ns_msg_base(message), ns_msg_end(message), data + kSrvHeadBytes, target,
-                           sizeof target) < 0) {
-      return unreadable;
-    }
-    // The target "." says that the service is decidedly not there (RFC 2782).
-    if (target[0] == '\0' || std::string(target) == ".") continue;
-    const auto number = [data](int at) { return static_cast<uint16_t>(ns_get16(data + at)); };
-    records.push_back({target, number(4), number(0), number(2)});
-  }
-  if (records.empty()) return LookupFailed(name, NO_DATA);
-  return records;
-}
-
 class DnsResolver final : public SrvResolver {
  public:
   explicit DnsResolver(std::optional<uint16_t> dns_port) : dns_port_(dns_port) {}
@@ -84,7 +56,8 @@ class DnsResolver final : public SrvResolver {
     const int size = res_nsearch(&state, name.c_str(), ns_c_in, ns_t_srv, answer.data(),
                                  static_cast<int>(answer.size()));
     if (size < 0) return LookupFailed(name, state.res_h_errno);
-    return ParseAnswer(answer, size, name);
+    return ParseSrvAnswer({reinterpret_cast<const char*>(answer.data()), static_cast<size_t>(size)},
+                          name);
   }
 
   absl::StatusOr<std::vector<std::string>> LookupHost(const std::string& host) override {
@@ -121,6 +94,34 @@ class DnsResolver final : public SrvResolver {
 };
 
 }  // namespace
+
+absl::StatusOr<std::vector<SrvRecord>> ParseSrvAnswer(std::string_view answer,
+                                                      const std::string& name) {
+  const absl::Status unreadable =
+      absl::UnavailableError(absl::StrCat("lookup ", name, ": unreadable answer"));
+  ns_msg message{};
+  const auto* const bytes = reinterpret_cast<const unsigned char*>(answer.data());
+  if (ns_initparse(bytes, static_cast<int>(answer.size()), &message) != 0) return unreadable;
+  std::vector<SrvRecord> records;
+  for (int i = 0; i < ns_msg_count(message, ns_s_an); ++i) {
+    ns_rr record{};
+    if (ns_parserr(&message, ns_s_an, i, &record) != 0) return unreadable;
+    if (ns_rr_type(record) != ns_t_srv) continue;
+    if (ns_rr_rdlen(record) <= kSrvHeadBytes) return unreadable;
+    const unsigned char* const data = ns_rr_rdata(record);
+    char target[NS_MAXDNAME];
+    if (ns_name_uncompress(ns_msg_base(message), ns_msg_end(message), data + kSrvHeadBytes, target,
+                           sizeof target) < 0) {
+      return unreadable;
+    }
+    // The target "." says that the service is decidedly not there (RFC 2782).
+    if (target[0] == '\0' || std::string(target) == ".") continue;
+    const auto number = [data](int at) { return static_cast<uint16_t>(ns_get16(data + at)); };
+    records.push_back({target, number(4), number(0), number(2)});
+  }
+  if (records.empty()) return LookupFailed(name, NO_DATA);
+  return records;
+}
 
 std::unique_ptr<SrvResolver> NewDnsResolver(std::optional<uint16_t> dns_port) {
   return std::make_unique<DnsResolver>(dns_port);

@@ -12,6 +12,9 @@ JOBS ?= $(shell nproc)
 DATA_DIR ?= default.etcd
 CLUSTER_DIR ?= cluster.etcd
 PREFIX ?= /usr/local
+# How long `make fuzz` runs each target, and which ones; none: all.
+FUZZ_SECONDS ?= 300
+FUZZ_TARGETS ?=
 # Runs ctest, and ends with what passed, failed and was skipped.
 REPORT = python3 -B tests/report/report.py
 NOT_SHORT = long|docker|slow|ecosystem
@@ -33,7 +36,7 @@ endef
 
 .PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
 .PHONY: lint test-long test-ecosystem deps deps-test install-test-packages build release image
-.PHONY: install install-names package deps-arm64 package-arm64 test-arm64
+.PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz
 
 help:
 	@echo 'make run       build and start a member on port 2379, data in ./$(DATA_DIR)'
@@ -48,6 +51,7 @@ help:
 	@echo 'make mutation  break raft/ rule by rule and see whether its tests notice'
 	@echo 'make bench     compare with Debian'"'"'s etcd (about 15 minutes)'
 	@echo 'make sanitize  the fast tests under ASan+UBSan and TSan'
+	@echo 'make fuzz      each parser under libFuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS)'
 	@echo 'make format    format the sources'
 
 deps:
@@ -156,6 +160,11 @@ sanitize: deps-test
 	@$(call configure,tsan)
 	cmake --build --preset tsan -j $(JOBS)
 	ctest --preset tsan
+
+fuzz: deps-test
+	@$(call configure,fuzz)
+	cmake --build --preset fuzz -j $(JOBS)
+	python3 -B tests/fuzz/fuzz.py run --seconds $(FUZZ_SECONDS) --jobs $(JOBS) $(FUZZ_TARGETS)
 
 format:
 	git ls-files '*.cc' '*.h' | xargs clang-format -i

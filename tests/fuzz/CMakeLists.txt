@@ -1,27 +1,39 @@
-# Targets of tests/fuzz/; see README.md there.
-# With clang each is a libFuzzer program; otherwise it mutates by itself and ctest runs it a bit.
-function(etcdd_fuzz name)
-  etcdd_binary(NAME ${name} ${ARGN})
-  if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
-    target_compile_definitions(${name} PRIVATE ETCDD_LIBFUZZER)
-    target_compile_options(${name} PRIVATE -fsanitize=fuzzer)
-    set_target_properties(${name} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)  # made without that
-    target_link_options(${name} PRIVATE -fsanitize=fuzzer)
-    add_test(NAME ${name} COMMAND ${name} -runs=20000)
-  else()
-    add_test(NAME ${name} COMMAND ${name} 20000)
-  endif()
-  set_tests_properties(${name} PROPERTIES LABELS fast TIMEOUT 120)
-endfunction()
+# One program for all targets; see README.md. With the preset `fuzz` libFuzzer drives it; in every
+# other build it replays the corpora.
 
-etcdd_fuzz(wal_record_fuzz SOURCES wal_record_fuzz.cc DEPENDS etcdd_wal etcdd_test_support)
-etcdd_fuzz(image_fuzz SOURCES image_fuzz.cc DEPENDS etcdd_backend)
-etcdd_fuzz(bolt_fuzz SOURCES bolt_fuzz.cc DEPENDS etcdd_bolt_fixture)
-etcdd_fuzz(peer_stream_fuzz SOURCES peer_stream_fuzz.cc DEPENDS etcdd_transport)
-etcdd_fuzz(gateway_json_fuzz SOURCES gateway_json_fuzz.cc DEPENDS etcdd_json etcdd_proto)
+# Parsers whose libraries would bring RocksDB, gRPC and the whole member into a build for fuzzing.
+set(parsers
+    ${PROJECT_SOURCE_DIR}/mvcc/backend/rocks_manifest.cc
+    ${PROJECT_SOURCE_DIR}/proxy/grpc_link.cc
+    ${PROJECT_SOURCE_DIR}/server/discovery/dns_resolver.cc
+    ${PROJECT_SOURCE_DIR}/server/discovery/srv.cc
+    ${PROJECT_SOURCE_DIR}/server/healing/damage_note.cc
+    ${PROJECT_SOURCE_DIR}/server/http/target.cc
+    ${PROJECT_SOURCE_DIR}/server/member/lease_exchange.cc)
 
-# Those with the common main.
-etcdd_fuzz(grpc_message_fuzz SOURCES driver.cc grpc_message_fuzz.cc DEPENDS etcdd_net)
-etcdd_fuzz(http1_session_fuzz SOURCES driver.cc http1_session_fuzz.cc DEPENDS net_test_support)
-etcdd_fuzz(http2_session_fuzz SOURCES driver.cc http2_session_fuzz.cc DEPENDS net_test_support)
-etcdd_fuzz(websocket_fuzz SOURCES driver.cc websocket_fuzz.cc DEPENDS net_test_support)
+# It alone depends on whether libFuzzer is there.
+set_source_files_properties(driver.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+etcdd_binary(
+  NAME fuzzer
+  SOURCES
+    bench_client_fuzz.cc certificate_fuzz.cc client_fuzz.cc config_fuzz.cc jwt_fuzz.cc
+    stored_fuzz.cc text_fuzz.cc wire_fuzz.cc
+    bolt_fuzz.cc gateway_json_fuzz.cc grpc_message_fuzz.cc http1_session_fuzz.cc
+    http2_session_fuzz.cc image_fuzz.cc peer_page_fuzz.cc peer_stream_fuzz.cc
+    driver.cc wal_record_fuzz.cc websocket_fuzz.cc
+    ${parsers}
+  DEPENDS
+    etcdd_apply_wire etcdd_auth etcdd_bench_client etcdd_bolt_fixture etcdd_flags etcdd_json
+    etcdd_membership etcdd_mvcc etcdd_proto etcdd_snap etcdd_transport etcdd_wal net_test_support
+    resolv)
+
+if(ETCDD_SANITIZE MATCHES "fuzzer")
+  set_source_files_properties(driver.cc PROPERTIES COMPILE_DEFINITIONS ETCDD_LIBFUZZER
+                              SKIP_PRECOMPILE_HEADERS ON)
+  target_link_options(fuzzer PRIVATE -fsanitize=fuzzer)
+  # Generated code is not ours to check, and takes minutes to build with sanitizers.
+  target_compile_options(etcdd_proto PRIVATE -fno-sanitize=all -O0 -g0)
+else()
+  add_test(NAME fuzz_corpora COMMAND fuzzer ${CMAKE_CURRENT_SOURCE_DIR}/testdata)
+  set_tests_properties(fuzz_corpora PROPERTIES LABELS fast TIMEOUT 300)
+endif()

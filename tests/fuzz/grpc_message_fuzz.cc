@@ -6,8 +6,6 @@
 #include <string>
 #include <vector>
 
-#include <zlib.h>
-
 #include "server/base/check.h"
 #include "server/net/http2/grpc_codec.h"
 #include "tests/fuzz/driver.h"
@@ -48,31 +46,8 @@ Outcome Read(std::string_view bytes, net::MessageEncoding encoding, size_t step)
   return outcome;
 }
 
-std::string Gzip(std::string text) {
-  z_stream stream{};
-  ETCDD_CHECK(deflateInit2(&stream, 9, Z_DEFLATED, 16 + MAX_WBITS, 8, Z_DEFAULT_STRATEGY) == Z_OK);
-  std::string out(text.size() + 100, '\0');
-  stream.next_in = reinterpret_cast<Bytef*>(text.data());
-  stream.avail_in = static_cast<uInt>(text.size());
-  stream.next_out = reinterpret_cast<Bytef*>(out.data());
-  stream.avail_out = static_cast<uInt>(out.size());
-  ETCDD_CHECK(deflate(&stream, Z_FINISH) == Z_STREAM_END);
-  out.resize(stream.total_out);
-  deflateEnd(&stream);
-  return out;
-}
-
-std::string Framed(std::string_view message, bool compressed) {
-  std::string frame(net::kMessagePrefixBytes, '\0');
-  net::WriteMessagePrefix(message.size(), frame.data());
-  frame[0] = compressed ? 1 : 0;
-  return frame.append(message);
-}
-
-}  // namespace
-
-void FuzzOne(std::string_view input) {
-  if (input.empty()) return;
+bool FuzzGrpcMessage(std::string_view input) {
+  if (input.empty()) return false;
   const auto encoding = static_cast<net::MessageEncoding>(static_cast<uint8_t>(input[0]) % 3);
   const size_t step = static_cast<uint8_t>(input[0]) / 3 + size_t{1};
   input.remove_prefix(1);
@@ -85,17 +60,11 @@ void FuzzOne(std::string_view input) {
   const auto back = net::DecodeBinaryHeader(net::EncodeBinaryHeader(input));
   ETCDD_CHECK(back.has_value() && *back == input);
   net::DecodeBinaryHeader(input);
+  ETCDD_CHECK(net::PercentDecode(net::PercentEncode(input)) == input);
+  return !whole.messages.empty();
 }
 
-std::vector<std::string> GoodInputs() {
-  const std::string text(1000, 'a');
-  return {std::string(1, '\0') + Framed("one", false) + Framed("", false) + Framed("three", false),
-          std::string(1, '\x10') + Framed(Gzip(text), true) + Framed("plain", false),
-          "\x02" + Framed("x", true),
-          "\x01"
-          "10S",
-          "\x01"
-          "/pkg.Service/Method"};
-}
+const Target kGrpcMessageTarget("grpc_message", FuzzGrpcMessage);
 
+}  // namespace
 }  // namespace etcdd::testing

@@ -10,27 +10,15 @@
 #include "tests/fuzz/session_host.h"
 
 namespace etcdd::testing {
+namespace {
 
-void FuzzOne(std::string_view input) {
+bool FuzzHttp1Session(std::string_view input) {
   static SessionHost host;
-  host.Run(std::make_unique<net::Http1Session>(&host.http, static_cast<net::SessionHost*>(&host)),
+  return host.Run(std::make_unique<net::Http1Session>(&host.http, static_cast<net::SessionHost*>(&host)),
            input);
 }
 
-std::vector<std::string> GoodInputs() {
-  return {
-      "\xff"
-      "GET /health HTTP/1.1\r\nHost: a\r\nx: yy\r\n\r\nGET /s HTTP/1.0\r\n\r\n",
-      "\x10"
-      "POST / HTTP/1.1\r\nContent-Length: 4\r\nExpect: 100-continue\r\n\r\nbody"
-      "HEAD /s HTTP/1.1\r\n\r\nGET /h HTTP/1.1\r\n\r\n",
-      "\x08"
-      "POST /p HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n3;x=\"y\"\r\nabc\r\n"
-      "1\r\nh\r\n2\r\nde\r\n0\r\nTrailer: t\r\n\r\nGET / HTTP/1.1\r\nConnection: close\r\n\r\n",
-      "\x40"
-      "GET /ws HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
-      "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n",
-  };
-}
+const Target kHttp1SessionTarget("http1_session", FuzzHttp1Session);
 
+}  // namespace
 }  // namespace etcdd::testing

@@ -1,12 +1,8 @@
 // Feeds arbitrary bytes to the reader of backend images: as an image, and as the payload of a frame
 // whose checksums are right. Whatever they are, it takes them apart or refuses them, the same way
 // in any pieces; what it accepts is what the writer would write again.
-//
-// Built with clang's -fsanitize=fuzzer it is driven by libFuzzer. Otherwise it has a main of its
-// own that mutates good images: image_fuzz [runs] [seed].
 
 #include <cstdint>
-#include <cstdlib>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -17,8 +13,7 @@
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/crc32c.h"
-#include "server/base/random.h"
-#include "tests/fuzz/mutate.h"
+#include "tests/fuzz/driver.h"
 
 namespace etcdd::mvcc {
 namespace {
@@ -107,55 +102,12 @@ bool CheckPayload(std::string_view bytes) {
   return CheckImage(image);
 }
 
-}  // namespace
-
-void FuzzOne(std::string_view bytes) {
+bool FuzzImage(std::string_view bytes) {
   CheckImage(bytes);
-  CheckPayload(bytes);
+  return CheckPayload(bytes);
 }
 
-}  // namespace etcdd::mvcc
-
-#ifdef ETCDD_LIBFUZZER
-
-extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  etcdd::mvcc::FuzzOne({reinterpret_cast<const char*>(data), size});
-  return 0;
-}
-
-#else
-
-namespace etcdd::mvcc {
-namespace {
-
-std::string GoodImage() {
-  MemBackend backend;
-  Fill({{Bucket::kAuth, "", ""},
-        {Bucket::kKey, std::string(17, 'k'), std::string(300, 'v')},
-        {Bucket::kKey, std::string(17, 'l'), "value"},
-        {Bucket::kMeta, "consistent_index", "01234567"}},
-       backend);
-  return Image(backend);
-}
+const testing::Target kImageTarget("image", FuzzImage);
 
 }  // namespace
 }  // namespace etcdd::mvcc
-
-int main(int argc, char** argv) {
-  const uint64_t runs = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 100'000;
-  const uint64_t seed = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 1;
-  const auto random = etcdd::base::NewSeededRandom(seed);
-  const std::string good = etcdd::mvcc::GoodImage();
-  // What is between the first frame's head and the end: the records.
-  const std::string records = good.substr(16 + 12 + 1, good.size() - (16 + 12 + 1) - (12 + 13));
-  ETCDD_CHECK(etcdd::mvcc::CheckImage(good));
-  ETCDD_CHECK(etcdd::mvcc::CheckPayload(records));
-  for (uint64_t run = 0; run < runs; ++run) {
-    std::string bytes = random->Uniform(2) == 0 ? good : records;
-    etcdd::testing::Mutate(*random, &bytes);
-    etcdd::mvcc::FuzzOne(bytes);
-  }
-  return 0;
-}
-
-#endif

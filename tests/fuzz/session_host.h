@@ -45,9 +45,10 @@ class SessionHost final : public net::SessionHost {
   }
 
   // One connection from its first byte to its loss. The first byte of `input` says how the rest is
-  // cut into pieces.
-  void Run(std::unique_ptr<net::ProtocolSession> session, std::string_view input) {
-    if (input.empty()) return;
+  // cut into pieces. True when the session has answered.
+  bool Run(std::unique_ptr<net::ProtocolSession> session, std::string_view input) {
+    if (input.empty()) return false;
+    bool answered = false;
     const size_t step = static_cast<uint8_t>(input.front()) + size_t{1};
     input.remove_prefix(1);
     while (!input.empty() && !session->finished()) {
@@ -55,7 +56,7 @@ class SessionHost final : public net::SessionHost {
       input.remove_prefix(piece.size());
       if (session->wants_input()) session->Receive(piece);
       loop_.RunTurn(absl::ZeroDuration());
-      TakeOutput(*session);
+      answered = TakeOutput(*session) || answered;
     }
     clock_.Advance(absl::Minutes(6));  // whatever waits for more has waited long enough
     loop_.RunTurn(absl::ZeroDuration());
@@ -65,6 +66,7 @@ class SessionHost final : public net::SessionHost {
     held_.clear();
     services.Forget();
     loop_.RunTurn(absl::ZeroDuration());
+    return answered;
   }
 
   net::EventLoop& loop() override { return loop_; }
@@ -77,13 +79,16 @@ class SessionHost final : public net::SessionHost {
   net::Http1Options http;
 
  private:
-  void TakeOutput(net::ProtocolSession& session) {
+  bool TakeOutput(net::ProtocolSession& session) {
+    bool any = false;
     net::OutputBuffer out;
     for (int i = 0; i < 4; ++i) {
       session.Produce(&out);
       ETCDD_CHECK(out.size() <= 2 * net::kWriteBytesMax + net::kHttp1QueueBytesHigh);
+      any = any || !out.empty();
       out.Clear();
     }
+    return any;
   }
 
   // The end of the target says what to do.

@@ -18,32 +18,16 @@ std::string Upgrade(std::string_view target) {
          "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
 }
 
-std::string Frame(int first, std::string_view payload) {
-  std::string frame = {static_cast<char>(first), static_cast<char>(0x80 | payload.size())};
-  return frame.append(4, '\0').append(payload);
-}
-
-}  // namespace
-
-void FuzzOne(std::string_view input) {
+bool FuzzWebsocket(std::string_view input) {
   static SessionHost host;
-  if (input.empty()) return;
+  if (input.empty()) return false;
   auto session =
       std::make_unique<net::Http1Session>(&host.http, static_cast<net::SessionHost*>(&host));
   session->Receive(Upgrade(input.back() == 'w' ? "/ws" : "/wsp"));
-  host.Run(std::move(session), input);
+  return host.Run(std::move(session), input);
 }
 
-std::vector<std::string> GoodInputs() {
-  return {
-      "\xff" + Frame(0x81, "{\"a\":1}") + Frame(0x89, "ping") +
-          Frame(0x88,
-                "\x03\xe8"
-                "bye"),
-      "\x07" + Frame(0x01, "par") + Frame(0x8a, "") + Frame(0x00, "t") + Frame(0x80, "s") +
-          Frame(0x81, "h") + Frame(0x82, "\xff\xfe"),
-      "\x20" + Frame(0x81, "whole") + "w",
-  };
-}
+const Target kWebsocketTarget("websocket", FuzzWebsocket);
 
+}  // namespace
 }  // namespace etcdd::testing

@@ -1,0 +1,104 @@
+// What an operator writes: the configuration file, flags and variables.
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "cmd/etcdd/command_flags.h"
+#include "cmd/etcdd/config_file.h"
+#include "cmd/etcdd/flags.h"
+#include "cmd/etcdd/yaml_value.h"
+#include "server/base/abseil.h"
+#include "server/base/check.h"
+#include "tests/fuzz/driver.h"
+
+namespace etcdd::cmd {
+namespace {
+
+std::string InQuotes(const std::string& text) {
+  return '"' + absl::StrReplaceAll(text, {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}}) + '"';
+}
+
+// On one line, with every single value in quotes.
+std::string FlowText(const YamlValue& value) {
+  if (value.kind == YamlValue::Kind::kNull) return "~";
+  std::string inside;
+  for (const YamlValue& item : value.items) inside += FlowText(item) + ", ";
+  for (const auto& [key, entry] : value.entries) {
+    inside += "? " + InQuotes(key) + " : " + FlowText(entry) + ", ";
+  }
+  if (value.kind == YamlValue::Kind::kList) return "[" + inside + "]";
+  if (value.kind == YamlValue::Kind::kMap) return "{" + inside + "}";
+  return InQuotes(value.text);
+}
+
+// A document that is written without aliases and merges reads the same. Its values make a Config or
+// an error.
+bool FuzzConfigFile(std::string_view input) {
+  constexpr size_t kWrittenBytesMax = 1 << 16;  // far from the limits of a document
+  if (const auto document = ParseYaml(input); document.ok()) {
+    const std::string text = FlowText(*document);
+    if (text.size() <= kWrittenBytesMax &&
+        std::all_of(text.begin(), text.end(), absl::ascii_isprint)) {
+      const auto again = ParseYaml(text);
+      ETCDD_CHECK_MSG(again.ok() && FlowText(*again) == text, text);
+    }
+  }
+  const auto file = ParseConfigFile(input);
+  return file.ok() && CheckFlagRules(file->values).ok() && MakeConfig(file->values).ok();
+}
+
+// What the parser of subcommands takes, its getters can read.
+void CheckCommandFlags(const std::vector<std::string>& arguments) {
+  using Type = CommandFlag::Type;
+  static constexpr CommandFlag kFlags[] = {
+      {"s", Type::kString, "", ""},    {"list", Type::kStrings, "", ""},
+      {"b", Type::kBool, "false", ""}, {"d", Type::kDuration, "1s", ""},
+      {"i", Type::kInt, "0", ""},      {"u32", Type::kUint32, "0", ""},
+      {"u", Type::kUint, "0", ""}};
+  CommandFlags flags(kFlags);
+  if (!flags.Parse(arguments).ok()) return;
+  flags.Text("s");
+  flags.Texts("list");
+  flags.Bool("b");
+  flags.Duration("d");
+  flags.Int("i");
+  flags.Int("u");
+  ETCDD_CHECK(flags.Int("u32") >= 0 && flags.Int("u32") <= UINT32_MAX);
+}
+
+// A line is an argument or a variable. A member starts, or the operator is told why not.
+bool FuzzFlags(std::string_view input) {
+  // These would open any file of the machine.
+  if (absl::StrContains(Abseil(input), "config-file") ||
+      absl::StrContains(Abseil(input), "CONFIG_FILE")) {
+    return false;
+  }
+  std::vector<std::string> arguments;
+  std::vector<std::string> environment;
+  for (const absl::string_view line : absl::StrSplit(Abseil(input), '\n')) {
+    (absl::StartsWith(line, "ETCD_") ? environment : arguments).emplace_back(line);
+  }
+  CheckCommandFlags(arguments);
+  arguments.insert(arguments.begin(), "etcdd");
+  const ParsedFlags parsed = ParseFlags(arguments, environment);
+  if (parsed.run) {
+    ETCDD_CHECK(parsed.exit_code == 0 && parsed.config.Validate().ok());
+  } else if (parsed.exit_code == 0) {
+    ETCDD_CHECK(!parsed.standard_output.empty());
+  } else {
+    ETCDD_CHECK(!parsed.standard_error.empty() || !parsed.notices.empty());
+  }
+  return parsed.run;
+}
+
+const testing::Target kConfigFileTarget("config_file", FuzzConfigFile);
+const testing::Target kFlagsTarget("flags", FuzzFlags);
+
+}  // namespace
+}  // namespace etcdd::cmd

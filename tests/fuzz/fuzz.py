@@ -73,7 +73,7 @@ class Target:
             report += f", FAILED: see {self._log}"
         for found in re.findall(r"Test unit written to (.+)", said):
             report += f"\n  as a line of {self._corpus.name}: {line_of(Path(found).read_bytes())}"
-        print(report, flush=True)
+        print(report + "\n", end="", flush=True)  # in one piece, beside other threads
         return status == 0
 
     def keep(self):
@@ -88,7 +88,7 @@ class Target:
         totals = itertools.accumulate(len(line) for line in lines)
         kept = [line for line, total in zip(lines, totals) if total <= LEARNED_CHARACTERS_MAX]
         self._corpus.write_text(written + LEARNED + "".join(sorted(kept)))
-        print(f"{self._name}: kept {len(kept)} of {len(lines)} inputs", flush=True)
+        print(f"{self._name}: kept {len(kept)} of {len(lines)} inputs\n", end="", flush=True)
         return True
 
 

@@ -14,8 +14,9 @@ namespace {
 
 bool FuzzHttp1Session(std::string_view input) {
   static SessionHost host;
-  return host.Run(std::make_unique<net::Http1Session>(&host.http, static_cast<net::SessionHost*>(&host)),
-           input);
+  return host.Run(
+      std::make_unique<net::Http1Session>(&host.http, static_cast<net::SessionHost*>(&host)),
+      input);
 }
 
 const Target kHttp1SessionTarget("http1_session", FuzzHttp1Session);

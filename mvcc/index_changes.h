@@ -41,8 +41,7 @@ class IndexChanges {
     uint32_t offset;
   };
   IndexedChange At(const Place& place) const {
-    std::string_view at = std::string_view(records_[place.record]).substr(place.offset);
-    return *TakeChange(&at);
+    return ReadChangeAgain(std::string_view(records_[place.record]).substr(place.offset));
   }
   std::string_view KeyOf(const Place& place) const { return RecordKey(At(place).stub); }
 

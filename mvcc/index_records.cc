@@ -37,6 +37,18 @@ std::optional<std::string_view> TakeStub(std::string_view* in) {
   return stub;
 }
 
+// The readers of record.h trust a stub's lengths and numbers.
+bool IsStub(std::string_view bytes) {
+  const std::optional<RecordFields> fields = DecodeRecord(bytes);
+  return fields && fields->value.empty() && IsCanonicalRecord(bytes, *fields);
+}
+
+IndexedChange MakeChange(uint64_t head, std::string_view stub) {
+  return {.stub = stub,
+          .revision = {{RecordModRevision(stub), static_cast<int64_t>(head >> 2)}, (head & 1) != 0},
+          .whole = (head & 2) != 0};
+}
+
 }  // namespace
 
 std::string IndexBaseName(int64_t revision, uint64_t number) {
@@ -145,20 +157,20 @@ std::optional<IndexedChange> TakeChange(std::string_view* in) {
   const auto head = base::TakeVarint(in);
   if (!head) return std::nullopt;
   const auto stub = TakeStub(in);
-  if (!stub) return std::nullopt;
-  IndexedChange change;
-  change.stub = *stub;
-  change.whole = (*head & 2) != 0;
-  change.revision = {{RecordModRevision(*stub), static_cast<int64_t>(*head >> 2)},
-                     (*head & 1) != 0};
-  return change;
+  if (!stub || !IsStub(*stub)) return std::nullopt;
+  return MakeChange(*head, *stub);
+}
+
+IndexedChange ReadChangeAgain(std::string_view in) {
+  const uint64_t head = *base::TakeVarint(&in);
+  return MakeChange(head, *TakeStub(&in));
 }
 
 bool TakeKey(std::string_view* in, IndexedKey* key) {
   const auto head = base::TakeVarint(in);
   if (!head) return false;
   const auto stub = TakeStub(in);
-  if (!stub) return false;
+  if (!stub || !IsStub(*stub)) return false;
   key->stub = *stub;
   key->whole = (*head & 1) != 0;
   key->leased = (*head & 2) != 0;

@@ -67,6 +67,8 @@ struct IndexedChange {
 // Takes parts off the front; nullopt or false when they are malformed.
 std::optional<int64_t> TakeJournalBegin(std::string_view* in);
 std::optional<IndexedChange> TakeChange(std::string_view* in);
+// The same without the checks, for sorting. Requires: TakeChange has taken it.
+IndexedChange ReadChangeAgain(std::string_view in);
 
 struct IndexedKey {
   std::string_view stub;

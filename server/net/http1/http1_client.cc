@@ -73,6 +73,8 @@ class Http1Client::Parser final : public http::basic_parser<false> {
   void on_response_impl(int code, BeastText, int, ErrorCode& error) override {
     error = {};
     status_ = code;
+    // It would count as informational here, and yet have a body for Beast.
+    if (code < 100) error = http::error::bad_status;
   }
   void on_field_impl(http::field, BeastText name, BeastText value, ErrorCode& error) override {
     error = {};

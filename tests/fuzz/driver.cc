@@ -71,7 +71,7 @@ extern "C" int LLVMFuzzerInitialize(int* argc, char*** argv) {
     if (argument.starts_with(kFlag)) name = argument.substr(kFlag.size());
   }
   chosen_target = etcdd::testing::FindTarget(name);
-  etcdd::base::SetLogLevel(etcdd::base::LogLevel::kFatal);
+  etcdd::base::SetLogLevel(etcdd::base::LogLevel::kPanic);  // failed checks alone
   return 0;
 }
 
@@ -126,7 +126,7 @@ void Replay(const std::filesystem::path& corpus, FuzzFunction target) {
 
 int main(int argc, char** argv) {
   ETCDD_CHECK_MSG(argc == 2, "name the folder of the corpora");
-  etcdd::base::SetLogLevel(etcdd::base::LogLevel::kFatal);
+  etcdd::base::SetLogLevel(etcdd::base::LogLevel::kPanic);  // failed checks alone
   const std::filesystem::path folder = argv[1];
   for (const auto& corpus : std::filesystem::directory_iterator(folder)) {
     etcdd::testing::FindTarget(corpus.path().stem());

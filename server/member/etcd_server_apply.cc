@@ -41,10 +41,10 @@ void EtcdServer::FinishRequest(uint64_t id, apply::ApplyResult result, absl::Dur
     // --force-new-cluster on this member keeps what its WAL has.
     done = [this, send = std::move(done)](absl::Status status, base::Reply reply) mutable {
       if (stopped_ || !raft_->RepliesMustWait()) return send(std::move(status), std::move(reply));
-      raft_->HoldReply([send = std::move(send), status = std::move(status),
-                        reply = std::move(reply)]() mutable {
-        send(std::move(status), std::move(reply));
-      });
+      raft_->HoldReply(
+          [send = std::move(send), status = std::move(status), reply = std::move(reply)]() mutable {
+            send(std::move(status), std::move(reply));
+          });
     };
   }
   if (result.raise_no_space) {

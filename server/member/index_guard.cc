@@ -82,8 +82,7 @@ absl::Status CheckLeaseEndFits(const mvcc::StoreStats& stats, const lease::Lesso
   return absl::FailedPreconditionError(absl::StrCat(
       "the end of the largest lease deletes ", end.keys, " keys at once and takes about ",
       LeastBytes(end), " bytes of memory; keys and leases take ", held, ", the rest ",
-      kIdleMemberBytes, ", and this member may use ", budget.limit_bytes, "; give it ",
-      enough,
+      kIdleMemberBytes, ", and this member may use ", budget.limit_bytes, "; give it ", enough,
       " or more (the container's limit, or --memory-limit-bytes) until that lease has ended"));
 }
 

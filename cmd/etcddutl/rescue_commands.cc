@@ -168,6 +168,11 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   PrintFindings(report.lost);
   std::printf("saved to %s: %lu revisions of keys up to revision %ld, %lu entries of the log\n",
               flags.to.c_str(), report.records, report.revision, report.entries);
+  if (report.had_others) {
+    std::printf(
+        "if the other members have a majority, do not use this directory: start the damaged "
+        "member, and it repairs itself. Otherwise stop all members first\n");
+  }
   std::printf("start it with: etcdd --data-dir %s%s\n", flags.to.c_str(),
               report.had_others ? " --force-new-cluster (the first time only)" : "");
   return absl::OkStatus();

@@ -6,6 +6,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
 
@@ -105,7 +106,14 @@ absl::StatusOr<DatabaseFile> OpenChecked(base::FileSystem& fs, const std::string
   }
   DatabaseFile opened;
   opened.has_checksum = wanted != Checksum::kIgnored && EndsWithHash(size);
-  if (opened.has_checksum) ETCDD_RETURN_IF_ERROR(CheckHash(file, size, path));
+  if (EndsWithHash(size)) {
+    const absl::Status checked = CheckHash(file, size, path);
+    if (!checked.ok() && opened.has_checksum) return checked;
+    if (!checked.ok()) {
+      ETCDD_LOG(kWarn, "--skip-hash-check accepts a wrong checksum; keys or values may be changed",
+                {{"path", path}});
+    }
+  }
   ETCDD_ASSIGN_OR_RETURN(opened.reader, bolt::FileReader::Open(std::move(owned), path));
   if (wanted == Checksum::kIfThere && !opened.has_checksum) {
     ETCDD_RETURN_IF_ERROR(CheckEnd(file, *opened.reader, path));

@@ -137,7 +137,7 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
       consensus::RaftLoop::Parts{parts_.strand, parts_.clock, this, writer, reader,
                                  &metrics_->late_heartbeats},
       consensus::RaftLoopOptions{options_.tick_interval, request_timeout_,
-                                 options_.timeouts().election},
+                                 options_.timeouts().election / 2},
       std::move(node), std::move(bootstrapped.storage), std::move(bootstrapped.wal));
   return absl::OkStatus();
 }

@@ -187,6 +187,12 @@ absl::Status ForceNewCluster(base::FileSystem& fs, const BootstrapOptions& optio
              {"last-index", last_index},
              {"changes", changes.size()}});
   for (const raft::ConfChange& change : changes) {
+    if (change.type == ConfChangeType::kRemoveNode) {
+      ETCDD_LOG(kWarn,
+                "--force-new-cluster removes another member, which stops if it runs; omit the flag "
+                "at the next start",
+                {{"removed-member-id", base::LogId(change.node_id)}});
+    }
     end[++last_index] = {kConfChange, log.term, std::string(raft::Encode(change).view())};
   }
   if (log.downgrading) {

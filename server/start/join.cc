@@ -164,6 +164,7 @@ absl::Status CheckNeverStarted(const Config& config, const RemoteCluster& cluste
   const std::string text = base::LogId(id);
   return absl::FailedPreconditionError(absl::StrCat(
       "member ", text, " has already been bootstrapped, but its data is not in ", config.data_dir,
+      "; if it was moved or its disk is not mounted, put it back or correct --data-dir",
       "; if it is lost, replace the member: `etcdctl member remove ", text,
       "`, `etcdctl member add ", config.name,
       " --peer-urls=", absl::StrJoin(UrlTexts(config.initial_advertise_peer_urls), ","),

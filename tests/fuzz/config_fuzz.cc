@@ -42,11 +42,11 @@ std::string FlowText(const YamlValue& value) {
 bool FuzzConfigFile(std::string_view input) {
   constexpr size_t kWrittenBytesMax = 1 << 16;  // far from the limits of a document
   if (const auto document = ParseYaml(input); document.ok()) {
-    const std::string text = FlowText(*document);
+    const std::string text = FlowText(document->first);
     if (text.size() <= kWrittenBytesMax &&
         std::all_of(text.begin(), text.end(), absl::ascii_isprint)) {
       const auto again = ParseYaml(text);
-      ETCDD_CHECK_MSG(again.ok() && FlowText(*again) == text, text);
+      ETCDD_CHECK_MSG(again.ok() && FlowText(again->first) == text, text);
     }
   }
   const auto file = ParseConfigFile(input);

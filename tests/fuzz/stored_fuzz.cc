@@ -11,7 +11,7 @@
 #include "mvcc/index_records.h"
 #include "server/base/check.h"
 #include "server/healing/damage_note.h"
-#include "server/memory/memory_limit.h"
+#include "server/memory/control_groups.h"
 #include "snap/membership_json.h"
 #include "snap/snapshot_file.h"
 #include "tests/fuzz/driver.h"
@@ -108,7 +108,7 @@ void CheckDamageNote(std::string_view text) {
 bool FuzzSmallFiles(std::string_view input) {
   CheckDamageNote(input);
   const testing::Parts parts(input);
-  server::FindMemoryGroups(parts[0], parts[1]);
+  server::FindControlGroups("memory", parts[0], parts[1]);
   snap::DecodeSnapshotFile(input).IgnoreError();
   const auto membership = snap::ParseMembershipJson(input);
   if (!membership.ok()) return false;

@@ -269,7 +269,7 @@ class BannedCallsTest(unittest.TestCase):
         ("server/base/clock.cc", "std::chrono::steady_clock::now();"),
         ("server/base/check.cc", "std::abort();"), ("cmd/etcdd/main.cc", "std::cout << 1;"),
         ("server/daemon/daemon.cc", "std::exit(1);"), ("tests/bench/a.cc", "absl::Now();"),
-        ("server/base/posix_file_system.cc", "open(p, 0); std::filesystem::remove(p);"),
+        ("server/base/posix_file_system.cc", "open(p, 0);"),
         ("tests/a.cc", "std::mutex m; std::ifstream in(p);"), ("raft/a.cc", "using std::move;"),
         ("server/a.cc", "stream.abort(); transaction->abort();"),
     ]

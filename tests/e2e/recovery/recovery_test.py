@@ -129,6 +129,7 @@ class ForceTest(RecoveryTest):
         self.assertEqual([list(one.peerURLs) for one in self.listed(client)], [[m.peer_url]])
         line = m.wait_for_log("the member list gets the peer URLs of --initial-advertise-peer-urls")
         self.assertEqual(line["listed-peer-urls"], [old_url])
+        self.assertEqual(m.log_text().count("--force-new-cluster removes another member"), 2)
         joiner = cluster.joiner()
         client.MemberAdd(api.message("MemberAddRequest")(peerURLs=[joiner.peer_url],
                                                          isLearner=True), timeout=20)

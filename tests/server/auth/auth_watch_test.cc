@@ -167,7 +167,10 @@ TEST_F(AuthWatchTest, AStreamThatEndedIsNotAskedAgain) {
 
 class FullMemberWatchTest : public AuthWatchTest {
  protected:
-  FullMemberWatchTest() { member_.options.memory.index_bytes_max = 40'000; }
+  FullMemberWatchTest() {
+    member_.options.memory.index_bytes_max = 40'000;
+    member_.options.memory.open_bytes_min = 0;  // watches have no share of their own
+  }
 };
 
 TEST_F(FullMemberWatchTest, WatchesAreRefusedForWantOfMemory) {

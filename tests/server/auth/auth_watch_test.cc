@@ -184,7 +184,8 @@ TEST_F(FullMemberWatchTest, WatchesAreRefusedForWantOfMemory) {
   EXPECT_GT(created, 10u);
   ExpectRefused(Last(stream, created + 1),
                 "rpc error: code = ResourceExhausted desc = etcdserver: no memory for new leases "
-                "and watches on this member; its log has the numbers");
+                "and watches on this member; cancel some watches, use another member, or raise "
+                "this member's memory limit");
   EXPECT_EQ(member_.server->watch_hub().stats().watchers, created);
   // Who may not watch hears of that, and nothing of the member.
   Create(stream, "d");

@@ -20,3 +20,5 @@ conformance_script(members_differential_test members_differential.py 300 --seeds
 conformance_script(error_vectors_test error_vectors.py 300)
 conformance_script(hash_vectors_test hash_vectors.py 600)
 conformance_script(client_library_test client_library.py 120)
+set_property(TEST differential_test auth_differential_test members_differential_test
+             APPEND PROPERTY LABELS long)

@@ -15,6 +15,7 @@ import backup_case
 import small_disk
 from case import ProcessesTest
 from directories import IS_ROOT, digest
+from repair_case import damage_log
 
 LOST = "this member has lost its directory and stops"
 EXIT_LOST = 78
@@ -154,7 +155,7 @@ class OwnDirectoryTest(backup_case.BackupTest, ProcessesTest):
         cluster = self.started(3)
         for m in cluster.members:
             m.terminate()
-        os.remove(m.wal_segments()[0])
+        damage_log(m)
         m.launch()
         self.until("a repair", lambda: any(line["level"] == "warn" and "damaged" in line["msg"]
                                            for line in m.log()))

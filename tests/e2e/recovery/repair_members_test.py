@@ -8,6 +8,7 @@ import subprocess
 import unittest
 
 import api
+import etcdctl
 from repair_case import WAITS, RepairCase, damage_log, note_of, owner_file_of
 
 _REMOVED = "has been permanently removed from the cluster"
@@ -48,13 +49,11 @@ class RepairMembersTest(RepairCase):
         m.terminate()
         whole = shutil.copy(m.wal_segments()[-1], m.scratch)
         damage_log(m)
-        backup = os.path.join(m.scratch, "backup.db")
+        backup = self.backup_of(others[0])
         for token, text in (("another", "is of cluster"),
                             (cluster.token, "restored from a backup")):
             for one in others:
                 one.terminate()
-            if not os.path.exists(backup):
-                self.utl("snapshot", "export", others[0].data_dir, backup)
             for one in others:
                 one.data_dir = os.path.join(one.scratch, token)
                 self.restore(backup, one, cluster, token)
@@ -75,9 +74,8 @@ class RepairMembersTest(RepairCase):
         leader_id = self.clients[cluster.members[0]].status().leader
         m, other = [one for one in cluster.members if self.id_of(one) != leader_id]
         before = self.listed(other)
+        backup = self.backup_of(m)
         m.terminate()
-        backup = os.path.join(m.scratch, "backup.db")
-        self.utl("snapshot", "export", m.data_dir, backup)
         self.put_somewhere([other], b"k", b"bad")
         shutil.rmtree(m.data_dir)
         self.restore(backup, m, cluster, cluster.token)
@@ -130,6 +128,12 @@ class RepairMembersTest(RepairCase):
         m.args.append("--force-new-cluster")
         self.assertEqual(m.run_to_end(), 1)
         self.assertIn("Start it without --force-new-cluster", m.log()[-1]["error"])
+
+    def backup_of(self, m):
+        path = os.path.join(m.scratch, "backup.db")
+        saved = etcdctl.Etcdctl(m.endpoint).run("snapshot", "save", path)
+        self.assertEqual(saved.code, 0, saved)
+        return path
 
     def utl(self, *args):
         subprocess.run([os.environ["ETCDDUTL_BINARY"], *args], check=True, capture_output=True)

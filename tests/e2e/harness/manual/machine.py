@@ -216,6 +216,8 @@ class Machine:
                        for log in logs)
 
     def switch_off(self):
+        # Closed sockets keep a namespace alive, and it would answer at the next machine's address.
+        _run("ip", "link", "delete", f"to{self._shell.pid}")
         while processes := self._processes():
             for pid in processes:
                 try:

@@ -18,6 +18,9 @@ RUN apt-get update -qq \
       libgnutls30 libhogweed6 libidn2-0 libnettle8 libp11-kit0 libtasn1-6 libunistring2 login \
       passwd perl-base sqv >/dev/null 2>&1 \
  && rm -rf /usr/lib/*/gconv /var/lib/apt /var/cache/* /var/log/* \
+ # gRPC's packages bring other forms of the library, and the compiler of Protobuf.
+ && rm -f /usr/lib/*/libgrpc_* /usr/lib/*/libgrpc++_* /usr/lib/*/libgrpcpp_* \
+      /usr/lib/*/libprotoc.* \
  && echo 'etcdd:x:2379:2379:etcdd:/var/lib/etcd:/usr/sbin/nologin' >> /etc/passwd \
  && echo 'etcdd:x:2379:' >> /etc/group \
  # Group 0 is that of root without capabilities, and of users that the image does not know.

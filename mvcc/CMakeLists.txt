@@ -3,25 +3,30 @@ add_subdirectory(backend)
 add_subdirectory(bolt)
 
 etcdd_library(NAME etcdd_mvcc
-  SOURCES revision.cc record.cc key_slot.cc tree_node.cc tree_index.cc store_state.cc store_load.cc
-          history_hold.cc range_reader.cc gathered_pairs.cc range_run.cc store_txn.cc store.cc
-          compaction.cc hash_kv.cc record_facts.cc index_records.cc index_journal.cc
-          index_writer.cc index_changes.cc index_load.cc inventory.cc value_prefetch.cc
-          shown_backend.cc
-  HEADERS revision.h event.h lease_attacher.h read_options.h record.h key_slot.h tree_node.h
-          tree_index.h store_state.h history_hold.h range_reader.h gathered_pairs.h
-          store_txn.h store.h compaction.h hash_kv.h memory_reads.h record_facts.h
-          index_records.h index_journal.h index_writer.h index_changes.h index_load.h
-          inventory.h value_prefetch.h too_long.h shown_backend.h
+  SOURCES record.cc revision.cc index/huge_pages.cc index/index_changes.cc index/index_journal.cc
+          index/index_load.cc index/index_records.cc index/inventory.cc index/key_slot.cc
+          index/tree_index.cc index/tree_node.cc store/compaction.cc store/gathered_pairs.cc
+          store/hash_kv.cc store/history_hold.cc store/index_writer.cc store/range_reader.cc
+          store/range_run.cc store/record_facts.cc store/shown_backend.cc store/store.cc
+          store/store_load.cc store/store_state.cc store/store_txn.cc store/value_prefetch.cc
+  HEADERS event.h lease_attacher.h read_options.h record.h revision.h index/huge_pages.h
+          index/index_changes.h index/index_journal.h index/index_load.h index/index_records.h
+          index/inventory.h index/key_slot.h index/tree_index.h index/tree_node.h store/compaction.h
+          store/gathered_pairs.h store/hash_kv.h store/history_hold.h store/index_writer.h
+          store/memory_reads.h store/range_reader.h store/record_facts.h store/shown_backend.h
+          store/store.h store/store_state.h store/store_txn.h store/too_long.h
+          store/value_prefetch.h
   DEPENDS etcdd_backend etcdd_base absl::status absl::statusor absl::synchronization
           absl::function_ref absl::flat_hash_map absl::strings)
 
 # The watch hub.
 etcdd_library(NAME etcdd_watch
-  SOURCES watch_codec.cc event_ring.cc history_chunk.cc backend_history.cc store_history.cc
-          event_bodies.cc watch_state.cc watch_stream.cc catch_up.cc watch_hub.cc
-  HEADERS interval_tree.h watcher_group.h watch_codec.h event_ring.h history_reader.h
-          history_chunk.h backend_history.h store_history.h watch_state.h watch_stream.h
-          event_matcher.h event_bodies.h catch_up.h watch_hub.h
+  SOURCES watch/backend_history.cc watch/catch_up.cc watch/event_bodies.cc watch/event_ring.cc
+          watch/history_chunk.cc watch/store_history.cc watch/watch_codec.cc watch/watch_hub.cc
+          watch/watch_state.cc watch/watch_stream.cc
+  HEADERS watch/backend_history.h watch/catch_up.h watch/event_bodies.h watch/event_matcher.h
+          watch/event_ring.h watch/history_chunk.h watch/history_reader.h watch/interval_tree.h
+          watch/store_history.h watch/watch_codec.h watch/watch_hub.h watch/watch_state.h
+          watch/watch_stream.h watch/watcher_group.h
   DEPENDS etcdd_mvcc etcdd_backend etcdd_base absl::flat_hash_map absl::function_ref absl::hash
           absl::span absl::status absl::statusor absl::strings absl::time)

@@ -30,7 +30,7 @@ struct RevisionEvents {
   std::vector<Event> events;
 };
 
-// Hears of every transaction with changes, in revision order, on the apply strand, after the
+// Hears of every transaction with changes, in revision order, on the loop, after the
 // changes have become visible in the store.
 class EventObserver {
  public:

@@ -1,7 +1,7 @@
 #pragma once
 
 // What mvcc asks of leases: which exist, and to be told which keys hang on them. Called on the
-// apply strand (and during restore, before the server runs).
+// loop (and during restore, before the server runs).
 
 #include <cstdint>
 #include <string_view>

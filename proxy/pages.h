@@ -9,9 +9,9 @@
 
 #include "proxy/upstream.h"
 #include "server/base/metrics.h"
-#include "server/base/process_metrics.h"
 #include "server/net/dialer.h"
 #include "server/net/http1/http1.h"
+#include "server/os/process_metrics.h"
 
 namespace etcdd::proxy {
 
@@ -30,7 +30,7 @@ class Pages {
   Upstream* const upstream_;
   net::Dialer* const dialer_;
   const base::Metrics* const metrics_;
-  base::ProcessSampler process_;
+  os::ProcessSampler process_;
 };
 
 }  // namespace etcdd::proxy

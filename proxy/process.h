@@ -11,10 +11,10 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "server/base/clock.h"
-#include "server/base/detached.h"
 #include "server/base/random.h"
 #include "server/net/dialer.h"
 #include "server/net/event_loop.h"
+#include "server/os/detached.h"
 #include "server/process/signals.h"
 
 namespace etcdd::proxy {
@@ -33,7 +33,7 @@ class Process {
   // meanwhile ends the process. Cancelled: it is the first of a container, and must exit by itself.
   template <typename Value>
   static absl::StatusOr<Value> Await(absl::AnyInvocable<absl::StatusOr<Value>()> call) {
-    return base::DetachedCall<absl::StatusOr<Value>>(std::move(call)).AwaitWhile(GoesOn);
+    return os::DetachedCall<absl::StatusOr<Value>>(std::move(call)).AwaitWhile(GoesOn);
   }
 
   // Tells systemd that the service is there.

@@ -73,7 +73,7 @@ absl::Status CheckNoLoop(discovery::SrvResolver& resolver, const std::string& li
   const discovery::HostAnswers answers =
       resolver.LookupHosts(hosts, [](const discovery::HostAnswers&) { return true; });
   for (const Endpoint& endpoint : endpoints) {
-    const base::HostAnswer& addresses = answers.at(endpoint.host);
+    const os::HostAnswer& addresses = answers.at(endpoint.host);
     if (absl::IsDeadlineExceeded(addresses.status())) continue;  // the others may serve
     if (!addresses.ok()) {
       return absl::InvalidArgumentError(

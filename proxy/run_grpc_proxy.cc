@@ -26,6 +26,7 @@
 #include "server/net/tls/tls_context.h"
 #include "server/net/tls/tls_files.h"
 #include "server/net/tls/tls_stream.h"
+#include "server/os/process_metrics.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -187,7 +188,7 @@ absl::Status RunGrpcProxy(const GrpcProxyCommand& command) {
                                            [command] { return FindMembers(command); }));
 
   base::Metrics metrics;
-  base::AddProcessMetrics(&metrics);
+  os::AddProcessMetrics(&metrics);
   Upstream upstream(&process.dialer(), UpstreamOptions(command, std::move(members)));
   std::optional<EndpointSync> sync;
   if (command.sync_interval > absl::ZeroDuration()) {

@@ -230,7 +230,7 @@ Upstream::Upstream(net::Dialer* dialer, Options options)
   }
 }
 
-Upstream::~Upstream() { *alive_ = false; }
+Upstream::~Upstream() = default;
 
 void Upstream::SetEndpoints(std::vector<net::DialTarget> endpoints) {
   std::erase_if(former_, [](const auto& member) { return member->gone(); });
@@ -277,9 +277,7 @@ std::unique_ptr<Upstream::Request> Upstream::Start(RequestStart start, AnswerHan
   request->waits_ = true;
   waiting_.push_back(request.get());
   // Where no connection is being made, it fails; not from within this call.
-  loop().Post([this, alive = alive_] {
-    if (*alive) OnUnreachable(last_error_);
-  });
+  loop().Post(lifetime_.Guard([this] { OnUnreachable(last_error_); }));
   return request;
 }
 

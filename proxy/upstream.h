@@ -18,6 +18,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "proxy/grpc_link.h"
+#include "server/base/lifetime.h"
 #include "server/net/dialer.h"
 #include "server/net/timer_queue.h"
 
@@ -113,7 +114,7 @@ class Upstream {
   size_t turn_ = 0;
   std::list<Request*> waiting_;
   absl::Status last_error_ = absl::UnavailableError("no endpoint is connected");
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::proxy

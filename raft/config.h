@@ -13,7 +13,7 @@
 
 namespace etcdd::raft {
 
-// Receives the library's log lines (texts of etcd's raft). Called on the raft strand.
+// Receives the library's log lines (texts of etcd's raft). Called on the loop.
 class Logger {
  public:
   virtual ~Logger() = default;

@@ -4,7 +4,7 @@
 // cursors
 //   applied_ <= applying_ <= committed_ <= LastIndex(); each only grows.
 // applying_ is the last entry handed out for applying, applied_ the last one acknowledged.
-// Confined to the raft strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <memory>

@@ -3,7 +3,7 @@
 // A stable log in memory, for tests.
 //
 // It keeps a dummy entry (index, term of the last compaction or snapshot) and the entries behind
-// it. Confined to one strand: the raft strand calls it through Storage.
+// it. Confined to one strand: the loop calls it through Storage.
 
 #include <cstdint>
 #include <deque>

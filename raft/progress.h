@@ -7,7 +7,7 @@
 //   replicate  appends are pipelined: next moves past what was sent, bounded by the window.
 //   snapshot   nothing but heartbeats until the snapshot's fate is known.
 //
-// Confined to the raft strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <utility>

@@ -13,7 +13,7 @@
 //   raft_conf.cc       activating configurations
 //   raft_invariants.cc what must hold between two calls
 //
-// Confined to the raft strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <memory>

@@ -13,7 +13,7 @@
 //     node->Advance();                       // synchronous mode only
 //   }
 //
-// Confined to the raft strand. Messages and payloads are moved in and out, never copied; payload
+// Confined to the loop. Messages and payloads are moved in and out, never copied; payload
 // bytes are shared. A broken invariant aborts the process (ETCDD_CHECK).
 
 #include <cstdint>
@@ -100,7 +100,7 @@ class RawNode {
   ConfState ApplyConfChange(const ConfChange& change);
   ConfState ApplyConfChange(const ConfChangeV2& change);
   // The same for the change in a committed entry; without effect if a snapshot has overtaken the
-  // entry meanwhile, as can happen when applying lags behind the raft strand.
+  // entry meanwhile, as can happen when applying lags behind the loop.
   // Error: InvalidArgument if the entry holds no change.
   absl::StatusOr<ConfState> ApplyConfChange(const Entry& entry);
 

@@ -10,7 +10,7 @@
 //
 // Reads that arrive before the leader has committed an entry of its term wait in a second list,
 // since the commit index may be behind the previous leader's; they survive a change of term.
-// Confined to the raft strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <deque>

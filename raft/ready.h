@@ -14,7 +14,7 @@
 //
 // Asynchronous mode. The writes travel in two messages and their order is the application's:
 //   * send `messages` at once, even before the node's own disk write;
-//   * give `storage_append` to the append thread and `storage_apply` to the apply thread. Each
+//   * give `storage_append` to the append thread and `storage_apply` to the loop. Each
 //     thread works strictly in order; the two are independent of each other. `entries`, `snapshot`
 //     and `committed_entries` of the Ready are empty: they are in these messages;
 //   * storage_append: persist its snapshot, its entries, then (if term, vote or commit is not 0)

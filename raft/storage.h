@@ -4,7 +4,7 @@
 // has acknowledged. The application implements it over its WAL and cache; MemoryStorage is the
 // simple one.
 //
-// Called on the raft strand only, from inside RawNode's methods, and must not block for long.
+// Called on the loop only, from inside RawNode's methods, and must not block for long.
 // A storage that was told to append (through a Ready) must show the new entries before the
 // acknowledgement reaches the node (Advance, or the MsgStorageAppendResp).
 

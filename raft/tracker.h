@@ -2,7 +2,7 @@
 
 // The active configuration with every member's progress, and the votes of the current election.
 // Iteration is always in ascending id order: it decides the order of messages.
-// Confined to the raft strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <map>

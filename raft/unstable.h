@@ -5,7 +5,7 @@
 // may lie below the last stable index: an overwrite is pending.
 //
 // Entries handed out are copies sharing immutable payloads, so truncation never changes them.
-// Confined to the raft strand.
+// Confined to the loop.
 
 #include <cstddef>
 #include <cstdint>

@@ -8,7 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "server/base/utf8.h"
+#include "server/base/text/utf8.h"
 
 namespace etcdd::snap {
 namespace {

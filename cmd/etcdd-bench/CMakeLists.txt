@@ -43,7 +43,7 @@ etcdd_library(
     verify.h
     watch_load.h
   DEPENDS
-    etcdd_base
+    etcdd_base etcdd_os
     absl::flat_hash_map
     absl::status
     absl::statusor

@@ -9,7 +9,7 @@
 #include "cmd/etcdd-bench/run.h"
 #include "cmd/etcdd-bench/values.h"
 #include "cmd/etcdd-bench/verify.h"
-#include "server/base/uncaught.h"
+#include "server/os/uncaught.h"
 
 namespace etcdd::bench {
 namespace {
@@ -129,6 +129,6 @@ int Main(int argc, char** argv) {
 }  // namespace etcdd::bench
 
 int main(int argc, char** argv) {
-  etcdd::base::LogUncaughtExceptions();
+  etcdd::os::LogUncaughtExceptions();
   return etcdd::bench::Main(argc, argv);
 }

@@ -19,8 +19,8 @@
 #include "cmd/etcdd/old_flags.h"
 #include "cmd/etcdd/unit_advice.h"
 #include "server/base/check.h"
-#include "server/base/journal.h"
-#include "server/base/log_queue.h"
+#include "server/base/log/journal.h"
+#include "server/base/log/log_queue.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
 

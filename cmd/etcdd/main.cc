@@ -7,11 +7,11 @@
 #include "absl/synchronization/mutex.h"
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcdd/proxy_commands.h"
-#include "server/base/journal.h"
-#include "server/base/log_queue.h"
-#include "server/base/stacks.h"
-#include "server/base/uncaught.h"
+#include "server/base/log/journal.h"
+#include "server/base/log/log_queue.h"
 #include "server/daemon/daemon.h"
+#include "server/os/stacks.h"
+#include "server/os/uncaught.h"
 #include "server/process/processors.h"
 
 namespace {
@@ -33,8 +33,8 @@ int main(int argc, char** argv) {
   // Debian builds Abseil with its deadlock detector, which takes a global lock with every mutex.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
 #endif
-  etcdd::base::LogUncaughtExceptions();
-  if (const absl::Status stacks = etcdd::base::EnsureLargeStacks(); !stacks.ok()) {
+  etcdd::os::LogUncaughtExceptions();
+  if (const absl::Status stacks = etcdd::os::EnsureLargeStacks(); !stacks.ok()) {
     etcdd::base::PrintError("etcdd: " + std::string(stacks.message()) + "\n");
     return 1;
   }

@@ -7,9 +7,9 @@
 #include "cmd/etcdd/command_flags.h"
 #include "proxy/run_gateway.h"
 #include "proxy/run_grpc_proxy.h"
-#include "server/base/journal.h"
 #include "server/base/log.h"
-#include "server/base/log_queue.h"
+#include "server/base/log/journal.h"
+#include "server/base/log/log_queue.h"
 
 namespace etcdd::cmd {
 namespace {

@@ -15,13 +15,13 @@
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/completion.h"
 #include "cmd/etcddutl/foreign_commands.h"
-#include "cmd/etcddutl/migrate_cluster.h"
+#include "cmd/etcddutl/migrate/migrate_cluster.h"
 #include "cmd/etcddutl/rescue_commands.h"
-#include "server/base/journal.h"
 #include "server/base/log.h"
-#include "server/base/stacks.h"
-#include "server/base/uncaught.h"
+#include "server/base/log/journal.h"
 #include "server/config/version.h"
+#include "server/os/stacks.h"
+#include "server/os/uncaught.h"
 
 namespace etcdd::utl {
 namespace {
@@ -221,8 +221,8 @@ int Main(int argc, char** argv) {
 }  // namespace etcdd::utl
 
 int main(int argc, char** argv) {
-  etcdd::base::LogUncaughtExceptions();
-  if (const absl::Status stacks = etcdd::base::EnsureLargeStacks(); !stacks.ok()) {
+  etcdd::os::LogUncaughtExceptions();
+  if (const absl::Status stacks = etcdd::os::EnsureLargeStacks(); !stacks.ok()) {
     etcdd::base::PrintError("Error: " + std::string(stacks.message()) + "\n");
     return 1;
   }

@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/source.h"
-#include "mvcc/record_facts.h"
+#include "mvcc/store/record_facts.h"
 #include "server/backup/check_dir.h"
 #include "server/backup/damaged_store.h"
 #include "server/backup/progress.h"

@@ -16,8 +16,8 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "absl/types/span.h"
+#include "server/base/disk/wal_fence.h"
 #include "server/base/strand.h"
-#include "server/base/wal_fence.h"
 
 namespace etcdd::mvcc {
 
@@ -36,7 +36,7 @@ enum class Bucket : uint8_t {
   kMembersRemoved = 8,
   kMeta = 9,
   // 10 to 15: what a member keeps for itself and can always make anew.
-  kIndex = 10,  // a start reads it instead of the key bucket (mvcc/index_journal.h)
+  kIndex = 10,  // a start reads it instead of the key bucket (mvcc/index/index_journal.h)
   // From 16: etcdd's own replicated state.
   kEtcdd = 16,  // the feature level
 };

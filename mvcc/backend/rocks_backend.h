@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
-#include "server/base/held_paths.h"
+#include "server/base/disk/held_paths.h"
 
 namespace etcdd::mvcc {
 

@@ -22,7 +22,7 @@
 #include "rocksdb/env.h"
 #include "rocksdb/io_status.h"
 #include "server/base/clock.h"
-#include "server/base/wal_fence.h"
+#include "server/base/disk/wal_fence.h"
 
 namespace etcdd::mvcc {
 

@@ -6,7 +6,7 @@
 
 #include "absl/status/status.h"
 #include "rocksdb/env.h"
-#include "server/base/held_paths.h"
+#include "server/base/disk/held_paths.h"
 
 namespace etcdd::mvcc {
 

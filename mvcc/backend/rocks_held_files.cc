@@ -15,7 +15,7 @@
 #include "absl/synchronization/mutex.h"
 #include "mvcc/backend/rocks_files.h"
 #include "mvcc/backend/rocks_read_places.h"
-#include "server/base/descriptor.h"
+#include "server/base/disk/descriptor.h"
 
 namespace etcdd::mvcc {
 namespace {

@@ -7,7 +7,7 @@
 #include <memory>
 
 #include "rocksdb/file_system.h"
-#include "server/base/held_paths.h"
+#include "server/base/disk/held_paths.h"
 
 namespace etcdd::mvcc {
 

@@ -4,7 +4,7 @@
 // the same questions before a read, at apply of a write, and for every operation of a Txn.
 //
 // All answer OK at once while authentication is off. Errors are those of
-// AuthStore::CheckPermission. Confined to the server strand.
+// AuthStore::CheckPermission. Confined to the loop.
 
 #include "absl/status/status.h"
 #include "server/apply/wire.h"

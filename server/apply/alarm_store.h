@@ -7,7 +7,7 @@
 // it empty and do not read it. So it never decides whether an alarm is in force, and the hash of
 // the storage leaves it out.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <map>

@@ -4,21 +4,21 @@
 #include <memory>
 #include <utility>
 
-#include "mvcc/memory_reads.h"
+#include "mvcc/store/memory_reads.h"
 #include "proto/raft_internal.pb.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/access.h"
 #include "server/apply/auth_requests.h"
-#include "server/apply/etcd_log.h"
 #include "server/apply/request_reader.h"
 #include "server/apply/txn.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
-#include "server/base/pausable_work.h"
 #include "server/base/planted_fault.h"
 #include "server/base/status_macros.h"
+#include "server/base/threads/pausable_work.h"
+#include "server/interop/etcd_log.h"
 #include "server/metrics/server_metrics.h"
 
 namespace etcdd::apply {

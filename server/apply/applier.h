@@ -7,7 +7,7 @@
 // Apply never blocks its thread. A long entry is suspended instead (LogPosition::work), while a
 // worker runs its compares or reads its values.
 //
-// Confined to the server strand. The caller opens the store's batch and writes it (mvcc/store.h).
+// Confined to the loop. The caller opens the store's batch and writes it (mvcc/store/store.h).
 
 #include <cstdint>
 #include <memory>
@@ -19,15 +19,15 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/types/span.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 #include "server/apply/alarm_store.h"
 #include "server/apply/quota.h"
 #include "server/apply/txn_path.h"
 #include "server/apply/wire.h"
 #include "server/base/reply.h"
+#include "server/interop/etcd_release.h"
 #include "server/lease/lessor.h"
 #include "server/membership/cluster.h"
-#include "server/membership/etcd_release.h"
 
 namespace etcdserverpb {
 class TxnRequest;

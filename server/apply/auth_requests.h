@@ -2,7 +2,7 @@
 
 // Requests that change users, roles, permissions and the switch itself, as entries of the log.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <optional>

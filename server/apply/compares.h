@@ -24,7 +24,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "mvcc/read_options.h"
-#include "mvcc/store_txn.h"
+#include "mvcc/store/store_txn.h"
 
 namespace etcdserverpb {
 class Compare;

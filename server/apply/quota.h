@@ -3,7 +3,7 @@
 // The backend's size limit (KV-080): a request is let through while the backend's allocated size
 // plus the request's cost stays below it.
 //
-// Thread-safe apart from the backend pointer, which the server strand sets.
+// Thread-safe apart from the backend pointer, which the loop sets.
 
 #include <cstdint>
 

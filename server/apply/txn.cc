@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "mvcc/memory_reads.h"
-#include "mvcc/too_long.h"
+#include "mvcc/store/memory_reads.h"
+#include "mvcc/store/too_long.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/wire.h"
 #include "server/base/api_error.h"

@@ -4,7 +4,7 @@
 // (KV-045..056).
 // Nothing is changed unless all of the chosen path can be carried out, on every member alike.
 //
-// Confined to one thread per call: the apply strand for a write Txn, any for a read-only one.
+// Confined to one thread per call: the loop for a write Txn, any for a read-only one.
 
 #include <cstdint>
 #include <optional>
@@ -14,9 +14,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "mvcc/lease_attacher.h"
-#include "mvcc/memory_reads.h"
 #include "mvcc/read_options.h"
-#include "mvcc/store_txn.h"
+#include "mvcc/store/memory_reads.h"
+#include "mvcc/store/store_txn.h"
 #include "server/apply/txn_path.h"
 #include "server/base/reply.h"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "mvcc/store_txn.h"
+#include "mvcc/store/store_txn.h"
 
 namespace etcdserverpb {
 class TxnRequest;

@@ -9,7 +9,7 @@
 //
 // A change that is refused changes nothing, in the batch neither.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <algorithm>
 #include <cstdint>

@@ -13,8 +13,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
-#include "server/base/pem.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/pem.h"
 
 namespace etcdd::auth {
 namespace {

@@ -5,7 +5,7 @@
 // costs one binary search, and ranges that touch each other cover a request together (AUTH-026,
 // AUTH-027).
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <string>
 #include <string_view>

@@ -7,7 +7,7 @@
 //   proposer:  if (token.empty()) Sign(identity)         on a blocking strand
 //   a request: if (IndexToWaitFor(token) > applied) wait for it; Check(token, revision)
 //
-// Confined to the server strand, but for Sign, which is thread-safe.
+// Confined to the loop, but for Sign, which is thread-safe.
 
 #include <cstdint>
 #include <optional>

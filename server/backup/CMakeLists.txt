@@ -7,12 +7,12 @@ etcdd_library(NAME etcdd_backup_stream
 
 # Work on data directories, while no member runs.
 etcdd_library(NAME etcdd_backup
-  SOURCES backup_file.cc check_dir.cc damaged_log.cc damaged_store.cc data_dir_draft.cc
-    etcd_members.cc import_etcd.cc new_members.cc offline.cc progress.cc receive_database.cc
-    restore.cc salvage.cc
-  HEADERS backup_file.h check_dir.h damaged_log.h damaged_store.h data_dir_draft.h etcd_members.h
-    import_etcd.h
-    offline.h progress.h receive_database.h restore.h salvage.h
+  SOURCES ../interop/etcd_members.cc ../interop/import_etcd.cc ../interop/receive_database.cc
+    backup_file.cc check_dir.cc damaged_log.cc damaged_store.cc data_dir_draft.cc new_members.cc
+    offline.cc progress.cc restore.cc salvage.cc
+  HEADERS ../interop/etcd_members.h ../interop/import_etcd.h ../interop/receive_database.h
+    backup_file.h check_dir.h damaged_log.h damaged_store.h data_dir_draft.h offline.h progress.h
+    restore.h salvage.h
   DEPENDS etcdd_backup_stream etcdd_bolt etcdd_config etcdd_membership
     absl::status absl::statusor absl::strings
   PRIVATE_DEPENDS etcdd_apply_wire etcdd_consensus etcdd_mvcc etcdd_proto etcdd_rocks_backend

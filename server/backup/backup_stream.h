@@ -12,7 +12,7 @@
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
 #include "mvcc/bolt/file_stream.h"
-#include "mvcc/inventory.h"
+#include "mvcc/index/inventory.h"
 #include "server/backup/sha256.h"
 
 namespace etcdd::backup {

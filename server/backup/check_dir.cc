@@ -9,7 +9,7 @@
 #include "mvcc/backend/buckets.h"
 #include "mvcc/backend/image.h"
 #include "mvcc/backend/rocks_rescue.h"
-#include "mvcc/inventory.h"
+#include "mvcc/index/inventory.h"
 #include "server/backup/damaged_log.h"
 #include "server/backup/damaged_store.h"
 #include "server/base/status_macros.h"

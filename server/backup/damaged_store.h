@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "mvcc/backend/rocks_rescue.h"
-#include "mvcc/inventory.h"
+#include "mvcc/index/inventory.h"
 #include "server/backup/check_dir.h"
 
 namespace etcdd::backup {

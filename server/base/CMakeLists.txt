@@ -3,75 +3,61 @@ etcdd_library(
   NAME etcdd_base
   SOURCES
     api_error.cc
-    arenas.cc
     check.cc
     client_memory.cc
     clock.cc
     crc32c.cc
-    detached.cc
+    disk/held_paths.cc
+    disk/posix_file_system.cc
     file_system.cc
-    fresh_reading.cc
-    held_paths.cc
-    host_lookup.cc
-    huge_pages.cc
-    journal.cc
-    json_string.cc
     log.cc
-    log_queue.cc
-    log_rotation.cc
+    log/journal.cc
+    log/log_queue.cc
+    log/log_rotation.cc
     metrics.cc
-    pausable_work.cc
-    pem.cc
-    posix_file_system.cc
-    process_metrics.cc
     random.cc
     reply_pieces.cc
-    stacks.cc
-    thread_pool.cc
-    thread_strand.cc
-    uncaught.cc
-    utf8.cc
+    text/json_string.cc
+    text/pem.cc
+    text/utf8.cc
+    threads/arenas.cc
+    threads/pausable_work.cc
+    threads/thread_pool.cc
+    threads/thread_strand.cc
   HEADERS
     abseil.h
     api_error.h
-    arenas.h
     bytes.h
     check.h
     client_memory.h
     clock.h
     coding.h
     crc32c.h
-    descriptor.h
-    detached.h
+    disk/descriptor.h
+    disk/held_paths.h
+    disk/wal_fence.h
     file_system.h
-    fresh_reading.h
-    gate.h
-    held_paths.h
     held_records.h
-    host_lookup.h
-    huge_pages.h
-    journal.h
-    json_string.h
+    lifetime.h
     log.h
-    log_queue.h
-    log_rotation.h
-    log_time.h
+    log/journal.h
+    log/log_queue.h
+    log/log_rotation.h
+    log/log_time.h
+    log/repeated_lines.h
     metrics.h
-    pausable_work.h
-    pem.h
-    process_metrics.h
     random.h
     recent_clock.h
-    repeated_lines.h
     reply.h
     reply_pieces.h
-    stacks.h
     status_macros.h
     strand.h
-    thread.h
-    uncaught.h
-    utf8.h
-    wal_fence.h
+    text/json_string.h
+    text/pem.h
+    text/utf8.h
+    threads/arenas.h
+    threads/pausable_work.h
+    threads/thread.h
   DEPENDS
     absl::any_invocable
     absl::flat_hash_map
@@ -90,7 +76,7 @@ etcdd_library(
 
 # Lets ThreadSanitizer see the locks of an Abseil that was built without it.
 if(ETCDD_SANITIZE MATCHES "thread")
-  target_sources(etcdd_base PRIVATE tsan_mutex.cc)
+  target_sources(etcdd_base PRIVATE threads/tsan_mutex.cc)
   foreach(name Mutex4LockEv Mutex6UnlockEv Mutex7TryLockEv Mutex10ReaderLockEv
                Mutex12ReaderUnlockEv Mutex8LockWhenERKNS0_9ConditionE
                Mutex5AwaitERKNS0_9ConditionE Mutex16AwaitWithTimeoutERKNS0_9ConditionENS0_8DurationE

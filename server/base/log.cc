@@ -23,13 +23,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
-#include "server/base/journal.h"
-#include "server/base/json_string.h"
-#include "server/base/log_queue.h"
-#include "server/base/log_rotation.h"
-#include "server/base/log_time.h"
+#include "server/base/log/journal.h"
+#include "server/base/log/log_queue.h"
+#include "server/base/log/log_rotation.h"
+#include "server/base/log/log_time.h"
 #include "server/base/status_macros.h"
-#include "server/base/thread.h"
+#include "server/base/text/json_string.h"
+#include "server/base/threads/thread.h"
 
 namespace etcdd::base {
 namespace {

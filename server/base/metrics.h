@@ -115,8 +115,4 @@ class Metrics {
   std::map<std::string, std::unique_ptr<Family>, std::less<>> families_ ABSL_GUARDED_BY(mutex_);
 };
 
-// The process_... metrics every Prometheus client library shows: CPU seconds, memory, open files
-// and their limit, start time. Read from /proc when a page is made.
-void AddProcessMetrics(Metrics* metrics);
-
 }  // namespace etcdd::base

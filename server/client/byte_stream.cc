@@ -13,9 +13,9 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
-#include "server/base/detached.h"
-#include "server/base/host_lookup.h"
 #include "server/base/status_macros.h"
+#include "server/os/detached.h"
+#include "server/os/host_lookup.h"
 
 namespace etcdd::client {
 namespace {
@@ -112,8 +112,8 @@ std::unique_ptr<ByteStream> StreamOfSocket(int fd, const base::Clock& clock) {
 absl::StatusOr<std::unique_ptr<ByteStream>> DialTcp(const std::string& host, uint16_t port,
                                                     const base::Clock& clock,
                                                     absl::Duration deadline) {
-  const base::DetachedCall<base::HostAnswer> lookup([host] { return base::LookUpAddresses(host); });
-  const base::HostAnswer* const addresses = lookup.Await(deadline - clock.Monotonic());
+  const os::DetachedCall<os::HostAnswer> lookup([host] { return os::LookUpAddresses(host); });
+  const os::HostAnswer* const addresses = lookup.Await(deadline - clock.Monotonic());
   if (addresses == nullptr) {
     return absl::DeadlineExceededError(absl::StrCat("lookup ", host, ": i/o timeout"));
   }

@@ -11,7 +11,7 @@
 #include "grpcpp/create_channel_posix.h"
 #include "grpcpp/support/channel_arguments.h"
 #include "server/base/status_macros.h"
-#include "server/base/thread.h"
+#include "server/base/threads/thread.h"
 
 namespace etcdd::client {
 namespace {

@@ -4,7 +4,7 @@
 // lease share a key, and one often repeats the other: a client that gave up waiting asks again. The
 // first one, on its way out, must not delete what the second one now counts on.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <memory>

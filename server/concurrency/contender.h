@@ -3,7 +3,7 @@
 // One request for the first place of a queue, which is a Lock or a Campaign: gets a lease if it has
 // none, enters the queue, and waits until all who entered earlier have gone.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <memory>

@@ -2,7 +2,7 @@
 
 // What a leader says and what others ask (ELEC-003..005). Errors have the code Unknown.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <string>
 #include <string_view>

@@ -2,13 +2,13 @@
 
 // One watch of the server's own: the hub's responses, decoded.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <functional>
 #include <memory>
 #include <string>
 
-#include "mvcc/watch_hub.h"
+#include "mvcc/watch/watch_hub.h"
 #include "proto/rpc.pb.h"
 
 namespace etcdd::concurrency {

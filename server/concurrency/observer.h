@@ -3,7 +3,7 @@
 // Follows an election (ELEC-006): the present leader or, if there is none, the next one; then every
 // later value of that leader in order; then, when its key is gone, the leader of that time.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <functional>
 #include <memory>

@@ -7,7 +7,7 @@
 //
 // Errors keep etcd's text and have the code Unknown (LOCK-007).
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <functional>

@@ -22,6 +22,6 @@ etcdd_library(
     absl::statusor
     absl::strings
     absl::time
-    etcdd_base
+    etcdd_base etcdd_os
     etcdd_memory)
 target_compile_definitions(etcdd_config PUBLIC ETCDD_VERSION="${PROJECT_VERSION}")

@@ -15,7 +15,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "server/base/log.h"
-#include "server/base/log_rotation.h"
+#include "server/base/log/log_rotation.h"
 #include "server/config/timeouts.h"
 #include "server/config/url.h"
 
@@ -103,7 +103,7 @@ struct Config {
   bool force_new_cluster = false;
   // Goes on with a data directory of etcd, keeping its files aside.
   bool take_over_etcd_data = false;
-  // Threads for TLS with clients besides the server's loop; negative: by processors.
+  // Threads for TLS with clients besides the loop; negative: by processors.
   int64_t io_threads = -1;
   // What the process may use; 0: what can be found out (memory_limit.h).
   uint64_t memory_limit_bytes = 0;

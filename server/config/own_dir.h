@@ -7,7 +7,7 @@
 #include <memory>
 
 #include "absl/status/status.h"
-#include "server/base/held_paths.h"
+#include "server/base/disk/held_paths.h"
 #include "server/config/data_dir.h"
 
 namespace etcdd::server {

@@ -3,15 +3,15 @@
 #include <algorithm>
 #include <set>
 
-#include "server/base/host_lookup.h"
 #include "server/config/url.h"
+#include "server/os/host_lookup.h"
 
 namespace etcdd::server {
 namespace {
 
 // The numeric addresses of a host; empty when it is not known.
 std::set<std::string> Addresses(const std::string& host) {
-  const base::HostAnswer found = base::LookUpAddresses(host);
+  const os::HostAnswer found = os::LookUpAddresses(host);
   if (!found.ok()) return {};
   return {found->begin(), found->end()};
 }

@@ -3,7 +3,7 @@
 // What the sender of an image asks of raft: the entries behind the image, and another try. RaftLoop
 // answers; a test can do it instead.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <string>

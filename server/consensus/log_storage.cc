@@ -70,9 +70,9 @@ absl::Status LogStorage::EntriesFromFiles(uint64_t low, uint64_t high, uint64_t 
 }
 
 void LogStorage::StartReading(SavedEntries::Reading reading) const {
-  reader_->Post([this, alive = alive_, cuts = cuts_, reading = std::move(reading)] {
+  reader_->Post([this, alive = lifetime_.token(), cuts = cuts_, reading = std::move(reading)] {
     strand_->Post([this, alive, cuts, low = reading.low, read = reading.Run()]() mutable {
-      if (*alive) OnRead(low, cuts, std::move(read));
+      if (alive) OnRead(low, cuts, std::move(read));
     });
   });
 }

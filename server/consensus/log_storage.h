@@ -11,7 +11,7 @@
 // What cannot be read back counts as compacted: a member that needs it gets an image. When this
 // member itself has yet to apply it, raft says so (Ready::failure) and the member stops.
 //
-// Confined to the raft strand.
+// Confined to the loop.
 
 #include <algorithm>
 #include <cstdint>
@@ -28,6 +28,7 @@
 #include "absl/types/span.h"
 #include "raft/storage.h"
 #include "server/base/file_system.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/consensus/limits.h"
 #include "server/consensus/saved_entries.h"
@@ -40,7 +41,6 @@ class LogStorage final : public raft::Storage {
   // An empty log. `fs` outlives it.
   LogStorage(base::FileSystem& fs, std::string wal_dir, const LogLimits& limits)
       : limits_(limits), saved_(fs, std::move(wal_dir), limits.piece_bytes) {}
-  ~LogStorage() override { *alive_ = false; }
 
   // From now on no method waits for the disk. For entries that are not in memory, Entries has
   // `reader` read them and returns EntriesPendingError(). When a reading has ended, `on_read` runs
@@ -147,7 +147,7 @@ class LogStorage final : public raft::Storage {
   uint64_t cuts_ = 0;  // how often entries were replaced; a reading from before is void
   mutable std::set<uint64_t> being_read_;       // the first entry of each reading
   mutable std::vector<raft::Entry> just_read_;  // during on_read_
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::consensus

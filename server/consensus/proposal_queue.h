@@ -8,7 +8,7 @@
 // and has not met the proposal, no leader will ever commit it, and it is sent again. Later
 // proposals wait for that verdict, so that the entries of a member keep their order.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstddef>
 #include <cstdint>

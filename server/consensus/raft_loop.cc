@@ -37,7 +37,7 @@ RaftLoop::RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::R
   storage_->ReadInBackground(parts_.reader, parts_.strand, [this] { OnEntriesRead(); });
 }
 
-RaftLoop::~RaftLoop() { *alive_ = false; }
+RaftLoop::~RaftLoop() = default;
 
 void RaftLoop::Start() {
   tick_due_ = parts_.clock->Monotonic() + options_.tick_interval;
@@ -121,9 +121,9 @@ raft::ConfState RaftLoop::ApplyConfChange(uint64_t index, const raft::ConfChange
   ETCDD_CHECK_MSG(state.ok(), std::string(state.status().message()));
   // A leader of etcd or of an earlier release removes itself and names no successor.
   if (change.type == raft::ConfChangeType::kRemoveNode && change.node_id == node_->leader()) {
-    parts_.strand->Post([this, alive = alive_, removed = change.node_id] {
-      if (*alive && !stopped_) ReportGone(removed);
-    });
+    parts_.strand->Post(lifetime_.Guard([this, removed = change.node_id] {
+      if (!stopped_) ReportGone(removed);
+    }));
   }
   return *state;
 }
@@ -140,11 +140,10 @@ void RaftLoop::SaveSnapshotMark(wal::SnapshotRecord record, raft::ConfState conf
 void RaftLoop::ScheduleDrive() {
   if (drive_scheduled_ || driving_ || stopped_) return;
   drive_scheduled_ = true;
-  parts_.strand->Post([this, alive = alive_] {
-    if (!*alive) return;
+  parts_.strand->Post(lifetime_.Guard([this] {
     drive_scheduled_ = false;
     Drive();
-  });
+  }));
 }
 
 void RaftLoop::Drive() {
@@ -326,13 +325,13 @@ void RaftLoop::InstallNext() {
   install_running_ = true;
   proposals_.OnImage(next_to_install_->term);
   parts_.application->InstallSnapshot(std::exchange(next_to_install_, nullptr),
-                                      [this, alive = alive_] {
-    if (!*alive || stopped_) return;
-    install_running_ = false;
-    if (next_to_install_ != nullptr) return InstallNext();
-    Deliver(std::exchange(held_responses_, {}));
-    ScheduleDrive();
-  });
+                                      lifetime_.Guard([this] {
+                                        if (stopped_) return;
+                                        install_running_ = false;
+                                        if (next_to_install_ != nullptr) return InstallNext();
+                                        Deliver(std::exchange(held_responses_, {}));
+                                        ScheduleDrive();
+                                      }));
 }
 
 // An image may take minutes to install. Meanwhile this member votes, or the others could be left
@@ -403,9 +402,9 @@ void RaftLoop::DropEntries() {
   ETCDD_CHECK_MSG(compacted.ok(), std::string(compacted.message()));
   CloseDroppedFiles();
   if (step == index) return;
-  parts_.strand->Post([this, alive = alive_] {
-    if (*alive && !stopped_) DropEntries();
-  });
+  parts_.strand->Post(lifetime_.Guard([this] {
+    if (!stopped_) DropEntries();
+  }));
 }
 
 void RaftLoop::CloseDroppedFiles() {

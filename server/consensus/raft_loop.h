@@ -29,9 +29,10 @@
 #include "raft/raw_node.h"
 #include "server/base/bytes.h"
 #include "server/base/clock.h"
+#include "server/base/disk/wal_fence.h"
+#include "server/base/lifetime.h"
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
-#include "server/base/wal_fence.h"
 #include "server/consensus/entry_keeper.h"
 #include "server/consensus/log_storage.h"
 #include "server/consensus/proposal_queue.h"
@@ -245,7 +246,7 @@ class RaftLoop final : public EntryKeeper {
   base::TimerId tick_timer_ = 0;
   absl::Duration tick_due_;
   // False once this object is gone: work that is still on its way back must not touch it.
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::consensus

@@ -6,7 +6,7 @@
 // once its last entry is dropped here. Every `piece_bytes` of log cost an element of memory;
 // reading from the middle of such a piece reads it from its beginning.
 //
-// Confined to the raft strand, but for Open and Reading::Run.
+// Confined to the loop, but for Open and Reading::Run.
 
 #include <cstdint>
 #include <deque>

@@ -3,7 +3,7 @@
 // The network between members as the raft loop and the server see it. A member without peers has
 // none. server/transport speaks etcd's peer protocol behind it; the simulator has its own.
 //
-// Confined to the server strand, except where said otherwise.
+// Confined to the loop, except where said otherwise.
 
 #include <cstdint>
 #include <memory>
@@ -63,7 +63,7 @@ class Transport {
   virtual std::optional<absl::Duration> ActiveSince(raft::NodeId id) const = 0;
 };
 
-// What the network tells the server. Called on the server strand, never from within a call of
+// What the network tells the server. Called on the loop, never from within a call of
 // Transport.
 class TransportEvents {
  public:

@@ -56,10 +56,10 @@ void WalWriter::Start(std::optional<Mark> mark, bool may_be_quick) {
   busy_ = true;
   began_ = parts_.clock->Monotonic();
   base::Executor* const executor = quick ? parts_.quick : parts_.thread;
-  executor->Post([this, alive = alive_, job = std::move(job)]() mutable {
+  executor->Post([this, alive = lifetime_.token(), job = std::move(job)]() mutable {
     Run(*job);
     parts_.strand->Post([this, alive = std::move(alive), job = std::move(job)] {
-      if (*alive) Finish(*job);
+      if (alive) Finish(*job);
     });
   });
 }

@@ -18,6 +18,7 @@
 #include "absl/types/span.h"
 #include "raft/types.h"
 #include "server/base/clock.h"
+#include "server/base/lifetime.h"
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
 #include "server/consensus/log_storage.h"
@@ -79,7 +80,6 @@ class WalWriter {
   // `on_done` gets each job back on the strand. The executors are joined before the writer goes.
   WalWriter(Parts parts, std::unique_ptr<wal::Wal> wal, const LogStorage* storage,
             std::function<void(Job&)> on_done);
-  ~WalWriter() { *alive_ = false; }
   WalWriter(const WalWriter&) = delete;
   WalWriter& operator=(const WalWriter&) = delete;
 
@@ -127,7 +127,7 @@ class WalWriter {
   bool busy_ = false;
   absl::Duration began_;
   absl::Duration last_sync_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::consensus

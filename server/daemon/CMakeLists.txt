@@ -10,7 +10,7 @@ etcdd_library(
     memory.cc
     peers.cc
     start_line.cc
-    take_over.cc
+    ../interop/take_over.cc
     threads.cc
     tls.cc
     upkeep.cc
@@ -24,7 +24,7 @@ etcdd_library(
     memory.h
     peers.h
     start_line.h
-    take_over.h
+    ../interop/take_over.h
     threads.h
     tls.h
     upkeep.h

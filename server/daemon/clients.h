@@ -20,7 +20,6 @@
 #include "absl/time/time.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
-#include "server/base/process_metrics.h"
 #include "server/config/config.h"
 #include "server/http/client_site.h"
 #include "server/http/pages.h"
@@ -29,6 +28,7 @@
 #include "server/net/front_door.h"
 #include "server/net/health_service.h"
 #include "server/net/io_threads.h"
+#include "server/os/process_metrics.h"
 #include "server/rpc/dispatch.h"
 
 namespace etcdd::server {
@@ -67,7 +67,7 @@ class DaemonClients {
   const base::Clock* const clock_;
   base::Executor* const encoder_;
   base::ClientMemory* memory_ = nullptr;
-  base::ProcessSampler process_;
+  os::ProcessSampler process_;
   rpc::ServiceDispatcher* services_ = nullptr;
   base::TimerId leader_check_ = 0;
   Config config_;

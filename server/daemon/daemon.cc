@@ -10,11 +10,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
 #include "mvcc/backend/rocks_backend.h"
-#include "server/backup/import_etcd.h"
-#include "server/backup/receive_database.h"
 #include "server/base/clock.h"
+#include "server/base/disk/held_paths.h"
 #include "server/base/file_system.h"
-#include "server/base/held_paths.h"
 #include "server/base/log.h"
 #include "server/base/metrics.h"
 #include "server/base/random.h"
@@ -30,17 +28,20 @@
 #include "server/daemon/host.h"
 #include "server/daemon/memory.h"
 #include "server/daemon/start_line.h"
-#include "server/daemon/take_over.h"
 #include "server/daemon/threads.h"
 #include "server/daemon/upkeep.h"
 #include "server/discovery/discovery.h"
 #include "server/healing/repair.h"
+#include "server/interop/import_etcd.h"
+#include "server/interop/receive_database.h"
+#include "server/interop/take_over.h"
 #include "server/lifecycle/member_run.h"
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/restart_loop.h"
 #include "server/member/etcd_server.h"
 #include "server/metrics/server_metrics.h"
 #include "server/net/event_loop.h"
+#include "server/os/process_metrics.h"
 #include "server/process/signals.h"
 #include "server/process/system.h"
 #include "server/rpc/services.h"
@@ -200,7 +201,7 @@ class Daemon {
                            config_.metrics_extensive);
     clients_.Open(server_, dispatcher_.get());
     AddFeatureGauges(config_.features, &metrics_);
-    base::AddProcessMetrics(&metrics_);
+    os::AddProcessMetrics(&metrics_);
     memory_.AddMetrics(&metrics_);
     upkeep_.emplace(DaemonUpkeep::Parts{&loop_, &clock_, host_.peer_client(), server_}, config_);
   }

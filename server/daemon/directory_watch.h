@@ -9,9 +9,9 @@
 #include <functional>
 #include <memory>
 
-#include "server/base/fresh_reading.h"
-#include "server/base/held_paths.h"
+#include "server/base/disk/held_paths.h"
 #include "server/base/strand.h"
+#include "server/os/fresh_reading.h"
 
 namespace etcdd::server {
 
@@ -30,7 +30,7 @@ class DirectoryWatch {
   base::Strand* const loop_;
   const std::shared_ptr<base::HeldPaths> held_;
   const std::function<void()> on_lost_;
-  base::FreshReading reading_;
+  os::FreshReading reading_;
   std::shared_ptr<void> wait_;
   base::TimerId timer_ = 0;
 };

@@ -10,8 +10,8 @@
 #include <memory>
 #include <string>
 
-#include "server/base/fresh_reading.h"
 #include "server/base/strand.h"
+#include "server/os/fresh_reading.h"
 
 namespace etcdd::server {
 
@@ -30,7 +30,7 @@ class DiskSpace {
   // Shared with a reading that hangs.
   const std::shared_ptr<std::atomic<uint64_t>> free_bytes_ =
       std::make_shared<std::atomic<uint64_t>>(UINT64_MAX);
-  base::FreshReading reading_;
+  os::FreshReading reading_;
   base::TimerId timer_ = 0;
 };
 

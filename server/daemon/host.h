@@ -10,12 +10,12 @@
 #include <utility>
 #include <vector>
 
-#include "server/base/detached.h"
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
 #include "server/daemon/peers.h"
 #include "server/daemon/threads.h"
 #include "server/net/event_loop.h"
+#include "server/os/detached.h"
 #include "server/start/host.h"
 
 namespace etcdd::server {
@@ -51,7 +51,7 @@ class DaemonHost final : public Host {
   // uses. Cancelled: the process is to stop.
   template <typename Value>
   absl::StatusOr<Value> Await(absl::AnyInvocable<absl::StatusOr<Value>()> call) {
-    return base::DetachedCall<absl::StatusOr<Value>>(std::move(call)).AwaitWhile([this] {
+    return os::DetachedCall<absl::StatusOr<Value>>(std::move(call)).AwaitWhile([this] {
       return Wait(absl::Milliseconds(1));
     });
   }

@@ -28,7 +28,7 @@ DaemonPeers::DaemonPeers(Parts parts)
                [this](int fd, const net::DialTarget& target) {
                  return net::NewTlsClientStream(fd, dial_tls_.get(), target.host);
                },
-               {base::LookUpReachableAddresses, net::Resolver::GoneNames::kKeep}}),
+               {os::LookUpReachableAddresses, net::Resolver::GoneNames::kKeep}}),
       client_(&dialer_),
       handler_([this](std::shared_ptr<net::Http1Exchange> exchange) {
         if (raft_pages_.has_value()) return (*raft_pages_->handler())(std::move(exchange));

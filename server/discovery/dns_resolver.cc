@@ -15,7 +15,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/clock.h"
-#include "server/base/detached.h"
+#include "server/os/detached.h"
 
 namespace etcdd::discovery {
 namespace {
@@ -66,9 +66,9 @@ class DnsResolver final : public SrvResolver {
 
   HostAnswers LookupHosts(const std::vector<std::string>& hosts,
                           absl::FunctionRef<bool(const HostAnswers&)> enough) override {
-    std::map<std::string, base::DetachedCall<base::HostAnswer>> calls;
+    std::map<std::string, os::DetachedCall<os::HostAnswer>> calls;
     for (const std::string& host : hosts) {
-      calls.try_emplace(host, [host] { return base::LookUpAddresses(host); });
+      calls.try_emplace(host, [host] { return os::LookUpAddresses(host); });
     }
     HostAnswers answers;
     const absl::Duration began = clock_->Monotonic();
@@ -76,7 +76,7 @@ class DnsResolver final : public SrvResolver {
            clock_->Monotonic() - began < (enough(answers) ? kSpareLookupWaitMax : kLookupWaitMax)) {
       calls.begin()->second.Await(kPollInterval);
       std::erase_if(calls, [&answers](const auto& call) {
-        const base::HostAnswer* const answer = call.second.Await(absl::ZeroDuration());
+        const os::HostAnswer* const answer = call.second.Await(absl::ZeroDuration());
         if (answer != nullptr) answers.emplace(call.first, *answer);
         return answer != nullptr;
       });

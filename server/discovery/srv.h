@@ -12,8 +12,8 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
-#include "server/base/host_lookup.h"
 #include "server/config/config.h"
+#include "server/os/host_lookup.h"
 
 namespace etcdd::discovery {
 
@@ -25,7 +25,7 @@ struct SrvRecord {
 };
 
 // By host.
-using HostAnswers = std::map<std::string, base::HostAnswer>;
+using HostAnswers = std::map<std::string, os::HostAnswer>;
 
 // The DNS, or what a test makes of it. Blocks.
 class SrvResolver {

@@ -4,7 +4,7 @@
 // that every request passes (http-endpoints.md section 1): aliases of /v3/, the Host whitelist
 // against DNS rebinding, CORS.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstddef>
 #include <memory>

@@ -2,7 +2,7 @@
 
 // /debug/...: what raft knows, and where to look for profiles, since those of etcd are Go's.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <string_view>
 

@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/parse.h"
-#include "server/base/json_string.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/json_string.h"
 #include "server/http/json_codec.h"
 
 namespace etcdd::http {

@@ -2,7 +2,7 @@
 
 // /health, /livez and /readyz: may this member be sent requests (SRV-050..052)?
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <memory>
 #include <string>

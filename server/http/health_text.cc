@@ -1,6 +1,6 @@
 #include "server/http/health_text.h"
 
-#include "server/base/json_string.h"
+#include "server/base/text/json_string.h"
 
 namespace etcdd::http {
 

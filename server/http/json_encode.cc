@@ -4,7 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
 #include "server/base/check.h"
-#include "server/base/json_string.h"
+#include "server/base/text/json_string.h"
 #include "server/http/json_codec.h"
 
 namespace etcdd::http {

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
 #include "server/base/status_macros.h"
-#include "server/base/utf8.h"
+#include "server/base/text/utf8.h"
 
 namespace etcdd::http {
 namespace {

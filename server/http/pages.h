@@ -5,7 +5,7 @@
 //   Pages pages(server, Pages::Audience::kClients);
 //   pages.Serve(exchange);     // answers now or later
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <memory>
 #include <string_view>

@@ -5,7 +5,7 @@
 // /leases/internal; and of members of etcdd alone /etcdd/image and /etcdd/rejoin, with which a
 // damaged one asks for help, and /etcdd/lease-times. The paths below /raft are the transport's.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <memory>
 

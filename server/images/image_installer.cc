@@ -6,7 +6,7 @@
 namespace etcdd::server {
 
 ImageInstaller::Sink ImageInstaller::Receive(const raft::Message& message) const {
-  if (*stopped_ || message.snapshot == nullptr || parts_.save == nullptr) {
+  if (!lifetime_.token() || message.snapshot == nullptr || parts_.save == nullptr) {
     return absl::UnavailableError("this member takes no images now");
   }
   return parts_.save(*message.snapshot);
@@ -15,13 +15,14 @@ ImageInstaller::Sink ImageInstaller::Receive(const raft::Message& message) const
 void ImageInstaller::Install(uint64_t index, Done done) {
   installing_ = true;
   // A flush or a step of a compaction that is under way there ends first.
-  parts_.background->Post([this, stopped = stopped_, index, done = std::move(done)]() mutable {
-    parts_.strand->Post([this, stopped, image = Load(index), done = std::move(done)]() mutable {
-      if (*stopped) return;
-      installing_ = false;
-      done(std::move(image));
-    });
-  });
+  parts_.background->Post(
+      [this, alive = lifetime_.token(), index, done = std::move(done)]() mutable {
+        parts_.strand->Post([this, alive, image = Load(index), done = std::move(done)]() mutable {
+          if (!alive) return;
+          installing_ = false;
+          done(std::move(image));
+        });
+      });
 }
 
 absl::StatusOr<InstalledImage> ImageInstaller::Load(uint64_t index) const {

@@ -3,7 +3,7 @@
 // Takes in the image that a leader sends, and prepares it as this member's state (BOOT-054). The
 // slow part runs in the background; reads of the previous state go on meanwhile.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <functional>
@@ -14,8 +14,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 #include "raft/types.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/consensus/transport.h"
 
@@ -50,14 +51,14 @@ class ImageInstaller {
   void Install(uint64_t index, Done done);
   // From Install until its `done` runs.
   bool installing() const { return installing_; }
-  void Stop() { *stopped_ = true; }
+  void Stop() { lifetime_.End(); }
 
  private:
   absl::StatusOr<InstalledImage> Load(uint64_t index) const;
 
   const Parts parts_;
   bool installing_ = false;
-  const std::shared_ptr<bool> stopped_ = std::make_shared<bool>(false);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

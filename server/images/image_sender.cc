@@ -35,14 +35,14 @@ void ImageSender::Send(raft::Message message) {
   const membership::Member* member = parts_.cluster->member(to);
   if (member == nullptr) return Refuse(to);
   peers_->Ask(member->peer_urls, membership::VersionQuestion(), timeouts_.Question(),
-              [this, alive = alive_, to,
-               send = std::move(send)](const absl::StatusOr<PeerReply>& reply) mutable {
-                if (!*alive || stopped_) return;
+              lifetime_.Guard([this, to, send = std::move(send)](
+                                  const absl::StatusOr<PeerReply>& reply) mutable {
+                if (stopped_) return;
                 const auto version =
                     reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
                 if (!version.has_value()) return Refuse(to);
                 send(version->is_etcdd ? ImageForm::kRecords : ImageForm::kEtcdDatabase);
-              });
+              }));
 }
 
 absl::Status ImageSender::SendTo(uint64_t id, uint64_t index_min, bool as_leader) {
@@ -97,9 +97,9 @@ absl::Status ImageSender::SendState(const SnapshotPoint& state, raft::Message me
 
 // Raft asks again.
 void ImageSender::Refuse(raft::NodeId to) {
-  parts_.strand->Post([this, alive = alive_, to] {
-    if (*alive && !stopped_) parts_.raft->ReportSnapshot(to, false);
-  });
+  parts_.strand->Post(lifetime_.Guard([this, to] {
+    if (!stopped_) parts_.raft->ReportSnapshot(to, false);
+  }));
 }
 
 void ImageSender::OnSent(raft::NodeId id, bool ok) {
@@ -113,13 +113,13 @@ void ImageSender::OnSent(raft::NodeId id, bool ok) {
 // The member takes the image in before it can ask for the entries behind it, and then it has to
 // catch up with a cluster that writes on. Without them it would need another image, and another.
 void ImageSender::HoldEntriesFor(raft::NodeId id, absl::Duration until) {
-  parts_.strand->PostAfter(kHeldEntriesCheckInterval, [this, alive = alive_, id, until] {
-    if (!*alive || stopped_) return;
+  parts_.strand->PostAfter(kHeldEntriesCheckInterval, lifetime_.Guard([this, id, until] {
+    if (stopped_) return;
     const absl::Duration now = parts_.clock->Monotonic();
     const bool connected = transport_->ActiveSince(id).has_value();
     if (!NeedsHeldEntries(id) || (!connected && now >= until)) return ReleaseEntries(id);
     HoldEntriesFor(id, connected ? now + kEntriesHeldAfterImage : until);
-  });
+  }));
 }
 
 bool ImageSender::NeedsHeldEntries(raft::NodeId id) const {

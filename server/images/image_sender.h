@@ -3,7 +3,7 @@
 // Sends others the state of this member as an image: to those that lag behind the log, and to those
 // whose storage is damaged (BOOT-052, BOOT-053).
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <functional>
@@ -15,6 +15,7 @@
 #include "absl/time/time.h"
 #include "raft/types.h"
 #include "server/base/clock.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/config/timeouts.h"
 #include "server/consensus/entry_keeper.h"
@@ -47,7 +48,6 @@ class ImageSender {
   // `catch_up_entries`: how many a member may lack and still get them from the log.
   ImageSender(Parts parts, uint64_t catch_up_entries, Timeouts timeouts = {})
       : parts_(std::move(parts)), catch_up_entries_(catch_up_entries), timeouts_(timeouts) {}
-  ~ImageSender() { *alive_ = false; }
 
   // Before the first image; both outlive this. `peers` null: the others are members of etcdd.
   void SetNetwork(consensus::Transport* transport, PeerClient* peers) {
@@ -83,7 +83,7 @@ class ImageSender {
   // The receiver of each image that is on its way, or has entries held behind it.
   std::multiset<raft::NodeId> in_flight_;
   bool stopped_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

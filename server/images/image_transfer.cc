@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/image.h"
 #include "mvcc/bolt/file_stream.h"
-#include "mvcc/inventory.h"
+#include "mvcc/index/inventory.h"
 #include "server/base/coding.h"
 #include "server/base/status_macros.h"
 #include "server/start/bootstrap.h"

@@ -25,20 +25,19 @@ void SnapshotPolicy::Start(SnapshotPoint point) {
              {"local-member-snapshot-index", last_index_},
              {"local-member-snapshot-count", count_},
              {"snapshot-forced", IsForced(point.index)}});
-  loop_->WhenAppliedIsSaved([this, alive = alive_, point = std::move(point)]() mutable {
-    if (*alive) Save(std::move(point));
-  });
+  loop_->WhenAppliedIsSaved(
+      lifetime_.Guard([this, point = std::move(point)]() mutable { Save(std::move(point)); }));
 }
 
 void SnapshotPolicy::Save(SnapshotPoint point) {
-  parts_.background->Post([this, alive = alive_, point = std::move(point)]() mutable {
+  parts_.background->Post([this, alive = lifetime_.token(), point = std::move(point)]() mutable {
     ETCDD_FAILPOINT(backendBeforeFlush);
     absl::Status status = point.backend->Flush();
     ETCDD_FAILPOINT(backendAfterFlush);
     point.backend.reset();
     if (status.ok()) status = parts_.save_snapshot(point);
     parts_.strand->Post([this, alive, point = std::move(point), status]() mutable {
-      if (*alive) OnSaved(std::move(point), status);
+      if (alive) OnSaved(std::move(point), status);
     });
   });
 }
@@ -50,15 +49,13 @@ void SnapshotPolicy::OnSaved(SnapshotPoint point, const absl::Status& status) {
   }
   wal::SnapshotRecord record{point.index, point.term, consensus::EncodeConfState(point.conf_state)};
   const uint64_t index = point.index;
-  loop_->SaveSnapshotMark(
-      std::move(record), std::move(point.conf_state), catch_up_entries_,
-      [this, alive = alive_, index] {
-        if (!*alive) return;
-        last_index_ = std::max(last_index_, index);
-        running_ = false;
-        ETCDD_LOG(kInfo, "saved snapshot", {{"snapshot-index", index}});
-        parts_.background->Post([purge = parts_.purge] { purge(); });
-      });
+  loop_->SaveSnapshotMark(std::move(record), std::move(point.conf_state), catch_up_entries_,
+                          lifetime_.Guard([this, index] {
+                            last_index_ = std::max(last_index_, index);
+                            running_ = false;
+                            ETCDD_LOG(kInfo, "saved snapshot", {{"snapshot-index", index}});
+                            parts_.background->Post([purge = parts_.purge] { purge(); });
+                          }));
 }
 
 }  // namespace etcdd::server

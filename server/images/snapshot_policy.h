@@ -8,7 +8,7 @@
 // One snapshot at a time: under load the next one starts when the last one is on disk, so a slow
 // disk makes snapshots rarer, never a queue.
 //
-// Confined to the server strand; the blocking parts run on the background strand.
+// Confined to the loop; the blocking parts run on the background strand.
 
 #include <algorithm>
 #include <cstdint>
@@ -19,6 +19,7 @@
 #include "absl/status/status.h"
 #include "mvcc/backend/backend.h"
 #include "raft/types.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/consensus/raft_loop.h"
 
@@ -49,7 +50,6 @@ class SnapshotPolicy {
   // `last_index`: of the newest snapshot on disk. `count`, `catch_up_entries`: --snapshot-count and
   // --snapshot-catchup-entries.
   SnapshotPolicy(Parts parts, uint64_t count, uint64_t catch_up_entries, uint64_t last_index);
-  ~SnapshotPolicy() { *alive_ = false; }
 
   // The loop marks go to; set before the first OnApplied.
   void set_raft_loop(consensus::RaftLoop* loop) { loop_ = loop; }
@@ -81,7 +81,7 @@ class SnapshotPolicy {
   uint64_t last_index_;
   bool running_ = false;
   uint64_t required_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

@@ -3,7 +3,7 @@
 // The time that counts against leases. It stands still while the cluster can answer no renewal,
 // and never runs faster than the member's own clock: so it cannot end a lease early.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <algorithm>
 

@@ -6,7 +6,7 @@
 //
 // Time is that of a LeaseClock. A lessor starts as a follower's: nothing expires until Promote.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <memory>

@@ -13,9 +13,9 @@
 #include "server/config/restored_mark.h"
 #include "server/healing/member_log.h"
 #include "server/healing/rejoin.h"
+#include "server/interop/cluster_release.h"
 #include "server/lifecycle/options.h"
 #include "server/membership/cluster.h"
-#include "server/start/cluster_release.h"
 #include "server/start/damage.h"
 #include "server/start/join.h"
 

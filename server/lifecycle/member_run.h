@@ -17,7 +17,7 @@
 //   run.Stop();                                 // then join the strands, and Close
 //   if (run.damage()) ...                       // restart_loop.h repairs it
 //
-// Confined to the server strand, or to its thread while the strand does not run.
+// Confined to the loop, or to its thread while the strand does not run.
 
 #include <atomic>
 #include <functional>

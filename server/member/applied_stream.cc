@@ -18,7 +18,7 @@ AppliedStream::AppliedStream(ApplyLoop* loop, std::string name, uint64_t first,
 }
 
 AppliedStream::~AppliedStream() {
-  *alive_ = false;
+  lifetime_.End();
   loop_->streams_.erase(name_);
   loop_->parts_.raft->ReleaseEntries(name_);
 }
@@ -39,13 +39,12 @@ absl::Status AppliedStream::Fetch(uint64_t bytes_max) {
   consensus::RaftLoop& log = *loop_->parts_.raft;
   absl::Status status = log.ReadEntries(next_, loop_->index(), bytes_max, &fetched_);
   if (!raft::AreEntriesPending(status) || std::exchange(awaits_entries_, true)) return status;
-  log.WhenEntriesMayBeRead([this, alive = alive_, bytes_max] {
-    if (!*alive) return;
+  log.WhenEntriesMayBeRead(lifetime_.Guard([this, bytes_max] {
     awaits_entries_ = false;
     if (raft::AreEntriesPending(Fetch(bytes_max))) return;
     const std::function<void()> tell = loop_->streams_.at(name_);  // it may destroy the stream
     tell();
-  });
+  }));
   return status;
 }
 

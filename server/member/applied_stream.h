@@ -8,7 +8,7 @@
 //   auto entries = stream.Next(1 << 20);
 //   if (!entries.ok()) ...a gap: begin anew, from a copy of the whole state...
 //
-// Confined to the server strand. Must not outlive the ApplyLoop.
+// Confined to the loop. Must not outlive the ApplyLoop.
 
 #include <cstdint>
 #include <functional>
@@ -18,6 +18,7 @@
 
 #include "absl/status/statusor.h"
 #include "raft/types.h"
+#include "server/base/lifetime.h"
 
 namespace etcdd::server {
 
@@ -49,7 +50,7 @@ class AppliedStream {
   uint64_t next_;                     // only grows
   std::vector<raft::Entry> fetched_;  // from next_ on
   bool awaits_entries_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

@@ -5,15 +5,15 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/apply/auth_requests.h"
-#include "server/apply/disputed.h"
 #include "server/apply/request_reader.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
-#include "server/base/pausable_work.h"
 #include "server/base/status_macros.h"
+#include "server/base/threads/pausable_work.h"
+#include "server/interop/disputed.h"
 #include "server/membership/cluster_version.h"
 #include "server/start/applied_revision.h"
 #include "server/start/bootstrap.h"
@@ -112,7 +112,7 @@ ApplyLoop::ApplyLoop(const Parts& parts, const apply::ApplierParts& applier, uin
 }
 
 ApplyLoop::~ApplyLoop() {
-  *alive_ = false;
+  lifetime_.End();
   Stop();
   work_.reset();
 }
@@ -131,9 +131,7 @@ size_t ApplyLoop::Apply(absl::Span<const raft::Entry> entries) {
       done += ApplyBatch(entries.subspan(done), &bytes_left);
     } else {
       // Between two large batches replies leave, and other requests have a turn.
-      parts_.strand->Post([this, alive = alive_] {
-        if (*alive) parts_.raft->ContinueApply();
-      });
+      parts_.strand->Post(lifetime_.Guard([this] { parts_.raft->ContinueApply(); }));
       return done;
     }
   }
@@ -146,9 +144,8 @@ bool ApplyLoop::BackendHasRoom() {
     return true;
   }
   if (!awaits_room_since_.has_value()) awaits_room_since_ = parts_.clock->Monotonic();
-  parts_.strand->PostAfter(mvcc::kRoomAwaited, [this, alive = alive_] {
-    if (*alive) parts_.raft->ContinueApply();
-  });
+  parts_.strand->PostAfter(mvcc::kRoomAwaited,
+                           lifetime_.Guard([this] { parts_.raft->ContinueApply(); }));
   return false;
 }
 
@@ -454,9 +451,9 @@ void ApplyLoop::Suspend(const raft::Entry& entry) {
 
 void ApplyLoop::Advance() {
   if (work_->Continue()) return;
-  base::Task resume = [this, alive = alive_] {
-    if (*alive && !stopped()) Resume();
-  };
+  base::Task resume = lifetime_.Guard([this] {
+    if (!stopped()) Resume();
+  });
   base::Task awaited = work_->TakeAwaited();
   if (awaited == nullptr) return parts_.strand->Post(std::move(resume));
   if (state_ == State::kChanging) {

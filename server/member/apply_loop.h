@@ -17,7 +17,7 @@
 //
 // No batch begins while the backend has no room for it, so no write on the strand waits for a disk.
 //
-// Confined to the server strand. The worker is joined before this is destroyed.
+// Confined to the loop. The worker is joined before this is destroyed.
 
 #include <cstdint>
 #include <functional>
@@ -37,6 +37,7 @@
 #include "raft/types.h"
 #include "server/apply/applier.h"
 #include "server/base/clock.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/consensus/raft_loop.h"
 #include "server/images/image_installer.h"
@@ -200,7 +201,7 @@ class ApplyLoop {
   absl::Duration write_began_;
   std::optional<absl::Duration> awaits_room_since_;
 
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
   // The suspended entry, up to its commit.
   std::unique_ptr<base::PausableWork> work_;
 };

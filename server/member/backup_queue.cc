@@ -28,9 +28,7 @@ void BackupQueue::Remove(const Backup* backup) {
   std::erase_if(running_, [backup](const Turn& turn) { return turn.backup.get() == backup; });
   if (waiting_.empty()) return;
   // The caller may be a connection that is closing, with more backups on it.
-  strand_->Post([this, alive = alive_] {
-    if (*alive) GiveTurns();
-  });
+  strand_->Post(lifetime_.Guard([this] { GiveTurns(); }));
 }
 
 void BackupQueue::GiveTurns() {
@@ -41,12 +39,11 @@ void BackupQueue::GiveTurns() {
     Start(next);
   }
   if (waiting_.empty() || std::exchange(look_posted_, true)) return;
-  strand_->PostAfter(absl::Seconds(1), [this, alive = alive_] {
-    if (!*alive) return;
+  strand_->PostAfter(absl::Seconds(1), lifetime_.Guard([this] {
     look_posted_ = false;
     EndStalled();
     GiveTurns();
-  });
+  }));
 }
 
 // What an ended backup has sent stays in memory until its client reads it or is disconnected. The

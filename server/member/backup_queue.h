@@ -3,7 +3,7 @@
 // Backups for clients take turns: each holds some megabytes while it runs. A backup whose client
 // takes nothing loses its turn when others wait.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstddef>
 #include <cstdint>
@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/member/read_gate.h"
 
@@ -37,7 +38,6 @@ class BackupQueue {
 
   // `strand` and `gate` outlive the queue.
   BackupQueue(base::Strand* strand, ReadGate* gate) : strand_(strand), gate_(gate) {}
-  ~BackupQueue() { *alive_ = false; }
   BackupQueue(const BackupQueue&) = delete;
   BackupQueue& operator=(const BackupQueue&) = delete;
 
@@ -64,7 +64,7 @@ class BackupQueue {
   std::vector<Turn> running_;
   std::deque<std::shared_ptr<Backup>> waiting_;
   bool look_posted_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

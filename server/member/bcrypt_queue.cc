@@ -38,15 +38,16 @@ void BcryptQueue::RunNext() {
     if (!job.wanted()) continue;
     running_ = true;
     // The job travels there and back: what it holds belongs to the strand's thread.
-    thread_->Post([this, alive = alive_, job = std::move(job), strand = strand_]() mutable {
-      job.work();
-      strand->Post([this, alive = std::move(alive), job = std::move(job)]() mutable {
-        if (!*alive) return;
-        running_ = false;
-        job.done(absl::OkStatus());
-        RunNext();
-      });
-    });
+    thread_->Post(
+        [this, alive = lifetime_.token(), job = std::move(job), strand = strand_]() mutable {
+          job.work();
+          strand->Post([this, alive = std::move(alive), job = std::move(job)]() mutable {
+            if (!alive) return;
+            running_ = false;
+            job.done(absl::OkStatus());
+            RunNext();
+          });
+        });
   }
 }
 

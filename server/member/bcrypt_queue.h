@@ -4,7 +4,7 @@
 // puts. Whoever waits for one waits here, in a queue with limits. Users take turns, so that guesses
 // at one user's password hold up no other's login.
 //
-// Confined to the server strand; only a job's `work` runs elsewhere.
+// Confined to the loop; only a job's `work` runs elsewhere.
 
 #include <cstddef>
 #include <deque>
@@ -15,6 +15,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 
 namespace etcdd::server {
@@ -37,7 +38,6 @@ class BcryptQueue {
   // `thread` may block; null: work runs on `strand`, as in the simulator.
   BcryptQueue(base::Strand* strand, base::Strand* thread)
       : strand_(strand), thread_(thread != nullptr ? thread : strand) {}
-  ~BcryptQueue() { *alive_ = false; }
 
   // `user` is who is to wait when too many come for the same.
   void Add(const std::string& user, Job job);
@@ -54,7 +54,7 @@ class BcryptQueue {
   std::deque<std::string> turns_;                   // each user of waiting_ once
   size_t waiting_count_ = 0;
   bool running_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

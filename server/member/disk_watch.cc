@@ -16,14 +16,16 @@ DiskWatch::DiskWatch(const Parts& parts, absl::Duration election_timeout)
     part.slow_waits = &parts.metrics->AddCounter(
         "etcdd_disk_slow_total", "Waits for the disk that lasted half as long as a stall.",
         {{"part", name}});
-    parts.metrics->AddGaugeFunction(
-        "etcdd_disk_wait_seconds", "How long the present wait for the disk has lasted.",
-        {{"part", name}},
-        [alive = alive_, &part] { return *alive ? absl::ToDoubleSeconds(part.wait()) : 0.0; });
-    parts.metrics->AddGaugeFunction(
-        "etcdd_disk_stalled", "1 while the disk is stalled and /readyz fails for it, else 0.",
-        {{"part", name}},
-        [alive = alive_, &part] { return *alive && part.wait() > part.limit ? 1.0 : 0.0; });
+    parts.metrics->AddGaugeFunction("etcdd_disk_wait_seconds",
+                                    "How long the present wait for the disk has lasted.",
+                                    {{"part", name}}, [alive = lifetime_.token(), &part] {
+                                      return alive ? absl::ToDoubleSeconds(part.wait()) : 0.0;
+                                    });
+    parts.metrics->AddGaugeFunction("etcdd_disk_stalled",
+                                    "1 while the disk is stalled and /readyz fails for it, else 0.",
+                                    {{"part", name}}, [alive = lifetime_.token(), &part] {
+                                      return alive && part.wait() > part.limit ? 1.0 : 0.0;
+                                    });
   }
 }
 

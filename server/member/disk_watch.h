@@ -7,7 +7,7 @@
 // limits follow the election timeout. Only the present wait counts, so a member is ready again as
 // soon as the call returns.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <array>
 #include <functional>
@@ -18,6 +18,7 @@
 
 #include "absl/time/time.h"
 #include "server/base/clock.h"
+#include "server/base/lifetime.h"
 #include "server/base/metrics.h"
 
 namespace etcdd::server {
@@ -37,7 +38,6 @@ class DiskWatch {
     std::function<absl::Duration()> storage_wait;
   };
   DiskWatch(const Parts& parts, absl::Duration election_timeout);
-  ~DiskWatch() { *alive_ = false; }
   DiskWatch(const DiskWatch&) = delete;
   DiskWatch& operator=(const DiskWatch&) = delete;
 
@@ -62,7 +62,7 @@ class DiskWatch {
 
   const base::Clock* const clock_;
   std::array<Part, 2> parts_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

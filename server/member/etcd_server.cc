@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "mvcc/store_history.h"
+#include "mvcc/watch/store_history.h"
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -44,7 +44,7 @@ EtcdServer::EtcdServer(Parts parts, EtcdServerOptions options)
   metrics_ = own_metrics_.get();
 }
 
-EtcdServer::~EtcdServer() { *alive_ = false; }
+EtcdServer::~EtcdServer() = default;
 
 absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   identity_ = {bootstrapped.cluster_id, bootstrapped.member_id};
@@ -268,9 +268,9 @@ void EtcdServer::Start(absl::AnyInvocable<void()> on_ready) {
   Housekeeping();
   versions_->Start();
   if (!options_.initial_election_tick_advance) return;
-  parts_.strand->PostAfter(kPeersAwaited, [this, alive = alive_] {
-    if (*alive && !stopped_) FastForwardElection();
-  });
+  parts_.strand->PostAfter(kPeersAwaited, lifetime_.Guard([this] {
+    if (!stopped_) FastForwardElection();
+  }));
 }
 
 // A member that has had its time to hear of a leader and has not need not wait out a whole election
@@ -395,9 +395,7 @@ double EtcdServer::LogPartOf(uint64_t id) const {
 // --- The end -------------------------------------------------------------------------------------
 
 void EtcdServer::OnSelfRemoved() {
-  parts_.strand->PostAfter(kRemovalGrace, [this, alive = alive_] {
-    if (*alive) StopAsRemoved();
-  });
+  parts_.strand->PostAfter(kRemovalGrace, lifetime_.Guard([this] { StopAsRemoved(); }));
 }
 
 // The others send this member nothing more, so it may never apply its own removal.
@@ -442,8 +440,8 @@ void EtcdServer::Fail(const absl::Status& status) {
 // --- Timers --------------------------------------------------------------------------------------
 
 void EtcdServer::Housekeeping() {
-  housekeeping_timer_ = parts_.strand->PostAfter(kHousekeepingInterval, [this, alive = alive_] {
-    if (!*alive || stopped_) return;
+  housekeeping_timer_ = parts_.strand->PostAfter(kHousekeepingInterval, lifetime_.Guard([this] {
+    if (stopped_) return;
     reader_->OnTick();
     disk_->OnTick();
     leadership_->OnTick();
@@ -457,7 +455,7 @@ void EtcdServer::Housekeeping() {
       expired.done(leadership_->TimeoutStatus(expired.started), {});
     }
     Housekeeping();
-  });
+  }));
 }
 
 }  // namespace etcdd::server

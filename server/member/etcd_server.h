@@ -12,7 +12,7 @@
 // Requests arrive as serialized messages that passed rpc/validation; replies are serialized too.
 // Bytes given to a method must stay valid until it returns, except where said otherwise.
 //
-// Confined to the server strand (construction and destruction: while no strand runs). It links
+// Confined to the loop (construction and destruction: while no strand runs). It links
 // neither a network library nor RocksDB, so the simulator runs this very code.
 
 #include <atomic>
@@ -28,15 +28,16 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "mvcc/backend/backend.h"
-#include "mvcc/backend_history.h"
-#include "mvcc/store.h"
-#include "mvcc/watch_hub.h"
+#include "mvcc/store/store.h"
+#include "mvcc/watch/backend_history.h"
+#include "mvcc/watch/watch_hub.h"
 #include "server/apply/alarm_store.h"
 #include "server/apply/applier.h"
 #include "server/apply/quota.h"
 #include "server/apply/wire.h"
 #include "server/auth/auth_info.h"
 #include "server/auth/auth_store.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/consensus/raft_loop.h"
 #include "server/consensus/transport.h"
@@ -326,7 +327,7 @@ class EtcdServer final : public MemberCore,
   absl::AnyInvocable<void()> on_ready_;
   base::TimerId housekeeping_timer_ = 0;
   bool stopped_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

@@ -123,9 +123,7 @@ void EtcdServer::MeasureIndex() {
   // A lease may come with the log or an image, after the storage was opened.
   absl::Status fits = CheckLeaseEndFits(store, state_->lessor(), memory_);
   if (fits.ok()) return;
-  parts_.strand->Post([this, alive = alive_, fits = std::move(fits)] {
-    if (*alive) Fail(fits);
-  });
+  parts_.strand->Post(lifetime_.Guard([this, fits = std::move(fits)] { Fail(fits); }));
 }
 
 // A member with less memory than others must not be sent what it cannot hold.
@@ -171,8 +169,9 @@ void EtcdServer::AddMemoryGauges() {
     const auto show = [&](std::string_view name, std::string_view help,
                           uint64_t MemoryPart::*field) {
       metrics_->registry.AddGaugeFunction(
-          name, help, {{"part", std::string(parts[i].name)}}, [alive = alive_, this, i, field] {
-            return *alive ? static_cast<double>(MemoryParts()[i].*field) : 0.0;
+          name, help, {{"part", std::string(parts[i].name)}},
+          [alive = lifetime_.token(), this, i, field] {
+            return alive ? static_cast<double>(MemoryParts()[i].*field) : 0.0;
           });
     };
     show("etcdd_memory_part_bytes", "Memory that a part of the member holds.", &MemoryPart::bytes);

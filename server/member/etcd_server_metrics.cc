@@ -16,8 +16,8 @@ void EtcdServer::AddGauges() {
   // The page may still be asked for when this server is gone.
   const auto gauge = [&](std::string_view name, std::string_view help,
                          std::function<double()> read) {
-    registry.AddGaugeFunction(name, help, {}, [alive = alive_, read = std::move(read)] {
-      return *alive ? read() : 0.0;
+    registry.AddGaugeFunction(name, help, {}, [alive = lifetime_.token(), read = std::move(read)] {
+      return alive ? read() : 0.0;
     });
   };
   const auto number = [](auto value) { return static_cast<double>(value); };
@@ -63,8 +63,8 @@ void EtcdServer::AddGauges() {
   gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The part of it that holds live data.",
         [=, this] { return number(state_->backend()->SizeInUseBytes()); });
   registry.AddCounterFunction("etcd_debugging_mvcc_events_total", "Events sent to watches.", {},
-                              [alive = alive_, this] {
-                                if (!*alive) return 0.0;
+                              [alive = lifetime_.token(), this] {
+                                if (!alive) return 0.0;
                                 return static_cast<double>(watch_hub_->stats().events_sent);
                               });
 

@@ -14,7 +14,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "mvcc/backend/backend.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 #include "server/auth/auth_store.h"
 #include "server/base/client_memory.h"
 #include "server/base/clock.h"
@@ -23,7 +23,7 @@
 #include "server/config/timeouts.h"
 #include "server/consensus/transport.h"
 #include "server/images/snapshot_policy.h"
-#include "server/membership/etcd_release.h"
+#include "server/interop/etcd_release.h"
 #include "server/memory/memory_budget.h"
 #include "server/metrics/server_metrics.h"
 

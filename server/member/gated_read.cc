@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "mvcc/too_long.h"
+#include "mvcc/store/too_long.h"
 
 namespace etcdd::server {
 namespace {
@@ -17,7 +17,7 @@ struct Attempt {
   GatedRead read;
   ReadGate::Pass pass;
   ReadAttempt terms;
-  std::shared_ptr<const bool> gate_alive;
+  base::Lifetime::Token gate_alive;
   absl::StatusOr<base::Reply> reply = base::Reply();
 };
 
@@ -32,9 +32,9 @@ void Read(Attempt& attempt) {
 
 void Finish(std::unique_ptr<Attempt> attempt) {
   GatedRead read = std::move(attempt->read);
-  if (!*attempt->gate_alive) return read.done(std::move(attempt->reply));
+  if (!attempt->gate_alive) return read.done(std::move(attempt->reply));
   ReadGate* const gate = read.gate;
-  const std::shared_ptr<const bool> gate_alive = attempt->gate_alive;
+  const base::Lifetime::Token gate_alive = attempt->gate_alive;
   const uint64_t bytes =
       attempt->reply.ok() ? 0 : BytesToAskFor(attempt->reply, attempt->terms.bytes_max);
   if (bytes > 0 && !attempt->terms.is_last) {
@@ -46,7 +46,7 @@ void Finish(std::unique_ptr<Attempt> attempt) {
   // The pass ends after that, when the reply counts as unread.
   read.done(std::move(attempt->reply));
   attempt.reset();
-  if (*gate_alive) gate->LetIn();
+  if (gate_alive) gate->LetIn();
 }
 
 void Begin(GatedRead read, ReadGate::Pass pass) {
@@ -55,7 +55,7 @@ void Begin(GatedRead read, ReadGate::Pass pass) {
                              read.applied_term != nullptr ? *read.applied_term : 0};
   read.running->Add(1);
   base::Executor* const readers = read.readers;
-  std::shared_ptr<const bool> gate_alive = read.gate->alive();
+  base::Lifetime::Token gate_alive = read.gate->alive();
   auto attempt = std::make_unique<Attempt>(
       Attempt{std::move(read), std::move(pass), terms, std::move(gate_alive)});
   if (readers == nullptr) {

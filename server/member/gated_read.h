@@ -4,13 +4,13 @@
 // is known only when it has been read. So a read that outgrows its pass is dropped, and waits again
 // for a larger one.
 //
-// Confined to the server strand but for `read`.
+// Confined to the loop but for `read`.
 
 #include <cstdint>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
-#include "mvcc/memory_reads.h"
+#include "mvcc/store/memory_reads.h"
 #include "server/base/metrics.h"
 #include "server/base/reply.h"
 #include "server/base/strand.h"

@@ -11,7 +11,7 @@
 // Decided where requests are proposed, never where they are applied: there all members must do the
 // same.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <algorithm>
 #include <cstdint>
@@ -19,8 +19,8 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
-#include "mvcc/index_load.h"
-#include "mvcc/store.h"
+#include "mvcc/index/index_load.h"
+#include "mvcc/store/store.h"
 #include "server/lease/lessor.h"
 #include "server/member/write_costs.h"
 #include "server/memory/memory_budget.h"

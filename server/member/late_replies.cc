@@ -18,9 +18,8 @@ void LateReplies::Read(ProposalId id, Reader read, Done done) {
   gated.read = [read = std::move(read), cancelled](const ReadAttempt& attempt) mutable {
     return read({.bytes_max = attempt.bytes_max, .cancelled = cancelled.get()});
   };
-  gated.done = [this, serving = serving_, id](absl::StatusOr<base::Reply> reply) {
-    if (*serving) Finish(id, std::move(reply));
-  };
+  gated.done = lifetime_.Guard(
+      [this, id](absl::StatusOr<base::Reply> reply) { Finish(id, std::move(reply)); });
   // Its length is known only when it has been read.
   StartRead(std::move(gated), parts_.gate->limits().bytes_max / 4, ReadGate::Length::kGuessed);
 }
@@ -31,7 +30,7 @@ void LateReplies::Cancel(ProposalId id) {
 }
 
 void LateReplies::Stop(const absl::Status& status) {
-  *serving_ = false;
+  lifetime_.End();
   for (auto& [id, waiting] : std::exchange(waiting_, {})) waiting.done(status, {});
 }
 

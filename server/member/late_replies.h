@@ -3,7 +3,7 @@
 // Replies of writes that take long to read. The change is applied already; a thread reads the
 // ranges and previous values that it asked for, while other requests go on.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <atomic>
 #include <functional>
@@ -12,6 +12,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "server/apply/applier.h"
+#include "server/base/lifetime.h"
 #include "server/member/member_core.h"
 #include "server/member/read_gate.h"
 #include "server/metrics/server_metrics.h"
@@ -30,7 +31,6 @@ class LateReplies {
     std::function<void(const absl::Status&)> on_failure;  // of the storage
   };
   explicit LateReplies(Parts parts) : parts_(std::move(parts)) {}
-  ~LateReplies() { *serving_ = false; }
 
   using Reader = decltype(apply::ApplyResult::read_reply);
   void Read(ProposalId id, Reader read, Done done);
@@ -48,7 +48,7 @@ class LateReplies {
 
   const Parts parts_;
   absl::flat_hash_map<ProposalId, Waiting> waiting_;
-  std::shared_ptr<bool> serving_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

@@ -232,13 +232,13 @@ void Leadership::WatchStorage() {
   question.path = kStorageHealthPath;
   parts_.network->peers->Ask(
       successor->peer_urls, std::move(question), timeout,
-      [this, alive = alive_, id = successor->id](const absl::StatusOr<PeerReply>& reply) {
-        if (!*alive || !reply.ok() || reply->status != 200) return;
+      lifetime_.Guard([this, id = successor->id](const absl::StatusOr<PeerReply>& reply) {
+        if (!reply.ok() || reply->status != 200) return;
         if (parts_.storage_wait() == absl::ZeroDuration()) return;
         ETCDD_LOG(kWarn, "the leader's storage stalls; transferring leadership",
                   {{"stalled-for", base::LogDuration(parts_.storage_wait())}});
         Move(id, [](const absl::Status&, const base::Reply&) {});
-      });
+      }));
 }
 
 void Leadership::HandOver(uint64_t failed, absl::AnyInvocable<void()> done) {
@@ -258,9 +258,8 @@ void Leadership::HandOver(uint64_t failed, absl::AnyInvocable<void()> done) {
 // In a later turn: this one passes on the proposals of others that waited for the new leader.
 void Leadership::FinishHandOver(absl::AnyInvocable<void()> done) {
   if (parts_.member->stopped()) return done();
-  parts_.strand->Post([this, alive = alive_, done = std::move(done)]() mutable {
-    if (*alive) parts_.await_leases(std::move(done));
-  });
+  parts_.strand->Post(lifetime_.Guard(
+      [this, done = std::move(done)]() mutable { parts_.await_leases(std::move(done)); }));
 }
 
 void Leadership::GiveUp(absl::AnyInvocable<void()> done) {
@@ -270,15 +269,12 @@ void Leadership::GiveUp(absl::AnyInvocable<void()> done) {
   ETCDD_LOG(kInfo, "transferring leadership before the storage is repaired",
             {{"transferee-member-id", base::LogId(target)}});
   parts_.member->TransferLeader(target);
-  parts_.strand->PostAfter(options_.election_timeout, [this, alive = alive_] {
-    if (*alive) FinishGivingUp();
-  });
+  parts_.strand->PostAfter(options_.election_timeout,
+                           lifetime_.Guard([this] { FinishGivingUp(); }));
 }
 
 void Leadership::OnSuccessor() {
-  parts_.strand->PostAfter(kFarewell, [this, alive = alive_] {
-    if (*alive) FinishGivingUp();
-  });
+  parts_.strand->PostAfter(kFarewell, lifetime_.Guard([this] { FinishGivingUp(); }));
 }
 
 void Leadership::FinishGivingUp() {

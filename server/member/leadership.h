@@ -3,7 +3,7 @@
 // Who leads, as this member sees it: what is missing while nobody does, and how this member gives
 // the leadership away.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <functional>
@@ -19,6 +19,7 @@
 #include "raft/raw_node.h"
 #include "raft/types.h"
 #include "server/base/clock.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/member/member_core.h"
 #include "server/member/network.h"
@@ -53,7 +54,6 @@ class Leadership {
   };
 
   Leadership(const Parts& parts, const Options& options) : parts_(parts), options_(options) {}
-  ~Leadership() { *alive_ = false; }
 
   void Start();
   // Called now and then.
@@ -133,7 +133,7 @@ class Leadership {
   std::map<uint64_t, absl::Duration> heard_at_;  // by member, in this leadership
   std::vector<Moving> moves_;
   absl::AnyInvocable<void()> given_up_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

@@ -18,11 +18,10 @@ void LeaseExpiry::OnTick() {
 
 void LeaseExpiry::RevokeSoon() {
   if (std::exchange(scheduled_, true)) return;
-  parts_.strand->Post([this, alive = alive_] {
-    if (!*alive) return;
+  parts_.strand->Post(lifetime_.Guard([this] {
     scheduled_ = false;
     RevokeExpired();
-  });
+  }));
 }
 
 // While the clock stands still, entries that wait for apply may have given an id to a new lease.
@@ -43,11 +42,10 @@ void LeaseExpiry::Revoke(int64_t id) {
   base::AppendVarintField(1, static_cast<uint64_t>(id), &body);
   parts_.member->Propose(
       apply::RequestKind::kLeaseRevoke, body,
-      [this, alive = alive_, id, weight](const absl::Status& status, const base::Reply&) {
-        if (!*alive) return;
+      lifetime_.Guard([this, id, weight](const absl::Status& status, const base::Reply&) {
         in_flight_ -= weight;
         OnRevoked(id, status);
-      },
+      }),
       Proposer::kLeaderOnly, parts_.auth->RootInfo());
 }
 
@@ -67,18 +65,16 @@ void LeaseExpiry::OnRevoked(int64_t id, const absl::Status& status) {
 // A revocation that timed out may still be in the log, and behind it a grant of the same id, which
 // a second revocation would end early. An entry without effect shows when all that is applied.
 void LeaseExpiry::ResumeAfterPause() {
-  parts_.strand->PostAfter(kRevocationPause, [this, alive = alive_] {
-    if (!*alive) return;
-    parts_.member->Propose(
-        apply::RequestKind::kLeaseCheckpoint, "",
-        [this, alive](const absl::Status& status, const base::Reply&) {
-          if (!*alive) return;
-          if (!status.ok()) return ResumeAfterPause();
-          for (const int64_t id : std::exchange(failed_, {})) parts_.lessor->HandBack(id);
-          RevokeSoon();
-        },
-        Proposer::kLeaderOnly);
-  });
+  parts_.strand->PostAfter(kRevocationPause, lifetime_.Guard([this] {
+    parts_.member->Propose(apply::RequestKind::kLeaseCheckpoint, "",
+                           lifetime_.Guard([this](const absl::Status& status, const base::Reply&) {
+                             if (!status.ok()) return ResumeAfterPause();
+                             for (const int64_t id : std::exchange(failed_, {}))
+                               parts_.lessor->HandBack(id);
+                             RevokeSoon();
+                           }),
+                           Proposer::kLeaderOnly);
+  }));
 }
 
 void LeaseExpiry::ProposeCheckpoints() {

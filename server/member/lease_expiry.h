@@ -9,7 +9,7 @@
 // A leader that has been replaced may propose without harm. If its entry commits at all, it comes
 // before the first entry of the next leader, who renews nothing until it has applied that.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <memory>
@@ -17,6 +17,7 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "server/base/lifetime.h"
 #include "server/member/lease_parts.h"
 
 namespace etcdd::server {
@@ -34,7 +35,6 @@ class LeaseExpiry {
  public:
   // `parts` outlives this.
   explicit LeaseExpiry(const LeaseParts& parts) : parts_(parts) {}
-  ~LeaseExpiry() { *alive_ = false; }
 
   // Called every kLeaseTickInterval.
   void OnTick();
@@ -53,7 +53,7 @@ class LeaseExpiry {
   uint64_t in_flight_ = 0;       // of the window
   std::vector<int64_t> failed_;  // not empty: it pauses
   bool scheduled_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

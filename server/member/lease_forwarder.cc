@@ -43,14 +43,14 @@ void LeaseForwarder::Send(uint64_t number) {
   if (leader_ == 0) return;
   const std::shared_ptr<Pending> pending = pending_.at(number);
   pending->on_its_way = true;
-  auto answer = [this, alive = alive_, number,
-                 attempt = ++pending->attempts](absl::StatusOr<LeaseInfo> info) {
-    if (*alive) OnAnswer(number, attempt, std::move(info));
-  };
+  auto answer = lifetime_.Guard(
+      [this, number, attempt = ++pending->attempts](absl::StatusOr<LeaseInfo> info) {
+        OnAnswer(number, attempt, std::move(info));
+      });
   if (leader_ == options_.member_id) return pending->question.ask_here(std::move(answer));
   parts_.member->AskLeader(
       pending->question.request, [answer = std::move(answer), parse = pending->question.parse](
-                                     const absl::StatusOr<PeerReply>& reply) {
+                                     const absl::StatusOr<PeerReply>& reply) mutable {
         if (reply.ok() && IsLeaseAnswer(*reply)) return answer(parse(*reply));
         const bool is_old = reply.ok() && reply->status == kHttpOldAuthRevision;
         answer(base::ApiError(is_old ? base::ErrorId::kAuthOldRevision : base::ErrorId::kTimeout));
@@ -73,9 +73,7 @@ void LeaseForwarder::Finish(uint64_t number, absl::StatusOr<LeaseInfo> answer) {
 
 void LeaseForwarder::SweepAfter(absl::Duration delay) {
   parts_.strand->Cancel(sweep_timer_);
-  sweep_timer_ = parts_.strand->PostAfter(delay, [this, alive = alive_] {
-    if (*alive) Sweep();
-  });
+  sweep_timer_ = parts_.strand->PostAfter(delay, lifetime_.Guard([this] { Sweep(); }));
 }
 
 // An answer may end other questions, and bring new ones.

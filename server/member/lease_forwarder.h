@@ -4,7 +4,7 @@
 // waits while there is no leader, and goes to a new one at once, without waiting for the old one's
 // answer. Renewals and questions for the time may be asked twice; the first answer counts.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <functional>
@@ -15,6 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "server/base/lifetime.h"
 #include "server/member/lease_exchange.h"
 #include "server/member/lease_parts.h"
 
@@ -35,7 +36,6 @@ class LeaseForwarder {
   // Both outlive this.
   LeaseForwarder(const LeaseParts& parts, const LeaseOptions& options)
       : parts_(parts), options_(options) {}
-  ~LeaseForwarder() { *alive_ = false; }
 
   // Errors: kAuthOldRevision; kStopped; kNoLeader once this member lacks a majority; kTimeout or
   // kNoLeader after a request timeout, or two if the leader changes.
@@ -69,7 +69,7 @@ class LeaseForwarder {
   uint64_t last_number_ = 0;
   uint64_t leader_ = 0;
   base::TimerId sweep_timer_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

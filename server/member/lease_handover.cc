@@ -56,9 +56,8 @@ void LeaseHandover::WhenSent(absl::AnyInvocable<void()> done) {
   if (unsent_.empty() && in_flight_ == 0) return done();
   waiting_.push_back(std::move(done));
   if (waiting_.size() > 1) return;
-  wait_timer_ = parts_.strand->PostAfter(options_.election_timeout, [this, alive = alive_] {
-    if (*alive) TellWaiting();
-  });
+  wait_timer_ = parts_.strand->PostAfter(options_.election_timeout,
+                                         lifetime_.Guard([this] { TellWaiting(); }));
 }
 
 void LeaseHandover::SendPages() {
@@ -69,10 +68,10 @@ void LeaseHandover::SendPages() {
     ++in_flight_;
     PeerRequest request = LeaseTimesRequest(unsent_.front());
     parts_.network->peers->Ask(successor->peer_urls, std::move(request), options_.request_timeout,
-                               [this, alive = alive_, page = std::move(unsent_.front())](
-                                   const absl::StatusOr<PeerReply>& reply) mutable {
-                                 if (*alive) OnAnswer(std::move(page), reply);
-                               });
+                               lifetime_.Guard([this, page = std::move(unsent_.front())](
+                                                   const absl::StatusOr<PeerReply>& reply) mutable {
+                                 OnAnswer(std::move(page), reply);
+                               }));
   }
   if (in_flight_ == 0) TellWaiting();
 }
@@ -96,9 +95,7 @@ void LeaseHandover::GiveUp() {
 void LeaseHandover::TellWaiting() {
   parts_.strand->Cancel(std::exchange(wait_timer_, 0));
   for (auto& done : std::exchange(waiting_, {})) {
-    parts_.strand->Post([alive = alive_, done = std::move(done)]() mutable {
-      if (*alive) done();
-    });
+    parts_.strand->Post(lifetime_.Guard([done = std::move(done)]() mutable { done(); }));
   }
 }
 

@@ -11,7 +11,7 @@
 //
 // A page that arrives after this member's term has ended is passed on to the next leader.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <deque>
@@ -20,6 +20,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "server/base/lifetime.h"
 #include "server/member/lease_exchange.h"
 #include "server/member/lease_parts.h"
 
@@ -34,7 +35,6 @@ class LeaseHandover {
   // Both outlive this.
   LeaseHandover(const LeaseParts& parts, const LeaseOptions& options)
       : parts_(parts), options_(options) {}
-  ~LeaseHandover() { *alive_ = false; }
 
   // This member leads. What it has not sent of an earlier term is given up.
   void BeginTerm(uint64_t term);
@@ -71,7 +71,7 @@ class LeaseHandover {
 
   std::vector<absl::AnyInvocable<void()>> waiting_;
   base::TimerId wait_timer_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

@@ -6,7 +6,7 @@
 // Each sign of life lets the clock run a little further. Heartbeats leave without waiting for
 // earlier ones, so their answers come as steadily over a slow network as over a fast one.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <map>

@@ -65,7 +65,7 @@ Leases::Leases(const Parts& parts, const Options& options)
       forwarder_(std::make_unique<LeaseForwarder>(parts_, options_)),
       handover_(std::make_unique<LeaseHandover>(parts_, options_)) {}
 
-Leases::~Leases() { *alive_ = false; }
+Leases::~Leases() = default;
 
 void Leases::Stop() {
   parts_.strand->Cancel(tick_timer_);
@@ -163,9 +163,7 @@ void Leases::EndTerm() {
 void Leases::Tick() {
   uptime_->Observe();
   expiry_->OnTick();
-  tick_timer_ = parts_.strand->PostAfter(kLeaseTickInterval, [this, alive = alive_] {
-    if (*alive) Tick();
-  });
+  tick_timer_ = parts_.strand->PostAfter(kLeaseTickInterval, lifetime_.Guard([this] { Tick(); }));
 }
 
 void Leases::OnHeartbeatAnswer(uint64_t member) { uptime_->OnHeard(member); }

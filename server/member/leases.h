@@ -3,7 +3,7 @@
 // Leases of one member: granted and revoked through the log, kept alive and ended by the leader
 // alone. Any member takes a client's request and asks the leader.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <map>
@@ -14,6 +14,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "server/base/lifetime.h"
 #include "server/member/lease_exchange.h"
 #include "server/member/lease_parts.h"
 
@@ -106,7 +107,7 @@ class Leases {
   std::map<uint64_t, Ready> waiting_;  // by their numbers
   uint64_t last_waiting_ = 0;
 
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

@@ -21,7 +21,7 @@ LinearizableReader::LinearizableReader(uint64_t first_round_id, base::Strand* st
       ask_(std::move(ask)),
       last_id_(first_round_id) {}
 
-LinearizableReader::~LinearizableReader() { *alive_ = false; }
+LinearizableReader::~LinearizableReader() = default;
 
 void LinearizableReader::Read(Ready ready, std::string_view key) {
   if (!stopped_.ok()) return ready(stopped_);
@@ -52,11 +52,10 @@ void LinearizableReader::Confirm(uint64_t index, std::vector<Waiting> reads) {
 void LinearizableReader::ScheduleRound() {
   if (round_scheduled_ || !round_.empty() || next_.empty()) return;
   round_scheduled_ = true;
-  strand_->Post([this, alive = alive_] {
-    if (!*alive) return;
+  strand_->Post(lifetime_.Guard([this] {
     round_scheduled_ = false;
     StartRound();
-  });
+  }));
 }
 
 void LinearizableReader::StartRound() {
@@ -104,9 +103,9 @@ void LinearizableReader::OnApplied(uint64_t index) {
 // Posted, because raft tells of the leader while it hands over its state.
 void LinearizableReader::OnNewLeader() {
   if (round_.empty()) return;
-  strand_->Post([this, alive = alive_, asked = last_id_] {
-    if (*alive && !round_.empty() && last_id_ == asked) Ask();
-  });
+  strand_->Post(lifetime_.Guard([this, asked = last_id_] {
+    if (!round_.empty() && last_id_ == asked) Ask();
+  }));
 }
 
 void LinearizableReader::OnTick() {

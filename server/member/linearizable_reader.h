@@ -4,7 +4,7 @@
 // next one: a round's index was fixed before they came. An unanswered round is asked again,
 // after a while and of each new leader, and the first answer to any of its questions confirms it.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <deque>
@@ -18,6 +18,7 @@
 #include "absl/types/span.h"
 #include "raft/types.h"
 #include "server/base/clock.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/config/timeouts.h"
 
@@ -102,7 +103,7 @@ class LinearizableReader {
   uint64_t applied_ = 0;
   bool round_scheduled_ = false;
   absl::Status stopped_;  // not OK: why reads are no longer answered
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

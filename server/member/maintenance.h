@@ -2,7 +2,7 @@
 
 // Operators' requests about the store: compactions, alarms and hashes.
 //
-// Confined to the server strand. Hashes read the whole store, so they run on a thread of their own.
+// Confined to the loop. Hashes read the whole store, so they run on a thread of their own.
 
 #include <cstdint>
 #include <memory>
@@ -11,7 +11,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 #include "server/base/clock.h"
 #include "server/base/strand.h"
 #include "server/member/member_core.h"

@@ -3,7 +3,7 @@
 // What the parts of a member (leases.h, members.h and others) ask of it: entries for the log, reads
 // that are up to date, and the leader's word. EtcdServer answers; a test can do it instead.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <string>

@@ -87,9 +87,9 @@ void Members::Publish(std::function<void()> done) {
                      {"local-member-attributes", attributes},
                      base::LogField(status)});
           // Later: a proposal can be refused at once, and again and again.
-          parts_.strand->PostAfter(kPublishRetryInterval, [this, alive = alive_, attempt, done] {
-            if (*alive && attempt == publish_attempts_) Publish(done);
-          });
+          parts_.strand->PostAfter(kPublishRetryInterval, lifetime_.Guard([this, attempt, done] {
+            if (attempt == publish_attempts_) Publish(done);
+          }));
           return;
         }
         published_ = true;
@@ -299,10 +299,11 @@ void Members::PromoteOnceReady(uint64_t id, absl::Duration at_latest, Done answe
   const absl::Status is_learner = parts_.cluster->CheckPromote(id);
   const double ready = parts_.member->LogPartOf(id);
   if (ready < kLearnerReadyPart && is_learner.ok() && parts_.clock->Monotonic() < at_latest) {
-    parts_.strand->PostAfter(kLearnerLookInterval, [this, alive = alive_, id, at_latest,
-                                                    answer = std::move(answer)]() mutable {
-      if (*alive) PromoteOnceReady(id, at_latest, std::move(answer));
-    });
+    parts_.strand->PostAfter(
+        kLearnerLookInterval,
+        lifetime_.Guard([this, id, at_latest, answer = std::move(answer)]() mutable {
+          PromoteOnceReady(id, at_latest, std::move(answer));
+        }));
     return;
   }
   Done done = [this, answer = std::move(answer)](absl::Status status, base::Reply reply) mutable {

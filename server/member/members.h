@@ -3,7 +3,7 @@
 // The members of the cluster: changes that clients and other members ask for, what they do once
 // they are committed, and whom the transport talks to. Rules: membership/reconfig_check.h.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <functional>
@@ -21,11 +21,12 @@
 #include "mvcc/backend/backend.h"
 #include "raft/conf_change.h"
 #include "server/base/clock.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
+#include "server/interop/etcd_release.h"
 #include "server/member/member_core.h"
 #include "server/member/network.h"
 #include "server/membership/cluster.h"
-#include "server/membership/etcd_release.h"
 #include "server/membership/reconfig_check.h"
 #include "server/metrics/server_metrics.h"
 
@@ -53,7 +54,6 @@ class Members {
   };
 
   Members(const Parts& parts, Options options) : parts_(parts), options_(std::move(options)) {}
-  ~Members() { *alive_ = false; }
 
   // Tells the cluster this member's name and client URLs. One `done` runs, when they are committed.
   // Until then each call proposes them again: a new leader may lack the previous proposal, and an
@@ -127,7 +127,7 @@ class Members {
   uint64_t publish_attempts_ = 0;
   bool published_ = false;
   bool noting_etcd_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

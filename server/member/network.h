@@ -3,7 +3,7 @@
 // The way to the other members: raft's messages, and questions besides. A member without others has
 // neither.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <optional>

@@ -6,7 +6,7 @@
 // Both are etcd's ordinary alarm entries, so members of every release apply them alike. Only their
 // mark says that no client sent them (apply/alarm_store.h).
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <functional>

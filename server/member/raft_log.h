@@ -2,7 +2,7 @@
 
 // Raft's lines in the server's log, under etcd's sub-logger name.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <algorithm>
 #include <array>
@@ -12,7 +12,7 @@
 #include "raft/config.h"
 #include "server/base/clock.h"
 #include "server/base/log.h"
-#include "server/base/repeated_lines.h"
+#include "server/base/log/repeated_lines.h"
 
 namespace etcdd::server {
 

@@ -29,7 +29,7 @@ uint64_t Less(uint64_t bytes, uint64_t taken) { return bytes - std::min(bytes, t
 }  // namespace
 
 ReadGate::~ReadGate() {
-  *alive_ = false;
+  lifetime_.End();
   SetReadsWait(false);
 }
 
@@ -236,12 +236,11 @@ void ReadGate::WatchPause() {
 
 void ReadGate::LookLater() {
   if (timer_ != 0) return;
-  timer_ = strand_->PostAfter(kReadGateInterval, [this, alive = alive_] {
-    if (!*alive) return;
+  timer_ = strand_->PostAfter(kReadGateInterval, lifetime_.Guard([this] {
     timer_ = 0;
     WatchPause();
     LetIn();
-  });
+  }));
 }
 
 void ReadGate::Stop(const absl::Status& status) {

@@ -11,7 +11,7 @@
 // A client that leaves its replies unread holds up others only once these take memory of their own:
 // values that lie in memory anyway are free until there is no room for others beside them.
 //
-// Confined to the server strand but for limits(), and so is the end of a Pass, which may outlive
+// Confined to the loop but for limits(), and so is the end of a Pass, which may outlive
 // the gate.
 
 #include <array>
@@ -27,6 +27,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "server/base/client_memory.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 
 namespace etcdd::server {
@@ -123,7 +124,7 @@ class ReadGate {
   Running running() const;
   size_t waiting() const;
   // False once the gate is gone.
-  std::shared_ptr<const bool> alive() const { return alive_; }
+  base::Lifetime::Token alive() const { return lifetime_.token(); }
 
  private:
   struct Waiting {
@@ -171,7 +172,7 @@ class ReadGate {
   int idle_looks_ = 0;
   base::TimerId timer_ = 0;
   absl::Status stopped_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

@@ -5,7 +5,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "mvcc/too_long.h"
+#include "mvcc/store/too_long.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/txn.h"
 #include "server/apply/wire.h"
@@ -113,11 +113,10 @@ void Reads::SpendStrandTime(int64_t nanoseconds) {
   strand_time_left_ -= nanoseconds;
   if (std::exchange(refill_posted_, true)) return;
   // What is posted comes after the requests that have arrived by now.
-  parts_.process->strand->Post([this, alive = alive_] {
-    if (!*alive) return;
+  parts_.process->strand->Post(lifetime_.Guard([this] {
     refill_posted_ = false;
     strand_time_left_ = mvcc::MemoryReads::kNanosecondsMax;
-  });
+  }));
 }
 
 template <typename Read>

@@ -9,7 +9,7 @@
 //
 // Permissions are not checked here: server/rpc judges the caller when the reply leaves.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <atomic>
 #include <cstdint>
@@ -19,9 +19,10 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "mvcc/memory_reads.h"
-#include "mvcc/store.h"
+#include "mvcc/store/memory_reads.h"
+#include "mvcc/store/store.h"
 #include "server/apply/wire.h"
+#include "server/base/lifetime.h"
 #include "server/member/etcd_server_options.h"
 #include "server/member/gated_read.h"
 #include "server/member/linearizable_reader.h"
@@ -55,7 +56,6 @@ class Reads {
     const uint64_t* applied_term = nullptr;
   };
   Reads(const Parts& parts, const apply::Identity& identity) : parts_(parts), identity_(identity) {}
-  ~Reads() { *alive_ = false; }
 
   // Views must stay valid until `done` runs.
   void Range(const apply::RangeView& range, Done done);
@@ -106,7 +106,7 @@ class Reads {
   // Reads may take so much more of the strand's time before other requests get a turn.
   int64_t strand_time_left_ = mvcc::MemoryReads::kNanosecondsMax;
   bool refill_posted_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

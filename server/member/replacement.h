@@ -3,7 +3,7 @@
 // How the cluster gives a member with a damaged log a new id: it removes the former id, and adds a
 // learner at the same URLs. Why that does no harm: server/healing/README.md.
 //
-// Confined to the server strand; the text forms are thread-safe.
+// Confined to the loop; the text forms are thread-safe.
 
 #include <cstdint>
 #include <optional>

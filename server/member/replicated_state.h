@@ -4,7 +4,7 @@
 // backend. One list in replicated_state.cc names these parts with their buckets. A start and the
 // switch to another member's image both walk it, so a new part needs one row.
 //
-// Confined to the server strand. The parts keep their addresses, also across a switch.
+// Confined to the loop. The parts keep their addresses, also across a switch.
 
 #include <cstdint>
 #include <memory>
@@ -12,7 +12,7 @@
 
 #include "absl/status/status.h"
 #include "mvcc/backend/backend.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 #include "server/apply/alarm_store.h"
 #include "server/apply/wire.h"
 #include "server/auth/auth_store.h"

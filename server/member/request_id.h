@@ -4,7 +4,7 @@
 // milliseconds at start, 8 bits of counter; the counter runs over into the milliseconds, which a
 // restart then overtakes (peer-protocol.md section 8).
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 

@@ -7,7 +7,7 @@
 // by deadline at once, and since entries are applied in about the order they were proposed, who is
 // looked for stands at its front.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <algorithm>
 #include <cstddef>

@@ -3,7 +3,7 @@
 // Users of one member's clients: logins, passwords, and changes of users, roles and permissions.
 // Passwords are hashed on a thread of their own.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <deque>
 #include <functional>

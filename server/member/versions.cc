@@ -40,11 +40,11 @@ std::string Hindrance(const std::optional<membership::PeerVersion>& version,
 }  // namespace
 
 void Versions::Start() {
-  timer_ = parts_.strand->PostAfter(kVersionInterval, [this, alive = alive_] {
-    if (!*alive || parts_.member->stopped()) return;
+  timer_ = parts_.strand->PostAfter(kVersionInterval, lifetime_.Guard([this] {
+    if (parts_.member->stopped()) return;
     Ask();
     Start();
-  });
+  }));
 }
 
 void Versions::Ask() {
@@ -123,8 +123,7 @@ void Versions::AskOthers(AnswersDone done) {
   for (Answer& answer : round->answers) {
     parts_.network->peers->Ask(
         answer.member.peer_urls, membership::VersionQuestion(), timeouts_.Question(),
-        [this, alive = alive_, round, &answer](const absl::StatusOr<PeerReply>& reply) {
-          if (!*alive) return;
+        lifetime_.Guard([this, round, &answer](const absl::StatusOr<PeerReply>& reply) {
           if (parts_.member->stopped()) {
             // The round still ends, so that whoever waits for it gets an answer.
           } else if (!reply.ok()) {
@@ -136,7 +135,7 @@ void Versions::AskOthers(AnswersDone done) {
             Remember(answer);
           }
           if (--round->unanswered == 0) round->done(round->answers);
-        });
+        }));
   }
 }
 

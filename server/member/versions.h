@@ -4,7 +4,7 @@
 // ask for a downgrade (CLUS-040..053). Rules: membership/cluster_version.h. The feature level rises
 // here too, when a feature asks for it (ADR 0013).
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <functional>
 #include <map>
@@ -16,12 +16,13 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/config/timeouts.h"
+#include "server/interop/etcd_release.h"
 #include "server/member/member_core.h"
 #include "server/member/network.h"
 #include "server/membership/cluster.h"
-#include "server/membership/etcd_release.h"
 #include "server/membership/peer_version.h"
 
 namespace etcdd::server {
@@ -39,7 +40,6 @@ class Versions {
   // `joined`: as EtcdServerOptions::joined_release.
   Versions(const Parts& parts, std::optional<membership::Release> joined, Timeouts timeouts = {})
       : parts_(parts), joined_(joined), timeouts_(timeouts) {}
-  ~Versions() { *alive_ = false; }
 
   // The leader asks every few seconds, from here on until Stop.
   void Start();
@@ -109,7 +109,7 @@ class Versions {
   std::map<uint64_t, std::optional<absl::Duration>> answered_on_;
   base::TimerId timer_ = 0;
   bool asking_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "mvcc/memory_reads.h"
+#include "mvcc/store/memory_reads.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/txn.h"
 #include "server/apply/wire.h"

@@ -4,12 +4,12 @@
 // carry, or asks for a long reply. These functions tell the memory that such a request takes, or
 // bounds of it. None judges a request by an average of other keys.
 //
-// Confined to the server strand unless said otherwise.
+// Confined to the loop unless said otherwise.
 
 #include <cstdint>
 #include <string_view>
 
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 
 namespace etcdserverpb {
 class TxnRequest;

@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
-#include "server/apply/etcd_log.h"
 #include "server/apply/quota.h"
 #include "server/base/api_error.h"
+#include "server/interop/etcd_log.h"
 
 namespace etcdd::server {
 namespace {
@@ -88,8 +88,9 @@ ProposalId Writes::CheckReply(const Change& change, Done done) {
   if (!allowed.ok()) return Refuse(std::move(allowed), std::move(done));
   const auto held = std::make_shared<HeldChange>(change, std::move(done));
   held->reads = ReadsOf(held->txn);
-  const auto then = [this, alive = alive_, held](const absl::Status& status, const base::Reply&) {
-    if (!*alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
+  const auto then = [this, alive = lifetime_.token(), held](const absl::Status& status,
+                                                            const base::Reply&) {
+    if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
     // Other errors are for apply to find, in the state that counts.
     if (!absl::IsResourceExhausted(status)) {
       held->id = SizeDeletion(held->change(), std::move(held->done));
@@ -116,11 +117,12 @@ ProposalId Writes::SizeDeletion(const Change& change, Done done) {
   if (parts_.reader == nullptr) {
     return Propose(change, MeasureDeletion(change.txn, *parts_.store), std::move(done));
   }
-  parts_.reader->Post([this, alive = alive_, store = parts_.store, strand = parts_.strand,
+  parts_.reader->Post([this, alive = lifetime_.token(), store = parts_.store,
+                       strand = parts_.strand,
                        held = std::make_unique<HeldChange>(change, std::move(done))]() mutable {
     const Deletion deletion = MeasureDeletion(held->txn, *store);
     strand->Post([this, alive = std::move(alive), held = std::move(held), deletion] {
-      if (!*alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
+      if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
       Propose(held->change(), deletion, std::move(held->done));
     });
   });

@@ -4,7 +4,7 @@
 // that would not fit in memory or in the quota is refused here, before it is proposed. It is
 // refused for its real size only: where a bound does not settle that, the write is measured first.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <functional>
@@ -14,6 +14,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "server/apply/access.h"
+#include "server/base/lifetime.h"
 #include "server/member/index_guard.h"
 #include "server/member/member_core.h"
 #include "server/member/reads.h"
@@ -44,7 +45,6 @@ class Writes {
     uint64_t value_bytes_max = 0;
   };
   Writes(Parts parts, const Options& options) : parts_(std::move(parts)), options_(options) {}
-  ~Writes() { *alive_ = false; }
 
   // `body` is the serialized request; it must stay valid until these return. While authentication
   // is on, kNobody is refused. A write that waits to be measured has no id yet, and cannot be
@@ -85,7 +85,7 @@ class Writes {
   const Parts parts_;
   const Options options_;
   uint64_t deleting_bytes_ = 0;  // set aside for deletions that are not answered yet
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

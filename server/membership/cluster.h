@@ -3,7 +3,7 @@
 // The cluster as the backend records it: members, removed ids, cluster version. One copy only
 // (architecture.md D11); changed by applied entries, restored from the backend.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <map>

@@ -4,7 +4,7 @@
 // lease renewal that only the leader can do (peer-protocol.md section 1). The daemon's goes over
 // HTTP; the simulator's over its own network.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <string>
 #include <utility>

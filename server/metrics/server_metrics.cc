@@ -38,20 +38,20 @@ ServerMetrics::ServerMetrics(base::Metrics* m)
       puts{m->AddCounter("etcd_mvcc_put_total", "Puts executed, those inside a Txn included.")},
       deletes(m->AddCounter("etcd_mvcc_delete_total",
                             "Range deletions executed, those inside a Txn included.")),
-      ranges(m->AddCounter("etcd_mvcc_range_total",
-                           "Ranges executed, those inside a Txn included.")),
+      ranges(
+          m->AddCounter("etcd_mvcc_range_total", "Ranges executed, those inside a Txn included.")),
       txns(m->AddCounter("etcd_mvcc_txn_total", "Store transactions of more than one operation.")),
       long_reads(m->AddGauge("etcd_mvcc_db_open_read_transactions",
-                             "Long reads now running beside the server's loop.")),
+                             "Long reads now running beside the loop.")),
       compacted_keys(m->AddCounter("etcd_debugging_mvcc_db_compaction_keys_total",
                                    "Revisions removed by compactions.")),
       last_compaction_seconds(m->AddGauge("etcd_debugging_mvcc_db_compaction_last",
                                           "Unix time of the end of the last compaction; 0 when "
                                           "there was none since the start.")),
-      compaction_step_ms(m->AddHistogram(
-          "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
-          "Length of one step of a compaction, in milliseconds.",
-          base::ExponentialBuckets(1, 2, 13))),
+      compaction_step_ms(
+          m->AddHistogram("etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
+                          "Length of one step of a compaction, in milliseconds.",
+                          base::ExponentialBuckets(1, 2, 13))),
       compaction_ms(m->AddHistogram("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
                                     "Length of a whole compaction, in milliseconds.",
                                     base::ExponentialBuckets(100, 2, 14))),
@@ -98,8 +98,8 @@ ServerMetrics::ServerMetrics(base::Metrics* m)
                                           "Bytes of messages received from gRPC clients.")),
       client_sent_bytes(m->AddCounter("etcd_network_client_grpc_sent_bytes_total",
                                       "Bytes of messages sent to gRPC clients.")),
-      health_successes(m->AddCounter("etcd_server_health_success",
-                                     "Requests of /health answered with true.")),
+      health_successes(
+          m->AddCounter("etcd_server_health_success", "Requests of /health answered with true.")),
       health_failures(m->AddCounter("etcd_server_health_failures",
                                     "Requests of /health answered with false.")) {
   for (int kind = 0; kind < kTimedRequestCount; ++kind) {

@@ -11,7 +11,7 @@ etcdd_library(
   DEPENDS
     absl::strings
     absl::time
-    etcdd_base)
+    etcdd_base etcdd_os)
 
 # What every protocol stands on: the loop, sockets, and what a connection wants of its protocol.
 # The dialer is made of parts from its anonymous namespace, which g++ warns of when files are
@@ -55,7 +55,7 @@ etcdd_library(
     absl::strings
     absl::synchronization
     absl::time
-    etcdd_base
+    etcdd_base etcdd_os
     etcdd_output_buffer)
 
 add_subdirectory(http1)
@@ -81,7 +81,7 @@ etcdd_library(
     listener.h
     threaded_stream.h
   DEPENDS
-    etcdd_base
+    etcdd_base etcdd_os
     etcdd_event_loop
     etcdd_http1
     etcdd_http2

@@ -19,6 +19,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
+#include "server/base/lifetime.h"
 #include "server/net/limits.h"
 #include "server/net/timer_queue.h"
 
@@ -150,7 +151,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
         timer_([this] { OnTimeout(); }) {}
 
   ~Connecting() override {
-    *alive_ = false;
+    lifetime_.End();
     CloseSocket();
   }
 
@@ -163,7 +164,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
     if (!target_.path.empty()) return Post(UnixSocket(target_.path));
     Lookup numeric = NumericAddresses({target_.host}, target_.port);
     if (!numeric.addresses.empty()) return Post(std::move(numeric));
-    looking_up_ = resolver->Resolve(target_.host, [this](const base::HostAnswer& answer) {
+    looking_up_ = resolver->Resolve(target_.host, [this](const os::HostAnswer& answer) {
       if (answer.ok()) return OnLookup(NumericAddresses(*answer, target_.port));
       OnLookup({{}, absl::StrCat("dial tcp: ", answer.status().message())});
     });
@@ -173,9 +174,8 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
   EventLoop& loop() const { return *options_->loop; }
 
   void Post(Lookup found) {
-    loop().Post([found = std::move(found), alive = alive_, this]() mutable {
-      if (*alive) OnLookup(std::move(found));
-    });
+    loop().Post(lifetime_.Guard(
+        [found = std::move(found), this]() mutable { OnLookup(std::move(found)); }));
   }
 
   void OnLookup(Lookup found) {
@@ -284,7 +284,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
   bool watched_ = false;
   std::string error_;  // of the last address
   Timer timer_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 bool IsRefusal(const absl::Status& status) {

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "server/base/arenas.h"
 #include "server/base/check.h"
+#include "server/base/threads/arenas.h"
 
 namespace etcdd::net {
 namespace {
@@ -13,7 +13,7 @@ namespace {
 // Up to here the loop, the WAL's thread and those of the store keep the processors busy, and a
 // hand-over between threads costs more than it saves (ADR 0002).
 constexpr unsigned kProcessorsForOneLoop = 4;
-// More would wait for the server's loop.
+// More would wait for the loop.
 constexpr unsigned kThreadsMax = 4;
 
 }  // namespace

@@ -1,7 +1,7 @@
 #pragma once
 
-// Threads that deal with sockets and TLS for the server's loop, each an event loop of its own
-// (docs/adr/0008). What clients ask is still answered on the server's loop alone.
+// Threads that deal with sockets and TLS for the loop, each an event loop of its own
+// (docs/adr/0008). What clients ask is still answered on the loop alone.
 //
 // Confined to the thread that made them, but for Next()'s loops, which are thread-safe as EventLoop
 // says.

@@ -34,13 +34,13 @@ std::shared_ptr<void> Resolver::Resolve(const std::string& name, Done done) {
   return caller;
 }
 
-void Resolver::Tell(const Callers& callers, const base::HostAnswer& answer) {
+void Resolver::Tell(const Callers& callers, const os::HostAnswer& answer) {
   for (const std::weak_ptr<Done>& caller : callers) {
     if (const std::shared_ptr<Done> done = caller.lock()) (*done)(answer);
   }
 }
 
-void Resolver::TellLater(Callers callers, base::HostAnswer answer) {
+void Resolver::TellLater(Callers callers, os::HostAnswer answer) {
   loop_->Post(
       [callers = std::move(callers), answer = std::move(answer)] { Tell(callers, answer); });
 }
@@ -49,11 +49,11 @@ void Resolver::Begin(const std::string& name) {
   Name& known = names_.at(name);
   known.under_way = true;
   known.patience = loop_->PostAfter(kLookupPatience, [this, name] { OnSlow(name); });
-  const auto hand_back = [this, name, send = inbox_.sender()](const base::HostAnswer& answer) {
+  const auto hand_back = [this, name, send = inbox_.sender()](const os::HostAnswer& answer) {
     send([this, name, answer] { OnAnswer(name, answer); });
   };
-  const absl::Status started = base::RunDetached(
-      [name, look_up = options_.look_up, hand_back] { hand_back(look_up(name)); });
+  const absl::Status started =
+      os::RunDetached([name, look_up = options_.look_up, hand_back] { hand_back(look_up(name)); });
   if (!started.ok()) hand_back(started);
 }
 
@@ -63,7 +63,7 @@ void Resolver::OnSlow(const std::string& name) {
   if (!known.last_good.empty()) Tell(std::exchange(known.callers, {}), known.last_good);
 }
 
-void Resolver::OnAnswer(const std::string& name, base::HostAnswer answer) {
+void Resolver::OnAnswer(const std::string& name, os::HostAnswer answer) {
   Name& known = names_.at(name);
   known.under_way = false;
   loop_->Cancel(std::exchange(known.patience, 0));

@@ -15,9 +15,9 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/time/time.h"
-#include "server/base/detached.h"
-#include "server/base/host_lookup.h"
 #include "server/base/strand.h"
+#include "server/os/detached.h"
+#include "server/os/host_lookup.h"
 
 namespace etcdd::net {
 
@@ -29,11 +29,11 @@ inline constexpr size_t kResolverNamesMax = 1024;
 class Resolver {
  public:
   // Blocks. It may outlive the resolver.
-  using LookUp = std::function<base::HostAnswer(const std::string&)>;
+  using LookUp = std::function<os::HostAnswer(const std::string&)>;
   // What becomes of the last good answer when the system says that the name does not exist.
   enum class GoneNames { kForget, kKeep };
   struct Options {
-    LookUp look_up = base::LookUpReachableAddresses;
+    LookUp look_up = os::LookUpReachableAddresses;
     GoneNames gone_names = GoneNames::kForget;
   };
 
@@ -43,7 +43,7 @@ class Resolver {
 
   // Calls `done` once, not from within Resolve; it must not destroy the resolver. The caller has a
   // deadline of its own, and gives up by destroying the result.
-  using Done = absl::AnyInvocable<void(const base::HostAnswer&)>;
+  using Done = absl::AnyInvocable<void(const os::HostAnswer&)>;
   [[nodiscard]] std::shared_ptr<void> Resolve(const std::string& name, Done done);
 
  private:
@@ -55,16 +55,16 @@ class Resolver {
     Callers callers;
   };
 
-  static void Tell(const Callers& callers, const base::HostAnswer& answer);
-  void TellLater(Callers callers, base::HostAnswer answer);
+  static void Tell(const Callers& callers, const os::HostAnswer& answer);
+  void TellLater(Callers callers, os::HostAnswer answer);
   void Begin(const std::string& name);
   void OnSlow(const std::string& name);
-  void OnAnswer(const std::string& name, base::HostAnswer answer);
+  void OnAnswer(const std::string& name, os::HostAnswer answer);
 
   base::Strand* const loop_;
   const Options options_;
   std::map<std::string, Name> names_;
-  base::Inbox inbox_;
+  os::Inbox inbox_;
 };
 
 }  // namespace etcdd::net

@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-#include "server/base/thread.h"
+#include "server/base/threads/thread.h"
 
 namespace etcdd::net {
 namespace {

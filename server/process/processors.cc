@@ -8,8 +8,8 @@
 #include <array>
 #include <atomic>
 
-#include "server/base/arenas.h"
 #include "server/base/file_system.h"
+#include "server/base/threads/arenas.h"
 #include "server/memory/cpu_quota.h"
 
 namespace etcdd::server {

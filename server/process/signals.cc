@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "server/base/log.h"
-#include "server/base/log_queue.h"
+#include "server/base/log/log_queue.h"
 
 namespace etcdd::server {
 

@@ -18,8 +18,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
-#include "server/base/detached.h"
 #include "server/net/front_door.h"
+#include "server/os/detached.h"
 
 namespace etcdd::server {
 namespace {
@@ -116,7 +116,7 @@ void NotifyServiceManager(const std::string& message,
   const absl::Status sent = SendToServiceManager(message, MSG_DONTWAIT);
   if (!absl::IsResourceExhausted(sent)) return done(sent);
   const absl::Status started =
-      base::RunDetached([message, done] { done(SendToServiceManager(message, /*flags=*/0)); });
+      os::RunDetached([message, done] { done(SendToServiceManager(message, /*flags=*/0)); });
   if (!started.ok()) done(started);
 }
 

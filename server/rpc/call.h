@@ -6,7 +6,7 @@
 // A front end makes one Call (or Stream) per request and hands it to the Dispatcher. The handler
 // may answer at once or later; it must answer exactly once.
 //
-// Confined to the loop that owns the connection, which in this build is also the server's strand.
+// Confined to the loop.
 
 #include <algorithm>
 #include <array>

@@ -2,7 +2,7 @@
 
 // etcd_server_client_requests_total: requests by what clients say of their API version.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstddef>
 #include <functional>

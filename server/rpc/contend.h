@@ -2,7 +2,7 @@
 
 // What Lock and Campaign share: the request waits for the first place of a queue.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <functional>
 #include <memory>

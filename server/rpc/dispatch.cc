@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
-#include "server/base/utf8.h"
+#include "server/base/text/utf8.h"
 #include "server/member/etcd_server.h"
 #include "server/metrics/server_metrics.h"
 #include "server/rpc/api_services.h"
@@ -197,23 +197,23 @@ void ServiceDispatcher::WatchForLeader(std::shared_ptr<Stream> stream) {
 // Every election timeout, while there are such streams.
 void ServiceDispatcher::CheckLeader() {
   const server::EtcdServerOptions& options = server_->options();
-  server_->strand().PostAfter(options.election_ticks * options.tick_interval,
-                              [this, alive = alive_] {
-    if (!*alive || server_->stopped()) return;
-    std::erase_if(leader_required_, [](const auto& stream) { return stream.expired(); });
-    checking_leader_ = !leader_required_.empty();
-    if (!checking_leader_) return;
-    checks_without_leader_ = server_->has_leader() ? 0 : checks_without_leader_ + 1;
-    if (checks_without_leader_ >= kChecksWithoutLeaderMax) {
-      checks_without_leader_ = 0;
-      for (const auto& weak : std::exchange(leader_required_, {})) {
-        if (auto stream = weak.lock()) {
-          stream->Finish(base::ApiError(base::ErrorId::kNoLeader));
+  server_->strand().PostAfter(
+      options.election_ticks * options.tick_interval, lifetime_.Guard([this] {
+        if (server_->stopped()) return;
+        std::erase_if(leader_required_, [](const auto& stream) { return stream.expired(); });
+        checking_leader_ = !leader_required_.empty();
+        if (!checking_leader_) return;
+        checks_without_leader_ = server_->has_leader() ? 0 : checks_without_leader_ + 1;
+        if (checks_without_leader_ >= kChecksWithoutLeaderMax) {
+          checks_without_leader_ = 0;
+          for (const auto& weak : std::exchange(leader_required_, {})) {
+            if (auto stream = weak.lock()) {
+              stream->Finish(base::ApiError(base::ErrorId::kNoLeader));
+            }
+          }
         }
-      }
-    }
-    CheckLeader();
-  });
+        CheckLeader();
+      }));
 }
 
 absl::Status ServiceDispatcher::Begin(const Entry& entry, CallContext& context) {

@@ -3,7 +3,7 @@
 // Method path -> handler, what every request is checked for before its handler sees it (SRV-040,
 // SRV-043), and the one place that hears of its end.
 //
-// Confined to the server strand; methods are registered before the first request.
+// Confined to the loop; methods are registered before the first request.
 
 #include <functional>
 #include <memory>
@@ -14,6 +14,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "server/base/lifetime.h"
 #include "server/rpc/call.h"
 #include "server/rpc/client_versions.h"
 #include "server/rpc/judge.h"
@@ -43,7 +44,6 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   // Knows all methods of the API from the start, and ends the process if one of them has no row in
   // methods.h. `server` must outlive the dispatcher.
   explicit ServiceDispatcher(server::EtcdServer* server);
-  ~ServiceDispatcher() override { *alive_ = false; }
 
   // Requires: the API has this method, of this kind.
   void Serve(std::string_view method, std::function<void(Request)> handler);
@@ -98,13 +98,13 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   std::vector<std::weak_ptr<Stream>> leader_required_;
   bool checking_leader_ = false;
   int checks_without_leader_ = 0;  // in a row
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   ClientVersions client_versions_;
   int64_t slow_ns_ = INT64_MAX;
   std::optional<RequestStats> slow_log_;
   std::vector<std::function<void(const FinishedCall&)>> observers_;
   std::unordered_map<std::string, Entry, Hash, std::equal_to<>> entries_;
   std::unordered_set<std::string, Hash, std::equal_to<>> services_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::rpc

@@ -3,7 +3,7 @@
 // Judges callers by the table of methods, in the state that the member has at that moment. A
 // verdict is never kept across a wait: request.h and judged_stream.h ask again after each one.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstddef>
 #include <cstdint>

@@ -6,7 +6,7 @@
 //
 // Messages wait here while the member learns the client's token, or catches up before it refuses.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstddef>
 #include <functional>

@@ -9,9 +9,7 @@ namespace etcdd::rpc {
 void MajorityGate::SetReady(bool ready) {
   ready_ = ready;
   // Not from here: the member becomes ready in the middle of an apply.
-  server_->strand().Post([this, alive = alive_] {
-    if (*alive) Review();
-  });
+  server_->strand().Post(lifetime_.Guard([this] { Review(); }));
 }
 
 bool MajorityGate::Has(Need need) const {
@@ -48,11 +46,10 @@ void MajorityGate::AnswerOrKeep(Waiter waiter) {
   }
   waiters_.push_back(std::move(waiter));
   if (std::exchange(review_due_, true)) return;
-  server_->strand().PostAfter(server_->options().tick_interval, [this, alive = alive_] {
-    if (!*alive) return;
+  server_->strand().PostAfter(server_->options().tick_interval, lifetime_.Guard([this] {
     review_due_ = false;
     Review();
-  });
+  }));
 }
 
 void MajorityGate::Review() {

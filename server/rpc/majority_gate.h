@@ -4,7 +4,7 @@
 // started and is not ready yet (SRV-001). They go on if that ends soon. Once it is known that there
 // is no majority they get `no leader`, and have had no effect.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <memory>
 #include <optional>
@@ -13,6 +13,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "server/base/lifetime.h"
 #include "server/member/etcd_server.h"
 
 namespace etcdd::rpc {
@@ -27,7 +28,6 @@ class MajorityGate {
 
   // `server` must outlive the gate.
   explicit MajorityGate(server::EtcdServer* server) : server_(server) {}
-  ~MajorityGate() { *alive_ = false; }
 
   // True at first: only a member that lets clients in before it is ready says otherwise.
   bool ready() const { return ready_; }
@@ -56,7 +56,7 @@ class MajorityGate {
   bool ready_ = true;
   bool review_due_ = false;
   std::vector<Waiter> waiters_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::rpc

@@ -2,7 +2,7 @@
 
 // What the permissions of methods.h mean for one request.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <string_view>
 

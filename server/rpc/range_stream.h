@@ -3,7 +3,7 @@
 // KV.RangeStream (KV-060..067): a Range whose answer comes in chunks, all read at one revision, so
 // that a long answer needs little memory on either side.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <memory>
 

@@ -3,7 +3,7 @@
 // Server reflection, grpc.reflection v1 and v1alpha: tools learn from the server which services and
 // messages it has.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include "server/rpc/dispatch.h"
 

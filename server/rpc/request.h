@@ -21,7 +21,7 @@
 // Where the verdict needs a wait, or a change of users or roles has overtaken it, the handler runs
 // again from its start. So it does nothing before Admit that must not happen twice.
 //
-// Confined to the server strand. Copies are the same request.
+// Confined to the loop. Copies are the same request.
 
 #include <functional>
 #include <memory>

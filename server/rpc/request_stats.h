@@ -3,7 +3,7 @@
 // etcd's line about a unary request that took long (--warning-unary-request-duration): counts and
 // sizes of what was asked and answered, and of the request what holds no value of a user's.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <string>

@@ -3,7 +3,7 @@
 // The services of etcd's API. Each handler checks the shape of a request, calls the server and
 // translates the answer; it decides nothing. Unary handlers get the server from Request::Admit.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <memory>
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "mvcc/watch_state.h"
+#include "mvcc/watch/watch_state.h"
 #include "proto/rpc.pb.h"
 #include "server/base/failpoint.h"
 #include "server/rpc/services.h"

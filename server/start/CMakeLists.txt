@@ -3,17 +3,17 @@ etcdd_library(
   SOURCES
     applied_revision.cc
     bootstrap.cc
-    cluster_release.cc
+    ../interop/cluster_release.cc
     damage.cc
-    downgrade_in_log.cc
+    ../interop/downgrade_in_log.cc
     force_new_cluster.cc
     join.cc
   HEADERS
     applied_revision.h
     bootstrap.h
-    cluster_release.h
+    ../interop/cluster_release.h
     damage.h
-    downgrade_in_log.h
+    ../interop/downgrade_in_log.h
     first_log.h
     force_new_cluster.h
     host.h

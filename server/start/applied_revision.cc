@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "mvcc/inventory.h"
+#include "mvcc/index/inventory.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::server {

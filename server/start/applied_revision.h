@@ -1,9 +1,9 @@
 #pragma once
 
 // What the store holds after each index of the log, kept with the consistent index: its revision,
-// how many records, and a digest of which (mvcc/inventory.h). A start compares: records that got
-// lost, or that were kept without the progress which belongs to them, would otherwise be missing,
-// or applied twice, in silence.
+// how many records, and a digest of which (mvcc/index/inventory.h). A start compares: records that
+// got lost, or that were kept without the progress which belongs to them, would otherwise be
+// missing, or applied twice, in silence.
 //
 // Thread-safe.
 
@@ -11,11 +11,11 @@
 
 #include "absl/status/status.h"
 #include "mvcc/backend/backend.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 
 namespace etcdd::server {
 
-// Part of every batch, beside the consistent index `index`. On the store's apply strand.
+// Part of every batch, beside the consistent index `index`. On the store's loop.
 void PutAppliedRevision(uint64_t index, const mvcc::Store& store, mvcc::Batch* batch);
 // For a backend whose progress is written anew.
 void DropAppliedRevision(mvcc::Batch* batch);

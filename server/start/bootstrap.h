@@ -5,7 +5,7 @@
 // log; refuses with a clear error whatever does not fit together. What a joining member has to ask
 // the others is asked before (server/start/join.h).
 //
-// Blocks; runs before the server's strand does.
+// Blocks; runs before the loop does.
 
 #include <cstdint>
 #include <memory>
@@ -18,7 +18,7 @@
 #include "server/base/file_system.h"
 #include "server/consensus/limits.h"
 #include "server/consensus/log_storage.h"
-#include "server/membership/etcd_release.h"
+#include "server/interop/etcd_release.h"
 #include "server/membership/member.h"
 #include "wal/wal.h"
 

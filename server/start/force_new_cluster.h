@@ -8,7 +8,7 @@
 // A change of membership that the log does not show as committed becomes an empty entry.
 // A downgrade is cancelled.
 //
-// Blocks; runs before the server's strand does.
+// Blocks; runs before the loop does.
 
 #include <cstdint>
 

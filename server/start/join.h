@@ -4,7 +4,7 @@
 // when it joins, who they are and whether it can live with them (BOOT-003, BOOT-004, CLUS-013,
 // CLUS-043; peer-protocol.md section 7).
 //
-// Blocks; runs before the server's strand does.
+// Blocks; runs before the loop does.
 
 #include <cstdint>
 #include <optional>

@@ -4,7 +4,7 @@
 //
 // Confined to the loop.
 
-#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -13,8 +13,9 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "raft/types.h"
+#include "server/base/lifetime.h"
 #include "server/base/log.h"
-#include "server/base/repeated_lines.h"
+#include "server/base/log/repeated_lines.h"
 #include "server/base/strand.h"
 #include "server/consensus/transport.h"
 #include "server/net/dialer.h"
@@ -35,13 +36,8 @@ struct StreamTimeouts {
 };
 
 struct Context {
-  ~Context() { *alive = false; }
   // Runs `task` on the loop, later, unless the transport has gone by then.
-  void Post(absl::AnyInvocable<void()> task) {
-    loop->Post([token = alive, work = std::move(task)]() mutable {
-      if (*token) work();
-    });
-  }
+  void Post(absl::AnyInvocable<void()> task) { loop->Post(lifetime->Guard(std::move(task))); }
   // Another member says that we were removed: told to the server once.
   void ReportRemoved() {
     if (std::exchange(removed_reported, true)) return;
@@ -62,7 +58,7 @@ struct Context {
   PeerMetrics* metrics = nullptr;
   bool removed_reported = false;
   base::RepeatedLines repeated;
-  std::shared_ptr<bool> alive = std::make_shared<bool>(true);
+  std::optional<base::Lifetime> lifetime{std::in_place};  // a stop begins a new one
 };
 
 // One peer as its streams, pipeline and snapshots see it.

@@ -25,7 +25,7 @@ Peer::Peer(Context* context, raft::NodeId id, std::vector<std::string> urls, Rol
 
 Peer::~Peer() {
   Stop();
-  *alive_ = false;
+  lifetime_.End();
 }
 
 void Peer::Start() {
@@ -131,15 +131,15 @@ void Peer::SendSnapshot(raft::Message message, std::unique_ptr<consensus::ImageS
 
 void Peer::OnSnapshotDone(SnapshotSender* sender, bool ok) {
   // Posted: the sender must not be destroyed while it tells.
-  context_->Post([this, sender, ok, alive = alive_] {
-    if (!*alive || stopped_) return;
+  context_->Post(lifetime_.Guard([this, sender, ok] {
+    if (stopped_) return;
     const auto found =
         std::find_if(snapshots_.begin(), snapshots_.end(),
                      [sender](const auto& owned) { return owned.get() == sender; });
     if (found == snapshots_.end()) return;
     snapshots_.erase(found);
     context_->events->OnSnapshotSent(id_, ok);
-  });
+  }));
 }
 
 void Peer::Attach(StreamKind kind, std::shared_ptr<net::Http1Exchange> exchange) {
@@ -164,18 +164,17 @@ void Peer::OnInactive(const absl::Status& why) {
 }
 
 void Peer::OnGone() {
-  context_->Post([this, alive = alive_] {
-    if (*alive && !stopped_) context_->events->OnGone(id_);
-  });
+  context_->Post(lifetime_.Guard([this] {
+    if (!stopped_) context_->events->OnGone(id_);
+  }));
 }
 
 void Peer::OnLost() {
   if (stopped_ || std::exchange(loss_reported_, true)) return;
-  context_->Post([this, alive = alive_] {
-    if (!*alive) return;
+  context_->Post(lifetime_.Guard([this] {
     loss_reported_ = false;
     if (!stopped_) context_->events->OnUnreachable(id_);
-  });
+  }));
 }
 
 bool Peer::OnReceived(raft::Message message) {

@@ -15,6 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "raft/types.h"
+#include "server/base/lifetime.h"
 #include "server/net/http1/http1.h"
 #include "server/transport/context.h"
 #include "server/transport/pipeline.h"
@@ -89,7 +90,7 @@ class Peer final : private PeerHost {
   Pipeline pipeline_;
   Prober prober_;
   std::vector<std::unique_ptr<SnapshotSender>> snapshots_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::transport

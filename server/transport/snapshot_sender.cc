@@ -35,7 +35,7 @@ SnapshotSender::SnapshotSender(Context* context, PeerHost* host, raft::Message m
 }
 
 SnapshotSender::~SnapshotSender() {
-  *alive_ = false;
+  lifetime_.End();
   if (client_ != nullptr) client_->Close();
   if (done_) host_->metrics().snapshots_sending->Add(-1);
   context_->blocking->Post([source = std::move(source_)] { source->image.reset(); });
@@ -74,10 +74,10 @@ bool SnapshotSender::Start() {
 void SnapshotSender::Pull() {
   pulling_ = true;
   context_->blocking->Post(
-      [this, source = source_, loop = context_->loop, alive = alive_]() mutable {
+      [this, source = source_, loop = context_->loop, alive = lifetime_.token()]() mutable {
         auto piece = source->image->Next();
         loop->Post([this, alive, piece = std::move(piece)]() mutable {
-          if (*alive) OnPiece(std::move(piece));
+          if (alive) OnPiece(std::move(piece));
         });
       });
 }

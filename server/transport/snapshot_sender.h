@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "raft/types.h"
+#include "server/base/lifetime.h"
 #include "server/net/http1/http1_client.h"
 #include "server/transport/context.h"
 
@@ -59,7 +60,7 @@ class SnapshotSender final : private net::Http1AnswerHandler {
   uint64_t bytes_ = 0;
   int status_ = 0;
   std::string text_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::transport

@@ -35,7 +35,7 @@ void Transport::Stop() {
     for (const auto& [id, peer] : *peers) peer->Stop();
   }
   // What was posted for the server is dropped.
-  *std::exchange(context_.alive, std::make_shared<bool>(true)) = false;
+  context_.lifetime.emplace();
   context_.events = nullptr;
 }
 

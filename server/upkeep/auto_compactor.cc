@@ -34,9 +34,9 @@ void AutoCompactor::Stop() {
 }
 
 void AutoCompactor::Wait() {
-  timer_ = parts_.strand->PostAfter(SampleInterval(), [this, alive = alive_] {
-    if (*alive && !stopped_) OnTimer();
-  });
+  timer_ = parts_.strand->PostAfter(SampleInterval(), lifetime_.Guard([this] {
+    if (!stopped_) OnTimer();
+  }));
 }
 
 void AutoCompactor::OnTimer() {
@@ -64,10 +64,11 @@ void AutoCompactor::Compact(int64_t revision) {
     ETCDD_LOG(kInfo, "starting auto revision compaction",
               {{"revision", revision}, {"revision-compaction-retention", options_.revisions}});
   }
-  parts_.compact(revision, [this, alive = alive_, revision,
-                            began = parts_.clock->Monotonic()](absl::Status status) {
-    if (*alive && !stopped_) OnCompacted(revision, began, status);
-  });
+  parts_.compact(
+      revision,
+      lifetime_.Guard([this, revision, began = parts_.clock->Monotonic()](absl::Status status) {
+        if (!stopped_) OnCompacted(revision, began, status);
+      }));
 }
 
 void AutoCompactor::OnCompacted(int64_t revision, absl::Duration began,

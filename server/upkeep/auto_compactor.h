@@ -19,6 +19,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "server/base/clock.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/config/config.h"
 
@@ -53,7 +54,6 @@ class AutoCompactor {
   // Parts outlive the compactor.
   AutoCompactor(Parts parts, AutoCompactionOptions options)
       : parts_(std::move(parts)), options_(options) {}
-  ~AutoCompactor() { *alive_ = false; }
 
   // Does nothing when the options say off. Called once.
   void Start();
@@ -83,7 +83,7 @@ class AutoCompactor {
   int64_t last_revision_ = 0;           // compacted to last
   bool running_ = false;
   bool stopped_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

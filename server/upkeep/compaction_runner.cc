@@ -38,7 +38,7 @@ void CompactionRunner::WhenFinished(int64_t revision, absl::AnyInvocable<void()>
 
 void CompactionRunner::RunStep(absl::Duration pause) {
   // Between steps nobody but this object holds the compaction, so that it can be abandoned.
-  auto step = [this, alive = alive_, parts = parts_,
+  auto step = [this, alive = lifetime_.token(), parts = parts_,
                weak = std::weak_ptr<mvcc::Compaction>(compaction_)] {
     const std::shared_ptr<mvcc::Compaction> compaction = weak.lock();
     if (compaction == nullptr) return;
@@ -49,7 +49,7 @@ void CompactionRunner::RunStep(absl::Duration pause) {
     const absl::Duration took = parts.clock->Monotonic() - begin;
     parts.strand->Post(
         [this, alive, batch = std::move(batch), more = std::move(more), took]() mutable {
-          if (*alive && !stopped_) OnStep(std::move(batch), std::move(more), took);
+          if (alive && !stopped_) OnStep(std::move(batch), std::move(more), took);
         });
   };
   if (pause > absl::ZeroDuration()) {
@@ -63,10 +63,10 @@ void CompactionRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr
                               absl::Duration took) {
   const bool is_last = more.ok() && !*more;
   if (more.ok() && *more && !parts_.backend->HasRoom()) {
-    parts_.strand->PostAfter(
-        mvcc::kRoomAwaited, [this, alive = alive_, batch = std::move(batch), took]() mutable {
-          if (*alive && !stopped_) OnStep(std::move(batch), /*more=*/true, took);
-        });
+    parts_.strand->PostAfter(mvcc::kRoomAwaited,
+                             lifetime_.Guard([this, batch = std::move(batch), took]() mutable {
+                               if (!stopped_) OnStep(std::move(batch), /*more=*/true, took);
+                             }));
     return;
   }
   if (is_last && parts_.store->batch_open()) {

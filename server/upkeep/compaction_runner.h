@@ -1,11 +1,11 @@
 #pragma once
 
 // Runs the physical removal that follows an accepted compaction: steps on the background strand,
-// their batches written on the server strand, pauses in between so that requests do not notice
+// their batches written on the loop, pauses in between so that requests do not notice
 // (KV-072, KV-075). Between compactions the same happens with the store's index (index_runner.h):
 // one of the two at a time.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <functional>
@@ -16,8 +16,9 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 #include "server/base/clock.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/upkeep/index_runner.h"
 
@@ -46,7 +47,6 @@ class CompactionRunner {
   // `pause` above 0: after each step.
   CompactionRunner(Parts parts, absl::Duration pause_max, absl::Duration pause)
       : parts_(std::move(parts)), pause_max_(pause_max), pause_(pause) {}
-  ~CompactionRunner() { *alive_ = false; }
 
   // Starts the pending compaction, if there is one and none runs. Called after the batch with the
   // compaction was finished, and once at start.
@@ -86,7 +86,7 @@ class CompactionRunner {
   Waiting waiting_;
   base::Task last_step_;  // waits for the end of a batch
   bool stopped_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

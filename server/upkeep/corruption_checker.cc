@@ -61,11 +61,11 @@ void CorruptionChecker::Start() {
 void CorruptionChecker::Stop() { stopped_ = true; }
 
 void CorruptionChecker::Wait(absl::Duration interval, void (CorruptionChecker::*check)()) {
-  parts_.strand->PostAfter(interval, [this, alive = alive_, interval, check] {
-    if (!*alive || stopped_) return;
+  parts_.strand->PostAfter(interval, lifetime_.Guard([this, interval, check] {
+    if (stopped_) return;
     if (parts_.is_leader()) (this->*check)();
     Wait(interval, check);
-  });
+  }));
 }
 
 void CorruptionChecker::AskOthers(int64_t revision, absl::Duration took,
@@ -88,8 +88,7 @@ void CorruptionChecker::AskOthers(int64_t revision, absl::Duration took,
   for (const membership::Member& member : others) {
     parts_.peers->Ask(
         member.peer_urls, request, options_.answer_timeout + kSlowerHashFactor * took,
-        [alive = alive_, asked, id = member.id](absl::StatusOr<PeerReply> reply) {
-          if (!*alive) return;
+        lifetime_.Guard([asked, id = member.id](absl::StatusOr<PeerReply> reply) {
           auto hash = reply.ok() ? ParseAnswer(*reply) : std::nullopt;
           if (hash.has_value()) {
             asked->answers.push_back({id, *hash});
@@ -100,7 +99,7 @@ void CorruptionChecker::AskOthers(int64_t revision, absl::Duration took,
                  {"error", reply.ok() ? reply->body : std::string(reply.status().message())}});
           }
           if (--asked->waiting == 0) asked->done(std::move(asked->answers));
-        });
+        }));
   }
 }
 
@@ -111,9 +110,8 @@ void CorruptionChecker::CheckAtStart(absl::AnyInvocable<void(absl::Status)> done
   ETCDD_LOG(kInfo, "starting initial corruption check",
             {{"local-member-id", self}, {"timeout", base::LogDuration(options_.answer_timeout)}});
   const absl::Duration began = parts_.clock->Monotonic();
-  parts_.hash_kv(0, [this, alive = alive_, self, began,
-                     done = std::move(done)](absl::StatusOr<mvcc::HashKvResult> own) mutable {
-    if (!*alive) return;
+  parts_.hash_kv(0, lifetime_.Guard([this, self, began, done = std::move(done)](
+                                        absl::StatusOr<mvcc::HashKvResult> own) mutable {
     if (!own.ok()) return done(own.status());
     AskOthers(own->hash_revision, parts_.clock->Monotonic() - began,
               [self, own = *own, done = std::move(done)](Answers answers) mutable {
@@ -145,7 +143,7 @@ void CorruptionChecker::CheckAtStart(absl::AnyInvocable<void(absl::Status)> done
                 ETCDD_LOG(kError, "checkInitialHashKV failed", {base::LogField(status)});
                 done(status);
               });
-  });
+  }));
 }
 
 // --- Periodic (BOOT-061) -------------------------------------------------------------------------
@@ -153,8 +151,8 @@ void CorruptionChecker::CheckAtStart(absl::AnyInvocable<void(absl::Status)> done
 void CorruptionChecker::CheckPeriodically() {
   if (std::exchange(checking_, true)) return;  // a large store, or a short interval
   const absl::Duration began = parts_.clock->Monotonic();
-  parts_.hash_kv(0, [this, alive = alive_, began](absl::StatusOr<mvcc::HashKvResult> own) {
-    if (!*alive || stopped_) return;
+  parts_.hash_kv(0, lifetime_.Guard([this, began](absl::StatusOr<mvcc::HashKvResult> own) {
+    if (stopped_) return;
     if (!own.ok()) {  // overtaken by a compaction
       checking_ = false;
       return;
@@ -163,20 +161,20 @@ void CorruptionChecker::CheckPeriodically() {
               [this, own = *own](Answers answers) {
                 HashAgain(std::make_shared<Round>(Round{own, std::move(answers)}));
               });
-  });
+  }));
 }
 
 // After a linearizable read this member has applied whatever the others had when they answered.
 void CorruptionChecker::HashAgain(std::shared_ptr<Round> round) {
-  parts_.linearizable_read([this, alive = alive_, round](absl::Status status) {
-    if (!*alive || stopped_) return;
+  parts_.linearizable_read([this, alive = lifetime_.token(), round](absl::Status status) {
+    if (!alive || stopped_) return;
     if (!status.ok()) {
       ETCDD_LOG(kWarn, "failed linearizable read of a corruption check", {base::LogField(status)});
       checking_ = false;
       return;
     }
     parts_.hash_kv(0, [this, alive, round](absl::StatusOr<mvcc::HashKvResult> again) {
-      if (!*alive || stopped_) return;
+      if (!alive || stopped_) return;
       checking_ = false;
       if (again.ok() && parts_.is_leader()) Compare(*round, *again);
     });

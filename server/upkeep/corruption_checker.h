@@ -26,8 +26,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "mvcc/hash_kv.h"
+#include "mvcc/store/hash_kv.h"
 #include "server/base/clock.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/membership/member.h"
 #include "server/membership/peer_client.h"
@@ -64,7 +65,6 @@ class CorruptionChecker {
   };
   // Parts outlive the checker.
   CorruptionChecker(Parts parts, CorruptionCheckOptions options);
-  ~CorruptionChecker() { *alive_ = false; }
 
   // An error when another member holds other data at this member's revision. Members that do not
   // answer, are behind or have compacted further are skipped.
@@ -105,7 +105,7 @@ class CorruptionChecker {
   int64_t compact_checked_ = 0;    // revision up to which all members were found equal; only grows
   int64_t undecided_ = 0;          // revision at which members differ, but not all could be asked
   bool stopped_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

@@ -7,7 +7,7 @@
 // Calls share this work in rounds. One that arrives during a round waits for the next, since that
 // round may have missed its compaction. A round goes on when its callers have gone.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <functional>
@@ -17,7 +17,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 #include "server/base/strand.h"
 
 namespace etcdd::server {

@@ -31,7 +31,7 @@ void IndexRunner::Start() {
 }
 
 void IndexRunner::Stop() {
-  *alive_ = false;
+  lifetime_.End();
   if (timer_ != 0) parts_.strand->Cancel(std::exchange(timer_, 0));
   writer_.reset();
   prefetch_.reset();
@@ -56,14 +56,12 @@ void IndexRunner::Check() {
     began_ = parts_.clock->Monotonic();
     return RunStep(absl::ZeroDuration());
   }
-  timer_ = parts_.strand->PostAfter(kIndexCheckInterval, [this, alive = alive_] {
-    if (*alive) Check();
-  });
+  timer_ = parts_.strand->PostAfter(kIndexCheckInterval, lifetime_.Guard([this] { Check(); }));
 }
 
 void IndexRunner::RunStep(absl::Duration pause) {
   // Between steps only this object holds the writer, so that it can be let go of.
-  auto step = [this, alive = alive_, parts = parts_,
+  auto step = [this, alive = lifetime_.token(), parts = parts_,
                weak = std::weak_ptr<mvcc::IndexWriter>(writer_)] {
     const std::shared_ptr<mvcc::IndexWriter> writer = weak.lock();
     if (writer == nullptr) return;
@@ -72,7 +70,7 @@ void IndexRunner::RunStep(absl::Duration pause) {
     const bool more = writer->Step(batch.get());
     const absl::Duration took = parts.clock->Monotonic() - begin;
     parts.strand->Post([this, alive, batch = std::move(batch), more, took]() mutable {
-      if (*alive) OnStep(std::move(batch), more, took);
+      if (alive) OnStep(std::move(batch), more, took);
     });
   };
   PostAfter(parts_.background, pause, std::move(step));
@@ -81,9 +79,9 @@ void IndexRunner::RunStep(absl::Duration pause) {
 void IndexRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, bool more, absl::Duration took) {
   if (!parts_.backend->HasRoom()) {
     parts_.strand->PostAfter(
-        mvcc::kRoomAwaited, [this, alive = alive_, batch = std::move(batch), more, took]() mutable {
-          if (*alive) OnStep(std::move(batch), more, took);
-        });
+        mvcc::kRoomAwaited, lifetime_.Guard([this, batch = std::move(batch), more, took]() mutable {
+          OnStep(std::move(batch), more, took);
+        }));
     return;
   }
   const absl::Status written = parts_.backend->Write(*batch);
@@ -108,7 +106,7 @@ void IndexRunner::Finish() {
 }
 
 void IndexRunner::Prefetch(absl::Duration pause) {
-  auto step = [this, alive = alive_, parts = parts_,
+  auto step = [this, alive = lifetime_.token(), parts = parts_,
                weak = std::weak_ptr<mvcc::ValuePrefetch>(prefetch_)] {
     const std::shared_ptr<mvcc::ValuePrefetch> prefetch = weak.lock();
     if (prefetch == nullptr) return;
@@ -116,7 +114,7 @@ void IndexRunner::Prefetch(absl::Duration pause) {
     const absl::StatusOr<bool> more = prefetch->Step();
     const absl::Duration took = parts.clock->Monotonic() - begin;
     parts.strand->Post([this, alive, more, took] {
-      if (!*alive) return;
+      if (!alive) return;
       if (!more.ok()) return parts_.on_fatal(more.status());
       if (*more) return Prefetch(PauseAfter(took));
       prefetch_.reset();

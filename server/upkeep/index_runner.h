@@ -1,10 +1,11 @@
 #pragma once
 
 // What a store needs for its next start and after one, besides requests: the index is written when
-// it is due (mvcc/index_writer.h), and values come back into memory (mvcc/value_prefetch.h). Both
-// in steps on the background strand, with pauses, so that requests do not notice.
+// it is due (mvcc/store/index_writer.h), and values come back into memory
+// (mvcc/store/value_prefetch.h). Both in steps on the background strand, with pauses, so that
+// requests do not notice.
 //
-// Confined to the server strand.
+// Confined to the loop.
 
 #include <cstdint>
 #include <functional>
@@ -14,8 +15,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 #include "server/base/clock.h"
+#include "server/base/lifetime.h"
 #include "server/base/strand.h"
 
 namespace etcdd::server {
@@ -60,7 +62,7 @@ class IndexRunner {
   absl::Duration began_;
   base::TimerId timer_ = 0;
   bool awaits_batch_ = false;  // Check or Finish has found one open
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace etcdd::server

@@ -11,9 +11,9 @@
 #include "absl/strings/str_cat.h"
 #include "benchmark/benchmark.h"
 #include "mvcc/backend/mem_backend.h"
-#include "mvcc/backend_history.h"
 #include "mvcc/record.h"
-#include "mvcc/watch_hub.h"
+#include "mvcc/watch/backend_history.h"
+#include "mvcc/watch/watch_hub.h"
 #include "server/base/random.h"
 #include "tests/support/fake_clock.h"
 

@@ -24,7 +24,7 @@
 #include "absl/strings/strip.h"
 #include "server/base/check.h"
 #include "server/base/file_system.h"
-#include "server/base/pem.h"
+#include "server/base/text/pem.h"
 #include "server/net/tls/tls_stream.h"
 
 namespace etcdd::net {

@@ -1,6 +1,6 @@
 // What an operator is told to do next when a cluster changes from etcd to etcdd.
 
-#include "cmd/etcddutl/migration_plan.h"
+#include "cmd/etcddutl/migrate/migration_plan.h"
 
 #include "absl/strings/match.h"
 #include "gtest/gtest.h"

@@ -1,6 +1,6 @@
 // migrate-cluster --run never stops a second member while there is a doubt about the first.
 
-#include "cmd/etcddutl/migration_run.h"
+#include "cmd/etcddutl/migrate/migration_run.h"
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"

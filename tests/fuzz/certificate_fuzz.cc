@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
 #include "server/base/check.h"
-#include "server/base/pem.h"
+#include "server/base/text/pem.h"
 #include "server/net/tls/certificate.h"
 #include "server/net/tls/certificate_chain.h"
 #include "server/net/tls/certificate_names.h"

@@ -7,8 +7,8 @@
 
 #include "mvcc/backend/mem_backend.h"
 #include "mvcc/backend/rocks_manifest.h"
-#include "mvcc/index_load.h"
-#include "mvcc/index_records.h"
+#include "mvcc/index/index_load.h"
+#include "mvcc/index/index_records.h"
 #include "server/base/check.h"
 #include "server/healing/damage_note.h"
 #include "server/memory/control_groups.h"

@@ -48,3 +48,8 @@ etcdd_test(NAME watch_hub_test
 etcdd_test(NAME watch_model_test
   SOURCES watch_model_test.cc
   DEPENDS etcdd_watch etcdd_proto etcdd_test_support absl::strings)
+
+etcdd_test(NAME huge_pages_test SOURCES huge_pages_test.cc DEPENDS etcdd_mvcc)
+if(NOT ETCDD_SANITIZE)
+  target_link_libraries(huge_pages_test PRIVATE PkgConfig::jemalloc)
+endif()

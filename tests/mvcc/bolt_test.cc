@@ -15,7 +15,7 @@
 #include "mvcc/backend/mem_backend.h"
 #include "mvcc/bolt/file_view.h"
 #include "mvcc/bolt/page_builder.h"
-#include "mvcc/hash_kv.h"
+#include "mvcc/store/hash_kv.h"
 #include "server/base/crc32c.h"
 #include "server/base/random.h"
 #include "tests/mvcc/bolt_fixture.h"

@@ -15,7 +15,7 @@
 #include "mvcc/backend/mem_backend.h"
 #include "mvcc/backend/rocks_backend.h"
 #include "mvcc/bolt/file_view.h"
-#include "mvcc/hash_kv.h"
+#include "mvcc/store/hash_kv.h"
 #include "tests/mvcc/bolt_fixture.h"
 #include "tests/support/temp_dir.h"
 

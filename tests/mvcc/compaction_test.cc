@@ -1,6 +1,6 @@
 // Compaction: what goes and what stays, in pieces, through crashes (KV-070..075).
 
-#include "mvcc/compaction.h"
+#include "mvcc/store/compaction.h"
 
 #include <string>
 

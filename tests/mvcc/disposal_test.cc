@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "mvcc/event_ring.h"
+#include "mvcc/watch/event_ring.h"
 #include "server/base/strand.h"
 #include "tests/mvcc/store_fixture.h"
 #include "tests/support/heap_use.h"

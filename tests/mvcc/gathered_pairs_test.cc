@@ -1,6 +1,6 @@
 // Sorted and filtered ranges: a limit changes how much is held, not what is found.
 
-#include "mvcc/gathered_pairs.h"
+#include "mvcc/store/gathered_pairs.h"
 
 #include <algorithm>
 #include <string>

@@ -1,7 +1,7 @@
 // HashKV against values that etcd itself gave (backend-schema.md, test vectors), and the rules of
 // MAINT-025..030.
 
-#include "mvcc/hash_kv.h"
+#include "mvcc/store/hash_kv.h"
 
 #include <string>
 

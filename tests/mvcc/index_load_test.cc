@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "mvcc/index_load.h"
-#include "mvcc/index_records.h"
+#include "mvcc/index/index_load.h"
+#include "mvcc/index/index_records.h"
 #include "tests/mvcc/store_fixture.h"
 
 namespace etcdd::mvcc {

@@ -1,6 +1,6 @@
 // The interval tree and the watcher group against plain lists.
 
-#include "mvcc/interval_tree.h"
+#include "mvcc/watch/interval_tree.h"
 
 #include <algorithm>
 #include <map>
@@ -12,7 +12,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/watcher_group.h"
+#include "mvcc/watch/watcher_group.h"
 
 namespace etcdd::mvcc {
 namespace {

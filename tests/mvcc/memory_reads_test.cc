@@ -1,6 +1,6 @@
 // Reads that must hold up nobody: what they may take, and that long records cost them nothing.
 
-#include "mvcc/memory_reads.h"
+#include "mvcc/store/memory_reads.h"
 
 #include <gtest/gtest.h>
 

@@ -1,6 +1,6 @@
 // Records without a store over them say what a store over them would.
 
-#include "mvcc/record_facts.h"
+#include "mvcc/store/record_facts.h"
 
 #include <string>
 

@@ -14,7 +14,7 @@
 #include "gtest/gtest.h"
 #include "mvcc/backend/mem_backend.h"
 #include "mvcc/record.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 #include "server/base/coding.h"
 
 namespace etcdd::mvcc {

@@ -1,6 +1,6 @@
 // The store's rules one by one (behaviour.md section 2); all together: store_property_test.cc.
 
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 
 #include <string>
 

@@ -58,7 +58,7 @@ class StoreThreadsTest : public StoreFixture {
     done_ = true;
   }
 
-  // In the daemon all batches are written on the apply strand.
+  // In the daemon all batches are written on the loop.
   void WriteLocked(Batch& batch) {
     absl::MutexLock lock(&write_mu_);
     EXPECT_TRUE(disk_->Write(batch).ok());

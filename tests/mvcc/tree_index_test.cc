@@ -1,6 +1,6 @@
 // TreeIndex against a sorted map, KeySlot's histories, and the record codec.
 
-#include "mvcc/tree_index.h"
+#include "mvcc/index/tree_index.h"
 
 #include <map>
 #include <string>

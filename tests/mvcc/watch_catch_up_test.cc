@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/catch_up.h"
-#include "mvcc/watch_hub.h"
+#include "mvcc/watch/catch_up.h"
+#include "mvcc/watch/watch_hub.h"
 #include "tests/mvcc/watch_fixture.h"
 
 namespace etcdd::mvcc {

@@ -1,6 +1,6 @@
 // The rules of watches, one by one (behaviour.md section 3).
 
-#include "mvcc/watch_hub.h"
+#include "mvcc/watch/watch_hub.h"
 
 #include <algorithm>
 #include <cstdint>

@@ -11,9 +11,9 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/catch_up.h"
-#include "mvcc/history_chunk.h"
-#include "mvcc/watch_hub.h"
+#include "mvcc/watch/catch_up.h"
+#include "mvcc/watch/history_chunk.h"
+#include "mvcc/watch/watch_hub.h"
 #include "server/base/reply.h"
 #include "tests/mvcc/watch_fixture.h"
 

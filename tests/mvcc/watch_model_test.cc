@@ -15,8 +15,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "mvcc/watch_hub.h"
-#include "mvcc/watcher_group.h"
+#include "mvcc/watch/watch_hub.h"
+#include "mvcc/watch/watcher_group.h"
 #include "tests/mvcc/watch_fixture.h"
 
 namespace etcdd::mvcc {

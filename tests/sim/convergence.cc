@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "mvcc/backend/buckets.h"
-#include "mvcc/inventory.h"
+#include "mvcc/index/inventory.h"
 
 namespace etcdd::sim {
 namespace {

@@ -10,7 +10,7 @@
 #include <memory>
 #include <string>
 
-#include "mvcc/watch_hub.h"
+#include "mvcc/watch/watch_hub.h"
 #include "proto/rpc.pb.h"
 
 namespace etcdd::sim {

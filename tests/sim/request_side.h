@@ -39,7 +39,7 @@ class RequestSide {
   void SetPaused(bool paused);
   // Breaks all connections. Before the server stops.
   void Close();
-  // Drops threads and services. After the server's strand has gone, before the server goes.
+  // Drops threads and services. After the loop has gone, before the server goes.
   void End();
 
   // A new request of a client. Requires: open.

@@ -3,7 +3,7 @@ reported, so the list only shrinks."""
 
 # (rule, path, reason). Paths as in source.inside.
 EXEMPTIONS = [
-    ("banned_calls", "server/base/thread_strand.cc",
+    ("banned_calls", "server/base/threads/thread_strand.cc",
      "std::mutex: timers wait on the steady clock, which absl::Mutex cannot"),
     ("banned_calls", "server/net/stand_in.h", "std::mutex: as in thread_strand.cc"),
     ("banned_calls", "server/net/stand_in.cc", "std::mutex: as in thread_strand.cc"),
@@ -11,7 +11,7 @@ EXEMPTIONS = [
     ("banned_calls", "tests/faulty_disk/calls.cc", "a stalled call sleeps, as on a real disk"),
     ("banned_calls", "server/base/failpoint.cc",
      "the term sleep(...) is there to hold up the thread that passes the point"),
-    ("banned_calls", "server/base/log_queue.cc",
+    ("banned_calls", "server/base/log/log_queue.cc",
      "nanosleep: a signal handler waits for the last lines, and may not take a lock"),
     ("banned_calls", "tests/server/net/front_door_test.cc",
      "real sockets and real time; skips, with a message, what a machine may lack: IPv6, clients"),

@@ -5,6 +5,8 @@ import re
 from source import inside
 
 _FLOOR = ["server/base/", "server/metrics/", "server/config/version.h", "proto/"]
+_MVCC_WORDS = ["mvcc/event.h", "mvcc/lease_attacher.h", "mvcc/read_options.h", "mvcc/record.h",
+               "mvcc/revision.h"]
 _DOMAIN = ["server/membership/", "server/lease/", "server/auth/"]
 _CORE = _FLOOR + _DOMAIN + [
     "raft/", "wal/", "snap/", "mvcc/", "server/config/", "server/memory/", "server/apply/",
@@ -20,11 +22,15 @@ OURS = {
     "wal/": _FLOOR,
     "snap/": _FLOOR,
     "mvcc/": _FLOOR,
+    "mvcc/index/": _FLOOR + ["mvcc/backend/"] + _MVCC_WORDS,
+    "mvcc/store/": _FLOOR + ["mvcc/backend/", "mvcc/index/"] + _MVCC_WORDS,
+    "mvcc/watch/": _FLOOR + ["mvcc/backend/", "mvcc/store/store.h"] + _MVCC_WORDS,
     "mvcc/backend/": _FLOOR + ["mvcc/revision.h"],
     "mvcc/bolt/": _FLOOR + ["mvcc/backend/"],
+    "server/os/": ["server/base/"],
     "server/metrics/": ["server/base/"],
     "server/memory/": ["server/base/"],
-    "server/config/": ["server/base/", "server/memory/"],
+    "server/config/": ["server/base/", "server/os/", "server/memory/"],
     "server/membership/": _FLOOR + ["mvcc/backend/"],
     "server/lease/": _FLOOR + ["mvcc/backend/", "mvcc/lease_attacher.h"],
     "server/auth/": _FLOOR + ["mvcc/backend/", "mvcc/read_options.h"],
@@ -39,24 +45,40 @@ OURS = {
     "server/healing/": _MEMBER,
     "server/lifecycle/": _MEMBER + ["server/healing/"],
     "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/"],
-    "server/net/": ["server/base/", "server/rpc/call.h"],
-    "server/process/": ["server/base/", "server/memory/", "server/net/"],
+    "server/net/": ["server/base/", "server/os/", "server/rpc/call.h"],
+    "server/process/": ["server/base/", "server/memory/", "server/net/", "server/os/"],
     "server/transport/": _FLOOR + [
         "raft/", "server/consensus/transport.h", "server/membership/peer_client.h", "server/net/"],
     "server/client/": _FLOOR + [
-        "server/config/url.h", "server/net/tls/tls_context.h", "server/net/tls/tls_verify.h"],
-    "server/discovery/": _FLOOR + ["server/client/", "server/config/", "server/membership/"],
+        "server/config/url.h", "server/net/tls/tls_context.h", "server/net/tls/tls_verify.h",
+        "server/os/"],
+    "server/discovery/": _FLOOR + [
+        "server/client/", "server/config/", "server/membership/", "server/os/"],
     "server/http/": _FLOOR + [
         "raft/describe.h", "server/member/", "server/rpc/", "server/net/http1/http1.h"],
     "server/daemon/": ["raft/", "wal/", "snap/", "mvcc/", "proto/", "server/"],
     "proxy/": [
         "proto/", "server/base/", "server/discovery/", "server/http/health_text.h", "server/net/",
-        "server/client/", "server/process/", "server/rpc/call.h", "server/rpc/methods.h"],
+        "server/client/", "server/os/", "server/process/", "server/rpc/call.h",
+        "server/rpc/methods.h"],
     "cmd/etcdd/": ["server/", "proxy/"],
     "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/"],
-    "cmd/etcdd-bench/": ["server/base/", "proto/"],
+    "cmd/etcdd-bench/": ["server/base/", "server/os/", "proto/"],
     "tests/": [""],
     "tests/support/": _FLOOR,
+}
+
+# Each file of server/interop is the part of one layer that deals with etcd, and has its rights.
+_INTEROP = {
+    "etcd_release": "server/membership/",
+    "etcd_log": "server/apply/",
+    "disputed": "server/apply/",
+    "cluster_release": "server/start/",
+    "downgrade_in_log": "server/start/",
+    "import_etcd": "server/backup/",
+    "etcd_members": "server/backup/",
+    "receive_database": "server/backup/",
+    "take_over": "server/daemon/",
 }
 
 _RIM = ["server/net/", "server/http/", "server/transport/", "server/client/", "server/process/",
@@ -95,6 +117,8 @@ def is_ours(target):
 
 def zone_of(path):
     """The zone a source lies in; None when the graph does not know its folder."""
+    if interop := re.match(r"server/interop/(\w+)", path):
+        return _INTEROP.get(interop[1])
     best = None
     for zone in OURS:
         if path.startswith(zone) and (best is None or len(zone) > len(best)):

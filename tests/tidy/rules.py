@@ -1,6 +1,7 @@
 """The rules of the house. A rule looks at one Source, or at the whole Tree, and yields
 (path, line, text); line 0 means the file as a whole. Its name is the function's name."""
 
+import posixpath
 import re
 
 import graph
@@ -11,8 +12,9 @@ COLUMNS_MAX = 100
 LINES_MAX = 600
 
 # Tests of these folders drive real processes, networks and disks, so they live in real time.
-_REAL_TIME = ["server/base/", "tests/server/base/", "tests/bench/", "tests/conformance/",
-              "tests/e2e/", "tests/fuzz/", "tests/integration/", "cmd/etcdd-bench/"]
+_REAL_TIME = ["server/base/", "server/os/", "tests/server/base/", "tests/bench/",
+              "tests/conformance/", "tests/e2e/", "tests/fuzz/", "tests/integration/",
+              "cmd/etcdd-bench/"]
 _OUTSIDE = ["cmd/", "tests/"]
 # Not a method (x.open, x->open, X::open), not a part of a longer word.
 _FREE = r"(?<![\w.>:])(?:std::|::)?"
@@ -30,12 +32,12 @@ BANNED = [
     (r"\bstd::(?:cout|cerr|clog)\b|" + _FREE + r"(?:printf|fprintf|puts|fputs)\s*\(", _OUTSIDE,
      "ETCDD_LOG"),
     (r"\busing\s+namespace\b", [], "names with their namespace, or an alias in a .cc file"),
-    (_FREE + r"(?:abort|terminate)\s*\(", ["server/base/check.cc", "server/base/uncaught.cc"],
+    (_FREE + r"(?:abort|terminate)\s*\(", ["server/base/check.cc", "server/os/uncaught.cc"],
      "ETCDD_CHECK"),
     (_FREE + r"(?:exit|_exit|quick_exit)\s*\(", _OUTSIDE + ["server/daemon/"],
      "a Status; only the daemon and cmd/ end the process"),
-    (_FREE + r"(?:fopen|open|openat|creat|opendir)\s*\(", ["server/base/", "cmd/", "tests/"],
-     "base::FileSystem"),
+    (_FREE + r"(?:fopen|open|openat|creat|opendir)\s*\(",
+     ["server/base/", "server/os/", "cmd/", "tests/"], "base::FileSystem"),
     (r"\bstd::(?:if|of|f)stream\b|\bstd::filesystem\b",
      _OUTSIDE, "base::FileSystem"),
     (r"\bstd::(?:recursive_|shared_|timed_)?mutex\b|\bstd::condition_variable", _OUTSIDE,
@@ -173,7 +175,7 @@ def every_source_in_a_target(tree):
                         listed.add(name[len(root):])
                         break
                 else:
-                    listed.add(folder + name)
+                    listed.add(posixpath.normpath(folder + name))
     for source in tree.sources:
         if source.path.endswith(".cc") and source.path not in listed:
             yield source.path, 0, "in no target: no CMakeLists.txt lists it"

@@ -64,19 +64,20 @@ class IncludeTest(unittest.TestCase):
     def test_siblings_do_not_see_each_other(self):
         for path in ("raft/a.cc", "wal/a.cc", "snap/a.cc"):
             self.allowed(path, "server/base/check.h", "proto/raft.pb.h", path[:-3] + ".h")
-        self.refused("raft/a.cc", "wal/wal.h", "snap/snapshotter.h", "mvcc/store.h",
+        self.refused("raft/a.cc", "wal/wal.h", "snap/snapshotter.h", "mvcc/store/store.h",
                      "server/config/config.h")
         self.refused("wal/a.cc", "raft/raft.h", "snap/snapshotter.h", "server/member/etcd_server.h")
         self.refused("snap/a.cc", "raft/raft.h", "wal/wal.h", "mvcc/backend/backend.h")
-        self.refused("mvcc/store.cc", "raft/raft.h", "server/lease/lessor.h")
-        self.allowed("mvcc/store.cc", "mvcc/backend/backend.h", "server/base/check.h")
-        self.refused("mvcc/backend/mem_backend.cc", "mvcc/store.h")
-        self.refused("server/lease/lessor.cc", "server/auth/auth_store.h", "mvcc/store.h")
-        self.refused("server/consensus/raft_loop.cc", "mvcc/store.h", "server/member/etcd_server.h")
+        self.refused("mvcc/store/store.cc", "raft/raft.h", "server/lease/lessor.h")
+        self.allowed("mvcc/store/store.cc", "mvcc/backend/backend.h", "server/base/check.h")
+        self.refused("mvcc/backend/mem_backend.cc", "mvcc/store/store.h")
+        self.refused("server/lease/lessor.cc", "server/auth/auth_store.h", "mvcc/store/store.h")
+        self.refused("server/consensus/raft_loop.cc", "mvcc/store/store.h",
+                     "server/member/etcd_server.h")
 
     def test_the_facade_and_the_rim(self):
         self.allowed("server/member/etcd_server.cc", "server/apply/applier.h",
-                     "server/config/config.h", "server/consensus/raft_loop.h", "mvcc/store.h")
+                     "server/config/config.h", "server/consensus/raft_loop.h", "mvcc/store/store.h")
         self.refused("server/member/etcd_server.cc", "server/rpc/call.h", "server/net/listener.h",
                      "server/daemon/daemon.h")
         self.allowed("server/rpc/kv_service.cc", "server/member/etcd_server.h")
@@ -93,7 +94,7 @@ class IncludeTest(unittest.TestCase):
 
     def test_third_party_has_its_place(self):
         self.allowed("mvcc/backend/rocks_backend.cc", "<rocksdb/db.h>")
-        self.refused("mvcc/store.cc", "<rocksdb/db.h>")
+        self.refused("mvcc/store/store.cc", "<rocksdb/db.h>")
         self.refused("mvcc/backend/mem_backend.cc", "<rocksdb/db.h>")
         self.allowed("tests/integration/a.cc", "<grpcpp/grpcpp.h>", "server/net/listener.h")
         self.refused("server/net/a.cc", "<grpcpp/grpcpp.h>", "<gtest/gtest.h>")
@@ -269,7 +270,7 @@ class BannedCallsTest(unittest.TestCase):
         ("server/base/clock.cc", "std::chrono::steady_clock::now();"),
         ("server/base/check.cc", "std::abort();"), ("cmd/etcdd/main.cc", "std::cout << 1;"),
         ("server/daemon/daemon.cc", "std::exit(1);"), ("tests/bench/a.cc", "absl::Now();"),
-        ("server/base/posix_file_system.cc", "open(p, 0);"),
+        ("server/base/disk/posix_file_system.cc", "open(p, 0);"),
         ("tests/a.cc", "std::mutex m; std::ifstream in(p);"), ("raft/a.cc", "using std::move;"),
         ("server/a.cc", "stream.abort(); transaction->abort();"),
     ]

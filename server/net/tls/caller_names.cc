@@ -47,13 +47,13 @@ std::shared_ptr<void> CallerNames::Check(const std::string& address,
   auto owned = std::make_shared<NameCheck>();
   NameCheck* const check = owned.get();
   check->done = std::move(done);
-  check->lookups.push_back(names_of_.Resolve(address, [check, names](const base::HostAnswer& own) {
+  check->lookups.push_back(names_of_.Resolve(address, [check, names](const os::HostAnswer& own) {
     check->OnAnswer(own.ok() && AnyMatches(names, *own));
   }));
   for (const std::string& name : names) {
     if (IsWildcard(name)) continue;
     check->lookups.push_back(
-        addresses_of_.Resolve(name, [check, address](const base::HostAnswer& found) {
+        addresses_of_.Resolve(name, [check, address](const os::HostAnswer& found) {
           check->OnAnswer(found.ok() && std::ranges::find(*found, address) != found->end());
         }));
   }

@@ -12,15 +12,15 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "server/base/host_lookup.h"
 #include "server/base/strand.h"
 #include "server/net/resolver.h"
+#include "server/os/host_lookup.h"
 
 namespace etcdd::net {
 
 struct HostLookup {
-  Resolver::LookUp names_of = base::LookUpNames;
-  Resolver::LookUp addresses_of = base::LookUpAddresses;
+  Resolver::LookUp names_of = os::LookUpNames;
+  Resolver::LookUp addresses_of = os::LookUpAddresses;
 };
 
 class CallerNames {

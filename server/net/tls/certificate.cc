@@ -9,7 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "server/base/utf8.h"
+#include "server/base/text/utf8.h"
 #include "server/net/tls/der.h"
 #include "server/net/tls/name_syntax.h"
 

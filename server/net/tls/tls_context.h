@@ -25,12 +25,12 @@
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
 #include "server/base/file_system.h"
-#include "server/base/fresh_reading.h"
-#include "server/base/repeated_lines.h"
+#include "server/base/log/repeated_lines.h"
 #include "server/net/tls/caller_names.h"
 #include "server/net/tls/openssl.h"
 #include "server/net/tls/tls_config.h"
 #include "server/net/tls/tls_files.h"
+#include "server/os/fresh_reading.h"
 
 namespace etcdd::net {
 
@@ -49,7 +49,7 @@ class TlsContext {
 
   // Re-reads what has changed; blocks. Never null.
   std::shared_ptr<const TlsState> Current();
-  // The same for a loop, as base::FreshReading::Await. The context outlives the result.
+  // The same for a loop, as os::FreshReading::Await. The context outlives the result.
   using StateDone = absl::AnyInvocable<void(std::shared_ptr<const TlsState>)>;
   [[nodiscard]] std::shared_ptr<void> AwaitCurrent(base::Strand* loop, StateDone done);
   const TlsConfig& config() const { return config_; }
@@ -68,7 +68,7 @@ class TlsContext {
 
   const TlsConfig config_;
   const std::shared_ptr<Files> files_;  // shared with a reading that hangs
-  base::FreshReading reading_;
+  os::FreshReading reading_;
   absl::Mutex refusals_mu_;
   base::RepeatedLines refusals_ ABSL_GUARDED_BY(refusals_mu_);
 };

@@ -14,8 +14,8 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "server/base/log.h"
-#include "server/base/pem.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/pem.h"
 #include "server/net/limits.h"
 #include "server/net/tls/certificate.h"
 

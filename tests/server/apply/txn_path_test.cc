@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "mvcc/memory_reads.h"
-#include "mvcc/store.h"
+#include "mvcc/store/memory_reads.h"
+#include "mvcc/store/store.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/compares.h"
 #include "server/base/random.h"

@@ -9,7 +9,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
 #include "server/lease/lessor.h"

@@ -1,6 +1,6 @@
 // Who is in a cluster of etcd, where its database has older facts.
 
-#include "server/backup/etcd_members.h"
+#include "server/interop/etcd_members.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -13,8 +13,8 @@
 #include "mvcc/backend/mem_backend.h"
 #include "raft/conf_change.h"
 #include "server/apply/wire.h"
-#include "server/backup/receive_database.h"
 #include "server/base/coding.h"
+#include "server/interop/receive_database.h"
 #include "server/membership/cluster.h"
 #include "server/start/bootstrap.h"
 #include "snap/membership_json.h"

@@ -12,9 +12,9 @@ etcdd_test(
     failpoint_test.cc
     fault_file_system_test.cc
     file_system_test.cc
-    gate_test.cc
     held_paths_test.cc
     journal_test.cc
+    lifetime_test.cc
     log_queue_test.cc
     log_rotation_test.cc
     log_test.cc
@@ -32,12 +32,11 @@ etcdd_test(
   DEPENDS
     etcdd_base
     etcdd_failpoint
+    etcdd_os
     etcdd_test_support
     ZLIB::ZLIB)
 
-etcdd_test(NAME huge_pages_test SOURCES huge_pages_test.cc DEPENDS etcdd_base)
 if(NOT ETCDD_SANITIZE)
-  target_link_libraries(huge_pages_test PRIVATE PkgConfig::jemalloc)
   etcdd_test(NAME arenas_test SOURCES arenas_test.cc DEPENDS etcdd_base PkgConfig::jemalloc)
 endif()
 

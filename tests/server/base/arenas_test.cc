@@ -1,6 +1,6 @@
 // Threads and the arenas of the allocator that the program uses.
 
-#include "server/base/arenas.h"
+#include "server/base/threads/arenas.h"
 
 #include <latch>
 #include <set>
@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "server/base/thread.h"
+#include "server/base/threads/thread.h"
 
 // As on a large machine.
 extern "C" const char* malloc_conf;

@@ -1,6 +1,6 @@
 // Somebody moves, replaces and deletes directories under a file system that holds them.
 
-#include "server/base/held_paths.h"
+#include "server/base/disk/held_paths.h"
 
 #include <fcntl.h>
 

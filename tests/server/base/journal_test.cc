@@ -1,4 +1,4 @@
-#include "server/base/journal.h"
+#include "server/base/log/journal.h"
 
 #include <sys/socket.h>
 #include <sys/un.h>

@@ -1,6 +1,6 @@
 // The queue of a log's output, with an output that the test holds.
 
-#include "server/base/log_queue.h"
+#include "server/base/log/log_queue.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
 #include "server/base/check.h"
-#include "server/base/thread.h"
+#include "server/base/threads/thread.h"
 
 namespace etcdd::base {
 namespace {

@@ -1,6 +1,6 @@
 // Log files that grow, on a disk in memory.
 
-#include "server/base/log_rotation.h"
+#include "server/base/log/log_rotation.h"
 
 #include <zlib.h>
 

@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
+#include "server/os/process_metrics.h"
 
 namespace etcdd::base {
 namespace {
@@ -96,7 +97,7 @@ TEST(Metrics, FunctionsAreAskedWhenThePageIsMade) {
 // one TYPE before its values, families do not repeat, and label values are escaped.
 TEST(Metrics, EveryFamilyHasHelpAndTypeAndStandsTogether) {
   Metrics metrics;
-  AddProcessMetrics(&metrics);
+  os::AddProcessMetrics(&metrics);
   metrics.AddCounter("b_total", "B.", {{"k", "quote\" back\\ line\n"}}).Add();
   metrics.AddHistogram("a_seconds", "A.", {0.1}, {{"k", "v"}}).Observe(1);
   const std::string page = metrics.TextPage();
@@ -127,7 +128,7 @@ TEST(Metrics, EveryFamilyHasHelpAndTypeAndStandsTogether) {
 
 TEST(Metrics, ProcessMetricsAreThisProcess) {
   Metrics metrics;
-  AddProcessMetrics(&metrics);
+  os::AddProcessMetrics(&metrics);
   const auto values = Values(metrics.TextPage());
   EXPECT_GT(values.at("process_resident_memory_bytes"), 1e6);
   EXPECT_GT(values.at("process_virtual_memory_bytes"),

@@ -1,4 +1,4 @@
-#include "server/base/pausable_work.h"
+#include "server/base/threads/pausable_work.h"
 
 #include <gtest/gtest.h>
 

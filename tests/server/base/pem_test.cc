@@ -1,6 +1,6 @@
 // What Go's encoding/pem makes of texts as people save them.
 
-#include "server/base/pem.h"
+#include "server/base/text/pem.h"
 
 #include <string>
 #include <string_view>

@@ -1,4 +1,4 @@
-#include "server/base/repeated_lines.h"
+#include "server/base/log/repeated_lines.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/base/uncaught.h"
+#include "server/os/uncaught.h"
 
 #include <gtest/gtest.h>
 
@@ -13,7 +13,7 @@ namespace {
 // Runs `action` as a thread does, where no caller can catch what comes out of it.
 template <typename Action>
 void RunInThread(Action action) {
-  LogUncaughtExceptions();
+  os::LogUncaughtExceptions();
   std::thread(action).join();
 }
 

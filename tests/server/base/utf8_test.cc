@@ -1,4 +1,4 @@
-#include "server/base/utf8.h"
+#include "server/base/text/utf8.h"
 
 #include <gtest/gtest.h>
 

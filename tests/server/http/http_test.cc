@@ -16,6 +16,7 @@
 #include "server/http/health.h"
 #include "server/http/pages.h"
 #include "server/http/target.h"
+#include "server/os/process_metrics.h"
 #include "tests/server/member/member_fixture.h"
 #include "tests/support/temp_dir.h"
 
@@ -246,7 +247,7 @@ TEST_F(PagesTest, MetricsPageHasTheTypePrometheusExpects) {
 // Each family is introduced once, with its help and type, before its samples. Where promtool is
 // installed, its remarks must be about names, which are etcd's and stay as they are.
 TEST_F(PagesTest, MetricsPageIsWellFormed) {
-  base::AddProcessMetrics(member_.registry.get());
+  os::AddProcessMetrics(member_.registry.get());
   std::set<std::string> families;
   std::string family;
   std::istringstream page(Get("/metrics").body);

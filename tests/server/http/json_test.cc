@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "proto/rpc.pb.h"
-#include "server/base/json_string.h"
+#include "server/base/text/json_string.h"
 #include "server/http/base64.h"
 #include "server/http/health_text.h"
 #include "server/http/json_codec.h"

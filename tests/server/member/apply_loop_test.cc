@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/watch_stream.h"
+#include "mvcc/watch/watch_stream.h"
 #include "server/member/applied_stream.h"
 #include "tests/server/member/follower_fixture.h"
 #include "tests/server/member/member_fixture.h"

@@ -14,7 +14,7 @@
 #include "gtest/gtest.h"
 #include "mvcc/backend/image.h"
 #include "mvcc/backend/mem_backend.h"
-#include "mvcc/store.h"
+#include "mvcc/store/store.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/applier.h"
 #include "server/apply/txn.h"

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "mvcc/hash_kv.h"
+#include "mvcc/store/hash_kv.h"
 #include "server/images/image_transfer.h"
 #include "tests/server/member/member_fixture.h"
 

@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "mvcc/hash_kv.h"
+#include "mvcc/store/hash_kv.h"
 #include "tests/server/member/member_fixture.h"
 
 namespace etcdd::server {

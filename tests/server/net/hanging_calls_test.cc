@@ -10,10 +10,10 @@
 #include "absl/strings/match.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "server/base/fresh_reading.h"
 #include "server/net/event_loop.h"
 #include "server/net/resolver.h"
 #include "server/net/tls/caller_names.h"
+#include "server/os/fresh_reading.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/held_call.h"
 
@@ -26,7 +26,7 @@ class HangingCallsTest : public ::testing::Test {
  protected:
   // A look-up, until the test goes on.
   struct Asked {
-    std::optional<base::HostAnswer> answer;
+    std::optional<os::HostAnswer> answer;
     std::shared_ptr<void> waiting;
   };
 
@@ -38,7 +38,7 @@ class HangingCallsTest : public ::testing::Test {
 
   // Names that begin with "held" pass `held_`. The answer is what `says_` is afterwards.
   Resolver::LookUp LookUp() {
-    return [held = held_, says = says_](const std::string& name) -> base::HostAnswer {
+    return [held = held_, says = says_](const std::string& name) -> os::HostAnswer {
       if (absl::StartsWith(name, "held")) held->Pass();
       if (*says == kGone) return absl::NotFoundError("no such host");
       if (*says == kFails) return absl::UnavailableError("temporary failure");
@@ -54,13 +54,13 @@ class HangingCallsTest : public ::testing::Test {
   static std::unique_ptr<Asked> Ask(Resolver& resolver, const std::string& name) {
     auto asked = std::make_unique<Asked>();
     asked->waiting = resolver.Resolve(
-        name, [into = asked.get()](const base::HostAnswer& answer) { into->answer = answer; });
+        name, [into = asked.get()](const os::HostAnswer& answer) { into->answer = answer; });
     return asked;
   }
   // The first address, or the error's text.
   std::string Await(const std::unique_ptr<Asked>& asked) {
     RunUntil([&asked] { return asked->answer.has_value(); });
-    const base::HostAnswer answer = asked->answer.value_or(absl::UnknownError("none"));
+    const os::HostAnswer answer = asked->answer.value_or(absl::UnknownError("none"));
     return answer.ok() ? answer->front() : std::string(answer.status().message());
   }
   bool Belongs(CallerNames& names, const std::string& address,
@@ -145,7 +145,7 @@ TEST_F(HangingCallsTest, TheSystemKnowsThisMachine) {
 }
 
 TEST_F(HangingCallsTest, AWaitEndsWithAReadingThatBeganAfterIt) {
-  base::FreshReading reading([held = held_] { held->Pass(); });
+  os::FreshReading reading([held = held_] { held->Pass(); });
   held_->Hold();
   reading.Start();
   RunUntil([this] { return held_->calls() == 1; });
@@ -156,19 +156,19 @@ TEST_F(HangingCallsTest, AWaitEndsWithAReadingThatBeganAfterIt) {
   reading.Await(&loop_, see).reset();  // given up
   held_->Release();
   RunUntil([&seen] { return seen.size() >= 2; });
-  clock_.AdvanceBy(base::kFreshReadingWaitMax);
+  clock_.AdvanceBy(os::kFreshReadingWaitMax);
   loop_.RunTurn(absl::ZeroDuration());
   EXPECT_THAT(seen, ElementsAre(2, 2));
 }
 
 TEST_F(HangingCallsTest, OnlyTheFirstWaitsForAReadingThatHangs) {
-  base::FreshReading reading([held = held_] { held->Pass(); });
+  os::FreshReading reading([held = held_] { held->Pass(); });
   held_->Hold();
   int done = 0;
   const auto first = reading.Await(&loop_, [&done] { ++done; });
   RunUntil([this] { return held_->calls() == 1; });
   EXPECT_EQ(done, 0);
-  clock_.AdvanceBy(base::kFreshReadingWaitMax);
+  clock_.AdvanceBy(os::kFreshReadingWaitMax);
   RunUntil([&done] { return done == 1; });
   const auto second = reading.Await(&loop_, [&done] { ++done; });
   RunUntil([&done] { return done == 2; });

@@ -1,0 +1,75 @@
+#pragma once
+
+// Asks the members of a running cluster for the facts of migration_plan.h.
+//
+// Blocks; confined to one thread.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "cmd/etcddutl/migrate/migration_plan.h"
+#include "server/base/clock.h"
+#include "server/base/file_system.h"
+#include "server/base/strand.h"
+#include "server/membership/peer_client.h"
+#include "server/net/dialer.h"
+#include "server/net/event_loop.h"
+#include "server/net/tls/tls_context.h"
+#include "server/transport/http_peer_client.h"
+
+namespace etcdd::utl {
+
+// Asks members, one question at a time.
+class Questioner {
+ public:
+  struct Options {
+    net::TlsConfig peer_tls;
+    net::TlsConfig client_tls;
+    // By member's name: where it serves /health, if not on its client URLs.
+    std::map<std::string, std::string> health_urls;
+  };
+  static absl::StatusOr<std::unique_ptr<Questioner>> Create(const Options& options);
+
+  // On peer URLs. An answer with a status from 300 on is an error. FailedPrecondition: something
+  // listens there, and the error names the remedy (tls_advice.h).
+  absl::StatusOr<server::PeerReply> AskPeer(const std::vector<std::string>& urls,
+                                            server::PeerRequest request, absl::Duration timeout);
+  // A page for clients, with whatever status.
+  absl::StatusOr<server::PeerReply> GetPage(const membership::Member& member, std::string path);
+
+  void Pause(absl::Duration length);
+  absl::Duration now() const { return loop_.now(); }
+
+ private:
+  Questioner();
+  absl::StatusOr<server::PeerReply> Ask(net::TlsClientContext* tls,
+                                        const std::vector<std::string>& urls,
+                                        server::PeerRequest request, absl::Duration timeout);
+
+  const std::unique_ptr<base::FileSystem> fs_ = base::NewPosixFileSystem();
+  const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
+  net::EventLoop loop_{clock_.get()};
+  std::map<std::string, std::string> health_urls_;
+  std::unique_ptr<net::TlsClientContext> peer_tls_;
+  std::unique_ptr<net::TlsClientContext> client_tls_;
+  net::TlsClientContext* tls_ = nullptr;  // of the question under way
+  net::Dialer dialer_;
+  transport::HttpPeerClient client_{&dialer_};
+};
+
+// Enough for a new connection with TLS and a linearizable read, at round trips of two seconds.
+inline constexpr absl::Duration kAnswerTimeout = absl::Seconds(20);
+
+// `changed`: the id of a member that is expected to run etcdd, or 0.
+absl::StatusOr<ClusterFacts> LookAt(Questioner& ask, const std::vector<std::string>& urls,
+                                    uint64_t changed = 0);
+
+// `wal_dir`: the member's --wal-dir, or empty.
+absl::StatusOr<DiskFacts> LookAtDisk(const std::string& data_dir, const std::string& wal_dir);
+
+}  // namespace etcdd::utl

@@ -1,0 +1,85 @@
+#include "mvcc/index/index_journal.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "mvcc/record.h"
+#include "server/base/check.h"
+
+namespace etcdd::mvcc {
+
+void IndexJournal::Reset(IndexedState state) {
+  *this = IndexJournal();
+  stale_ = std::move(state.stale);
+  if (!state.complete) return;
+  gathers_ = complete_ = true;
+  head_ = std::move(state.head);
+  journal_ = std::move(state.journal);
+  journal_end_ = journal_.empty() ? head_.base_revision : journal_.back();
+  changes_ = state.changes;
+  if (state.gathered.empty()) return;
+  BeginJournal(journal_end_, &gathered_);
+  gathered_.append(state.gathered);
+}
+
+void IndexJournal::Append(std::string_view record, const KeyRevision& revision) {
+  if (gathered_.empty()) BeginJournal(journal_end_, &gathered_);
+  AppendChange(SplitValue(record), revision, &gathered_);
+  unread_bytes_ += record.size();
+  ++changes_;
+}
+
+void IndexJournal::Cut(int64_t last, Batch* batch) {
+  if (!gathered_.empty()) {
+    ETCDD_CHECK(last > journal_end_);
+    SealIndexRecord(&gathered_);
+    batch->Put(Bucket::kIndex, IndexJournalName(last), gathered_);
+    journal_.push_back(last);
+    journal_end_ = last;
+    gathered_.clear();
+    unread_bytes_ = 0;
+  }
+  for (size_t left = std::min(stale_.size(), kStalePerBatch); left > 0; --left) {
+    batch->Delete(Bucket::kIndex, stale_.back());
+    stale_.pop_back();
+  }
+}
+
+void IndexJournal::OnCompaction(int64_t last, int64_t compact_revision, Batch* batch) {
+  if (!complete_) return;
+  Cut(last, batch);
+  head_.compact_revision = compact_revision;
+  batch->Put(Bucket::kIndex, kIndexHeadName, head_.Encode());
+}
+
+void IndexJournal::BeginBase(int64_t last) {
+  base_begin_ = last;
+  base_begin_changes_ = changes_;
+  if (gathers_) return;
+  gathers_ = true;
+  journal_end_ = last;
+}
+
+void IndexJournal::EndBase(int64_t last, uint64_t records, uint64_t keys, int64_t compact_revision,
+                           std::vector<KeyRevision> orphans, Batch* batch) {
+  ETCDD_CHECK(base_begin_ > 0);
+  if (complete_) {
+    for (uint64_t number = 0; number < head_.base_records; ++number) {
+      stale_.push_back(IndexBaseName(head_.base_revision, number));
+    }
+  }
+  while (!journal_.empty() && journal_.front() <= base_begin_) {
+    stale_.push_back(IndexJournalName(journal_.front()));
+    journal_.pop_front();
+  }
+  changes_ -= base_begin_changes_;
+  head_ = {.base_revision = std::exchange(base_begin_, 0),
+           .base_records = records,
+           .base_keys = keys,
+           .compact_revision = compact_revision,
+           .orphans = std::move(orphans)};
+  complete_ = true;
+  OnCompaction(last, compact_revision, batch);
+}
+
+}  // namespace etcdd::mvcc

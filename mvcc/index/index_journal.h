@@ -1,0 +1,88 @@
+#pragma once
+
+// Keeps the index's records (index_records.h) up with the store: every change of a key is gathered
+// for the journal, and a later batch takes what has gathered. Until then a start reads those
+// changes from the key bucket, so little may gather, in changes and in bytes of values.
+//
+// A store that is small, or was not written with such records, has none until IndexWriter has
+// written its first base; nothing is gathered before.
+//
+// Confined to the loop.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "mvcc/backend/backend.h"
+#include "mvcc/index/index_records.h"
+#include "mvcc/revision.h"
+
+namespace etcdd::mvcc {
+
+// The index's records as a start found them.
+struct IndexedState {
+  bool complete = false;  // the index was made from them; else they are all stale
+  IndexHead head;
+  std::deque<int64_t> journal;     // revisions of the journal's records behind the base
+  std::string gathered;            // changes behind those, as AppendChange writes them
+  uint64_t changes = 0;            // behind the base
+  std::vector<std::string> stale;  // names of records without use
+};
+
+class IndexJournal {
+ public:
+  void Reset(IndexedState state);
+
+  // A change that the open batch makes; `record` is the new one, or key and revision of a deletion.
+  void Add(std::string_view record, const KeyRevision& revision) {
+    if (gathers_) Append(record, revision);
+  }
+
+  // Puts what has gathered into the batch, if it has `record_bytes`, or values behind it that a
+  // start would have to read. `last` is the newest revision; all of its changes were added.
+  void CutIfDue(size_t record_bytes, int64_t last, Batch* batch) {
+    if (gathered_.size() >= record_bytes || unread_bytes_ >= kUnreadBytesMax || !stale_.empty()) {
+      Cut(last, batch);
+    }
+  }
+  // A compaction was accepted. It will remove deletions from the key bucket, and keys would come
+  // back to life at the next start if the journal did not have these by then.
+  void OnCompaction(int64_t last, int64_t compact_revision, Batch* batch);
+
+  // The base is written anew, from the present index on.
+  void BeginBase(int64_t last);
+  // It has all its records: `batch` makes it the one that counts.
+  void EndBase(int64_t last, uint64_t records, uint64_t keys, int64_t compact_revision,
+               std::vector<KeyRevision> orphans, Batch* batch);
+
+  // Whether a start can use the records, and how many changes it would go through beside the base.
+  bool complete() const { return complete_; }
+  uint64_t changes() const { return changes_; }
+  uint64_t base_keys() const { return head_.base_keys; }
+
+ private:
+  static constexpr uint64_t kUnreadBytesMax = 16 << 20;
+  // Stale records leave in small numbers, so that no batch takes long for them.
+  static constexpr size_t kStalePerBatch = 64;
+
+  void Append(std::string_view record, const KeyRevision& revision);
+  void Cut(int64_t last, Batch* batch);
+
+  bool gathers_ = false;
+  bool complete_ = false;
+  IndexHead head_;  // the stored one, when complete_
+  int64_t base_begin_ = 0;
+  uint64_t base_begin_changes_ = 0;  // changes_ at that time
+
+  std::deque<int64_t> journal_;
+  int64_t journal_end_ = 0;    // behind it the next record begins
+  std::string gathered_;       // that record, but for its last part
+  uint64_t unread_bytes_ = 0;  // a start would read from the key bucket for it
+  uint64_t changes_ = 0;
+  std::vector<std::string> stale_;
+};
+
+}  // namespace etcdd::mvcc

@@ -1,0 +1,25 @@
+#pragma once
+
+// What the records of a store say without a Store over them: for files and directories that no
+// member runs on. The answers are those that a member would give that starts from them.
+//
+// Thread-safe: no state. Each call reads the key bucket, some twice, and keeps an entry per key.
+
+#include <cstdint>
+
+#include "absl/status/statusor.h"
+#include "mvcc/backend/backend.h"
+#include "mvcc/store/hash_kv.h"
+
+namespace etcdd::mvcc {
+
+// The store's current revision. Cheap.
+absl::StatusOr<int64_t> LastRevision(const View& view);
+
+// Keys that exist at the current revision.
+absl::StatusOr<uint64_t> CountLiveKeys(const View& view);
+
+// As Store::HashKv; revision 0 is the current one. kCompacted, kFutureRev.
+absl::StatusOr<HashKvResult> HashKvOf(const View& view, int64_t revision);
+
+}  // namespace etcdd::mvcc

@@ -1,0 +1,335 @@
+// StoreContent::Read and StoreState::Load: the index from its own records (index_load.h), or from
+// the key bucket (backend-schema.md section 2, restore rules).
+// Of the latter one scan in revision order collects the records, a sort by key brings the revisions
+// of each key together, and the tree is built bottom-up; inserting key by key would take several
+// times as long.
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/container/flat_hash_set.h"
+#include "absl/hash/hash.h"
+#include "absl/strings/str_cat.h"
+#include "mvcc/index/huge_pages.h"
+#include "mvcc/index/index_load.h"
+#include "mvcc/record.h"
+#include "mvcc/store/store_state.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::mvcc {
+namespace {
+
+using base::Bytes;
+
+// A record of the scan; they stay in revision order.
+struct Loaded {
+  Bytes record;
+  int64_t main;
+  int64_t sub;
+  bool tombstone;
+  bool resident;
+};
+
+constexpr size_t kFarAhead = 16;
+constexpr size_t kNearAhead = 8;
+
+// What is sorted: small, and mostly decided by the head alone.
+struct SortEntry {
+  uint64_t head;   // of the key after the prefix all keys share
+  uint64_t index;  // into the loaded records
+};
+
+// The newest loaded record of a key.
+struct NewestOfKey {
+  uint32_t hash;           // of the key
+  mutable uint64_t index;  // into the loaded records
+};
+
+class ContentLoader {
+ public:
+  explicit ContentLoader(uint64_t resident_bytes_max)
+      : resident_bytes_max_(resident_bytes_max),
+        newest_(0, HashOfKey(), SameKey{&loaded_}) {}
+
+  absl::Status Scan(const View& view) {
+    absl::Status status;
+    const absl::Status scanned = view.Scan(
+        Bucket::kKey, {}, {}, [&](std::string_view key, std::string_view value) {
+          status = Add(key, value);
+          return status.ok();
+        });
+    return scanned.ok() ? status : scanned;
+  }
+
+  // Builds the slots in key order. `attach` hears of live keys with a lease.
+  template <typename Attach>
+  std::vector<KeySlot> Build(Attach&& attach) {
+    std::vector<SortEntry> order = Sorted();
+    std::vector<KeySlot> slots;
+    slots.reserve(order.size());
+    std::vector<KeyRevision> revisions;
+    for (size_t at = 0; at < order.size();) {
+      // In key order the records are scattered: ask for those to come.
+      if (at + kFarAhead < order.size()) {
+        __builtin_prefetch(&loaded_[order[at + kFarAhead].index]);
+        __builtin_prefetch(loaded_[order[at + kNearAhead].index].record.view().data());
+      }
+      const std::string_view key = KeyOf(order[at]);
+      revisions.clear();
+      size_t end = at;
+      for (; end < order.size() && order[end].head == order[at].head && KeyOf(order[end]) == key;
+           ++end) {
+        const Loaded& loaded = loaded_[order[end].index];
+        revisions.push_back({{loaded.main, loaded.sub}, loaded.tombstone});
+      }
+      Loaded& last = loaded_[order[end - 1].index];
+      stub_bytes_ += StubHeapBytes(last.record.view());
+      if (!last.tombstone) {
+        resident_ += last.resident ? HeapBytes(last.record.size()) : 0;
+        evicted_ += last.resident ? 0 : 1;
+        const auto fields = DecodeRecord(last.record.view());
+        if (fields->lease != 0) attach(fields->lease, last.record);
+      }
+      slots.push_back(KeySlot::Make(std::move(last.record), revisions, last.resident));
+      for (; at < end; ++at) loaded_[order[at].index].record = Bytes();
+    }
+    return slots;
+  }
+
+  int64_t main_max() const { return main_max_; }
+  uint64_t resident_bytes() const { return resident_; }
+  uint64_t evicted() const { return evicted_; }
+  uint64_t stub_bytes() const { return stub_bytes_; }
+  std::vector<KeyRevision>& orphans() { return orphans_; }
+  const Inventory& inventory() const { return inventory_; }
+
+ private:
+  absl::Status Add(std::string_view key, std::string_view value) {
+    const auto decoded = DecodeRevision(key);
+    if (!decoded) return absl::DataLossError("mvcc: a record's key is no revision");
+    const Revision revision = decoded->revision;
+    main_max_ = std::max(main_max_, revision.main);
+    inventory_.Add({revision, decoded->tombstone});
+    if (value.empty()) {
+      // Written by a restore that raises the revision; it stands for no key.
+      orphans_.push_back({revision, decoded->tombstone});
+      return absl::OkStatus();
+    }
+    Loaded loaded{{}, revision.main, revision.sub, decoded->tombstone, true};
+    if (decoded->tombstone) {
+      const auto fields = DecodeRecord(value);
+      if (!fields || fields->key.empty()) {
+        return absl::DataLossError(absl::StrCat("mvcc: the deletion at revision ", revision.main,
+                                                ".", revision.sub, " names no key"));
+      }
+      loaded.record = EncodeRecord({.key = fields->key, .mod_revision = revision.main});
+    } else {
+      ETCDD_ASSIGN_OR_RETURN(loaded.record, NormalRecord(value, revision));
+      if (loaded_bytes_ + HeapBytes(loaded.record.size()) > resident_bytes_max_) {
+        loaded.record = Bytes::Copy(RecordWithoutValue(loaded.record.view()));
+        loaded.resident = false;
+      }
+      loaded_bytes_ += HeapBytes(loaded.record.size());
+    }
+    const std::string_view added = RecordKey(loaded.record.view());
+    if (loaded_.empty()) {
+      shared_prefix_ = added.size();
+    } else {
+      const std::string_view previous = RecordKey(loaded_.back().record.view());
+      shared_prefix_ = std::min(shared_prefix_, CommonPrefix(previous, added));
+      ascending_ = ascending_ && previous <= added;
+    }
+    loaded_.push_back(std::move(loaded));
+    const auto hash = static_cast<uint32_t>(absl::HashOf(added));
+    const auto [newest, is_first] = newest_.insert({hash, loaded_.size() - 1});
+    if (!is_first) DropValue(&loaded_[std::exchange(newest->index, loaded_.size() - 1)]);
+    return absl::OkStatus();
+  }
+
+  // Of a record that is not the last one of its key only key and revision are needed. A store with
+  // a long history would otherwise take a multiple of its memory while it is loaded.
+  void DropValue(Loaded* loaded) {
+    loaded_bytes_ -= HeapBytes(loaded->record.size());
+    loaded->record = EncodeRecord({.key = RecordKey(loaded->record.view())});
+    loaded_bytes_ += HeapBytes(loaded->record.size());
+  }
+
+  struct HashOfKey {
+    size_t operator()(const NewestOfKey& newest) const { return absl::HashOf(newest.hash); }
+  };
+  struct SameKey {
+    const std::vector<Loaded>* loaded;
+    bool operator()(const NewestOfKey& a, const NewestOfKey& b) const {
+      return a.hash == b.hash && RecordKey((*loaded)[a.index].record.view()) ==
+                                     RecordKey((*loaded)[b.index].record.view());
+    }
+  };
+
+  std::string_view KeyOf(const SortEntry& entry) const {
+    return RecordKey(loaded_[entry.index].record.view());
+  }
+
+  std::vector<SortEntry> Sorted() const {
+    std::vector<SortEntry> order(loaded_.size());
+    for (size_t i = 0; i < order.size(); ++i) {
+      order[i] = {KeyHead<uint64_t>(RecordKey(loaded_[i].record.view()), shared_prefix_), i};
+    }
+    if (ascending_) return order;
+    std::sort(order.begin(), order.end(), [this](const SortEntry& a, const SortEntry& b) {
+      if (a.head != b.head) return a.head < b.head;
+      const int keys = KeyOf(a).compare(KeyOf(b));
+      return keys != 0 ? keys < 0 : a.index < b.index;
+    });
+    return order;
+  }
+
+  const uint64_t resident_bytes_max_;
+  std::vector<Loaded> loaded_;
+  absl::flat_hash_set<NewestOfKey, HashOfKey, SameKey> newest_;
+  std::vector<KeyRevision> orphans_;
+  Inventory inventory_;
+  uint64_t loaded_bytes_ = 0;
+  uint64_t resident_ = 0;
+  uint64_t evicted_ = 0;
+  uint64_t stub_bytes_ = 0;
+  int64_t main_max_ = 1;  // KV-001
+  size_t shared_prefix_ = 0;
+  bool ascending_ = true;
+};
+
+// -1 when absent.
+absl::StatusOr<int64_t> ReadCompactRevision(const View& view, std::string_view key) {
+  const absl::StatusOr<std::string> stored = view.Get(Bucket::kMeta, key);
+  if (absl::IsNotFound(stored.status())) return -1;
+  if (!stored.ok()) return stored.status();
+  const auto decoded = DecodeRevision(*stored);
+  if (!decoded) {
+    return absl::DataLossError(absl::StrCat("mvcc: ", std::string(key), " is no revision"));
+  }
+  return decoded->revision.main;
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<StoreContent>> StoreContent::Read(std::shared_ptr<Backend> backend,
+                                                                 uint64_t full_scan_bytes_max,
+                                                                 uint64_t resident_bytes_max) {
+  const std::unique_ptr<View> view = backend->NewView();
+  auto content = std::make_unique<StoreContent>();
+  ETCDD_ASSIGN_OR_RETURN(content->finished_compact,
+                         ReadCompactRevision(*view, kFinishedCompactKey));
+  ETCDD_ASSIGN_OR_RETURN(content->scheduled_compact,
+                         ReadCompactRevision(*view, kScheduledCompactKey));
+  content->index = std::make_unique<TreeIndex>();
+  absl::Status status = absl::NotFoundError("it is not worth it");
+  std::optional<HugePages> huge_pages;
+  if (backend->SizeBytes() > full_scan_bytes_max) {
+    huge_pages.emplace();
+    status = content->ReadIndex(*view);
+  }
+  if (!status.ok()) {
+    if (!absl::IsNotFound(status)) {
+      ETCDD_LOG(kWarn, "the stored index cannot be used; reading all data instead",
+                {base::LogField(status)});
+    }
+    ETCDD_RETURN_IF_ERROR(content->ReadKeyBucket(*view, resident_bytes_max));
+  }
+  content->backend = std::make_shared<ShownBackend>(std::move(backend));
+  return content;
+}
+
+absl::Status StoreContent::ReadIndex(const View& view) {
+  const int64_t compact = std::max(finished_compact, scheduled_compact);
+  ETCDD_ASSIGN_OR_RETURN(LoadedIndex loaded, LoadIndex(view, finished_compact, compact));
+  ETCDD_ASSIGN_OR_RETURN(const auto stored, StoredInventory(view));
+  if (stored) ETCDD_RETURN_IF_ERROR(CompareInventory(loaded.inventory, *stored));
+  index->BuildSorted(loaded.slots);
+  loaded.slots.clear();
+  revision = std::max(loaded.revision, compact);
+  resident_bytes = loaded.resident_bytes;
+  evicted = loaded.evicted;
+  stub_bytes = loaded.stub_bytes;
+  orphans = loaded.state.head.orphans;
+  inventory = loaded.inventory;
+  leased = std::move(loaded.leased);
+  indexed = std::move(loaded.state);
+  return absl::OkStatus();
+}
+
+absl::Status StoreContent::ReadKeyBucket(const View& view, uint64_t resident_bytes_max) {
+  ContentLoader loader(resident_bytes_max);
+  ETCDD_RETURN_IF_ERROR(loader.Scan(view));
+  index->BuildSorted(loader.Build([&](int64_t lease, const Bytes& record) {
+    leased.emplace_back(lease, record);
+  }));
+  revision = std::max({loader.main_max(), finished_compact, scheduled_compact});
+  resident_bytes = loader.resident_bytes();
+  evicted = loader.evicted();
+  stub_bytes = loader.stub_bytes();
+  orphans = std::move(loader.orphans());
+  inventory = loader.inventory();
+  ETCDD_ASSIGN_OR_RETURN(indexed.stale, IndexRecordNames(view));
+  return absl::OkStatus();
+}
+
+void StoreState::Load(StoreContent* content) {
+  const int64_t compact = std::max(content->finished_compact, content->scheduled_compact);
+  PendingCompaction pending;
+  if (content->scheduled_compact > content->finished_compact) {
+    // Interrupted: its hash would depend on how far it came (MAINT-029).
+    pending = {.revision = content->scheduled_compact,
+               .previous_revision = content->finished_compact,
+               .keep_hash = false};
+  }
+  {
+    absl::MutexLock lock(&mu_);
+    backend_.swap(content->backend);
+    index_.swap(content->index);
+    visible_ = content->revision;
+    visible_compact_ = compact;
+    visible_keys_ = index_->live_keys();
+    index_revision_ = content->revision;
+    resident_bytes_ = content->resident_bytes;
+    evicted_ = content->evicted;
+    stub_bytes_ = content->stub_bytes;
+    passed_in_vain_ = 0;
+    clock_hand_.clear();
+    superseded_.clear();
+    live_changes_.clear();
+    pending_compaction_ = pending;
+    finished_compact_ = content->finished_compact;
+    begun_compact_ = content->scheduled_compact;
+    orphans_ = std::move(content->orphans);
+    compaction_hashes_.clear();
+    held_.clear();
+    removed_early_ = {};
+    ++loads_;
+    visible_copy_.store(content->revision, std::memory_order_release);
+    visible_compact_copy_.store(compact, std::memory_order_release);
+  }
+  latest_ = content->revision;
+  latest_compact_ = compact;
+  accepted_ = {};
+  inventory_ = content->inventory;
+  inventory_compact_ = content->finished_compact;
+  journal_.Reset(std::move(content->indexed));
+  if (leases_ == nullptr) return;
+  for (const auto& [lease, record] : content->leased) {
+    const std::string_view key = RecordKey(record.view());
+    if (!leases_->Exists(lease)) {
+      ETCDD_LOG(kError, "failed to attach a lease",
+                {{"lease-id", base::LogId(static_cast<uint64_t>(lease))},
+                 {"error", "requested lease not found"}});
+    }
+    leases_->Attach(lease, key);
+  }
+}
+
+}  // namespace etcdd::mvcc

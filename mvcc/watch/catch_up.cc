@@ -1,0 +1,376 @@
+#include "mvcc/watch/catch_up.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "mvcc/watch/watch_stream.h"
+#include "server/base/api_error.h"
+#include "server/base/check.h"
+
+namespace etcdd::mvcc {
+namespace {
+
+using Place = Watcher::Place;
+
+// They are at the same place, and want the same from there on.
+bool Alike(const Watcher& a, const Watcher& b) {
+  return a.next_revision == b.next_revision && a.next_sub == b.next_sub && a.filter == b.filter &&
+         a.fragment == b.fragment && a.range == b.range;
+}
+
+// Puts watchers that are alike side by side, so that their responses are encoded once.
+bool IsBefore(const Watcher* a, const Watcher* b) {
+  const auto order = [](const Watcher& w) {
+    return std::tie(w.range.key, w.range.end, w.range.single, w.filter.no_put, w.filter.no_delete,
+                    w.filter.prev_kv, w.next_revision);
+  };
+  return order(*a) < order(*b);
+}
+
+// A shared read has ended inside its first revision. Those with most of it read it apart, so that
+// the others can share the next read. A null watcher has gone meanwhile.
+void SetApart(absl::Span<Watcher* const> watchers, absl::Span<const size_t> wished_bytes) {
+  const size_t most = *std::max_element(wished_bytes.begin(), wished_bytes.end());
+  for (size_t i = 0; i < watchers.size(); ++i) {
+    if (watchers[i] != nullptr && wished_bytes[i] > most / 2) watchers[i]->reads_apart = true;
+  }
+}
+
+}  // namespace
+
+CatchUp::CatchUp(WatchState* state) : state_(state) {}
+
+CatchUp::~CatchUp() = default;
+
+void CatchUp::Add(Watcher* watcher) {
+  ETCDD_CHECK(watcher->next_revision <= state_->current_revision);
+  std::list<Watcher*>* queue = &recent_;
+  if (!watcher->stream->WritableFor(*watcher)) {
+    watcher->place = Place::kParked;
+    queue = &watcher->stream->parked();
+  } else if (watcher->next_revision >= state_->ring.first() && !watcher->needs_history &&
+             !watcher->reads_apart) {
+    watcher->place = Place::kRecent;
+  } else {
+    watcher->place = Place::kOld;
+    queue = &old_;
+  }
+  watcher->queue_place = queue->insert(queue->end(), watcher);
+  if (watcher->place != Place::kParked) SchedulePump();
+}
+
+void CatchUp::Remove(Watcher* watcher) {
+  switch (watcher->place) {
+    case Place::kParked:
+      watcher->stream->parked().erase(watcher->queue_place);
+      return;
+    case Place::kRecent:
+      recent_.erase(watcher->queue_place);
+      return;
+    case Place::kOld:
+      old_.erase(watcher->queue_place);
+      return;
+    case Place::kReading:
+      ETCDD_CHECK(reading_[watcher->reading_index] == watcher);
+      reading_[watcher->reading_index] = nullptr;
+      return;
+    case Place::kSynced:
+    case Place::kDead:
+      break;
+  }
+  ETCDD_CHECK_MSG(false, "the watcher is not behind");
+}
+
+void CatchUp::OnWritable(WatchStream* stream) {
+  std::list<Watcher*> parked = std::move(stream->parked());
+  stream->parked().clear();
+  for (Watcher* watcher : parked) Add(watcher);
+}
+
+void CatchUp::SchedulePump() {
+  if (pump_posted_ || failed_) return;
+  pump_posted_ = true;
+  state_->world.apply->Post(lifetime_.Guard([this] { Pump(); }));
+}
+
+size_t CatchUp::WatchersMax() {
+  if (state_->HasRoom()) {
+    looks_for_room_ = 0;
+    return state_->options.catch_up_watchers_max;
+  }
+  if (++looks_for_room_ < kCatchUpRoomLooks) return 0;
+  looks_for_room_ = 0;
+  return 1;
+}
+
+void CatchUp::Pump() {
+  pump_posted_ = false;
+  waits_for_memory_ = false;
+  if (recent_.empty() && (old_.empty() || read_in_flight_)) return;
+  const size_t watchers_max = WatchersMax();
+  if (watchers_max == 0) {
+    waits_for_memory_ = true;
+    pump_posted_ = true;
+    state_->world.apply->PostAfter(kCatchUpRoomInterval, lifetime_.Guard([this] { Pump(); }));
+    return;
+  }
+  ServeFromRing(watchers_max);
+  StartReading(watchers_max);
+  if (!recent_.empty() || (!old_.empty() && !read_in_flight_)) SchedulePump();
+}
+
+std::vector<Watcher*> CatchUp::TakeWithFirst(std::list<Watcher*>* queue, size_t watchers_max) {
+  const Watcher& first = *queue->front();
+  const int64_t from = first.next_revision;
+  const int64_t end = from + static_cast<int64_t>(state_->options.catch_up_revisions_max);
+  std::vector<Watcher*> taken;
+  for (auto it = queue->begin(); it != queue->end() && taken.size() < watchers_max;) {
+    Watcher* const watcher = *it;
+    const bool near = from <= watcher->next_revision && watcher->next_revision < end;
+    const bool shares = first.reads_apart ? Alike(first, *watcher) : near && !watcher->reads_apart;
+    if (!shares) {
+      ++it;
+      continue;
+    }
+    it = queue->erase(it);
+    if (watcher->stream->WritableFor(*watcher)) {
+      taken.push_back(watcher);
+    } else {
+      Add(watcher);  // parks it
+    }
+  }
+  return taken;
+}
+
+void CatchUp::ServeFromRing(size_t watchers_max) {
+  EventRing& ring = state_->ring;
+  // What fell out of the ring while it waited goes to the other queue.
+  while (!recent_.empty() && recent_.front()->next_revision < ring.first()) {
+    Watcher* const watcher = recent_.front();
+    recent_.pop_front();
+    Add(watcher);
+  }
+  if (recent_.empty()) return;
+  const int64_t from = recent_.front()->next_revision;
+  std::vector<Watcher*> watchers = TakeWithFirst(&recent_, watchers_max);
+  if (watchers.empty()) return;
+  const int64_t next =
+      std::min(from + static_cast<int64_t>(state_->options.catch_up_revisions_max), ring.next());
+  std::vector<const RevisionEvents*> revisions;
+  bool lacks_prev = false;
+  for (int64_t revision = from; revision < next; ++revision) {
+    const EventRing::Entry& entry = ring.At(revision);
+    revisions.push_back(&entry.events);
+    lacks_prev |= entry.lacks_prev;
+  }
+  if (lacks_prev) {
+    std::erase_if(watchers, [this](Watcher* watcher) {
+      if (!watcher->filter.prev_kv) return false;
+      watcher->needs_history = true;
+      Add(watcher);
+      return true;
+    });
+  }
+  Deliver(revisions, next, watchers);
+}
+
+void CatchUp::StartReading(size_t watchers_max) {
+  if (read_in_flight_ || old_.empty()) return;
+  const int64_t compact_revision = state_->world.history->CompactRevision();
+  // Those who wait for what is gone need no read.
+  for (auto it = old_.begin(); it != old_.end();) {
+    Watcher* const watcher = *it;
+    ++it;
+    if (watcher->next_revision >= compact_revision) continue;
+    Remove(watcher);
+    watcher->stream->EndCompacted(watcher);
+  }
+  if (old_.empty()) return;
+  reading_ = TakeWithFirst(&old_, watchers_max);
+  if (reading_.empty()) return;
+  for (size_t i = 0; i < reading_.size(); ++i) {
+    reading_[i]->place = Place::kReading;
+    reading_[i]->reading_index = i;
+  }
+  read_in_flight_ = true;
+  state_->world.worker->Post([this, alive = lifetime_.token(), apply = state_->world.apply,
+                              history = state_->world.history, request = RequestFor(reading_)] {
+    HistoryChunk chunk = ReadHistory(*history, request);
+    const bool alike = request.wishes.size() == 1;
+    apply->Post([this, alive, alike, chunk = std::move(chunk)]() mutable {
+      if (alive) FinishReading(std::move(chunk), alike);
+    });
+  });
+}
+
+// It has one wish when all watchers are alike, else one for each.
+HistoryRequest CatchUp::RequestFor(absl::Span<Watcher* const> watchers) const {
+  const Watcher& first = *watchers.front();
+  HistoryRequest request;
+  request.from = {first.next_revision, first.next_sub};
+  request.to = first.next_sub > 0 ? first.next_revision : state_->current_revision;
+  request.revisions_max = state_->options.catch_up_revisions_max;
+  request.bytes_max = state_->options.history_read_bytes_max;
+  const bool alike = std::all_of(watchers.begin(), watchers.end(),
+                                 [&first](const Watcher* other) { return Alike(first, *other); });
+  request.first_revision_bytes_max =
+      alike && !first.fragment ? state_->RevisionBytesMax(/*copies=*/1) : state_->PartBytes();
+  for (const Watcher* watcher : alike ? watchers.first(1) : watchers) {
+    request.from.main = std::min(request.from.main, watcher->next_revision);
+    request.wishes.push_back({watcher->range, watcher->filter, watcher->next_revision});
+  }
+  return request;
+}
+
+void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
+  read_in_flight_ = false;
+  std::vector<Watcher*> watchers = std::exchange(reading_, {});
+  const bool needs_split = chunk.status.ok() && chunk.cut() && !alike;
+  if (needs_split) SetApart(watchers, chunk.wished_bytes);
+  std::erase(watchers, nullptr);
+  if (!chunk.status.ok() && !base::IsApiError(chunk.status, base::ErrorId::kCompacted)) {
+    failed_ = true;
+    state_->world.on_failure(chunk.status);
+  }
+  if (!old_.empty()) SchedulePump();
+  if (watchers.empty()) return;
+  if (!chunk.status.ok() || needs_split) {
+    // StartReading tells those who wait for what is gone.
+    for (Watcher* watcher : watchers) Add(watcher);
+  } else if (chunk.cut() && !watchers.front()->fragment) {
+    for (Watcher* watcher : watchers) {
+      watcher->stream->EndTooLong(watcher, chunk.next.main, chunk.wished_bytes.front());
+    }
+  } else if (chunk.cut() || watchers.front()->next_sub > 0) {
+    DeliverPart(chunk, watchers);
+  } else {
+    for (Watcher* watcher : watchers) watcher->needs_history = watcher->reads_apart = false;
+    std::vector<const RevisionEvents*> revisions;
+    for (const RevisionEvents& revision : chunk.revisions) revisions.push_back(&revision);
+    Deliver(revisions, chunk.next.main, watchers);
+  }
+}
+
+void CatchUp::BeginPiece() {
+  has_sent_ = false;
+  header_field_ = state_->HeaderField(state_->current_revision);
+  compact_revision_ = state_->world.history->CompactRevision();
+}
+
+void CatchUp::DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers) {
+  BeginPiece();
+  EventMatch match;
+  for (const RevisionEvents& revision : chunk.revisions) {
+    for (uint32_t i = 0; i < revision.events.size(); ++i) match.Add(revision, i);
+  }
+  const OutgoingEvents events{match.runs(), match.SizeFor(watchers.front()->filter),
+                              compact_revision_, chunk.cut()};
+  for (Watcher* watcher : watchers) {
+    if (TrySend(watcher, events)) {
+      watcher->next_revision = chunk.next.main;
+      watcher->next_sub = chunk.next.sub;
+      watcher->needs_history = false;
+      watcher->reads_apart = chunk.cut();
+    }
+    Settle(watcher);
+  }
+  state_->bodies.Forget();
+}
+
+void CatchUp::Deliver(absl::Span<const RevisionEvents* const> revisions, int64_t next,
+                      absl::Span<Watcher* const> watchers) {
+  BeginPiece();
+  std::vector<Watcher*> ordered(watchers.begin(), watchers.end());
+  std::stable_sort(ordered.begin(), ordered.end(), IsBefore);
+  std::vector<Participant> participants(ordered.size());
+  WatcherGroup<Participant> group;
+  for (size_t i = 0; i < ordered.size(); ++i) {
+    participants[i].watcher = ordered[i];
+    participants[i].next = ordered[i]->next_revision;
+    participants[i].encodes = i > 0 && !Alike(*ordered[i - 1], *ordered[i]);
+    group.Add(ordered[i]->range, &participants[i]);
+  }
+  EventMatcher<Participant> matcher;
+  size_t encoded_bytes = 0;
+  for (const RevisionEvents* revision : revisions) {
+    for (const auto& found : matcher.Match(*revision, &group)) {
+      const size_t bytes = Collect(found.member, revision->revision, matcher.match(found));
+      if (found.member->encodes) encoded_bytes += bytes;
+    }
+    if (encoded_bytes <= state_->options.catch_up_piece_bytes_max) continue;
+    next = revision->revision + 1;
+    break;
+  }
+  for (Participant& participant : participants) {
+    Watcher* const watcher = participant.watcher;
+    if (participant.too_long_bytes > 0) {
+      watcher->stream->EndTooLong(watcher, participant.next, participant.too_long_bytes);
+      continue;
+    }
+    Flush(&participant);
+    watcher->next_revision =
+        participant.stopped ? participant.next : std::max(participant.next, next);
+    Settle(watcher);
+  }
+  state_->bodies.Forget();
+}
+
+size_t CatchUp::Collect(Participant* participant, int64_t revision, const EventMatch& match) {
+  if (participant->stopped || revision < participant->next) return 0;
+  const Watcher& watcher = *participant->watcher;
+  EventFilter filter = watcher.filter;
+  // The pair before the compact revision is compacted, even where memory still has it (WATCH-029).
+  filter.prev_kv &= revision > compact_revision_;
+  const EventsSize size = match.SizeFor(filter);
+  if (size.count == 0) return 0;
+  if (watcher.stream->IsTooLong(watcher, size)) {
+    Flush(participant);
+    if (participant->stopped) return 0;
+    participant->stopped = true;
+    participant->next = revision;
+    participant->too_long_bytes = size.bytes;
+    return 0;
+  }
+  participant->pending.insert(participant->pending.end(), match.runs().begin(), match.runs().end());
+  participant->pending_size.count += size.count;
+  participant->pending_size.bytes += size.bytes;
+  // Between two revisions only: the events of one stay together (WATCH-026).
+  if (participant->pending_size.bytes >= state_->options.catch_up_response_bytes_max) {
+    Flush(participant);
+    if (!participant->stopped) participant->next = revision + 1;
+  }
+  return size.bytes;
+}
+
+// Sends what is pending, or drops it and stops.
+void CatchUp::Flush(Participant* participant) {
+  if (participant->pending.empty()) return;
+  participant->stopped = !TrySend(
+      participant->watcher, {participant->pending, participant->pending_size, compact_revision_});
+  participant->pending.clear();
+  participant->pending_size = {};
+}
+
+bool CatchUp::TrySend(Watcher* watcher, const OutgoingEvents& events) {
+  if (!watcher->stream->WritableFor(*watcher)) return false;
+  // The first response of a piece goes without room, so that no watch waits for ever. A long
+  // revision does not: a few clients that do not read would take all memory that way.
+  const bool long_revision =
+      !watcher->fragment && events.size.count > 1 && events.size.bytes > 2 * state_->PartBytes();
+  if ((has_sent_ || long_revision) && !state_->HasRoom()) return false;
+  has_sent_ = true;
+  watcher->stream->SendEvents(watcher, header_field_, events);
+  return true;
+}
+
+void CatchUp::Settle(Watcher* watcher) {
+  if (watcher->next_revision <= state_->current_revision) {
+    Add(watcher);
+    return;
+  }
+  watcher->place = Place::kSynced;
+  state_->synced.Add(watcher->range, watcher);
+}
+
+}  // namespace etcdd::mvcc

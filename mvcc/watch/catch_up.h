@@ -1,0 +1,110 @@
+#pragma once
+
+// Serves the watches that are behind. Those within the ring are served from it, a piece per turn of
+// the loop; older ones from history, read on the worker strand, one read at a time, shared
+// by all watches near the same revision. Both queues are first come, first served, and a watch that
+// needs another piece goes to the end, so none starves another.
+//
+// A revision that is too long for a shared read is read apart, for the watches that want the same
+// of it: in parts when they take fragments, else whole, as far as a response may be long.
+//
+// A watch whose stream takes no more is parked with its stream until the stream is writable; it
+// costs nothing meanwhile. Each stream may hold a response that its client does not read: when
+// these have filled the memory there is for them, all who are behind wait, but for one in a while.
+//
+// Confined to the loop.
+
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/time/time.h"
+#include "absl/types/span.h"
+#include "mvcc/watch/event_matcher.h"
+#include "mvcc/watch/history_chunk.h"
+#include "mvcc/watch/watch_state.h"
+#include "server/base/lifetime.h"
+
+namespace etcdd::mvcc {
+
+// How often it is looked at whether there is memory again. After so many looks in vain one response
+// is made all the same.
+inline constexpr absl::Duration kCatchUpRoomInterval = absl::Milliseconds(10);
+inline constexpr int kCatchUpRoomLooks = 100;
+
+class CatchUp {
+ public:
+  // `state` must outlive it.
+  explicit CatchUp(WatchState* state);
+  ~CatchUp();
+  CatchUp(const CatchUp&) = delete;
+  CatchUp& operator=(const CatchUp&) = delete;
+
+  // Serves the watcher from its next_revision on and makes it synced in the end.
+  // Requires: it is in no list and next_revision <= the current revision.
+  void Add(Watcher* watcher);
+  // Requires: the watcher is behind. It is in no list afterwards.
+  void Remove(Watcher* watcher);
+  void OnWritable(WatchStream* stream);
+  bool waits_for_memory() const { return waits_for_memory_; }
+
+ private:
+  // A watcher in one piece of work.
+  struct Participant {
+    Watcher* watcher;
+    int64_t next;  // next_revision as this piece moves it
+    std::vector<EventRun> pending;
+    EventsSize pending_size;
+    bool stopped = false;  // its stream takes no more, or there is no memory
+    size_t too_long_bytes = 0;  // above 0: it is stopped before a revision with so many for it
+    bool encodes = false;       // its responses are not those of the participant before it
+    size_t group_index = 0;
+    int64_t touched_revision = 0;
+    size_t touched_index = 0;
+  };
+  // Ends what is in flight when the owner goes.
+  // How many watches a piece of work may serve; 0: it has to wait.
+  size_t WatchersMax();
+  void SchedulePump();
+  void Pump();
+  void ServeFromRing(size_t watchers_max);
+  void StartReading(size_t watchers_max);
+  HistoryRequest RequestFor(absl::Span<Watcher* const> watchers) const;
+  void FinishReading(HistoryChunk chunk, bool alike);
+  // Takes the watchers out of the queue that can share a piece with its first one.
+  std::vector<Watcher*> TakeWithFirst(std::list<Watcher*>* queue, size_t watchers_max);
+  // Hands the events over, or the first ones where that is much work. The revisions are all with
+  // events for these watchers in [.., next).
+  void Deliver(absl::Span<const RevisionEvents* const> revisions, int64_t next,
+               absl::Span<Watcher* const> watchers);
+  // Hands over a part of one revision, all of which the watchers want.
+  void DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers);
+  // Returns the bytes that the participant gets of the revision.
+  size_t Collect(Participant* participant, int64_t revision, const EventMatch& match);
+  void Flush(Participant* participant);
+  void BeginPiece();
+  // False when the stream takes no more, or there is no memory.
+  bool TrySend(Watcher* watcher, const OutgoingEvents& events);
+  // Where the watcher goes next.
+  void Settle(Watcher* watcher);
+
+  WatchState* const state_;
+  std::list<Watcher*> recent_;
+  std::list<Watcher*> old_;
+  // Watchers of the read in flight; a removed one is null.
+  std::vector<Watcher*> reading_;
+  bool read_in_flight_ = false;
+  bool pump_posted_ = false;
+  bool failed_ = false;
+  bool waits_for_memory_ = false;
+  int looks_for_room_ = 0;  // in vain, since the last response
+  // Of the present piece of work.
+  bool has_sent_ = false;
+  std::string header_field_;
+  int64_t compact_revision_ = 0;
+  base::Lifetime lifetime_;
+};
+
+}  // namespace etcdd::mvcc

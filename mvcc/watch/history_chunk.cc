@@ -1,0 +1,206 @@
+#include "mvcc/watch/history_chunk.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "mvcc/record.h"
+#include "server/base/check.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::mvcc {
+namespace {
+
+// The length of a previous pair is known only when it is read. So scans and look-ups take turns,
+// and a scan finds at most so many events that may prove too many.
+constexpr size_t kEventsPerScan = 1024;
+
+size_t HeldBytes(const Event& event, bool with_prev) {
+  return sizeof event + event.kv.size() + (with_prev ? event.prev_kv.size() : 0);
+}
+
+class ChunkBuilder {
+ public:
+  ChunkBuilder(const HistoryReader& history, const HistoryRequest& request)
+      : history_(history), request_(request) {
+    wishers_.reserve(request.wishes.size());
+    for (const HistoryWish& wish : request.wishes) {
+      wishers_.push_back({&wish});
+      group_.Add(wish.range, &wishers_.back());
+    }
+  }
+
+  HistoryChunk Read() {
+    if (absl::Status status = Fill(); !status.ok()) {
+      return {std::move(status), {}, request_.from, {}};
+    }
+    if (chunk_.cut()) CountWishes();
+    return std::move(chunk_);
+  }
+
+ private:
+  struct Wisher {
+    const HistoryWish* wish;
+    size_t bytes = 0;
+    size_t group_index = 0;
+  };
+  struct Found {
+    Revision revision;
+    Event event;
+    bool wants_prev = false;
+  };
+
+  absl::Status Fill() {
+    chunk_.next = {request_.to + 1, 0};
+    for (scan_from_ = request_.from; scan_from_.has_value();) {
+      const Revision from = *std::exchange(scan_from_, std::nullopt);
+      found_.clear();
+      found_bytes_ = 0;
+      ETCDD_RETURN_IF_ERROR(history_.Scan(
+          from, request_.to, [this](Revision revision, bool is_delete, std::string_view record) {
+            return Look(revision, is_delete, record);
+          }));
+      ETCDD_RETURN_IF_ERROR(broken_);
+      // After the scan, so that look-ups do not hold the scan's view.
+      for (Found& found : found_) {
+        if (EndsBefore(found.revision)) return absl::OkStatus();
+        ETCDD_RETURN_IF_ERROR(Keep(&found));
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  template <typename Visit>
+  void VisitWishers(int64_t revision, bool is_delete, std::string_view key, Visit visit) {
+    group_.VisitWatching(key, [&](Wisher& wisher) {
+      if (wisher.wish->from <= revision && wisher.wish->filter.Wants(is_delete)) visit(wisher);
+    });
+  }
+
+  // False ends the scan.
+  bool Look(Revision revision, bool is_delete, std::string_view record) {
+    if (found_.size() == kEventsPerScan || found_bytes_ >= request_.bytes_max) {
+      scan_from_ = revision;
+      return false;
+    }
+    if (revision.main != last_revision_) {
+      // A revision ends only where the next one begins.
+      if (revisions_ == request_.revisions_max || seen_bytes_ >= request_.bytes_max) {
+        chunk_.next = {revision.main, 0};
+        return false;
+      }
+      ++revisions_;
+      last_revision_ = revision.main;
+    }
+    seen_bytes_ += record.size();
+    // An empty record marks a revision bump of a restored backup; it changes no key.
+    if (record.empty()) return true;
+    const std::optional<RecordFields> fields = DecodeRecord(record);
+    if (!fields.has_value()) {
+      broken_ = absl::DataLossError(
+          absl::StrCat("the record of revision ", revision.main, " is not a key-value pair"));
+      return false;
+    }
+    bool wanted = false;
+    bool wants_prev = false;
+    VisitWishers(revision.main, is_delete, fields->key, [&](const Wisher& wisher) {
+      wanted = true;
+      wants_prev |= wisher.wish->filter.prev_kv;
+    });
+    if (wanted) Add(revision, is_delete, record, *fields, wants_prev);
+    return true;
+  }
+
+  void Add(Revision revision, bool is_delete, std::string_view record, const RecordFields& fields,
+           bool wants_prev) {
+    Event event;
+    event.is_delete = is_delete;
+    if (is_delete) {
+      RecordFields deletion;  // WATCH-025
+      deletion.key = fields.key;
+      deletion.mod_revision = revision.main;
+      event.kv = EncodeRecord(deletion);
+    } else {
+      event.kv = base::Bytes::Copy(record);
+    }
+    event.key = RecordKey(event.kv.view());
+    found_bytes_ += event.kv.size();
+    const bool creation = !is_delete && fields.create_revision == fields.mod_revision;
+    found_.push_back({revision, std::move(event), wants_prev && !creation});
+  }
+
+  bool Begins(Revision revision) const {
+    return chunk_.revisions.empty() || chunk_.revisions.back().revision != revision.main;
+  }
+
+  // Ends the chunk if it has no room for the event at `revision`.
+  bool EndsBefore(Revision revision) {
+    if (Begins(revision)) {
+      if (held_bytes_ < request_.bytes_max) return false;
+      chunk_.next = {revision.main, 0};
+    } else if (revision.main == request_.from.main) {
+      if (revision_bytes_ < request_.first_revision_bytes_max) return false;
+      chunk_.next = revision;
+    } else {
+      if (revision_bytes_ < request_.bytes_max) return false;
+      chunk_.revisions.pop_back();
+      chunk_.next = {revision.main, 0};
+    }
+    return true;
+  }
+
+  absl::Status Keep(Found* found) {
+    Event& event = found->event;
+    if (found->wants_prev) {
+      ETCDD_ASSIGN_OR_RETURN(event.prev_kv, history_.PairAt(event.key, found->revision.main - 1));
+    }
+    if (Begins(found->revision)) {
+      chunk_.revisions.push_back({found->revision.main, {}});
+      revision_bytes_ = 0;
+    }
+    const size_t bytes = HeldBytes(event, /*with_prev=*/true);
+    held_bytes_ += bytes;
+    revision_bytes_ += bytes;
+    chunk_.revisions.back().events.push_back(std::move(event));
+    return absl::OkStatus();
+  }
+
+  void CountWishes() {
+    for (const Event& event : chunk_.revisions.front().events) {
+      VisitWishers(request_.from.main, event.is_delete, event.key, [&event](Wisher& wisher) {
+        wisher.bytes += HeldBytes(event, wisher.wish->filter.prev_kv);
+      });
+    }
+    for (const Wisher& wisher : wishers_) chunk_.wished_bytes.push_back(wisher.bytes);
+  }
+
+  const HistoryReader& history_;
+  const HistoryRequest& request_;
+  std::vector<Wisher> wishers_;
+  WatcherGroup<Wisher> group_;
+  HistoryChunk chunk_;
+  size_t held_bytes_ = 0;      // of the chunk
+  size_t revision_bytes_ = 0;  // of its last revision
+
+  // Of the present scan.
+  std::vector<Found> found_;
+  size_t found_bytes_ = 0;
+  std::optional<Revision> scan_from_;  // where the next one begins
+  absl::Status broken_;
+
+  // Of all scans.
+  int64_t last_revision_ = -1;
+  size_t revisions_ = 0;
+  size_t seen_bytes_ = 0;
+};
+
+}  // namespace
+
+HistoryChunk ReadHistory(const HistoryReader& history, const HistoryRequest& request) {
+  ETCDD_CHECK(request.from.main <= request.to);
+  ETCDD_CHECK(request.revisions_max > 0 && request.bytes_max > 0);
+  return ChunkBuilder(history, request).Read();
+}
+
+}  // namespace etcdd::mvcc

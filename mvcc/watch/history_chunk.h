@@ -1,0 +1,54 @@
+#pragma once
+
+// A bounded piece of history with the events that watches wait for. Reading it blocks on the disk,
+// so it happens on a worker strand; see catch_up.h.
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "mvcc/event.h"
+#include "mvcc/revision.h"
+#include "mvcc/watch/event_matcher.h"
+#include "mvcc/watch/history_reader.h"
+#include "mvcc/watch/watcher_group.h"
+
+namespace etcdd::mvcc {
+
+// What one watcher wants of it.
+struct HistoryWish {
+  KeyRange range;
+  EventFilter filter;
+  int64_t from = 0;
+};
+
+struct HistoryRequest {
+  Revision from;
+  int64_t to = 0;  // inclusive
+  // The chunk ends between two revisions once it has looked at so many with changes, or has looked
+  // at or holds so many bytes. Previous pairs count.
+  size_t revisions_max = 0;
+  size_t bytes_max = 0;
+  // It ends inside the revision of `from` once it holds so many bytes of it. A later revision that
+  // is too long is left to the next chunk.
+  size_t first_revision_bytes_max = 0;
+  std::vector<HistoryWish> wishes;
+};
+
+struct HistoryChunk {
+  // kCompacted when request.from is; then the rest is empty.
+  absl::Status status;
+  // Revisions with wanted events, in order; previous pairs are filled in where wanted.
+  std::vector<RevisionEvents> revisions;
+  // Everything in [request.from, next) is covered.
+  Revision next;
+  // It ends inside its only revision, before a wanted event.
+  bool cut() const { return next.sub > 0; }
+  // When cut: how many of the bytes that it holds each wish has asked for.
+  std::vector<size_t> wished_bytes;
+};
+
+HistoryChunk ReadHistory(const HistoryReader& history, const HistoryRequest& request);
+
+}  // namespace etcdd::mvcc

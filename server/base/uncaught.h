@@ -1,9 +1,0 @@
-#pragma once
-
-namespace etcdd::base {
-
-// An exception that no code catches still ends the process, but a log line names it first. Called
-// once, as the first thing in main().
-void LogUncaughtExceptions();
-
-}  // namespace etcdd::base

@@ -1,0 +1,327 @@
+#include "server/interop/import_etcd.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "mvcc/bolt/file_view.h"
+#include "proto/wal_metadata.pb.h"
+#include "raft/conf_change.h"
+#include "raft/types.h"
+#include "server/backup/data_dir_draft.h"
+#include "server/backup/new_members.h"
+#include "server/base/coding.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/interop/downgrade_in_log.h"
+#include "server/interop/etcd_members.h"
+#include "server/start/bootstrap.h"
+#include "snap/db_file.h"
+#include "snap/snapshot_file.h"
+#include "wal/segment.h"
+#include "wal/wal.h"
+#include "wal/whole_append.h"
+
+namespace etcdd::backup {
+namespace {
+
+using base::JoinPath;
+using server::DataDir;
+
+constexpr uint64_t kCopyBytes = 1 << 20;
+
+// A whole member directory of ours that only waits for its name.
+std::string ReadyMemberDir(const DataDir& dir) { return JoinPath(dir.root(), "member.etcdd"); }
+
+bool HasOwnWalDir(const DataDir& dir) { return dir.WalDir() != JoinPath(dir.MemberDir(), "wal"); }
+
+absl::Status CopyFile(base::FileSystem& fs, const std::string& from, const std::string& to) {
+  ETCDD_ASSIGN_OR_RETURN(auto source, fs.Open(from, base::OpenMode::kRead));
+  ETCDD_ASSIGN_OR_RETURN(auto target, fs.Open(to, base::OpenMode::kTruncate));
+  std::string piece;
+  for (uint64_t at = 0;; at += piece.size()) {
+    ETCDD_RETURN_IF_ERROR(source->ReadAt(at, kCopyBytes, &piece));
+    if (piece.empty()) break;
+    ETCDD_RETURN_IF_ERROR(target->WriteAt(at, piece));
+  }
+  return target->Sync();
+}
+
+// What a member that etcd ran consists of, held so that no etcd starts on it meanwhile.
+struct Source {
+  wal::SnapshotRecord mark;  // the newest; the log is needed from here on
+  std::vector<wal::SegmentName> segments;
+  std::vector<wal::Segment> locked;
+  std::unique_ptr<bolt::FileView> database;
+};
+
+absl::StatusOr<uint64_t> ConsistentIndex(const mvcc::View& view) {
+  const auto bytes = view.Get(mvcc::Bucket::kMeta, server::kConsistentIndexKey);
+  if (absl::IsNotFound(bytes.status())) return uint64_t{0};
+  ETCDD_RETURN_IF_ERROR(bytes.status());
+  if (bytes->size() == 8) return base::ReadBigEndian64(bytes->data());
+  return absl::DataLossError("the database's consistent_index is not 8 bytes long");
+}
+
+absl::StatusOr<std::unique_ptr<bolt::FileView>> OpenDatabase(base::FileSystem& fs,
+                                                             const std::string& path) {
+  ETCDD_ASSIGN_OR_RETURN(DatabaseFile file, OpenDatabaseFile(fs, path));
+  return std::make_unique<bolt::FileView>(std::move(file.reader), bolt::OwnBuckets::kHidden);
+}
+
+// The database, or the one that the leader sent and etcd did not get to use (snap-format.md 4).
+absl::StatusOr<std::unique_ptr<bolt::FileView>> FindDatabase(base::FileSystem& fs,
+                                                             const DataDir& dir,
+                                                             uint64_t snapshot_index) {
+  ETCDD_ASSIGN_OR_RETURN(auto database, OpenDatabase(fs, dir.EtcdDbFile()));
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t index, ConsistentIndex(*database));
+  if (index >= snapshot_index) return database;
+  const std::string received = snap::DbFiles(fs, dir.SnapDir()).PathOf(snapshot_index);
+  if (fs.Exists(received)) return OpenDatabase(fs, received);
+  return absl::FailedPreconditionError(
+      absl::StrCat("database file (", dir.EtcdDbFile(), " index ", index,
+                   ") does not match with snapshot (index ", snapshot_index,
+                   "): etcd itself would not start from this directory"));
+}
+
+absl::StatusOr<Source> OpenSource(base::FileSystem& fs, const DataDir& dir) {
+  ETCDD_ASSIGN_OR_RETURN(const server::DataDirFindings findings, InspectDataDir(fs, dir));
+  if (findings.kind != server::DataDirKind::kEtcd) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(dir.root(), " is no data directory of etcd: there is no ", dir.EtcdDbFile()));
+  }
+  if (!wal::Wal::Exists(fs, dir.WalDir())) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "there is no WAL in ", dir.WalDir(), ". If it is elsewhere, name its directory; if it is "
+        "lost, make a new cluster of the database with `etcddutl snapshot restore "
+        "--skip-hash-check ", dir.EtcdDbFile(), "`"));
+  }
+  Source source;
+  ETCDD_ASSIGN_OR_RETURN(const auto marks, wal::ValidSnapshotRecords(fs, dir.WalDir()));
+  if (!marks.empty()) source.mark = marks.back();
+  ETCDD_ASSIGN_OR_RETURN(auto all, wal::ListSegments(fs, dir.WalDir()));
+  ETCDD_ASSIGN_OR_RETURN(source.segments,
+                         wal::SelectSegments(dir.WalDir(), std::move(all), source.mark.index));
+  ETCDD_ASSIGN_OR_RETURN(source.locked, wal::OpenSegments(fs, dir.WalDir(), source.segments,
+                                                          wal::SegmentAccess::kAppend));
+  ETCDD_ASSIGN_OR_RETURN(source.database, FindDatabase(fs, dir, source.mark.index));
+  return source;
+}
+
+// The segments that are needed, under a directory name that appears with all of them.
+absl::Status CopyLog(base::FileSystem& fs, const Source& source, const std::string& from,
+                     const std::string& to) {
+  const std::string draft = to + ".tmp";
+  ETCDD_RETURN_IF_ERROR(fs.RemoveTree(draft));
+  ETCDD_RETURN_IF_ERROR(fs.CreateDirs(draft));
+  for (const wal::SegmentName& segment : source.segments) {
+    const std::string name = wal::FormatSegmentName(segment);
+    ETCDD_RETURN_IF_ERROR(CopyFile(fs, JoinPath(from, name), JoinPath(draft, name)));
+  }
+  ETCDD_RETURN_IF_ERROR(fs.SyncDir(draft));
+  ETCDD_RETURN_IF_ERROR(fs.Rename(draft, to));
+  return fs.SyncDir(server::ParentOf(to));
+}
+
+// The raft snapshot that the mark is of; etcd's tools want it beside the log.
+absl::Status CopySnapshotFile(base::FileSystem& fs, const Source& source, const DataDir& from,
+                              const DataDir& to) {
+  if (source.mark.index == 0) return absl::OkStatus();
+  const std::string name = snap::FormatSnapshotName({source.mark.term, source.mark.index});
+  const std::string path = JoinPath(from.SnapDir(), name);
+  if (!fs.Exists(path)) return absl::OkStatus();
+  return CopyFile(fs, path, JoinPath(to.SnapDir(), name));
+}
+
+// Of a log that holds nothing but how members join. `etcdctl snapshot restore` of 3.4 leaves those
+// of the old cluster in the database.
+absl::StatusOr<std::vector<membership::Member>> MembersOfLog(base::FileSystem& fs,
+                                                             const DataDir& dir) {
+  std::vector<membership::Member> members;
+  absl::Status status;
+  const auto visit = [&](const wal::EntryView& entry, const wal::Place&) {
+    const auto change = raft::DecodeConfChange(entry.data);
+    status.Update(change.status());
+    if (!change.ok()) return;
+    auto member = membership::MemberFromJson(change->context.view());
+    status.Update(member.status());
+    if (member.ok()) members.push_back(*std::move(member));
+  };
+  ETCDD_RETURN_IF_ERROR(wal::ReadLog(fs, dir.WalDir(), {}, visit).status());
+  ETCDD_RETURN_IF_ERROR(status);
+  return members;
+}
+
+// Older patches of 3.5 keep in the database what members once were.
+absl::Status CorrectMembers(base::FileSystem& fs, const DataDir& from, mvcc::Backend& backend) {
+  const std::unique_ptr<const mvcc::View> old = backend.NewView();
+  ETCDD_ASSIGN_OR_RETURN(const bool may_be_old, MayHaveOldMembers(*old));
+  if (!may_be_old) return absl::OkStatus();
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ConsistentIndex(*old));
+  ETCDD_ASSIGN_OR_RETURN(const auto members, MembersAt(fs, from, applied));
+  if (members.empty()) return absl::OkStatus();  // the log has yet to tell
+  const std::unique_ptr<mvcc::Batch> batch = backend.NewBatch();
+  ETCDD_RETURN_IF_ERROR(old->Scan(mvcc::Bucket::kMembers, "", "",
+                                  [&](std::string_view key, std::string_view) {
+                                    batch->Delete(mvcc::Bucket::kMembers, key);
+                                    return true;
+                                  }));
+  for (const membership::Member& member : members) {
+    batch->Put(mvcc::Bucket::kMembers, base::LogId(member.id), membership::MemberToJson(member));
+  }
+  return backend.Write(*batch);
+}
+
+// Members are imported one by one, and one of several must not differ from the others: only their
+// leader can cancel their downgrade. `wal_dir` has the copy of the log.
+absl::Status EndDowngrade(base::FileSystem& fs, const Source& source, const std::string& wal_dir) {
+  membership::Cluster cluster(0, 0);
+  ETCDD_RETURN_IF_ERROR(cluster.Restore(*source.database));
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ConsistentIndex(*source.database));
+  server::DowngradeInLog downgrade(cluster, applied);
+  uint64_t term = source.mark.term;
+  const auto visit = [&](const wal::EntryView& entry, const wal::Place&) {
+    downgrade.Take(entry);
+    term = std::max(term, entry.term);
+  };
+  ETCDD_ASSIGN_OR_RETURN(const wal::Summary log, wal::ReadLog(fs, wal_dir, source.mark, visit));
+  if (!downgrade.IsEnabledAt(log.last_index)) return absl::OkStatus();
+  const wal::HardState& state = log.hard_state;
+  const bool is_whole = log.last_index >= std::max(applied, state.commit) && state.term >= term;
+  etcdserverpb::Metadata ids;
+  if (!is_whole || !ids.ParseFromString(log.metadata) || !downgrade.KnowsOnly(ids.nodeid())) {
+    ETCDD_LOG(kWarn,
+              "the cluster is being downgraded, and no member can join it; once it runs, end that "
+              "with `etcdctl downgrade cancel`");
+    return absl::OkStatus();
+  }
+  const base::Bytes cancel = server::CancelOfDowngrade();
+  return wal::AppendWhole(fs, wal_dir, log, state,
+                          {{0, state.term, log.last_index + 1, cancel.view()}});
+}
+
+absl::Status Convert(const Offline& offline, const Source& source, const DataDir& from,
+                     const DataDir& to) {
+  const auto amend = [&](mvcc::Backend& backend) -> absl::Status {
+    if (!IsFreshlyRestored(*offline.fs, from)) return CorrectMembers(*offline.fs, from, backend);
+    ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfLog(*offline.fs, from));
+    const std::unique_ptr<mvcc::Batch> batch = backend.NewBatch();
+    ETCDD_RETURN_IF_ERROR(ReplaceMembers(*backend.NewView(), members, *batch));
+    return backend.Write(*batch);
+  };
+  ETCDD_RETURN_IF_ERROR(MakeBackend(offline, *source.database, to.BackendDir(), amend));
+  ETCDD_RETURN_IF_ERROR(server::NoteLogOfEtcd(*offline.fs, to));
+  return CopySnapshotFile(*offline.fs, source, from, to);
+}
+
+}  // namespace
+
+absl::Status ImportEtcd(const Offline& offline, const DataDir& from, const DataDir& to) {
+  base::FileSystem& fs = *offline.fs;
+  ETCDD_ASSIGN_OR_RETURN(const Source source, OpenSource(fs, from));
+  ETCDD_RETURN_IF_ERROR(CheckFree(fs, "data-dir", to.root()));
+  if (HasOwnWalDir(to)) ETCDD_RETURN_IF_ERROR(CheckFree(fs, "wal-dir", to.WalDir()));
+  ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft, DataDirDraft::Begin(
+      fs, to.root(), HasOwnWalDir(to) ? to.WalDir() : ""));
+  absl::Status status = Convert(offline, source, from, draft.dir());
+  if (status.ok()) status = CopyLog(fs, source, from.WalDir(), draft.dir().WalDir());
+  if (status.ok() && !IsFreshlyRestored(fs, from)) {
+    status = EndDowngrade(fs, source, draft.dir().WalDir());
+  }
+  if (status.ok()) status = draft.PublishAs(to.MemberDir());
+  if (!status.ok()) draft.Abandon();
+  return status;
+}
+
+absl::Status TakeOverEtcd(const Offline& offline, const DataDir& dir) {
+  base::FileSystem& fs = *offline.fs;
+  const std::string kept = KeptMemberDir(dir);
+  const std::string ready = ReadyMemberDir(dir);
+  if (fs.Exists(kept)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        kept, " is there already, from an earlier take-over: move it away or remove it"));
+  }
+  // Also when --wal-dir names the usual place in another way: what is there is never replaced.
+  const std::string usual_wal_dir = JoinPath(dir.MemberDir(), "wal");
+  if (HasOwnWalDir(dir) && wal::Wal::Exists(fs, usual_wal_dir)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "there is a log in ", dir.WalDir(), " and one in ", usual_wal_dir, ": leave --wal-dir out ",
+        "if they are the same, or move away the one that is not in use"));
+  }
+  ETCDD_ASSIGN_OR_RETURN(const Source source, OpenSource(fs, dir));
+  // Of a try that was cut off before etcd's directory was moved; etcd may have run since.
+  ETCDD_RETURN_IF_ERROR(fs.RemoveTree(ready));
+  ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft, DataDirDraft::Begin(fs, dir.root(), ""));
+  absl::Status status = Convert(offline, source, dir, draft.dir());
+  // The log's copy is for whoever will not go on where the log is now.
+  if (status.ok() && !HasOwnWalDir(dir)) {
+    status = CopyLog(fs, source, dir.WalDir(), draft.dir().WalDir());
+  }
+  if (status.ok()) status = draft.PublishAs(ready);
+  if (status.ok() && HasOwnWalDir(dir)) status = CopyLog(fs, source, dir.WalDir(), usual_wal_dir);
+  if (!status.ok()) {
+    draft.Abandon();
+    return status;
+  }
+  ETCDD_RETURN_IF_ERROR(fs.Rename(dir.MemberDir(), kept));
+  ETCDD_RETURN_IF_ERROR(fs.Rename(ready, dir.MemberDir()));
+  return fs.SyncDir(dir.root());
+}
+
+absl::StatusOr<membership::Cluster> ReadEtcdCluster(base::FileSystem& fs, const DataDir& dir) {
+  ETCDD_ASSIGN_OR_RETURN(Source source, OpenSource(fs, dir));
+  const auto skip = [](const wal::EntryView&, const wal::Place&) {};
+  ETCDD_ASSIGN_OR_RETURN(const wal::Summary log, wal::ReadLog(fs, dir.WalDir(), source.mark, skip));
+  etcdserverpb::Metadata ids;
+  if (!ids.ParseFromString(log.metadata)) {
+    return absl::DataLossError(
+        absl::StrCat("the WAL in ", dir.WalDir(), " names no member it belongs to"));
+  }
+  std::unique_ptr<const mvcc::View> view = std::move(source.database);
+  ETCDD_ASSIGN_OR_RETURN(const bool may_be_old, MayHaveOldMembers(*view));
+  std::vector<membership::Member> members;
+  if (IsFreshlyRestored(fs, dir)) {
+    ETCDD_ASSIGN_OR_RETURN(members, MembersOfLog(fs, dir));
+  } else if (may_be_old) {
+    ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ConsistentIndex(*view));
+    ETCDD_ASSIGN_OR_RETURN(members, MembersAt(fs, dir, applied));
+  }
+  if (!members.empty()) view = WithMembers(std::move(view), members);
+  membership::Cluster cluster(ids.clusterid(), ids.nodeid());
+  ETCDD_RETURN_IF_ERROR(cluster.Restore(*view));
+  return cluster;
+}
+
+bool IsFreshlyRestored(base::FileSystem& fs, const DataDir& dir) {
+  if (!wal::Wal::Exists(fs, dir.WalDir())) return false;
+  // One file, in which the members join in the first term, and the snapshot of that. Whoever runs
+  // votes or writes an entry first.
+  const auto segments = wal::ListSegments(fs, dir.WalDir());
+  if (!segments.ok() || segments->size() != 1) return false;
+  const auto mark = wal::NewestSnapshotRecord(fs, dir.WalDir());
+  if (!mark.ok() || mark->index == 0 || mark->term != 1) return false;
+  bool members_alone = true;
+  const auto visit = [&members_alone](const wal::EntryView& entry, const wal::Place&) {
+    members_alone = members_alone && entry.term == 1 &&
+                    entry.type == static_cast<int32_t>(raft::EntryType::kConfChange);
+  };
+  const auto log = wal::ReadLog(fs, dir.WalDir(), {}, visit);
+  return log.ok() && members_alone && log->hard_state.term == 1 && log->last_index == mark->index;
+}
+
+std::string KeptMemberDir(const DataDir& dir) {
+  return JoinPath(dir.root(), server::kKeptMemberName);
+}
+
+absl::Status FinishTakeOver(base::FileSystem& fs, const DataDir& dir) {
+  const std::string ready = ReadyMemberDir(dir);
+  if (fs.Exists(dir.MemberDir()) || !fs.Exists(ready)) return absl::OkStatus();
+  ETCDD_LOG(kInfo, "finishing an interrupted take-over of an etcd data directory",
+            {{"data-dir", dir.root()}});
+  ETCDD_RETURN_IF_ERROR(fs.Rename(ready, dir.MemberDir()));
+  return fs.SyncDir(dir.root());
+}
+
+}  // namespace etcdd::backup

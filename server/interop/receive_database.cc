@@ -1,0 +1,168 @@
+#include "server/interop/receive_database.h"
+
+#include <atomic>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "mvcc/backend/image.h"
+#include "mvcc/bolt/file_view.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/images/image_transfer.h"
+#include "server/interop/etcd_members.h"
+#include "server/interop/etcd_release.h"
+#include "server/membership/cluster.h"
+
+namespace etcdd::backup {
+namespace {
+
+// What a member of etcd has sent, with the cluster's records as members of etcdd have them. A
+// cluster of etcd that was restored from a backup of etcdd may hold kMigrationFinishedKey.
+class ReceivedView final : public mvcc::View {
+ public:
+  explicit ReceivedView(std::unique_ptr<const mvcc::View> view) : view_(std::move(view)) {}
+
+  absl::Status ReadCluster() {
+    ETCDD_RETURN_IF_ERROR(view_->Scan(mvcc::Bucket::kCluster, "", "",
+                                      [this](std::string_view key, std::string_view value) {
+                                        cluster_.emplace(key, value);
+                                        return true;
+                                      }));
+    cluster_.erase(std::string(membership::kMigrationFinishedKey));
+    const std::string version = Get(mvcc::Bucket::kCluster, "clusterVersion").value_or("");
+    if (membership::ParseVersion(version) >= membership::kOwnLevel) {
+      cluster_.emplace(membership::kMetEtcdKey, "true");
+    }
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
+    if (bucket != mvcc::Bucket::kCluster) return view_->Get(bucket, key);
+    const auto found = cluster_.find(key);
+    if (found == cluster_.end()) return absl::NotFoundError("no such record");
+    return found->second;
+  }
+
+  absl::Status Scan(
+      mvcc::Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
+    if (bucket != mvcc::Bucket::kCluster) return view_->Scan(bucket, begin, end, visit);
+    for (auto next = cluster_.lower_bound(begin); next != cluster_.end(); ++next) {
+      if ((!end.empty() && next->first >= end) || !visit(next->first, next->second)) break;
+    }
+    return absl::OkStatus();
+  }
+
+ private:
+  const std::unique_ptr<const mvcc::View> view_;
+  std::map<std::string, std::string, std::less<>> cluster_;
+};
+
+class DatabaseSink final : public consensus::ImageSink {
+ public:
+  DatabaseSink(base::FileSystem& fs, std::string path, std::unique_ptr<base::File> file,
+               snap::DbFiles& files, raft::Snapshot snapshot)
+      : fs_(fs),
+        path_(std::move(path)),
+        file_(std::move(file)),
+        files_(files),
+        snapshot_(std::move(snapshot)) {}
+
+  ~DatabaseSink() override {
+    file_.reset();
+    // The next start removes what stays.
+    if (absl::Status removed = fs_.RemoveFile(path_); !removed.ok()) {
+      ETCDD_LOG(kWarn, "failed to remove a received database",
+                {{"path", path_}, base::LogField(removed)});
+    }
+  }
+
+  absl::Status Append(std::string_view piece) override {
+    ETCDD_RETURN_IF_ERROR(file_->WriteAt(bytes_, piece));
+    bytes_ += piece.size();
+    return absl::OkStatus();
+  }
+
+  absl::Status Commit() override {
+    ETCDD_ASSIGN_OR_RETURN(auto database, bolt::FileReader::Open(fs_, path_));
+    std::unique_ptr<const mvcc::View> view =
+        std::make_unique<bolt::FileView>(std::move(database), bolt::OwnBuckets::kHidden);
+    ETCDD_ASSIGN_OR_RETURN(const bool may_have_old_members, MayHaveOldMembers(*view));
+    if (may_have_old_members) {
+      ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfSnapshot(snapshot_.data.view()));
+      view = WithMembers(std::move(view), members);
+    }
+    auto received = std::make_unique<ReceivedView>(std::move(view));
+    ETCDD_RETURN_IF_ERROR(received->ReadCluster());
+    mvcc::ImageReader image(std::move(received));
+    ETCDD_ASSIGN_OR_RETURN(const auto sink, server::ReceiveImage(files_, snapshot_.index));
+    while (true) {
+      ETCDD_ASSIGN_OR_RETURN(const std::string piece, image.Next());
+      if (piece.empty()) return sink->Commit();
+      ETCDD_RETURN_IF_ERROR(sink->Append(piece));
+    }
+  }
+
+ private:
+  base::FileSystem& fs_;
+  const std::string path_;
+  std::unique_ptr<base::File> file_;
+  snap::DbFiles& files_;
+  const raft::Snapshot snapshot_;
+  uint64_t bytes_ = 0;
+};
+
+absl::StatusOr<std::unique_ptr<consensus::ImageSink>> ReceiveDatabase(base::FileSystem& fs,
+                                                                      const std::string& snap_dir,
+                                                                      snap::DbFiles& files,
+                                                                      raft::Snapshot snapshot) {
+  static std::atomic<uint64_t> received = 0;  // tells the names apart
+  std::string path = base::JoinPath(
+      snap_dir, absl::StrCat("tmp-etcd.", snapshot.index, ".", received.fetch_add(1)));
+  ETCDD_ASSIGN_OR_RETURN(auto file, fs.Open(path, base::OpenMode::kTruncate));
+  return std::make_unique<DatabaseSink>(fs, std::move(path), std::move(file), files,
+                                        std::move(snapshot));
+}
+
+// Becomes the sink for what the first bytes say.
+class StateSink final : public consensus::ImageSink {
+ public:
+  StateSink(base::FileSystem& fs, std::string snap_dir, snap::DbFiles& files,
+            const raft::Snapshot& snapshot)
+      : fs_(fs), snap_dir_(std::move(snap_dir)), files_(files), snapshot_(snapshot) {}
+
+  absl::Status Append(std::string_view piece) override {
+    if (sink_ != nullptr) return sink_->Append(piece);
+    begin_.append(piece);
+    if (begin_.size() < mvcc::kImageMagic.size()) return absl::OkStatus();
+    ETCDD_ASSIGN_OR_RETURN(sink_, begin_.starts_with(mvcc::kImageMagic)
+                                      ? server::ReceiveImage(files_, snapshot_.index)
+                                      : ReceiveDatabase(fs_, snap_dir_, files_, snapshot_));
+    return sink_->Append(std::exchange(begin_, {}));
+  }
+
+  absl::Status Commit() override {
+    if (sink_ == nullptr) return absl::DataLossError("the received database is empty");
+    return sink_->Commit();
+  }
+
+ private:
+  base::FileSystem& fs_;
+  const std::string snap_dir_;
+  snap::DbFiles& files_;
+  const raft::Snapshot snapshot_;
+  std::string begin_;
+  std::unique_ptr<consensus::ImageSink> sink_;
+};
+
+}  // namespace
+
+std::unique_ptr<consensus::ImageSink> ReceiveState(base::FileSystem& fs, std::string snap_dir,
+                                                   snap::DbFiles& files,
+                                                   const raft::Snapshot& snapshot) {
+  return std::make_unique<StateSink>(fs, std::move(snap_dir), files, snapshot);
+}
+
+}  // namespace etcdd::backup

@@ -1,5 +1,6 @@
 #include "server/images/image_installer.h"
 
+#include "server/base/check.h"
 #include "server/base/failpoint.h"
 #include "server/base/status_macros.h"
 
@@ -13,6 +14,7 @@ ImageInstaller::Sink ImageInstaller::Receive(const raft::Message& message) const
 }
 
 void ImageInstaller::Install(uint64_t index, Done done) {
+  ETCDD_CHECK(!installing_);
   installing_ = true;
   // A flush or a step of a compaction that is under way there ends first.
   parts_.background->Post(

@@ -24,6 +24,7 @@ std::string HolderFor(raft::NodeId id) { return absl::StrCat("image for ", absl:
 // What is sent is not what raft has in mind but the present state: it is newer, and its image can
 // be read now. Its form depends on whether the member is one of etcd.
 void ImageSender::Send(raft::Message message) {
+  ETCDD_CHECK(message.snapshot != nullptr);
   const raft::NodeId to = message.to;
   // Raft will go on behind the snapshot it has in mind until the member says what it has.
   const uint64_t next = message.snapshot->index + 1;
@@ -131,6 +132,7 @@ bool ImageSender::NeedsHeldEntries(raft::NodeId id) const {
 }
 
 void ImageSender::ReleaseEntries(raft::NodeId id) {
+  ETCDD_CHECK(in_flight_.contains(id));
   in_flight_.erase(in_flight_.find(id));
   if (!in_flight_.contains(id)) parts_.raft->ReleaseEntries(HolderFor(id));
 }

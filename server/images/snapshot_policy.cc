@@ -43,6 +43,7 @@ void SnapshotPolicy::Save(SnapshotPoint point) {
 }
 
 void SnapshotPolicy::OnSaved(SnapshotPoint point, const absl::Status& status) {
+  ETCDD_CHECK(running_);
   if (!status.ok()) {
     parts_.on_fatal(status);
     return;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/base/api_error.h"
+#include "server/base/check.h"
 
 namespace etcdd::server {
 
@@ -19,7 +20,9 @@ void BcryptQueue::Add(const std::string& user, Job job) {
 }
 
 BcryptQueue::Job BcryptQueue::TakeNext() {
+  ETCDD_CHECK(turns_.size() == waiting_.size());
   auto found = waiting_.find(turns_.front());
+  ETCDD_CHECK(found != waiting_.end() && !found->second.empty());
   Job job = std::move(found->second.front());
   found->second.pop_front();
   --waiting_count_;

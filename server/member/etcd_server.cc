@@ -321,6 +321,10 @@ void EtcdServer::CheckInvariants() const {
   raft_->node().CheckInvariants();
   state_->CheckInvariants();
   apply_->CheckInvariants();
+  waiter_.CheckInvariants();
+  reader_->CheckInvariants(applied_index());
+  ETCDD_CHECK(snapshots_->last_index() <= applied_index());
+  ETCDD_CHECK(!stopped_ || waiter_.size() == 0);
 }
 
 // --- Raft and the other members ------------------------------------------------------------------

@@ -6,6 +6,7 @@
 
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
+#include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
 
@@ -43,6 +44,7 @@ void LeaseExpiry::Revoke(int64_t id) {
   parts_.member->Propose(
       apply::RequestKind::kLeaseRevoke, body,
       lifetime_.Guard([this, id, weight](const absl::Status& status, const base::Reply&) {
+        ETCDD_CHECK(in_flight_ >= weight);
         in_flight_ -= weight;
         OnRevoked(id, status);
       }),
@@ -65,16 +67,16 @@ void LeaseExpiry::OnRevoked(int64_t id, const absl::Status& status) {
 // A revocation that timed out may still be in the log, and behind it a grant of the same id, which
 // a second revocation would end early. An entry without effect shows when all that is applied.
 void LeaseExpiry::ResumeAfterPause() {
-  parts_.strand->PostAfter(kRevocationPause, lifetime_.Guard([this] {
-    parts_.member->Propose(apply::RequestKind::kLeaseCheckpoint, "",
-                           lifetime_.Guard([this](const absl::Status& status, const base::Reply&) {
-                             if (!status.ok()) return ResumeAfterPause();
-                             for (const int64_t id : std::exchange(failed_, {}))
-                               parts_.lessor->HandBack(id);
-                             RevokeSoon();
-                           }),
-                           Proposer::kLeaderOnly);
-  }));
+  ETCDD_CHECK(!failed_.empty());
+  auto resume = lifetime_.Guard([this](const absl::Status& status, const base::Reply&) {
+    if (!status.ok()) return ResumeAfterPause();
+    for (const int64_t id : std::exchange(failed_, {})) parts_.lessor->HandBack(id);
+    RevokeSoon();
+  });
+  auto propose = lifetime_.Guard([this, resume] {
+    parts_.member->Propose(apply::RequestKind::kLeaseCheckpoint, "", resume, Proposer::kLeaderOnly);
+  });
+  parts_.strand->PostAfter(kRevocationPause, std::move(propose));
 }
 
 void LeaseExpiry::ProposeCheckpoints() {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/base/api_error.h"
+#include "server/base/check.h"
 
 namespace etcdd::server {
 
@@ -68,6 +69,7 @@ void LeaseForwarder::OnAnswer(uint64_t number, uint64_t attempt, absl::StatusOr<
 
 void LeaseForwarder::Finish(uint64_t number, absl::StatusOr<LeaseInfo> answer) {
   const auto finished = pending_.extract(number);
+  ETCDD_CHECK(!finished.empty());
   finished.mapped()->done(std::move(answer));
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "server/base/api_error.h"
+#include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
 #include "server/metrics/server_metrics.h"
@@ -42,6 +43,7 @@ void LinearizableReader::WhenApplied(uint64_t index, absl::Duration timeout, Rea
 }
 
 void LinearizableReader::Confirm(uint64_t index, std::vector<Waiting> reads) {
+  ETCDD_CHECK(index > applied_);
   const auto place = std::upper_bound(
       confirmed_.begin(), confirmed_.end(), index,
       [](uint64_t value, const Confirmed& confirmed) { return value < confirmed.index; });
@@ -130,6 +132,7 @@ void LinearizableReader::OnTick() {
 }
 
 void LinearizableReader::Stop(const absl::Status& status) {
+  ETCDD_CHECK(!status.ok());
   stopped_ = status;
   Finish(std::exchange(round_, {}), status);
   Finish(std::exchange(next_, {}), status);
@@ -138,6 +141,14 @@ void LinearizableReader::Stop(const absl::Status& status) {
     confirmed_.pop_front();
     Finish(std::move(reads), status);
   }
+}
+
+void LinearizableReader::CheckInvariants(uint64_t applied) const {
+  ETCDD_CHECK(applied_ <= applied);
+  ETCDD_CHECK(std::ranges::is_sorted(confirmed_, {}, &Confirmed::index));
+  ETCDD_CHECK(confirmed_.empty() || confirmed_.front().index > applied_);
+  ETCDD_CHECK(next_.size() + round_.size() <= kWaitingReadsMax);
+  ETCDD_CHECK(stopped_.ok() || (next_.empty() && round_.empty() && confirmed_.empty()));
 }
 
 void LinearizableReader::Finish(std::vector<Waiting> reads, const absl::Status& status) {

@@ -61,6 +61,9 @@ class LinearizableReader {
   // Fails all waiting reads, and those still to come. Requires: `status` is an error.
   void Stop(const absl::Status& status);
 
+  // `applied`: the index that the member has applied.
+  void CheckInvariants(uint64_t applied) const;
+
  private:
   struct Waiting {
     Ready ready;

@@ -21,6 +21,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "server/base/check.h"
 #include "server/base/reply.h"
 
 namespace etcdd::server {
@@ -44,6 +45,7 @@ class RequestWaiter {
   // and `now + timeout` not less.
   void Register(uint64_t id, absl::Duration now, absl::Duration timeout, size_t bytes, int kind,
                 Done done) {
+    ETCDD_CHECK(done != nullptr);
     queue_.push_back({id, bytes, now + timeout, {std::move(done), now, kind}});
     ++size_;
     waiting_bytes_ += bytes;
@@ -81,6 +83,21 @@ class RequestWaiter {
     return all;
   }
 
+  void CheckInvariants() const {
+    size_t count = 0;
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < queue_.size(); ++i) {
+      if (queue_[i].waiter.done == nullptr) continue;
+      ETCDD_CHECK(Find(queue_[i].id) == i);
+      ETCDD_CHECK(queue_.front().deadline <= queue_[i].deadline);
+      ++count;
+      bytes += queue_[i].bytes;
+    }
+    ETCDD_CHECK(count == size_);
+    ETCDD_CHECK(bytes == waiting_bytes_);
+    ETCDD_CHECK(queue_.empty() || queue_.front().waiter.done != nullptr);
+  }
+
  private:
   struct Waiting {
     uint64_t id;
@@ -111,6 +128,7 @@ class RequestWaiter {
   // Requires: somebody waits there.
   Waiter TakeAt(size_t position) {
     Waiting& waiting = queue_[position];
+    ETCDD_CHECK(waiting.waiter.done != nullptr);
     waiting_bytes_ -= waiting.bytes;
     --size_;
     Waiter waiter = std::move(waiting.waiter);

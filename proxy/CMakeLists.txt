@@ -20,7 +20,6 @@ etcdd_library(
   NAME etcdd_grpc_proxy
   SOURCES
     endpoint_sync.cc
-    grpc_link.cc
     grpc_proxy.cc
     joined_watches.cc
     key_space.cc
@@ -35,7 +34,6 @@ etcdd_library(
   HEADERS
     caller.h
     endpoint_sync.h
-    grpc_link.h
     grpc_proxy.h
     joined_watches.h
     key_space.h
@@ -48,13 +46,13 @@ etcdd_library(
     watch_messages.h
     watch_service.h
   DEPENDS
-    PkgConfig::nghttp2
     absl::any_invocable
     absl::flat_hash_map
     absl::status
     absl::strings
     absl::time
     etcdd_base
+    etcdd_grpc_link
     etcdd_json
     etcdd_net
     etcdd_rpc_methods

@@ -64,6 +64,7 @@ class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
       GrpcLink::Options options = upstream_->options_.link;
       options.authority = target_.authority;
       options.tls = target_.tls;
+      options.user_agent = "etcdd-proxy";
       GrpcLink::Owner* const owner = this;
       link_ = std::make_unique<GrpcLink>(&upstream_->loop(), &upstream_->dialer_->receive_buffer(),
                                          owner, *std::move(stream), std::move(options));

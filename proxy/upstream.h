@@ -17,12 +17,17 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "proxy/grpc_link.h"
 #include "server/base/lifetime.h"
 #include "server/net/dialer.h"
+#include "server/net/http2/grpc_link.h"
 #include "server/net/timer_queue.h"
 
 namespace etcdd::proxy {
+
+using net::AnswerHandler;
+using net::GrpcLink;
+using net::RequestEnd;
+using net::RequestStart;
 
 inline constexpr absl::Duration kConnectWaitMax = absl::Seconds(5);
 // Between two tries of an endpoint that cannot be reached: doubled from the first to the last.

@@ -2,18 +2,12 @@
 etcdd_library(
   NAME etcdd_bench_client
   SOURCES
-    caller.cc
-    connection.cc
-    event_loop.cc
-    frame.cc
+    client.cc
     histogram.cc
-    hpack.cc
     journal.cc
     keepalive_load.cc
     messages.cc
     process_stats.cc
-    put_messages.cc
-    reply_scanner.cc
     report.cc
     request_source.cc
     run.cc
@@ -22,20 +16,13 @@ etcdd_library(
     verify.cc
     watch_load.cc
   HEADERS
-    caller.h
-    connection.h
-    event_loop.h
-    frame.h
+    client.h
     histogram.h
-    hpack.h
     journal.h
     keepalive_load.h
-    message_assembler.h
     messages.h
     options.h
     process_stats.h
-    put_messages.h
-    reply_scanner.h
     report.h
     run.h
     unary_load.h
@@ -43,11 +30,10 @@ etcdd_library(
     verify.h
     watch_load.h
   DEPENDS
-    etcdd_base etcdd_os
+    etcdd_base etcdd_grpc_link etcdd_os etcdd_proto etcdd_tls
     absl::flat_hash_map
     absl::status
     absl::statusor
     absl::str_format
-    absl::strings
-    PkgConfig::nghttp2)
+    absl::strings)
 etcdd_binary(NAME etcdd-bench SOURCES main.cc DEPENDS etcdd_bench_client CLI11::CLI11)

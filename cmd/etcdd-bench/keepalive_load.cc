@@ -1,7 +1,5 @@
 #include "cmd/etcdd-bench/keepalive_load.h"
 
-#include <utility>
-
 #include "absl/strings/str_cat.h"
 #include "cmd/etcdd-bench/messages.h"
 #include "server/base/check.h"
@@ -11,67 +9,43 @@ namespace etcdd::bench {
 
 absl::Status KeepAliveLoad::Begin(const Options& options, const std::vector<int64_t>& leases) {
   ETCDD_CHECK(leases.size() >= options.streams);
-  std::vector<Connection*> connections;
-  for (uint32_t i = 0; i < options.connections; ++i) {
-    ETCDD_ASSIGN_OR_RETURN(Connection * connection, loop_->Connect(options.endpoint, this));
-    connections.push_back(connection);
-  }
+  ETCDD_ASSIGN_OR_RETURN(const auto links, client_->Connect(options.connections));
   streams_.resize(options.streams);
   for (size_t i = 0; i < streams_.size(); ++i) {
-    streams_[i].connection = connections[i % connections.size()];
+    Stream& stream = streams_[i];
+    stream.meter = meter_;
+    stream.link = links[i % links.size()];
+    stream.id = client_->Open(stream.link, kMethodLeaseKeepAlive, &stream);
   }
-  loop_->UpdateNow();
-  for (size_t i = 0; i < leases.size(); ++i) Renew(&streams_[i % streams_.size()], leases[i]);
+  for (size_t i = 0; i < leases.size(); ++i) {
+    streams_[i % streams_.size()].Renew(leases[i], MonotonicNow());
+  }
   return absl::OkStatus();
 }
 
-void KeepAliveLoad::Renew(Stream* stream, int64_t lease) {
-  const std::string message = LeaseKeepAliveMessage(lease);
-  if (stream->id == 0) {
-    const auto tag = static_cast<uint64_t>(stream - streams_.data());
-    stream->id = stream->connection->Start(kMethodLeaseKeepAlive, message, false, tag);
-    if (stream->id == 0) {
-      stream->waiting.push_back(lease);
-      return;
-    }
-  } else {
-    stream->connection->Send(stream->id, message);
-  }
-  stream->sent_ns[lease] = loop_->now();
+void KeepAliveLoad::Stream::Renew(int64_t lease, uint64_t now_ns) {
+  link->Send(id, LeaseIdMessage(lease));
+  sent_ns[lease] = now_ns;
 }
 
-void KeepAliveLoad::OnData(Connection&, uint64_t tag, std::string_view data) {
-  Stream* stream = &streams_[tag];
-  stream->assembler.Feed(data, [&](std::string_view message) { HandleReply(stream, message); });
-}
-
-void KeepAliveLoad::HandleReply(Stream* stream, std::string_view message) {
-  const auto reply = ParseLeaseReply(message);
-  const auto sent = reply.has_value() ? stream->sent_ns.find(reply->id) : stream->sent_ns.end();
-  if (sent == stream->sent_ns.end()) {
-    meter_->RecordError("a keepalive reply for a lease that was not renewed");
+void KeepAliveLoad::Stream::OnMessage(std::string_view message) {
+  const bool parsed = reply.ParseFromArray(message.data(), static_cast<int>(message.size()));
+  const auto sent = parsed ? sent_ns.find(reply.id()) : sent_ns.end();
+  if (sent == sent_ns.end()) {
+    meter->RecordError("a keepalive reply for a lease that was not renewed");
     return;
   }
-  if (reply->ttl_s <= 0) {
-    meter_->RecordError(absl::StrCat("lease ", reply->id, " has expired"));
+  const uint64_t now_ns = MonotonicNow();
+  if (reply.ttl() <= 0) {
+    meter->RecordError(absl::StrCat("lease ", reply.id(), " has expired"));
   } else {
-    meter_->Record(loop_->now() - sent->second);
+    meter->Record(now_ns - sent->second);
   }
-  stream->sent_ns.erase(sent);
-  Renew(stream, reply->id);
+  Renew(reply.id(), now_ns);
 }
 
-void KeepAliveLoad::OnEnd(Connection&, uint64_t, const CallEnd& end) {
-  meter_->RecordError(absl::StrCat("a keepalive stream ended, grpc-status ", end.grpc_status, ": ",
-                                   absl::string_view(end.message.data(), end.message.size())));
-}
-
-void KeepAliveLoad::OnRoom(Connection& connection) {
-  for (Stream& stream : streams_) {
-    if (stream.connection != &connection) continue;
-    const std::vector<int64_t> waiting = std::exchange(stream.waiting, {});
-    for (const int64_t lease : waiting) Renew(&stream, lease);
-  }
+void KeepAliveLoad::Stream::OnEnd(net::RequestEnd end) {
+  meter->RecordError("a keepalive stream ended, " + EndText(end));
 }
 
 }  // namespace etcdd::bench

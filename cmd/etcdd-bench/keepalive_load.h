@@ -8,39 +8,36 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
-#include "cmd/etcdd-bench/event_loop.h"
-#include "cmd/etcdd-bench/message_assembler.h"
+#include "cmd/etcdd-bench/client.h"
 #include "cmd/etcdd-bench/options.h"
 #include "cmd/etcdd-bench/report.h"
+#include "proto/rpc.pb.h"
 
 namespace etcdd::bench {
 
-class KeepAliveLoad : public ConnectionListener {
+class KeepAliveLoad {
  public:
-  // `loop` and `meter` must outlive the load.
-  KeepAliveLoad(EventLoop* loop, Meter* meter) : loop_(loop), meter_(meter) {}
+  // `client` and `meter` must outlive the load.
+  KeepAliveLoad(Client* client, Meter* meter) : client_(client), meter_(meter) {}
 
   // Renews `leases` over options.streams streams on options.connections connections.
   // Requires: at least one lease per stream.
   absl::Status Begin(const Options& options, const std::vector<int64_t>& leases);
 
-  void OnData(Connection& connection, uint64_t tag, std::string_view data) override;
-  void OnEnd(Connection& connection, uint64_t tag, const CallEnd& end) override;
-  void OnRoom(Connection& connection) override;
-
  private:
-  struct Stream {
-    Connection* connection = nullptr;
-    uint32_t id = 0;  // 0: not started
-    MessageAssembler assembler;
+  struct Stream final : net::AnswerHandler {
+    void Renew(int64_t lease, uint64_t now_ns);
+    void OnMessage(std::string_view message) override;
+    void OnEnd(net::RequestEnd end) override;
+
+    Meter* meter = nullptr;
+    net::GrpcLink* link = nullptr;
+    int32_t id = 0;
     absl::flat_hash_map<int64_t, uint64_t> sent_ns;  // by lease under way
-    std::vector<int64_t> waiting;                    // found no room
+    etcdserverpb::LeaseKeepAliveResponse reply;      // reused memory
   };
 
-  void Renew(Stream* stream, int64_t lease);
-  void HandleReply(Stream* stream, std::string_view message);
-
-  EventLoop* const loop_;
+  Client* const client_;
   Meter* const meter_;
   std::vector<Stream> streams_;
 };

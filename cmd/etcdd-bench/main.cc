@@ -15,8 +15,11 @@ namespace etcdd::bench {
 namespace {
 
 void AddCommonFlags(CLI::App* app, Options* options) {
-  app->add_option("--endpoint", options->endpoint, "host:port of the server")
+  app->add_option("--endpoint", options->endpoint, "host:port of the server, or its URL")
       ->capture_default_str();
+  app->add_option("--cacert", options->ca_file, "TLS: the authority of the server's certificate");
+  app->add_option("--cert", options->cert_file, "TLS: the client's certificate");
+  app->add_option("--key", options->key_file, "TLS: the key of --cert");
   app->add_option("--server-pid", options->server_pid, "process whose CPU and memory to report");
   app->add_flag("--json", options->json, "print one flat JSON object");
   app->add_option("--key-bytes", options->key_bytes, "length of a key")->capture_default_str();
@@ -54,7 +57,7 @@ void AddOpFlags(CLI::App* app, Options* options) {
                              "txn", "watch", "lease", "lease-grant", "lease-keepalive", "mixed",
                              "echo"}))
       ->capture_default_str();
-  app->add_option("--token", options->token, "of Authenticate, for unary operations");
+  app->add_option("--token", options->token, "of Authenticate");
   app->add_option("--seconds", options->seconds, "measured time")->capture_default_str();
   app->add_option("--warmup", options->warmup_s, "seconds before it")->capture_default_str();
   app->add_flag("--serializable", options->serializable, "range, page: no read index");

@@ -1,26 +1,17 @@
 #include "cmd/etcdd-bench/messages.h"
 
+#include <array>
 #include <cstring>
+#include <utility>
 
-#include "cmd/etcdd-bench/frame.h"
-#include "cmd/etcdd-bench/values.h"
+#include "proto/rpc.pb.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 
 namespace etcdd::bench {
 namespace {
 
-using base::AppendBytesField;
-using base::AppendVarint;
-using base::AppendVarintField;
 using base::TakeVarint;
-using base::VarintTag;
-
-std::string Framed(std::string_view message) {
-  std::string framed;
-  AppendGrpcMessage(message, &framed);
-  return framed;
-}
 
 // One field of a protobuf message: a varint's value, or a length-delimited field's content.
 struct Field {
@@ -77,18 +68,24 @@ std::string Marker(size_t key_bytes, char fill) { return std::string(key_bytes, 
 constexpr char kFirstKey = '\xf7';
 constexpr char kEndKey = '\xfb';
 // Follows every key, as all of them begin with 'k'.
-constexpr std::string_view kAfterAllKeys = "l";
+constexpr char kAfterAllKeys[] = "l";
+
+etcdserverpb::PutRequest MarkedPut(size_t key_bytes, size_t value_bytes) {
+  etcdserverpb::PutRequest put;
+  put.set_key(Marker(key_bytes, kFirstKey));
+  put.mutable_value()->resize(value_bytes);
+  return put;
+}
+
+etcdserverpb::RangeRequest MarkedRange(size_t key_bytes, std::string end, bool serializable) {
+  etcdserverpb::RangeRequest range;
+  range.set_key(Marker(key_bytes, kFirstKey));
+  range.set_range_end(std::move(end));
+  range.set_serializable(serializable);
+  return range;
+}
 
 }  // namespace
-
-std::vector<std::string> MethodPaths() {
-  return {"/etcdserverpb.KV/Range",         "/etcdserverpb.KV/RangeStream",
-          "/etcdserverpb.KV/Put",           "/etcdserverpb.KV/DeleteRange",
-          "/etcdserverpb.KV/Txn",           "/etcdserverpb.KV/Compact",
-          "/etcdserverpb.Watch/Watch",      "/etcdserverpb.Lease/LeaseGrant",
-          "/etcdserverpb.Lease/LeaseRevoke",
-          "/etcdserverpb.Lease/LeaseKeepAlive", "/test.Echo/Unary"};
-}
 
 void WriteKey(uint64_t index, size_t key_bytes, char* out) {
   out[0] = 'k';
@@ -101,177 +98,131 @@ std::string MakeKey(uint64_t index, size_t key_bytes) {
   return key;
 }
 
-RequestTemplate RequestTemplate::Put(size_t key_bytes, size_t value_bytes) {
-  const std::string key = Marker(key_bytes, kFirstKey);
-  std::string message;
-  AppendBytesField(1, key, &message);
-  AppendBytesField(2, std::string(value_bytes, '\0'), &message);
-  RequestTemplate result = WithValue(message, value_bytes);
-  result.key_bytes_ = key_bytes;
-  result.FindKeys(key, 0);
-  return result;
+RequestTemplate::RequestTemplate(std::string message, size_t key_bytes, size_t value_bytes,
+                                 uint64_t keys)
+    : message_(std::move(message)), key_bytes_(key_bytes) {
+  if (value_bytes > 0) {
+    ETCDD_CHECK(value_bytes >= kStampBytes);
+    stamp_offset_ = message_.size() - value_bytes;
+    message_.resize(stamp_offset_ + kStampBytes);
+    message_.shrink_to_fit();
+  }
+  for (const char fill : {kFirstKey, kEndKey}) {
+    const std::string marker = Marker(key_bytes, fill);
+    for (size_t at = 0; (at = message_.find(marker, at)) != std::string::npos; at += key_bytes) {
+      keys_.push_back({at, fill == kEndKey ? keys : 0});
+    }
+  }
 }
 
-RequestTemplate RequestTemplate::WithValue(std::string_view message, size_t value_bytes) {
-  ETCDD_CHECK(value_bytes >= kStampBytes);
-  RequestTemplate result;
-  result.framed_ = Framed(message);
-  result.stamp_offset_ = result.framed_.size() - value_bytes;
-  result.framed_.resize(result.stamp_offset_ + kStampBytes);
-  result.framed_.shrink_to_fit();
-  return result;
+RequestTemplate RequestTemplate::Put(size_t key_bytes, size_t value_bytes) {
+  return {MarkedPut(key_bytes, value_bytes).SerializeAsString(), key_bytes, value_bytes};
 }
 
 RequestTemplate RequestTemplate::Range(size_t key_bytes, uint64_t keys, bool serializable) {
-  const std::string first = Marker(key_bytes, kFirstKey);
-  const std::string end = Marker(key_bytes, kEndKey);
-  std::string message;
-  AppendBytesField(1, first, &message);
-  if (keys > 1) AppendBytesField(2, end, &message);
-  AppendVarintField(7, serializable ? 1 : 0, &message);
-  RequestTemplate result;
-  result.key_bytes_ = key_bytes;
-  result.framed_ = Framed(message);
-  result.FindKeys(first, 0);
-  if (keys > 1) result.FindKeys(end, keys);
-  return result;
+  const std::string end = keys > 1 ? Marker(key_bytes, kEndKey) : "";
+  return {MarkedRange(key_bytes, end, serializable).SerializeAsString(), key_bytes, 0, keys};
 }
 
 RequestTemplate RequestTemplate::Page(size_t key_bytes, uint64_t limit, bool serializable) {
-  const std::string first = Marker(key_bytes, kFirstKey);
-  std::string message;
-  AppendBytesField(1, first, &message);
-  AppendBytesField(2, kAfterAllKeys, &message);
-  AppendVarintField(3, limit, &message);
-  AppendVarintField(7, serializable ? 1 : 0, &message);
-  return OfKey(message, first);
+  etcdserverpb::RangeRequest range = MarkedRange(key_bytes, kAfterAllKeys, serializable);
+  range.set_limit(static_cast<int64_t>(limit));
+  return {range.SerializeAsString(), key_bytes};
 }
 
 RequestTemplate RequestTemplate::Count(size_t key_bytes) {
-  const std::string first = Marker(key_bytes, kFirstKey);
-  std::string message;
-  AppendBytesField(1, first, &message);
-  AppendBytesField(2, kAfterAllKeys, &message);
-  AppendVarintField(9, 1, &message);
-  return OfKey(message, first);
+  etcdserverpb::RangeRequest range = MarkedRange(key_bytes, kAfterAllKeys, false);
+  range.set_count_only(true);
+  return {range.SerializeAsString(), key_bytes};
 }
 
 RequestTemplate RequestTemplate::Delete(size_t key_bytes) {
-  const std::string key = Marker(key_bytes, kFirstKey);
-  std::string message;
-  AppendBytesField(1, key, &message);
-  return OfKey(message, key);
-}
-
-RequestTemplate RequestTemplate::OfKey(std::string_view message, std::string_view marker) {
-  RequestTemplate result;
-  result.key_bytes_ = marker.size();
-  result.framed_ = Framed(message);
-  result.FindKeys(marker, 0);
-  return result;
+  etcdserverpb::DeleteRangeRequest request;
+  request.set_key(Marker(key_bytes, kFirstKey));
+  return {request.SerializeAsString(), key_bytes};
 }
 
 RequestTemplate RequestTemplate::Txn(size_t key_bytes, size_t value_bytes) {
-  const std::string key = Marker(key_bytes, kFirstKey);
-  std::string compare;
-  AppendVarintField(1, 1, &compare);  // result: GREATER; target: VERSION is 0
-  AppendBytesField(3, key, &compare);
-  AppendVarint(VarintTag(4), &compare);  // version 0 is sent: a member of a oneof
-  AppendVarint(0, &compare);
-  std::string range;
-  AppendBytesField(1, key, &range);
-  std::string put;
-  AppendBytesField(1, key, &put);
-  AppendBytesField(2, std::string(value_bytes, '\0'), &put);
-  std::string failure;
-  AppendBytesField(1, range, &failure);
-  std::string success;
-  AppendBytesField(2, put, &success);
-  std::string message;
-  AppendBytesField(1, compare, &message);
-  AppendBytesField(3, failure, &message);
-  AppendBytesField(2, success, &message);  // last, so that the value ends the message
-  RequestTemplate result = WithValue(message, value_bytes);
-  result.key_bytes_ = key_bytes;
-  result.FindKeys(key, 0);
-  return result;
-}
-
-void RequestTemplate::FindKeys(std::string_view marker, uint64_t added) {
-  size_t from = 0;
-  while ((from = framed_.find(marker, from)) != std::string::npos) {
-    keys_.push_back({from, added});
-    from += marker.size();
-  }
+  etcdserverpb::TxnRequest front;
+  etcdserverpb::Compare& compare = *front.add_compare();
+  compare.set_result(etcdserverpb::Compare::GREATER);
+  compare.set_key(Marker(key_bytes, kFirstKey));
+  compare.set_version(0);
+  *front.add_failure()->mutable_request_range() = MarkedRange(key_bytes, "", false);
+  // Two messages in a row read as one. The put comes last, so that its value ends them.
+  etcdserverpb::TxnRequest back;
+  *back.add_success()->mutable_request_put() = MarkedPut(key_bytes, value_bytes);
+  return {front.SerializeAsString() + back.SerializeAsString(), key_bytes, value_bytes};
 }
 
 std::string_view RequestTemplate::Fill(uint64_t index, uint64_t stamp) {
   for (const KeyPlace& place : keys_) {
-    WriteKey(index + place.added, key_bytes_, framed_.data() + place.offset);
+    WriteKey(index + place.added, key_bytes_, message_.data() + place.offset);
   }
-  if (stamp_offset_ != 0) std::memcpy(framed_.data() + stamp_offset_, &stamp, kStampBytes);
-  return framed_;
+  if (stamp_offset_ != 0) std::memcpy(message_.data() + stamp_offset_, &stamp, kStampBytes);
+  return message_;
+}
+
+PutMessages::PutMessages(const Options& options)
+    : values_(options.value_sizes, options.repeated_text) {
+  for (const SizeShare& share : values_.sizes()) {
+    puts_.push_back(RequestTemplate::Put(options.key_bytes, share.bytes));
+    txns_.push_back(RequestTemplate::Txn(options.key_bytes, share.bytes));
+  }
+}
+
+Message PutMessages::Put(uint64_t index, uint64_t stamp) {
+  const Values::Value value = values_.Of(stamp);
+  return {puts_[value.size_index].Fill(index, stamp), value.tail};
+}
+
+Message PutMessages::Txn(uint64_t index, uint64_t stamp) {
+  const Values::Value value = values_.Of(stamp);
+  return {txns_[value.size_index].Fill(index, stamp), value.tail};
 }
 
 std::string LeaseGrantMessage(int64_t ttl_s, int64_t id) {
-  std::string message;
-  AppendVarintField(1, static_cast<uint64_t>(ttl_s), &message);
-  AppendVarintField(2, static_cast<uint64_t>(id), &message);
-  return Framed(message);
+  etcdserverpb::LeaseGrantRequest request;
+  request.set_ttl(ttl_s);
+  request.set_id(id);
+  return request.SerializeAsString();
 }
 
-std::string LeaseRevokeMessage(int64_t id) {
-  std::string message;
-  AppendVarintField(1, static_cast<uint64_t>(id), &message);
-  return Framed(message);
+std::string LeaseIdMessage(int64_t id) {
+  etcdserverpb::LeaseRevokeRequest request;
+  request.set_id(id);
+  return request.SerializeAsString();
 }
 
-std::string LeaseKeepAliveMessage(int64_t id) {
-  std::string message;
-  AppendVarintField(1, static_cast<uint64_t>(id), &message);
-  return Framed(message);
-}
-
-std::string CompactMessage(int64_t revision, bool physical) {
-  std::string message;
-  AppendVarintField(1, static_cast<uint64_t>(revision), &message);
-  AppendVarintField(2, physical ? 1 : 0, &message);
-  return Framed(message);
-}
-
-std::string WatchCreateMessage(std::string_view key) {
-  std::string create;
-  AppendBytesField(1, key, &create);
-  std::string message;
-  AppendBytesField(1, create, &message);
-  return Framed(message);
-}
-
-bool ReplyMatches(const Expectation& expected, const ReplyScanner& reply) {
-  if (!reply.well_formed() || reply.incomplete()) return false;
-  // Each message holds a part of a range's reply.
-  if (expected.kind == Expectation::kStreamedReply) {
-    return reply.messages() > 0 && reply.occurrences(1) == reply.messages();
+bool ReplyMatches(const Expectation& expected, std::string_view message) {
+  // By the number of a field: how often it occurs, and its last value.
+  std::array<uint32_t, 5> occurrences{};
+  std::array<uint64_t, 5> varints{};
+  while (!message.empty()) {
+    const auto field = TakeField(&message);
+    if (!field.has_value()) return false;
+    if (field->number >= occurrences.size()) continue;
+    ++occurrences[field->number];
+    varints[field->number] = field->varint;
   }
-  if (reply.messages() != 1) return false;
-  if (reply.occurrences(1) != 1) return false;  // the header
+  if (occurrences[1] != 1) return false;  // the header; in a stream, the part of the reply
   switch (expected.kind) {
     case Expectation::kStreamedReply:
     case Expectation::kPutReply:
     case Expectation::kHeaderReply:
       return true;
     case Expectation::kRangeReply:
-      return reply.occurrences(2) == expected.kvs && reply.varint(4) == expected.kvs;
+      return occurrences[2] == expected.kvs && varints[4] == expected.kvs;
     case Expectation::kPageReply:  // the count is of all keys in the range
-      return reply.occurrences(2) == expected.kvs && reply.varint(4) >= expected.kvs;
+      return occurrences[2] == expected.kvs && varints[4] >= expected.kvs;
     case Expectation::kTxnReply:
-      return reply.varint(2) == 1 && reply.occurrences(3) == 1;
+      return varints[2] == 1 && occurrences[3] == 1;
     case Expectation::kLeaseGrantReply:
-      return reply.varint(2) != 0 && reply.varint(3) != 0;
+      return varints[2] != 0 && varints[3] != 0;
     case Expectation::kDeletedReply:
-      return reply.varint(2) == 1;
+      return varints[2] == 1;
     case Expectation::kCountReply:
-      return reply.varint(4) > 0;
+      return varints[4] > 0;
   }
   return false;
 }
@@ -286,35 +237,6 @@ std::optional<int64_t> HeaderRevision(std::string_view message) {
     if (field->number == 3) revision = static_cast<int64_t>(field->varint);
   }
   return revision;
-}
-
-std::optional<LeaseReply> ParseLeaseReply(std::string_view message) {
-  LeaseReply reply;
-  while (!message.empty()) {
-    const auto field = TakeField(&message);
-    if (!field.has_value()) return std::nullopt;
-    if (field->number == 2) reply.id = static_cast<int64_t>(field->varint);
-    if (field->number == 3) reply.ttl_s = static_cast<int64_t>(field->varint);
-  }
-  return reply;
-}
-
-std::optional<std::vector<KeyValue>> ParseRangeReply(std::string_view message) {
-  std::vector<KeyValue> kvs;
-  while (!message.empty()) {
-    const auto field = TakeField(&message);
-    if (!field.has_value()) return std::nullopt;
-    if (field->number != 2) continue;
-    KeyValue& kv = kvs.emplace_back();
-    for (std::string_view content = field->content; !content.empty();) {
-      const auto member = TakeField(&content);
-      if (!member.has_value()) return std::nullopt;
-      if (member->number == 1) kv.key = member->content;
-      if (member->number == 3) kv.mod_revision = static_cast<int64_t>(member->varint);
-      if (member->number == 5) kv.value = member->content;
-    }
-  }
-  return kvs;
 }
 
 bool ParseWatchReply(std::string_view message, WatchReply* reply) {

@@ -1,7 +1,9 @@
 #pragma once
 
 // The requests the generator sends, encoded once as templates whose key (and the head of whose
-// value) is overwritten per request, and the parts of replies it looks at. Pure.
+// value) is overwritten per request, and the parts of replies that it looks at while it measures.
+// These are read by hand: a decoded reply would cost the generator more than it cost the server.
+// Pure.
 //
 // Keys are `key_bytes` long: 'k' and the key's number in decimal, zero-filled, so that number order
 // is byte order.
@@ -12,11 +14,12 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/etcdd-bench/reply_scanner.h"
+#include "cmd/etcdd-bench/options.h"
+#include "cmd/etcdd-bench/values.h"
 
 namespace etcdd::bench {
 
-// gRPC methods, in the order of MethodPaths().
+// gRPC methods, in the order of kMethodPaths.
 enum Method : uint32_t {
   kMethodRange,
   kMethodRangeStream,
@@ -30,16 +33,33 @@ enum Method : uint32_t {
   kMethodLeaseKeepAlive,
   kMethodEcho,  // of tests/server/net/echo_server
 };
-std::vector<std::string> MethodPaths();
+inline constexpr const char* kMethodPaths[] = {
+    "/etcdserverpb.KV/Range",
+    "/etcdserverpb.KV/RangeStream",
+    "/etcdserverpb.KV/Put",
+    "/etcdserverpb.KV/DeleteRange",
+    "/etcdserverpb.KV/Txn",
+    "/etcdserverpb.KV/Compact",
+    "/etcdserverpb.Watch/Watch",
+    "/etcdserverpb.Lease/LeaseGrant",
+    "/etcdserverpb.Lease/LeaseRevoke",
+    "/etcdserverpb.Lease/LeaseKeepAlive",
+    "/test.Echo/Unary"};
+
+// A request in two parts. The tail is not copied, and must stay until the request has ended.
+struct Message {
+  std::string_view head;
+  std::string_view tail;
+};
 
 // Writes key number `index` over `out`. Requires: out has key_bytes bytes, 2 <= key_bytes, and the
 // number fits key_bytes - 1 digits.
 void WriteKey(uint64_t index, size_t key_bytes, char* out);
 std::string MakeKey(uint64_t index, size_t key_bytes);
 
-// One request message with its gRPC prefix and the places that change from call to call. Messages
-// with a value end with the stamp, the value's first bytes (values.h): the rest of the value is
-// sent after them without being copied here.
+// One request message and the places that change from call to call. Messages with a value end with
+// the stamp, the value's first bytes (values.h): the rest of the value is sent after them without
+// being copied here.
 class RequestTemplate {
  public:
   // A PutRequest. Requires: value_bytes >= kStampBytes.
@@ -59,30 +79,41 @@ class RequestTemplate {
   std::string_view Fill(uint64_t index, uint64_t stamp);
 
  private:
-  // `message` has one key, encoded as `marker`.
-  static RequestTemplate OfKey(std::string_view message, std::string_view marker);
-  // `message` has a value of value_bytes at its end.
-  static RequestTemplate WithValue(std::string_view message, size_t value_bytes);
-  // Notes the places where a key was encoded as `marker`; key number + `added` belongs there.
-  void FindKeys(std::string_view marker, uint64_t added);
+  // `message` has markers for its keys, and ends with a value of `value_bytes` unless that is 0.
+  // The end of its range is `keys` numbers behind the beginning.
+  RequestTemplate(std::string message, size_t key_bytes, size_t value_bytes = 0, uint64_t keys = 0);
 
   struct KeyPlace {
     size_t offset;
     uint64_t added;  // to the key number
   };
-  size_t key_bytes_ = 0;
-  std::string framed_;
+  std::string message_;
+  size_t key_bytes_;
   std::vector<KeyPlace> keys_;
   size_t stamp_offset_ = 0;  // 0: no value
 };
 
-// Whole messages with their gRPC prefix.
+// Requests with a value of one of several sizes: templates for each size, and the texts.
+class PutMessages {
+ public:
+  explicit PutMessages(const Options& options);
+
+  // A put of key number `index`, with the value that has this stamp; by itself or in the Txn of
+  // RequestTemplate. The message's head is valid until the next call, its tail as long as this
+  // object.
+  Message Put(uint64_t index, uint64_t stamp);
+  Message Txn(uint64_t index, uint64_t stamp);
+
+ private:
+  const Values values_;
+  std::vector<RequestTemplate> puts_;  // by size, as in values_.sizes()
+  std::vector<RequestTemplate> txns_;
+};
+
 // `id` 0: the server chooses one.
 std::string LeaseGrantMessage(int64_t ttl_s, int64_t id = 0);
-std::string LeaseRevokeMessage(int64_t id);
-std::string LeaseKeepAliveMessage(int64_t id);
-std::string CompactMessage(int64_t revision, bool physical);
-std::string WatchCreateMessage(std::string_view key);
+// A LeaseRevokeRequest or a LeaseKeepAliveRequest: they are alike.
+std::string LeaseIdMessage(int64_t id);
 
 // What a reply must look like to count as one.
 struct Expectation {
@@ -94,25 +125,11 @@ struct Expectation {
   Kind kind = kHeaderReply;
   uint32_t kvs = 0;  // kRangeReply, kPageReply: key-values in it
 };
-bool ReplyMatches(const Expectation& expected, const ReplyScanner& reply);
+// Looks at the top level of one message. Only a kStreamedReply may have several.
+bool ReplyMatches(const Expectation& expected, std::string_view message);
 
-// header.revision of any etcd reply message (without gRPC prefix); nullopt without a header.
+// header.revision of any etcd reply message; nullopt without a header.
 std::optional<int64_t> HeaderRevision(std::string_view message);
-
-// Field 2 (ID) and field 3 (TTL) of a lease reply.
-struct LeaseReply {
-  int64_t id = 0;
-  int64_t ttl_s = 0;
-};
-std::optional<LeaseReply> ParseLeaseReply(std::string_view message);
-
-struct KeyValue {
-  std::string_view key;
-  std::string_view value;
-  int64_t mod_revision = 0;
-};
-// The key-values of a RangeResponse; nullopt when malformed. They refer to `message`.
-std::optional<std::vector<KeyValue>> ParseRangeReply(std::string_view message);
 
 struct WatchEvent {
   int64_t version = 0;

@@ -14,8 +14,11 @@ namespace etcdd::bench {
 
 struct Options {
   std::string endpoint = "127.0.0.1:2379";
+  std::string ca_file;  // any of these three means TLS
+  std::string cert_file;
+  std::string key_file;
   std::string op = "put";
-  std::string token;  // of Authenticate; for unary operations
+  std::string token;  // of Authenticate
   uint32_t connections = 8;
   uint32_t outstanding = 64;  // in all; of puts when watching
   double seconds = 2;

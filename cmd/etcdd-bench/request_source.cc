@@ -5,7 +5,6 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "cmd/etcdd-bench/put_messages.h"
 #include "cmd/etcdd-bench/unary_load.h"
 
 namespace etcdd::bench {
@@ -156,7 +155,7 @@ class LeaseSource : public RequestSource {
   std::optional<Request> Next() override {
     const bool revokes = granted_ - revoked_ > kept_;
     if (revokes) {
-      message_ = LeaseRevokeMessage(++revoked_);
+      message_ = LeaseIdMessage(++revoked_);
       return Request{kMethodLeaseRevoke, {message_, {}}, {Expectation::kHeaderReply, 0}};
     }
     message_ = LeaseGrantMessage(kLeaseTtl_s, ++granted_);

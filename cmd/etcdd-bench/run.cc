@@ -9,13 +9,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/etcdd-bench/caller.h"
-#include "cmd/etcdd-bench/event_loop.h"
+#include "cmd/etcdd-bench/client.h"
 #include "cmd/etcdd-bench/journal.h"
 #include "cmd/etcdd-bench/keepalive_load.h"
 #include "cmd/etcdd-bench/messages.h"
 #include "cmd/etcdd-bench/unary_load.h"
 #include "cmd/etcdd-bench/watch_load.h"
+#include "proto/rpc.pb.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::bench {
@@ -23,48 +23,44 @@ namespace {
 
 constexpr uint64_t kStopCheckInterval_ns = 5'000'000;
 constexpr uint64_t kDrainTimeout_ns = 10 * kSecond;
-constexpr double kSetupTimeout_s = 10;
 constexpr double kProbeAttempt_s = 1;
 constexpr int kProbeInterval_ms = 2;
 constexpr int64_t kSetupLeaseTtl_s = 3600;
 constexpr uint32_t kReceiveWindowBytesMin = 16384;  // a frame
-
-uint64_t Nanoseconds(double seconds) { return static_cast<uint64_t>(seconds * 1e9); }
 
 void NothingToDo() {}
 uint64_t Never() { return UINT64_MAX; }
 
 // Runs the loop for a while; ends early when process `stop_with_pid` is gone. `tick` is called each
 // turn, at the latest at `next_tick_ns`.
-absl::Status RunFor(EventLoop& loop, double seconds, pid_t stop_with_pid,
+absl::Status RunFor(Client& client, double seconds, pid_t stop_with_pid,
                     const std::function<void()>& tick,
                     const std::function<uint64_t()>& next_tick_ns) {
-  loop.UpdateNow();
-  const uint64_t end_ns = loop.now() + Nanoseconds(seconds);
-  uint64_t next_check_ns = stop_with_pid > 0 ? loop.now() : UINT64_MAX;
+  const uint64_t end_ns = MonotonicNow() + Nanoseconds(seconds);
+  uint64_t next_check_ns = stop_with_pid > 0 ? MonotonicNow() : UINT64_MAX;
   const auto done = [&] {
     tick();
-    if (loop.now() >= next_check_ns) {
+    if (MonotonicNow() >= next_check_ns) {
       if (!ProcessRuns(stop_with_pid)) return true;
-      next_check_ns = loop.now() + kStopCheckInterval_ns;
+      next_check_ns = MonotonicNow() + kStopCheckInterval_ns;
     }
-    return loop.now() >= end_ns;
+    return MonotonicNow() >= end_ns;
   };
   const auto wake_ns = [&] { return std::min({end_ns, next_check_ns, next_tick_ns()}); };
-  return loop.RunUntil(done, wake_ns);
+  return client.RunUntil(done, wake_ns);
 }
 
 // Warm-up, then the measured time.
-absl::Status RunMeasured(EventLoop& loop, const Options& options, Meter* meter,
+absl::Status RunMeasured(Client& client, const Options& options, Meter* meter,
                          const std::function<void()>& tick,
                          const std::function<uint64_t()>& next_tick_ns,
                          const std::function<void()>& at_begin) {
-  ETCDD_RETURN_IF_ERROR(RunFor(loop, options.warmup_s, 0, tick, next_tick_ns));
+  ETCDD_RETURN_IF_ERROR(RunFor(client, options.warmup_s, 0, tick, next_tick_ns));
   at_begin();
-  meter->Begin(loop.now());
+  meter->Begin(MonotonicNow());
   ETCDD_RETURN_IF_ERROR(
-      RunFor(loop, options.seconds, options.stop_with_pid, tick, next_tick_ns));
-  meter->End(loop.now());
+      RunFor(client, options.seconds, options.stop_with_pid, tick, next_tick_ns));
+  meter->End(MonotonicNow());
   return absl::OkStatus();
 }
 
@@ -84,16 +80,15 @@ absl::StatusOr<std::unique_ptr<Journal>> OpenJournal(const Options& options) {
 
 absl::StatusOr<Report> RunUnaryOp(const Options& options) {
   ETCDD_ASSIGN_OR_RETURN(const auto source, NewOpSource(options));
-  EventLoop loop;
-  loop.set_connection_options({options.token, options.receive_window_bytes});
+  ETCDD_ASSIGN_OR_RETURN(const auto client, Client::New(options));
   Meter meter(options.server_pid);
   ETCDD_ASSIGN_OR_RETURN(const auto journal, OpenJournal(options));
-  UnaryLoad load(&loop, source.get(), &meter, journal.get());
+  UnaryLoad load(client.get(), source.get(), &meter, journal.get());
   ETCDD_RETURN_IF_ERROR(load.Begin(options));
-  ETCDD_RETURN_IF_ERROR(RunMeasured(loop, options, &meter, NothingToDo, Never, NothingToDo));
+  ETCDD_RETURN_IF_ERROR(RunMeasured(*client, options, &meter, NothingToDo, Never, NothingToDo));
   load.Stop();
   ETCDD_RETURN_IF_ERROR(
-      loop.RunUntil([&] { return load.idle(); }, loop.now() + kDrainTimeout_ns));
+      client->RunUntil([&] { return load.idle(); }, MonotonicNow() + kDrainTimeout_ns));
   if (!load.idle()) meter.RecordError("a request was not answered");
   Report report = BeginReport(options, options.op);
   meter.AppendTo("ops", &report);
@@ -101,21 +96,18 @@ absl::StatusOr<Report> RunUnaryOp(const Options& options) {
 }
 
 absl::StatusOr<Report> RunKeepAlive(const Options& options) {
-  ETCDD_ASSIGN_OR_RETURN(const auto caller, Caller::Connect(options.endpoint));
+  ETCDD_ASSIGN_OR_RETURN(const auto client, Client::New(options));
   std::vector<int64_t> leases;
   for (uint32_t i = 0; i < options.outstanding; ++i) {
-    ETCDD_ASSIGN_OR_RETURN(
-        const std::string message,
-        caller->Call(kMethodLeaseGrant, LeaseGrantMessage(kSetupLeaseTtl_s), kSetupTimeout_s));
-    const auto reply = ParseLeaseReply(message);
-    if (!reply.has_value()) return absl::DataLossError("malformed lease reply");
-    leases.push_back(reply->id);
+    etcdserverpb::LeaseGrantResponse reply;
+    ETCDD_RETURN_IF_ERROR(client->Call(kMethodLeaseGrant, LeaseGrantMessage(kSetupLeaseTtl_s),
+                                       kSetupTimeout_s, &reply));
+    leases.push_back(reply.id());
   }
-  EventLoop loop;
   Meter meter(options.server_pid);
-  KeepAliveLoad load(&loop, &meter);
+  KeepAliveLoad load(client.get(), &meter);
   ETCDD_RETURN_IF_ERROR(load.Begin(options, leases));
-  ETCDD_RETURN_IF_ERROR(RunMeasured(loop, options, &meter, NothingToDo, Never, NothingToDo));
+  ETCDD_RETURN_IF_ERROR(RunMeasured(*client, options, &meter, NothingToDo, Never, NothingToDo));
   Report report = BeginReport(options, options.op);
   report.Add("streams", options.streams);
   meter.AppendTo("ops", &report);
@@ -123,20 +115,20 @@ absl::StatusOr<Report> RunKeepAlive(const Options& options) {
 }
 
 absl::StatusOr<Report> RunWatch(const Options& options) {
-  EventLoop loop;
+  ETCDD_ASSIGN_OR_RETURN(const auto client, Client::New(options));
   Meter meter(options.server_pid);
-  WatchLoad load(&loop, &meter, options);
+  WatchLoad load(client.get(), &meter, options);
   ETCDD_RETURN_IF_ERROR(load.Prepare());
   load.Begin();
   uint64_t puts_before = 0;
   ETCDD_RETURN_IF_ERROR(RunMeasured(
-      loop, options, &meter, [&] { load.Tick(); }, [&] { return load.next_put_ns(); },
+      *client, options, &meter, [&] { load.Tick(); }, [&] { return load.next_put_ns(); },
       [&] { puts_before = load.puts_completed(); }));
   const uint64_t puts = load.puts_completed() - puts_before;
   load.Stop();
   // After an error it is not worth waiting: a lost event would never come.
-  ETCDD_RETURN_IF_ERROR(loop.RunUntil([&] { return load.idle() || meter.errors() > 0; },
-                                      loop.now() + kDrainTimeout_ns));
+  ETCDD_RETURN_IF_ERROR(client->RunUntil([&] { return load.idle() || meter.errors() > 0; },
+                                      MonotonicNow() + kDrainTimeout_ns));
   if (!load.idle()) meter.RecordError("an event is missing");
   Report report = BeginReport(options, options.op);
   report.Add("streams", options.streams);
@@ -155,18 +147,17 @@ uint64_t EpochNow() {
 }
 
 // The store's revision by a linearizable get.
-absl::StatusOr<int64_t> CurrentRevision(Caller& caller, const Options& options, double timeout_s) {
+absl::StatusOr<int64_t> CurrentRevision(Client& client, const Options& options, double timeout_s) {
   RequestTemplate get = RequestTemplate::Range(options.key_bytes, 1, /*serializable=*/false);
-  ETCDD_ASSIGN_OR_RETURN(const std::string message,
-                         caller.Call(kMethodRange, get.Fill(0, 0), timeout_s));
-  const auto revision = HeaderRevision(message);
-  if (!revision.has_value()) return absl::DataLossError("a range reply without a header");
-  return *revision;
+  etcdserverpb::RangeResponse reply;
+  ETCDD_RETURN_IF_ERROR(client.Call(kMethodRange, get.Fill(0, 0), timeout_s, &reply));
+  if (!reply.has_header()) return absl::DataLossError("a range reply without a header");
+  return reply.header().revision();
 }
 
 absl::StatusOr<int64_t> ProbeOnce(const Options& options) {
-  ETCDD_ASSIGN_OR_RETURN(const auto caller, Caller::Connect(options.endpoint));
-  return CurrentRevision(*caller, options, kProbeAttempt_s);
+  ETCDD_ASSIGN_OR_RETURN(const auto client, Client::New(options));
+  return CurrentRevision(*client, options, kProbeAttempt_s);
 }
 
 }  // namespace
@@ -214,14 +205,13 @@ absl::StatusOr<Report> RunFill(const Options& options) {
   ETCDD_RETURN_IF_ERROR(CheckOptions(options));
   const auto source = NewFillSource(options);
   ETCDD_ASSIGN_OR_RETURN(const auto journal, OpenJournal(options));
-  EventLoop loop;
+  ETCDD_ASSIGN_OR_RETURN(const auto client, Client::New(options));
   Meter meter(options.server_pid);
-  UnaryLoad load(&loop, source.get(), &meter, journal.get());
-  loop.UpdateNow();
-  meter.Begin(loop.now());
+  UnaryLoad load(client.get(), source.get(), &meter, journal.get());
+  meter.Begin(MonotonicNow());
   ETCDD_RETURN_IF_ERROR(load.Begin(options));
-  ETCDD_RETURN_IF_ERROR(loop.RunUntil([&] { return load.idle(); }, UINT64_MAX));
-  meter.End(loop.now());
+  ETCDD_RETURN_IF_ERROR(client->RunUntil([&] { return load.idle(); }, UINT64_MAX));
+  meter.End(MonotonicNow());
   Report report = BeginReport(options, "load");
   meter.AppendTo("ops", &report);
   return report;
@@ -229,20 +219,22 @@ absl::StatusOr<Report> RunFill(const Options& options) {
 
 absl::StatusOr<Report> RunCompact(const Options& options) {
   ETCDD_RETURN_IF_ERROR(CheckOptions(options));
-  ETCDD_ASSIGN_OR_RETURN(const auto caller, Caller::Connect(options.endpoint));
+  ETCDD_ASSIGN_OR_RETURN(const auto client, Client::New(options));
   ETCDD_ASSIGN_OR_RETURN(const int64_t revision,
-                         CurrentRevision(*caller, options, kSetupTimeout_s));
+                         CurrentRevision(*client, options, kSetupTimeout_s));
   Meter meter(options.server_pid);
   const uint64_t begin_ns = MonotonicNow();
   meter.Begin(begin_ns);
-  ETCDD_ASSIGN_OR_RETURN(
-      const std::string message,
-      caller->Call(kMethodCompact, CompactMessage(revision, /*physical=*/true),
-                   options.timeout_s));
+  etcdserverpb::CompactionRequest request;
+  request.set_revision(revision);
+  request.set_physical(true);
+  etcdserverpb::CompactionResponse reply;
+  ETCDD_RETURN_IF_ERROR(
+      client->Call(kMethodCompact, request.SerializeAsString(), options.timeout_s, &reply));
   const uint64_t end_ns = MonotonicNow();
   meter.Record(end_ns - begin_ns);
   meter.End(end_ns);
-  if (!HeaderRevision(message).has_value()) meter.RecordError("a compact reply without a header");
+  if (!reply.has_header()) meter.RecordError("a compact reply without a header");
   Report report;
   report.AddText("op", "compact");
   report.Add("revision", static_cast<double>(revision));

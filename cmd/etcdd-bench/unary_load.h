@@ -4,15 +4,13 @@
 // and was found to be right. Slot s uses connection s modulo their number.
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
-#include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/etcdd-bench/event_loop.h"
+#include "cmd/etcdd-bench/client.h"
 #include "cmd/etcdd-bench/journal.h"
 #include "cmd/etcdd-bench/messages.h"
 #include "cmd/etcdd-bench/options.h"
@@ -23,7 +21,7 @@ namespace etcdd::bench {
 struct Request {
   static constexpr uint64_t kNoKey = UINT64_MAX;
 
-  uint32_t method = 0;
+  Method method = kMethodRange;
   Message message;  // head: valid until the next call of the source; tail: as long as the source
   Expectation expected;
   uint64_t put_key = kNoKey;  // number of the key that this puts, for the journal
@@ -45,10 +43,10 @@ absl::StatusOr<std::unique_ptr<RequestSource>> NewOpSource(const Options& option
 // shuffled.
 std::unique_ptr<RequestSource> NewFillSource(const Options& options);
 
-class UnaryLoad : public ConnectionListener {
+class UnaryLoad {
  public:
-  // `loop`, `source`, `meter` and `journal` must outlive the load; `journal` may be null.
-  UnaryLoad(EventLoop* loop, RequestSource* source, Meter* meter, Journal* journal);
+  // `client`, `source`, `meter` and `journal` must outlive the load; `journal` may be null.
+  UnaryLoad(Client* client, RequestSource* source, Meter* meter, Journal* journal);
 
   // Connects and sends the first request of every slot.
   absl::Status Begin(const Options& options);
@@ -57,32 +55,30 @@ class UnaryLoad : public ConnectionListener {
   // Every slot is idle: the source was empty or Stop was called.
   bool idle() const { return busy_ == 0; }
 
-  void OnData(Connection& connection, uint64_t tag, std::string_view data) override;
-  void OnEnd(Connection& connection, uint64_t tag, const CallEnd& end) override;
-  void OnRoom(Connection& connection) override;
-
  private:
-  struct Slot {
+  struct Slot final : net::AnswerHandler {
+    void OnMessage(std::string_view message) override;
+    void OnEnd(net::RequestEnd end) override { load->Finish(this, end); }
+
+    UnaryLoad* load = nullptr;
+    net::GrpcLink* link = nullptr;
     uint64_t start_ns = 0;
     Expectation expected;
-    ReplyScanner reply;
-    uint64_t put_key = Request::kNoKey;
-    std::string put_reply;  // with its gRPC prefix; kept for the journal only
-    std::string waiting;    // head of a request that found no room
-    std::string_view waiting_tail;
-    uint32_t waiting_method = 0;
+    uint64_t put_key = Request::kNoKey;  // only with a journal
+    // Of the reply so far.
+    uint32_t messages = 0;
+    bool matches = true;
+    std::optional<int64_t> revision;  // only with a put_key
   };
 
-  void Issue(uint64_t slot);
-  void NotePut(const Slot& slot);
+  void Issue(Slot* slot, uint64_t now_ns);
+  void Finish(Slot* slot, const net::RequestEnd& end);
 
-  EventLoop* const loop_;
+  Client* const client_;
   RequestSource* const source_;
   Meter* const meter_;
   Journal* const journal_;
   std::vector<Slot> slots_;
-  std::vector<Connection*> connections_;
-  std::vector<std::deque<uint64_t>> without_room_;  // slots by connection, first come first
   uint64_t busy_ = 0;
   bool stopping_ = false;
 };

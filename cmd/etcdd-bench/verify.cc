@@ -6,11 +6,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/etcdd-bench/caller.h"
+#include "cmd/etcdd-bench/client.h"
 #include "cmd/etcdd-bench/journal.h"
 #include "cmd/etcdd-bench/messages.h"
 #include "cmd/etcdd-bench/run.h"
 #include "cmd/etcdd-bench/values.h"
+#include "proto/rpc.pb.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::bench {
@@ -26,15 +27,15 @@ class Verifier {
         meter_(meter) {}
 
   // The next key-value found. Those of the journal that come before it are missing.
-  void Look(const KeyValue& kv) {
-    while (next_ < journal_.keys() && MakeKey(next_, key_bytes_) < kv.key) Miss();
-    if (next_ == journal_.keys() || MakeKey(next_, key_bytes_) != kv.key) return;  // not ours
+  void Look(const mvccpb::KeyValue& kv) {
+    while (next_ < journal_.keys() && MakeKey(next_, key_bytes_) < kv.key()) Miss();
+    if (next_ == journal_.keys() || MakeKey(next_, key_bytes_) != kv.key()) return;  // not ours
     const int64_t acknowledged = journal_.revision(next_);
-    if (kv.mod_revision < acknowledged) {
-      Fail(absl::StrCat("has revision ", kv.mod_revision, ", but ", acknowledged,
+    if (kv.mod_revision() < acknowledged) {
+      Fail(absl::StrCat("has revision ", kv.mod_revision(), ", but ", acknowledged,
                         " was acknowledged"));
-    } else if (!IsRight(kv.value)) {
-      Fail(absl::StrCat("holds another value than was sent, of ", kv.value.size(), " bytes"));
+    } else if (!IsRight(kv.value())) {
+      Fail(absl::StrCat("holds another value than was sent, of ", kv.value().size(), " bytes"));
     }
     ++found_;
     ++next_;
@@ -77,7 +78,7 @@ absl::StatusOr<Report> RunVerify(const Options& options) {
   ETCDD_RETURN_IF_ERROR(CheckOptions(options));
   if (options.journal.empty()) return absl::InvalidArgumentError("verify needs --journal");
   ETCDD_ASSIGN_OR_RETURN(const auto journal, Journal::Open(options.journal, options.keys));
-  ETCDD_ASSIGN_OR_RETURN(const auto caller, Caller::Connect(options.endpoint));
+  ETCDD_ASSIGN_OR_RETURN(const auto client, Client::New(options));
   Meter meter(options.server_pid);
   Verifier verifier(options, *journal, &meter);
   RequestTemplate page =
@@ -85,14 +86,12 @@ absl::StatusOr<Report> RunVerify(const Options& options) {
   meter.Begin(MonotonicNow());
   for (bool more = true; more && verifier.next() < options.keys;) {
     const uint64_t begin_ns = MonotonicNow();
-    ETCDD_ASSIGN_OR_RETURN(
-        const std::string message,
-        caller->Call(kMethodRange, page.Fill(verifier.next(), 0), options.timeout_s));
+    etcdserverpb::RangeResponse reply;
+    ETCDD_RETURN_IF_ERROR(
+        client->Call(kMethodRange, page.Fill(verifier.next(), 0), options.timeout_s, &reply));
     meter.Record(MonotonicNow() - begin_ns);
-    const auto kvs = ParseRangeReply(message);
-    if (!kvs.has_value()) return absl::DataLossError("malformed range reply");
-    for (const KeyValue& kv : *kvs) verifier.Look(kv);
-    more = kvs->size() == options.page_keys;
+    for (const mvccpb::KeyValue& kv : reply.kvs()) verifier.Look(kv);
+    more = static_cast<uint32_t>(reply.kvs_size()) == options.page_keys;
   }
   verifier.Finish();
   meter.End(MonotonicNow());

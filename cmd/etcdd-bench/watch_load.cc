@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "proto/rpc.pb.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 
@@ -11,16 +12,13 @@ namespace {
 
 constexpr uint64_t kPutsUnderWayMax = 1 << 16;  // a power of two
 constexpr double kPrepareTimeout_s = 30;
-// Streams have their index as tag, puts this and their number.
-constexpr uint64_t kPutTag = uint64_t{1} << 63;
 
 }  // namespace
 
-WatchLoad::WatchLoad(EventLoop* loop, Meter* meter, const Options& options)
-    : loop_(loop),
+WatchLoad::WatchLoad(Client* client, Meter* meter, const Options& options)
+    : client_(client),
       meter_(meter),
       options_(options),
-      create_message_(WatchCreateMessage(MakeKey(0, options.key_bytes))),
       put_messages_(options),
       streams_(options.streams),
       puts_(kPutsUnderWayMax) {
@@ -30,23 +28,22 @@ WatchLoad::WatchLoad(EventLoop* loop, Meter* meter, const Options& options)
 }
 
 absl::Status WatchLoad::Prepare() {
-  std::vector<Connection*> connections;
-  for (uint32_t i = 0; i < options_.connections; ++i) {
-    ETCDD_ASSIGN_OR_RETURN(Connection * connection, loop_->Connect(options_.endpoint, this));
-    connections.push_back(connection);
-  }
-  ETCDD_ASSIGN_OR_RETURN(put_connection_, loop_->Connect(options_.endpoint, this));
-  for (uint32_t i = 0; i < options_.watchers; ++i) {
-    ++streams_[i % streams_.size()].watchers_to_create;
-  }
+  ETCDD_ASSIGN_OR_RETURN(const auto links, client_->Connect(options_.connections + 1));
+  put_link_ = links.back();
+  etcdserverpb::WatchRequest request;
+  request.mutable_create_request()->set_key(MakeKey(0, options_.key_bytes));
+  const std::string create = request.SerializeAsString();
   for (size_t i = 0; i < streams_.size(); ++i) {
-    streams_[i].connection = connections[i % connections.size()];
-    streams_[i].last_version.resize(streams_[i].watchers_to_create);
-    CreateWatchers(&streams_[i]);
+    net::GrpcLink* const link = links[i % options_.connections];
+    streams_[i].load = this;
+    const int32_t id = client_->Open(link, kMethodWatch, &streams_[i]);
+    for (size_t watcher = i; watcher < options_.watchers; watcher += streams_.size()) {
+      streams_[i].last_version.push_back(0);
+      link->Send(id, create);
+    }
   }
-  loop_->UpdateNow();
-  const uint64_t deadline = loop_->now() + static_cast<uint64_t>(kPrepareTimeout_s * 1e9);
-  ETCDD_RETURN_IF_ERROR(loop_->RunUntil(
+  const uint64_t deadline = MonotonicNow() + Nanoseconds(kPrepareTimeout_s);
+  ETCDD_RETURN_IF_ERROR(client_->RunUntil(
       [this] { return watchers_created_ == options_.watchers || meter_->errors() > 0; }, deadline));
   if (watchers_created_ != options_.watchers) {
     return absl::UnavailableError(absl::StrCat("only ", watchers_created_, " watchers created; ",
@@ -55,23 +52,9 @@ absl::Status WatchLoad::Prepare() {
   return absl::OkStatus();
 }
 
-void WatchLoad::CreateWatchers(Stream* stream) {
-  while (stream->watchers_to_create > 0) {
-    if (stream->id == 0) {
-      const auto tag = static_cast<uint64_t>(stream - streams_.data());
-      stream->id = stream->connection->Start(kMethodWatch, create_message_, false, tag);
-      if (stream->id == 0) return;
-    } else {
-      stream->connection->Send(stream->id, create_message_);
-    }
-    --stream->watchers_to_create;
-  }
-}
-
 void WatchLoad::Begin() {
-  loop_->UpdateNow();
   if (options_.puts_per_second > 0) {
-    next_put_ns_ = loop_->now();
+    next_put_ns_ = MonotonicNow();
     return;
   }
   for (uint32_t i = 0; i < options_.outstanding; ++i) SendPut();
@@ -79,7 +62,8 @@ void WatchLoad::Begin() {
 
 void WatchLoad::Tick() {
   const auto interval_ns = static_cast<uint64_t>(1e9 / std::max(options_.puts_per_second, 1e-3));
-  while (!stopping_ && next_put_ns_ <= loop_->now()) {
+  const uint64_t now_ns = MonotonicNow();
+  while (!stopping_ && next_put_ns_ <= now_ns) {
     if (puts_under_way_ == kPutsUnderWayMax) {
       meter_->RecordError("the server is too slow for this pace");
     } else {
@@ -93,25 +77,19 @@ void WatchLoad::SendPut() {
   const uint64_t number = next_put_number_;
   Put& put = puts_[number % kPutsUnderWayMax];
   ETCDD_CHECK(put.number == 0);
-  if (put_connection_->Start(kMethodPut, put_messages_.Put(0, number), /*last=*/true,
-                             kPutTag | number) == 0) {
-    ++puts_without_room_;
-    return;
-  }
   ++next_put_number_;
   ++puts_under_way_;
-  put = {number, loop_->now(), options_.watchers, false};
+  put.load = this;
+  put.number = number;
+  put.sent_ns = MonotonicNow();
+  put.events_missing = options_.watchers;
+  put.replied = false;
+  client_->Ask(put_link_, kMethodPut, put_messages_.Put(0, number), &put);
 }
 
 WatchLoad::Put* WatchLoad::FindPut(uint64_t number) {
   Put& put = puts_[number % kPutsUnderWayMax];
   return number != 0 && put.number == number ? &put : nullptr;
-}
-
-void WatchLoad::OnData(Connection&, uint64_t tag, std::string_view data) {
-  if ((tag & kPutTag) != 0) return;  // its event says enough
-  Stream* stream = &streams_[tag];
-  stream->assembler.Feed(data, [&](std::string_view message) { HandleReply(stream, message); });
 }
 
 void WatchLoad::HandleReply(Stream* stream, std::string_view message) {
@@ -124,10 +102,12 @@ void WatchLoad::HandleReply(Stream* stream, std::string_view message) {
     return;
   }
   if (reply_.created) ++watchers_created_;
-  for (const WatchEvent& event : reply_.events) HandleEvent(stream, reply_.watch_id, event);
+  const uint64_t now_ns = MonotonicNow();
+  for (const WatchEvent& event : reply_.events) HandleEvent(stream, reply_.watch_id, event, now_ns);
 }
 
-void WatchLoad::HandleEvent(Stream* stream, int64_t watch_id, const WatchEvent& event) {
+void WatchLoad::HandleEvent(Stream* stream, int64_t watch_id, const WatchEvent& event,
+                            uint64_t now_ns) {
   if (watch_id < 0 || static_cast<size_t>(watch_id) >= stream->last_version.size()) {
     meter_->RecordError(absl::StrCat("an event of unknown watch ", watch_id));
     return;
@@ -142,22 +122,19 @@ void WatchLoad::HandleEvent(Stream* stream, int64_t watch_id, const WatchEvent& 
     meter_->RecordError(absl::StrCat("an event of unknown put ", event.stamp));
     return;
   }
-  meter_->Record(loop_->now() - put->sent_ns);
+  meter_->Record(now_ns - put->sent_ns);
   --put->events_missing;
   FinishIfComplete(put);
 }
 
-void WatchLoad::OnEnd(Connection&, uint64_t tag, const CallEnd& end) {
-  if (end.grpc_status != 0 || (tag & kPutTag) == 0) {
-    meter_->RecordError(absl::StrCat((tag & kPutTag) == 0 ? "a watch stream" : "a put",
-                                     " ended with grpc-status ", end.grpc_status, ": ",
-                                     absl::string_view(end.message.data(), end.message.size())));
-    return;
-  }
-  Put* put = FindPut(tag & ~kPutTag);
-  ETCDD_CHECK(put != nullptr);
-  put->replied = true;
-  FinishIfComplete(put);
+void WatchLoad::Stream::OnEnd(net::RequestEnd end) {
+  load->meter_->RecordError("a watch stream ended with " + EndText(end));
+}
+
+void WatchLoad::Put::OnEnd(net::RequestEnd end) {
+  if (!end.status.ok()) return load->meter_->RecordError("a put ended with " + EndText(end));
+  replied = true;
+  load->FinishIfComplete(this);
 }
 
 void WatchLoad::FinishIfComplete(Put* put) {
@@ -166,16 +143,6 @@ void WatchLoad::FinishIfComplete(Put* put) {
   --puts_under_way_;
   ++puts_completed_;
   if (!stopping_ && options_.puts_per_second == 0) SendPut();
-}
-
-void WatchLoad::OnRoom(Connection& connection) {
-  for (Stream& stream : streams_) {
-    if (stream.connection == &connection) CreateWatchers(&stream);
-  }
-  if (&connection != put_connection_) return;
-  uint64_t puts = puts_without_room_;
-  puts_without_room_ = 0;
-  while (puts-- > 0 && !stopping_) SendPut();
 }
 
 }  // namespace etcdd::bench

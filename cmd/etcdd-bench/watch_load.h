@@ -9,24 +9,22 @@
 // written by others meanwhile.
 
 #include <cstdint>
-#include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/etcdd-bench/event_loop.h"
-#include "cmd/etcdd-bench/message_assembler.h"
+#include "cmd/etcdd-bench/client.h"
 #include "cmd/etcdd-bench/messages.h"
 #include "cmd/etcdd-bench/options.h"
-#include "cmd/etcdd-bench/put_messages.h"
 #include "cmd/etcdd-bench/report.h"
 
 namespace etcdd::bench {
 
-class WatchLoad : public ConnectionListener {
+class WatchLoad {
  public:
-  // `loop` and `meter` must outlive the load. Requires: options.streams >= options.connections,
+  // `client` and `meter` must outlive the load. Requires: options.streams >= options.connections,
   // options.watchers >= options.streams.
-  WatchLoad(EventLoop* loop, Meter* meter, const Options& options);
+  WatchLoad(Client* client, Meter* meter, const Options& options);
 
   // Connects, creates all watchers and waits until the server has confirmed them.
   absl::Status Prepare();
@@ -44,38 +42,36 @@ class WatchLoad : public ConnectionListener {
   bool idle() const { return puts_under_way_ == 0; }
   uint64_t puts_completed() const { return puts_completed_; }
 
-  void OnData(Connection& connection, uint64_t tag, std::string_view data) override;
-  void OnEnd(Connection& connection, uint64_t tag, const CallEnd& end) override;
-  void OnRoom(Connection& connection) override;
-
  private:
-  struct Stream {
-    Connection* connection = nullptr;
-    uint32_t id = 0;  // 0: not started
-    uint32_t watchers_to_create = 0;
-    MessageAssembler assembler;
+  struct Stream final : net::AnswerHandler {
+    void OnMessage(std::string_view message) override { load->HandleReply(this, message); }
+    void OnEnd(net::RequestEnd end) override;
+
+    WatchLoad* load = nullptr;
     std::vector<int64_t> last_version;  // by watch id, which the server counts from 0; 0: none yet
   };
-  struct Put {
+  struct Put final : net::AnswerHandler {
+    void OnMessage(std::string_view /*message*/) override {}  // its event says enough
+    void OnEnd(net::RequestEnd end) override;
+
+    WatchLoad* load = nullptr;
     uint64_t number = 0;  // 0: free
     uint64_t sent_ns = 0;
     uint32_t events_missing = 0;
     bool replied = false;
   };
 
-  void CreateWatchers(Stream* stream);
   void HandleReply(Stream* stream, std::string_view message);
-  void HandleEvent(Stream* stream, int64_t watch_id, const WatchEvent& event);
+  void HandleEvent(Stream* stream, int64_t watch_id, const WatchEvent& event, uint64_t now_ns);
   void SendPut();
   void FinishIfComplete(Put* put);
   Put* FindPut(uint64_t number);
 
-  EventLoop* const loop_;
+  Client* const client_;
   Meter* const meter_;
   const Options options_;
-  const std::string create_message_;
   PutMessages put_messages_;
-  Connection* put_connection_ = nullptr;
+  net::GrpcLink* put_link_ = nullptr;
   std::vector<Stream> streams_;
   std::vector<Put> puts_;  // by number modulo size, a power of two
   WatchReply reply_;       // reused memory
@@ -83,7 +79,6 @@ class WatchLoad : public ConnectionListener {
   uint64_t next_put_number_ = 1;
   uint64_t next_put_ns_ = UINT64_MAX;
   uint64_t puts_under_way_ = 0;
-  uint64_t puts_without_room_ = 0;
   uint64_t puts_completed_ = 0;
   bool stopping_ = false;
 };

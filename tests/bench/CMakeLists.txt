@@ -7,19 +7,15 @@ etcdd_library(
   NAME bench_canned_server
   SOURCES canned_server.cc
   HEADERS canned_server.h
-  DEPENDS etcdd_base etcdd_bench_client Threads::Threads)
+  DEPENDS etcdd_base etcdd_http2 Threads::Threads)
 etcdd_binary(NAME bench-canned-server SOURCES canned_server_main.cc DEPENDS bench_canned_server)
 
 etcdd_test(
   NAME bench_test
   SOURCES
-    connection_test.cc
-    frame_test.cc
     histogram_test.cc
-    hpack_test.cc
     load_test.cc
     messages_test.cc
-    reply_scanner_test.cc
     report_test.cc
     values_test.cc
     verify_test.cc

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <nghttp2/nghttp2.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -13,12 +14,13 @@
 #include <vector>
 
 #include "server/base/check.h"
+#include "server/net/http2/grpc_codec.h"
 
 namespace etcdd::bench {
 namespace {
 
 constexpr uint32_t kWindowUpdateBytes = 16384;
-constexpr uint16_t kSettingConcurrentStreams = 3;
+constexpr std::string_view kClientPreface = NGHTTP2_CLIENT_MAGIC;
 
 void Register(int epoll, int fd) {
   epoll_event event{};
@@ -27,16 +29,26 @@ void Register(int epoll, int fd) {
   ETCDD_CHECK(epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event) == 0);
 }
 
-void AppendFrame(FrameHeader header, std::string_view payload, std::string* out) {
+void AppendFrame(net::FrameHeader header, std::string_view payload, std::string* out) {
   header.length = static_cast<uint32_t>(payload.size());
-  AppendFrameHeader(header, out);
-  out->append(payload);
+  char bytes[net::kFrameHeaderBytes];
+  out->append(bytes, net::WriteFrameHeader(header, bytes)).append(payload);
+}
+
+void AppendBigEndian32(uint32_t value, std::string* out) {
+  char bytes[sizeof value];
+  out->append(bytes, net::WriteBigEndian32(value, bytes));
 }
 
 }  // namespace
 
 CannedServer::CannedServer(Answer answer, uint16_t port) : answer_(std::move(answer)) {
-  if (!answer_.message.empty()) AppendGrpcMessage(answer_.message, &framed_message_);
+  if (!answer_.message.empty()) {
+    framed_message_.resize(net::kMessagePrefixBytes);
+    net::WriteMessagePrefix(answer_.message.size(), framed_message_.data());
+    framed_message_ += answer_.message;
+    if (answer_.twice) framed_message_ += framed_message_;
+  }
   listener_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in address{};
   address.sin_family = AF_INET;
@@ -89,10 +101,10 @@ void CannedServer::Accept() {
   Client& client = clients_[fd];
   std::string settings;
   if (answer_.streams_max > 0) {
-    settings = {static_cast<char>(0), static_cast<char>(kSettingConcurrentStreams)};
+    settings = {static_cast<char>(0), static_cast<char>(NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS)};
     AppendBigEndian32(answer_.streams_max, &settings);
   }
-  AppendFrame({0, kSettingsFrame, 0, 0}, settings, &client.output);
+  AppendFrame({0, NGHTTP2_SETTINGS, 0, 0}, settings, &client.output);
   Register(epoll_, fd);
 }
 
@@ -107,11 +119,11 @@ bool CannedServer::Serve(int fd, Client* client) {
   if (input.substr(0, kClientPreface.size()) == kClientPreface) {
     input.remove_prefix(kClientPreface.size());
   }
-  while (input.size() >= kFrameHeaderBytes) {
-    const FrameHeader header = ParseFrameHeader(input.data());
-    if (input.size() < kFrameHeaderBytes + header.length) break;
+  while (input.size() >= net::kFrameHeaderBytes) {
+    const net::FrameHeader header = net::ReadFrameHeader(input.data());
+    if (input.size() < net::kFrameHeaderBytes + header.length) break;
     HandleFrame(header, client);
-    input.remove_prefix(kFrameHeaderBytes + header.length);
+    input.remove_prefix(net::kFrameHeaderBytes + header.length);
   }
   client->input = std::string(input);
   // Blocking: clients of these tests always read.
@@ -124,29 +136,29 @@ bool CannedServer::Serve(int fd, Client* client) {
   return true;
 }
 
-void CannedServer::HandleFrame(const FrameHeader& header, Client* client) {
-  if (header.type == kSettingsFrame && !header.Has(kAckFlag)) {
-    AppendFrame({0, kSettingsFrame, kAckFlag, 0}, "", &client->output);
+void CannedServer::HandleFrame(const net::FrameHeader& header, Client* client) {
+  if (header.type == NGHTTP2_SETTINGS && !header.Has(NGHTTP2_FLAG_ACK)) {
+    AppendFrame({0, NGHTTP2_SETTINGS, NGHTTP2_FLAG_ACK, 0}, "", &client->output);
   }
-  if (header.type != kDataFrame) return;
+  if (header.type != NGHTTP2_DATA) return;
   client->unacknowledged_bytes += header.length;
   if (client->unacknowledged_bytes >= kWindowUpdateBytes) {
     std::string bytes;
     AppendBigEndian32(client->unacknowledged_bytes, &bytes);
-    AppendFrame({0, kWindowUpdateFrame, 0, 0}, bytes, &client->output);
+    AppendFrame({0, NGHTTP2_WINDOW_UPDATE, 0, 0}, bytes, &client->output);
     client->unacknowledged_bytes = 0;
   }
-  if (answer_.keep_open || header.Has(kEndStreamFlag)) AppendAnswer(header.stream_id, client);
+  if (answer_.keep_open || header.Has(NGHTTP2_FLAG_END_STREAM)) AppendAnswer(header.stream, client);
 }
 
 // The first answer of a connection puts content-type, grpc-status and grpc-message into the
 // client's table (entries 64, 63 and 62 then), later ones refer to them, as real servers do.
-void CannedServer::AppendAnswer(uint32_t stream_id, Client* client) {
+void CannedServer::AppendAnswer(int32_t stream_id, Client* client) {
   if (answer_.keep_open) {
     if (!client->answered) {
-      AppendFrame({0, kHeadersFrame, kEndHeadersFlag, stream_id}, "\x88", &client->output);
+      AppendFrame({0, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, stream_id}, "\x88", &client->output);
     }
-    AppendFrame({0, kDataFrame, 0, stream_id}, framed_message_, &client->output);
+    AppendFrame({0, NGHTTP2_DATA, 0, stream_id}, framed_message_, &client->output);
     client->answered = true;
     return;
   }
@@ -161,11 +173,11 @@ void CannedServer::AppendAnswer(uint32_t stream_id, Client* client) {
                std::string("\x40\x0c" "grpc-message\x00", 15);
   }
   client->answered = true;
-  AppendFrame({0, kHeadersFrame, kEndHeadersFlag, stream_id}, headers, &client->output);
+  AppendFrame({0, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, stream_id}, headers, &client->output);
   if (!framed_message_.empty()) {
-    AppendFrame({0, kDataFrame, 0, stream_id}, framed_message_, &client->output);
+    AppendFrame({0, NGHTTP2_DATA, 0, stream_id}, framed_message_, &client->output);
   }
-  AppendFrame({0, kHeadersFrame, kEndHeadersFlag | kEndStreamFlag, stream_id}, trailers,
+  AppendFrame({0, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS | NGHTTP2_FLAG_END_STREAM, stream_id}, trailers,
               &client->output);
 }
 

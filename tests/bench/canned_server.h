@@ -10,7 +10,7 @@
 #include <string_view>
 #include <thread>
 
-#include "cmd/etcdd-bench/frame.h"
+#include "server/net/http2/http2_frame.h"
 
 namespace etcdd::bench {
 
@@ -21,6 +21,7 @@ class CannedServer {
     char grpc_status = '0';     // one digit
     uint32_t streams_max = 0;   // SETTINGS_MAX_CONCURRENT_STREAMS; 0: not sent
     bool keep_open = false;     // answer each message of a stream, never end it
+    bool twice = false;         // the message comes two times
   };
 
   // Listens on a port of 127.0.0.1 chosen by the system (`port` 0) and starts.
@@ -41,8 +42,8 @@ class CannedServer {
   void Run();
   void Accept();
   bool Serve(int fd, Client* client);
-  void HandleFrame(const FrameHeader& header, Client* client);
-  void AppendAnswer(uint32_t stream_id, Client* client);
+  void HandleFrame(const net::FrameHeader& header, Client* client);
+  void AppendAnswer(int32_t stream_id, Client* client);
 
   const Answer answer_;
   std::string framed_message_;

@@ -68,6 +68,18 @@ TEST(Load, MissingMessagesAreErrors) {
   EXPECT_GT(report->Find("errors").value_or(0), 10);
 }
 
+TEST(Load, OnlyAStreamedReplyMayHaveSeveralMessages) {
+  const CannedServer server({.message = kHeader, .twice = true});
+  Options options = ShortRun(server, "put");
+  const auto put = RunOp(options);
+  ASSERT_TRUE(put.ok()) << put.status();
+  EXPECT_GT(put->Find("errors").value_or(0), 10);
+  options.op = "page-stream";
+  const auto streamed = RunOp(options);
+  ASSERT_TRUE(streamed.ok()) << streamed.status();
+  EXPECT_EQ(streamed->Find("errors"), 0);
+}
+
 TEST(Load, FailedCallsAreErrors) {
   const CannedServer server({.message = kHeader, .grpc_status = '8'});
   const auto report = RunOp(ShortRun(server, "put"));

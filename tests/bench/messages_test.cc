@@ -6,19 +6,13 @@
 #include <map>
 #include <string>
 
-#include "cmd/etcdd-bench/frame.h"
+#include "proto/rpc.pb.h"
 #include "server/base/coding.h"
 
 namespace etcdd::bench {
 namespace {
 
 using std::string_literals::operator""s;
-
-std::string Framed(const std::string& message) {
-  std::string framed;
-  AppendGrpcMessage(message, &framed);
-  return framed;
-}
 
 std::string Stamp(uint64_t value) {
   return std::string(reinterpret_cast<const char*>(&value), sizeof value);
@@ -33,31 +27,30 @@ TEST(Keys, AreFixedLengthAndOrderedLikeTheirNumbers) {
 TEST(RequestTemplate, PutHoldsKeyAndStamp) {
   RequestTemplate put = RequestTemplate::Put(4, 10);
   const auto with_tail = [](std::string_view head) { return std::string(head) + "89"; };
-  EXPECT_EQ(with_tail(put.Fill(7, 42)), Framed("\x0a\x04k007\x12\x0a" + Stamp(42) + "89"));
-  EXPECT_EQ(with_tail(put.Fill(999, 1)), Framed("\x0a\x04k999\x12\x0a" + Stamp(1) + "89"));
+  EXPECT_EQ(with_tail(put.Fill(7, 42)), "\x0a\x04k007\x12\x0a" + Stamp(42) + "89");
+  EXPECT_EQ(with_tail(put.Fill(999, 1)), "\x0a\x04k999\x12\x0a" + Stamp(1) + "89");
 }
 
 TEST(RequestTemplate, PutOfALargeValueIsOnlyItsHead) {
   RequestTemplate put = RequestTemplate::Put(4, 1500000);
   const std::string head(put.Fill(7, 42));
-  EXPECT_EQ(head.substr(5), "\x0a\x04k007\x12\xe0\xc6\x5b" + Stamp(42));
-  EXPECT_EQ(ReadBigEndian32(head.data() + 1), head.size() - 5 + 1500000 - 8);
+  EXPECT_EQ(head, "\x0a\x04k007\x12\xe0\xc6\x5b" + Stamp(42));
 }
 
 TEST(RequestTemplate, RangeOfOneKeyHasNoEnd) {
-  EXPECT_EQ(RequestTemplate::Range(4, 1, false).Fill(7, 0), Framed("\x0a\x04k007"));
-  EXPECT_EQ(RequestTemplate::Range(4, 1, true).Fill(7, 0), Framed("\x0a\x04k007\x38\x01"));
+  EXPECT_EQ(RequestTemplate::Range(4, 1, false).Fill(7, 0), "\x0a\x04k007");
+  EXPECT_EQ(RequestTemplate::Range(4, 1, true).Fill(7, 0), "\x0a\x04k007\x38\x01");
 }
 
 TEST(RequestTemplate, RangeOfManyKeysEndsThatManyNumbersLater) {
   RequestTemplate range = RequestTemplate::Range(5, 1000, false);
-  EXPECT_EQ(range.Fill(7, 0), Framed("\x0a\x05k0007\x12\x05k1007"));
-  EXPECT_EQ(range.Fill(8999, 0), Framed("\x0a\x05k8999\x12\x05k9999"));
+  EXPECT_EQ(range.Fill(7, 0), "\x0a\x05k0007\x12\x05k1007");
+  EXPECT_EQ(range.Fill(8999, 0), "\x0a\x05k8999\x12\x05k9999");
 }
 
 TEST(RequestTemplate, APageGoesOnBehindItsLimit) {
   RequestTemplate page = RequestTemplate::Page(4, 500, true);
-  EXPECT_EQ(page.Fill(7, 0), Framed("\x0a\x04k007\x12\x01l\x18\xf4\x03\x38\x01"));
+  EXPECT_EQ(page.Fill(7, 0), "\x0a\x04k007\x12\x01l\x18\xf4\x03\x38\x01");
 }
 
 TEST(RequestTemplate, TxnComparesThenPutsOrGets) {
@@ -67,23 +60,20 @@ TEST(RequestTemplate, TxnComparesThenPutsOrGets) {
   const std::string failure = "\x0a\x06\x0a\x04k005"s;
   const std::string success = "\x12\x12\x0a\x04k005\x12\x0a" + Stamp(9) + "89";
   EXPECT_EQ(std::string(txn.Fill(5, 9)) + "89",
-            Framed("\x0a\x0a" + compare + "\x1a\x08" + failure + "\x12\x14" + success));
+            "\x0a\x0a" + compare + "\x1a\x08" + failure + "\x12\x14" + success);
 }
 
 TEST(Messages, SmallRequests) {
-  EXPECT_EQ(LeaseGrantMessage(60), Framed("\x08\x3c"));
-  EXPECT_EQ(LeaseKeepAliveMessage(300), Framed("\x08\xac\x02"));
-  EXPECT_EQ(CompactMessage(5, true), Framed("\x08\x05\x10\x01"));
-  EXPECT_EQ(WatchCreateMessage("key"), Framed("\x0a\x05\x0a\x03key"));
+  EXPECT_EQ(LeaseGrantMessage(60), "\x08\x3c");
+  etcdserverpb::LeaseKeepAliveRequest renewal;
+  renewal.set_id(300);
+  EXPECT_EQ(LeaseIdMessage(300), renewal.SerializeAsString());
+  EXPECT_EQ(LeaseIdMessage(300), "\x08\xac\x02");
 }
 
 TEST(ReplyMatches, WantsExactlyWhatWasAskedFor) {
   const std::string header = "\x0a\x02\x18\x05";
-  const auto matches = [](const Expectation& expected, const std::string& message) {
-    ReplyScanner scanner;
-    scanner.Feed(Framed(message));
-    return ReplyMatches(expected, scanner);
-  };
+  const auto matches = ReplyMatches;
   EXPECT_TRUE(matches({Expectation::kPutReply, 0}, header));
   EXPECT_FALSE(matches({Expectation::kPutReply, 0}, "")) << "no header";
   EXPECT_TRUE(matches({Expectation::kRangeReply, 1}, header + "\x12\x01x\x20\x01"));
@@ -97,39 +87,22 @@ TEST(ReplyMatches, WantsExactlyWhatWasAskedFor) {
   EXPECT_FALSE(matches({Expectation::kLeaseGrantReply, 0}, header + "\x18\x3c")) << "no id";
 }
 
-TEST(ReplyMatches, WantsOneMessage) {
-  ReplyScanner none;
-  EXPECT_FALSE(ReplyMatches({Expectation::kPutReply, 0}, none));
-  ReplyScanner two;
-  two.Feed(Framed("\x0a\x01x") + Framed(""));
-  EXPECT_FALSE(ReplyMatches({Expectation::kPutReply, 0}, two));
+TEST(ReplyMatches, SeesMalformedReplies) {
+  const auto matches = [](const std::string& rest) {
+    return ReplyMatches({Expectation::kPutReply, 0}, "\x0a\x01x" + rest);
+  };
+  EXPECT_TRUE(matches(""));
+  EXPECT_FALSE(matches("\x0a\x01x")) << "two headers";
+  EXPECT_FALSE(matches("\x12\x05x")) << "content beyond the message";
+  EXPECT_FALSE(matches("\x12")) << "a tag alone";
+  EXPECT_FALSE(matches("\x11xxxxxxxx")) << "a fixed64 field";
+  EXPECT_FALSE(matches(std::string(12, '\xff'))) << "an endless varint";
 }
 
 TEST(HeaderRevision, IsFieldThreeOfFieldOne) {
   EXPECT_EQ(HeaderRevision("\x0a\x05\x08\x01\x18\xac\x02"), 300);
   EXPECT_EQ(HeaderRevision("\x20\x01"), std::nullopt);
   EXPECT_EQ(HeaderRevision(""), std::nullopt);
-}
-
-TEST(RangeReply, HasItsKeyValues) {
-  const std::string first = "\x0a\x01" "a\x18\x05\x2a\x02xy";
-  const std::string message = "\x0a\x02\x18\x05\x12\x09" + first + "\x12\x03\x0a\x01" "b\x20\x02";
-  const auto kvs = ParseRangeReply(message);
-  ASSERT_TRUE(kvs.has_value());
-  ASSERT_EQ(kvs->size(), 2u);
-  EXPECT_EQ((*kvs)[0].key, "a");
-  EXPECT_EQ((*kvs)[0].mod_revision, 5);
-  EXPECT_EQ((*kvs)[0].value, "xy");
-  EXPECT_EQ((*kvs)[1].key, "b");
-  EXPECT_FALSE(ParseRangeReply(message.substr(0, 10)).has_value());
-}
-
-TEST(LeaseReply, HasIdAndTtl) {
-  const auto reply = ParseLeaseReply("\x0a\x02\x18\x05\x10\xac\x02\x18\x3c");
-  ASSERT_TRUE(reply.has_value());
-  EXPECT_EQ(reply->id, 300);
-  EXPECT_EQ(reply->ttl_s, 60);
-  EXPECT_FALSE(ParseLeaseReply("\x10").has_value());
 }
 
 TEST(WatchReply, KnowsCreationEventsAndCancel) {

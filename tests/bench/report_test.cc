@@ -38,7 +38,7 @@ TEST(Report, JsonIsFlatWithTextsFirst) {
   report.Add("rate", 1234.5);
   report.AddText("op", "put \"x\"\n");
   report.Add("ops", 3);
-  EXPECT_EQ(report.ToJson(), "{\"op\":\"put \\\"x\\\"\\u000a\",\"rate\":1234.5000,\"ops\":3}\n");
+  EXPECT_EQ(report.ToJson(), "{\"op\":\"put \\\"x\\\"\\n\",\"rate\":1234.5000,\"ops\":3}\n");
   EXPECT_EQ(report.Find("ops"), 3);
   EXPECT_EQ(report.Find("p50_us"), std::nullopt);
 }

@@ -4,7 +4,6 @@
 # Parsers whose libraries would bring RocksDB, gRPC and the whole member into a build for fuzzing.
 set(parsers
     ${PROJECT_SOURCE_DIR}/mvcc/backend/rocks_manifest.cc
-    ${PROJECT_SOURCE_DIR}/proxy/grpc_link.cc
     ${PROJECT_SOURCE_DIR}/server/discovery/dns_resolver.cc
     ${PROJECT_SOURCE_DIR}/server/discovery/srv.cc
     ${PROJECT_SOURCE_DIR}/server/healing/damage_note.cc

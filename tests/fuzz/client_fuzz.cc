@@ -1,4 +1,4 @@
-// What servers answer to our clients: the one for HTTP/1.1, the proxy's for gRPC, and the resolver.
+// What servers answer to our clients: the one for HTTP/1.1, the one for gRPC, and the resolver.
 // The first byte says in which pieces an answer arrives; they make no difference.
 
 #include <sys/epoll.h>
@@ -13,10 +13,10 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/grpc_link.h"
 #include "server/base/check.h"
 #include "server/discovery/dns_resolver.h"
 #include "server/net/http1/http1_client.h"
+#include "server/net/http2/grpc_link.h"
 #include "tests/fuzz/driver.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/temp_dir.h"
@@ -163,12 +163,12 @@ bool FuzzHttp1Client(std::string_view input) {
 
 constexpr size_t kLinkMessageBytesMax = 1000;
 
-struct GrpcAnswer final : proxy::AnswerHandler {
+struct GrpcAnswer final : net::AnswerHandler {
   void OnMessage(std::string_view message) override {
     ETCDD_CHECK(!over && message.size() <= kLinkMessageBytesMax);
     messages.emplace_back(message);
   }
-  void OnEnd(proxy::RequestEnd end) override {
+  void OnEnd(net::RequestEnd end) override {
     ETCDD_CHECK(!std::exchange(over, true));
     ETCDD_CHECK(!end.status.ok() || (!end.lost && !end.untouched));
     ok = end.status.ok();
@@ -179,9 +179,9 @@ struct GrpcAnswer final : proxy::AnswerHandler {
   bool ok = false;
 };
 
-struct LinkOwner final : proxy::GrpcLink::Owner {
-  void OnLinkReady(proxy::GrpcLink*) override { ETCDD_CHECK(!std::exchange(was_ready, true)); }
-  void OnLinkClosing(proxy::GrpcLink*, const absl::Status&, bool over) override {
+struct LinkOwner final : net::GrpcLink::Owner {
+  void OnLinkReady(net::GrpcLink*) override { ETCDD_CHECK(!std::exchange(was_ready, true)); }
+  void OnLinkClosing(net::GrpcLink*, const absl::Status&, bool over) override {
     ETCDD_CHECK(!std::exchange(is_over, over));
   }
 
@@ -189,7 +189,8 @@ struct LinkOwner final : proxy::GrpcLink::Owner {
   bool is_over = false;
 };
 
-// The answers to a request that is sent whole, to one that stays open, and to one that is held.
+// The answers to a request that is sent whole, to one that stays open, and to one that is held and
+// waits for its window.
 std::array<GrpcAnswer, 3> AskOverLink(std::string_view frames, size_t step) {
   static const FakeClock clock;
   static net::EventLoop loop(&clock);
@@ -197,16 +198,19 @@ std::array<GrpcAnswer, 3> AskOverLink(std::string_view frames, size_t step) {
   ScriptedServer server(&loop);
   LinkOwner owner;
   std::array<GrpcAnswer, 3> answers;
-  proxy::GrpcLink link(&loop, &buffer, &owner, server.NewStream(),
+  net::GrpcLink link(&loop, &buffer, &owner, server.NewStream(),
                        {"member:2379", false, kLinkMessageBytesMax});
   constexpr std::string_view kSettings("\0\0\0\4\0\0\0\0\0", 9);
   server.Say(kSettings, kSettings.size());
-  const proxy::RequestStart start{"/etcdserverpb.KV/Range", {}};
+  const net::RequestStart start{"/etcdserverpb.KV/Range", {}};
   const int32_t whole = link.Open(start, &answers[0]);
   link.Send(whole, "request");
   link.CloseSend(whole);
   link.Send(link.Open(start, &answers[1]), "first");
-  link.Hold(link.Open(start, &answers[2]), true);
+  static const std::string kLong(70'000, 'v');
+  const int32_t held = link.Open(start, &answers[2]);
+  link.Hold(held, true);
+  link.Send(held, "head", kLong);
   loop.RunTurn(absl::ZeroDuration());
   server.Say(frames, step);
   server.HangUp();

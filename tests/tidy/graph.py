@@ -63,7 +63,7 @@ OURS = {
         "server/rpc/methods.h"],
     "cmd/etcdd/": ["server/", "proxy/"],
     "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/"],
-    "cmd/etcdd-bench/": ["server/base/", "server/os/", "proto/"],
+    "cmd/etcdd-bench/": ["server/base/", "server/net/", "server/os/", "proto/"],
     "tests/": [""],
     "tests/support/": _FLOOR,
 }

@@ -32,3 +32,9 @@ etcdd_library(
     ZLIB::ZLIB
     etcdd_event_loop
     etcdd_http1)
+
+etcdd_library(
+  NAME etcdd_grpc_link
+  SOURCES grpc_link.cc
+  HEADERS grpc_link.h
+  DEPENDS etcdd_http2)

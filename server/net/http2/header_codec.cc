@@ -11,9 +11,9 @@
 namespace etcdd::net {
 namespace {
 
-// Blocks remembered per connection, and the longest of them: ten fields of one byte are usual.
+// Blocks remembered per connection, and the longest of them: ten references and a path.
 constexpr size_t kKnownBlocksMax = 8;
-constexpr size_t kKnownBlockBytesMax = 32;
+constexpr size_t kKnownBlockBytesMax = 48;
 // Each of its bytes may stand for the whole table.
 constexpr size_t kKnownHeadBytesMax = 4 << 10;
 // What nghttp2 allocates for an entry of the table, beside the size that HPACK counts.
@@ -24,6 +24,7 @@ constexpr size_t kFieldBytesMax = 64 << 10;
 // HPACK's tables: the static one ends at 61, the newest dynamic entry is 62.
 constexpr int kFirstDynamicIndex = 62;
 constexpr uint32_t kNoName = 0;
+constexpr uint32_t kPathName = 4;
 constexpr uint32_t kStatusName = 8;
 constexpr uint32_t kContentTypeName = 31;
 constexpr char kStatus200 = static_cast<char>(0x88);
@@ -34,13 +35,19 @@ constexpr char kEmptyTable = 0x20;
 // The table's size until the client says otherwise. Our two entries need a fraction of it.
 constexpr uint32_t kDefaultTableBytes = 4096;
 
-// Bytes 0x81 to 0xfe are each a reference to one field: such a block reads the table and leaves it
-// as it is.
+// Whether the block only refers to the table, and so leaves it as it is. The path may stand in it:
+// nghttp2's clients never put that into the table.
 bool OnlyReferences(std::string_view block) {
-  return std::all_of(block.begin(), block.end(), [](char c) {
-    const auto byte = static_cast<uint8_t>(c);
-    return byte > 0x80 && byte < 0xff;
-  });
+  HpackField field;
+  while (!block.empty()) {
+    const auto first = static_cast<uint8_t>(block.front());
+    if (first > 0x80 && first < 0xff) {
+      block.remove_prefix(1);
+    } else if (first != kPathName || !TakeHpackField(&block, &field)) {
+      return false;
+    }
+  }
+  return true;
 }
 
 // An integer behind `pattern`, which leaves `bits` bits of its byte free.

@@ -48,6 +48,7 @@ etcdd_test(
     tls_stream_test.cc
     websocket_test.cc
   DEPENDS net_test_support)
+etcdd_test(NAME grpc_link_test SOURCES grpc_link_test.cc DEPENDS etcdd_grpc_link)
 etcdd_test(NAME certificate_test SOURCES certificate_forms_test.cc DEPENDS net_test_support)
 etcdd_test(
   NAME net_memory_test

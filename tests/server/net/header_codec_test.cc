@@ -161,6 +161,17 @@ TEST(HeaderDecoderTest, BrokenLongFields) {
   EXPECT_FALSE(decodes("\x7f\xff\xff\xff\xff\xff\x0f" + text)) << "a number without end";
 }
 
+TEST(HeaderDecoderTest, ABlockWithItsPathIsDecodedOnce) {
+  HeaderDecoder decoder;
+  const std::string block = "\x83\x86\x04\x06/a.B/C";
+  const auto head = decoder.Decode(block);
+  ASSERT_NE(head, nullptr);
+  EXPECT_EQ(decoder.Decode("\x83\x86\x04\x06/a.B/D")->path(), "/a.B/D");
+  EXPECT_EQ(decoder.Decode(block), head);
+  ASSERT_NE(decoder.Decode("\x83\x86\x44\x06/a.B/C"), nullptr);
+  EXPECT_NE(decoder.Decode(block), head) << "the table has changed";
+}
+
 TEST(HeaderDecoderTest, KnownBlocksFollowTheTable) {
   nghttp2_hd_deflater* deflater = nullptr;
   ASSERT_EQ(nghttp2_hd_deflate_new(&deflater, 4096), 0);

@@ -1,7 +1,8 @@
 #pragma once
 
 // The client side of gRPC: one HTTP/2 connection to one member, with any number of requests on it.
-// The protocol is libnghttp2's; this adds messages, statuses, and the loop.
+// The protocol is libnghttp2's; this adds messages, statuses, and the loop. It is for programs that
+// pay for each request, the proxy and the load generator; others use server/client (ADR 0018).
 //
 // Confined to the loop.
 
@@ -9,10 +10,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "server/net/byte_stream.h"
@@ -23,15 +24,10 @@
 
 struct nghttp2_session;
 
-namespace etcdd::proxy {
+namespace etcdd::net {
 
-// From the first byte to the member's first frame, a TLS handshake included.
-inline constexpr absl::Duration kGreetingWaitMax = absl::Seconds(10);
 // Request bytes of one connection beyond which they wait in their requests.
 inline constexpr size_t kUnsentBytesMax = 512 << 10;
-// Reply bytes that a member may send of one request, and of all, before any was taken.
-inline constexpr int32_t kReplyWindowBytes = 1 << 20;
-inline constexpr int32_t kRepliesWindowBytes = 64 << 20;
 
 // How a request begins.
 struct RequestStart {
@@ -61,7 +57,7 @@ class AnswerHandler {
   ~AnswerHandler() = default;
 };
 
-class GrpcLink final : private net::IoHandler {
+class GrpcLink final : private IoHandler {
  public:
   class Owner {
    public:
@@ -80,16 +76,25 @@ class GrpcLink final : private net::IoHandler {
     std::string authority;  // "host:port"
     bool tls = false;
     size_t message_bytes_max = INT32_MAX;  // of a reply
+    // From the first byte to the member's first frame, a TLS handshake included.
+    absl::Duration greeting_wait_max = absl::Seconds(10);
     // A member that sends nothing for so long is asked whether it is there, and has so long to say
     // so. Infinite: it is not asked.
     absl::Duration ping_after = absl::InfiniteDuration();
     absl::Duration ping_wait_max = absl::Seconds(20);
     bool ping_without_requests = false;
+    // Reply bytes that a member may send of one request, and of all, before any was taken.
+    int32_t reply_window_bytes = 1 << 20;
+    int32_t replies_window_bytes = 64 << 20;  // at least 65535
+    std::string user_agent = {};              // empty: none
+    // Output leaves after each read, not only at the end of the turn. Where replies lead to new
+    // requests, the member then works while other links are read.
+    bool write_after_read = false;
   };
 
   // `loop`, `buffer` (scratch of the loop) and `owner` must outlive the link.
-  GrpcLink(net::EventLoop* loop, const net::ReceiveBuffer* buffer, Owner* owner,
-           std::unique_ptr<net::ByteStream> stream, Options options);
+  GrpcLink(EventLoop* loop, const ReceiveBuffer* buffer, Owner* owner,
+           std::unique_ptr<ByteStream> stream, Options options);
   ~GrpcLink();
   GrpcLink(const GrpcLink&) = delete;
   GrpcLink& operator=(const GrpcLink&) = delete;
@@ -101,19 +106,21 @@ class GrpcLink final : private net::IoHandler {
 
   // Begins a request and returns its id. `handler` must live until OnEnd or Cancel; it is not
   // called from within Open, but the owner's OnLinkClosing may be. Requires: ready().
+  // Requests above the member's limit of streams wait for their turn.
   int32_t Open(const RequestStart& start, AnswerHandler* handler);
-  // Both do nothing for a request that has ended.
-  void Send(int32_t id, std::string_view message);
+  // Both do nothing for a request that has ended. A request's last message may end in a `tail`,
+  // which is not copied and must stay until the request ends.
+  void Send(int32_t id, std::string_view message, std::string_view tail = {});
   void CloseSend(int32_t id);
   // Ends a request without a further call of its handler.
   void Cancel(int32_t id);
-  // While held, the member sends about kReplyWindowBytes more of this answer; they are delivered.
+  // While held, the member sends about reply_window_bytes more of this answer; they are delivered.
   void Hold(int32_t id, bool hold);
 
  private:
   struct Request;
   struct Callbacks;
-  struct Hook final : net::TurnHook {
+  struct Hook final : TurnHook {
     Hook(GrpcLink* l, void (GrpcLink::*m)()) : link(l), method(m) {}
     void OnTurn() override { (link->*method)(); }
     GrpcLink* const link;
@@ -130,26 +137,28 @@ class GrpcLink final : private net::IoHandler {
   void TakeData(Request* request, std::string_view bytes);
   void GiveBack(Request* request);
   void EndRequest(Request* request, RequestEnd end);
+  void OnAnswerEnded(int32_t id);
   void OnStreamClosed(int32_t id, uint32_t error_code);
   void NoteReady();
   void BeginClosing(const absl::Status& why);
   void Fail(const absl::Status& why);
 
-  net::EventLoop* const loop_;
-  const net::ReceiveBuffer* const buffer_;
+  EventLoop* const loop_;
+  const ReceiveBuffer* const buffer_;
   Owner* const owner_;
   const Options options_;
-  const std::unique_ptr<net::ByteStream> stream_;
+  const std::unique_ptr<ByteStream> stream_;
   nghttp2_session* session_ = nullptr;
-  std::unordered_map<int32_t, std::unique_ptr<Request>> requests_;
-  net::OutputBuffer output_;
+  absl::flat_hash_map<int32_t, std::unique_ptr<Request>> requests_;
+  OutputBuffer output_;
   bool ready_ = false;
   bool closing_ = false;  // no new requests
   bool over_ = false;
   bool pinged_ = false;
+  bool hung_up_ = false;  // no further event will tell of the end of the input
   Hook read_hook_;
   Hook flush_hook_;
-  net::Timer silence_timer_;
+  Timer silence_timer_;
 };
 
-}  // namespace etcdd::proxy
+}  // namespace etcdd::net

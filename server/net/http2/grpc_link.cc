@@ -1,12 +1,12 @@
-#include "proxy/grpc_link.h"
+#include "server/net/http2/grpc_link.h"
 
 #include <nghttp2/nghttp2.h>
+#include <sys/epoll.h>
 
 #include <algorithm>
-#include <cstring>
-#include <deque>
 #include <optional>
 
+#include "absl/container/inlined_vector.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
@@ -14,7 +14,7 @@
 #include "server/net/http2/message_reader.h"
 #include "server/net/limits.h"
 
-namespace etcdd::proxy {
+namespace etcdd::net {
 namespace {
 
 // Reads in a turn before other connections get theirs.
@@ -32,11 +32,16 @@ std::string_view Text(const uint8_t* data, size_t size) {
   return {reinterpret_cast<const char*>(data), size};
 }
 
-nghttp2_nv Field(std::string_view name, std::string_view value) {
+nghttp2_nv Field(std::string_view name, std::string_view value, uint8_t flags = 0) {
   const auto bytes = [](std::string_view text) {
     return const_cast<uint8_t*>(reinterpret_cast<const uint8_t*>(text.data()));
   };
-  return {bytes(name), bytes(value), name.size(), value.size(), NGHTTP2_NV_FLAG_NONE};
+  return {bytes(name), bytes(value), name.size(), value.size(), flags};
+}
+
+// One whose name and value outlive the session.
+nghttp2_nv LastingField(std::string_view name, std::string_view value) {
+  return Field(name, value, NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE);
 }
 
 // "grpc-timeout" in the finest unit that holds it, rounded up.
@@ -81,16 +86,19 @@ absl::Status StatusOfReset(uint32_t error_code) {
 struct GrpcLink::Request {
   explicit Request(AnswerHandler* h) : handler(h) {}
 
+  bool has_unsent() const { return !output.empty() || !tail.empty(); }
+
   int32_t id = 0;
   AnswerHandler* handler;  // null once it was told the end
 
   // Towards the member.
-  std::deque<std::string> unsent;
-  size_t front_sent = 0;
+  std::string output;  // messages with their prefixes; empty once all of it is sent
+  size_t output_sent = 0;
+  std::string_view tail;  // follows the output
   bool send_closed = false;
 
   // From it.
-  net::MessageReader reader;
+  MessageReader reader;
   std::string http_status;
   std::optional<int> code;
   std::string message;
@@ -115,8 +123,8 @@ struct GrpcLink::Callbacks {
       const bool number = absl::SimpleAtoi(absl::string_view(text.data(), text.size()), &code);
       request->code = number ? code : static_cast<int>(absl::StatusCode::kUnknown);
     }
-    if (field == "grpc-message") request->message = net::PercentDecode(text);
-    if (field == "grpc-status-details-bin") request->details = net::DecodeBinaryHeader(text);
+    if (field == "grpc-message") request->message = PercentDecode(text);
+    if (field == "grpc-status-details-bin") request->details = DecodeBinaryHeader(text);
     return 0;
   }
 
@@ -135,6 +143,9 @@ struct GrpcLink::Callbacks {
     if (frame->hd.type == NGHTTP2_GOAWAY) {
       Link(user_data)->BeginClosing(absl::UnavailableError("the member closes the connection"));
     }
+    if (frame->hd.stream_id != 0 && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
+      Link(user_data)->OnAnswerEnded(frame->hd.stream_id);
+    }
     return 0;
   }
 
@@ -147,25 +158,24 @@ struct GrpcLink::Callbacks {
   static ssize_t Read(nghttp2_session*, int32_t, uint8_t* out, size_t capacity, uint32_t* flags,
                       nghttp2_data_source* source, void*) {
     auto* const request = static_cast<Request*>(source->ptr);
-    size_t written = 0;
-    while (written < capacity && !request->unsent.empty()) {
-      const std::string& front = request->unsent.front();
-      const size_t count = std::min(capacity - written, front.size() - request->front_sent);
-      std::memcpy(out + written, front.data() + request->front_sent, count);
-      written += count;
-      request->front_sent += count;
-      if (request->front_sent < front.size()) break;
-      request->unsent.pop_front();
-      request->front_sent = 0;
+    char* const into = reinterpret_cast<char*>(out);
+    const size_t of_output = request->output.copy(into, capacity, request->output_sent);
+    request->output_sent += of_output;
+    if (request->output_sent == request->output.size()) {
+      std::string().swap(request->output);
+      request->output_sent = 0;
     }
-    if (request->unsent.empty() && request->send_closed) *flags |= NGHTTP2_DATA_FLAG_EOF;
+    const size_t of_tail = request->tail.copy(into + of_output, capacity - of_output);
+    request->tail.remove_prefix(of_tail);
+    const size_t written = of_output + of_tail;
+    if (!request->has_unsent() && request->send_closed) *flags |= NGHTTP2_DATA_FLAG_EOF;
     if (written == 0 && (*flags & NGHTTP2_DATA_FLAG_EOF) == 0) return NGHTTP2_ERR_DEFERRED;
     return static_cast<ssize_t>(written);
   }
 };
 
-GrpcLink::GrpcLink(net::EventLoop* loop, const net::ReceiveBuffer* buffer, Owner* owner,
-                   std::unique_ptr<net::ByteStream> stream, Options options)
+GrpcLink::GrpcLink(EventLoop* loop, const ReceiveBuffer* buffer, Owner* owner,
+                   std::unique_ptr<ByteStream> stream, Options options)
     : loop_(loop),
       buffer_(buffer),
       owner_(owner),
@@ -187,18 +197,18 @@ GrpcLink::GrpcLink(net::EventLoop* loop, const net::ReceiveBuffer* buffer, Owner
   nghttp2_option_set_no_auto_window_update(option, 1);
   nghttp2_option_set_peer_max_concurrent_streams(option, UINT32_MAX);
   // What a member takes and says passes through: a long token, an error that ends in a blank.
-  nghttp2_option_set_max_send_header_block_length(option, net::kHeaderBlockBytesMax);
+  nghttp2_option_set_max_send_header_block_length(option, kHeaderBlockBytesMax);
   nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
   ETCDD_CHECK(nghttp2_session_client_new2(&session_, made, this, option) == 0);
   const nghttp2_settings_entry settings[] = {
       {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
-      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, static_cast<uint32_t>(kReplyWindowBytes)}};
+      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, static_cast<uint32_t>(options_.reply_window_bytes)}};
   ETCDD_CHECK(nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings, std::size(settings)) ==
               0);
   ETCDD_CHECK(nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0,
-                                                    kRepliesWindowBytes) == 0);
+                                                    options_.replies_window_bytes) == 0);
   stream_->Watch(loop_, this);
-  WatchSilence(kGreetingWaitMax);
+  WatchSilence(options_.greeting_wait_max);
   WantFlush();
 }
 
@@ -217,14 +227,17 @@ GrpcLink::~GrpcLink() {
 int32_t GrpcLink::Open(const RequestStart& start, AnswerHandler* handler) {
   ETCDD_CHECK(ready());
   auto request = std::make_unique<Request>(handler);
-  request->reader.Reset(options_.message_bytes_max, net::MessageEncoding::kIdentity, "identity");
-  std::vector<nghttp2_nv> fields = {Field(":method", "POST"),
-                                    Field(":scheme", options_.tls ? "https" : "http"),
-                                    Field(":path", start.method),
-                                    Field(":authority", options_.authority),
-                                    Field("content-type", "application/grpc"),
-                                    Field("user-agent", "etcdd-proxy"),
-                                    Field("te", "trailers")};
+  request->reader.Reset(options_.message_bytes_max, MessageEncoding::kIdentity, "identity");
+  absl::InlinedVector<nghttp2_nv, 12> fields = {
+      LastingField(":method", "POST"),
+      LastingField(":scheme", options_.tls ? "https" : "http"),
+      Field(":path", start.method),
+      LastingField(":authority", options_.authority),
+      LastingField("content-type", "application/grpc"),
+      LastingField("te", "trailers")};
+  if (!options_.user_agent.empty()) {
+    fields.push_back(LastingField("user-agent", options_.user_agent));
+  }
   std::string timeout;
   if (start.deadline != absl::InfiniteDuration()) {
     timeout = TimeoutText(start.deadline - loop_->now());
@@ -255,13 +268,19 @@ GrpcLink::Request* GrpcLink::Find(int32_t id) const {
   return found == requests_.end() ? nullptr : found->second.get();
 }
 
-void GrpcLink::Send(int32_t id, std::string_view message) {
+void GrpcLink::Send(int32_t id, std::string_view message, std::string_view tail) {
   Request* const request = Find(id);
   if (request == nullptr || over_) return;
-  std::string framed(net::kMessagePrefixBytes, '\0');
-  net::WriteMessagePrefix(message.size(), framed.data());
-  framed.append(message);
-  request->unsent.push_back(std::move(framed));
+  ETCDD_CHECK(request->tail.empty());
+  std::string& output = request->output;
+  // The output of a stream that is always behind must not grow for ever.
+  if (request->output_sent > output.size() / 2) {
+    output.erase(0, std::exchange(request->output_sent, 0));
+  }
+  char prefix[kMessagePrefixBytes];
+  WriteMessagePrefix(message.size() + tail.size(), prefix);
+  output.append(prefix, sizeof prefix).append(message);
+  request->tail = tail;
   nghttp2_session_resume_data(session_, id);
   WantFlush();
 }
@@ -278,6 +297,8 @@ void GrpcLink::Cancel(int32_t id) {
   Request* const request = Find(id);
   if (request == nullptr) return;
   request->handler = nullptr;
+  request->tail = {};
+  request->send_closed = false;  // what is cut short must not look whole
   if (over_) return;
   nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_CANCEL);
   WantFlush();
@@ -302,8 +323,8 @@ void GrpcLink::TakeData(Request* request, std::string_view bytes) {
     std::string_view message;
     absl::Status error;
     const auto outcome = request->reader.Next(&bytes, &message, &error);
-    if (outcome == net::MessageReader::Outcome::kNeedMore) break;
-    if (outcome == net::MessageReader::Outcome::kError) {
+    if (outcome == MessageReader::Outcome::kNeedMore) break;
+    if (outcome == MessageReader::Outcome::kError) {
       const int32_t id = request->id;
       EndRequest(request, {std::move(error), false, false});
       return Cancel(id);
@@ -316,6 +337,13 @@ void GrpcLink::TakeData(Request* request, std::string_view bytes) {
 void GrpcLink::EndRequest(Request* request, RequestEnd end) {
   AnswerHandler* const handler = std::exchange(request->handler, nullptr);
   if (handler != nullptr) handler->OnEnd(std::move(end));
+}
+
+// The member has answered before it had the whole request, and may never ask for the rest.
+void GrpcLink::OnAnswerEnded(int32_t id) {
+  const Request* const request = Find(id);
+  if (request == nullptr || !request->has_unsent()) return;
+  nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, id, NGHTTP2_NO_ERROR);
 }
 
 void GrpcLink::OnStreamClosed(int32_t id, uint32_t error_code) {
@@ -362,25 +390,27 @@ void GrpcLink::Fail(const absl::Status& why) {
   owner_->OnLinkClosing(this, why, true);
 }
 
-void GrpcLink::OnReady(uint32_t /*events*/) {
+void GrpcLink::OnReady(uint32_t events) {
+  hung_up_ |= (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
   ReadInput();
+  if (options_.write_after_read) return Flush();
   WantFlush();
 }
 
 void GrpcLink::ReadInput() {
   for (int i = 0; i < kReadsPerTurnMax && !over_; ++i) {
     size_t count = 0;
-    switch (stream_->Read(buffer_->data(), net::kReceiveBufferBytes, &count)) {
-      case net::IoResult::kWouldBlock:
+    switch (stream_->Read(buffer_->data(), kReceiveBufferBytes, &count)) {
+      case IoResult::kWouldBlock:
         return;
-      case net::IoResult::kClosed:
+      case IoResult::kClosed:
         return Fail(absl::UnavailableError("error reading from server: EOF"));
-      case net::IoResult::kFailed: {
+      case IoResult::kFailed: {
         const std::string text = stream_->error_text();
         return Fail(absl::UnavailableError(absl::StrCat(
             "error reading from server: ", text.empty() ? "connection reset by peer" : text)));
       }
-      case net::IoResult::kOk:
+      case IoResult::kOk:
         break;
     }
     pinged_ = false;
@@ -392,6 +422,7 @@ void GrpcLink::ReadInput() {
       return Fail(absl::UnavailableError(
           absl::StrCat("error reading from server: ", nghttp2_strerror(static_cast<int>(taken)))));
     }
+    if (count < kReceiveBufferBytes && !hung_up_ && !stream_->has_pending()) return;
   }
   if (!over_) loop_->NextTurn(&read_hook_);
 }
@@ -406,9 +437,9 @@ void GrpcLink::Flush() {
       output_.Append(Text(bytes, static_cast<size_t>(size)));
     }
     if (output_.empty() && !stream_->holds_output()) break;
-    const net::IoResult written = stream_->Write(&output_);
-    if (written == net::IoResult::kWouldBlock) return;
-    if (written != net::IoResult::kOk) {
+    const IoResult written = stream_->Write(&output_);
+    if (written == IoResult::kWouldBlock) return;
+    if (written != IoResult::kOk) {
       return Fail(absl::UnavailableError("error writing to server: connection lost"));
     }
     output_.Clear();
@@ -432,4 +463,4 @@ void GrpcLink::OnSilence() {
   WatchSilence(options_.ping_wait_max);
 }
 
-}  // namespace etcdd::proxy
+}  // namespace etcdd::net

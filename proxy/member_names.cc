@@ -1,12 +1,10 @@
 #include "proxy/member_names.h"
 
-#include <algorithm>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "google/protobuf/struct.pb.h"
-#include "google/protobuf/util/json_util.h"
 #include "proto/rpc.pb.h"
 #include "proxy/caller.h"
 #include "server/base/log.h"
@@ -14,51 +12,33 @@
 namespace etcdd::proxy {
 namespace {
 
-using google::protobuf::Struct;
+using Json = nlohmann::json;
 
 // --- the registration's value: {"Op":0,"Addr":"host:port","Metadata":"{\"name\":\"host\"}"}
 
-std::string Json(const Struct& fields) {
-  std::string text;
-  google::protobuf::util::MessageToJsonString(fields, &text);
-  return text;
-}
-
 std::string RegistrationText(const MemberNamesOptions& options) {
-  Struct metadata;
-  (*metadata.mutable_fields())["name"].set_string_value(options.host_name);
-  Struct registration;
-  auto& fields = *registration.mutable_fields();
-  fields["Op"].set_number_value(0);
-  fields["Addr"].set_string_value(options.advertised);
-  fields["Metadata"].set_string_value(Json(metadata));
-  return Json(registration);
+  const auto text = [](const Json& json) {
+    return json.dump(-1, ' ', /*ensure_ascii=*/false, Json::error_handler_t::replace);
+  };
+  const Json metadata = {{"name", options.host_name}};
+  return text({{"Op", 0}, {"Addr", options.advertised}, {"Metadata", text(metadata)}});
 }
 
-std::string TextOf(const Struct& fields, const char* name) {
-  const auto found = fields.fields().find(name);
-  return found == fields.fields().end() ? "" : found->second.string_value();
+// Empty when `object` is no JSON object with such a text.
+std::string TextOf(const std::string& object, const char* name) {
+  const Json json = Json::parse(object, nullptr, /*allow_exceptions=*/false);
+  const auto found = json.find(name);
+  return found != json.end() && found->is_string() ? found->get<std::string>() : "";
 }
 
 // Nothing when somebody else wrote something else.
 std::optional<etcdserverpb::Member> ReadRegistration(const std::string& text) {
-  Struct registration;
-  if (!google::protobuf::util::JsonStringToMessage(text, &registration).ok()) return std::nullopt;
-  const std::string address = TextOf(registration, "Addr");
+  const std::string address = TextOf(text, "Addr");
   if (address.empty()) return std::nullopt;
-  Struct metadata;
   etcdserverpb::Member member;
-  if (google::protobuf::util::JsonStringToMessage(TextOf(registration, "Metadata"), &metadata)
-          .ok()) {
-    member.set_name(TextOf(metadata, "name"));
-  }
+  member.set_name(TextOf(TextOf(text, "Metadata"), "name"));
   member.add_clienturls(address);
   return member;
-}
-
-std::string EndOfPrefix(std::string prefix) {
-  ++prefix.back();  // a slash
-  return prefix;
 }
 
 }  // namespace
@@ -77,10 +57,8 @@ void MemberNames::After(absl::Duration wait) {
 
 void MemberNames::Ask(const char* method, std::string message, Upstream::Answer answer) {
   space_->EnterRequest(method, &message);
-  RequestStart start;
-  start.method = method;
-  start.deadline = upstream_->loop().now() + absl::Seconds(5);
-  upstream_->Ask(std::move(start), std::move(message), true, std::move(answer));
+  upstream_->Ask({method, {}, upstream_->loop().now() + absl::Seconds(5)}, std::move(message), true,
+                 std::move(answer));
 }
 
 void MemberNames::Grant() {
@@ -140,7 +118,7 @@ void MemberNames::List(std::shared_ptr<rpc::Call> call) {
   if (options_.prefix.empty()) return call->Finish(absl::OkStatus(), answer({}));
   etcdserverpb::RangeRequest request;
   request.set_key(options_.prefix + "/");
-  request.set_range_end(EndOfPrefix(options_.prefix + "/"));
+  request.set_range_end(options_.prefix + "0");  // the byte after the slash
   request.set_serializable(true);
   Ask("/etcdserverpb.KV/Range", request.SerializeAsString(),
       [call, answer](const absl::Status& status, const std::string& reply) {

@@ -18,13 +18,6 @@ namespace {
 
 using Type = CommandFlag::Type;
 
-absl::Status NumberError(const char* function, const std::string& text,
-                         const absl::Status& status) {
-  return Invalid(
-      absl::StrCat("strconv.", function, ": parsing \"", text,
-                   "\": ", absl::IsOutOfRange(status) ? "value out of range" : "invalid syntax"));
-}
-
 absl::Status CheckCommandText(Type type, const std::string& text) {
   absl::Status status;
   int64_t number = 0;

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "server/base/abseil.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 
@@ -19,8 +20,6 @@ using server::FeatureGates;
 
 absl::Status ParseError() { return absl::InvalidArgumentError("parse error"); }
 absl::Status RangeError() { return absl::OutOfRangeError("value out of range"); }
-
-absl::string_view Absl(std::string_view text) { return {text.data(), text.size()}; }
 
 int DigitOf(char c) {
   if (c >= '0' && c <= '9') return c - '0';
@@ -113,7 +112,7 @@ absl::StatusOr<absl::Duration> ParseDuration(std::string_view text) {
   // Both micro signs of Unicode, as Go takes them; absl knows "us" only, and "inf", which Go does
   // not.
   const std::string plain =
-      absl::StrReplaceAll(Absl(text), {{"\xC2\xB5s", "us"}, {"\xCE\xBCs", "us"}});
+      absl::StrReplaceAll(Abseil(text), {{"\xC2\xB5s", "us"}, {"\xCE\xBCs", "us"}});
   absl::Duration duration;
   if (plain.find("inf") != std::string::npos || !absl::ParseDuration(plain, &duration)) {
     return ParseError();
@@ -125,9 +124,16 @@ absl::StatusOr<absl::Duration> ParseDuration(std::string_view text) {
   return absl::Trunc(duration, absl::Nanoseconds(1));
 }
 
+absl::Status NumberError(const char* function, const std::string& text,
+                         const absl::Status& status) {
+  return Invalid(
+      absl::StrCat("strconv.", function, ": parsing \"", text,
+                   "\": ", absl::IsOutOfRange(status) ? "value out of range" : "invalid syntax"));
+}
+
 absl::StatusOr<FeatureGates> ParseFeatureGates(std::string_view text) {
   std::map<std::string, bool> named;
-  for (const auto& item : absl::StrSplit(Absl(text), ',', absl::SkipWhitespace())) {
+  for (const auto& item : absl::StrSplit(Abseil(text), ',', absl::SkipWhitespace())) {
     const std::pair<std::string, std::string> parts =
         absl::StrSplit(absl::StripAsciiWhitespace(item), absl::MaxSplits('=', 1));
     const std::string name(absl::StripAsciiWhitespace(parts.first));
@@ -170,10 +176,7 @@ absl::Status CheckText(const FlagRow& row, std::string_view text) {
     case FlagType::kUint32: {
       // etcd's own type of flag passes the longer text of Go's number parser on.
       const absl::Status status = ParseUint(text, UINT32_MAX).status();
-      if (status.ok()) return status;
-      return absl::InvalidArgumentError(
-          absl::StrCat("strconv.ParseUint: parsing \"", std::string(text), "\": ",
-                       absl::IsOutOfRange(status) ? status.message() : "invalid syntax"));
+      return status.ok() ? status : NumberError("ParseUint", std::string(text), status);
     }
     case FlagType::kInt:
       return ParseInt(text).status();
@@ -187,13 +190,13 @@ absl::Status CheckText(const FlagRow& row, std::string_view text) {
     case FlagType::kFeatureGates:
       return ParseFeatureGates(text).status();
     case FlagType::kChoice: {
-      const std::vector<std::string> choices = absl::StrSplit(Absl(row.choices), '|');
+      const std::vector<std::string> choices = absl::StrSplit(Abseil(row.choices), '|');
       const bool known = std::find(choices.begin(), choices.end(), text) != choices.end();
       return known ? absl::OkStatus() : absl::InvalidArgumentError("invalid value");
     }
     case FlagType::kChoices: {
-      const std::vector<std::string> choices = absl::StrSplit(Absl(row.choices), '|');
-      for (const std::string& item : std::vector<std::string>(absl::StrSplit(Absl(text), ','))) {
+      const std::vector<std::string> choices = absl::StrSplit(Abseil(row.choices), '|');
+      for (const std::string& item : std::vector<std::string>(absl::StrSplit(Abseil(text), ','))) {
         if (std::find(choices.begin(), choices.end(), item) != choices.end()) continue;
         return absl::InvalidArgumentError(absl::StrCat("invalid value \"", item, "\""));
       }

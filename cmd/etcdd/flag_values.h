@@ -30,6 +30,8 @@ absl::StatusOr<int64_t> ParseInt(std::string_view text);
 absl::StatusOr<absl::Duration> ParseDuration(std::string_view text);
 
 inline absl::Status Invalid(const std::string& text) { return absl::InvalidArgumentError(text); }
+// An error of the parsers above in the longer words of Go's strconv.`function`.
+absl::Status NumberError(const char* function, const std::string& text, const absl::Status& status);
 
 // "Name=true,Name=false" on top of the defaults. AllAlpha and AllBeta set each gate of their group
 // which is not named itself.

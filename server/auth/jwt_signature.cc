@@ -1,3 +1,6 @@
+// Debian 12's JWT libraries (libjwt 1.10, cpp-jwt 1.4) know neither the PS methods nor EdDSA, which
+// etcd accepts. So this calls OpenSSL itself.
+
 #include "server/auth/jwt_signature.h"
 
 #include <openssl/ec.h>
@@ -9,9 +12,9 @@
 
 #include <array>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/abseil.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/pem.h"
@@ -29,11 +32,9 @@ using DigestContext = std::unique_ptr<EVP_MD_CTX, Free<EVP_MD_CTX_free>>;
 using Certificate = std::unique_ptr<X509, Free<X509_free>>;
 using EcSignature = std::unique_ptr<ECDSA_SIG, Free<ECDSA_SIG_free>>;
 
-enum class Family { kRsa, kRsaPss, kEcdsa, kHmac, kEd25519 };
-
 struct Method {
   std::string_view name;
-  Family family;
+  int key_type;
   const EVP_MD* (*digest)();
   int curve = NID_undef;          // ECDSA
   size_t coordinate_bytes = 0;  // ECDSA: of r and of s
@@ -42,19 +43,19 @@ struct Method {
 const EVP_MD* NoDigest() { return nullptr; }
 
 constexpr std::array kMethods = {
-    Method{"RS256", Family::kRsa, EVP_sha256},
-    Method{"RS384", Family::kRsa, EVP_sha384},
-    Method{"RS512", Family::kRsa, EVP_sha512},
-    Method{"PS256", Family::kRsaPss, EVP_sha256},
-    Method{"PS384", Family::kRsaPss, EVP_sha384},
-    Method{"PS512", Family::kRsaPss, EVP_sha512},
-    Method{"ES256", Family::kEcdsa, EVP_sha256, NID_X9_62_prime256v1, 32},
-    Method{"ES384", Family::kEcdsa, EVP_sha384, NID_secp384r1, 48},
-    Method{"ES512", Family::kEcdsa, EVP_sha512, NID_secp521r1, 66},
-    Method{"HS256", Family::kHmac, EVP_sha256},
-    Method{"HS384", Family::kHmac, EVP_sha384},
-    Method{"HS512", Family::kHmac, EVP_sha512},
-    Method{"EdDSA", Family::kEd25519, NoDigest},
+    Method{"RS256", EVP_PKEY_RSA, EVP_sha256},
+    Method{"RS384", EVP_PKEY_RSA, EVP_sha384},
+    Method{"RS512", EVP_PKEY_RSA, EVP_sha512},
+    Method{"PS256", EVP_PKEY_RSA_PSS, EVP_sha256},
+    Method{"PS384", EVP_PKEY_RSA_PSS, EVP_sha384},
+    Method{"PS512", EVP_PKEY_RSA_PSS, EVP_sha512},
+    Method{"ES256", EVP_PKEY_EC, EVP_sha256, NID_X9_62_prime256v1, 32},
+    Method{"ES384", EVP_PKEY_EC, EVP_sha384, NID_secp384r1, 48},
+    Method{"ES512", EVP_PKEY_EC, EVP_sha512, NID_secp521r1, 66},
+    Method{"HS256", EVP_PKEY_HMAC, EVP_sha256},
+    Method{"HS384", EVP_PKEY_HMAC, EVP_sha384},
+    Method{"HS512", EVP_PKEY_HMAC, EVP_sha512},
+    Method{"EdDSA", EVP_PKEY_ED25519, NoDigest},
 };
 
 const Method* FindMethod(std::string_view name) {
@@ -133,12 +134,12 @@ class KeySignature final : public JwtSignature {
       return CannotSign();
     }
     signature.resize(size);
-    return method_.family == Family::kEcdsa ? FromDer(signature) : signature;
+    return method_.key_type == EVP_PKEY_EC ? FromDer(signature) : signature;
   }
 
   bool Verify(std::string_view message, std::string_view signature) const override {
     std::string der;
-    if (method_.family == Family::kEcdsa) {
+    if (method_.key_type == EVP_PKEY_EC) {
       if (signature.size() != 2 * method_.coordinate_bytes) return false;
       der = ToDer(signature);
       signature = der;
@@ -158,11 +159,11 @@ class KeySignature final : public JwtSignature {
 
  private:
   bool HasRightCurve(const EVP_PKEY* key) const {
-    return method_.family != Family::kEcdsa || IsOnCurve(key, method_.curve);
+    return method_.key_type != EVP_PKEY_EC || IsOnCurve(key, method_.curve);
   }
   // False: the key does not permit it.
   bool SetPadding(EVP_PKEY_CTX* options, int salt) const {
-    return method_.family != Family::kRsaPss ||
+    return method_.key_type != EVP_PKEY_RSA_PSS ||
            (EVP_PKEY_CTX_set_rsa_padding(options, RSA_PKCS1_PSS_PADDING) == 1 &&
             EVP_PKEY_CTX_set_rsa_pss_saltlen(options, salt) == 1);
   }
@@ -174,7 +175,7 @@ class KeySignature final : public JwtSignature {
     ERR_clear_error();
     return absl::UnknownError(absl::StrCat(
         "auth: the private key of --auth-token, of ", EVP_PKEY_bits(private_key_.get()),
-        " bits, cannot sign with ", absl::string_view(method_.name.data(), method_.name.size()),
+        " bits, cannot sign with ", Abseil(method_.name),
         ": ", reason));
   }
   // A token holds r and s side by side, OpenSSL wants ASN.1 (RFC 7518 section 3.4).
@@ -235,27 +236,10 @@ Key ReadKey(const std::string& pem, Key (*parse)(const std::string&)) {
 
 absl::Status CheckKey(const Method& method, const EVP_PKEY* key) {
   const int type = EVP_PKEY_base_id(key);
-  bool fits = false;
-  switch (method.family) {
-    case Family::kRsa:
-      fits = type == EVP_PKEY_RSA;
-      break;
-    case Family::kRsaPss:
-      fits = type == EVP_PKEY_RSA || type == EVP_PKEY_RSA_PSS;
-      break;
-    case Family::kEd25519:
-      fits = type == EVP_PKEY_ED25519;
-      break;
-    case Family::kEcdsa:
-      fits = type == EVP_PKEY_EC;
-      break;
-    case Family::kHmac:
-      break;
-  }
-  if (fits) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat(
-      "auth: the key does not fit sign-method ",
-      absl::string_view(method.name.data(), method.name.size())));
+  if (type == method.key_type) return absl::OkStatus();
+  if (type == EVP_PKEY_RSA && method.key_type == EVP_PKEY_RSA_PSS) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("auth: the key does not fit sign-method ", Abseil(method.name)));
 }
 
 }  // namespace
@@ -266,7 +250,7 @@ absl::StatusOr<std::unique_ptr<JwtSignature>> JwtSignature::Load(std::string_vie
   if (method == nullptr) {
     return absl::InvalidArgumentError("auth: invalid auth signature method");
   }
-  if (method->family == Family::kHmac) {
+  if (method->key_type == EVP_PKEY_HMAC) {
     if (keys.private_key.empty()) return absl::InvalidArgumentError("auth: missing key data");
     return std::make_unique<HmacSignature>(*method, keys.private_key);
   }

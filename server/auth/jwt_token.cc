@@ -6,6 +6,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "server/base/abseil.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::auth {
@@ -23,7 +24,7 @@ std::string ToPart(const Json& json) {
 // Discarded when `part` is no JSON object in base64.
 Json FromPart(std::string_view part) {
   std::string text;
-  if (!absl::WebSafeBase64Unescape(absl::string_view(part.data(), part.size()), &text)) {
+  if (!absl::WebSafeBase64Unescape(Abseil(part), &text)) {
     return Json(Json::value_t::discarded);
   }
   Json json = Json::parse(text, nullptr, /*allow_exceptions=*/false);
@@ -69,7 +70,7 @@ absl::StatusOr<std::string> JwtTokens::Sign(const AuthInfo& info) const {
 }
 
 std::optional<AuthInfo> JwtTokens::Check(std::string_view token, uint64_t) {
-  const absl::string_view key(token.data(), token.size());
+  const absl::string_view key = Abseil(token);
   auto known = verified_.find(key);
   if (known == verified_.end()) {
     auto claims = Verify(token);
@@ -99,9 +100,7 @@ std::optional<JwtTokens::Claims> JwtTokens::Verify(std::string_view token) const
   const auto alg = header.find("alg");
   if (alg == header.end() || *alg != method_) return std::nullopt;
   std::string signature;
-  const std::string_view signed_by = token.substr(last + 1);
-  if (!absl::WebSafeBase64Unescape(absl::string_view(signed_by.data(), signed_by.size()),
-                                   &signature) ||
+  if (!absl::WebSafeBase64Unescape(Abseil(token.substr(last + 1)), &signature) ||
       !signature_->Verify(token.substr(0, last), signature)) {
     return std::nullopt;
   }

@@ -3,16 +3,14 @@
 #include <algorithm>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_split.h"
+#include "server/base/abseil.h"
 
 namespace etcdd::http {
 namespace {
 
-std::optional<int> HexDigit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return std::nullopt;
-}
+bool IsHex(char c) { return absl::ascii_isxdigit(static_cast<unsigned char>(c)); }
 
 enum class Part { kPath, kQuery };
 
@@ -24,11 +22,8 @@ std::optional<std::string> Decode(std::string_view text, Part part) {
     } else if (text[i] != '%') {
       out.push_back(text[i]);
     } else {
-      if (i + 2 >= text.size()) return std::nullopt;
-      const auto high = HexDigit(text[i + 1]);
-      const auto low = HexDigit(text[i + 2]);
-      if (!high || !low) return std::nullopt;
-      const char decoded = static_cast<char>(*high * 16 + *low);
+      if (i + 2 >= text.size() || !IsHex(text[i + 1]) || !IsHex(text[i + 2])) return std::nullopt;
+      const char decoded = absl::HexStringToBytes(Abseil(text.substr(i + 1, 2))).front();
       // It is part of a name, and separates none.
       if (decoded == '/' && part == Part::kPath) {
         out.append(kEscapedSlash);
@@ -84,16 +79,12 @@ Target ParseTarget(std::string_view text) {
   const std::string_view path = text.substr(0, question);
   target.path = Decode(path, Part::kPath).value_or(std::string(path));
   if (question == std::string_view::npos) return target;
-  std::string_view rest = text.substr(question + 1);
-  while (!rest.empty()) {
-    const size_t end = rest.find('&');
-    const std::string_view pair = rest.substr(0, end);
-    rest = end == std::string_view::npos ? std::string_view() : rest.substr(end + 1);
-    if (pair.empty()) continue;
-    const size_t equals = pair.find('=');
-    auto name = Decode(pair.substr(0, equals), Part::kQuery);
-    auto value = equals == std::string_view::npos ? std::optional<std::string>("")
-                                                  : Decode(pair.substr(equals + 1), Part::kQuery);
+  for (const absl::string_view parameter :
+       absl::StrSplit(Abseil(text.substr(question + 1)), '&', absl::SkipEmpty())) {
+    const std::pair<std::string, std::string> parts =
+        absl::StrSplit(parameter, absl::MaxSplits('=', 1));
+    auto name = Decode(parts.first, Part::kQuery);
+    auto value = Decode(parts.second, Part::kQuery);
     if (name && value) target.parameters.emplace_back(*std::move(name), *std::move(value));
   }
   return target;

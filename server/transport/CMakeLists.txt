@@ -23,6 +23,7 @@ etcdd_library(
     identity.h
     limits.h
     peer.h
+    peer_caller.h
     peer_http.h
     peer_metrics.h
     pipeline.h

@@ -5,38 +5,27 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "server/transport/limits.h"
+#include "server/transport/peer_caller.h"
 
 namespace etcdd::transport {
 
 // One connection, and the message that is under way on it.
-class Pipeline::Worker final : private net::Http1AnswerHandler {
+class Pipeline::Worker final : private PeerCaller {
  public:
   explicit Worker(Pipeline* pipeline) : pipeline_(pipeline) {}
-  ~Worker() { Drop(); }
 
   bool idle() const { return !busy_; }
 
   void Send(const raft::Message& message) {
     busy_ = true;
-    status_ = 0;
-    text_.clear();
     own_ = message.from == pipeline_->context_->self.id;
     PeerHost& host = *pipeline_->host_;
     const std::string url = host.PickUrl();
     if (client_ == nullptr || url != url_) {
-      Drop();
-      const auto target = net::ParseDialUrl(url);
       url_ = url;
-      if (!target.ok()) {
-        pipeline_->context_->Post([this, status = target.status()] { OnFailed(status); });
-        return;
-      }
-      net::Http1Client::Options options;
-      options.dialer = pipeline_->context_->dialer;
-      options.target = *target;
-      options.dial_wait_max = pipeline_->context_->timeouts.dial;
-      options.idle_wait_max = pipeline_->context_->timeouts.read;
-      client_ = net::Http1Client::New(std::move(options));
+      Context& context = *pipeline_->context_;
+      const absl::Status status = Connect(context, context.timeouts.read);
+      if (!status.ok()) return context.Post([this, status] { OnFailed(status); });
     }
     net::Http1ClientRequest request;
     request.method = "POST";
@@ -45,22 +34,12 @@ class Pipeline::Worker final : private net::Http1AnswerHandler {
     request.headers.emplace_back("Content-Type", "application/protobuf");
     AppendMessage(message, &request.body);
     host.metrics().sent_bytes->Add(request.body.size());
-    client_->Send(std::move(request), this);
+    Ask(std::move(request));
   }
 
-  void Drop() {
-    if (client_ != nullptr) client_->Close();
-    client_.reset();
-  }
+  using PeerCaller::Disconnect;
 
  private:
-  void OnHead(int status, const net::Http1Headers& headers) override {
-    status_ = status;
-    if (status == 412) cluster_id_ = net::FindHeader(headers, "X-Etcd-Cluster-ID");
-  }
-  void OnBody(std::string_view piece) override {
-    if (text_.size() + piece.size() <= kAnswerTextBytesMax) text_.append(piece);
-  }
   void OnEnd() override {
     // A message passed on for a member that was removed is refused too, and says nothing about us.
     if (status_ == 204 || status_ == 200 || (status_ == 403 && !own_)) {
@@ -74,14 +53,13 @@ class Pipeline::Worker final : private net::Http1AnswerHandler {
     if (status_ == 412 && text_ == kClusterMismatch) {
       pipeline_->host_->OnForeignCluster(url_, cluster_id_);
     }
-    Fail(absl::UnavailableError(absl::StrCat("unexpected http status ", status_,
-                                             " while posting to ", url_, ": ", text_)));
+    OnFailed(absl::UnavailableError(absl::StrCat("unexpected http status ", status_,
+                                                 " while posting to ", url_, ": ", text_)));
   }
-  void OnFailed(const absl::Status& status) override { Fail(status); }
 
-  void Fail(const absl::Status& status) {
+  void OnFailed(const absl::Status& status) override {
     busy_ = false;
-    Drop();
+    Disconnect();
     PeerHost& host = *pipeline_->host_;
     host.metrics().sent_failures->Add();
     host.OnUrlFailed(url_);
@@ -91,13 +69,8 @@ class Pipeline::Worker final : private net::Http1AnswerHandler {
   }
 
   Pipeline* const pipeline_;
-  std::string url_;  // of client_
-  std::shared_ptr<net::Http1Client> client_;
   bool busy_ = false;
   bool own_ = false;  // the message under way is this member's, not one that it passes on
-  int status_ = 0;
-  std::string text_;
-  std::string cluster_id_;  // of who refused it
 };
 
 Pipeline::Pipeline(Context* context, PeerHost* host) : context_(context), host_(host) {
@@ -133,7 +106,7 @@ void Pipeline::Stop() {
   stopped_ = true;
   urgent_.clear();
   bulk_.clear();
-  for (const auto& worker : workers_) worker->Drop();
+  for (const auto& worker : workers_) worker->Disconnect();
 }
 
 }  // namespace etcdd::transport

@@ -1,11 +1,10 @@
 #include "server/transport/prober.h"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/string_view.h"
 #include "server/base/log.h"
 #include "server/transport/limits.h"
 
@@ -16,22 +15,6 @@ constexpr char kName[] = "ROUND_TRIPPER_RAFT_MESSAGE";
 // A new sample's weight in the smoothed round trip time is one part in this many.
 constexpr int kSmoothing = 8;
 
-// The value of a string or literal behind `"key":`; enough for the flat object that probes are.
-std::string_view JsonValue(std::string_view body, std::string_view key) {
-  const std::string quoted = absl::StrCat("\"", std::string(key), "\"");
-  size_t at = body.find(quoted);
-  if (at == std::string_view::npos) return {};
-  at = body.find_first_not_of(" \t\r\n", at + quoted.size());
-  if (at == std::string_view::npos || body[at] != ':') return {};
-  at = body.find_first_not_of(" \t\r\n", at + 1);
-  if (at == std::string_view::npos) return {};
-  if (body[at] == '"') {
-    const size_t end = body.find('"', at + 1);
-    return end == std::string_view::npos ? std::string_view() : body.substr(at + 1, end - at - 1);
-  }
-  return body.substr(at, body.find_first_of(",} \t\r\n", at) - at);
-}
-
 }  // namespace
 
 std::string ProbeBody(absl::Time now) {
@@ -40,12 +23,10 @@ std::string ProbeBody(absl::Time now) {
 }
 
 std::optional<absl::Time> ParseProbeBody(std::string_view body) {
-  if (JsonValue(body, "OK") != "true") return std::nullopt;
-  const std::string_view now = JsonValue(body, "Now");
+  nlohmann::json json = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
   absl::Time time;
-  std::string error;
-  if (!absl::ParseTime(absl::RFC3339_full, absl::string_view(now.data(), now.size()), &time,
-                       &error)) {
+  if (!json.is_object() || json["OK"] != true || !json["Now"].is_string() ||
+      !absl::ParseTime(absl::RFC3339_full, json["Now"].get<std::string>(), &time, nullptr)) {
     return std::nullopt;
   }
   return time;
@@ -57,8 +38,6 @@ Prober::Prober(Context* context, PeerHost* host)
       probe_timer_([this] { Probe(); }),
       report_timer_([this] { Report(); }) {}
 
-Prober::~Prober() { Stop(); }
-
 void Prober::Start() {
   Probe();
   report_timer_.Schedule(&context_->loop->timers(),
@@ -68,8 +47,7 @@ void Prober::Start() {
 void Prober::Stop() {
   probe_timer_.Cancel();
   report_timer_.Cancel();
-  if (client_ != nullptr) client_->Close();
-  client_.reset();
+  Disconnect();
   awaits_answer_ = false;
 }
 
@@ -78,33 +56,20 @@ void Prober::Probe() {
   if (awaits_answer_) return;  // of a member that is far away
   const std::string url = host_->PickUrl();
   if (client_ == nullptr || url != url_ || !client_->idle()) {
-    if (client_ != nullptr) client_->Close();
     url_ = url;
-    const auto target = net::ParseDialUrl(url);
-    if (!target.ok()) return OnFailed(target.status());
-    net::Http1Client::Options options;
-    options.dialer = context_->dialer;
-    options.target = *target;
-    options.dial_wait_max = context_->timeouts.dial;
-    options.idle_wait_max = context_->timeouts.read;
-    client_ = net::Http1Client::New(std::move(options));
+    const absl::Status status = Connect(*context_, context_->timeouts.read);
+    if (!status.ok()) return OnFailed(status);
   }
   awaits_answer_ = true;
-  status_ = 0;
-  body_.clear();
   asked_ = context_->loop->clock().Monotonic();
   net::Http1ClientRequest request;
   request.target = "/raft/probing";
-  client_->Send(std::move(request), this);
-}
-
-void Prober::OnBody(std::string_view piece) {
-  if (body_.size() + piece.size() <= kAnswerTextBytesMax) body_.append(piece);
+  Ask(std::move(request));
 }
 
 void Prober::OnEnd() {
   awaits_answer_ = false;
-  const auto theirs = status_ == 200 ? ParseProbeBody(body_) : std::nullopt;
+  const auto theirs = status_ == 200 ? ParseProbeBody(text_) : std::nullopt;
   if (!theirs) {
     return OnFailed(absl::UnavailableError(absl::StrCat("unhealthy answer, status ", status_)));
   }

@@ -5,16 +5,15 @@
 //
 // Confined to the loop.
 
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "server/net/http1/http1_client.h"
 #include "server/net/timer_queue.h"
 #include "server/transport/context.h"
+#include "server/transport/peer_caller.h"
 
 namespace etcdd::transport {
 
@@ -23,11 +22,10 @@ std::string ProbeBody(absl::Time now);
 // The time in it; nullopt: it is no healthy answer.
 std::optional<absl::Time> ParseProbeBody(std::string_view body);
 
-class Prober final : private net::Http1AnswerHandler {
+class Prober final : private PeerCaller {
  public:
   // Both must outlive the prober.
   Prober(Context* context, PeerHost* host);
-  ~Prober();
   Prober(const Prober&) = delete;
   Prober& operator=(const Prober&) = delete;
 
@@ -41,17 +39,11 @@ class Prober final : private net::Http1AnswerHandler {
  private:
   void Probe();
   void Report();
-  void OnHead(int status, const net::Http1Headers&) override { status_ = status; }
-  void OnBody(std::string_view piece) override;
   void OnEnd() override;
   void OnFailed(const absl::Status& status) override;
 
   Context* const context_;
   PeerHost* const host_;
-  std::string url_;  // of client_
-  std::shared_ptr<net::Http1Client> client_;
-  int status_ = 0;
-  std::string body_;
   absl::Duration asked_;
   absl::Duration round_trip_;   // smoothed
   absl::Duration clock_drift_;  // ours less theirs

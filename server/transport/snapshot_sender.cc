@@ -24,8 +24,8 @@ SnapshotSender::SnapshotSender(Context* context, PeerHost* host, raft::Message m
       index_(message.snapshot == nullptr ? 0 : message.snapshot->index),
       started_(context->loop->now()),
       done_(std::move(done)),
-      url_(host->PickUrl()),
       source_(std::make_shared<Source>()) {
+  url_ = host->PickUrl();
   source_->image = std::move(image);
   host_->metrics().snapshots_sending->Add(1);
   ETCDD_LOG(kInfo, "sending database snapshot",
@@ -36,31 +36,23 @@ SnapshotSender::SnapshotSender(Context* context, PeerHost* host, raft::Message m
 
 SnapshotSender::~SnapshotSender() {
   lifetime_.End();
-  if (client_ != nullptr) client_->Close();
   if (done_) host_->metrics().snapshots_sending->Add(-1);
   context_->blocking->Post([source = std::move(source_)] { source->image.reset(); });
 }
 
 // Not before there is a piece to follow: an etcd that hears nothing for five seconds hangs up.
 bool SnapshotSender::Start() {
-  const auto target = net::ParseDialUrl(url_);
-  if (!target.ok()) {
-    Finish(target.status());
+  if (const absl::Status status = Connect(*context_, kSnapshotIdleMax); !status.ok()) {
+    Finish(status);
     return false;
   }
-  net::Http1Client::Options options;
-  options.dialer = context_->dialer;
-  options.target = *target;
-  options.dial_wait_max = context_->timeouts.dial;
-  options.idle_wait_max = kSnapshotIdleMax;
-  client_ = net::Http1Client::New(std::move(options));
   net::Http1ClientRequest request;
   request.method = "POST";
   request.target = "/raft/snapshot";
   request.headers = RequestHeaders(context_->self);
   request.headers.emplace_back("Content-Type", "application/octet-stream");
   request.streamed = true;
-  client_->Send(std::move(request), this);
+  Ask(std::move(request));
   std::string length;
   base::AppendBigEndian64(message_.size(), &length);
   net::OutputBuffer head;
@@ -104,10 +96,6 @@ void SnapshotSender::OnPiece(absl::StatusOr<std::string> piece) {
 void SnapshotSender::OnWritable() {
   writable_ = true;
   if (done_ && !pulling_) Pull();
-}
-
-void SnapshotSender::OnBody(std::string_view piece) {
-  if (text_.size() + piece.size() <= kAnswerTextBytesMax) text_.append(piece);
 }
 
 void SnapshotSender::OnEnd() {

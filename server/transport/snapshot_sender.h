@@ -15,12 +15,12 @@
 #include "absl/time/time.h"
 #include "raft/types.h"
 #include "server/base/lifetime.h"
-#include "server/net/http1/http1_client.h"
 #include "server/transport/context.h"
+#include "server/transport/peer_caller.h"
 
 namespace etcdd::transport {
 
-class SnapshotSender final : private net::Http1AnswerHandler {
+class SnapshotSender final : private PeerCaller {
  public:
   // `context` and `host` must outlive the sender. `done` is called once, not from within the
   // constructor; it must not destroy the sender.
@@ -39,8 +39,6 @@ class SnapshotSender final : private net::Http1AnswerHandler {
   bool Start();
   void Pull();
   void OnPiece(absl::StatusOr<std::string> piece);
-  void OnHead(int status, const net::Http1Headers&) override { status_ = status; }
-  void OnBody(std::string_view piece) override;
   void OnEnd() override;
   void OnFailed(const absl::Status& status) override { Finish(status); }
   void OnWritable() override;
@@ -52,14 +50,10 @@ class SnapshotSender final : private net::Http1AnswerHandler {
   const absl::Duration started_;
   std::string message_;  // encoded; until it is sent
   absl::AnyInvocable<void(bool)> done_;  // null once told
-  std::string url_;
   std::shared_ptr<Source> source_;  // shared with the strand that pulls
-  std::shared_ptr<net::Http1Client> client_;
   bool pulling_ = false;
   bool writable_ = true;
   uint64_t bytes_ = 0;
-  int status_ = 0;
-  std::string text_;
   base::Lifetime lifetime_;
 };
 

@@ -17,8 +17,6 @@ StreamReader::StreamReader(Context* context, PeerHost* host, StreamKind kind)
       redial_wait_(kRedialWaitMin),
       redial_timer_([this] { Dial(); }) {}
 
-StreamReader::~StreamReader() { Stop(); }
-
 void StreamReader::Start() {
   stopped_ = false;
   Dial();
@@ -27,34 +25,24 @@ void StreamReader::Start() {
 void StreamReader::Stop() {
   if (std::exchange(stopped_, true)) return;
   redial_timer_.Cancel();
-  if (client_ != nullptr) client_->Close();
-  client_.reset();
+  Disconnect();
 }
 
 void StreamReader::Dial() {
   url_ = host_->PickUrl();
   decoder_.reset();
-  status_ = 0;
-  error_text_.clear();
-  const auto target = net::ParseDialUrl(url_);
-  if (!target.ok()) return Retry(target.status());
-  net::Http1Client::Options options;
-  options.dialer = context_->dialer;
-  options.target = *target;
-  options.dial_wait_max = context_->timeouts.dial;
-  options.idle_wait_max = context_->timeouts.read;
-  client_ = net::Http1Client::New(std::move(options));
+  const absl::Status status = Connect(*context_, context_->timeouts.read);
+  if (!status.ok()) return Retry(status);
   net::Http1ClientRequest request;
   request.target = absl::StrCat("/raft/stream/", std::string(StreamPathName(kind_)), "/",
                                 base::LogId(context_->self.id));
   request.headers = RequestHeaders(context_->self, host_->id());
-  client_->Send(std::move(request), this);
+  Ask(std::move(request));
 }
 
 void StreamReader::OnHead(int status, const net::Http1Headers& headers) {
-  status_ = status;
+  PeerCaller::OnHead(status, headers);
   just_lost_ = false;
-  cluster_id_ = net::FindHeader(headers, "X-Etcd-Cluster-ID");
   if (status != 200) return;
   if (!SpeaksStreams(net::FindHeader(headers, "X-Server-Version"))) {
     return Retry(absl::FailedPreconditionError("stream type is not supported by the remote peer"));
@@ -69,10 +57,7 @@ void StreamReader::OnHead(int status, const net::Http1Headers& headers) {
 }
 
 void StreamReader::OnBody(std::string_view piece) {
-  if (decoder_ == nullptr) {
-    if (error_text_.size() + piece.size() <= kAnswerTextBytesMax) error_text_.append(piece);
-    return;
-  }
+  if (decoder_ == nullptr) return PeerCaller::OnBody(piece);
   host_->metrics().received_bytes->Add(piece.size());
   const absl::Status status = decoder_->Feed(piece, [this](raft::Message message) {
     return host_->OnReceived(std::move(message)) && !stopped_;
@@ -88,7 +73,7 @@ void StreamReader::OnEnd() {
 }
 
 void StreamReader::OnRefused() {
-  const std::string text(absl::StripAsciiWhitespace(error_text_));
+  const std::string text(absl::StripAsciiWhitespace(text_));
   switch (status_) {
     case 410:
       Retry(absl::FailedPreconditionError(
@@ -113,8 +98,7 @@ void StreamReader::OnFailed(const absl::Status& status) {
 
 void StreamReader::Retry(const absl::Status& why) {
   if (stopped_) return;
-  if (client_ != nullptr) client_->Close();
-  client_.reset();
+  Disconnect();
   if (decoder_ != nullptr) {
     ETCDD_LOG(kWarn, "lost TCP streaming connection with remote peer",
               {{"stream-reader-type", StreamTypeName(kind_)},

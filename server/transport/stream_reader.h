@@ -7,23 +7,21 @@
 // Confined to the loop.
 
 #include <memory>
-#include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "server/net/http1/http1_client.h"
 #include "server/net/timer_queue.h"
 #include "server/transport/context.h"
+#include "server/transport/peer_caller.h"
 #include "server/transport/stream_codec.h"
 
 namespace etcdd::transport {
 
-class StreamReader final : private net::Http1AnswerHandler {
+class StreamReader final : private PeerCaller {
  public:
   // Both must outlive the reader.
   StreamReader(Context* context, PeerHost* host, StreamKind kind);
-  ~StreamReader();
   StreamReader(const StreamReader&) = delete;
   StreamReader& operator=(const StreamReader&) = delete;
 
@@ -44,12 +42,7 @@ class StreamReader final : private net::Http1AnswerHandler {
   Context* const context_;
   PeerHost* const host_;
   const StreamKind kind_;
-  std::string url_;  // being dialled or connected
-  std::shared_ptr<net::Http1Client> client_;
   std::unique_ptr<StreamDecoder> decoder_;  // set: the stream stands
-  int status_ = 0;
-  std::string cluster_id_;  // of who answered
-  std::string error_text_;  // body of an answer that is no stream
   absl::Duration redial_wait_;
   absl::Duration established_at_;
   bool just_lost_ = false;  // a stream stood, and no dial has told since whether the member runs

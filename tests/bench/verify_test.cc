@@ -19,7 +19,7 @@ namespace etcdd::bench {
 namespace {
 
 constexpr uint64_t kKeys = 3;
-const std::string kHeader = "\x0a\x04\x18\x05\x20\x02";  // revision 5
+const std::string kReplyHeader = "\x0a\x04\x18\x05\x20\x02";  // revision 5
 
 class VerifyTest : public testing::Test {
  protected:
@@ -47,7 +47,7 @@ class VerifyTest : public testing::Test {
   }
   // Errors that verify finds when a server answers with these key-values.
   double Errors(const std::string& kvs) {
-    const CannedServer server({.message = kHeader + kvs});
+    const CannedServer server({.message = kReplyHeader + kvs});
     options_.endpoint = server.endpoint();
     const auto report = RunVerify(options_);
     EXPECT_TRUE(report.ok()) << report.status();
@@ -58,7 +58,7 @@ class VerifyTest : public testing::Test {
 };
 
 TEST_F(VerifyTest, PutsAreJournaled) {
-  const CannedServer server({.message = kHeader});
+  const CannedServer server({.message = kReplyHeader});
   options_.endpoint = server.endpoint();
   ASSERT_TRUE(RunFill(options_).ok());
   const auto journal = Journal::Open(options_.journal, kKeys);

@@ -251,6 +251,7 @@ int32_t GrpcLink::Open(const RequestStart& start, AnswerHandler* handler) {
       nghttp2_submit_request(session_, nullptr, fields.data(), fields.size(), &body, nullptr);
   ETCDD_CHECK_MSG(id > 0, nghttp2_strerror(id));
   request->id = id;
+  last_found_ = request.get();
   requests_.emplace(id, std::move(request));
   WantFlush();
   // RFC 9113 section 5.1.1: ids are not used again.
@@ -263,9 +264,12 @@ void GrpcLink::CloseWhenIdle() {
   WantFlush();
 }
 
-GrpcLink::Request* GrpcLink::Find(int32_t id) const {
-  const auto found = requests_.find(id);
-  return found == requests_.end() ? nullptr : found->second.get();
+GrpcLink::Request* GrpcLink::Find(int32_t id) {
+  if (last_found_ == nullptr || last_found_->id != id) {
+    const auto found = requests_.find(id);
+    last_found_ = found == requests_.end() ? nullptr : found->second.get();
+  }
+  return last_found_;
 }
 
 void GrpcLink::Send(int32_t id, std::string_view message, std::string_view tail) {
@@ -351,6 +355,7 @@ void GrpcLink::OnStreamClosed(int32_t id, uint32_t error_code) {
   if (found == requests_.end()) return;
   const std::unique_ptr<Request> request = std::move(found->second);
   requests_.erase(found);
+  last_found_ = nullptr;
   RequestEnd end;
   if (request->code.has_value()) {
     end.status = absl::Status(static_cast<absl::StatusCode>(*request->code), request->message);
@@ -386,6 +391,7 @@ void GrpcLink::Fail(const absl::Status& why) {
   stream_->Unwatch(loop_, this);
   // Handlers may begin other requests, elsewhere.
   auto requests = std::exchange(requests_, {});
+  last_found_ = nullptr;
   for (const auto& [id, request] : requests) EndRequest(request.get(), {why, false, true});
   owner_->OnLinkClosing(this, why, true);
 }

@@ -133,7 +133,7 @@ class GrpcLink final : private IoHandler {
   void WantFlush() { loop_->AtEndOfTurn(&flush_hook_); }
   void WatchSilence(absl::Duration wait);
   void OnSilence();
-  Request* Find(int32_t id) const;
+  Request* Find(int32_t id);
   void TakeData(Request* request, std::string_view bytes);
   void GiveBack(Request* request);
   void EndRequest(Request* request, RequestEnd end);
@@ -150,6 +150,7 @@ class GrpcLink final : private IoHandler {
   const std::unique_ptr<ByteStream> stream_;
   nghttp2_session* session_ = nullptr;
   absl::flat_hash_map<int32_t, std::unique_ptr<Request>> requests_;
+  Request* last_found_ = nullptr;  // most look-ups are for the same request as the one before
   OutputBuffer output_;
   bool ready_ = false;
   bool closing_ = false;  // no new requests

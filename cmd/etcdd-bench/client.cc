@@ -96,8 +96,8 @@ absl::StatusOr<std::vector<net::GrpcLink*>> Client::Connect(uint32_t count, doub
   // One at a time: many at once would overflow the server's backlog.
   while (made.size() < count) {
     std::optional<net::Dialer::Result> stream;
-    const auto attempt =
-        dialer_.Dial(target_, absl::Seconds(timeout_s), [&stream](auto result) { stream = std::move(result); });
+    const auto attempt = dialer_.Dial(target_, absl::Seconds(timeout_s),
+                                      [&stream](auto result) { stream = std::move(result); });
     while (!stream.has_value()) loop_.RunTurn(absl::InfiniteDuration());
     ETCDD_RETURN_IF_ERROR(stream->status());
     links_.push_back(std::make_unique<net::GrpcLink>(&loop_, &dialer_.receive_buffer(), owner,
@@ -105,8 +105,7 @@ absl::StatusOr<std::vector<net::GrpcLink*>> Client::Connect(uint32_t count, doub
     made.push_back(links_.back().get());
   }
   const auto greeted = [this] { return ready_links_ == links_.size(); };
-  ETCDD_RETURN_IF_ERROR(
-      RunUntil(greeted, MonotonicNow() + Nanoseconds(timeout_s)));
+  ETCDD_RETURN_IF_ERROR(RunUntil(greeted, MonotonicNow() + Nanoseconds(timeout_s)));
   if (!greeted()) return absl::DeadlineExceededError("the server does not answer a connection");
   return made;
 }

@@ -43,7 +43,8 @@ class Client final : private net::GrpcLink::Owner, private net::IoHandler {
   ~Client();
 
   // Makes connections, which live as long as the client, and waits until the server has greeted.
-  absl::StatusOr<std::vector<net::GrpcLink*>> Connect(uint32_t count, double timeout_s = kSetupTimeout_s);
+  absl::StatusOr<std::vector<net::GrpcLink*>> Connect(uint32_t count,
+                                                      double timeout_s = kSetupTimeout_s);
 
   // Opens a stream, or sends a unary request. On a link that is closing nothing happens: RunUntil
   // is about to return the reason.

@@ -33,18 +33,17 @@ enum Method : uint32_t {
   kMethodLeaseKeepAlive,
   kMethodEcho,  // of tests/server/net/echo_server
 };
-inline constexpr const char* kMethodPaths[] = {
-    "/etcdserverpb.KV/Range",
-    "/etcdserverpb.KV/RangeStream",
-    "/etcdserverpb.KV/Put",
-    "/etcdserverpb.KV/DeleteRange",
-    "/etcdserverpb.KV/Txn",
-    "/etcdserverpb.KV/Compact",
-    "/etcdserverpb.Watch/Watch",
-    "/etcdserverpb.Lease/LeaseGrant",
-    "/etcdserverpb.Lease/LeaseRevoke",
-    "/etcdserverpb.Lease/LeaseKeepAlive",
-    "/test.Echo/Unary"};
+inline constexpr const char* kMethodPaths[] = {"/etcdserverpb.KV/Range",
+                                               "/etcdserverpb.KV/RangeStream",
+                                               "/etcdserverpb.KV/Put",
+                                               "/etcdserverpb.KV/DeleteRange",
+                                               "/etcdserverpb.KV/Txn",
+                                               "/etcdserverpb.KV/Compact",
+                                               "/etcdserverpb.Watch/Watch",
+                                               "/etcdserverpb.Lease/LeaseGrant",
+                                               "/etcdserverpb.Lease/LeaseRevoke",
+                                               "/etcdserverpb.Lease/LeaseKeepAlive",
+                                               "/test.Echo/Unary"};
 
 // A request in two parts. The tail is not copied, and must stay until the request has ended.
 struct Message {

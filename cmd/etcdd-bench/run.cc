@@ -58,8 +58,7 @@ absl::Status RunMeasured(Client& client, const Options& options, Meter* meter,
   ETCDD_RETURN_IF_ERROR(RunFor(client, options.warmup_s, 0, tick, next_tick_ns));
   at_begin();
   meter->Begin(MonotonicNow());
-  ETCDD_RETURN_IF_ERROR(
-      RunFor(client, options.seconds, options.stop_with_pid, tick, next_tick_ns));
+  ETCDD_RETURN_IF_ERROR(RunFor(client, options.seconds, options.stop_with_pid, tick, next_tick_ns));
   meter->End(MonotonicNow());
   return absl::OkStatus();
 }
@@ -128,7 +127,7 @@ absl::StatusOr<Report> RunWatch(const Options& options) {
   load.Stop();
   // After an error it is not worth waiting: a lost event would never come.
   ETCDD_RETURN_IF_ERROR(client->RunUntil([&] { return load.idle() || meter.errors() > 0; },
-                                      MonotonicNow() + kDrainTimeout_ns));
+                                         MonotonicNow() + kDrainTimeout_ns));
   if (!load.idle()) meter.RecordError("an event is missing");
   Report report = BeginReport(options, options.op);
   report.Add("streams", options.streams);

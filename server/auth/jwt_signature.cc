@@ -175,8 +175,7 @@ class KeySignature final : public JwtSignature {
     ERR_clear_error();
     return absl::UnknownError(absl::StrCat(
         "auth: the private key of --auth-token, of ", EVP_PKEY_bits(private_key_.get()),
-        " bits, cannot sign with ", Abseil(method_.name),
-        ": ", reason));
+        " bits, cannot sign with ", Abseil(method_.name), ": ", reason));
   }
   // A token holds r and s side by side, OpenSSL wants ASN.1 (RFC 7518 section 3.4).
   std::string FromDer(std::string_view der) const {

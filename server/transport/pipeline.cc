@@ -53,8 +53,8 @@ class Pipeline::Worker final : private PeerCaller {
     if (status_ == 412 && text_ == kClusterMismatch) {
       pipeline_->host_->OnForeignCluster(url_, cluster_id_);
     }
-    OnFailed(absl::UnavailableError(absl::StrCat("unexpected http status ", status_,
-                                                 " while posting to ", url_, ": ", text_)));
+    OnFailed(absl::UnavailableError(
+        absl::StrCat("unexpected http status ", status_, " while posting to ", url_, ": ", text_)));
   }
 
   void OnFailed(const absl::Status& status) override {

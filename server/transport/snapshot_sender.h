@@ -50,7 +50,7 @@ class SnapshotSender final : private PeerCaller {
   const absl::Duration started_;
   std::string message_;  // encoded; until it is sent
   absl::AnyInvocable<void(bool)> done_;  // null once told
-  std::shared_ptr<Source> source_;  // shared with the strand that pulls
+  std::shared_ptr<Source> source_;       // shared with the strand that pulls
   bool pulling_ = false;
   bool writable_ = true;
   uint64_t bytes_ = 0;

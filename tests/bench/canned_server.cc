@@ -156,7 +156,8 @@ void CannedServer::HandleFrame(const net::FrameHeader& header, Client* client) {
 void CannedServer::AppendAnswer(int32_t stream_id, Client* client) {
   if (answer_.keep_open) {
     if (!client->answered) {
-      AppendFrame({0, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, stream_id}, "\x88", &client->output);
+      AppendFrame({0, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, stream_id}, "\x88",
+                  &client->output);
     }
     AppendFrame({0, NGHTTP2_DATA, 0, stream_id}, framed_message_, &client->output);
     client->answered = true;
@@ -177,8 +178,8 @@ void CannedServer::AppendAnswer(int32_t stream_id, Client* client) {
   if (!framed_message_.empty()) {
     AppendFrame({0, NGHTTP2_DATA, 0, stream_id}, framed_message_, &client->output);
   }
-  AppendFrame({0, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS | NGHTTP2_FLAG_END_STREAM, stream_id}, trailers,
-              &client->output);
+  AppendFrame({0, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS | NGHTTP2_FLAG_END_STREAM, stream_id},
+              trailers, &client->output);
 }
 
 }  // namespace etcdd::bench

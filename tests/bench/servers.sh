@@ -20,6 +20,7 @@ free_port() {
 
 # start_server BINARY DATA_DIR [FLAG...]: sets SERVER_PID, ENDPOINT and READY_MS, the time from the
 # start to the first answered linearizable get. The server's log is DATA_DIR.log.
+# ALSO_LISTEN, if set, is a second client URL.
 start_server() {
   local binary=$1 data=$2
   shift 2
@@ -30,7 +31,7 @@ start_server() {
   ENDPOINT=127.0.0.1:$client
   began=$(date +%s%N)
   "$binary" --name bench --data-dir "$data" \
-    --listen-client-urls "http://127.0.0.1:$client" \
+    --listen-client-urls "http://127.0.0.1:$client${ALSO_LISTEN:+,$ALSO_LISTEN}" \
     --advertise-client-urls "http://127.0.0.1:$client" \
     --listen-peer-urls "http://127.0.0.1:$peer" \
     --initial-advertise-peer-urls "http://127.0.0.1:$peer" \

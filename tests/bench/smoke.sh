@@ -79,4 +79,19 @@ then
   echo "FAILED: missing keys went unnoticed"
   exit 1
 fi
+# TLS with a client certificate. One that signs itself stands for all three parties.
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench \
+  -addext subjectAltName=IP:127.0.0.1 -keyout "$work/key" -out "$work/cert" 2>/dev/null
+stop_server "$SERVER_PID"
+secure=127.0.0.1:$(free_port)
+ALSO_LISTEN=https://$secure start_server "$server" "$work/secure" \
+  --cert-file "$work/cert" --key-file "$work/key" --trusted-ca-file "$work/cert" --client-cert-auth
+ENDPOINT=$secure
+bench load --keys 200 --value-size 100:5,300000:1 \
+  --cacert "$work/cert" --cert "$work/cert" --key "$work/key"
+expect ops 200 "$report"
+if "$BENCH" load --keys 1 --endpoint "$ENDPOINT" --cacert "$work/cert"; then
+  echo "FAILED: a client without a certificate was let in"
+  exit 1
+fi
 echo "ok"

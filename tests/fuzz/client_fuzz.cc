@@ -199,7 +199,7 @@ std::array<GrpcAnswer, 3> AskOverLink(std::string_view frames, size_t step) {
   LinkOwner owner;
   std::array<GrpcAnswer, 3> answers;
   net::GrpcLink link(&loop, &buffer, &owner, server.NewStream(),
-                       {"member:2379", false, kLinkMessageBytesMax});
+                     {"member:2379", false, kLinkMessageBytesMax});
   constexpr std::string_view kSettings("\0\0\0\4\0\0\0\0\0", 9);
   server.Say(kSettings, kSettings.size());
   const net::RequestStart start{"/etcdserverpb.KV/Range", {}};

@@ -1,4 +1,5 @@
-// A link against a server that is played frame by frame. tests/proxy/upstream_test.cc has real ones.
+// A link against a server that is played frame by frame. tests/proxy/upstream_test.cc has real
+// ones.
 
 #include "server/net/http2/grpc_link.h"
 
@@ -216,7 +217,8 @@ TEST_F(GrpcLinkTest, ASmallWindowIsToldAndOpenedByHalves) {
   EXPECT_TRUE(Connect(options).at(0).payload.ends_with("\0\4"s + Number(32768)));
   Open(&first_);
   ReadFrames();
-  Say(Headers(1) + MakeFrame(NGHTTP2_DATA, 0, 1, Prefixed(std::string(20000, 'd')).substr(0, 16383)));
+  Say(Headers(1) +
+      MakeFrame(NGHTTP2_DATA, 0, 1, Prefixed(std::string(20000, 'd')).substr(0, 16383)));
   EXPECT_TRUE(ReadFrames().empty());
   Say(MakeFrame(NGHTTP2_DATA, 0, 1, "d"));
   const std::vector<Frame> frames = ReadFrames();

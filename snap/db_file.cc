@@ -6,14 +6,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "server/base/check.h"
+#include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::snap {
 namespace {
 
-constexpr size_t kIndexDigits = 16;
-constexpr std::string_view kDbSuffix = ".snap.db";
 constexpr size_t kReadBytes = 1 << 20;
 // A large image goes to the disk in steps, so that the syncs of the log, which share the disk, need
 // not wait for all of it at once.
@@ -21,31 +20,19 @@ constexpr uint64_t kSyncStepBytes = 16ull << 20;
 
 }  // namespace
 
-std::string FormatDbName(uint64_t index) {
-  return absl::StrCat(absl::StrFormat("%016x", index), std::string(kDbSuffix));
-}
+std::string FormatDbName(uint64_t index) { return absl::StrFormat("%016x.snap.db", index); }
 
 std::optional<uint64_t> ParseDbName(std::string_view file_name) {
-  if (file_name.size() != kIndexDigits + kDbSuffix.size() ||
-      file_name.substr(kIndexDigits) != kDbSuffix) {
-    return std::nullopt;
-  }
-  uint64_t index = 0;
-  for (const char c : file_name.substr(0, kIndexDigits)) {
-    const bool digit = c >= '0' && c <= '9';
-    if (!digit && (c < 'a' || c > 'f')) return std::nullopt;
-    index = index << 4 | static_cast<uint64_t>(digit ? c - '0' : c - 'a' + 10);
-  }
-  return index;
+  const uint64_t index = base::HexAt(file_name, 0);
+  return FormatDbName(index) == file_name ? std::optional(index) : std::nullopt;
 }
 
-DbFileWriter::DbFileWriter(base::FileSystem& fs, const DbHooks& hooks, std::string dir,
-                           std::string draft, std::string path, std::unique_ptr<base::File> file,
+DbFileWriter::DbFileWriter(base::FileSystem& fs, const DbHooks& hooks, std::string draft,
+                           std::string path, std::unique_ptr<base::File> file,
                            std::unique_ptr<DbVerifier> verifier)
     : fs_(fs),
       hooks_(hooks),
       begin_(Now()),
-      dir_(std::move(dir)),
       draft_(std::move(draft)),
       path_(std::move(path)),
       file_(std::move(file)),
@@ -64,7 +51,7 @@ DbFileWriter::~DbFileWriter() {
 absl::Status DbFileWriter::Append(std::string_view piece) {
   ETCDD_RETURN_IF_ERROR(status_);
   ETCDD_CHECK(file_ != nullptr);
-  status_ = verifier_->Append(piece);
+  if (verifier_ != nullptr) status_ = verifier_->Append(piece);
   if (status_.ok()) status_ = Write(piece);
   return status_;
 }
@@ -97,12 +84,12 @@ absl::Status DbFileWriter::Commit() {
 }
 
 absl::Status DbFileWriter::Publish() {
-  ETCDD_RETURN_IF_ERROR(verifier_->Finish());
+  if (verifier_ != nullptr) ETCDD_RETURN_IF_ERROR(verifier_->Finish());
   ETCDD_RETURN_IF_ERROR(Sync());
   file_.reset();
   ETCDD_RETURN_IF_ERROR(fs_.Rename(draft_, path_));
   draft_exists_ = false;
-  return fs_.SyncDir(dir_);
+  return fs_.SyncDir(base::ParentOf(path_));
 }
 
 DbFileReader::DbFileReader(std::unique_ptr<base::File> file, uint64_t bytes)
@@ -125,8 +112,8 @@ absl::StatusOr<std::unique_ptr<DbFileWriter>> DbFiles::Receive(
   const std::string draft =
       base::JoinPath(dir_, absl::StrCat("tmp-", FormatDbName(index), ".", received_.fetch_add(1)));
   ETCDD_ASSIGN_OR_RETURN(auto file, fs_.Open(draft, base::OpenMode::kTruncate));
-  return std::unique_ptr<DbFileWriter>(new DbFileWriter(fs_, hooks_, dir_, draft, PathOf(index),
-                                                        std::move(file), std::move(verifier)));
+  return std::make_unique<DbFileWriter>(fs_, hooks_, draft, PathOf(index), std::move(file),
+                                        std::move(verifier));
 }
 
 absl::StatusOr<DbFileReader> DbFiles::Open(uint64_t index) const {
@@ -149,22 +136,11 @@ absl::StatusOr<std::vector<uint64_t>> DbFiles::List() const {
   return indexes;
 }
 
-absl::StatusOr<std::vector<std::string>> DbFiles::RemoveUpTo(uint64_t index) {
-  ETCDD_ASSIGN_OR_RETURN(std::vector<uint64_t> indexes, List());
-  indexes.erase(std::upper_bound(indexes.begin(), indexes.end(), index), indexes.end());
-  return Remove(indexes);
-}
-
-absl::StatusOr<std::vector<std::string>> DbFiles::Purge(size_t max_files) {
-  if (max_files == 0) return std::vector<std::string>();
-  ETCDD_ASSIGN_OR_RETURN(std::vector<uint64_t> indexes, List());
-  indexes.resize(indexes.size() - std::min(indexes.size(), max_files));
-  return Remove(indexes);
-}
-
-absl::StatusOr<std::vector<std::string>> DbFiles::Remove(const std::vector<uint64_t>& indexes) {
+absl::StatusOr<std::vector<std::string>> DbFiles::RemoveUpTo(uint64_t last) {
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<uint64_t> indexes, List());
   std::vector<std::string> removed;
   for (const uint64_t index : indexes) {
+    if (index > last) break;
     const absl::Status status = fs_.RemoveFile(PathOf(index));
     if (absl::IsNotFound(status)) continue;  // another thread was faster
     ETCDD_RETURN_IF_ERROR(status);

@@ -41,10 +41,13 @@ struct DbHooks {
   std::function<void(absl::Duration)> on_save;  // from Receive to the end of a successful Commit
 };
 
-// An image on its way in. Destroyed before Commit returned OK, it removes what it wrote.
-// Confined to one thread at a time; blocks on the disk.
+// An image on its way in, or a raft snapshot. Destroyed before Commit returned OK, it removes what
+// it wrote. Confined to one thread at a time; blocks on the disk.
 class DbFileWriter {
  public:
+  // `file` is open under the name `draft`, in the directory of `path`. `verifier` may be null.
+  DbFileWriter(base::FileSystem& fs, const DbHooks& hooks, std::string draft, std::string path,
+               std::unique_ptr<base::File> file, std::unique_ptr<DbVerifier> verifier);
   ~DbFileWriter();
   DbFileWriter(const DbFileWriter&) = delete;
   DbFileWriter& operator=(const DbFileWriter&) = delete;
@@ -62,10 +65,6 @@ class DbFileWriter {
   const std::string& path() const { return path_; }
 
  private:
-  friend class DbFiles;
-  DbFileWriter(base::FileSystem& fs, const DbHooks& hooks, std::string dir, std::string draft,
-               std::string path, std::unique_ptr<base::File> file,
-               std::unique_ptr<DbVerifier> verifier);
   absl::Status Write(std::string_view piece);
   absl::Status Sync();
   absl::Status Publish();
@@ -74,7 +73,6 @@ class DbFileWriter {
   base::FileSystem& fs_;
   const DbHooks hooks_;
   const absl::Duration begin_;
-  const std::string dir_;
   const std::string draft_;
   const std::string path_;
   std::unique_ptr<base::File> file_;
@@ -121,15 +119,9 @@ class DbFiles {
   absl::StatusOr<std::vector<uint64_t>> List() const;
 
   // Deletes images of this index and below: the backend contains them. Returns the deleted names.
-  absl::StatusOr<std::vector<std::string>> RemoveUpTo(uint64_t index);
-  // Deletes the oldest images while there are more than `max_files` (0: unlimited). Returns the
-  // deleted names. An image that raft was told of is needed until it is the backend: allow for as
-  // many as may be waiting for that.
-  absl::StatusOr<std::vector<std::string>> Purge(size_t max_files);
+  absl::StatusOr<std::vector<std::string>> RemoveUpTo(uint64_t last);
 
  private:
-  absl::StatusOr<std::vector<std::string>> Remove(const std::vector<uint64_t>& indexes);
-
   base::FileSystem& fs_;
   const std::string dir_;
   const DbHooks hooks_;

@@ -8,41 +8,21 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "server/base/text/utf8.h"
+#include "absl/strings/str_replace.h"
+#include "server/base/text/json_string.h"
 
 namespace etcdd::snap {
 namespace {
 
 // A JSON string, escaped as Go's encoder does.
 std::string Quote(std::string_view text) {
-  std::string out = "\"";
-  while (!text.empty()) {
-    const size_t length = base::Utf8Length(text);
-    const std::string_view unit = text.substr(0, length == 0 ? 1 : length);
-    const char c = unit[0];
-    if (length == 0) {
-      out += "\\ufffd";
-    } else if (length == 3 && (unit == "\xe2\x80\xa8" || unit == "\xe2\x80\xa9")) {
-      out += unit[2] == '\xa8' ? "\\u2028" : "\\u2029";
-    } else if (length > 1) {
-      out += unit;
-    } else if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (c == '\n') {
-      out += "\\n";
-    } else if (c == '\r') {
-      out += "\\r";
-    } else if (c == '\t') {
-      out += "\\t";
-    } else if (static_cast<uint8_t>(c) < 0x20 || c == '<' || c == '>' || c == '&') {
-      absl::StrAppendFormat(&out, "\\u%04x", static_cast<unsigned>(c));
-    } else {
-      out += c;
-    }
-    text.remove_prefix(unit.size());
-  }
-  return out + "\"";
+  std::string out;
+  base::AppendJsonString(text, &out, "\\ufffd");
+  return absl::StrReplaceAll(out, {{"<", "\\u003c"},
+                                   {">", "\\u003e"},
+                                   {"&", "\\u0026"},
+                                   {"\xe2\x80\xa8", "\\u2028"},
+                                   {"\xe2\x80\xa9", "\\u2029"}});
 }
 
 std::string QuoteList(const std::vector<std::string>& texts) {

@@ -6,13 +6,10 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "snap/db_file.h"
 
 namespace etcdd::snap {
 namespace {
-
-bool HasPrefix(const std::string& name, std::string_view prefix) {
-  return name.compare(0, prefix.size(), prefix) == 0;
-}
 
 void Report(const std::function<void(absl::Duration)>& hook, absl::Duration took) {
   if (hook) hook(took);
@@ -45,21 +42,10 @@ absl::Status Snapshotter::WriteFile(const Snapshot& snapshot) {
   const std::string name = FormatSnapshotName(snapshot.id);
   const std::string draft = base::JoinPath(dir_, absl::StrCat("tmp-", name, ".part"));
   ETCDD_ASSIGN_OR_RETURN(auto file, fs_.Open(draft, base::OpenMode::kTruncate));
-  absl::Status status = file->WriteAt(0, content);
-  if (status.ok()) {
-    const absl::Duration sync_begin = clock_.Monotonic();
-    status = file->Sync();
-    Report(hooks_.on_sync, clock_.Monotonic() - sync_begin);
-  }
-  file.reset();
-  if (status.ok()) status = fs_.Rename(draft, base::JoinPath(dir_, name));
-  if (status.ok()) return fs_.SyncDir(dir_);
-  // A leftover does no harm and is removed at the next start at the latest.
-  if (absl::Status removed = fs_.RemoveFile(draft); !removed.ok()) {
-    ETCDD_LOG(kWarn, "failed to remove a broken snapshot file",
-              {{"path", draft}, base::LogField(removed)});
-  }
-  return status;
+  DbFileWriter writer(fs_, {&clock_, hooks_.on_sync, nullptr}, draft, base::JoinPath(dir_, name),
+                      std::move(file), /*verifier=*/nullptr);
+  ETCDD_RETURN_IF_ERROR(writer.Append(content));
+  return writer.Commit();
 }
 
 absl::StatusOr<std::vector<SnapshotId>> Snapshotter::ListSnapshots() {
@@ -89,7 +75,7 @@ absl::StatusOr<std::vector<std::string>> Snapshotter::Purge(size_t max_snapshots
 absl::Status Snapshotter::RemoveLeftovers() {
   ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs_.List(dir_));
   for (const std::string& name : names) {
-    if (!HasPrefix(name, "tmp") && !HasPrefix(name, "db.tmp")) continue;
+    if (!name.starts_with("tmp") && !name.starts_with("db.tmp")) continue;
     ETCDD_RETURN_IF_ERROR(fs_.RemoveFile(base::JoinPath(dir_, name)));
   }
   return absl::OkStatus();

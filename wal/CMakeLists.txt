@@ -6,7 +6,6 @@ etcdd_library(
     open.cc
     prewriter.cc
     record.cc
-    repair.cc
     replay.cc
     segment.cc
     segment_pipeline.cc
@@ -18,7 +17,6 @@ etcdd_library(
     entry_reader.h
     prewriter.h
     record.h
-    repair.h
     replay.h
     segment.h
     segment_pipeline.h

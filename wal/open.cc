@@ -6,10 +6,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "server/base/check.h"
+#include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "wal/record.h"
-#include "wal/repair.h"
 #include "wal/replay.h"
 #include "wal/segment.h"
 #include "wal/synced_end.h"
@@ -18,21 +18,7 @@
 namespace etcdd::wal {
 namespace {
 
-bool HasSuffix(const std::string& name, std::string_view suffix) {
-  return name.size() >= suffix.size() &&
-         name.compare(name.size() - suffix.size(), suffix.size(), suffix) == 0;
-}
-
-std::string StripSlashes(std::string dir) {
-  while (dir.size() > 1 && dir.back() == '/') dir.pop_back();
-  return dir;
-}
-
-std::string ParentOf(const std::string& dir) {
-  const size_t slash = dir.rfind('/');
-  if (slash == std::string::npos) return ".";
-  return slash == 0 ? "/" : dir.substr(0, slash);
-}
+using base::ParentOf;
 
 // Creates `dir` and what is missing above it, and makes the names of the latter durable.
 absl::Status CreateDirsDurably(base::FileSystem& fs, const std::string& dir) {
@@ -57,10 +43,10 @@ absl::Status CheckVacant(base::FileSystem& fs, const std::string& dir) {
   if (absl::IsNotFound(names.status())) return absl::OkStatus();
   ETCDD_RETURN_IF_ERROR(names.status());
   for (const std::string& name : *names) {
-    if (HasSuffix(name, ".wal")) {
+    if (name.ends_with(".wal")) {
       return absl::AlreadyExistsError(absl::StrCat(dir, ": holds a log already"));
     }
-    if (!HasSuffix(name, ".tmp")) {
+    if (!name.ends_with(".tmp")) {
       return absl::FailedPreconditionError(
           absl::StrCat(dir, ": cannot become a WAL directory, it holds ", name));
     }
@@ -68,27 +54,16 @@ absl::Status CheckVacant(base::FileSystem& fs, const std::string& dir) {
   return fs.RemoveTree(dir);
 }
 
-// The first segment as it stands in a new log.
-struct FirstSegment {
-  std::unique_ptr<base::File> file;
-  uint64_t end;
-  uint32_t crc;
-};
-
-absl::StatusOr<FirstSegment> WriteFirstSegment(base::FileSystem& fs, const Options& options,
-                                               const std::string& path,
-                                               std::string_view metadata) {
-  FirstSegment first{};
-  ETCDD_ASSIGN_OR_RETURN(first.file, CreateSegmentFile(fs, path, options.segment_bytes));
-  RecordEncoder encoder(0);
-  encoder.AddCrc();
-  encoder.AddMetadata(metadata);
-  encoder.AddSnapshot({});
-  first.end = encoder.bytes();
-  first.crc = encoder.crc();
-  ETCDD_RETURN_IF_ERROR(first.file->WriteAt(0, encoder.Pieces()));
-  if (!options.unsafe_no_fsync) ETCDD_RETURN_IF_ERROR(first.file->Sync());
-  return first;
+// Copies `segment` to its name + ".broken" (an earlier copy is replaced), cuts it to `valid_end`
+// bytes and syncs both. The caller has found the record behind `valid_end` torn, not damaged.
+absl::Status CutTornTail(base::FileSystem& fs, Segment& segment, uint64_t valid_end) {
+  ETCDD_LOG(kInfo, "repairing", {{"path", segment.path}, {"offset", valid_end}});
+  // The evidence first: only then may the original lose it.
+  ETCDD_RETURN_IF_ERROR(base::CopyFile(fs, *segment.file, segment.path + ".broken"));
+  ETCDD_RETURN_IF_ERROR(segment.file->Truncate(valid_end));
+  ETCDD_RETURN_IF_ERROR(segment.file->Sync());
+  ETCDD_LOG(kInfo, "repaired", {{"path", segment.path}, {"offset", valid_end}});
+  return absl::OkStatus();
 }
 
 // Locks the segments, replays them and cuts a torn tail.
@@ -191,32 +166,35 @@ bool Wal::Exists(base::FileSystem& fs, const std::string& dir) {
   const absl::StatusOr<std::vector<std::string>> names = fs.List(dir);
   if (!names.ok()) return false;
   return std::any_of(names->begin(), names->end(),
-                     [](const std::string& name) { return HasSuffix(name, ".wal"); });
+                     [](const std::string& name) { return name.ends_with(".wal"); });
 }
 
 absl::StatusOr<std::unique_ptr<Wal>> Wal::Create(base::FileSystem& fs, Options options,
                                                  const std::string& wal_dir,
                                                  std::string_view metadata) {
   CheckOptions(options);
-  const std::string dir = StripSlashes(wal_dir);
+  const std::string dir = base::WithoutLastSlashes(wal_dir);
   ETCDD_RETURN_IF_ERROR(CheckVacant(fs, dir));
   const std::string draft = absl::StrCat(dir, ".tmp");
   ETCDD_RETURN_IF_ERROR(fs.RemoveTree(draft));
   ETCDD_RETURN_IF_ERROR(CreateDirsDurably(fs, draft));
 
-  Position position;
-  position.segments.emplace_back();
-  const std::string file_name = FormatSegmentName(position.segments.back().name);
-  ETCDD_ASSIGN_OR_RETURN(
-      FirstSegment first,
-      WriteFirstSegment(fs, options, base::JoinPath(draft, file_name), metadata));
+  const std::string name = FormatSegmentName({});
+  ETCDD_ASSIGN_OR_RETURN(auto file,
+                         CreateSegmentFile(fs, base::JoinPath(draft, name), options.segment_bytes));
+  RecordEncoder encoder(0);
+  encoder.AddCrc();
+  encoder.AddMetadata(metadata);
+  encoder.AddSnapshot({});
+  ETCDD_RETURN_IF_ERROR(file->WriteAt(0, encoder.Pieces()));
+  if (!options.unsafe_no_fsync) ETCDD_RETURN_IF_ERROR(file->Sync());
   ETCDD_RETURN_IF_ERROR(fs.SyncDir(draft));
   ETCDD_RETURN_IF_ERROR(fs.Rename(draft, dir));
 
-  position.segments.back().path = base::JoinPath(dir, file_name);
-  position.segments.back().file = std::move(first.file);
-  position.offset = first.end;
-  position.crc = first.crc;
+  Position position;
+  position.segments.push_back({{}, base::JoinPath(dir, name), std::move(file)});
+  position.offset = encoder.bytes();
+  position.crc = encoder.crc();
   std::unique_ptr<Wal> wal(
       new Wal(fs, std::move(options), dir, std::string(metadata), std::move(position)));
   absl::Status status = fs.SyncDir(ParentOf(dir));
@@ -244,7 +222,7 @@ absl::StatusOr<Wal::Opened> Wal::Open(base::FileSystem& fs, Options options,
                                       const std::string& wal_dir, const SnapshotRecord& start,
                                       EntryVisitor visit) {
   CheckOptions(options);
-  const std::string dir = StripSlashes(wal_dir);
+  const std::string dir = base::WithoutLastSlashes(wal_dir);
   Position position;
   ETCDD_ASSIGN_OR_RETURN(position.segments,
                          OpenFrom(fs, dir, start.index, SegmentAccess::kAppend));

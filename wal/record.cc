@@ -2,17 +2,17 @@
 
 #include <algorithm>
 #include <cstring>
-#include <limits>
 
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/crc32c.h"
+#include "server/base/strict_fields.h"
 
 namespace etcdd::wal {
 namespace {
 
 using base::BytesTag;
-using base::TakeVarint;
+using base::TakeFields;
 using base::VarintTag;
 using base::WriteVarint;
 
@@ -47,81 +47,8 @@ char* WriteBytesHeader(uint32_t field, uint64_t size, char* out) {
   return WriteVarint(size, out);
 }
 
-// One field taken off a message.
-struct Field {
-  uint32_t number;
-  uint32_t wire_type;
-  uint64_t varint;         // wire type 0
-  std::string_view bytes;  // wire type 2
-};
-
-bool TakeBytes(std::string_view* in, uint64_t size, std::string_view* out) {
-  if (size > in->size()) return false;
-  *out = in->substr(0, size);
-  in->remove_prefix(size);
-  return true;
-}
-
-bool TakeField(std::string_view* in, Field* field) {
-  const std::optional<uint64_t> tag = TakeVarint(in);
-  if (!tag || *tag > std::numeric_limits<uint32_t>::max()) return false;
-  *field = {};
-  field->number = static_cast<uint32_t>(*tag >> 3);
-  field->wire_type = static_cast<uint32_t>(*tag & 7);
-  if (field->number == 0) return false;
-  switch (field->wire_type) {
-    case 0: {
-      const std::optional<uint64_t> value = TakeVarint(in);
-      if (!value) return false;
-      field->varint = *value;
-      return true;
-    }
-    case 1:
-      return TakeBytes(in, 8, &field->bytes);
-    case 2: {
-      const std::optional<uint64_t> size = TakeVarint(in);
-      return size && TakeBytes(in, *size, &field->bytes);
-    }
-    case 5:
-      return TakeBytes(in, 4, &field->bytes);
-    default:
-      return false;  // groups: never used by etcd
-  }
-}
-
-bool IsVarint(const Field& field, uint64_t max, uint64_t* out) {
-  if (field.wire_type != 0 || field.varint > max) return false;
-  *out = field.varint;
-  return true;
-}
-
 // raftpb.EntryType has the values 0 to 2.
 constexpr int32_t kEntryTypeMax = 2;
-constexpr uint64_t kAny = std::numeric_limits<uint64_t>::max();
-
-// Takes one field of walpb.Record into `record`.
-bool TakeRecordField(std::string_view* in, Record* record, bool* has_data) {
-  Field field;
-  if (!TakeField(in, &field)) return false;
-  uint64_t value = 0;
-  switch (field.number) {
-    case 1:
-      if (!IsVarint(field, kAny, &value)) return false;
-      record->type = static_cast<RecordType>(value);
-      return true;
-    case 2:
-      if (!IsVarint(field, std::numeric_limits<uint32_t>::max(), &value)) return false;
-      record->crc = static_cast<uint32_t>(value);
-      return true;
-    case 3:
-      if (field.wire_type != 2) return false;
-      record->data = field.bytes;
-      *has_data = true;
-      return true;
-    default:
-      return false;
-  }
-}
 
 }  // namespace
 
@@ -136,68 +63,33 @@ std::optional<Frame> ParseFrame(const char* in) {
 
 std::optional<Record> ParseRecord(std::string_view bytes) {
   Record record{};
-  bool has_data = false;
-  while (!bytes.empty()) {
-    if (!TakeRecordField(&bytes, &record, &has_data)) return std::nullopt;
-  }
+  uint64_t type = 0;
+  if (!TakeFields(bytes, {&type, &record.crc, &record.data})) return std::nullopt;
+  record.type = static_cast<RecordType>(type);
   return record;
 }
 
 std::optional<EntryView> ParseEntry(std::string_view data) {
   EntryView entry;
-  while (!data.empty()) {
-    Field field;
-    if (!TakeField(&data, &field)) return std::nullopt;
-    uint64_t value = 0;
-    bool good = false;
-    switch (field.number) {
-      case 1:
-        good = IsVarint(field, kEntryTypeMax, &value);
-        entry.type = static_cast<int32_t>(value);
-        break;
-      case 2:
-        good = IsVarint(field, kAny, &entry.term);
-        break;
-      case 3:
-        good = IsVarint(field, kAny, &entry.index);
-        break;
-      case 4:
-        good = field.wire_type == 2;
-        entry.data = field.bytes;
-        break;
-      default:
-        break;
-    }
-    if (!good) return std::nullopt;
-  }
+  uint32_t type = 0;
+  if (!TakeFields(data, {&type, &entry.term, &entry.index, &entry.data})) return std::nullopt;
+  entry.type = static_cast<int32_t>(type);
   if (!IsPlausible(entry)) return std::nullopt;
   return entry;
 }
 
 std::optional<HardState> ParseHardState(std::string_view data) {
   HardState state;
-  uint64_t* const numbers[] = {&state.term, &state.vote, &state.commit};
-  while (!data.empty()) {
-    Field field;
-    if (!TakeField(&data, &field) || field.number > 3) return std::nullopt;
-    if (!IsVarint(field, kAny, numbers[field.number - 1])) return std::nullopt;
-  }
+  if (!TakeFields(data, {&state.term, &state.vote, &state.commit})) return std::nullopt;
   if (!IsPlausible(state)) return std::nullopt;
   return state;
 }
 
 std::optional<SnapshotRecord> ParseSnapshot(std::string_view data) {
   SnapshotRecord snapshot;
-  while (!data.empty()) {
-    Field field;
-    if (!TakeField(&data, &field) || field.number > 3) return std::nullopt;
-    if (field.number == 3) {
-      if (field.wire_type != 2) return std::nullopt;
-      snapshot.conf_state = std::string(field.bytes);
-    } else if (!IsVarint(field, kAny, field.number == 1 ? &snapshot.index : &snapshot.term)) {
-      return std::nullopt;
-    }
-  }
+  std::string_view conf_state;
+  if (!TakeFields(data, {&snapshot.index, &snapshot.term, &conf_state})) return std::nullopt;
+  snapshot.conf_state = conf_state;
   return snapshot;
 }
 
@@ -210,12 +102,12 @@ bool IsPlausible(const HardState& state) { return state.term != 0 || state.empty
 
 bool StartsWithIntactRecord(std::string_view bytes, uint32_t crc) {
   Record record{};
-  bool has_data = false;
+  uint64_t type = 0;
   // Data is the last field written, so the record ends with it.
-  while (!has_data && !bytes.empty()) {
-    if (!TakeRecordField(&bytes, &record, &has_data)) return false;
+  while (record.data.data() == nullptr) {
+    if (!base::TakeField(&bytes, {&type, &record.crc, &record.data})) return false;
   }
-  return has_data && record.crc == base::Crc32c(crc, record.data);
+  return record.crc == base::Crc32c(crc, record.data);
 }
 
 void RecordEncoder::Reserve(size_t more) {

@@ -5,29 +5,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "server/base/disk/files.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::wal {
 namespace {
 
 constexpr size_t kDigits = 16;
-constexpr std::string_view kSuffix = ".wal";
-
-std::optional<uint64_t> ParseHex(std::string_view text) {
-  uint64_t value = 0;
-  for (const char c : text) {
-    uint64_t digit = 0;
-    if (c >= '0' && c <= '9') {
-      digit = static_cast<uint64_t>(c - '0');
-    } else if (c >= 'a' && c <= 'f') {
-      digit = static_cast<uint64_t>(c - 'a') + 10;
-    } else {
-      return std::nullopt;
-    }
-    value = value << 4 | digit;
-  }
-  return value;
-}
 
 absl::Status LockSegment(base::File& file, const std::string& path) {
   ETCDD_ASSIGN_OR_RETURN(const bool locked, file.TryLock());
@@ -42,14 +26,8 @@ std::string FormatSegmentName(const SegmentName& name) {
 }
 
 std::optional<SegmentName> ParseSegmentName(std::string_view file_name) {
-  if (file_name.size() != 2 * kDigits + 1 + kSuffix.size() || file_name[kDigits] != '-' ||
-      file_name.substr(2 * kDigits + 1) != kSuffix) {
-    return std::nullopt;
-  }
-  const std::optional<uint64_t> seq = ParseHex(file_name.substr(0, kDigits));
-  const std::optional<uint64_t> index = ParseHex(file_name.substr(kDigits + 1, kDigits));
-  if (!seq || !index) return std::nullopt;
-  return SegmentName{*seq, *index};
+  const SegmentName name{base::HexAt(file_name, 0), base::HexAt(file_name, kDigits + 1)};
+  return FormatSegmentName(name) == file_name ? std::optional(name) : std::nullopt;
 }
 
 absl::StatusOr<std::vector<SegmentName>> ListSegments(base::FileSystem& fs,

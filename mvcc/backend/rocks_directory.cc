@@ -14,6 +14,7 @@
 #include "mvcc/backend/rocks_sealed_files.h"
 #include "mvcc/backend/rocks_status.h"
 #include "rocksdb/sst_file_reader.h"
+#include "server/base/disk/files.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::mvcc {
@@ -157,10 +158,7 @@ absl::Status CheckFormat(rocksdb::DB* db, const Families& families, const std::s
 }
 
 std::string ParentOf(std::string_view directory) {
-  while (directory.size() > 1 && directory.back() == '/') directory.remove_suffix(1);
-  const size_t slash = directory.rfind('/');
-  if (slash == std::string_view::npos) return ".";
-  return slash == 0 ? "/" : std::string(directory.substr(0, slash));
+  return base::ParentOf(base::WithoutLastSlashes(std::string(directory)));
 }
 
 absl::Status SyncParent(rocksdb::Env* env, const std::string& directory) {

@@ -7,6 +7,7 @@ etcdd_library(
     client_memory.cc
     clock.cc
     crc32c.cc
+    disk/files.cc
     disk/held_paths.cc
     disk/posix_file_system.cc
     file_system.cc
@@ -34,6 +35,7 @@ etcdd_library(
     coding.h
     crc32c.h
     disk/descriptor.h
+    disk/files.h
     disk/held_paths.h
     disk/wal_fence.h
     file_system.h
@@ -52,6 +54,7 @@ etcdd_library(
     reply_pieces.h
     status_macros.h
     strand.h
+    strict_fields.h
     text/json_string.h
     text/pem.h
     text/utf8.h

@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 
@@ -16,26 +17,11 @@ namespace {
 constexpr std::string_view kFirst = "etcdd.db";
 constexpr std::string_view kIndexed = "etcdd.db.";
 constexpr std::string_view kDraft = "etcdd.db.tmp-";
-constexpr size_t kDigits = 16;
-
-bool HasPrefix(std::string_view name, std::string_view prefix) {
-  return name.substr(0, prefix.size()) == prefix;
-}
 
 // nullopt: no complete backend's name.
 std::optional<uint64_t> ParseIndex(std::string_view name) {
-  if (name == kFirst) return 0;
-  if (!HasPrefix(name, kIndexed)) return std::nullopt;
-  name.remove_prefix(kIndexed.size());
-  if (name.size() != kDigits) return std::nullopt;
-  uint64_t index = 0;
-  for (const char c : name) {
-    const bool digit = c >= '0' && c <= '9';
-    if (!digit && (c < 'a' || c > 'f')) return std::nullopt;
-    index = index << 4 | static_cast<uint64_t>(digit ? c - '0' : c - 'a' + 10);
-  }
-  if (index == 0) return std::nullopt;
-  return index;
+  const uint64_t index = base::HexAt(name, kIndexed.size());
+  return BackendDirPath("", index) == name ? std::optional(index) : std::nullopt;
 }
 
 }  // namespace
@@ -71,7 +57,7 @@ absl::Status RemoveStaleBackendDirs(base::FileSystem& fs, const std::string& sna
   ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs.List(snap_dir));
   for (const std::string& name : names) {
     const std::optional<uint64_t> index = ParseIndex(name);
-    const bool stale = index ? *index < current.index : HasPrefix(name, kDraft);
+    const bool stale = index ? *index < current.index : name.starts_with(kDraft);
     if (!stale) continue;
     const std::string path = base::JoinPath(snap_dir, name);
     ETCDD_RETURN_IF_ERROR(fs.RemoveTree(path));

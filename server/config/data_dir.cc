@@ -7,7 +7,6 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "server/base/crc32c.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/config/version.h"
@@ -16,6 +15,8 @@ namespace etcdd::server {
 namespace {
 
 using base::JoinPath;
+using base::WithChecksum;
+using base::WriteDurably;
 
 // Names in the directory; none when it is absent.
 absl::StatusOr<std::vector<std::string>> NamesIn(base::FileSystem& fs, const std::string& path) {
@@ -61,11 +62,6 @@ bool HasWal(const std::vector<std::string>& names) {
 // Of a cluster of etcd 3.4, when that was the only one to join.
 constexpr char kLevelOfEmptyFile[] = "3.4";
 
-// The checksum comes first, so that a file that was cut does not look like one without it.
-std::string WithChecksum(const std::string& text) {
-  return absl::StrCat(absl::Hex(base::Crc32c(0, text), absl::kZeroPad8), " ", text);
-}
-
 // In the place of etcd's database file; for people who look for that.
 constexpr char kNotEtcdName[] = "README";
 constexpr char kNotEtcdText[] =
@@ -74,17 +70,6 @@ constexpr char kNotEtcdText[] =
     "    etcdctl snapshot save FILE                      # from a running member\n"
     "    etcddutl snapshot export DATA-DIR FILE          # from a stopped one\n\n"
     "which etcd reads as well.\n";
-
-// Appears whole, and in a directory that is still to be synced.
-absl::Status WriteWhole(base::FileSystem& fs, const std::string& path, std::string_view text) {
-  const std::string temporary = path + ".tmp";
-  {
-    ETCDD_ASSIGN_OR_RETURN(auto file, fs.Open(temporary, base::OpenMode::kTruncate));
-    ETCDD_RETURN_IF_ERROR(file->WriteAt(0, text));
-    ETCDD_RETURN_IF_ERROR(file->Sync());
-  }
-  return fs.Rename(temporary, path);
-}
 
 absl::Status KeepEtcdAway(base::FileSystem& fs, const DataDir& dir) {
   const std::string path = JoinPath(dir.EtcdDbFile(), kNotEtcdName);
@@ -109,16 +94,9 @@ absl::StatusOr<DataDirKind> KindWithoutVersion(base::FileSystem& fs, const DataD
 
 }  // namespace
 
-std::string ParentOf(const std::string& path) {
-  const size_t slash = path.find_last_of('/');
-  if (slash == std::string::npos) return ".";
-  return slash == 0 ? "/" : path.substr(0, slash);
-}
-
 DataDir::DataDir(std::string root, std::string dedicated_wal_dir)
-    : root_(std::move(root)), dedicated_wal_dir_(std::move(dedicated_wal_dir)) {
-  while (root_.size() > 1 && root_.back() == '/') root_.pop_back();
-}
+    : root_(base::WithoutLastSlashes(std::move(root))),
+      dedicated_wal_dir_(std::move(dedicated_wal_dir)) {}
 
 std::string DataDir::MemberDir() const { return JoinPath(root_, "member"); }
 std::string DataDir::WalDir() const {
@@ -190,9 +168,9 @@ absl::Status CheckUsable(const DataDirFindings& findings, const DataDir& dir) {
 }
 
 absl::Status WriteVersionFile(base::FileSystem& fs, const DataDir& dir) {
-  return WriteWhole(fs, dir.VersionFile(),
-                    absl::StrCat("{\"format\":", kDataDirFormat, ",\"created-by\":\"etcdd ",
-                                 std::string(kEtcddVersion), "\"}\n"));
+  return base::WriteWhole(fs, dir.VersionFile(),
+                          absl::StrCat("{\"format\":", kDataDirFormat, ",\"created-by\":\"etcdd ",
+                                       std::string(kEtcddVersion), "\"}\n"));
 }
 
 absl::Status InitDataDir(base::FileSystem& fs, const DataDir& dir) {
@@ -216,10 +194,10 @@ absl::StatusOr<std::string> ClusterRelease(base::FileSystem& fs, const DataDir& 
   if (!fs.Exists(dir.EtcdClusterFile())) return "";
   ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(fs, dir.EtcdClusterFile()));
   if (text.empty()) return kLevelOfEmptyFile;
-  const std::string release = text.substr(text.find(' ') + 1);
   const bool has_no_checksum =
       text.starts_with("3.") && text.find_first_not_of("0123456789.") == std::string::npos;
-  if (has_no_checksum || text == WithChecksum(release)) return release;
+  if (has_no_checksum) return text;
+  if (const auto release = base::WithoutChecksum(text)) return *release;
   return absl::DataLossError(absl::StrCat(dir.EtcdClusterFile(), " is damaged"));
 }
 
@@ -227,29 +205,24 @@ absl::Status SetClusterRelease(base::FileSystem& fs, const DataDir& dir,
                                const std::string& release) {
   const absl::StatusOr<std::string> now = ClusterRelease(fs, dir);
   if (now.ok() && *now == release) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(release.empty()
-                            ? fs.RemoveFile(dir.EtcdClusterFile())
-                            : WriteWhole(fs, dir.EtcdClusterFile(), WithChecksum(release)));
-  return fs.SyncDir(dir.MemberDir());
+  if (release.empty()) return base::RemoveDurably(fs, dir.EtcdClusterFile());
+  return WriteDurably(fs, dir.EtcdClusterFile(), WithChecksum(release));
 }
 
 absl::Status NoteLogOfEtcd(base::FileSystem& fs, const DataDir& dir) {
-  ETCDD_RETURN_IF_ERROR(WriteWhole(fs, dir.EtcdLogEndFile(), ""));
-  return fs.SyncDir(dir.MemberDir());
+  return WriteDurably(fs, dir.EtcdLogEndFile(), "");
 }
 
 absl::StatusOr<uint64_t> EtcdLogEnd(base::FileSystem& fs, const DataDir& dir, uint64_t last_index) {
   if (fs.Exists(dir.EtcdLogEndFile())) {
     ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(fs, dir.EtcdLogEndFile()));
-    const std::string number = text.substr(text.find(' ') + 1);
     uint64_t end = 0;
-    if (text == WithChecksum(number) && absl::SimpleAtoi(number, &end)) return end;
+    if (absl::SimpleAtoi(base::WithoutChecksum(text).value_or(""), &end)) return end;
   } else if (!fs.Exists(JoinPath(dir.root(), kKeptMemberName))) {
     return uint64_t{0};  // the first release left only that directory as a sign of its take-over
   }
   ETCDD_RETURN_IF_ERROR(
-      WriteWhole(fs, dir.EtcdLogEndFile(), WithChecksum(std::to_string(last_index))));
-  ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir.MemberDir()));
+      WriteDurably(fs, dir.EtcdLogEndFile(), WithChecksum(std::to_string(last_index))));
   return last_index;
 }
 

@@ -27,6 +27,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "server/base/disk/files.h"
 #include "server/base/file_system.h"
 
 namespace etcdd::server {
@@ -63,8 +64,7 @@ class DataDir {
   std::string dedicated_wal_dir_;
 };
 
-// The directory that a path is in; "." for a name alone.
-std::string ParentOf(const std::string& path);
+using base::ParentOf;
 
 enum class DataDirKind {
   kEmpty,           // absent, without a member directory, or with one that holds nothing yet

@@ -95,8 +95,7 @@ std::optional<std::string> OwnerAdvice(const DataDir& dir) {
 }  // namespace
 
 std::shared_ptr<base::HeldPaths> HoldDataDir(const DataDir& dir) {
-  std::string wal = dir.WalDir();
-  while (wal.size() > 1 && wal.back() == '/') wal.pop_back();
+  const std::string wal = base::WithoutLastSlashes(dir.WalDir());
   return std::make_shared<base::HeldPaths>([root = dir.root(), member = dir.MemberDir(),
                                             snap = dir.SnapDir(), wal,
                                             storage = dir.BackendDir()](std::string_view path) {

@@ -4,6 +4,7 @@
 #include <string_view>
 #include <utility>
 
+#include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/membership/member.h"
@@ -91,26 +92,13 @@ absl::Status WriteNote(base::FileSystem& fs, const server::DataDir& dir, const D
   if (damage.stays_learner.has_value()) note[kStaysLearner] = *damage.stays_learner;
   if (damage.new_id != 0) note[kNewId] = base::LogId(damage.new_id);
   if (damage.cleared) note[kCleared] = true;
-  return WriteDurably(
+  return base::WriteDurably(
       fs, NotePath(dir),
       note.dump(2, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n");
 }
 
 absl::Status RemoveNote(base::FileSystem& fs, const server::DataDir& dir) {
-  if (!fs.Exists(NotePath(dir))) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(fs.RemoveFile(NotePath(dir)));
-  return fs.SyncDir(dir.MemberDir());
-}
-
-absl::Status WriteDurably(base::FileSystem& fs, const std::string& path, std::string_view text) {
-  const std::string draft = path + ".tmp";
-  {
-    ETCDD_ASSIGN_OR_RETURN(const auto file, fs.Open(draft, base::OpenMode::kTruncate));
-    ETCDD_RETURN_IF_ERROR(file->WriteAt(0, text));
-    ETCDD_RETURN_IF_ERROR(file->Sync());
-  }
-  ETCDD_RETURN_IF_ERROR(fs.Rename(draft, path));
-  return fs.SyncDir(server::ParentOf(path));
+  return base::RemoveDurably(fs, NotePath(dir));
 }
 
 }  // namespace etcdd::healing

@@ -54,7 +54,4 @@ absl::StatusOr<std::optional<Damage>> ReadNote(base::FileSystem& fs, const serve
 absl::Status WriteNote(base::FileSystem& fs, const server::DataDir& dir, const Damage& damage);
 absl::Status RemoveNote(base::FileSystem& fs, const server::DataDir& dir);
 
-// Replaces a small file, whole or not at all.
-absl::Status WriteDurably(base::FileSystem& fs, const std::string& path, std::string_view text);
-
 }  // namespace etcdd::healing

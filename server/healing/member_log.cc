@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -15,6 +14,7 @@
 #include "server/consensus/raft_loop.h"
 #include "server/membership/member.h"
 #include "server/start/damage.h"
+#include "snap/membership_json.h"
 #include "snap/snapshot_file.h"
 #include "snap/snapshotter.h"
 #include "wal/replay.h"
@@ -30,19 +30,8 @@ using UrlsById = std::map<uint64_t, std::vector<std::string>>;
 // The members in the document of a .snap file (snap/membership_json.h).
 UrlsById MembersIn(const std::string& document) {
   UrlsById found;
-  const auto root = nlohmann::json::parse(document, nullptr, /*allow_exceptions=*/false);
-  const nlohmann::json::json_pointer place("/Root/Children/0/Children/members/Children");
-  if (!root.is_object() || !root.contains(place) || !root[place].is_object()) return found;
-  for (const auto& [id, node] : root[place].items()) {
-    const nlohmann::json::json_pointer value("/Children/raftAttributes/Value");
-    if (!node.contains(value) || !node[value].is_string()) continue;
-    const auto attributes = nlohmann::json::parse(node[value].get<std::string>(), nullptr, false);
-    if (!attributes.is_object() || !attributes.contains("peerURLs")) continue;
-    std::vector<std::string>& urls = found[membership::MemberIdFromText(id)];
-    for (const auto& url : attributes["peerURLs"]) {
-      if (url.is_string()) urls.push_back(url.get<std::string>());
-    }
-  }
+  const auto listed = snap::ParseMembershipJson(document).value_or(snap::Membership());
+  for (const snap::MemberDescription& one : listed.members) found[one.id] = one.peer_urls;
   return found;
 }
 

@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "proto/wal_metadata.pb.h"
-#include "server/base/crc32c.h"
+#include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/healing/damage_note.h"
@@ -23,10 +23,6 @@ namespace {
 // Behind some routers a member does not reach its own peer URLs, and waits so long at each start.
 constexpr absl::Duration kTwinWaitInOwnDirectory = absl::Milliseconds(250);
 
-std::string Checksummed(const std::string& text) {
-  return absl::StrCat(absl::Hex(base::Crc32c(0, text), absl::kZeroPad8), " ", text);
-}
-
 std::string EncodeOwner(const Owner& owner) {
   nlohmann::ordered_json object;
   object["member-id"] = base::LogId(owner.member_id);
@@ -36,7 +32,8 @@ std::string EncodeOwner(const Owner& owner) {
   object["data-dir"] = absl::CEscape(owner.place.data_dir);
   object["wal-dir"] = absl::CEscape(owner.place.wal_dir);
   object["wal-has-device"] = owner.place.wal_has_device;
-  return Checksummed(object.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace));
+  return base::WithChecksum(
+      object.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace));
 }
 
 // nullopt: the file is missing or damaged.
@@ -46,9 +43,9 @@ absl::StatusOr<std::optional<Owner>> ReadOwnerFile(base::FileSystem& fs,
   const absl::StatusOr<std::string> content = base::ReadFile(fs, OwnerPath(dir));
   if (absl::IsDataLoss(content.status())) return std::nullopt;
   ETCDD_RETURN_IF_ERROR(content.status());
-  const std::string text = content->substr(content->find(' ') + 1);
+  const std::string text = base::WithoutChecksum(*content).value_or("");
   const auto object = nlohmann::json::parse(text, nullptr, false);
-  if (*content != Checksummed(text) || !object.is_object()) return std::nullopt;
+  if (!object.is_object()) return std::nullopt;
   Place place;
   absl::CUnescape(object.value("data-dir", ""), &place.data_dir);
   absl::CUnescape(object.value("wal-dir", ""), &place.wal_dir);
@@ -130,7 +127,7 @@ std::string OwnerPath(const server::DataDir& dir) {
 absl::Status RecordOwner(base::FileSystem& fs, const server::DataDir& dir, const Owner& owner) {
   const std::string text = EncodeOwner(owner);
   if (base::ReadFile(fs, OwnerPath(dir)).value_or("") == text) return absl::OkStatus();
-  return WriteDurably(fs, OwnerPath(dir), text);
+  return base::WriteDurably(fs, OwnerPath(dir), text);
 }
 
 absl::StatusOr<std::optional<Owner>> FindOwner(base::FileSystem& fs, const server::DataDir& dir) {

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/image.h"
+#include "mvcc/backend/overlay.h"
 #include "mvcc/bolt/file_stream.h"
 #include "mvcc/index/inventory.h"
 #include "server/base/coding.h"
@@ -31,48 +32,19 @@ class BackendSource : public consensus::ImageSource {
 
 // A store in which no user or role was ever changed has no record of its auth revision, which is 1.
 // etcd takes it for 0 in an image, and its tokens would be a revision behind from then on.
-class AuthRevisionView final : public mvcc::View {
- public:
-  explicit AuthRevisionView(std::unique_ptr<const mvcc::View> view) : view_(std::move(view)) {}
-
-  absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
-    auto value = view_->Get(bucket, key);
-    if (bucket != mvcc::Bucket::kAuth || key != kKey || !absl::IsNotFound(value.status())) {
-      return value;
-    }
-    return std::string(kFirst);
-  }
-
-  // It is the last key of its bucket.
-  absl::Status Scan(
-      mvcc::Bucket bucket, std::string_view begin, std::string_view end,
-      absl::FunctionRef<bool(std::string_view, std::string_view)> visit) const override {
-    if (bucket != mvcc::Bucket::kAuth) return view_->Scan(bucket, begin, end, visit);
-    bool is_due = begin <= kKey && (end.empty() || kKey < end);
-    ETCDD_RETURN_IF_ERROR(
-        view_->Scan(bucket, begin, end, [&](std::string_view key, std::string_view value) {
-          const bool goes_on = visit(key, value);
-          is_due = is_due && goes_on && key < kKey;
-          return goes_on;
-        }));
-    if (is_due) visit(kKey, kFirst);
-    return absl::OkStatus();
-  }
-
- private:
-  static constexpr std::string_view kKey = "authRevision";
-  static constexpr std::string_view kFirst{"\0\0\0\0\0\0\0\1", 8};
-
-  const std::unique_ptr<const mvcc::View> view_;
-};
+absl::StatusOr<std::unique_ptr<const mvcc::View>> WithAuthRevision(
+    std::unique_ptr<const mvcc::View> view) {
+  ETCDD_ASSIGN_OR_RETURN(auto auth, mvcc::ReadBucket(*view, mvcc::Bucket::kAuth));
+  auth.emplace("authRevision", std::string_view("\0\0\0\0\0\0\0\1", 8));
+  return mvcc::WithBucket(std::move(view), mvcc::Bucket::kAuth, std::move(auth));
+}
 
 class DatabaseSource : public consensus::ImageSource {
  public:
   DatabaseSource(std::shared_ptr<const mvcc::Backend> backend,
                  std::unique_ptr<const mvcc::View> view)
       : backend_(std::move(backend)),
-        file_(std::make_unique<AuthRevisionView>(
-            mvcc::CheckedView(std::move(view), mvcc::LogOfReader::kAnother))) {}
+        file_(mvcc::CheckedView(std::move(view), mvcc::LogOfReader::kAnother)) {}
 
   absl::StatusOr<std::string> Next() override {
     while (!measured_) {
@@ -143,6 +115,7 @@ absl::StatusOr<BackendImage> ImageOf(std::shared_ptr<const mvcc::Backend> backen
       return absl::FailedPreconditionError(absl::StrCat(
           "the cluster uses feature level ", level, ", and the member runs etcd; run etcdd there"));
     }
+    ETCDD_ASSIGN_OR_RETURN(view, WithAuthRevision(std::move(view)));
     image.source = std::make_unique<DatabaseSource>(std::move(backend), std::move(view));
   } else {
     image.source = std::make_unique<BackendSource>(std::move(backend), std::move(view));

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/backend/overlay.h"
 #include "proto/membership.pb.h"
 #include "proto/parse.h"
 #include "raft/conf_change.h"
@@ -99,38 +100,6 @@ class Members {
   std::map<uint64_t, Member> by_id_;
 };
 
-class MembersView final : public mvcc::View {
- public:
-  MembersView(std::unique_ptr<const mvcc::View> view, const std::vector<Member>& members)
-      : view_(std::move(view)) {
-    for (const Member& member : members) {
-      records_[base::LogId(member.id)] = membership::MemberToJson(member);
-    }
-  }
-
-  absl::StatusOr<std::string> Get(Bucket bucket, std::string_view key) const override {
-    if (bucket != Bucket::kMembers) return view_->Get(bucket, key);
-    const auto found = records_.find(key);
-    if (found == records_.end()) return absl::NotFoundError("no such member");
-    return found->second;
-  }
-
-  absl::Status Scan(
-      Bucket bucket, std::string_view begin, std::string_view end,
-      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
-    if (bucket != Bucket::kMembers) return view_->Scan(bucket, begin, end, visit);
-    for (auto at = records_.lower_bound(begin); at != records_.end(); ++at) {
-      if (!end.empty() && at->first >= end) break;
-      if (!visit(at->first, at->second)) break;
-    }
-    return absl::OkStatus();
-  }
-
- private:
-  const std::unique_ptr<const mvcc::View> view_;
-  std::map<std::string, std::string, std::less<>> records_;
-};
-
 }  // namespace
 
 absl::StatusOr<bool> MayHaveOldMembers(const mvcc::View& database) {
@@ -191,7 +160,9 @@ absl::StatusOr<std::vector<Member>> MembersAt(base::FileSystem& fs, const server
 
 std::unique_ptr<const mvcc::View> WithMembers(std::unique_ptr<const mvcc::View> view,
                                               const std::vector<Member>& members) {
-  return std::make_unique<MembersView>(std::move(view), members);
+  mvcc::BucketRecords records;
+  for (const Member& one : members) records[base::LogId(one.id)] = membership::MemberToJson(one);
+  return mvcc::WithBucket(std::move(view), Bucket::kMembers, std::move(records));
 }
 
 }  // namespace etcdd::backup

@@ -13,6 +13,7 @@
 #include "server/backup/data_dir_draft.h"
 #include "server/backup/new_members.h"
 #include "server/base/coding.h"
+#include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/interop/downgrade_in_log.h"
@@ -30,8 +31,6 @@ namespace {
 using base::JoinPath;
 using server::DataDir;
 
-constexpr uint64_t kCopyBytes = 1 << 20;
-
 // A whole member directory of ours that only waits for its name.
 std::string ReadyMemberDir(const DataDir& dir) { return JoinPath(dir.root(), "member.etcdd"); }
 
@@ -39,14 +38,7 @@ bool HasOwnWalDir(const DataDir& dir) { return dir.WalDir() != JoinPath(dir.Memb
 
 absl::Status CopyFile(base::FileSystem& fs, const std::string& from, const std::string& to) {
   ETCDD_ASSIGN_OR_RETURN(auto source, fs.Open(from, base::OpenMode::kRead));
-  ETCDD_ASSIGN_OR_RETURN(auto target, fs.Open(to, base::OpenMode::kTruncate));
-  std::string piece;
-  for (uint64_t at = 0;; at += piece.size()) {
-    ETCDD_RETURN_IF_ERROR(source->ReadAt(at, kCopyBytes, &piece));
-    if (piece.empty()) break;
-    ETCDD_RETURN_IF_ERROR(target->WriteAt(at, piece));
-  }
-  return target->Sync();
+  return base::CopyFile(fs, *source, to);
 }
 
 // What a member that etcd ran consists of, held so that no etcd starts on it meanwhile.
@@ -272,8 +264,8 @@ absl::Status TakeOverEtcd(const Offline& offline, const DataDir& dir) {
 
 absl::StatusOr<membership::Cluster> ReadEtcdCluster(base::FileSystem& fs, const DataDir& dir) {
   ETCDD_ASSIGN_OR_RETURN(Source source, OpenSource(fs, dir));
-  const auto skip = [](const wal::EntryView&, const wal::Place&) {};
-  ETCDD_ASSIGN_OR_RETURN(const wal::Summary log, wal::ReadLog(fs, dir.WalDir(), source.mark, skip));
+  ETCDD_ASSIGN_OR_RETURN(const wal::Summary log,
+                         wal::ReadLog(fs, dir.WalDir(), source.mark, wal::IgnoreEntries));
   etcdserverpb::Metadata ids;
   if (!ids.ParseFromString(log.metadata)) {
     return absl::DataLossError(

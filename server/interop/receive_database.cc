@@ -1,12 +1,12 @@
 #include "server/interop/receive_database.h"
 
 #include <atomic>
-#include <map>
 #include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/image.h"
+#include "mvcc/backend/overlay.h"
 #include "mvcc/bolt/file_view.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -20,45 +20,17 @@ namespace {
 
 // What a member of etcd has sent, with the cluster's records as members of etcdd have them. A
 // cluster of etcd that was restored from a backup of etcdd may hold kMigrationFinishedKey.
-class ReceivedView final : public mvcc::View {
- public:
-  explicit ReceivedView(std::unique_ptr<const mvcc::View> view) : view_(std::move(view)) {}
-
-  absl::Status ReadCluster() {
-    ETCDD_RETURN_IF_ERROR(view_->Scan(mvcc::Bucket::kCluster, "", "",
-                                      [this](std::string_view key, std::string_view value) {
-                                        cluster_.emplace(key, value);
-                                        return true;
-                                      }));
-    cluster_.erase(std::string(membership::kMigrationFinishedKey));
-    const std::string version = Get(mvcc::Bucket::kCluster, "clusterVersion").value_or("");
-    if (membership::ParseVersion(version) >= membership::kOwnLevel) {
-      cluster_.emplace(membership::kMetEtcdKey, "true");
-    }
-    return absl::OkStatus();
+absl::StatusOr<std::unique_ptr<const mvcc::View>> WithOwnClusterRecords(
+    std::unique_ptr<const mvcc::View> view) {
+  ETCDD_ASSIGN_OR_RETURN(auto cluster, mvcc::ReadBucket(*view, mvcc::Bucket::kCluster));
+  cluster.erase(std::string(membership::kMigrationFinishedKey));
+  const auto version = cluster.find("clusterVersion");
+  if (version != cluster.end() &&
+      membership::ParseVersion(version->second) >= membership::kOwnLevel) {
+    cluster.emplace(membership::kMetEtcdKey, "true");
   }
-
-  absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
-    if (bucket != mvcc::Bucket::kCluster) return view_->Get(bucket, key);
-    const auto found = cluster_.find(key);
-    if (found == cluster_.end()) return absl::NotFoundError("no such record");
-    return found->second;
-  }
-
-  absl::Status Scan(
-      mvcc::Bucket bucket, std::string_view begin, std::string_view end,
-      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
-    if (bucket != mvcc::Bucket::kCluster) return view_->Scan(bucket, begin, end, visit);
-    for (auto next = cluster_.lower_bound(begin); next != cluster_.end(); ++next) {
-      if ((!end.empty() && next->first >= end) || !visit(next->first, next->second)) break;
-    }
-    return absl::OkStatus();
-  }
-
- private:
-  const std::unique_ptr<const mvcc::View> view_;
-  std::map<std::string, std::string, std::less<>> cluster_;
-};
+  return mvcc::WithBucket(std::move(view), mvcc::Bucket::kCluster, std::move(cluster));
+}
 
 class DatabaseSink final : public consensus::ImageSink {
  public:
@@ -94,9 +66,8 @@ class DatabaseSink final : public consensus::ImageSink {
       ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfSnapshot(snapshot_.data.view()));
       view = WithMembers(std::move(view), members);
     }
-    auto received = std::make_unique<ReceivedView>(std::move(view));
-    ETCDD_RETURN_IF_ERROR(received->ReadCluster());
-    mvcc::ImageReader image(std::move(received));
+    ETCDD_ASSIGN_OR_RETURN(view, WithOwnClusterRecords(std::move(view)));
+    mvcc::ImageReader image(std::move(view));
     ETCDD_ASSIGN_OR_RETURN(const auto sink, server::ReceiveImage(files_, snapshot_.index));
     while (true) {
       ETCDD_ASSIGN_OR_RETURN(const std::string piece, image.Next());

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/buckets.h"
 #include "server/base/api_error.h"
+#include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/restored_mark.h"
@@ -47,12 +48,6 @@ absl::Status ReadAllRecords(const mvcc::View& view) {
         view.Scan(bucket, "", "", [](std::string_view, std::string_view) { return true; }));
   }
   return absl::OkStatus();
-}
-
-absl::Status RemoveRestoredMark(base::FileSystem& fs, const DataDir& dir) {
-  if (!fs.Exists(RestoredMarkPath(dir))) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(fs.RemoveFile(RestoredMarkPath(dir)));
-  return fs.SyncDir(dir.SnapDir());
 }
 
 // False if an operator has put the files of another member beside the note.
@@ -311,7 +306,7 @@ void MemberRun::RecordOwner() {
   const membership::Member* self = cluster.member(owner.member_id);
   if (self != nullptr && cluster.members().size() > 1) owner.peer_urls = self->peer_urls;
   parts_.server.background->Post([this, owner = std::move(owner)] {
-    absl::Status written = RemoveRestoredMark(fs_, dir_);
+    absl::Status written = base::RemoveDurably(fs_, RestoredMarkPath(dir_));
     written.Update(healing::RecordOwner(fs_, dir_, owner));
     if (!written.ok()) ETCDD_LOG(kWarn, "failed to write a note", {base::LogField(written)});
   });

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "mvcc/backend/overlay.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
@@ -39,25 +40,13 @@ absl::Status Cluster::Restore(const mvcc::View& view) {
   removed_.clear();
   version_.clear();
   ETCDD_ASSIGN_OR_RETURN(feature_level_, mvcc::ReadFeatureLevel(view));
-  absl::Status broken;
-  auto status = view.Scan(
-      mvcc::Bucket::kMembers, "", "", [&](std::string_view, std::string_view value) {
-        auto member = MemberFromJson(value);
-        if (!member.ok()) {
-          broken = member.status();
-          return false;
-        }
-        members_.emplace(member->id, *std::move(member));
-        return true;
-      });
-  if (!broken.ok()) return broken;
-  if (!status.ok()) return status;
-  status = view.Scan(mvcc::Bucket::kMembersRemoved, "", "",
-                     [&](std::string_view key, std::string_view) {
-                       removed_.insert(MemberIdFromText(key));
-                       return true;
-                     });
-  if (!status.ok()) return status;
+  ETCDD_ASSIGN_OR_RETURN(const auto members, mvcc::ReadBucket(view, mvcc::Bucket::kMembers));
+  for (const auto& [key, json] : members) {
+    ETCDD_ASSIGN_OR_RETURN(const Member member, MemberFromJson(json));
+    members_.emplace(member.id, member);
+  }
+  ETCDD_ASSIGN_OR_RETURN(const auto removed, mvcc::ReadBucket(view, mvcc::Bucket::kMembersRemoved));
+  for (const auto& [key, value] : removed) removed_.insert(MemberIdFromText(key));
   auto version = view.Get(mvcc::Bucket::kCluster, kClusterVersionKey);
   if (version.ok()) {
     version_ = *version;

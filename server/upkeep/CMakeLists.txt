@@ -12,6 +12,7 @@ etcdd_library(
     corruption_checker.h
     defragmenter.h
     index_runner.h
+    paced_step.h
   DEPENDS
     absl::any_invocable
     absl::status

@@ -5,6 +5,7 @@
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/metrics/server_metrics.h"
+#include "server/upkeep/paced_step.h"
 
 namespace etcdd::server {
 
@@ -37,26 +38,16 @@ void CompactionRunner::WhenFinished(int64_t revision, absl::AnyInvocable<void()>
 }
 
 void CompactionRunner::RunStep(absl::Duration pause) {
-  // Between steps nobody but this object holds the compaction, so that it can be abandoned.
-  auto step = [this, alive = lifetime_.token(), parts = parts_,
-               weak = std::weak_ptr<mvcc::Compaction>(compaction_)] {
-    const std::shared_ptr<mvcc::Compaction> compaction = weak.lock();
-    if (compaction == nullptr) return;
+  const auto step = [backend = parts_.backend](mvcc::Compaction& compaction) {
     ETCDD_FAILPOINT(compactAfterAcquiredBatchTxLock);
-    const absl::Duration begin = parts.clock->Monotonic();
-    std::unique_ptr<mvcc::Batch> batch = parts.backend->NewBatch();
-    absl::StatusOr<bool> more = compaction->Step(batch.get());
-    const absl::Duration took = parts.clock->Monotonic() - begin;
-    parts.strand->Post(
-        [this, alive, batch = std::move(batch), more = std::move(more), took]() mutable {
-          if (alive && !stopped_) OnStep(std::move(batch), std::move(more), took);
-        });
+    std::unique_ptr<mvcc::Batch> batch = backend->NewBatch();
+    absl::StatusOr<bool> more = compaction.Step(batch.get());
+    return std::pair(std::move(batch), std::move(more));
   };
-  if (pause > absl::ZeroDuration()) {
-    parts_.background->PostAfter(pause, std::move(step));
-  } else {
-    parts_.background->Post(std::move(step));
-  }
+  const auto then = [this](auto made, absl::Duration took) {
+    if (!stopped_) OnStep(std::move(made.first), std::move(made.second), took);
+  };
+  PostStep(parts_, pause, compaction_, step, lifetime_.Guard(then));
 }
 
 void CompactionRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr<bool> more,

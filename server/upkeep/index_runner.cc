@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/base/log.h"
+#include "server/upkeep/paced_step.h"
 
 namespace etcdd::server {
 namespace {
@@ -13,14 +14,6 @@ constexpr int kPauseFactor = 2;
 constexpr absl::Duration kPauseMax = absl::Milliseconds(10);
 
 absl::Duration PauseAfter(absl::Duration step) { return std::min(kPauseMax, kPauseFactor * step); }
-
-void PostAfter(base::Strand* strand, absl::Duration pause, base::Task task) {
-  if (pause > absl::ZeroDuration()) {
-    strand->PostAfter(pause, std::move(task));
-  } else {
-    strand->Post(std::move(task));
-  }
-}
 
 }  // namespace
 
@@ -60,20 +53,14 @@ void IndexRunner::Check() {
 }
 
 void IndexRunner::RunStep(absl::Duration pause) {
-  // Between steps only this object holds the writer, so that it can be let go of.
-  auto step = [this, alive = lifetime_.token(), parts = parts_,
-               weak = std::weak_ptr<mvcc::IndexWriter>(writer_)] {
-    const std::shared_ptr<mvcc::IndexWriter> writer = weak.lock();
-    if (writer == nullptr) return;
-    const absl::Duration begin = parts.clock->Monotonic();
-    std::unique_ptr<mvcc::Batch> batch = parts.backend->NewBatch();
-    const bool more = writer->Step(batch.get());
-    const absl::Duration took = parts.clock->Monotonic() - begin;
-    parts.strand->Post([this, alive, batch = std::move(batch), more, took]() mutable {
-      if (alive) OnStep(std::move(batch), more, took);
-    });
+  const auto step = [backend = parts_.backend](mvcc::IndexWriter& writer) {
+    std::unique_ptr<mvcc::Batch> batch = backend->NewBatch();
+    const bool more = writer.Step(batch.get());
+    return std::pair(std::move(batch), more);
   };
-  PostAfter(parts_.background, pause, std::move(step));
+  PostStep(parts_, pause, writer_, step, lifetime_.Guard([this](auto made, absl::Duration took) {
+    OnStep(std::move(made.first), made.second, took);
+  }));
 }
 
 void IndexRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, bool more, absl::Duration took) {
@@ -106,21 +93,13 @@ void IndexRunner::Finish() {
 }
 
 void IndexRunner::Prefetch(absl::Duration pause) {
-  auto step = [this, alive = lifetime_.token(), parts = parts_,
-               weak = std::weak_ptr<mvcc::ValuePrefetch>(prefetch_)] {
-    const std::shared_ptr<mvcc::ValuePrefetch> prefetch = weak.lock();
-    if (prefetch == nullptr) return;
-    const absl::Duration begin = parts.clock->Monotonic();
-    const absl::StatusOr<bool> more = prefetch->Step();
-    const absl::Duration took = parts.clock->Monotonic() - begin;
-    parts.strand->Post([this, alive, more, took] {
-      if (!alive) return;
-      if (!more.ok()) return parts_.on_fatal(more.status());
-      if (*more) return Prefetch(PauseAfter(took));
-      prefetch_.reset();
-    });
+  const auto then = [this](const absl::StatusOr<bool>& more, absl::Duration took) {
+    if (!more.ok()) return parts_.on_fatal(more.status());
+    if (*more) return Prefetch(PauseAfter(took));
+    prefetch_.reset();
   };
-  PostAfter(parts_.background, pause, std::move(step));
+  PostStep(parts_, pause, prefetch_, std::mem_fn(&mvcc::ValuePrefetch::Step),
+           lifetime_.Guard(then));
 }
 
 }  // namespace etcdd::server

@@ -220,15 +220,13 @@ TEST_F(DbFileTest, ThoseTheBackendContainsAreRemoved) {
   EXPECT_THAT(*files_.List(), ElementsAre(10, 200));
 }
 
-TEST_F(DbFileTest, PurgeKeepsTheNewestAndEverythingElse) {
+TEST_F(DbFileTest, RemovalKeepsNewerImagesAndEverythingElse) {
   for (const uint64_t index : {8, 9, 10, 200}) {
     ASSERT_EQ(Receive(index, {"x."}), absl::OkStatus());
   }
   ASSERT_TRUE(fs_.Open("/snap/0000000000000001-0000000000000001.snap", base::OpenMode::kCreate)
                   .ok());
-  EXPECT_THAT(*files_.Purge(0), IsEmpty()) << "unlimited";
-  EXPECT_THAT(*files_.Purge(4), IsEmpty());
-  EXPECT_THAT(*files_.Purge(1),
+  EXPECT_THAT(*files_.RemoveUpTo(199),
               ElementsAre("0000000000000008.snap.db", "0000000000000009.snap.db",
                           "000000000000000a.snap.db"));
   EXPECT_THAT(Names(),

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/disk/files.h"
 
 namespace etcdd::base {
 namespace {
@@ -30,11 +31,6 @@ int OpenAt(int directory, const char* name, int flags) {
 
 int OpenToList(int directory, const char* name, int flags) {
   return OpenAt(directory, name, O_RDONLY | O_NONBLOCK | O_DIRECTORY | flags);
-}
-
-std::string WithoutLastSlashes(std::string path) {
-  while (path.size() > 1 && path.back() == '/') path.pop_back();
-  return path;
 }
 
 int ListAt(int directory, const char* name, std::vector<std::string>* names) {

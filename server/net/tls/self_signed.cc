@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/net/tls/certificate_names.h"
@@ -97,15 +98,7 @@ absl::StatusOr<X509Ptr> MakeCertificate(EVP_PKEY* key, const std::vector<std::st
 absl::Status WriteFile(base::FileSystem& fs, const std::string& path, BIO* content) {
   char* bytes = nullptr;
   const long count = BIO_get_mem_data(content, &bytes);
-  const std::string unfinished = path + ".tmp";
-  {
-    ETCDD_ASSIGN_OR_RETURN(const std::unique_ptr<base::File> file,
-                           fs.Open(unfinished, base::OpenMode::kTruncate));
-    ETCDD_RETURN_IF_ERROR(
-        file->WriteAt(0, std::string_view(bytes, static_cast<size_t>(count))));
-    ETCDD_RETURN_IF_ERROR(file->Sync());
-  }
-  return fs.Rename(unfinished, path);
+  return base::WriteWhole(fs, path, {bytes, static_cast<size_t>(count)});
 }
 
 }  // namespace

@@ -13,8 +13,8 @@ etcdd_library(NAME etcdd_mvcc
           index/index_changes.h index/index_journal.h index/index_load.h index/index_records.h
           index/inventory.h index/key_slot.h index/tree_index.h index/tree_node.h store/compaction.h
           store/gathered_pairs.h store/hash_kv.h store/history_hold.h store/index_writer.h
-          store/memory_reads.h store/range_reader.h store/record_facts.h store/shown_backend.h
-          store/store.h store/store_state.h store/store_txn.h store/too_long.h
+          store/read_budget.h store/range_reader.h store/record_facts.h store/shown_backend.h
+          store/store.h store/store_state.h store/store_txn.h
           store/value_prefetch.h
   DEPENDS etcdd_backend etcdd_base absl::status absl::statusor absl::synchronization
           absl::function_ref absl::flat_hash_map absl::strings)

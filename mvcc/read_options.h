@@ -3,7 +3,6 @@
 // What a read of the store may ask and what it answers. Plain data; the views are borrowed for the
 // duration of the call.
 
-#include <atomic>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -15,16 +14,6 @@ inline constexpr std::string_view kToTheEnd("\0", 1);
 
 enum class SortOrder : uint8_t { kNone, kAscend, kDescend };
 enum class SortTarget : uint8_t { kKey, kVersion, kCreate, kMod, kValue };
-
-// What ends a read before its time.
-struct ReadLimits {
-  // Of all pairs together. A read that outgrows it ends with TooLong (too_long.h); only a single
-  // key in memory is answered whatever its length.
-  uint64_t bytes_max = UINT64_MAX;
-  // True once nothing waits for the answer: looked at before each slice, which then ends the read
-  // with Cancelled. Null: never.
-  const std::atomic<bool>* cancelled = nullptr;
-};
 
 // A RangeRequest without its transport parts. The numbers of unknown sort options are refused by
 // the caller (KV-027), and so is an empty key (KV-015).
@@ -51,10 +40,6 @@ struct RangeOptions {
   // A page ends, with `more`, behind the pair that takes it to so many bytes. In key order without
   // filters only.
   uint64_t page_bytes = UINT64_MAX;
-  ReadLimits limits = {};
-  // The caller can read again with higher limits. So the read ends as soon as its first pairs show
-  // that it will outgrow these.
-  bool gives_up_early = false;
 
   bool has_filters() const {
     return min_mod_revision != 0 || max_mod_revision != 0 || min_create_revision != 0 ||

@@ -39,7 +39,7 @@ GatheredPairs::GatheredPairs(const RangeOptions& options)
       first_keys_(options.sort_order == SortOrder::kNone && !options.has_filters()),
       may_stop_(options.limit > 0 && (first_keys_ || in_key_order_)) {}
 
-bool GatheredPairs::Add(std::vector<Pair> pairs) {
+bool GatheredPairs::Add(std::vector<Pair> pairs, const ReadBudget& budget) {
   for (Pair& pair : pairs) {
     if (options_.has_filters() && !Passes(options_, *DecodeRecord(pair.record.view()))) continue;
     ++passed_;
@@ -52,11 +52,11 @@ bool GatheredPairs::Add(std::vector<Pair> pairs) {
     pairs_.push_back(std::move(pair));
   }
   const bool too_many = pairs_.size() > kSparePairs && pairs_.size() - kSparePairs >= limit_;
-  const uint64_t most = options_.limits.bytes_max;
+  const uint64_t most = budget.bytes_left();
   if (!too_many && bytes_ <= most) return true;
   Prune();
   // With little room beside the best ones, it would pick them out again for each slice.
-  return bytes_ <= (options_.gives_up_early ? most - most / 8 : most);
+  return bytes_ <= (budget.limits().may_grow ? most - most / 8 : most);
 }
 
 std::vector<GatheredPairs::SortKey> GatheredPairs::SortKeys() const {

@@ -31,8 +31,8 @@ class GatheredPairs {
   }
 
   // Takes those that pass the filters. They come in the order of their keys. False: they would take
-  // more memory than the read may.
-  bool Add(std::vector<Pair> pairs);
+  // more memory than `budget` has left.
+  bool Add(std::vector<Pair> pairs, const ReadBudget& budget);
 
   // Of those that are kept.
   uint64_t bytes() const { return bytes_; }

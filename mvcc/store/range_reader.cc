@@ -14,6 +14,7 @@ namespace etcdd::mvcc {
 namespace {
 
 using base::Bytes;
+using Lack = ReadBudget::Lack;
 
 // Above this a count under an open batch walks instead of correcting the tree's answer.
 constexpr size_t kLiveChangesMax = 4096;
@@ -35,9 +36,9 @@ bool InRange(std::string_view key, std::string_view begin, std::string_view end)
 }  // namespace
 
 RangeReader::RangeReader(StoreState* state, std::string_view key, std::string_view range_end,
-                         Revision read_at, const HistoryHold* hold, MemoryReads* memory)
-    : state_(state), hold_(hold), memory_(memory), point_(range_end.empty()), key_(key),
-      read_at_(read_at), next_(key), missing_max_(memory != nullptr ? 1 : kMissingMax) {
+                         Revision read_at, const HistoryHold* hold, ReadBudget* budget)
+    : state_(state), hold_(hold), budget_(budget), point_(range_end.empty()), key_(key),
+      read_at_(read_at), next_(key), missing_max_(MayWait() ? kMissingMax : 1) {
   end_ = range_end == kToTheEnd ? std::string_view() : range_end;
 }
 
@@ -84,7 +85,7 @@ absl::Status RangeReader::NextSlice(Visit visit, int64_t* count) {
   if (state_->reads_ended_.load(std::memory_order_relaxed)) {
     return absl::CancelledError("the server stops");
   }
-  if (!point_ && memory_ != nullptr && !memory_->has_time()) return memory_->Miss();
+  if (!point_ && !MayWait() && !budget_->has_time()) return budget_->Lacks(Lack::kTime);
   absl::ReaderMutexLock lock(&state_->mu_);
   const bool first = !pinned_;
   ETCDD_RETURN_IF_ERROR(Pin());
@@ -182,7 +183,7 @@ absl::StatusOr<size_t> RangeReader::CompleteFirst(absl::Span<Pair> pairs, bool s
       missing_max_ = kMissingMax;
       return count;
     }
-    if (memory_ != nullptr) return memory_->Miss();
+    if (!MayWait()) return budget_->Lacks(Lack::kDisk);
     ETCDD_ASSIGN_OR_RETURN(const bool fetched, Fetch(std::move(missing), bytes_wanted));
     if (fetched) return count;
   }

@@ -16,7 +16,7 @@
 #include "absl/types/span.h"
 #include "mvcc/read_options.h"
 #include "mvcc/store/history_hold.h"
-#include "mvcc/store/memory_reads.h"
+#include "mvcc/store/read_budget.h"
 #include "mvcc/store/store_state.h"
 #include "server/base/bytes.h"
 #include "server/base/reply.h"
@@ -38,9 +38,9 @@ struct Pair {
 class RangeReader {
  public:
   // `state` and the views must outlive the reader, and so must `hold`, which may be null: nobody
-  // keeps compactions away from what is read. `memory` null: the read may wait and take long.
+  // keeps compactions away from what is read. `budget` null: the read may wait and take long.
   RangeReader(StoreState* state, std::string_view key, std::string_view range_end,
-              Revision read_at, const HistoryHold* hold = nullptr, MemoryReads* memory = nullptr);
+              Revision read_at, const HistoryHold* hold = nullptr, ReadBudget* budget = nullptr);
 
   // What a slice calls for each live pair, under the shared lock. False: stop before this pair.
   // `revision` counts only when the pair is not the key's current one.
@@ -75,10 +75,11 @@ class RangeReader {
 
   // Books work against the time that the read has.
   void Spend(int64_t nanoseconds) {
-    if (memory_ != nullptr) memory_->Spend(nanoseconds);
+    if (budget_ != nullptr) budget_->Spend(nanoseconds);
   }
 
  private:
+  bool MayWait() const { return budget_ == nullptr || budget_->may_wait(); }
   absl::Status Pin() ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
   int64_t CountLocked() const ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
   // Calls `visit` if the slot is alive at read_at_. False: it said stop.
@@ -95,7 +96,7 @@ class RangeReader {
 
   StoreState* const state_;
   const HistoryHold* const hold_;
-  MemoryReads* const memory_;
+  ReadBudget* const budget_;
   const bool point_;
   const std::string_view key_;
   std::string_view end_;  // empty: to the end of all keys
@@ -118,6 +119,6 @@ class RangeReader {
 // Store::Range and ReadTxn::Range at a given place.
 absl::StatusOr<RangeResult> ReadRange(StoreState* state, const RangeOptions& options,
                                       Revision read_at, const HistoryHold* hold,
-                                      MemoryReads* memory, base::Reply* kvs);
+                                      ReadBudget* budget, base::Reply* kvs);
 
 }  // namespace etcdd::mvcc

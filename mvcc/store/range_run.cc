@@ -7,9 +7,8 @@
 
 #include "mvcc/record.h"
 #include "mvcc/store/gathered_pairs.h"
-#include "mvcc/store/memory_reads.h"
 #include "mvcc/store/range_reader.h"
-#include "mvcc/store/too_long.h"
+#include "mvcc/store/read_budget.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/reply_pieces.h"
@@ -37,11 +36,12 @@ constexpr uint64_t kUnknownGrowth = 4;
 class RangeRun {
  public:
   RangeRun(StoreState* state, const RangeOptions& options, Revision read_at,
-           const HistoryHold* hold, MemoryReads* memory, base::Reply* kvs)
+           const HistoryHold* hold, ReadBudget* budget, base::Reply* kvs)
       : state_(state),
         o_(options),
+        budget_(*budget),
         kvs_(kvs),
-        reader_(state, options.key, options.range_end, read_at, hold, memory) {
+        reader_(state, options.key, options.range_end, read_at, hold, budget) {
     kvs_begin_ = kvs->size();
     ETCDD_CHECK(o_.pair_field < 16);
     pair_tag_ = static_cast<char>(base::BytesTag(o_.pair_field));
@@ -60,11 +60,12 @@ class RangeRun {
       status = Gather();
     }
     if (!status.ok()) return status;
-    if (!o_.range_end.empty() && bytes() > o_.limits.bytes_max) return TooLong(bytes());
+    if (bytes() > budget_.bytes_left()) return LacksBytes(bytes());
     if (!o_.skip_count && result_.count < 0) {
       result_.count = walked_;
       ETCDD_RETURN_IF_ERROR(CountRest());
     }
+    ETCDD_RETURN_IF_ERROR(budget_.Take(bytes()));
     if (o_.skip_count) result_.count = 0;
     result_.revision = reader_.visible();
     result_.read_revision = reader_.read_at();
@@ -74,18 +75,19 @@ class RangeRun {
  private:
   // Between slices: whether to go on.
   absl::Status CheckWanted() const {
-    const std::atomic<bool>* const cancelled = o_.limits.cancelled;
+    const std::atomic<bool>* const cancelled = budget_.limits().cancelled;
     if (cancelled != nullptr && cancelled->load(std::memory_order_relaxed)) {
       return absl::CancelledError("context canceled");
     }
-    return bytes() == 0 ? absl::OkStatus() : CheckLength();
-  }
-  absl::Status CheckLength() const {
-    if (bytes() > o_.limits.bytes_max) return TooLong(ProjectedBytes());
+    if (bytes() == 0) return absl::OkStatus();
     // Near the end it is cheaper to go on and see.
-    const bool early = o_.gives_up_early && emitted_ >= kSamplePairs && emitted_ < AllPairs() / 2;
-    return early && ProjectedBytes() > o_.limits.bytes_max ? TooLong(ProjectedBytes())
-                                                           : absl::OkStatus();
+    const bool early =
+        budget_.limits().may_grow && emitted_ >= kSamplePairs && emitted_ < AllPairs() / 2;
+    const bool fits = (early ? ProjectedBytes() : bytes()) <= budget_.bytes_left();
+    return fits ? absl::OkStatus() : LacksBytes(ProjectedBytes());
+  }
+  absl::Status LacksBytes(uint64_t bytes) const {
+    return budget_.Lacks(ReadBudget::Lack::kBytes, bytes);
   }
   // How many pairs the answer will have; 0: not known.
   uint64_t AllPairs() const {
@@ -156,7 +158,7 @@ class RangeRun {
   // Once, and not for a single key.
   void Reserve(uint64_t records, uint64_t text_bytes) {
     if (std::exchange(reserved_, true) || result_.count <= 1) return;
-    kvs_->Reserve(records, std::min(o_.limits.bytes_max, text_bytes));
+    kvs_->Reserve(records, std::min(budget_.bytes_left(), text_bytes));
   }
 
   // All of them whole, or as much as is wanted.
@@ -231,7 +233,7 @@ class RangeRun {
 
   // Records that are not in memory are read a few at a time. The page may end among them.
   absl::Status EmitAll(absl::Span<Pair> pairs, uint64_t page_bytes) {
-    const uint64_t most = std::min(page_bytes, o_.limits.bytes_max);
+    const uint64_t most = std::min(page_bytes, budget_.bytes_left());
     while (!pairs.empty()) {
       const uint64_t wanted = o_.keys_only ? UINT64_MAX : most - std::min(most, bytes());
       ETCDD_ASSIGN_OR_RETURN(const size_t complete,
@@ -256,9 +258,10 @@ class RangeRun {
       ETCDD_ASSIGN_OR_RETURN(const size_t complete,
                              reader_.CompleteFirst(slice, /*stubs_do=*/!pairs->compares_values()));
       if (!pairs->Add({std::make_move_iterator(slice.begin()),
-                       std::make_move_iterator(slice.begin() + complete)})) {
+                       std::make_move_iterator(slice.begin() + complete)},
+                      budget_)) {
         const bool whole = reader_.done() && complete == slice.size();
-        return TooLong(pairs->bytes() * (whole ? 1 : kUnknownGrowth));
+        return LacksBytes(pairs->bytes() * (whole ? 1 : kUnknownGrowth));
       }
       slice.remove_prefix(complete);
     }
@@ -292,6 +295,7 @@ class RangeRun {
 
   StoreState* const state_;
   const RangeOptions& o_;
+  ReadBudget& budget_;
   base::Reply* const kvs_;
   RangeReader reader_;
   RangeResult result_;
@@ -303,7 +307,7 @@ class RangeRun {
   bool reserved_ = false;
   bool gathered_ = false;                   // all pairs of a sorted or filtered answer are known
   uint64_t emitted_ = 0;                    // pairs in kvs_
-  int64_t copied_bytes_ = 0;                // that MemoryReads has not heard of
+  int64_t copied_bytes_ = 0;                // that the budget has not heard of
   std::vector<base::ReplyRecord> records_;  // scratch
   int64_t walked_ = 0;                      // pairs the slices have passed
 };
@@ -312,9 +316,10 @@ class RangeRun {
 
 absl::StatusOr<RangeResult> ReadRange(StoreState* state, const RangeOptions& options,
                                       Revision read_at, const HistoryHold* hold,
-                                      MemoryReads* memory, base::Reply* kvs) {
+                                      ReadBudget* budget, base::Reply* kvs) {
   ETCDD_CHECK(!options.key.empty());
-  return RangeRun(state, options, read_at, hold, memory, kvs).Run();
+  ReadBudget plenty;
+  return RangeRun(state, options, read_at, hold, budget != nullptr ? budget : &plenty, kvs).Run();
 }
 
 }  // namespace etcdd::mvcc

@@ -183,17 +183,17 @@ int64_t Store::finished_compact_revision() const {
 }
 
 absl::StatusOr<RangeResult> Store::Range(const RangeOptions& options, base::Reply* kvs,
-                                         MemoryReads* memory) const {
+                                         ReadBudget* budget) const {
   if (options.revision > 0) {
     if (options.revision > revision()) return base::ApiError(base::ErrorId::kFutureRev);
-    return ReadRange(state_.get(), options, EndOf(options.revision), nullptr, memory, kvs);
+    return ReadRange(state_.get(), options, EndOf(options.revision), nullptr, budget, kvs);
   }
   const base::Reply::Mark begin = kvs->mark();
-  auto result = ReadRange(state_.get(), options, kReadVisible, nullptr, memory, kvs);
+  auto result = ReadRange(state_.get(), options, kReadVisible, nullptr, budget, kvs);
   // Each further round needs an image that replaces the content while it runs.
   while (!result.ok() && base::IsApiError(result.status(), base::ErrorId::kCompacted)) {
     kvs->ReturnTo(begin);
-    result = NewHeldReadTxn().Within(memory).Range(options, kvs);
+    result = NewHeldReadTxn().Within(budget).Range(options, kvs);
   }
   return result;
 }
@@ -247,12 +247,6 @@ std::unique_ptr<Compaction> Store::NewCompaction() {
 }
 
 bool Store::GiveBack(uint64_t keys_max) { return state_->Evict(keys_max); }
-
-bool Store::HasKey(std::string_view key) const {
-  absl::ReaderMutexLock lock(&state_->mu_);
-  const KeySlot* slot = state_->index_->Find(key);
-  return slot != nullptr && !slot->dead();
-}
 
 void Store::SetResidentBytesMax(uint64_t bytes) { state_->resident_bytes_max_.store(bytes); }
 

@@ -161,9 +161,9 @@ class Store {
   // the rest in the result (KV-011..029). kFutureRev, kCompacted. A long range is read in slices;
   // when a compaction overtakes one that was pinned to a revision, it fails with kCompacted (and
   // `kvs` holds a part of the answer); one at the newest revision starts again, held.
-  // With `memory` it neither waits nor takes long (memory_reads.h).
+  // It keeps to `budget` (read_budget.h), if there is one.
   absl::StatusOr<RangeResult> Range(const RangeOptions& options, base::Reply* kvs,
-                                    MemoryReads* memory = nullptr) const;
+                                    ReadBudget* budget = nullptr) const;
 
   // The server stops: reads under way end with Canceled after their slice, later ones at once.
   void EndReads();
@@ -197,9 +197,6 @@ class Store {
   // GiveBack, which passes at most `keys_max` keys, in slices; true: there is more to give back.
   void SetResidentBytesMax(uint64_t bytes);
   bool GiveBack(uint64_t keys_max);
-
-  // Whether the key exists, in the newest state, visible or not.
-  bool HasKey(std::string_view key) const;
 
   // The backend in use now. Its views hold no batch that readers cannot see yet.
   std::shared_ptr<Backend> backend() const;

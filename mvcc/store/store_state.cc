@@ -127,18 +127,6 @@ absl::StatusOr<Bytes> NormalRecord(std::string_view stored, Revision revision) {
   return IsCanonicalRecord(stored, *fields) ? Bytes::Copy(stored) : EncodeRecord(*fields);
 }
 
-absl::StatusOr<Bytes> StoreState::ReadRecord(const Backend& backend, Revision revision,
-                                             int64_t read_at) const {
-  absl::StatusOr<std::string> record = backend.Get(Bucket::kKey, EncodeRevision(revision));
-  if (record.ok()) return NormalRecord(*record, revision);
-  if (!absl::IsNotFound(record.status())) return record.status();
-  if (read_at < visible_compact_copy_.load(std::memory_order_acquire)) {
-    return base::ApiError(base::ErrorId::kCompacted);
-  }
-  return absl::DataLossError(absl::StrCat("mvcc: record of revision ", revision.main, ".",
-                                          revision.sub, " is missing in the backend"));
-}
-
 void StoreState::SetResident(TreeIndex::Path* path, Bytes record) {
   resident_bytes_ += HeapBytes(record.size());
   --evicted_;

@@ -109,11 +109,6 @@ class StoreState {
   bool ApplyDeletes(std::string* next, std::string_view end, Revision first,
                     std::vector<IndexChange>* changes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
-  // The encoded pair of a revision, from the backend. kCompacted when it is gone because a
-  // compaction overtook a read at `read_at`; DataLoss when it should be there.
-  absl::StatusOr<base::Bytes> ReadRecord(const Backend& backend, Revision revision,
-                                         int64_t read_at) const;
-
   // Takes records just read from the backend back into memory, if nobody holds the lock.
   void TryAdmit(const std::vector<std::pair<Revision, base::Bytes>>& records);
   // Takes those of them that are current and not resident; `touch`: as if they were read just now.

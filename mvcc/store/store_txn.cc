@@ -15,10 +15,6 @@
 namespace etcdd::mvcc {
 namespace {
 
-using base::Bytes;
-
-constexpr uint32_t kPrevKvsField = 3;  // of a DeleteRangeResponse
-
 KeyState StateOf(std::string_view record) {
   const auto fields = DecodeRecord(record);
   ETCDD_CHECK(fields.has_value());
@@ -42,7 +38,7 @@ absl::StatusOr<RangeResult> ReadTxn::Range(const RangeOptions& options, base::Re
     ETCDD_RETURN_IF_ERROR(CheckRangeRevision(options.revision));
     read_at = EndOf(options.revision);
   }
-  auto result = ReadRange(state_, options, read_at, hold_.get(), memory_, kvs);
+  auto result = ReadRange(state_, options, read_at, hold_.get(), budget_, kvs);
   if (!result.ok()) return result;
   result->revision = revision_;
   if (read_at == kReadLatest) result->read_revision = revision_;
@@ -50,7 +46,7 @@ absl::StatusOr<RangeResult> ReadTxn::Range(const RangeOptions& options, base::Re
 }
 
 absl::StatusOr<KeyLookup> ReadTxn::Lookup(std::string_view key, bool want_value) const {
-  RangeReader reader(state_, key, {}, read_at_, hold_.get(), memory_);
+  RangeReader reader(state_, key, {}, read_at_, hold_.get(), budget_);
   std::vector<Pair> pairs;
   ETCDD_RETURN_IF_ERROR(reader.NextSlice(
       [&](const KeySlot& slot, const KeyRevision& revision, bool current)
@@ -68,7 +64,7 @@ absl::StatusOr<KeyLookup> ReadTxn::Lookup(std::string_view key, bool want_value)
 
 absl::Status ReadTxn::ForEach(std::string_view key, std::string_view range_end, bool want_value,
                               absl::FunctionRef<bool(const KeyState&)> visit) const {
-  RangeReader reader(state_, key, range_end, read_at_, hold_.get(), memory_);
+  RangeReader reader(state_, key, range_end, read_at_, hold_.get(), budget_);
   bool go_on = true;
   while (go_on && !reader.done()) {
     // Pairs are visited where they are; from the first one on that is not in memory, the rest of
@@ -101,10 +97,13 @@ absl::Status ReadTxn::ForEach(std::string_view key, std::string_view range_end, 
 }
 
 uint64_t ReadTxn::CountNewest(std::string_view key, std::string_view range_end) const {
-  const std::string_view end = range_end == kToTheEnd ? std::string_view() : range_end;
-  if (!end.empty() && end <= key) return 0;
   absl::ReaderMutexLock lock(&state_->mu_);
-  return state_->index_->CountLive(key, end);
+  if (range_end.empty()) {
+    const KeySlot* const slot = state_->index_->Find(key);
+    return slot != nullptr && !slot->dead() ? 1 : 0;
+  }
+  if (range_end == kToTheEnd) return state_->index_->CountLive(key, {});
+  return range_end <= key ? 0 : state_->index_->CountLive(key, range_end);
 }
 
 WriteTxn::WriteTxn(StoreState* state, int64_t revision, int64_t compact_revision,
@@ -120,8 +119,8 @@ WriteTxn::WriteTxn(WriteTxn&& other) noexcept
 
 WriteTxn::~WriteTxn() { ETCDD_CHECK(ended_); }
 
-absl::StatusOr<PutResult> WriteTxn::Put(std::string_view key, std::string_view value,
-                                        const PutOptions& options) {
+absl::Status WriteTxn::Put(std::string_view key, std::string_view value,
+                           const PutOptions& options) {
   ETCDD_CHECK(!ended_ && !key.empty());
   MaybePause();
   LeaseAttacher* leases = state_->leases_;
@@ -140,19 +139,7 @@ absl::StatusOr<PutResult> WriteTxn::Put(std::string_view key, std::string_view v
   const IndexChange change = state_->ApplyPut(key, value, lease, NextRevision());
   const int64_t old_lease = change.had_pair ? StateOf(change.old_record.view()).lease : 0;
   Record(change, lease, old_lease);
-  PutResult result;
-  if (!options.want_prev || !change.had_pair) return result;
-  result.prev_kv = change.old_record;
-  if (!change.old_resident) {
-    std::shared_ptr<Backend> backend;
-    {
-      absl::ReaderMutexLock lock(&state_->mu_);
-      backend = state_->backend_;
-    }
-    ETCDD_ASSIGN_OR_RETURN(result.prev_kv, state_->ReadRecord(
-        *backend, change.old_revision.revision, kReadLatest.main));
-  }
-  return result;
+  return absl::OkStatus();
 }
 
 void WriteTxn::Record(const IndexChange& change, int64_t lease, int64_t old_lease) {
@@ -204,18 +191,8 @@ void WriteTxn::AddEvent(const IndexChange& change) {
   events_.push_back(std::move(event));
 }
 
-absl::StatusOr<DeleteRangeResult> WriteTxn::DeleteRange(std::string_view key,
-                                                        std::string_view range_end,
-                                                        base::Reply* prev_kvs) {
+int64_t WriteTxn::DeleteRange(std::string_view key, std::string_view range_end) {
   ETCDD_CHECK(!ended_ && !key.empty());
-  if (prev_kvs != nullptr) {
-    RangeOptions old;
-    old.key = key;
-    old.range_end = range_end;
-    old.skip_count = true;
-    old.pair_field = kPrevKvsField;
-    ETCDD_RETURN_IF_ERROR(Range(old, prev_kvs).status());
-  }
   const int64_t changes_before = changes_;
   std::vector<IndexChange> changes;
   const std::string_view end = range_end == kToTheEnd ? std::string_view() : range_end;
@@ -236,7 +213,7 @@ absl::StatusOr<DeleteRangeResult> WriteTxn::DeleteRange(std::string_view key,
     }
     RecordDeletions(&changes);
   }
-  return DeleteRangeResult{changes_ - changes_before};
+  return changes_ - changes_before;
 }
 
 void WriteTxn::Expect(uint64_t deletions) {

@@ -28,7 +28,7 @@ class PausableWork;
 
 namespace etcdd::mvcc {
 
-class MemoryReads;
+class ReadBudget;
 class StoreState;
 struct IndexChange;
 
@@ -48,11 +48,11 @@ class ReadTxn {
   // The compact revision when the transaction began.
   int64_t compact_revision() const { return compact_revision_; }
 
-  // A copy whose reads keep to `memory` (memory_reads.h), which must outlive it. Null: to nothing.
+  // A copy whose reads keep to `budget` (read_budget.h), which must outlive it. Null: to nothing.
   // That of a write transaction is valid until the next change.
-  ReadTxn Within(MemoryReads* memory) const {
+  ReadTxn Within(ReadBudget* budget) const {
     ReadTxn copy(*this);
-    copy.memory_ = memory;
+    copy.budget_ = budget;
     return copy;
   }
 
@@ -73,8 +73,7 @@ class ReadTxn {
   absl::Status ForEach(std::string_view key, std::string_view range_end, bool want_value,
                        absl::FunctionRef<bool(const KeyState&)> visit) const;
 
-  // Live keys of [key, range_end) in the newest state, visible or not, in O(log n).
-  // Requires: `range_end` is not empty.
+  // Live keys of the range (KV-012) in the newest state, visible or not, in O(log n).
   uint64_t CountNewest(std::string_view key, std::string_view range_end) const;
 
  protected:
@@ -90,23 +89,13 @@ class ReadTxn {
   int64_t compact_revision_;
   Revision read_at_;  // where reads without a revision of their own look
   std::shared_ptr<const HistoryHold> hold_;  // may be null
-  MemoryReads* memory_ = nullptr;
+  ReadBudget* budget_ = nullptr;
 };
 
 struct PutOptions {
   int64_t lease = 0;
   bool ignore_value = false;
   bool ignore_lease = false;
-  bool want_prev = false;
-};
-
-struct PutResult {
-  // Encoded previous KeyValue; empty when not wanted or there was none (KV-034).
-  base::Bytes prev_kv;
-};
-
-struct DeleteRangeResult {
-  int64_t deleted = 0;  // KV-035
 };
 
 // Changes with one revision. Confined to the loop. End must be called, also when nothing
@@ -120,13 +109,10 @@ class WriteTxn : public ReadTxn {
 
   // kLeaseNotFound, then kKeyNotFound of an ignore flag (KV-031, KV-032). Other errors come from
   // the backend and mean the member must stop.
-  absl::StatusOr<PutResult> Put(std::string_view key, std::string_view value,
-                                const PutOptions& options = {});
+  absl::Status Put(std::string_view key, std::string_view value, const PutOptions& options = {});
 
-  // Deletes the range (KV-012). When `prev_kvs` is not null the old pairs are appended to it, each
-  // as the field DeleteRangeResponse.prev_kvs (tag 3, length, KeyValue), in key order.
-  absl::StatusOr<DeleteRangeResult> DeleteRange(std::string_view key, std::string_view range_end,
-                                                base::Reply* prev_kvs = nullptr);
+  // Deletes the range (KV-012). Returns how many keys it had (KV-035).
+  int64_t DeleteRange(std::string_view key, std::string_view range_end);
 
   // So many deletions are to come: makes room for them at once.
   void Expect(uint64_t deletions);

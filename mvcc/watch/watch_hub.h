@@ -60,8 +60,8 @@ struct WatchHubOptions {
 // What the hub needs of the world. Everything outlives the hub; `history` also outlives whatever
 // was posted to `worker`.
 struct WatchWorld {
-  base::Strand* apply = nullptr;   // the hub's own
-  base::Strand* worker = nullptr;  // may block; reads of history run there
+  base::Strand* apply = nullptr;     // the hub's own
+  base::Executor* worker = nullptr;  // may block; reads of history run there
   base::Random* random = nullptr;
   const HistoryReader* history = nullptr;
   // An encoded ResponseHeader with this revision; cluster, member and term are the server's.

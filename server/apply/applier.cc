@@ -4,13 +4,15 @@
 #include <memory>
 #include <utility>
 
-#include "mvcc/store/memory_reads.h"
+#include "mvcc/store/read_budget.h"
 #include "proto/raft_internal.pb.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/access.h"
 #include "server/apply/auth_requests.h"
+#include "server/apply/read_costs.h"
 #include "server/apply/request_reader.h"
 #include "server/apply/txn.h"
+#include "server/apply/txn_ops.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
@@ -38,28 +40,20 @@ ApplyResult Long() {
   return result;
 }
 
-// The reply so far, and behind it the old pairs.
-void ReadLater(OldPairs pairs, uint32_t field, ApplyResult* applied) {
-  applied->read_reply = [pairs = std::move(pairs), field,
-                         reply = std::exchange(applied->reply, {})](
-                            const mvcc::ReadLimits& limits) mutable
-      -> absl::StatusOr<base::Reply> {
-    ETCDD_RETURN_IF_ERROR(pairs.AppendTo(field, limits, &reply));
-    return std::move(reply);
-  };
-}
+// The pairs of a put or a deletion with prev_kv.
+struct OldPairs {
+  base::Reply read;
+  std::optional<LatePairs> late;
 
-// The keys whose values the puts of all branches keep.
-void AddKeptKeys(const etcdserverpb::TxnRequest& txn, std::vector<std::string_view>* keys) {
-  for (const auto* ops : {&txn.success(), &txn.failure()}) {
-    for (const etcdserverpb::RequestOp& op : *ops) {
-      if (op.has_request_txn()) AddKeptKeys(op.request_txn(), keys);
-      if (op.has_request_put() && op.request_put().ignore_value()) {
-        keys->push_back(op.request_put().key());
-      }
-    }
+  void AppendTo(ApplyResult* applied) {
+    if (!late) return applied->reply.Append(std::move(read));
+    applied->read_reply = [pairs = *std::move(late), reply = std::exchange(applied->reply, {})](
+                              mvcc::ReadBudget* budget) mutable -> absl::StatusOr<base::Reply> {
+      ETCDD_RETURN_IF_ERROR(pairs.AppendTo(budget, &reply));
+      return std::move(reply);
+    };
   }
-}
+};
 
 void LogRaised(const Alarm& alarm, const Quota& quota) {
   const base::LogField name("alarm", AlarmName(alarm.type));
@@ -137,11 +131,11 @@ std::optional<ApplyResult> Applier::FetchValues(absl::Span<const std::string_vie
   const auto read = [keys](const mvcc::ReadTxn& txn) {
     for (const std::string_view key : keys) (void)txn.Lookup(key, /*want_value=*/true);
   };
-  mvcc::MemoryReads memory;
+  auto budget = mvcc::ReadBudget::OfOneTurn();
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn();  // it sees the entries before it in the batch
-  read(txn.Within(&memory));
+  read(txn.Within(&budget));
   txn.End();
-  if (!memory.missed()) return std::nullopt;
+  if (budget.lack() == mvcc::ReadBudget::Lack::kNothing) return std::nullopt;
   if (work == nullptr) return Long();
   if (work->Await([&] { read(parts_.store->NewReadTxn()); })) return std::nullopt;
   return Refuse(ApiError(ErrorId::kStopped));
@@ -169,16 +163,14 @@ ApplyResult Applier::ApplyPut(const InternalRequest& request, const PutView& put
   }
   const bool fits = parts_.quota->Available(PutCost(put.key.size(), put.value.size()));
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn();
-  const bool wants_prev = put.prev_kv && position.awaited;
-  std::optional<OldPairs> later;
-  if (wants_prev && parts_.short_range_keys_max) {
-    later = OldPairsForLater(put.key, "", *parts_.short_range_keys_max, position.reply_bytes_max,
-                             txn);
+  OldPairs old;
+  if (put.prev_kv && position.awaited) {
+    old.late = PairsOfChange(parts_.short_range_keys_max, position.reply_bytes_max)
+                   .ReadOld(put.key, "", kPutPrevKvField, txn, &old.read);
   }
-  auto result = txn.Put(put.key, put.value,
-                        {put.lease, put.ignore_value, put.ignore_lease, wants_prev && !later});
+  absl::Status status = txn.Put(put.key, put.value, {put.lease, put.ignore_value, put.ignore_lease});
   txn.End();
-  if (!result.ok()) return Refuse(result.status());
+  if (!status.ok()) return Refuse(std::move(status));
   parts_.metrics->puts.Add();
   parts_.metrics->put_bytes.Add(put.key.size() + put.value.size());
   ApplyResult applied;
@@ -188,11 +180,7 @@ ApplyResult Applier::ApplyPut(const InternalRequest& request, const PutView& put
     return applied;
   }
   AppendReplyHeader(position.term, &applied.reply);
-  if (later) {
-    ReadLater(*std::move(later), kPutPrevKvField, &applied);
-  } else if (!result->prev_kv.empty()) {
-    applied.reply.AppendField(kPutPrevKvField, std::move(result->prev_kv));
-  }
+  if (put.prev_kv) old.AppendTo(&applied);
   return applied;
 }
 
@@ -202,29 +190,24 @@ ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal,
   absl::Status may =
       MaySender(internal, [&](const Access& access) { return access.DeleteRange(request); });
   if (!may.ok()) return Refuse(std::move(may));
-  base::Reply prev_kvs;
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
   if (position.work == nullptr &&
-      IsLongChange(KeysIn(request.key, request.range_end, txn).value_or(0))) {
+      IsLongChange(static_cast<int64_t>(txn.CountNewest(request.key, request.range_end)))) {
     txn.End();
     return Long();
   }
-  const bool wants_prev = request.prev_kv && position.awaited;
-  std::optional<OldPairs> later;
-  if (wants_prev && parts_.short_range_keys_max) {
-    later = OldPairsForLater(request.key, request.range_end, *parts_.short_range_keys_max,
-                             position.reply_bytes_max, txn);
+  OldPairs old;
+  if (request.prev_kv && position.awaited) {
+    old.late = PairsOfChange(parts_.short_range_keys_max, position.reply_bytes_max)
+                   .ReadOld(request.key, request.range_end, kDeleteRangePrevKvsField, txn, &old.read);
   }
-  auto result = txn.DeleteRange(request.key, request.range_end,
-                                wants_prev && !later ? &prev_kvs : nullptr);
+  const int64_t deleted = txn.DeleteRange(request.key, request.range_end);
   txn.End();
-  if (!result.ok()) return Refuse(result.status());
   parts_.metrics->deletes.Add();
   ApplyResult applied;
   AppendReplyHeader(position.term, &applied.reply);
-  base::AppendVarintField(2, static_cast<uint64_t>(result->deleted), &applied.reply.text());
-  applied.reply.Append(std::move(prev_kvs));
-  if (later) ReadLater(*std::move(later), kDeleteRangePrevKvsField, &applied);
+  base::AppendVarintField(2, static_cast<uint64_t>(deleted), &applied.reply.text());
+  old.AppendTo(&applied);
   return applied;
 }
 
@@ -251,7 +234,10 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   absl::Status may = MaySender(internal, may_do);
   if (!may.ok()) return Refuse(std::move(may));
   std::vector<std::string_view> kept;
-  AddKeptKeys(request, &kept);
+  AnyOp(request, [&kept](const etcdserverpb::RequestOp& op) {
+    if (op.request_put().ignore_value()) kept.push_back(op.request_put().key());
+    return false;
+  });
   if (auto ended = FetchValues(kept, position.work)) return *std::move(ended);
   const bool fits = parts_.quota->Available(cost);
   std::optional<absl::StatusOr<TxnPath>> path = FindPath(request, position.work);
@@ -262,7 +248,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
     txn.End();
     return Long();
   }
-  TxnAnswer answer(parts_.short_range_keys_max, position.reply_bytes_max);
+  TxnAnswer answer(PairsOfChange(parts_.short_range_keys_max, position.reply_bytes_max));
   TxnCounts counts;
   absl::Status status = RunTxn(request, txn, **std::move(path), *parts_.lessor,
                                position.awaited ? &answer : nullptr, &counts);
@@ -294,9 +280,9 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   }
   applied.read_reply = [request = std::move(parsed), answer = std::move(answer),
                         reply = std::exchange(applied.reply, {})](
-                           const mvcc::ReadLimits& limits) mutable
+                           mvcc::ReadBudget* budget) mutable
       -> absl::StatusOr<base::Reply> {
-    ETCDD_RETURN_IF_ERROR(answer.Complete(limits));
+    ETCDD_RETURN_IF_ERROR(answer.Complete(budget));
     answer.AppendTo(&reply);
     return std::move(reply);
   };
@@ -307,13 +293,13 @@ std::optional<absl::StatusOr<TxnPath>> Applier::FindPath(const etcdserverpb::Txn
                                                          base::PausableWork* work) const {
   std::optional<absl::StatusOr<TxnPath>> path;
   const std::optional<int64_t>& keys_max = parts_.short_range_keys_max;
-  mvcc::MemoryReads memory;
+  auto budget = mvcc::ReadBudget::OfOneTurn();
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn();  // it sees the entries before it in the batch
   if (!keys_max || !HasLongCompare(request, *keys_max, txn)) {
-    path = DecidePath(request, txn.Within(keys_max ? &memory : nullptr));
+    path = DecidePath(request, txn.Within(keys_max ? &budget : nullptr));
   }
   txn.End();
-  if (path && !memory.missed()) return path;
+  if (path && budget.lack() == mvcc::ReadBudget::Lack::kNothing) return path;
   if (work == nullptr) return std::nullopt;
   if (work->Await([&] { path = DecidePath(request, parts_.store->NewReadTxn()); })) return path;
   return ApiError(ErrorId::kStopped);

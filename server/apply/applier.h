@@ -51,9 +51,8 @@ struct ApplyResult {
   // applied again with LogPosition::work, in a batch of its own.
   bool is_long = false;
   // Not null: the reply takes long to read. To be called instead, on any thread, once the batch was
-  // finished; ends early at the limits (TxnAnswer::Complete).
-  absl::AnyInvocable<absl::StatusOr<base::Reply>(const mvcc::ReadLimits& limits)> read_reply =
-      nullptr;
+  // finished; again after an error (TxnAnswer::Complete).
+  absl::AnyInvocable<absl::StatusOr<base::Reply>(mvcc::ReadBudget* budget)> read_reply = nullptr;
   // > 0: the reply is to wait until the physical removal up to this revision is done (KV-073).
   int64_t wait_for_compaction = 0;
   // The quota was exceeded only at apply: raise NOSPACE before replying (KV-082).

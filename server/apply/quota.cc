@@ -2,21 +2,19 @@
 
 #include <algorithm>
 
-#include "proto/rpc.pb.h"
+#include "server/apply/txn_ops.h"
 
 namespace etcdd::apply {
 namespace {
 
-int64_t BranchCost(const google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>& ops,
-                   bool with_inner_txns) {
+int64_t CostOfPut(const etcdserverpb::RequestOp& op) {
+  const etcdserverpb::PutRequest& put = op.request_put();
+  return op.has_request_put() ? PutCost(put.key().size(), put.value().size()) : 0;
+}
+
+int64_t OuterCost(const google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>& ops) {
   int64_t cost = 0;
-  for (const auto& op : ops) {
-    if (op.has_request_put()) {
-      cost += PutCost(op.request_put().key().size(), op.request_put().value().size());
-    } else if (with_inner_txns && op.has_request_txn()) {
-      cost += TxnCost(op.request_txn());
-    }
-  }
+  for (const auto& op : ops) cost += CostOfPut(op);
   return cost;
 }
 
@@ -27,11 +25,11 @@ int64_t PutCost(size_t key_bytes, size_t value_bytes) {
 }
 
 int64_t TxnCost(const etcdserverpb::TxnRequest& txn) {
-  return std::max(BranchCost(txn.success(), true), BranchCost(txn.failure(), true));
+  return CostOfWorstPath<int64_t>(txn, CostOfPut);
 }
 
 int64_t OuterTxnCost(const etcdserverpb::TxnRequest& txn) {
-  return std::max(BranchCost(txn.success(), false), BranchCost(txn.failure(), false));
+  return std::max(OuterCost(txn.success()), OuterCost(txn.failure()));
 }
 
 }  // namespace etcdd::apply

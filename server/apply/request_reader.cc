@@ -112,13 +112,8 @@ bool HasEmptyKey(const TxnRequest& txn) {
 }
 
 bool KnowsAllOperations(const TxnRequest& txn) {
-  for (const auto* ops : {&txn.success(), &txn.failure()}) {
-    for (const RequestOp& op : *ops) {
-      if (op.request_case() == RequestOp::REQUEST_NOT_SET) return false;
-      if (op.has_request_txn() && !KnowsAllOperations(op.request_txn())) return false;
-    }
-  }
-  return true;
+  return !AnyOp(
+      txn, [](const RequestOp& op) { return op.request_case() == RequestOp::REQUEST_NOT_SET; });
 }
 
 bool ReadV2(std::string_view body, V2RequestView* request) {

@@ -5,9 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "mvcc/store/memory_reads.h"
-#include "mvcc/store/too_long.h"
 #include "proto/rpc.pb.h"
+#include "server/apply/read_costs.h"
 #include "server/apply/wire.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
@@ -81,13 +80,11 @@ constexpr uint32_t kDeleteRangeField = 3;
 constexpr uint32_t kTxnField = 4;
 constexpr uint32_t kResponsesField = 3;
 
-absl::Status AnswerRange(const mvcc::ReadTxn& txn, const etcdserverpb::RangeRequest& request,
-                         const mvcc::ReadLimits& limits, base::Reply* out) {
+// After an error `*out` is as it was.
+absl::Status AppendRange(const mvcc::ReadTxn& txn, const mvcc::RangeOptions& options,
+                         base::Reply* out) {
   base::Reply kvs;
-  mvcc::RangeOptions options = ToRangeOptions(request);
-  options.limits = limits;
   ETCDD_ASSIGN_OR_RETURN(auto result, txn.Range(options, &kvs));
-  AppendRevisionHeader(txn.revision(), &out->text());
   AppendRangeBody(std::move(kvs), result, out);
   return absl::OkStatus();
 }
@@ -119,10 +116,7 @@ class TxnExecutor {
       }
       base::Reply response;
       ETCDD_RETURN_IF_ERROR(RunOp(op, &response));
-      if (answer_ == nullptr) continue;
-      uint64_t& left = answer_->bytes_at_once_left_;
-      left -= std::min<uint64_t>(left, response.size());
-      answer_->responses_.push_back(std::move(response));
+      if (answer_ != nullptr) answer_->responses_.push_back(std::move(response));
     }
     return absl::OkStatus();
   }
@@ -145,60 +139,43 @@ class TxnExecutor {
   }
 
   absl::Status RunRange(const etcdserverpb::RangeRequest& range, base::Reply* out) {
-    if (!answer_->keys_max_) {
-      ETCDD_RETURN_IF_ERROR(AnswerRange(read_, range, answer_->Left(), out));
-      answer_->Took(*out);
-      return absl::OkStatus();
-    }
-    if (!IsLongRange(ToRangeView(range), *answer_->keys_max_, read_)) {
-      mvcc::MemoryReads memory(answer_->nanoseconds_left_);
-      absl::Status status = AnswerRange(read_.Within(&memory), range, answer_->Left(), out);
-      answer_->nanoseconds_left_ -= memory.spent();
-      if (!memory.missed() && out->size() <= answer_->bytes_at_once_left_) return status;
-      out->clear();
-    }
-    answer_->later_.push_back(
-        {answer_->responses_.size(), &range, write_->ForLater(range.revision())});
+    AppendRevisionHeader(read_.revision(), &out->text());
+    if (write_ == nullptr) return AppendRange(read_, ToRangeOptions(range), out);
+    Leave(answer_->pairs_.Read(ToRangeOptions(range), *write_, out));
     return absl::OkStatus();
   }
 
   absl::Status RunPut(const etcdserverpb::PutRequest& put, base::Reply* out) {
     ++counts_->puts;
     counts_->put_bytes += put.key().size() + put.value().size();
-    const bool wants_prev =
-        put.prev_kv() && answer_ != nullptr && !LeavePrev(kPutPrevKvField, put.key(), "");
-    ETCDD_ASSIGN_OR_RETURN(auto result,
-                           write_->Put(put.key(), put.value(),
-                                       {put.lease(), put.ignore_value(), put.ignore_lease(),
-                                        wants_prev}));
+    base::Reply old;
+    if (put.prev_kv() && answer_ != nullptr) {
+      Leave(answer_->pairs_.ReadOld(put.key(), "", kPutPrevKvField, *write_, &old));
+    }
+    ETCDD_RETURN_IF_ERROR(
+        write_->Put(put.key(), put.value(), {put.lease(), put.ignore_value(), put.ignore_lease()}));
     AppendRevisionHeader(read_.revision(), &out->text());
-    if (!result.prev_kv.empty()) out->AppendField(kPutPrevKvField, std::move(result.prev_kv));
+    out->Append(std::move(old));
     return absl::OkStatus();
   }
 
   absl::Status RunDeleteRange(const etcdserverpb::DeleteRangeRequest& request, base::Reply* out) {
     ++counts_->deletes;
-    base::Reply prev_kvs;
-    const bool wants_prev =
-        request.prev_kv() && answer_ != nullptr &&
-        !LeavePrev(kDeleteRangePrevKvsField, request.key(), request.range_end());
-    ETCDD_ASSIGN_OR_RETURN(auto result,
-                           write_->DeleteRange(request.key(), request.range_end(),
-                                               wants_prev ? &prev_kvs : nullptr));
+    base::Reply old;
+    if (request.prev_kv() && answer_ != nullptr) {
+      Leave(answer_->pairs_.ReadOld(request.key(), request.range_end(), kDeleteRangePrevKvsField,
+                                    *write_, &old));
+    }
+    const int64_t deleted = write_->DeleteRange(request.key(), request.range_end());
     AppendRevisionHeader(read_.revision(), &out->text());
-    base::AppendVarintField(2, static_cast<uint64_t>(result.deleted), &out->text());
-    out->Append(std::move(prev_kvs));
+    base::AppendVarintField(2, static_cast<uint64_t>(deleted), &out->text());
+    out->Append(std::move(old));
     return absl::OkStatus();
   }
 
-  // Before a change whose response has the old pairs: true if they are read later.
-  bool LeavePrev(uint32_t field, std::string_view key, std::string_view range_end) {
-    if (!answer_->keys_max_) return false;
-    auto pairs = OldPairsForLater(key, range_end, *answer_->keys_max_,
-                                  answer_->bytes_at_once_left_, *write_);
-    if (!pairs) return false;
-    answer_->later_prev_.push_back({answer_->responses_.size(), field, *std::move(pairs)});
-    return true;
+  // They belong to the response that is being made.
+  void Leave(std::optional<LatePairs> late) {
+    if (late) answer_->late_.emplace_back(answer_->responses_.size(), *std::move(late));
   }
 
   const mvcc::ReadTxn& read_;
@@ -246,7 +223,6 @@ mvcc::RangeOptions ToRangeOptions(const RangeView& range) {
   options.max_mod_revision = range.max_mod_revision;
   options.min_create_revision = range.min_create_revision;
   options.max_create_revision = range.max_create_revision;
-  options.limits.cancelled = range.cancelled;
   return options;
 }
 
@@ -277,28 +253,6 @@ void AppendRangeBody(base::Reply kvs, const mvcc::RangeResult& result, base::Rep
   base::AppendVarintField(4, static_cast<uint64_t>(result.count), &out->text());
 }
 
-bool IsLongRange(const RangeView& range, int64_t keys_max, const mvcc::ReadTxn& txn) {
-  if (range.range_end.empty()) return false;
-  const bool plain = range.sort_order == 0 && !range.has_filters();
-  const bool newest = range.revision <= 0 || range.revision == txn.revision();
-  // Counting at the newest revision costs O(log n), but for while many keys are being deleted.
-  if (plain && newest && range.count_only) return false;
-  if (plain && newest && range.limit > 0 && range.limit <= keys_max) return false;
-  return !newest || KeysIn(range.key, range.range_end, txn).value_or(keys_max + 1) > keys_max;
-}
-
-std::optional<int64_t> KeysIn(std::string_view key, std::string_view range_end,
-                              const mvcc::ReadTxn& txn) {
-  mvcc::RangeOptions count;
-  count.key = key;
-  count.range_end = range_end;
-  count.count_only = true;
-  base::Reply none;
-  mvcc::MemoryReads memory;
-  const auto counted = txn.Within(&memory).Range(count, &none);
-  return counted.ok() ? std::optional(counted->count) : std::nullopt;
-}
-
 namespace {
 
 // A put that keeps its value writes it anew, however long it is.
@@ -312,8 +266,8 @@ int64_t KeysChanged(const TxnRequest& request, const TxnPath& path, size_t* posi
     if (op.has_request_txn()) {
       keys += KeysChanged(op.request_txn(), path, position, txn);
     } else if (op.has_request_delete_range() && !op.request_delete_range().range_end().empty()) {
-      keys += KeysIn(op.request_delete_range().key(), op.request_delete_range().range_end(), txn)
-                  .value_or(0);
+      const auto& range = op.request_delete_range();
+      keys += static_cast<int64_t>(txn.CountNewest(range.key(), range.range_end()));
     } else if (op.has_request_put()) {
       keys += op.request_put().ignore_value() ? kChangesPerKeptValue : 1;
     }
@@ -328,87 +282,33 @@ int64_t KeysChanged(const TxnRequest& request, const TxnPath& path, const mvcc::
   return KeysChanged(request, path, &position, txn);
 }
 
-namespace {
-
-bool HasLongRange(const TxnRequest& request, int64_t keys_max, const mvcc::ReadTxn& txn) {
-  for (const auto* ops : {&request.success(), &request.failure()}) {
-    for (const RequestOp& op : *ops) {
-      if (op.has_request_txn() ? HasLongRange(op.request_txn(), keys_max, txn)
-                               : IsLongRange(ToRangeView(op.request_range()), keys_max, txn)) {
-        return true;
-      }
-    }
+std::optional<LatePairs> PairsOfChange::Read(const mvcc::RangeOptions& options,
+                                             const mvcc::WriteTxn& txn, base::Reply* response) {
+  const bool is_long = keys_max_ && IsLongRead(options, *keys_max_, txn);
+  if (!is_long && AppendRange(txn.Within(keys_max_ ? &budget_ : nullptr), options, response).ok()) {
+    return std::nullopt;
   }
-  return false;
+  return LatePairs{txn.ForLater(options.revision), options, std::string(options.key),
+                   std::string(options.range_end)};
 }
 
-}  // namespace
-
-bool HasLongPart(const TxnRequest& request, int64_t keys_max, const mvcc::ReadTxn& txn) {
-  return HasLongCompare(request, keys_max, txn) || HasLongRange(request, keys_max, txn);
-}
-
-std::optional<OldPairs> OldPairsForLater(std::string_view key, std::string_view range_end,
-                                         int64_t keys_max, uint64_t bytes_max,
-                                         const mvcc::WriteTxn& txn) {
-  RangeView range;
+absl::Status LatePairs::AppendTo(mvcc::ReadBudget* budget, base::Reply* response) const {
+  mvcc::RangeOptions range = options;
   range.key = key;
   range.range_end = range_end;
-  if (!IsLongRange(range, keys_max, txn)) {
-    mvcc::MemoryReads memory;
-    uint64_t bytes = 0;
-    const auto add = [&](const mvcc::KeyState& pair) {
-      bytes += pair.key.size() + pair.value.size();
-      return bytes <= bytes_max;
-    };
-    (void)txn.Within(&memory).ForEach(key, range_end, /*want_value=*/true, add);
-    if (!memory.missed() && bytes <= bytes_max) return std::nullopt;
-  }
-  return OldPairs{txn.ForLater(0), std::string(key), std::string(range_end)};
+  return AppendRange(txn.Within(budget), range, response);
 }
 
-absl::Status OldPairs::AppendTo(uint32_t field, const mvcc::ReadLimits& limits,
-                                base::Reply* response) const {
-  mvcc::RangeOptions options;
-  options.key = key;
-  options.range_end = range_end;
-  options.skip_count = true;
-  options.limits = limits;
-  options.pair_field = field;
-  base::Reply pairs;
-  ETCDD_RETURN_IF_ERROR(before.Range(options, &pairs).status());
-  // The store answers a single key in memory whatever its length.
-  if (pairs.size() > limits.bytes_max) return mvcc::TooLong(pairs.size());
-  response->Append(std::move(pairs));
-  return absl::OkStatus();
-}
-
-mvcc::ReadLimits TxnAnswer::Left() const {
-  return {.bytes_max = limits_.bytes_max - std::min(limits_.bytes_max, bytes_),
-          .cancelled = limits_.cancelled};
-}
-
-absl::Status TxnAnswer::Complete(const mvcc::ReadLimits& limits) {
-  limits_ = limits;
-  bytes_ = 0;
-  for (const base::Reply& response : responses_) Took(response);
-  std::vector<std::pair<size_t, base::Reply>> read;  // with their places
-  for (const Later& later : later_) {
-    base::Reply response;
-    ETCDD_RETURN_IF_ERROR(AnswerRange(later.txn, *later.range, Left(), &response));
-    Took(response);
-    if (bytes_ > limits.bytes_max) return mvcc::TooLong(bytes_);
-    read.emplace_back(later.place, std::move(response));
+absl::Status TxnAnswer::Complete(mvcc::ReadBudget* budget) {
+  for (const base::Reply& response : responses_) {
+    ETCDD_RETURN_IF_ERROR(budget->Take(response.size()));
   }
-  for (const LaterPrev& later : later_prev_) {
-    base::Reply pairs;
-    ETCDD_RETURN_IF_ERROR(later.pairs.AppendTo(later.field, Left(), &pairs));
-    Took(pairs);
-    read.emplace_back(later.place, std::move(pairs));
+  std::vector<base::Reply> read(late_.size());
+  for (size_t i = 0; i < late_.size(); ++i) {
+    ETCDD_RETURN_IF_ERROR(late_[i].second.AppendTo(budget, &read[i]));
   }
-  for (auto& [place, pairs] : read) responses_[place].Append(std::move(pairs));
-  later_.clear();
-  later_prev_.clear();
+  for (size_t i = 0; i < late_.size(); ++i) responses_[late_[i].first].Append(std::move(read[i]));
+  late_.clear();
   return absl::OkStatus();
 }
 
@@ -444,11 +344,10 @@ absl::Status RunTxn(const TxnRequest& request, mvcc::WriteTxn& txn, TxnPath path
 }
 
 absl::Status RunReadOnlyTxn(const TxnRequest& request, const mvcc::ReadTxn& txn,
-                            const mvcc::ReadLimits& limits, base::Reply* body,
+                            base::Reply* body,
                             TxnCounts* counts) {
   TxnAnswer answer;
   answer.request_ = &request;
-  answer.limits_ = limits;
   ETCDD_ASSIGN_OR_RETURN(answer.path_, DecidePath(request, txn));
   ETCDD_RETURN_IF_ERROR(Run(request, txn, nullptr, answer.path_, nullptr, &answer, counts));
   answer.AppendTo(body);

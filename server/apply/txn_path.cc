@@ -6,8 +6,6 @@
 
 #include "proto/rpc.pb.h"
 #include "server/apply/compares.h"
-#include "server/apply/txn.h"
-#include "server/apply/wire.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 
@@ -112,22 +110,6 @@ class PathFinder {
 
 absl::StatusOr<TxnPath> DecidePath(const TxnRequest& request, const mvcc::ReadTxn& txn) {
   return PathFinder(txn).Find(request);
-}
-
-bool HasLongCompare(const TxnRequest& request, int64_t keys_max, const mvcc::ReadTxn& txn) {
-  for (const Compare& compare : request.compare()) {
-    if (!IsForMany(compare)) continue;
-    RangeView range;
-    range.key = compare.key();
-    range.range_end = compare.range_end();
-    if (IsLongRange(range, keys_max, txn)) return true;
-  }
-  for (const auto* ops : {&request.success(), &request.failure()}) {
-    for (const RequestOp& op : *ops) {
-      if (op.has_request_txn() && HasLongCompare(op.request_txn(), keys_max, txn)) return true;
-    }
-  }
-  return false;
 }
 
 }  // namespace etcdd::apply

@@ -4,7 +4,6 @@
 //
 // Free functions; on any thread that may use the ReadTxn.
 
-#include <cstdint>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -23,9 +22,5 @@ using TxnPath = std::vector<bool>;
 // key is looked at once at most, and none after the path is known.
 absl::StatusOr<TxnPath> DecidePath(const etcdserverpb::TxnRequest& request,
                                    const mvcc::ReadTxn& txn);
-
-// Whether that may take long, since a compare has more keys than `keys_max` (IsLongRange).
-bool HasLongCompare(const etcdserverpb::TxnRequest& request, int64_t keys_max,
-                    const mvcc::ReadTxn& txn);
 
 }  // namespace etcdd::apply

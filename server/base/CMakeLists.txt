@@ -14,6 +14,7 @@ etcdd_library(
     log/journal.cc
     log/log_queue.cc
     log/log_rotation.cc
+    memory_pool.cc
     metrics.cc
     random.cc
     reply_pieces.cc
@@ -37,7 +38,6 @@ etcdd_library(
     disk/held_paths.h
     disk/wal_fence.h
     file_system.h
-    held_records.h
     lifetime.h
     log.h
     log/journal.h
@@ -45,6 +45,7 @@ etcdd_library(
     log/log_rotation.h
     log/log_time.h
     log/repeated_lines.h
+    memory_pool.h
     metrics.h
     random.h
     recent_clock.h
@@ -58,6 +59,7 @@ etcdd_library(
     threads/arenas.h
     threads/pausable_work.h
     threads/thread.h
+    threads/thread_pool.h
   DEPENDS
     absl::any_invocable
     absl::flat_hash_map

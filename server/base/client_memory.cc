@@ -6,16 +6,25 @@
 
 namespace etcdd::base {
 
+void ClientMemory::CountUnread(const Bytes& record, int change) {
+  const char* const address = record.view().data();
+  const int replies = replies_of_record[address] += change;
+  if (replies == 0) replies_of_record.erase(address);
+  if (replies == 0 || replies == change) {
+    unread_records.Add(change * static_cast<int64_t>(record.size()));
+  }
+}
+
 absl::Status ClientMemory::Refuse() {
   ++refusals;
   if (!std::exchange(has_warned, true)) {
     ETCDD_LOG(kWarn,
               "no memory for more connections, streams and watches; new ones are refused; close "
               "some, or raise the memory limit (the container's, or --memory-limit-bytes)",
-              {{"connections-bytes", open_bytes},
-               {"watches-bytes", watch_bytes},
+              {{"connections-bytes", open.bytes()},
+               {"watches-bytes", watches.bytes()},
                {"bytes-max", open_bytes_max},
-               {"new-connections-bytes", newcomer_bytes},
+               {"new-connections-bytes", newcomers.bytes()},
                {"new-connections-bytes-max", newcomer_bytes_max}});
   }
   return absl::ResourceExhaustedError(

@@ -8,8 +8,11 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
-#include "server/base/held_records.h"
+#include "absl/types/span.h"
+#include "server/base/memory_pool.h"
+#include "server/base/reply.h"
 
 namespace etcdd::base {
 
@@ -25,28 +28,39 @@ struct ClientMemory {
   int64_t open_bytes_max = kPlentyBytes;
   int64_t newcomer_bytes_max = kPlentyBytes;
 
-  int64_t open_bytes = 0;        // connections and their open requests, with headers
-  int64_t watch_bytes = 0;       // the watches of these requests
-  int64_t newcomer_bytes = 0;    // as open_bytes, of connections that have no place there yet
-  int64_t arriving_bytes = 0;    // requests that are not complete
-  uint64_t arrivals = 0;         // how many have become complete, or were given up
-  int64_t unanswered_bytes = 0;  // complete ones
-  int64_t unread_bytes = 0;      // replies and events that wait for their client, but for...
-  HeldRecords unread_records;    // ... the records that they share with others
-  bool reads_wait = false;       // until clients have read earlier replies
-  bool watches_wait = false;     // ... or events
-  uint64_t refusals = 0;         // for lack of room
-  bool has_warned = false;       // of them, since there was room
+  MemoryPool open;            // connections and their open requests, with headers
+  MemoryPool watches;         // the watches of these requests
+  MemoryPool newcomers;       // as `open`, of connections that have no place there yet
+  MemoryPool arriving;        // requests that are not complete
+  uint64_t arrivals = 0;      // how many have become complete, or were given up
+  MemoryPool unanswered;      // complete ones
+  MemoryPool unread_text;     // replies and events that wait for their client, but for...
+  MemoryPool unread_records;  // ... the records that they share with others
+  bool reads_wait = false;    // until clients have read earlier replies
+  bool watches_wait = false;  // ... or events
+  uint64_t refusals = 0;      // for lack of room
+  bool has_warned = false;    // of them, since there was room
+  // By unread record, how many replies refer to it.
+  absl::flat_hash_map<const char*, int> replies_of_record;
 
-  int64_t unread() const { return unread_bytes + static_cast<int64_t>(unread_records.bytes()); }
+  int64_t requests() const { return arriving.bytes() + unanswered.bytes(); }
+  int64_t unread() const { return unread_text.bytes() + unread_records.bytes(); }
+  bool HasTooMuchUnread() const { return unread_text.bytes() > replies_bytes_max; }
   // Whether clients that leave long replies or events unread must be let go.
-  bool NeedsReplies() const {
-    return reads_wait || watches_wait || unread_bytes > replies_bytes_max;
-  }
-  int64_t room() const { return open_bytes_max - open_bytes - watch_bytes; }
+  bool NeedsReplies() const { return reads_wait || watches_wait || HasTooMuchUnread(); }
+  int64_t room() const { return open_bytes_max - open.bytes() - watches.bytes(); }
   bool HasRoom(size_t bytes) const { return static_cast<int64_t>(bytes) <= room(); }
   bool HasTooManyUnfinished() const {
-    return arriving_bytes > kArrivingSharesMax * requests_bytes_max;
+    return arriving.bytes() > kArrivingSharesMax * requests_bytes_max;
+  }
+
+  // One more reply (+1) or one less (-1) refers to `record`, which still lives. A record counts
+  // once: twenty lists of the same values take the memory of one.
+  void CountUnread(const Bytes& record, int change);
+  // The same for a reply with so much text and these records.
+  void CountUnread(size_t text_bytes, absl::Span<const Reply::Record> records, int change) {
+    unread_text.Add(change * static_cast<int64_t>(text_bytes));
+    for (const Reply::Record& record : records) CountUnread(record.bytes, change);
   }
 
   // Counts a refusal for lack of room, and logs the first of a series. Returns what the client is
@@ -54,32 +68,11 @@ struct ClientMemory {
   absl::Status Refuse();
   // Ends that series if half of the room is free.
   void NoteRoom() {
-    if (room() >= open_bytes_max / 2 && newcomer_bytes < newcomer_bytes_max / 2) has_warned = false;
+    has_warned &= room() < open_bytes_max / 2 || newcomers.bytes() >= newcomer_bytes_max / 2;
   }
 };
 
 // What a client is told because of ClientMemory::HasTooManyUnfinished.
 absl::Status TooManyUnfinishedError();
-
-// The part that one thing has in one of the sums.
-class CountedBytes {
- public:
-  // `total` outlives it, or its last change. Null: nobody counts.
-  explicit CountedBytes(int64_t* total) : total_(total) {}
-  ~CountedBytes() { Set(0); }
-  CountedBytes(const CountedBytes&) = delete;
-  CountedBytes& operator=(const CountedBytes&) = delete;
-
-  void Set(size_t bytes) {
-    if (bytes == bytes_) return;
-    if (total_ != nullptr) *total_ += static_cast<int64_t>(bytes) - static_cast<int64_t>(bytes_);
-    bytes_ = bytes;
-  }
-  size_t bytes() const { return bytes_; }
-
- private:
-  int64_t* const total_;
-  size_t bytes_ = 0;
-};
 
 }  // namespace etcdd::base

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <utility>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/time/time.h"
@@ -40,9 +41,16 @@ class Strand : public Executor {
 // The destructor runs what was posted (not timers) and joins the thread.
 std::unique_ptr<Strand> NewThreadStrand(const char* thread_name);
 
-// Several threads that take from one queue, for work of which one piece must not hold up the next.
-// `begin` (may be null) runs first on each of them. The destructor as above.
-std::unique_ptr<Executor> NewThreadPool(const char* thread_name, int threads,
-                                        const std::function<void()>& begin = nullptr);
+// Runs `work` on `worker`, and then `then` with its result on `home`. What `work` holds is destroyed
+// on the worker, what `then` holds at home.
+template <typename Work, typename Then>
+void Offload(Executor* worker, Work work, Executor* home, Then then) {
+  worker->Post([work = std::move(work), home, then = std::move(then)]() mutable {
+    auto result = work();
+    home->Post([then = std::move(then), result = std::move(result)]() mutable {
+      then(std::move(result));
+    });
+  });
+}
 
 }  // namespace etcdd::base

@@ -49,9 +49,6 @@
 namespace etcdd::server {
 namespace {
 
-// They wait for the disk most of the time.
-constexpr int kColdReaderThreads = 4;
-
 // In place of a signal: the process stops because its directory is not its own any more.
 constexpr int kDirectoryLost = -1;
 // EX_CONFIG. The unit for systemd does not restart after it: on an empty directory the member would
@@ -172,12 +169,12 @@ class Daemon {
     parts.wal_strand = wal_strand_.get();
     parts.quick_wal = &loop_.between_turns();
     parts.background = background_.get();
-    parts.hasher = hasher_.get();
-    parts.reader = readers_.get();
-    parts.txn_reader = txn_readers_.get();
-    parts.decider = decider_.get();
-    parts.cold_reader = cold_readers_.get();
-    parts.history = history_.get();
+    parts.hasher = readers_->hashes();
+    parts.reader = readers_->ranges();
+    parts.txn_reader = readers_->txns();
+    parts.decider = readers_->decider();
+    parts.cold_reader = readers_->cold();
+    parts.history = readers_->history();
     parts.passwords = passwords_.get();
     parts.clock = &clock_;
     parts.random = random_.get();
@@ -196,7 +193,7 @@ class Daemon {
   void OpenServices() {
     LogQuota(config_.quota_backend_bytes);
     memory_.Govern(server_, &loop_);
-    dispatcher_ = rpc::MakeServices({server_, hasher_.get(), &clock_});
+    dispatcher_ = rpc::MakeServices({server_, readers_->hashes(), &clock_});
     dispatcher_->TimeCalls(&clock_, config_.warning_unary_request_duration,
                            config_.metrics_extensive);
     clients_.Open(server_, dispatcher_.get());
@@ -274,13 +271,7 @@ class Daemon {
     host_.JoinThreads();
     wal_strand_.reset();
     background_.reset();
-    hasher_.reset();
     readers_.reset();
-    txn_readers_.reset();
-    cold_readers_.reset();
-    decider_.reset();
-    encoder_.reset();
-    history_.reset();
     passwords_.reset();
     clients_.Close();
     host_.Disconnect();
@@ -304,15 +295,7 @@ class Daemon {
   std::unique_ptr<base::Strand> wal_strand_ = base::NewThreadStrand("etcdd-wal");
   std::unique_ptr<base::Strand> wal_background_ = base::NewThreadStrand("etcdd-walnext");
   std::unique_ptr<base::Strand> background_ = NewPatientStrand("etcdd-backgrnd");
-  std::unique_ptr<base::Strand> hasher_ = NewPatientStrand("etcdd-hash");
-  std::unique_ptr<base::Executor> readers_ = NewReaders("etcdd-reader", memory_.budget());
-  std::unique_ptr<base::Executor> txn_readers_ = NewReaders("etcdd-txnreader", memory_.budget());
-  // Not patient: a client that asks for one key does not wait behind long ranges.
-  std::unique_ptr<base::Executor> cold_readers_ =
-      base::NewThreadPool("etcdd-coldread", kColdReaderThreads);
-  std::unique_ptr<base::Strand> encoder_ = NewPatientStrand("etcdd-json");
-  std::unique_ptr<base::Strand> decider_ = base::NewThreadStrand("etcdd-decider");
-  std::unique_ptr<base::Strand> history_ = base::NewThreadStrand("etcdd-history");
+  std::unique_ptr<Readers> readers_ = std::make_unique<Readers>(memory_.budget());
   std::unique_ptr<base::Strand> passwords_ = NewPatientStrand("etcdd-passwords", kMostPatientNice);
   DaemonHost host_{{fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_}};
   DiskSpace disk_space_{&loop_, dir_.WalDir()};
@@ -321,7 +304,7 @@ class Daemon {
   std::optional<MemberRun> run_;
   EtcdServer* server_ = nullptr;  // the run's, until Close
   std::unique_ptr<rpc::ServiceDispatcher> dispatcher_;
-  DaemonClients clients_{&loop_, &clock_, encoder_.get()};
+  DaemonClients clients_{&loop_, &clock_, readers_->json()};
   std::optional<DaemonUpkeep> upkeep_;
   bool access_refused_ = false;
   bool serving_ = false;

@@ -18,6 +18,8 @@ namespace etcdd::server {
 
 namespace {
 
+// They wait for the disk most of the time.
+constexpr int kColdReaderThreads = 4;
 // Where the machine has one or two processors, a request still does not wait for the one before it.
 constexpr uint64_t kReaderThreadsMin = 2;
 // Of the limit, for each thread of a pool: its stack, cache and arena are outside of all shares.
@@ -46,6 +48,14 @@ void ReturnFreedSoon() {
   }
 }
 
+int LongReadsMax(const MemoryBudget& memory) {
+  auto threads = static_cast<uint64_t>(UsableProcessors());
+  if (memory.limit_bytes > 0) {
+    threads = std::min(threads, memory.limit_bytes / kLimitBytesPerReader);
+  }
+  return static_cast<int>(std::max(threads, kReaderThreadsMin));
+}
+
 }  // namespace
 
 std::unique_ptr<base::Strand> NewPatientStrand(const char* thread_name, int nice) {
@@ -54,17 +64,12 @@ std::unique_ptr<base::Strand> NewPatientStrand(const char* thread_name, int nice
   return strand;
 }
 
-std::unique_ptr<base::Executor> NewReaders(const char* thread_name, const MemoryBudget& memory) {
-  auto threads = static_cast<uint64_t>(UsableProcessors());
-  if (memory.limit_bytes > 0) {
-    threads = std::min(threads, memory.limit_bytes / kLimitBytesPerReader);
-  }
-  threads = std::max(threads, kReaderThreadsMin);
-  return base::NewThreadPool(thread_name, static_cast<int>(threads), [] {
-    BePatient(kPatientNice);
-    ReturnFreedSoon();
-  });
-}
+Readers::Readers(const MemoryBudget& memory)
+    : urgent_("etcdd-urgent", {kColdReaderThreads, 1, 1}),
+      patient_("etcdd-reader", {LongReadsMax(memory), LongReadsMax(memory), 1, 1}, [] {
+        BePatient(kPatientNice);
+        ReturnFreedSoon();
+      }) {}
 
 void ShareHeapWith(base::Strand& strand) {
   if (mallctl == nullptr) return;

@@ -1,12 +1,13 @@
 #pragma once
 
-// Threads of the daemon that give way to the others, and where they take memory from.
+// The readers, the threads that give way to others, and where they take memory from.
 //
 // Thread-safe.
 
 #include <memory>
 
 #include "server/base/strand.h"
+#include "server/base/threads/thread_pool.h"
 #include "server/memory/memory_budget.h"
 
 namespace etcdd::server {
@@ -21,9 +22,26 @@ inline constexpr int kMostPatientNice = 10;
 // As base::NewThreadStrand, for work that may wait: on a busy machine requests come first.
 std::unique_ptr<base::Strand> NewPatientStrand(const char* thread_name, int nice = kPatientNice);
 
-// Threads for long reads: one for each usable processor, as far as there is memory for them.
-// Patient, so that the loop waits for none.
-std::unique_ptr<base::Executor> NewReaders(const char* thread_name, const MemoryBudget& memory);
+// The pool of readers. A thread cannot raise its priority again, so it has threads of two kinds.
+class Readers {
+ public:
+  // Long reads get a thread for each usable processor, as far as there is memory for them.
+  explicit Readers(const MemoryBudget& memory);
+
+  // Small requests and apply wait for these.
+  base::Executor* cold() { return urgent_.executor(0); }
+  base::Executor* history() { return urgent_.executor(1); }
+  base::Executor* decider() { return urgent_.executor(2); }
+  // These are patient, so that the loop waits for none.
+  base::Executor* ranges() { return patient_.executor(0); }
+  base::Executor* txns() { return patient_.executor(1); }
+  base::Executor* json() { return patient_.executor(2); }
+  base::Executor* hashes() { return patient_.executor(3); }
+
+ private:
+  base::ThreadPool urgent_;
+  base::ThreadPool patient_;
+};
 
 // From now on the strand's thread allocates from the calling thread's part of the heap. For a
 // strand that loads what the caller then replaces bit by bit: a block returns to the part it came

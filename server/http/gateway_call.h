@@ -24,8 +24,8 @@ struct GatewayParts {
   rpc::Dispatcher* dispatcher = nullptr;
   base::Strand* strand = nullptr;  // the loop's
   const base::Clock* clock = nullptr;
-  base::Executor* encoder = nullptr;      // makes JSON of long replies; null: the loop does
-  base::ClientMemory* clients = nullptr;  // counts what streams and replies hold; may be null
+  base::Executor* encoder = nullptr;      // makes JSON of long replies
+  base::ClientMemory* clients = nullptr;  // counts what streams and replies hold
 };
 
 // Longer replies take long to encode: about a millisecond for each 100 KB.

@@ -22,8 +22,7 @@ GatewayStream::GatewayStream(const GatewayParts& parts, const GatewayRoute& rout
                              GatewayRequest request, Limits limits,
                              std::shared_ptr<net::Http1Exchange> exchange)
     : parts_(parts), route_(route), request_(std::move(request)), limits_(limits),
-      exchange_(std::move(exchange)), splitter_(limits.json_bytes_max),
-      arriving_(parts.clients != nullptr ? &parts.clients->arriving_bytes : nullptr) {
+      exchange_(std::move(exchange)), splitter_(limits.json_bytes_max) {
   if (request_.timeout != absl::InfiniteDuration()) {
     deadline_ = parts_.clock->Monotonic() + request_.timeout;
   }
@@ -76,10 +75,7 @@ void GatewayStream::DeliverMessages() {
     }
   }
   if (exchange_ == nullptr) return;
-  const size_t before = arriving_.bytes();
-  arriving_.Set(splitter_.Shrink());
-  if (arriving_.bytes() > before && parts_.clients != nullptr &&
-      parts_.clients->HasTooManyUnfinished()) {
+  if (arriving_.Set(splitter_.Shrink()) && parts_.clients->HasTooManyUnfinished()) {
     return Finish(base::TooManyUnfinishedError());
   }
   if (!body_ended_) exchange_->HoldBody(send_blocked_);
@@ -108,11 +104,11 @@ bool GatewayStream::Send(std::string head, const base::Bytes& tail) {
   if (exchange_ == nullptr || end_.has_value()) return false;
   head.append(tail.view());
   CountSent(head.size());
-  if (!encoding_ && (head.size() <= kShortReplyBytesMax || parts_.encoder == nullptr)) {
+  if (!encoding_ && head.size() <= kShortReplyBytesMax) {
     if (!WriteLine(ResultLine(head, route_))) send_blocked_ = true;
     return !send_blocked_;
   }
-  CountQueued(queued_bytes_ + static_cast<int64_t>(head.size()));
+  queued_bytes_.Add(static_cast<int64_t>(head.size()));
   queued_.push_back(std::move(head));
   if (!encoding_) EncodeNext();
   send_blocked_ = true;
@@ -130,13 +126,10 @@ bool GatewayStream::WriteLine(absl::StatusOr<std::string> line) {
 
 void GatewayStream::EncodeNext() {
   encoding_ = true;
-  parts_.encoder->Post([self = shared_from_this(), message = std::move(queued_.front())]() mutable {
-    absl::StatusOr<std::string> line = ResultLine(message, self->route_);
-    base::Strand* const strand = self->parts_.strand;
-    strand->Post([self = std::move(self), line = std::move(line)]() mutable {
-      self->OnEncoded(std::move(line));
-    });
-  });
+  base::Offload(
+      parts_.encoder,
+      [this, message = std::move(queued_.front())] { return ResultLine(message, route_); },
+      parts_.strand, [self = shared_from_this()](auto line) { self->OnEncoded(std::move(line)); });
   queued_.pop_front();
 }
 
@@ -145,14 +138,9 @@ void GatewayStream::OnEncoded(absl::StatusOr<std::string> line) {
   const bool has_room = exchange_ != nullptr && WriteLine(std::move(line));
   if (exchange_ == nullptr) return;
   if (!queued_.empty()) return EncodeNext();
-  CountQueued(0);
+  queued_bytes_.Set(0);
   if (end_.has_value()) return Finish(*end_);
   if (has_room) OnWritable();
-}
-
-void GatewayStream::CountQueued(int64_t bytes) {
-  if (parts_.clients != nullptr) parts_.clients->unread_bytes += bytes - queued_bytes_;
-  queued_bytes_ = bytes;
 }
 
 void GatewayStream::Finish(absl::Status status) {
@@ -194,7 +182,7 @@ void GatewayStream::Close() {
   exchange_ = nullptr;
   arriving_.Set(0);
   queued_.clear();
-  CountQueued(0);
+  queued_bytes_.Set(0);
   if (timer_ != 0) parts_.strand->Cancel(std::exchange(timer_, 0));
 }
 

@@ -62,7 +62,6 @@ class GatewayStream final : public rpc::Stream,
   bool WriteLine(absl::StatusOr<std::string> line);
   void EncodeNext();
   void OnEncoded(absl::StatusOr<std::string> line);
-  void CountQueued(int64_t bytes);
   // Nothing is sent or received any more.
   void Close();
   // The last callback. Not from within another one.
@@ -77,10 +76,10 @@ class GatewayStream final : public rpc::Stream,
   base::TimerId timer_ = 0;
   Events events_;
   MessageSplitter splitter_;
-  base::CountedBytes arriving_;    // in it
+  base::Reservation arriving_{&parts_.clients->arriving};  // in it
   std::list<std::string> queued_;  // messages behind the one that the encoder has
   bool encoding_ = false;
-  int64_t queued_bytes_ = 0;         // since the encoder was last idle
+  base::Reservation queued_bytes_{&parts_.clients->unread_text};  // since the encoder was last idle
   std::optional<absl::Status> end_;  // what follows the queued messages
   bool started_ = false;       // status and header of the answer are sent
   bool send_blocked_ = false;  // Send said false, on_writable is owed

@@ -22,7 +22,7 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
         exchange_(std::move(exchange)) {}
 
   void Start() {
-    CountReply(true);
+    CountReply(+1);
     exchange_->OnCancel([self = shared_from_this()] { self->Close(); });
     exchange_->OnWritable([self = shared_from_this()] {
       if (std::exchange(self->blocked_, false)) self->MakePiece();
@@ -31,25 +31,14 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   }
 
  private:
-  void CountReply(bool counts) const {
-    if (parts_.clients == nullptr) return;
-    const auto text_bytes = static_cast<int64_t>(reply_.text().size());
-    parts_.clients->unread_bytes += counts ? text_bytes : -text_bytes;
-    base::HeldRecords& held = parts_.clients->unread_records;
-    for (const base::Reply::Record& record : reply_.records()) {
-      counts ? held.Add(record.bytes) : held.Remove(record.bytes);
-    }
+  void CountReply(int change) const {
+    parts_.clients->CountUnread(reply_.text().size(), reply_.records(), change);
   }
 
   void MakePiece() {
-    base::Executor* const encoder = parts_.encoder != nullptr ? parts_.encoder : parts_.strand;
-    encoder->Post([self = shared_from_this()]() mutable {
-      absl::StatusOr<std::string> piece = self->steps_.Next(kJsonPieceBytes);
-      base::Strand* const strand = self->parts_.strand;
-      strand->Post([self = std::move(self), piece = std::move(piece)]() mutable {
-        self->Send(std::move(piece));
-      });
-    });
+    base::Offload(
+        parts_.encoder, [this] { return steps_.Next(kJsonPieceBytes); }, parts_.strand,
+        [self = shared_from_this()](auto piece) { self->Send(std::move(piece)); });
   }
 
   void Send(absl::StatusOr<std::string> piece) {
@@ -70,7 +59,7 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   }
 
   std::shared_ptr<net::Http1Exchange> Close() {
-    if (exchange_ != nullptr) CountReply(false);
+    if (exchange_ != nullptr) CountReply(-1);
     blocked_ = false;
     return std::exchange(exchange_, nullptr);
   }

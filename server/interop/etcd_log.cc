@@ -10,6 +10,7 @@
 #include "proto/raft_internal.pb.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/auth_requests.h"
+#include "server/apply/txn_ops.h"
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -169,13 +170,9 @@ absl::StatusOr<base::Bytes> EncodeForLog(membership::Version level, const Reques
 }
 
 bool MayWrite(const TxnRequest& request) {
-  for (const auto* ops : {&request.success(), &request.failure()}) {
-    for (const RequestOp& op : *ops) {
-      if (op.has_request_put() || op.has_request_delete_range()) return true;
-      if (op.has_request_txn() && MayWrite(op.request_txn())) return true;
-    }
-  }
-  return false;
+  return AnyOp(request, [](const RequestOp& op) {
+    return op.has_request_put() || op.has_request_delete_range();
+  });
 }
 
 void RemoveRanges(TxnRequest* request) {

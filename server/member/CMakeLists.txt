@@ -3,7 +3,6 @@ etcdd_library(
   SOURCES
     applied_stream.cc
     apply_loop.cc
-    backup_queue.cc
     bcrypt_queue.cc
     disk_watch.cc
     etcd_server.cc
@@ -11,9 +10,7 @@ etcdd_library(
     etcd_server_memory.cc
     etcd_server_metrics.cc
     etcd_server_requests.cc
-    gated_read.cc
     index_guard.cc
-    late_replies.cc
     lease_exchange.cc
     lease_expiry.cc
     lease_forwarder.cc
@@ -36,15 +33,12 @@ etcdd_library(
   HEADERS
     applied_stream.h
     apply_loop.h
-    backup_queue.h
     bcrypt_queue.h
     disk_watch.h
     etcd_server.h
     etcd_server_limits.h
     etcd_server_options.h
-    gated_read.h
     index_guard.h
-    late_replies.h
     lease_exchange.h
     lease_expiry.h
     lease_forwarder.h

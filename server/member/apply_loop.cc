@@ -24,7 +24,7 @@ namespace {
 using apply::RequestKind;
 
 // A reply of a write may be so long at once, however much clients have left unread. Its pairs wait
-// for memory if it is longer (late_replies.h).
+// for memory if it is longer (Reads::ReadLateReply).
 constexpr uint64_t kFreeWriteReplyBytes = 4 << 10;
 // A change takes this much until its batch is finished, beside its bytes in the batch.
 constexpr uint64_t kBytesPerChange = 200;

@@ -38,6 +38,7 @@ absl::StatusOr<std::unique_ptr<EtcdServer>> EtcdServer::Create(Parts parts,
 
 EtcdServer::EtcdServer(Parts parts, EtcdServerOptions options)
     : parts_(std::move(parts)), options_(std::move(options)), metrics_(parts_.metrics) {
+  if (parts_.clients == nullptr) parts_.clients = &own_clients_;
   if (metrics_ != nullptr) return;
   own_registry_ = std::make_unique<base::Metrics>();
   own_metrics_ = std::make_unique<ServerMetrics>(own_registry_.get());
@@ -132,9 +133,8 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
                                            save_snapshot,
                                            parts_.disk_free_bytes,
                                            &metrics_->wal_write_seconds};
-  base::Executor* const reader = parts_.cold_reader ? parts_.cold_reader : parts_.history;
   raft_ = std::make_unique<consensus::RaftLoop>(
-      consensus::RaftLoop::Parts{parts_.strand, parts_.clock, this, writer, reader,
+      consensus::RaftLoop::Parts{parts_.strand, parts_.clock, this, writer, parts_.cold_reader,
                                  &metrics_->late_heartbeats},
       consensus::RaftLoopOptions{options_.tick_interval, request_timeout_,
                                  options_.timeouts().election / 2},
@@ -152,7 +152,7 @@ void EtcdServer::MakeWatchHub() {
   world.header = [this](int64_t revision) {
     return apply::EncodeHeader(identity_, revision, applied_term());
   };
-  world.has_room = [this] { return HasRoomForEvents(); };
+  world.has_room = [this] { return read_gate_->RoomForEvents() > 0; };
   world.on_failure = [this](absl::Status status) { Fail(status); };
   mvcc::WatchHubOptions options;
   options.fragment_bytes = options_.request_bytes_max + (512u << 10);
@@ -171,18 +171,12 @@ void EtcdServer::MakeWatchHub() {
 void EtcdServer::MakeApplyLoop(uint64_t index, uint64_t log_term) {
   installer_ = std::make_unique<ImageInstaller>(ImageInstaller::Parts{
       parts_.strand, parts_.background, &store(), parts_.save_image, parts_.install_image});
-  std::optional<int64_t> keys_max;
-  std::optional<int64_t> changes_max;
-  if (parts_.txn_reader != nullptr) {
-    keys_max = options_.short_range_keys_max;
-    changes_max = options_.changes_at_once_max;
-  }
   apply_ = std::make_unique<ApplyLoop>(
       ApplyLoop::Parts{parts_.strand, parts_.decider, parts_.background, parts_.clock, &options_,
                        &memory_, metrics_, state_.get(), raft_.get(), installer_.get(),
                        members_.get(), versions_.get(), this},
       apply::ApplierParts{&store(), &state_->lessor(), &state_->alarms(), &state_->cluster(),
-                          quota_.get(), metrics_, identity_, &auth(), keys_max, changes_max,
+                          quota_.get(), metrics_, identity_, &auth(), options_.short_range_keys_max, options_.changes_at_once_max,
                           options_.joined_release},
       index, log_term);
 }
@@ -199,16 +193,12 @@ void EtcdServer::MakeRequestPath() {
       std::make_unique<Reads>(Reads::Parts{&parts_, &options_, metrics_, &store(), reader_.get(),
                                            read_gate_.get(), this, &apply_->term()},
                               identity_);
-  backups_ = std::make_unique<BackupQueue>(parts_.strand, read_gate_.get());
   writes_ = std::make_unique<Writes>(
       Writes::Parts{&store(), &auth(), &state_->lessor(), &index_guard_, &memory_, reads_.get(),
                     versions_.get(), this, parts_.process_bytes, parts_.strand, parts_.reader},
       Writes::Options{options_.changes_at_once_max, options_.request_bytes_max});
   maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
       parts_.strand, parts_.hasher, parts_.clock, metrics_, &store(), &state_->backend(), this});
-  late_replies_ = std::make_unique<LateReplies>(LateReplies::Parts{
-      parts_.strand, parts_.txn_reader, read_gate_.get(), metrics_,
-      [this] { compactions_->Kick(); }, [this](const absl::Status& status) { Fail(status); }});
 }
 
 void EtcdServer::MakePolicies(uint64_t snapshot_index) {
@@ -306,11 +296,11 @@ void EtcdServer::EndService(const absl::Status& status) {
   compactions_->Stop();
   defragmenter_->Stop(status);
   reader_->Stop(status);
+  for (auto& [id, late] : std::exchange(late_replies_, {})) late.done(status, {});
   read_gate_->Stop(status);
   users_->Stop(status);
   store().EndReads();
   for (Done& done : waiter_.TakeAll()) done(status, {});
-  late_replies_->Stop(status);
   raft_->SendHeldReplies();
   images_->Stop();
   installer_->Stop();

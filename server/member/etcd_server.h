@@ -23,6 +23,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -46,12 +47,10 @@
 #include "server/images/snapshot_policy.h"
 #include "server/lease/lessor.h"
 #include "server/member/apply_loop.h"
-#include "server/member/backup_queue.h"
 #include "server/member/disk_watch.h"
 #include "server/member/etcd_server_limits.h"
 #include "server/member/etcd_server_options.h"
 #include "server/member/index_guard.h"
-#include "server/member/late_replies.h"
 #include "server/member/leadership.h"
 #include "server/member/leases.h"
 #include "server/member/linearizable_reader.h"
@@ -101,7 +100,7 @@ class EtcdServer final : public MemberCore,
   // --- Requests ---
 
   Reads& reads() const { return *reads_; }
-  BackupQueue& backups() const { return *backups_; }
+  ReadGate& read_gate() const { return *read_gate_; }
   Writes& writes() const { return *writes_; }
   Maintenance& maintenance() const { return *maintenance_; }
   Defragmenter& defragmenter() const { return *defragmenter_; }
@@ -174,7 +173,7 @@ class EtcdServer final : public MemberCore,
   const MemoryBudget& memory() const { return memory_; }
   // What leases and watches take, or keep free. Values must give way to it. From any thread.
   uint64_t bytes_beside_index() const { return bytes_beside_index_; }
-  base::ClientMemory* client_memory() const { return parts_.clients; }  // may be null
+  base::ClientMemory* client_memory() const { return parts_.clients; }
   ServerMetrics& metrics() const { return *metrics_; }
   bool ready() const { return on_ready_ == nullptr; }  // after Start
   bool stopped() const override { return stopped_; }
@@ -216,11 +215,7 @@ class EtcdServer final : public MemberCore,
   void MeasureIndex();
   void WatchIndex();
   uint64_t WatchBytes() const;
-  // How much more clients may leave unread before events and long replies of writes wait.
-  uint64_t RoomForUnread() const;
   uint64_t RoomForResults() const override;
-  // Whether a watch that is behind may get another response.
-  bool HasRoomForEvents() const { return RoomForUnread() > 0; }
   void OnSelfRemoved() override;
   void StopAsRemoved();
   // This member cannot go on.
@@ -254,6 +249,7 @@ class EtcdServer final : public MemberCore,
   void OnSwitched() override;
 
   void FinishRequest(uint64_t id, apply::ApplyResult result, absl::Duration now);
+  void ReadLateReply(ProposalId id, Reads::Attempt attempt, Done done);
   SnapshotPoint PresentState() const;
   void WithholdOldLog();
 
@@ -286,6 +282,7 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<base::Metrics> own_registry_;
   std::unique_ptr<ServerMetrics> own_metrics_;
   ServerMetrics* metrics_;
+  base::ClientMemory own_clients_;
 
   apply::Identity identity_;
   std::unique_ptr<ReplicatedState> state_;
@@ -310,10 +307,8 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<LinearizableReader> reader_;
   std::unique_ptr<ReadGate> read_gate_;
   std::unique_ptr<Reads> reads_;
-  std::unique_ptr<BackupQueue> backups_;
   std::unique_ptr<Writes> writes_;
   std::unique_ptr<Maintenance> maintenance_;
-  std::unique_ptr<LateReplies> late_replies_;
   std::unique_ptr<SnapshotPolicy> snapshots_;
   std::unique_ptr<CompactionRunner> compactions_;
   std::unique_ptr<Defragmenter> defragmenter_;
@@ -322,6 +317,12 @@ class EtcdServer final : public MemberCore,
 
   RequestIdGenerator request_ids_;
   RequestWaiter waiter_;
+  // Writes that are applied, while a reader makes their replies.
+  struct LateReply {
+    Done done;
+    std::shared_ptr<std::atomic<bool>> cancelled;
+  };
+  absl::flat_hash_map<ProposalId, LateReply> late_replies_;
   ProposalId own_removal_ = 0;  // the last proposal to remove this member
 
   absl::AnyInvocable<void()> on_ready_;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/base/api_error.h"
 #include "server/base/failpoint.h"
 #include "server/member/etcd_server.h"
 #include "server/start/applied_revision.h"
@@ -52,7 +53,7 @@ void EtcdServer::FinishRequest(uint64_t id, apply::ApplyResult result, absl::Dur
       done(std::move(status), {});
     });
   } else if (result.read_reply) {
-    late_replies_->Read(id, std::move(result.read_reply), std::move(done));
+    ReadLateReply(id, std::move(result.read_reply), std::move(done));
   } else if (result.wait_for_compaction > 0) {
     const int64_t revision = result.wait_for_compaction;
     compactions_->WhenFinished(revision,
@@ -62,6 +63,28 @@ void EtcdServer::FinishRequest(uint64_t id, apply::ApplyResult result, absl::Dur
   } else {
     done(std::move(result.status), std::move(result.reply));
   }
+}
+
+void EtcdServer::ReadLateReply(ProposalId id, Reads::Attempt attempt, Done done) {
+  const auto cancelled = std::make_shared<std::atomic<bool>>(false);
+  late_replies_[id] = {std::move(done), cancelled};
+  auto finish = [this, id, cancelled](absl::Status status, base::Reply reply) {
+    auto late = late_replies_.extract(id);
+    if (late.empty()) return;  // a stop has answered it
+    if (!stopped_) compactions_->Kick();  // the reader holds them up no longer
+    if (absl::IsResourceExhausted(status)) {
+      status = base::RequestError(absl::StatusCode::kResourceExhausted,
+                                  "etcdserver: the request was applied, but its reply is too large "
+                                  "for this member's memory");
+    } else if (base::IsApiError(status, base::ErrorId::kCompacted)) {
+      // An image has replaced the store. A timeout tells the client to check what happened.
+      status = base::ApiError(base::ErrorId::kTimeout);
+    } else if (!status.ok() && !absl::IsCancelled(status) && !base::IsRequestError(status)) {
+      Fail(status);
+    }
+    late.mapped().done(std::move(status), std::move(reply));
+  };
+  reads_->ReadLateReply(std::move(attempt), cancelled.get(), lifetime_.Guard(std::move(finish)));
 }
 
 SnapshotPoint EtcdServer::PresentState() const {

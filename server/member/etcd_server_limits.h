@@ -14,9 +14,6 @@ inline constexpr uint64_t kUnappliedEntriesMax = 5000;
 // Requests waiting for consensus are refused above so many shares of what requests may take.
 // Clients wait at a single one already (net/input_gate.h).
 inline constexpr uint64_t kWaitingProposalShares = 2;
-// Watches get more of the past until clients have left so many shares of what replies may take
-// unread; then those who take nothing are let go (net/limits.h).
-inline constexpr uint64_t kUnreadEventShares = 3;
 // The index is measured anew when batches have written this part of what it may take.
 inline constexpr uint64_t kIndexPartUnseenMax = 256;
 // How often timeouts of waiting requests are looked at.

@@ -69,21 +69,9 @@ void EtcdServer::SetMemory(const MemoryBudget& memory) {
   if (index_guard_.state() == before) WarnOfLeaseEnd(index_guard_, state_->lessor(), memory_);
 }
 
-uint64_t EtcdServer::RoomForUnread() const {
-  const uint64_t most =
-      std::min(memory_.reply_bytes_max, kUnreadEventShares * memory_.replies_bytes_max);
-  if (parts_.clients == nullptr) return most;
-  // Other values give way to shared records, as at the read gate: lists that the gate lets in must
-  // leave room for events.
-  const uint64_t given_way = std::min<uint64_t>(
-      parts_.clients->unread_records.bytes(), memory_.reply_bytes_max - memory_.replies_bytes_max);
-  const auto unread = static_cast<uint64_t>(std::max<int64_t>(parts_.clients->unread(), 0));
-  return most - std::min(most, unread - std::min(unread, given_way));
-}
-
 // Late replies that wait at the gate hold what they have read so far, and it is not counted.
 uint64_t EtcdServer::RoomForResults() const {
-  return read_gate_->waiting() > 0 ? 0 : RoomForUnread();
+  return read_gate_->has_waiting() ? 0 : read_gate_->RoomForEvents();
 }
 
 uint64_t EtcdServer::WatchBytes() const { return watch_hub_->stats().watcher_bytes; }
@@ -92,8 +80,7 @@ uint64_t EtcdServer::WatchBytes() const { return watch_hub_->stats().watcher_byt
 absl::Status EtcdServer::CheckRoomForWatch(size_t key_bytes) const {
   ETCDD_RETURN_IF_ERROR(index_guard_.CheckLease());
   base::ClientMemory* const clients = parts_.clients;
-  if (clients == nullptr) return absl::OkStatus();
-  clients->watch_bytes = static_cast<int64_t>(WatchBytes());
+  clients->watches.Set(WatchBytes());
   if (clients->HasRoom(kWatchKeyCopies * key_bytes)) return absl::OkStatus();
   clients->Refuse().IgnoreError();  // watches have a text of their own
   return absl::ResourceExhaustedError(
@@ -105,20 +92,16 @@ void EtcdServer::MeasureIndex() {
   const mvcc::StoreStats store = state_->store().stats();
   index_guard_.Settle([this](uint64_t id) { return waiter_.Contains(id); });
   base::ClientMemory* const clients = parts_.clients;
-  uint64_t open = WatchBytes();
-  if (clients != nullptr) {
-    clients->watch_bytes = static_cast<int64_t>(open);
-    open += static_cast<uint64_t>(clients->open_bytes + clients->newcomer_bytes);
-  }
+  clients->watches.Set(WatchBytes());
+  const auto open = static_cast<uint64_t>(clients->watches.bytes() + clients->open.bytes() +
+                                          clients->newcomers.bytes());
   const uint64_t own = std::min(open, memory_.open_bytes_min);
   const IndexGuard::State before = index_guard_.state();
   index_guard_.Update(store, state_->lessor(), watch_hub_->stats().watchers, open - own);
   if (index_guard_.state() != before) WarnOfLeaseEnd(index_guard_, state_->lessor(), memory_);
   bytes_unseen_by_guard_ = 0;
   bytes_beside_index_ = index_guard_.bytes() - store.key_bytes + own;
-  if (clients != nullptr) {
-    ShareWithClients(memory_.open_bytes_min, index_guard_.bytes_left_by_keys(), clients);
-  }
+  ShareWithClients(memory_.open_bytes_min, index_guard_.bytes_left_by_keys(), clients);
   if (ready() || stopped_) return;
   // A lease may come with the log or an image, after the storage was opened.
   absl::Status fits = CheckLeaseEndFits(store, state_->lessor(), memory_);
@@ -131,35 +114,31 @@ void EtcdServer::WatchIndex() {
   MeasureIndex();
   read_gate_->TakeAway(index_guard_.bytes_over());
   if (index_guard_.state() == IndexGuard::State::kFull) RaiseNoSpace([] {});
-  if (parts_.clients != nullptr) {
-    parts_.clients->watches_wait = watch_hub_->stats().waits_for_memory;
-  }
+  parts_.clients->watches_wait = watch_hub_->stats().waits_for_memory;
 }
 
 std::vector<EtcdServer::MemoryPart> EtcdServer::MemoryParts() const {
   const mvcc::StoreStats store = state_->store().stats();
   const MemoryBudget& most = memory_;
-  const base::ClientMemory nobody;
-  const base::ClientMemory& clients = parts_.clients != nullptr ? *parts_.clients : nobody;
+  const base::ClientMemory& clients = *parts_.clients;
   const auto unsign = [](int64_t bytes) {
     return static_cast<uint64_t>(std::max<int64_t>(bytes, 0));
   };
-  const uint64_t open_max =
-      parts_.clients != nullptr ? unsign(clients.open_bytes_max) : most.index_bytes_max;
+  const uint64_t open_max = unsign(clients.open_bytes_max);
   return {{"values", ValueBytes(store), most.values_bytes_max},
           {"index", store.key_bytes, most.index_bytes_max},
           {"leases", state_->lessor().bytes(), most.index_bytes_max},
           {"watches", WatchBytes(), open_max},
-          {"connections", unsign(clients.open_bytes + clients.newcomer_bytes), open_max},
+          {"connections", unsign(clients.open.bytes() + clients.newcomers.bytes()), open_max},
           {"storage", state_->backend()->MemoryBytes(), StorageBytesMax(most)},
           {"raft_entries", raft_->MemoryBytes(), most.raft_entries_bytes_max},
-          {"requests", unsign(clients.arriving_bytes + clients.unanswered_bytes),
+          {"requests", unsign(clients.requests()),
            most.requests_bytes_max},
-          {"replies", unsign(clients.unread_bytes) + read_gate_->running().bytes,
+          {"replies", unsign(clients.unread_text.bytes()) + read_gate_->running_bytes(),
            most.replies_bytes_max},
-          {"replied_values", clients.unread_records.bytes(),
+          {"replied_values", unsign(clients.unread_records.bytes()),
            most.reply_bytes_max - most.replies_bytes_max},
-          {"backups", backups_->bytes(), backups_->bytes_max()},
+          {"backups", read_gate_->backups().bytes(), read_gate_->backups_bytes_max()},
           {"watch_ring", watch_hub_->stats().ring_bytes, most.watch_ring_bytes_max}};
 }
 

@@ -82,17 +82,13 @@ struct EtcdServerParts {
   // Does that for small batches without waking a thread (ADR 0002); null: `wal_strand` does.
   base::Executor* quick_wal = nullptr;
   base::Strand* background = nullptr;  // flush, snapshots, compaction
-  base::Strand* hasher = nullptr;      // hashes of the whole store: nobody waits behind them
-  // Long reads; null: inline. Txns, which may take a hundred times as long as a range, have
-  // threads of their own, and so have compares, since what is applied next waits for them: these
-  // two come together.
-  base::Executor* reader = nullptr;
-  base::Executor* txn_reader = nullptr;
-  base::Executor* decider = nullptr;
-  // Short reads of values that are not in memory; null: `reader` does them. Also old entries of the
-  // log; null: `history` reads them.
-  base::Executor* cold_reader = nullptr;
-  base::Strand* history = nullptr;    // what watches have missed
+  // The classes of readers. None waits for another.
+  base::Executor* cold_reader = nullptr;  // short reads from disk: values, old entries of the log
+  base::Executor* history = nullptr;      // what watches have missed
+  base::Executor* decider = nullptr;      // what a suspended entry, and so apply, waits for
+  base::Executor* reader = nullptr;       // long ranges
+  base::Executor* txn_reader = nullptr;   // long Txns, which may take a hundred times as long
+  base::Executor* hasher = nullptr;       // hashes and backups of the whole store
   base::Strand* passwords = nullptr;  // bcrypt; null: inline
   const base::Clock* clock = nullptr;
   base::Random* random = nullptr;
@@ -101,7 +97,7 @@ struct EtcdServerParts {
   auth::TokenProvider* tokens = nullptr;
   // Null: the server counts for itself, and nobody sees it.
   ServerMetrics* metrics = nullptr;
-  // Null: it is not known.
+  // Null: as `metrics`.
   base::ClientMemory* clients = nullptr;
   // Makes a .snap file durable. Called on `background` and on `wal_strand`.
   std::function<absl::Status(const SnapshotPoint&)> save_snapshot;

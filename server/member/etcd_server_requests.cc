@@ -142,7 +142,8 @@ void EtcdServer::ProposeMemberChange(raft::ConfChangeType type, uint64_t id, std
 void EtcdServer::Withdraw(ProposalId id) {
   std::optional<RequestWaiter::Waiter> waiter = waiter_.Take(id);
   if (waiter) waiter->done(absl::CancelledError("context canceled"), {});
-  late_replies_->Cancel(id);
+  const auto late = late_replies_.find(id);
+  if (late != late_replies_.end()) *late->second.cancelled = true;
 }
 
 void EtcdServer::OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss) {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "proto/rpc.pb.h"
+#include "server/apply/txn_ops.h"
 #include "server/base/log.h"
 
 namespace etcdd::server {
@@ -25,25 +25,13 @@ constexpr uint64_t kBytesPerAttachedKey = 128;
 constexpr uint64_t kIdleMemberBytes = 12 << 20;
 uint64_t LeastBytes(const Deletion& end) { return end.keys * 300 + 3 * end.key_bytes; }
 
-using Operations = google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>;
-
 // Whether the put makes a key, or attaches one to another lease.
 bool Grows(std::string_view key, int64_t lease, const mvcc::Store& store) {
-  if (!store.HasKey(key)) return true;
+  const mvcc::ReadTxn now = store.NewReadTxn();
+  if (now.CountNewest(key, {}) == 0) return true;
   if (lease == 0) return false;
-  const auto found = store.NewReadTxn().Lookup(key, /*want_value=*/false);
+  const auto found = now.Lookup(key, /*want_value=*/false);
   return !found.ok() || found->state.lease != lease;
-}
-
-bool Grows(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store) {
-  for (const Operations* operations : {&txn.success(), &txn.failure()}) {
-    for (const etcdserverpb::RequestOp& each : *operations) {
-      const etcdserverpb::PutRequest& put = each.request_put();
-      if (each.has_request_put() && Grows(put.key(), put.lease(), store)) return true;
-      if (each.has_request_txn() && Grows(each.request_txn(), store)) return true;
-    }
-  }
-  return false;
 }
 
 Deletion LargestLease(const lease::Lessor& lessor) {
@@ -142,15 +130,9 @@ uint64_t IndexGuard::AttachedBytes(std::string_view key, int64_t lease) {
 }
 
 uint64_t IndexGuard::AttachedBytes(const etcdserverpb::TxnRequest& txn) {
-  uint64_t bytes = 0;
-  for (const Operations* operations : {&txn.success(), &txn.failure()}) {
-    for (const etcdserverpb::RequestOp& each : *operations) {
-      bytes += each.has_request_txn()
-                   ? AttachedBytes(each.request_txn())
-                   : AttachedBytes(each.request_put().key(), each.request_put().lease());
-    }
-  }
-  return bytes;
+  return apply::CostOfWorstPath<uint64_t>(txn, [](const etcdserverpb::RequestOp& op) {
+    return AttachedBytes(op.request_put().key(), op.request_put().lease());
+  });
 }
 
 // Proposals are applied in about their order, so the last one speaks for those before it.
@@ -199,7 +181,10 @@ absl::Status IndexGuard::CheckPut(std::string_view key, int64_t lease,
 absl::Status IndexGuard::CheckTxn(const etcdserverpb::TxnRequest& txn,
                                   const mvcc::Store& store) const {
   const uint64_t attached = AttachedBytes(txn);
-  return HasRoom(attached) || !Grows(txn, store) ? absl::OkStatus() : NoRoom(attached);
+  const auto grows = [&store](const etcdserverpb::RequestOp& op) {
+    return op.has_request_put() && Grows(op.request_put().key(), op.request_put().lease(), store);
+  };
+  return HasRoom(attached) || !apply::AnyOp(txn, grows) ? absl::OkStatus() : NoRoom(attached);
 }
 
 absl::Status IndexGuard::CheckDeletion(const Deletion& deletion, uint64_t bytes_free) {

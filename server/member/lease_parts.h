@@ -39,7 +39,7 @@ struct LeaseParts {
   auth::AuthStore* auth = nullptr;
   MemberCore* member = nullptr;
   ReadGate* gate = nullptr;
-  base::Executor* readers = nullptr;  // for long lists; null: the strand
+  base::Executor* readers = nullptr;  // for long lists
   const membership::Cluster* cluster = nullptr;
   const Network* network = nullptr;
   std::function<LogProgress()> progress;

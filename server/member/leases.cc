@@ -104,15 +104,14 @@ void Leases::ListForReply(Done done) {
       bytes, [this, done = std::move(done)](absl::StatusOr<ReadGate::Pass> pass) mutable {
         if (!pass.ok()) return done(pass.status(), {});
         std::vector<lease::Lessor::End> ends = parts_.lessor->Ends();
-        const bool is_long = ends.size() > kSortedOnStrandMax && parts_.readers != nullptr;
-        base::Executor* const sorter = is_long ? parts_.readers : parts_.strand;
-        sorter->Post([strand = parts_.strand, ends = std::move(ends), pass = *std::move(pass),
-                      done = std::move(done)]() mutable {
-          std::string fields = ListFields(std::move(ends));
-          strand->Post(
-              [fields = std::move(fields), pass = std::move(pass),
-               done = std::move(done)]() mutable { done(absl::OkStatus(), std::move(fields)); });
-        });
+        base::Executor* const sorter =
+            ends.size() > kSortedOnStrandMax ? parts_.readers : parts_.strand;
+        base::Offload(
+            sorter, [ends = std::move(ends)]() mutable { return ListFields(std::move(ends)); },
+            parts_.strand,
+            [pass = *std::move(pass), done = std::move(done)](std::string fields) mutable {
+              done(absl::OkStatus(), std::move(fields));
+            });
       });
 }
 

@@ -2,7 +2,7 @@
 
 // Operators' requests about the store: compactions, alarms and hashes.
 //
-// Confined to the loop. Hashes read the whole store, so they run on a thread of their own.
+// Confined to the loop. Hashes read the whole store, so they run on a reader.
 
 #include <cstdint>
 #include <memory>
@@ -24,7 +24,7 @@ class Maintenance {
   // Borrowed, outliving this.
   struct Parts {
     base::Strand* strand = nullptr;
-    base::Strand* hasher = nullptr;
+    base::Executor* hasher = nullptr;
     const base::Clock* clock = nullptr;
     ServerMetrics* metrics = nullptr;
     mvcc::Store* store = nullptr;

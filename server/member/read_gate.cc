@@ -1,8 +1,7 @@
 #include "server/member/read_gate.h"
 
 #include <algorithm>
-#include <iterator>
-#include <vector>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/api_error.h"
@@ -21,6 +20,12 @@ constexpr std::array<LaneLength, 4> kLaneLengths = {
 // reads may take.
 constexpr uint64_t kReservePart = 4;
 constexpr uint64_t kRunningPart = 2;
+// Watches get more of the past until clients have left so many shares unread; then those who take
+// nothing are let go (net/limits.h).
+constexpr uint64_t kUnreadEventShares = 3;
+// One slow client does not hold up the next backup. One thread reads for all, so more gain nothing.
+constexpr uint64_t kBackupsMin = 2;
+constexpr uint64_t kBackupsMax = 8;
 // Stands for no limit, and can be added to.
 constexpr uint64_t kPlentyBytes = uint64_t{1} << 60;
 
@@ -28,62 +33,40 @@ uint64_t Less(uint64_t bytes, uint64_t taken) { return bytes - std::min(bytes, t
 
 }  // namespace
 
-ReadGate::~ReadGate() {
-  lifetime_.End();
-  SetReadsWait(false);
-}
-
-absl::Status ReadGate::CheckReply(uint64_t bytes) const {
-  return bytes <= reply_bytes_max_ ? absl::OkStatus() : TooLong(bytes);
-}
-
 absl::Status ReadGate::TooLong(uint64_t bytes) const {
-  const uint64_t most = reply_bytes_max_;
+  const uint64_t most = limits_.reply_bytes_max;
   return base::RequestError(absl::StatusCode::kResourceExhausted,
                             absl::StrCat("grpc: trying to send message larger than max (",
                                          std::max(bytes, most + 1), " vs. ", most, ")"));
 }
 
-absl::Status ReadGate::TooLongAfterChange() {
-  return base::RequestError(absl::StatusCode::kResourceExhausted,
-                            "etcdserver: the request was applied, but its reply is too large for "
-                            "this member's memory");
-}
-
-void ReadGate::SetLimits(const Limits& limits) {
-  bytes_max_ = limits.bytes_max;
-  full_reply_bytes_max_ = limits.reply_bytes_max;
-  reply_bytes_max_ = limits.reply_bytes_max;
-}
-
 void ReadGate::TakeAway(uint64_t bytes) {
-  const uint64_t most = full_reply_bytes_max_;
-  reply_bytes_max_ = std::max(most - std::min(most, bytes), std::min(most, kReplyBytesMin));
+  const uint64_t most = full_.reply_bytes_max;
+  limits_.reply_bytes_max = std::max(Less(most, bytes), std::min(most, kReplyBytesMin));
 }
 
-uint64_t ReadGate::Share() const { return std::min<uint64_t>(bytes_max_, kPlentyBytes); }
+uint64_t ReadGate::Share() const { return std::min(limits_.bytes_max, kPlentyBytes); }
 
 uint64_t ReadGate::Longest() const {
-  return std::clamp<uint64_t>(reply_bytes_max_, Share(), kPlentyBytes);
+  return std::clamp(limits_.reply_bytes_max, Share(), kPlentyBytes);
 }
 
-uint64_t ReadGate::Unread() const {
-  return clients_ == nullptr ? 0 : static_cast<uint64_t>(std::max<int64_t>(clients_->unread(), 0));
+// Other values give way to the records of a reply of `longest` bytes, and to those of several as
+// well. So these are free, as far as such a reply exceeds the share.
+uint64_t ReadGate::Unread(uint64_t longest) const {
+  const auto records = static_cast<uint64_t>(clients_->unread_records.bytes());
+  return Less(static_cast<uint64_t>(clients_->unread()), std::min(records, Less(longest, Share())));
 }
 
-ReadGate::Running ReadGate::running() const {
-  Running all;
-  for (const Lane& lane : lanes_) {
-    all.reads += lane.running->reads;
-    all.bytes += lane.running->bytes;
-  }
-  return all;
+uint64_t ReadGate::running_bytes() const {
+  uint64_t bytes = 0;
+  for (const base::MemoryQueue& lane : lanes_) bytes += lane.bytes();
+  return bytes;
 }
 
-size_t ReadGate::waiting() const {
-  size_t reads = 0;
-  for (const Lane& lane : lanes_) reads += lane.waiting.size();
-  return reads;
+bool ReadGate::has_waiting() const {
+  return std::any_of(lanes_.begin(), lanes_.end(),
+                     [](const base::MemoryQueue& lane) { return !lane.waiting().empty(); });
 }
 
 uint64_t ReadGate::LaneBytesMax(size_t lane) const {
@@ -98,18 +81,12 @@ size_t ReadGate::LaneOf(uint64_t bytes) const {
 
 // Short reads that run do not count here: on a busy member there are always some.
 uint64_t ReadGate::LongRoom() const {
-  const Running& running = *lanes_[kLong].running;
-  const uint64_t records = clients_ == nullptr ? 0 : clients_->unread_records.bytes();
-  const uint64_t most = Share();
-  const uint64_t longest = Longest();
-  const uint64_t all = running.bytes + Unread();
-  // Other values give way to the records of a reply, and to those of several as well.
-  const uint64_t held = Less(all, std::min(records, longest - most));
-  if (held > most) return 0;
-  if (running.reads > 0) return most - held;
+  const uint64_t running = lanes_[kLong].bytes();
+  const uint64_t held = running + Unread(Longest());
+  if (running > 0 || held > Share()) return Less(Share(), held);
   // One at a time has its turn all the same: clients that do not read must not hold up all others,
   // and a reply longer than all may be together has to be made at some time.
-  return Less(longest, Less(all, most));
+  return Less(Longest(), Less(Unread(0), Share()));
 }
 
 bool ReadGate::HasMemory(size_t lane, uint64_t bytes) const {
@@ -117,114 +94,91 @@ bool ReadGate::HasMemory(size_t lane, uint64_t bytes) const {
   if (lane == kLong) return std::min(bytes, Longest()) <= LongRoom();
   if (lane > kSmall && Pauses()) return false;
   const uint64_t reserve = (kLong - lane) * (Share() / kReservePart);
-  return running().bytes + Unread() + bytes <= Share() + Longest() + reserve;
-}
-
-bool ReadGate::Pauses() const {
-  return overtaken_bytes_ >= Longest() && !lanes_[kLong].waiting.empty();
+  return running_bytes() + Unread(0) + bytes <= Share() + Longest() + reserve;
 }
 
 uint64_t ReadGate::Room() const {
   // The whole length of a lane must fit, or this would take the room of those who wait in it.
   size_t lane = kLong - 1;
   while (!HasMemory(lane, LaneBytesMax(lane))) --lane;
-  const uint64_t long_room = lanes_[kLong].waiting.empty() ? LongRoom() : 0;
-  return std::min<uint64_t>(std::max(LaneBytesMax(lane), long_room), reply_bytes_max_);
+  const uint64_t long_room = LongOneWaits() ? 0 : LongRoom();
+  return std::min(std::max(LaneBytesMax(lane), long_room), limits_.reply_bytes_max);
 }
 
 void ReadGate::Passed(uint64_t bytes) {
-  if (!lanes_[kLong].waiting.empty() && bytes > LaneBytesMax(kSmall)) overtaken_bytes_ += bytes;
+  if (LongOneWaits() && bytes > LaneBytesMax(kSmall)) overtaken_bytes_ += bytes;
 }
 
 uint64_t ReadGate::Spare() const {
-  if (waiting() > 0) return 0;
-  const uint64_t unused = Less(Share() / kRunningPart, running().bytes);
+  if (has_waiting()) return 0;
+  const uint64_t unused = Less(Share() / kRunningPart, running_bytes());
   return std::min({unused / 4, LaneBytesMax(kLong - 1), Room()});
 }
 
-void ReadGate::SetReadsWait(bool wait) {
-  if (clients_ != nullptr) clients_->reads_wait = wait;
+uint64_t ReadGate::RoomForEvents() const {
+  const uint64_t most = std::min(full_.reply_bytes_max, kUnreadEventShares * Share());
+  return Less(most, Unread(full_.reply_bytes_max));
 }
 
-void ReadGate::Ask(uint64_t bytes, Run run, Length length) {
-  if (!stopped_.ok()) return run(stopped_);
-  absl::Status allowed = CheckReply(bytes);
-  if (!allowed.ok()) return run(std::move(allowed));
-  Enqueue({bytes, std::move(run), length});
+uint64_t ReadGate::backups_bytes_max() const {
+  return std::clamp(Share() / 2 / kBackupBytes, kBackupsMin, kBackupsMax) * kBackupBytes;
+}
+
+void ReadGate::LetInBackups() {
+  backups_.LetIn([this](uint64_t) { return backups_.bytes() < backups_bytes_max(); });
+}
+
+void ReadGate::Ask(uint64_t bytes, base::MemoryQueue::Turn turn, Length length) {
+  if (!stopped_.ok()) return turn(stopped_);
+  if (bytes > limits_.reply_bytes_max) return turn(TooLong(bytes));
+  Enqueue({bytes, std::move(turn), length == Length::kGuessed});
   LetIn();
 }
 
-void ReadGate::Enqueue(Waiting read) {
-  Lane& lane = lanes_[LaneOf(read.bytes)];
-  if (read.length == Length::kGuessed) ++lane.guesses;
-  lane.waiting.push_back(std::move(read));
+void ReadGate::Enqueue(base::MemoryQueue::Waiter read) {
+  while (read.is_guess && lacks_memory_[LaneOf(read.bytes)]) {
+    read.bytes = LaneBytesMax(LaneOf(read.bytes) > kSmall ? kSmall : kTiny);
+  }
+  base::MemoryQueue& lane = lanes_[LaneOf(read.bytes)];
+  lane.Add(std::move(read));
 }
 
 void ReadGate::LetIn() {
-  look_again_ = true;
-  if (std::exchange(letting_in_, true)) return;
-  bool lacks_memory = false;
-  while (std::exchange(look_again_, false)) {
-    lacks_memory = false;
-    for (size_t lane = lanes_.size(); lane-- > 0;) {
-      if (Serve(lane)) continue;
-      ShortenGuesses(lane);
-      if (!lanes_[lane].waiting.empty()) lacks_memory = true;
-    }
+  // Downwards, as the guesses move.
+  for (size_t lane = lanes_.size(); lane-- > 0;) {
+    const bool lacked = lacks_memory_[lane];
+    Serve(lane);
+    if (lacked || !lacks_memory_[lane]) continue;
+    for (auto& guess : lanes_[lane].TakeGuesses()) Enqueue(std::move(guess));
+    Serve(lane);
   }
-  letting_in_ = false;
-  SetReadsWait(lacks_memory);
-  if (waiting() > 0) LookLater();
+  clients_->reads_wait = lacks_memory_.any();
+  if (!has_waiting() || std::exchange(look_posted_, true)) return;
+  strand_->PostAfter(kReadGateInterval, lifetime_.Guard([this] {
+    look_posted_ = false;
+    WatchPause();
+    LetIn();
+  }));
 }
 
-bool ReadGate::Serve(size_t lane) {
-  Lane& own = lanes_[lane];
-  while (!own.waiting.empty()) {
-    const uint64_t bytes = own.waiting.front().bytes;
+void ReadGate::Serve(size_t lane) {
+  base::MemoryQueue& own = lanes_[lane];
+  own.LetIn([&](uint64_t bytes) {
     if (!HasMemory(lane, bytes)) return false;
-    if (lane != kLong && own.running->reads > 0 &&
-        own.running->bytes + bytes > Share() / kRunningPart) {
-      break;
-    }
-    Waiting next = std::move(own.waiting.front());
-    own.waiting.pop_front();
-    if (next.length == Length::kGuessed) --own.guesses;
     if (lane == kLong) {
       overtaken_bytes_ = 0;
-    } else {
-      Passed(bytes);
+      return true;
     }
-    next.run(Pass(own.running, bytes));
-  }
-  return true;
-}
-
-void ReadGate::ShortenGuesses(size_t lane) {
-  Lane& own = lanes_[lane];
-  const size_t shorter = lane > kSmall ? kSmall : kTiny;
-  // Most have just come.
-  auto first = own.waiting.end();
-  for (size_t found = 0; found < own.guesses;) {
-    if ((--first)->length == Length::kGuessed) ++found;
-  }
-  if (std::exchange(own.guesses, 0) == 0) return;
-  std::vector<Waiting> reads(std::make_move_iterator(first),
-                             std::make_move_iterator(own.waiting.end()));
-  own.waiting.erase(first, own.waiting.end());
-  for (Waiting& read : reads) {
-    if (read.length == Length::kKnown) {
-      own.waiting.push_back(std::move(read));
-      continue;
-    }
-    read.bytes = std::min(read.bytes, LaneBytesMax(shorter));
-    Enqueue(std::move(read));
-  }
-  look_again_ = true;
+    if (own.bytes() > 0 && own.bytes() + bytes > Share() / kRunningPart) return false;
+    Passed(bytes);
+    return true;
+  });
+  lacks_memory_[lane] = !own.waiting().empty() && !HasMemory(lane, own.waiting().front().bytes);
 }
 
 // A pause helps only while clients take their replies.
 void ReadGate::WatchPause() {
-  const uint64_t unread = Unread();
+  const uint64_t unread = Unread(0);
   if (Pauses() && unread < least_unread_) {
     least_unread_ = unread;
     idle_looks_ = 0;
@@ -234,22 +188,11 @@ void ReadGate::WatchPause() {
   }
 }
 
-void ReadGate::LookLater() {
-  if (timer_ != 0) return;
-  timer_ = strand_->PostAfter(kReadGateInterval, lifetime_.Guard([this] {
-    timer_ = 0;
-    WatchPause();
-    LetIn();
-  }));
-}
-
 void ReadGate::Stop(const absl::Status& status) {
   stopped_ = status;
-  SetReadsWait(false);
-  for (Lane& lane : lanes_) {
-    lane.guesses = 0;
-    for (Waiting& each : std::exchange(lane.waiting, {})) each.run(status);
-  }
+  clients_->reads_wait = false;
+  for (base::MemoryQueue& lane : lanes_) lane.RefuseAll(status);
+  backups_.RefuseAll(status);
 }
 
 }  // namespace etcdd::server

@@ -2,7 +2,7 @@
 
 // The problem: a thousand requests of a few bytes can ask for gigabytes. A read asks here before it
 // takes memory, and has its turn when earlier replies have been read. Its reply must not be longer
-// than its pass; gated_read.h sees to that.
+// than its pass; reads.h sees to that.
 //
 // Reads wait in lanes, by their length, and keep their order within a lane. Each short lane has a
 // reserve beyond what the longer ones can fill, so a get does not wait for lists that their clients
@@ -11,23 +11,18 @@
 // A client that leaves its replies unread holds up others only once these take memory of their own:
 // values that lie in memory anyway are free until there is no room for others beside them.
 //
-// Confined to the loop but for limits(), and so is the end of a Pass, which may outlive
-// the gate.
+// Confined to the loop, and so is the end of a Pass, which may outlive the gate.
 
 #include <array>
-#include <atomic>
+#include <bitset>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
-#include <memory>
-#include <utility>
 
-#include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "server/base/client_memory.h"
 #include "server/base/lifetime.h"
+#include "server/base/memory_pool.h"
 #include "server/base/strand.h"
 
 namespace etcdd::server {
@@ -40,41 +35,12 @@ inline constexpr uint64_t kReplyBytesMin = 1 << 20;
 inline constexpr absl::Duration kReadGateInterval = absl::Milliseconds(5);
 // A pause for a long read ends after so many looks at which clients have taken nothing.
 inline constexpr int kIdleLooksMax = 20;
+// What a running backup holds, about: the piece that is made, its blobs, and those before them.
+inline constexpr uint64_t kBackupBytes = 4 << 20;
 
 class ReadGate {
  public:
-  // Reads that run, and what they may take.
-  struct Running {
-    size_t reads = 0;
-    uint64_t bytes = 0;
-  };
-  class Pass {
-   public:
-    Pass(Pass&& other) noexcept = default;
-    Pass& operator=(Pass&& other) noexcept {
-      std::swap(running_, other.running_);
-      std::swap(bytes_, other.bytes_);
-      return *this;
-    }
-    ~Pass() {
-      if (running_ == nullptr) return;
-      --running_->reads;
-      running_->bytes -= bytes_;
-    }
-    uint64_t bytes() const { return bytes_; }
-
-   private:
-    friend class ReadGate;
-    Pass(std::shared_ptr<Running> running, uint64_t bytes)
-        : running_(std::move(running)), bytes_(bytes) {
-      ++running_->reads;
-      running_->bytes += bytes_;
-    }
-
-    std::shared_ptr<Running> running_;
-    uint64_t bytes_;
-  };
-  using Run = absl::AnyInvocable<void(absl::StatusOr<Pass> pass)>;
+  using Pass = base::MemoryQueue::Pass;
 
   struct Limits {
     uint64_t bytes_max = UINT64_MAX;        // of all replies, made or being made
@@ -85,21 +51,18 @@ class ReadGate {
   // which the read ends or finds out its length.
   enum class Length { kKnown, kGuessed };
 
-  // `strand` and `clients` outlive the gate; `clients` may be null.
+  // `strand` and `clients` outlive the gate.
   ReadGate(base::Strand* strand, base::ClientMemory* clients, const Limits& limits)
-      : strand_(strand), clients_(clients) {
-    SetLimits(limits);
-  }
-  ~ReadGate();
+      : strand_(strand), clients_(clients), full_(limits), limits_(limits) {}
+  ~ReadGate() { clients_->reads_wait = false; }
 
-  // Runs `run` now or later. With an error when the reply would be longer than any may be, or when
+  // Runs `turn` now or later. With an error when the reply would be longer than any may be, or when
   // the server stops.
-  void Ask(uint64_t bytes, Run run, Length length = Length::kKnown);
+  void Ask(uint64_t bytes, base::MemoryQueue::Turn turn, Length length = Length::kKnown);
   // A pass has ended: those who wait need not wait for the next look.
   void LetIn();
   // Refuses all who wait and all who come with `status`.
   void Stop(const absl::Status& status);
-  bool stopped() const { return !stopped_.ok(); }
 
   // A reply that is made and handed over in this turn of the strand needs no pass. It may be so
   // long, and is told to Passed.
@@ -107,36 +70,30 @@ class ReadGate {
   void Passed(uint64_t bytes);
   // What a read may ask for just in case, without holding up another.
   uint64_t Spare() const;
+  // How much more clients may leave unread before events and long replies of writes wait.
+  uint64_t RoomForEvents() const;
 
-  // Refuses a reply that turned out longer than any may be: gRPC's text.
-  absl::Status CheckReply(uint64_t bytes) const;
-  // The same for one that was given up when it had so many bytes, or would have taken more memory
-  // than that to make.
+  // Backups wait here for kBackupBytes each, which they hold until they end.
+  base::MemoryQueue& backups() { return backups_; }
+  uint64_t backups_bytes_max() const;
+  void LetInBackups();
+  void LetInBackupsSoon() {
+    strand_->Post(lifetime_.Guard([this] { LetInBackups(); }));
+  }
+
+  // gRPC's error for a reply that is longer than any may be. It had so many bytes when it was given
+  // up, or would have taken them to make.
   absl::Status TooLong(uint64_t bytes) const;
-  // The same for what a change should be answered with: it is carried out.
-  static absl::Status TooLongAfterChange();
-  // From any thread.
-  Limits limits() const { return {bytes_max_, reply_bytes_max_}; }
+  const Limits& limits() const { return limits_; }
   // In place of those at the start. Ends what TakeAway said.
-  void SetLimits(const Limits& limits);
+  void SetLimits(const Limits& limits) { full_ = limits_ = limits; }
   // While something else takes so much of the memory for one long reply.
   void TakeAway(uint64_t bytes);
-  Running running() const;
-  size_t waiting() const;
-  // False once the gate is gone.
-  base::Lifetime::Token alive() const { return lifetime_.token(); }
+  // Of the passes of all reads.
+  uint64_t running_bytes() const;
+  bool has_waiting() const;
 
  private:
-  struct Waiting {
-    uint64_t bytes;
-    Run run;
-    Length length;
-  };
-  struct Lane {
-    std::shared_ptr<Running> running = std::make_shared<Running>();
-    std::deque<Waiting> waiting;
-    size_t guesses = 0;  // among these
-  };
   // Places in lanes_. Tiny replies cost no more than their requests, and never wait for memory.
   static constexpr size_t kTiny = 0;
   static constexpr size_t kSmall = 1;
@@ -144,33 +101,28 @@ class ReadGate {
 
   uint64_t Share() const;
   uint64_t Longest() const;
-  uint64_t Unread() const;
+  uint64_t Unread(uint64_t longest) const;
   uint64_t LaneBytesMax(size_t lane) const;
   size_t LaneOf(uint64_t bytes) const;
   uint64_t LongRoom() const;
   bool HasMemory(size_t lane, uint64_t bytes) const;
-  bool Pauses() const;
-  void Enqueue(Waiting read);
-  // False: the first one in the lane waits for memory.
-  bool Serve(size_t lane);
-  void ShortenGuesses(size_t lane);
+  bool LongOneWaits() const { return !lanes_[kLong].waiting().empty(); }
+  bool Pauses() const { return overtaken_bytes_ >= Longest() && LongOneWaits(); }
+  void Enqueue(base::MemoryQueue::Waiter read);
+  void Serve(size_t lane);
   void WatchPause();
-  void SetReadsWait(bool wait);
-  void LookLater();
 
   base::Strand* const strand_;
   base::ClientMemory* const clients_;
-  uint64_t full_reply_bytes_max_;
-  // Threads that make replies read these.
-  std::atomic<uint64_t> bytes_max_;
-  std::atomic<uint64_t> reply_bytes_max_;
-  std::array<Lane, kLong + 1> lanes_;
-  bool letting_in_ = false;
-  bool look_again_ = false;             // something has changed while reads were let in
+  Limits full_;    // before TakeAway
+  Limits limits_;  // in force
+  std::array<base::MemoryQueue, kLong + 1> lanes_;
+  std::bitset<kLong + 1> lacks_memory_;  // for the first read of the lane
+  base::MemoryQueue backups_;
   uint64_t overtaken_bytes_ = 0;        // what has passed the first long read that waits
   uint64_t least_unread_ = UINT64_MAX;  // in this pause
   int idle_looks_ = 0;
-  base::TimerId timer_ = 0;
+  bool look_posted_ = false;
   absl::Status stopped_;
   base::Lifetime lifetime_;
 };

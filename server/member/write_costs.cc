@@ -3,10 +3,8 @@
 #include <algorithm>
 #include <vector>
 
-#include "mvcc/store/memory_reads.h"
-#include "proto/rpc.pb.h"
-#include "server/apply/txn.h"
-#include "server/apply/wire.h"
+#include "mvcc/store/read_budget.h"
+#include "server/apply/txn_ops.h"
 
 namespace etcdd::server {
 namespace {
@@ -22,10 +20,6 @@ constexpr uint64_t kBytesPerDeletion = 130;
 constexpr uint64_t kCopiesOfDeletedKey = 5;
 
 constexpr int64_t kLookNanosecondsMax = 2'000'000;
-// Tag and length of a pair in a reply.
-constexpr uint64_t kPairHeadBytes = 6;
-// More keys, or bytes, than a member can have.
-constexpr double kCountless = 1e18;
 
 // Keys as a request names them (KV-012).
 struct Keys {
@@ -104,53 +98,6 @@ DeletionBounds LookAtTxn(const TxnRequest& txn, const mvcc::ReadTxn& now,
   return largest;
 }
 
-bool DeletesRanges(const TxnRequest& txn) {
-  const auto deletes = [](const RequestOp& op) {
-    return op.has_request_txn() ? DeletesRanges(op.request_txn())
-                                : !op.request_delete_range().range_end().empty();
-  };
-  return std::any_of(txn.success().begin(), txn.success().end(), deletes) ||
-         std::any_of(txn.failure().begin(), txn.failure().end(), deletes);
-}
-
-// In floating point, where products and sums of bounds cannot overflow.
-double RangeBytesAtMost(const apply::RangeView& range, const mvcc::Store& store, double pair) {
-  if (range.count_only) return 0;
-  if (range.range_end.empty()) return pair;
-  const double limit = range.limit > 0 ? static_cast<double>(range.limit) : kCountless;
-  if (range.revision > 0) return limit * pair;
-  const auto keys = static_cast<double>(store.NewReadTxn().CountNewest(range.key, range.range_end));
-  // All that is in memory, and the longest values that may be on disk.
-  const mvcc::StoreStats stats = store.stats();
-  double all = static_cast<double>(stats.key_bytes) + keys * kPairHeadBytes;
-  if (!range.keys_only) {
-    all += static_cast<double>(stats.resident_bytes) +
-           static_cast<double>(stats.evicted_values) * pair;
-  }
-  return std::min(std::min(limit, keys) * pair, all);
-}
-
-double TxnBytesAtMost(const TxnRequest& txn, const mvcc::Store& store, double pair) {
-  double most = 0;
-  for (const auto* ops : {&txn.success(), &txn.failure()}) {
-    double bytes = 0;
-    for (const RequestOp& op : *ops) {
-      if (op.has_request_txn()) {
-        bytes += TxnBytesAtMost(op.request_txn(), store, pair);
-      } else if (op.has_request_range()) {
-        bytes += RangeBytesAtMost(apply::ToRangeView(op.request_range()), store, pair);
-      } else if (op.request_put().prev_kv()) {
-        bytes += pair;
-      } else if (const auto& range = op.request_delete_range(); range.prev_kv()) {
-        bytes +=
-            RangeBytesAtMost({.key = range.key(), .range_end = range.range_end()}, store, pair);
-      }
-    }
-    most = std::max(most, bytes);
-  }
-  return most;
-}
-
 void AddReads(const TxnRequest& txn, const std::vector<Keys>& deleted, TxnRequest* reads);
 
 // `deleted`: by operations before these. A read that lies within one of them finds nothing.
@@ -187,25 +134,6 @@ void AddReads(const TxnRequest& txn, const std::vector<Keys>& deleted, TxnReques
   AddReads(txn.failure(), deleted, reads->mutable_failure());
 }
 
-// Adds up `size_of(key)` for the puts that keep their value.
-template <typename SizeOf>
-uint64_t SumOfKept(const TxnRequest& txn, uint64_t enough, const SizeOf& size_of) {
-  uint64_t most = 0;
-  for (const auto* ops : {&txn.success(), &txn.failure()}) {
-    uint64_t sum = 0;
-    for (const RequestOp& op : *ops) {
-      if (op.has_request_txn()) {
-        sum += SumOfKept(op.request_txn(), enough - sum, size_of);
-      } else if (op.request_put().ignore_value()) {
-        sum += size_of(op.request_put().key());
-      }
-      if (sum > enough) return sum;
-    }
-    most = std::max(most, sum);
-  }
-  return most;
-}
-
 }  // namespace
 
 uint64_t Deletion::bytes() const {
@@ -214,20 +142,15 @@ uint64_t Deletion::bytes() const {
 }
 
 DeletionBounds GlanceAtDeletion(const TxnRequest& txn, const mvcc::Store& store) {
-  if (!DeletesRanges(txn)) return {};
-  mvcc::MemoryReads memory(kLookNanosecondsMax);
-  return LookAtTxn(txn, store.NewReadTxn().Within(&memory), store);
+  const auto deletes = [](const auto& op) { return !op.request_delete_range().range_end().empty(); };
+  if (!apply::AnyOp(txn, deletes)) return {};
+  mvcc::ReadBudget budget({.nanoseconds = kLookNanosecondsMax});
+  return LookAtTxn(txn, store.NewReadTxn().Within(&budget), store);
 }
 
 // The bounds differ only if a compaction overtook the look.
 Deletion MeasureDeletion(const TxnRequest& txn, const mvcc::Store& store) {
   return LookAtTxn(txn, store.NewReadTxn(), store).most;
-}
-
-uint64_t ReplyBytesAtMost(const TxnRequest& txn, const mvcc::Store& store,
-                          uint64_t pair_bytes_max) {
-  const double bytes = TxnBytesAtMost(txn, store, static_cast<double>(pair_bytes_max));
-  return static_cast<uint64_t>(std::min(bytes, kCountless));
 }
 
 TxnRequest ReadsOf(const TxnRequest& txn) {
@@ -236,17 +159,15 @@ TxnRequest ReadsOf(const TxnRequest& txn) {
   return reads;
 }
 
-uint64_t KeptValues(const TxnRequest& txn) {
-  return SumOfKept(txn, UINT64_MAX, [](std::string_view) { return uint64_t{1}; });
-}
-
 uint64_t KeptValueBytes(const TxnRequest& txn, const mvcc::Store& store, uint64_t enough) {
   const mvcc::ReadTxn now = store.NewReadTxn();
-  return SumOfKept(txn, enough, [&now](std::string_view key) -> uint64_t {
+  const auto bytes = [&now](const RequestOp& op) -> uint64_t {
+    if (!op.request_put().ignore_value()) return 0;
     // If the storage has failed, apply finds that out and stops the member.
-    const auto found = now.Lookup(key, /*want_value=*/true);
+    const auto found = now.Lookup(op.request_put().key(), /*want_value=*/true);
     return found.ok() ? found->state.value.size() : 0;
-  });
+  };
+  return apply::CostOfWorstPath(txn, bytes, enough);
 }
 
 }  // namespace etcdd::server

@@ -37,17 +37,12 @@ DeletionBounds GlanceAtDeletion(const etcdserverpb::TxnRequest& txn, const mvcc:
 // The same with a look at every key. On any thread; takes long.
 Deletion MeasureDeletion(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store);
 
-// The pairs of the reply take no more than this, if none is longer than `pair_bytes_max`. Looks at
-// no key.
-uint64_t ReplyBytesAtMost(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store,
-                          uint64_t pair_bytes_max);
 // A Txn that changes nothing, and answers with the pairs that `txn` would answer with.
 etcdserverpb::TxnRequest ReadsOf(const etcdserverpb::TxnRequest& txn);
 
-// How many puts keep the value of their key (ignore_value), in the branches that have most.
-uint64_t KeptValues(const etcdserverpb::TxnRequest& txn);
-// The same in bytes. The index does not know the length of a value that is only on disk, so this
-// reads such values. It stops reading once it has counted more than `enough`.
+// The values that puts keep (ignore_value), on the path where they are most. The index does not
+// know the length of a value that is only on disk, so this reads such values. It stops reading once
+// it has counted more than `enough`.
 uint64_t KeptValueBytes(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store,
                         uint64_t enough);
 

@@ -6,6 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/quota.h"
+#include "server/apply/read_costs.h"
+#include "server/apply/txn_ops.h"
 #include "server/base/api_error.h"
 #include "server/interop/etcd_log.h"
 
@@ -79,7 +81,7 @@ ProposalId Writes::Txn(const etcdserverpb::TxnRequest& request, std::string_view
 // An error after the change would read as if nothing had happened. The index does not know the
 // lengths of values on disk, so a reply that might not fit is read once on trial.
 ProposalId Writes::CheckReply(const Change& change, Done done) {
-  if (ReplyBytesAtMost(change.txn, *parts_.store, options_.value_bytes_max) <=
+  if (apply::ReplyBytes::AtMost(*parts_.store, options_.value_bytes_max).Of(change.txn) <=
       parts_.reads->reply_bytes_max()) {
     return SizeDeletion(change, std::move(done));
   }
@@ -114,18 +116,13 @@ ProposalId Writes::SizeDeletion(const Change& change, Done done) {
     return Propose(change, most, std::move(done));
   }
   if (least.bytes() > RoomFor(least)) return Propose(change, least, std::move(done));
-  if (parts_.reader == nullptr) {
-    return Propose(change, MeasureDeletion(change.txn, *parts_.store), std::move(done));
-  }
-  parts_.reader->Post([this, alive = lifetime_.token(), store = parts_.store,
-                       strand = parts_.strand,
-                       held = std::make_unique<HeldChange>(change, std::move(done))]() mutable {
-    const Deletion deletion = MeasureDeletion(held->txn, *store);
-    strand->Post([this, alive = std::move(alive), held = std::move(held), deletion] {
-      if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
-      Propose(held->change(), deletion, std::move(held->done));
-    });
-  });
+  auto held = std::make_unique<HeldChange>(change, std::move(done));
+  const auto measure = [txn = &held->txn, store = parts_.store] { return MeasureDeletion(*txn, *store); };
+  base::Offload(parts_.reader, measure, parts_.strand,
+                [this, alive = lifetime_.token(), held = std::move(held)](const Deletion& deletion) {
+                  if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
+                  Propose(held->change(), deletion, std::move(held->done));
+                });
   return 0;
 }
 
@@ -164,7 +161,7 @@ uint64_t Writes::RoomFor(const Deletion& deletion) const {
   const bool few = static_cast<int64_t>(deletion.keys) <= options_.small_deletion_keys;
   if (few && deletion.bytes() <= parts_.memory->apply_bytes_max) return kAlwaysFits;
   const uint64_t usable = UsableBytes(parts_.memory->limit_bytes);
-  return usable - std::min(usable, parts_.process_bytes() + deleting_bytes_);
+  return usable - std::min(usable, parts_.process_bytes() + static_cast<uint64_t>(deleting_.bytes()));
 }
 
 absl::Status Writes::AdmitDeletion(const Deletion& deletion, Done* done) {
@@ -172,10 +169,9 @@ absl::Status Writes::AdmitDeletion(const Deletion& deletion, Done* done) {
   if (free_bytes == kAlwaysFits) return absl::OkStatus();
   absl::Status room = IndexGuard::CheckDeletion(deletion, free_bytes);
   if (!room.ok()) return room;
-  const uint64_t bytes = deletion.bytes() / kPartLeftByDeletion;
-  deleting_bytes_ += bytes;
-  *done = [this, bytes, then = std::move(*done)](absl::Status status, base::Reply reply) mutable {
-    deleting_bytes_ -= bytes;
+  *done = [reserved = base::Reservation(&deleting_, deletion.bytes() / kPartLeftByDeletion),
+           then = std::move(*done)](absl::Status status, base::Reply reply) mutable {
+    reserved.Set(0);
     then(std::move(status), std::move(reply));
   };
   return absl::OkStatus();
@@ -186,7 +182,8 @@ absl::Status Writes::CheckKeptValues(const etcdserverpb::TxnRequest& request,
                                      uint64_t body_bytes) const {
   const uint64_t most = parts_.memory->request_bytes_max;
   const uint64_t left = most - std::min(most, body_bytes);
-  const uint64_t values = KeptValues(request);
+  const uint64_t values = apply::CostOfWorstPath<uint64_t>(
+      request, [](const auto& op) { return uint64_t{op.request_put().ignore_value()}; });
   if (values <= 1 || options_.value_bytes_max <= left / values) return absl::OkStatus();
   const uint64_t kept = KeptValueBytes(request, *parts_.store, left);
   if (kept <= left) return absl::OkStatus();

@@ -38,7 +38,7 @@ class Writes {
     MemberCore* member = nullptr;
     std::function<uint64_t()> process_bytes;  // null: not known
     base::Strand* strand = nullptr;
-    base::Executor* reader = nullptr;  // for a look at many keys; null: inline
+    base::Executor* reader = nullptr;  // for a look at many keys
   };
   struct Options {
     int64_t small_deletion_keys = 0;  // a deletion of so many keys always fits, if they are short
@@ -84,7 +84,7 @@ class Writes {
 
   const Parts parts_;
   const Options options_;
-  uint64_t deleting_bytes_ = 0;  // set aside for deletions that are not answered yet
+  base::MemoryPool deleting_;  // set aside for deletions that are not answered yet
   base::Lifetime lifetime_;
 };
 

@@ -29,7 +29,7 @@ Connection::Connection(LoopShared* shared, const Services* services, Owner* owne
       services_(services),
       owner_(owner),
       memory_(shared->memory, &shared->reserve),
-      unsent_in_stream_(&shared->memory->unread_bytes),
+      unsent_in_stream_(&shared->memory->unread_text),
       stream_(std::move(stream)),
       peer_(std::make_shared<const RemotePeer>(RemotePeer{std::move(peer), {}})),
       shaking_hands_(!stream_->ready()),
@@ -208,20 +208,12 @@ void Connection::OnStalled() {
   stall_timer_.Schedule(&loop().timers(), loop().now() + kAbandonedReplyTime / 10);
 }
 
-void Connection::CountUnsent(bool counts) {
+void Connection::CountUnsent(int change) {
   if (unsent_ == nullptr) return;
-  base::ClientMemory& memory = *shared_->memory;
-  int64_t own = 0;
   unsent_->ForEachPiece([&](size_t size, const PieceOwner& owner) {
-    if (owner.bytes.empty()) {
-      own += static_cast<int64_t>(size);
-    } else if (counts) {
-      memory.unread_records.Add(owner.bytes);
-    } else {
-      memory.unread_records.Remove(owner.bytes);
-    }
+    if (owner.bytes.empty()) return shared_->memory->CountUnread(size, {}, change);
+    shared_->memory->CountUnread(owner.bytes, change);
   });
-  memory.unread_bytes += counts ? own : -own;
 }
 
 void Connection::Flush() {
@@ -230,9 +222,9 @@ void Connection::Flush() {
   if (stream_ == nullptr || session_ == nullptr) return;
   if (unsent_ != nullptr) {
     if (session_->failed()) return Close();
-    CountUnsent(false);
+    CountUnsent(-1);
     const IoResult result = Write(unsent_.get());
-    CountUnsent(true);
+    CountUnsent(+1);
     if (result == IoResult::kWouldBlock) {
       if (written_ > 0) session_->SetOutputBlocked(true);
       return;
@@ -256,7 +248,7 @@ void Connection::Flush() {
     const IoResult result = Write(&out);
     if (result == IoResult::kWouldBlock) {
       unsent_ = std::make_unique<OutputBuffer>(std::exchange(out, OutputBuffer()));
-      CountUnsent(true);
+      CountUnsent(+1);
       session_->SetOutputBlocked(true);
       return;
     }
@@ -320,7 +312,7 @@ void Connection::Close() {
   shared_->input_gate.Remove(this);
   stream_->Unwatch(&loop(), this);
   stream_.reset();
-  CountUnsent(false);
+  CountUnsent(-1);
   unsent_.reset();
   unsent_in_stream_.Set(0);
   own_bytes_.Set(0);

@@ -123,8 +123,8 @@ class Connection final : private SessionHost, private IoHandler, private PushQue
   void Flush();
   size_t WritePushes() override;
   IoResult Write(OutputBuffer* output);
-  // What the socket did not take counts among what clients leave unread, or no longer.
-  void CountUnsent(bool counts);
+  // What the socket did not take counts among what clients leave unread (+1), or no longer (-1).
+  void CountUnsent(int change);
   // The same for what the stream has taken and not sent.
   void CountOutputOfStream();
   // The stream has sent nothing of that for long.
@@ -136,8 +136,8 @@ class Connection final : private SessionHost, private IoHandler, private PushQue
   const Services* const services_;
   Owner* const owner_;
   ConnectionMemory memory_;
-  ConnectionMemory::Part own_bytes_{&memory_};
-  base::CountedBytes unsent_in_stream_;
+  base::Reservation own_bytes_{&memory_};
+  base::Reservation unsent_in_stream_;
   std::unique_ptr<ByteStream> stream_;  // nullptr once closed
   std::shared_ptr<const RemotePeer> peer_;  // replaced once, when a handshake told the name
   std::unique_ptr<ProtocolSession> session_;

@@ -27,61 +27,30 @@ namespace etcdd::net {
 
 // Of all connections of a front door. Both are parts of the sums in base::ClientMemory.
 struct ReserveUse {
-  int64_t request_bytes = 0;  // requests that found no room
-  int64_t output_bytes = 0;   // frames that wait behind a full socket
+  base::MemoryPool requests;  // that found no room
+  base::MemoryPool output;    // frames that wait behind a full socket
 };
 
-class ConnectionMemory {
+// The pool for all that the connection holds open.
+class ConnectionMemory : public base::Reservation {
  public:
-  // What one thing of the connection holds.
-  class Part {
-   public:
-    // `whole` outlives it.
-    explicit Part(ConnectionMemory* whole) : whole_(whole) {}
-    ~Part() { Set(0); }
-    Part(const Part&) = delete;
-    Part& operator=(const Part&) = delete;
-
-    // Returns whether it has grown.
-    bool Set(size_t bytes) {
-      const int64_t change = static_cast<int64_t>(bytes) - bytes_;
-      bytes_ += change;
-      whole_->Add(change);
-      return change > 0;
-    }
-
-   private:
-    ConnectionMemory* const whole_;
-    int64_t bytes_ = 0;
-  };
-
   // `all` and `reserve` outlive it.
   ConnectionMemory(base::ClientMemory* all, ReserveUse* reserve)
-      : all_(all), reserve_(reserve), sum_(&all->newcomer_bytes) {}
-  ConnectionMemory(const ConnectionMemory&) = delete;
-  ConnectionMemory& operator=(const ConnectionMemory&) = delete;
+      : Reservation(&all->newcomers), all_(all), reserve_(reserve) {}
 
   base::ClientMemory& all() const { return *all_; }
   ReserveUse& reserve() const { return *reserve_; }
-  void Add(int64_t change) {
-    bytes_ += change;
-    *sum_ += change;
-  }
 
-  bool is_newcomer() const { return sum_ != &all_->open_bytes; }
+  bool is_newcomer() const { return !IsIn(all_->open); }
   // Gives a newcomer its place if there is room. False: it stays one.
   bool Settle() {
-    if (!is_newcomer()) return true;
-    if (all_->room() < bytes_) return false;
-    *sum_ -= bytes_;
-    sum_ = &all_->open_bytes;
-    *sum_ += bytes_;
-    return true;
+    if (is_newcomer() && bytes() <= all_->room()) MoveTo(&all_->open);
+    return !is_newcomer();
   }
 
   bool HasRoom(size_t bytes) { return Settle() && all_->HasRoom(bytes); }
   bool HasReserve(size_t bytes) const {
-    return static_cast<int64_t>(bytes) <= LeftOfEighth(reserve_->request_bytes);
+    return static_cast<int64_t>(bytes) <= LeftOfEighth(reserve_->requests);
   }
   // Whether a header of so many bytes, which is counted already, may stay.
   bool MayKeepHead(size_t bytes) {
@@ -90,27 +59,25 @@ class ConnectionMemory {
   }
   // The same for output.
   bool MayKeepOutput(size_t bytes) const {
-    return bytes <= kShortHeadBytesMax || LeftOfEighth(reserve_->output_bytes) >= 0;
+    return bytes <= kShortHeadBytesMax || LeftOfEighth(reserve_->output) >= 0;
   }
 
   // The last quarter of their share is for the requests of those that are there. Handshakes take
   // much for a short time, so they borrow half of the free room.
   static bool TakesNewcomers(const base::ClientMemory& all) {
-    return all.newcomer_bytes <=
+    return all.newcomers.bytes() <=
            all.newcomer_bytes_max / 4 * 3 + std::max<int64_t>(all.room(), 0) / 2;
   }
 
  private:
   // What is `used` counts only as far as the room does not cover it.
-  int64_t LeftOfEighth(int64_t used) const {
-    if (is_newcomer()) return all_->newcomer_bytes_max - all_->newcomer_bytes;
-    return all_->open_bytes_max / 8 - std::min(used, -all_->room());
+  int64_t LeftOfEighth(const MemoryPool& used) const {
+    if (is_newcomer()) return all_->newcomer_bytes_max - all_->newcomers.bytes();
+    return all_->open_bytes_max / 8 - std::min(used.bytes(), -all_->room());
   }
 
   base::ClientMemory* const all_;
   ReserveUse* const reserve_;
-  int64_t* sum_;  // the one of all_ in which this connection counts
-  int64_t bytes_ = 0;
 };
 
 }  // namespace etcdd::net

@@ -30,7 +30,7 @@ void InputGate::Remove(Client* client) {
 }
 
 bool InputGate::HasTurn(Requests requests, Client* client) {
-  if (memory_->unanswered_bytes >= memory_->requests_bytes_max / 4) return false;
+  if (memory_->unanswered.bytes() >= memory_->requests_bytes_max / 4) return false;
   if (!client->has_turn_ && !BeginTurn(requests, client)) return false;
   client->turn_ends_ = loop_->now() + kInputGateSilence;
   client->arrivals_ = memory_->arrivals;

@@ -79,9 +79,8 @@ class InputGate {
 
  private:
   bool IsClosed(Requests requests) const {
-    const int64_t held = memory_->unanswered_bytes + memory_->arriving_bytes;
     const int64_t most = memory_->requests_bytes_max;
-    return held >= (requests == Requests::kNone ? 2 * most : most);
+    return memory_->requests() >= (requests == Requests::kNone ? 2 * most : most);
   }
   // While the gate is closed and there is little that will be answered.
   bool HasTurn(Requests requests, Client* client);

@@ -4,16 +4,12 @@
 // the memory before one is whole. So what does not fit into a request's first window comes one
 // request after the other, as far as all of them together stay within what requests may take.
 //
-//   place = feed.Add(this, id, missing);  // place->fed, or OnFed(id) follows
-//   feed.SetMissing(place, missing);      // a piece has come
-//   feed.Remove(place);                   // it is whole, or given up
-//
 // Confined to the loop.
 
 #include <cstddef>
-#include <cstdint>
-#include <list>
+#include <optional>
 
+#include "absl/functional/any_invocable.h"
 #include "absl/time/time.h"
 #include "server/base/client_memory.h"
 #include "server/net/event_loop.h"
@@ -28,42 +24,36 @@ inline constexpr absl::Duration kRequestFeedSilence = absl::Milliseconds(200);
 
 class RequestFeed {
  public:
-  class Client {
+  // One of which some has arrived, until it is whole or given up.
+  class Request {
    public:
-    // All that is missing of the request on this stream may come.
-    virtual void OnFed(int32_t stream) = 0;
+    // `on_fed` runs once, now or later: all that is missing may come.
+    Request(RequestFeed* feed, size_t missing, absl::AnyInvocable<void(size_t missing)> on_fed);
+    ~Request();
 
-   protected:
-    ~Client() = default;
+    // A piece has come.
+    void SetMissing(size_t missing);
+    bool fed() const { return pass_.has_value(); }
+
+   private:
+    RequestFeed* const feed_;
+    base::MemoryQueue::Place place_;               // until it is fed
+    std::optional<base::MemoryQueue::Pass> pass_;  // for what is missing
+    Timer silence_{[this] { pass_->reserved.Set(0); }};
   };
-  struct Request {
-    Client* client = nullptr;
-    int32_t stream = 0;
-    size_t missing = 0;
-    bool fed = false;
-    absl::Duration heard_at;
-  };
-  using Place = std::list<Request>::iterator;
 
-  // Both outlive the feed.
-  RequestFeed(EventLoop* loop, const base::ClientMemory* memory);
-
-  // A request of which some has arrived. `client` outlives its place, and hears of it later only.
-  Place Add(Client* client, int32_t stream, size_t missing);
-  void SetMissing(Place place, size_t missing);
-  void Remove(Place place);
-  size_t waiting() const { return waiting_.size(); }
+  // Both outlive the feed, and the feed its requests.
+  RequestFeed(EventLoop* loop, const base::ClientMemory* memory) : loop_(loop), memory_(memory) {}
+  size_t waiting() const { return queue_.waiting().size(); }
 
  private:
-  bool HasRoom(size_t missing) const;
   void LetIn();
+  void LookAfter(absl::Duration delay);
 
   EventLoop* const loop_;
   const base::ClientMemory* const memory_;
-  std::list<Request> waiting_;
-  std::list<Request> fed_;
-  size_t promised_bytes_ = 0;  // missing of those in fed_
-  Timer timer_;
+  base::MemoryQueue queue_;
+  Timer timer_{[this] { LetIn(); }};
 };
 
 }  // namespace etcdd::net

@@ -222,7 +222,7 @@ class ThreadedStream final : public ByteStream {
   IoResult Write(OutputBuffer* output) override {
     if (end_ == IoResult::kFailed) return IoResult::kFailed;
     if (output->empty()) return IoResult::kOk;
-    const bool crowded = memory_->unread_bytes > memory_->replies_bytes_max;
+    const bool crowded = memory_->HasTooMuchUnread();
     const size_t most = crowded ? kCrowdedUnwrittenBytesMax : kThreadedUnwrittenBytesMax;
     if (counts_->unwritten.load() >= most && holds_output()) return IoResult::kWouldBlock;
     OutputBuffer taken;

@@ -33,10 +33,8 @@ inline void Contend(const Request& request, std::shared_ptr<concurrency::Claims>
   if (server == nullptr) return;
   base::ClientMemory* const memory = server->client_memory();
   const size_t bytes = kContenderBytes + kContenderCopies * request.body().size();
-  if (memory != nullptr && !memory->HasRoom(bytes)) return request.Finish(memory->Refuse());
-  const auto counted =
-      std::make_shared<base::CountedBytes>(memory != nullptr ? &memory->open_bytes : nullptr);
-  counted->Set(bytes);
+  if (!memory->HasRoom(bytes)) return request.Finish(memory->Refuse());
+  const auto counted = std::make_shared<base::Reservation>(&memory->open, bytes);
   options.who = request.who();
   auto contender =
       std::make_shared<Contender>(server, std::move(claims), std::move(options),

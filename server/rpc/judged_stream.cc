@@ -19,8 +19,8 @@ JudgedStream::JudgedStream(Judge* judge, const Method* method, std::shared_ptr<S
       method_(method),
       inner_(std::move(inner)),
       memory_(judge->server()->client_memory()),
-      last_message_bytes_(memory_ != nullptr ? &memory_->open_bytes : nullptr),
-      held_bytes_(memory_ != nullptr ? &memory_->arriving_bytes : nullptr) {}
+      last_message_bytes_(&memory_->open),
+      held_bytes_(&memory_->arriving) {}
 
 // Held by the events of the stream below, which go once none of them can run any more; and with
 // them the handler's, which own the handler and so this stream.
@@ -95,14 +95,15 @@ void JudgedStream::OnDone() {
 void JudgedStream::OnMessage(std::string_view message) {
   if (over_) return;
   if (paused_ || delivering_ || !held_.empty()) {
-    if (held_bytes_.bytes() >= kHeldBytesMax) {
+    const auto held = static_cast<size_t>(held_bytes_.bytes());
+    if (held >= kHeldBytesMax) {
       return Finish(base::ApiError(base::ErrorId::kTooManyRequests));
     }
-    if (memory_ != nullptr && memory_->HasTooManyUnfinished() &&
-        held_bytes_.bytes() + message.size() > kOrdinaryMessageBytesMax) {
+    if (memory_->HasTooManyUnfinished() &&
+        held + message.size() > kOrdinaryMessageBytesMax) {
       return Finish(base::TooManyUnfinishedError());
     }
-    held_bytes_.Set(held_bytes_.bytes() + kBytesPerHeldMessage + message.size());
+    held_bytes_.Set(held + kBytesPerHeldMessage + message.size());
     held_.emplace_back(message);
     return;
   }
@@ -124,7 +125,7 @@ void JudgedStream::DeliverHeld() {
   while (!paused_ && !over_ && !held_.empty()) {
     const std::string message = std::move(held_.front());
     held_.pop_front();
-    held_bytes_.Set(held_bytes_.bytes() - kBytesPerHeldMessage - message.size());
+    held_bytes_.Add(-static_cast<int64_t>(kBytesPerHeldMessage + message.size()));
     inner_->admission().repeats = 0;
     Deliver(message);
   }
@@ -142,7 +143,7 @@ absl::Status JudgedStream::Check(std::string_view message) {
 }
 
 bool JudgedStream::Remember(std::string_view message) {
-  if (memory_ != nullptr && message.size() > kOrdinaryMessageBytesMax) {
+  if (message.size() > kOrdinaryMessageBytesMax) {
     const size_t bytes = kLastMessageCopies * message.size();
     last_message_bytes_.Set(0);
     if (!memory_->HasRoom(bytes)) {

@@ -90,13 +90,13 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
   Judge* const judge_;
   const Method* const method_;
   const std::shared_ptr<Stream> inner_;
-  base::ClientMemory* const memory_;  // may be null
+  base::ClientMemory* const memory_;
   Stream::Events events_;             // the handler's
   std::optional<Parts> parts_;
   std::optional<std::string> last_message_;  // without parts_
-  base::CountedBytes last_message_bytes_;
+  base::Reservation last_message_bytes_;
   std::list<std::string> held_;
-  base::CountedBytes held_bytes_;
+  base::Reservation held_bytes_;
   size_t caught_up_for_ = 0;  // so many of the next messages
   bool paused_ = false;
   bool delivering_ = false;

@@ -112,10 +112,9 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     options.limit = limit;
     // The values may be larger than those that the number of keys was made for.
     options.page_bytes = kChunkBytesMaxShares * server_->options().request_bytes_max;
-    options.limits.cancelled = &cancelled_;
     reading_ = true;
     server_->reads().ReadPage(
-        options, next_bytes_,
+        options, &cancelled_, next_bytes_,
         [self = shared_from_this()](absl::StatusOr<mvcc::RangeResult> result, base::Reply kvs) {
           self->reading_ = false;
           if (self->done_) return;

@@ -19,7 +19,7 @@ namespace etcdd::rpc {
 struct ServiceParts {
   server::EtcdServer* server = nullptr;
   // Reads backups, in steps of some ten milliseconds. Nobody may wait behind them.
-  base::Strand* slow_reader = nullptr;
+  base::Executor* slow_reader = nullptr;
   const base::Clock* clock = nullptr;
 };
 

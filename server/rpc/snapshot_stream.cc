@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <atomic>
 #include <deque>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "server/backup/backup_stream.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
@@ -50,12 +52,12 @@ absl::StatusOr<Blobs> ReadBlobs(BackupStream& source) {
 }
 
 // One stream. It lives as long as something may still call it.
-class SnapshotSession final : public server::BackupQueue::Backup,
-                              public std::enable_shared_from_this<SnapshotSession> {
+class SnapshotSession final : public std::enable_shared_from_this<SnapshotSession> {
  public:
   SnapshotSession(const SnapshotParts& parts, base::Histogram* seconds,
                   std::shared_ptr<JudgedStream> stream)
       : server_(parts.server),
+        gate_(parts.server->read_gate()),
         reader_(parts.reader),
         clock_(parts.clock),
         seconds_(seconds),
@@ -75,20 +77,52 @@ class SnapshotSession final : public server::BackupQueue::Backup,
   void Begin() {
     if (begun_) return Finish(absl::InternalError("a second request on Snapshot"));
     begun_ = true;
-    server_->backups().Add(shared_from_this());
+    auto turn = [self = shared_from_this()](auto pass) { self->OnTurn(std::move(pass)); };
+    place_ = gate_.backups().Add({server::kBackupBytes, std::move(turn)});
+    gate_.LetInBackups();
   }
 
-  void OnTurn() override {
-    if (done_) return;
+  void OnTurn(absl::StatusOr<server::ReadGate::Pass> turn) {
+    place_.reset();
+    if (!turn.ok()) return Finish(turn.status());
+    turn_.emplace(*std::move(turn));
+    WatchClient();
+    // What an ended backup has sent stays in memory until its client reads it or is disconnected.
+    // The gate knows of that, so the next one asks there first.
+    gate_.Ask(std::min(server::kReplyBytesMin, gate_.limits().reply_bytes_max),
+              [weak = weak_from_this()](const auto& pass) {
+                if (const auto self = weak.lock()) self->OnMemory(pass.status());
+              });
+  }
+
+  void OnMemory(const absl::Status& status) {
+    if (done_ || !status.ok()) return Finish(status);
     began_at_ = clock_->Monotonic();
     version_ = server_->Status().storage_version;
     source_ = std::make_unique<BackupStream>(server_->store().backend());
     ReadOn();
   }
 
-  bool Stalls() override { return !std::exchange(has_sent_, false) && !waiting_.empty(); }
+  void WatchClient() {
+    server_->strand().PostAfter(absl::Seconds(1), [weak = weak_from_this()] {
+      const auto self = weak.lock();
+      if (self != nullptr && !self->done_) self->EndIfStalled();
+    });
+  }
 
-  void Abort(absl::Status status) override { Finish(std::move(status)); }
+  void EndIfStalled() {
+    stalled_seconds_ = waiting_.empty() ? 0 : stalled_seconds_ + 1;
+    if (stalled_seconds_ <= kBackupStallSecondsMax || gate_.backups().waiting().empty()) {
+      WatchClient();
+    } else {
+      Finish(absl::ResourceExhaustedError(absl::StrCat(
+          "etcdserver: the backup was ended: its client took nothing for ", kBackupStallSecondsMax,
+          " seconds while other backups waited; this member has memory for ",
+          gate_.backups_bytes_max() / server::kBackupBytes, " at a time")));
+    }
+    // At once, so that one who waits ends one backup only. The limit may have grown, too.
+    gate_.LetInBackups();
+  }
 
   // The source moves to the reader's thread and back, so only one of the two ever has it.
   void ReadOn() {
@@ -134,7 +168,7 @@ class SnapshotSession final : public server::BackupQueue::Backup,
       base::AppendVarint(base::BytesTag(kBlobField), &head);
       base::AppendVarint(blob.size(), &head);
       stream_->Send(std::move(head), blob);
-      has_sent_ = true;
+      stalled_seconds_ = 0;
       if (is_checksum) return Succeed();
     }
     ReadOn();
@@ -160,7 +194,10 @@ class SnapshotSession final : public server::BackupQueue::Backup,
     if (done_.exchange(true)) return;
     waiting_.clear();
     DropSource();
-    server_->backups().Remove(this);
+    turn_.reset();
+    if (place_) gate_.backups().Remove(*std::exchange(place_, std::nullopt));
+    // The caller may be a connection that is closing, with more backups on it.
+    if (!gate_.backups().waiting().empty()) gate_.LetInBackupsSoon();
   }
 
   // Its end may close a backend that was replaced meanwhile, which takes long. Once the server has
@@ -172,12 +209,15 @@ class SnapshotSession final : public server::BackupQueue::Backup,
   }
 
   server::EtcdServer* const server_;
-  base::Strand* const reader_;
+  server::ReadGate& gate_;
+  base::Executor* const reader_;
   const base::Clock* const clock_;
   base::Histogram* const seconds_;
   const std::shared_ptr<JudgedStream> stream_;
   bool begun_ = false;
-  bool has_sent_ = false;           // since the last call of Stalls
+  std::optional<base::MemoryQueue::Place> place_;  // while it waits for its turn
+  std::optional<server::ReadGate::Pass> turn_;
+  int stalled_seconds_ = 0;  // begun since its client took a blob
   std::atomic<bool> done_ = false;  // set on the strand; the reader looks, to spare itself work
   absl::Duration began_at_;
   std::string version_;

@@ -9,17 +9,20 @@
 
 namespace etcdd::rpc {
 
+// While others wait, a backup ends after so many seconds in which its client has taken nothing.
+inline constexpr int kBackupStallSecondsMax = 10;
+
 struct SnapshotParts {
   server::EtcdServer* server = nullptr;
   // Where the state is read, in steps of some ten milliseconds; nobody must wait behind them. It
   // must run until the server has stopped.
-  base::Strand* reader = nullptr;
+  base::Executor* reader = nullptr;
   const base::Clock* clock = nullptr;
 };
 
 // Adds the handler; the parts must outlive it. Pieces are made on the reader and sent as fast as
 // the client takes them; about three of 1 MiB are in memory. Only a few backups run at a time
-// (backup_queue.h). Called on the loop.
+// (read_gate.h). Called on the loop.
 void RegisterSnapshot(const SnapshotParts& parts, ServiceDispatcher* dispatcher);
 
 }  // namespace etcdd::rpc

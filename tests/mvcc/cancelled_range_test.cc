@@ -41,8 +41,10 @@ class CancelledRangeTest : public StoreFixture {
     backend_->reads = 0;
   }
   RangeOptions All(int64_t revision) const {
-    return {.key = kZeroByte, .range_end = kZeroByte, .revision = revision,
-            .limits = {.cancelled = &backend_->cancelled}};
+    return {.key = kZeroByte, .range_end = kZeroByte, .revision = revision};
+  }
+  Answer Range(const RangeOptions& options) const {
+    return StoreFixture::Range(options, {.cancelled = &backend_->cancelled});
   }
 
   const std::shared_ptr<CancellingBackend> backend_ = std::make_shared<CancellingBackend>();

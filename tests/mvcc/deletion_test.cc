@@ -23,7 +23,7 @@ TEST_F(DeletionTest, OfManyKeysByName) {
   InTxn([&](WriteTxn& txn) {
     EXPECT_EQ(txn.DeleteKeys(keys), 100);
     EXPECT_EQ(txn.DeleteKeys(keys), 0);
-    EXPECT_EQ(txn.DeleteRange("a", kZeroByte)->deleted, 1);
+    EXPECT_EQ(txn.DeleteRange("a", kZeroByte), 1);
   });
   EXPECT_EQ(store_->stats().keys, 0u);
   store_->CheckInvariants();
@@ -38,7 +38,7 @@ TEST_F(DeletionTest, OfManyKeysByName) {
 TEST_F(DeletionTest, AKeyThatIsPutAgainInTheSameRevisionSurvivesACompactionThere) {
   Put("k", "1");
   const int64_t revision = InTxn([](WriteTxn& txn) {
-    EXPECT_TRUE(txn.DeleteRange("a", kZeroByte).ok());
+    txn.DeleteRange("a", kZeroByte);
     EXPECT_TRUE(txn.Put("k", "2").ok());
   });
   Compact(revision);

@@ -65,7 +65,7 @@ TEST_F(StoreDisposalTest, TheDisposerFreesDeletedValues) {
   store_->BeginBatch(batch.get());
   {
     WriteTxn txn = store_->NewWriteTxn();
-    EXPECT_EQ(txn.DeleteRange("k", "l")->deleted, kMany);
+    EXPECT_EQ(txn.DeleteRange("k", "l"), kMany);
     txn.End();
   }
   ASSERT_TRUE(disk_->Write(*batch).ok());

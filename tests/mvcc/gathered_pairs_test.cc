@@ -77,10 +77,10 @@ TEST_F(GatheredPairsTest, OnlyWhatIsHeldCountsAgainstTheLimitOfTheRead) {
   options.sort_target = SortTarget::kValue;
   options.sort_order = SortOrder::kAscend;
   const Answer all = Range(options);
-  options.limits.bytes_max = 300'000;
-  EXPECT_TRUE(absl::IsResourceExhausted(Range(options).status));
+  const ReadBudget::Limits limits{.bytes = 300'000};
+  EXPECT_TRUE(absl::IsResourceExhausted(Range(options, limits).status));
   options.limit = 100;
-  const Answer answer = Range(options);
+  const Answer answer = Range(options, limits);
   ASSERT_EQ(answer.pairs.size(), 100u) << answer.status;
   EXPECT_EQ(answer.pairs.front(), all.pairs.front());
   EXPECT_EQ(answer.pairs.back(), all.pairs[99]);

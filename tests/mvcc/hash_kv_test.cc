@@ -50,7 +50,7 @@ TEST_F(HashKvTest, VectorA) {
   InTxn([](WriteTxn& txn) {
     EXPECT_TRUE(txn.Put("a", "1").ok());
     EXPECT_TRUE(txn.Put("b", "2").ok());
-    EXPECT_TRUE(txn.DeleteRange("k3", {}).ok());
+    txn.DeleteRange("k3", {});
   });
   Put("k2", "again");
   const HashKvResult hash = Hash();
@@ -66,7 +66,7 @@ TEST_F(HashKvTest, VectorBWithCompaction) {
   Fill(60000, "key%06d", "value-%d");
   EXPECT_EQ(Put("big", std::string(1000000, 'x')), 60002);
   InTxn([](WriteTxn& txn) {
-    EXPECT_TRUE(txn.DeleteRange("key000001", {}).ok());
+    txn.DeleteRange("key000001", {});
     EXPECT_TRUE(txn.Put("key000002", "zz").ok());
   });
   EXPECT_EQ(Hash().hash, 571075322u);
@@ -89,7 +89,7 @@ TEST_F(HashKvTest, VectorBWithCompaction) {
   Delete("key00010", "key00011");
   InTxn([](WriteTxn& txn) {
     EXPECT_TRUE(txn.Put("t1", "1").ok());
-    EXPECT_TRUE(txn.DeleteRange("key000030", {}).ok());
+    txn.DeleteRange("key000030", {});
     EXPECT_TRUE(txn.Put("key000031", "x").ok());
   });
   EXPECT_EQ(Hash().hash, 1854054681u);
@@ -113,7 +113,7 @@ TEST_F(HashKvTest, Maint027AKeyThatTheRevisionDeletedAndPutAgainIsNotAlive) {
   ASSERT_TRUE(Schedule(Put("b", "2")).ok());
   ASSERT_TRUE(Remove());
   InTxn([](WriteTxn& txn) {
-    EXPECT_TRUE(txn.DeleteRange(kZeroByte, kZeroByte).ok());
+    txn.DeleteRange(kZeroByte, kZeroByte);
     EXPECT_TRUE(txn.Put("a", "3").ok());
   });
   EXPECT_EQ(Hash().hash, 2469020438u);

@@ -35,7 +35,7 @@ TEST_F(LaterReadTest, SeesTheChangesBeforeItAndNoneBehind) {
   InTxn([&](WriteTxn& txn) {
     const auto note = [&] { waiting_.emplace_back(txn.ForLater(0), Read(txn, kAll)); };
     note();
-    ASSERT_TRUE(txn.DeleteRange("a", {}).ok());
+    txn.DeleteRange("a", {});
     note();
     ASSERT_TRUE(txn.Put("a", "2").ok());
     note();
@@ -110,7 +110,7 @@ TEST_F(LaterReadTest, AnswersAsAtOnce) {
       for (uint64_t changes = pick(6); changes > 0; --changes) {
         if (pick(3) == 0) {
           const std::string begin = key();
-          ASSERT_TRUE(txn.DeleteRange(begin, pick(2) == 0 ? "" : key() + "z").ok());
+          txn.DeleteRange(begin, pick(2) == 0 ? "" : key() + "z");
         } else {
           ASSERT_TRUE(txn.Put(key(), std::to_string(round)).ok());
         }

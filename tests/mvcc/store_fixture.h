@@ -14,6 +14,7 @@
 #include "gtest/gtest.h"
 #include "mvcc/backend/mem_backend.h"
 #include "mvcc/record.h"
+#include "mvcc/store/read_budget.h"
 #include "mvcc/store/store.h"
 #include "server/base/coding.h"
 
@@ -130,7 +131,7 @@ class StoreFixture : public ::testing::Test {
     return InTxn([&](WriteTxn& txn) { EXPECT_TRUE(txn.Put(key, value, options).ok()); });
   }
   int64_t Delete(std::string_view key, std::string_view end = {}) {
-    return InTxn([&](WriteTxn& txn) { EXPECT_TRUE(txn.DeleteRange(key, end).ok()); });
+    return InTxn([&](WriteTxn& txn) { txn.DeleteRange(key, end); });
   }
   absl::Status Schedule(int64_t rev) {
     absl::Status status;
@@ -167,16 +168,25 @@ class StoreFixture : public ::testing::Test {
       return all;
     }
   };
-  Answer Range(const RangeOptions& options) const {
+  Answer Range(const RangeOptions& options, const ReadBudget::Limits& limits = {}) const {
     Answer answer;
     base::Reply kvs;
-    const auto result = store_->Range(options, &kvs);
+    ReadBudget budget(limits);
+    const auto result = store_->Range(options, &kvs, &budget);
     answer.status = result.status();
     if (!result.ok()) return answer;
     answer.result = *result;
     answer.pairs = DecodePairs(kvs);
     EXPECT_EQ(answer.result.kvs_count, static_cast<int64_t>(answer.pairs.size()));
     return answer;
+  }
+  // As a change reads them for prev_kv.
+  static std::vector<TestPair> PairsIn(const WriteTxn& txn, std::string_view key,
+                                       std::string_view end = {}) {
+    base::Reply kvs;
+    const RangeOptions range{.key = key, .range_end = end, .skip_count = true, .pair_field = 3};
+    EXPECT_TRUE(txn.Range(range, &kvs).ok());
+    return DecodePairs(kvs, 3);
   }
   Answer All(int64_t revision = 0) const {
     return Range({.key = kZeroByte, .range_end = kZeroByte, .revision = revision});

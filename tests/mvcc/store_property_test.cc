@@ -156,26 +156,25 @@ class ModelRun {
     const std::string key = Key();
     std::string value = Value();
     PutOptions options;
-    options.want_prev = Chance(50);
+    const bool wants_prev = Chance(50);
     options.ignore_value = Chance(10);
     options.ignore_lease = Chance(10);
     if (!options.ignore_lease && Chance(30)) options.lease = static_cast<int64_t>(1 + Pick(4));
     const auto old = model_.Now(key);
+    if (wants_prev) {
+      ASSERT_EQ(PairsIn(txn, key), old ? std::vector{*old} : std::vector<TestPair>());
+    }
+    ASSERT_EQ(txn.CountNewest(key, {}), old ? 1u : 0u);
     const auto put = txn.Put(key, options.ignore_value ? "" : value, options);
     if (options.lease == 4) {
-      ASSERT_TRUE(IsApiError(put.status(), ErrorId::kLeaseNotFound));  // KV-032
+      ASSERT_TRUE(IsApiError(put, ErrorId::kLeaseNotFound));  // KV-032
       return;
     }
     if ((options.ignore_value || options.ignore_lease) && !old) {
-      ASSERT_TRUE(IsApiError(put.status(), ErrorId::kKeyNotFound));  // KV-031
+      ASSERT_TRUE(IsApiError(put, ErrorId::kKeyNotFound));  // KV-031
       return;
     }
-    ASSERT_TRUE(put.ok()) << put.status();
-    if (options.want_prev && old) {
-      ASSERT_EQ(DecodePair(put->prev_kv.view()), *old);
-    } else {
-      ASSERT_TRUE(put->prev_kv.empty());
-    }
+    ASSERT_TRUE(put.ok()) << put;
     model_.Put(key, options.ignore_value ? old->value : value,
                options.ignore_lease ? old->lease : options.lease);
     ++expected_events_;
@@ -184,14 +183,11 @@ class ModelRun {
   void TxnDelete(WriteTxn& txn) {
     const std::string key = Key();
     const std::string end = Chance(85) ? std::string() : RangeEnd(key);
-    base::Reply prev_kvs;
-    const auto deleted = txn.DeleteRange(key, end, Chance(50) ? &prev_kvs : nullptr);
-    ASSERT_TRUE(deleted.ok()) << deleted.status();
     const std::vector<TestPair> old = model_.DeleteRange(key, end);
-    ASSERT_EQ(deleted->deleted, static_cast<int64_t>(old.size()));
-    if (!prev_kvs.empty()) {
-      ASSERT_EQ(DecodePairs(prev_kvs, 3), old);
+    if (Chance(50)) {
+      ASSERT_EQ(PairsIn(txn, key, end), old);
     }
+    ASSERT_EQ(txn.DeleteRange(key, end), static_cast<int64_t>(old.size()));
     expected_events_ += old.size();
   }
 

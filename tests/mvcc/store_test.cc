@@ -26,7 +26,7 @@ TEST_F(StoreTest, Kv002AllChangesOfATransactionShareARevision) {
   const int64_t revision = InTxn([](WriteTxn& txn) {
     EXPECT_TRUE(txn.Put("b", "1").ok());
     EXPECT_TRUE(txn.Put("a", "2").ok());
-    EXPECT_TRUE(txn.DeleteRange("b", {}).ok());
+    txn.DeleteRange("b", {});
   });
   EXPECT_EQ(revision, 2);
   ASSERT_EQ(events_.all.size(), 1u);
@@ -65,7 +65,7 @@ TEST_F(StoreTest, Kv009SubRevisionSeenInsideATransaction) {
   Put("a", "1");
   InTxn([](WriteTxn& txn) {
     EXPECT_EQ(txn.revision(), 2);
-    EXPECT_EQ(txn.DeleteRange("none", {})->deleted, 0);
+    EXPECT_EQ(txn.DeleteRange("none", {}), 0);
     EXPECT_EQ(txn.revision(), 2);
     EXPECT_TRUE(txn.Put("a", "2").ok());
     EXPECT_EQ(txn.revision(), 3);
@@ -182,12 +182,12 @@ TEST_F(StoreTest, Kv025AFewOfManyAreTheFirstOfAllInOrder) {
 
 TEST_F(StoreTest, Kv031Kv032PutErrorsUseNoRevision) {
   InTxn([](WriteTxn& txn) {
-    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_value = true}).status(),
+    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_value = true}),
                            ErrorId::kKeyNotFound));
-    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_lease = true}).status(),
+    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_lease = true}),
                            ErrorId::kKeyNotFound));
     // The lease comes first.
-    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.lease = 9, .ignore_value = true}).status(),
+    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.lease = 9, .ignore_value = true}),
                            ErrorId::kLeaseNotFound));
     EXPECT_FALSE(txn.changed());
   });
@@ -207,8 +207,8 @@ TEST_F(StoreTest, Kv031IgnoreFlagsKeepWhatIsThere) {
 TEST_F(StoreTest, Kv049IgnoreFlagOfAKeyJustDeletedIsAnError) {
   Put("a", "1");
   InTxn([](WriteTxn& txn) {
-    EXPECT_TRUE(txn.DeleteRange("a", kZeroByte).ok());
-    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_value = true}).status(),
+    txn.DeleteRange("a", kZeroByte);
+    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_value = true}),
                            ErrorId::kKeyNotFound));
   });
 }
@@ -230,18 +230,19 @@ TEST_F(StoreTest, Kv033Kv036Leases) {
 
 TEST_F(StoreTest, Kv034Kv035PreviousPairs) {
   InTxn([](WriteTxn& txn) {
-    EXPECT_TRUE(txn.Put("a", "1", {.want_prev = true})->prev_kv.empty());
+    EXPECT_TRUE(PairsIn(txn, "a").empty());
+    EXPECT_TRUE(txn.Put("a", "1").ok());
   });
   InTxn([](WriteTxn& txn) {
-    EXPECT_EQ(DecodePair(txn.Put("a", "2", {.want_prev = true})->prev_kv.view()).value, "1");
+    EXPECT_EQ(PairsIn(txn, "a").at(0).value, "1");
+    EXPECT_TRUE(txn.Put("a", "2").ok());
     EXPECT_TRUE(txn.Put("b", "3").ok());
-    base::Reply prev;
-    EXPECT_EQ(txn.DeleteRange("a", "z", &prev)->deleted, 2);
-    const auto pairs = DecodePairs(prev, 3);
+    const auto pairs = PairsIn(txn, "a", "z");
+    EXPECT_EQ(txn.DeleteRange("a", "z"), 2);
     ASSERT_EQ(pairs.size(), 2u);
     EXPECT_EQ(pairs[0], (TestPair{"a", "2", 2, 3, 2, 0}));
     EXPECT_EQ(pairs[1], (TestPair{"b", "3", 3, 3, 1, 0}));
-    EXPECT_EQ(txn.DeleteRange("a", "z")->deleted, 0);
+    EXPECT_EQ(txn.DeleteRange("a", "z"), 0);
   });
 }
 
@@ -368,7 +369,7 @@ TEST_F(StoreTest, Watch029PutAndDeletedInOneRevision) {
   Put("a", "1");
   InTxn([](WriteTxn& txn) {
     EXPECT_TRUE(txn.Put("a", "2").ok());
-    EXPECT_TRUE(txn.DeleteRange("a", kZeroByte).ok());
+    txn.DeleteRange("a", kZeroByte);
   });
   const std::vector<Event>& events = events_.all[1].events;
   ASSERT_EQ(events.size(), 2u);
@@ -446,12 +447,11 @@ TEST_F(EvictionTest, ChangesOfEvictedPairsStillKnowThem) {
   Fill();
   ASSERT_GT(store_->stats().evicted_values, 200u);
   InTxn([](WriteTxn& txn) {
-    EXPECT_EQ(DecodePair(txn.Put("k1", "n", {.want_prev = true})->prev_kv.view()).value.size(),
-              200u);
+    EXPECT_EQ(PairsIn(txn, "k1").at(0).value.size(), 200u);
+    EXPECT_TRUE(txn.Put("k1", "n").ok());
     EXPECT_TRUE(txn.Put("a", "", {.ignore_value = true, .ignore_lease = true}).ok());
-    base::Reply prev;
-    EXPECT_TRUE(txn.DeleteRange("k2", {}, &prev).ok());
-    EXPECT_EQ(DecodePairs(prev, 3)[0].value.size(), 200u);
+    EXPECT_EQ(PairsIn(txn, "k2").at(0).value.size(), 200u);
+    EXPECT_EQ(txn.DeleteRange("k2", {}), 1);
   });
   EXPECT_EQ(Range({.key = "a"}).pairs[0], (TestPair{"a", std::string(200, 'x'), 2, 303, 2, 7}));
   Delete("a");

@@ -44,7 +44,7 @@ class StoreThreadsTest : public StoreFixture {
                                   std::string(100, 'v');
         for (int k = 0; k < kKeys; k += 10) EXPECT_TRUE(txn.Put(Key(k), value).ok());
         const std::string toggled = Key(static_cast<int>(random->Uniform(30)) * 10 + 1);
-        if (txn.DeleteRange(toggled, {})->deleted == 0) {
+        if (txn.DeleteRange(toggled, {}) == 0) {
           EXPECT_TRUE(txn.Put(toggled, value).ok());
         }
         txn.End();

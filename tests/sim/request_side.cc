@@ -17,6 +17,7 @@ void RequestSide::AddParts(const RequestSettings& settings, server::EtcdServerPa
   SimStrand* const reader = NewThread(settings.work_max);
   parts->reader = reader;
   parts->txn_reader = reader;
+  parts->cold_reader = reader;
   parts->history = reader;
   parts->decider = NewThread(settings.work_max);
   parts->passwords = NewThread(settings.work_max);

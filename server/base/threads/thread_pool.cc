@@ -1,72 +1,76 @@
-// Executor with a few threads and one queue.
+#include "server/base/threads/thread_pool.h"
 
-#include <deque>
-#include <thread>
+#include <algorithm>
 #include <utility>
-#include <vector>
 
-#include "absl/base/thread_annotations.h"
-#include "absl/synchronization/mutex.h"
 #include "server/base/check.h"
-#include "server/base/strand.h"
 #include "server/base/threads/thread.h"
 
 namespace etcdd::base {
-namespace {
 
-class ThreadPool final : public Executor {
- public:
-  ThreadPool(const char* name, int threads, const std::function<void()>& begin) {
-    ETCDD_CHECK(threads > 0);
-    for (int i = 0; i < threads; ++i) {
-      threads_.push_back(StartThread(name, [this, begin] {
-        if (begin) begin();
-        Run();
-      }));
+ThreadPool::ThreadPool(const char* thread_name, const std::vector<int>& running_max,
+                       const std::function<void()>& begin)
+    : classes_(running_max.size()) {
+  const absl::MutexLock lock(&mu_);
+  for (size_t i = 0; i < classes_.size(); ++i) {
+    ETCDD_CHECK(running_max[i] > 0);
+    classes_[i].pool = this;
+    classes_[i].running_max = running_max[i];
+    spare_ = std::max(spare_, running_max[i] - 1);
+  }
+  while (threads_.size() < classes_.size() + static_cast<size_t>(spare_)) {
+    threads_.push_back(StartThread(thread_name, [this, begin] {
+      if (begin) begin();
+      Run();
+    }));
+  }
+}
+
+ThreadPool::~ThreadPool() {
+  {
+    const absl::MutexLock lock(&mu_);
+    stopping_ = true;
+  }
+  for (std::thread& thread : threads_) thread.join();
+}
+
+void ThreadPool::Class::Post(Task task) {
+  const absl::MutexLock lock(&pool->mu_);
+  queue.push_back(std::move(task));
+}
+
+size_t ThreadPool::Next() const {
+  for (size_t i = 1; i <= classes_.size(); ++i) {
+    const size_t place = (last_ + i) % classes_.size();
+    const Class& each = classes_[place];
+    const bool has_thread = each.running == 0 || (each.running < each.running_max && spare_ > 0);
+    if (has_thread && !each.queue.empty()) return place;
+  }
+  return classes_.size();
+}
+
+bool ThreadPool::HasNews() const { return stopping_ || Next() < classes_.size(); }
+
+void ThreadPool::Run() {
+  mu_.Lock();
+  while (true) {
+    mu_.Await(absl::Condition(this, &ThreadPool::HasNews));
+    const size_t place = Next();
+    // What is still queued belongs to a class that runs, and its thread goes on with it.
+    if (place == classes_.size()) break;
+    Class& next = classes_[place];
+    if (next.running++ > 0) {
+      --spare_;
+      last_ = place;
     }
+    Task task = std::move(next.queue.front());
+    next.queue.pop_front();
+    mu_.Unlock();
+    std::exchange(task, nullptr)();
+    mu_.Lock();
+    if (--next.running > 0) ++spare_;
   }
-
-  ~ThreadPool() override {
-    {
-      absl::MutexLock lock(&mu_);
-      stopping_ = true;
-    }
-    for (std::thread& thread : threads_) thread.join();
-  }
-
-  void Post(Task task) override {
-    absl::MutexLock lock(&mu_);
-    queue_.push_back(std::move(task));
-  }
-
- private:
-  bool HasNews() const ABSL_SHARED_LOCKS_REQUIRED(mu_) { return stopping_ || !queue_.empty(); }
-
-  void Run() {
-    while (true) {
-      Task task;
-      {
-        absl::MutexLock lock(&mu_, absl::Condition(this, &ThreadPool::HasNews));
-        if (queue_.empty()) return;
-        task = std::move(queue_.front());
-        queue_.pop_front();
-      }
-      task();
-    }
-  }
-
-  absl::Mutex mu_;
-  bool stopping_ ABSL_GUARDED_BY(mu_) = false;
-  std::deque<Task> queue_ ABSL_GUARDED_BY(mu_);
-
-  std::vector<std::thread> threads_;  // last: they use all of the above
-};
-
-}  // namespace
-
-std::unique_ptr<Executor> NewThreadPool(const char* thread_name, int threads,
-                                        const std::function<void()>& begin) {
-  return std::make_unique<ThreadPool>(thread_name, threads, begin);
+  mu_.Unlock();
 }
 
 }  // namespace etcdd::base

@@ -184,9 +184,9 @@ Http1Session::Http1Session(const Http1Options* options, SessionHost* host)
       request_timer_([this] { OnTimeout(); }),
       stall_timer_([this] { OnStalled(); }),
       head_bytes_(&host->open_memory()),
-      arriving_(&host->client_memory().arriving_bytes),
-      unanswered_(&host->client_memory().unanswered_bytes),
-      unread_(&host->client_memory().unread_bytes) {
+      arriving_(&host->client_memory().arriving),
+      unanswered_(&host->client_memory().unanswered),
+      unread_(&host->client_memory().unread_text) {
   NextRequest();
 }
 
@@ -240,7 +240,7 @@ void Http1Session::Receive(std::string_view bytes) {
   if (begins) ScheduleTimeout();
   input_.append(bytes);
   Advance();
-  if (arriving_.bytes() > kPooledStringBytesMax && !in_pieces_ && !closing_ &&
+  if (std::cmp_greater(arriving_.bytes(), kPooledStringBytesMax) && !in_pieces_ && !closing_ &&
       host_->client_memory().HasTooManyUnfinished()) {
     OnMalformed(503, std::string(base::TooManyUnfinishedError().message()));
     CountMemory();

@@ -38,7 +38,7 @@ struct Http1Options {
 // Queued bytes of an answer above which its handler waits. Thousands of connections may each have a
 // queue.
 inline size_t Http1QueueBytesHigh(const base::ClientMemory& memory) {
-  return memory.unread_bytes > memory.replies_bytes_max ? 0 : kHttp1QueueBytesHigh;
+  return memory.HasTooMuchUnread() ? 0 : kHttp1QueueBytesHigh;
 }
 
 // The value of an answer's Date field.
@@ -133,10 +133,10 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   bool failed_ = false;
   Timer request_timer_;
   Timer stall_timer_;
-  ConnectionMemory::Part head_bytes_;
-  base::CountedBytes arriving_;
-  base::CountedBytes unanswered_;
-  base::CountedBytes unread_;
+  base::Reservation head_bytes_;
+  base::Reservation arriving_;
+  base::Reservation unanswered_;
+  base::Reservation unread_;
 };
 
 }  // namespace etcdd::net

@@ -183,9 +183,9 @@ class Conversation final : public Http1Exchange, public std::enable_shared_from_
         socket_(std::make_unique<Socket>(completions_->context())),
         close_timer_([this] { Over(); }),
         open_(std::in_place, &host->open_memory()),
-        arriving_(&host->client_memory().arriving_bytes),
-        unanswered_(&host->client_memory().unanswered_bytes),
-        unread_(&host->client_memory().unread_bytes) {}
+        arriving_(&host->client_memory().arriving),
+        unanswered_(&host->client_memory().unanswered),
+        unread_(&host->client_memory().unread_text) {}
 
   void Start(const Http1Request& upgrade);
 
@@ -270,10 +270,10 @@ class Conversation final : public Http1Exchange, public std::enable_shared_from_
   absl::AnyInvocable<void()> on_cancel_;
   BodySink sink_;
   Timer close_timer_;
-  std::optional<ConnectionMemory::Part> open_;  // while there is a connection
-  base::CountedBytes arriving_;
-  base::CountedBytes unanswered_;
-  base::CountedBytes unread_;
+  std::optional<base::Reservation> open_;  // while there is a connection
+  base::Reservation arriving_;
+  base::Reservation unanswered_;
+  base::Reservation unread_;
 };
 
 void Conversation::Run() {
@@ -452,7 +452,7 @@ void Conversation::Receive(std::string_view bytes) {
   if (over_) return;
   socket_->next_layer().Receive(bytes);
   Run();
-  if (host_ == nullptr || arriving_.bytes() <= kPooledStringBytesMax ||
+  if (host_ == nullptr || std::cmp_less_equal(arriving_.bytes(), kPooledStringBytesMax) ||
       !host_->client_memory().HasTooManyUnfinished()) {
     return;
   }

@@ -31,25 +31,14 @@ void SendQueue::Item::Drop(size_t count, base::ClientMemory* memory) {
   }
   record_taken += count;
   if (record_taken < records[records_taken].bytes.size()) return;
-  if (memory != nullptr) memory->unread_records.Remove(records[records_taken].bytes);
+  if (memory != nullptr) memory->CountUnread(records[records_taken].bytes, -1);
   records[records_taken++].bytes = base::Bytes();
   record_taken = 0;
 }
 
-void SendQueue::Item::Count(base::ClientMemory* memory) const {
+void SendQueue::Item::Count(base::ClientMemory* memory, int change) const {
   if (memory == nullptr) return;
-  memory->unread_bytes += static_cast<int64_t>(text().size());
-  for (size_t i = records_taken; i < records.size(); ++i) {
-    memory->unread_records.Add(records[i].bytes);
-  }
-}
-
-void SendQueue::Item::Uncount(base::ClientMemory* memory) const {
-  if (memory == nullptr) return;
-  memory->unread_bytes -= static_cast<int64_t>(text().size());
-  for (size_t i = records_taken; i < records.size(); ++i) {
-    memory->unread_records.Remove(records[i].bytes);
-  }
+  memory->CountUnread(text().size(), absl::MakeSpan(records).subspan(records_taken), change);
 }
 
 void SendQueue::Push(base::Reply content) {
@@ -63,7 +52,7 @@ void SendQueue::Push(base::Reply content) {
     item.long_text = std::make_shared<const std::string>(std::move(parts.text));
   }
   item.records = std::move(parts.records);
-  item.Count(memory_);
+  item.Count(memory_, +1);
 }
 
 void SendQueue::PushMessage(base::Reply message) {
@@ -74,9 +63,9 @@ void SendQueue::PushMessage(base::Reply message) {
     Item* const last = items_.empty() ? nullptr : &items_.back();
     if (last != nullptr && last->long_text == nullptr && last->records.empty() &&
         last->short_text.size() + message.size() < kSharedPieceBytesMin) {
-      last->Uncount(memory_);
+      last->Count(memory_, -1);
       last->short_text.append(prefix, sizeof prefix).append(message.text());
-      last->Count(memory_);
+      last->Count(memory_, +1);
       size_ += sizeof prefix + message.size();
       return;
     }
@@ -95,7 +84,7 @@ void SendQueue::Take(size_t count, OutputBuffer* out) {
     PieceOwner owner;
     const std::string_view next = item.Next(&owner).substr(0, count);
     if (next.empty()) {
-      item.Uncount(memory_);
+      item.Count(memory_, -1);
       item = Item();
       ++first_;
       continue;
@@ -113,7 +102,7 @@ void SendQueue::Take(size_t count, OutputBuffer* out) {
 }
 
 void SendQueue::Clear() {
-  for (size_t i = first_; i < items_.size(); ++i) items_[i].Uncount(memory_);
+  for (size_t i = first_; i < items_.size(); ++i) items_[i].Count(memory_, -1);
   items_.clear();
   first_ = size_ = 0;
 }

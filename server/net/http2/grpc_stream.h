@@ -58,9 +58,8 @@ class SendQueue {
     // What comes next: text up to the next record, or that record. Empty at the end.
     std::string_view Next(PieceOwner* owner) const;
     void Drop(size_t count, base::ClientMemory* memory);
-    // All that it still holds counts, or no longer.
-    void Count(base::ClientMemory* memory) const;
-    void Uncount(base::ClientMemory* memory) const;
+    // All that it still holds counts (+1), or no longer (-1).
+    void Count(base::ClientMemory* memory, int change) const;
 
     std::string short_text;  // used when the long one is unset
     std::shared_ptr<const std::string> long_text;
@@ -99,9 +98,9 @@ struct StreamWire {
   int64_t body_left = -1;     // by its content-length; -1: any number of bytes
   uint32_t open_bytes = 0;    // what it counts for in its connection's memory
   bool in_reserve = false;    // it is one of kReserveStreamsMax
-  bool uses_reserve = false;  // it counts in ReserveUse::request_bytes
+  bool uses_reserve = false;  // it counts in ReserveUse::requests
   bool headers_sent = false;
-  std::optional<RequestFeed::Place> feed;  // while its first window was not enough
+  std::unique_ptr<RequestFeed::Request> feed;  // while its first window was not enough
   StreamList* list = nullptr;
   GrpcStream* previous = nullptr;
   GrpcStream* next = nullptr;

@@ -119,7 +119,7 @@ void Http2Session::OnData(const FrameHeader& frame, std::string_view payload) {
   if (content->size() < frame.length) ConsumeStream(stream, frame.length - content->size());
   if (!content->empty()) stream->OnData(*content);
   if (!ends) stream->OnInputGoesOn();
-  if (assembling_bytes_ > kAssemblingBytesMax) {
+  if (assembling_.bytes() > kAssemblingBytesMax) {
     stream->Abort(absl::ResourceExhaustedError("too many unfinished requests on this connection"));
   } else if (memory_->HasTooManyUnfinished() && stream->has_unfinished_input()) {
     stream->Abort(base::TooManyUnfinishedError());
@@ -138,35 +138,31 @@ void Http2Session::ConsumeStream(GrpcStream* stream, size_t bytes) {
 
 void Http2Session::Feed(GrpcStream* stream, size_t missing) {
   if (missing == 0) return StopFeeding(stream);
-  std::optional<RequestFeed::Place>& feed = stream->wire().feed;
-  if (feed.has_value()) return feed_->SetMissing(*feed, missing);
+  std::unique_ptr<RequestFeed::Request>& feed = stream->wire().feed;
+  if (feed != nullptr) return feed->SetMissing(missing);
   if (GrantedWindow(stream) >= static_cast<int64_t>(missing)) return;
-  feed = feed_->Add(this, stream->id(), missing);
   ++unfed_requests_;
-  if ((*feed)->fed) OnFed(stream->id());
+  feed = std::make_unique<RequestFeed::Request>(
+      feed_, missing, [this, stream](size_t still_missing) { OnFed(stream, still_missing); });
 }
 
-void Http2Session::OnFed(int32_t id) {
+void Http2Session::OnFed(GrpcStream* stream, size_t missing) {
   --unfed_requests_;
   ++fed_requests_;
   if (failed_) return;
-  GrpcStream* const stream = Find(id);
   StreamWire& wire = stream->wire();
   // Behind the message as much stays open as before it, for what the client adds by mistake.
   const int64_t bytes = std::min<int64_t>(
-      static_cast<int64_t>((*wire.feed)->missing) + stream_window_bytes_ - GrantedWindow(stream),
+      static_cast<int64_t>(missing) + stream_window_bytes_ - GrantedWindow(stream),
       INT32_MAX - wire.receive_window);
-  WriteWindowUpdate(id, static_cast<size_t>(bytes));
+  WriteWindowUpdate(stream->id(), static_cast<size_t>(bytes));
   wire.receive_window += bytes;
   host_->WantInput();
 }
 
 void Http2Session::StopFeeding(GrpcStream* stream) {
-  std::optional<RequestFeed::Place>& feed = stream->wire().feed;
-  if (!feed.has_value()) return;
-  --((*feed)->fed ? fed_requests_ : unfed_requests_);
-  feed_->Remove(*feed);
-  feed.reset();
+  const auto feed = std::move(stream->wire().feed);
+  if (feed != nullptr) --(feed->fed() ? fed_requests_ : unfed_requests_);
 }
 
 void Http2Session::ConsumeConnection(size_t bytes) {

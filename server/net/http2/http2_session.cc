@@ -24,12 +24,7 @@ Http2Session::Http2Session(const Http2Options* options, SessionHost* host, CallP
       open_memory_(&host->open_memory()),
       stream_window_bytes_(static_cast<uint32_t>(std::clamp<int64_t>(
           memory_->requests_bytes_max / 1024, kStreamWindowBytesMin, kStreamWindowBytes))),
-      arriving_head_(open_memory_),
-      tables_(open_memory_),
-      blocked_output_(open_memory_),
-      output_in_reserve_(&open_memory_->reserve().output_bytes),
       feed_(feed),
-      kept_input_bytes_(&memory_->arriving_bytes),
       input_timer_([this] { ReadKeptInput(); }),
       drain_timer_([this] { SendFinalGoaway(); }),
       resets_counted_at_(host->loop().now()),
@@ -133,9 +128,7 @@ void Http2Session::OnRequest(int32_t id, bool end_stream,
   stream->wire().in_reserve = !has_room && what != RequestKind::kCall;
   if (stream->wire().in_reserve) ++reserve_streams_;
   stream->wire().uses_reserve = !has_room && !open_memory_->is_newcomer();
-  if (stream->wire().uses_reserve) {
-    open_memory_->reserve().request_bytes += stream->wire().open_bytes;
-  }
+  if (stream->wire().uses_reserve) open_memory_->reserve().requests.Add(stream->wire().open_bytes);
   streams_.emplace(id, stream.get());
   newest_ = stream.get();
   if (stream->unary()) ++unary_open_;
@@ -204,7 +197,7 @@ void Http2Session::CloseStream(GrpcStream* stream, bool by_client) {
   if (stream->unary()) --unary_open_;
   if (stream->wire().in_reserve) --reserve_streams_;
   if (stream->wire().uses_reserve) {
-    open_memory_->reserve().request_bytes -= stream->wire().open_bytes;
+    open_memory_->reserve().requests.Add(-int64_t{stream->wire().open_bytes});
   }
   open_memory_->Add(-int64_t{stream->wire().open_bytes});
   if (newest_ == stream) newest_ = nullptr;
@@ -238,8 +231,7 @@ bool Http2Session::AllowReset() {
 }
 
 void Http2Session::CountHeld(int64_t requests_change, int64_t replies_change) {
-  held_requests_bytes_ += requests_change;
-  memory_->unanswered_bytes += requests_change;
+  held_requests_.Add(requests_change);
   const int64_t change = requests_change + replies_change;
   held_bytes_ = static_cast<size_t>(static_cast<int64_t>(held_bytes_) + change);
   WatchReplies();
@@ -272,7 +264,7 @@ void Http2Session::SetOutputBlocked(bool blocked) {
 bool Http2Session::HoldsReplies() const {
   if (output_blocked_) return true;  // the connection holds what the socket did not take
   if (finite_open_ > 0 && stream_queue_bytes_ > 0) return true;
-  const int64_t held = static_cast<int64_t>(held_bytes_) - held_requests_bytes_ +
+  const int64_t held = static_cast<int64_t>(held_bytes_) - held_requests_.bytes() +
                        long_replies_bytes_ + stream_queue_bytes_;
   return held > std::min(kAbandonedReplyBytesMin, memory_->replies_bytes_max / 512);
 }
@@ -285,7 +277,7 @@ void Http2Session::WatchReplies() {
 
 size_t Http2Session::StreamQueueBytesHigh() const {
   // Thousands of streams may each have a queue.
-  if (memory_->unread_bytes > memory_->replies_bytes_max) return 0;
+  if (memory_->HasTooMuchUnread()) return 0;
   const bool crowded = stream_queue_bytes_ > static_cast<int64_t>(kConnectionQueueBytesHigh) ||
                        memory_->unread() > memory_->replies_bytes_max / 2;
   return crowded ? kStreamQueueBytesHighCrowded : kStreamQueueBytesHigh;

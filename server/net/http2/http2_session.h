@@ -56,7 +56,7 @@ struct Http2Options {
   absl::Duration keepalive_timeout = absl::Seconds(20);
 };
 
-class Http2Session final : public ProtocolSession, private RequestFeed::Client {
+class Http2Session final : public ProtocolSession {
  public:
   // All must outlive the session. `http` serves requests that are not gRPC; null: they are refused.
   Http2Session(const Http2Options* options, SessionHost* host, CallPool* calls,
@@ -69,9 +69,9 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   bool wants_input() const override;
   InputGate::Requests requests() const override {
     // What waits for its window comes no further by reading.
-    const bool arriving = fed_requests_ > 0 || (assembling_bytes_ > 0 && unfed_requests_ == 0);
+    const bool arriving = fed_requests_ > 0 || (assembling_.bytes() > 0 && unfed_requests_ == 0);
     if (arriving) return InputGate::Requests::kArriving;
-    const bool none = held_requests_bytes_ == 0 && assembling_bytes_ == 0;
+    const bool none = held_requests_.bytes() == 0 && assembling_.bytes() == 0;
     return none ? InputGate::Requests::kNone : InputGate::Requests::kComplete;
   }
   bool finished() const override;
@@ -120,8 +120,7 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   void CountLongReplies(int64_t change);
   // Bytes of request messages that are not complete.
   void CountAssembling(int64_t change) {
-    assembling_bytes_ += change;
-    memory_->arriving_bytes += change;
+    assembling_.Add(change);
     if (change < 0) ++memory_->arrivals;
   }
   // Bytes of the headers of open requests.
@@ -209,7 +208,7 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   void OnWindowUpdate(const FrameHeader& frame, std::string_view payload);
   // True for a stream the client has not opened.
   bool IsIdle(int32_t id) const { return id > last_stream_ || id % 2 == 0; }
-  void OnFed(int32_t id) override;
+  void OnFed(GrpcStream* stream, size_t missing);
   void StopFeeding(GrpcStream* stream);
   // What the client knows that it may send on the stream.
   int64_t GrantedWindow(GrpcStream* stream) const {
@@ -276,16 +275,16 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   bool block_ends_stream_ = false;
   int block_pieces_ = 0;
   std::string block_;
-  ConnectionMemory::Part arriving_head_;  // block_, and a frame in pieces
-  ConnectionMemory::Part tables_;
-  ConnectionMemory::Part blocked_output_;
-  base::CountedBytes output_in_reserve_;  // the same bytes
+  base::Reservation arriving_head_{open_memory_};  // block_, and a frame in pieces
+  base::Reservation tables_{open_memory_};
+  base::Reservation blocked_output_{open_memory_};
+  base::Reservation output_in_reserve_{&open_memory_->reserve().output};  // the same bytes
   int64_t receive_window_ = kConnectionWindowBytes;
   RequestFeed* const feed_;
   size_t unfed_requests_ = 0;  // wait for their window
   size_t fed_requests_ = 0;    // have got it, and are not whole
   std::string kept_input_;  // received, and left for a later turn
-  base::CountedBytes kept_input_bytes_;
+  base::Reservation kept_input_bytes_{&memory_->arriving};
   Timer input_timer_;       // that turn
   size_t owed_window_ = 0;            // dealt with and not yet given back
   size_t withheld_window_bytes_ = 0;  // not given back while too much is held
@@ -317,9 +316,9 @@ class Http2Session final : public ProtocolSession, private RequestFeed::Client {
   std::vector<std::shared_ptr<GrpcStream>> shrunk_;
   size_t held_bytes_ = 0;             // requests and short replies
   int64_t long_replies_bytes_ = 0;
-  int64_t held_requests_bytes_ = 0;   // the former alone
+  base::Reservation held_requests_{&memory_->unanswered};  // the former alone
   int64_t open_heads_bytes_ = 0;
-  int64_t assembling_bytes_ = 0;
+  base::Reservation assembling_{&memory_->arriving};
   int64_t stream_queue_bytes_ = 0;
 
   // The connection.

@@ -81,7 +81,7 @@ void UnaryCall::OnEndOfInput() {
   const base::ClientMemory& memory = session_->memory();
   const bool overruns =
       request_.size() > kPooledStringBytesMax &&
-      memory.unanswered_bytes > base::ClientMemory::kArrivingSharesMax * memory.requests_bytes_max;
+      memory.unanswered.bytes() > base::ClientMemory::kArrivingSharesMax * memory.requests_bytes_max;
   if (overruns || session_->held_bytes() > kHeldBytesMax) {
     return Abort(base::ApiError(base::ErrorId::kTooManyRequests));
   }

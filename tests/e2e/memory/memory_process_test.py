@@ -52,7 +52,7 @@ def _may_mount():
 @unittest.skipUnless(_may_mount(), "needs a mount namespace")
 class ProcessorsTest(ProcessesTest):
     def started_with(self, files, *before):
-        """Processors and reader threads of a member that sees 192 online, and these cgroups."""
+        """Processors and threads for ranges of a member that sees 192 online, and these cgroups."""
         scratch = tempfile.TemporaryDirectory()
         self.addCleanup(scratch.cleanup)
         folder = pathlib.Path(scratch.name)
@@ -66,7 +66,8 @@ class ProcessorsTest(ProcessesTest):
         running.start()
         names = [each.read_text() for each in
                  pathlib.Path(f"/proc/{running.process.pid}/task").glob("*/comm")]
-        return running.wait_for_log(DIVISION)["processors"], names.count("etcdd-reader\n")
+        # One is kept for each of three other classes: Txns, JSON and hashes.
+        return running.wait_for_log(DIVISION)["processors"], names.count("etcdd-reader\n") - 3
 
     def test_threads_follow_the_affinity(self):
         one = str(min(os.sched_getaffinity(0)))

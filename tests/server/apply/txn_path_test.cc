@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "mvcc/store/memory_reads.h"
+#include "mvcc/store/read_budget.h"
 #include "mvcc/store/store.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/compares.h"
@@ -53,7 +53,7 @@ class TxnPathTest : public ::testing::Test {
   }
   // How many keys that looks at, about.
   int64_t KeysLookedAt(const TxnRequest& request) {
-    mvcc::MemoryReads memory(int64_t{1} << 60);
+    mvcc::ReadBudget memory({.nanoseconds = int64_t{1} << 60});
     EXPECT_TRUE(DecidePath(request, store_->NewReadTxn().Within(&memory)).ok());
     return memory.spent() / mvcc::kKeyNanoseconds;
   }

@@ -97,11 +97,12 @@ TEST_F(WriteTxnTest, RangesLeftForLaterAnswerTheSame) {
       fill.add_success()->mutable_request_put()->set_key("k" + std::to_string(i));
     }
     ASSERT_TRUE(Run(fill, nullptr).ok());
-    apply::TxnAnswer answer(may_leave ? std::optional(kKeysMax) : std::nullopt);
+    apply::TxnAnswer answer(apply::PairsOfChange(may_leave ? std::optional(kKeysMax) : std::nullopt));
     ASSERT_TRUE(Run(request, &answer).ok());
     EXPECT_EQ(answer.complete(), !may_leave);
     ASSERT_TRUE(Run("success { request_delete_range { key: 'k' range_end: 'l' } }", nullptr).ok());
-    ASSERT_TRUE(answer.Complete({}).ok());
+    mvcc::ReadBudget plenty;
+    ASSERT_TRUE(answer.Complete(&plenty).ok());
     answer.AppendTo(&bodies[may_leave ? 1 : 0]);
   }
   EXPECT_EQ(bodies[0].ToString(), bodies[1].ToString());

@@ -9,6 +9,7 @@
 #include <string>
 #include <thread>
 #include <vector>
+#include "server/base/threads/thread_pool.h"
 
 namespace etcdd::base {
 namespace {
@@ -144,21 +145,71 @@ TEST(ThreadStrand, DestructorRunsWhatWasPostedButNotTimers) {
   EXPECT_FALSE(timer_ran);
 }
 
+// Where tasks wait for each other, the pool's destructor would wait for ever if one had no thread.
 TEST(ThreadPool, ATaskNeedNotWaitForTheOneBeforeIt) {
-  auto pool = NewThreadPool("test", 2);
   std::latch second(1);
-  pool->Post([&second] { second.wait(); });
-  pool->Post([&second] { second.count_down(); });
-  pool.reset();  // would wait for ever
+  ThreadPool pool("test", {2});
+  pool.executor(0)->Post([&second] { second.wait(); });
+  pool.executor(0)->Post([&second] { second.count_down(); });
 }
 
-TEST(ThreadPool, DestructorRunsWhatWasPosted) {
+TEST(ThreadPool, NoClassWaitsForAnother) {
+  std::latch running(4), end(1);
+  std::atomic<int> begun = 0;
+  ThreadPool pool("test", {3, 3, 1});
+  for (size_t i = 0; i < 20; ++i) {
+    pool.executor(i % 2)->Post([&] {
+      if (++begun <= 4) running.count_down();
+      end.wait();
+    });
+  }
+  running.wait();
+  pool.executor(2)->Post([&] {
+    EXPECT_EQ(begun, 4) << "one thread of each class, and the two spare ones";
+    end.count_down();
+  });
+}
+
+TEST(ThreadPool, ClassesTakeTurnsAtASpareThread) {
+  std::latch running(3), go(1), end(1);
+  std::string order;  // only the spare thread writes it
+  {
+    ThreadPool pool("test", {2, 2});
+    for (const auto& [place, awaited] : {std::pair(0U, &end), {1U, &end}}) {
+      pool.executor(place)->Post([&running, latch = awaited] {
+        running.count_down();
+        latch->wait();
+      });
+    }
+    pool.executor(0)->Post([&] {
+      running.count_down();
+      go.wait();
+    });
+    running.wait();
+    for (const char name : std::string("aabb")) {
+      pool.executor(name == 'a' ? 0 : 1)->Post([&, name] {
+        order.push_back(name);
+        if (order.size() == 4) end.count_down();
+      });
+    }
+    go.count_down();
+  }
+  EXPECT_EQ(order, "baba");
+}
+
+TEST(ThreadPool, DestructorRunsWhatWasPostedAndAClassOfOneKeepsItsOrder) {
   std::atomic<int> begun = 0, ran = 0;
-  auto pool = NewThreadPool("test", 3, [&begun] { ++begun; });
-  for (int i = 0; i < 1000; ++i) pool->Post([&ran] { ++ran; });
-  pool.reset();
-  EXPECT_EQ(begun, 3);
+  int in_order = 0;
+  {
+    ThreadPool pool("test", {3, 1}, [&begun] { ++begun; });
+    for (int i = 0; i < 1000; ++i) {
+      pool.executor(0)->Post([&ran] { ++ran; });
+      pool.executor(1)->Post([&in_order, i] { EXPECT_EQ(in_order++, i); });
+    }
+  }
+  EXPECT_EQ(begun, 4);
   EXPECT_EQ(ran, 1000);
+  EXPECT_EQ(in_order, 1000);
 }
 
 }  // namespace

@@ -46,7 +46,8 @@ class GatewayTest : public ::testing::Test {
   void MakeSite(ClientSiteOptions options) {
     options.message_bytes_max = kMessageBytesMax;
     site_.emplace(member_.server.get(),
-                  GatewayParts{dispatcher_.get(), &member_.server->strand(), &member_.clock},
+                  GatewayParts{dispatcher_.get(), &member_.server->strand(), &member_.clock,
+                               &member_.server->strand(), &member_.clients},
                   std::move(options));
   }
 

@@ -296,14 +296,14 @@ TEST_F(LeasesTest, LongAnswersWaitUntilClientsHaveRead) {
   AttachKeys();
   for (int64_t id = 100; id < 10'000; ++id) ASSERT_TRUE(lessor_.Grant(id, 100, *batch_).ok());
   gate_.SetLimits({400'000, 400'000});
-  clients_.unread_bytes = 600'000;
+  clients_.unread_text.Set(600'000);
   TimeToLive(/*with_keys=*/true);
   bool listed = false;
   leases_.ListForReply(
       [&listed](const absl::Status& status, const base::Reply&) { listed = status.ok(); });
   clock_.AdvanceBy(absl::Seconds(1));
   EXPECT_FALSE(info_.ok() || listed);
-  clients_.unread_bytes = 0;
+  clients_.unread_text.Set(0);
   clock_.AdvanceBy(absl::Seconds(1));
   EXPECT_TRUE(info_.ok() && listed);
   EXPECT_EQ(gate_.running().reads, 0U);

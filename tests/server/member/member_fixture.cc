@@ -36,6 +36,7 @@ absl::Status MemberFixture::Start(bool wait_until_ready) {
   parts.background = strands_[1].get();
   parts.hasher = strands_[1].get();
   reader.strand = strands_[3].get();
+  parts.cold_reader = &reader;
   parts.reader = &reader;
   parts.txn_reader = &reader;
   parts.decider = &reader;

@@ -40,7 +40,7 @@ class ReadGateTest : public ::testing::Test {
   void Wait() { clock_.AdvanceBy(kReadGateInterval); }
 
   // As much as long reads can leave unread.
-  void Fill() { clients_.unread_bytes = 6000; }
+  void Fill() { clients_.unread_text.Set(6000); }
 
   // With these limits the short lanes end at 15, 125 and 250 bytes.
   testing::FakeClock clock_;
@@ -56,26 +56,26 @@ TEST_F(ReadGateTest, ReadsRunWhileThereIsRoom) {
   const ReadPointer c = Ask(300);
   EXPECT_TRUE(a->pass.has_value() && b->pass.has_value());
   EXPECT_FALSE(c->pass.has_value());
-  EXPECT_EQ(gate_->running().bytes, 1000u);
+  EXPECT_EQ(gate_->running_bytes(), 1000u);
   b->pass.reset();
   Wait();
   EXPECT_TRUE(c->pass.has_value());
 }
 
 TEST_F(ReadGateTest, RepliesThatWaitForTheirClientsCount) {
-  clients_.unread_bytes = 500;
+  clients_.unread_text.Set(500);
   const ReadPointer a = Ask(300);
   const ReadPointer b = Ask(300);
   Wait();
   EXPECT_TRUE(a->pass.has_value());
   EXPECT_FALSE(b->pass.has_value());
-  clients_.unread_bytes = 400;
+  clients_.unread_text.Set(400);
   Wait();
   EXPECT_TRUE(b->pass.has_value());
 }
 
 TEST_F(ReadGateTest, AClientThatReadsNothingLeavesOthersOneReadAtATime) {
-  clients_.unread_bytes = 1000;
+  clients_.unread_text.Set(1000);
   const ReadPointer a = Ask(900);
   const ReadPointer b = Ask(900);
   Wait();
@@ -85,7 +85,7 @@ TEST_F(ReadGateTest, AClientThatReadsNothingLeavesOthersOneReadAtATime) {
   Wait();
   EXPECT_TRUE(b->pass.has_value());
   b->pass.reset();
-  clients_.unread_bytes = 1001;
+  clients_.unread_text.Set(1001);
   const ReadPointer c = Ask(900);
   Wait();
   EXPECT_FALSE(c->pass.has_value());
@@ -94,17 +94,17 @@ TEST_F(ReadGateTest, AClientThatReadsNothingLeavesOthersOneReadAtATime) {
 TEST_F(ReadGateTest, ValuesThatWaitForTheirClientsAreFreeWhileThereIsRoomBesideThem) {
   const base::Bytes value = base::Bytes::Copy(std::string(4000, 'v'));
   const base::Bytes other = base::Bytes::Copy(std::string(900, 'o'));
-  for (int i = 0; i < 20; ++i) clients_.unread_records.Add(value);  // twenty replies, one value
+  for (int i = 0; i < 20; ++i) clients_.CountUnread(value, +1);  // twenty replies, one value
   ReadPointer a = Ask(600);
   ReadPointer b = Ask(400);
   EXPECT_TRUE(a->pass.has_value() && b->pass.has_value());
   a->pass.reset();
-  clients_.unread_records.Add(other);  // 900 bytes more than other values make room for
+  clients_.CountUnread(other, +1);  // 900 bytes more than other values make room for
   ReadPointer c = Ask(600);
   Wait();
   EXPECT_FALSE(c->pass.has_value());
   EXPECT_TRUE(clients_.NeedsReplies());  // who does not read is let go
-  clients_.unread_records.Remove(other);
+  clients_.CountUnread(other, -1);
   Wait();
   EXPECT_TRUE(c->pass.has_value());
   EXPECT_FALSE(clients_.NeedsReplies());
@@ -112,24 +112,25 @@ TEST_F(ReadGateTest, ValuesThatWaitForTheirClientsAreFreeWhileThereIsRoomBesideT
 
 TEST_F(ReadGateTest, ALongReplyWaitsUntilItFitsBesideTheValuesThatClientsLeaveUnread) {
   const base::Bytes value = base::Bytes::Copy(std::string(4000, 'v'));
-  clients_.unread_records.Add(value);
+  clients_.CountUnread(value, +1);
   const ReadPointer large = Ask(4000);
   Wait();
   EXPECT_FALSE(large->pass.has_value());
-  clients_.unread_records.Remove(value);
+  clients_.CountUnread(value, -1);
   Wait();
   EXPECT_TRUE(large->pass.has_value());
 }
 
 TEST_F(ReadGateTest, MemoryThatIsTakenAwayShortensTheLongestReply) {
-  ReadGate gate(&strand_, &clients_, {.reply_bytes_max = 4 * kReplyBytesMin});
+  ReadGate& gate = *gate_;
+  gate.SetLimits({.reply_bytes_max = 4 * kReplyBytesMin});
   gate.TakeAway(kReplyBytesMin);
   EXPECT_EQ(gate.limits().reply_bytes_max, 3 * kReplyBytesMin);
-  EXPECT_FALSE(gate.CheckReply(3 * kReplyBytesMin + 1).ok());
+  EXPECT_FALSE(Ask(3 * kReplyBytesMin + 1)->status.ok());
   gate.TakeAway(UINT64_MAX);
   EXPECT_EQ(gate.limits().reply_bytes_max, kReplyBytesMin);
   gate.TakeAway(0);
-  EXPECT_TRUE(gate.CheckReply(4 * kReplyBytesMin).ok());
+  EXPECT_TRUE(Ask(4 * kReplyBytesMin)->pass.has_value());
 }
 
 TEST_F(ReadGateTest, LongReadsKeepTheirOrder) {
@@ -150,7 +151,7 @@ TEST_F(ReadGateTest, AReplyAboveTheShareIsMadeAlone) {
   Wait();
   EXPECT_FALSE(large->pass.has_value());
   small->pass.reset();
-  clients_.unread_bytes = 1000;  // of clients that read nothing
+  clients_.unread_text.Set(1000);  // of clients that read nothing
   Wait();
   EXPECT_TRUE(large->pass.has_value());
   EXPECT_FALSE(next->pass.has_value());
@@ -165,7 +166,7 @@ TEST_F(ReadGateTest, EachShortLaneHasAReserve) {
   EXPECT_EQ(gate_->Room(), 250u);
   for (const uint64_t bytes : {250, 125, 15}) {
     EXPECT_TRUE(Ask(bytes)->pass.has_value()) << bytes;
-    clients_.unread_bytes += 250;
+    clients_.unread_text.Add(250);
     EXPECT_FALSE(Ask(bytes)->pass.has_value()) << bytes;
     EXPECT_LT(gate_->Room(), bytes);
   }
@@ -185,24 +186,35 @@ TEST_F(ReadGateTest, ShortReadsThatRunAreBoundedAndDoNotHoldUpALongOne) {
 }
 
 TEST_F(ReadGateTest, AGuessDoesNotWaitForMemory) {
-  EXPECT_EQ(Ask(3000, ReadGate::Length::kGuessed)->pass->bytes(), 3000u);
+  EXPECT_EQ(Ask(3000, ReadGate::Length::kGuessed)->pass->reserved.bytes(), 3000);
   Fill();
   const ReadPointer known = Ask(3000);
   const ReadPointer guessed = Ask(3000, ReadGate::Length::kGuessed);
   ASSERT_TRUE(guessed->pass.has_value());
-  EXPECT_EQ(guessed->pass->bytes(), 15u);
+  EXPECT_EQ(guessed->pass->reserved.bytes(), 15);
+  EXPECT_FALSE(known->pass.has_value());
+}
+
+TEST_F(ReadGateTest, AGuessThatWaitsForItsTurnGoesOnWhenMemoryRunsOut) {
+  const std::vector running = {Ask(250), Ask(250)};
+  const ReadPointer known = Ask(250);
+  const ReadPointer guessed = Ask(250, ReadGate::Length::kGuessed);
+  EXPECT_FALSE(guessed->pass.has_value());
+  Fill();
+  Wait();
+  EXPECT_TRUE(guessed->pass.has_value());
   EXPECT_FALSE(known->pass.has_value());
 }
 
 TEST_F(ReadGateTest, ShortReadsPauseForALongOneWhileClientsRead) {
-  clients_.unread_bytes = 2000;
+  clients_.unread_text.Set(2000);
   const ReadPointer list = Ask(5000);
   for (int i = 0; i < 20; ++i) EXPECT_TRUE(Ask(250)->pass.has_value());
   const ReadPointer paused = Ask(250);
   EXPECT_TRUE(Ask(15)->pass.has_value());
-  while (clients_.unread_bytes > 1000) {
+  while (clients_.unread_text.bytes() > 1000) {
     EXPECT_FALSE(paused->pass.has_value());
-    clients_.unread_bytes -= 10;
+    clients_.unread_text.Add(-10);
     Wait();
   }
   EXPECT_TRUE(list->pass.has_value());
@@ -212,7 +224,7 @@ TEST_F(ReadGateTest, ShortReadsPauseForALongOneWhileClientsRead) {
 }
 
 TEST_F(ReadGateTest, APauseEndsWhenClientsTakeNothing) {
-  clients_.unread_bytes = 2000;
+  clients_.unread_text.Set(2000);
   const ReadPointer list = Ask(5000);
   gate_->Passed(5000);
   const ReadPointer paused = Ask(250);
@@ -226,7 +238,7 @@ TEST_F(ReadGateTest, AReplyThatCannotBeHeldIsRefused) {
   const ReadPointer read = Ask(5001);
   EXPECT_EQ(read->status.code(), absl::StatusCode::kResourceExhausted);
   EXPECT_EQ(read->status.message(), "grpc: trying to send message larger than max (5001 vs. 5000)");
-  EXPECT_TRUE(gate_->CheckReply(5000).ok());
+  EXPECT_TRUE(Ask(5000)->pass.has_value());
 }
 
 TEST_F(ReadGateTest, AStopAnswersAllWhoWait) {

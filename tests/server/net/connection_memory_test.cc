@@ -19,18 +19,18 @@ constexpr int kResourceExhausted = 8;
 TEST(ConnectionMemoryTest, ANewcomerGetsItsPlaceWhenThereIsRoom) {
   base::ClientMemory all;
   all.open_bytes_max = 800;
-  all.watch_bytes = 500;
+  all.watches.Set(500);
   ReserveUse reserve;
   ConnectionMemory connection(&all, &reserve);
   {
-    ConnectionMemory::Part part(&connection);
+    base::Reservation part(&connection);
     part.Set(400);
     EXPECT_FALSE(connection.HasRoom(1));
-    EXPECT_EQ(all.newcomer_bytes, 400);
-    all.watch_bytes = 300;
+    EXPECT_EQ(all.newcomers.bytes(), 400);
+    all.watches.Set(300);
     EXPECT_TRUE(connection.HasRoom(100));
-    EXPECT_EQ(all.newcomer_bytes, 0);
-    EXPECT_EQ(all.open_bytes, 400);
+    EXPECT_EQ(all.newcomers.bytes(), 0);
+    EXPECT_EQ(all.open.bytes(), 400);
     EXPECT_FALSE(connection.HasRoom(101));
     EXPECT_TRUE(connection.HasReserve(200));
     EXPECT_FALSE(connection.HasReserve(201));
@@ -43,7 +43,7 @@ TEST(ConnectionMemoryTest, ANewcomerGetsItsPlaceWhenThereIsRoom) {
     reserve.output_bytes = 11;
     EXPECT_FALSE(connection.MayKeepOutput(kShortHeadBytesMax + 1));
   }
-  EXPECT_EQ(all.open_bytes, 0);
+  EXPECT_EQ(all.open.bytes(), 0);
 }
 
 TEST(ConnectionMemoryTest, StreamsAreRefusedWhileCallsPass) {
@@ -69,16 +69,16 @@ TEST(ConnectionMemoryTest, StreamsAreRefusedWhileCallsPass) {
   pair.Exchange();
   EXPECT_EQ(pair.client.stream(second).grpc_status(), kResourceExhausted);
   pair.server.LoseConnection();
-  EXPECT_EQ(memory.open_bytes + memory.newcomer_bytes, 0);
+  EXPECT_EQ(memory.open.bytes() + memory.newcomers.bytes(), 0);
 }
 
 TEST(ConnectionMemoryTest, HandshakesBorrowHalfOfTheFreeRoom) {
   base::ClientMemory all;
   all.open_bytes_max = 1000;
   all.newcomer_bytes_max = 400;
-  all.newcomer_bytes = 800;
+  all.newcomers.Set(800);
   EXPECT_TRUE(ConnectionMemory::TakesNewcomers(all));
-  all.open_bytes = 2;
+  all.open.Set(2);
   EXPECT_FALSE(ConnectionMemory::TakesNewcomers(all));
 }
 
@@ -104,7 +104,7 @@ TEST(ConnectionMemoryTest, ALongDataFrameDoesNotWaitForItsEnd) {
 TEST_F(Http1SessionTest, ALongHeaderNeedsRoomAndAShortOneDoesNot) {
   Receive("GET / HTTP/1.1\r\nHost: a\r\nNote: " + std::string(20'000, 'x') + "\r\n\r\n");
   ASSERT_EQ(exchanges_.size(), 1);
-  EXPECT_GT(memory_.open_bytes, 20'000);
+  EXPECT_GT(memory_.open.bytes(), 20'000);
   exchange().Respond({});
   memory_.open_bytes_max = 0;
   Receive("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
@@ -114,7 +114,7 @@ TEST_F(Http1SessionTest, ALongHeaderNeedsRoomAndAShortOneDoesNot) {
   EXPECT_TRUE(absl::StrContains(TakeOutput(), "HTTP/1.1 431 "));
   EXPECT_TRUE(session_->finished());
   session_.reset();
-  EXPECT_EQ(memory_.open_bytes + memory_.newcomer_bytes, 0);
+  EXPECT_EQ(memory_.open.bytes() + memory_.newcomers.bytes(), 0);
 }
 
 }  // namespace

@@ -256,11 +256,11 @@ TEST(Http2UnaryTest, AnInflatedRequestCountsUntilItsStreamEnds) {
   const std::string text = "5 " + std::string(10'000, 'x');
   const int32_t id = pair.client.Request(headers, Framed(Gzip(text), true), false);
   pair.Exchange();
-  EXPECT_EQ(pair.server.memory.arriving_bytes, static_cast<int64_t>(text.size()));
+  EXPECT_EQ(pair.server.memory.arriving.bytes(), static_cast<int64_t>(text.size()));
   pair.client.Send(id, "", true);
   pair.Exchange();
   EXPECT_EQ(pair.client.stream(id).grpc_status(), 5);
-  EXPECT_EQ(pair.server.memory.arriving_bytes, 0);
+  EXPECT_EQ(pair.server.memory.arriving.bytes(), 0);
 }
 
 TEST(Http2UnaryTest, MalformedBodiesAreInternalErrors) {
@@ -372,7 +372,7 @@ TEST(Http2UnaryTest, ALargeReplyFollowsTheClientsWindow) {
   const int32_t id = pair.client.Call("/test.Echo/Big", "300000");
   pair.Exchange();
   EXPECT_EQ(pair.client.stream(id).data.size(), 65535u);
-  EXPECT_EQ(pair.server.memory.unread_bytes, 300'000);  // one string, freed as a whole
+  EXPECT_EQ(pair.server.memory.unread_text.bytes(), 300'000);  // one string, freed as a whole
   while (!pair.client.stream(id).ended) {
     const size_t before = pair.client.stream(id).data.size();
     pair.client.Grant(0, 50'000);
@@ -381,7 +381,7 @@ TEST(Http2UnaryTest, ALargeReplyFollowsTheClientsWindow) {
     ASSERT_GT(pair.client.stream(id).data.size(), before);
   }
   EXPECT_THAT(pair.client.stream(id).messages(), ElementsAre(std::string(300'000, 'b')));
-  EXPECT_EQ(pair.server.memory.unread_bytes, 0);
+  EXPECT_EQ(pair.server.memory.unread_text.bytes(), 0);
 }
 
 TEST(Http2UnaryTest, AShortReplyOvertakesALongOne) {
@@ -448,7 +448,7 @@ TEST(Http2UnaryTest, LongUnreadRepliesHoldUpNoOtherRequest) {
   pair.Exchange();
   for (int i = 0; i < 60; ++i) pair.client.Call("/test.Echo/Big", "10000000");
   pair.Exchange();
-  EXPECT_GT(pair.server.memory.unread_bytes, 590'000'000);
+  EXPECT_GT(pair.server.memory.unread_text.bytes(), 590'000'000);
   EXPECT_EQ(pair.server.session()->held_bytes(), 0u);
   const int32_t small = pair.client.Call("/test.Echo/Unary", "x");
   pair.Exchange();

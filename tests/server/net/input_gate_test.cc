@@ -42,45 +42,45 @@ class InputGateTest : public ::testing::Test {
 
 TEST_F(InputGateTest, ClientsWaitUntilRequestsAreAnswered) {
   Client busy(this, InputGate::Requests::kArriving);
-  memory_.unanswered_bytes = 999;
+  memory_.unanswered.Set(999);
   busy.Read();
   EXPECT_EQ(busy.reads, 1);
-  memory_.unanswered_bytes = 1000;
+  memory_.unanswered.Set(1000);
   busy.Read();
   busy.Read();
   EXPECT_EQ(gate_.waiting(), 1u);
   Pass(kInputGateInterval);
   EXPECT_EQ(busy.reads, 1);
-  memory_.unanswered_bytes = 500;
+  memory_.unanswered.Set(500);
   Pass(kInputGateInterval);
   EXPECT_EQ(busy.reads, 2);
   EXPECT_EQ(gate_.waiting(), 0u);
 }
 
 TEST_F(InputGateTest, FirstRequestsComeThrough) {
-  memory_.unanswered_bytes = 1999;
+  memory_.unanswered.Set(1999);
   Client idle(this, InputGate::Requests::kNone);
   idle.Read();
   EXPECT_EQ(idle.reads, 1);
-  memory_.unanswered_bytes = 2000;
+  memory_.unanswered.Set(2000);
   idle.Read();
   EXPECT_EQ(idle.reads, 1);
 }
 
 TEST_F(InputGateTest, RequestsThatAreHalfThereAreReadOn) {
   // Nothing but reading makes these less.
-  memory_.arriving_bytes = 5000;
-  memory_.unanswered_bytes = 249;
+  memory_.arriving.Set(5000);
+  memory_.unanswered.Set(249);
   Client busy(this, InputGate::Requests::kArriving);
   busy.Read();
   EXPECT_EQ(busy.reads, 1);
-  memory_.unanswered_bytes = 250;
+  memory_.unanswered.Set(250);
   busy.Read();
   EXPECT_EQ(busy.reads, 1);
 }
 
 TEST_F(InputGateTest, RequestsThatAreHalfThereAreFinishedOneByOne) {
-  memory_.arriving_bytes = 5000;
+  memory_.arriving.Set(5000);
   Client first(this, InputGate::Requests::kArriving);
   Client second(this, InputGate::Requests::kArriving);
   Client other(this, InputGate::Requests::kComplete);
@@ -101,7 +101,7 @@ TEST_F(InputGateTest, RequestsThatAreHalfThereAreFinishedOneByOne) {
 }
 
 TEST_F(InputGateTest, NobodyWaitsForEver) {
-  memory_.unanswered_bytes = 5000;
+  memory_.unanswered.Set(5000);
   Client busy(this, InputGate::Requests::kArriving);
   busy.Read();
   for (int i = 0; i < 4; ++i) Pass(absl::Seconds(1));
@@ -114,7 +114,7 @@ TEST_F(InputGateTest, NobodyWaitsForEver) {
 }
 
 TEST_F(InputGateTest, WhoLeavesIsForgotten) {
-  memory_.unanswered_bytes = 5000;
+  memory_.unanswered.Set(5000);
   {
     Client gone(this, InputGate::Requests::kArriving);
     gone.Read();
@@ -131,26 +131,26 @@ TEST(ClientMemoryTest, SessionsCountRequestsAndReplies) {
   const int32_t arriving =
       pair.client.Request(TestClient::GrpcHeaders("/test.Echo/Unary"), half, false);
   pair.Exchange();
-  EXPECT_EQ(memory.arriving_bytes, 900);
+  EXPECT_EQ(memory.arriving.bytes(), 900);
   EXPECT_EQ(pair.server.session()->requests(), InputGate::Requests::kArriving);
   pair.client.Reset(arriving);
   pair.Exchange();
-  EXPECT_EQ(memory.arriving_bytes, 0);
+  EXPECT_EQ(memory.arriving.bytes(), 0);
   EXPECT_EQ(pair.server.session()->requests(), InputGate::Requests::kNone);
 
   const int32_t held = pair.client.Call("/test.Echo/Hold", std::string(500, 'r'));
   pair.Exchange();
-  EXPECT_EQ(memory.unanswered_bytes, 500);
+  EXPECT_EQ(memory.unanswered.bytes(), 500);
   pair.client.Reset(held);
   pair.Exchange();
-  EXPECT_EQ(memory.unanswered_bytes, 0);
+  EXPECT_EQ(memory.unanswered.bytes(), 0);
 
   // A reply that the client's window holds back.
   pair.client.Call("/test.Echo/Big", "100000");
   pair.Exchange();
-  EXPECT_EQ(memory.unread_bytes, 100'000);  // one string, which is freed as a whole
+  EXPECT_EQ(memory.unread_text.bytes(), 100'000);  // one string, which is freed as a whole
   pair.server.LoseConnection();
-  EXPECT_EQ(memory.unread_bytes, 0);
+  EXPECT_EQ(memory.unread_text.bytes(), 0);
 }
 
 // As clients of the gRPC libraries send them: a piece of each, in turns.
@@ -175,7 +175,7 @@ TEST(ClientMemoryTest, ManyLongRequestsAtOnceAreFinishedOneByOne) {
       const std::string_view piece = rest.substr(0, kReceiveBufferBytes);
       rest.remove_prefix(piece.size());
       pair.server.Receive(piece);
-      most = std::max(most, pair.server.memory.arriving_bytes);
+      most = std::max(most, pair.server.memory.arriving.bytes());
     }
     ASSERT_TRUE(pair.client.Feed(pair.server.TakeOutput()));
   }
@@ -194,7 +194,7 @@ TEST(ClientMemoryTest, WhoLeavesRepliesUnreadIsLetGoWhenOthersNeedTheMemory) {
   pair.Exchange();
   pair.server.Advance(kAbandonedReplyTime);
   EXPECT_FALSE(pair.server.finished());  // there is enough for all
-  pair.server.memory.unread_bytes += 2'000'000;
+  pair.server.memory.unread_text.Add(2'000'000);
   pair.client.Grant(id, 10);  // it takes something
   pair.Exchange();
   pair.server.Advance(kAbandonedReplyTime / 2);
@@ -217,19 +217,19 @@ TEST(ClientMemoryTest, QueuesCountARecordOnceAndForgetWhatWasTaken) {
     first.Push(reply);
     second.Push(reply);
     second.Push(reply);
-    EXPECT_EQ(memory.unread_records.bytes(), 10'000u);
-    EXPECT_EQ(memory.unread_bytes, 3 * 8);
+    EXPECT_EQ(memory.unread_records.bytes(), 10'000);
+    EXPECT_EQ(memory.unread_text.bytes(), 3 * 8);
     OutputBuffer out;
     second.Take(second.size(), &out);
-    EXPECT_EQ(memory.unread_records.bytes(), 10'000u);
-    EXPECT_EQ(memory.unread_bytes, 8);
+    EXPECT_EQ(memory.unread_records.bytes(), 10'000);
+    EXPECT_EQ(memory.unread_text.bytes(), 8);
     first.Take(10'004, &out);
-    EXPECT_EQ(memory.unread_records.bytes(), 0u);
+    EXPECT_EQ(memory.unread_records.bytes(), 0);
     first.Push(reply);
-    EXPECT_EQ(memory.unread_records.bytes(), 10'000u);
+    EXPECT_EQ(memory.unread_records.bytes(), 10'000);
   }
-  EXPECT_EQ(memory.unread_records.bytes(), 0u);
-  EXPECT_EQ(memory.unread_bytes, 0);
+  EXPECT_EQ(memory.unread_records.bytes(), 0);
+  EXPECT_EQ(memory.unread_text.bytes(), 0);
 }
 
 TEST(ClientMemoryTest, WhoLeavesEventsUnreadIsLetGoWhenOthersNeedTheMemory) {
@@ -238,10 +238,10 @@ TEST(ClientMemoryTest, WhoLeavesEventsUnreadIsLetGoWhenOthersNeedTheMemory) {
   Http2Pair pair({}, 1000, nullptr, clients);
   pair.client.Request(TestClient::GrpcHeaders("/test.Echo/Flood"), Framed("100"), false);
   pair.Exchange();
-  EXPECT_GT(pair.server.memory.unread_bytes, 90'000);
+  EXPECT_GT(pair.server.memory.unread_text.bytes(), 90'000);
   pair.server.Advance(kAbandonedReplyTime);
   EXPECT_FALSE(pair.server.finished());
-  pair.server.memory.unread_bytes += 5'000'000;
+  pair.server.memory.unread_text.Add(5'000'000);
   pair.server.Advance(kAbandonedReplyTime);
   EXPECT_TRUE(pair.server.finished());
 }
@@ -271,7 +271,7 @@ TEST(ClientMemoryTest, WhereMemoryWouldEndUnfinishedRequestsAreRefused) {
     ++opened;
   }
   EXPECT_EQ(opened, base::ClientMemory::kArrivingSharesMax * 2 + 1);
-  EXPECT_LE(pair.server.memory.arriving_bytes, base::ClientMemory::kArrivingSharesMax * 100'000);
+  EXPECT_LE(pair.server.memory.arriving.bytes(), base::ClientMemory::kArrivingSharesMax * 100'000);
 }
 
 }  // namespace

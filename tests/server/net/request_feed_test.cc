@@ -3,6 +3,8 @@
 #include "server/net/request_feed.h"
 
 #include <cstdint>
+#include <list>
+#include <memory>
 #include <vector>
 
 #include "gmock/gmock.h"
@@ -15,14 +17,13 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
-class RequestFeedTest : public ::testing::Test, private RequestFeed::Client {
+class RequestFeedTest : public ::testing::Test {
  protected:
   RequestFeedTest() { memory_.requests_bytes_max = 1000; }
-  void OnFed(int32_t stream) override { fed_.push_back(stream); }
-  RequestFeed::Place Add(int32_t stream, size_t missing) {
-    const RequestFeed::Place place = feed_.Add(this, stream, missing);
-    if (place->fed) fed_.push_back(stream);
-    return place;
+  // It lasts until the pointer is reset, or the test ends.
+  std::unique_ptr<RequestFeed::Request>& Add(int32_t stream, size_t missing) {
+    return requests_.emplace_back(std::make_unique<RequestFeed::Request>(
+        &feed_, missing, [this, stream](size_t) { fed_.push_back(stream); }));
   }
   void Pass(absl::Duration time) {
     clock_.Advance(time);
@@ -34,32 +35,33 @@ class RequestFeedTest : public ::testing::Test, private RequestFeed::Client {
   base::ClientMemory memory_;
   RequestFeed feed_{&loop_, &memory_};
   std::vector<int32_t> fed_;
+  std::list<std::unique_ptr<RequestFeed::Request>> requests_;
 };
 
 TEST_F(RequestFeedTest, RequestsComeInOrderAsFarAsTheyFit) {
-  memory_.arriving_bytes = 100;
-  const auto first = Add(1, 400);
+  memory_.arriving.Set(100);
+  auto& first = Add(1, 400);
   Add(2, 400);
   Add(3, 200);
   Add(4, 10);  // does not overtake
   EXPECT_THAT(fed_, ElementsAre(1, 2));
   EXPECT_EQ(feed_.waiting(), 2u);
   // What has arrived takes as much as what was missing.
-  feed_.SetMissing(first, 100);
-  memory_.arriving_bytes = 400;
+  first->SetMissing(100);
+  memory_.arriving.Set(400);
   Pass(kRequestFeedInterval);
   EXPECT_THAT(fed_, ElementsAre(1, 2));
-  feed_.Remove(first);
-  memory_.arriving_bytes = 50;
+  first.reset();
+  memory_.arriving.Set(50);
   Pass(absl::ZeroDuration());
   EXPECT_THAT(fed_, ElementsAre(1, 2, 3, 4));
 }
 
 TEST_F(RequestFeedTest, AnswersMakeRoom) {
-  memory_.unanswered_bytes = 1000;
+  memory_.unanswered.Set(1000);
   Add(1, 10);
   EXPECT_THAT(fed_, IsEmpty());
-  memory_.unanswered_bytes = 0;
+  memory_.unanswered.Set(0);
   Pass(kRequestFeedInterval);
   EXPECT_THAT(fed_, ElementsAre(1));
 }
@@ -74,24 +76,24 @@ TEST_F(RequestFeedTest, WhoSendsNothingHoldsUpNobody) {
 }
 
 TEST_F(RequestFeedTest, OneThatIsLongerThanAllMayBeComesAlone) {
-  const auto small = Add(1, 100);
-  const auto large = Add(2, 5000);
+  auto& small = Add(1, 100);
+  auto& large = Add(2, 5000);
   Add(3, 100);
   EXPECT_THAT(fed_, ElementsAre(1));
-  feed_.Remove(small);
+  small.reset();
   Pass(absl::ZeroDuration());
   EXPECT_THAT(fed_, ElementsAre(1, 2));
-  feed_.Remove(large);
+  large.reset();
   Pass(absl::ZeroDuration());
   EXPECT_THAT(fed_, ElementsAre(1, 2, 3));
 }
 
 TEST_F(RequestFeedTest, WhoGivesUpLeavesItsPlace) {
-  const auto first = Add(1, 900);
-  const auto second = Add(2, 900);
-  feed_.Remove(second);
+  auto& first = Add(1, 900);
+  auto& second = Add(2, 900);
+  second.reset();
   EXPECT_EQ(feed_.waiting(), 0u);
-  feed_.Remove(first);
+  first.reset();
   Pass(kRequestFeedInterval);
   EXPECT_THAT(fed_, ElementsAre(1));
 }

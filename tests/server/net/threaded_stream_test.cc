@@ -156,7 +156,7 @@ TEST_F(ThreadedStreamTest, AClientThatDoesNotReadHoldsTheWriterBack) {
 
 TEST_F(ThreadedStreamTest, OutputCrossesInShortPiecesWhileRepliesAreOverTheirShare) {
   Open(NewSocketStream(ours_));
-  memory_.unread_bytes = memory_.replies_bytes_max + 1;
+  memory_.unread_text.Set(static_cast<size_t>(memory_.replies_bytes_max + 1));
   const std::string all = Scrambled(1 << 20);
   OutputBuffer output;
   output.Append(all);

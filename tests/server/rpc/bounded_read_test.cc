@@ -52,7 +52,7 @@ class BoundedReadTest : public AuthServiceTest {
   }
 
   void LeaveUnread(int64_t mebibytes) {
-    member_.clients.unread_bytes = mebibytes << 20;
+    member_.clients.unread_text.Set(static_cast<size_t>(mebibytes << 20));
     member_.clock.AdvanceBy(kReadGateInterval);
   }
   // The request waits while clients hold all memory, and has read little by then.
@@ -207,14 +207,14 @@ TEST_F(BoundedReadTest, ValuesThatAreReadDoNotOutrunEviction) {
 
 TEST_F(BoundedReadTest, BackupsTakeTurns) {
   const std::vector stalled = {Backup(/*reads=*/false), Backup(/*reads=*/false)};
-  member_.clock.AdvanceBy(absl::Seconds(2 * kBackupStallSecondsMax));
+  member_.clock.AdvanceBy(absl::Seconds(2 * rpc::kBackupStallSecondsMax));
   EXPECT_FALSE(stalled[0]->status.has_value());
   backend_->reads = 0;
   const auto third = Backup(/*reads=*/true);
   EXPECT_EQ(backend_->reads, 0);
   EXPECT_EQ(BackupBytes(), 2 * kBackupBytes);
 
-  member_.clock.AdvanceBy(absl::Seconds(kBackupStallSecondsMax));
+  member_.clock.AdvanceBy(absl::Seconds(rpc::kBackupStallSecondsMax));
   EXPECT_EQ(third->status, absl::OkStatus());
   ASSERT_TRUE(stalled[0]->status.has_value());
   EXPECT_EQ(stalled[0]->status->code(), absl::StatusCode::kResourceExhausted);

@@ -1,6 +1,6 @@
 // Reads that must hold up nobody: what they may take, and that long records cost them nothing.
 
-#include "mvcc/store/memory_reads.h"
+#include "mvcc/store/read_budget.h"
 
 #include <gtest/gtest.h>
 
@@ -15,7 +15,7 @@ namespace {
 
 const RangeOptions kAll = {.key = kZeroByte, .range_end = kZeroByte};
 
-class MemoryReadsTest : public StoreFixture {
+class ReadBudgetTest : public StoreFixture {
  protected:
   void Fill(int keys, size_t value_bytes) {
     InTxn([&](WriteTxn& txn) {
@@ -26,25 +26,25 @@ class MemoryReadsTest : public StoreFixture {
   }
 };
 
-TEST_F(MemoryReadsTest, TheTimeIsForKeysAndForCopiedBytes) {
+TEST_F(ReadBudgetTest, TheTimeIsForKeysAndForCopiedBytes) {
   Fill(3000, 2000);
   base::Reply kvs;
-  MemoryReads memory;
-  EXPECT_FALSE(store_->Range(kAll, &kvs, &memory).ok());
-  EXPECT_TRUE(memory.too_long());
-  EXPECT_LT(memory.spent(), 2 * MemoryReads::kNanosecondsMax);
+  auto budget = ReadBudget::OfOneTurn();
+  EXPECT_FALSE(store_->Range(kAll, &kvs, &budget).ok());
+  EXPECT_EQ(budget.lack(), ReadBudget::Lack::kTime);
+  EXPECT_LT(budget.spent(), 2 * ReadBudget::kTurnNanoseconds);
   // One key always has time.
-  EXPECT_TRUE(store_->Range({.key = "k100007"}, &kvs, &memory).ok());
+  EXPECT_TRUE(store_->Range({.key = "k100007"}, &kvs, &budget).ok());
   // It bounds only the reads that are given it.
   EXPECT_TRUE(store_->Range(kAll, &kvs).ok());
 }
 
-TEST_F(MemoryReadsTest, LongRecordsAreSharedWithTheStore) {
+TEST_F(ReadBudgetTest, LongRecordsAreSharedWithTheStore) {
   Fill(500, 10'000);
   base::Reply kvs;
-  MemoryReads memory;
-  ASSERT_TRUE(store_->Range(kAll, &kvs, &memory).ok());
-  EXPECT_FALSE(memory.missed());
+  auto budget = ReadBudget::OfOneTurn();
+  ASSERT_TRUE(store_->Range(kAll, &kvs, &budget).ok());
+  EXPECT_EQ(budget.lack(), ReadBudget::Lack::kNothing);
   ASSERT_EQ(kvs.records().size(), 500u);
   EXPECT_LT(kvs.text().size(), 5000u);
   base::Reply again;
@@ -55,7 +55,7 @@ TEST_F(MemoryReadsTest, LongRecordsAreSharedWithTheStore) {
   EXPECT_EQ(DecodePairs(kvs).size(), 500u);
 }
 
-TEST_F(MemoryReadsTest, ShortRecordsAreCopiedInPieces) {
+TEST_F(ReadBudgetTest, ShortRecordsAreCopiedInPieces) {
   Fill(6000, 1000);
   for (const bool keys_only : {false, true}) {
     RangeOptions options = kAll;
@@ -74,17 +74,38 @@ TEST_F(MemoryReadsTest, ShortRecordsAreCopiedInPieces) {
   }
 }
 
-TEST_F(MemoryReadsTest, SortedListsTakeLonger) {
+TEST_F(ReadBudgetTest, RangesShareItsBytesAndItTellsWhatTheyNeed) {
+  Fill(10, 1000);
+  base::Reply first, second;
+  ReadBudget budget({.bytes = 15'000});
+  ASSERT_TRUE(store_->Range(kAll, &first, &budget).ok());
+  EXPECT_EQ(budget.bytes_left(), 15'000 - first.size());
+  EXPECT_FALSE(store_->Range(kAll, &second, &budget).ok());
+  EXPECT_EQ(budget.lack(), ReadBudget::Lack::kBytes);
+  EXPECT_EQ(budget.bytes_needed(), 2 * first.size());
+}
+
+TEST_F(ReadBudgetTest, TheLoopDoesNotReadThePastFromDisk) {
+  Fill(1, 10);
+  const RangeOptions past = {.key = "k100000", .revision = store_->revision()};
+  Fill(1, 20);
+  base::Reply kvs;
+  ReadBudget budget({.nanoseconds = 0});
+  EXPECT_FALSE(store_->Range(past, &kvs, &budget).ok());
+  EXPECT_EQ(budget.lack(), ReadBudget::Lack::kDisk);
+}
+
+TEST_F(ReadBudgetTest, SortedListsTakeLonger) {
   Fill(3000, 10);
   RangeOptions sorted = kAll;
   sorted.sort_target = SortTarget::kMod;
   sorted.sort_order = SortOrder::kDescend;
   base::Reply kvs;
-  MemoryReads plain;
+  auto plain = ReadBudget::OfOneTurn();
   EXPECT_TRUE(store_->Range(kAll, &kvs, &plain).ok());
-  MemoryReads memory;
-  EXPECT_FALSE(store_->NewReadTxn().Within(&memory).Range(sorted, &kvs).ok());
-  EXPECT_TRUE(memory.too_long());
+  auto budget = ReadBudget::OfOneTurn();
+  EXPECT_FALSE(store_->NewReadTxn().Within(&budget).Range(sorted, &kvs).ok());
+  EXPECT_EQ(budget.lack(), ReadBudget::Lack::kTime);
 }
 
 }  // namespace

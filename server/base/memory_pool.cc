@@ -1,0 +1,34 @@
+#include "server/base/memory_pool.h"
+
+namespace etcdd::base {
+
+void MemoryQueue::LetIn(absl::FunctionRef<bool(uint64_t bytes)> fits) {
+  // A call from within a turn leaves the rest to this loop, so that the stack does not grow.
+  if (std::exchange(letting_in_, true)) return;
+  while (!waiting_.empty() && fits(waiting_.front().bytes)) {
+    Waiter next = TakeFirst();
+    next.turn(Pass{passes_, Reservation(passes_.get(), next.bytes)});
+  }
+  letting_in_ = false;
+}
+
+std::list<MemoryQueue::Waiter> MemoryQueue::TakeGuesses() {
+  std::list<Waiter> guesses;
+  for (auto next = waiting_.begin(); next != waiting_.end();) {
+    const Place place = next++;
+    if (place->is_guess) guesses.splice(guesses.end(), waiting_, place);
+  }
+  return guesses;
+}
+
+void MemoryQueue::RefuseAll(const absl::Status& status) {
+  while (!waiting_.empty()) TakeFirst().turn(status);
+}
+
+MemoryQueue::Waiter MemoryQueue::TakeFirst() {
+  Waiter first = std::move(waiting_.front());
+  waiting_.pop_front();
+  return first;
+}
+
+}  // namespace etcdd::base

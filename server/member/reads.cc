@@ -194,7 +194,8 @@ void Reads::DoRange(const apply::RangeView& range, Done done) {
     if (took > parts_.options->warning_apply_duration) LogSlowRange(options, took);
     return reply;
   };
-  Run(plan, read, [&] { return GuessBytes(options); }, std::move(done));
+  Run(
+      plan, read, [&] { return GuessBytes(options); }, std::move(done));
 }
 
 void Reads::ReadPage(mvcc::RangeOptions options, const std::atomic<bool>* cancelled,
@@ -214,7 +215,8 @@ void Reads::ReadPage(mvcc::RangeOptions options, const std::atomic<bool>* cancel
     plan.length = ReadGate::Length::kKnown;
     bytes = std::min(bytes, WithMargin(bytes_expected));
   }
-  Run(plan, read, [bytes] { return bytes; },
+  Run(
+      plan, read, [bytes] { return bytes; },
       [result, done = std::move(done)](const absl::Status& status, base::Reply kvs) mutable {
         if (!status.ok()) return done(status, {});
         done(std::move(*result), std::move(kvs));
@@ -257,6 +259,9 @@ absl::StatusOr<base::Reply> Reads::ReadTxn(const etcdserverpb::TxnRequest& reque
     reply.Reserve(body.records().size(), body.text().size() + kHeaderBytesMax);
     apply::AppendHeader(identity_, txn.revision(), raft_term, &reply.text());
     reply.Append(std::move(body));
+    // What is around the pairs counts too: a Txn may have many responses.
+    const uint64_t pair_bytes = budget->limits().bytes - budget->bytes_left();
+    ETCDD_RETURN_IF_ERROR(budget->Take(reply.size() - pair_bytes));
     parts_.metrics->ranges.Add(counts.ranges);
     return reply;
   }
@@ -267,12 +272,13 @@ void Reads::DoReadOnlyTxn(const TxnToRead& txn, Done done) {
     return done(absl::CancelledError("context canceled"), {});
   }
   const etcdserverpb::TxnRequest* const request = txn.request;
-  const bool is_long = apply::IsLongRead(*request, parts_.options->short_range_keys_max,
-                                         parts_.store->NewReadTxn());
+  const bool is_long =
+      apply::IsLongRead(*request, parts_.options->short_range_keys_max, parts_.store->NewReadTxn());
   const auto read = [this, request](mvcc::ReadBudget* budget, uint64_t raft_term) {
     return ReadTxn(*request, budget, raft_term);
   };
-  Run({parts_.process->txn_reader, is_long, parts_.gate->Room(), txn.cancelled}, read,
+  Run(
+      {parts_.process->txn_reader, is_long, parts_.gate->Room(), txn.cancelled}, read,
       [&] { return GuessBytes(*request); }, std::move(done));
 }
 

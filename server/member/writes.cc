@@ -117,12 +117,15 @@ ProposalId Writes::SizeDeletion(const Change& change, Done done) {
   }
   if (least.bytes() > RoomFor(least)) return Propose(change, least, std::move(done));
   auto held = std::make_unique<HeldChange>(change, std::move(done));
-  const auto measure = [txn = &held->txn, store = parts_.store] { return MeasureDeletion(*txn, *store); };
-  base::Offload(parts_.reader, measure, parts_.strand,
-                [this, alive = lifetime_.token(), held = std::move(held)](const Deletion& deletion) {
-                  if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
-                  Propose(held->change(), deletion, std::move(held->done));
-                });
+  const auto measure = [txn = &held->txn, store = parts_.store] {
+    return MeasureDeletion(*txn, *store);
+  };
+  base::Offload(
+      parts_.reader, measure, parts_.strand,
+      [this, alive = lifetime_.token(), held = std::move(held)](const Deletion& deletion) {
+        if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
+        Propose(held->change(), deletion, std::move(held->done));
+      });
   return 0;
 }
 
@@ -161,7 +164,8 @@ uint64_t Writes::RoomFor(const Deletion& deletion) const {
   const bool few = static_cast<int64_t>(deletion.keys) <= options_.small_deletion_keys;
   if (few && deletion.bytes() <= parts_.memory->apply_bytes_max) return kAlwaysFits;
   const uint64_t usable = UsableBytes(parts_.memory->limit_bytes);
-  return usable - std::min(usable, parts_.process_bytes() + static_cast<uint64_t>(deleting_.bytes()));
+  return usable -
+         std::min(usable, parts_.process_bytes() + static_cast<uint64_t>(deleting_.bytes()));
 }
 
 absl::Status Writes::AdmitDeletion(const Deletion& deletion, Done* done) {
@@ -169,9 +173,11 @@ absl::Status Writes::AdmitDeletion(const Deletion& deletion, Done* done) {
   if (free_bytes == kAlwaysFits) return absl::OkStatus();
   absl::Status room = IndexGuard::CheckDeletion(deletion, free_bytes);
   if (!room.ok()) return room;
-  *done = [reserved = base::Reservation(&deleting_, deletion.bytes() / kPartLeftByDeletion),
-           then = std::move(*done)](absl::Status status, base::Reply reply) mutable {
-    reserved.Set(0);
+  const auto bytes = static_cast<int64_t>(deletion.bytes() / kPartLeftByDeletion);
+  // No Reservation: raft may hold a reply back until after this object is gone.
+  deleting_.Add(bytes);
+  *done = [this, bytes, then = std::move(*done)](absl::Status status, base::Reply reply) mutable {
+    deleting_.Add(-bytes);
     then(std::move(status), std::move(reply));
   };
   return absl::OkStatus();

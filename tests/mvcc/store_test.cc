@@ -182,13 +182,11 @@ TEST_F(StoreTest, Kv025AFewOfManyAreTheFirstOfAllInOrder) {
 
 TEST_F(StoreTest, Kv031Kv032PutErrorsUseNoRevision) {
   InTxn([](WriteTxn& txn) {
-    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_value = true}),
-                           ErrorId::kKeyNotFound));
-    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_lease = true}),
-                           ErrorId::kKeyNotFound));
+    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_value = true}), ErrorId::kKeyNotFound));
+    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_lease = true}), ErrorId::kKeyNotFound));
     // The lease comes first.
-    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.lease = 9, .ignore_value = true}),
-                           ErrorId::kLeaseNotFound));
+    EXPECT_TRUE(
+        IsApiError(txn.Put("a", "", {.lease = 9, .ignore_value = true}), ErrorId::kLeaseNotFound));
     EXPECT_FALSE(txn.changed());
   });
   EXPECT_EQ(store_->revision(), 1);
@@ -208,8 +206,7 @@ TEST_F(StoreTest, Kv049IgnoreFlagOfAKeyJustDeletedIsAnError) {
   Put("a", "1");
   InTxn([](WriteTxn& txn) {
     txn.DeleteRange("a", kZeroByte);
-    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_value = true}),
-                           ErrorId::kKeyNotFound));
+    EXPECT_TRUE(IsApiError(txn.Put("a", "", {.ignore_value = true}), ErrorId::kKeyNotFound));
   });
 }
 

@@ -97,7 +97,8 @@ TEST_F(WriteTxnTest, RangesLeftForLaterAnswerTheSame) {
       fill.add_success()->mutable_request_put()->set_key("k" + std::to_string(i));
     }
     ASSERT_TRUE(Run(fill, nullptr).ok());
-    apply::TxnAnswer answer(apply::PairsOfChange(may_leave ? std::optional(kKeysMax) : std::nullopt));
+    apply::TxnAnswer answer(
+        apply::PairsOfChange(may_leave ? std::optional(kKeysMax) : std::nullopt));
     ASSERT_TRUE(Run(request, &answer).ok());
     EXPECT_EQ(answer.complete(), !may_leave);
     ASSERT_TRUE(Run("success { request_delete_range { key: 'k' range_end: 'l' } }", nullptr).ok());

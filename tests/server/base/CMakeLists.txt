@@ -19,6 +19,7 @@ etcdd_test(
     log_rotation_test.cc
     log_test.cc
     memory_file_test.cc
+    memory_pool_test.cc
     metrics_test.cc
     mutex_test.cc
     pausable_work_test.cc

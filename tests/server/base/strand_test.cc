@@ -9,6 +9,7 @@
 #include <string>
 #include <thread>
 #include <vector>
+
 #include "server/base/threads/thread_pool.h"
 
 namespace etcdd::base {

@@ -155,7 +155,8 @@ TEST(Http2StreamTest, HalfCloseBehindBlockedInputIsToldLast) {
 
 TEST(Http2StreamTest, QueuesAreSmallWhenClientsLeaveMuchUnread) {
   Http2Pair pair;
-  pair.server.memory.unread_text.Set(static_cast<size_t>(pair.server.memory.replies_bytes_max / 2 + 1));
+  pair.server.memory.unread_text.Set(
+      static_cast<size_t>(pair.server.memory.replies_bytes_max / 2 + 1));
   pair.client.Request(TestClient::GrpcHeaders("/test.Echo/Flood"), Framed("10000"), false);
   pair.Exchange();
   EXPECT_LT(pair.server.echo.flood_sent * 1024,

@@ -36,11 +36,11 @@ TEST(ConnectionMemoryTest, ANewcomerGetsItsPlaceWhenThereIsRoom) {
     EXPECT_FALSE(connection.HasReserve(201));
     // A room that shrinks below what is open leaves the reserve.
     all.open_bytes_max = 80;
-    reserve.request_bytes = 4;
+    reserve.requests.Set(4);
     EXPECT_TRUE(connection.HasReserve(6));
     EXPECT_FALSE(connection.HasReserve(7));
     EXPECT_TRUE(connection.MayKeepOutput(kShortHeadBytesMax + 1));
-    reserve.output_bytes = 11;
+    reserve.output.Set(11);
     EXPECT_FALSE(connection.MayKeepOutput(kShortHeadBytesMax + 1));
   }
   EXPECT_EQ(all.open.bytes(), 0);

@@ -9,8 +9,9 @@ set_property(GLOBAL PROPERTY GLOBAL_DEPENDS_NO_CYCLES ON)
 
 find_program(CCACHE ccache)
 if(CCACHE)
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}
-      CCACHE_NOHASHDIR=1
+  # Clones share their results. DEPEND: a miss does not run the preprocessor an extra time.
+  set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
+      CCACHE_DEPEND=1 CCACHE_PCH_EXTSUM=1
       CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime ${CCACHE})
 endif()
 
@@ -20,20 +21,14 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   add_compile_options(-msse4.2)
 endif()
 
-set(ETCDD_SANITIZE "" CACHE STRING "Sanitizers to build with, for example address,undefined")
-if(ETCDD_SANITIZE)
-  add_compile_options(-fsanitize=${ETCDD_SANITIZE} -fno-omit-frame-pointer)
-  add_link_options(-fsanitize=${ETCDD_SANITIZE})
-  if(ETCDD_SANITIZE MATCHES "thread")
-    add_compile_options(-Wno-tsan)  # Asio's fence, which ThreadSanitizer does not model
-  endif()
-endif()
+include(cmake/sanitizers.cmake)
 
 find_package(Threads REQUIRED)
 find_package(Protobuf REQUIRED)
 find_package(absl REQUIRED)
 find_package(spdlog REQUIRED)
-find_package(Boost 1.81 REQUIRED)
+set(Boost_USE_STATIC_LIBS ON)  # Context is 6 KB: packages and images need no library for it
+find_package(Boost 1.81 REQUIRED COMPONENTS context)
 find_package(OpenSSL REQUIRED)
 find_package(PkgConfig REQUIRED)
 find_package(RocksDB REQUIRED)

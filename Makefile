@@ -52,7 +52,7 @@ help:
 	@echo 'make test-ecosystem  run Patroni, Go and Python clients, Prometheus on etcdd'
 	@echo 'make mutation  break raft/ rule by rule and see whether its tests notice'
 	@echo 'make bench     compare with Debian'"'"'s etcd (about 15 minutes)'
-	@echo 'make sanitize  the fast tests under ASan+UBSan and TSan'
+	@echo 'make sanitize  the fast tests under ASan and UBSan, real members under TSan'
 	@echo 'make fuzz      each parser under libFuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS)'
 	@echo 'make format    format the sources'
 
@@ -157,13 +157,14 @@ bench: release deps-test
 	tests/bench/lists.sh etcd=etcd etcdd=build/release/cmd/etcdd/etcdd
 	tests/bench/kubernetes_day.sh etcd=etcd etcdd=build/release/cmd/etcdd/etcdd
 
+# CMakePresets.json says what is built and run.
 sanitize: deps-test
 	@$(call configure,asan-ubsan)
 	cmake --build --preset asan-ubsan -j $(JOBS)
-	ctest --preset asan-ubsan
+	@$(REPORT) asan-ubsan '-j $(JOBS)'
 	@$(call configure,tsan)
 	cmake --build --preset tsan -j $(JOBS)
-	ctest --preset tsan
+	@$(REPORT) tsan '-j $(JOBS)'
 
 fuzz: deps-test
 	@$(call configure,fuzz)

@@ -72,6 +72,9 @@ function(etcdd_binary)
   endif()
 endfunction()
 
+# The programs that the tests with the label `fast` run.
+add_custom_target(fast_tests)
+
 # etcdd_test(NAME <target> SOURCES ... DEPENDS ... [LABELS ...] [TIMEOUT seconds])
 # A GoogleTest binary with gtest's own main, run by ctest as one test.
 function(etcdd_test)
@@ -81,6 +84,7 @@ function(etcdd_test)
   add_test(NAME ${ARG_NAME} COMMAND ${ARG_NAME} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
   if(NOT ARG_LABELS)
     set(ARG_LABELS fast)
+    add_dependencies(fast_tests ${ARG_NAME})
   endif()
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)

@@ -8,6 +8,24 @@ set(precompiled
     <string_view> <utility> <vector>
     <absl/container/flat_hash_map.h> <absl/functional/any_invocable.h> <absl/status/status.h>
     <absl/status/statusor.h> <absl/strings/str_cat.h> <absl/time/time.h> <absl/types/span.h>)
+# Without optimisation, reading headers is most of the work, and clang loads only what it needs.
+option(ETCDD_PRECOMPILED_MORE "Precompile headers that only some sources include, too" OFF)
+if(ETCDD_PRECOMPILED_MORE)
+  list(APPEND precompiled
+       <atomic> <chrono> <filesystem> <fstream> <future> <iostream> <list> <random> <thread>
+       <absl/container/btree_map.h> <absl/container/flat_hash_set.h> <absl/strings/str_format.h>
+       <absl/strings/str_join.h> <absl/strings/str_replace.h> <absl/strings/str_split.h>
+       <absl/synchronization/mutex.h> <google/protobuf/generated_message_bases.h>
+       <google/protobuf/generated_message_reflection.h> <google/protobuf/message.h>
+       <google/protobuf/wire_format.h> <nlohmann/json.hpp>)
+endif()
+
+# clang's precompiled file holds absolute paths, so it differs between clones. For ccache to share
+# the objects all the same, the option has a form whose path it rewrites, and a .sum file stands for
+# the content. The headers in it still count: clang lists them as dependencies of each object.
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -include-pch <PCH_FILE>)
+endif()
 
 # etcdd_precompile(<target> [TEST]): the target shares the precompiled headers, those of tests too.
 function(etcdd_precompile target)
@@ -25,6 +43,7 @@ function(etcdd_precompile target)
     add_library(${name} OBJECT ${CMAKE_BINARY_DIR}/${name}.cc)
     target_compile_options(${name} PRIVATE ${ETCDD_WARNINGS})
     target_precompile_headers(${name} PRIVATE ${headers})
+    file(CONFIGURE OUTPUT CMakeFiles/${name}.dir/cmake_pch.hxx.pch.sum CONTENT "${headers}")
     if(name STREQUAL etcdd_precompiled_test)
       target_link_libraries(${name} PRIVATE GTest::gmock GTest::gtest)  # for what they define
     endif()

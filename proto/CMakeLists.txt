@@ -26,6 +26,9 @@ add_library(etcdd_proto STATIC ${message_sources})
 target_include_directories(etcdd_proto SYSTEM PUBLIC ${gen})
 target_link_libraries(etcdd_proto PUBLIC protobuf::libprotobuf Threads::Threads)
 target_compile_options(etcdd_proto PRIVATE -w)
+if(ETCDD_PRECOMPILED_MORE)
+  etcdd_precompile(etcdd_proto)
+endif()
 
 # Whoever has the messages has their parser.
 add_library(etcdd_proto_parse STATIC parse.cc)
@@ -46,3 +49,6 @@ add_library(etcdd_stubs STATIC ${gen}/proto/rpc.grpc.pb.cc)
 # By name: gRPC's own package for CMake adds definitions that void our precompiled headers.
 target_link_libraries(etcdd_stubs PUBLIC etcdd_proto grpc++ grpc gpr absl::synchronization)
 target_compile_options(etcdd_stubs PRIVATE -w -O1 -g0)
+if(ETCDD_SANITIZE)
+  target_compile_options(etcdd_stubs PRIVATE -O0)
+endif()

@@ -71,6 +71,7 @@ etcdd_library(
     prometheus-cpp::core
     Threads::Threads
   PRIVATE_DEPENDS
+    Boost::context
     spdlog::spdlog
     ZLIB::ZLIB)
 

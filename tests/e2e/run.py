@@ -13,6 +13,8 @@ import sys
 import unittest
 from pathlib import Path
 
+from harness import sanitizers
+
 HERE = Path(__file__).resolve().parent
 BUILD = HERE.parents[1] / "build" / "dev"
 
@@ -51,7 +53,8 @@ def main():
     sys.path[:1] = [str(script.resolve().parent), str(HERE / "harness")]
     sys.argv = sys.argv[1:]
     unittest.TextTestRunner.resultclass = Result
-    runpy.run_path(str(script.resolve()), run_name="__main__")
+    with sanitizers.reports_fail():
+        runpy.run_path(str(script.resolve()), run_name="__main__")
 
 
 if __name__ == "__main__":

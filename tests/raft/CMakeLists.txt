@@ -1,6 +1,7 @@
 # Targets of tests/raft/.
-# Its files have helpers of the same names.
-set(ETCDD_JOINED OFF)
+# These two have helpers of the same names as other files.
+set_source_files_properties(election_scenario_test.cc leader_scenario_test.cc
+                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 etcdd_test(
   NAME raft_test
   SOURCES

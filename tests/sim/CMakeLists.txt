@@ -1,5 +1,4 @@
 # The deterministic simulator; see README.md.
-set(ETCDD_JOINED OFF)  # its files have helpers of the same names
 etcdd_library(
   NAME etcdd_sim_cluster
   SOURCES
@@ -14,7 +13,6 @@ etcdd_library(
     client.cc
     client_requests.cc
     convergence.cc
-    fiber.cc
     health_log.cc
     history.cc
     kv_checker.cc
@@ -52,7 +50,6 @@ etcdd_library(
     chaos.h
     client.h
     convergence.h
-    fiber.h
     health_log.h
     history.h
     kv_checker.h
@@ -121,11 +118,12 @@ etcdd_test(NAME sim_scenarios_test
 
 # Each seed is 45 simulated seconds.
 set(seeds --seeds=1000 --check-probes)
-if(CMAKE_CROSSCOMPILING)
-  set(seeds --seeds=20)  # qemu is slow
+if(CMAKE_CROSSCOMPILING OR ETCDD_SANITIZE)
+  set(seeds --seeds=20)  # qemu is slow, and so is code that is not optimised
 endif()
 add_test(NAME sim_seeds COMMAND etcdd_sim --seed=1 ${seeds} --jobs=2)
 set_tests_properties(sim_seeds PROPERTIES LABELS fast TIMEOUT 900 PROCESSORS 2)
+add_dependencies(fast_tests etcdd_sim)
 
 # The same seeds must find each fault of server/base/planted_fault.h, and name it as what it is.
 function(etcdd_planted_fault name finding)

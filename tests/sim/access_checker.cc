@@ -14,7 +14,7 @@
 namespace etcdd::sim {
 namespace {
 
-constexpr size_t kTextsMax = 10;
+constexpr size_t kAccessTextsMax = 10;
 // A JWT tells its end in whole seconds, and the members' clocks drift.
 constexpr absl::Duration kExpirySlack = absl::Seconds(2);
 
@@ -58,7 +58,7 @@ class AccessChecker {
 
  private:
   void Fail(const std::string& what, const std::string& request, Steps steps) {
-    if (texts_.size() >= kTextsMax) return;
+    if (texts_.size() >= kAccessTextsMax) return;
     std::string text = absl::StrCat(what, ": ", request);
     Any(steps, [&text](uint64_t step, const AuthState& state) {
       absl::StrAppend(&text, "\n  step ", step, ": ", state.Describe());

@@ -13,7 +13,6 @@ namespace etcdd::sim {
 namespace {
 
 using authpb::Permission;
-using Kind = AuthChange::Kind;
 
 // The first key behind the span. No key of the simulator begins with this byte.
 std::string EndOf(const KeySpan& span) {
@@ -27,6 +26,7 @@ std::string DescribePermission(const KeySpan& span, Permission::Type type) {
 }
 
 bool ChangeUser(const AuthChange& change, const std::string& hash, AuthState* state) {
+  using Kind = AuthChange::Kind;
   if (change.kind == Kind::kUserAdd) {
     return state->users.emplace(change.user, AuthState::User{hash, {}}).second;
   }
@@ -49,6 +49,7 @@ bool ChangeUser(const AuthChange& change, const std::string& hash, AuthState* st
 }
 
 bool ChangeRole(const AuthChange& change, AuthState* state) {
+  using Kind = AuthChange::Kind;
   if (change.kind == Kind::kRoleAdd) return state->roles.try_emplace(change.role).second;
   const auto role = state->roles.find(change.role);
   if (role == state->roles.end()) return false;
@@ -125,6 +126,7 @@ bool AuthState::May(const std::string& user, Permission::Type type, const KeySpa
 }
 
 std::optional<AuthState> AuthState::After(const AuthChange& change, const std::string& hash) const {
+  using Kind = AuthChange::Kind;
   AuthState next = *this;
   bool taken = true;
   switch (change.kind) {

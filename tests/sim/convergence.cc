@@ -44,7 +44,7 @@ std::string DumpMeta(const mvcc::View& view) {
 }
 
 template <typename Make>
-std::string Compare(SimCluster& cluster, const char* what, Make make) {
+std::string Difference(SimCluster& cluster, const char* what, Make make) {
   const std::vector<SimMember*> members = cluster.Active();
   SimMember* const first = members.front();
   const std::string wanted = make(*first);
@@ -95,18 +95,18 @@ std::string FindDifference(SimCluster& cluster) {
   for (const Bucket bucket : mvcc::ReplicatedBuckets()) {
     if (bucket == Bucket::kKey) continue;  // FindHashDifference
     const std::string name(mvcc::BucketName(bucket));
-    text = Compare(cluster, name.c_str(), [bucket](SimMember& member) {
+    text = Difference(cluster, name.c_str(), [bucket](SimMember& member) {
       const auto view = member.server().store().backend()->NewView();
       return bucket == Bucket::kMeta ? DumpMeta(*view) : DumpBucket(*view, bucket);
     });
     if (!text.empty()) return text;
   }
-  text = Compare(cluster, "revision", [](SimMember& member) {
+  text = Difference(cluster, "revision", [](SimMember& member) {
     return absl::StrCat(member.server().store().revision(), " compacted at ",
                         member.server().store().compact_revision());
   });
   if (!text.empty()) return text;
-  return Compare(cluster, "leases", [](SimMember& member) {
+  return Difference(cluster, "leases", [](SimMember& member) {
     // Ordered by what is left of them, which each member sees differently.
     std::vector<int64_t> ids = member.server().leases().List();
     std::sort(ids.begin(), ids.end());

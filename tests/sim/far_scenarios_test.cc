@@ -11,7 +11,7 @@ namespace {
 constexpr Distance kOverseas{absl::Milliseconds(350), absl::Milliseconds(3500)};
 constexpr Distance kFarthest{absl::Seconds(2), absl::Seconds(10)};
 
-void SmallLogs(MemberSettings* settings) {
+void TinyLogs(MemberSettings* settings) {
   settings->flags.snapshot_count_entries = 10;
   settings->flags.snapshot_catchup_entries = 2;
 }
@@ -80,7 +80,7 @@ TEST_F(FarScenario, MembersLearnEachOthersVersions) {
 }
 
 TEST_F(FarScenario, MemberJoinsAndGetsAnImage) {
-  StartFar(3, kFarthest, SmallLogs);
+  StartFar(3, kFarthest, TinyLogs);
   PutMany(Leader(), 30);
   SimMember* const joined = Grow(/*is_learner=*/true);
   ASSERT_TRUE(CatchesUp(joined));
@@ -91,7 +91,7 @@ TEST_F(FarScenario, MemberJoinsAndGetsAnImage) {
 }
 
 TEST_F(FarScenario, DamagedMembersAreRepaired) {
-  StartFar(3, kFarthest, SmallLogs);
+  StartFar(3, kFarthest, TinyLogs);
   PutMany(Leader(), 30);
   SimMember* const damaged = Follower();
   Crash(damaged);
@@ -108,7 +108,7 @@ TEST_F(FarScenario, DamagedMembersAreRepaired) {
 }
 
 TEST_F(FarScenario, LongestElectionTimeoutWithSlowDisks) {
-  StartFar(3, {absl::Seconds(2), absl::Seconds(50)}, SmallLogs);
+  StartFar(3, {absl::Seconds(2), absl::Seconds(50)}, TinyLogs);
   for (int i = 0; i < 3; ++i) SlowDisk(&member(i), absl::Seconds(2));
   JudgeProgress();
   StartClients();

@@ -93,17 +93,17 @@ class LeaseScenario : public Scenario {
 
   // Ids from `first` on, without clients: the checkers' time grows with the history.
   void GrantMany(int64_t first, int64_t count, int64_t ttl_seconds) {
-    constexpr int64_t kAtOnce = 1000;
+    constexpr int64_t kTogether = 1000;
     SimMember* const leader = Leader();
     const size_t before = leader->server().lessor().size();
-    for (int64_t done = 0; done < count; done += kAtOnce) {
+    for (int64_t done = 0; done < count; done += kTogether) {
       leader->strand().Post([=] {
-        for (int64_t id = first + done; id < first + done + kAtOnce; ++id) {
+        for (int64_t id = first + done; id < first + done + kTogether; ++id) {
           leader->server().leases().Grant(id, ttl_seconds,
                                           [](const absl::Status&, const base::Reply&) {});
         }
       });
-      const size_t wanted = before + static_cast<size_t>(done + kAtOnce);
+      const size_t wanted = before + static_cast<size_t>(done + kTogether);
       ASSERT_TRUE(RunUntil(Seconds(5), [&] { return leader->server().lessor().size() == wanted; }));
     }
   }

@@ -10,7 +10,7 @@
 namespace etcdd::sim {
 namespace {
 
-constexpr size_t kTextsMax = 10;
+constexpr size_t kLockTextsMax = 10;
 
 bool Enters(const Operation& operation) {
   return operation.kind == OperationKind::kLock || operation.kind == OperationKind::kCampaign;
@@ -54,7 +54,8 @@ class LockChecker {
 
  private:
   void Fail(const std::string& what, const Operation& operation) {
-    if (texts_.size() < kTextsMax) texts_.push_back(absl::StrCat(what, ": ", operation.Describe()));
+    if (texts_.size() < kLockTextsMax)
+      texts_.push_back(absl::StrCat(what, ": ", operation.Describe()));
   }
 
   void CheckOperation(const Operation& operation) {
@@ -123,7 +124,7 @@ class LockChecker {
     }
     if (!askers.empty()) {
       facts_->askers[revision] = std::move(askers);
-    } else if (texts_.size() < kTextsMax) {
+    } else if (texts_.size() < kLockTextsMax) {
       texts_.push_back(absl::StrCat("nobody asked for revision ", revision, ": ",
                                     Describe(model_.events(revision))));
     }

@@ -45,11 +45,11 @@ TEST_F(MajorityScenario, WithoutAMajorityOnlyLocalReadsAreServed) {
   EXPECT_EQ(Await(waited, absl::Milliseconds(500)).result, Result::kPending);
   EXPECT_EQ(Await(waited, absl::Seconds(4)).error, kNoLeader);
 
-  constexpr absl::Duration kAtOnce = absl::Milliseconds(50);
-  EXPECT_EQ(Await(Begin(left, Client::Put("k", "later")), kAtOnce).error, kNoLeader);
-  EXPECT_EQ(Await(Begin(left, Client::Read("k", "", /*serializable=*/false)), kAtOnce).error,
+  constexpr absl::Duration kNoWait = absl::Milliseconds(50);
+  EXPECT_EQ(Await(Begin(left, Client::Put("k", "later")), kNoWait).error, kNoLeader);
+  EXPECT_EQ(Await(Begin(left, Client::Read("k", "", /*serializable=*/false)), kNoWait).error,
             kNoLeader);
-  EXPECT_EQ(Await(Begin(left, Client::Read("k", "", /*serializable=*/true)), kAtOnce).result,
+  EXPECT_EQ(Await(Begin(left, Client::Read("k", "", /*serializable=*/true)), kNoWait).result,
             Result::kOk);
   Finish();
 }

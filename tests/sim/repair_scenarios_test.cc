@@ -10,11 +10,6 @@
 namespace etcdd::sim {
 namespace {
 
-void SmallLogs(MemberSettings* settings) {
-  settings->flags.snapshot_count_entries = 20;
-  settings->flags.snapshot_catchup_entries = 5;
-}
-
 class RepairScenario : public Scenario {
  protected:
   // The member serves again, and nothing of the repair is left to do.

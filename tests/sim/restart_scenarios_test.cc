@@ -9,11 +9,6 @@
 namespace etcdd::sim {
 namespace {
 
-void SmallLogs(MemberSettings* settings) {
-  settings->flags.snapshot_count_entries = 20;
-  settings->flags.snapshot_catchup_entries = 5;
-}
-
 // Issue 2746, with five members and with three: who joins after a removal that only images and
 // backends remember must not meet the removed member again.
 TEST_F(Scenario, Issue2746JoiningAfterARemovalAndASnapshot) {

@@ -13,6 +13,11 @@
 
 namespace etcdd::sim {
 
+inline void SmallLogs(MemberSettings* settings) {
+  settings->flags.snapshot_count_entries = 20;
+  settings->flags.snapshot_catchup_entries = 5;
+}
+
 class Scenario : public ::testing::Test {
  protected:
   static void SetUpTestSuite();

@@ -11,11 +11,6 @@
 namespace etcdd::sim {
 namespace {
 
-void SmallLogs(MemberSettings* settings) {
-  settings->flags.snapshot_count_entries = 20;
-  settings->flags.snapshot_catchup_entries = 5;
-}
-
 // --- Durability ---
 
 // A lone member acknowledged what its disk had not.

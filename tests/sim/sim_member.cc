@@ -123,16 +123,23 @@ void SimMember::Start() {
   config_.auth_token = TokenFlag(settings_.requests);
   config_.auth_token_ttl = settings_.requests.token_ttl;
   killed_ = false;
-  process_.Start([this] { exit_ = Main(); });
+  ETCDD_CHECK(!alive());
+  process_.emplace([this](base::PausableWork& /*self*/) { exit_ = Main(); });
+  Resume();
   ReportExit();
 }
 
 void SimMember::Wake() {
   world_.strand->Post([this, wake = ++wakes_] {
     if (wake != wakes_) return;
-    process_.Resume();
+    Resume();
     ReportExit();
   });
+}
+
+void SimMember::Resume() {
+  ETCDD_CHECK(alive());
+  if (process_->Continue()) process_.reset();
 }
 
 void SimMember::ReportExit() {
@@ -145,7 +152,7 @@ void SimMember::ReportExit() {
 void SimMember::Kill() {
   disk_.Freeze();
   killed_ = true;
-  process_.Resume();
+  Resume();
   ETCDD_CHECK(!alive());
   ++wakes_;
 }
@@ -175,7 +182,7 @@ bool SimMember::has_damage_note() {
 // --- Within the process --------------------------------------------------------------------------
 
 bool SimMember::Block() {
-  if (!killed_) process_.Yield();
+  if (!killed_) process_->Pause();
   return !killed_;
 }
 

@@ -16,10 +16,10 @@
 #include "absl/status/status.h"
 #include "proto/rpc.pb.h"
 #include "server/base/random.h"
+#include "server/base/threads/pausable_work.h"
 #include "server/config/config.h"
 #include "server/healing/damage_note.h"
 #include "server/member/etcd_server.h"
-#include "tests/sim/fiber.h"
 #include "tests/sim/recorder.h"
 #include "tests/sim/request_side.h"
 #include "tests/sim/scheduler.h"
@@ -86,7 +86,7 @@ class SimMember {
   const std::vector<std::string>& peer_urls() const { return peer_urls_; }
   MemberSettings& settings() { return settings_; }
   // There is a process. It may wait for the others, or repair its files.
-  bool alive() const { return process_.active(); }
+  bool alive() const { return process_.has_value(); }
   // The process has a server.
   bool running() const { return server_ != nullptr; }
   bool paused() const { return paused_; }
@@ -128,6 +128,7 @@ class SimMember {
   absl::Status RunOnce(std::optional<healing::Damage>* damage);
   absl::StatusOr<server::DamagedPart> Repair(const healing::Damage& damage);
   void Serve(Run& run);
+  void Resume();
   void ReportExit();
   void Kill();
   void StartRecorder(int64_t from);
@@ -148,7 +149,7 @@ class SimMember {
   bool cut_torn_tail_ = false;
 
   // Of the process.
-  Fiber process_;
+  std::optional<base::PausableWork> process_;  // while it is alive
   server::Config config_;
   absl::Status exit_;
   uint64_t wakes_ = 0;  // counts, so that a wake-up that is late is dropped

@@ -10,9 +10,9 @@ namespace {
 using etcdserverpb::WatchCreateRequest;
 using etcdserverpb::WatchResponse;
 
-class Checker {
+class WatchChecker {
  public:
-  Checker(const WatchRun& run, const History& history, const EventLog& log)
+  WatchChecker(const WatchRun& run, const History& history, const EventLog& log)
       : run_(run), history_(history), log_(log) {
     for (const int filter : run.request.filters()) {
       no_put_ |= filter == WatchCreateRequest::NOPUT;
@@ -179,7 +179,7 @@ std::string WatchRun::Describe() const {
 
 std::vector<std::string> CheckWatch(const WatchRun& run, const History& history,
                                     const EventLog& log) {
-  return Checker(run, history, log).Run();
+  return WatchChecker(run, history, log).Run();
 }
 
 int64_t NextRevision(const WatchRun& run) {

@@ -1,117 +1,84 @@
 #include "server/base/threads/pausable_work.h"
 
-#include <sys/mman.h>
-#include <unistd.h>
-
-#include <bit>
-#include <cstdint>
+#include <boost/context/fiber.hpp>
+#include <boost/context/protected_fixedsize_stack.hpp>
+#include <cstddef>
+#include <memory>
 #include <utility>
 
-#include "server/base/check.h"
+#include "absl/base/config.h"
 
-#ifdef __SANITIZE_ADDRESS__
-#include <sanitizer/common_interface_defs.h>
-#endif
-#ifdef __SANITIZE_THREAD__
+#if defined(ABSL_HAVE_ADDRESS_SANITIZER)
+#include <sanitizer/asan_interface.h>
+#elif defined(ABSL_HAVE_THREAD_SANITIZER)
 #include <sanitizer/tsan_interface.h>
 #endif
 
 namespace etcdd::base {
-namespace {
 
-// As much as a thread has. Only what is used of it takes memory.
-constexpr size_t kStackBytes = 8 << 20;
+struct PausableWork::Fiber {
+  // As much as a thread has. Only what is used of it takes memory.
+  boost::context::protected_fixedsize_stack allocator{size_t{8} << 20};
+  boost::context::stack_context stack = allocator.allocate();  // the work's end frees it
+  boost::context::fiber work;                                  // empty while the work runs
+  boost::context::fiber owner;                                 // empty while the owner runs
 
-size_t GuardBytes() { return static_cast<size_t>(getpagesize()); }
-
-}  // namespace
-
-PausableWork::PausableWork(Work work) : work_(std::move(work)) {
-  void* const memory = mmap(nullptr, GuardBytes() + kStackBytes, PROT_READ | PROT_WRITE,
-                            MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
-  ETCDD_CHECK(memory != MAP_FAILED && mprotect(memory, GuardBytes(), PROT_NONE) == 0);
-  stack_ = static_cast<char*>(memory) + GuardBytes();
-  ETCDD_CHECK(getcontext(&own_) == 0);
-  own_.uc_stack.ss_sp = stack_;
-  own_.uc_stack.ss_size = kStackBytes;
-  own_.uc_link = nullptr;  // it never returns
-  const auto address = std::bit_cast<uint64_t>(this);
-  makecontext(&own_, reinterpret_cast<void (*)()>(&PausableWork::Begin), 2,
-              static_cast<unsigned>(address >> 32), static_cast<unsigned>(address));
-  own_sanitized_.bottom = stack_;
-  own_sanitized_.size = kStackBytes;
-#ifdef __SANITIZE_THREAD__
-  own_sanitized_.fiber = __tsan_create_fiber(0);
+  // Debian's Boost.Context does not tell sanitizers of a change of stacks, so the owner calls
+  // Announce before and after each turn. It is inlined: a call must end on the stack it began on.
+#if defined(ABSL_HAVE_ADDRESS_SANITIZER)
+  [[gnu::always_inline]] void Announce(bool ended) {
+    void* const resumed = std::exchange(other_frames, nullptr);
+    __sanitizer_start_switch_fiber(ended ? nullptr : &other_frames, other_bottom, other_size);
+    __sanitizer_finish_switch_fiber(resumed, &other_bottom, &other_size);
+  }
+  void* other_frames = nullptr;
+  const void* other_bottom = static_cast<char*>(stack.sp) - stack.size;
+  size_t other_size = stack.size;
+#elif defined(ABSL_HAVE_THREAD_SANITIZER)
+  [[gnu::always_inline]] void Announce(bool ended) {
+    __tsan_switch_to_fiber(std::exchange(other, __tsan_get_current_fiber()), 0);
+    if (ended) __tsan_destroy_fiber(other);
+  }
+  void* other = __tsan_create_fiber(0);
+#else
+  void Announce(bool /*ended*/) {}
 #endif
-}
+};
+
+PausableWork::PausableWork(Work work) : work_(std::move(work)), fiber_(std::make_unique<Fiber>()) {}
 
 PausableWork::~PausableWork() {
   abandoned_ = true;
   while (!Continue()) {
   }
-#ifdef __SANITIZE_THREAD__
-  __tsan_destroy_fiber(own_sanitized_.fiber);
-#endif
-  ETCDD_CHECK(munmap(stack_ - GuardBytes(), GuardBytes() + kStackBytes) == 0);
-}
-
-void PausableWork::Begin(unsigned high, unsigned low) {
-  auto* const self = std::bit_cast<PausableWork*>(uint64_t{high} << 32 | low);
-#ifdef __SANITIZE_ADDRESS__
-  Sanitized& owner = self->owner_sanitized_;
-  __sanitizer_finish_switch_fiber(nullptr, &owner.bottom, &owner.size);
-#endif
-  self->Run();
-}
-
-void PausableWork::Run() {
-  work_(*this);
-  work_ = nullptr;
-  ended_ = true;
-  Leave();
-}
-
-// The two sides of a turn: each returns when the other one is called.
-void PausableWork::Enter() {
-#ifdef __SANITIZE_ADDRESS__
-  __sanitizer_start_switch_fiber(&owner_sanitized_.fake_stack, own_sanitized_.bottom,
-                                 own_sanitized_.size);
-#endif
-#ifdef __SANITIZE_THREAD__
-  owner_sanitized_.fiber = __tsan_get_current_fiber();
-  __tsan_switch_to_fiber(own_sanitized_.fiber, 0);
-#endif
-  ETCDD_CHECK(swapcontext(&owner_, &own_) == 0);
-#ifdef __SANITIZE_ADDRESS__
-  __sanitizer_finish_switch_fiber(owner_sanitized_.fake_stack, nullptr, nullptr);
-#endif
-}
-
-void PausableWork::Leave() {
-#ifdef __SANITIZE_ADDRESS__
-  // Without a place to keep it the sanitizer's own stack is freed.
-  __sanitizer_start_switch_fiber(ended_ ? nullptr : &own_sanitized_.fake_stack,
-                                 owner_sanitized_.bottom, owner_sanitized_.size);
-#endif
-#ifdef __SANITIZE_THREAD__
-  __tsan_switch_to_fiber(owner_sanitized_.fiber, 0);
-#endif
-  ETCDD_CHECK(swapcontext(&own_, &owner_) == 0);
-#ifdef __SANITIZE_ADDRESS__
-  // Another thread may go on with it.
-  __sanitizer_finish_switch_fiber(own_sanitized_.fake_stack, &owner_sanitized_.bottom,
-                                  &owner_sanitized_.size);
-#endif
 }
 
 bool PausableWork::Continue() {
-  if (!ended_) Enter();
-  return ended_;
+  if (fiber_ == nullptr) return true;
+  Fiber& fiber = *fiber_;
+  fiber.Announce(false);
+  if (!fiber.work) {
+    const boost::context::preallocated place(fiber.stack.sp, fiber.stack.size, fiber.stack);
+    fiber.work = {std::allocator_arg, place, fiber.allocator, [this](boost::context::fiber owner) {
+                    fiber_->owner = std::move(owner);
+                    std::exchange(work_, nullptr)(*this);
+#if defined(ABSL_HAVE_ADDRESS_SANITIZER)
+                    __asan_handle_no_return();  // Boost's first frame stays on the stack
+#endif
+                    return std::move(fiber_->owner);
+                  }};
+  }
+  fiber.work = std::move(fiber.work).resume();
+  fiber.Announce(!fiber.work);
+  if (!fiber.work) fiber_ = nullptr;
+  return fiber_ == nullptr;
 }
+
+void PausableWork::Pause() { fiber_->owner = std::move(fiber_->owner).resume(); }
 
 bool PausableWork::Await(Task task) {
   awaited_ = std::move(task);
-  Leave();
+  Pause();
   return !abandoned_;
 }
 

@@ -13,9 +13,7 @@
 // than a microsecond, and waits for no other thread on a busy machine. The work needs no lock, may
 // hold none across Pause, and leaves thread-local variables there as it found them.
 
-#include <ucontext.h>
-
-#include <cstddef>
+#include <memory>
 #include <utility>
 
 #include "absl/functional/any_invocable.h"
@@ -40,34 +38,17 @@ class PausableWork {
   Task TakeAwaited() { return std::exchange(awaited_, nullptr); }
 
   // In the work: gives the turn back.
-  void Pause() { Leave(); }
+  void Pause();
   // In the work: pauses until `task` has run. False: this object is being destroyed, and the task
   // may not have run.
   [[nodiscard]] bool Await(Task task);
 
  private:
-  // What sanitizers have to know of a stack that is left (pausable_work.cc).
-  struct Sanitized {
-    void* fake_stack = nullptr;  // AddressSanitizer's
-    const void* bottom = nullptr;
-    size_t size = 0;
-    void* fiber = nullptr;  // ThreadSanitizer's
-  };
-
-  // makecontext passes ints: these are the halves of the object's address.
-  static void Begin(unsigned high, unsigned low);
-  void Run();
-  void Enter();
-  void Leave();
+  struct Fiber;
 
   Work work_;
   Task awaited_;
-  char* stack_;  // behind a page that nothing may touch
-  ucontext_t owner_;
-  ucontext_t own_;
-  Sanitized owner_sanitized_;
-  Sanitized own_sanitized_;
-  bool ended_ = false;
+  std::unique_ptr<Fiber> fiber_;  // null once the work has ended
   bool abandoned_ = false;
 };
 

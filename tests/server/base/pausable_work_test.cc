@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <stdexcept>
+#include <thread>
 #include <vector>
 
 namespace etcdd::base {
@@ -53,6 +55,41 @@ TEST(PausableWork, ItsOwnerRunsWhatItAwaits) {
   }
   EXPECT_EQ(runs, 1);
   EXPECT_EQ(awaited, (std::vector<bool>{true, false, false}));
+}
+
+// The simulator runs a member, which suspends its entries, as such work.
+TEST(PausableWork, PausesFromWithinOtherWork) {
+  int steps = 0;
+  PausableWork outer([&](PausableWork& self) {
+    PausableWork inner([&](PausableWork& /*inner*/) {
+      for (; steps < 3; ++steps) self.Pause();
+    });
+    EXPECT_TRUE(inner.Continue());
+  });
+  int turns = 0;
+  while (!outer.Continue()) EXPECT_EQ(steps, turns++);
+  EXPECT_EQ(turns, 3);
+}
+
+// The loop moves to another thread while its own hangs. Sanitizers must follow all of this.
+TEST(PausableWork, GoesOnInOtherThreadsAndCatchesExceptions) {
+  for (int round = 0; round < 100; ++round) {
+    int caught = 0;
+    PausableWork work([&](PausableWork& self) {
+      for (int i = 0; i < 2; ++i) {
+        try {
+          self.Pause();
+          throw std::invalid_argument("as a library would");
+        } catch (const std::invalid_argument&) {
+          ++caught;
+        }
+      }
+    });
+    EXPECT_FALSE(work.Continue());
+    std::thread([&] { EXPECT_FALSE(work.Continue()); }).join();
+    EXPECT_TRUE(work.Continue());
+    EXPECT_EQ(caught, 2);
+  }
 }
 
 }  // namespace

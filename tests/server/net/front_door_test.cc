@@ -389,9 +389,6 @@ TEST_P(FrontDoorTest, MoreConnectionsThanAllowedWait) {
 }
 
 TEST_P(FrontDoorTest, OutOfFileDescriptorsPausesAndRecovers) {
-#ifdef __SANITIZE_ADDRESS__
-  GTEST_SKIP() << "UBSan's vptr check opens pipes itself and misreports without descriptors";
-#endif
   Start();
   rlimit before{};
   ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &before), 0);

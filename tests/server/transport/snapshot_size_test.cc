@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "absl/base/config.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "gmock/gmock.h"
@@ -17,7 +18,7 @@ constexpr uint64_t kImageBytes = 200 << 20;
 constexpr int64_t kGrowthKibMax = 48 << 10;
 
 // Sanitizers keep freed memory on purpose.
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#if defined(ABSL_HAVE_ADDRESS_SANITIZER) || defined(ABSL_HAVE_THREAD_SANITIZER)
 constexpr bool kMemoryCounts = false;
 #else
 constexpr bool kMemoryCounts = true;

@@ -1,4 +1,4 @@
-# Builds with sanitizers; tests/sanitizers/README.md says what runs under them.
+# Builds with sanitizers; tests/README.md says what runs under them.
 set(ETCDD_SANITIZE "" CACHE STRING "Sanitizers to build with, for example address,undefined")
 if(NOT ETCDD_SANITIZE)
   return()

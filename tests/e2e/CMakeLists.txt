@@ -2,6 +2,7 @@
 
 # etcdd_e2e_test(NAME <script without .py> TIMEOUT seconds [LABELS ...] [AS name] [WITH arguments])
 # The labels long, docker and slow keep a test out of `make test`; CONTRIBUTING.md has the tiers.
+# With the label tsan, `make sanitize` runs it as well.
 function(etcdd_e2e_test)
   cmake_parse_arguments(ARG "" "NAME;TIMEOUT;AS" "LABELS;WITH" ${ARGN})
   set(name e2e_${ARG_NAME})
@@ -21,6 +22,8 @@ endfunction()
 
 # The checker that chaos_test trusts; no process.
 etcdd_e2e_test(NAME history_test TIMEOUT 60)
+# That a report of a sanitizer fails its test.
+etcdd_e2e_test(NAME sanitizers_test TIMEOUT 300 LABELS tsan)
 
 # api/
 etcdd_e2e_test(NAME api_test TIMEOUT 180)

@@ -1,6 +1,6 @@
 # Targets of tests/raft/.
-# These two have helpers of the same names as other files.
-set_source_files_properties(election_scenario_test.cc leader_scenario_test.cc
+# These have helpers of the same names as other files.
+set_source_files_properties(election_scenario_test.cc leader_scenario_test.cc replication_test.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 etcdd_test(
   NAME raft_test

@@ -2,7 +2,7 @@
 
     python3 tests/tidy/lint.py [--base COMMIT] [--build BUILD_DIRECTORY]
 
-clang-format, shellcheck and flake8 read single files. clang-tidy reads sources of a folder
+clang-format, shellcheck and flake8 read single files. clang-tidy reads many sources
 together, since most of its time goes into headers; BUILD_DIRECTORY has their compile_commands.json
 and the generated headers. clang's analysis of locks reads old and new sources of the product.
 """
@@ -21,6 +21,8 @@ ROOT = Path(__file__).resolve().parents[2]
 # The first commit with promises to users.
 BASE = "7bcdc80"
 JOINED = 8
+# Of several folders.
+PACKED = 24
 
 
 def new_files(base):
@@ -90,6 +92,16 @@ class Tidy:
         for paths in groups.values():
             yield from (paths[i:i + JOINED] for i in range(0, len(paths), JOINED))
 
+    def packs(self, sources):
+        """Lists of batches with the same flags; most folders have few new sources."""
+        packs = {}
+        for batch in self.batches(sources):
+            alike = packs.setdefault(tuple(self._flags[batch[0]]), [[]])
+            if sum(map(len, alike[-1])) + len(batch) > PACKED:
+                alike.append([])
+            alike[-1].append(batch)
+        return [pack for alike in packs.values() for pack in alike]
+
     def _join(self, purpose, paths):
         joined = self._folder / f"{purpose}_{paths[0].replace('/', '_')}"
         joined.write_text("".join(f'#include "{path}"\n' for path in paths))
@@ -102,15 +114,22 @@ class Tidy:
             return self._together([self.check_locks([path]) for path in paths])
         return passed, said
 
-    def check(self, paths):
-        joined = self._join("tidy", paths)
-        own = "|".join(re.escape(re.sub(r"\.cc$", "", path)) for path in paths)
-        passed, said = run(["clang-tidy", "--quiet", f"--header-filter=({own})\\.(h|cc)$",
-                            f"--config-file={ROOT}/.clang-tidy", str(joined), "--", "-x", "c++",
-                            f"-I{ROOT}", *self._flags[paths[0]]])
-        if not passed and len(paths) > 1:  # names of one may hide those of another
-            return self._together([self.check([path]) for path in paths])
-        return passed, said
+    def check(self, pack):
+        """Names of one source may clash with those of another, or hide them: then by halves."""
+        paths = [path for batch in pack for path in batch]
+        joined = str(self._join("tidy", paths))
+        flags = ["-x", "c++", f"-I{ROOT}", *self._flags[paths[0]]]
+        # The compiler finds a clash in a fraction of the time.
+        if len(pack) == 1 or run(["clang++", "-fsyntax-only", "-w", *flags, joined])[0]:
+            own = "|".join(re.escape(re.sub(r"\.cc$", "", path)) for path in paths)
+            passed, said = run(["clang-tidy", "--quiet", f"--header-filter=({own})\\.(h|cc)$",
+                                f"--config-file={ROOT}/.clang-tidy", joined, "--", *flags])
+            if passed or len(paths) == 1:
+                return passed, said
+        if len(pack) == 1:
+            return self._together([self.check([[path]]) for path in paths])
+        half = len(pack) // 2
+        return self._together([self.check(pack[:half]), self.check(pack[half:])])
 
     @staticmethod
     def _together(results):
@@ -127,8 +146,8 @@ def checks(files, build):
         yield lambda batch=batch: tidy.check_locks(batch)
     if sources:
         yield lambda: run(["clang-format", "--dry-run", "--Werror", *sources])
-        for batch in tidy.batches(f for f in sources if f.endswith(".cc")):
-            yield lambda batch=batch: tidy.check(batch)
+        for pack in tidy.packs(f for f in sources if f.endswith(".cc")):
+            yield lambda pack=pack: tidy.check(pack)
     if python:
         yield lambda: run(["flake8", "--max-line-length", "100", *python])
     if shell:

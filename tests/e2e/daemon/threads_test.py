@@ -1,5 +1,5 @@
 """All threads of a member work at the same time. It is meant for ThreadSanitizer, which sees only
-races between things that do happen (tests/sanitizers/README.md)."""
+races between things that do happen (tests/README.md)."""
 
 import collections
 import concurrent.futures
@@ -28,6 +28,9 @@ LITTLE_MEMORY = ("--memory-limit-bytes", str(128 << 20))
 # An election would fail requests.
 NO_ELECTIONS = ("--election-timeout", "10000", "--heartbeat-interval", "100")
 ALL = {"key": b"k/", "range_end": b"k0"}
+# So many keys with short values that a list of them is a long read.
+SHORT = {"key": b"s/", "range_end": b"s0"}
+SHORT_KEYS = 6000
 # The threads that this work does not wake, and why. A new thread needs work here, or a line.
 IDLE = {"etcdd-walnext": "the log stays within one segment",
         "etcdd-images": "one member alone sends no image",
@@ -85,6 +88,10 @@ class Client(api.Client):
             self.txn([{"request_put": {"key": key(n), "value": value(n)}}
                       for n in range(first, first + 50)])
 
+    def fill_short(self):
+        for first in range(0, SHORT_KEYS, 120):
+            self.txn([{"request_put": {"key": b"s/%d" % n}} for n in range(first, first + 120)])
+
 
 class Jobs:
     """Each method `job_*` is one round of one kind of work on a filled member."""
@@ -100,9 +107,10 @@ class Jobs:
     def job_list(self):
         reply = self.client.get(**ALL, sort_order=1, sort_target=4, limit=20)
         assert reply.count == self.keys
+        assert len(self.client.get(**SHORT).kvs) == SHORT_KEYS
 
     def job_list_in_a_txn(self):
-        ranges = [{"request_range": {**ALL, "limit": 100}}]
+        ranges = [{"request_range": {**ALL, "limit": 100}}, {"request_range": SHORT}]
         for more in ([], [{"request_put": {"key": b"other"}}]):
             assert len(self.client.txn(ranges + more).responses[0].response_range.kvs) == 100
 
@@ -182,6 +190,7 @@ class ThreadsTest(ProcessesTest):
         failpoints = Failpoints(m)
         client = self.connect(m.start())
         client.fill(keys)
+        client.fill_short()
         logins.turn_on(client)
         client = self.connect(m, metadata=logins.log_in(client, "root"))
         before = wakes(m.process)
@@ -218,8 +227,7 @@ class ThreadsTest(ProcessesTest):
         self.assertEqual(lagging.terminate(), 0)
         client = self.clients[follower]
         client.fill(keys)
-        for _ in range(30):
-            client.put(b"other", b"")
+        client.fill_short()
         with Jobs(client, keys).running(rounds=1):
             lagging.launch().wait_for_log("applied snapshot", PATIENCE)
             lagging.wait_for_log(lagging.ready, PATIENCE)

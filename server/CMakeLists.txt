@@ -1,5 +1,6 @@
 # Bottom-up, as in the top CMakeLists.txt; server/base is added there, before proto.
 add_subdirectory(os)
+add_subdirectory(objects)
 add_subdirectory(metrics)
 add_subdirectory(memory)
 add_subdirectory(config)

@@ -8,7 +8,8 @@
 // A name is made of parts with "/" between them, as in "timeline/log/0001.zst". A part is not empty
 // and does not begin with a dot. No name may be the folder of another one ("a" and "a/b").
 //
-// The code of an error says what to do. Its text names the object and the cause, never a credential.
+// The code of an error says what to do. Its text names the object and the cause, never a
+// credential.
 //   NotFound            the store works, and this object is not in it
 //   PermissionDenied    credentials or permissions are missing or wrong
 //   DataLoss            the object is damaged, cut, or was written under another name

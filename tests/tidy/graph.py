@@ -28,6 +28,7 @@ OURS = {
     "mvcc/backend/": _FLOOR + ["mvcc/revision.h"],
     "mvcc/bolt/": _FLOOR + ["mvcc/backend/"],
     "server/os/": ["server/base/"],
+    "server/objects/": ["server/base/", "server/os/"],
     "server/metrics/": ["server/base/"],
     "server/memory/": ["server/base/"],
     "server/config/": ["server/base/", "server/os/", "server/memory/"],
@@ -82,12 +83,13 @@ _INTEROP = {
 }
 
 _RIM = ["server/net/", "server/http/", "server/transport/", "server/client/", "server/process/",
-        "server/daemon/", "proxy/", "cmd/", "tests/"]
+        "server/objects/", "server/daemon/", "proxy/", "cmd/", "tests/"]
 
 # Header name pattern -> where it may be included, and what to do instead.
 THIRD_PARTY = [
     (r"spdlog/|fmt/", ["server/base/log.cc"], "log with server/base/log.h"),
     (r"prometheus/", ["server/base/metrics.cc"], "count with server/base/metrics.h"),
+    (r"curl/|pugixml", ["server/objects/s3/"], "use server/objects/object_store.h"),
     (r"rocksdb/", ["mvcc/backend/rocks_*", "tests/mvcc/"], "use mvcc/backend/backend.h"),
     (r"nghttp2/|boost/", _RIM, "the network lives at the rim; take an interface"),
     (r"openssl/|crypt\.h", _RIM + ["server/auth/", "server/backup/", "server/membership/"],

@@ -1,0 +1,31 @@
+#pragma once
+
+// What the errors of all stores share. Thread-safe.
+
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "server/base/abseil.h"
+
+namespace etcdd::objects {
+
+// Text of others, such as the name of a foreign object, as short and plain ASCII.
+inline std::string Printable(std::string_view text) {
+  constexpr size_t kBytesMax = 300;
+  return absl::CHexEscape(Abseil(text.substr(0, kBytesMax)));
+}
+
+inline absl::Status CancelledCall() {
+  return absl::CancelledError("the call to the store was cancelled");
+}
+
+// `status` with `context` before its text.
+inline absl::Status Within(std::string_view context, const absl::Status& status) {
+  if (status.ok()) return status;
+  return {status.code(), absl::StrCat(Abseil(context), ": ", status.message())};
+}
+
+}  // namespace etcdd::objects

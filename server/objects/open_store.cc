@@ -1,0 +1,32 @@
+// Puts a store together from its URL: the place, then cancellation, then encryption.
+
+#include <optional>
+#include <utility>
+
+#include "server/base/status_macros.h"
+#include "server/objects/detached_store.h"
+#include "server/objects/directory_store.h"
+#include "server/objects/encrypted_store.h"
+#include "server/objects/object_store.h"
+#include "server/objects/store_url.h"
+
+namespace etcdd::objects {
+
+absl::StatusOr<std::unique_ptr<ObjectStore>> OpenObjectStore(std::string_view url,
+                                                             const StoreOptions& options) {
+  ETCDD_ASSIGN_OR_RETURN(const StoreUrl parsed, ParseStoreUrl(url));
+  std::optional<EncryptionKey> key;
+  if (!options.key_file.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(key, ReadKeyFile(*base::NewPosixFileSystem(), options.key_file));
+  }
+  std::unique_ptr<ObjectStore> place;
+  if (parsed.kind == StoreUrl::Kind::kDirectory) {
+    place = NewDirectoryStore(parsed.path, base::NewPosixFileSystem(), base::NewSystemClock(),
+                              base::NewSystemRandom());
+  } else {
+    return absl::InvalidArgumentError("this build has no store for S3");
+  }
+  return NewEncryptedStore(NewDetachedStore(std::move(place)), std::move(key));
+}
+
+}  // namespace etcdd::objects

@@ -1,0 +1,42 @@
+#pragma once
+
+// The URLs of stores. A URL that holds a credential is refused, and no error repeats any part of a
+// URL but its scheme. Thread-safe.
+
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+
+namespace etcdd::objects {
+
+struct StoreUrl {
+  enum class Kind { kDirectory, kS3 };
+
+  Kind kind = Kind::kDirectory;
+  // Of a directory: absolute, without a slash at the end. In a bucket: empty, or with one.
+  std::string path;
+  std::string bucket;
+  // Parameters; empty where not given.
+  std::string endpoint;
+  std::string region;
+  std::string style;  // "path" or "virtual"
+};
+
+absl::StatusOr<StoreUrl> ParseStoreUrl(std::string_view url);
+
+// Where an HTTP service is.
+struct Endpoint {
+  std::string scheme;  // "http" or "https"
+  std::string host;    // with the port, unless that is the scheme's own
+  std::string path;    // empty, or begins and does not end with a slash
+
+  std::string ToString() const { return scheme + "://" + host + path; }
+};
+
+absl::StatusOr<Endpoint> ParseEndpoint(std::string_view url);
+
+// Whether `text` has only letters, digits and the characters of `others`.
+bool IsMadeOf(std::string_view text, std::string_view others);
+
+}  // namespace etcdd::objects

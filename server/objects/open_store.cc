@@ -1,5 +1,6 @@
 // Puts a store together from its URL: the place, then cancellation, then encryption.
 
+#include <cstdlib>
 #include <optional>
 #include <utility>
 
@@ -8,9 +9,18 @@
 #include "server/objects/directory_store.h"
 #include "server/objects/encrypted_store.h"
 #include "server/objects/object_store.h"
+#include "server/objects/s3/s3_store.h"
 #include "server/objects/store_url.h"
 
 namespace etcdd::objects {
+namespace {
+
+std::string Variable(const char* name) {
+  const char* const value = std::getenv(name);
+  return value == nullptr ? "" : value;
+}
+
+}  // namespace
 
 absl::StatusOr<std::unique_ptr<ObjectStore>> OpenObjectStore(std::string_view url,
                                                              const StoreOptions& options) {
@@ -24,7 +34,8 @@ absl::StatusOr<std::unique_ptr<ObjectStore>> OpenObjectStore(std::string_view ur
     place = NewDirectoryStore(parsed.path, base::NewPosixFileSystem(), base::NewSystemClock(),
                               base::NewSystemRandom());
   } else {
-    return absl::InvalidArgumentError("this build has no store for S3");
+    ETCDD_ASSIGN_OR_RETURN(S3Settings settings, ResolveS3Settings(parsed, Variable));
+    place = NewS3Store(std::move(settings), options);
   }
   return NewEncryptedStore(NewDetachedStore(std::move(place)), std::move(key));
 }

@@ -106,6 +106,13 @@ absl::StatusOr<StoreUrl> ParseS3Url(std::string_view rest) {
 
 }  // namespace
 
+std::string StoreUrl::Description() const {
+  if (kind == Kind::kDirectory) return "file://" + Printable(path);
+  std::string place = bucket + "/" + path;
+  place.pop_back();
+  return "s3://" + Printable(place);
+}
+
 absl::StatusOr<StoreUrl> ParseStoreUrl(std::string_view url) {
   const std::string_view scheme = url.find("://") == url.npos ? "" : TakeUntil("://", &url);
   if (scheme == "file") return ParseDirectoryUrl(url);
@@ -142,10 +149,7 @@ std::string RedactUrl(std::string_view url) {
   // A secret may hold any character, so no part of a bad URL is safe to show.
   const absl::StatusOr<StoreUrl> parsed = ParseStoreUrl(url);
   if (!parsed.ok()) return url.empty() ? "" : "(a bad URL)";
-  if (parsed->kind == StoreUrl::Kind::kDirectory) return "file://" + Printable(parsed->path);
-  std::string place = parsed->bucket + "/" + parsed->path;
-  place.pop_back();
-  return "s3://" + Printable(place);
+  return parsed->Description();
 }
 
 }  // namespace etcdd::objects

@@ -21,6 +21,9 @@ struct StoreUrl {
   std::string endpoint;
   std::string region;
   std::string style;  // "path" or "virtual"
+
+  // Without the parameters.
+  std::string Description() const;
 };
 
 absl::StatusOr<StoreUrl> ParseStoreUrl(std::string_view url);

@@ -10,7 +10,8 @@ function(etcdd_e2e_test)
   endif()
   add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${ARG_NAME} ${ARG_WITH})
   set(environment ETCDD_BINARY=$<TARGET_FILE:etcdd> ETCDDUTL_BINARY=$<TARGET_FILE:etcddutl>
-                  FAULTY_DISK_LIBRARY=$<TARGET_FILE:faulty_disk>)
+                  FAULTY_DISK_LIBRARY=$<TARGET_FILE:faulty_disk>
+                  STORE_TOOL_BINARY=$<TARGET_FILE:store_tool>)
   set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment}" LABELS "e2e;${ARG_LABELS}"
                                           TIMEOUT ${ARG_TIMEOUT} SKIP_RETURN_CODE 77)
   # The first one makes the images for the others.
@@ -76,6 +77,10 @@ etcdd_e2e_test(NAME recovery_test TIMEOUT 300)
 etcdd_e2e_test(NAME repair_copies_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME repair_members_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME repair_mixed_test TIMEOUT 1800 LABELS long)
+
+# stores/; the first time, the second one builds versitygw
+etcdd_e2e_test(NAME s3_faults_test TIMEOUT 300)
+etcdd_e2e_test(NAME s3_server_test TIMEOUT 1800 LABELS long)
 
 # memory/
 etcdd_e2e_test(NAME memory_reads_test TIMEOUT 400)

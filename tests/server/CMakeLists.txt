@@ -1,5 +1,6 @@
 # As the folders of server/.
 add_subdirectory(base)
+add_subdirectory(objects)
 add_subdirectory(config)
 add_subdirectory(memory)
 add_subdirectory(membership)

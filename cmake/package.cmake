@@ -56,6 +56,9 @@ etcd-client.")
 set(CPACK_DEBIAN_ETCDD_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_ETCDD_PACKAGE_DEPENDS
     "debconf (>= 0.5) | debconf-2.0, systemd-standalone-sysusers | systemd-sysusers")
+# The programs load libcurl when they first use S3, so dpkg-shlibdeps does not see it.
+string(APPEND CPACK_DEBIAN_ETCDD_PACKAGE_DEPENDS ", libcurl4t64 | libcurl4")
+set(CPACK_DEBIAN_ETCDD_PACKAGE_RECOMMENDS ca-certificates)
 set(CPACK_DEBIAN_ETCDD_PACKAGE_SUGGESTS etcd-client)
 set(CPACK_DEBIAN_ETCDD_PACKAGE_CONTROL_EXTRA
     ${debian}/conffiles ${debian}/config ${debian}/postinst ${debian}/prerm ${debian}/postrm

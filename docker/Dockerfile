@@ -7,15 +7,14 @@ ARG BASE_IMAGE=debian:bookworm-slim
 
 FROM ${BASE_IMAGE} AS system
 # The libraries that the programs name, which bring theirs, and etcdctl. Then what a running member
-# has no use for goes: half of the size.
+# has no use for goes.
 COPY docker/libraries.txt packaging/packages.sh /tmp/
 RUN apt-get update -qq \
  && /tmp/packages.sh /tmp/libraries.txt | DEBIAN_FRONTEND=noninteractive xargs \
       apt-get install -y -qq --no-install-recommends \
  && rm /tmp/libraries.txt /tmp/packages.sh \
  && dpkg --purge --force-depends --force-remove-essential --force-remove-protected \
-      adduser apt debconf debian-archive-keyring gpgv libapt-pkg6.0 libapt-pkg7.0 libffi8 \
-      libgnutls30 libhogweed6 libidn2-0 libnettle8 libp11-kit0 libtasn1-6 libunistring2 login \
+      adduser apt debconf debian-archive-keyring gpgv libapt-pkg6.0 libapt-pkg7.0 login \
       passwd perl-base sqv >/dev/null 2>&1 \
  && rm -rf /usr/lib/*/gconv /var/lib/apt /var/cache/* /var/log/* \
  # gRPC's packages bring other forms of the library, and the compiler of Protobuf.

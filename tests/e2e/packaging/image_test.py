@@ -14,7 +14,7 @@ import image
 import member
 
 # Of docker/Dockerfile; what a registry would store is less.
-_MAX_BYTES = 110_000_000
+_MAX_BYTES = 130_000_000
 
 
 class ImageTest(backup_case.BackupTest):
@@ -49,6 +49,13 @@ class ImageTest(backup_case.BackupTest):
         self.assertEqual(facts["Config"]["User"], "")
         self.assertEqual(sorted(facts["Config"]["ExposedPorts"]), ["2379/tcp", "2380/tcp"])
         self.assertEqual(facts["Config"]["Labels"]["org.opencontainers.image.title"], "etcdd")
+
+    def test_it_has_what_backups_to_s3_need(self):
+        # No program links libcurl, so a start does not show what is missing.
+        found = image.run("docker", "run", "--rm", self.name, "sh", "-c",
+                          "test -s /etc/ssl/certs/ca-certificates.crt && "
+                          "ldd /usr/lib/*/libcurl.so.4")
+        self.assertNotIn("not found", found)
 
     def test_without_a_command_it_is_a_member_for_others(self):
         name = self.container(options=["--publish", "127.0.0.1::2379"])

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The store against a server of S3 that fails, and its credentials."""
 
 import os

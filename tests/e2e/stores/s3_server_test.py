@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The store against versitygw, which others wrote."""
 
 import unittest

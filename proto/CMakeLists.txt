@@ -46,3 +46,17 @@ add_library(etcdd_stubs STATIC ${gen}/proto/rpc.grpc.pb.cc)
 # By name: gRPC's own package for CMake adds definitions that void our precompiled headers.
 target_link_libraries(etcdd_stubs PUBLIC etcdd_proto grpc++ grpc gpr absl::synchronization)
 target_compile_options(etcdd_stubs PRIVATE -w -O1 -g0)
+
+# Apart, since it is no part of the API that reflection shows.
+set(otlp ${gen}/proto/otlp.pb.cc ${gen}/proto/otlp.grpc.pb.cc)
+add_custom_command(
+  OUTPUT ${otlp} ${gen}/proto/otlp.pb.h ${gen}/proto/otlp.grpc.pb.h
+  COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --cpp_out=${gen} --grpc_out=${gen}
+          --plugin=protoc-gen-grpc=${GRPC_CPP_PLUGIN} proto/otlp.proto
+  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+  DEPENDS otlp.proto
+  VERBATIM)
+add_library(etcdd_otlp STATIC ${otlp})
+target_include_directories(etcdd_otlp SYSTEM PUBLIC ${gen})
+target_link_libraries(etcdd_otlp PUBLIC protobuf::libprotobuf grpc++ grpc gpr absl::synchronization)
+target_compile_options(etcdd_otlp PRIVATE -w -g0)

@@ -243,6 +243,14 @@ void FillLimits(const FlagValues& values, Config* config) {
   config->metrics_extensive = values.Text("metrics") == "extensive";
 }
 
+server::TracingConfig TracingOf(const FlagValues& values) {
+  return {.enabled = values.Bool("enable-distributed-tracing"),
+          .address = values.Text("distributed-tracing-address"),
+          .service_name = values.Text("distributed-tracing-service-name"),
+          .instance_id = values.Text("distributed-tracing-instance-id"),
+          .samples_per_million = values.Int("distributed-tracing-sampling-rate")};
+}
+
 // The password may be part of --discovery-user, behind a colon.
 void FillDiscovery(const FlagValues& values, server::DiscoveryConfig* discovery) {
   for (const auto& item :
@@ -305,19 +313,11 @@ absl::Status CheckFlagRules(const FlagValues& values) {
   return absl::OkStatus();
 }
 
-absl::Status CheckFlagSupport(const FlagValues& values) {
-  if (values.Bool("enable-distributed-tracing")) {
-    return absl::UnimplementedError(
-        "--enable-distributed-tracing: etcdd records no spans; how long requests take is in its "
-        "metrics");
-  }
-  return absl::OkStatus();
-}
-
 absl::StatusOr<Config> MakeConfig(const FlagValues& values) {
   Config config;
   FillMember(values, &config);
   FillTls(values, &config);
+  config.tracing = TracingOf(values);
   FillLimits(values, &config);
   FillHttp(values, &config);
   ETCDD_RETURN_IF_ERROR(FillCluster(values, &config));

@@ -387,7 +387,6 @@ void Conclude(const std::vector<std::string>& arguments,
     config = MakeConfig(values);
     status = config.status();
   }
-  if (status.ok()) status = CheckFlagSupport(values);
   if (!status.ok()) {
     AddRunning(arguments, &parsed->notices);
     AddRefusal(status, parsed);

@@ -68,9 +68,6 @@ absl::Status AdvertiseUrlsMissing();
 // those of Config::Validate.
 absl::StatusOr<server::Config> MakeConfig(const FlagValues& values);
 
-// Refuses what etcd can do and etcdd cannot: tracing.
-absl::Status CheckFlagSupport(const FlagValues& values);
-
 // --- flag_logging.cc
 
 // Fills the fields log_... of `config`; part of MakeConfig.

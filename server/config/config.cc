@@ -79,6 +79,14 @@ absl::Status CheckTimes(const Config& config) {
   return absl::OkStatus();
 }
 
+absl::Status CheckTracing(const TracingConfig& tracing) {
+  const int64_t rate = tracing.samples_per_million;
+  if (!tracing.enabled || (rate >= 0 && rate <= 1'000'000)) return absl::OkStatus();
+  // The text is etcd's, with its spelling.
+  return Invalid("distributed tracing configurition is not valid: (tracing sampling rate must be ",
+                 rate < 0 ? "positive)" : "less than 1000000)");
+}
+
 absl::Status CheckDiscovery(const Config& config) {
   const DiscoveryConfig& discovery = config.discovery;
   if (discovery.UsesRegistry() && discovery.UsesDns()) {
@@ -161,6 +169,7 @@ absl::Status Config::Validate() const {
   if (join_etcd_cluster && initial_cluster_state != "existing") {
     return Invalid("--experimental-join-etcd-cluster needs --initial-cluster-state=existing");
   }
+  ETCDD_RETURN_IF_ERROR(CheckTracing(tracing));
   ETCDD_RETURN_IF_ERROR(CheckDiscovery(*this));
   ETCDD_RETURN_IF_ERROR(CheckTimes(*this));
   ETCDD_RETURN_IF_ERROR(CheckLimits(*this));

@@ -84,6 +84,14 @@ struct DiscoveryConfig {
 // Shorter timeouts of connections between members are raised to this.
 inline constexpr absl::Duration kRaftTimeoutMin = absl::Seconds(5);
 
+struct TracingConfig {
+  bool enabled = false;
+  std::string address = "localhost:4317";
+  std::string service_name = "etcd";
+  std::string instance_id;
+  int64_t samples_per_million = 0;  // of the calls that have no parent
+};
+
 struct Config {
   // --- the member
   std::string name = "default";
@@ -186,6 +194,7 @@ struct Config {
   bool metrics_extensive = false;  // with how long requests of each method take
   absl::Duration warning_apply_duration = absl::Milliseconds(100);
   absl::Duration warning_unary_request_duration = absl::Milliseconds(300);
+  TracingConfig tracing;
 
   FeatureGates features;
 

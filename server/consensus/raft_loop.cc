@@ -185,6 +185,7 @@ void RaftLoop::HandleReady() {
   if (!ready_.read_states.empty()) parts_.application->OnReadStates(ready_.read_states);
   if (!ready_.messages.empty()) Deliver(std::exchange(ready_.messages, {}));
   if (ready_.storage_append.has_value()) {
+    if (parts_.progress != nullptr) parts_.progress->OnAppended(ready_.storage_append->entries);
     writer_.Add(*std::exchange(ready_.storage_append, std::nullopt));
   }
   // The WAL may start before the apply below: the next sync then runs meanwhile.
@@ -194,6 +195,7 @@ void RaftLoop::HandleReady() {
     applied_ahead_ = ready_.storage_apply->entries.back().index;
     fence_->Require(applied_ahead_);
   }
+  if (parts_.progress != nullptr) parts_.progress->OnCommitted(ready_.storage_apply->entries);
   Apply(*std::exchange(ready_.storage_apply, std::nullopt));
 }
 
@@ -294,6 +296,7 @@ void RaftLoop::FinishAppends(WalJob& job) {
   ETCDD_FAILPOINT(raftBeforeAdvance);
   auto saved = job.saved.begin();
   for (raft::Message& append : job.appends) {
+    if (parts_.progress != nullptr) parts_.progress->OnSaved(append.entries, job.took);
     const auto snapshot = std::exchange(append.snapshot, nullptr);
     if (snapshot != nullptr) {
       ETCDD_FAILPOINT(raftBeforeApplySnap);

@@ -35,6 +35,7 @@
 #include "server/base/strand.h"
 #include "server/consensus/entry_keeper.h"
 #include "server/consensus/log_storage.h"
+#include "server/consensus/progress_observer.h"
 #include "server/consensus/proposal_queue.h"
 #include "server/consensus/transport.h"
 #include "server/consensus/wal_writer.h"
@@ -90,6 +91,7 @@ class RaftLoop final : public EntryKeeper {
     // Reads entries back from the WAL's files, and closes those.
     base::Executor* reader = nullptr;
     base::Counter* late_ticks = nullptr;  // may be null
+    ProgressObserver* progress = nullptr;  // may be null
   };
   RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::RawNode> node,
            std::unique_ptr<LogStorage> storage, std::unique_ptr<wal::Wal> wal);

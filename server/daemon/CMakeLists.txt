@@ -13,6 +13,7 @@ etcdd_library(
     ../interop/take_over.cc
     threads.cc
     tls.cc
+    tracing.cc
     upkeep.cc
   HEADERS
     clients.h
@@ -27,6 +28,7 @@ etcdd_library(
     ../interop/take_over.h
     threads.h
     tls.h
+    tracing.h
     upkeep.h
   DEPENDS
     absl::status
@@ -44,5 +46,7 @@ etcdd_library(
     etcdd_rocks_backend
     etcdd_rpc
     etcdd_snap
+    etcdd_span_exporter
+    etcdd_tracer
     etcdd_transport
     etcdd_wal)

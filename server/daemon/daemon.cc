@@ -29,6 +29,7 @@
 #include "server/daemon/memory.h"
 #include "server/daemon/start_line.h"
 #include "server/daemon/threads.h"
+#include "server/daemon/tracing.h"
 #include "server/daemon/upkeep.h"
 #include "server/discovery/discovery.h"
 #include "server/healing/repair.h"
@@ -182,6 +183,7 @@ class Daemon {
     parts.clock = &clock_;
     parts.random = random_.get();
     parts.metrics = &counts_;
+    parts.progress = tracing_.observer();
     parts.clients = &memory_.clients();
     parts.process_bytes = [this] { return AnonymousBytes(*fs_); };
     parts.disk_free_bytes = [this] { return disk_space_.free_bytes(); };
@@ -197,6 +199,7 @@ class Daemon {
     LogQuota(config_.quota_backend_bytes);
     memory_.Govern(server_, &loop_);
     dispatcher_ = rpc::MakeServices({server_, hasher_.get(), &clock_});
+    tracing_.Attach(dispatcher_.get());
     dispatcher_->TimeCalls(&clock_, config_.warning_unary_request_duration,
                            config_.metrics_extensive);
     clients_.Open(server_, dispatcher_.get());
@@ -299,6 +302,7 @@ class Daemon {
   const std::unique_ptr<base::FileSystem> fs_ = base::NewPosixFileSystem(held_);
   base::Metrics metrics_;
   ServerMetrics counts_{&metrics_};
+  DaemonTracing tracing_{config_.tracing, system_clock_.get(), &metrics_};
   DaemonMemory memory_{*fs_, config_};
   net::EventLoop loop_{&clock_};
   std::unique_ptr<base::Strand> wal_strand_ = base::NewThreadStrand("etcdd-wal");

@@ -135,7 +135,7 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   base::Executor* const reader = parts_.cold_reader ? parts_.cold_reader : parts_.history;
   raft_ = std::make_unique<consensus::RaftLoop>(
       consensus::RaftLoop::Parts{parts_.strand, parts_.clock, this, writer, reader,
-                                 &metrics_->late_heartbeats},
+                                 &metrics_->late_heartbeats, parts_.progress},
       consensus::RaftLoopOptions{options_.tick_interval, request_timeout_,
                                  options_.timeouts().election / 2},
       std::move(node), std::move(bootstrapped.storage), std::move(bootstrapped.wal));
@@ -194,6 +194,7 @@ void EtcdServer::MakeRequestPath() {
   reader_->SetForesee([this](absl::Span<const std::string_view> keys) {
     store().Foresee(keys, mvcc::Store::Access::kRead);
   });
+  reader_->SetObserver(parts_.progress);
   reader_->OnApplied(applied_index());
   reads_ =
       std::make_unique<Reads>(Reads::Parts{&parts_, &options_, metrics_, &store(), reader_.get(),

@@ -21,6 +21,7 @@
 #include "server/base/random.h"
 #include "server/base/strand.h"
 #include "server/config/timeouts.h"
+#include "server/consensus/progress_observer.h"
 #include "server/consensus/transport.h"
 #include "server/images/snapshot_policy.h"
 #include "server/interop/etcd_release.h"
@@ -103,6 +104,8 @@ struct EtcdServerParts {
   ServerMetrics* metrics = nullptr;
   // Null: it is not known.
   base::ClientMemory* clients = nullptr;
+  // Null: nothing is traced.
+  consensus::ProgressObserver* progress = nullptr;
   // Makes a .snap file durable. Called on `background` and on `wal_strand`.
   std::function<absl::Status(const SnapshotPoint&)> save_snapshot;
   // Where to put an image that arrives for a snapshot (image_transfer.h); null for a member without

@@ -115,6 +115,7 @@ ProposalId EtcdServer::Propose(RequestKind kind, std::string_view body, Done don
   }
   waiter_.Register(id, parts_.clock->Monotonic(), request_timeout_, data.size(), TimedKind(kind),
                    std::move(done));
+  if (parts_.progress != nullptr) parts_.progress->OnProposed(id);
   if (proposer == Proposer::kLeaderOnly) {
     raft_->ProposeAsLeader(id, std::move(data));
   } else {

@@ -30,6 +30,7 @@ void LinearizableReader::Read(Ready ready, std::string_view key) {
     return;
   }
   next_.push_back({std::move(ready), clock_->Monotonic() + timeout_, key});
+  if (observer_ != nullptr) observer_->OnReadQueued();
   ScheduleRound();
 }
 
@@ -61,6 +62,7 @@ void LinearizableReader::ScheduleRound() {
 void LinearizableReader::StartRound() {
   if (!round_.empty() || next_.empty()) return;
   round_.swap(next_);
+  if (observer_ != nullptr) observer_->OnReadsAsked();
   first_id_ = last_id_ + 1;
   Ask();
 }
@@ -82,6 +84,7 @@ void LinearizableReader::OnReadStates(absl::Span<const raft::ReadState> states) 
     if (base::ReadBigEndian64(context.data()) - first_id_ > last_id_ - first_id_) continue;
     std::vector<Waiting> reads;
     reads.swap(round_);
+    if (observer_ != nullptr) observer_->OnReadsConfirmed(state.index);
     if (state.index <= applied_) {
       Finish(std::move(reads), absl::OkStatus());
     } else {
@@ -93,6 +96,7 @@ void LinearizableReader::OnReadStates(absl::Span<const raft::ReadState> states) 
 
 void LinearizableReader::OnApplied(uint64_t index) {
   applied_ = std::max(applied_, index);
+  if (observer_ != nullptr) observer_->OnApplied(applied_);
   while (!confirmed_.empty() && confirmed_.front().index <= applied_) {
     std::vector<Waiting> reads = std::move(confirmed_.front().reads);
     confirmed_.pop_front();

@@ -21,6 +21,7 @@
 #include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/config/timeouts.h"
+#include "server/consensus/progress_observer.h"
 
 namespace etcdd::server {
 
@@ -47,6 +48,8 @@ class LinearizableReader {
   // Hears the keys of reads that are about to be answered, at most kForeseenReadsMax at a time.
   using Foresee = absl::AnyInvocable<void(absl::Span<const std::string_view> keys)>;
   void SetForesee(Foresee foresee) { foresee_ = std::move(foresee); }
+  // Null: none. It outlives the reader, and also hears from here what is applied.
+  void SetObserver(consensus::ProgressObserver* observer) { observer_ = observer; }
 
   // OK once everything up to `index` is applied, whoever leads; kTimeout after `timeout`.
   void WhenApplied(uint64_t index, absl::Duration timeout, Ready ready);
@@ -92,6 +95,7 @@ class LinearizableReader {
   ServerMetrics* const metrics_;
   AskReadIndex ask_;
   Foresee foresee_;  // null: nobody wants to know
+  consensus::ProgressObserver* observer_ = nullptr;
 
   std::vector<Waiting> next_;       // join the round after the current one
   std::vector<Waiting> round_;      // wait for the current round's answer

@@ -25,6 +25,7 @@
 #include "server/base/metrics.h"
 #include "server/base/recent_clock.h"
 #include "server/base/reply.h"
+#include "server/rpc/call_trace.h"
 
 namespace etcdd::rpc {
 
@@ -66,6 +67,7 @@ enum class Effect : uint8_t {
 // What the dispatcher knows of a request's caller. Front ends and handlers do not touch it.
 struct Admission {
   const Route* route = nullptr;
+  std::shared_ptr<CallTrace> trace;     // null: the call is not traced
   std::optional<auth::AuthInfo> login;  // what the token has proved
   auth::AuthInfo who;                   // at the last judgement
   uint64_t auth_changes = 0;            // AuthStore::changes() at that time
@@ -96,6 +98,7 @@ class CallContext {
     if (counters_ == nullptr) return;
     counters_->sent->AddAsOnlyWriter();
     counters_->sent_bytes->AddAsOnlyWriter(bytes);
+    if (admission_.trace != nullptr) admission_.trace->OnSent();
   }
   // `reply`: of a unary request that was answered.
   void CountEnd(absl::StatusCode code, const base::Reply& reply = {}) {
@@ -105,6 +108,7 @@ class CallContext {
     const int64_t now_ns = counters.clock == nullptr ? 0 : counters.clock->recent_ns();
     const int64_t took_ns = std::max<int64_t>(now_ns - started_ns_, 0);
     if (counters.seconds != nullptr) counters.seconds->Observe(static_cast<double>(took_ns) * 1e-9);
+    if (admission_.trace != nullptr) std::exchange(admission_.trace, nullptr)->OnEnd(code, reply);
     counters.observer->OnEnd(*this, code, took_ns, reply);
   }
   // The end of a request that nobody waits for any more.

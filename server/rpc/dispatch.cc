@@ -156,6 +156,8 @@ void ServiceDispatcher::Dispatch(std::shared_ptr<Call> call) {
   call->CountReceived(call->request().size());
   if (!begun.ok()) return call->Finish(std::move(begun), {});
   if (entry.unary != nullptr) return entry.unary(std::move(call));
+  const TracedHandler traced(call->admission().trace);
+  traced.OnMessage(call->request());
   if (judge_.gate().ready()) return entry.route.handler(Request(std::move(call)));
   Request(std::move(call)).RunAgainWith(NeedAtStart(*entry.route.method));
 }
@@ -221,6 +223,7 @@ absl::Status ServiceDispatcher::Begin(const Entry& entry, CallContext& context) 
   context.set_counters(&entry.counters);
   context.admission() = {};  // front ends use their calls again
   context.admission().route = &entry.route;
+  if (begin_trace_ != nullptr) context.admission().trace = begin_trace_(context);
   if (server_->stopped()) return base::ApiError(base::ErrorId::kStopped);
   if (entry.route.method->learners == Learners::kRefuse && server_->is_learner()) {
     return base::ApiError(base::ErrorId::kNotSupportedForLearner);

@@ -64,6 +64,9 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   void Observe(std::function<void(const FinishedCall&)> observer) {
     observers_.push_back(std::move(observer));
   }
+  // `begin` gives each call its trace, or null.
+  using BeginTrace = std::function<std::shared_ptr<CallTrace>(const CallContext&)>;
+  void Trace(BeginTrace begin) { begin_trace_ = std::move(begin); }
 
   MethodKind Classify(std::string_view method) const override;
   void Dispatch(std::shared_ptr<Call> call) override;
@@ -102,6 +105,7 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   int64_t slow_ns_ = INT64_MAX;
   std::optional<RequestStats> slow_log_;
   std::vector<std::function<void(const FinishedCall&)>> observers_;
+  BeginTrace begin_trace_;  // null: tracing is off
   std::unordered_map<std::string, Entry, Hash, std::equal_to<>> entries_;
   std::unordered_set<std::string, Hash, std::equal_to<>> services_;
   base::Lifetime lifetime_;

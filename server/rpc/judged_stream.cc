@@ -167,6 +167,8 @@ void JudgedStream::Deliver(std::string_view message) {
     return parts_.has_value() ? parts_->refuse(may) : Finish(std::move(may));
   }
   if (!parts_.has_value() && !Remember(message)) return;
+  const TracedHandler traced(inner_->admission().trace);
+  if (inner_->admission().repeats == 0) traced.OnMessage(message);
   delivering_ = true;
   if (events_.on_message) events_.on_message(message);
   delivering_ = false;

@@ -76,6 +76,7 @@ server::EtcdServer* Request::Admit(Effect effect) const {
 }
 
 void Request::RunAgain() const {
+  const TracedHandler traced(call_->admission().trace);
   call_->admission().effect = Effect::kNone;
   if (call_->cancelled()) return call_->Finish(absl::CancelledError("context canceled"), {});
   route().handler(*this);

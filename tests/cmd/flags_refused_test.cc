@@ -216,10 +216,11 @@ const std::vector<Refusal>& Refusals() {
        "invalid value \"http://example.com\" for flag -cors: URL address does not have the form "
        "\"host:port\": http://example.com"},
 
-      // Not there, or not yet.
-      {{"--enable-distributed-tracing"}, {}, 1,
-       "--enable-distributed-tracing: etcdd records no spans; how long requests take is in its "
-       "metrics"},
+      {{"--enable-distributed-tracing", "--distributed-tracing-sampling-rate=-1"}, {}, 1,
+       "distributed tracing configurition is not valid: (tracing sampling rate must be positive)"},
+      {{"--enable-distributed-tracing", "--distributed-tracing-sampling-rate=1000001"}, {}, 1,
+       "distributed tracing configurition is not valid: (tracing sampling rate must be less than "
+       "1000000)"},
       // etcd's own refusal comes before ours.
       {{"--memory-limit-bytes=512"}, {}, 1,
        "--memory-limit-bytes must be 0 or at least 134217728 (set to 512)"},

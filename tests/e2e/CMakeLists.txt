@@ -97,6 +97,9 @@ etcdd_e2e_test(NAME monitoring_test TIMEOUT 60)
 etcdd_e2e_test(NAME operation_test TIMEOUT 120)
 etcdd_e2e_test(NAME stalled_files_test TIMEOUT 180)
 etcdd_e2e_test(NAME messages_test TIMEOUT 180)
+etcdd_e2e_test(NAME tracing_test TIMEOUT 180 WITH OwnCollectorTest)
+etcdd_e2e_test(NAME tracing_test AS tracing_long WITH RealCollectorTest TroubleTest TIMEOUT 1800
+               LABELS long)
 
 # releases/; the first time, these build etcd and the released programs
 etcdd_e2e_test(NAME etcd_cluster_test TIMEOUT 200)

@@ -46,6 +46,9 @@ OURS = {
     "server/healing/": _MEMBER,
     "server/lifecycle/": _MEMBER + ["server/healing/"],
     "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/"],
+    "server/tracing/": _FLOOR + [
+        "raft/types.h", "server/apply/wire.h", "server/consensus/progress_observer.h",
+        "server/rpc/"],
     "server/net/": ["server/base/", "server/os/", "server/rpc/call.h"],
     "server/process/": ["server/base/", "server/memory/", "server/net/", "server/os/"],
     "server/transport/": _FLOOR + [
@@ -94,7 +97,8 @@ THIRD_PARTY = [
     (r"nghttp2/|boost/", _RIM, "the network lives at the rim; take an interface"),
     (r"openssl/|crypt\.h", _RIM + ["server/auth/", "server/backup/", "server/membership/"],
      "cryptography lives at the rim, in auth, backup (checksums) and membership (ids)"),
-    (r"grpc\+\+/|grpcpp/|grpc/", ["server/client/", "tests/"], "call with server/client/client.h"),
+    (r"grpc\+\+/|grpcpp/|grpc/", ["server/client/", "server/tracing/exporter.cc", "tests/"],
+     "call with server/client/client.h"),
     (r"gtest/|gmock/|benchmark/", ["tests/"], "test libraries stay in tests/"),
     (r"CLI/|yaml-cpp/", ["cmd/", "server/daemon/", "tests/"], "configuration is read in cmd/"),
     (r"google/protobuf/", ["proto/", "server/http/", "server/rpc/", "proxy/", "cmd/", "tests/"],

@@ -132,7 +132,7 @@ std::optional<Operation> DescribeOperation(std::string_view method, std::string_
 void DescribeReply(const base::Reply& reply, Span* span) {
   // The member may have chosen the id.
   etcdserverpb::LeaseGrantResponse granted;
-  if (span->name == "lease_grant" && proto::Parse(std::string(reply), &granted) &&
+  if (span->name == "lease_grant" && proto::Parse(reply.ToString(), &granted) &&
       granted.id() != 0) {
     span->attributes.front().value = granted.id();
   }

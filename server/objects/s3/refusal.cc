@@ -25,6 +25,7 @@ constexpr KnownRefusal kKnownRefusals[] = {
     {"AuthorizationHeaderMalformed", Code::kFailedPrecondition, "; check the region"},
     {"InvalidObjectState", Code::kFailedPrecondition, "; bring the object back from cold storage"},
     {"InvalidAccessKeyId", Code::kPermissionDenied, "; check the access key"},
+    {"XAdminUserNotFound", Code::kPermissionDenied, "; check the access key"},  // of versitygw
     {"SignatureDoesNotMatch", Code::kPermissionDenied, "; check the secret key"},
     {"ExpiredToken", Code::kPermissionDenied, "; renew the credentials"},
     {"ExpiredTokenException", Code::kPermissionDenied, "; renew the token"},

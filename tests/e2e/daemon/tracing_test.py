@@ -122,7 +122,8 @@ class WithEveryCollector:
 
         follower.signal(signal.SIGSTOP)
         trace, metadata = new_trace()
-        self.assertRaises(grpc.RpcError, self.clients[leader].Put, put, metadata=metadata, timeout=2)
+        with self.assertRaises(grpc.RpcError):
+            self.clients[leader].Put(put, metadata=metadata, timeout=2)
         stuck, _, call = self.whole(trace)[-3:]
         self.assertEqual((stuck.name, stuck.fields["status"]["code"]),
                          ("quorum", "STATUS_CODE_ERROR"))

@@ -11,7 +11,8 @@ function(etcdd_e2e_test)
   endif()
   add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${ARG_NAME} ${ARG_WITH})
   set(environment ETCDD_BINARY=$<TARGET_FILE:etcdd> ETCDDUTL_BINARY=$<TARGET_FILE:etcddutl>
-                  FAULTY_DISK_LIBRARY=$<TARGET_FILE:faulty_disk>)
+                  FAULTY_DISK_LIBRARY=$<TARGET_FILE:faulty_disk>
+                  STORE_TOOL_BINARY=$<TARGET_FILE:store_tool>)
   set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment}" LABELS "e2e;${ARG_LABELS}"
                                           TIMEOUT ${ARG_TIMEOUT} SKIP_RETURN_CODE 77)
   # The first one makes the images for the others.
@@ -80,6 +81,10 @@ etcdd_e2e_test(NAME repair_copies_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME repair_members_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME repair_mixed_test TIMEOUT 1800 LABELS long)
 
+# stores/; the first time, the second one builds versitygw
+etcdd_e2e_test(NAME s3_faults_test TIMEOUT 300)
+etcdd_e2e_test(NAME s3_server_test TIMEOUT 1800 LABELS long)
+
 # memory/
 etcdd_e2e_test(NAME memory_reads_test TIMEOUT 400)
 etcdd_e2e_test(NAME memory_test TIMEOUT 400 LABELS long)
@@ -95,6 +100,9 @@ etcdd_e2e_test(NAME monitoring_test TIMEOUT 60)
 etcdd_e2e_test(NAME operation_test TIMEOUT 120)
 etcdd_e2e_test(NAME stalled_files_test TIMEOUT 180)
 etcdd_e2e_test(NAME messages_test TIMEOUT 180)
+etcdd_e2e_test(NAME tracing_test TIMEOUT 180 WITH OwnCollectorTest)
+etcdd_e2e_test(NAME tracing_test AS tracing_long WITH RealCollectorTest TroubleTest TIMEOUT 1800
+               LABELS long)
 
 # releases/; the first time, these build etcd and the released programs
 etcdd_e2e_test(NAME etcd_cluster_test TIMEOUT 200)

@@ -28,6 +28,7 @@ OURS = {
     "mvcc/backend/": _FLOOR + ["mvcc/revision.h"],
     "mvcc/bolt/": _FLOOR + ["mvcc/backend/"],
     "server/os/": ["server/base/"],
+    "server/objects/": ["server/base/", "server/os/"],
     "server/metrics/": ["server/base/"],
     "server/memory/": ["server/base/"],
     "server/config/": ["server/base/", "server/os/", "server/memory/"],
@@ -45,6 +46,9 @@ OURS = {
     "server/healing/": _MEMBER,
     "server/lifecycle/": _MEMBER + ["server/healing/"],
     "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/"],
+    "server/tracing/": _FLOOR + [
+        "raft/types.h", "server/apply/wire.h", "server/consensus/progress_observer.h",
+        "server/rpc/"],
     "server/net/": ["server/base/", "server/os/", "server/rpc/call.h"],
     "server/process/": ["server/base/", "server/memory/", "server/net/", "server/os/"],
     "server/transport/": _FLOOR + [
@@ -82,18 +86,20 @@ _INTEROP = {
 }
 
 _RIM = ["server/net/", "server/http/", "server/transport/", "server/client/", "server/process/",
-        "server/daemon/", "proxy/", "cmd/", "tests/"]
+        "server/objects/", "server/daemon/", "proxy/", "cmd/", "tests/"]
 
 # Header name pattern -> where it may be included, and what to do instead.
 THIRD_PARTY = [
     (r"spdlog/|fmt/", ["server/base/log.cc"], "log with server/base/log.h"),
     (r"prometheus/", ["server/base/metrics.cc"], "count with server/base/metrics.h"),
+    (r"curl/|pugixml", ["server/objects/s3/"], "use server/objects/object_store.h"),
     (r"rocksdb/", ["mvcc/backend/rocks_*", "tests/mvcc/"], "use mvcc/backend/backend.h"),
     (r"boost/context/", ["server/base/threads/pausable_work.cc"], "use base::PausableWork"),
     (r"nghttp2/|boost/(?!context/)", _RIM, "the network lives at the rim; take an interface"),
     (r"openssl/|crypt\.h", _RIM + ["server/auth/", "server/backup/", "server/membership/"],
      "cryptography lives at the rim, in auth, backup (checksums) and membership (ids)"),
-    (r"grpc\+\+/|grpcpp/|grpc/", ["server/client/", "tests/"], "call with server/client/client.h"),
+    (r"grpc\+\+/|grpcpp/|grpc/", ["server/client/", "server/tracing/exporter.cc", "tests/"],
+     "call with server/client/client.h"),
     (r"gtest/|gmock/|benchmark/", ["tests/"], "test libraries stay in tests/"),
     (r"CLI/|yaml-cpp/", ["cmd/", "server/daemon/", "tests/"], "configuration is read in cmd/"),
     (r"google/protobuf/", ["proto/", "server/http/", "server/rpc/", "proxy/", "cmd/", "tests/"],

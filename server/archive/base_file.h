@@ -48,7 +48,6 @@ class BaseReader {
   const File file_;
   OpenedFile opened_;
   std::string_view input_;
-  bool input_ended_ = false;
   Decompressor decompressor_;
   std::string piece_;
   uint64_t bytes_ = 0;  // given so far

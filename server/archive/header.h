@@ -32,8 +32,8 @@ absl::StatusOr<std::vector<uint64_t>> TakeHeader(const File& file, size_t count,
 // A file of which the header was read.
 struct OpenedFile {
   std::vector<uint64_t> numbers;
-  std::string rest;  // what was read beyond the header
-  std::unique_ptr<objects::ObjectReader> reader;
+  std::string rest;                               // what was read beyond the header
+  std::unique_ptr<objects::ObjectReader> reader;  // null: `rest` is all
 };
 // Fails as the store and TakeHeader do.
 absl::StatusOr<OpenedFile> OpenFile(objects::ObjectStore& store, const File& file, size_t count);

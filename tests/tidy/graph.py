@@ -42,6 +42,7 @@ OURS = {
     "server/upkeep/": _CORE,
     "server/member/": _MEMBER,
     "server/backup/": _MEMBER,
+    "server/archive/": _MEMBER + ["server/backup/", "server/objects/"],
     "server/concurrency/": _MEMBER,
     "server/healing/": _MEMBER,
     "server/lifecycle/": _MEMBER + ["server/healing/"],

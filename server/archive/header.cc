@@ -5,7 +5,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/strip.h"
+#include "server/base/abseil.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/crc32c.h"
@@ -69,7 +69,8 @@ absl::StatusOr<std::vector<uint64_t>> TakeHeader(const File& file, size_t count,
                                                  std::string_view* bytes) {
   ETCDD_ASSIGN_OR_RETURN(std::string_view content, TakeSkippableFrame(file, bytes));
   const auto malformed = [&] { return Damaged(file, "its header is malformed"); };
-  if (!absl::ConsumePrefix(&content, kSignature)) return malformed();
+  if (!content.starts_with(kSignature)) return malformed();
+  content.remove_prefix(kSignature.size());
   const std::optional<uint64_t> version = base::TakeVarint(&content);
   if (!version.has_value()) return malformed();
   if (*version != kFormatVersion) {
@@ -80,7 +81,7 @@ absl::StatusOr<std::vector<uint64_t>> TakeHeader(const File& file, size_t count,
   const std::optional<uint64_t> name_bytes = base::TakeVarint(&content);
   if (!name_bytes.has_value() || *name_bytes > content.size()) return malformed();
   if (const std::string_view name = content.substr(0, *name_bytes); name != file.Name()) {
-    return Damaged(file, absl::StrCat("it was written as ", absl::CHexEscape(name)));
+    return Damaged(file, absl::StrCat("it was written as ", absl::CHexEscape(Abseil(name))));
   }
   content.remove_prefix(*name_bytes);
   std::vector<uint64_t> numbers;
@@ -107,7 +108,7 @@ absl::StatusOr<OpenedFile> OpenFile(objects::ObjectStore& store, const File& fil
   return opened;
 }
 
-absl::Status Damaged(const File& file, std::string_view why) {
+absl::Status Damaged(const File& file, absl::string_view why) {
   return absl::DataLossError(absl::StrCat(file.Name(), " is damaged: ", why));
 }
 

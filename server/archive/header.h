@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "server/archive/names.h"
 #include "server/objects/object_store.h"
 
@@ -39,6 +40,6 @@ struct OpenedFile {
 absl::StatusOr<OpenedFile> OpenFile(objects::ObjectStore& store, const File& file, size_t count);
 
 // DataLoss, naming the file.
-absl::Status Damaged(const File& file, std::string_view why);
+absl::Status Damaged(const File& file, absl::string_view why);
 
 }  // namespace etcdd::archive

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
+#include "server/base/abseil.h"
 
 namespace etcdd::archive {
 namespace {
@@ -20,9 +21,9 @@ constexpr char kTimelineTime[] = "%Y%m%dT%H%M%E6SZ";
 // the whole name at the end.
 class NameFields {
  public:
-  explicit NameFields(std::string_view part) : fields_(absl::StrSplit(part, '-')) {}
+  explicit NameFields(std::string_view part) : fields_(absl::StrSplit(Abseil(part), '-')) {}
 
-  std::string_view Text() { return next_ < fields_.size() ? fields_[next_++] : ""; }
+  std::string_view Text() { return next_ < fields_.size() ? fields_[next_++] : std::string_view(); }
   template <typename Number>
   Number Take(int base) {
     const std::string_view text = Text();
@@ -33,7 +34,7 @@ class NameFields {
   absl::Time Time() { return absl::FromUnixMicros(Take<int64_t>(10)); }
 
  private:
-  const std::vector<std::string_view> fields_;
+  const std::vector<std::string> fields_;
   size_t next_ = 0;
 };
 
@@ -47,7 +48,7 @@ GenerationId ParseGeneration(std::string_view timeline_part, std::string_view ge
   GenerationId id;
   NameFields timeline(timeline_part);
   absl::Time began;
-  if (absl::ParseTime(kTimelineTime, timeline.Text(), &began, nullptr)) {
+  if (absl::ParseTime(kTimelineTime, Abseil(timeline.Text()), &began, nullptr)) {
     id.timeline.began = WholeMicroseconds(began);
   }
   id.timeline.cluster_id = timeline.Take<uint64_t>(16);
@@ -97,7 +98,7 @@ std::string File::Name() const {
 }
 
 std::optional<File> ParseName(std::string_view name) {
-  const std::vector<std::string_view> parts = absl::StrSplit(name, '/');
+  const std::vector<std::string> parts = absl::StrSplit(Abseil(name), '/');
   if (parts.size() != 4) return std::nullopt;
   File file;
   file.generation = ParseGeneration(parts[0], parts[1]);

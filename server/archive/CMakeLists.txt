@@ -6,3 +6,13 @@ etcdd_library(NAME etcdd_archive
     zstd_stream.h
   DEPENDS etcdd_base etcdd_membership etcdd_mvcc etcdd_objects etcdd_raft
   PRIVATE_DEPENDS etcdd_apply_wire PkgConfig::zstd)
+
+etcdd_library(NAME etcdd_shipping
+  SOURCES shipping/archiver.cc shipping/base_upload.cc shipping/keeper.cc shipping/marks.cc
+    shipping/merger.cc shipping/proof_run.cc shipping/retention.cc shipping/shipper.cc
+    shipping/member_source.cc shipping/takeover.cc
+  HEADERS shipping/archiver.h shipping/base_upload.h shipping/context.h shipping/keeper.h
+    shipping/marks.h shipping/member_source.h shipping/merger.h shipping/proof_run.h
+    shipping/retention.h shipping/shipper.h shipping/source.h shipping/takeover.h
+  DEPENDS etcdd_archive etcdd_backup_stream etcdd_member
+  PRIVATE_DEPENDS etcdd_wal)

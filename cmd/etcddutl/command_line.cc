@@ -1,8 +1,10 @@
 #include "cmd/etcddutl/command_line.h"
 
+#include <optional>
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "cmd/etcddutl/connection.h"
 
 namespace etcdd::utl {
 namespace {
@@ -27,6 +29,33 @@ bool TakesValue(const CLI::App& command, const std::string& flag) {
   return false;
 }
 
+// Moves connection flags that stand before the name of their command behind it.
+std::vector<std::string> PutCommandFirst(const CLI::App& app, std::vector<std::string> words) {
+  std::vector<std::string> early;
+  const CLI::App* command = &app;
+  auto word = words.begin();
+  while (word != words.end() && *word != "--" && !command->get_subcommands({}).empty()) {
+    if (!absl::StartsWith(*word, "-")) {
+      command = Meant(*command, *word++);
+      if (command == nullptr) return words;  // a mistake, which the parser finds
+      continue;
+    }
+    const std::string flag = word->substr(0, word->find('='));
+    const std::optional<bool> connection_value = ConnectionFlagTakesValue(flag);
+    const bool has_next = flag == *word && word + 1 != words.end();
+    const auto end =
+        word + (has_next && connection_value.value_or(TakesValue(*command, flag)) ? 2 : 1);
+    if (connection_value.has_value()) {
+      early.insert(early.end(), word, end);
+      word = words.erase(word, end);
+    } else {
+      word = end;
+    }
+  }
+  words.insert(word, early.begin(), early.end());
+  return words;
+}
+
 }  // namespace
 
 std::string CalledAs(std::string_view program) {
@@ -35,6 +64,7 @@ std::string CalledAs(std::string_view program) {
 }
 
 std::vector<std::string> WriteOut(const CLI::App& app, std::vector<std::string> words) {
+  words = PutCommandFirst(app, std::move(words));
   const CLI::App* command = &app;
   for (size_t i = 0; i < words.size() && words[i] != "--"; ++i) {
     std::string& word = words[i];

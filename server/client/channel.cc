@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -15,6 +16,13 @@
 
 namespace etcdd::client {
 namespace {
+
+// Servers close the connection of a client that pings more often. Go's library has the same floor.
+constexpr absl::Duration kKeepaliveTimeMin = absl::Seconds(10);
+
+int IntMilliseconds(absl::Duration duration) {
+  return static_cast<int>(absl::ToInt64Milliseconds(std::min(duration, absl::Hours(24))));
+}
 
 // Passes on all that has arrived at `from`.
 absl::Status Forward(ByteStream& from, ByteStream& to) {
@@ -32,7 +40,8 @@ absl::Status Forward(ByteStream& from, ByteStream& to) {
 
 absl::StatusOr<std::unique_ptr<Channel>> Channel::Open(std::unique_ptr<ByteStream> stream,
                                                        bool secure, const std::string& authority,
-                                                       const base::Clock& clock) {
+                                                       const base::Clock& clock,
+                                                       const ChannelOptions& options) {
   int pair[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0) {
     return absl::UnavailableError(absl::StrCat("socketpair: ", strerror(errno)));
@@ -41,7 +50,14 @@ absl::StatusOr<std::unique_ptr<Channel>> Channel::Open(std::unique_ptr<ByteStrea
   grpc::ChannelArguments arguments;
   arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, authority);
   arguments.SetString(GRPC_ARG_HTTP2_SCHEME, secure ? "https" : "http");
-  arguments.SetMaxReceiveMessageSize(kReplyBytesMax);
+  arguments.SetMaxReceiveMessageSize(options.reply_bytes_max);
+  arguments.SetMaxSendMessageSize(options.request_bytes_max);
+  if (options.keepalive_time > absl::ZeroDuration()) {
+    arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS,
+                     IntMilliseconds(std::max(options.keepalive_time, kKeepaliveTimeMin)));
+    arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, IntMilliseconds(options.keepalive_timeout));
+    arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
+  }
   channel->grpc_ = grpc::CreateCustomInsecureChannelFromFd(authority, pair[1], arguments);
   return channel;
 }

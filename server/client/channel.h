@@ -25,15 +25,24 @@ class ChannelInterface;
 
 namespace etcdd::client {
 
-// The longest reply that is accepted.
 inline constexpr int kReplyBytesMax = 8 << 20;
+
+struct ChannelOptions {
+  int reply_bytes_max = kReplyBytesMax;
+  int request_bytes_max = -1;  // negative: no limit
+  // While a call waits, a server that was silent for `keepalive_time` gets a ping, and must answer
+  // it within `keepalive_timeout`. Zero: no pings.
+  absl::Duration keepalive_time;
+  absl::Duration keepalive_timeout = absl::Seconds(20);
+};
 
 class Channel {
  public:
   // `authority` is "host:port". `secure`: the stream is TLS. `clock` must outlive the channel.
   static absl::StatusOr<std::unique_ptr<Channel>> Open(std::unique_ptr<ByteStream> stream,
                                                        bool secure, const std::string& authority,
-                                                       const base::Clock& clock);
+                                                       const base::Clock& clock,
+                                                       const ChannelOptions& options = {});
   // Closes the connection, and does not wait for the server.
   ~Channel();
 

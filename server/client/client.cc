@@ -29,14 +29,22 @@ bool NeedsNewToken(const absl::Status& status) {
   return false;
 }
 
+// The library ends the process at metadata that is not printable.
+bool IsPrintable(const std::string& token) {
+  return std::all_of(token.begin(), token.end(), absl::ascii_isprint);
+}
+
 }  // namespace
 
 Client::Client(const ClientOptions& options, const base::Clock& clock)
-    : options_(options), clock_(clock) {}
+    : options_(options), clock_(clock), token_(options.token) {}
 
 absl::StatusOr<std::unique_ptr<Client>> Client::Make(const ClientOptions& options,
                                                      const base::Clock& clock) {
   if (options.endpoints.empty()) return absl::InvalidArgumentError("no endpoints are given");
+  if (!IsPrintable(options.token)) {
+    return absl::InvalidArgumentError("the token has characters that are not printable");
+  }
   const TlsOptions& tls = options.tls;
   const bool secure_by_default = !options.insecure_transport || !tls.cert_file.empty() ||
                                  !tls.key_file.empty() || !tls.ca_file.empty();
@@ -51,6 +59,12 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Make(const ClientOptions& option
     ETCDD_ASSIGN_OR_RETURN(client->tls_, TlsClient::Make(tls));
   }
   return client;
+}
+
+absl::StatusOr<std::unique_ptr<Client>> Client::ForEndpoint(const std::string& endpoint) const {
+  ClientOptions options = options_;
+  options.endpoints = {endpoint};
+  return Make(options, clock_);
 }
 
 absl::StatusOr<Client::Endpoint> Client::ParseEndpoint(const std::string& text,
@@ -72,11 +86,11 @@ absl::StatusOr<Client::Endpoint> Client::ParseEndpoint(const std::string& text,
   return Endpoint{text, url->host, url->port, url->IsTls(), url->address};
 }
 
-absl::Status Client::CallAsUser(Attempt attempt) {
+absl::Status Client::CallAsUser(const Attempt& attempt) {
   if (options_.user.empty()) return CallAnyEndpoint(attempt);
   if (!logged_in_) ETCDD_RETURN_IF_ERROR(LogIn());
   absl::Status status = CallAnyEndpoint(attempt);
-  if (!NeedsNewToken(status)) return status;
+  if (!NeedsNewToken(status) || !attempt.MayRepeat()) return status;
   ETCDD_RETURN_IF_ERROR(LogIn());
   return CallAnyEndpoint(attempt);
 }
@@ -88,13 +102,12 @@ absl::Status Client::LogIn() {
   request.set_name(options_.user);
   request.set_password(options_.password);
   etcdserverpb::AuthenticateResponse response;
-  absl::Status status = CallAnyEndpoint([&](const Channel& channel, grpc::ClientContext* context) {
+  const auto run = [&](const Channel& channel, grpc::ClientContext* context) {
     return etcdserverpb::Auth::Stub(channel.grpc()).Authenticate(context, request, &response);
-  });
+  };
+  absl::Status status = CallAnyEndpoint({run, options_.request_timeout});
   if (status.ok()) {
-    // The library ends the process at metadata that is not printable.
-    if (response.token().empty() ||
-        !std::all_of(response.token().begin(), response.token().end(), absl::ascii_isprint)) {
+    if (response.token().empty() || !IsPrintable(response.token())) {
       return absl::UnavailableError("unreadable reply to Authenticate");
     }
     token_ = response.token();
@@ -105,13 +118,13 @@ absl::Status Client::LogIn() {
   return absl::OkStatus();
 }
 
-absl::Status Client::CallAnyEndpoint(Attempt attempt) {
+absl::Status Client::CallAnyEndpoint(const Attempt& attempt) {
   absl::Status status;
   if (channel_ != nullptr) {
     status = CallOnChannel(attempt);
     if (channel_ != nullptr) return status;
   }
-  for (size_t i = 0; i < endpoints_.size(); ++i) {
+  for (size_t i = 0; i < endpoints_.size() && attempt.MayRepeat(); ++i) {
     const size_t index = (current_ + i) % endpoints_.size();
     auto channel = Dial(endpoints_[index]);
     status = channel.status();
@@ -132,17 +145,21 @@ absl::StatusOr<std::unique_ptr<Channel>> Client::Dial(const Endpoint& endpoint) 
   const absl::Duration deadline = clock_.Monotonic() + options_.dial_timeout;
   ETCDD_ASSIGN_OR_RETURN(auto stream, DialTcp(endpoint.host, endpoint.port, clock_, deadline));
   if (endpoint.secure) {
-    ETCDD_ASSIGN_OR_RETURN(stream, tls_->Handshake(std::move(stream), endpoint.host, deadline));
+    const std::string& name = options_.server_name.empty() ? endpoint.host : options_.server_name;
+    ETCDD_ASSIGN_OR_RETURN(stream, tls_->Handshake(std::move(stream), name, deadline));
   }
-  return Channel::Open(std::move(stream), endpoint.secure, endpoint.authority, clock_);
+  return Channel::Open(std::move(stream), endpoint.secure, endpoint.authority, clock_,
+                       options_.channel);
 }
 
-absl::Status Client::CallOnChannel(Attempt attempt) {
+absl::Status Client::CallOnChannel(const Attempt& attempt) {
   grpc::ClientContext context;
-  context.set_deadline(
-      gpr_time_from_micros(absl::ToInt64Microseconds(options_.request_timeout), GPR_TIMESPAN));
+  if (attempt.timeout != absl::InfiniteDuration()) {
+    context.set_deadline(
+        gpr_time_from_micros(absl::ToInt64Microseconds(attempt.timeout), GPR_TIMESPAN));
+  }
   if (!token_.empty()) context.AddMetadata("token", token_);
-  const grpc::Status result = attempt(*channel_, &context);
+  const grpc::Status result = attempt.run(*channel_, &context);
   absl::Status status(static_cast<absl::StatusCode>(result.error_code()), result.error_message());
   if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status)) {
     if (absl::Status failure = channel_->failure(); !failure.ok()) status = std::move(failure);

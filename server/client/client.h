@@ -17,6 +17,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "grpcpp/client_context.h"
+#include "grpcpp/support/sync_stream.h"
 #include "server/base/clock.h"
 #include "server/client/channel.h"
 #include "server/client/tls.h"
@@ -33,6 +34,9 @@ struct ClientOptions {
   TlsOptions tls;
   std::string user;  // empty: requests carry no token
   std::string password;
+  std::string token;        // sent as it is, in place of a login
+  std::string server_name;  // what certificates must name; empty: the endpoint's host
+  ChannelOptions channel;
 };
 
 class Client {
@@ -53,13 +57,81 @@ class Client {
   template <typename Stub, typename Request, typename Response>
   absl::Status Call(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
                     const Request& request, Response* response) {
-    return CallAsUser([&](const Channel& channel, grpc::ClientContext* context) {
-      return (Stub(channel.grpc()).*method)(context, request, response);
-    });
+    return Call(method, request, response, options_.request_timeout);
   }
 
+  // The same with a timeout of its own, which may be infinite.
+  template <typename Stub, typename Request, typename Response>
+  absl::Status Call(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
+                    const Request& request, Response* response, absl::Duration timeout) {
+    const auto run = [&](const Channel& channel, grpc::ClientContext* context) {
+      return (Stub(channel.grpc()).*method)(context, request, response);
+    };
+    return CallAsUser({run, timeout});
+  }
+
+  // A call with a stream of replies, such as RangeStream. `take(Response&)` gets each reply and
+  // returns whether it wants more; false ends the call with OK. `timeout` is for the whole stream
+  // and may be infinite. After the first reply the call is not repeated.
+  template <typename Stub, typename Request, typename Response, typename Take>
+  absl::Status Stream(std::unique_ptr<grpc::ClientReader<Response>> (Stub::*method)(
+                          grpc::ClientContext*, const Request&),
+                      const Request& request, absl::Duration timeout, Take take) {
+    bool answered = false;
+    const auto run = [&](const Channel& channel, grpc::ClientContext* context) {
+      Stub stub(channel.grpc());
+      return ReadAll<Response>(*(stub.*method)(context, request), context, take, answered);
+    };
+    return CallAsUser({run, timeout, &answered});
+  }
+
+  // The same for a stream in both directions, such as Watch. `request` is its only message.
+  template <typename Stub, typename Request, typename Response, typename Take>
+  absl::Status Stream(std::unique_ptr<grpc::ClientReaderWriter<Request, Response>> (Stub::*method)(
+                          grpc::ClientContext*),
+                      const Request& request, absl::Duration timeout, Take take) {
+    bool answered = false;
+    const auto run = [&](const Channel& channel, grpc::ClientContext* context) {
+      Stub stub(channel.grpc());
+      const auto stream = (stub.*method)(context);
+      stream->Write(request);  // a failure shows at the end of the stream
+      return ReadAll<Response>(*stream, context, take, answered);
+    };
+    return CallAsUser({run, timeout, &answered});
+  }
+
+  // A client with the same options that asks `endpoint` alone.
+  absl::StatusOr<std::unique_ptr<Client>> ForEndpoint(const std::string& endpoint) const;
+
+  const ClientOptions& options() const { return options_; }
+  // The one that answered last, as it was given.
+  const std::string& endpoint() const { return endpoints_[current_].text; }
+
  private:
-  using Attempt = absl::FunctionRef<grpc::Status(const Channel&, grpc::ClientContext*)>;
+  struct Attempt {
+    absl::FunctionRef<grpc::Status(const Channel&, grpc::ClientContext*)> run;
+    absl::Duration timeout;
+    const bool* answered = nullptr;  // of a stream: whether the caller has had a reply
+
+    bool MayRepeat() const { return answered == nullptr || !*answered; }
+  };
+
+  template <typename Response, typename Reader, typename Take>
+  static grpc::Status ReadAll(Reader& reader, grpc::ClientContext* context, Take& take,
+                              bool& answered) {
+    Response response;
+    bool wanted = true;
+    while (wanted && reader.Read(&response)) {
+      answered = true;
+      wanted = take(response);
+    }
+    if (wanted) return reader.Finish();
+    context->TryCancel();
+    while (reader.Read(&response)) {
+    }
+    reader.Finish();
+    return {};
+  }
 
   struct Endpoint {
     std::string text;  // as given
@@ -72,12 +144,12 @@ class Client {
   Client(const ClientOptions& options, const base::Clock& clock);
 
   static absl::StatusOr<Endpoint> ParseEndpoint(const std::string& text, bool secure_by_default);
-  absl::Status CallAsUser(Attempt attempt);
+  absl::Status CallAsUser(const Attempt& attempt);
   absl::Status LogIn();
-  absl::Status CallAnyEndpoint(Attempt attempt);
+  absl::Status CallAnyEndpoint(const Attempt& attempt);
   absl::StatusOr<std::unique_ptr<Channel>> Dial(const Endpoint& endpoint);
   // Drops the channel if the endpoint does not answer.
-  absl::Status CallOnChannel(Attempt attempt);
+  absl::Status CallOnChannel(const Attempt& attempt);
 
   // Fixed after construction.
   const ClientOptions options_;

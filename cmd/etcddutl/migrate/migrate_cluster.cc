@@ -5,19 +5,18 @@
 #include <unistd.h>
 
 #include <cstdio>
-#include <iostream>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "cmd/etcddutl/migrate/migration_facts.h"
 #include "cmd/etcddutl/migrate/migration_plan.h"
 #include "cmd/etcddutl/migrate/migration_run.h"
+#include "cmd/etcddutl/terminal.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 
@@ -88,11 +87,7 @@ absl::Status Finish(Questioner& ask, const ClusterFacts& cluster) {
 
 // Whether the operator wants what cannot be undone. A script says so by --yes.
 absl::Status Confirm(const std::string& warning) {
-  std::printf("%s.\nType yes to go on: ", warning.c_str());
-  std::fflush(stdout);
-  std::string answer;
-  std::getline(std::cin, answer);
-  if (absl::EqualsIgnoreCase(absl::StripAsciiWhitespace(answer), "yes")) return absl::OkStatus();
+  if (AskForYes(warning, stdout)) return absl::OkStatus();
   return absl::CancelledError("nothing was changed: --finish needs a yes, or the flag --yes");
 }
 

@@ -1,0 +1,48 @@
+#pragma once
+
+// etcdctl's connection flags and their ETCDCTL_* variables, for commands that talk to a cluster.
+//
+//   const Connection connection(command);  // while the commands are declared
+//   ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());  // when the command runs
+//
+// etcdctl's rules hold: a variable stands for its flag, and both together are a mistake; --user
+// without a password asks for one.
+//
+// Confined to one thread. A Connection is cheap to copy.
+
+#include <CLI/CLI.hpp>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "server/client/client.h"
+
+namespace etcdd::utl {
+
+class Connection {
+ public:
+  // Adds the flags to `command`, which must outlive this object. Its subcommands take them too.
+  explicit Connection(CLI::App& command);
+
+  // The rest requires that the command line is parsed.
+
+  // What flags and variables say. May ask for a password, and the DNS for endpoints.
+  // InvalidArgument names the flag or variable.
+  absl::StatusOr<client::ClientOptions> Options() const;
+  // A client with these options. It connects at its first call.
+  absl::StatusOr<std::unique_ptr<client::Client>> Connect() const;
+  // Whether a flag, such as "command-timeout", or its variable is set.
+  bool IsGiven(std::string_view name) const;
+  // The value of -w, or else of ETCDCTL_WRITE_OUT, or else "simple".
+  std::string Form() const;
+
+ private:
+  const CLI::App* command_;
+};
+
+// For "--endpoints", "-d" and the like. Nothing if `flag` is no connection flag.
+std::optional<bool> ConnectionFlagTakesValue(std::string_view flag);
+
+}  // namespace etcdd::utl

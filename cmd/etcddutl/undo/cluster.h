@@ -1,0 +1,58 @@
+#pragma once
+
+// The requests that an undo makes of a running cluster, of etcdd or of etcd.
+//
+// Confined to one thread; blocks.
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "absl/container/flat_hash_map.h"
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "proto/rpc.pb.h"
+#include "server/client/client.h"
+
+namespace etcdd::undo {
+
+// Reads the next keys under the prefix, from `first_key` on, in order.
+using PageReader =
+    std::function<absl::StatusOr<etcdserverpb::RangeResponse>(const std::string& first_key)>;
+
+struct KeyRange {
+  std::string key;
+  std::string end;
+};
+KeyRange RangeOfPrefix(const std::string& prefix);
+
+// Once the cluster has answered, a request is repeated for some time while the cluster is busy or
+// has no leader.
+class Cluster {
+ public:
+  // `client` must outlive this.
+  explicit Cluster(client::Client* client) : client_(*client) {}
+
+  absl::StatusOr<etcdserverpb::RangeResponse> Range(const etcdserverpb::RangeRequest& request);
+  // Requires: its compares fail once it has been carried out.
+  absl::StatusOr<etcdserverpb::TxnResponse> Txn(const etcdserverpb::TxnRequest& request);
+  // Remembers its answers.
+  absl::StatusOr<bool> HasLease(int64_t id);
+
+  // Pages of a few MiB. Revision 0: each page is read at the newest revision, so no compaction
+  // ends the reading. This object must outlive the reader.
+  PageReader Pages(std::string range_end, int64_t revision);
+
+ private:
+  absl::Status Repeat(absl::FunctionRef<absl::Status()> call);
+
+  client::Client& client_;
+  bool has_answered_ = false;
+  absl::flat_hash_map<int64_t, bool> leases_;
+};
+
+bool IsCompacted(const absl::Status& status);
+// The request or its reply has more bytes than the server or the client takes.
+bool IsTooLarge(const absl::Status& status);
+
+}  // namespace etcdd::undo

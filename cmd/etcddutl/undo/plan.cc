@@ -1,0 +1,175 @@
+#include "cmd/etcddutl/undo/plan.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::undo {
+namespace {
+
+using mvccpb::KeyValue;
+
+// Stands before key and value in the file, which only this process reads.
+struct RecordHead {
+  int64_t action;
+  int64_t lease;
+  int64_t gone_lease;
+  int64_t mod_revision;
+  uint64_t bytes_now;
+  uint64_t key_bytes;
+  uint64_t value_bytes;
+};
+
+// Walks over the pairs of all pages.
+class PairCursor {
+ public:
+  PairCursor(PageReader read, std::string first_key)
+      : read_(std::move(read)), next_key_(std::move(first_key)) {
+    page_.set_more(true);
+  }
+
+  // Null at the end. Valid until the next call.
+  absl::StatusOr<const KeyValue*> Peek() {
+    if (place_ == page_.kvs_size() && page_.more()) {
+      ETCDD_ASSIGN_OR_RETURN(page_, read_(next_key_));
+      place_ = 0;
+      if (!page_.kvs().empty()) {
+        next_key_ = page_.kvs().rbegin()->key() + '\0';
+      } else if (page_.more()) {
+        return absl::InternalError("a page of keys is empty, but is not the last one");
+      }
+    }
+    return place_ < page_.kvs_size() ? &page_.kvs(place_) : nullptr;
+  }
+  void Advance() { ++place_; }
+
+ private:
+  const PageReader read_;
+  std::string next_key_;
+  etcdserverpb::RangeResponse page_;
+  int place_ = 0;
+};
+
+// Of one key, which at least one side has.
+absl::StatusOr<std::optional<Difference>> Compare(const KeyValue* then, const KeyValue* now,
+                                                  const PlanOptions& options, Cluster& cluster) {
+  const auto is_now = [&](int64_t lease) {
+    return now != nullptr && now->value() == then->value() && now->lease() == lease;
+  };
+  if (then != nullptr && is_now(then->lease())) return std::nullopt;
+  Difference difference;
+  difference.key = (then != nullptr ? then : now)->key();
+  if (now != nullptr) {
+    difference.mod_revision = now->mod_revision();
+    difference.bytes_now = now->value().size();
+  }
+  const bool is_new =
+      then == nullptr || (now != nullptr && now->create_revision() != then->create_revision());
+  if (then == nullptr || (is_new && options.keep_new)) {
+    difference.action = options.keep_new ? Action::kKeep : Action::kDelete;
+    return difference;
+  }
+  if (then->lease() != 0) {
+    ETCDD_ASSIGN_OR_RETURN(const bool exists, cluster.HasLease(then->lease()));
+    (exists ? difference.lease : difference.gone_lease) = then->lease();
+  }
+  if (difference.gone_lease != 0 && !options.without_lease) {
+    difference.action = Action::kLeaseGone;
+    return difference;
+  }
+  if (is_now(difference.lease)) return std::nullopt;
+  difference.action = now == nullptr ? Action::kRestore : Action::kRevert;
+  difference.value = then->value();
+  return difference;
+}
+
+}  // namespace
+
+absl::StatusOr<Plan> Plan::Begin(const std::string& scratch_dir) {
+  std::string path = scratch_dir + "/etcddutl-undo-XXXXXX";
+  const int fd = mkstemp(path.data());
+  Plan plan(fd < 0 ? nullptr : fdopen(fd, "w+"), scratch_dir);
+  const absl::Status status = plan.file_ == nullptr ? plan.FileError() : absl::OkStatus();
+  if (fd >= 0) unlink(path.c_str());
+  if (status.ok()) return plan;
+  if (fd >= 0) close(fd);
+  return status;
+}
+
+absl::Status Plan::FileError() const {
+  return absl::InternalError(absl::StrCat("cannot keep the differences in ", directory_, ": ",
+                                          std::strerror(errno), ". Name another --scratch-dir"));
+}
+
+absl::Status Plan::Add(const Difference& difference) {
+  const RecordHead head{static_cast<int64_t>(difference.action),
+                        difference.lease,
+                        difference.gone_lease,
+                        difference.mod_revision,
+                        difference.bytes_now,
+                        difference.key.size(),
+                        difference.value.size()};
+  const auto write = [this](const void* bytes, size_t size) {
+    return std::fwrite(bytes, 1, size, file_.get()) == size;
+  };
+  if (!write(&head, sizeof head) || !write(difference.key.data(), head.key_bytes) ||
+      !write(difference.value.data(), head.value_bytes)) {
+    return FileError();
+  }
+  ++counts_[static_cast<size_t>(difference.action)];
+  return absl::OkStatus();
+}
+
+absl::Status Plan::ForEach(absl::FunctionRef<absl::Status(Difference&)> visit) {
+  if (std::fseek(file_.get(), 0, SEEK_SET) != 0) return FileError();
+  const auto read = [this](void* bytes, size_t size) {
+    return std::fread(bytes, 1, size, file_.get()) == size;
+  };
+  for (uint64_t left = writes() + count(Action::kKeep) + count(Action::kLeaseGone); left > 0;
+       --left) {
+    RecordHead head{};
+    if (!read(&head, sizeof head)) return FileError();
+    Difference difference{static_cast<Action>(head.action),
+                          std::string(head.key_bytes, '\0'),
+                          std::string(head.value_bytes, '\0'),
+                          head.lease,
+                          head.gone_lease,
+                          head.mod_revision,
+                          head.bytes_now};
+    if (!read(difference.key.data(), head.key_bytes) ||
+        !read(difference.value.data(), head.value_bytes)) {
+      return FileError();
+    }
+    ETCDD_RETURN_IF_ERROR(visit(difference));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<Plan> MakePlan(const PlanOptions& options, const PageReader& then, Cluster& cluster,
+                              absl::FunctionRef<absl::Status(uint64_t keys)> progress) {
+  ETCDD_ASSIGN_OR_RETURN(Plan plan, Plan::Begin(options.scratch_dir));
+  PairCursor old_pairs(then, options.range.key);
+  PairCursor new_pairs(cluster.Pages(options.range.end, 0), options.range.key);
+  for (uint64_t keys = 1;; ++keys) {
+    ETCDD_ASSIGN_OR_RETURN(const KeyValue* old_pair, old_pairs.Peek());
+    ETCDD_ASSIGN_OR_RETURN(const KeyValue* new_pair, new_pairs.Peek());
+    if (old_pair == nullptr && new_pair == nullptr) return plan;
+    if (old_pair != nullptr && new_pair != nullptr && old_pair->key() != new_pair->key()) {
+      (old_pair->key() < new_pair->key() ? new_pair : old_pair) = nullptr;
+    }
+    ETCDD_ASSIGN_OR_RETURN(const auto difference, Compare(old_pair, new_pair, options, cluster));
+    if (difference.has_value()) ETCDD_RETURN_IF_ERROR(plan.Add(*difference));
+    if (old_pair != nullptr) old_pairs.Advance();
+    if (new_pair != nullptr) new_pairs.Advance();
+    ETCDD_RETURN_IF_ERROR(progress(keys));
+  }
+}
+
+}  // namespace etcdd::undo

@@ -1,0 +1,81 @@
+#pragma once
+
+// What differs under a prefix between then and now. The plan is made once, shown, and then carried
+// out as it was shown. It is kept in a file, so its length costs no memory.
+//
+// Keys differ by value and lease, not by revision: what an undo has put back differs no more.
+//
+// Confined to one thread; blocks.
+
+#include <array>
+#include <cstdint>
+#include <cstdio>
+#include <memory>
+#include <string>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "cmd/etcddutl/undo/cluster.h"
+
+namespace etcdd::undo {
+
+enum class Action : uint8_t {
+  kRestore,    // the key was deleted since
+  kRevert,     // it has another value or lease
+  kDelete,     // it did not exist then
+  kKeep,       // it was created since, and the user wants it
+  kLeaseGone,  // it is left as it is: without its lease it would never expire
+};
+inline constexpr size_t kActionCount = 5;
+
+struct Difference {
+  Action action = Action::kRestore;
+  std::string key;
+  std::string value;         // then; empty unless it is to be put
+  int64_t lease = 0;         // then, or 0 if it is gone
+  int64_t gone_lease = 0;    // the lease of then, if it is gone
+  int64_t mod_revision = 0;  // now; 0: the key is absent
+  uint64_t bytes_now = 0;    // of its value
+
+  bool is_write() const { return action <= Action::kDelete; }
+};
+
+class Plan {
+ public:
+  // The file has no name, so values of secrets do not outlast the process.
+  static absl::StatusOr<Plan> Begin(const std::string& scratch_dir);
+
+  absl::Status Add(const Difference& difference);
+  // In the order of Add. An error of `visit` ends it. Requires: nothing is added afterwards.
+  absl::Status ForEach(absl::FunctionRef<absl::Status(Difference&)> visit);
+
+  uint64_t count(Action action) const { return counts_[static_cast<size_t>(action)]; }
+  uint64_t writes() const {
+    return count(Action::kRestore) + count(Action::kRevert) + count(Action::kDelete);
+  }
+
+ private:
+  struct Close {
+    void operator()(std::FILE* file) const { std::fclose(file); }
+  };
+
+  Plan(std::FILE* file, std::string directory) : file_(file), directory_(std::move(directory)) {}
+  absl::Status FileError() const;
+
+  std::unique_ptr<std::FILE, Close> file_;
+  std::string directory_;
+  std::array<uint64_t, kActionCount> counts_{};
+};
+
+struct PlanOptions {
+  KeyRange range;
+  bool keep_new = false;       // keys that were created since stay, also in place of deleted ones
+  bool without_lease = false;  // a key whose lease is gone is put back without one
+  std::string scratch_dir;
+};
+
+// `progress` hears of the number of keys so far; its error ends the work.
+absl::StatusOr<Plan> MakePlan(const PlanOptions& options, const PageReader& then, Cluster& cluster,
+                              absl::FunctionRef<absl::Status(uint64_t keys)> progress);
+
+}  // namespace etcdd::undo

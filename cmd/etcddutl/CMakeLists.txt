@@ -9,9 +9,19 @@ etcdd_library(
   PRIVATE_DEPENDS etcdd_config etcdd_membership etcdd_mvcc etcdd_proto etcdd_raft
     etcdd_rocks_backend etcdd_member etcdd_wal)
 
+# The commands for archives, and undo.
+etcdd_library(
+  NAME etcdd_utl_archive
+  SOURCES archive/list.cc archive/open_archive.cc archive/restore.cc archive/verify.cc
+    archive/work.cc undo/cluster.cc undo/plan.cc undo/put_back.cc undo/report.cc undo/then.cc
+    undo/undo.cc
+  HEADERS archive/commands.h archive/open_archive.h archive/work.h undo/cluster.h undo/plan.h
+    undo/put_back.h undo/report.h undo/then.h undo/undo.h
+  DEPENDS etcdd_client etcdd_replay etcdd_utl)
+
 etcdd_binary(NAME etcddutl
              SOURCES command_line.cc completion.cc connection.cc foreign_commands.cc main.cc
                migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc
-               rescue_commands.cc
+               rescue_commands.cc archive/archive_commands.cc undo/undo_command.cc
              DEPENDS etcdd_utl etcdd_config etcdd_healing etcdd_membership etcdd_net etcdd_transport
-               etcdd_client etcdd_discovery CLI11::CLI11)
+               etcdd_client etcdd_discovery etcdd_utl_archive CLI11::CLI11)

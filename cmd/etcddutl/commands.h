@@ -7,6 +7,8 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/backup/restore.h"
 
 namespace etcdd::utl {
 
@@ -26,7 +28,10 @@ struct RestoreFlags {
   bool skip_hash_check = false;
   uint64_t bump_revision = 0;
   bool mark_compacted = false;
+
+  std::string DataDirOrDefault() const { return data_dir.empty() ? name + ".etcd" : data_dir; }
 };
+absl::StatusOr<backup::RestoreOptions> OptionsOf(const RestoreFlags& flags);
 absl::Status SnapshotRestore(const RestoreFlags& flags);
 
 // A backup of `source` (backup, database file, data directory) that etcd of `target_version` takes

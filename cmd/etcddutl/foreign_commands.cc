@@ -36,15 +36,25 @@ absl::Status BboltAdvice(const std::string& word) {
   return absl::FailedPreconditionError(kInsteadOfOthers);
 }
 
+// etcdutl's `backup` has no commands below it, and begins with one of these flags.
+bool IsBackupOfV2(const std::vector<std::string>& words) {
+  if (words.front() != "backup" || words.size() == 1) return false;
+  for (const char* flag : {"--data-dir", "--wal-dir", "--backup-", "--with-v3"}) {
+    if (words[1].starts_with(flag)) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 absl::Status RefuseForeignCommand(const std::vector<std::string>& words) {
   if (words.empty()) return absl::OkStatus();
   if (words.front() == "bbolt") return BboltAdvice(words.size() > 1 ? words[1] : "");
-  if (words.front() != "backup") return absl::OkStatus();
+  if (!IsBackupOfV2(words)) return absl::OkStatus();
   return absl::FailedPreconditionError(
       "there is no v2 data to back up. Use `etcdctl snapshot save FILE` with a running member, "
-      "`etcddutl snapshot export DATA-DIR FILE` with a stopped one");
+      "`etcddutl snapshot export DATA-DIR FILE` with a stopped one. For the archive of "
+      "--backup-url, see `etcddutl backup --help`");
 }
 
 }  // namespace etcdd::utl

@@ -11,12 +11,15 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/etcddutl/archive/archive_commands.h"
 #include "cmd/etcddutl/command_line.h"
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/completion.h"
 #include "cmd/etcddutl/foreign_commands.h"
+#include "cmd/etcddutl/member_flags.h"
 #include "cmd/etcddutl/migrate/migrate_cluster.h"
 #include "cmd/etcddutl/rescue_commands.h"
+#include "cmd/etcddutl/undo/undo_command.h"
 #include "server/base/log.h"
 #include "server/base/log/journal.h"
 #include "server/config/version.h"
@@ -74,17 +77,7 @@ void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
       *snapshot.add_subcommand("restore", "Restore a backup as the data directory of a new member");
   RestoreFlags& to = flags.restore;
   restore.add_option("FILE", flags.paths, "Backup of etcd or etcdd")->option_text(" ");
-  restore.add_option("--data-dir", to.data_dir, "Directory to make; NAME.etcd when not given");
-  restore.add_option("--wal-dir", to.wal_dir, "Separate directory for the WAL");
-  restore.add_option("--name", to.name, "Name of the member")->capture_default_str();
-  restore.add_option("--initial-cluster", to.initial_cluster, "All members: NAME=URL,NAME=URL")
-      ->capture_default_str();
-  restore
-      .add_option("--initial-cluster-token", to.initial_cluster_token,
-                  "Text from which the ids of cluster and members are made")
-      ->capture_default_str();
-  restore.add_option("--initial-advertise-peer-urls", to.peer_urls, "Peer URLs of this member")
-      ->capture_default_str();
+  AddMemberFlags(restore, to);
   restore.add_flag("--skip-hash-check", to.skip_hash_check,
                    "Do not check the file's checksum; a copied database has none");
   restore.add_option("--bump-revision", to.bump_revision,
@@ -188,6 +181,8 @@ int Main(int argc, char** argv) {
       ->capture_default_str();
   app.add_option("--timeout", flags.ignored, "No effect: a locked directory is refused at once");
   AddSnapshotCommands(app, flags, run);
+  AddArchiveCommands(app, flags.form, run);
+  AddUndo(app, run);
   AddOtherCommands(app, flags, run);
   AddRescueCommands(app, flags.form, run);
   AddMigrateCluster(app, run);

@@ -29,15 +29,7 @@ backup::Offline Telling(const char* message) {
 
 }  // namespace
 
-absl::Status SnapshotRestore(const RestoreFlags& flags) {
-  if (flags.bump_revision > 0 && !flags.mark_compacted) {
-    return absl::InvalidArgumentError(
-        "--mark-compacted is required with --bump-revision: clients that watch from a revision "
-        "behind the backup must be told that they have missed something");
-  }
-  if (flags.mark_compacted && flags.bump_revision == 0) {
-    return absl::InvalidArgumentError("--mark-compacted needs --bump-revision");
-  }
+absl::StatusOr<backup::RestoreOptions> OptionsOf(const RestoreFlags& flags) {
   server::Config config;
   config.name = flags.name;
   ETCDD_ASSIGN_OR_RETURN(config.initial_advertise_peer_urls,
@@ -54,7 +46,20 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
   options.others = server::OtherMembers(config);
   options.cluster_token = flags.initial_cluster_token;
   options.bump_revisions = flags.bump_revision;
-  const std::string data_dir = flags.data_dir.empty() ? flags.name + ".etcd" : flags.data_dir;
+  return options;
+}
+
+absl::Status SnapshotRestore(const RestoreFlags& flags) {
+  if (flags.bump_revision > 0 && !flags.mark_compacted) {
+    return absl::InvalidArgumentError(
+        "--mark-compacted is required with --bump-revision: clients that watch from a revision "
+        "behind the backup must be told that they have missed something");
+  }
+  if (flags.mark_compacted && flags.bump_revision == 0) {
+    return absl::InvalidArgumentError("--mark-compacted needs --bump-revision");
+  }
+  ETCDD_ASSIGN_OR_RETURN(const backup::RestoreOptions options, OptionsOf(flags));
+  const std::string data_dir = flags.DataDirOrDefault();
   const server::DataDir target(data_dir, flags.wal_dir);
   ETCDD_LOG(kInfo, "restoring snapshot",
             {{"path", flags.path}, {"wal-dir", target.WalDir()}, {"data-dir", data_dir}});

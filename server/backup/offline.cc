@@ -13,13 +13,17 @@ absl::Status MakeBackend(const Offline& offline, const bolt::FileView& from,
     ETCDD_RETURN_IF_ERROR(bolt::CopyView(from, *backend, [&] {
       return offline.progress(from.reader().bytes_read(), from.reader().data_bytes());
     }));
-    const std::unique_ptr<mvcc::Batch> batch = backend->NewBatch();
-    batch->Delete(mvcc::Bucket::kCluster, membership::kMigrationFinishedKey);
-    ETCDD_RETURN_IF_ERROR(backend->Write(*batch));
+    ETCDD_RETURN_IF_ERROR(ForgetMigration(*backend));
     ETCDD_RETURN_IF_ERROR(amend(*backend));
     ETCDD_RETURN_IF_ERROR(backend->Flush());
   }
   return offline.fs->SyncDir(path);
+}
+
+absl::Status ForgetMigration(mvcc::Backend& backend) {
+  const std::unique_ptr<mvcc::Batch> batch = backend.NewBatch();
+  batch->Delete(mvcc::Bucket::kCluster, membership::kMigrationFinishedKey);
+  return backend.Write(*batch);
 }
 
 }  // namespace etcdd::backup

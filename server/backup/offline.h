@@ -32,4 +32,7 @@ absl::Status MakeBackend(const Offline& offline, const bolt::FileView& from,
                          const std::string& path,
                          absl::FunctionRef<absl::Status(mvcc::Backend& backend)> amend);
 
+// That a migration was finished does not hold for a new cluster.
+absl::Status ForgetMigration(mvcc::Backend& backend);
+
 }  // namespace etcdd::backup

@@ -50,19 +50,6 @@ server::BootstrapOptions NewCluster(const RestoreOptions& options, mvcc::Feature
   return bootstrap;
 }
 
-// One record without a key stands for the new revision, and everything up to it counts as
-// compacted; the first start finishes that.
-absl::Status BumpRevision(const mvcc::View& view, uint64_t by, mvcc::Batch& batch) {
-  ETCDD_ASSIGN_OR_RETURN(const int64_t last, mvcc::LastRevision(view));
-  if (by > static_cast<uint64_t>(INT64_MAX - last)) {
-    return absl::InvalidArgumentError(absl::StrCat("revision ", last, " cannot be raised by ", by));
-  }
-  const std::string raised = mvcc::EncodeRevision({last + static_cast<int64_t>(by), 0});
-  batch.Put(Bucket::kKey, raised, "");
-  batch.Put(Bucket::kMeta, "scheduledCompactRev", raised);
-  return absl::OkStatus();
-}
-
 // The new cluster takes the place of the one that the backup is from.
 absl::Status RewriteBackend(const RestoreOptions& options, const std::vector<Member>& members,
                             mvcc::Backend& backend) {
@@ -109,29 +96,63 @@ absl::Status MakeLog(const Offline& offline, const server::BootstrapOptions& boo
   return opened.wal->Close();
 }
 
+bool HasWalInside(const server::DataDir& target) {
+  return target.WalDir() == base::JoinPath(target.MemberDir(), "wal");
+}
+
+absl::Status CheckTarget(base::FileSystem& fs, const server::DataDir& target) {
+  ETCDD_RETURN_IF_ERROR(CheckFree(fs, "data-dir", target.root()));
+  return HasWalInside(target) ? absl::OkStatus() : CheckFree(fs, "wal-dir", target.WalDir());
+}
+
 }  // namespace
 
 absl::Status Restore(const Offline& offline, const RestoreOptions& options,
                      const server::DataDir& target) {
+  ETCDD_RETURN_IF_ERROR(CheckTarget(*offline.fs, target));
+  ETCDD_ASSIGN_OR_RETURN(const auto source, OpenSource(*offline.fs, options));
+  ETCDD_RETURN_IF_ERROR(mvcc::ReadFeatureLevel(*source).status());
+  return RestoreWith(offline, target, [&](const std::string& path, MakeMember make_member) {
+    return MakeBackend(offline, *source, path,
+                       [&](mvcc::Backend& backend) { return make_member(options, backend); });
+  });
+}
+
+absl::Status RestoreWith(
+    const Offline& offline, const server::DataDir& target,
+    absl::FunctionRef<absl::Status(const std::string& path, MakeMember make_member)> make_backend) {
   base::FileSystem& fs = *offline.fs;
-  ETCDD_RETURN_IF_ERROR(CheckFree(fs, "data-dir", target.root()));
-  const bool wal_inside = target.WalDir() == base::JoinPath(target.MemberDir(), "wal");
-  if (!wal_inside) ETCDD_RETURN_IF_ERROR(CheckFree(fs, "wal-dir", target.WalDir()));
-  ETCDD_ASSIGN_OR_RETURN(const auto source, OpenSource(fs, options));
-  ETCDD_ASSIGN_OR_RETURN(const mvcc::FeatureLevel level, mvcc::ReadFeatureLevel(*source));
-  ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft,
-                         DataDirDraft::Begin(fs, target.root(), wal_inside ? "" : target.WalDir()));
-  const server::BootstrapOptions bootstrap =
-      NewCluster(options, level, draft.dir().WalDir(), *offline.clock);
-  const std::vector<Member> members = server::InitialMembers(bootstrap);
-  absl::Status status =
-      MakeBackend(offline, *source, draft.dir().BackendDir(), [&](mvcc::Backend& backend) {
-        return RewriteBackend(options, members, backend);
-      });
+  ETCDD_RETURN_IF_ERROR(CheckTarget(fs, target));
+  ETCDD_ASSIGN_OR_RETURN(
+      DataDirDraft draft,
+      DataDirDraft::Begin(fs, target.root(), HasWalInside(target) ? "" : target.WalDir()));
+  server::BootstrapOptions bootstrap;
+  std::vector<Member> members;
+  const auto make_member = [&](const RestoreOptions& options, mvcc::Backend& backend) {
+    ETCDD_ASSIGN_OR_RETURN(const mvcc::FeatureLevel level,
+                           mvcc::ReadFeatureLevel(*backend.NewView()));
+    bootstrap = NewCluster(options, level, draft.dir().WalDir(), *offline.clock);
+    members = server::InitialMembers(bootstrap);
+    return RewriteBackend(options, members, backend);
+  };
+  absl::Status status = make_backend(draft.dir().BackendDir(), make_member);
   if (status.ok()) status = MakeLog(offline, bootstrap, members, draft.dir().SnapDir());
   if (status.ok()) status = draft.PublishAs(target.MemberDir());
   if (!status.ok()) draft.Abandon();
   return status;
+}
+
+// One record without a key stands for the new revision, and everything up to it counts as
+// compacted; the first start finishes that.
+absl::Status BumpRevision(const mvcc::View& view, uint64_t by, mvcc::Batch& batch) {
+  ETCDD_ASSIGN_OR_RETURN(const int64_t last, mvcc::LastRevision(view));
+  if (by > static_cast<uint64_t>(INT64_MAX - last)) {
+    return absl::InvalidArgumentError(absl::StrCat("revision ", last, " cannot be raised by ", by));
+  }
+  const std::string raised = mvcc::EncodeRevision({last + static_cast<int64_t>(by), 0});
+  batch.Put(Bucket::kKey, raised, "");
+  batch.Put(Bucket::kMeta, "scheduledCompactRev", raised);
+  return absl::OkStatus();
 }
 
 }  // namespace etcdd::backup

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "server/backup/offline.h"
 #include "server/config/data_dir.h"
@@ -35,5 +36,16 @@ struct RestoreOptions {
 // FailedPrecondition: a directory is in use. Others: see OpenBackup, or the disk's.
 absl::Status Restore(const Offline& offline, const RestoreOptions& options,
                      const server::DataDir& target);
+
+// Makes a backend that of the member which the options name. It ignores their backup.
+using MakeMember = absl::FunctionRef<absl::Status(const RestoreOptions&, mvcc::Backend&)>;
+// The same from any source. `make_backend` makes a backend in the new directory `path`, calls
+// `make_member` as its last change, and leaves it durable and closed.
+absl::Status RestoreWith(
+    const Offline& offline, const server::DataDir& target,
+    absl::FunctionRef<absl::Status(const std::string& path, MakeMember make_member)> make_backend);
+
+// Into `batch`, what RestoreOptions::bump_revisions does to the store in `view`.
+absl::Status BumpRevision(const mvcc::View& view, uint64_t by, mvcc::Batch& batch);
 
 }  // namespace etcdd::backup

@@ -44,6 +44,7 @@ etcdd_library(
     log/log_queue.h
     log/log_rotation.h
     log/log_time.h
+    log/quiet_thread.h
     log/repeated_lines.h
     metrics.h
     random.h

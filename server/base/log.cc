@@ -27,6 +27,7 @@
 #include "server/base/log/log_queue.h"
 #include "server/base/log/log_rotation.h"
 #include "server/base/log/log_time.h"
+#include "server/base/log/quiet_thread.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/json_string.h"
 #include "server/base/threads/thread.h"
@@ -295,7 +296,10 @@ uint64_t DroppedLogLines() {
 
 void SetLogLevel(LogLevel level) { level_min.store(level, std::memory_order_relaxed); }
 
-bool LogEnabled(LogLevel level) { return level >= level_min.load(std::memory_order_relaxed); }
+bool LogEnabled(LogLevel level) {
+  return level >= level_min.load(std::memory_order_relaxed) &&
+         (level >= LogLevel::kError || !QuietThread::is_quiet());
+}
 
 void SetLogFormat(LogFormat format) { format_now.store(format, std::memory_order_relaxed); }
 

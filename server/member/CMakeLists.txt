@@ -35,6 +35,7 @@ etcdd_library(
     writes.cc
   HEADERS
     applied_stream.h
+    applier_parts.h
     apply_loop.h
     backup_queue.h
     bcrypt_queue.h

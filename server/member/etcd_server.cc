@@ -9,6 +9,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
+#include "server/member/applier_parts.h"
 #include "server/member/no_space_alarm.h"
 #include "server/member/raft_log.h"
 #include "server/start/damage.h"
@@ -171,20 +172,20 @@ void EtcdServer::MakeWatchHub() {
 void EtcdServer::MakeApplyLoop(uint64_t index, uint64_t log_term) {
   installer_ = std::make_unique<ImageInstaller>(ImageInstaller::Parts{
       parts_.strand, parts_.background, &store(), parts_.save_image, parts_.install_image});
-  std::optional<int64_t> keys_max;
-  std::optional<int64_t> changes_max;
+  apply::ApplierParts applier = ApplierPartsOf(*state_);
+  applier.quota = quota_.get();
+  applier.metrics = metrics_;
+  applier.identity = identity_;
+  applier.joined_release = options_.joined_release;
   if (parts_.txn_reader != nullptr) {
-    keys_max = options_.short_range_keys_max;
-    changes_max = options_.changes_at_once_max;
+    applier.short_range_keys_max = options_.short_range_keys_max;
+    applier.changes_at_once_max = options_.changes_at_once_max;
   }
   apply_ = std::make_unique<ApplyLoop>(
       ApplyLoop::Parts{parts_.strand, parts_.decider, parts_.background, parts_.clock, &options_,
                        &memory_, metrics_, state_.get(), raft_.get(), installer_.get(),
                        members_.get(), versions_.get(), this},
-      apply::ApplierParts{&store(), &state_->lessor(), &state_->alarms(), &state_->cluster(),
-                          quota_.get(), metrics_, identity_, &auth(), keys_max, changes_max,
-                          options_.joined_release},
-      index, log_term);
+      applier, index, log_term);
 }
 
 void EtcdServer::MakeRequestPath() {

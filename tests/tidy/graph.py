@@ -44,6 +44,7 @@ OURS = {
     "server/backup/": _MEMBER,
     "server/archive/": _MEMBER + ["server/backup/", "server/objects/"],
     "server/concurrency/": _MEMBER,
+    "server/replay/": _MEMBER + ["server/archive/", "server/backup/", "server/objects/"],
     "server/healing/": _MEMBER,
     "server/lifecycle/": _MEMBER + ["server/healing/"],
     "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/"],

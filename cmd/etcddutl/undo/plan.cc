@@ -64,6 +64,11 @@ absl::StatusOr<std::optional<Difference>> Compare(const KeyValue* then, const Ke
     return now != nullptr && now->value() == then->value() && now->lease() == lease;
   };
   if (then != nullptr && is_now(then->lease())) return std::nullopt;
+  if (now != nullptr && now->mod_revision() <= options.same_history_up_to) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the archive is of another history than this cluster: it lacks the write of revision ",
+        now->mod_revision(), ". To take keys from it all the same, give --timeline"));
+  }
   Difference difference;
   difference.key = (then != nullptr ? then : now)->key();
   if (now != nullptr) {

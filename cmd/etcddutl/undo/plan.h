@@ -71,6 +71,9 @@ struct PlanOptions {
   KeyRange range;
   bool keep_new = false;       // keys that were created since stay, also in place of deleted ones
   bool without_lease = false;  // a key whose lease is gone is put back without one
+  // A key that was last written up to this revision must be the same then and now. If it is not,
+  // the two are different histories, and the plan fails with FailedPrecondition.
+  int64_t same_history_up_to = 0;
   std::string scratch_dir;
 };
 

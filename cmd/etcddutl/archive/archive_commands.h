@@ -1,0 +1,23 @@
+#pragma once
+
+// `etcddutl backup` and the commands below it.
+
+#include <CLI/CLI.hpp>
+#include <functional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "cmd/etcddutl/archive/open_archive.h"
+
+namespace etcdd::utl {
+
+// The command that is chosen sets `run`. `form` and `run` must outlive `app`.
+void AddArchiveCommands(CLI::App& app, const std::string& form, std::function<absl::Status()>& run);
+
+// For other commands that read an archive. The structs must outlive `command`.
+// --key-file and --timeline.
+void AddArchiveFlags(CLI::App& command, ArchiveFlags& flags);
+// --revision and --time, which exclude each other.
+void AddMomentFlags(CLI::App& command, MomentFlags& flags);
+
+}  // namespace etcdd::utl

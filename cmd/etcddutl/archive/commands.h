@@ -1,0 +1,34 @@
+#pragma once
+
+// What etcddutl does with the archive of a cluster. `form` is simple or json.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "cmd/etcddutl/archive/open_archive.h"
+#include "cmd/etcddutl/commands.h"
+
+namespace etcdd::utl {
+
+struct BackupFlags {
+  ArchiveFlags archive;
+  std::string scratch_dir;
+  bool all_chains = false;  // of verify
+
+  // Of restore.
+  MomentFlags moment;
+  RestoreFlags member;
+  bool keep_revision = false;
+  std::optional<int64_t> raise_to;
+  std::string to_file;  // not empty: a backup is written in place of a data directory
+  std::string target_version;
+};
+
+absl::Status BackupList(const BackupFlags& flags, const std::string& form);
+// DataLoss when it has printed a problem.
+absl::Status BackupVerify(const BackupFlags& flags, const std::string& form);
+absl::Status BackupRestore(const BackupFlags& flags, const std::string& form);
+
+}  // namespace etcdd::utl

@@ -1,0 +1,135 @@
+#include "cmd/etcddutl/archive/open_archive.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/etcddutl/terminal.h"
+#include "server/base/status_macros.h"
+#include "server/replay/check_files.h"
+
+namespace etcdd::utl {
+namespace {
+
+using archive::Timeline;
+using replay::Moment;
+using Timelines = std::vector<const Timeline*>;
+
+absl::StatusOr<absl::Time> ParseMomentTime(const std::string& text, absl::Time now) {
+  absl::Duration offset;
+  absl::Time time = absl::InfinitePast();
+  if (text.starts_with("-") && absl::ParseDuration(text, &offset)) {
+    time = now + offset;
+  } else if (!absl::ParseTime(absl::RFC3339_full, text, &time, nullptr)) {
+    time = absl::InfinitePast();
+  }
+  if (time != absl::InfinitePast() && time != absl::InfiniteFuture()) return time;
+  return absl::InvalidArgumentError(
+      absl::StrCat("--time is \"", ForTerminal(text), "\", but must be a time with its zone, such ",
+                   "as 2026-12-26T10:15:00Z, or a time ago, such as -10m or -1h30m"));
+}
+
+// Whether the moment is one of this timeline, be it in a gap.
+bool MayBeMeant(const Timeline& timeline, const Moment& moment) {
+  if (moment.kind == Moment::Kind::kNewest) return true;
+  if (moment.kind == Moment::Kind::kTime && timeline.id.began <= moment.time) return true;
+  return !replay::ChainsTo(timeline, moment).empty();
+}
+
+}  // namespace
+
+absl::StatusOr<OpenedArchive> OpenArchive(const ArchiveFlags& flags) {
+  OpenedArchive opened;
+  ETCDD_ASSIGN_OR_RETURN(opened.store, objects::OpenObjectStore(flags.url, {flags.key_file}));
+  ETCDD_RETURN_IF_ERROR(opened.store->Check(objects::Access::kRead));
+  ETCDD_ASSIGN_OR_RETURN(opened.catalog, replay::ReadSteadyCatalog(*opened.store));
+  Timelines all;
+  for (const Timeline& timeline : opened.catalog.timelines) {
+    all.push_back(&timeline);
+    if (timeline.id.Name().starts_with(flags.timeline)) opened.timelines.push_back(&timeline);
+  }
+  if (flags.timeline.empty() || opened.timelines.size() == 1) return opened;
+  return absl::NotFoundError(absl::StrCat(
+      "--timeline \"", ForTerminal(flags.timeline), "\" must name one timeline of ",
+      opened.store->Description(), ", which has ", all.empty() ? "none" : TimelineNames(all)));
+}
+
+absl::Status CheckNotEmpty(const OpenedArchive& archive) {
+  if (!archive.timelines.empty()) return absl::OkStatus();
+  return absl::NotFoundError(absl::StrCat(
+      archive.store->Description(), " holds no archive. Give the URL of the members' --backup-url"));
+}
+
+absl::StatusOr<Moment> MomentOf(const MomentFlags& flags, absl::Time now) {
+  if (flags.log_index.has_value()) return Moment::OfIndex(*flags.log_index);
+  if (flags.revision.has_value()) {
+    if (*flags.revision < 1) return absl::InvalidArgumentError("--revision must be 1 or more");
+    return Moment::OfRevision(*flags.revision);
+  }
+  if (!flags.time.has_value()) return Moment();
+  ETCDD_ASSIGN_OR_RETURN(const absl::Time time, ParseMomentTime(*flags.time, now));
+  return Moment::OfTime(time);
+}
+
+absl::StatusOr<const Timeline*> ChooseTimeline(const Timelines& timelines, const Moment& moment,
+                                               absl::Time now) {
+  const Timeline& newest = *timelines.back();
+  if (moment.kind == Moment::Kind::kTime && moment.time > std::max(now, newest.newest.time)) {
+    return absl::OutOfRangeError(absl::StrCat(
+        replay::TimeText(moment.time), " is in the future",
+        replay::NearestText(newest.spans.empty() ? nullptr : &newest.spans.back().last, nullptr)));
+  }
+  Timelines meant;
+  absl::Time last_began = absl::InfinitePast();
+  for (const Timeline* timeline : timelines) {
+    if (!MayBeMeant(*timeline, moment)) continue;
+    meant.push_back(timeline);
+    last_began = std::max(last_began, timeline->id.began);
+  }
+  std::erase_if(meant, [&](const Timeline* one) {
+    return one->id.began < last_began && one->newest.time < last_began;
+  });
+  for (const Timeline* one : meant) {
+    if (one->id.cluster_id == meant.front()->id.cluster_id) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("several clusters have written to this archive at the same time. Choose with "
+                     "--timeline among ",
+                     TimelineNames(meant)));
+  }
+  for (auto one = meant.rbegin(); one != meant.rend(); ++one) {
+    if (!replay::ChainsTo(**one, moment).empty()) return *one;
+  }
+  std::string text;
+  for (const Timeline* one : meant.empty() ? timelines : meant) {
+    absl::StrAppend(&text, text.empty() ? "" : ".\n", replay::Refusal(*one, moment).message());
+  }
+  if (!meant.empty() && meant.size() < timelines.size()) {
+    absl::StrAppend(&text, ". --timeline chooses among ", TimelineNames(timelines));
+  }
+  return absl::OutOfRangeError(text);
+}
+
+std::string TimelineNames(const Timelines& timelines) {
+  return absl::StrJoin(timelines, ", ", [](std::string* out, const Timeline* timeline) {
+    out->append(timeline->id.Name());
+  });
+}
+
+absl::StatusOr<bool> IsJson(const std::string& form) {
+  if (form == "simple" || form == "json") return form == "json";
+  return absl::UnimplementedError(
+      absl::StrCat(ForTerminal(form), " not supported as output format: use simple or json"));
+}
+
+std::string PositionJson(const archive::Position& position) {
+  return absl::StrCat(R"({"revision":)", position.revision, R"(,"time":")",
+                      replay::TimeText(position.time), R"(","logIndex":)", position.index, "}");
+}
+
+std::string JsonTexts(const std::vector<std::string>& texts) {
+  const auto quote = [](std::string* out, const std::string& text) { out->append(JsonText(text)); };
+  return absl::StrCat("[", absl::StrJoin(texts, ",", quote), "]");
+}
+
+}  // namespace etcdd::utl

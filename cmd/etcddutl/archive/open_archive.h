@@ -1,0 +1,61 @@
+#pragma once
+
+// An archive as the flags of a command name it.
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "server/archive/catalog.h"
+#include "server/objects/object_store.h"
+#include "server/replay/moment.h"
+
+namespace etcdd::utl {
+
+struct ArchiveFlags {
+  std::string url;
+  std::string key_file;
+  std::string timeline;  // its name, or the beginning of it; empty: not chosen
+};
+
+struct OpenedArchive {
+  std::unique_ptr<objects::ObjectStore> store;
+  archive::Catalog catalog;
+  // Of the catalog, the newest last: the one that --timeline names, or else all.
+  std::vector<const archive::Timeline*> timelines;
+};
+
+// NotFound: --timeline names none. The result may have no timelines.
+absl::StatusOr<OpenedArchive> OpenArchive(const ArchiveFlags& flags);
+// NotFound if it has none.
+absl::Status CheckNotEmpty(const OpenedArchive& archive);
+
+// At most one is set.
+struct MomentFlags {
+  std::optional<int64_t> revision;
+  std::optional<std::string> time;  // RFC 3339, or a negative duration from now
+  std::optional<uint64_t> log_index;
+};
+absl::StatusOr<replay::Moment> MomentOf(const MomentFlags& flags, absl::Time now);
+
+// The one among `timelines` that has the moment. A timeline gives way to one that began after its
+// end. Errors: OutOfRange names the nearest moments; FailedPrecondition: several clusters have it.
+// Requires: there are timelines, the newest last.
+absl::StatusOr<const archive::Timeline*> ChooseTimeline(
+    const std::vector<const archive::Timeline*>& timelines, const replay::Moment& moment,
+    absl::Time now);
+
+// "A, B"
+std::string TimelineNames(const std::vector<const archive::Timeline*>& timelines);
+
+// Whether `form` is "json". Unimplemented unless it is that or "simple".
+absl::StatusOr<bool> IsJson(const std::string& form);
+// {"revision":12,"time":"...","logIndex":17}
+std::string PositionJson(const archive::Position& position);
+// An array of strings.
+std::string JsonTexts(const std::vector<std::string>& texts);
+
+}  // namespace etcdd::utl

@@ -1,0 +1,232 @@
+// etcddutl backup restore: a moment of an archive becomes a data directory, or a backup file.
+
+#include "server/backup/restore.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <limits>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/archive/commands.h"
+#include "cmd/etcddutl/archive/work.h"
+#include "cmd/etcddutl/lowered_view.h"
+#include "cmd/etcddutl/source.h"
+#include "cmd/etcddutl/terminal.h"
+#include "mvcc/backend/mem_backend.h"
+#include "server/backup/backup_file.h"
+#include "server/base/status_macros.h"
+#include "server/config/own_dir.h"
+#include "server/replay/rebuild.h"
+#include "server/start/applied_revision.h"
+
+namespace etcdd::utl {
+namespace {
+
+// A raised revision is a multiple of this, and at least so far above the archive's highest. So it
+// is also above the writes that never reached the archive, and stays the same while that grows.
+constexpr int64_t kRaiseStep = 1'000'000'000;
+// The archive has a write within about a second. If it is silent for longer, the user is told.
+constexpr absl::Duration kSilenceUnremarked = absl::Minutes(1);
+
+struct Order {
+  const BackupFlags* flags;
+  const archive::Timeline* timeline;
+  replay::Moment moment;
+  int64_t raise_to;  // 0: the revision is kept
+};
+
+absl::StatusOr<int64_t> RaisedRevision(const BackupFlags& flags, const archive::Catalog& catalog) {
+  if (flags.keep_revision) return 0;
+  if (flags.raise_to.has_value()) return *flags.raise_to;
+  int64_t highest = 0;
+  for (const archive::Timeline& timeline : catalog.timelines) {
+    highest = std::max(highest, timeline.newest.revision);
+  }
+  if (highest > std::numeric_limits<int64_t>::max() - 3 * kRaiseStep) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("revision ", highest, " is too high to be raised; use --keep-revision"));
+  }
+  return (highest / kRaiseStep + 2) * kRaiseStep;
+}
+
+// Makes the storage of the moment in `path`. `finish` gets it, with the number by which to raise its
+// revision. It is closed afterwards, and the result has no state.
+absl::StatusOr<replay::Rebuilt> RebuildIn(
+    const Order& order, const replay::Workplace& place, const std::string& path,
+    absl::FunctionRef<absl::Status(const std::shared_ptr<mvcc::Backend>&, const archive::Position&,
+                                   uint64_t raise_by)>
+        finish) {
+  ETCDD_ASSIGN_OR_RETURN(
+      replay::Rebuilt rebuilt,
+      replay::Rebuild(place, *order.timeline, replay::ChainsTo(*order.timeline, order.moment),
+                      {order.moment, path, !order.flags->member.skip_hash_check}));
+  if (order.raise_to != 0 && order.raise_to <= rebuilt.end.revision) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--raise-to must be above the restored revision, ", rebuilt.end.revision));
+  }
+  const std::shared_ptr<mvcc::Backend> backend = rebuilt.state->store().backend();
+  rebuilt.state.reset();
+  const int64_t raise_by = order.raise_to == 0 ? 0 : order.raise_to - rebuilt.end.revision;
+  ETCDD_RETURN_IF_ERROR(finish(backend, rebuilt.end, static_cast<uint64_t>(raise_by)));
+  return rebuilt;
+}
+
+// With these, every restore has the same result.
+std::string PinningFlags(const Order& order, const archive::Position& end) {
+  return absl::StrCat(
+      "--timeline ", order.timeline->id.Name(), " --log-index ", end.index,
+      order.raise_to == 0 ? " --keep-revision" : absl::StrCat(" --raise-to ", order.raise_to));
+}
+
+absl::StatusOr<replay::Rebuilt> MakeDataDir(const Order& order, const replay::Workplace& place) {
+  ETCDD_ASSIGN_OR_RETURN(backup::RestoreOptions options, OptionsOf(order.flags->member));
+  const server::DataDir target(order.flags->member.DataDirOrDefault(), order.flags->member.wal_dir);
+  const bool existed = place.fs->Exists(target.root());
+  backup::Offline offline = ThisMachine({});
+  const auto fs = base::NewPosixFileSystem(server::HoldDataDir(target));
+  offline.fs = fs.get();
+  absl::StatusOr<replay::Rebuilt> rebuilt;
+  const auto make_backend = [&](const std::string& path, backup::MakeMember make_member) {
+    const auto finish = [&](const std::shared_ptr<mvcc::Backend>& backend,
+                            const archive::Position& end, uint64_t raise_by) {
+      options.bump_revisions = raise_by;
+      // Members that were restored to different states get different ids, and never form a cluster.
+      absl::StrAppend(&options.cluster_token, "/", order.timeline->id.Name(), "/", end.index, "/",
+                      order.raise_to);
+      ETCDD_RETURN_IF_ERROR(backup::ForgetMigration(*backend));
+      ETCDD_RETURN_IF_ERROR(make_member(options, *backend));
+      return backend->Flush();
+    };
+    rebuilt = RebuildIn(order, place, path, finish);
+    return rebuilt.ok() ? fs->SyncDir(path) : rebuilt.status();
+  };
+  if (const absl::Status made = backup::RestoreWith(offline, target, make_backend); !made.ok()) {
+    if (!existed) rmdir(target.root().c_str());
+    return made;
+  }
+  server::WarnIfOwnedByRoot(target);
+  return rebuilt;
+}
+
+absl::StatusOr<replay::Rebuilt> MakeBackupFile(const Order& order, const replay::Workplace& place) {
+  const BackupFlags& flags = *order.flags;
+  if (!flags.target_version.empty()) {  // a mistake shows before the long work
+    const mvcc::MemBackend empty;
+    ETCDD_RETURN_IF_ERROR(LowerVersion(empty.NewView(), flags.target_version).status());
+  }
+  ETCDD_RETURN_IF_ERROR(place.fs->CheckWritable(server::ParentOf(flags.to_file)));
+  ETCDD_ASSIGN_OR_RETURN(const auto scratch,
+                         ScratchDir::Make(flags.scratch_dir.empty() ? server::ParentOf(flags.to_file)
+                                                                    : flags.scratch_dir));
+  const auto finish = [&](const std::shared_ptr<mvcc::Backend>& backend,
+                          const archive::Position& /*end*/, uint64_t raise_by) {
+    if (raise_by > 0) {
+      const std::unique_ptr<mvcc::Batch> batch = backend->NewBatch();
+      ETCDD_RETURN_IF_ERROR(backup::BumpRevision(*backend->NewView(), raise_by, *batch));
+      server::DropAppliedRevision(batch.get());
+      ETCDD_RETURN_IF_ERROR(backend->Write(*batch));
+    }
+    std::unique_ptr<const mvcc::View> view = backend->NewView();
+    if (!flags.target_version.empty()) {
+      ETCDD_ASSIGN_OR_RETURN(view, LowerVersion(std::move(view), flags.target_version));
+    }
+    backup::BackupStream stream(backend, std::move(view));
+    return backup::SaveBackup(*place.fs, stream, flags.to_file, place.progress);
+  };
+  return RebuildIn(order, place, scratch->PathOf("db"), finish);
+}
+
+std::vector<std::string> WarningsOf(const Order& order, const OpenedArchive& opened,
+                                    const replay::Rebuilt& rebuilt) {
+  std::vector<std::string> warnings;
+  for (const absl::Status& status : rebuilt.bypassed) {
+    warnings.push_back(absl::StrCat(status.message(), ". The restore did without this file"));
+  }
+  if (order.moment.kind == replay::Moment::Kind::kTime &&
+      order.moment.time - order.timeline->newest.time > kSilenceUnremarked) {
+    warnings.push_back(absl::StrCat(
+        "the timeline ends at ", replay::TimeText(order.timeline->newest.time),
+        ". The cluster was idle from then on, or its writes did not reach the archive"));
+  }
+  if (opened.timelines.size() > 1) {
+    warnings.push_back("the archive has several timelines; --timeline chooses among " +
+                       TimelineNames(opened.timelines));
+  }
+  for (const objects::ObjectInfo& file : opened.catalog.foreign) {
+    if (!file.name.starts_with(order.timeline->id.Name())) continue;
+    warnings.push_back("foreign file, which is not used: " + file.name);
+  }
+  return warnings;
+}
+
+std::string ResultText(const Order& order, const replay::Rebuilt& rebuilt) {
+  const BackupFlags& flags = *order.flags;
+  std::string text = absl::StrCat(
+      "restored ", replay::PositionText(rebuilt.end), " of timeline ", order.timeline->id.Name(),
+      " to ", ForTerminal(flags.to_file.empty() ? flags.member.DataDirOrDefault() : flags.to_file),
+      "\n");
+  if (rebuilt.compared_at.has_value()) {
+    absl::StrAppend(&text, "the hash equals the live cluster's at revision ",
+                    rebuilt.compared_at->revision, "\n");
+  }
+  if (order.raise_to != 0) {
+    absl::StrAppend(&text, "the revision is raised to ", order.raise_to, " and marked compacted\n");
+  }
+  if (flags.to_file.empty()) {
+    absl::StrAppend(&text, "restore the other members with: ", PinningFlags(order, rebuilt.end),
+                    "\n");
+  }
+  return text;
+}
+
+std::string ResultJson(const Order& order, const replay::Rebuilt& rebuilt,
+                       const std::vector<std::string>& warnings) {
+  const BackupFlags& flags = *order.flags;
+  const bool is_file = !flags.to_file.empty();
+  return absl::StrCat(
+      R"({"timeline":)", JsonText(order.timeline->id.Name()), R"(,"revision":)",
+      rebuilt.end.revision, R"(,"time":)", JsonText(replay::TimeText(rebuilt.end.time)),
+      R"(,"logIndex":)", rebuilt.end.index, R"(,"raisedTo":)",
+      order.raise_to == 0 ? "null" : absl::StrCat(order.raise_to),
+      is_file ? R"(,"file":)" : R"(,"dataDir":)",
+      JsonText(is_file ? flags.to_file : flags.member.DataDirOrDefault()), R"(,"base":)",
+      JsonText(rebuilt.base.Name()), R"(,"entries":)", rebuilt.end.index - rebuilt.base.end.index,
+      R"(,"hashComparedAt":)",
+      rebuilt.compared_at.has_value() ? PositionJson(*rebuilt.compared_at) : "null",
+      R"(,"flagsForOtherMembers":)", JsonText(PinningFlags(order, rebuilt.end)), R"(,"warnings":)",
+      JsonTexts(warnings), "}\n");
+}
+
+}  // namespace
+
+absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
+  ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
+  const base::Clock& clock = *ThisMachine({}).clock;
+  Order order{&flags, nullptr, {}, 0};
+  ETCDD_ASSIGN_OR_RETURN(order.moment, MomentOf(flags.moment, clock.Wall()));
+  ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
+  ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
+  ETCDD_ASSIGN_OR_RETURN(order.timeline,
+                         ChooseTimeline(opened.timelines, order.moment, clock.Wall()));
+  ETCDD_ASSIGN_OR_RETURN(order.raise_to, RaisedRevision(flags, opened.catalog));
+  Work work(opened.store.get(), "restoring");
+  ETCDD_ASSIGN_OR_RETURN(const replay::Rebuilt rebuilt, flags.to_file.empty()
+                                                            ? MakeDataDir(order, work.place())
+                                                            : MakeBackupFile(order, work.place()));
+  work.WipeBar();
+  const std::vector<std::string> warnings = WarningsOf(order, opened, rebuilt);
+  for (const std::string& warning : warnings) {
+    std::fprintf(stderr, "Warning: %s\n", ForTerminal(warning).c_str());
+  }
+  std::fputs((is_json ? ResultJson(order, rebuilt, warnings) : ResultText(order, rebuilt)).c_str(),
+             stdout);
+  return absl::OkStatus();
+}
+
+}  // namespace etcdd::utl

@@ -1,0 +1,78 @@
+#include "cmd/etcddutl/archive/work.h"
+
+#include <unistd.h>
+
+#include <atomic>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/source.h"
+#include "server/backup/progress.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/memory/memory_budget.h"
+#include "server/memory/memory_limit.h"
+#include "server/replay/cancellable_backend.h"
+
+namespace etcdd::utl {
+namespace {
+
+std::atomic<bool> is_interrupted{false};
+
+void NoteInterruption(int /*signal*/) { is_interrupted.store(true); }
+
+}  // namespace
+
+Work::Work(objects::ObjectStore* store, const std::string& label)
+    : bar_(label, ProgressBar::Unit::kBytes) {
+  const backup::Offline machine = ThisMachine({});
+  place_.store = store;
+  place_.fs = machine.fs;
+  place_.clock = machine.clock;
+  const uint64_t limit = server::FindMemoryLimit(*machine.fs).bytes;
+  place_.memory_bytes = limit > 0 ? server::UsableBytes(limit) : UINT64_MAX;
+  place_.cancelled = &is_interrupted;
+  place_.progress = [this, log = backup::LogProgress(*machine.clock, label, {}),
+                     is_terminal = isatty(STDERR_FILENO) != 0](uint64_t done, uint64_t total) {
+    ETCDD_RETURN_IF_ERROR(replay::CheckCancelled(&is_interrupted));
+    bar_.Show(done, total);
+    return is_terminal ? absl::OkStatus() : log(done, total);
+  };
+  struct sigaction action {};
+  action.sa_handler = NoteInterruption;
+  action.sa_flags = static_cast<int>(SA_RESETHAND | SA_RESTART);
+  sigaction(SIGINT, &action, &former_interrupt_);
+  sigaction(SIGTERM, &action, &former_terminate_);
+}
+
+Work::~Work() {
+  sigaction(SIGINT, &former_interrupt_, nullptr);
+  sigaction(SIGTERM, &former_terminate_, nullptr);
+}
+
+absl::StatusOr<std::unique_ptr<ScratchDir>> ScratchDir::Make(const std::string& parent) {
+  std::string path = parent + "/etcddutl-scratch-XXXXXX";
+  if (mkdtemp(path.data()) == nullptr) {
+    return absl::FailedPreconditionError(absl::StrCat("cannot make scratch space in ", parent, ": ",
+                                                      std::strerror(errno),
+                                                      ". Name another --scratch-dir"));
+  }
+  return std::unique_ptr<ScratchDir>(new ScratchDir(std::move(path)));
+}
+
+ScratchDir::~ScratchDir() {
+  const absl::Status removed = ThisMachine({}).fs->RemoveTree(path_);
+  if (!removed.ok()) {
+    ETCDD_LOG(kWarn, "failed to remove scratch space", {{"path", path_}, base::LogField(removed)});
+  }
+}
+
+std::string ScratchParent(const std::string& flag) {
+  if (!flag.empty()) return flag;
+  const char* const variable = std::getenv("TMPDIR");
+  return variable != nullptr && *variable != '\0' ? variable : "/var/tmp";
+}
+
+}  // namespace etcdd::utl

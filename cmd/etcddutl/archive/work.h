@@ -1,0 +1,58 @@
+#pragma once
+
+// Long work with an archive on this machine. Confined to one thread.
+
+#include <csignal>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "cmd/etcddutl/terminal.h"
+#include "server/objects/object_store.h"
+#include "server/replay/workplace.h"
+
+namespace etcdd::utl {
+
+// Shows its progress as a bar on a terminal, else in the log. While it exists, the first SIGINT or
+// SIGTERM only cancels the work, so that this can remove its files.
+class Work {
+ public:
+  // `store` must outlive this.
+  Work(objects::ObjectStore* store, const std::string& label);
+  ~Work();
+  Work(const Work&) = delete;
+  Work& operator=(const Work&) = delete;
+
+  const replay::Workplace& place() const { return place_; }
+  // Makes room for other output.
+  void WipeBar() { bar_.Wipe(); }
+
+ private:
+  ProgressBar bar_;
+  replay::Workplace place_;
+  struct sigaction former_interrupt_ {};
+  struct sigaction former_terminate_ {};
+};
+
+// A new directory that only this user can read. The destructor removes it.
+class ScratchDir {
+ public:
+  static absl::StatusOr<std::unique_ptr<ScratchDir>> Make(const std::string& parent);
+  ~ScratchDir();
+  ScratchDir(const ScratchDir&) = delete;
+  ScratchDir& operator=(const ScratchDir&) = delete;
+
+  // A name in it.
+  std::string PathOf(const std::string& name) const { return path_ + "/" + name; }
+
+ private:
+  explicit ScratchDir(std::string path) : path_(std::move(path)) {}
+
+  const std::string path_;
+};
+
+// `flag` if it is given, else $TMPDIR, else /var/tmp: /tmp is often in memory.
+std::string ScratchParent(const std::string& flag);
+
+}  // namespace etcdd::utl

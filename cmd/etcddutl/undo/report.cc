@@ -1,0 +1,133 @@
+#include "cmd/etcddutl/undo/report.h"
+
+#include <cstdio>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "cmd/etcddutl/output.h"
+#include "cmd/etcddutl/terminal.h"
+#include "server/base/text/utf8.h"
+
+namespace etcdd::undo {
+namespace {
+
+// By Action, and by Outcome.
+constexpr const char* kActionNames[kActionCount] = {"restore", "revert", "delete", "keep", "skip"};
+constexpr const char* kOutcomeTexts[] = {"", "it was changed after it was shown",
+                                         "its lease ended after it was shown",
+                                         "with its compare it is too large for the server"};
+
+void Put(const std::string& text) { std::fputs(text.c_str(), stdout); }
+
+// As etcdctl prints it.
+std::string LeaseText(int64_t id) { return absl::StrFormat("%016x", static_cast<uint64_t>(id)); }
+
+std::string KeyJson(const std::string& key) {
+  return absl::StrCat(R"("key":)", utl::JsonText(key),
+                      base::IsUtf8(key) ? "" : R"(,"keyBase64":)" + utl::JsonBytes(key));
+}
+
+std::string Reason(const Difference& one) {
+  const std::string then = utl::ShortSize(one.value.size());
+  const std::string gone = absl::StrCat("its lease ", LeaseText(one.gone_lease), " is gone");
+  const std::string without = one.gone_lease == 0 ? "" : "; " + gone + ", so it gets none";
+  switch (one.action) {
+    case Action::kRestore:
+      return absl::StrCat("deleted since; ", then, without);
+    case Action::kRevert:
+      return absl::StrCat("changed at revision ", one.mod_revision, "; ", then, " then, ",
+                          utl::ShortSize(one.bytes_now), " now", without);
+    case Action::kDelete:
+    case Action::kKeep:
+      return absl::StrCat("created since; ", utl::ShortSize(one.bytes_now));
+    case Action::kLeaseGone:
+      break;
+  }
+  return gone;
+}
+
+std::string DifferenceJson(const Difference& one) {
+  std::string json = absl::StrCat(R"({"action":")", kActionNames[static_cast<size_t>(one.action)],
+                                  "\",", KeyJson(one.key), R"(,"modRevision":)", one.mod_revision);
+  if (one.gone_lease != 0) absl::StrAppend(&json, R"(,"goneLease":")", LeaseText(one.gone_lease), "\"");
+  return json + "}";
+}
+
+std::string SummaryText(const Comparison& comparison) {
+  const Plan& plan = comparison.plan;
+  const auto count = [&](Action action) { return utl::GroupedNumber(plan.count(action)); };
+  std::string text = absl::StrCat(
+      "back to revision ", comparison.revision, ", from ",
+      comparison.timeline.empty() ? "the history" : "timeline " + comparison.timeline, ": ",
+      count(Action::kRestore), " to restore, ", count(Action::kRevert), " to revert, ",
+      count(Action::kDelete), " to delete, ", count(Action::kKeep), " to keep\n");
+  if (plan.count(Action::kDelete) > 0) text += "--keep-new keeps the keys that were created since\n";
+  if (plan.count(Action::kLeaseGone) > 0) {
+    absl::StrAppend(&text, KeyCount(plan.count(Action::kLeaseGone)), " skipped because the lease ",
+                    "is gone; --without-lease puts such keys back, and they never expire\n");
+  }
+  if (plan.writes() == 0) text += "nothing to put back\n";
+  return text;
+}
+
+}  // namespace
+
+absl::Status Report::ShowPlan(const std::string& prefix, Comparison& comparison) {
+  if (is_json_) {
+    const bool is_history = comparison.timeline.empty();
+    Put(absl::StrCat(R"({"prefix":)", utl::JsonText(prefix), R"(,"revision":)", comparison.revision,
+                     R"(,"source":)", is_history ? R"("history")" : R"("archive")",
+                     is_history ? "" : R"(,"timeline":)" + utl::JsonText(comparison.timeline),
+                     R"(,"differences":[)"));
+  }
+  const char* comma = "";
+  absl::Status status = comparison.plan.ForEach([&](const Difference& one) {
+    Put(is_json_ ? std::exchange(comma, ",") + DifferenceJson(one)
+                 : absl::StrFormat("%-8s %s  (%s)\n", kActionNames[static_cast<size_t>(one.action)],
+                                   utl::ForTerminal(one.key), Reason(one)));
+    return absl::OkStatus();
+  });
+  if (is_json_) {
+    Put(R"(],"counts":{)");
+    for (size_t i = 0; i < kActionCount; ++i) {
+      Put(absl::StrCat(i == 0 ? "\"" : ",\"", kActionNames[i],
+                       "\":", comparison.plan.count(static_cast<Action>(i))));
+    }
+    Put(R"(},"failed":[)");
+  } else {
+    Put(SummaryText(comparison));
+  }
+  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
+    status.Update(absl::InternalError("cannot print the differences, so nothing was changed"));
+  }
+  return status;
+}
+
+void Report::Tell(const Difference& write, Outcome outcome) {
+  if (outcome == Outcome::kWritten) {
+    ++written_;
+    return;
+  }
+  const char* const why = kOutcomeTexts[static_cast<size_t>(outcome)];
+  Put(is_json_ ? absl::StrCat(failed_ == 0 ? "{" : ",{", KeyJson(write.key), R"(,"reason":")", why,
+                              "\"}")
+               : absl::StrCat("not put back: ", utl::ForTerminal(write.key), "  (", why, ")\n"));
+  ++failed_;
+}
+
+void Report::End(bool is_applied) const {
+  if (is_json_) {
+    Put(absl::StrCat(R"(],"applied":)", is_applied ? "true" : "false", R"(,"written":)", written_,
+                     "}\n"));
+  } else if (is_applied) {
+    Put(absl::StrCat("put back ", KeyCount(written_), "\n"));
+  }
+  std::fflush(stdout);
+}
+
+std::string KeyCount(uint64_t count) {
+  return absl::StrCat(utl::GroupedNumber(count), count == 1 ? " key" : " keys");
+}
+
+}  // namespace etcdd::undo

@@ -1,0 +1,139 @@
+#include "cmd/etcddutl/undo/then.h"
+
+#include <cstdio>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/archive/work.h"
+#include "cmd/etcddutl/source.h"
+#include "cmd/etcddutl/terminal.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/replay/cancellable_backend.h"
+#include "server/replay/rebuild.h"
+
+namespace etcdd::undo {
+namespace {
+
+constexpr uint64_t kStorePageBytes = 1 << 20;
+
+absl::StatusOr<Plan> PlanFrom(const PageReader& then, int64_t same_history_up_to,
+                              const Flags& flags, Cluster& cluster,
+                              const std::atomic<bool>* cancelled) {
+  const PlanOptions options{RangeOfPrefix(flags.prefix), flags.keep_new, flags.without_lease,
+                            same_history_up_to, utl::ScratchParent(flags.scratch_dir)};
+  utl::ProgressBar bar("comparing keys", utl::ProgressBar::Unit::kItems);
+  return MakePlan(options, then, cluster, [&](uint64_t keys) {
+    bar.Show(keys, 0);
+    return replay::CheckCancelled(cancelled);
+  });
+}
+
+// `store` must outlive the reader.
+PageReader PagesOfStore(const mvcc::Store& store, std::string range_end) {
+  return [&store, range_end = std::move(range_end)](
+             const std::string& first_key) -> absl::StatusOr<etcdserverpb::RangeResponse> {
+    mvcc::RangeOptions options{.key = first_key, .range_end = range_end, .skip_count = true};
+    options.page_bytes = kStorePageBytes;
+    base::Reply pairs;
+    ETCDD_ASSIGN_OR_RETURN(const mvcc::RangeResult result, store.Range(options, &pairs));
+    etcdserverpb::RangeResponse page;
+    if (!page.ParseFromString(pairs.ToString())) {
+      return absl::DataLossError("the restored keys cannot be read");
+    }
+    page.set_more(result.more);
+    return page;
+  };
+}
+
+// Requires: the catalog was read before this call.
+absl::StatusOr<const archive::Timeline*> TimelineOfCluster(const utl::OpenedArchive& opened,
+                                                           const Flags& flags, Cluster& cluster) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(RangeOfPrefix(flags.prefix).key);
+  request.set_count_only(true);
+  ETCDD_ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse live, cluster.Range(request));
+  const archive::Timeline* own = nullptr;
+  for (const archive::Timeline* timeline : opened.timelines) {
+    if (timeline->id.cluster_id == live.header().cluster_id()) own = timeline;
+  }
+  if (own != nullptr && own->newest.revision <= live.header().revision()) return own;
+  const std::string cause =
+      own == nullptr
+          ? absl::StrCat("is of another cluster: this one has the id ",
+                         base::LogId(live.header().cluster_id()))
+          : absl::StrCat("is of another history: it has revision ", own->newest.revision,
+                         ", and this cluster is at ", live.header().revision());
+  return absl::FailedPreconditionError(
+      absl::StrCat("the archive ", cause, ". To take keys from it all the same, give --timeline ",
+                   "with one of ", utl::TimelineNames(opened.timelines)));
+}
+
+absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags, const replay::Moment& moment,
+                                              const base::Clock& clock, Cluster& cluster) {
+  ETCDD_ASSIGN_OR_RETURN(const utl::OpenedArchive opened, utl::OpenArchive(flags.archive));
+  ETCDD_RETURN_IF_ERROR(utl::CheckNotEmpty(opened));
+  const bool is_named = !flags.archive.timeline.empty();
+  const archive::Timeline* timeline = opened.timelines.back();
+  if (!is_named) {
+    ETCDD_ASSIGN_OR_RETURN(timeline, TimelineOfCluster(opened, flags, cluster));
+  }
+  if (const auto chosen = utl::ChooseTimeline({timeline}, moment, clock.Wall()); !chosen.ok()) {
+    if (opened.timelines.size() == 1) return chosen.status();
+    return absl::OutOfRangeError(absl::StrCat(chosen.status().message(),
+                                              ". --timeline chooses among ",
+                                              utl::TimelineNames(opened.timelines)));
+  }
+  utl::Work work(opened.store.get(), "replaying the archive");
+  ETCDD_ASSIGN_OR_RETURN(const auto scratch,
+                         utl::ScratchDir::Make(utl::ScratchParent(flags.scratch_dir)));
+  ETCDD_ASSIGN_OR_RETURN(const replay::Rebuilt then,
+                         replay::Rebuild(work.place(), *timeline,
+                                         replay::ChainsTo(*timeline, moment),
+                                         {moment, scratch->PathOf("db")}));
+  work.WipeBar();
+  for (const absl::Status& status : then.bypassed) {
+    std::fprintf(stderr, "Warning: %s. The undo does without this file\n",
+                 utl::ForTerminal(std::string(status.message())).c_str());
+  }
+  const PageReader pages = PagesOfStore(then.state->store(), RangeOfPrefix(flags.prefix).end);
+  ETCDD_ASSIGN_OR_RETURN(Plan plan, PlanFrom(pages, is_named ? 0 : then.end.revision, flags,
+                                             cluster, work.place().cancelled));
+  return Comparison{std::move(plan), then.end.revision, timeline->id.Name()};
+}
+
+}  // namespace
+
+absl::StatusOr<Comparison> CompareWithThen(const Flags& flags, Cluster& cluster) {
+  const base::Clock& clock = *utl::ThisMachine({}).clock;
+  ETCDD_ASSIGN_OR_RETURN(const replay::Moment moment, utl::MomentOf(flags.moment, clock.Wall()));
+  const bool has_archive = !flags.archive.url.empty();
+  if (moment.kind == replay::Moment::Kind::kNewest) {
+    return absl::InvalidArgumentError("undo needs the moment to go back to: --revision or --time");
+  }
+  if (moment.kind == replay::Moment::Kind::kTime && !has_archive) {
+    return absl::InvalidArgumentError(
+        "--time needs --from with the URL of the archive, since a cluster's history has no times. "
+        "Without an archive use --revision");
+  }
+  // A revision of a named timeline may be another state than the cluster's of that number.
+  if (moment.kind == replay::Moment::Kind::kTime || !flags.archive.timeline.empty()) {
+    return CompareWithArchive(flags, moment, clock, cluster);
+  }
+  const PageReader history = cluster.Pages(RangeOfPrefix(flags.prefix).end, moment.revision);
+  absl::StatusOr<Plan> plan = PlanFrom(history, 0, flags, cluster, nullptr);
+  if (plan.ok()) return Comparison{*std::move(plan), moment.revision, ""};
+  if (absl::StrContains(plan.status().message(), "is a future revision")) {
+    return absl::OutOfRangeError(
+        absl::StrCat("revision ", moment.revision, " is in the future of this cluster"));
+  }
+  if (!IsCompacted(plan.status())) return plan.status();
+  if (has_archive) return CompareWithArchive(flags, moment, clock, cluster);
+  return absl::OutOfRangeError(
+      absl::StrCat("revision ", moment.revision, " has been compacted. Give the URL of the ",
+                   "cluster's archive (--backup-url) with --from"));
+}
+
+}  // namespace etcdd::undo

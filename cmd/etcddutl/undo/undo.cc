@@ -1,0 +1,60 @@
+#include "cmd/etcddutl/undo/undo.h"
+
+#include <unistd.h>
+
+#include <cstdio>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/terminal.h"
+#include "cmd/etcddutl/undo/put_back.h"
+#include "cmd/etcddutl/undo/report.h"
+#include "cmd/etcddutl/undo/then.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::undo {
+namespace {
+
+absl::Status Confirm(const Plan& plan) {
+  if (isatty(STDIN_FILENO) == 0) {
+    return absl::FailedPreconditionError(
+        "nothing was changed: without a terminal to ask on, undo needs --yes or --dry-run");
+  }
+  if (utl::AskForYes("This changes " + KeyCount(plan.writes()), stderr)) return absl::OkStatus();
+  return absl::CancelledError("nothing was changed");
+}
+
+absl::Status Write(Comparison& comparison, Cluster& cluster, Report& report) {
+  Plan& plan = comparison.plan;
+  utl::ProgressBar bar("putting back", utl::ProgressBar::Unit::kItems);
+  const absl::Status status = PutBack(plan, cluster, [&](const Difference& write, Outcome outcome) {
+    if (outcome != Outcome::kWritten) bar.Wipe();
+    report.Tell(write, outcome);
+    bar.Show(report.written() + report.failed(), plan.writes());
+  });
+  // A time ago would be another moment by then.
+  const std::string again = absl::StrCat("Run undo again with --revision ", comparison.revision);
+  if (!status.ok()) {
+    return absl::AbortedError(absl::StrCat(status.message(), ". ", again, " for the rest"));
+  }
+  if (report.failed() == 0) return absl::OkStatus();
+  return absl::AbortedError(absl::StrCat(KeyCount(report.failed()), " could not be put back. ",
+                                         again, " to see what differs now"));
+}
+
+}  // namespace
+
+absl::Status Undo(const Flags& flags, client::Client& client, const std::string& form) {
+  ETCDD_ASSIGN_OR_RETURN(const bool is_json, utl::IsJson(form));
+  Cluster cluster(&client);
+  ETCDD_ASSIGN_OR_RETURN(Comparison comparison, CompareWithThen(flags, cluster));
+  Report report(is_json);
+  absl::Status status = report.ShowPlan(flags.prefix, comparison);
+  const bool is_wanted = !flags.dry_run && comparison.plan.writes() > 0;
+  if (status.ok() && is_wanted && !flags.yes) status = Confirm(comparison.plan);
+  const bool is_applied = status.ok() && is_wanted;
+  if (is_applied) status = Write(comparison, cluster, report);
+  report.End(is_applied);
+  return status;
+}
+
+}  // namespace etcdd::undo

@@ -1,0 +1,27 @@
+#pragma once
+
+// Shows what differs under a prefix between a moment and now, and puts it back. Blocks.
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "cmd/etcddutl/archive/open_archive.h"
+#include "server/client/client.h"
+
+namespace etcdd::undo {
+
+struct Flags {
+  std::string prefix;
+  utl::MomentFlags moment;
+  utl::ArchiveFlags archive;  // without a URL only the history is read
+  bool dry_run = false;
+  bool yes = false;
+  bool keep_new = false;
+  bool without_lease = false;
+  std::string scratch_dir;
+};
+
+// Aborted when keys that it has shown could not be put back.
+absl::Status Undo(const Flags& flags, client::Client& client, const std::string& form);
+
+}  // namespace etcdd::undo

@@ -1,0 +1,41 @@
+#include "cmd/etcddutl/undo/undo_command.h"
+
+#include <memory>
+
+#include "cmd/etcddutl/archive/archive_commands.h"
+#include "cmd/etcddutl/connection.h"
+#include "cmd/etcddutl/undo/undo.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::utl {
+
+void AddUndo(CLI::App& app, std::function<absl::Status()>& run) {
+  const auto flags = std::make_shared<undo::Flags>();
+  CLI::App& command = *app.add_subcommand(
+      "undo", "Put the keys under a prefix back to an earlier moment, while the cluster runs");
+  command.add_option("--prefix", flags->prefix, "The keys that begin with this; '' for all")
+      ->required();
+  AddMomentFlags(command, flags->moment);
+  command.add_option("--from", flags->archive.url,
+                     "URL of the cluster's archive, for --time and for a compacted revision");
+  AddArchiveFlags(command, flags->archive);
+  command.get_option("--key-file")->needs("--from");
+  command.get_option("--timeline")->needs("--from");
+  command.add_flag("--dry-run", flags->dry_run, "Only show what differs");
+  command.add_flag("--yes", flags->yes, "Do not ask")->excludes("--dry-run");
+  command.add_flag("--keep-new", flags->keep_new,
+                   "Keep keys that were created since, also in the place of deleted ones");
+  command.add_flag("--without-lease", flags->without_lease,
+                   "Put back keys whose lease is gone. They get none, and never expire");
+  command.add_option("--scratch-dir", flags->scratch_dir,
+                     "For the differences and the replay; $TMPDIR or /var/tmp when not given");
+  const Connection connection(command);
+  command.callback([flags, connection, &run] {
+    run = [flags, connection] {
+      ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
+      return undo::Undo(*flags, *client, connection.Form());
+    };
+  });
+}
+
+}  // namespace etcdd::utl

@@ -274,18 +274,26 @@ absl::StatusOr<std::vector<SnapshotRecord>> ValidSnapshotRecords(base::FileSyste
   return marks.TakeUpTo(marks.commit());
 }
 
-absl::StatusOr<SnapshotRecord> NewestSnapshotRecord(base::FileSystem& fs, const std::string& dir) {
+absl::StatusOr<std::vector<SnapshotRecord>> RecentSnapshotRecords(base::FileSystem& fs,
+                                                                  const std::string& dir,
+                                                                  size_t count) {
   ETCDD_ASSIGN_OR_RETURN(std::vector<Segment> segments, OpenAll(fs, dir));
   std::optional<uint64_t> commit;
-  for (size_t i = segments.size(); i-- > 0;) {
+  std::vector<SnapshotRecord> recent;
+  for (size_t i = segments.size(); recent.size() < count && i-- > 0;) {
     Marks marks;
     ETCDD_RETURN_IF_ERROR(
         marks.Read(absl::MakeSpan(&segments[i], 1), /*ends_log=*/i + 1 == segments.size()));
     if (!commit) commit = marks.commit();
     const std::vector<SnapshotRecord> valid = marks.TakeUpTo(*commit);
-    if (!valid.empty()) return valid.back();
+    recent.insert(recent.begin(), valid.begin(), valid.end());
   }
-  return SnapshotRecord();
+  return recent;
+}
+
+absl::StatusOr<SnapshotRecord> NewestSnapshotRecord(base::FileSystem& fs, const std::string& dir) {
+  ETCDD_ASSIGN_OR_RETURN(const auto recent, RecentSnapshotRecords(fs, dir, 1));
+  return recent.empty() ? SnapshotRecord() : recent.back();
 }
 
 absl::StatusOr<Summary> ReadLog(base::FileSystem& fs, const std::string& dir,

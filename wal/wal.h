@@ -194,6 +194,11 @@ void IgnoreEntries(const EntryView& entry, const Place& place);
 absl::StatusOr<std::vector<SnapshotRecord>> ValidSnapshotRecords(base::FileSystem& fs,
                                                                  const std::string& dir);
 
+// The last of them: `count` at least if there are so many, and all that share a segment with these.
+absl::StatusOr<std::vector<SnapshotRecord>> RecentSnapshotRecords(base::FileSystem& fs,
+                                                                  const std::string& dir,
+                                                                  size_t count);
+
 // The last one of them, (0, 0) if there is none. Reads only as far back as it stands.
 absl::StatusOr<SnapshotRecord> NewestSnapshotRecord(base::FileSystem& fs, const std::string& dir);
 

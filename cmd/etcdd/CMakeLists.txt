@@ -33,6 +33,7 @@ etcdd_library(
     etcdd_config
   PRIVATE_DEPENDS
     CLI11::CLI11
+    etcdd_objects
     yaml-cpp)
 
 etcdd_binary(

@@ -137,6 +137,33 @@ T OrDefault(T value, T when_zero) {
   return value == T() ? when_zero : value;
 }
 
+absl::Status FillBackup(const FlagValues& values, server::BackupConfig* backup) {
+  backup->url = values.Text("backup-url");
+  backup->key_file = values.Text("backup-key-file");
+  backup->scratch_dir = values.Text("backup-scratch-dir");
+  backup->retention = values.Duration("backup-retention");
+  backup->base_interval = values.Duration("backup-base-interval");
+  backup->proof_interval = values.Duration("backup-proof-interval");
+  backup->backlog_bytes_max = values.Uint("backup-backlog-bytes");
+  if (backup->base_interval == absl::ZeroDuration()) {
+    backup->base_interval = std::clamp(backup->retention / 4, absl::Seconds(1), absl::Hours(24));
+  }
+  for (const auto& [name, time] : {std::pair("retention", backup->retention),
+                                   std::pair("base-interval", backup->base_interval),
+                                   std::pair("proof-interval", backup->proof_interval)}) {
+    if (time < absl::Seconds(1)) {
+      return Invalid(absl::StrCat("--backup-", name, " must be at least 1s"));
+    }
+  }
+  if (backup->backlog_bytes_max < (1 << 20)) {
+    return Invalid("--backup-backlog-bytes must be at least 1048576");
+  }
+  if (backup->url.empty() && !backup->key_file.empty()) {
+    return Invalid("--backup-key-file needs --backup-url; without it nothing is backed up");
+  }
+  return absl::OkStatus();
+}
+
 void FillMember(const FlagValues& values, Config* config) {
   config->name = values.Text("name");
   config->data_dir = values.Text("data-dir");
@@ -323,6 +350,7 @@ absl::StatusOr<Config> MakeConfig(const FlagValues& values) {
   ETCDD_RETURN_IF_ERROR(FillCluster(values, &config));
   ETCDD_RETURN_IF_ERROR(FillCompaction(values, &config));
   ETCDD_RETURN_IF_ERROR(FillLogging(values, &config));
+  ETCDD_RETURN_IF_ERROR(FillBackup(values, &config.backup));
   ETCDD_ASSIGN_OR_RETURN(config.features, ParseFeatureGates(values.Text("feature-gates")));
   ETCDD_RETURN_IF_ERROR(config.Validate());
   return config;

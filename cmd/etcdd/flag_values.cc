@@ -125,6 +125,20 @@ absl::StatusOr<absl::Duration> ParseDuration(std::string_view text) {
   return absl::Trunc(duration, absl::Nanoseconds(1));
 }
 
+absl::StatusOr<absl::Duration> ParseDurationOf(const FlagRow& row, std::string_view text) {
+  const size_t days = text.find('d');
+  if (row.group != FlagGroup::kOwn || days == std::string_view::npos) return ParseDuration(text);
+  const std::string number(text.substr(0, days));
+  const std::string_view rest = text.substr(days + 1);
+  const auto hours = ParseDuration(number + "h");
+  const auto more = ParseDuration(rest.empty() ? "0" : rest);
+  if (number.find_first_not_of("0123456789.") != std::string::npos || rest.starts_with('-') ||
+      !hours.ok() || !more.ok()) {
+    return ParseError();
+  }
+  return 24 * *hours + *more;
+}
+
 absl::StatusOr<FeatureGates> ParseFeatureGates(std::string_view text) {
   std::map<std::string, bool> named;
   for (const auto& item : absl::StrSplit(Absl(text), ',', absl::SkipWhitespace())) {
@@ -178,7 +192,7 @@ absl::Status CheckText(const FlagRow& row, std::string_view text) {
     case FlagType::kInt:
       return ParseInt(text).status();
     case FlagType::kDuration:
-      return ParseDuration(text).status();
+      return ParseDurationOf(row, text).status();
     case FlagType::kUrlsOrAll:
       if (text == "*") return absl::OkStatus();
       [[fallthrough]];
@@ -222,7 +236,7 @@ bool FlagValues::Bool(std::string_view name) const { return *ParseBool(Text(name
 uint64_t FlagValues::Uint(std::string_view name) const { return *ParseUint(Text(name)); }
 int64_t FlagValues::Int(std::string_view name) const { return *ParseInt(Text(name)); }
 absl::Duration FlagValues::Duration(std::string_view name) const {
-  return *ParseDuration(Text(name));
+  return *ParseDurationOf(*FindFlag(name), Text(name));
 }
 std::vector<server::Url> FlagValues::Urls(std::string_view name) const {
   // An empty text leaves the default in force.

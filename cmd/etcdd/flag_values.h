@@ -28,6 +28,8 @@ absl::StatusOr<uint64_t> ParseUint(std::string_view text, uint64_t max = UINT64_
 absl::StatusOr<int64_t> ParseInt(std::string_view text);
 // "1h2m3.5s", "-5ms", "10us" or "10µs", "0". A number without unit is an error.
 absl::StatusOr<absl::Duration> ParseDuration(std::string_view text);
+// The same; flags that etcd does not have may begin with days: "7d", "1d12h".
+absl::StatusOr<absl::Duration> ParseDurationOf(const FlagRow& row, std::string_view text);
 
 inline absl::Status Invalid(const std::string& text) { return absl::InvalidArgumentError(text); }
 

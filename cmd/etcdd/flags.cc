@@ -23,6 +23,7 @@
 #include "server/base/log/log_queue.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
+#include "server/objects/object_store.h"
 
 namespace etcdd::cmd {
 namespace {
@@ -288,7 +289,17 @@ void AddGivenNotices(const FlagValues& values, const server::Config& config,
   }
 }
 
-void AddRunning(const std::vector<std::string>& arguments, std::vector<Notice>* notices) {
+void AddRunning(std::vector<std::string> arguments, std::vector<Notice>* notices) {
+  // Somebody may put a secret into the URL of the backup, although it is refused there.
+  for (size_t i = 0; i < arguments.size(); ++i) {
+    std::string& word = arguments[i];
+    if (const size_t flag = word.find("-backup-url="); flag <= 1) {
+      const size_t value = word.find('=') + 1;
+      word = word.substr(0, value) + objects::RedactUrl(word.substr(value));
+    } else if (i > 0 && arguments[i - 1].ends_with("-backup-url")) {
+      word = objects::RedactUrl(word);
+    }
+  }
   notices->push_back(
       {base::LogLevel::kInfo, "Running: ", {base::LogField("args", arguments)}});
 }

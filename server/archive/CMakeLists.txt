@@ -5,7 +5,7 @@ etcdd_library(NAME etcdd_archive
   HEADERS base_file.h catalog.h chain_reader.h header.h log_file.h names.h state_hash.h
     zstd_stream.h
   DEPENDS etcdd_base etcdd_membership etcdd_mvcc etcdd_objects etcdd_raft
-  PRIVATE_DEPENDS etcdd_apply_wire PkgConfig::zstd)
+  PRIVATE_DEPENDS etcdd_apply_wire PkgConfig::libzstd)
 
 etcdd_library(NAME etcdd_shipping
   SOURCES shipping/archiver.cc shipping/base_upload.cc shipping/keeper.cc shipping/marks.cc

@@ -21,6 +21,17 @@
 
 namespace etcdd::server {
 
+// Continuous backup (server/archive).
+struct BackupConfig {
+  std::string url;  // empty: off
+  std::string key_file;
+  std::string scratch_dir;  // empty: in the data directory
+  absl::Duration retention = absl::Hours(7 * 24);
+  absl::Duration base_interval = absl::Hours(24);
+  absl::Duration proof_interval = absl::Hours(6);
+  uint64_t backlog_bytes_max = uint64_t{1} << 30;
+};
+
 // One entry of --initial-cluster.
 struct InitialMember {
   std::string name;
@@ -115,6 +126,7 @@ struct Config {
   bool allow_etcd34_clients = false;
   // Joins also a cluster whose members run etcd.
   bool join_etcd_cluster = false;
+  BackupConfig backup;
   bool memory_lock = false;  // --memory-mlock
   uint64_t bootstrap_defrag_threshold_megabytes = 0;  // above 0: the log says that none is needed
 

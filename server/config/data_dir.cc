@@ -138,6 +138,7 @@ absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataD
   ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, NamesIn(fs, dir.root()));
   for (const std::string& name : names) {
     if (name == "member" || name == "proxy" || name == kKeptMemberName) continue;
+    if (name == kBackupScratchName) continue;
     findings.unknown_names.push_back(name);
   }
   const bool member = Contains(names, "member");

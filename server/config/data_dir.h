@@ -38,6 +38,8 @@ inline constexpr int kDataDirFormat = 1;
 
 // Of the directory that keeps etcd's files after a take-over.
 inline constexpr char kKeptMemberName[] = "member.etcd";
+// Of the directory in which the proof of a backup restores it.
+inline constexpr char kBackupScratchName[] = "backup-scratch";
 
 class DataDir {
  public:

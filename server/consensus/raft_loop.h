@@ -169,6 +169,8 @@ class RaftLoop final : public EntryKeeper {
   bool IsSnapshotDue(uint64_t applied) const {
     return storage_->BytesSinceSnapshot(applied) > storage_->limits().snapshot_bytes;
   }
+  // What the WAL's files hold from the entry at `first` on.
+  uint64_t FileBytesFrom(uint64_t first) const { return storage_->FileBytesFrom(first); }
   // From now on. What is on its way to other members keeps the limit of the start.
   void SetLogLimits(const LogLimits& limits);
   // Payload that the log and what is on its way into it or out of it hold in memory. Cheap enough

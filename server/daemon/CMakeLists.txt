@@ -1,6 +1,7 @@
 etcdd_library(
   NAME etcdd_daemon
   SOURCES
+    backup.cc
     clients.cc
     daemon.cc
     directory_watch.cc
@@ -15,6 +16,7 @@ etcdd_library(
     tls.cc
     upkeep.cc
   HEADERS
+    backup.h
     clients.h
     daemon.h
     directory_watch.h
@@ -41,8 +43,10 @@ etcdd_library(
     etcdd_member
     etcdd_net
     etcdd_process
+    etcdd_replay
     etcdd_rocks_backend
     etcdd_rpc
+    etcdd_shipping
     etcdd_snap
     etcdd_transport
     etcdd_wal)

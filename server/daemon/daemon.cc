@@ -21,6 +21,7 @@
 #include "server/base/strand.h"
 #include "server/config/data_dir.h"
 #include "server/config/own_dir.h"
+#include "server/daemon/backup.h"
 #include "server/daemon/clients.h"
 #include "server/daemon/directory_watch.h"
 #include "server/daemon/disk_space.h"
@@ -121,6 +122,7 @@ class Daemon {
     memory_.LimitRequests(&config_);
     ETCDD_ASSIGN_OR_RETURN(connections_max_, MakeRoomForConnections());
     if (config_.memory_lock) ETCDD_RETURN_IF_ERROR(LockMemory());
+    ETCDD_RETURN_IF_ERROR(backup_.Open());
     ETCDD_RETURN_IF_ERROR(backup::FinishTakeOver(*fs_, dir_));
     ShareHeapWith(*background_);  // it loads images; this thread becomes the loop's
     ETCDD_RETURN_IF_ERROR(run_.emplace(&config_, RunParts()).Open());
@@ -209,6 +211,7 @@ class Daemon {
   void Serve() {
     SignalWatcher signals(&loop_, [this](int number) { BeginStop(number); });
     disk_space_.Start();
+    backup_.Start(server_);
     host_.Serve(server_);
     for (const Url& url : config_.listen_peer_urls) {
       ETCDD_LOG(kInfo, "serving peer traffic", {{"address", url.ToString()}});
@@ -257,7 +260,9 @@ class Daemon {
     upkeep_->Stop();
     clients_.Drain(server_->options().RequestTimeout(), [this] {
       // --force-new-cluster finds only those answered writes that are in this member's WAL.
-      server_->leadership().HandOver([this] { server_->WhenAppliedIsSaved([this] { End(); }); });
+      server_->leadership().HandOver([this] {
+        backup_.Finish([this] { server_->WhenAppliedIsSaved([this] { End(); }); });
+      });
     });
   }
 
@@ -270,6 +275,7 @@ class Daemon {
   // use the hub; the server and its WAL; the backend last.
   void Close() {
     run_->Stop(absl::UnavailableError("etcdserver: server stopped"));
+    backup_.Close();
     memory_.Stop();
     host_.JoinThreads();
     wal_strand_.reset();
@@ -323,6 +329,8 @@ class Daemon {
   std::unique_ptr<rpc::ServiceDispatcher> dispatcher_;
   DaemonClients clients_{&loop_, &clock_, encoder_.get()};
   std::optional<DaemonUpkeep> upkeep_;
+  DaemonBackup backup_{
+      {&config_, &loop_, background_.get(), &clock_, random_.get(), fs_.get(), &metrics_, &memory_}};
   bool access_refused_ = false;
   bool serving_ = false;
   bool failed_ = false;

@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "server/base/log.h"
 #include "server/config/version.h"
+#include "server/objects/object_store.h"
 
 namespace etcdd::server {
 namespace {
@@ -107,6 +108,8 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"take-over-etcd-data", config.take_over_etcd_data},
        {"io-threads", config.io_threads},
        {"memory-limit-bytes", config.memory_limit_bytes},
+       {"backup-url", config.backup.url.empty() ? "" : objects::RedactUrl(config.backup.url)},
+       {"backup-retention", base::LogDuration(config.backup.retention)},
        {"auto-repair", config.auto_repair},
        {"auto-disarm-nospace", config.auto_disarm_nospace},
        {"allow-etcd34-clients", config.allow_etcd34_clients},

@@ -34,6 +34,17 @@ absl::StatusOr<std::vector<raft::Entry>> AppliedStream::Next(uint64_t bytes_max)
   return std::exchange(fetched_, {});
 }
 
+void AppliedStream::MoveTo(uint64_t next) {
+  ETCDD_CHECK(next > 0 && next <= loop_->index() + 1);
+  next_ = next;
+  fetched_.clear();
+  loop_->parts_.raft->HoldEntries(name_, next_);
+}
+
+uint64_t AppliedStream::held_bytes() const { return loop_->parts_.raft->FileBytesFrom(next_); }
+
+uint64_t AppliedStream::last_log_index() const { return loop_->parts_.raft->node().last_index(); }
+
 absl::Status AppliedStream::Fetch(uint64_t bytes_max) {
   if (!fetched_.empty() || next_ > loop_->index()) return absl::OkStatus();
   consensus::RaftLoop& log = *loop_->parts_.raft;

@@ -41,13 +41,18 @@ class AppliedStream {
   // and the stream is at its end.
   absl::StatusOr<std::vector<raft::Entry>> Next(uint64_t bytes_max);
   uint64_t next_index() const { return next_; }
+  // Goes on at another entry, and holds the log from there. Requires: as of `first` above.
+  void MoveTo(uint64_t next);
+  // Of the log from the next entry on, applied or not.
+  uint64_t held_bytes() const;
+  uint64_t last_log_index() const;
 
  private:
   absl::Status Fetch(uint64_t bytes_max);
 
   ApplyLoop* const loop_;
   const std::string name_;
-  uint64_t next_;                     // only grows
+  uint64_t next_;
   std::vector<raft::Entry> fetched_;  // from next_ on
   bool awaits_entries_ = false;
   base::Lifetime lifetime_;

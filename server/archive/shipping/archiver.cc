@@ -21,16 +21,20 @@ Archiver::Archiver(Context context)
       keeper_(&context_, &shipper_) {}
 
 void Archiver::Finish(base::Task done) {
-  keeper_.Finish();
-  shipper_.Finish();
-  AwaitFinish(context_.now() + context_.options.finish_timeout, std::move(done));
+  // The caller may be in the middle of a batch, of which the shipper has not heard yet.
+  timer_ = context_.loop->PostAfter(absl::ZeroDuration(), [this, done = std::move(done)]() mutable {
+    keeper_.Finish();
+    shipper_.Finish();
+    AwaitFinish(context_.now() + context_.options.finish_timeout, std::move(done));
+  });
 }
 
 void Archiver::AwaitFinish(absl::Duration deadline, base::Task done) {
   if (!(shipper_.finished() && keeper_.finished()) && context_.now() < deadline) {
-    timer_ = context_.loop->PostAfter(kFinishPoll, [this, deadline, done = std::move(done)]() mutable {
-      AwaitFinish(deadline, std::move(done));
-    });
+    timer_ =
+        context_.loop->PostAfter(kFinishPoll, [this, deadline, done = std::move(done)]() mutable {
+          AwaitFinish(deadline, std::move(done));
+        });
     return;
   }
   if (shipper_.ships() && (!shipper_.failure().ok() || context_.now() >= deadline)) {
@@ -98,9 +102,11 @@ void AddMetrics(const std::function<Status()>& status, base::Metrics* metrics) {
         [](S s) { return UnixSeconds(s.last_proof); });
   gauge("etcdd_backup_proof_failed", "1 while the last proof of the shipping member has failed.",
         [](S s) { return !s.proof_failure.ok(); });
-  gauge("etcdd_backup_stored_bytes", "Size of the timeline in the store; 0 if another member ships.",
+  gauge("etcdd_backup_stored_bytes",
+        "Size of the timeline in the store; 0 if another member ships.",
         [](S s) { return s.stored_bytes; });
-  counter("etcdd_backup_shipped_bytes_total", "Bytes of the log files that this member has shipped.",
+  counter("etcdd_backup_shipped_bytes_total",
+          "Bytes of the log files that this member has shipped.",
           [](S s) { return s.shipped_bytes; });
   counter("etcdd_backup_failures_total", "Failed attempts to ship, list, save a base or prove.",
           [](S s) { return s.failures; });

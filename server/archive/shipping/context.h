@@ -82,7 +82,8 @@ struct Context {
   // `work` owns all that it uses but the store.
   template <typename Work, typename Done>
   void Run(base::Executor* thread, const base::Lifetime& lifetime, Work work, Done done) const {
-    thread->Post([to = loop, work = std::move(work), done = lifetime.Guard(std::move(done))]() mutable {
+    thread->Post([to = loop, work = std::move(work),
+                  done = lifetime.Guard(std::move(done))]() mutable {
       to->Post([result = work(), done = std::move(done)]() mutable { done(std::move(result)); });
     });
   }

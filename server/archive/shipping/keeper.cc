@@ -137,7 +137,8 @@ void Keeper::List() {
 
 void Keeper::OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Catalog> catalog) {
   is_listing_ = false;
-  list_pause_ = std::max(options_.chores_interval, kListingTimePart * (context_.now() - listed_at_));
+  list_pause_ =
+      std::max(options_.chores_interval, kListingTimePart * (context_.now() - listed_at_));
   if (!catalog.ok()) {
     is_stale_ = true;
     return Report("failed to list the backup; nothing is merged or deleted", catalog.status());
@@ -155,8 +156,8 @@ void Keeper::BeginBulkWork() {
   if (proof_ != nullptr && NewestChain() == nullptr) proof_->Cancel();
   if (base_ != nullptr || proof_ != nullptr) return;
   if (BaseIsDue()) {
-    base_ = std::make_unique<BaseUpload>(&context_, &shipper_,
-                                         [this](const absl::StatusOr<File>& base) { OnBase(base); });
+    base_ = std::make_unique<BaseUpload>(
+        &context_, &shipper_, [this](const absl::StatusOr<File>& base) { OnBase(base); });
   } else if (ProofIsDue()) {
     proof_ = std::make_unique<ProofRun>(&context_, &shipper_,
                                         [this](const absl::Status& status) { OnProof(status); });
@@ -188,8 +189,9 @@ void Keeper::OnBase(const absl::StatusOr<File>& base) {
   ++bulk_jobs_;
   base_failure_ = base.status();
   if (base.ok()) {
-    ETCDD_LOG(kInfo, "saved a base of the backup",
-              {{"name", base->Name()}, {"revision", base->end.revision}, {"bytes", base->stored_bytes}});
+    ETCDD_LOG(
+        kInfo, "saved a base of the backup",
+        {{"name", base->Name()}, {"revision", base->end.revision}, {"bytes", base->stored_bytes}});
     base_backoff_ = proof_backoff_ = {};
     chain_is_broken_ = false;
   } else if (absl::IsAborted(base_failure_)) {
@@ -232,10 +234,9 @@ void Keeper::Report(std::string_view what, const absl::Status& status) {
   if (status.ok()) return;
   ++failures_;
   if (const uint64_t times = lines_.Note(what, context_.now()); times > 0) {
-    ETCDD_LOG(kError, what,
-              {{"backup-url", context_.store->Description()},
-               {"times", times},
-               base::LogField(status)});
+    ETCDD_LOG(
+        kError, what,
+        {{"backup-url", context_.store->Description()}, {"times", times}, base::LogField(status)});
   }
 }
 

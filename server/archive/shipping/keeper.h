@@ -92,7 +92,7 @@ class Keeper {
   std::unique_ptr<ProofRun> proof_;
   Backoff base_backoff_;
   Backoff proof_backoff_;
-  Backoff repair_backoff_;       // of bases that replace a chain which does not restore
+  Backoff repair_backoff_;        // of bases that replace a chain which does not restore
   bool chain_is_broken_ = false;  // a proof has said so
   bool suspects_damage_ = false;
   std::optional<absl::Time> proved_at_;

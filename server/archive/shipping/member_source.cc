@@ -74,8 +74,12 @@ Rules MemberSource::rules() const {
 uint64_t MemberSource::index() const { return server_.applied_index(); }
 int64_t MemberSource::revision() const { return server_.store().revision(); }
 bool MemberSource::ready() const { return server_.ready() && !server_.stopped(); }
-bool MemberSource::leads() const { return server_.is_leader(); }
 uint64_t MemberSource::term() const { return server_.applied_term(); }
+
+bool MemberSource::leads() const {
+  const server::MemberCore& member = server_;
+  return member.is_leader() && member.raft_term() == term();
+}
 
 int MemberSource::rank() const {
   const auto& members = server_.cluster().members();
@@ -103,7 +107,8 @@ void MemberSource::Read(uint64_t first, uint64_t last, uint64_t bytes_max, ReadD
     reading_.Add(earlier_[reading_.next - earlier_.front().index]);
   }
   if (!reading_.WantsMore()) return EndReading(absl::OkStatus());
-  reader_.emplace(&server_.apply_loop(), "backup-read", reading_.next, [this] { ContinueReading(); });
+  reader_.emplace(&server_.apply_loop(), "backup-read", reading_.next,
+                  [this] { ContinueReading(); });
   ContinueReading();
 }
 

@@ -64,8 +64,9 @@ absl::Status Merger::Merge(absl::Span<const File> files, uint32_t tag) {
   const File& first = files.front();
   const absl::StatusOr<Tail> tail = ReadTail(store_, files.back());
   if (!tail.ok()) return SetAside(files.back(), tail.status());
-  const Tail previous{
-      first.generation, {.index = first.previous_index, .digest = first.previous_digest}, tail->witness};
+  const Tail previous{first.generation,
+                      {.index = first.previous_index, .digest = first.previous_digest},
+                      tail->witness};
   std::vector<ArchivedEntry> merged;
   for (const File& file : files) {
     absl::StatusOr<std::vector<ArchivedEntry>> entries = ReadLog(store_, file);
@@ -73,7 +74,8 @@ absl::Status Merger::Merge(absl::Span<const File> files, uint32_t tag) {
     const size_t known = first.previous_index + merged.size() - file.previous_index;
     const uint64_t digest = known == 0 ? file.previous_digest : (*entries)[known - 1].digest;
     if (!merged.empty() && digest != merged.back().digest) {
-      return SetAside(file, absl::DataLossError(absl::StrCat(file.Name(), " belongs to another history")));
+      return SetAside(
+          file, absl::DataLossError(absl::StrCat(file.Name(), " belongs to another history")));
     }
     std::move(entries->begin() + static_cast<std::ptrdiff_t>(known), entries->end(),
               std::back_inserter(merged));

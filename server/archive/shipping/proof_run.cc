@@ -44,10 +44,12 @@ absl::StatusOr<Timeline> RecordHash(const ProofTask& task, const StateHash& hash
 absl::Status RunProof(const ProofTask& task, const StateHash& hash) {
   ETCDD_ASSIGN_OR_RETURN(const Timeline timeline, RecordHash(task, hash));
   const Position& end = task.hash_file.end;
-  const auto found = std::find_if(timeline.chains.rbegin(), timeline.chains.rend(),
-                                  [&](const Chain& one) { return one.base.end.index <= end.index; });
+  const auto found =
+      std::find_if(timeline.chains.rbegin(), timeline.chains.rend(),
+                   [&](const Chain& one) { return one.base.end.index <= end.index; });
   if (found == timeline.chains.rend() || found->end.index < end.index) {
-    return absl::DataLossError(absl::StrCat("files are missing in ", task.hash_file.generation.Prefix(),
+    return absl::DataLossError(absl::StrCat("files are missing in ",
+                                            task.hash_file.generation.Prefix(),
                                             ": no chain leads to entry ", end.index));
   }
   Chain chain = *found;

@@ -28,11 +28,12 @@ std::vector<File> Retention::Expired(const Timeline& timeline) {
   absl::Time later = clock_.Wall();
   if (has_jumped_ && later - steady_since_ < retention_) return {};
   absl::Duration age;
-  const auto kept = std::find_if(timeline.chains.rbegin(), timeline.chains.rend(), [&](const Chain& one) {
-    age += TrustedTime(one.base.end.time, later);
-    later = std::min(later, one.base.end.time);
-    return age >= retention_ && one.proof.has_value();
-  });
+  const auto kept =
+      std::find_if(timeline.chains.rbegin(), timeline.chains.rend(), [&](const Chain& one) {
+        age += TrustedTime(one.base.end.time, later);
+        later = std::min(later, one.base.end.time);
+        return age >= retention_ && one.proof.has_value();
+      });
   if (kept == timeline.chains.rend()) return {};
   const uint64_t first = kept->base.end.index;
   std::vector<File> expired;

@@ -108,7 +108,7 @@ void Shipper::Wake() {
 
 void Shipper::Tick() {
   timer_ = 0;
-  if (HasBacklog() || busy_since_.has_value()) {
+  if (HasBacklog() || busy_since_.has_value() || (source_.leads() && !ships_)) {
     timer_ = context_.loop->PostAfter(kShipperTick, [this] { Tick(); });
   }
   const absl::Duration now = context_.now();
@@ -154,7 +154,7 @@ void Shipper::StepAsShipper() {
     return Look(/*at_all=*/!source_.leads() && !finish_at_.has_value());
   }
   if (now - shipped_at_ >= options_.ship_interval || waiter_ || finish_at_ ||
-      source_.held_bytes() >= 2 * options_.file_bytes) {
+      tail_->position.index < due_index_ || source_.held_bytes() >= options_.file_bytes) {
     Ship();
   }
 }
@@ -248,6 +248,7 @@ void Shipper::BeginGeneration(Takeover::Verdict verdict, uint64_t entries) {
 void Shipper::Ship() {
   BeginWork();
   shipped_at_ = context_.now();
+  if (tail_->position.index >= due_index_) due_index_ = source_.index();
   const uint64_t first = tail_->position.index + 1;
   uint64_t last = std::min(source_.index(), first + kEntriesPerFileMax - 1);
   if (waiter_.has_value() && waiter_->index >= first) last = std::min(last, waiter_->index);
@@ -282,10 +283,7 @@ void Shipper::Upload(std::vector<raft::Entry> entries) {
 }
 
 void Shipper::OnShipped(absl::StatusOr<PackedLog> shipped) {
-  if (!shipped.ok()) {
-    shipped_at_ = -absl::InfiniteDuration();
-    return EndWork(shipped.status());
-  }
+  if (!shipped.ok()) return EndWork(shipped.status());
   must_fork_ = false;
   shipped_bytes_ += shipped->file.stored_bytes;
   // Another member may have begun a generation while this one's first file was on its way.
@@ -354,7 +352,7 @@ void Shipper::EndWork(const absl::Status& status) {
   const absl::Duration now = context_.now();
   if (status.ok()) {
     // A store that lists and takes no files has not recovered.
-    if (!failure_.ok() && (!ships_ || !HasBacklog() || shipped_at_ > retry_at_)) {
+    if (!failure_.ok() && (!ships_ || !HasBacklog() || shipped_at_ >= retry_at_)) {
       ETCDD_LOG(kInfo, "the backup store works again");
       failure_ = absl::OkStatus();
     }
@@ -369,10 +367,9 @@ void Shipper::EndWork(const absl::Status& status) {
   ++failures_;
   AnswerWaiter();
   if (const uint64_t times = lines_.Note("failed", now); times > 0) {
-    ETCDD_LOG(kError, "the backup store fails; writes go on, but are not backed up",
-              {{"backup-url", context_.store->Description()},
-               {"times", times},
-               base::LogField(status)});
+    ETCDD_LOG(
+        kError, "the backup store fails; writes go on, but are not backed up",
+        {{"backup-url", context_.store->Description()}, {"times", times}, base::LogField(status)});
   }
 }
 

@@ -99,9 +99,10 @@ class Shipper {
   std::optional<Tail> tail_;
   bool ships_ = false;
   bool store_checked_ = false;
-  bool must_fork_;                   // until the first file of a forced cluster is written
-  bool must_look_at_all_ = true;     // the tail is in doubt
-  uint64_t term_ = 0;                // in which it has last looked at all
+  bool must_fork_;                // until the first file of a forced cluster is written
+  bool must_look_at_all_ = true;  // the tail is in doubt
+  uint64_t term_ = 0;             // in which it has last looked at all
+  uint64_t due_index_ = 0;        // files follow each other without a pause up to here
   std::optional<Waiter> waiter_;
   std::optional<uint64_t> finish_at_;  // the last index that a stop waits for
   bool finish_failed_ = false;

@@ -30,8 +30,9 @@ class Source {
   virtual int64_t revision() const = 0;
   // It has caught up with its cluster since its start.
   virtual bool ready() const = 0;
+  // It leads, and has applied an entry of its own term.
   virtual bool leads() const = 0;
-  virtual uint64_t term() const = 0;
+  virtual uint64_t term() const = 0;  // of the last applied entry
   // How many members have a lower id.
   virtual int rank() const = 0;
 

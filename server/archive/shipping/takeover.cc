@@ -79,10 +79,12 @@ void Takeover::LookBehind(const Tail& known, Done done) {
   context_.Run(
       context_.shipping, lifetime_,
       [store = context_.store, known, tag = tag_]() -> Candidates {
-        ETCDD_ASSIGN_OR_RETURN(const auto listing,
-                               store->ListAfter(LogPrefix(known.generation),
-                                                LogNamesFrom(known.generation, known.position.index)));
-        return ReadCandidates(*store, MakeCatalog(listing), known.generation.timeline.cluster_id, tag);
+        ETCDD_ASSIGN_OR_RETURN(
+            const auto listing,
+            store->ListAfter(LogPrefix(known.generation),
+                             LogNamesFrom(known.generation, known.position.index)));
+        return ReadCandidates(*store, MakeCatalog(listing), known.generation.timeline.cluster_id,
+                              tag);
       },
       [this](Candidates candidates) { Begin(std::move(candidates), /*may_wait=*/false); });
 }
@@ -181,10 +183,11 @@ Takeover::Verdict Takeover::Decide() const {
     verdict.reason = absl::StrCat("timeline ", name, " is not the history of this cluster");
   } else {
     verdict.cause = Cause::kGap;
-    verdict.reason = last.unreadable.ok()
-                         ? absl::StrCat("timeline ", name, " ends at entry ", last.tail.position.index,
-                                        ", and this member's log does not reach back there")
-                         : std::string(last.unreadable.message());
+    verdict.reason =
+        last.unreadable.ok()
+            ? absl::StrCat("timeline ", name, " ends at entry ", last.tail.position.index,
+                           ", and this member's log does not reach back there")
+            : std::string(last.unreadable.message());
     // Files under two keys would make the whole timeline unreadable.
     if (followed != candidates_.end() && !absl::IsFailedPrecondition(last.unreadable)) {
       verdict.before_gap = last.tail;

@@ -1,0 +1,155 @@
+#include "server/daemon/backup.h"
+
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/functional/bind_front.h"
+#include "absl/strings/str_cat.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/config/data_dir.h"
+#include "server/daemon/threads.h"
+#include "server/member/etcd_server.h"
+#include "server/replay/verify.h"
+
+namespace etcdd::server {
+namespace {
+
+// About a second of heavy writing.
+constexpr uint64_t kEntriesBeforeSnapshotBytes = 32 << 20;
+// A proof leaves the member this much of the disk.
+constexpr uint64_t kDiskReserveBytes = 256 << 20;
+constexpr uint64_t kProofMemoryBytesMin = 32 << 20;
+
+absl::Time ModificationTime(const std::string& path) {
+  struct stat info {};
+  return stat(path.c_str(), &info) == 0 ? absl::TimeFromTimespec(info.st_mtim)
+                                        : absl::InfiniteFuture();
+}
+
+absl::Status CheckScratchSpace(const std::string& dir, uint64_t bytes) {
+  struct statvfs disk {};
+  if (statvfs(dir.c_str(), &disk) != 0) return absl::OkStatus();  // the proof says what is wrong
+  const uint64_t free_bytes = uint64_t{disk.f_bavail} * disk.f_frsize;
+  if (free_bytes >= bytes + kDiskReserveBytes) return absl::OkStatus();
+  return absl::ResourceExhaustedError(
+      absl::StrCat(dir, " has ", free_bytes, " bytes free, and a proof needs ",
+                   bytes + kDiskReserveBytes, "; make room, or set --backup-scratch-dir"));
+}
+
+}  // namespace
+
+absl::Status DaemonBackup::Open() {
+  const Config& config = *parts_.config;
+  if (config.backup.url.empty()) return absl::OkStatus();
+  auto store = objects::OpenObjectStore(config.backup.url, {.key_file = config.backup.key_file});
+  if (!store.ok()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("cannot use --backup-url: ", store.status().message()));
+  }
+  store_ = *std::move(store);
+  log_written_ = ModificationTime(DataDir(config.data_dir, config.wal_dir).WalEndFile());
+  return absl::OkStatus();
+}
+
+void DaemonBackup::Start(EtcdServer* server) {
+  if (store_ == nullptr) return;
+  const Config& config = *parts_.config;
+  const DataDir dir(config.data_dir, config.wal_dir);
+  server_ = server;
+  // Members may share --backup-scratch-dir, and the proof removes its own directory whole.
+  scratch_dir_ = config.backup.scratch_dir.empty()
+                     ? base::JoinPath(dir.root(), kBackupScratchName)
+                     : base::JoinPath(config.backup.scratch_dir,
+                                      absl::StrCat(kBackupScratchName, "-",
+                                                   base::LogId(server->identity().member_id)));
+  // Not patient: its delay is what a disaster loses.
+  shipping_ = base::NewThreadStrand("etcdd-ship");
+  chores_ = NewPatientStrand("etcdd-archive");
+  bulk_ = NewPatientStrand("etcdd-proof", kMostPatientNice);
+  bulk_->Post([this] { scratch_fs_->RemoveTree(scratch_dir_).IgnoreError(); });
+  const uint64_t bytes =
+      std::min(kEntriesBeforeSnapshotBytes, parts_.memory->budget().raft_entries_bytes_max);
+  source_.emplace(server, archive::ReadEntriesBeforeSnapshot(*parts_.fs, dir.WalDir(), bytes));
+  archiver_.emplace(archive::Context{MakeOptions(), parts_.loop, shipping_.get(), chores_.get(),
+                                     bulk_.get(), parts_.background, parts_.clock, parts_.random,
+                                     store_.get(), &*source_,
+                                     absl::bind_front(&DaemonBackup::Prove, this)});
+  archive::AddMetrics([this] { return status().value_or(archive::Status()); }, parts_.metrics);
+}
+
+void DaemonBackup::Finish(base::Task done) {
+  if (!archiver_.has_value()) return done();
+  archiver_->Finish(std::move(done));
+}
+
+void DaemonBackup::Close() {
+  if (store_ != nullptr) store_->Cancel();
+  archiver_.reset();
+  source_.reset();
+  shipping_.reset();
+  chores_.reset();
+  bulk_.reset();
+}
+
+std::optional<archive::Status> DaemonBackup::status() const {
+  if (!archiver_.has_value()) return std::nullopt;
+  return archiver_->status();
+}
+
+archive::Options DaemonBackup::MakeOptions() const {
+  const BackupConfig& config = parts_.config->backup;
+  archive::Options options;
+  options.retention = config.retention;
+  options.base_interval = config.base_interval;
+  options.proof_interval = config.proof_interval;
+  options.backlog_bytes_max = config.backlog_bytes_max;
+  options.chores_interval = std::min(options.chores_interval, config.base_interval);
+  options.forced_new_cluster = parts_.config->force_new_cluster;
+  options.earlier_run = {source_->last_log_index(), server_->Status().raft_term, log_written_};
+  // A file exists about three times while it is shipped or merged, and both happen at once.
+  if (const uint64_t limit = parts_.memory->budget().limit_bytes; limit > 0) {
+    options.file_bytes = std::min(options.file_bytes, limit / 128);
+  }
+  return options;
+}
+
+absl::Status DaemonBackup::Prove(const archive::Timeline& timeline, const archive::Chain& chain,
+                                 const std::atomic<bool>& cancelled) const {
+  const std::string parent = ParentOf(scratch_dir_);
+  ETCDD_RETURN_IF_ERROR(CheckScratchSpace(parent, chain.base.bytes));
+  replay::Workplace place;
+  place.store = store_.get();
+  place.fs = scratch_fs_.get();
+  place.clock = parts_.clock;
+  place.memory_bytes = MemoryForProof();
+  place.cancelled = &cancelled;
+  place.progress = [&](uint64_t, uint64_t) { return CheckScratchSpace(parent, 0); };
+  ETCDD_ASSIGN_OR_RETURN(const replay::Verified verified,
+                         replay::Verify(place, timeline, chain, scratch_dir_));
+  for (const absl::Status& damage : verified.bypassed) {
+    ETCDD_LOG(kWarn, "a file of the backup is damaged; another one has its entries",
+              {base::LogField(damage)});
+  }
+  if (verified.compared_at.has_value() && verified.compared_at->index == chain.end.index) {
+    return absl::OkStatus();
+  }
+  return absl::DataLossError(absl::StrCat("the hash of entry ", chain.end.index, " is missing"));
+}
+
+// Values in memory give way to it, and keys do not.
+uint64_t DaemonBackup::MemoryForProof() const {
+  const uint64_t limit = parts_.memory->budget().limit_bytes;
+  if (limit == 0) return UINT64_MAX / 4;
+  const mvcc::StoreStats store = server_->store().stats();
+  const uint64_t used = AnonymousBytes(*scratch_fs_);
+  const uint64_t values = store.index_bytes + store.resident_bytes -
+                          std::min(store.key_bytes, store.index_bytes + store.resident_bytes);
+  const uint64_t fixed = std::min(used - std::min(used, values), UsableBytes(limit));
+  return std::max(std::min(UsableBytes(limit) - fixed, limit / 2), kProofMemoryBytesMin);
+}
+
+}  // namespace etcdd::server

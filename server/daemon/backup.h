@@ -1,0 +1,83 @@
+#pragma once
+
+// Continuous backup with real threads, a real store and real scratch space. Without --backup-url it
+// does nothing and starts no thread.
+//
+//   backup.Open();                 // before the member opens its files
+//   backup.Start(server);          // before the member starts
+//   backup.Finish([] { ... });     // an orderly stop
+//   backup.Close();                // before the member's threads end
+//
+// Confined to the loop, or to its thread while it does not run.
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "server/archive/shipping/archiver.h"
+#include "server/archive/shipping/member_source.h"
+#include "server/base/clock.h"
+#include "server/base/file_system.h"
+#include "server/base/metrics.h"
+#include "server/base/random.h"
+#include "server/base/strand.h"
+#include "server/config/config.h"
+#include "server/daemon/memory.h"
+#include "server/objects/object_store.h"
+
+namespace etcdd::server {
+
+class EtcdServer;
+
+class DaemonBackup {
+ public:
+  // All outlive this object.
+  struct Parts {
+    const Config* config = nullptr;
+    base::Strand* loop = nullptr;
+    base::Executor* background = nullptr;
+    const base::Clock* clock = nullptr;
+    base::Random* random = nullptr;
+    base::FileSystem* fs = nullptr;
+    base::Metrics* metrics = nullptr;
+    const DaemonMemory* memory = nullptr;
+  };
+  explicit DaemonBackup(const Parts& parts) : parts_(parts) {}
+  ~DaemonBackup() { Close(); }
+
+  // InvalidArgument: the URL or the key file is bad. It does not wait for the store.
+  absl::Status Open();
+  void Start(EtcdServer* server);
+  // As Archiver::Finish.
+  void Finish(base::Task done);
+  // Does not wait for the store. Idempotent.
+  void Close();
+
+  // Nothing: backups are off.
+  std::optional<archive::Status> status() const;
+
+ private:
+  archive::Options MakeOptions() const;
+  // These run on the thread for proofs.
+  absl::Status Prove(const archive::Timeline& timeline, const archive::Chain& chain,
+                     const std::atomic<bool>& cancelled) const;
+  uint64_t MemoryForProof() const;
+
+  const Parts parts_;
+  absl::Time log_written_ = absl::InfiniteFuture();  // last, before this run
+  std::unique_ptr<objects::ObjectStore> store_;
+  EtcdServer* server_ = nullptr;
+  std::string scratch_dir_;
+  // It may lie outside of the member's directories.
+  const std::unique_ptr<base::FileSystem> scratch_fs_ = base::NewPosixFileSystem();
+  std::unique_ptr<base::Strand> shipping_;
+  std::unique_ptr<base::Strand> chores_;
+  std::unique_ptr<base::Strand> bulk_;
+  std::optional<archive::MemberSource> source_;
+  std::optional<archive::Archiver> archiver_;
+};
+
+}  // namespace etcdd::server

@@ -23,7 +23,7 @@ RUN apt-get update -qq \
  && echo 'etcdd:x:2379:2379:etcdd:/var/lib/etcd:/usr/sbin/nologin' >> /etc/passwd \
  && echo 'etcdd:x:2379:' >> /etc/group \
  # Group 0 is that of root without capabilities, and of users that the image does not know.
- && install -d -o 2379 -g 0 -m 770 /var/lib/etcd \
+ && install -d -o 2379 -g 0 -m 770 /var/lib/etcd /var/backups/etcd \
  # Where members of earlier images kept their data.
  && ln -s etcd /var/lib/etcdd \
  && ln -s /usr/bin/etcdctl /usr/local/bin/etcdctl \

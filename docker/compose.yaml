@@ -23,6 +23,8 @@ x-member: &member
 
 x-environment: &environment
   ETCD_DATA_DIR: /var/lib/etcd
+  # One volume for all three.
+  ETCD_BACKUP_URL: file:///var/backups/etcd
   ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
   ETCD_INITIAL_CLUSTER_TOKEN: ${COMPOSE_PROJECT_NAME}
@@ -41,7 +43,7 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcdd1.peers:2380
       ETCD_ADVERTISE_CLIENT_URLS: http://127.0.0.1:${ETCDD_PORT1:-2379}
     ports: ["127.0.0.1:${ETCDD_PORT1:-2379}:2379"]
-    volumes: ["data1:/var/lib/etcd"]
+    volumes: ["data1:/var/lib/etcd", "backups:/var/backups/etcd"]
     networks:
       clients:
       peers: {aliases: [etcdd1.peers]}
@@ -55,7 +57,7 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcdd2.peers:2380
       ETCD_ADVERTISE_CLIENT_URLS: http://127.0.0.1:${ETCDD_PORT2:-22379}
     ports: ["127.0.0.1:${ETCDD_PORT2:-22379}:2379"]
-    volumes: ["data2:/var/lib/etcd"]
+    volumes: ["data2:/var/lib/etcd", "backups:/var/backups/etcd"]
     networks:
       clients:
       peers: {aliases: [etcdd2.peers]}
@@ -69,7 +71,7 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcdd3.peers:2380
       ETCD_ADVERTISE_CLIENT_URLS: http://127.0.0.1:${ETCDD_PORT3:-32379}
     ports: ["127.0.0.1:${ETCDD_PORT3:-32379}:2379"]
-    volumes: ["data3:/var/lib/etcd"]
+    volumes: ["data3:/var/lib/etcd", "backups:/var/backups/etcd"]
     networks:
       clients:
       peers: {aliases: [etcdd3.peers]}
@@ -85,3 +87,4 @@ volumes:
   data1:
   data2:
   data3:
+  backups:

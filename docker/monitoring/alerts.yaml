@@ -184,3 +184,45 @@ groups:
           description: >-
             NOSPACE: the quota is reached. CORRUPT: this member holds other data than the rest;
             replace it. Then `etcdctl alarm disarm`.
+
+      # The continuous backup. Members without --backup-url have none of these metrics.
+      - alert: etcdBackupLagging
+        expr: min by (job) (etcdd_backup_lag_seconds{job=~".*etcd.*"}) > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.job }}: the writes of the last {{ $value | humanizeDuration }} are not backed up.
+          description: The members' logs say what is wrong with the store of --backup-url.
+
+      - alert: etcdBackupNotRestorable
+        expr: max by (job) (etcdd_backup_restorable_from_timestamp_seconds{job=~".*etcd.*"}) == 0
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: the backup has no base for the newest writes."
+          description: The leader's log says why it cannot save one.
+
+      - alert: etcdBackupGap
+        expr: sum by (job) (increase(etcdd_backup_gaps_total{job=~".*etcd.*"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: some moments cannot be restored from the backup."
+          description: "`etcddutl backup verify` names the gap or the damage. A new base follows by itself."
+
+      - alert: etcdBackupProofFailed
+        expr: max by (job) (etcdd_backup_proof_failed{job=~".*etcd.*"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: the last trial restore of the backup has failed."
+          description: >-
+            Nothing is deleted meanwhile. See the leader's log, or run `etcddutl backup verify`.
+
+      - alert: etcdBackupNotProved
+        expr: time() - max by (job) (etcdd_backup_last_proof_timestamp_seconds{job=~".*etcd.*"}) > 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: no trial restore of the backup has succeeded for a day."
+          description: Change this rule if --backup-proof-interval is that long.

@@ -127,3 +127,29 @@ tests:
           - {labels: '{alertname="etcdExcessiveDatabaseGrowth", severity="warning"}', value: 1}
           - {labels: '{alertname="etcdDatabaseQuotaLowSpace", severity="critical"}', value: 1}
           - {labels: '{alertname="etcdAlarmRaised", severity="critical"}', value: 1}
+
+  - name: the backup of one cluster works, and that of another fails in every way
+    interval: 5m
+    input_series:
+      - {series: 'etcdd_backup_lag_seconds{job="etcd-good", instance="a"}', values: '0.4x400'}
+      - {series: 'etcdd_backup_lag_seconds{job="etcd-good", instance="b"}', values: '90x400'}
+      - {series: 'etcdd_backup_restorable_from_timestamp_seconds{job="etcd-good", instance="a"}', values: '1x400'}
+      - {series: 'etcdd_backup_restorable_from_timestamp_seconds{job="etcd-good", instance="b"}', values: '0x400'}
+      - {series: 'etcdd_backup_gaps_total{job="etcd-good", instance="a"}', values: '1x400'}
+      - {series: 'etcdd_backup_proof_failed{job="etcd-good", instance="a"}', values: '0x400'}
+      - {series: 'etcdd_backup_last_proof_timestamp_seconds{job="etcd-good", instance="a"}', values: '0+300x400'}
+      - {series: 'etcdd_backup_last_proof_timestamp_seconds{job="etcd-good", instance="b"}', values: '0x400'}
+      - {series: 'etcdd_backup_lag_seconds{job="etcd-bad", instance="a"}', values: '0+300x400'}
+      - {series: 'etcdd_backup_restorable_from_timestamp_seconds{job="etcd-bad", instance="a"}', values: '0x400'}
+      - {series: 'etcdd_backup_gaps_total{job="etcd-bad", instance="a"}', values: '0x315 1x85'}
+      - {series: 'etcdd_backup_proof_failed{job="etcd-bad", instance="a"}', values: '1x400'}
+      - {series: 'etcdd_backup_last_proof_timestamp_seconds{job="etcd-bad", instance="a"}', values: '1x400'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 1600m
+        exp_samples:
+          - {labels: '{alertname="etcdBackupLagging", job="etcd-bad"}', value: 1}
+          - {labels: '{alertname="etcdBackupNotRestorable", job="etcd-bad"}', value: 1}
+          - {labels: '{alertname="etcdBackupGap", job="etcd-bad"}', value: 1}
+          - {labels: '{alertname="etcdBackupProofFailed", job="etcd-bad"}', value: 1}
+          - {labels: '{alertname="etcdBackupNotProved", job="etcd-bad"}', value: 1}

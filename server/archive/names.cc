@@ -88,8 +88,9 @@ std::string File::Name() const {
   if (kind == FileKind::kLog || kind == FileKind::kProof) {
     absl::StrAppendFormat(&name, "-%d-%016x", previous_index, previous_digest);
   }
-  if (kind == FileKind::kLog || kind == FileKind::kBase) absl::StrAppend(&name, "-", bytes);
-  if (kind == FileKind::kLog) absl::StrAppend(&name, "-", level);
+  if (kind == FileKind::kLog || kind == FileKind::kBase) {
+    absl::StrAppend(&name, "-", bytes, "-", level);
+  }
   if (kind == FileKind::kProof) {
     absl::StrAppendFormat(&name, "-%08x-%d", base_tag, absl::ToUnixMicros(proved));
   }
@@ -114,8 +115,8 @@ std::optional<File> ParseName(std::string_view name) {
   }
   if (file.kind == FileKind::kLog || file.kind == FileKind::kBase) {
     file.bytes = fields.Take<uint64_t>(10);
+    file.level = fields.Take<uint32_t>(10);
   }
-  if (file.kind == FileKind::kLog) file.level = fields.Take<uint32_t>(10);
   if (file.kind == FileKind::kProof) {
     file.base_tag = fields.Take<uint32_t>(16);
     file.proved = fields.Time();

@@ -78,8 +78,9 @@ struct File {
   // Log: the position before its first entry. Proof: that of the base.
   uint64_t previous_index = 0;
   uint64_t previous_digest = 0;
-  uint64_t bytes = 0;                     // log, base: unpacked
-  uint32_t level = 0;                     // log: how often its entries were merged
+  uint64_t bytes = 0;  // log, base: unpacked
+  // Log: how often its entries were merged. Base: it replaces those at `end` with a lower one.
+  uint32_t level = 0;
   uint32_t base_tag = 0;                  // proof: the tag of the base
   absl::Time proved = absl::UnixEpoch();  // proof: when, in whole microseconds
   uint32_t tag = 0;                       // random, so that no writer replaces another's file

@@ -71,6 +71,8 @@ const std::vector<Meaning>& Meanings() {
       {{"--unsafe-no-fsync"}, {}, FIELD(unsafe_no_fsync), "true"},
       {{"-force-new-cluster=1", "-name=a"}, {}, FIELD(force_new_cluster), "true"},
       {{"--take-over-etcd-data"}, {}, FIELD(take_over_etcd_data), "true"},
+      {{"--backup-url=file:///b"}, {}, FIELD(backup.url), "file:///b"},
+      {{}, {"ETCD_BACKUP_URL=s3://b/p"}, FIELD(backup.url), "s3://b/p"},
       {{"--io-threads=3"}, {}, FIELD(io_threads), "3"},
       {{"--memory-limit-bytes=536870912"}, {}, FIELD(memory_limit_bytes), "536870912"},
       {{"--allow-etcd34-clients"}, {}, FIELD(allow_etcd34_clients), "true"},

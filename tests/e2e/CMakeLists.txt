@@ -72,6 +72,8 @@ etcdd_e2e_test(NAME damage_matrix_test TIMEOUT 300)
 etcdd_e2e_test(NAME etcdutl_test TIMEOUT 60)
 etcdd_e2e_test(NAME healing_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME salvage_test TIMEOUT 200)
+etcdd_e2e_test(NAME shipping_test TIMEOUT 400)
+etcdd_e2e_test(NAME shipping_chaos_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME damaged_backup_test TIMEOUT 300)
 etcdd_e2e_test(NAME recovery_test TIMEOUT 300)
 etcdd_e2e_test(NAME repair_copies_test TIMEOUT 400 LABELS long)
@@ -147,6 +149,8 @@ etcdd_e2e_test(NAME package_test TIMEOUT 1200 LABELS docker)
 # The long forms; an hour together.
 etcdd_e2e_test(NAME chaos_test AS chaos_slow WITH --slow TIMEOUT 3600 LABELS slow)
 etcdd_e2e_test(NAME partition_test AS partition_slow WITH --slow TIMEOUT 3600 LABELS slow)
+etcdd_e2e_test(NAME shipping_chaos_test AS shipping_chaos_slow TIMEOUT 3600 LABELS slow
+               WITH --kills 50 --revisions 200 --lost-seconds 2)
 
 if(ETCDD_FAILPOINTS)
   etcdd_e2e_test(NAME failpoint_test TIMEOUT 300 LABELS long)

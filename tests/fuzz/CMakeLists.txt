@@ -20,12 +20,12 @@ etcdd_binary(
     stored_fuzz.cc text_fuzz.cc wire_fuzz.cc
     bolt_fuzz.cc gateway_json_fuzz.cc grpc_message_fuzz.cc http1_session_fuzz.cc
     http2_session_fuzz.cc image_fuzz.cc peer_page_fuzz.cc peer_stream_fuzz.cc
-    driver.cc wal_record_fuzz.cc websocket_fuzz.cc objects_fuzz.cc
+    driver.cc wal_record_fuzz.cc websocket_fuzz.cc objects_fuzz.cc archive_fuzz.cc
     ${parsers}
   DEPENDS
     etcdd_apply_wire etcdd_auth etcdd_bench_client etcdd_bolt_fixture etcdd_flags etcdd_json
     etcdd_membership etcdd_mvcc etcdd_proto etcdd_snap etcdd_transport etcdd_wal net_test_support
-    etcdd_objects resolv)
+    etcdd_archive etcdd_objects resolv)
 
 if(ETCDD_SANITIZE MATCHES "fuzzer")
   set_source_files_properties(driver.cc PROPERTIES COMPILE_DEFINITIONS ETCDD_LIBFUZZER

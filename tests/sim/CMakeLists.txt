@@ -118,6 +118,10 @@ etcdd_test(NAME sim_scenarios_test
     scenarios_test.cc
     simulation_test.cc
   DEPENDS etcdd_sim_cluster)
+# Apart, since a replay links RocksDB and a store links libcurl.
+etcdd_test(NAME sim_backup_test
+  SOURCES backup_scenarios_test.cc scenario.cc
+  DEPENDS etcdd_replay etcdd_shipping etcdd_sim_cluster)
 
 # Each seed is 45 simulated seconds.
 set(seeds --seeds=1000 --check-probes)

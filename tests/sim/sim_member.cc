@@ -166,6 +166,7 @@ void SimMember::SetPaused(bool paused) {
   run_->wal->SetPaused(paused);
   run_->background->SetPaused(paused);
   requests_.SetPaused(paused);
+  if (attachment_ != nullptr) attachment_->SetPaused(paused);
 }
 
 bool SimMember::has_damage_note() {
@@ -224,6 +225,7 @@ void SimMember::Serve(Run& run) {
   started_from_storage_ = server_->applied_index() > 0;
   requests_.Open(server_, strand_);
   StartRecorder(std::max<int64_t>(server_->store().compact_revision(), 1));
+  if (settings_.attach) attachment_ = settings_.attach(this);
   strand_->Post([this, &run] {
     run.host.Receive(server_);
     run.host.Serve(&run.pages.emplace(server_));
@@ -231,6 +233,7 @@ void SimMember::Serve(Run& run) {
   });
   world_.on_running(this);
   Block();
+  attachment_.reset();
   requests_.Close();
   recorder_.reset();
   run_ = nullptr;

@@ -28,6 +28,15 @@
 
 namespace etcdd::sim {
 
+class SimMember;
+
+// A further part of a process, which lives as long as its server serves.
+class Attachment {
+ public:
+  virtual ~Attachment() = default;
+  virtual void SetPaused(bool paused) = 0;
+};
+
 // A change counts from the next start on.
 struct MemberSettings {
   int index = 0;  // from 0; names and URLs derive from it
@@ -42,6 +51,7 @@ struct MemberSettings {
   int64_t changes_at_once_max = server::EtcdServerOptions().changes_at_once_max;
   absl::Duration compaction_pause_max = server::EtcdServerOptions().compaction_pause_max;
   int64_t drift_ppm = 0;
+  std::function<std::unique_ptr<Attachment>(SimMember*)> attach;  // may be empty
 };
 
 // How a process ends.
@@ -159,6 +169,7 @@ class SimMember {
   server::EtcdServer* server_ = nullptr;
   SimStrand* strand_ = nullptr;
   std::unique_ptr<Recorder> recorder_;
+  std::unique_ptr<Attachment> attachment_;
   bool paused_ = false;
   bool ready_ = false;
   bool ending_ = false;

@@ -68,7 +68,7 @@ Status Archiver::status() const {
   status.store_failure = shipper_.failure();
   status.shipped_bytes = shipper_.shipped_bytes();
   status.failures = shipper_.failures() + keeper_.failures();
-  status.gaps = shipper_.gaps();
+  status.gaps = shipper_.gaps() + keeper_.broken_chains();
   return status;
 }
 
@@ -110,7 +110,7 @@ void AddMetrics(const std::function<Status()>& status, base::Metrics* metrics) {
           [](S s) { return s.shipped_bytes; });
   counter("etcdd_backup_failures_total", "Failed attempts to ship, list, save a base or prove.",
           [](S s) { return s.failures; });
-  counter("etcdd_backup_gaps_total", "Gaps in the backup that this member has found.",
+  counter("etcdd_backup_gaps_total", "Gaps and broken chains that this member has found.",
           [](S s) { return s.gaps; });
 }
 

@@ -19,11 +19,12 @@ struct BaseUpload::Reading {
   std::optional<BasePacker> packer;
 };
 
-BaseUpload::BaseUpload(const Context* context, Shipper* shipper, Done done)
+BaseUpload::BaseUpload(const Context* context, Shipper* shipper, uint32_t level, Done done)
     : context_(*context),
       done_(std::move(done)),
       reading_(std::make_shared<Reading>()),
       writer_(std::make_shared<std::unique_ptr<objects::ObjectWriter>>()) {
+  file_.level = level;
   reading_->stream = context_.source->NewBackup();
   Watch();
   shipper->WhenShipped(lifetime_.Guard([this](const absl::StatusOr<Tail>& tail) {

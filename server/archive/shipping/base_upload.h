@@ -21,7 +21,7 @@ class BaseUpload {
  public:
   // Of the state that the member has now. `done` may destroy this object.
   using Done = absl::AnyInvocable<void(absl::StatusOr<File>)>;
-  BaseUpload(const Context* context, Shipper* shipper, Done done);
+  BaseUpload(const Context* context, Shipper* shipper, uint32_t level, Done done);
   ~BaseUpload();
 
  private:

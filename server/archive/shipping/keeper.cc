@@ -96,7 +96,7 @@ bool Keeper::BaseIsDue() const {
   const Chain* chain = NewestChain();
   if (chain == nullptr) return true;
   if (is_finishing_) return false;
-  if (chain_is_broken_) return now >= repair_backoff_.until;
+  if (broken_bases_.contains(chain->base.Name())) return now >= repair_backoff_.until;
   // Without a proof of the last base, retention could not follow the new ones.
   if (!chain->proof.has_value() && proof_failure_.ok()) return false;
   if (shipper_.tail()->position.index <= chain->base.end.index) return false;
@@ -106,7 +106,7 @@ bool Keeper::BaseIsDue() const {
 
 bool Keeper::ProofIsDue() const {
   const Chain* chain = NewestChain();
-  if (chain == nullptr || chain_is_broken_ || is_finishing_) return false;
+  if (chain == nullptr || broken_bases_.contains(chain->base.Name()) || is_finishing_) return false;
   if (context_.now() < proof_backoff_.until || !shipper_.failure().ok()) return false;
   if (!chain->proof.has_value() || suspects_damage_ || !proof_failure_.ok()) return true;
   return absl::AbsDuration(context_.clock->Wall() - *last_proof()) >= options_.proof_interval;
@@ -145,8 +145,11 @@ void Keeper::OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Catal
   }
   if (!shipper_.ships()) return;
   if (bulk_jobs != bulk_jobs_ || tail.generation != shipper_.tail()->generation) return List();
-  timeline_ = std::make_shared<const Timeline>(
-      catalog->timelines.empty() ? Timeline() : std::move(catalog->timelines.front()));
+  Timeline timeline = catalog->timelines.empty() ? Timeline() : std::move(catalog->timelines[0]);
+  for (Chain& chain : timeline.chains) {
+    if (broken_bases_.contains(chain.base.Name())) chain.proof.reset();
+  }
+  timeline_ = std::make_shared<const Timeline>(std::move(timeline));
   listed_tail_ = tail;
   BeginBulkWork();
   if (!is_finishing_) Tidy();
@@ -156,12 +159,27 @@ void Keeper::BeginBulkWork() {
   if (proof_ != nullptr && NewestChain() == nullptr) proof_->Cancel();
   if (base_ != nullptr || proof_ != nullptr) return;
   if (BaseIsDue()) {
-    base_ = std::make_unique<BaseUpload>(
-        &context_, &shipper_, [this](const absl::StatusOr<File>& base) { OnBase(base); });
+    BeginBase();
   } else if (ProofIsDue()) {
+    proved_base_ = NewestChain()->base.Name();
     proof_ = std::make_unique<ProofRun>(&context_, &shipper_,
                                         [this](const absl::Status& status) { OnProof(status); });
   }
+}
+
+void Keeper::BeginBase() {
+  uint32_t level = 0;
+  if (!timeline_->chains.empty()) {
+    const Chain& last = timeline_->chains.back();
+    if (last.base.end.index == context_.source->index()) level = last.base.level + 1;
+    if (NewestChain() == nullptr && last.base.generation == listed_tail_->generation &&
+        broken_bases_.insert(last.base.Name()).second) {
+      ETCDD_LOG(kError, "files of the backup are missing; a new base follows",
+                {{"base", last.base.Name()}, {"first-missing-index", last.end.index + 1}});
+    }
+  }
+  base_ = std::make_unique<BaseUpload>(&context_, &shipper_, level,
+                                       [this](const absl::StatusOr<File>& base) { OnBase(base); });
 }
 
 void Keeper::Tidy() {
@@ -193,7 +211,6 @@ void Keeper::OnBase(const absl::StatusOr<File>& base) {
         kInfo, "saved a base of the backup",
         {{"name", base->Name()}, {"revision", base->end.revision}, {"bytes", base->stored_bytes}});
     base_backoff_ = proof_backoff_ = {};
-    chain_is_broken_ = false;
   } else if (absl::IsAborted(base_failure_)) {
     base_backoff_.until = context_.now() + kBulkPauseMin;
   } else {
@@ -218,7 +235,7 @@ void Keeper::OnProof(const absl::Status& status) {
     proof_backoff_.until = now + kBulkPauseMin;
   } else if (absl::IsDataLoss(status)) {
     proof_failure_ = status;
-    chain_is_broken_ = true;
+    broken_bases_.insert(proved_base_);
     repair_backoff_.Fail(now, options_.base_interval);
     Report("the backup does not restore; a new base follows, and nothing is deleted", status);
   } else {

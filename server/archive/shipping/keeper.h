@@ -11,6 +11,8 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -48,6 +50,7 @@ class Keeper {
   const absl::Status& proof_failure() const { return proof_failure_; }
   const absl::Status& base_failure() const { return base_failure_; }
   uint64_t failures() const { return failures_; }
+  uint64_t broken_chains() const { return broken_bases_.size(); }
 
  private:
   // Pauses that grow after each failure.
@@ -67,6 +70,7 @@ class Keeper {
   void List();
   void OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Catalog> catalog);
   void BeginBulkWork();
+  void BeginBase();
   void Tidy();
   void OnBase(const absl::StatusOr<File>& base);
   void OnProof(const absl::Status& status);
@@ -92,8 +96,9 @@ class Keeper {
   std::unique_ptr<ProofRun> proof_;
   Backoff base_backoff_;
   Backoff proof_backoff_;
-  Backoff repair_backoff_;        // of bases that replace a chain which does not restore
-  bool chain_is_broken_ = false;  // a proof has said so
+  Backoff repair_backoff_;              // of bases that replace a chain which does not restore
+  std::string proved_base_;             // by the proof that runs
+  std::set<std::string> broken_bases_;  // their chains do not restore, whatever an old proof says
   bool suspects_damage_ = false;
   std::optional<absl::Time> proved_at_;
   absl::Status proof_failure_;

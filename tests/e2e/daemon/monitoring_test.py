@@ -5,6 +5,7 @@ import json
 import os
 import re
 import subprocess
+import tempfile
 import unittest
 
 from case import ProcessesTest
@@ -34,12 +35,13 @@ class MonitoringTest(ProcessesTest):
         return said.stdout
 
     def test_alerts(self):
-        self.assertIn("16 rules found", self.promtool("check", "rules", path_of("alerts.yaml")))
+        self.assertIn("21 rules found", self.promtool("check", "rules", path_of("alerts.yaml")))
         self.promtool("check", "config", path_of("prometheus.yaml"))
         self.promtool("test", "rules", path_of("alerts_test.yaml"))
 
     def test_every_metric_that_is_named_exists(self):
-        cluster = self.started(2, "--metrics=extensive")
+        backups = self.enterContext(tempfile.TemporaryDirectory())
+        cluster = self.started(2, "--metrics=extensive", f"--backup-url=file://{backups}")
         client = self.clients[cluster.members[0]]
         client.alarm(1, 5, 1)  # shown once there is one
         pages = [fetch(m.port, "/metrics")[2] for m in cluster.members]
@@ -49,10 +51,10 @@ class MonitoringTest(ProcessesTest):
             dashboard = json.load(file)
         expressions = [target["expr"] for panel in dashboard["panels"]
                        for target in panel.get("targets", ())]
-        self.assertEqual(len(expressions), 31)
+        self.assertEqual(len(expressions), 35)
         with open(path_of("alerts.yaml"), encoding="utf-8") as file:
             alerts = re.findall(r"expr: (?:\|\n((?: {10}.*\n)+)|(.*)\n)", file.read())
-        self.assertEqual(len(alerts), 16)
+        self.assertEqual(len(alerts), 21)
         expressions += [block or line for block, line in alerts]
         for expression in expressions:
             names = names_in(expression)

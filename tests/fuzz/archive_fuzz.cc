@@ -1,0 +1,51 @@
+// What is read from the archive of a backup: names, listings and log files.
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/archive/catalog.h"
+#include "server/archive/header.h"
+#include "server/archive/log_file.h"
+#include "server/archive/zstd_stream.h"
+#include "server/base/check.h"
+#include "tests/fuzz/driver.h"
+
+namespace etcdd::archive {
+namespace {
+
+// The parts are the names of a listing.
+bool FuzzArchiveListing(std::string_view input) {
+  const testing::Parts parts(input);
+  std::vector<objects::ObjectInfo> listing;
+  for (size_t i = 0; i < parts.size(); ++i) listing.push_back({std::string(parts[i]), 1});
+  const Catalog catalog = MakeCatalog(listing);
+  uint64_t files = catalog.foreign.size();
+  for (const Timeline& timeline : catalog.timelines) {
+    files += timeline.files;
+    for (const Span& span : timeline.spans) ETCDD_CHECK(span.first.index <= span.last.index);
+  }
+  ETCDD_CHECK(files == listing.size());
+  return !catalog.timelines.empty();
+}
+
+// A name, and the records of its file; these are also tried as the whole file.
+bool FuzzArchiveLog(std::string_view input) {
+  const testing::Parts parts(input);
+  const std::optional<File> file = ParseName(parts[0]);
+  if (!file.has_value() || file->kind != FileKind::kLog) return false;
+  UnpackLog(*file, parts[1]).IgnoreError();
+  std::string bytes = EncodeHeader(*file, {0, 0});
+  Compressor compressor;
+  compressor.Add(parts[1], &bytes);
+  compressor.Finish(&bytes);
+  const auto entries = UnpackLog(*file, bytes);
+  ETCDD_CHECK(!entries.ok() || entries->size() == file->end.index - file->previous_index);
+  return entries.ok();
+}
+
+const testing::Target kArchiveListingTarget("archive_listing", FuzzArchiveListing);
+const testing::Target kArchiveLogTarget("archive_log", FuzzArchiveLog);
+
+}  // namespace
+}  // namespace etcdd::archive

@@ -1,0 +1,13 @@
+# Targets of tests/server/archive/.
+etcdd_test(
+  NAME archive_test
+  SOURCES
+    catalog_test.cc
+    format_test.cc
+    retention_test.cc
+    shipping_test.cc
+  DEPENDS
+    etcdd_apply_wire
+    etcdd_shipping
+    etcdd_test_support
+    PkgConfig::libzstd)

@@ -192,7 +192,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            {{ $labels.job }}: the writes of the last {{ $value | humanizeDuration }} are not backed up.
+            {{ $labels.job }}: the writes of the last {{ $value | humanizeDuration }} are not
+            backed up.
           description: The members' logs say what is wrong with the store of --backup-url.
 
       - alert: etcdBackupNotRestorable
@@ -208,7 +209,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: some moments cannot be restored from the backup."
-          description: "`etcddutl backup verify` names the gap or the damage. A new base follows by itself."
+          description: "`etcddutl backup verify` names the gap or the damage. A new base follows."
 
       - alert: etcdBackupProofFailed
         expr: max by (job) (etcdd_backup_proof_failed{job=~".*etcd.*"}) == 1
@@ -220,7 +221,9 @@ groups:
             Nothing is deleted meanwhile. See the leader's log, or run `etcddutl backup verify`.
 
       - alert: etcdBackupNotProved
-        expr: time() - max by (job) (etcdd_backup_last_proof_timestamp_seconds{job=~".*etcd.*"}) > 86400
+        expr: |
+          time() - max by (job) (etcdd_backup_last_proof_timestamp_seconds{job=~".*etcd.*"})
+            > 86400
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -329,8 +329,8 @@ class Daemon {
   std::unique_ptr<rpc::ServiceDispatcher> dispatcher_;
   DaemonClients clients_{&loop_, &clock_, encoder_.get()};
   std::optional<DaemonUpkeep> upkeep_;
-  DaemonBackup backup_{
-      {&config_, &loop_, background_.get(), &clock_, random_.get(), fs_.get(), &metrics_, &memory_}};
+  DaemonBackup backup_{{&config_, &loop_, background_.get(), &clock_, random_.get(), fs_.get(),
+                        &metrics_, &memory_}};
   bool access_refused_ = false;
   bool serving_ = false;
   bool failed_ = false;

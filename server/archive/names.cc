@@ -15,7 +15,7 @@ namespace {
 constexpr std::string_view kCauseNames[] = {"first", "gap", "fork", "forced", "clock"};
 constexpr std::string_view kKindFolders[] = {"base", "log", "hash", "proof"};
 constexpr std::string_view kKindEndings[] = {".db.zst", ".log.zst", ".hash", ".proof"};
-constexpr char kTimelineTime[] = "%Y%m%dT%H%M%E6SZ";
+constexpr char kTimelineTime[] = "%E4Y%m%dT%H%M%E6SZ";
 
 // The fields of one part of a name. What is missing or no number reads as 0: ParseName compares
 // the whole name at the end.

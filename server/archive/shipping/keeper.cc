@@ -151,6 +151,7 @@ void Keeper::OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Catal
   }
   timeline_ = std::make_shared<const Timeline>(std::move(timeline));
   listed_tail_ = tail;
+  if (base_failure_.ok() && NewestChain() != nullptr) base_backoff_ = {};
   BeginBulkWork();
   if (!is_finishing_) Tidy();
 }
@@ -210,7 +211,9 @@ void Keeper::OnBase(const absl::StatusOr<File>& base) {
     ETCDD_LOG(
         kInfo, "saved a base of the backup",
         {{"name", base->Name()}, {"revision", base->end.revision}, {"bytes", base->stored_bytes}});
-    base_backoff_ = proof_backoff_ = {};
+    // Until a listing shows it: a store that loses files must not get one base after the other.
+    base_backoff_.Fail(context_.now(), kBulkPauseMax);
+    proof_backoff_ = {};
   } else if (absl::IsAborted(base_failure_)) {
     base_backoff_.until = context_.now() + kBulkPauseMin;
   } else {

@@ -49,9 +49,9 @@ absl::StatusOr<std::shared_ptr<mvcc::Backend>> LoadBase(
   ETCDD_ASSIGN_OR_RETURN(auto reader, bolt::FileReader::Open(std::move(unpacked), base.Name()));
   const bolt::FileView view(std::move(reader));
   const mvcc::BackendMemory memory = MemoryShares(place.memory_bytes).backend;
-  ETCDD_ASSIGN_OR_RETURN(std::shared_ptr<mvcc::Backend> backend,
-                         place.open_backend ? place.open_backend(path, memory)
-                                            : mvcc::OpenRocksBackend(path, memory));
+  ETCDD_ASSIGN_OR_RETURN(
+      std::shared_ptr<mvcc::Backend> backend,
+      place.open_backend ? place.open_backend(path, memory) : mvcc::OpenRocksBackend(path, memory));
   ETCDD_RETURN_IF_ERROR(bolt::CopyView(
       view, *backend, [&] { return progress(written + view.reader().bytes_read()); }));
   return backend;

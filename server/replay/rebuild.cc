@@ -35,7 +35,8 @@ class ChainReplay {
     result_.base = chain_.base;
     result_.end = chain_.base.end;
     for (const archive::File& log : timeline_.GenerationOf(chain_.base).logs) {
-      if (log.end.index <= chain_.base.end.index || log.previous_index >= chain_.end.index) continue;
+      if (log.end.index <= chain_.base.end.index || log.previous_index >= chain_.end.index)
+        continue;
       log_bytes_ += log.bytes;
       last_index_ = log.end.index;
       if (!moment_.Passes(log.end)) break;
@@ -101,11 +102,12 @@ class ChainReplay {
     }
     const auto& [file, live] = *recorded_;
     ETCDD_RETURN_IF_ERROR(result_.state->Settle());
-    ETCDD_ASSIGN_OR_RETURN(const archive::StateHash own, archive::HashState(result_.state->store()));
+    ETCDD_ASSIGN_OR_RETURN(const archive::StateHash own,
+                           archive::HashState(result_.state->store()));
     if (own != live) {
-      return absl::DataLossError(absl::StrCat(
-          "the replay of ", chain_.base.Name(), " has ", own.ToString(), ", but ", file.Name(),
-          " says that the live cluster had ", live.ToString()));
+      return absl::DataLossError(absl::StrCat("the replay of ", chain_.base.Name(), " has ",
+                                              own.ToString(), ", but ", file.Name(),
+                                              " says that the live cluster had ", live.ToString()));
     }
     result_.compared_at = file.end;
     return absl::OkStatus();
@@ -140,9 +142,9 @@ class ChainReplay {
   }
 
   absl::Status WithNearest(const absl::Status& damage) const {
-    const auto later =
-        std::find_if(timeline_.chains.begin(), timeline_.chains.end(),
-                     [this](const auto& chain) { return chain.base.end.index > result_.end.index; });
+    const auto later = std::find_if(
+        timeline_.chains.begin(), timeline_.chains.end(),
+        [this](const auto& chain) { return chain.base.end.index > result_.end.index; });
     const Position* after = later == timeline_.chains.end() ? nullptr : &later->base.end;
     return absl::DataLossError(absl::StrCat(damage.message(), NearestText(&result_.end, after)));
   }

@@ -38,7 +38,8 @@ struct RebuildOptions {
 // moment (ChainsTo).
 //   DataLoss    a file is damaged or missing, and is named; or the hashes differ
 //   OutOfRange  the entries do not tell the state at that time
-// Both name the nearest moments that can be restored. Others: see Workplace; the store's, the disk's.
+// Both name the nearest moments that can be restored. Others: see Workplace; the store's, the
+// disk's.
 absl::StatusOr<Rebuilt> Rebuild(const Workplace& place, const archive::Timeline& timeline,
                                 const std::vector<const archive::Chain*>& chains,
                                 const RebuildOptions& options);

@@ -1,7 +1,7 @@
 #pragma once
 
-// Applies committed entries to a storage on which no member runs. It has the member's own replicated
-// state and Applier, so every entry is decided as it was then.
+// Applies committed entries to a storage on which no member runs. It has the member's own
+// replicated state and Applier, so every entry is decided as it was then.
 //
 // Changes of members are left out: no other entry depends on them, and a restore names new members.
 //

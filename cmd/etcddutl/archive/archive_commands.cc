@@ -72,9 +72,8 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
     CLI::App& command = *backup.add_subcommand(name, help);
     command.add_option("URL", flags->archive.url, "file:///PATH or s3://BUCKET/PREFIX")->required();
     AddArchiveFlags(command, flags->archive);
-    command.callback([flags, work, &form, &run] {
-      run = [flags, work, &form] { return work(*flags, form); };
-    });
+    command.callback(
+        [flags, work, &form, &run] { run = [flags, work, &form] { return work(*flags, form); }; });
     return command;
   };
   add("list", "Print what can be restored, from when to when", BackupList);

@@ -57,8 +57,9 @@ absl::StatusOr<OpenedArchive> OpenArchive(const ArchiveFlags& flags) {
 
 absl::Status CheckNotEmpty(const OpenedArchive& archive) {
   if (!archive.timelines.empty()) return absl::OkStatus();
-  return absl::NotFoundError(absl::StrCat(
-      archive.store->Description(), " holds no archive. Give the URL of the members' --backup-url"));
+  return absl::NotFoundError(
+      absl::StrCat(archive.store->Description(),
+                   " holds no archive. Give the URL of the members' --backup-url"));
 }
 
 absl::StatusOr<Moment> MomentOf(const MomentFlags& flags, absl::Time now) {

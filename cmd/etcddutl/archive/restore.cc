@@ -55,8 +55,8 @@ absl::StatusOr<int64_t> RaisedRevision(const BackupFlags& flags, const archive::
   return (highest / kRaiseStep + 2) * kRaiseStep;
 }
 
-// Makes the storage of the moment in `path`. `finish` gets it, with the number by which to raise its
-// revision. It is closed afterwards, and the result has no state.
+// Makes the storage of the moment in `path`. `finish` gets it, with the number by which to raise
+// its revision. It is closed afterwards, and the result has no state.
 absl::StatusOr<replay::Rebuilt> RebuildIn(
     const Order& order, const replay::Workplace& place, const std::string& path,
     absl::FunctionRef<absl::Status(const std::shared_ptr<mvcc::Backend>&, const archive::Position&,
@@ -121,9 +121,9 @@ absl::StatusOr<replay::Rebuilt> MakeBackupFile(const Order& order, const replay:
     ETCDD_RETURN_IF_ERROR(LowerVersion(empty.NewView(), flags.target_version).status());
   }
   ETCDD_RETURN_IF_ERROR(place.fs->CheckWritable(server::ParentOf(flags.to_file)));
-  ETCDD_ASSIGN_OR_RETURN(const auto scratch,
-                         ScratchDir::Make(flags.scratch_dir.empty() ? server::ParentOf(flags.to_file)
-                                                                    : flags.scratch_dir));
+  ETCDD_ASSIGN_OR_RETURN(const auto scratch, ScratchDir::Make(flags.scratch_dir.empty()
+                                                                  ? server::ParentOf(flags.to_file)
+                                                                  : flags.scratch_dir));
   const auto finish = [&](const std::shared_ptr<mvcc::Backend>& backend,
                           const archive::Position& /*end*/, uint64_t raise_by) {
     if (raise_by > 0) {
@@ -189,18 +189,18 @@ std::string ResultJson(const Order& order, const replay::Rebuilt& rebuilt,
                        const std::vector<std::string>& warnings) {
   const BackupFlags& flags = *order.flags;
   const bool is_file = !flags.to_file.empty();
-  return absl::StrCat(
-      R"({"timeline":)", JsonText(order.timeline->id.Name()), R"(,"revision":)",
-      rebuilt.end.revision, R"(,"time":)", JsonText(replay::TimeText(rebuilt.end.time)),
-      R"(,"logIndex":)", rebuilt.end.index, R"(,"raisedTo":)",
-      order.raise_to == 0 ? "null" : absl::StrCat(order.raise_to),
-      is_file ? R"(,"file":)" : R"(,"dataDir":)",
-      JsonText(is_file ? flags.to_file : flags.member.DataDirOrDefault()), R"(,"base":)",
-      JsonText(rebuilt.base.Name()), R"(,"entries":)", rebuilt.end.index - rebuilt.base.end.index,
-      R"(,"hashComparedAt":)",
-      rebuilt.compared_at.has_value() ? PositionJson(*rebuilt.compared_at) : "null",
-      R"(,"flagsForOtherMembers":)", JsonText(PinningFlags(order, rebuilt.end)), R"(,"warnings":)",
-      JsonTexts(warnings), "}\n");
+  return absl::StrCat(R"({"timeline":)", JsonText(order.timeline->id.Name()), R"(,"revision":)",
+                      rebuilt.end.revision, R"(,"time":)",
+                      JsonText(replay::TimeText(rebuilt.end.time)), R"(,"logIndex":)",
+                      rebuilt.end.index, R"(,"raisedTo":)",
+                      order.raise_to == 0 ? "null" : absl::StrCat(order.raise_to),
+                      is_file ? R"(,"file":)" : R"(,"dataDir":)",
+                      JsonText(is_file ? flags.to_file : flags.member.DataDirOrDefault()),
+                      R"(,"base":)", JsonText(rebuilt.base.Name()), R"(,"entries":)",
+                      rebuilt.end.index - rebuilt.base.end.index, R"(,"hashComparedAt":)",
+                      rebuilt.compared_at.has_value() ? PositionJson(*rebuilt.compared_at) : "null",
+                      R"(,"flagsForOtherMembers":)", JsonText(PinningFlags(order, rebuilt.end)),
+                      R"(,"warnings":)", JsonTexts(warnings), "}\n");
 }
 
 }  // namespace

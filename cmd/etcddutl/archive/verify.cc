@@ -39,7 +39,8 @@ struct Findings {
   }
 };
 
-// The newest chain, and older ones until one restores. With --all-chains all, each to the next base.
+// The newest chain, and older ones until one restores. With --all-chains all, each to the next
+// base.
 absl::Status RestoreChains(const BackupFlags& flags, objects::ObjectStore* store,
                            const archive::Timeline& timeline, Findings* findings) {
   const Work work(store, "replaying");
@@ -97,7 +98,8 @@ std::string FindingsText(const archive::Timeline& timeline, const Findings& find
       absl::StrAppend(&text, "not compared: the cluster has recorded none for this chain\n");
     }
   }
-  for (const std::string& note : findings.notes) absl::StrAppend(&text, "  note        ", note, "\n");
+  for (const std::string& note : findings.notes)
+    absl::StrAppend(&text, "  note        ", note, "\n");
   for (const std::string& problem : findings.problems) {
     absl::StrAppend(&text, "  PROBLEM     ", ForTerminal(problem), "\n");
   }

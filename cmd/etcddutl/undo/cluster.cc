@@ -65,8 +65,9 @@ absl::StatusOr<bool> Cluster::HasLease(int64_t id) {
   etcdserverpb::LeaseTimeToLiveRequest request;
   request.set_id(id);
   etcdserverpb::LeaseTimeToLiveResponse response;
-  const absl::Status status = Repeat(
-      [&] { return client_.Call(&etcdserverpb::Lease::Stub::LeaseTimeToLive, request, &response); });
+  const absl::Status status = Repeat([&] {
+    return client_.Call(&etcdserverpb::Lease::Stub::LeaseTimeToLive, request, &response);
+  });
   if (!status.ok() && !absl::IsNotFound(status)) return status;
   if (leases_.size() == kLeasesRememberedMax) leases_.clear();
   return leases_[id] = status.ok() && response.ttl() >= 0;

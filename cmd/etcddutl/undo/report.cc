@@ -50,7 +50,8 @@ std::string Reason(const Difference& one) {
 std::string DifferenceJson(const Difference& one) {
   std::string json = absl::StrCat(R"({"action":")", kActionNames[static_cast<size_t>(one.action)],
                                   "\",", KeyJson(one.key), R"(,"modRevision":)", one.mod_revision);
-  if (one.gone_lease != 0) absl::StrAppend(&json, R"(,"goneLease":")", LeaseText(one.gone_lease), "\"");
+  if (one.gone_lease != 0)
+    absl::StrAppend(&json, R"(,"goneLease":")", LeaseText(one.gone_lease), "\"");
   return json + "}";
 }
 
@@ -62,7 +63,8 @@ std::string SummaryText(const Comparison& comparison) {
       comparison.timeline.empty() ? "the history" : "timeline " + comparison.timeline, ": ",
       count(Action::kRestore), " to restore, ", count(Action::kRevert), " to revert, ",
       count(Action::kDelete), " to delete, ", count(Action::kKeep), " to keep\n");
-  if (plan.count(Action::kDelete) > 0) text += "--keep-new keeps the keys that were created since\n";
+  if (plan.count(Action::kDelete) > 0)
+    text += "--keep-new keeps the keys that were created since\n";
   if (plan.count(Action::kLeaseGone) > 0) {
     absl::StrAppend(&text, KeyCount(plan.count(Action::kLeaseGone)), " skipped because the lease ",
                     "is gone; --without-lease puts such keys back, and they never expire\n");

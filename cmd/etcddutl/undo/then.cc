@@ -61,11 +61,10 @@ absl::StatusOr<const archive::Timeline*> TimelineOfCluster(const utl::OpenedArch
   }
   if (own != nullptr && own->newest.revision <= live.header().revision()) return own;
   const std::string cause =
-      own == nullptr
-          ? absl::StrCat("is of another cluster: this one has the id ",
-                         base::LogId(live.header().cluster_id()))
-          : absl::StrCat("is of another history: it has revision ", own->newest.revision,
-                         ", and this cluster is at ", live.header().revision());
+      own == nullptr ? absl::StrCat("is of another cluster: this one has the id ",
+                                    base::LogId(live.header().cluster_id()))
+                     : absl::StrCat("is of another history: it has revision ", own->newest.revision,
+                                    ", and this cluster is at ", live.header().revision());
   return absl::FailedPreconditionError(
       absl::StrCat("the archive ", cause, ". To take keys from it all the same, give --timeline ",
                    "with one of ", utl::TimelineNames(opened.timelines)));
@@ -89,10 +88,10 @@ absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags, const replay::
   utl::Work work(opened.store.get(), "replaying the archive");
   ETCDD_ASSIGN_OR_RETURN(const auto scratch,
                          utl::ScratchDir::Make(utl::ScratchParent(flags.scratch_dir)));
-  ETCDD_ASSIGN_OR_RETURN(const replay::Rebuilt then,
-                         replay::Rebuild(work.place(), *timeline,
-                                         replay::ChainsTo(*timeline, moment),
-                                         {moment, scratch->PathOf("db")}));
+  ETCDD_ASSIGN_OR_RETURN(
+      const replay::Rebuilt then,
+      replay::Rebuild(work.place(), *timeline, replay::ChainsTo(*timeline, moment),
+                      {moment, scratch->PathOf("db")}));
   work.WipeBar();
   for (const absl::Status& status : then.bypassed) {
     std::fprintf(stderr, "Warning: %s. The undo does without this file\n",
@@ -131,9 +130,9 @@ absl::StatusOr<Comparison> CompareWithThen(const Flags& flags, Cluster& cluster)
   }
   if (!IsCompacted(plan.status())) return plan.status();
   if (has_archive) return CompareWithArchive(flags, moment, clock, cluster);
-  return absl::OutOfRangeError(
-      absl::StrCat("revision ", moment.revision, " has been compacted. Give the URL of the ",
-                   "cluster's archive (--backup-url) with --from"));
+  return absl::OutOfRangeError(absl::StrCat("revision ", moment.revision,
+                                            " has been compacted. Give the URL of the ",
+                                            "cluster's archive (--backup-url) with --from"));
 }
 
 }  // namespace etcdd::undo

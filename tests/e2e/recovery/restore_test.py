@@ -1,0 +1,213 @@
+#!/usr/bin/env python3
+"""`etcddutl backup list`, `verify` and `restore` on the archives of real members."""
+
+import datetime
+import glob
+import os
+import shutil
+import unittest
+
+import backup_case
+import logins
+import member
+import restore_case
+from restore_case import pairs, revision_of
+
+
+def now():
+    return datetime.datetime.now(datetime.timezone.utc).isoformat()
+
+
+class RestoreCase(restore_case.RestoreTest):
+    def restore(self, name, *flags, **options):
+        return self.tool("backup", "restore", self.url, "--data-dir", self.path(name), *flags,
+                         **options)
+
+    def restored(self, name, *flags):
+        self.restore(name, *flags)
+        return self.member(data_dir=self.path(name)).start()
+
+    def refused(self, *flags, code=1):
+        said = self.restore("refused", *flags, code=code)
+        self.assertFalse(os.path.exists(self.path("refused")))
+        return said
+
+
+class MomentsTest(RestoreCase):
+    def test_a_revision_a_time_and_the_newest_state(self):
+        source = self.archiving()
+        client = self.client(source)
+        backup_case.live_through(client, seed=3, steps=120)
+        revision = client.put(b"mark", b"1").header.revision
+        first = self.facts(source)
+        backup_case.live_through(client, seed=4, steps=60)
+        self.shipped(client)
+        time, second = now(), self.facts(source)
+        client.delete(b"k", range_end=b"l")
+        logins.turn_on(client, "alice")
+        last = pairs(self.client(source, metadata=logins.log_in(client, "root")))
+        self.shipped(self.client(source, metadata=logins.log_in(client, "root")))
+        source.kill()
+
+        self.assertEqual(self.facts(self.restored("a", "--revision", revision, "--keep-revision")),
+                         first)
+        self.assertEqual(self.facts(self.restored("b", "--time", time, "--keep-revision")), second)
+        newest = self.restored("c", "--time", "-1ms")
+        logins.log_in(self.client(newest), "alice")
+        root = self.client(newest, metadata=logins.log_in(self.client(newest), "root"))
+        self.assertEqual(pairs(root), last)
+        self.assertEqual(revision_of(root), 2_000_000_000)
+        self.assertEqual(root.hash_kv().compact_revision, 2_000_000_000)
+
+        self.assertIn("the archive is whole", self.tool("backup", "verify", self.url))
+        self.assertIn("not empty", self.restore("a", code=1))
+        nearest = f"nearest moment that can be restored is revision {second['revision'] + 1} "
+        self.assertIn(nearest, self.refused("--revision", 10**6))
+        self.assertIn(nearest, self.refused("--time", "2999-01-01T00:00:00Z"))
+        self.assertIn("restored is revision 1 ", self.refused("--time", "-24h"))
+        self.assertIn("such as", self.refused("--time", "10:15", code=128))
+
+    def test_etcd_serves_a_restored_file(self):
+        client = self.client(source := self.archiving())
+        backup_case.live_through(client, seed=5, steps=80)
+        self.shipped(client)
+        for name, flags in (("kept", ["--keep-revision"]), ("raised", [])):
+            file = self.path(name + ".db")
+            self.tool("backup", "restore", self.url, "--to-file", file, "--target-version", "3.4",
+                      *flags)
+            etcd = self.from_backup(file, name, stock=True)
+            self.assertEqual(pairs(self.client(etcd)), pairs(client))
+            if flags:
+                self.assertEqual(self.facts(etcd), self.facts(source))
+            else:
+                self.assertEqual(revision_of(self.client(etcd)), 2_000_000_000)
+
+    def test_three_members_get_the_same_state_while_the_archive_grows(self):
+        client = self.client(self.archiving())
+        client.put(b"k", b"wanted")
+        self.shipped(client)
+        cluster = member.Cluster(3)
+        self.addCleanup(cluster.stop)
+
+        def restore(one, data_dir, *flags):
+            return self.tool("backup", "restore", self.url, "--data-dir", data_dir, "--name",
+                             one.name, "--initial-cluster", cluster.initial_cluster(),
+                             "--initial-advertise-peer-urls", one.peer_url, "-w", "json", *flags)
+        first, *others = cluster.members
+        flags = restore(first, first.data_dir)["flagsForOtherMembers"].split()
+        client.put(b"k", b"later")
+        self.shipped(client)
+        for one in others:
+            restore(one, one.data_dir, *flags)
+        cluster.start()
+        self.same_hashes(cluster.members)
+        self.assertEqual([self.client(one).value(b"k") for one in cluster.members], [b"wanted"] * 3)
+
+        # Without these flags it has another state, and the others do not take it for theirs.
+        cluster_id = self.client(first).status().header.cluster_id
+        first.terminate()
+        first.data_dir = self.path("late")
+        restore(first, first.data_dir)
+        first.launch()
+        self.until("the refusal", lambda: any(
+            "cluster ID mismatch" in one.log_text() for one in cluster.members))
+        self.assertEqual(self.client(others[0]).status().header.cluster_id, cluster_id)
+
+    def test_timelines_and_a_key(self):
+        with open(key := self.path("key"), "wb") as file:
+            file.write(os.urandom(40).hex().encode())
+        self.reading = ["--key-file", key]
+        for token in ("old", "new"):
+            source = self.archiving("--backup-key-file", key, "--initial-cluster-token", token)
+            self.client(source).put(b"k", token.encode())
+            self.shipped(self.client(source))
+            source.terminate()
+        old, new = (one["name"] for one in self.timelines())
+        self.assertIn("key", self.refused())
+        said = self.restore("new", *self.reading)
+        self.assertIn(f"of timeline {new}", said)
+        self.assertIn(old, said)
+        restored = self.restored("old", "--timeline", old, *self.reading)
+        self.assertEqual(self.client(restored).value(b"k"), b"old")
+        self.assertIn(new, self.refused("--timeline", "none", *self.reading))
+
+
+def flip(path):
+    with open(path, "r+b") as file:
+        file.seek(-6, os.SEEK_END)
+        byte = file.read(1)[0]
+        file.seek(-1, os.SEEK_CUR)
+        file.write(bytes([byte ^ 1]))
+
+
+def cut(path):
+    os.truncate(path, os.path.getsize(path) - 3)
+
+
+class DamageTest(RestoreCase):
+    def files(self, kind):
+        return sorted(glob.glob(f"{self.archive}/*/*/{kind}/*"))
+
+    def fresh_copy(self):
+        shutil.rmtree(self.archive)
+        shutil.copytree(self.path("whole"), self.archive)
+
+    def write_files(self, source, count):
+        client = self.client(source)
+        for _ in range(count):
+            client.put(b"k", os.urandom(100))
+            revision = self.shipped(client)
+        return revision
+
+    def test_a_bad_log_file_is_named_and_what_is_before_it_restores(self):
+        source = self.archiving()
+        last = self.write_files(source, 3)
+        source.kill()
+        shutil.copytree(self.archive, self.path("whole"))
+        *_, before, victim, after = self.files("log")
+        harms = {"flipped": flip, "cut": cut, "emptied": lambda path: os.truncate(path, 0),
+                 "swapped": lambda path: shutil.copy(before, path), "missing": os.remove}
+        for name, harm in harms.items():
+            with self.subTest(name):
+                self.fresh_copy()
+                harm(victim)
+                named = os.path.basename(after if name == "missing" else victim)
+                self.assertIn(named, self.tool("backup", "verify", self.url, code=1))
+                said = self.refused()
+                self.assertIn(named, said)
+                self.assertIn(f"can be restored is revision {last - 2} ", said)
+        self.assertEqual(self.restore("good", "--revision", last - 2, "-w", "json")["revision"],
+                         last - 2)
+
+    def test_an_older_chain_stands_in_and_a_foreign_file_is_named(self):
+        source = self.archiving("--backup-base-interval", "1s")
+        self.until("two bases", lambda: self.write_files(source, 1) and len(self.files("base")) > 1)
+        last = self.write_files(source, 1)
+        source.kill()
+        with open(f"{self.archive}/notes\x1b", "w", encoding="ascii"):
+            pass
+        self.assertIn(r"notes\x1b", self.tool("backup", "verify", self.url, "--all-chains"))
+        oldest, *newer = self.files("base")
+        for base in newer:
+            flip(base)
+        found = self.tool("backup", "verify", self.url, "-w", "json", code=1)["timelines"][0]
+        self.assertEqual(len(found["problems"]), len(newer))
+        self.assertIn(os.path.basename(oldest), found["restored"][0]["base"])
+        result = self.restore("good", "-w", "json")
+        self.assertEqual(result["revision"], last)
+        self.assertIn(os.path.basename(newer[-1]), result["warnings"][0])
+        cut(oldest)
+        self.assertIn(os.path.basename(oldest), self.refused())
+
+    def test_no_archive(self):
+        self.assertIn(self.archive, self.refused())
+        os.mkdir(self.archive)
+        self.assertIn("holds no archive", self.refused())
+        self.assertIn("holds no archive", self.tool("backup", "verify", self.url, code=1))
+        self.assertIn("holds no archive", self.tool("backup", "list", self.url))
+        self.tool("backup", "list", self.url, "-w", "fields", code=4)
+        self.tool("backup", "list", self.archive, code=128)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,215 @@
+#!/usr/bin/env python3
+"""`etcddutl undo` against etcdd and etcd, from the history and from the archive; and the
+connection flags that it shares with other commands."""
+
+import datetime
+import os
+import pty
+import unittest
+
+import api
+import certificates
+import logins
+import member
+import restore_case
+from restore_case import pairs, revision_of
+
+
+def fill(client, count, size=10):
+    for first in range(0, count, 4):
+        client.txn([api.RequestOp(request_put=api.PutRequest(key=b"/s/%05d" % number,
+                                                             value=os.urandom(size)))
+                    for number in range(first, min(first + 4, count))])
+    return revision_of(client)
+
+
+def wipe(client):
+    client.delete(b"/s/", range_end=b"/s0")
+
+
+class UndoCase(restore_case.RestoreTest):
+    def undo(self, of, *flags, **options):
+        return self.tool("undo", "--endpoints", of.endpoint, "--prefix", "/s/", *flags, **options)
+
+    def asking(self, of, revision):
+        """An undo that has shown its plan and waits; returns what answers it."""
+        keyboard, terminal = pty.openpty()
+        self.addCleanup(os.close, keyboard)
+        process = self.launch("undo", "--endpoints", of.endpoint, "--prefix", "/s/", "--revision",
+                              revision, stdin=terminal)
+        os.close(terminal)
+        self.assertIn("This changes", process.stderr.readline())
+
+        def answer(text, code):
+            os.write(keyboard, text + b"\n")
+            said = "".join(process.communicate(timeout=member.PATIENCE_SECONDS))
+            self.assertEqual(process.returncode, code, said)
+            return said
+        return answer
+
+
+class HistoryTest(UndoCase):
+    def server(self, *args):
+        return self.member(*args).start()
+
+    def test_every_kind_of_difference(self):
+        client = self.client(server := self.server())
+        living, ending = client.grant(900).ID, client.grant(900).ID
+        for key in (b"same", b"deleted", b"changed", b"again", b"\x1b\xff"):
+            client.put(b"/s/" + key, b"secret")
+        client.put(b"/s/leased", b"secret", lease=living)
+        revision = client.put(b"/s/ended", b"secret", lease=ending).header.revision
+        then = pairs(client)
+        for key in (b"deleted", b"again", b"leased", b"\x1b\xff"):
+            client.delete(b"/s/" + key)
+        for key in (b"/s/changed", b"/s/again", b"/s/new", b"/s0", b"/s"):
+            client.put(key, b"now")
+        client.LeaseRevoke(api.LeaseRevokeRequest(ID=ending))
+        before = revision_of(client)
+
+        shown = self.undo(server, "--revision", revision, "--dry-run")
+        self.assertIn(r"restore  /s/\x1b\xff", shown)
+        self.assertIn(f"/s/ended  (its lease {ending:016x} is gone)", shown)
+        self.assertNotIn("secret", shown)
+        plan = self.undo(server, "--revision", revision, "--dry-run", "-w", "json")
+        self.assertEqual([(one["key"][3:], one["action"]) for one in plan["differences"]],
+                         [("\x1b\ufffd", "restore"), ("again", "revert"), ("changed", "revert"),
+                          ("deleted", "restore"), ("ended", "skip"), ("leased", "restore"),
+                          ("new", "delete")])
+        self.assertIn("needs --yes", self.undo(server, "--revision", revision, code=1))
+        self.asking(server, revision)(b"no", code=1)
+        self.assertEqual(revision_of(client), before)
+
+        outside = {b"/s0": (b"now", 0), b"/s": (b"now", 0)}
+        del then[b"/s/ended"]
+        self.undo(server, "--revision", revision, "--yes", "--keep-new")
+        self.assertEqual(pairs(client),
+                         {**then, **outside, b"/s/new": (b"now", 0), b"/s/again": (b"now", 0)})
+        self.undo(server, "--revision", revision, "--yes", "--without-lease")
+        self.assertEqual(pairs(client), {**then, **outside, b"/s/ended": (b"secret", 0)})
+        self.assertIn("nothing to put back",
+                      self.undo(server, "--revision", revision, "--without-lease"))
+
+    def test_it_overwrites_nothing_that_it_has_not_shown(self):
+        client = self.client(server := self.server())
+        lease = client.grant(900).ID
+        client.put(b"/s/leased", b"v", lease=lease)
+        revision = fill(client, 300)
+        then = pairs(client)
+        wipe(client)
+        client.put(b"/s/new", b"shown")
+        answer = self.asking(server, revision)
+        racing = {b"/s/00007": (b"racing", 0), b"/s/new": (b"racing", 0)}
+        for key in racing:
+            client.put(key, b"racing")
+        client.put(b"/s/00200", then[b"/s/00200"][0])  # as a Txn whose reply was lost
+        client.LeaseRevoke(api.LeaseRevokeRequest(ID=lease))
+        said = answer(b"yes", code=1)
+        for line in ("not put back: /s/00007  (it was changed", "not put back: /s/new ",
+                     "not put back: /s/leased  (its lease ended", "put back 299 keys"):
+            self.assertIn(line, said)
+        del then[b"/s/leased"]
+        self.assertEqual(pairs(client), {**then, **racing})
+        self.assertEqual(self.undo(server, "--revision", revision, "--yes", "-w", "json")["written"],
+                         2)
+        self.assertEqual(pairs(client), then)
+
+    def test_it_keeps_to_the_limits_of_the_server(self):
+        client = self.client(server := self.server("--max-txn-ops=5", "--max-request-bytes=20000"))
+        fill(client, 40)
+        for number in range(6):
+            revision = client.put(b"/s/long%d" % number, os.urandom(15000)).header.revision
+        then = pairs(client)
+        wipe(client)
+        self.undo(server, "--revision", revision, "--yes", "--max-recv-bytes", 40000)
+        self.assertEqual(pairs(client), then)
+
+    def test_moments_that_the_history_lacks(self):
+        client = self.client(server := self.server())
+        client.compact(fill(client, 8))
+        self.assertIn("--from", self.undo(server, "--revision", 2, "--yes", code=1))
+        self.assertIn("future", self.undo(server, "--revision", 99, "--yes", code=1))
+        self.assertIn("--from", self.undo(server, "--time", "-10m", "--yes", code=128))
+        self.assertIn("--revision or --time", self.undo(server, "--yes", code=128))
+
+
+class EtcdHistoryTest(HistoryTest):
+    def server(self, *args):
+        made = member.StockEtcd(*args)
+        self.addCleanup(made.stop)
+        return made.start()
+
+
+class ArchiveTest(UndoCase):
+    def test_compacted_keys_come_back(self):
+        client = self.client(server := self.archiving())
+        revision = fill(client, 200, size=12000)  # several pages and Txns
+        then = pairs(client)
+        self.shipped(client)
+        time = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        for moment in (["--revision", revision], ["--time", time]):
+            wipe(client)
+            client.compact(revision_of(client))
+            result = self.undo(server, *moment, "--from", self.url, "--yes", "-w", "json")
+            self.assertEqual((result["source"], result["revision"], result["written"]),
+                             ("archive", revision, 200))
+            self.assertEqual(pairs(client), then)
+
+    def test_the_archive_of_another_history_is_taken_only_by_name(self):
+        client = self.client(source := self.archiving())
+        revision = fill(client, 8)
+        then = pairs(client)
+        self.shipped(client)
+        source.terminate()
+        flags = ["--time", "-1ms", "--from", self.url, "--yes"]
+        other = self.member("--initial-cluster-token", "other").start()
+        self.assertIn("another cluster", self.undo(other, *flags, code=1))
+        twin = self.member().start()  # the same flags give the same id
+        self.assertIn("another history", self.undo(twin, *flags, code=1))
+        fill(self.client(twin), 20)
+        self.assertIn("another history", self.undo(twin, *flags, code=1))
+        self.undo(twin, "--revision", revision, "--from", self.url, "--timeline",
+                  self.timelines()[0]["name"], "--yes")
+        self.assertEqual(pairs(self.client(twin)), then)
+
+
+class ConnectionTest(UndoCase):
+    LOOK = ["--prefix", "alice", "--revision", "1", "--dry-run"]
+
+    def test_flags_and_variables(self):
+        client = self.client(server := self.member().start())
+        logins.turn_on(client, "alice")
+        at = ["--endpoints", f"127.0.0.1:{member.free_port()},{server.endpoint}"]
+        user = f"alice:{logins.PASSWORD}"
+        self.tool(*at, f"--user={user}", "undo", *self.LOOK)
+        self.tool("undo", *self.LOOK, *at, "--user", "alice", "--password", logins.PASSWORD)
+        self.tool("undo", *self.LOOK, *at, "--auth-jwt-token", logins.log_in(client, "alice")[0][1])
+        variables = {"ETCDCTL_ENDPOINTS": server.endpoint, "ETCDCTL_USER": user,
+                     "ETCDCTL_WRITE_OUT": "json"}
+        self.assertIn('"differences":[]', self.tool("undo", *self.LOOK, variables=variables))
+        with open(self.path("typed"), "w+", encoding="ascii") as typed:
+            print(logins.PASSWORD, file=typed, flush=True)
+            typed.seek(0)
+            self.tool("undo", *self.LOOK, *at, "--user", "alice", stdin=typed)
+        self.assertIn("user name is empty", self.tool("undo", *self.LOOK, *at, code=128))
+        self.assertIn("unset ETCDCTL_ENDPOINTS",
+                      self.tool("undo", *self.LOOK, *at, variables=variables, code=128))
+        for wrong in ("--dial-timeout=5", "--cacert=", "--insecure-transport=maybe"):
+            self.assertIn(wrong.split("=")[0], self.tool("undo", *self.LOOK, *at, wrong, code=128))
+        self.tool(*at, "version", code=1)
+
+    def test_tls(self):
+        authority = certificates.Authority(self.path(""))
+        cert, key = authority.issue("both")
+        server = self.member("--cert-file", cert, "--key-file", key, "--client-cert-auth",
+                             "--trusted-ca-file", authority.ca)
+        server.client_scheme = "https"
+        server.start()
+        look = ["undo", *self.LOOK, "--endpoints", server.endpoint, "--cert", cert, "--key", key]
+        self.tool(*look, "--cacert", authority.ca)
+        self.tool("--insecure-skip-tls-verify", *look)
+        self.assertIn("certificate", self.tool(*look, code=1))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,7 +1,13 @@
 #!/usr/bin/env python3
 """The commands of docs/backup.md do what it says."""
 
-from manual import reader
+import json
+import os
+import tempfile
+
+from manual import machine, reader
+
+URL = "file:///mnt/backups/etcd"
 
 
 class BackupPageTest(reader.PageTest):
@@ -11,6 +17,45 @@ class BackupPageTest(reader.PageTest):
         self.assert_value(m, "greeting", "hello", endpoint)
         self.assertRegex(m.do(f"etcdctl --endpoints {endpoint} get greeting -w json"),
                          r'"revision":1\d{9},')
+
+    def share_mount(self, *machines):
+        shared = tempfile.mkdtemp(dir=machine.scratch())
+        os.chmod(shared, 0o777)
+        for m in machines:
+            m.do(f"mount -n --bind {shared} /mnt")
+
+    def await_archive(self, m, revision):
+        def has_it():
+            code, output = m.run(f"etcddutl backup list {URL} -w json")
+            return code == 0 and any(span["to"]["revision"] >= revision
+                                     for one in json.loads(output)["timelines"]
+                                     for span in one["restorable"])
+        machine.until(f"the archive has revision {revision}", has_it)
+
+    def test_an_archive_an_undo_and_a_drill(self):
+        m = self.machine("m1")
+        self.share_mount(m)
+        self.follow(self.below("Keep an archive"), m)
+        *before, undo = self.below("Undo a mistake")
+        self.follow(before, m)
+        self.await_archive(m, 3)
+        self.follow(undo, m)
+        self.assert_value(m, "/registry/secrets/a", "hush")
+        self.await_archive(m, 4)
+        self.follow(self.below("A restore drill"), m)
+        self.assert_value(m, "/registry/secrets/a", "hush", "127.0.0.1:12379")
+        self.assertIn("revision 4", m.do("etcddutl check moment.db"))
+
+    def test_a_cluster_from_its_archive(self):
+        machines = self.three()
+        self.share_mount(*machines)
+        self.start_services(machines, more=f"ETCD_BACKUP_URL={URL}\n")
+        self.await_archive(machines[0], 2)
+        self.follow(self.below("Restore a cluster from the archive"), *machines)
+        for m in machines:
+            m.do("systemctl start etcdd")
+            self.assert_value(m, "greeting", "hello", f"{m.ip}:2379")
+        self.await_archive(machines[0], 2_000_000_000)
 
     def test_one_member(self):
         m = self.machine("m1")

@@ -110,8 +110,8 @@ class HistoryTest(UndoCase):
             self.assertIn(line, said)
         del then[b"/s/leased"]
         self.assertEqual(pairs(client), {**then, **racing})
-        self.assertEqual(self.undo(server, "--revision", revision, "--yes", "-w", "json")["written"],
-                         2)
+        again = self.undo(server, "--revision", revision, "--yes", "-w", "json")
+        self.assertEqual(again["written"], 2)
         self.assertEqual(pairs(client), then)
 
     def test_it_keeps_to_the_limits_of_the_server(self):

@@ -42,7 +42,12 @@ class Format : public ::testing::Test {
 };
 
 // Archives outlive programs.
-TEST_F(Format, NamesAndDigestsNeverChange) { EXPECT_EQ(history_.Log(2, 3).Name(), "GOLDEN"); }
+TEST_F(Format, NamesAndDigestsNeverChange) {
+  EXPECT_EQ(history_.Log(2, 3).Name(),
+            "20260101T000001.000000Z-00000000000000c1-00000001/00000000000000000001-first/log/"
+            "00000000000000000003-feb5bac1cc8bac0e-3-1767225603000000-1-bdec24614692c5ea-52-0-"
+            "00000001.log.zst");
+}
 
 TEST_F(Format, EveryKindOfNameIsReadBack) {
   history_.Log(1, 3);

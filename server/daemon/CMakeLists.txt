@@ -1,6 +1,7 @@
 etcdd_library(
   NAME etcdd_daemon
   SOURCES
+    backup.cc
     clients.cc
     daemon.cc
     directory_watch.cc
@@ -16,6 +17,7 @@ etcdd_library(
     tracing.cc
     upkeep.cc
   HEADERS
+    backup.h
     clients.h
     daemon.h
     directory_watch.h
@@ -43,8 +45,10 @@ etcdd_library(
     etcdd_member
     etcdd_net
     etcdd_process
+    etcdd_replay
     etcdd_rocks_backend
     etcdd_rpc
+    etcdd_shipping
     etcdd_snap
     etcdd_span_exporter
     etcdd_tracer

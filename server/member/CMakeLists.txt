@@ -32,6 +32,7 @@ etcdd_library(
     writes.cc
   HEADERS
     applied_stream.h
+    applier_parts.h
     apply_loop.h
     bcrypt_queue.h
     disk_watch.h

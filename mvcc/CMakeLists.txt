@@ -5,6 +5,7 @@ add_subdirectory(bolt)
 etcdd_library(NAME etcdd_mvcc
   SOURCES record.cc revision.cc index/huge_pages.cc index/index_changes.cc index/index_journal.cc
           index/index_load.cc index/index_records.cc index/inventory.cc index/key_slot.cc
+          index/key_levels.cc store/store_usage.cc
           index/tree_index.cc index/tree_node.cc store/compaction.cc store/gathered_pairs.cc
           store/hash_kv.cc store/history_hold.cc store/index_writer.cc store/range_reader.cc
           store/range_run.cc store/record_facts.cc store/shown_backend.cc store/store.cc
@@ -15,7 +16,7 @@ etcdd_library(NAME etcdd_mvcc
           store/gathered_pairs.h store/hash_kv.h store/history_hold.h store/index_writer.h
           store/memory_reads.h store/range_reader.h store/record_facts.h store/shown_backend.h
           store/store.h store/store_state.h store/store_txn.h store/too_long.h
-          store/value_prefetch.h
+          store/value_prefetch.h index/key_levels.h usage.h
   DEPENDS etcdd_backend etcdd_base absl::status absl::statusor absl::synchronization
           absl::function_ref absl::flat_hash_map absl::strings)
 

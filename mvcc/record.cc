@@ -1,5 +1,6 @@
 #include "mvcc/record.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "server/base/check.h"
@@ -14,6 +15,7 @@ constexpr char kModTag = 0x18;
 constexpr char kVersionTag = 0x20;
 constexpr char kValueTag = 0x2a;
 constexpr char kLeaseTag = 0x30;
+constexpr char kValueBytesTag = 0x38;
 
 size_t IntFieldSize(int64_t value) {
   return value == 0 ? 0 : 1 + base::VarintSize(static_cast<uint64_t>(value));
@@ -48,6 +50,12 @@ const char* AfterVersion(std::string_view record) {
     if (at < end && *at == tag) at = SkipVarint(at + 1);
   }
   return at;
+}
+
+void WriteStub(const SplitRecord& split, char* out) {
+  out = std::copy(split.before.begin(), split.before.end(), out);
+  out = WriteIntField(kValueBytesTag, split.value_bytes, out);
+  std::copy(split.after.begin(), split.after.end(), out);
 }
 
 bool SkipField(uint64_t tag, std::string_view* in) {
@@ -161,17 +169,50 @@ std::string_view RecordWithoutValueAndLease(std::string_view record) {
   return record.substr(0, static_cast<size_t>(AfterVersion(record) - record.data()));
 }
 
+size_t SplitRecord::size() const {
+  return before.size() + IntFieldSize(value_bytes) + after.size();
+}
+
+void SplitRecord::AppendStub(std::string* out) const {
+  const size_t begin = out->size();
+  out->resize(begin + size());
+  WriteStub(*this, out->data() + begin);
+}
+
 SplitRecord SplitValue(std::string_view record) {
   SplitRecord split;
   split.before = RecordWithoutValueAndLease(record);
   split.after = record.substr(split.before.size());
-  if (split.after.empty() || split.after[0] != kValueTag) return split;
-  split.has_value = true;
+  if (split.after.empty() || split.after[0] == kLeaseTag) return split;
+  split.has_value = split.after[0] == kValueTag;
   split.after.remove_prefix(1);
   const auto size = base::TakeVarint(&split.after);
-  ETCDD_CHECK(size.has_value() && *size <= split.after.size());
-  split.after.remove_prefix(static_cast<size_t>(*size));
+  ETCDD_CHECK(size.has_value());
+  split.value_bytes = static_cast<uint32_t>(*size);
+  if (!split.has_value) return split;
+  ETCDD_CHECK(*size <= split.after.size());
+  split.after.remove_prefix(split.value_bytes);
   return split;
+}
+
+base::Bytes MakeStub(const SplitRecord& split) {
+  return base::Bytes::Build(split.size(), [&split](char* out) { WriteStub(split, out); });
+}
+
+bool IsStub(std::string_view bytes) {
+  const std::optional<RecordFields> fields = DecodeRecord(bytes);
+  if (!fields || fields->key.empty() || !fields->value.empty() || bytes[0] != kKeyTag) return false;
+  const size_t before = BytesFieldSize(fields->key) + IntFieldSize(fields->create_revision) +
+                        IntFieldSize(fields->mod_revision) + IntFieldSize(fields->version);
+  if (static_cast<size_t>(AfterVersion(bytes) - bytes.data()) != before) return false;
+  std::string_view rest = bytes.substr(before);
+  if (rest.starts_with(kValueBytesTag)) {
+    rest.remove_prefix(1);
+    const size_t left = rest.size();
+    const uint64_t size = base::TakeVarint(&rest).value_or(0);
+    if (size == 0 || size > UINT32_MAX || left - rest.size() != base::VarintSize(size)) return false;
+  }
+  return rest.size() == IntFieldSize(fields->lease) && (rest.empty() || rest[0] == kLeaseTag);
 }
 
 std::string RecordWithoutValue(std::string_view record) {

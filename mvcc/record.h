@@ -4,7 +4,8 @@
 // 1 key, 2 create_revision, 3 mod_revision, 4 version, 5 value, 6 lease. The same bytes are stored,
 // kept in memory, sent in replies and in events, so nothing here makes protobuf objects.
 //
-// A record whose value was dropped from memory is a *stub*: the record without field 5.
+// A record whose value was dropped from memory is a *stub*: in place of field 5 it has field 7,
+// the length of the value. No client and no other member ever gets that field.
 
 #include <cstdint>
 #include <optional>
@@ -42,6 +43,9 @@ std::optional<RecordFields> DecodeRecord(std::string_view bytes);
 // True when `bytes` is exactly what EncodeRecord would write for it, and has a key.
 bool IsCanonicalRecord(std::string_view bytes, const RecordFields& fields);
 
+// True when `bytes` is a stub of such a record, with or without the length of its value.
+bool IsStub(std::string_view bytes);
+
 // The functions below require a record of EncodeRecord with a key, or a stub of it.
 
 inline std::string_view RecordKey(std::string_view record) {
@@ -61,17 +65,21 @@ int64_t RecordModRevision(std::string_view record);
 
 // Fields 1 to 4: what a keys-only read answers (KV-021).
 std::string_view RecordWithoutValueAndLease(std::string_view record);
-// What is before and after field 5: together they are the stub.
+// What is before and after the value, or its length.
 struct SplitRecord {
   std::string_view before;
   std::string_view after;
   bool has_value = false;  // false: the record is its own stub
-  size_t size() const { return before.size() + after.size(); }
+  uint32_t value_bytes = 0;
+  // Of the stub.
+  size_t size() const;
+  void AppendStub(std::string* out) const;
 };
 SplitRecord SplitValue(std::string_view record);
-// The record without field 5.
+// The record without the value and its length.
 std::string RecordWithoutValue(std::string_view record);
-// What that would take of the heap.
+base::Bytes MakeStub(const SplitRecord& split);
+// What the stub would take of the heap.
 inline uint64_t StubHeapBytes(std::string_view record) {
   return HeapBytes(SplitValue(record).size());
 }

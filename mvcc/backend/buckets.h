@@ -21,7 +21,7 @@ namespace etcdd::mvcc {
 
 using FeatureLevel = uint32_t;
 // The highest that this program understands (docs/reference/feature-levels.md).
-inline constexpr FeatureLevel kFeatureLevelMax = 1;
+inline constexpr FeatureLevel kFeatureLevelMax = 2;
 
 // FailedPrecondition, with a text for the operator: `level` is above kFeatureLevelMax.
 absl::Status CheckFeatureLevel(FeatureLevel level);

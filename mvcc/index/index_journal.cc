@@ -11,6 +11,9 @@ namespace etcdd::mvcc {
 void IndexJournal::Reset(IndexedState state) {
   *this = IndexJournal();
   stale_ = std::move(state.stale);
+  // The head leaves first, so that no start takes new records for those of its journal.
+  std::partition(stale_.begin(), stale_.end(),
+                 [](const std::string& name) { return name != kIndexHeadName; });
   if (!state.complete) return;
   gathers_ = complete_ = true;
   head_ = std::move(state.head);
@@ -34,6 +37,8 @@ void IndexJournal::Cut(int64_t last, Batch* batch) {
     ETCDD_CHECK(last > journal_end_);
     SealIndexRecord(&gathered_);
     batch->Put(Bucket::kIndex, IndexJournalName(last), gathered_);
+    // The stored head may still name a version that has no such records.
+    if (complete_ && !head_.has_sizes) batch->Put(Bucket::kIndex, kIndexHeadName, head_.Encode());
     journal_.push_back(last);
     journal_end_ = last;
     gathered_.clear();

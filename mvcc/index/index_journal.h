@@ -62,6 +62,8 @@ class IndexJournal {
   bool complete() const { return complete_; }
   uint64_t changes() const { return changes_; }
   uint64_t base_keys() const { return head_.base_keys; }
+  // Whether the base lacks sizes, and one that begins at `last` would have other names.
+  bool MayAddSizes(int64_t last) const { return !head_.has_sizes && last > head_.base_revision; }
 
  private:
   static constexpr uint64_t kUnreadBytesMax = 16 << 20;

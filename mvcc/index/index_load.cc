@@ -32,7 +32,8 @@ class PartBuilder {
   PartBuilder(const IndexChanges* changes, size_t begin, size_t end, int64_t finished_compact)
       : changes_(changes), next_(begin), end_(end), finished_compact_(finished_compact) {}
 
-  absl::Status Read(const View& view, int64_t base_revision, uint64_t first, uint64_t last) {
+  absl::Status Read(const View& view, const IndexHead& head, uint64_t first, uint64_t last) {
+    const int64_t base_revision = head.base_revision;
     uint64_t expected = first;
     absl::Status status;
     ETCDD_RETURN_IF_ERROR(view.Scan(Bucket::kIndex, IndexBaseName(base_revision, first),
@@ -41,7 +42,7 @@ class PartBuilder {
                                       if (name != IndexBaseName(base_revision, expected++)) {
                                         status = DamagedIndex("a record is missing");
                                       } else {
-                                        status = AddRecord(value);
+                                        status = AddRecord(value, head.has_sizes);
                                       }
                                       return status.ok();
                                     }));
@@ -55,11 +56,11 @@ class PartBuilder {
   uint64_t base_keys() const { return base_keys_; }
 
  private:
-  absl::Status AddRecord(std::string_view value) {
+  absl::Status AddRecord(std::string_view value, bool has_sizes) {
     auto left = OpenIndexRecord(value);
     if (!left) return DamagedIndex("a checksum is wrong");
     while (!left->empty()) {
-      if (!TakeKey(&*left, &key_)) return DamagedIndex("a key is malformed");
+      if (!TakeKey(&*left, has_sizes, &key_)) return DamagedIndex("a key is malformed");
       ++base_keys_;
       const std::string_view key = RecordKey(key_.stub);
       TakeChangesBefore(&key);
@@ -91,6 +92,9 @@ class PartBuilder {
       if (RecordKey(change.stub) != key) return;
       // The base may know it: it was written while changes went on.
       if (!key_.revisions.empty() && change.revision <= key_.revisions.back()) continue;
+      if (!key_.revisions.empty()) {
+        key_.revisions.back().value_bytes = SplitValue(key_.stub).value_bytes;
+      }
       key_.revisions.push_back(change.revision);
       key_.stub = change.stub;
       key_.whole = change.whole;
@@ -235,8 +239,10 @@ class IndexLoader {
     stub.value = {};
     stub.mod_revision = revision_;
     const Bytes record = EncodeRecord(stub);
-    AppendChange({.before = record.view(), .after = {}, .has_value = !fields->value.empty()},
-                 {decoded.revision, decoded.tombstone}, &state->gathered);
+    SplitRecord split = SplitValue(record.view());
+    split.has_value = !fields->value.empty();
+    split.value_bytes = static_cast<uint32_t>(fields->value.size());
+    AppendChange(split, {decoded.revision, decoded.tombstone}, &state->gathered);
     return absl::OkStatus();
   }
 
@@ -278,7 +284,9 @@ class IndexLoader {
     auto content = OpenIndexRecord(record);
     IndexedKey key;
     do {
-      if (!content || !TakeKey(&*content, &key)) return DamagedIndex("a record is malformed");
+      if (!content || !TakeKey(&*content, head.has_sizes, &key)) {
+        return DamagedIndex("a record is malformed");
+      }
     } while (last && !content->empty());
     return std::string(RecordKey(key.stub));
   }
@@ -297,11 +305,11 @@ class IndexLoader {
     if (division.record > 0) {
       beside = base::StartThread("etcdd-index", [&] {
         const HugePages huge_pages;
-        low_status = low.Read(view_, head.base_revision, 0, division.record);
+        low_status = low.Read(view_, head, 0, division.record);
       });
     }
     const absl::Status high_status =
-        high.Read(view_, head.base_revision, division.record, head.base_records);
+        high.Read(view_, head, division.record, head.base_records);
     if (beside.joinable()) beside.join();
     ETCDD_RETURN_IF_ERROR(low_status);
     ETCDD_RETURN_IF_ERROR(high_status);

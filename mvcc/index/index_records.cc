@@ -8,7 +8,8 @@
 namespace etcdd::mvcc {
 namespace {
 
-constexpr uint64_t kVersion = 1;
+constexpr uint64_t kVersionWithoutSizes = 1;
+constexpr uint64_t kVersion = 2;
 constexpr char kBase = 'b';
 constexpr char kJournal = 'j';
 constexpr size_t kChecksumBytes = sizeof(uint32_t);
@@ -35,12 +36,6 @@ std::optional<std::string_view> TakeStub(std::string_view* in) {
   const std::string_view stub = in->substr(0, static_cast<size_t>(*size));
   in->remove_prefix(stub.size());
   return stub;
-}
-
-// The readers of record.h trust a stub's lengths and numbers.
-bool IsStub(std::string_view bytes) {
-  const std::optional<RecordFields> fields = DecodeRecord(bytes);
-  return fields && fields->value.empty() && IsCanonicalRecord(bytes, *fields);
 }
 
 IndexedChange MakeChange(uint64_t head, std::string_view stub) {
@@ -80,6 +75,7 @@ std::string IndexHead::Encode() const {
   base::AppendVarint(static_cast<uint64_t>(compact_revision + 1), &out);
   base::AppendVarint(orphans.size(), &out);
   for (const KeyRevision& orphan : orphans) AppendRevisionEntry(orphan, &out);
+  base::AppendVarint(has_sizes ? 1 : 0, &out);
   SealIndexRecord(&out);
   return out;
 }
@@ -88,7 +84,7 @@ std::optional<IndexHead> IndexHead::Decode(std::string_view value) {
   auto in = OpenIndexRecord(value);
   if (!in) return std::nullopt;
   const auto version = base::TakeVarint(&*in);
-  if (version != kVersion) return std::nullopt;
+  if (version != kVersion && version != kVersionWithoutSizes) return std::nullopt;
   uint64_t numbers[5];
   for (uint64_t& number : numbers) {
     const auto taken = base::TakeVarint(&*in);
@@ -105,6 +101,7 @@ std::optional<IndexHead> IndexHead::Decode(std::string_view value) {
     if (!orphan) return std::nullopt;
     head.orphans.push_back(*orphan);
   }
+  head.has_sizes = version == kVersion && base::TakeVarint(&*in) == uint64_t{1};
   return head;
 }
 
@@ -117,7 +114,7 @@ void AppendChange(const SplitRecord& changed, const KeyRevision& revision, std::
                          (changed.has_value ? 0 : 2) | (revision.tombstone ? 1 : 0),
                      record);
   base::AppendVarint(changed.size(), record);
-  record->append(changed.before).append(changed.after);
+  changed.AppendStub(record);
 }
 
 void AppendKey(const KeySlot& slot, std::string* record) {
@@ -127,9 +124,13 @@ void AppendKey(const KeySlot& slot, std::string* record) {
   const size_t revisions = slot.has_history() ? slot.revision_count() : 0;
   const bool leased = !split.after.empty();
   base::AppendVarint(revisions << 2 | (leased ? 2 : 0) | (whole ? 1 : 0), record);
-  base::AppendVarint(split.before.size() + split.after.size(), record);
-  record->append(split.before).append(split.after);
-  for (size_t i = 0; i < revisions; ++i) AppendRevisionEntry(slot.revision_at(i), record);
+  base::AppendVarint(split.size(), record);
+  split.AppendStub(record);
+  for (size_t i = 0; i < revisions; ++i) {
+    const KeyRevision revision = slot.revision_at(i);
+    AppendRevisionEntry(revision, record);
+    base::AppendVarint(revision.value_bytes, record);
+  }
 }
 
 void SealIndexRecord(std::string* record) {
@@ -157,8 +158,10 @@ std::optional<IndexedChange> TakeChange(std::string_view* in) {
   const auto head = base::TakeVarint(in);
   if (!head) return std::nullopt;
   const auto stub = TakeStub(in);
+  // The readers of record.h trust a stub's lengths and numbers.
   if (!stub || !IsStub(*stub)) return std::nullopt;
-  return MakeChange(*head, *stub);
+  const IndexedChange change = MakeChange(*head, *stub);
+  return change.revision.fits_index() ? std::optional(change) : std::nullopt;
 }
 
 IndexedChange ReadChangeAgain(std::string_view in) {
@@ -166,7 +169,7 @@ IndexedChange ReadChangeAgain(std::string_view in) {
   return MakeChange(head, *TakeStub(&in));
 }
 
-bool TakeKey(std::string_view* in, IndexedKey* key) {
+bool TakeKey(std::string_view* in, bool has_sizes, IndexedKey* key) {
   const auto head = base::TakeVarint(in);
   if (!head) return false;
   const auto stub = TakeStub(in);
@@ -176,8 +179,11 @@ bool TakeKey(std::string_view* in, IndexedKey* key) {
   key->leased = (*head & 2) != 0;
   key->revisions.clear();
   for (uint64_t left = *head >> 2; left > 0; --left) {
-    const auto revision = TakeRevisionEntry(in);
-    if (!revision) return false;
+    auto revision = TakeRevisionEntry(in);
+    if (!revision || !revision->fits_index()) return false;
+    const std::optional<uint64_t> value_bytes = has_sizes ? base::TakeVarint(in) : uint64_t{0};
+    if (!value_bytes || *value_bytes > UINT32_MAX) return false;
+    revision->value_bytes = static_cast<uint32_t>(*value_bytes);
     key->revisions.push_back(*revision);
   }
   return true;

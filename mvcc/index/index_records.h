@@ -14,6 +14,9 @@
 // journal is gone through.
 //
 // Each key has its stub with it (record.h), which is what the index keeps of it in memory.
+//
+// Version 1 has no sizes of values, in stubs or in revisions. Its journal goes on in version 2,
+// and then the head says 2: a program that knows only version 1 reads the key bucket instead.
 
 #include <cstdint>
 #include <optional>
@@ -42,6 +45,7 @@ struct IndexHead {
   int64_t compact_revision = -1;
   // Records of the key bucket that stand for no key.
   std::vector<KeyRevision> orphans;
+  bool has_sizes = true;  // false: the base is of version 1
 
   std::string Encode() const;
   // nullopt: damaged, or of another version.
@@ -77,6 +81,6 @@ struct IndexedKey {
   std::vector<KeyRevision> revisions;  // empty: the one of the stub, with sub 0, alive
 };
 // Reuses the memory of `key`.
-bool TakeKey(std::string_view* in, IndexedKey* key);
+bool TakeKey(std::string_view* in, bool has_sizes, IndexedKey* key);
 
 }  // namespace etcdd::mvcc

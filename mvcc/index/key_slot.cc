@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 #include <new>
+#include <utility>
 
 #include "server/base/check.h"
 
@@ -32,33 +33,51 @@ class BorrowedBytes {
   alignas(Bytes) unsigned char storage_[sizeof(Bytes)];
 };
 
-// Narrow form of a revision: main 46 bits, sub 17 bits, tombstone 1 bit. What does not fit makes
-// its history wide (16 bytes a revision).
-constexpr int kNarrowSubBits = 17;
-constexpr int64_t kNarrowMainEnd = int64_t{1} << 46;
-constexpr int64_t kNarrowSubEnd = int64_t{1} << kNarrowSubBits;
+// Narrow form of a revision: main 40 bits, details 23 bits, tombstone 1 bit. The details of a
+// deletion are its sub revision; those of a put are the size of its value, then 7 bits of sub
+// revision. What does not fit makes its history wide: main, then 63 bits of details, of which a
+// put's sub revision has 31.
+constexpr int kNarrowDetailBits = 23;
+constexpr int kNarrowSubBits = 7;
+constexpr int kWideSubBits = 31;
+constexpr int64_t kNarrowMainEnd = int64_t{1} << 40;
+
+uint64_t PackDetails(const KeyRevision& r, int sub_bits) {
+  const auto sub = static_cast<uint64_t>(r.revision.sub);
+  return r.tombstone ? sub << 1 | 1 : (uint64_t{r.value_bytes} << sub_bits | sub) << 1;
+}
+KeyRevision Unpack(uint64_t main, uint64_t packed, int sub_bits) {
+  const uint64_t details = packed >> 1;
+  if ((packed & 1) != 0) return {{static_cast<int64_t>(main), static_cast<int64_t>(details)}, true};
+  const uint64_t sub = details & ((uint64_t{1} << sub_bits) - 1);
+  return {{static_cast<int64_t>(main), static_cast<int64_t>(sub)},
+          false,
+          static_cast<uint32_t>(details >> sub_bits)};
+}
 
 bool FitsNarrow(const KeyRevision& r) {
-  return r.revision.main < kNarrowMainEnd && r.revision.sub < kNarrowSubEnd;
+  if (r.revision.main >= kNarrowMainEnd) return false;
+  if (r.tombstone) return r.revision.sub >> kNarrowDetailBits == 0;
+  return r.revision.sub >> kNarrowSubBits == 0 &&
+         r.value_bytes >> (kNarrowDetailBits - kNarrowSubBits) == 0;
 }
-uint64_t PackNarrow(const KeyRevision& r) {
-  return static_cast<uint64_t>(r.revision.main) << (kNarrowSubBits + 1) |
-         static_cast<uint64_t>(r.revision.sub) << 1 | static_cast<uint64_t>(r.tombstone);
+
+uint64_t PairBytes(const KeyRevision& r, size_t key_bytes) {
+  return r.tombstone ? 0 : key_bytes + r.value_bytes;
 }
-KeyRevision UnpackNarrow(uint64_t packed) {
-  return {{static_cast<int64_t>(packed >> (kNarrowSubBits + 1)),
-           static_cast<int64_t>((packed >> 1) & (kNarrowSubEnd - 1))},
-          (packed & 1) != 0};
-}
+
+// The record tells the size of the current value.
+KeyRevision WithoutSize(const KeyRevision& r) { return {r.revision, r.tombstone}; }
 
 }  // namespace
 
 struct KeySlot::History {
   uint64_t record;  // a released Bytes
+  uint64_t replaced_bytes;  // keys and values of all puts but the last revision
   uint32_t size;
   uint32_t capacity : 31;
   uint32_t wide : 1;
-  // Narrow: one word each. Wide: main, then sub * 2 + tombstone.
+  // Narrow: one word each. Wide: two.
   uint64_t* words() { return reinterpret_cast<uint64_t*>(this + 1); }
   const uint64_t* words() const { return reinterpret_cast<const uint64_t*>(this + 1); }
 
@@ -68,6 +87,7 @@ struct KeySlot::History {
   static History* New(size_t capacity, bool wide) {
     ETCDD_CHECK(capacity < (uint32_t{1} << 31));
     auto* history = new (::operator new(BytesFor(capacity, wide))) History;
+    history->replaced_bytes = 0;
     history->size = 0;
     history->capacity = static_cast<uint32_t>(capacity) & 0x7fffffff;
     history->wide = wide;
@@ -76,26 +96,30 @@ struct KeySlot::History {
   static void Delete(History* history) { ::operator delete(history); }
 
   KeyRevision At(size_t index) const {
-    if (!wide) return UnpackNarrow(words()[index]);
-    const uint64_t low = words()[2 * index + 1];
-    return {{static_cast<int64_t>(words()[2 * index]), static_cast<int64_t>(low >> 1)},
-            (low & 1) != 0};
+    if (wide) return Unpack(words()[2 * index], words()[2 * index + 1], kWideSubBits);
+    constexpr int kMainShift = kNarrowDetailBits + 1;
+    const uint64_t word = words()[index];
+    return Unpack(word >> kMainShift, word & ((uint64_t{1} << kMainShift) - 1), kNarrowSubBits);
+  }
+  void Set(size_t index, const KeyRevision& r) {
+    const auto main = static_cast<uint64_t>(r.revision.main);
+    if (wide) {
+      ETCDD_CHECK(r.fits_index());
+      words()[2 * index] = main;
+      words()[2 * index + 1] = PackDetails(r, kWideSubBits);
+    } else {
+      words()[index] = main << (kNarrowDetailBits + 1) | PackDetails(r, kNarrowSubBits);
+    }
   }
   void Push(const KeyRevision& r) {
     ETCDD_CHECK(size < capacity);
-    if (wide) {
-      words()[2 * size] = static_cast<uint64_t>(r.revision.main);
-      words()[2 * size + 1] = static_cast<uint64_t>(r.revision.sub) << 1 |
-                              static_cast<uint64_t>(r.tombstone);
-    } else {
-      words()[size] = PackNarrow(r);
-    }
-    ++size;
+    Set(size++, r);
   }
   // A copy of the revisions from `first` on.
   History* CopyFrom(size_t first, size_t new_capacity, bool new_wide) const {
     History* copy = New(new_capacity, new_wide);
     copy->record = record;
+    copy->replaced_bytes = replaced_bytes;
     for (size_t i = first; i < size; ++i) copy->Push(At(i));
     return copy;
   }
@@ -110,8 +134,13 @@ KeySlot KeySlot::Make(Bytes record, const std::vector<KeyRevision>& revisions, b
   } else {
     const bool wide = !std::all_of(revisions.begin(), revisions.end(), FitsNarrow);
     History* history = History::New(revisions.size(), wide);
+    const size_t key_bytes = RecordKey(record.view()).size();
     history->record = ReleaseToWord(std::move(record));
-    for (const KeyRevision& r : revisions) history->Push(r);
+    for (size_t i = 0; i + 1 < revisions.size(); ++i) {
+      history->Push(revisions[i]);
+      history->replaced_bytes += PairBytes(revisions[i], key_bytes);
+    }
+    history->Push(WithoutSize(last));
     slot.word_ = reinterpret_cast<uint64_t>(history) | kHistory;
     slot.SetTag(kDead, last.tombstone);
   }
@@ -186,18 +215,34 @@ void KeySlot::Expand(bool wide, size_t capacity) {
   word_ = reinterpret_cast<uint64_t>(expanded) | kHistory | (word_ & kTags);
 }
 
+void KeySlot::Reallocate(bool wide, size_t capacity) {
+  History* const copy = history()->CopyFrom(0, capacity, wide);
+  History::Delete(history());
+  word_ = reinterpret_cast<uint64_t>(copy) | (word_ & kTags);
+}
+
+void KeySlot::SetReplacedBytes(size_t index, uint32_t value_bytes) {
+  KeyRevision replaced = history()->At(index);
+  history()->replaced_bytes += uint64_t{value_bytes} - replaced.value_bytes;
+  replaced.value_bytes = value_bytes;
+  if (!history()->wide && !FitsNarrow(replaced)) Reallocate(/*wide=*/true, history()->capacity);
+  history()->Set(index, replaced);
+}
+
 Bytes KeySlot::Append(Bytes record, KeyRevision revision) {
   ETCDD_CHECK(current().revision < revision.revision);
+  revision = WithoutSize(revision);
   const bool wide = !FitsNarrow(revision);
   if (!has_history()) Expand(wide, 3);
+  if (!dead()) {
+    history()->replaced_bytes += key().size();
+    SetReplacedBytes(history()->size - 1, SplitValue(this->record()).value_bytes);
+  }
   History* h = history();
   if (h->size == h->capacity || (wide && !h->wide)) {
     // Room for a quarter more, rounded so that a narrow block fills malloc's 16-byte steps.
-    const size_t capacity = (h->size + 1 + h->size / 4) | 1;
-    History* larger = h->CopyFrom(0, capacity, wide || h->wide);
-    History::Delete(h);
-    h = larger;
-    word_ = reinterpret_cast<uint64_t>(h) | (word_ & kTags);
+    Reallocate(wide || h->wide, (h->size + 1 + h->size / 4) | 1);
+    h = history();
   }
   h->Push(revision);
   Bytes old = BorrowedBytes(h->record).Take();
@@ -212,6 +257,23 @@ Bytes KeySlot::ReplaceRecord(Bytes record, bool resident) {
   SetRecordWord(ReleaseToWord(std::move(record)));
   SetTag(kNotResident, !resident);
   return old;
+}
+
+Usage KeySlot::usage() const {
+  const uint64_t replaced = has_history() ? history()->replaced_bytes : 0;
+  if (dead()) return {0, 0, replaced};
+  const std::string_view pair = record();
+  return {1, RecordKey(pair).size() + SplitValue(pair).value_bytes, replaced};
+}
+
+void KeySlot::SetValueBytes(const KeyRevision& measured) {
+  const size_t count = CountUpTo(measured.revision);
+  if (count == 0 || revision_at(count - 1) != measured) return;
+  if (count < revision_count()) return SetReplacedBytes(count - 1, measured.value_bytes);
+  if (resident()) return;
+  SplitRecord split = SplitValue(record());
+  if (std::exchange(split.value_bytes, measured.value_bytes) == measured.value_bytes) return;
+  ReplaceRecord(MakeStub(split), /*resident=*/false);
 }
 
 bool KeySlot::Compact(int64_t main, std::vector<KeyRevision>* garbage, bool* kept) {
@@ -231,6 +293,8 @@ bool KeySlot::Compact(int64_t main, std::vector<KeyRevision>* garbage, bool* kep
   if (left == 1 && !last.tombstone && last.revision.sub == 0) {
     word_ = h->record | (word_ & kTags & ~kHistory);
   } else {
+    const size_t key_bytes = key().size();
+    for (size_t i = 0; i < drop; ++i) h->replaced_bytes -= PairBytes(h->At(i), key_bytes);
     const bool wide = h->wide && !(left == 1 && FitsNarrow(last));
     word_ = reinterpret_cast<uint64_t>(h->CopyFrom(drop, left, wide)) | (word_ & kTags);
   }
@@ -257,9 +321,12 @@ size_t KeySlot::history_bytes() const {
 void KeySlot::Check() const {
   const size_t count = revision_count();
   ETCDD_CHECK(count >= 1 && !key().empty());
+  uint64_t replaced = 0;
   for (size_t i = 1; i < count; ++i) {
+    replaced += PairBytes(revision_at(i - 1), key().size());
     ETCDD_CHECK(revision_at(i - 1).revision < revision_at(i).revision);
   }
+  ETCDD_CHECK(replaced == usage().history_bytes);
   const KeyRevision last = current();
   ETCDD_CHECK(last.tombstone == dead());
   ETCDD_CHECK(RecordModRevision(record()) == last.revision.main);

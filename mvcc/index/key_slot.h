@@ -15,10 +15,12 @@
 
 #include <cstdint>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "mvcc/record.h"
 #include "mvcc/revision.h"
+#include "mvcc/usage.h"
 #include "server/base/bytes.h"
 
 namespace etcdd::mvcc {
@@ -27,7 +29,14 @@ namespace etcdd::mvcc {
 struct KeyRevision {
   Revision revision;
   bool tombstone = false;
-  friend auto operator<=>(const KeyRevision&, const KeyRevision&) = default;
+  uint32_t value_bytes = 0;  // no part of its identity
+
+  // False for a put behind two thousand million changes of its transaction, which is damage.
+  bool fits_index() const { return tombstone || (revision.sub >= 0 && revision.sub <= INT32_MAX); }
+  friend auto operator<=>(const KeyRevision& a, const KeyRevision& b) {
+    return std::tie(a.revision, a.tombstone) <=> std::tie(b.revision, b.tombstone);
+  }
+  friend bool operator==(const KeyRevision& a, const KeyRevision& b) { return (a <=> b) == 0; }
 };
 
 class KeySlot {
@@ -35,7 +44,8 @@ class KeySlot {
   KeySlot() = default;
 
   // A key with these revisions, at least one, ascending. `record` is that of the last one: a live
-  // pair, or key and mod revision of a deletion. `resident` false: it is a stub.
+  // pair, or key and mod revision of a deletion. `resident` false: it is a stub. The size of the
+  // current value is always taken from the record, also by Append.
   static KeySlot Make(base::Bytes record, const std::vector<KeyRevision>& revisions,
                       bool resident = true);
   static KeySlot Make(base::Bytes record, const KeyRevision& only);
@@ -49,6 +59,7 @@ class KeySlot {
   bool has_history() const { return (Load() & kHistory) != 0; }
 
   size_t revision_count() const;
+  // Of the current revision it does not tell `value_bytes`.
   KeyRevision revision_at(size_t index) const;
   KeyRevision current() const { return revision_at(revision_count() - 1); }
   // Number of revisions up to `last`: the newest of them is at that number minus one.
@@ -60,6 +71,11 @@ class KeySlot {
 
   // Takes the record's stub (resident false) or the whole record again (true); returns the old one.
   base::Bytes ReplaceRecord(base::Bytes record, bool resident);
+
+  // In constant time.
+  Usage usage() const;
+  // Takes the size of a value that it did not know, if it has that revision.
+  void SetValueBytes(const KeyRevision& measured);
 
   // Drops what a compaction at `main` makes unreachable and appends it to `garbage`: all before the
   // newest revision <= main, and that one too if it is a deletion older than main (KV-071). Sets
@@ -111,6 +127,10 @@ class KeySlot {
   void SetTag(uint64_t tag, bool on) { word_ = on ? word_ | tag : word_ & ~tag; }
   // Gives a slot without history one.
   void Expand(bool wide, size_t capacity);
+  // Moves the history into a block of this size.
+  void Reallocate(bool wide, size_t capacity);
+  // Sets the size of a value that has been replaced, or is about to be.
+  void SetReplacedBytes(size_t index, uint32_t value_bytes);
 
   uint64_t word_ = 0;
 };

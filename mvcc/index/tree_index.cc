@@ -23,8 +23,6 @@ std::string Separator(std::string_view left, std::string_view right) {
   return std::string(right.substr(0, CommonPrefix(left, right) + 1));
 }
 
-uint64_t LiveBelow(const InnerNode& node) { return node.LiveBefore(node.count); }
-
 }  // namespace
 
 TreeIndex::TreeIndex() : root_(new LeafNode) {}
@@ -76,7 +74,9 @@ void TreeIndex::Prefetch(absl::Span<const std::string_view> keys, bool whole) co
     const void* node = root_;
     for (int level = 0; level < height_; ++level) {
       const auto* inner = static_cast<const InnerNode*>(node);
-      node = inner->children[inner->ChildFor(keys[i])];
+      const uint32_t child = inner->ChildFor(keys[i]);
+      if (!whole) __builtin_prefetch(&inner->below[child], /*rw=*/1);  // a change adds to it
+      node = inner->children[child];
     }
     leaves[i] = static_cast<const LeafNode*>(node);
     for (size_t at = 0; at < offsetof(LeafNode, slots); at += kLineBytes) {
@@ -131,10 +131,41 @@ bool TreeIndex::Next(Path* path) const {
   return true;
 }
 
-void TreeIndex::AddLive(Path* path, int64_t delta) {
-  path->leaf_->live = static_cast<uint16_t>(path->leaf_->live + delta);
+bool TreeIndex::NextWhere(absl::FunctionRef<bool(const Summary&)> wanted, Path* path) const {
+  if (++path->slot_ < path->leaf_->count) return true;
+  int level = path->depth_ - 1;
+  if (level >= 0) ++path->steps_[level].child;
+  while (level >= 0) {
+    Path::Step& step = path->steps_[level];
+    if (step.child == step.node->count) {
+      if (--level >= 0) ++path->steps_[level].child;
+    } else if (!wanted(step.node->below[step.child])) {
+      ++step.child;
+    } else if (level + 1 < path->depth_) {
+      path->steps_[++level] = {AsInner(step.node->children[step.child]), 0};
+    } else {
+      path->leaf_ = AsLeaf(step.node->children[step.child]);
+      path->slot_ = 0;
+      return true;
+    }
+  }
+  return false;
+}
+
+void TreeIndex::AddAlong(Path* path, const Summary& change) {
+  path->leaf_->summary.Add(change);
   for (int level = 0; level < path->depth_; ++level) {
-    path->steps_[level].node->live[path->steps_[level].child] += static_cast<uint64_t>(delta);
+    path->steps_[level].node->below[path->steps_[level].child].Add(change);
+  }
+}
+
+void TreeIndex::Tighten(Path* path) {
+  Summary summary = path->leaf_->summary = path->leaf_->Summarize();
+  for (int level = path->depth_ - 1; level >= 0; --level) {
+    const Path::Step& step = path->steps_[level];
+    if (summary.Describes(step.node->below[step.child])) return;  // it is as tight already
+    step.node->below[step.child] = summary;
+    summary = step.node->Summarize();
   }
 }
 
@@ -146,10 +177,7 @@ void TreeIndex::Insert(Path* path, KeySlot slot) {
   path->leaf_->Insert(path->slot_, slot);
   ++size_;
   history_bytes_ += slot.history_bytes();
-  if (slot.dead()) return;
-  for (int level = 0; level < path->depth_; ++level) {
-    ++path->steps_[level].node->live[path->steps_[level].child];
-  }
+  AddAlong(path, Summary::Of(slot));
 }
 
 void TreeIndex::SplitLeaf(Path* path, std::string_view key) {
@@ -166,8 +194,8 @@ void TreeIndex::SplitLeaf(Path* path, std::string_view key) {
     left->MoveTail(ascending ? path->slot_ : left->count / 2, right);
     separator = Separator(left->slots[left->count - 1].key(), right->slots[0].key());
   }
-  InsertChild(path, path->depth_ - 1, std::move(separator), {left, left->live},
-              {right, right->live});
+  InsertChild(path, path->depth_ - 1, std::move(separator), {left, left->summary},
+              {right, right->summary});
 }
 
 void TreeIndex::InsertChild(Path* path, int level, std::string separator, Subtree left,
@@ -177,9 +205,9 @@ void TreeIndex::InsertChild(Path* path, int level, std::string separator, Subtre
     auto* root = new InnerNode;
     ++inners_;
     root->children[0] = left.node;
-    root->live[0] = left.live;
+    root->below[0] = left.summary;
     root->count = 1;
-    root->InsertAfter(0, std::move(separator), right.node, right.live);
+    root->InsertAfter(0, std::move(separator), right.node, right.summary);
     root_ = root;
     ++height_;
     return;
@@ -191,25 +219,21 @@ void TreeIndex::InsertChild(Path* path, int level, std::string separator, Subtre
     auto* sibling = new InnerNode;
     ++inners_;
     std::string middle = node->Split(from, sibling);
-    InsertChild(path, level - 1, std::move(middle), {node, LiveBelow(*node)},
-                {sibling, LiveBelow(*sibling)});
+    InsertChild(path, level - 1, std::move(middle), {node, node->Summarize()},
+                {sibling, sibling->Summarize()});
     if (child >= from) {
       node = sibling;
       child -= from;
     }
   }
-  node->live[child] = left.live;
-  node->InsertAfter(child, std::move(separator), right.node, right.live);
+  node->below[child] = left.summary;
+  node->InsertAfter(child, std::move(separator), right.node, right.summary);
 }
 
 void TreeIndex::Erase(Path* path) {
   LeafNode* leaf = path->leaf_;
   KeySlot slot = leaf->slots[path->slot_];
-  if (!slot.dead()) {
-    for (int level = 0; level < path->depth_; ++level) {
-      --path->steps_[level].node->live[path->steps_[level].child];
-    }
-  }
+  AddAlong(path, {Usage() - slot.usage()});
   leaf->Remove(path->slot_);
   --size_;
   history_bytes_ -= slot.history_bytes();
@@ -255,16 +279,16 @@ void TreeIndex::MergeLeaf(Path* path) {
   if (child + 1 < parent->count) {
     LeafNode* right = AsLeaf(parent->children[child + 1]);
     if (leaf->count + right->count > kMergedMax) return;
-    parent->live[child + 1] += parent->live[child];
     leaf->MoveAllToFrontOf(right);
+    parent->below[child + 1] = right->summary;
     // The separator left of the merged leaf must be the one left of `leaf`.
     parent->separators[child] = child == 0 ? std::string() : parent->separators[child - 1];
     RemoveLeaf(path);
   } else if (child > 0) {
     LeafNode* left = AsLeaf(parent->children[child - 1]);
     if (leaf->count + left->count > kMergedMax) return;
-    parent->live[child - 1] += parent->live[child];
     leaf->MoveTail(0, left);
+    parent->below[child - 1] = left->summary;
     RemoveLeaf(path);
   }
 }
@@ -275,7 +299,7 @@ void TreeIndex::BuildSorted(const std::vector<KeySlot>& slots) {
   delete AsLeaf(root_);
   leaves_ = 0;
   size_ = slots.size();
-  // One level: its nodes with live counts, and the separator in front of each but the first.
+  // One level: its nodes with their sums, and the separator in front of each but the first.
   std::vector<Subtree> level;
   std::vector<std::string> separators;
   for (size_t at = 0; at < slots.size();) {
@@ -289,9 +313,9 @@ void TreeIndex::BuildSorted(const std::vector<KeySlot>& slots) {
       leaf->slots[leaf->count++] = slots[at];
       history_bytes_ += slots[at].history_bytes();
     }
-    leaf->live = static_cast<uint16_t>(leaf->CountLive(0, leaf->count));
     leaf->Reindex();
-    level.push_back({leaf, leaf->live});
+    leaf->summary = leaf->Summarize();
+    level.push_back({leaf, leaf->summary});
   }
   while (level.size() > 1) {
     std::vector<Subtree> above;
@@ -304,10 +328,10 @@ void TreeIndex::BuildSorted(const std::vector<KeySlot>& slots) {
       for (const size_t begin = at; at < end; ++at) {
         if (at > begin) inner->separators[inner->count - 1] = std::move(separators[at - 1]);
         inner->children[inner->count] = level[at].node;
-        inner->live[inner->count++] = level[at].live;
+        inner->below[inner->count++] = level[at].summary;
       }
       inner->Reindex();
-      above.push_back({inner, LiveBelow(*inner)});
+      above.push_back({inner, inner->Summarize()});
     }
     level = std::move(above);
     separators = std::move(separators_above);
@@ -322,7 +346,7 @@ uint64_t TreeIndex::LiveBefore(std::string_view key) const {
   for (int level = 0; level < height_; ++level) {
     const InnerNode* inner = AsInner(node);
     const uint32_t child = inner->ChildFor(key);
-    result += inner->LiveBefore(child);
+    result += inner->UsageBefore(child).keys;
     node = inner->children[child];
   }
   const LeafNode* leaf = AsLeaf(node);
@@ -336,16 +360,32 @@ uint64_t TreeIndex::CountLive(std::string_view key, std::string_view range_end) 
   return end > begin ? end - begin : 0;
 }
 
-uint64_t TreeIndex::live_keys() const {
-  return height_ == 0 ? AsLeaf(root_)->live : LiveBelow(*AsInner(root_));
+Usage TreeIndex::UsageBefore(std::string_view key) const {
+  Path path;
+  const_cast<TreeIndex*>(this)->Locate(key, &path);
+  Usage sum = path.leaf_->UsageBefore(path.slot_);
+  for (int level = 0; level < path.depth_; ++level) {
+    sum += path.steps_[level].node->UsageBefore(path.steps_[level].child);
+  }
+  return sum;
+}
+
+Usage TreeIndex::UsageOf(std::string_view key, std::string_view range_end) const {
+  if (range_end.empty()) return usage() - UsageBefore(key);
+  return key < range_end ? UsageBefore(range_end) - UsageBefore(key) : Usage();
+}
+
+Usage TreeIndex::usage() const {
+  if (height_ == 0) return AsLeaf(root_)->summary.usage;
+  return AsInner(root_)->UsageBefore(AsInner(root_)->count);
 }
 
 uint64_t TreeIndex::bytes() const {
   return leaves_ * sizeof(LeafNode) + inners_ * sizeof(InnerNode) + history_bytes_;
 }
 
-uint64_t TreeIndex::CheckNode(const void* node, int height, std::string_view low,
-                              const std::string* high, uint64_t* keys) const {
+Summary TreeIndex::CheckNode(const void* node, int height, std::string_view low,
+                             const std::string* high, uint64_t* keys) const {
   if (height == 0) {
     const auto& leaf = *static_cast<const LeafNode*>(node);
     ETCDD_CHECK(leaf.count > 0 || height_ == 0);
@@ -357,28 +397,29 @@ uint64_t TreeIndex::CheckNode(const void* node, int height, std::string_view low
       ETCDD_CHECK(CommonPrefix(key, leaf.slots[0].key()) >= leaf.prefix);
       ETCDD_CHECK(leaf.heads[i] == leaf.HeadOf(key));
     }
-    ETCDD_CHECK(leaf.live == leaf.CountLive(0, leaf.count));
+    const Summary exact = leaf.Summarize();
+    ETCDD_CHECK(leaf.summary.Describes(exact));
     *keys += leaf.count;
-    return leaf.live;
+    return exact;
   }
   const auto& inner = *static_cast<const InnerNode*>(node);
   ETCDD_CHECK(inner.count >= 1);
-  uint64_t live = 0;
+  Summary sum;
   for (uint32_t i = 0; i < inner.count; ++i) {
     const std::string_view child_low = i == 0 ? low : std::string_view(inner.separators[i - 1]);
     const std::string* child_high = i + 1 == inner.count ? high : &inner.separators[i];
-    const uint64_t below = CheckNode(inner.children[i], height - 1, child_low, child_high, keys);
-    ETCDD_CHECK(below == inner.live[i]);
-    live += below;
+    const Summary exact = CheckNode(inner.children[i], height - 1, child_low, child_high, keys);
+    ETCDD_CHECK(inner.below[i].Describes(exact));
+    sum.Add(exact);
   }
-  return live;
+  return sum;
 }
 
 void TreeIndex::CheckInvariants() const {
   uint64_t keys = 0;
-  const uint64_t live = CheckNode(root_, height_, std::string_view(), nullptr, &keys);
+  const Summary all = CheckNode(root_, height_, std::string_view(), nullptr, &keys);
   ETCDD_CHECK(keys == size_);
-  ETCDD_CHECK(live == live_keys());
+  ETCDD_CHECK(all.usage == usage());
 }
 
 }  // namespace etcdd::mvcc

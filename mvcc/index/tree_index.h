@@ -1,9 +1,9 @@
 #pragma once
 
 // All keys in byte order: a B+tree of our own with KeySlots (8 bytes a key) in its leaves and, in
-// its inner nodes, how many live keys are below each child. So the number of live keys of a range
-// costs two descents. Filling in ascending order, also in several ascending runs, leaves full
-// leaves behind.
+// its inner nodes, the keys and bytes below each child. So the count and the size of a range cost
+// two descents. Filling in ascending order, also in several ascending runs, leaves full leaves
+// behind.
 //
 // Const methods may race with each other; changing ones need exclusion. Owns its slots.
 
@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/types/span.h"
 #include "mvcc/index/key_slot.h"
 #include "mvcc/index/tree_node.h"
@@ -26,8 +27,9 @@ class TreeIndex {
   class Path {
    public:
     const KeySlot& slot() const { return leaf_->slots[slot_]; }
-    // A walk goes leaf by leaf: whether this is the first slot of one, and the key of its last.
+    // A walk goes leaf by leaf: whether this is its first slot, or its last, and the last key.
     bool begins_leaf() const { return slot_ == 0; }
+    bool ends_leaf() const { return slot_ + 1 == leaf_->count; }
     std::string_view leaf_end() const { return leaf_->slots[leaf_->count - 1].key(); }
     // For walks that look at every record: fetches the one a few slots on.
     void PrefetchAhead() const {
@@ -71,20 +73,25 @@ class TreeIndex {
   bool Seek(std::string_view key, Path* path) const;
   // The following key; false when there is none.
   bool Next(Path* path) const;
+  // The same, but it passes over the following leaves and subtrees that are not `wanted`.
+  bool NextWhere(absl::FunctionRef<bool(const Summary&)> wanted, Path* path) const;
 
   // Requires: Locate said false for the slot's key and nothing changed since.
   void Insert(Path* path, KeySlot slot);
-  // Changes the slot by `change(KeySlot&)` and keeps the counts right; `change` must not change the
+  // Changes the slot by `change(KeySlot&)` and keeps the sums right; `change` must not change the
   // key. The path stays valid.
   template <typename Change>
   void Update(Path* path, Change&& change) {
     KeySlot& slot = path->leaf_->slots[path->slot_];
-    const bool was_dead = slot.dead();
+    const Usage before = slot.usage();
     const size_t history_bytes_before = slot.history_bytes();
     change(slot);
     history_bytes_ += slot.history_bytes() - history_bytes_before;
-    if (slot.dead() != was_dead) AddLive(path, slot.dead() ? -1 : 1);
+    const Usage after = slot.usage();
+    if (after != before) AddAlong(path, {after - before, after.all_bytes()});
   }
+  // Makes the bounds of the path's leaf exact, after its keys have shrunk.
+  void Tighten(Path* path);
   // Removes the slot and frees it.
   void Erase(Path* path);
 
@@ -93,7 +100,10 @@ class TreeIndex {
 
   // Live keys in [key, range_end); empty range_end: to the end.
   uint64_t CountLive(std::string_view key, std::string_view range_end) const;
-  uint64_t live_keys() const;
+  uint64_t live_keys() const { return usage().keys; }
+  // The same range; it also reads up to 64 records.
+  Usage UsageOf(std::string_view key, std::string_view range_end) const;
+  Usage usage() const;
   // Keys, the dead ones included.
   uint64_t size() const { return size_; }
   // Heap bytes of nodes and histories, without the records.
@@ -104,19 +114,21 @@ class TreeIndex {
  private:
   struct Subtree {
     void* node;
-    uint64_t live;
+    Summary summary;
   };
 
   uint64_t LiveBefore(std::string_view key) const;
-  void AddLive(Path* path, int64_t delta);
+  Usage UsageBefore(std::string_view key) const;
+  // To the summaries of the leaf and of all nodes above it.
+  void AddAlong(Path* path, const Summary& change);
   void SplitLeaf(Path* path, std::string_view key);
   void InsertChild(Path* path, int level, std::string separator, Subtree left, Subtree right);
   void RemoveLeaf(Path* path);
   void MergeLeaf(Path* path);
   void FreeNode(void* node, int height);
   void Clear();
-  uint64_t CheckNode(const void* node, int height, std::string_view low, const std::string* high,
-                     uint64_t* keys) const;
+  Summary CheckNode(const void* node, int height, std::string_view low, const std::string* high,
+                    uint64_t* keys) const;
 
   void* root_;      // a LeafNode when height_ is 0, else an InnerNode
   int height_ = 0;  // inner levels

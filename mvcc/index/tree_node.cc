@@ -82,7 +82,6 @@ void LeafNode::Insert(uint32_t position, KeySlot slot) {
   slots[position] = slot;
   inserted = static_cast<uint16_t>(position);
   ++count;
-  live = static_cast<uint16_t>(live + (slot.dead() ? 0 : 1));
   const bool at_edge = position == 0 || position + 1 == count;
   if (at_edge && (count == 1 || CommonPrefix(slots[0].key(), slots[count - 1].key()) < prefix ||
                   !InScale(slot.key()))) {
@@ -95,7 +94,6 @@ void LeafNode::Insert(uint32_t position, KeySlot slot) {
 
 void LeafNode::Remove(uint32_t position) {
   ETCDD_CHECK(position < count);
-  live = static_cast<uint16_t>(live - (slots[position].dead() ? 0 : 1));
   const uint32_t behind = count - position - 1u;
   std::memmove(heads + position, heads + position + 1, behind * sizeof heads[0]);
   std::memmove(static_cast<void*>(slots + position), slots + position + 1,
@@ -107,13 +105,12 @@ void LeafNode::MoveTail(uint32_t from, LeafNode* to) {
   const uint32_t moved = count - from;
   ETCDD_CHECK(to->count + moved <= kCapacity);
   std::memcpy(static_cast<void*>(to->slots + to->count), slots + from, moved * sizeof slots[0]);
-  const uint32_t moved_live = CountLive(from, count);
   to->count = static_cast<uint16_t>(to->count + moved);
-  to->live = static_cast<uint16_t>(to->live + moved_live);
   count = static_cast<uint16_t>(from);
-  live = static_cast<uint16_t>(live - moved_live);
   Reindex();
   to->Reindex();
+  summary = Summarize();
+  to->summary = to->Summarize();
 }
 
 void LeafNode::MoveAllToFrontOf(LeafNode* to) {
@@ -121,10 +118,10 @@ void LeafNode::MoveAllToFrontOf(LeafNode* to) {
   std::memmove(static_cast<void*>(to->slots + count), to->slots, to->count * sizeof slots[0]);
   std::memcpy(static_cast<void*>(to->slots), slots, count * sizeof slots[0]);
   to->count = static_cast<uint16_t>(to->count + count);
-  to->live = static_cast<uint16_t>(to->live + live);
   count = 0;
-  live = 0;
+  summary = {};
   to->Reindex();
+  to->summary = to->Summarize();
 }
 
 void LeafNode::Reindex() {
@@ -152,6 +149,22 @@ uint32_t LeafNode::CountLive(uint32_t begin, uint32_t end) const {
   return result;
 }
 
+Summary LeafNode::Summarize() const {
+  Summary sum;
+  for (uint32_t i = 0; i < count; ++i) sum.Add(Summary::Of(slots[i]));
+  return sum;
+}
+
+Usage LeafNode::UsageBefore(uint32_t position) const {
+  const bool from_front = position <= count / 2u;
+  const uint32_t begin = from_front ? 0 : position;
+  const uint32_t end = from_front ? position : count;
+  for (uint32_t i = begin; i < end; ++i) slots[i].PrefetchHistory();
+  Usage sum;
+  for (uint32_t i = begin; i < end; ++i) sum += slots[i].usage();
+  return from_front ? sum : summary.usage - sum;
+}
+
 uint32_t InnerNode::ChildFor(std::string_view key) const {
   if (count <= 1) return 0;
   if (prefix > 0) {
@@ -168,16 +181,16 @@ uint32_t InnerNode::ChildFor(std::string_view key) const {
 }
 
 void InnerNode::InsertAfter(uint32_t position, std::string separator, void* child,
-                            uint64_t child_live) {
+                            const Summary& summary) {
   ETCDD_CHECK(count < kCapacity && position < count);
   for (uint32_t i = count - 1; i > position; --i) separators[i] = std::move(separators[i - 1]);
   for (uint32_t i = count; i > position + 1; --i) {
     children[i] = children[i - 1];
-    live[i] = live[i - 1];
+    below[i] = below[i - 1];
   }
   separators[position] = std::move(separator);
   children[position + 1] = child;
-  live[position + 1] = child_live;
+  below[position + 1] = summary;
   ++count;
   Reindex();
 }
@@ -186,7 +199,7 @@ void InnerNode::Remove(uint32_t position) {
   ETCDD_CHECK(position < count);
   for (uint32_t i = position; i + 1 < count; ++i) {
     children[i] = children[i + 1];
-    live[i] = live[i + 1];
+    below[i] = below[i + 1];
   }
   if (count > 1) {
     for (uint32_t i = position == 0 ? 0 : position - 1; i + 2 < count; ++i) {
@@ -204,7 +217,7 @@ std::string InnerNode::Split(uint32_t from, InnerNode* to) {
   separators[from - 1].clear();
   for (uint32_t i = from; i < count; ++i) {
     to->children[i - from] = children[i];
-    to->live[i - from] = live[i];
+    to->below[i - from] = below[i];
     if (i + 1 < count) {
       to->separators[i - from] = std::move(separators[i]);
       separators[i].clear();
@@ -226,10 +239,16 @@ void InnerNode::Reindex() {
   for (uint32_t i = 0; i + 1 < count; ++i) heads[i] = KeyHead<uint64_t>(separators[i], prefix);
 }
 
-uint64_t InnerNode::LiveBefore(uint32_t position) const {
-  uint64_t result = 0;
-  for (uint32_t i = 0; i < position; ++i) result += live[i];
-  return result;
+Summary InnerNode::Summarize() const {
+  Summary sum;
+  for (uint32_t i = 0; i < count; ++i) sum.Add(below[i]);
+  return sum;
+}
+
+Usage InnerNode::UsageBefore(uint32_t position) const {
+  Usage sum;
+  for (uint32_t i = 0; i < position; ++i) sum += below[i].usage;
+  return sum;
 }
 
 }  // namespace etcdd::mvcc

@@ -5,6 +5,7 @@
 // heads, which lie side by side, and touches a key only where heads are equal. A leaf has 16 bits a
 // head and spends them on what lies between its first and its last key.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -45,17 +46,39 @@ Head KeyHead(std::string_view key, size_t skip) {
   return head;
 }
 
+// What the keys of a subtree add up to. The two bounds may be higher than the keys need.
+struct Summary {
+  Usage usage;
+  uint64_t key_bytes_max = 0;        // Usage::all_bytes of one key
+  uint32_t directory_bytes_max = 0;  // of one key, up to and with its last '/'
+
+  static Summary Of(const KeySlot& slot) {
+    const Usage usage = slot.usage();
+    return {usage, usage.all_bytes(), static_cast<uint32_t>(slot.key().rfind('/') + 1)};
+  }
+  void Add(const Summary& other) {
+    usage += other.usage;
+    key_bytes_max = std::max(key_bytes_max, other.key_bytes_max);
+    directory_bytes_max = std::max(directory_bytes_max, other.directory_bytes_max);
+  }
+  // Whether it is true of keys whose exact summary is `exact`.
+  bool Describes(const Summary& exact) const {
+    return usage == exact.usage && key_bytes_max >= exact.key_bytes_max &&
+           directory_bytes_max >= exact.directory_bytes_max;
+  }
+};
+
 struct LeafNode {
   static constexpr uint32_t kCapacity = 64;
 
   uint32_t prefix = 0;  // bytes shared by all keys
   uint16_t count = 0;
-  uint16_t live = 0;
   uint16_t inserted = kCapacity;  // position of the last Insert; kCapacity: unknown
   // The scale of the heads: the four bytes after the prefix, less `head_base`, without the lowest
   // `head_shift` bits.
   uint16_t head_shift = 0;
   uint32_t head_base = 0;
+  Summary summary;
   uint16_t heads[kCapacity];
   KeySlot slots[kCapacity];
 
@@ -66,7 +89,7 @@ struct LeafNode {
   // The slots that may hold this key, told by heads alone.
   absl::Span<const KeySlot> Guess(std::string_view key) const;
 
-  // Requires: room, and `position` is the place of the key.
+  // Requires: room, and `position` is the place of the key. These two leave `summary` to the caller.
   void Insert(uint32_t position, KeySlot slot);
   void Remove(uint32_t position);
   // Moves the slots from `from` on to the end of `to`, which comes right after or before it.
@@ -82,6 +105,9 @@ struct LeafNode {
     return scaled < kHeadMax ? static_cast<uint16_t>(scaled) : kHeadMax;
   }
   uint32_t CountLive(uint32_t begin, uint32_t end) const;
+  // These two read records: of all slots, and of at most half of them.
+  Summary Summarize() const;
+  Usage UsageBefore(uint32_t position) const;
 
  private:
   static constexpr uint16_t kHeadMax = 0xffff;
@@ -100,19 +126,20 @@ struct InnerNode {
   uint32_t prefix = 0;  // bytes shared by all separators
   uint64_t heads[kCapacity - 1];
   void* children[kCapacity];
-  uint64_t live[kCapacity];  // live keys below each child
+  Summary below[kCapacity];  // each child
   // Keys below child i < separators[i] <= keys below child i + 1.
   std::string separators[kCapacity - 1];
 
   uint32_t ChildFor(std::string_view key) const;
   // Requires: room. Puts `child` behind `position`, divided by `separator`.
-  void InsertAfter(uint32_t position, std::string separator, void* child, uint64_t child_live);
+  void InsertAfter(uint32_t position, std::string separator, void* child, const Summary& summary);
   // Removes the child and one separator next to it.
   void Remove(uint32_t position);
   // Moves the children from `from` >= 1 on to the empty `to`; returns the separator between.
   std::string Split(uint32_t from, InnerNode* to);
   void Reindex();
-  uint64_t LiveBefore(uint32_t position) const;
+  Summary Summarize() const;
+  Usage UsageBefore(uint32_t position) const;
 };
 
 }  // namespace etcdd::mvcc

@@ -16,6 +16,8 @@ namespace {
 constexpr int kPruneSlicesPerStep = 32;
 // Passing a key without history costs this small part of pruning one with history.
 constexpr uint32_t kPlainKeysPerPruned = 16;
+// To tighten the bounds of a leaf reads all its records.
+constexpr uint32_t kPlainKeysPerTightened = 256;
 
 }  // namespace
 
@@ -62,18 +64,27 @@ bool Compaction::PruneSlice() {
   uint32_t left = state_->options_.compaction_step_keys_max * kPlainKeysPerPruned;
   TreeIndex::Path path;
   bool valid = index.Seek(prune_from_, &path);
+  bool leaf_has_shrunk = false;
   for (; valid && left > 0; valid = index.Next(&path)) {
     const uint32_t cost = path.slot().has_history() ? kPlainKeysPerPruned : 1;
     left -= std::min(left, cost);
-    if (!path.slot().has_history()) {
+    if (path.slot().has_history()) {
+      const size_t garbage_before = garbage_.size();
+      index.Update(&path, [&](KeySlot& slot) {
+        if (slot.Compact(revision_, &garbage_, &keep_any_)) emptied.emplace_back(slot.key());
+      });
+      leaf_has_shrunk = leaf_has_shrunk || garbage_.size() > garbage_before;
+    } else {
       keep_any_ = keep_any_ || path.slot().CountUpTo(revision_) > 0;
-      continue;
     }
-    index.Update(&path, [&](KeySlot& slot) {
-      if (slot.Compact(revision_, &garbage_, &keep_any_)) emptied.emplace_back(slot.key());
-    });
+    if (leaf_has_shrunk && (path.ends_leaf() || left == 0)) {
+      index.Tighten(&path);
+      left -= std::min(left, kPlainKeysPerTightened);
+      leaf_has_shrunk = false;
+    }
   }
   prune_from_ = valid ? std::string(path.slot().key()) : std::string();
+  if (!valid) state_->pruned_compact_ = std::max(state_->pruned_compact_, revision_);
   for (const std::string& key : emptied) {
     ETCDD_CHECK(index.Locate(key, &path));
     state_->stub_bytes_ -= StubHeapBytes(path.slot().record());

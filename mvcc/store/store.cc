@@ -260,11 +260,11 @@ std::unique_ptr<IndexWriter> Store::NewIndexWriter() {
   StoreState& s = *state_;
   ETCDD_CHECK(!batch_open());
   const StoreOptions& options = s.options_;
-  const bool due =
-      s.journal_.complete()
-          ? s.journal_.changes() > std::max(options.index_changes_max, s.journal_.base_keys() / 2)
-          : backend()->SizeBytes() > options.full_scan_bytes_max / 2;
-  if (!due) return nullptr;
+  const uint64_t changes_max = std::max(options.index_changes_max, s.journal_.base_keys() / 2);
+  const bool due = s.journal_.complete()
+                       ? s.journal_.changes() > changes_max || s.journal_.MayAddSizes(s.latest_)
+                       : backend()->SizeBytes() > options.full_scan_bytes_max / 2;
+  if (!due || !knows_sizes()) return nullptr;
   {
     absl::MutexLock lock(&s.mu_);
     // A compaction must not take keys out behind the writer's back. One that has not begun can

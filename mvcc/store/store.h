@@ -22,11 +22,13 @@
 // called on the loop with no lock held. Another thread may write a long batch (HideWrites).
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/types/span.h"
@@ -41,6 +43,7 @@
 #include "mvcc/store/index_writer.h"
 #include "mvcc/store/store_txn.h"
 #include "mvcc/store/value_prefetch.h"
+#include "mvcc/usage.h"
 #include "server/base/bytes.h"
 #include "server/base/reply.h"
 #include "server/base/strand.h"
@@ -48,6 +51,7 @@
 namespace etcdd::mvcc {
 
 class StoreContent;
+class TreeIndex;
 class StoreState;  // index and what belongs to it; internal
 
 struct StoreOptions {
@@ -99,6 +103,11 @@ class Store {
 
   // Hears of all later transactions; null = nobody. Must outlive the store or be replaced.
   void SetObserver(EventObserver* observer);
+
+  // Hears of each live pair that a transaction replaces or deletes, at once: its key, the bytes of
+  // key and value, and the transaction's revision. It must not use the store.
+  using ReplacedListener = std::function<void(std::string_view key, uint64_t bytes, int64_t rev)>;
+  void OnReplaced(ReplacedListener listener);
 
   // Puts other content in place of this one's (a snapshot from the leader was installed). Requires:
   // no batch is open and no Compaction object is alive. Reads in flight go on at their revision, or
@@ -201,6 +210,19 @@ class Store {
   // Whether the key exists, in the newest state, visible or not.
   bool HasKey(std::string_view key) const;
 
+  // These three show the newest state, visible or not. Bytes are too few unless knows_sizes.
+  Usage UsageOf(const KeySpan& span) const;
+  Usage UsageOfKey(std::string_view key) const;
+  // `read` runs under the store's lock, so it must be short (mvcc/index/key_levels.h).
+  void ReadIndex(absl::FunctionRef<void(const TreeIndex&)> read) const;
+  // Whether Usage::history_bytes still counts pairs that a compaction is about to remove.
+  bool has_compacted_history() const;
+
+  // False after a start from an index without sizes, until MeasureStep has said false.
+  bool knows_sizes() const;
+  // Reads a few megabytes of the backend. True: call again. Canceled after EndReads.
+  absl::StatusOr<bool> MeasureStep();
+
   // The backend in use now. Its views hold no batch that readers cannot see yet.
   std::shared_ptr<Backend> backend() const;
   StoreStats stats() const;
@@ -217,5 +239,8 @@ class Store {
 
   const std::unique_ptr<StoreState> state_;
 };
+
+// The index of records that no store is open on. It reads them all, and keeps no value.
+absl::StatusOr<std::unique_ptr<TreeIndex>> IndexOf(const View& view);
 
 }  // namespace etcdd::mvcc

@@ -35,6 +35,7 @@ struct Loaded {
   int64_t sub;
   bool tombstone;
   bool resident;
+  uint32_t value_bytes = 0;
 };
 
 constexpr size_t kFarAhead = 16;
@@ -87,7 +88,7 @@ class ContentLoader {
       for (; end < order.size() && order[end].head == order[at].head && KeyOf(order[end]) == key;
            ++end) {
         const Loaded& loaded = loaded_[order[end].index];
-        revisions.push_back({{loaded.main, loaded.sub}, loaded.tombstone});
+        revisions.push_back({{loaded.main, loaded.sub}, loaded.tombstone, loaded.value_bytes});
       }
       Loaded& last = loaded_[order[end - 1].index];
       stub_bytes_ += StubHeapBytes(last.record.view());
@@ -113,7 +114,9 @@ class ContentLoader {
  private:
   absl::Status Add(std::string_view key, std::string_view value) {
     const auto decoded = DecodeRevision(key);
-    if (!decoded) return absl::DataLossError("mvcc: a record's key is no revision");
+    if (!decoded || !KeyRevision{decoded->revision, decoded->tombstone}.fits_index()) {
+      return absl::DataLossError("mvcc: a record's key is no revision");
+    }
     const Revision revision = decoded->revision;
     main_max_ = std::max(main_max_, revision.main);
     inventory_.Add({revision, decoded->tombstone});
@@ -132,8 +135,10 @@ class ContentLoader {
       loaded.record = EncodeRecord({.key = fields->key, .mod_revision = revision.main});
     } else {
       ETCDD_ASSIGN_OR_RETURN(loaded.record, NormalRecord(value, revision));
+      const SplitRecord split = SplitValue(loaded.record.view());
+      loaded.value_bytes = split.value_bytes;
       if (loaded_bytes_ + HeapBytes(loaded.record.size()) > resident_bytes_max_) {
-        loaded.record = Bytes::Copy(RecordWithoutValue(loaded.record.view()));
+        loaded.record = MakeStub(split);
         loaded.resident = false;
       }
       loaded_bytes_ += HeapBytes(loaded.record.size());
@@ -279,6 +284,14 @@ absl::Status StoreContent::ReadKeyBucket(const View& view, uint64_t resident_byt
   return absl::OkStatus();
 }
 
+absl::StatusOr<std::unique_ptr<TreeIndex>> IndexOf(const View& view) {
+  ContentLoader loader(/*resident_bytes_max=*/0);
+  ETCDD_RETURN_IF_ERROR(loader.Scan(view));
+  auto index = std::make_unique<TreeIndex>();
+  index->BuildSorted(loader.Build([](int64_t /*lease*/, const Bytes& /*record*/) {}));
+  return index;
+}
+
 void StoreState::Load(StoreContent* content) {
   const int64_t compact = std::max(content->finished_compact, content->scheduled_compact);
   PendingCompaction pending;
@@ -306,6 +319,10 @@ void StoreState::Load(StoreContent* content) {
     pending_compaction_ = pending;
     finished_compact_ = content->finished_compact;
     begun_compact_ = content->scheduled_compact;
+    pruned_compact_ = content->finished_compact;
+    measured_below_ = {};
+    loaded_revision_ = content->revision;
+    knows_sizes_.store(content->indexed.head.has_sizes, std::memory_order_release);
     orphans_ = std::move(content->orphans);
     compaction_hashes_.clear();
     held_.clear();

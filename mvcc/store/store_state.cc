@@ -187,7 +187,7 @@ void StoreState::EvictSlice(uint64_t* keys_left, std::vector<Bytes>* freed) {
       if (changed.TestAndClearTouched()) return;
       const SplitRecord split = SplitValue(changed.record());
       if (split.size() + kEvictedBytesMin > changed.record().size()) return;
-      Bytes old = changed.ReplaceRecord(Bytes::Copy(RecordWithoutValue(changed.record())), false);
+      Bytes old = changed.ReplaceRecord(MakeStub(split), false);
       resident_bytes_ -= HeapBytes(old.size());
       ++evicted_;
       passed_in_vain_ = 0;

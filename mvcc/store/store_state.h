@@ -158,6 +158,11 @@ class StoreState {
   int64_t finished_compact_ ABSL_GUARDED_BY(mu_) = -1;
   // The highest revision up to which a compaction may have removed something.
   int64_t begun_compact_ ABSL_GUARDED_BY(mu_) = -1;
+  // The highest revision up to which a compaction has pruned the whole index.
+  int64_t pruned_compact_ ABSL_GUARDED_BY(mu_) = -1;
+  // Without knows_sizes_, the index may lack the sizes of values between these two.
+  Revision measured_below_ ABSL_GUARDED_BY(mu_);
+  int64_t loaded_revision_ ABSL_GUARDED_BY(mu_) = 1;
   std::multiset<int64_t> held_ ABSL_GUARDED_BY(mu_);  // HistoryHold
   uint64_t loads_ ABSL_GUARDED_BY(mu_) = 0;           // how often the content was replaced
   bool index_is_written_ ABSL_GUARDED_BY(mu_) = false;  // an IndexWriter is alive
@@ -166,11 +171,13 @@ class StoreState {
   std::atomic<int64_t> visible_copy_{1};
   std::atomic<int64_t> visible_compact_copy_{-1};
 
+  std::atomic<bool> knows_sizes_{true};  // changes under mu_
   std::atomic<bool> reads_ended_{false};
   std::atomic<uint64_t> resident_bytes_max_;
 
   // Confined to the loop.
   EventObserver* observer_ = nullptr;
+  Store::ReplacedListener on_replaced_;  // may be null
   bool make_events_ = false;  // in the open batch
   Batch* batch_ = nullptr;
   bool writes_hidden_ = false;  // of the open batch, by backend_

@@ -175,6 +175,10 @@ void WriteTxn::Record(const IndexChange& change, int64_t lease, int64_t old_leas
   state_->inventory_.Add(change.revision);
   revision_ = base_revision_ + 1;
   ++changes_;
+  if (change.had_pair && state_->on_replaced_ != nullptr) {
+    state_->on_replaced_(key, key.size() + SplitValue(change.old_record.view()).value_bytes,
+                         revision_);
+  }
   if (state_->make_events_) AddEvent(change);
 }
 

@@ -25,6 +25,10 @@ void PostAfter(base::Strand* strand, absl::Duration pause, base::Task task) {
 }  // namespace
 
 void IndexRunner::Start() {
+  if (!parts_.store->knows_sizes()) {
+    ETCDD_LOG(kInfo, "measuring the values, whose sizes the stored index lacks");
+    Measure(absl::ZeroDuration());
+  }
   prefetch_ = parts_.store->NewValuePrefetch();
   if (prefetch_ != nullptr) Prefetch(absl::ZeroDuration());
   Check();
@@ -103,6 +107,21 @@ void IndexRunner::Finish() {
   writer_.reset();
   parts_.on_written();
   Check();
+}
+
+void IndexRunner::Measure(absl::Duration pause) {
+  auto step = [this, alive = lifetime_.token(), parts = parts_] {
+    const absl::Duration begin = parts.clock->Monotonic();
+    const absl::StatusOr<bool> more = parts.store->MeasureStep();
+    const absl::Duration took = parts.clock->Monotonic() - begin;
+    parts.strand->Post([this, alive, more, took] {
+      if (!alive) return;
+      if (!more.ok()) return parts_.on_fatal(more.status());
+      if (*more) return Measure(PauseAfter(took));
+      ETCDD_LOG(kInfo, "measured the values");
+    });
+  };
+  PostAfter(parts_.background, pause, std::move(step));
 }
 
 void IndexRunner::Prefetch(absl::Duration pause) {

@@ -1,9 +1,9 @@
 #pragma once
 
 // What a store needs for its next start and after one, besides requests: the index is written when
-// it is due (mvcc/store/index_writer.h), and values come back into memory
-// (mvcc/store/value_prefetch.h). Both in steps on the background strand, with pauses, so that
-// requests do not notice.
+// it is due (mvcc/store/index_writer.h), values are measured if the index lacks their sizes, and
+// they come back into memory (mvcc/store/value_prefetch.h). All in steps on the background strand,
+// with pauses, so that requests do not notice.
 //
 // Confined to the loop.
 
@@ -54,6 +54,7 @@ class IndexRunner {
   void RunStep(absl::Duration pause);
   void OnStep(std::unique_ptr<mvcc::Batch> batch, bool more, absl::Duration took);
   void Finish();
+  void Measure(absl::Duration pause);
   void Prefetch(absl::Duration pause);
 
   const Parts parts_;

@@ -4,7 +4,7 @@ set(gen ${CMAKE_BINARY_DIR}/gen)
 file(MAKE_DIRECTORY ${gen})
 
 set(messages auth health kv lease membership raft raft_internal reflection reflection_v1alpha rpc
-    snap v3election v3lock version wal wal_metadata)
+    snap usage v3election v3lock version wal wal_metadata)
 set(proto_files)
 foreach(name ${messages})
   list(APPEND proto_files ${CMAKE_CURRENT_SOURCE_DIR}/${name}.proto)
@@ -46,3 +46,14 @@ add_library(etcdd_stubs STATIC ${gen}/proto/rpc.grpc.pb.cc)
 # By name: gRPC's own package for CMake adds definitions that void our precompiled headers.
 target_link_libraries(etcdd_stubs PUBLIC etcdd_proto grpc++ grpc gpr absl::synchronization)
 target_compile_options(etcdd_stubs PRIVATE -w -O1 -g0)
+
+add_custom_command(
+  OUTPUT ${gen}/proto/usage.grpc.pb.cc ${gen}/proto/usage.grpc.pb.h
+  COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --grpc_out=${gen}
+          --plugin=protoc-gen-grpc=${GRPC_CPP_PLUGIN} proto/usage.proto
+  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+  DEPENDS ${proto_files}
+  VERBATIM)
+add_library(etcdd_usage_stubs STATIC ${gen}/proto/usage.grpc.pb.cc)
+target_link_libraries(etcdd_usage_stubs PUBLIC etcdd_stubs)
+target_compile_options(etcdd_usage_stubs PRIVATE -w -g0)

@@ -2,6 +2,7 @@
 
 #include "proto/parse.h"
 #include "proto/rpc.pb.h"
+#include "proto/usage.pb.h"
 #include "server/rpc/methods.h"
 
 namespace etcdd::proxy {
@@ -104,6 +105,54 @@ void LeaveLease(const KeySpace& space, etcdserverpb::LeaseTimeToLiveResponse* le
   lease->mutable_keys()->Swap(&inside);
 }
 
+// An empty prefix is the whole namespace.
+template <typename Request>
+void EnterPrefix(const KeySpace& space, Request* request) {
+  std::string no_end;
+  space.Enter(request->mutable_prefix(), &no_end);
+}
+void EnterLevel(const KeySpace& space, v1::UsageListRequest* list) {
+  EnterPrefix(space, list);
+  std::string no_end;
+  if (list->has_after()) space.Enter(list->mutable_after()->mutable_name(), &no_end);
+}
+void LeaveLevel(const KeySpace& space, v1::UsageListResponse* level) {
+  space.Leave(level->mutable_total()->mutable_name());
+  for (v1::UsageEntry& entry : *level->mutable_entries()) space.Leave(entry.mutable_name());
+}
+void EnterSearch(const KeySpace& space, v1::UsageSearchRequest* search) {
+  EnterPrefix(space, search);
+  EnterKey(space, search->mutable_from());
+}
+void LeaveSearch(const KeySpace& space, v1::UsageSearchResponse* found) {
+  space.Leave(found->mutable_next());
+  for (v1::UsageEntry& key : *found->mutable_keys()) space.Leave(key.mutable_name());
+}
+void LeaveQuotas(const KeySpace& space, v1::QuotaListResponse* list) {
+  RepeatedPtrField<v1::QuotaStatus> inside;
+  for (v1::QuotaStatus& quota : *list->mutable_quotas()) {
+    if (space.Leave(quota.mutable_prefix())) inside.Add(std::move(quota));
+  }
+  list->mutable_quotas()->Swap(&inside);
+}
+
+Changes UsageChangesOf(std::string_view method) {
+  if (method == "/etcdd.v1.Usage/List") {
+    return {Apply<v1::UsageListRequest, EnterLevel>, Apply<v1::UsageListResponse, LeaveLevel>};
+  }
+  if (method == "/etcdd.v1.Usage/Search") {
+    return {Apply<v1::UsageSearchRequest, EnterSearch>,
+            Apply<v1::UsageSearchResponse, LeaveSearch>};
+  }
+  if (method == "/etcdd.v1.Quota/Set") {
+    return {Apply<v1::QuotaSetRequest, EnterPrefix<v1::QuotaSetRequest>>, nullptr};
+  }
+  if (method == "/etcdd.v1.Quota/Remove") {
+    return {Apply<v1::QuotaRemoveRequest, EnterPrefix<v1::QuotaRemoveRequest>>, nullptr};
+  }
+  return {nullptr, Apply<v1::QuotaListResponse, LeaveQuotas>};
+}
+
 Changes ChangesOf(std::string_view method) {
   switch (rpc::MethodAt(method).keys) {
     case rpc::Keys::kRange:
@@ -123,6 +172,8 @@ Changes ChangesOf(std::string_view method) {
               Apply<etcdserverpb::TxnResponse, LeaveAll>};
     case rpc::Keys::kLeaseTimeToLive:
       return {nullptr, Apply<etcdserverpb::LeaseTimeToLiveResponse, LeaveLease>};
+    case rpc::Keys::kUsage:
+      return UsageChangesOf(method);
     case rpc::Keys::kNone:
       break;
   }

@@ -13,5 +13,6 @@ etcdd_binary(NAME etcddutl
              SOURCES command_line.cc completion.cc connection.cc foreign_commands.cc main.cc
                migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc
                rescue_commands.cc
+               usage/du.cc usage/levels.cc usage/quota.cc usage/rows.cc
              DEPENDS etcdd_utl etcdd_config etcdd_healing etcdd_membership etcdd_net etcdd_transport
-               etcdd_client etcdd_discovery CLI11::CLI11)
+               etcdd_client etcdd_discovery etcdd_mvcc etcdd_usage_stubs CLI11::CLI11)

@@ -17,6 +17,7 @@
 #include "cmd/etcddutl/foreign_commands.h"
 #include "cmd/etcddutl/migrate/migrate_cluster.h"
 #include "cmd/etcddutl/rescue_commands.h"
+#include "cmd/etcddutl/usage/commands.h"
 #include "server/base/log.h"
 #include "server/base/log/journal.h"
 #include "server/config/version.h"
@@ -190,6 +191,8 @@ int Main(int argc, char** argv) {
   AddSnapshotCommands(app, flags, run);
   AddOtherCommands(app, flags, run);
   AddRescueCommands(app, flags.form, run);
+  AddDuCommand(app, run);
+  AddQuotaCommands(app, run);
   AddMigrateCluster(app, run);
   AddCompletionCommands(app, run);
   std::vector<std::string> words(argv + 1, argv + argc);

@@ -184,3 +184,25 @@ groups:
           description: >-
             NOSPACE: the quota is reached. CORRUPT: this member holds other data than the rest;
             replace it. Then `etcdctl alarm disarm`.
+
+      # These two are for etcdd's quotas of prefixes.
+      - alert: etcdPrefixQuotaNearLimit
+        expr: |
+          max by (job, prefix, resource, mode) (
+            etcdd_quota_used{job=~".*etcd.*"} / etcdd_quota_limit{job=~".*etcd.*"}) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.job }}: {{ $labels.prefix }} uses {{ $value | humanizePercentage }} of its
+            quota of {{ $labels.resource }}.
+          description: >-
+            `etcddutl du` shows what fills it. Delete keys there, compact, or raise the quota.
+
+      - alert: etcdPrefixQuotaRefusesWrites
+        expr: |
+          sum by (job, prefix) (increase(etcdd_quota_refusals_total{job=~".*etcd.*"}[5m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.job }}: the quota of {{ $labels.prefix }} refuses writes.

@@ -29,6 +29,9 @@ tests:
       - {series: 'etcdd_disk_slow_total{job="etcd", instance="a", part="wal"}', values: '0x100 1x200'}
       - {series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd", instance="a"}', values: '1000+1x300'}
       - {series: 'etcd_server_quota_backend_bytes{job="etcd", instance="a"}', values: '2000x300'}
+      - {series: 'etcdd_quota_used{job="etcd", instance="a", prefix="/a/", resource="keys", mode="refuse"}', values: '90x300'}
+      - {series: 'etcdd_quota_limit{job="etcd", instance="a", prefix="/a/", resource="keys", mode="refuse"}', values: '100x300'}
+      - {series: 'etcdd_quota_refusals_total{job="etcd", instance="a", prefix="/a/"}', values: '0x100 7x200'}
       # etcd shows a quota that is off as a negative one.
       - {series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd", instance="b"}', values: '1000+100x300'}
       - {series: 'etcd_server_quota_backend_bytes{job="etcd", instance="b"}', values: '-1x300'}
@@ -127,3 +130,20 @@ tests:
           - {labels: '{alertname="etcdExcessiveDatabaseGrowth", severity="warning"}', value: 1}
           - {labels: '{alertname="etcdDatabaseQuotaLowSpace", severity="critical"}', value: 1}
           - {labels: '{alertname="etcdAlarmRaised", severity="critical"}', value: 1}
+
+  - name: a prefix comes near its quota and is refused
+    interval: 1m
+    input_series:
+      - {series: 'etcdd_quota_used{job="etcd", instance="a", prefix="/a/", resource="keys", mode="refuse"}', values: '80+1x20 100x10'}
+      - {series: 'etcdd_quota_limit{job="etcd", instance="a", prefix="/a/", resource="keys", mode="refuse"}', values: '100x30'}
+      - {series: 'etcdd_quota_refusals_total{job="etcd", instance="a", prefix="/a/"}', values: '0x20 1+1x10'}
+    promql_expr_test:
+      - expr: count by (alertname, prefix) (ALERTS{alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - {labels: '{alertname="etcdPrefixQuotaNearLimit", prefix="/a/"}', value: 1}
+      - expr: count by (alertname, prefix) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="etcdPrefixQuotaNearLimit", prefix="/a/"}', value: 1}
+          - {labels: '{alertname="etcdPrefixQuotaRefusesWrites", prefix="/a/"}', value: 1}

@@ -9,6 +9,7 @@
 #include "proto/rpc.pb.h"
 #include "server/apply/access.h"
 #include "server/apply/auth_requests.h"
+#include "server/apply/net_change.h"
 #include "server/apply/request_reader.h"
 #include "server/apply/txn.h"
 #include "server/base/api_error.h"
@@ -81,8 +82,8 @@ void LogRaised(const Alarm& alarm, const Quota& quota) {
 
 }  // namespace
 
-ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
-                           mvcc::Batch& batch) {
+ApplyResult Applier::ApplyRequest(const InternalRequest& request, LogPosition position,
+                                  mvcc::Batch& batch) {
   const uint64_t raft_term = position.term;
   if (base::IsPlanted(base::Fault::kDeepTxnSkipped) && request.kind == RequestKind::kTxn &&
       !etcdserverpb::TxnRequest().ParseFromString(std::string(request.body))) {
@@ -120,6 +121,11 @@ ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
       return ApplyClusterVersion(request.body, *read, batch);
     case RequestKind::kDowngradeInfoSet:
       return ApplyDowngrade(*read, batch);
+    case RequestKind::kQuotaChange: {
+      ApplyResult applied{ChangeQuota(request, *read, batch), {}};
+      if (applied.status.ok()) AppendReplyHeader(raft_term, &applied.reply);
+      return applied;
+    }
     case RequestKind::kV2:
       return ApplyV2(read->v2, batch);
     case RequestKind::kRange:
@@ -163,6 +169,7 @@ ApplyResult Applier::ApplyPut(const InternalRequest& request, const PutView& put
   if (parts_.alarms->Active(kAlarmCorrupt)) return Refuse(ApiError(ErrorId::kCorrupt));
   if (parts_.alarms->Active(kAlarmNoSpace)) return Refuse(ApiError(ErrorId::kNoSpace));
   absl::Status may = MaySender(request, [&](const Access& access) { return access.Put(put); });
+  if (may.ok() && HasQuota(put.key)) may = JudgeByQuotas(NetChange(*parts_.store, put), position);
   if (!may.ok()) return Refuse(std::move(may));
   if (put.ignore_value) {
     if (auto ended = FetchValues({put.key}, position.work)) return *std::move(ended);
@@ -257,6 +264,10 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   std::optional<absl::StatusOr<TxnPath>> path = FindPath(request, position.work);
   if (!path) return Long();
   if (!path->ok()) return Refuse(path->status());
+  if (PutsAny(request, [this](std::string_view key) { return HasQuota(key); })) {
+    absl::Status within = JudgeByQuotas(NetChange(*parts_.store, request, **path), position);
+    if (!within.ok()) return Refuse(std::move(within));
+  }
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
   if (position.work == nullptr && IsLongChange(KeysChanged(request, **path, txn))) {
     txn.End();

@@ -41,6 +41,8 @@ struct ServerMetrics;
 
 namespace etcdd::apply {
 
+class NetChange;
+class PrefixQuotas;
 struct ParsedRequest;
 
 struct ApplyResult {
@@ -80,6 +82,8 @@ struct ApplierParts {
   // Members of an older etcd may apply the same log: what they decide otherwise is decided as they
   // do (membership/etcd_release.h, etcd_log.h).
   std::optional<membership::Release> joined_release = std::nullopt;
+  // Null: every entry fails once the feature level allows quotas.
+  PrefixQuotas* prefix_quotas = nullptr;
 };
 
 // Of an entry in the raft log.
@@ -103,6 +107,8 @@ class Applier {
   ApplyResult Apply(const InternalRequest& request, LogPosition position, mvcc::Batch& batch);
 
  private:
+  ApplyResult ApplyRequest(const InternalRequest& request, LogPosition position,
+                           mvcc::Batch& batch);
   ApplyResult ApplyPut(const InternalRequest& request, const PutView& put, LogPosition position);
   ApplyResult ApplyDeleteRange(const InternalRequest& internal, const DeleteRangeView& request,
                                LogPosition position);
@@ -132,6 +138,13 @@ class Applier {
   ApplyResult ApplyDowngrade(const ParsedRequest& read, mvcc::Batch& batch);
   ApplyResult ApplyAuth(const InternalRequest& request, const ParsedRequest& read,
                         LogPosition position, mvcc::Batch& batch);
+
+  absl::Status ChangeQuota(const InternalRequest& request, const ParsedRequest& read,
+                           mvcc::Batch& batch);
+  // Has the worker measure the values whose sizes the store lacks. A result ends this attempt.
+  std::optional<ApplyResult> AwaitSizes(base::PausableWork* work) const;
+  bool HasQuota(std::string_view key) const;
+  absl::Status JudgeByQuotas(const NetChange& change, const LogPosition& position) const;
 
   // Whether `check(access)` lets the sender of `request` do it (AUTH-036).
   template <typename Check>

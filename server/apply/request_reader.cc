@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "proto/parse.h"
 #include "proto/raft_internal.pb.h"
+#include "proto/usage.pb.h"
 #include "server/membership/member.h"
 
 namespace etcdd::apply {
@@ -35,6 +36,8 @@ const Kind* Find(RequestKind kind) {
       all->try_emplace(static_cast<RequestKind>(field->number()), field->name(),
                        entry.GetReflection()->GetMessage(entry, field));
     }
+    all->try_emplace(RequestKind::kQuotaChange, "quota_change",
+                     v1::QuotaChange::default_instance());
     return all;
   }();
   const auto found = kinds->find(kind);

@@ -79,6 +79,8 @@ enum class RequestKind : uint32_t {
   kClusterVersionSet = 1300,
   kClusterMemberAttrSet = 1301,
   kDowngradeInfoSet = 1302,
+  // etcdd's own, far from etcd's numbers and in none of its messages (usage.proto).
+  kQuotaChange = 100000,
 };
 
 // Who asked, and the id by which the answer finds him. Views of the caller's bytes.

@@ -361,6 +361,17 @@ absl::Status AuthStore::CheckPermission(const AuthInfo& who, Access access,
   return ranges.Covers(range) ? absl::OkStatus() : ApiError(ErrorId::kPermissionDenied);
 }
 
+absl::StatusOr<std::vector<mvcc::KeySpan>> AuthStore::ReadableParts(const AuthInfo& who,
+                                                                    const mvcc::KeySpan& span) {
+  const absl::Status all = CheckPermission(who, Access::kRead, {{}, kToTheEnd});
+  if (all.ok()) return std::vector{span};
+  const authpb::User* user = FindUser(who.username);
+  if (!absl::IsPermissionDenied(all) || user == nullptr) return all;
+  std::vector<mvcc::KeySpan> parts = PermissionsOf(who.username, *user).reads.PartsOf(span);
+  if (parts.empty()) return all;
+  return parts;
+}
+
 absl::Status AuthStore::CheckAdmin(const AuthInfo& who) const {
   if (!enabled_) return absl::OkStatus();
   if (who.username.empty()) return ApiError(ErrorId::kUserEmpty);

@@ -125,6 +125,9 @@ class AuthStore {
   // The one routine for keys and ranges, before and at apply. Errors: kUserEmpty (nobody asks),
   // kAuthOldRevision (asker's revision is behind), kPermissionDenied.
   absl::Status CheckPermission(const AuthInfo& who, Access access, const KeyRange& range);
+  // The parts of `span` that `who` may read, ascending. The same errors; denied: there is none.
+  absl::StatusOr<std::vector<mvcc::KeySpan>> ReadableParts(const AuthInfo& who,
+                                                           const mvcc::KeySpan& span);
   // Errors: kUserEmpty, kUserNotFound, kPermissionDenied.
   absl::Status CheckAdmin(const AuthInfo& who) const;
   // Any user. Error: kUserEmpty.

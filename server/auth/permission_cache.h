@@ -15,6 +15,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/string_view.h"
 #include "mvcc/read_options.h"
+#include "mvcc/usage.h"
 
 namespace authpb {
 class Permission;
@@ -41,6 +42,8 @@ class RangeSet {
   // counts as its first key, so that nobody learns of ranges that are not his.
   // Requires: Merge was called after the last Add.
   bool Covers(const KeyRange& range) const;
+  // The parts of `span` that are inside, ascending. Requires the same.
+  std::vector<mvcc::KeySpan> PartsOf(const mvcc::KeySpan& span) const;
   size_t size() const { return ranges_.size(); }
 
  private:

@@ -35,6 +35,7 @@ struct Metrics::Family {
   std::string help;
   // unique_ptr: handles must stay where they are.
   std::map<Labels, std::unique_ptr<Metric>> metrics;
+  ReadSamples read = nullptr;  // in place of them
 };
 
 Histogram::Histogram(std::vector<double> bounds)
@@ -93,6 +94,22 @@ void Metrics::AddCounterFunction(std::string_view name, std::string_view help,
   FindOrAdd(Type::kCounter, name, help, labels).read = std::move(read);
 }
 
+void Metrics::AddGaugeFamily(std::string_view name, std::string_view help, ReadSamples read) {
+  AddFamily(Type::kGauge, name, help, std::move(read));
+}
+
+void Metrics::AddCounterFamily(std::string_view name, std::string_view help, ReadSamples read) {
+  AddFamily(Type::kCounter, name, help, std::move(read));
+}
+
+void Metrics::AddFamily(Type type, std::string_view name, std::string_view help, ReadSamples read) {
+  ETCDD_CHECK(IsName(name, /*label=*/false) && !help.empty());
+  absl::MutexLock lock(&mutex_);
+  auto& family = families_[std::string(name)];
+  ETCDD_CHECK_MSG(family == nullptr || family->metrics.empty(), name);
+  family = std::make_unique<Family>(Family{type, std::string(help), {}, std::move(read)});
+}
+
 Metrics::Metric& Metrics::FindOrAdd(Type type, std::string_view name, std::string_view help,
                                     Labels labels) {
   std::sort(labels.begin(), labels.end());
@@ -124,6 +141,7 @@ std::string Metrics::TextPage() const {
     size_t metric;
   };
   std::vector<Question> questions;
+  std::vector<std::pair<size_t, ReadSamples>> family_questions;
   {
     absl::MutexLock lock(&mutex_);
     for (const auto& [name, family] : families_) {
@@ -133,6 +151,7 @@ std::string Metrics::TextPage() const {
       out.type = family->type == Type::kCounter ? prometheus::MetricType::Counter
                  : family->type == Type::kGauge ? prometheus::MetricType::Gauge
                                                 : prometheus::MetricType::Histogram;
+      if (family->read != nullptr) family_questions.emplace_back(page.size() - 1, family->read);
       for (const auto& [labels, metric] : family->metrics) {
         if (metric->read != nullptr) {
           questions.push_back({metric->read, page.size() - 1, out.metric.size()});
@@ -159,6 +178,14 @@ std::string Metrics::TextPage() const {
     prometheus::ClientMetric& line = page[question.family].metric[question.metric];
     line.counter.value = value;
     line.gauge.value = value;
+  }
+  for (const auto& [family, read] : family_questions) {
+    for (const Sample& sample : read()) {
+      prometheus::ClientMetric& line = page[family].metric.emplace_back();
+      for (const auto& [label, value] : sample.labels) line.label.push_back({label, value});
+      line.counter.value = sample.value;
+      line.gauge.value = sample.value;
+    }
   }
   return prometheus::TextSerializer().Serialize(page);
 }

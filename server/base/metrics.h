@@ -100,6 +100,15 @@ class Metrics {
   void AddCounterFunction(std::string_view name, std::string_view help, const Labels& labels,
                           std::function<double()> read);
 
+  // The same for a family whose lines come and go. Labels are sorted by name.
+  struct Sample {
+    Labels labels;
+    double value = 0;
+  };
+  using ReadSamples = std::function<std::vector<Sample>()>;
+  void AddGaugeFamily(std::string_view name, std::string_view help, ReadSamples read);
+  void AddCounterFamily(std::string_view name, std::string_view help, ReadSamples read);
+
   // All families by name, metrics of a family by labels, in Prometheus's text format 0.0.4.
   std::string TextPage() const;
 
@@ -108,6 +117,7 @@ class Metrics {
   struct Metric;
   struct Family;
 
+  void AddFamily(Type type, std::string_view name, std::string_view help, ReadSamples read);
   Metric& FindOrAdd(Type type, std::string_view name, std::string_view help, Labels labels)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "server/apply/prefix_quotas.h"
 #include "server/apply/txn.h"
 #include "server/base/check.h"
 
@@ -36,7 +37,7 @@ void Read(EtcdServer* server, std::shared_ptr<const etcdserverpb::RangeRequest> 
 }  // namespace
 
 absl::Status AsUnknown(const absl::Status& status) {
-  return status.ok() ? status : absl::UnknownError(status.message());
+  return status.ok() || apply::IsOverQuota(status) ? status : absl::UnknownError(status.message());
 }
 
 void EnsureLease(EtcdServer* server, int64_t lease, LeaseDone done) {

@@ -27,7 +27,7 @@ inline constexpr int64_t kOwnLeaseTtlSeconds = 60;
 // A request that found no quorum is tried again after this time, where it is tried again.
 inline constexpr absl::Duration kRetryInterval = absl::Milliseconds(100);
 
-// The same text under the code Unknown; OK stays OK.
+// The same text under the code Unknown; OK and a quota's refusal stay as they are.
 absl::Status AsUnknown(const absl::Status& status);
 
 // `lease`, or when it is 0 a new one of kOwnLeaseTtlSeconds that nobody renews.

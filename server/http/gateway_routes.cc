@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_replace.h"
 #include "proto/rpc.pb.h"
+#include "proto/usage.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 #include "server/base/abseil.h"
@@ -21,6 +22,7 @@ namespace {
 std::vector<GatewayRoute> MakeRoutes() {
   // The descriptors of these files are linked in through their messages.
   etcdserverpb::PutRequest::descriptor();
+  v1::UsageEntry::descriptor();
   v3lockpb::LockRequest::descriptor();
   v3electionpb::CampaignRequest::descriptor();
   auto* factory = google::protobuf::MessageFactory::generated_factory();

@@ -13,6 +13,7 @@ etcdd_library(
     etcd_server_requests.cc
     gated_read.cc
     index_guard.cc
+    key_usage.cc
     late_replies.cc
     lease_exchange.cc
     lease_expiry.cc
@@ -25,6 +26,7 @@ etcdd_library(
     maintenance.cc
     members.cc
     no_space_alarm.cc
+    quota_changes.cc
     read_gate.cc
     reads.cc
     replacement.cc
@@ -33,6 +35,7 @@ etcdd_library(
     versions.cc
     write_costs.cc
     writes.cc
+    writes_quotas.cc
   HEADERS
     applied_stream.h
     apply_loop.h
@@ -44,6 +47,7 @@ etcdd_library(
     etcd_server_options.h
     gated_read.h
     index_guard.h
+    key_usage.h
     late_replies.h
     lease_exchange.h
     lease_expiry.h
@@ -60,6 +64,7 @@ etcdd_library(
     members.h
     network.h
     no_space_alarm.h
+    quota_changes.h
     raft_log.h
     read_gate.h
     reads.h

@@ -9,7 +9,9 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
+#include "server/member/key_usage.h"
 #include "server/member/no_space_alarm.h"
+#include "server/member/quota_changes.h"
 #include "server/member/raft_log.h"
 #include "server/start/damage.h"
 #include "server/upkeep/defragmenter.h"
@@ -183,7 +185,7 @@ void EtcdServer::MakeApplyLoop(uint64_t index, uint64_t log_term) {
                        members_.get(), versions_.get(), this},
       apply::ApplierParts{&store(), &state_->lessor(), &state_->alarms(), &state_->cluster(),
                           quota_.get(), metrics_, identity_, &auth(), keys_max, changes_max,
-                          options_.joined_release},
+                          options_.joined_release, &state_->prefix_quotas()},
       index, log_term);
 }
 
@@ -202,10 +204,19 @@ void EtcdServer::MakeRequestPath() {
   backups_ = std::make_unique<BackupQueue>(parts_.strand, read_gate_.get());
   writes_ = std::make_unique<Writes>(
       Writes::Parts{&store(), &auth(), &state_->lessor(), &index_guard_, &memory_, reads_.get(),
-                    versions_.get(), this, parts_.process_bytes, parts_.strand, parts_.reader},
+                    versions_.get(), this, parts_.process_bytes, parts_.strand, parts_.reader,
+                    &prefix_quotas()},
       Writes::Options{options_.changes_at_once_max, options_.request_bytes_max});
   maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
       parts_.strand, parts_.hasher, parts_.clock, metrics_, &store(), &state_->backend(), this});
+  key_usage_ = std::make_unique<KeyUsage>(
+      KeyUsage::Parts{parts_.strand, &store(), [this](KeyUsage::Ready ready) {
+                        reader_->WhenApplied(applied_index() + 1, request_timeout_,
+                                             std::move(ready));
+                      }});
+  quota_changes_ = std::make_unique<QuotaChanges>(
+      QuotaChanges::Parts{parts_.clock, &prefix_quotas(), &store(), &cluster(), versions_.get(),
+                          this, &metrics_->registry});
   late_replies_ = std::make_unique<LateReplies>(LateReplies::Parts{
       parts_.strand, parts_.txn_reader, read_gate_.get(), metrics_,
       [this] { compactions_->Kick(); }, [this](const absl::Status& status) { Fail(status); }});
@@ -305,6 +316,7 @@ void EtcdServer::EndService(const absl::Status& status) {
   versions_->Stop();
   compactions_->Stop();
   defragmenter_->Stop(status);
+  key_usage_->Stop(status);
   reader_->Stop(status);
   read_gate_->Stop(status);
   users_->Stop(status);
@@ -450,6 +462,7 @@ void EtcdServer::Housekeeping() {
     defragmenter_->OnTick();
     WatchIndex();
     no_space_->OnTick();
+    quota_changes_->OnTick();
     for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
       metrics_->proposals_failed.Add();
       expired.done(leadership_->TimeoutStatus(expired.started), {});

@@ -77,7 +77,9 @@
 namespace etcdd::server {
 
 class Defragmenter;
+class KeyUsage;
 class NoSpaceAlarm;
+class QuotaChanges;
 
 class EtcdServer final : public MemberCore,
                          private consensus::Application,
@@ -105,6 +107,8 @@ class EtcdServer final : public MemberCore,
   Writes& writes() const { return *writes_; }
   Maintenance& maintenance() const { return *maintenance_; }
   Defragmenter& defragmenter() const { return *defragmenter_; }
+  KeyUsage& key_usage() const { return *key_usage_; }
+  QuotaChanges& quota_changes() const { return *quota_changes_; }
   Leases& leases() const { return *leases_; }
   Users& users() const { return *users_; }
   Members& members() const { return *members_; }
@@ -158,6 +162,7 @@ class EtcdServer final : public MemberCore,
   const lease::Lessor& lessor() const { return state_->lessor(); }
   const membership::Cluster& cluster() const { return state_->cluster(); }
   const apply::AlarmStore& alarms() const { return state_->alarms(); }
+  const apply::PrefixQuotas& prefix_quotas() const { return state_->prefix_quotas(); }
   mvcc::Store& store() const { return state_->store(); }
   mvcc::WatchHub& watch_hub() { return *watch_hub_; }
   const EtcdServerOptions& options() const { return options_; }
@@ -313,6 +318,8 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<BackupQueue> backups_;
   std::unique_ptr<Writes> writes_;
   std::unique_ptr<Maintenance> maintenance_;
+  std::unique_ptr<KeyUsage> key_usage_;
+  std::unique_ptr<QuotaChanges> quota_changes_;
   std::unique_ptr<LateReplies> late_replies_;
   std::unique_ptr<SnapshotPolicy> snapshots_;
   std::unique_ptr<CompactionRunner> compactions_;

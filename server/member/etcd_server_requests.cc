@@ -47,6 +47,7 @@ int TimedKind(RequestKind kind) {
     case RequestKind::kClusterMemberAttrSet:
       return timed(TimedRequest::kClusterMemberAttrSet);
     case RequestKind::kDowngradeInfoSet:
+    case RequestKind::kQuotaChange:
       return kNotTimed;
     case RequestKind::kV2:
     case RequestKind::kRange:

@@ -33,6 +33,8 @@ std::vector<ReplicatedState::Part> ReplicatedState::Parts() {
       {{Bucket::kAuth, Bucket::kAuthRoles, Bucket::kAuthUsers}, &ReplicatedState::RestoreAuth},
       // Behind the leases, to which it attaches its keys.
       {{Bucket::kKey, Bucket::kMeta}, &ReplicatedState::RestoreStore},
+      // Behind the keys, which they count. Their records share Bucket::kEtcdd with the level.
+      {{}, &ReplicatedState::RestoreQuotas},
   };
 }
 
@@ -102,6 +104,10 @@ absl::Status ReplicatedState::RestoreStore(const Source& source, const mvcc::Vie
   }
   backend_ = store_->backend();
   return CheckAppliedRevision(view, source.index, *store_);
+}
+
+absl::Status ReplicatedState::RestoreQuotas(const Source& /*source*/, const mvcc::View& view) {
+  return prefix_quotas_.Restore(view, store_.get());
 }
 
 void ReplicatedState::ShowAlarms(bool active) {

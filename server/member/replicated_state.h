@@ -1,8 +1,8 @@
 #pragma once
 
-// What all members hold alike: members, alarms, leases, users and keys, in memory and in the
-// backend. One list in replicated_state.cc names these parts with their buckets. A start and the
-// switch to another member's image both walk it, so a new part needs one row.
+// What all members hold alike: members, alarms, leases, users, keys and quotas, in memory and in
+// the backend. One list in replicated_state.cc names these parts with their buckets. A start and
+// the switch to another member's image both walk it, so a new part needs one row.
 //
 // Confined to the loop. The parts keep their addresses, also across a switch.
 
@@ -14,6 +14,7 @@
 #include "mvcc/backend/backend.h"
 #include "mvcc/store/store.h"
 #include "server/apply/alarm_store.h"
+#include "server/apply/prefix_quotas.h"
 #include "server/apply/wire.h"
 #include "server/auth/auth_store.h"
 #include "server/lease/lessor.h"
@@ -46,6 +47,7 @@ class ReplicatedState {
   apply::AlarmStore& alarms() { return alarms_; }
   lease::Lessor& lessor() { return lessor_; }
   auth::AuthStore& auth() { return auth_; }
+  apply::PrefixQuotas& prefix_quotas() { return prefix_quotas_; }
   // These two exist after the first Restore. Each one brings another backend.
   mvcc::Store& store() { return *store_; }
   const std::shared_ptr<mvcc::Backend>& backend() const { return backend_; }
@@ -66,6 +68,7 @@ class ReplicatedState {
   absl::Status RestoreLeases(const Source& source, const mvcc::View& view);
   absl::Status RestoreAuth(const Source& source, const mvcc::View& view);
   absl::Status RestoreStore(const Source& source, const mvcc::View& view);
+  absl::Status RestoreQuotas(const Source& source, const mvcc::View& view);
   void ShowAlarms(bool active);
 
   const EtcdServerOptions& options_;
@@ -77,6 +80,7 @@ class ReplicatedState {
   apply::AlarmStore alarms_;
   lease::Lessor lessor_;
   auth::AuthStore auth_;
+  apply::PrefixQuotas prefix_quotas_;
   std::unique_ptr<mvcc::Store> store_;
 };
 

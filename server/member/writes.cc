@@ -43,8 +43,8 @@ struct Writes::HeldChange {
   ProposalId id = 0;
 };
 
-ProposalId Writes::Put(const apply::PutView& put, std::string_view body, Done done,
-                       const auth::AuthInfo& who) {
+ProposalId Writes::ProposePut(const apply::PutView& put, std::string_view body, Done done,
+                              const auth::AuthInfo& who) {
   absl::Status room = parts_.index_guard->CheckPut(put.key, put.lease, *parts_.store);
   if (!room.ok()) {
     const auto may = [&](const apply::Access& access) { return access.Put(put); };
@@ -69,11 +69,6 @@ ProposalId Writes::DeleteRange(std::string_view body, Done done, const auth::Aut
   range->set_range_end(request->range_end.data(), request->range_end.size());
   range->set_prev_kv(request->prev_kv);
   return CheckReply({txn, apply::RequestKind::kDeleteRange, body, who}, std::move(done));
-}
-
-ProposalId Writes::Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
-                       const auth::AuthInfo& who) {
-  return CheckReply({request, apply::RequestKind::kTxn, body, who}, std::move(done));
 }
 
 // An error after the change would read as if nothing had happened. The index does not know the

@@ -14,6 +14,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "server/apply/access.h"
+#include "server/apply/prefix_quotas.h"
 #include "server/base/lifetime.h"
 #include "server/member/index_guard.h"
 #include "server/member/member_core.h"
@@ -39,6 +40,7 @@ class Writes {
     std::function<uint64_t()> process_bytes;  // null: not known
     base::Strand* strand = nullptr;
     base::Executor* reader = nullptr;  // for a look at many keys; null: inline
+    const apply::PrefixQuotas* quotas = nullptr;  // null: only apply asks them
   };
   struct Options {
     int64_t small_deletion_keys = 0;  // a deletion of so many keys always fits, if they are short
@@ -47,8 +49,8 @@ class Writes {
   Writes(Parts parts, const Options& options) : parts_(std::move(parts)), options_(options) {}
 
   // `body` is the serialized request; it must stay valid until these return. While authentication
-  // is on, kNobody is refused. A write that waits to be measured has no id yet, and cannot be
-  // withdrawn.
+  // is on, kNobody is refused. A write that waits to be measured, or for a second look at its
+  // quotas, has no id yet, and cannot be withdrawn.
   ProposalId Put(const apply::PutView& put, std::string_view body, Done done,
                  const auth::AuthInfo& who = auth::kNobody);
   ProposalId DeleteRange(std::string_view body, Done done,
@@ -66,6 +68,14 @@ class Writes {
   };
   struct HeldChange;
 
+  // OK also where it cannot be told cheaply.
+  bool CanJudgeByQuotas() const;
+  absl::Status JudgeByQuotas(const apply::PutView& put, apply::PrefixQuotas::Count count) const;
+  absl::Status JudgeByQuotas(const etcdserverpb::TxnRequest& request,
+                             apply::PrefixQuotas::Count count) const;
+
+  ProposalId ProposePut(const apply::PutView& put, std::string_view body, Done done,
+                        const auth::AuthInfo& who);
   // The steps of a change, in order. The first two may wait.
   ProposalId CheckReply(const Change& change, Done done);
   ProposalId SizeDeletion(const Change& change, Done done);

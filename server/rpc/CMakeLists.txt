@@ -32,6 +32,7 @@ etcdd_library(NAME etcdd_rpc
     request_stats.cc
     services.cc
     snapshot_stream.cc
+    usage_service.cc
     validation.cc
     watch_service.cc
   HEADERS

@@ -4,6 +4,7 @@
 #include "proto/reflection.pb.h"
 #include "proto/reflection_v1alpha.pb.h"
 #include "proto/rpc.pb.h"
+#include "proto/usage.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 
@@ -14,6 +15,7 @@ std::vector<const google::protobuf::ServiceDescriptor*> ApiServices() {
   for (const auto* file :
        {etcdserverpb::PutRequest::descriptor()->file(), v3lockpb::LockRequest::descriptor()->file(),
         v3electionpb::CampaignRequest::descriptor()->file(),
+        etcdd::v1::UsageEntry::descriptor()->file(),
         grpc::health::v1::HealthCheckRequest::descriptor()->file(),
         grpc::reflection::v1::ServerReflectionRequest::descriptor()->file(),
         grpc::reflection::v1alpha::ServerReflectionRequest::descriptor()->file()}) {

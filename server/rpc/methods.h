@@ -27,6 +27,7 @@ enum class Permission {
   kTxnKeys,            // AUTH-031; apply checks a Txn that writes
   kWriteLeaseKeys,     // AUTH-062, but for --allow-etcd34-clients
   kReadKeysOfLeases,   // AUTH-064
+  kReadSomeOfPrefix,   // any key under the prefix; the answer leaves out the others
   kReadQueue,          // the keys of a lock or an election (ELEC-007)
   kReadQueueWriteOwn,  // the same, and the caller's own key in it
 };
@@ -43,7 +44,8 @@ enum class Proxy {
 };
 
 // Where request and reply name keys, for the proxy's namespace and cache and for the log.
-enum class Keys { kNone, kRange, kRangeStream, kPut, kDeleteRange, kTxn, kLeaseTimeToLive };
+// kUsage: as usage.proto says for each method.
+enum class Keys { kNone, kRange, kRangeStream, kPut, kDeleteRange, kTxn, kLeaseTimeToLive, kUsage };
 
 // What a log line may say of a request. Values, passwords and tokens are in none.
 enum class Logged { kSizes, kKeys };

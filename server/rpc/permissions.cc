@@ -4,6 +4,7 @@
 
 #include "proto/parse.h"
 #include "proto/rpc.pb.h"
+#include "proto/usage.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 #include "server/apply/access.h"
@@ -65,6 +66,17 @@ absl::Status CheckQueue(const apply::Access& access, std::string_view request, b
   });
 }
 
+// The requests of List and Search both begin with the prefix, as that of Remove does.
+absl::Status CheckSomeOfPrefix(const EtcdServer& server, const AuthInfo& who,
+                               std::string_view request) {
+  using PrefixOnly = v1::QuotaRemoveRequest;
+  static_assert(int{PrefixOnly::kPrefixFieldNumber} == v1::UsageListRequest::kPrefixFieldNumber &&
+                int{PrefixOnly::kPrefixFieldNumber} == v1::UsageSearchRequest::kPrefixFieldNumber);
+  return IfParsed<PrefixOnly>(request, [&](const auto& message) {
+    return server.auth().ReadableParts(who, mvcc::KeySpan::OfPrefix(message.prefix())).status();
+  });
+}
+
 absl::Status CheckKnown(const EtcdServer& server, Permission permission, const AuthInfo& who,
                         std::string_view request) {
   const auth::AuthStore& store = server.auth();
@@ -110,6 +122,8 @@ absl::Status CheckKnown(const EtcdServer& server, Permission permission, const A
       });
     case Permission::kReadKeysOfLeases:
       return CheckAllLeases(server, who);
+    case Permission::kReadSomeOfPrefix:
+      return CheckSomeOfPrefix(server, who, request);
     case Permission::kReadQueue:
     case Permission::kReadQueueWriteOwn:
       return CheckQueue(access, request, permission == Permission::kReadQueueWriteOwn);

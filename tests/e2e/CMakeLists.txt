@@ -44,6 +44,11 @@ etcdd_e2e_test(NAME lagging_member_test TIMEOUT 180)
 etcdd_e2e_test(NAME pem_files_test TIMEOUT 180)
 etcdd_e2e_test(NAME tls_rotation_test TIMEOUT 180)
 
+# usage/
+etcdd_e2e_test(NAME du_test TIMEOUT 180)
+etcdd_e2e_test(NAME quota_test TIMEOUT 180)
+etcdd_e2e_test(NAME usage_releases_test TIMEOUT 1800 LABELS long)
+
 # cluster/
 etcdd_e2e_test(NAME chaos_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME cluster_kill_test TIMEOUT 300 LABELS long)
@@ -131,6 +136,7 @@ etcdd_e2e_test(NAME security_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME tls_cluster_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME troubleshooting_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME upgrades_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME usage_page_test TIMEOUT 900 LABELS long)
 
 # packaging/
 etcdd_e2e_test(NAME compose_test TIMEOUT 1200 LABELS docker)

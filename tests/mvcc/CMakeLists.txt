@@ -33,6 +33,11 @@ etcdd_test(NAME mvcc_store_property_test
   DEPENDS etcdd_mvcc etcdd_backend etcdd_rocks_backend etcdd_test_support
   TIMEOUT 900)
 
+etcdd_library(NAME etcdd_index_without_sizes HEADERS index_without_sizes.h DEPENDS etcdd_mvcc)
+etcdd_test(NAME mvcc_usage_test
+  SOURCES usage_test.cc
+  DEPENDS etcdd_index_without_sizes etcdd_mvcc etcdd_backend absl::strings)
+
 etcdd_test(NAME disposal_test
   SOURCES disposal_test.cc
   DEPENDS etcdd_watch etcdd_mvcc etcdd_backend etcdd_heap_use absl::strings)

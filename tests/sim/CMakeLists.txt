@@ -28,6 +28,7 @@ etcdd_library(
     peer_exchange.cc
     probes.cc
     progress_checker.cc
+    quota_operator.cc
     recorder.cc
     request_side.cc
     rival.cc
@@ -68,6 +69,7 @@ etcdd_library(
     position.h
     probes.h
     progress_checker.h
+    quota_operator.h
     recorder.h
     request_side.h
     rival.h

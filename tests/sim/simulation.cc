@@ -15,6 +15,7 @@
 #include "tests/sim/kv_checker.h"
 #include "tests/sim/lease_checker.h"
 #include "tests/sim/lock_checker.h"
+#include "tests/sim/quota_operator.h"
 #include "tests/sim/watch_checker.h"
 
 namespace etcdd::sim {
@@ -28,6 +29,7 @@ constexpr absl::Duration kSettleMax = absl::Seconds(30);
 constexpr absl::Duration kRepairMax = absl::Seconds(90);
 // Longer than an election may take (progress_checker.h).
 constexpr absl::Duration kSparedFor = absl::Seconds(30);
+constexpr uint64_t kSeedsPerSeedWithQuotas = 8;
 constexpr size_t kFailuresMax = 20;
 constexpr int kDeepTxnLevels = 50;  // protobuf reads no more by default
 // The numbers of clients.
@@ -43,6 +45,10 @@ Operation AsRoot(Operation operation) {
 // The probe for an answer of a rare kind; null for the others.
 const char* RareAnswer(const Operation& operation) {
   if (operation.error == "context deadline exceeded") return "deadline passed at the member";
+  if (operation.error.ends_with("or raise the quota")) {
+    const bool for_history = operation.error.find("its history") != std::string::npos;
+    return for_history ? "write refused for its prefix's history" : "write refused for its prefix";
+  }
   if (operation.result != Result::kOk) return nullptr;
   if (operation.kind == OperationKind::kObserve) return "leader observed";
   if (operation.kind == OperationKind::kAuthChange && operation.answer.in_long_read) {
@@ -251,6 +257,9 @@ void Simulation::Run() {
   StartClients();
   JudgeProgress();
   if (options_.chaos) chaos_->Start();
+  if (options_.chaos && options_.seed % kSeedsPerSeedWithQuotas == 0) {
+    quota_operator_ = std::make_unique<QuotaOperator>(options_.seed, MakeClientWorld(), &trace_);
+  }
   RunFor(options_.length * pace());
   if (options_.chaos && failures_.empty() && scheduler_->random().Uniform(3) == 0) {
     trace_.Add(scheduler_->Now(), "a majority is spared");
@@ -270,6 +279,7 @@ void Simulation::Heal() {
   for (const auto& client : clients_) client->Stop();
   for (const auto& rival : rivals_) rival->Stop();
   accounts_->Stop();
+  if (quota_operator_ != nullptr) quota_operator_->Stop();
   for (const auto& watcher : watchers_) watcher->Settle();
   chaos_->Heal();
 }

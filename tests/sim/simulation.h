@@ -34,6 +34,7 @@ namespace etcdd::sim {
 
 class Chaos;
 class HealthLog;
+class QuotaOperator;
 struct KvFacts;
 struct LeaseFacts;
 struct LockFacts;
@@ -148,6 +149,7 @@ class Simulation {
   std::unique_ptr<Sender> probe_;
   std::vector<std::unique_ptr<Watcher>> watchers_;
   std::unique_ptr<Chaos> chaos_;
+  std::unique_ptr<QuotaOperator> quota_operator_;  // null in most seeds
   std::unique_ptr<HealthLog> health_;  // null: progress is not judged
   uint64_t probe_values_ = 0;
 };

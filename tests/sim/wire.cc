@@ -7,6 +7,7 @@
 #include <google/protobuf/io/coded_stream.h>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 #include "server/base/api_error.h"
@@ -24,6 +25,7 @@ constexpr int kNestingMax = 1000;
 // Errors that say: not done, and will not be. Others leave it open.
 bool IsRefusal(const absl::Status& status) {
   if (IsAccessError(std::string(status.message()))) return true;
+  if (absl::StartsWith(status.message(), "etcdserver: quota of prefix")) return true;
   const auto refusals = {ErrorId::kCompacted,
                          ErrorId::kFutureRev,
                          ErrorId::kLeaseNotFound,

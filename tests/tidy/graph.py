@@ -6,7 +6,7 @@ from source import inside
 
 _FLOOR = ["server/base/", "server/metrics/", "server/config/version.h", "proto/"]
 _MVCC_WORDS = ["mvcc/event.h", "mvcc/lease_attacher.h", "mvcc/read_options.h", "mvcc/record.h",
-               "mvcc/revision.h"]
+               "mvcc/revision.h", "mvcc/usage.h"]
 _DOMAIN = ["server/membership/", "server/lease/", "server/auth/"]
 _CORE = _FLOOR + _DOMAIN + [
     "raft/", "wal/", "snap/", "mvcc/", "server/config/", "server/memory/", "server/apply/",
@@ -33,7 +33,7 @@ OURS = {
     "server/config/": ["server/base/", "server/os/", "server/memory/"],
     "server/membership/": _FLOOR + ["mvcc/backend/"],
     "server/lease/": _FLOOR + ["mvcc/backend/", "mvcc/lease_attacher.h"],
-    "server/auth/": _FLOOR + ["mvcc/backend/", "mvcc/read_options.h"],
+    "server/auth/": _FLOOR + ["mvcc/backend/", "mvcc/read_options.h", "mvcc/usage.h"],
     "server/apply/": _FLOOR + ["mvcc/"] + _DOMAIN,
     "server/consensus/": _FLOOR + ["raft/", "wal/", "snap/"],
     "server/start/": _CORE,
@@ -63,6 +63,7 @@ OURS = {
         "server/rpc/methods.h"],
     "cmd/etcdd/": ["server/", "proxy/"],
     "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/"],
+    "cmd/etcddutl/usage/": ["cmd/etcddutl/", "server/base/", "server/client/", "proto/", "mvcc/"],
     "cmd/etcdd-bench/": ["server/base/", "server/os/", "proto/"],
     "tests/": [""],
     "tests/support/": _FLOOR,

@@ -9,6 +9,7 @@ import unittest
 
 from case import ProcessesTest
 from http_pages import fetch
+from usage_case import call
 
 _FOLDER = os.path.join(os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", "..")),
                        "docker", "monitoring")
@@ -34,7 +35,7 @@ class MonitoringTest(ProcessesTest):
         return said.stdout
 
     def test_alerts(self):
-        self.assertIn("16 rules found", self.promtool("check", "rules", path_of("alerts.yaml")))
+        self.assertIn("18 rules found", self.promtool("check", "rules", path_of("alerts.yaml")))
         self.promtool("check", "config", path_of("prometheus.yaml"))
         self.promtool("test", "rules", path_of("alerts_test.yaml"))
 
@@ -42,6 +43,7 @@ class MonitoringTest(ProcessesTest):
         cluster = self.started(2, "--metrics=extensive")
         client = self.clients[cluster.members[0]]
         client.alarm(1, 5, 1)  # shown once there is one
+        self.until("a quota", lambda: call(client, "Quota/Set", limits={"keys": 1}))
         pages = [fetch(m.port, "/metrics")[2] for m in cluster.members]
         exported = {line.split("{")[0].split(" ")[0] for page in pages
                     for line in page.splitlines() if not line.startswith("#")}
@@ -49,10 +51,10 @@ class MonitoringTest(ProcessesTest):
             dashboard = json.load(file)
         expressions = [target["expr"] for panel in dashboard["panels"]
                        for target in panel.get("targets", ())]
-        self.assertEqual(len(expressions), 31)
+        self.assertEqual(len(expressions), 33)
         with open(path_of("alerts.yaml"), encoding="utf-8") as file:
             alerts = re.findall(r"expr: (?:\|\n((?: {10}.*\n)+)|(.*)\n)", file.read())
-        self.assertEqual(len(alerts), 16)
+        self.assertEqual(len(alerts), 18)
         expressions += [block or line for block, line in alerts]
         for expression in expressions:
             names = names_in(expression)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The commands of docs/troubleshooting.md answer where they are needed: without a majority."""
 
-from manual import reader
+from manual import machine, reader
 
 
 class TroubleshootingPageTest(reader.PageTest):
@@ -13,6 +13,13 @@ class TroubleshootingPageTest(reader.PageTest):
         for m in others:
             m.do("systemctl stop etcdd")
         self.follow(self.below("Troubleshooting"), first)
+
+    def test_the_database_is_full(self):
+        m = self.machine("m1")
+        m.serve("etcdd --quota-backend-bytes 16777216")
+        put = "head -c 750000 /dev/urandom | base64 | etcdctl put /registry/events/large"
+        machine.until("a full database", lambda: "space exceeded" in m.run(put)[1])
+        self.follow(self.below("The database is full"), m)
 
 
 if __name__ == "__main__":

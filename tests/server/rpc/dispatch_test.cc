@@ -88,6 +88,8 @@ TEST_F(DispatchTest, EveryUnaryMethodButTheOpenOnesRefusesAStranger) {
       body = "\n\nhttp://a:1";
     } else if (method.path.ends_with("/MemberUpdate")) {
       body = "\x12\nhttp://a:1";
+    } else if (method.path.ends_with("Quota/Set")) {
+      body = "\x12\x02\x10\x01";  // a limit
     } else if (method.is_recipe()) {
       body = "\n\x03\x12\x01k";  // a name, or a leader with its key
     }

@@ -1,0 +1,143 @@
+#include <cstdio>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/connection.h"
+#include "cmd/etcddutl/output.h"
+#include "cmd/etcddutl/terminal.h"
+#include "cmd/etcddutl/usage/commands.h"
+#include "cmd/etcddutl/usage/levels.h"
+#include "cmd/etcddutl/usage/rows.h"
+#include "proto/usage.grpc.pb.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::utl {
+namespace {
+
+// The first quota waits for an answer of every member, or for its timeout.
+constexpr absl::Duration kQuotaTimeout = absl::Seconds(30);
+
+struct QuotaFlags {
+  std::string prefix;
+  int64_t bytes = 0;
+  int64_t keys = 0;
+  int64_t history_bytes = 0;
+  bool warn_only = false;
+};
+
+template <typename Request, typename Response>
+absl::StatusOr<Response> CallQuota(
+    const Connection& connection,
+    grpc::Status (v1::Quota::Stub::*method)(grpc::ClientContext*, const Request&, Response*),
+    const Request& request) {
+  ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
+  const absl::Duration timeout =
+      connection.IsGiven("command-timeout") ? client->options().request_timeout : kQuotaTimeout;
+  Response response;
+  ETCDD_RETURN_IF_ERROR(ExplainMissingService(client->Call(method, request, &response, timeout),
+                                              "for quotas all members must run this release"));
+  return response;
+}
+
+std::string LimitFields(const v1::QuotaLimits& limits) {
+  return absl::StrCat("\"keys_limit\":", limits.keys(), ",\"bytes_limit\":", limits.bytes(),
+                      ",\"history_bytes_limit\":", limits.history_bytes(),
+                      ",\"warn_only\":", limits.warn_only() ? "true" : "false");
+}
+
+absl::Status QuotaSet(const QuotaFlags& flags, const Connection& connection) {
+  ETCDD_ASSIGN_OR_RETURN(const bool json, WantsJson(connection.Form()));
+  if (flags.bytes == 0 && flags.keys == 0 && flags.history_bytes == 0) {
+    return absl::InvalidArgumentError("quota set needs --bytes, --keys or --history-bytes");
+  }
+  v1::QuotaSetRequest request;
+  request.set_prefix(flags.prefix);
+  v1::QuotaLimits& limits = *request.mutable_limits();
+  limits.set_bytes(static_cast<uint64_t>(flags.bytes));
+  limits.set_keys(static_cast<uint64_t>(flags.keys));
+  limits.set_history_bytes(static_cast<uint64_t>(flags.history_bytes));
+  limits.set_warn_only(flags.warn_only);
+  ETCDD_RETURN_IF_ERROR(CallQuota(connection, &v1::Quota::Stub::Set, request).status());
+  if (json) {
+    std::printf("{%s,%s}\n", PrefixFields(flags.prefix).c_str(), LimitFields(limits).c_str());
+  } else {
+    std::printf("Quota of %s set\n", PrefixCell(flags.prefix).c_str());
+  }
+  return absl::OkStatus();
+}
+
+absl::Status QuotaRemove(const QuotaFlags& flags, const Connection& connection) {
+  ETCDD_ASSIGN_OR_RETURN(const bool json, WantsJson(connection.Form()));
+  v1::QuotaRemoveRequest request;
+  request.set_prefix(flags.prefix);
+  ETCDD_RETURN_IF_ERROR(CallQuota(connection, &v1::Quota::Stub::Remove, request).status());
+  if (json) {
+    std::printf("{%s}\n", PrefixFields(flags.prefix).c_str());
+  } else {
+    std::printf("Quota of %s removed\n", PrefixCell(flags.prefix).c_str());
+  }
+  return absl::OkStatus();
+}
+
+std::string UseCell(uint64_t use, uint64_t limit, std::string (*text)(uint64_t)) {
+  return limit == 0 ? text(use) : absl::StrCat(text(use), " of ", text(limit));
+}
+
+absl::Status QuotaList(const Connection& connection) {
+  ETCDD_ASSIGN_OR_RETURN(const bool json, WantsJson(connection.Form()));
+  ETCDD_ASSIGN_OR_RETURN(const v1::QuotaListResponse list,
+                         CallQuota(connection, &v1::Quota::Stub::List, v1::QuotaListRequest()));
+  std::vector<std::string> objects;
+  std::vector<std::vector<std::string>> cells = {{"KEYS", "BYTES", "HISTORY", "MODE", "PREFIX"}};
+  for (const v1::QuotaStatus& quota : list.quotas()) {
+    const v1::QuotaLimits& limits = quota.limits();
+    objects.push_back(absl::StrCat(
+        PrefixFields(quota.prefix()), ",\"keys\":", quota.keys(), ",\"bytes\":", quota.bytes(),
+        ",\"history_bytes\":", quota.history_bytes(), ",", LimitFields(limits)));
+    cells.push_back({UseCell(quota.keys(), limits.keys(), GroupedNumber),
+                     UseCell(quota.bytes(), limits.bytes(), ShortSize),
+                     limits.history_bytes() == 0
+                         ? "-"
+                         : UseCell(quota.history_bytes(), limits.history_bytes(), ShortSize),
+                     limits.warn_only() ? "warn" : "refuse", PrefixCell(quota.prefix())});
+  }
+  json ? PrintJsonList(objects) : PrintColumns(cells);
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+void AddQuotaCommands(CLI::App& app, std::function<absl::Status()>& run) {
+  const auto flags = std::make_shared<QuotaFlags>();
+  CLI::App& quota = *app.add_subcommand("quota", "Limit the keys and bytes of prefixes");
+  const Connection connection(quota);
+  const auto positive = CLI::Range(int64_t{1}, int64_t{INT64_MAX}).description("");
+  const auto size = CLI::AsSizeValue(/*kb_is_1000=*/true).description("");
+
+  CLI::App& set = *quota.add_subcommand("set", "Give a prefix a quota, or replace all its limits");
+  set.add_option("PREFIX", flags->prefix, "Prefix of the keys; '' for all")->required();
+  set.add_option("--bytes", flags->bytes, "Live keys and values, such as 2GiB or 500MB")
+      ->transform(size)
+      ->check(positive)
+      ->type_name("SIZE");
+  set.add_option("--keys", flags->keys, "Number of live keys")->check(positive);
+  set.add_option("--history-bytes", flags->history_bytes,
+                 "Replaced and deleted pairs; at the limit puts are refused until a compaction")
+      ->transform(size)
+      ->check(positive)
+      ->type_name("SIZE");
+  set.add_flag("--warn-only", flags->warn_only, "Refuse nothing; tell in the log and in metrics");
+  set.callback([=, &run] { run = [=] { return QuotaSet(*flags, connection); }; });
+
+  quota.add_subcommand("list", "Print the quotas and their use")->callback([=, &run] {
+    run = [=] { return QuotaList(connection); };
+  });
+
+  CLI::App& remove = *quota.add_subcommand("remove", "Remove the quota of a prefix");
+  remove.add_option("PREFIX", flags->prefix, "As it was set")->required();
+  remove.callback([=, &run] { run = [=] { return QuotaRemove(*flags, connection); }; });
+}
+
+}  // namespace etcdd::utl

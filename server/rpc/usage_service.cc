@@ -1,0 +1,208 @@
+// The services of proto/usage.proto.
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "mvcc/index/key_levels.h"
+#include "proto/usage.pb.h"
+#include "server/apply/quota_messages.h"
+#include "server/member/key_usage.h"
+#include "server/member/quota_changes.h"
+#include "server/rpc/services.h"
+
+namespace etcdd::rpc {
+namespace {
+
+using server::EtcdServer;
+
+constexpr size_t kUsageEntriesMax = 1000;
+constexpr size_t kSeparatorBytesMax = 64;
+constexpr size_t kSearchedBytesMax = 1024;
+
+absl::Status TooLongField(absl::string_view field, size_t bytes_max) {
+  return absl::InvalidArgumentError(
+      absl::StrCat("etcdserver: the ", field, " may have at most ", bytes_max, " bytes"));
+}
+
+void FillEntry(const mvcc::LevelEntry& entry, v1::UsageEntry* message) {
+  message->set_name(entry.name);
+  message->set_is_key(entry.is_key);
+  message->set_keys(entry.usage.keys);
+  message->set_bytes(entry.usage.bytes);
+  message->set_history_bytes(entry.usage.history_bytes);
+}
+
+void FinishWithHeader(const EtcdServer& server, const Request& request,
+                      const google::protobuf::Message& rest) {
+  std::string reply;
+  server.AppendHeader(&reply);
+  rest.AppendToString(&reply);
+  request.Finish(absl::OkStatus(), std::move(reply));
+}
+
+// Runs `then` in a state that is as new as `effect` asks, with no batch open, and with the caller
+// admitted in that state.
+void WhenReadable(const Request& request, Effect effect,
+                  absl::AnyInvocable<void(EtcdServer*)> then) {
+  EtcdServer* const server = request.Admit(effect);
+  if (server == nullptr) return;
+  auto settled = [request, effect, then = std::move(then)](absl::Status status) mutable {
+    if (!status.ok()) return request.Finish(std::move(status));
+    if (EtcdServer* const admitted = request.Admit(effect)) then(admitted);
+  };
+  if (effect == Effect::kLocalRead) return server->key_usage().WhenSettled(std::move(settled));
+  server->LinearizableRead([server, settled = std::move(settled)](absl::Status status) mutable {
+    if (!status.ok()) return settled(std::move(status));
+    server->key_usage().WhenSettled(std::move(settled));
+  });
+}
+
+Effect UsageEffect(bool serializable) { return serializable ? Effect::kLocalRead : Effect::kRead; }
+
+// Requires: the request was admitted in this turn.
+std::vector<mvcc::KeySpan> ReadableSpans(const EtcdServer& server, const Request& request,
+                                         std::string_view prefix) {
+  return server.auth().ReadableParts(request.who(), mvcc::KeySpan::OfPrefix(prefix))
+      .value_or(std::vector<mvcc::KeySpan>());
+}
+
+bool IsPartial(const std::vector<mvcc::KeySpan>& spans, std::string_view prefix) {
+  return spans != std::vector{mvcc::KeySpan::OfPrefix(prefix)};
+}
+
+mvcc::LevelQuery QueryOf(const v1::UsageListRequest& list, std::vector<mvcc::KeySpan> spans) {
+  mvcc::LevelQuery query{.prefix = list.prefix(), .spans = std::move(spans)};
+  if (!list.separator().empty()) query.separator = list.separator();
+  query.with_keys = list.with_keys();
+  query.largest_first = list.largest_first();
+  query.limit = std::clamp<size_t>(list.limit(), 1, kUsageEntriesMax);
+  if (!list.has_after()) return query;
+  const v1::UsageEntry& after = list.after();
+  query.after = {after.name(), after.is_key(), {after.keys(), after.bytes(), after.history_bytes()}};
+  return query;
+}
+
+void AnswerLevel(const EtcdServer& server, const Request& request, const mvcc::LevelWalk& walk,
+                 bool was_measuring) {
+  const mvcc::LevelQuery& query = walk.query();
+  mvcc::LevelEntry total{query.prefix};
+  server.store().ReadIndex([&](const mvcc::TreeIndex& index) {
+    total.usage = mvcc::UsageOfPrefix(index, query.spans, query.prefix);
+  });
+  v1::UsageListResponse response;
+  FillEntry(total, response.mutable_total());
+  for (const mvcc::LevelEntry& entry : walk.page()) FillEntry(entry, response.add_entries());
+  response.set_more(walk.more());
+  response.set_partial(IsPartial(query.spans, query.prefix));
+  response.set_measuring(was_measuring);
+  response.set_compacting(server.store().has_compacted_history());
+  FinishWithHeader(server, request, response);
+}
+
+void ListUsage(const Request& request) {
+  v1::UsageListRequest list;
+  if (!request.Parse(&list)) return;
+  if (list.separator().size() > kSeparatorBytesMax) {
+    return request.Finish(TooLongField("separator", kSeparatorBytesMax));
+  }
+  const Effect effect = UsageEffect(list.serializable());
+  WhenReadable(request, effect, [request, effect, list = std::move(list)](EtcdServer* server) {
+    const bool measuring = !server->store().knows_sizes();
+    auto owned = std::make_unique<mvcc::LevelWalk>(
+        QueryOf(list, ReadableSpans(*server, request, list.prefix())));
+    mvcc::LevelWalk* const walk = owned.get();
+    if (list.limit() == 0) return AnswerLevel(*server, request, *walk, measuring);
+    auto done = [request, effect, measuring, owned = std::move(owned)](absl::Status status) {
+      if (!status.ok()) return request.Finish(std::move(status));
+      const EtcdServer* const admitted = request.Admit(effect);
+      if (admitted == nullptr) return;
+      // The caller's roles may have changed during the walk.
+      if (ReadableSpans(*admitted, request, owned->query().prefix) != owned->query().spans) {
+        return ListUsage(request);
+      }
+      AnswerLevel(*admitted, request, *owned, measuring);
+    };
+    server->key_usage().Walk(
+        walk, [request] { return !request.cancelled(); }, std::move(done));
+  });
+}
+
+void SearchUsage(const Request& request) {
+  v1::UsageSearchRequest search;
+  if (!request.Parse(&search)) return;
+  if (search.text().size() > kSearchedBytesMax) {
+    return request.Finish(TooLongField("searched text", kSearchedBytesMax));
+  }
+  const Effect effect = UsageEffect(search.serializable());
+  WhenReadable(request, effect, [request, search = std::move(search)](EtcdServer* server) {
+    const std::vector<mvcc::KeySpan> spans = ReadableSpans(*server, request, search.prefix());
+    const size_t limit = search.limit() == 0 ? kUsageEntriesMax
+                                             : std::min<size_t>(search.limit(), kUsageEntriesMax);
+    v1::UsageSearchResponse response;
+    response.set_measuring(!server->store().knows_sizes());
+    mvcc::FoundNames found;
+    server->store().ReadIndex([&](const mvcc::TreeIndex& index) {
+      found = mvcc::SearchNames(index, spans, search.from(), search.prefix().size(), search.text(),
+                                limit);
+    });
+    for (const mvcc::LevelEntry& key : found.keys) FillEntry(key, response.add_keys());
+    response.set_next(std::move(found.next));
+    response.set_partial(IsPartial(spans, search.prefix()));
+    FinishWithHeader(*server, request, response);
+  });
+}
+
+void SetQuota(Request request) {
+  v1::QuotaSetRequest set;
+  if (!request.Parse(&set)) return;
+  const apply::QuotaLimits limits = apply::FromMessage(set.limits());
+  absl::Status status = apply::CheckQuota(set.prefix(), limits);
+  if (!status.ok()) return request.Finish(std::move(status));
+  EtcdServer* const server = request.Admit(Effect::kChange);
+  if (server == nullptr) return;
+  const auth::AuthInfo who = request.who();
+  server->quota_changes().Set(set.prefix(), limits, std::move(request).Answer(), who);
+}
+
+void RemoveQuota(Request request) {
+  v1::QuotaRemoveRequest remove;
+  if (!request.Parse(&remove)) return;
+  EtcdServer* const server = request.Admit(Effect::kChange);
+  if (server == nullptr) return;
+  const auth::AuthInfo who = request.who();
+  server->quota_changes().Remove(remove.prefix(), std::move(request).Answer(), who);
+}
+
+void ListQuotas(const Request& request) {
+  v1::QuotaListRequest list;
+  if (!request.Parse(&list)) return;
+  WhenReadable(request, Effect::kRead, [request](EtcdServer* server) {
+    v1::QuotaListResponse response;
+    for (const apply::PrefixQuota& quota : server->prefix_quotas().all()) {
+      const mvcc::Usage use = server->prefix_quotas().UseOf(quota);
+      v1::QuotaStatus* status = response.add_quotas();
+      status->set_prefix(quota.prefix);
+      *status->mutable_limits() = apply::ToMessage(quota.limits);
+      status->set_keys(use.keys);
+      status->set_bytes(use.bytes);
+      status->set_history_bytes(use.history_bytes);
+    }
+    FinishWithHeader(*server, request, response);
+  });
+}
+
+}  // namespace
+
+void RegisterUsage(ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/etcdd.v1.Usage/List", ListUsage);
+  dispatcher->Serve("/etcdd.v1.Usage/Search", SearchUsage);
+  dispatcher->Serve("/etcdd.v1.Quota/Set", SetQuota);
+  dispatcher->Serve("/etcdd.v1.Quota/Remove", RemoveQuota);
+  dispatcher->Serve("/etcdd.v1.Quota/List", ListQuotas);
+}
+
+}  // namespace etcdd::rpc

@@ -1,0 +1,108 @@
+"""`etcddutl quota`, and what clients notice of it (docs/usage.md)."""
+
+import unittest
+
+import grpc
+
+import api
+import logins
+from http_pages import fetch
+from usage_case import UsageCase, call
+
+EXHAUSTED = grpc.StatusCode.RESOURCE_EXHAUSTED
+
+
+class QuotaTest(UsageCase):
+
+    def test_the_culprit_is_stopped_alone(self):
+        m = self.member().start()
+        client = self.client(m)
+        self.assertEqual(self.quotas(m), [])
+        self.ask(m, "quota", "set", "/a/", "--bytes", "1KiB", "--keys", "2")
+        self.ask(m, "quota", "set", "/w\n\"", "--keys", "1", "--warn-only")
+        client.put(b"/a/1", b"v" * 1020)
+        self.assert_code(EXHAUSTED, 'quota of prefix "/a/" exceeded: it holds 1024 bytes, the '
+                         "request adds 4, and the limit is 1024", client.put, b"/a/2", b"")
+        self.assert_code(EXHAUSTED, "quota", client.Lock, api.LockRequest(name=b"/a/l"), timeout=20)
+        self.assert_code(EXHAUSTED, "quota", client.Campaign, api.CampaignRequest(name=b"/a/e"),
+                         timeout=20)
+        for key in b"/a/1", b"/secret", b'/w\n"1', b'/w\n"2':
+            client.put(key, b"w" * 1020)
+        self.assertEqual(list(client.alarm().alarms), [])
+        self.assertEqual(self.quotas(m)[0], {
+            "prefix": "/a/", "keys": 1, "bytes": 1024, "history_bytes": 0, "keys_limit": 2,
+            "bytes_limit": 1024, "history_bytes_limit": 0, "warn_only": False})
+        page = fetch(m.port, "/metrics")[2]
+        self.assertIn('etcdd_quota_used{mode="refuse",prefix="/a/",resource="bytes"} 1024\n', page)
+        self.assertIn(r'etcdd_quota_used{mode="warn",prefix="/w\\n\\\"",resource="keys"} 2', page)
+        self.assertIn('etcdd_quota_refusals_total{prefix="/a/"} 3\n', page)
+        self.assertNotIn("secret", page)
+        self.until("a warning", lambda: any(
+            line["msg"] == "a prefix has reached its quota" and line["warn-only"]
+            for line in m.log()))
+        self.ask(m, "quota", "remove", "/a/")
+        client.put(b"/a/2", b"")
+        self.assertNotIn('"/a/"', fetch(m.port, "/metrics")[2])
+        self.assertIn("has no quota", self.ask(m, "quota", "remove", "/a/", code=1))
+
+    def test_mistakes(self):
+        self.assertIn("needs --bytes", self.utl("quota", "set", "/a/", code=128))
+        for flag in "--bytes=0", "--bytes=-1", "--bytes=2XB", "--bytes=99EiB", "--keys=-1":
+            self.assertIn(flag.split("=")[0], self.utl("quota", "set", "/a/", flag, code=1))
+
+    def test_only_root_and_no_use_for_a_stranger(self):
+        m = self.member("--bcrypt-cost", "4").start()
+        client = self.client(m)
+        logins.turn_on(client, "alice")
+        alice = self.client(m, metadata=logins.log_in(client, "alice"))
+        for method, fields in (("Set", {"limits": {"keys": 1}}), ("Remove", {}), ("List", {})):
+            self.assert_code(grpc.StatusCode.PERMISSION_DENIED, "permission denied",
+                             call, alice, "Quota/" + method, **fields)
+        self.assertNotIn("raised the feature level", m.messages())
+        self.ask(m, "quota", "set", "", "--bytes", "1", "--user", "root:" + logins.PASSWORD)
+        self.assert_code(EXHAUSTED, "quota", alice.put, b"alice", b"")
+        self.assert_code(grpc.StatusCode.PERMISSION_DENIED, "denied", alice.put, b"bob", b"")
+        self.assert_code(grpc.StatusCode.PERMISSION_DENIED, "denied", alice.txn,
+                         [{"request_put": {"key": b"bob"}}])
+
+    def test_restarts_and_images(self):
+        cluster = self.started(3, "--snapshot-count", "20", "--snapshot-catchup-entries", "5")
+        leader = self.leader_of(cluster)
+        away = next(m for m in cluster.members if m is not leader)
+        self.until("a first quota", lambda: call(
+            self.clients[away], "Quota/Set", prefix=b"/old/", limits={"keys": 1}))
+        self.assertEqual(away.terminate(), 0)
+        self.ask(leader, "quota", "remove", "/old/")
+        self.ask(leader, "quota", "set", "/a/", "--history-bytes", "10kB")
+        for _ in range(101):
+            self.clients[leader].put(b"/a/k", b"v" * 96)
+        self.until("a short log", lambda: "compacted Raft logs" in leader.messages())
+        away.start().wait_for_log("applied snapshot")
+        leader.kill()
+        leader.start()
+        for m in cluster.members:
+            self.until("the quota", lambda m=m: [
+                (quota.prefix, quota.history_bytes)
+                for quota in call(self.clients[m], "Quota/List").quotas] == [(b"/a/", 10000)])
+            self.assert_code(EXHAUSTED, "its history holds 10000", self.clients[m].put, b"/a/k", b"")
+            self.assertEqual(self.du(m, "/a/")[0]["history_bytes"], 10000)
+        self.clients[away].compact(self.clients[away].get(b"any").header.revision, physical=False)
+        for m in cluster.members:
+            self.clients[m].put(b"/a/k", b"")
+        self.same_hashes(cluster.members)
+
+    def test_a_backup_keeps_quotas_in_etcdd_and_restores_in_etcd(self):
+        m = self.member().start()
+        self.ask(m, "quota", "set", "/a/", "--keys", "1")
+        self.client(m).put(b"/a/1", b"v")
+        backup = self.save(m, "backup")
+        ours = self.from_backup(backup, "ours", stock=False)
+        self.assertEqual(self.quotas(ours), self.quotas(m))
+        self.assert_code(EXHAUSTED, "quota", self.client(ours).put, b"/a/2", b"")
+        theirs = self.client(self.from_backup(backup, "theirs", stock=True))
+        self.assertEqual(theirs.value(b"/a/1"), b"v")
+        theirs.put(b"/a/2", b"")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -210,7 +210,8 @@ bool IsStub(std::string_view bytes) {
     rest.remove_prefix(1);
     const size_t left = rest.size();
     const uint64_t size = base::TakeVarint(&rest).value_or(0);
-    if (size == 0 || size > UINT32_MAX || left - rest.size() != base::VarintSize(size)) return false;
+    if (size == 0 || size > UINT32_MAX || left - rest.size() != base::VarintSize(size))
+      return false;
   }
   return rest.size() == IntFieldSize(fields->lease) && (rest.empty() || rest[0] == kLeaseTag);
 }

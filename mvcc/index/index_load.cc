@@ -308,8 +308,7 @@ class IndexLoader {
         low_status = low.Read(view_, head, 0, division.record);
       });
     }
-    const absl::Status high_status =
-        high.Read(view_, head, division.record, head.base_records);
+    const absl::Status high_status = high.Read(view_, head, division.record, head.base_records);
     if (beside.joinable()) beside.join();
     ETCDD_RETURN_IF_ERROR(low_status);
     ETCDD_RETURN_IF_ERROR(high_status);

@@ -38,11 +38,11 @@ Usage UsageOfPrefix(const TreeIndex& index, absl::Span<const KeySpan> spans,
 
 struct LevelQuery {
   std::string prefix;
-  std::string separator = "/";  // not empty
+  std::string separator = "/";      // not empty
   std::vector<KeySpan> spans = {};  // inside the prefix
-  bool with_keys = false;       // else only prefixes
-  bool largest_first = false;   // by Usage::all_bytes, then by name; else by name
-  size_t limit = 1;             // at least 1
+  bool with_keys = false;           // else only prefixes
+  bool largest_first = false;       // by Usage::all_bytes, then by name; else by name
+  size_t limit = 1;                 // at least 1
   std::optional<LevelEntry> after = std::nullopt;  // the last entry of the page before
 };
 

@@ -89,7 +89,7 @@ struct LeafNode {
   // The slots that may hold this key, told by heads alone.
   absl::Span<const KeySlot> Guess(std::string_view key) const;
 
-  // Requires: room, and `position` is the place of the key. These two leave `summary` to the caller.
+  // Requires: room, and `position` is the place of the key. Neither changes `summary`.
   void Insert(uint32_t position, KeySlot slot);
   void Remove(uint32_t position);
   // Moves the slots from `from` on to the end of `to`, which comes right after or before it.

@@ -37,7 +37,7 @@ class NetChange {
 
   // Each key that is put, and the bytes of its value at the end; nullopt: it is deleted again.
   using Puts = std::map<std::string_view, std::optional<uint64_t>>;
-  const Puts& puts() const { return puts_; }
+  const Puts& put_keys() const { return puts_; }
 
   Growth GrowthOf(const mvcc::KeySpan& span) const;
 

@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "proto/usage.pb.h"
+#include "server/apply/net_change.h"
 #include "server/apply/quota_messages.h"
 #include "server/base/abseil.h"
 #include "server/base/api_error.h"
@@ -73,10 +74,10 @@ absl::Status CheckQuota(std::string_view prefix, const QuotaLimits& limits) {
 }
 
 absl::Status NoSuchQuota(std::string_view prefix) {
-  return base::RequestError(absl::StatusCode::kNotFound,
-                            absl::StrCat("etcdserver: the prefix \"",
-                                         PrefixText(prefix.substr(0, kQuotaPrefixBytesMax)),
-                                         "\" has no quota"));
+  return base::RequestError(
+      absl::StatusCode::kNotFound,
+      absl::StrCat("etcdserver: the prefix \"", PrefixText(prefix.substr(0, kQuotaPrefixBytesMax)),
+                   "\" has no quota"));
 }
 
 bool IsOverQuota(const absl::Status& status) {
@@ -155,7 +156,7 @@ bool PrefixQuotas::Limits(std::string_view key) const {
 
 absl::Status PrefixQuotas::Judge(const NetChange& change, Count count) const {
   std::set<size_t, std::greater<>> touched;  // inner ones before those around them
-  for (const auto& [key, value_bytes] : change.puts()) {
+  for (const auto& [key, value_bytes] : change.put_keys()) {
     for (size_t at = Innermost(key); at != kNone && touched.insert(at).second;) at = outer_[at];
   }
   for (const size_t at : touched) {
@@ -175,8 +176,8 @@ absl::Status PrefixQuotas::Judge(const NetChange& change, Count count) const {
 
 // All keys between a prefix and a key that has it begin with that prefix too.
 size_t PrefixQuotas::Innermost(std::string_view key) const {
-  const auto after = std::partition_point(
-      quotas_.begin(), quotas_.end(), [key](const auto& quota) { return quota.prefix <= key; });
+  const auto after = std::partition_point(quotas_.begin(), quotas_.end(),
+                                          [key](const auto& quota) { return quota.prefix <= key; });
   if (after == quotas_.begin()) return kNone;
   size_t at = static_cast<size_t>(after - quotas_.begin()) - 1;
   while (at != kNone && !key.starts_with(quotas_[at].prefix)) at = outer_[at];
@@ -184,8 +185,8 @@ size_t PrefixQuotas::Innermost(std::string_view key) const {
 }
 
 size_t PrefixQuotas::PlaceOf(std::string_view prefix) const {
-  const auto place = std::partition_point(
-      quotas_.begin(), quotas_.end(), [=](const auto& quota) { return quota.prefix < prefix; });
+  const auto place = std::partition_point(quotas_.begin(), quotas_.end(),
+                                          [=](const auto& quota) { return quota.prefix < prefix; });
   return static_cast<size_t>(place - quotas_.begin());
 }
 
@@ -202,8 +203,9 @@ void PrefixQuotas::OnReplaced(std::string_view key, uint64_t bytes, int64_t revi
   for (size_t at = Innermost(key); at != kNone; at = outer_[at]) {
     PrefixQuota& quota = quotas_[at];
     if (quota.limits.history_bytes == 0) continue;
-    const bool is_noted = !quota.history.empty() && quota.history.back().last_revision == revision;
-    if (!is_noted) unsaved_.push_back(at);
+    if (std::find(unsaved_.rbegin(), unsaved_.rend(), at) == unsaved_.rend()) {
+      unsaved_.push_back(at);
+    }
     AddToLedger(bytes, revision, store_->latest_compact_revision(), &quota);
   }
 }

@@ -17,9 +17,10 @@
 #include "mvcc/backend/buckets.h"
 #include "mvcc/store/store.h"
 #include "mvcc/usage.h"
-#include "server/apply/net_change.h"
 
 namespace etcdd::apply {
+
+class NetChange;
 
 inline constexpr mvcc::FeatureLevel kQuotaFeatureLevel = 2;
 // Apply enforces these two, so they are part of that level.

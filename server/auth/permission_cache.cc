@@ -59,8 +59,8 @@ std::vector<mvcc::KeySpan> RangeSet::PartsOf(const mvcc::KeySpan& span) const {
   std::vector<mvcc::KeySpan> parts;
   for (const Range& range : ranges_) {
     // No key is empty, so a range from "\0" on has the first one.
-    mvcc::KeySpan part = span.Within({range.begin == std::string_view("\0", 1) ? "" : range.begin,
-                                      range.open ? "" : range.end});
+    mvcc::KeySpan part = span.Within(
+        {range.begin == std::string_view("\0", 1) ? "" : range.begin, range.open ? "" : range.end});
     if (!part.empty()) parts.push_back(std::move(part));
   }
   return parts;

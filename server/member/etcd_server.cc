@@ -209,11 +209,10 @@ void EtcdServer::MakeRequestPath() {
       Writes::Options{options_.changes_at_once_max, options_.request_bytes_max});
   maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
       parts_.strand, parts_.hasher, parts_.clock, metrics_, &store(), &state_->backend(), this});
-  key_usage_ = std::make_unique<KeyUsage>(
-      KeyUsage::Parts{parts_.strand, &store(), [this](KeyUsage::Ready ready) {
-                        reader_->WhenApplied(applied_index() + 1, request_timeout_,
-                                             std::move(ready));
-                      }});
+  key_usage_ = std::make_unique<KeyUsage>(KeyUsage::Parts{
+      parts_.strand, &store(), [this](KeyUsage::Ready ready) {
+        reader_->WhenApplied(applied_index() + 1, request_timeout_, std::move(ready));
+      }});
   quota_changes_ = std::make_unique<QuotaChanges>(
       QuotaChanges::Parts{parts_.clock, &prefix_quotas(), &store(), &cluster(), versions_.get(),
                           this, &metrics_->registry});

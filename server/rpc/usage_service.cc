@@ -66,7 +66,8 @@ Effect UsageEffect(bool serializable) { return serializable ? Effect::kLocalRead
 // Requires: the request was admitted in this turn.
 std::vector<mvcc::KeySpan> ReadableSpans(const EtcdServer& server, const Request& request,
                                          std::string_view prefix) {
-  return server.auth().ReadableParts(request.who(), mvcc::KeySpan::OfPrefix(prefix))
+  return server.auth()
+      .ReadableParts(request.who(), mvcc::KeySpan::OfPrefix(prefix))
       .value_or(std::vector<mvcc::KeySpan>());
 }
 
@@ -82,7 +83,8 @@ mvcc::LevelQuery QueryOf(const v1::UsageListRequest& list, std::vector<mvcc::Key
   query.limit = std::clamp<size_t>(list.limit(), 1, kUsageEntriesMax);
   if (!list.has_after()) return query;
   const v1::UsageEntry& after = list.after();
-  query.after = {after.name(), after.is_key(), {after.keys(), after.bytes(), after.history_bytes()}};
+  query.after = {
+      after.name(), after.is_key(), {after.keys(), after.bytes(), after.history_bytes()}};
   return query;
 }
 
@@ -140,8 +142,8 @@ void SearchUsage(const Request& request) {
   const Effect effect = UsageEffect(search.serializable());
   WhenReadable(request, effect, [request, search = std::move(search)](EtcdServer* server) {
     const std::vector<mvcc::KeySpan> spans = ReadableSpans(*server, request, search.prefix());
-    const size_t limit = search.limit() == 0 ? kUsageEntriesMax
-                                             : std::min<size_t>(search.limit(), kUsageEntriesMax);
+    const size_t limit =
+        search.limit() == 0 ? kUsageEntriesMax : std::min<size_t>(search.limit(), kUsageEntriesMax);
     v1::UsageSearchResponse response;
     response.set_measuring(!server->store().knows_sizes());
     mvcc::FoundNames found;

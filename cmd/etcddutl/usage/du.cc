@@ -59,10 +59,9 @@ void PrintDuAsJson(const std::vector<DuRow>& rows) {
   std::vector<std::string> objects;
   objects.reserve(rows.size());
   for (const auto& [entry, depth] : rows) {
-    objects.push_back(absl::StrCat(PrefixFields(entry.name), ",\"keys\":", entry.usage.keys,
-                                   ",\"bytes\":", entry.usage.bytes,
-                                   ",\"history_bytes\":", entry.usage.history_bytes,
-                                   entry.is_key ? ",\"is_key\":true" : ""));
+    objects.push_back(absl::StrCat(
+        PrefixFields(entry.name), ",\"keys\":", entry.usage.keys, ",\"bytes\":", entry.usage.bytes,
+        ",\"history_bytes\":", entry.usage.history_bytes, entry.is_key ? ",\"is_key\":true" : ""));
   }
   PrintJsonList(objects);
 }
@@ -82,10 +81,9 @@ absl::Status Du(const DuFlags& flags, const Connection& connection, bool is_offl
   if (flags.level.separator.empty()) return absl::InvalidArgumentError("--separator is empty");
   const std::string path = flags.data_dir + flags.backup;  // they exclude each other
   if (is_offline && path.empty()) return absl::InvalidArgumentError("the path is empty");
-  ETCDD_ASSIGN_OR_RETURN(const auto levels,
-                         is_offline
-                             ? LevelsOfFile(path, flags.level)
-                             : LevelsOfMember(connection, flags.level, flags.consistency == "s"));
+  ETCDD_ASSIGN_OR_RETURN(const auto levels, is_offline ? LevelsOfFile(path, flags.level)
+                                                       : LevelsOfMember(connection, flags.level,
+                                                                        flags.consistency == "s"));
   ETCDD_ASSIGN_OR_RETURN(const std::vector<DuRow> rows, CollectRows(flags, *levels));
   json ? PrintDuAsJson(rows) : PrintDuInColumns(rows);
   return absl::OkStatus();

@@ -51,7 +51,8 @@ class MemberLevels final : public Levels {
     const size_t wanted = !with_entries ? 0 : options_.limit > 0 ? options_.limit : SIZE_MAX;
     Level level;
     while (true) {
-      request.set_limit(static_cast<uint32_t>(std::min(kPageEntries, wanted - level.entries.size())));
+      request.set_limit(
+          static_cast<uint32_t>(std::min(kPageEntries, wanted - level.entries.size())));
       ETCDD_ASSIGN_OR_RETURN(const v1::UsageListResponse page, AskUntilExact(request));
       level.total = EntryOf(page.total()).usage;
       level.partial = page.partial();
@@ -153,8 +154,8 @@ absl::StatusOr<std::unique_ptr<Levels>> LevelsOfFile(const std::string& path,
 
 absl::Status ExplainMissingService(const absl::Status& status, const char* remedy) {
   if (!absl::IsUnimplemented(status)) return status;
-  return absl::FailedPreconditionError(absl::StrCat(
-      "the member runs etcd or an older etcdd; ", remedy, " (", status.message(), ")"));
+  return absl::FailedPreconditionError(absl::StrCat("the member runs etcd or an older etcdd; ",
+                                                    remedy, " (", status.message(), ")"));
 }
 
 }  // namespace etcdd::utl

@@ -28,10 +28,11 @@ struct QuotaFlags {
 };
 
 template <typename Request, typename Response>
-absl::StatusOr<Response> CallQuota(
-    const Connection& connection,
-    grpc::Status (v1::Quota::Stub::*method)(grpc::ClientContext*, const Request&, Response*),
-    const Request& request) {
+absl::StatusOr<Response> CallQuota(const Connection& connection,
+                                   grpc::Status (v1::Quota::Stub::*method)(grpc::ClientContext*,
+                                                                           const Request&,
+                                                                           Response*),
+                                   const Request& request) {
   ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
   const absl::Duration timeout =
       connection.IsGiven("command-timeout") ? client->options().request_timeout : kQuotaTimeout;

@@ -84,7 +84,7 @@ class QuotaTest(UsageCase):
             self.until("the quota", lambda m=m: [
                 (quota.prefix, quota.history_bytes)
                 for quota in call(self.clients[m], "Quota/List").quotas] == [(b"/a/", 10000)])
-            self.assert_code(EXHAUSTED, "its history holds 10000", self.clients[m].put, b"/a/k", b"")
+            self.assert_code(EXHAUSTED, "history holds 10000", self.clients[m].put, b"/a/k", b"")
             self.assertEqual(self.du(m, "/a/")[0]["history_bytes"], 10000)
         self.clients[away].compact(self.clients[away].get(b"any").header.revision, physical=False)
         for m in cluster.members:

@@ -63,8 +63,9 @@ class PrefixQuotasTest : public ::testing::Test {
   // As another member may propose it: only apply judges it.
   absl::Status Apply(const TxnRequest& txn) {
     MemberCore& core = *member_.server;
-    return Answer(
-        [&](Done done) { core.Propose(RequestKind::kTxn, txn.SerializeAsString(), std::move(done)); });
+    return Answer([&](Done done) {
+      core.Propose(RequestKind::kTxn, txn.SerializeAsString(), std::move(done));
+    });
   }
   absl::Status Put(const std::string& key, size_t bytes) {
     return member_.Put(key, std::string(bytes, 'v')).status;
@@ -160,15 +161,17 @@ TEST_F(PrefixQuotasTest, ATxnIsRefusedExactlyIfItsEndGrowsBeyondALimit) {
       TxnRequest* const into = pick(4) == 0 ? txn.add_success()->mutable_request_txn() : &txn;
       const uint64_t what = pick(12);
       if (what < 9) AddPut(into, key(), pick(20), /*keeps_value=*/what == 0);
-      if (what >= 9) AddDelete(into, key(), what == 9 ? key() : pick(8) == 0 ? std::string(1, 0) : "");
+      if (what >= 9)
+        AddDelete(into, key(), what == 9 ? key() : pick(8) == 0 ? std::string(1, 0) : "");
     }
     const bool possible = twin.Txn(txn).ok();
     bool grows_beyond = false;
     for (const auto& [prefix, limits] : quotas) {
       const mvcc::Usage end = twin.server->store().UsageOf(mvcc::KeySpan::OfPrefix(prefix));
-      grows_beyond |= !limits.warn_only &&
-                      ((limits.keys != 0 && end.keys > std::max(limits.keys, Use(prefix).keys)) ||
-                       (limits.bytes != 0 && end.bytes > std::max(limits.bytes, Use(prefix).bytes)));
+      grows_beyond |=
+          !limits.warn_only &&
+          ((limits.keys != 0 && end.keys > std::max(limits.keys, Use(prefix).keys)) ||
+           (limits.bytes != 0 && end.bytes > std::max(limits.bytes, Use(prefix).bytes)));
     }
     const int64_t before = revision();
     const absl::Status status = round % 2 == 0 ? Apply(txn) : member_.Txn(txn).status;
@@ -217,7 +220,8 @@ TEST_F(PrefixQuotasTest, DeletionsAndEndsOfLeasesMakeHistoryToo) {
 TEST_F(PrefixQuotasTest, ThereIsALimitToQuotas) {
   EXPECT_TRUE(absl::IsInvalidArgument(Set("a", {})));
   EXPECT_TRUE(absl::IsInvalidArgument(Set(std::string(1025, 'a'), {.keys = 1})));
-  for (size_t i = 0; i < apply::kQuotasMax; ++i) ASSERT_TRUE(Set(absl::StrCat(i), {.keys = 1}).ok());
+  for (size_t i = 0; i < apply::kQuotasMax; ++i)
+    ASSERT_TRUE(Set(absl::StrCat(i), {.keys = 1}).ok());
   EXPECT_TRUE(absl::IsFailedPrecondition(Set("more", {.keys = 1})));
   EXPECT_TRUE(Set("0", {.keys = 2}).ok());
 }

@@ -76,7 +76,11 @@ class DuTest(UsageCase, ProxyTest):
     def test_a_directory_of_a_release(self):
         with tarfile.open(released.sample(released.COMMITS[-1])) as archive:
             archive.extractall(self.path("sample"))
-        total = self.du_offline("--data-dir", self.path("sample/member-a"))[0]
+        data_dir = self.path("sample/member-a")
+        # It was killed, so its database lacks the newest entries.
+        self.assertIn("Start it once", self.utl("du", "--data-dir", data_dir, code=1))
+        self.assertEqual(self.member(data_dir=data_dir).start().terminate(), 0)
+        total = self.du_offline("--data-dir", data_dir)[0]
         self.assertGreater(min(total["keys"], total["bytes"], total["history_bytes"]), 0)
 
     def test_more_than_a_page(self):

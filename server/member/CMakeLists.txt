@@ -11,6 +11,8 @@ etcdd_library(
     etcd_server_metrics.cc
     etcd_server_requests.cc
     index_guard.cc
+    key_usage.cc
+    late_replies.cc
     lease_exchange.cc
     lease_expiry.cc
     lease_forwarder.cc
@@ -22,6 +24,7 @@ etcdd_library(
     maintenance.cc
     members.cc
     no_space_alarm.cc
+    quota_changes.cc
     read_gate.cc
     reads.cc
     replacement.cc
@@ -30,6 +33,7 @@ etcdd_library(
     versions.cc
     write_costs.cc
     writes.cc
+    writes_quotas.cc
   HEADERS
     applied_stream.h
     applier_parts.h
@@ -40,6 +44,8 @@ etcdd_library(
     etcd_server_limits.h
     etcd_server_options.h
     index_guard.h
+    key_usage.h
+    late_replies.h
     lease_exchange.h
     lease_expiry.h
     lease_forwarder.h
@@ -55,6 +61,7 @@ etcdd_library(
     members.h
     network.h
     no_space_alarm.h
+    quota_changes.h
     raft_log.h
     read_gate.h
     reads.h

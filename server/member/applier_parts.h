@@ -16,6 +16,7 @@ inline apply::ApplierParts ApplierPartsOf(ReplicatedState& state) {
   parts.alarms = &state.alarms();
   parts.cluster = &state.cluster();
   parts.auth = &state.auth();
+  parts.prefix_quotas = &state.prefix_quotas();
   return parts;
 }
 

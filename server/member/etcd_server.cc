@@ -10,7 +10,9 @@
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
 #include "server/member/applier_parts.h"
+#include "server/member/key_usage.h"
 #include "server/member/no_space_alarm.h"
+#include "server/member/quota_changes.h"
 #include "server/member/raft_log.h"
 #include "server/start/damage.h"
 #include "server/upkeep/defragmenter.h"
@@ -201,10 +203,18 @@ void EtcdServer::MakeRequestPath() {
                               identity_);
   writes_ = std::make_unique<Writes>(
       Writes::Parts{&store(), &auth(), &state_->lessor(), &index_guard_, &memory_, reads_.get(),
-                    versions_.get(), this, parts_.process_bytes, parts_.strand, parts_.reader},
+                    versions_.get(), this, parts_.process_bytes, parts_.strand, parts_.reader,
+                    &prefix_quotas()},
       Writes::Options{options_.changes_at_once_max, options_.request_bytes_max});
   maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
       parts_.strand, parts_.hasher, parts_.clock, metrics_, &store(), &state_->backend(), this});
+  key_usage_ = std::make_unique<KeyUsage>(KeyUsage::Parts{
+      parts_.strand, &store(), [this](KeyUsage::Ready ready) {
+        reader_->WhenApplied(applied_index() + 1, request_timeout_, std::move(ready));
+      }});
+  quota_changes_ = std::make_unique<QuotaChanges>(
+      QuotaChanges::Parts{parts_.clock, &prefix_quotas(), &store(), &cluster(), versions_.get(),
+                          this, &metrics_->registry});
 }
 
 void EtcdServer::MakePolicies(uint64_t snapshot_index) {
@@ -301,6 +311,7 @@ void EtcdServer::EndService(const absl::Status& status) {
   versions_->Stop();
   compactions_->Stop();
   defragmenter_->Stop(status);
+  key_usage_->Stop(status);
   reader_->Stop(status);
   for (auto& [id, late] : std::exchange(late_replies_, {})) late.done(status, {});
   read_gate_->Stop(status);
@@ -450,6 +461,7 @@ void EtcdServer::Housekeeping() {
     defragmenter_->OnTick();
     WatchIndex();
     no_space_->OnTick();
+    quota_changes_->OnTick();
     for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
       metrics_->proposals_failed.Add();
       expired.done(leadership_->TimeoutStatus(expired.started), {});

@@ -26,6 +26,7 @@ etcdd_library(
     peer_exchange.cc
     probes.cc
     progress_checker.cc
+    quota_operator.cc
     recorder.cc
     request_side.cc
     rival.cc
@@ -65,6 +66,7 @@ etcdd_library(
     position.h
     probes.h
     progress_checker.h
+    quota_operator.h
     recorder.h
     request_side.h
     rival.h

@@ -4,7 +4,7 @@ set(gen ${CMAKE_BINARY_DIR}/gen)
 file(MAKE_DIRECTORY ${gen})
 
 set(messages auth health kv lease membership raft raft_internal reflection reflection_v1alpha rpc
-    snap v3election v3lock version wal wal_metadata)
+    snap top v3election v3lock version wal wal_metadata)
 set(proto_files)
 foreach(name ${messages})
   list(APPEND proto_files ${CMAKE_CURRENT_SOURCE_DIR}/${name}.proto)
@@ -46,3 +46,12 @@ add_library(etcdd_stubs STATIC ${gen}/proto/rpc.grpc.pb.cc)
 # By name: gRPC's own package for CMake adds definitions that void our precompiled headers.
 target_link_libraries(etcdd_stubs PUBLIC etcdd_proto grpc++ grpc gpr absl::synchronization)
 target_compile_options(etcdd_stubs PRIVATE -w -O1 -g0)
+
+add_custom_command(
+  OUTPUT ${gen}/proto/top.grpc.pb.cc ${gen}/proto/top.grpc.pb.h
+  COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --grpc_out=${gen}
+          --plugin=protoc-gen-grpc=${GRPC_CPP_PLUGIN} proto/top.proto
+  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+  DEPENDS ${proto_files}
+  VERBATIM)
+target_sources(etcdd_stubs PRIVATE ${gen}/proto/top.grpc.pb.cc)

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "proto/parse.h"
 #include "proto/rpc.pb.h"
+#include "proto/top.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 #include "proxy/caller.h"
@@ -143,6 +144,7 @@ GrpcProxy::GrpcProxy(Upstream* upstream, const KeySpace* space, MemberNames* nam
                             [this] { return static_cast<double>(cache_.size()); });
   for (const auto* file :
        {etcdserverpb::PutRequest::descriptor()->file(), v3lockpb::LockRequest::descriptor()->file(),
+        v1::TopRequest::descriptor()->file(),
         v3electionpb::CampaignRequest::descriptor()->file()}) {
     for (int i = 0; i < file->service_count(); ++i) {
       const auto& service = *file->service(i);

@@ -163,6 +163,11 @@ void FillMember(const FlagValues& values, Config* config) {
   config->auto_disarm_nospace = values.Bool("auto-disarm-nospace");
   config->allow_etcd34_clients = values.Bool("allow-etcd34-clients");
   config->join_etcd_cluster = values.Bool("experimental-join-etcd-cluster");
+  config->audit_log = {
+      values.Text("audit-log-path"), values.Uint("audit-log-max-bytes"),
+      values.Uint("audit-log-max-files"),
+      absl::StrSplit(values.Text("audit-log-read-prefixes"), ',', absl::SkipEmpty()),
+      values.Text("audit-log-when-slow") == "delay"};
   config->memory_lock = values.Bool("memory-mlock");
   config->bootstrap_defrag_threshold_megabytes =
       values.Uint("bootstrap-defrag-threshold-megabytes");

@@ -15,3 +15,6 @@ etcdd_binary(NAME etcddutl
                rescue_commands.cc
              DEPENDS etcdd_utl etcdd_config etcdd_healing etcdd_membership etcdd_net etcdd_transport
                etcdd_client etcdd_discovery CLI11::CLI11)
+
+target_sources(etcddutl PRIVATE audit_command.cc top_command.cc top_view.cc)
+target_link_libraries(etcddutl PRIVATE etcdd_audit_file etcdd_stubs etcdd_top)

@@ -11,12 +11,14 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/etcddutl/audit_command.h"
 #include "cmd/etcddutl/command_line.h"
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/completion.h"
 #include "cmd/etcddutl/foreign_commands.h"
 #include "cmd/etcddutl/migrate/migrate_cluster.h"
 #include "cmd/etcddutl/rescue_commands.h"
+#include "cmd/etcddutl/top_command.h"
 #include "server/base/log.h"
 #include "server/base/log/journal.h"
 #include "server/config/version.h"
@@ -191,6 +193,8 @@ int Main(int argc, char** argv) {
   AddOtherCommands(app, flags, run);
   AddRescueCommands(app, flags.form, run);
   AddMigrateCluster(app, run);
+  AddTopCommand(app, run);
+  AddAuditCommand(app, flags.form, run);
   AddCompletionCommands(app, run);
   std::vector<std::string> words(argv + 1, argv + argc);
   if (name == "bbolt") {

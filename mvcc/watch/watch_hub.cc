@@ -114,6 +114,25 @@ WatchStats WatchHub::stats() const {
   return stats;
 }
 
+std::vector<WatchHub::Lag> WatchHub::FurthestBehind(size_t count, size_t visited_max) const {
+  const size_t behind = state_->watchers - state_->synced.size();
+  std::vector<Lag> found;
+  size_t visited = 0;
+  for (const auto& [number, stream] : state_->streams) {
+    if (found.size() == behind || visited > visited_max) break;
+    for (const auto& [id, watcher] : stream->watchers()) {
+      if (++visited > visited_max) break;
+      const Watcher::Place place = watcher->place;
+      if (place == Watcher::Place::kSynced || place == Watcher::Place::kDead) continue;
+      found.emplace_back(state_->current_revision + 1 - watcher->next_revision, watcher.get());
+    }
+  }
+  std::stable_sort(found.begin(), found.end(),
+                   [](const Lag& a, const Lag& b) { return a.first > b.first; });
+  found.resize(std::min(count, found.size()));
+  return found;
+}
+
 void WatchHub::CheckInvariants() const {
   size_t watchers = 0;
   size_t synced = 0;

@@ -17,6 +17,8 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -106,6 +108,10 @@ class WatchHub : public EventObserver {
   void SetResponseBytesMax(size_t bytes);
 
   WatchStats stats() const;
+  // Up to `count` watchers that are behind, each with its number of revisions, the most first. It
+  // looks at the first `visited_max` watchers only.
+  using Lag = std::pair<int64_t, const Watcher*>;
+  std::vector<Lag> FurthestBehind(size_t count, size_t visited_max) const;
   // Aborts when a watch is not where it should be. Walks all watches.
   void CheckInvariants() const;
 

@@ -41,6 +41,8 @@ class WatchSink {
   virtual bool SendReply(base::Reply response) { return Send(std::move(response), {}); }
   // How many times the length of a response it takes to send one.
   virtual size_t copies() const { return 1; }
+  // Who the client is, for reports; empty for a watch of the member itself.
+  virtual std::string CallerName() const { return {}; }
 };
 
 // WatchCreateRequest.
@@ -101,6 +103,7 @@ class WatchStream {
   void EndCompacted(Watcher* watcher);
   // Watchers that wait for OnWritable; CatchUp's.
   std::list<Watcher*>& parked() { return parked_; }
+  const WatchSink& sink() const { return *sink_; }
   // By id.
   const std::map<int64_t, std::unique_ptr<Watcher>>& watchers() const { return watchers_; }
 

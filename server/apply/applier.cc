@@ -257,6 +257,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   std::optional<absl::StatusOr<TxnPath>> path = FindPath(request, position.work);
   if (!path) return Long();
   if (!path->ok()) return Refuse(path->status());
+  if (position.txn_path != nullptr) *position.txn_path = **path;
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
   if (position.work == nullptr && IsLongChange(KeysChanged(request, **path, txn))) {
     txn.End();

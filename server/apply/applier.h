@@ -91,6 +91,8 @@ struct LogPosition {
   uint64_t reply_bytes_max = UINT64_MAX;
   // What a long entry runs in. It pauses between changes, and awaits compares before the first.
   base::PausableWork* work = nullptr;
+  // Not null: gets the branches that a Txn takes.
+  TxnPath* txn_path = nullptr;
 };
 
 class Applier {

@@ -22,9 +22,10 @@ Contender::Contender(server::EtcdServer* server, std::shared_ptr<Claims> claims,
       done_(std::move(done)) {}
 
 void Contender::Start() {
-  EnsureLease(server_, options_.lease, [self = shared_from_this()](absl::StatusOr<int64_t> lease) {
-    self->OnLease(std::move(lease));
-  });
+  EnsureLease(server_, options_.lease, options_.on_proposed,
+              [self = shared_from_this()](absl::StatusOr<int64_t> lease) {
+                self->OnLease(std::move(lease));
+              });
 }
 
 auth::AuthInfo Contender::Admitted() const { return server_->auth().AsOfNow(options_.who); }
@@ -40,6 +41,7 @@ void Contender::OnLease(absl::StatusOr<int64_t> lease) {
 
 void Contender::Enter() {
   RunTxn(server_, Admitted(), EnterQueue({options_.name, options_.value, place_.lease}),
+         options_.on_proposed,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> entered) {
            self->OnEntered(std::move(entered));
          });
@@ -73,7 +75,7 @@ void Contender::Proclaim() {
   put->set_key(place_.key);
   put->set_value(options_.value);
   put->set_lease(place_.lease);
-  RunTxn(server_, Admitted(), txn,
+  RunTxn(server_, Admitted(), txn, options_.on_proposed,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> proclaimed) {
            if (self->over_) return;
            if (!proclaimed.ok()) return self->Fail(proclaimed.status());
@@ -149,7 +151,7 @@ void Contender::OnFirst(int64_t version) {
   put->set_key(place_.key);
   put->set_ignore_value(true);
   put->set_ignore_lease(true);
-  RunTxn(server_, Admitted(), txn,
+  RunTxn(server_, Admitted(), txn, options_.on_proposed,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> written) {
            if (self->over_) return;
            if (!written.ok()) return self->Fail(written.status());
@@ -204,7 +206,7 @@ void Contender::Withdraw(int tries_left) {
   const etcdserverpb::TxnRequest txn = LeaveQueue(options_.name, place_.key, place_.create_revision,
                                                   claim_->IsUnused(place_.create_revision));
   // As root: the client that could put the key may have lost that right since.
-  RunTxn(server_, {std::string(auth::kRootUser), auth::kAnyRevision}, txn,
+  RunTxn(server_, {std::string(auth::kRootUser), auth::kAnyRevision}, txn, options_.on_proposed,
          [server = server_, again](const absl::StatusOr<etcdserverpb::TxnResponse>& withdrawn) {
            if (!withdrawn.ok() && !server->stopped()) again();
          });

@@ -39,21 +39,22 @@ absl::Status AsUnknown(const absl::Status& status) {
   return status.ok() ? status : absl::UnknownError(status.message());
 }
 
-void EnsureLease(EtcdServer* server, int64_t lease, LeaseDone done) {
+void EnsureLease(EtcdServer* server, int64_t lease, const Proposed& proposed, LeaseDone done) {
   if (lease != 0) return done(lease);
-  server->leases().Grant(0, kOwnLeaseTtlSeconds,
-                         Decoded<etcdserverpb::LeaseGrantResponse>(
-                             [done = std::move(done)](
-                                 absl::StatusOr<etcdserverpb::LeaseGrantResponse> granted) mutable {
-                               if (!granted.ok()) return done(granted.status());
-                               done(granted->id());
-                             }));
+  proposed(server->leases().Grant(
+      0, kOwnLeaseTtlSeconds,
+      Decoded<etcdserverpb::LeaseGrantResponse>(
+          [done =
+               std::move(done)](absl::StatusOr<etcdserverpb::LeaseGrantResponse> granted) mutable {
+            if (!granted.ok()) return done(granted.status());
+            done(granted->id());
+          })));
 }
 
 void RunTxn(EtcdServer* server, const auth::AuthInfo& who, const etcdserverpb::TxnRequest& request,
-            TxnDone done) {
-  server->writes().Txn(request, request.SerializeAsString(),
-                       Decoded<etcdserverpb::TxnResponse>(std::move(done)), who);
+            const Proposed& proposed, TxnDone done) {
+  proposed(server->writes().Txn(request, request.SerializeAsString(),
+                                Decoded<etcdserverpb::TxnResponse>(std::move(done)), who));
 }
 
 void ReadRange(EtcdServer* server, etcdserverpb::RangeRequest request, RangeDone done) {
@@ -82,11 +83,12 @@ void ReadPatiently(EtcdServer* server, etcdserverpb::RangeRequest request, Wante
 }
 
 void DeleteKey(EtcdServer* server, const auth::AuthInfo& who, std::string_view key,
-               DeleteDone done) {
+               const Proposed& proposed, DeleteDone done) {
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(std::string(key));
-  server->writes().DeleteRange(request.SerializeAsString(),
-                               Decoded<etcdserverpb::DeleteRangeResponse>(std::move(done)), who);
+  proposed(server->writes().DeleteRange(request.SerializeAsString(),
+                                        Decoded<etcdserverpb::DeleteRangeResponse>(std::move(done)),
+                                        who));
 }
 
 }  // namespace etcdd::concurrency

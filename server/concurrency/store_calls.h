@@ -30,14 +30,18 @@ inline constexpr absl::Duration kRetryInterval = absl::Milliseconds(100);
 // The same text under the code Unknown; OK stays OK.
 absl::Status AsUnknown(const absl::Status& status);
 
+// Hears the id of each entry that is proposed for a request; 0: none was.
+using Proposed = std::function<void(server::ProposalId)>;
+
 // `lease`, or when it is 0 a new one of kOwnLeaseTtlSeconds that nobody renews.
 using LeaseDone = absl::AnyInvocable<void(absl::StatusOr<int64_t> lease)>;
-void EnsureLease(server::EtcdServer* server, int64_t lease, LeaseDone done);
+void EnsureLease(server::EtcdServer* server, int64_t lease, const Proposed& proposed,
+                 LeaseDone done);
 
 // Requires: one of its operations is a write.
 using TxnDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::TxnResponse>)>;
 void RunTxn(server::EtcdServer* server, const auth::AuthInfo& who,
-            const etcdserverpb::TxnRequest& request, TxnDone done);
+            const etcdserverpb::TxnRequest& request, const Proposed& proposed, TxnDone done);
 
 using RangeDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::RangeResponse>)>;
 void ReadRange(server::EtcdServer* server, etcdserverpb::RangeRequest request, RangeDone done);
@@ -50,6 +54,6 @@ void ReadPatiently(server::EtcdServer* server, etcdserverpb::RangeRequest reques
 // Requires: `key` is not empty.
 using DeleteDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::DeleteRangeResponse>)>;
 void DeleteKey(server::EtcdServer* server, const auth::AuthInfo& who, std::string_view key,
-               DeleteDone done);
+               const Proposed& proposed, DeleteDone done);
 
 }  // namespace etcdd::concurrency

@@ -79,6 +79,22 @@ absl::Status CheckTimes(const Config& config) {
   return absl::OkStatus();
 }
 
+absl::Status CheckAuditLog(const AuditLogConfig& audit) {
+  constexpr uint64_t kFileBytesMin = 4096;
+  if (audit.file_bytes_max < kFileBytesMin) {
+    return Invalid("--audit-log-max-bytes must be at least ", kFileBytesMin, " (set to ",
+                   audit.file_bytes_max, ")");
+  }
+  if (audit.old_files_max == 0) return Invalid("--audit-log-max-files must be at least 1");
+  if (audit.path.empty() && (audit.delays || !audit.read_prefixes.empty())) {
+    return Invalid("--audit-log-when-slow and --audit-log-read-prefixes need --audit-log-path");
+  }
+  if (audit.path == "-" || audit.path.starts_with("/dev/std")) {
+    return Invalid("--audit-log-path must name a file: the log is rotated, and read at a start");
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CheckDiscovery(const Config& config) {
   const DiscoveryConfig& discovery = config.discovery;
   if (discovery.UsesRegistry() && discovery.UsesDns()) {
@@ -161,6 +177,7 @@ absl::Status Config::Validate() const {
   if (join_etcd_cluster && initial_cluster_state != "existing") {
     return Invalid("--experimental-join-etcd-cluster needs --initial-cluster-state=existing");
   }
+  ETCDD_RETURN_IF_ERROR(CheckAuditLog(audit_log));
   ETCDD_RETURN_IF_ERROR(CheckDiscovery(*this));
   ETCDD_RETURN_IF_ERROR(CheckTimes(*this));
   ETCDD_RETURN_IF_ERROR(CheckLimits(*this));

@@ -81,6 +81,15 @@ struct DiscoveryConfig {
   bool UsesDns() const { return !srv_domain.empty(); }
 };
 
+// See docs/audit.md.
+struct AuditLogConfig {
+  std::string path;  // empty: no audit log
+  uint64_t file_bytes_max = 100 << 20;
+  uint64_t old_files_max = 10;
+  std::vector<std::string> read_prefixes;
+  bool delays = false;  // requests, when its disk is slow; else it drops lines
+};
+
 // Shorter timeouts of connections between members are raised to this.
 inline constexpr absl::Duration kRaftTimeoutMin = absl::Seconds(5);
 
@@ -115,6 +124,7 @@ struct Config {
   bool allow_etcd34_clients = false;
   // Joins also a cluster whose members run etcd.
   bool join_etcd_cluster = false;
+  AuditLogConfig audit_log;
   bool memory_lock = false;  // --memory-mlock
   uint64_t bootstrap_defrag_threshold_megabytes = 0;  // above 0: the log says that none is needed
 

@@ -14,7 +14,9 @@ etcdd_library(
     threads.cc
     tls.cc
     upkeep.cc
+    audit_log.cc
   HEADERS
+    audit_log.h
     clients.h
     daemon.h
     directory_watch.h
@@ -32,6 +34,7 @@ etcdd_library(
     absl::status
     etcdd_config
   PRIVATE_DEPENDS
+    etcdd_audit
     etcdd_backup
     etcdd_discovery
     etcdd_failpoint

@@ -21,6 +21,7 @@
 #include "server/base/strand.h"
 #include "server/config/data_dir.h"
 #include "server/config/own_dir.h"
+#include "server/daemon/audit_log.h"
 #include "server/daemon/clients.h"
 #include "server/daemon/directory_watch.h"
 #include "server/daemon/disk_space.h"
@@ -126,6 +127,8 @@ class Daemon {
     ETCDD_RETURN_IF_ERROR(run_.emplace(&config_, RunParts()).Open());
     server_ = run_->server();
     OpenServices();
+    ETCDD_RETURN_IF_ERROR(
+        audit_log_.Open(config_.audit_log, fs_.get(), server_, dispatcher_.get()));
     // BOOT-060: nobody is served before.
     const bool check = run_->restarted() && config_.features.initial_corrupt_check;
     return check ? upkeep_->CheckAtStart() : absl::OkStatus();
@@ -283,6 +286,7 @@ class Daemon {
     history_.reset();
     passwords_.reset();
     clients_.Close();
+    audit_log_.Close();
     host_.Disconnect();
     run_->Close();
     wal_background_.reset();
@@ -323,6 +327,7 @@ class Daemon {
   std::unique_ptr<rpc::ServiceDispatcher> dispatcher_;
   DaemonClients clients_{&loop_, &clock_, encoder_.get()};
   std::optional<DaemonUpkeep> upkeep_;
+  DaemonAuditLog audit_log_;
   bool access_refused_ = false;
   bool serving_ = false;
   bool failed_ = false;

@@ -107,6 +107,7 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"take-over-etcd-data", config.take_over_etcd_data},
        {"io-threads", config.io_threads},
        {"memory-limit-bytes", config.memory_limit_bytes},
+       {"audit-log-path", config.audit_log.path},
        {"auto-repair", config.auto_repair},
        {"auto-disarm-nospace", config.auto_disarm_nospace},
        {"allow-etcd34-clients", config.allow_etcd34_clients},

@@ -12,6 +12,7 @@ namespace etcdd::http {
 namespace {
 
 constexpr std::string_view kPrefix = "/v3/";
+constexpr std::string_view kOwnPrefix = "/etcdd/v1/";
 
 // Base64 takes 4/3 of its bytes, the rest of a message less than the same again.
 size_t JsonBytesMax(size_t message_bytes_max) {
@@ -25,7 +26,9 @@ size_t JsonBytesMax(size_t message_bytes_max) {
 Gateway::Gateway(const GatewayParts& parts, size_t message_bytes_max)
     : parts_(parts), limits_{JsonBytesMax(message_bytes_max), message_bytes_max} {}
 
-bool Gateway::Owns(std::string_view path) { return path.substr(0, kPrefix.size()) == kPrefix; }
+bool Gateway::Owns(std::string_view path) {
+  return path.starts_with(kPrefix) || path.starts_with(kOwnPrefix);
+}
 
 net::Http1BodyRule Gateway::BodyRule(std::string_view path) const {
   net::Http1BodyRule rule;

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_replace.h"
 #include "proto/rpc.pb.h"
+#include "proto/top.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 #include "server/base/abseil.h"
@@ -23,6 +24,7 @@ std::vector<GatewayRoute> MakeRoutes() {
   etcdserverpb::PutRequest::descriptor();
   v3lockpb::LockRequest::descriptor();
   v3electionpb::CampaignRequest::descriptor();
+  v1::TopRequest::descriptor();
   auto* factory = google::protobuf::MessageFactory::generated_factory();
   std::vector<GatewayRoute> routes;
   for (const rpc::Method& method : rpc::Methods()) {

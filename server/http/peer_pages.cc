@@ -20,6 +20,7 @@
 #include "server/member/etcd_server.h"
 #include "server/member/lease_exchange.h"
 #include "server/member/replacement.h"
+#include "server/member/top.h"
 
 namespace etcdd::http {
 namespace {
@@ -83,7 +84,7 @@ void PeerPages::Serve(Exchange exchange) const {
   const bool is_lease =
       path == "/leases" || path == "/leases/internal" || path == server::kLeaseTimesPath;
   const bool is_promotion = absl::StartsWith(path, Abseil(kPromotePath));
-  const bool is_question = path == "/members" || path == "/version" ||
+  const bool is_question = path == "/members" || path == "/version" || path == server::kTopPath ||
                            path == "/downgrade/enabled" || path == "/members/hashkv" ||
                            path == server::kStorageHealthPath || path == server::kIdentityPath;
   const bool is_rise = base::kHasFailpoints && path == "/etcdd/feature-level";
@@ -94,6 +95,7 @@ void PeerPages::Serve(Exchange exchange) const {
   if (method != allowed) return exchange->Respond(MethodNotAllowed(allowed));
   if (path == "/members") return exchange->Respond(Members());
   if (path == "/version") return exchange->Respond(Version());
+  if (path == server::kTopPath) return exchange->Respond(Top(exchange->request()));
   if (path == server::kIdentityPath) {
     const auto& self = server_->identity();
     return exchange->Respond(
@@ -172,6 +174,18 @@ void PeerPages::ServePromote(std::string_view text, Exchange exchange) const {
       id, [this, exchange = std::move(exchange)](absl::Status status, std::string) {
         exchange->Respond(status.ok() ? Members() : PromotionRefused(status));
       });
+}
+
+net::Http1Response PeerPages::Top(const net::Http1Request& request) const {
+  const auto& self = server_->identity();
+  if (request.header(kClusterIdHeader) != base::LogId(self.cluster_id)) {
+    return ErrorText(412, "cluster ID mismatch");
+  }
+  uint32_t seconds = 0;
+  if (!absl::SimpleAtoi(request.body, &seconds) || seconds > top::kHistorySeconds) {
+    return ErrorText(400, "error unmarshalling request");
+  }
+  return Ok(kProtobuf, top::EncodeSummary(self.member_id, server_->top().Last(seconds)));
 }
 
 void PeerPages::ServeHashKv(Exchange exchange) const {

@@ -33,6 +33,7 @@ etcdd_library(
     versions.cc
     write_costs.cc
     writes.cc
+    top.cc
   HEADERS
     applied_stream.h
     apply_loop.h
@@ -68,6 +69,7 @@ etcdd_library(
     request_id.h
     request_waiter.h
     stall_watch.h
+    top.h
     users.h
     versions.h
     write_costs.h
@@ -92,6 +94,7 @@ etcdd_library(
     etcdd_server_metrics
     etcdd_snap
     etcdd_start
+    etcdd_top
     etcdd_upkeep
     etcdd_watch
   PRIVATE_DEPENDS

@@ -260,7 +260,8 @@ ApplyLoop::Step ApplyLoop::ApplyRequest(const apply::InternalRequest& request,
   const bool awaited = parts_.host->IsAwaited(request.id);
   const apply::LogPosition position{entry.index, entry.term, awaited,
                                     std::max(room_for_results_, kFreeWriteReplyBytes), work_.get()};
-  apply::ApplyResult result = applier_.Apply(request, position, *batch_);
+  apply::ApplyResult result = witness_ == nullptr ? applier_.Apply(request, position, *batch_)
+                                                  : ApplyBeforeWitness(request, position);
   if (stopped()) return Step::kFailed;  // while it was suspended
   if (result.is_long) return Step::kLong;
   absl::Status failure;
@@ -295,6 +296,20 @@ ApplyLoop::Step ApplyLoop::ApplyRequest(const apply::InternalRequest& request,
   room_for_results_ -= std::min(room_for_results_, held);
   effects_.results.push_back({request.id, std::move(result)});
   return Step::kApplied;
+}
+
+apply::ApplyResult ApplyLoop::ApplyBeforeWitness(const apply::InternalRequest& request,
+                                                 apply::LogPosition position) {
+  const mvcc::Store& store = parts_.state->store();
+  const int64_t before = store.latest_revision();
+  apply::TxnPath path;
+  position.txn_path = &path;
+  witness_->BeforeApply(request);
+  apply::ApplyResult result = applier_.Apply(request, position, *batch_);
+  if (stopped() || result.is_long || witness_ == nullptr) return result;
+  const int64_t after = store.latest_revision();
+  witness_->OnApplied({request, position.awaited, result.status, after, after != before, path});
+  return result;
 }
 
 ApplyLoop::Step ApplyLoop::ApplyConfChange(const raft::Entry& entry) {

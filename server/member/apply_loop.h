@@ -80,6 +80,23 @@ class ApplyLoop {
     virtual void Fail(const absl::Status& status) = 0;
   };
 
+  // Hears of each request in the log, in order, before its batch is committed.
+  class Witness {
+   public:
+    struct Applied {
+      const apply::InternalRequest& request;
+      bool awaited;
+      const absl::Status& status;
+      int64_t revision;                // of the store, after it
+      bool changed;                    // it has made that revision
+      const apply::TxnPath& txn_path;  // empty unless a Txn got as far as its compares
+    };
+    virtual ~Witness() = default;
+    // Runs twice for a long entry.
+    virtual void BeforeApply(const apply::InternalRequest& request) = 0;
+    virtual void OnApplied(const Applied& applied) = 0;
+  };
+
   // Borrowed, outliving this.
   struct Parts {
     base::Strand* strand = nullptr;
@@ -113,6 +130,9 @@ class ApplyLoop {
   // after the watch hub has had the events of all earlier entries, and before anybody hears of this
   // entry or a later one. It also runs after each switch to an image.
   void OnAuthChanged(std::function<void()> tell) { on_auth_changed_.push_back(std::move(tell)); }
+
+  // Null: none.
+  void SetWitness(Witness* witness) { witness_ = witness; }
 
   // Of the last entry that is visible. Both only grow.
   uint64_t index() const { return index_; }
@@ -163,6 +183,8 @@ class ApplyLoop {
   uint64_t BatchBytes() const;
   Step ApplyEntry(const raft::Entry& entry, bool is_first);
   Step ApplyRequest(const apply::InternalRequest& request, const raft::Entry& entry);
+  apply::ApplyResult ApplyBeforeWitness(const apply::InternalRequest& request,
+                                        apply::LogPosition position);
   Step ApplyConfChange(const raft::Entry& entry);
   // Other members may have applied what this one cannot read: it is never skipped.
   Step StopAt(const raft::Entry& entry, std::string_view why);
@@ -186,6 +208,7 @@ class ApplyLoop {
   apply::Applier applier_;
   std::vector<std::function<void()>> on_auth_changed_;
   std::map<std::string, std::function<void()>> streams_;  // by name
+  Witness* witness_ = nullptr;
 
   State state_ = State::kReady;
   uint64_t index_;

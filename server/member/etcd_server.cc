@@ -11,6 +11,7 @@
 #include "server/config/version.h"
 #include "server/member/no_space_alarm.h"
 #include "server/member/raft_log.h"
+#include "server/member/top.h"
 #include "server/start/damage.h"
 #include "server/upkeep/defragmenter.h"
 
@@ -206,6 +207,9 @@ void EtcdServer::MakeRequestPath() {
       Writes::Options{options_.changes_at_once_max, options_.request_bytes_max});
   maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
       parts_.strand, parts_.hasher, parts_.clock, metrics_, &store(), &state_->backend(), this});
+  top_ = std::make_unique<Top>(
+      Top::Parts{parts_.clock, &cluster(), &network_, watch_hub_.get()},
+      Top::Options{identity_.cluster_id, identity_.member_id, options_.timeouts().Question()});
   late_replies_ = std::make_unique<LateReplies>(LateReplies::Parts{
       parts_.strand, parts_.txn_reader, read_gate_.get(), metrics_,
       [this] { compactions_->Kick(); }, [this](const absl::Status& status) { Fail(status); }});

@@ -78,6 +78,7 @@ namespace etcdd::server {
 
 class Defragmenter;
 class NoSpaceAlarm;
+class Top;
 
 class EtcdServer final : public MemberCore,
                          private consensus::Application,
@@ -110,6 +111,7 @@ class EtcdServer final : public MemberCore,
   Members& members() const { return *members_; }
   Leadership& leadership() const { return *leadership_; }
   Versions& versions() const { return *versions_; }
+  Top& top() const { return *top_; }
   ImageSender& images() const { return *images_; }
   auth::AuthStore& auth() const { return state_->auth(); }
   ApplyLoop& apply_loop() const { return *apply_; }
@@ -148,6 +150,7 @@ class EtcdServer final : public MemberCore,
     apply::AppendHeader(identity_, revision, applied_term(), out);
   }
   const apply::Identity& identity() const { return identity_; }
+  const RequestIdGenerator& request_ids() const { return request_ids_; }
   uint64_t applied_term() const { return apply_->term(); }
   uint64_t applied_index() const { return apply_->index(); }
   bool has_leader() const override { return leader() != raft::kNoNode; }
@@ -319,6 +322,7 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<Defragmenter> defragmenter_;
   std::unique_ptr<NoSpaceAlarm> no_space_;
   std::unique_ptr<DiskWatch> disk_;
+  std::unique_ptr<Top> top_;
 
   RequestIdGenerator request_ids_;
   RequestWaiter waiter_;

@@ -17,7 +17,8 @@ class RequestIdGenerator {
   RequestIdGenerator() = default;
   RequestIdGenerator(uint64_t member_id, absl::Time start)
       : prefix_(member_id << 48),
-        suffix_((static_cast<uint64_t>(absl::ToUnixMillis(start)) << 8) & kSuffixMask) {}
+        suffix_((static_cast<uint64_t>(absl::ToUnixMillis(start)) << 8) & kSuffixMask),
+        first_suffix_(suffix_) {}
 
   // Never 0.
   uint64_t Next() {
@@ -26,10 +27,19 @@ class RequestIdGenerator {
     return id == 0 ? Next() : id;
   }
 
+  // Whether this member has made the id, in any of its runs, or one with the same 16 bits.
+  bool IsOfMember(uint64_t id) const { return (id & ~kSuffixMask) == prefix_; }
+  // Whether this generator has made it.
+  bool Gave(uint64_t id) const {
+    return IsOfMember(id) &&
+           ((id - first_suffix_ - 1) & kSuffixMask) < ((suffix_ - first_suffix_) & kSuffixMask);
+  }
+
  private:
   static constexpr uint64_t kSuffixMask = (uint64_t{1} << 48) - 1;
   uint64_t prefix_ = 0;
   uint64_t suffix_ = 0;
+  uint64_t first_suffix_ = 0;
 };
 
 }  // namespace etcdd::server

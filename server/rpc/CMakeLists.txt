@@ -10,6 +10,12 @@ etcdd_library(NAME etcdd_rpc_methods
   DEPENDS absl::span
   PRIVATE_DEPENDS absl::strings etcdd_base)
 
+etcdd_library(NAME etcdd_request_keys
+  SOURCES request_keys.cc
+  HEADERS request_keys.h
+  DEPENDS absl::function_ref etcdd_rpc_methods
+  PRIVATE_DEPENDS etcdd_base etcdd_proto)
+
 etcdd_library(NAME etcdd_rpc
   SOURCES
     api_services.cc
@@ -34,8 +40,13 @@ etcdd_library(NAME etcdd_rpc
     snapshot_stream.cc
     validation.cc
     watch_service.cc
+    call_load.cc
+    top_service.cc
   HEADERS
     api_services.h
+    auditor.h
+    call_load.h
+    caller.h
     client_versions.h
     contend.h
     dispatch.h
@@ -53,4 +64,5 @@ etcdd_library(NAME etcdd_rpc
     validation.h
   DEPENDS
     absl::btree absl::status absl::strings etcdd_member etcdd_rpc_call etcdd_rpc_methods etcdd_watch
+    etcdd_request_keys
   PRIVATE_DEPENDS etcdd_backup_stream etcdd_concurrency etcdd_failpoint etcdd_proto)

@@ -4,6 +4,7 @@
 #include "proto/reflection.pb.h"
 #include "proto/reflection_v1alpha.pb.h"
 #include "proto/rpc.pb.h"
+#include "proto/top.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 
@@ -13,7 +14,7 @@ std::vector<const google::protobuf::ServiceDescriptor*> ApiServices() {
   std::vector<const google::protobuf::ServiceDescriptor*> services;
   for (const auto* file :
        {etcdserverpb::PutRequest::descriptor()->file(), v3lockpb::LockRequest::descriptor()->file(),
-        v3electionpb::CampaignRequest::descriptor()->file(),
+        v3electionpb::CampaignRequest::descriptor()->file(), v1::TopRequest::descriptor()->file(),
         grpc::health::v1::HealthCheckRequest::descriptor()->file(),
         grpc::reflection::v1::ServerReflectionRequest::descriptor()->file(),
         grpc::reflection::v1alpha::ServerReflectionRequest::descriptor()->file()}) {

@@ -74,6 +74,10 @@ struct Admission {
   uint8_t repeats = 0;  // after a change of users or roles
   bool has_awaited_token = false;
   bool has_caught_up = false;  // with the cluster, since the request came
+  // The auditor's.
+  bool is_answered = false;
+  bool has_line = false;  // in the audit log
+  uint64_t proposal = 0;  // of its last entry, until that is applied
 };
 
 // Facts about the caller, the same for unary calls and streams.
@@ -113,6 +117,7 @@ class CallContext {
   }
 
   Admission& admission() { return admission_; }
+  const Admission& admission() const { return admission_; }
 
   // Full method path, "/etcdserverpb.KV/Put".
   virtual std::string_view method() const = 0;
@@ -135,7 +140,7 @@ class CallContext {
 // One unary request.
 class Call : public CallContext {
  public:
-  // The serialized request message; valid until Finish.
+  // The serialized request message; valid, like all facts about the caller, while the Call lives.
   virtual std::string_view request() const = 0;
   // True once the client has gone or its deadline has passed; the reply will be dropped. Handlers
   // with long work look at it.

@@ -38,6 +38,7 @@ inline void Contend(const Request& request, std::shared_ptr<concurrency::Claims>
       std::make_shared<base::CountedBytes>(memory != nullptr ? &memory->open_bytes : nullptr);
   counted->Set(bytes);
   options.who = request.who();
+  options.on_proposed = request.Proposals();
   auto contender =
       std::make_shared<Contender>(server, std::move(claims), std::move(options),
                                   [request, counted, make_reply = std::move(make_reply)](

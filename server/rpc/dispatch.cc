@@ -154,7 +154,7 @@ void ServiceDispatcher::Dispatch(std::shared_ptr<Call> call) {
   const Entry& entry = entries_.find(call->method())->second;
   absl::Status begun = Begin(entry, *call);
   call->CountReceived(call->request().size());
-  if (!begun.ok()) return call->Finish(std::move(begun), {});
+  if (!begun.ok()) return judge_.Answer(*call, std::move(begun));
   if (entry.unary != nullptr) return entry.unary(std::move(call));
   if (judge_.gate().ready()) return entry.route.handler(Request(std::move(call)));
   Request(std::move(call)).RunAgainWith(NeedAtStart(*entry.route.method));
@@ -176,6 +176,10 @@ void ServiceDispatcher::OnEnd(CallContext& call, absl::StatusCode code, int64_t 
   const Route& route = *admission.route;
   if (took_ns > slow_ns_ && !route.is_stream) {
     slow_log_->Log(static_cast<const Call&>(call), absl::Nanoseconds(took_ns), reply);
+  }
+  if (!route.is_stream) {
+    Call& unary = static_cast<Call&>(call);
+    judge_.load().CountCall(unary, unary.request(), reply.size(), took_ns);
   }
   if (observers_.empty()) return;
   // A call that was refused for what it says has not been asked who sends it.

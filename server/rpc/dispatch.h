@@ -60,6 +60,7 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   // Until it says that the member is ready, only Status, the member list and the methods of Handle
   // are served.
   MajorityGate& gate() { return judge_.gate(); }
+  Judge& judge() { return judge_; }
   // `observer` sees every call that was dispatched, once, at its end.
   void Observe(std::function<void(const FinishedCall&)> observer) {
     observers_.push_back(std::move(observer));

@@ -63,7 +63,7 @@ void Proclaim(const Request& request) {
   EtcdServer* const server = request.Admit(EffectWithLease(proclaim.leader().lease()));
   if (server == nullptr) return;
   concurrency::Proclaim(server, request.who(), proclaim,
-                        FinishWith<v3electionpb::ProclaimResponse>(request));
+                        FinishWith<v3electionpb::ProclaimResponse>(request), request.Proposals());
 }
 
 void Resign(const Request& request) {
@@ -72,7 +72,7 @@ void Resign(const Request& request) {
   EtcdServer* const server = request.Admit(Effect::kWrite);
   if (server == nullptr) return;
   concurrency::Resign(server, request.who(), resign,
-                      FinishWith<v3electionpb::ResignResponse>(request));
+                      FinishWith<v3electionpb::ResignResponse>(request), request.Proposals());
 }
 
 void Leader(const Request& request) {

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -16,7 +17,9 @@
 #include "absl/status/statusor.h"
 #include "server/auth/auth_info.h"
 #include "server/member/etcd_server.h"
+#include "server/rpc/auditor.h"
 #include "server/rpc/call.h"
+#include "server/rpc/call_load.h"
 #include "server/rpc/majority_gate.h"
 #include "server/rpc/methods.h"
 
@@ -52,10 +55,28 @@ class Judge {
   server::EtcdServer* server() const { return server_; }
   const auth::AuthStore& auth() const { return *auth_; }
   MajorityGate& gate() { return gate_; }
+  CallLoad& load() { return load_; }
+  // Null without an audit log.
+  Auditor* auditor() const { return gate_.auditor(); }
+  // Whether a request must wait for room in the audit log.
+  bool AwaitsAudit(const CallContext& call, std::string_view request, bool is_refused) const {
+    return auditor() != nullptr && !auditor()->HasRoom() &&
+           (is_refused || auditor()->Records(call, request));
+  }
+  // The one way to answer a unary call, so that the auditor hears of it.
+  void Answer(Call& call, absl::Status status, base::Reply&& reply = {}) const {
+    if (auditor() != nullptr) auditor()->OnAnswer(call, status, reply);
+    call.Finish(std::move(status), std::move(reply));
+  }
 
   // By the token, else by the client's certificate (AUTH-047). kNobody while authentication is off
   // (AUTH-003). Errors: AuthStore::Identify.
   absl::StatusOr<auth::AuthInfo> Identify(CallContext& call) const;
+
+  // A call that was refused for what it says has not been asked who sends it.
+  void LearnName(CallContext& call) const {
+    if (auth_->enabled() && call.admission().who.username.empty()) Identify(call).IgnoreError();
+  }
 
   // Whether the caller may send `request` now. Sets `who` of the call's admission.
   absl::Status Check(CallContext& call, const Method& method, std::string_view request) const;
@@ -92,6 +113,7 @@ class Judge {
   server::EtcdServer* const server_;
   auth::AuthStore* const auth_;
   MajorityGate gate_{server_};
+  CallLoad load_{this};
   // Shared with the server's callbacks, which may outlive the judge.
   const std::shared_ptr<OpenRequests> open_ = std::make_shared<OpenRequests>();
   const std::shared_ptr<size_t> tokens_awaited_ = std::make_shared<size_t>(0);

@@ -162,6 +162,11 @@ void JudgedStream::Deliver(std::string_view message) {
   if (!may.ok() && !has_caught_up && judge_->CanCatchUp()) {
     return CatchUpAndDeliver(std::string(message), /*must_succeed=*/false);
   }
+  if (judge_->AwaitsAudit(*inner_, message, !may.ok())) {
+    return AwaitAuditAndDeliver(std::string(message));
+  }
+  judge_->load().CountReceived(*inner_, message);
+  TellAuditor(message, may);
   if (!may.ok()) {
     may = Judge::Refusal(*inner_, *method_, std::move(may));
     return parts_.has_value() ? parts_->refuse(may) : Finish(std::move(may));
@@ -194,12 +199,30 @@ void JudgedStream::CatchUpAndDeliver(std::string message, bool must_succeed) {
   });
 }
 
+void JudgedStream::AwaitAuditAndDeliver(std::string message) {
+  paused_ = true;
+  judge_->gate().Await(MajorityGate::Need::kAuditRoom,
+                       [self = shared_from_this(), message = std::move(message)](auto status) {
+                         if (self->over_) return;
+                         if (!status.ok()) return self->Finish(std::move(status));
+                         self->paused_ = false;
+                         self->Deliver(message);
+                         self->DeliverHeld();
+                       });
+}
+
+void JudgedStream::TellAuditor(std::string_view message, const absl::Status& verdict) const {
+  if (judge_->auditor() != nullptr) judge_->auditor()->OnVerdict(*inner_, message, verdict);
+}
+
 void JudgedStream::OnAuthChanged() {
   if (over_ || !judge_->auth().enabled()) return;
   if (parts_.has_value()) return parts_->judge_again(judge_->Identify(*inner_));
   if (!last_message_.has_value()) return;
   absl::Status may = judge_->Check(*inner_, *method_, *last_message_);
-  if (!may.ok()) Finish(Judge::Refusal(*inner_, *method_, std::move(may)));
+  if (may.ok()) return;
+  TellAuditor(*last_message_, may);
+  Finish(Judge::Refusal(*inner_, *method_, std::move(may)));
 }
 
 }  // namespace etcdd::rpc

@@ -40,16 +40,21 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
 
   void SetEvents(Stream::Events events) { events_ = std::move(events); }
   bool Send(std::string head, const base::Bytes& tail = {}) {
-    return !over_ && inner_->Send(std::move(head), tail);
+    return Count(head.size() + tail.size()) && inner_->Send(std::move(head), tail);
   }
   bool Push(std::string head, const base::Bytes& tail) {
-    return !over_ && inner_->Push(std::move(head), tail);
+    return Count(head.size() + tail.size()) && inner_->Push(std::move(head), tail);
   }
-  bool SendReply(base::Reply message) { return !over_ && inner_->SendReply(std::move(message)); }
-  bool PushReply(base::Reply message) { return !over_ && inner_->PushReply(std::move(message)); }
+  bool SendReply(base::Reply message) {
+    return Count(message.size()) && inner_->SendReply(std::move(message));
+  }
+  bool PushReply(base::Reply message) {
+    return Count(message.size()) && inner_->PushReply(std::move(message));
+  }
   size_t copies() const { return inner_->copies(); }
   bool writable() const { return inner_->writable(); }
   void Finish(absl::Status status);
+  const CallContext& context() const { return *inner_; }
 
   // --- For a stream of requests that are answered in turn ---
 
@@ -77,12 +82,20 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
 
  private:
   struct Leash;
+  // Counts a message to the client. False: the stream is over.
+  bool Count(size_t bytes) {
+    if (over_) return false;
+    judge_->load().CountSent(*inner_, last_message_ ? *last_message_ : std::string_view(), bytes);
+    return true;
+  }
   void AwaitLogin();
   void OnMessage(std::string_view message);
   void OnDone();
   void Deliver(std::string_view message);
   void DeliverHeld();
   void CatchUpAndDeliver(std::string message, bool must_succeed);
+  void AwaitAuditAndDeliver(std::string message);
+  void TellAuditor(std::string_view message, const absl::Status& verdict) const;
   absl::Status Check(std::string_view message);
   // False: there is no memory for it, and the stream has ended.
   bool Remember(std::string_view message);

@@ -37,13 +37,13 @@ void Unlock(const Request& request) {
   }
   server::EtcdServer* const server = request.Admit(Effect::kWrite);
   if (server == nullptr) return;
-  concurrency::DeleteKey(server, request.who(), unlock.key(),
-                         [request](absl::StatusOr<etcdserverpb::DeleteRangeResponse> deleted) {
-                           if (!deleted.ok()) return request.Finish(deleted.status());
-                           v3lockpb::UnlockResponse response;
-                           *response.mutable_header() = deleted->header();
-                           request.Finish(absl::OkStatus(), response.SerializeAsString());
-                         });
+  const auto answer = [request](absl::StatusOr<etcdserverpb::DeleteRangeResponse> deleted) {
+    if (!deleted.ok()) return request.Finish(deleted.status());
+    v3lockpb::UnlockResponse response;
+    *response.mutable_header() = deleted->header();
+    request.Finish(absl::OkStatus(), response.SerializeAsString());
+  };
+  concurrency::DeleteKey(server, request.who(), unlock.key(), request.Proposals(), answer);
 }
 
 }  // namespace

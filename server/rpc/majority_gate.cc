@@ -13,6 +13,7 @@ void MajorityGate::SetReady(bool ready) {
 }
 
 bool MajorityGate::Has(Need need) const {
+  if (need == Need::kAuditRoom) return auditor_ == nullptr || auditor_->HasRoom();
   if (need == Need::kMajority) return !server_->leadership().IsCutOff();
   if (ready_ || need == Need::kReady) return ready_;
   // A member that joins has an empty log.
@@ -33,6 +34,12 @@ std::optional<absl::Status> MajorityGate::Verdict(const Waiter& waiter) const {
   using base::ErrorId;
   if (server_->stopped()) return base::ApiError(ErrorId::kStopped);
   if (Has(waiter.need)) return absl::OkStatus();
+  if (waiter.need == Need::kAuditRoom) {
+    if (server_->clock().Monotonic() < waiter.deadline) return std::nullopt;
+    return absl::UnavailableError(
+        "etcdserver: the audit log cannot be written, so the request was not carried out; look at "
+        "the disk of --audit-log-path");
+  }
   if (waiter.need != Need::kOwnLog && server_->leadership().LacksMajority()) {
     return base::ApiError(ErrorId::kNoLeader);
   }

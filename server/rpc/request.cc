@@ -44,6 +44,10 @@ server::EtcdServer* Request::Admit(Effect effect) const {
     RunAgainWith(MajorityGate::Need::kMajority);
     return nullptr;
   }
+  if (judge.AwaitsAudit(*call_, body(), /*is_refused=*/false)) {
+    RunAgainWith(MajorityGate::Need::kAuditRoom);
+    return nullptr;
+  }
   // Asked only where it decides: reads and writes that pass do not pay for it.
   const auto may_lag = [&] { return !admission.has_caught_up && judge.MayLag(); };
   if (effect == Effect::kChange && may_lag()) {
@@ -69,23 +73,26 @@ server::EtcdServer* Request::Admit(Effect effect) const {
   } else if (effect != Effect::kLocalRead && may_lag() &&
              (!has_bad_token || judge.server()->expects_leader())) {
     CatchUpAndRunAgain(effect);
+  } else if (judge.AwaitsAudit(*call_, body(), /*is_refused=*/true)) {
+    RunAgainWith(MajorityGate::Need::kAuditRoom);
   } else {
-    call_->Finish(Judge::Refusal(*call_, method, std::move(may)), {});
+    judge.Answer(*call_, Judge::Refusal(*call_, method, std::move(may)));
   }
   return nullptr;
 }
 
 void Request::RunAgain() const {
   call_->admission().effect = Effect::kNone;
-  if (call_->cancelled()) return call_->Finish(absl::CancelledError("context canceled"), {});
+  if (call_->cancelled()) return judge().Answer(*call_, absl::CancelledError("context canceled"));
   route().handler(*this);
 }
 
 void Request::RunAgainWith(MajorityGate::Need need) const {
+  call_->admission().effect = Effect::kNone;
   judge().gate().Await(need, [request = *this](absl::Status status) {
     if (status.ok()) return request.RunAgain();
     Call& call = *request.call_;
-    call.Finish(Judge::Refusal(call, *request.route().method, std::move(status)), {});
+    request.judge().Answer(call, Judge::Refusal(call, *request.route().method, std::move(status)));
   });
 }
 
@@ -100,7 +107,7 @@ void Request::CatchUpAndRunAgain(Effect effect) const {
     if (!IsRead(effect) && !server->stopped() && absl::IsUnavailable(status)) {
       status = server->leadership().TimeoutStatus(started);
     }
-    call.Finish(Judge::Refusal(call, *request.route().method, std::move(status)), {});
+    request.judge().Answer(call, Judge::Refusal(call, *request.route().method, std::move(status)));
   });
 }
 
@@ -109,7 +116,14 @@ void Request::Finish(absl::Status status, base::Reply reply) const {
   ETCDD_CHECK(admission.effect != Effect::kNone || !status.ok());
   const bool stands = status.ok() && admission.auth_changes == judge().auth().changes();
   if (!stands && admission.effect != Effect::kNone && !Review(&status)) return;
-  call_->Finish(std::move(status), std::move(reply));
+  judge().Answer(*call_, std::move(status), std::move(reply));
+}
+
+std::function<void(server::ProposalId)> Request::Proposals() const {
+  if (judge().auditor() == nullptr) return [](server::ProposalId) {};
+  return [call = call_, &judge = judge()](server::ProposalId id) {
+    if (id != 0 && judge.auditor() != nullptr) judge.auditor()->OnProposed(call, id);
+  };
 }
 
 bool Request::Review(absl::Status* status) const {

@@ -93,7 +93,10 @@ class Request {
   void AnswerWrite(const Propose& propose, bool long_answer = false) && {
     server::EtcdServer* const server = judge().server();
     Call* const waiting = call_.get();  // the callback keeps it
+    Auditor* const auditor = judge().auditor();
+    std::shared_ptr<Call> audited = auditor != nullptr ? call_ : nullptr;
     const server::ProposalId id = propose(std::move(*this).Answer());
+    if (auditor != nullptr) auditor->OnProposed(std::move(audited), id);
     if (id == 0) return;
     if (long_answer || !server->has_leader()) {
       waiting->OnCancel([server, id] { server->Withdraw(id); });
@@ -101,6 +104,9 @@ class Request {
       waiting->OnCancel([server, id] { server->DoNotRepeat(id); });
     }
   }
+
+  // For a request that proposes entries in another way: to be called with the id of each.
+  std::function<void(server::ProposalId)> Proposals() const;
 
   bool cancelled() const { return call_->cancelled(); }
   void OnCancel(absl::AnyInvocable<void()> callback) const { call_->OnCancel(std::move(callback)); }

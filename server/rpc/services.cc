@@ -13,6 +13,7 @@ std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts) {
   RegisterSnapshot({parts.server, parts.slow_reader, parts.clock}, dispatcher.get());
   RegisterCluster(dispatcher.get());
   RegisterAuth(dispatcher.get());
+  RegisterTop(dispatcher.get());
   const auto claims = std::make_shared<concurrency::Claims>();
   RegisterLock(claims, dispatcher.get());
   RegisterElection(parts.server, claims, dispatcher.get());

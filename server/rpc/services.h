@@ -33,6 +33,7 @@ void RegisterLease(server::EtcdServer* server, ServiceDispatcher* dispatcher);
 void RegisterMaintenance(ServiceDispatcher* dispatcher);
 void RegisterCluster(ServiceDispatcher* dispatcher);
 void RegisterAuth(ServiceDispatcher* dispatcher);
+void RegisterTop(ServiceDispatcher* dispatcher);
 // A lock and an election of one name are the same queue, so they share `claims`.
 void RegisterLock(const std::shared_ptr<concurrency::Claims>& claims,
                   ServiceDispatcher* dispatcher);

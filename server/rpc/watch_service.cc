@@ -7,7 +7,9 @@
 #include "mvcc/watch/watch_state.h"
 #include "proto/rpc.pb.h"
 #include "server/base/failpoint.h"
+#include "server/rpc/caller.h"
 #include "server/rpc/services.h"
+#include "server/top/names.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -56,6 +58,10 @@ class WatchSession final : public mvcc::WatchSink,
     return stream_->PushReply(std::move(response));
   }
   size_t copies() const override { return stream_->copies(); }
+  std::string CallerName() const override {
+    const CallerFacts caller = FactsOf(stream_->context());
+    return top::CallerName(caller.user, caller.address, caller.user_agent);
+  }
 
  private:
   void OnMessage(std::string_view message) {

@@ -39,12 +39,14 @@ OURS = {
     "server/start/": _CORE,
     "server/images/": _CORE + ["server/start/"],
     "server/upkeep/": _CORE,
-    "server/member/": _MEMBER,
+    "server/top/": _FLOOR,
+    "server/member/": _MEMBER + ["server/top/"],
     "server/backup/": _MEMBER,
     "server/concurrency/": _MEMBER,
     "server/healing/": _MEMBER,
     "server/lifecycle/": _MEMBER + ["server/healing/"],
-    "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/"],
+    "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/", "server/top/"],
+    "server/audit/": _MEMBER + ["server/rpc/"],
     "server/net/": ["server/base/", "server/os/", "server/rpc/call.h"],
     "server/process/": ["server/base/", "server/memory/", "server/net/", "server/os/"],
     "server/transport/": _FLOOR + [
@@ -55,7 +57,8 @@ OURS = {
     "server/discovery/": _FLOOR + [
         "server/client/", "server/config/", "server/membership/", "server/os/"],
     "server/http/": _FLOOR + [
-        "raft/describe.h", "server/member/", "server/rpc/", "server/net/http1/http1.h"],
+        "raft/describe.h", "server/member/", "server/rpc/", "server/net/http1/http1.h",
+        "server/top/"],
     "server/daemon/": ["raft/", "wal/", "snap/", "mvcc/", "proto/", "server/"],
     "proxy/": [
         "proto/", "server/base/", "server/discovery/", "server/http/health_text.h", "server/net/",
@@ -90,12 +93,14 @@ THIRD_PARTY = [
     (r"prometheus/", ["server/base/metrics.cc"], "count with server/base/metrics.h"),
     (r"rocksdb/", ["mvcc/backend/rocks_*", "tests/mvcc/"], "use mvcc/backend/backend.h"),
     (r"nghttp2/|boost/", _RIM, "the network lives at the rim; take an interface"),
-    (r"openssl/|crypt\.h", _RIM + ["server/auth/", "server/backup/", "server/membership/"],
+    (r"openssl/|crypt\.h", _RIM + ["server/auth/", "server/backup/", "server/membership/",
+                                   "server/audit/chain.cc"],
      "cryptography lives at the rim, in auth, backup (checksums) and membership (ids)"),
     (r"grpc\+\+/|grpcpp/|grpc/", ["server/client/", "tests/"], "call with server/client/client.h"),
     (r"gtest/|gmock/|benchmark/", ["tests/"], "test libraries stay in tests/"),
     (r"CLI/|yaml-cpp/", ["cmd/", "server/daemon/", "tests/"], "configuration is read in cmd/"),
-    (r"google/protobuf/", ["proto/", "server/http/", "server/rpc/", "proxy/", "cmd/", "tests/"],
+    (r"google/protobuf/", ["proto/", "server/http/", "server/rpc/", "proxy/", "cmd/", "tests/",
+                           "server/audit/details.*"],
      "use the messages of proto/, or write by hand with server/base/coding.h"),
 ]
 _THIRD_PARTY = [(re.compile(name), places, advice) for name, places, advice in THIRD_PARTY]

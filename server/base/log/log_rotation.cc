@@ -57,6 +57,12 @@ std::optional<OldFile> ParseOldName(const PathParts& parts, const std::string& n
   return old;
 }
 
+std::string OldPathAt(const PathParts& parts, absl::Time time, absl::TimeZone zone) {
+  return JoinPath(
+      parts.directory,
+      absl::StrCat(parts.stem, "-", absl::FormatTime(kTimeFormat, time, zone), parts.extension));
+}
+
 // Appends what deflate makes of `input` to `to`.
 absl::Status Deflate(z_stream* stream, std::string* input, int flush, File* to, uint64_t* offset) {
   std::string output(kPieceBytes, '\0');
@@ -174,9 +180,7 @@ void RotatingLogFile::Rotate() {
 std::string RotatingLogFile::FreeOldPath() const {
   const PathParts parts(path_);
   for (absl::Time time = parts_.clock->Wall();; time += absl::Milliseconds(1)) {
-    const std::string name = absl::StrCat(
-        parts.stem, "-", absl::FormatTime(kTimeFormat, time, ZoneOf(rotation_)), parts.extension);
-    std::string path = JoinPath(parts.directory, name);
+    std::string path = OldPathAt(parts, time, ZoneOf(rotation_));
     if (!parts_.fs->Exists(path)) return path;
   }
 }
@@ -185,6 +189,29 @@ void RotatingLogFile::TidyLater() {
   parts_.background->Post([parts = parts_, path = path_, rotation = rotation_] {
     Tidy(*parts.fs, path, rotation, parts.clock->Wall());
   });
+}
+
+absl::StatusOr<std::vector<std::string>> OldLogPaths(FileSystem& fs, const std::string& path) {
+  const PathParts parts(path);
+  // Sorted by name, which is by time.
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs.List(parts.directory));
+  std::vector<std::string> paths;
+  for (const std::string& name : names) {
+    const std::optional<OldFile> old = ParseOldName(parts, name, absl::UTCTimeZone());
+    if (old.has_value() && !old->compressed) paths.push_back(JoinPath(parts.directory, name));
+  }
+  return paths;
+}
+
+std::string NextOldLogPath(const std::string& path, const std::vector<std::string>& old_paths,
+                           absl::Time now) {
+  const PathParts parts(path);
+  for (const std::string& old_path : old_paths) {
+    const auto old =
+        ParseOldName(parts, old_path.substr(old_path.rfind('/') + 1), absl::UTCTimeZone());
+    if (old.has_value()) now = std::max(now, old->time + absl::Milliseconds(1));
+  }
+  return OldPathAt(parts, now, absl::UTCTimeZone());
 }
 
 }  // namespace etcdd::base

@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
@@ -62,6 +63,12 @@ class RotatingLogFile {
   std::unique_ptr<File> file_ ABSL_GUARDED_BY(mu_);
   uint64_t size_ ABSL_GUARDED_BY(mu_) = 0;
 };
+
+// The old files of the log at `path` that are not compressed, oldest first. Their times are UTC.
+absl::StatusOr<std::vector<std::string>> OldLogPaths(FileSystem& fs, const std::string& path);
+// The path for one more. It comes after all of `old_paths`, also if the clock was set back.
+std::string NextOldLogPath(const std::string& path, const std::vector<std::string>& old_paths,
+                           absl::Time now);
 
 // The log goes to this file from now on, and nowhere else. Belongs to SetLogOutputs of log.h. On an
 // error the outputs stay as they were.

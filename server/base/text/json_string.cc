@@ -1,10 +1,23 @@
 #include "server/base/text/json_string.h"
 
+#include <algorithm>
 #include <cstdint>
 
+#include "absl/strings/str_cat.h"
 #include "server/base/text/utf8.h"
 
 namespace etcdd::base {
+namespace {
+
+// Controls, separators of lines, and marks that turn the direction of text.
+bool UpsetsTerminals(uint32_t c) {
+  return c < 0x20 || (c >= 0x7f && c < 0xa0) || c == 0x61c || c == 0x200e || c == 0x200f ||
+         (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
+}
+
+bool IsPlainInJson(char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }
+
+}  // namespace
 
 void AppendJsonString(std::string_view text, std::string* out, std::string_view replacement) {
   static constexpr char kHex[] = "0123456789abcdef";
@@ -31,6 +44,30 @@ void AppendJsonString(std::string_view text, std::string* out, std::string_view 
       out->append(text.substr(0, length));
     }
     text.remove_prefix(length == 0 ? 1 : length);
+  }
+  out->push_back('"');
+}
+
+void AppendExactJsonString(std::string_view text, std::string* out) {
+  out->push_back('"');
+  while (true) {
+    const auto plain = static_cast<size_t>(
+        std::find_if(text.begin(), text.end(), [](char c) { return !IsPlainInJson(c); }) -
+        text.begin());
+    out->append(text.substr(0, plain));
+    text.remove_prefix(plain);
+    if (text.empty()) break;
+    uint32_t c = 0;
+    const size_t length = Utf8Length(text, &c);
+    if (length == 0 || text.starts_with("\\x")) {
+      absl::StrAppend(out, "\\\\x", absl::Hex(static_cast<uint8_t>(text[0]), absl::kZeroPad2));
+    } else if (UpsetsTerminals(c)) {
+      absl::StrAppend(out, "\\u", absl::Hex(c, absl::kZeroPad4));
+    } else {
+      if (length == 1) out->push_back('\\');
+      out->append(text.substr(0, length));
+    }
+    text.remove_prefix(std::max<size_t>(length, 1));
   }
   out->push_back('"');
 }

@@ -102,7 +102,9 @@ TEST_F(GatewayTest, RoutesAreThoseOfTheFacts) {
     paths.insert(columns[8]);
   }
   EXPECT_EQ(paths.size(), 51u);
-  EXPECT_EQ(GatewayRoutes().size(), paths.size());
+  for (const GatewayRoute& route : GatewayRoutes()) {
+    EXPECT_TRUE(paths.contains(std::string(route.path)) || route.path.starts_with("/etcdd/v1/"));
+  }
 }
 
 TEST_F(GatewayTest, PutRangeAndDelete) {

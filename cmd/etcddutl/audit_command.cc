@@ -1,0 +1,85 @@
+#include "cmd/etcddutl/audit_command.h"
+
+#include <cstdio>
+#include <memory>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "server/audit/verify.h"
+#include "server/base/log/log_rotation.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::utl {
+namespace {
+
+struct AuditFlags {
+  std::vector<std::string> paths;
+  std::string hash;
+};
+
+std::string ChainAsText(const audit::Verdict& verdict, size_t files) {
+  std::string text = absl::StrFormat("The chain is whole: seq %d to %d in %d %s.\nLast hash: %s\n",
+                                     verdict.first_seq, verdict.last.seq, files,
+                                     files == 1 ? "file" : "files", verdict.last.hash);
+  if (verdict.first_seq > 1) text += "Earlier lines are not in these files.\n";
+  if (verdict.dropped_lines > 0) {
+    absl::StrAppend(&text, "Lines that the member dropped: ", verdict.dropped_lines, ".\n");
+  }
+  if (verdict.crashes > 0) {
+    absl::StrAppend(&text, "Starts after a crash: ", verdict.crashes,
+                    ". The last lines before each may be missing.\n");
+  }
+  if (verdict.has_torn_end) text += "The last line is unfinished, and was not checked.\n";
+  return text;
+}
+
+std::string ChainAsJson(const audit::Verdict& verdict, size_t files) {
+  return absl::StrFormat(R"({"files":%d,"lines":%d,"first_seq":%d,"last_seq":%d,"last_hash":"%s",)"
+                         R"("dropped_lines":%d,"crashes":%d,"torn_end":%s}%s)",
+                         files, verdict.lines, verdict.first_seq, verdict.last.seq,
+                         verdict.last.hash, verdict.dropped_lines, verdict.crashes,
+                         verdict.has_torn_end ? "true" : "false", "\n");
+}
+
+absl::Status VerifyAuditLog(const AuditFlags& flags, const std::string& form) {
+  if (form != "simple" && form != "json") {
+    return absl::InvalidArgumentError("audit verify prints simple or json");
+  }
+  const std::unique_ptr<base::FileSystem> fs = base::NewPosixFileSystem();
+  std::vector<std::string> paths;
+  if (flags.paths.size() == 1) {
+    ETCDD_ASSIGN_OR_RETURN(paths, base::OldLogPaths(*fs, flags.paths.front()));
+  }
+  paths.insert(paths.end(), flags.paths.begin(), flags.paths.end());
+  ETCDD_ASSIGN_OR_RETURN(const audit::Verdict verdict, audit::Verify(*fs, paths, flags.hash));
+  if (verdict.lines == 0) {
+    return absl::DataLossError(absl::StrCat(paths.back(), " holds no line of an audit log"));
+  }
+  if (!flags.hash.empty() && !verdict.has_wanted_hash) {
+    return absl::DataLossError(
+        "no line has the hash of --hash: the log was cut or written anew, or that line's file "
+        "was rotated away");
+  }
+  const auto print = form == "json" ? ChainAsJson : ChainAsText;
+  std::fputs(print(verdict, paths.size()).c_str(), stdout);
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+void AddAuditCommand(CLI::App& app, const std::string& form, std::function<absl::Status()>& run) {
+  CLI::App& verify = *app.add_subcommand("audit", "Check an audit log")
+                          ->add_subcommand("verify", "Check the hash chain of an audit log");
+  const auto flags = std::make_shared<AuditFlags>();
+  verify
+      .add_option("FILE", flags->paths,
+                  "The log, with the old files beside it; or several files, oldest first")
+      ->required()
+      ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
+  verify.add_option("--hash", flags->hash, "A last hash of an earlier check, which must be there");
+  verify.callback(
+      [&run, &form, flags] { run = [&form, flags] { return VerifyAuditLog(*flags, form); }; });
+}
+
+}  // namespace etcdd::utl

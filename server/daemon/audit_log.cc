@@ -1,0 +1,48 @@
+#include "server/daemon/audit_log.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "server/base/log.h"
+
+namespace etcdd::server {
+namespace {
+
+// A batch in the queue, one with the writer and its lines together take several times as much.
+size_t AuditQueueBytesMax(const MemoryBudget& memory) {
+  return std::clamp<size_t>(memory.limit_bytes / 128, 1 << 20, 16 << 20);
+}
+
+}  // namespace
+
+absl::Status DaemonAuditLog::Open(const AuditLogConfig& config, base::FileSystem* fs,
+                                  EtcdServer* server, rpc::ServiceDispatcher* dispatcher) {
+  base::Metrics* const metrics = &server->metrics().registry;
+  const audit::Counters shown_in_any_case(metrics);
+  if (config.path.empty()) return absl::OkStatus();
+  auto writer = audit::Writer::Open(
+      fs, &server->clock(), {config.path, config.file_bytes_max, config.old_files_max},
+      base::LogId(server->identity().member_id), server->store().revision());
+  if (!writer.ok()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("cannot use --audit-log-path: ", writer.status().message()));
+  }
+  audit::Recorder::Options options{config.read_prefixes, (*writer)->found_revision()};
+  thread_ = base::NewThreadStrand("etcdd-audit");
+  queue_.emplace(audit::Queue::Parts{&server->strand(), thread_.get(), &server->clock(), metrics,
+                                     [dispatcher] { dispatcher->gate().Review(); }},
+                 audit::Queue::Options{AuditQueueBytesMax(server->memory()), config.delays},
+                 *std::move(writer));
+  recorder_.emplace(server, dispatcher, &*queue_, std::move(options));
+  return absl::OkStatus();
+}
+
+void DaemonAuditLog::Close() {
+  recorder_.reset();
+  thread_.reset();
+  if (queue_.has_value()) queue_->Close();
+  queue_.reset();
+}
+
+}  // namespace etcdd::server

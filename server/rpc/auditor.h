@@ -1,0 +1,35 @@
+#pragma once
+
+// What the audit log (server/audit) hears of requests. Unlike an observer of the dispatcher it
+// hears a handler's answer also when the client has gone.
+//
+// Confined to the loop.
+
+#include <memory>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "server/base/reply.h"
+#include "server/member/member_core.h"
+#include "server/rpc/call.h"
+
+namespace etcdd::rpc {
+
+class Auditor {
+ public:
+  virtual ~Auditor() = default;
+
+  // False: requests that get a line wait until MajorityGate::Review finds room.
+  virtual bool HasRoom() const = 0;
+  // Whether a request that is let in gets a line. A refused one always does.
+  virtual bool Records(const CallContext& call, std::string_view request) const = 0;
+
+  // An entry was proposed for `call`. `id` 0: it will be, unless the call is answered first.
+  virtual void OnProposed(std::shared_ptr<Call> call, server::ProposalId id) = 0;
+  virtual void OnAnswer(Call& call, const absl::Status& status, const base::Reply& reply) = 0;
+  // A message of a stream was let in, or refused.
+  virtual void OnVerdict(CallContext& stream, std::string_view message,
+                         const absl::Status& verdict) = 0;
+};
+
+}  // namespace etcdd::rpc

@@ -1,0 +1,246 @@
+"""The audit log of real members, and etcddutl audit verify."""
+
+import collections
+import glob
+import hashlib
+import json
+import os
+import pathlib
+import random
+import subprocess
+import unittest
+import urllib.request
+
+import grpc
+
+import api
+import backup_case
+import faulty_disk
+import logins
+from case import ProcessesTest
+from http_pages import fetch, metric
+
+
+def with_log(m, *flags, folder=None):
+    m.audit = os.path.join(folder or m.scratch, "audit.log")
+    m.args += ["--audit-log-path", m.audit, *flags]
+    return m
+
+
+def text_of(m):
+    paths = [*sorted(glob.glob(m.audit.replace(".log", "-*.log"))), m.audit]
+    return "".join(pathlib.Path(path).read_text("utf-8") for path in paths)
+
+
+def lines_of(m):
+    return [json.loads(line) for line in text_of(m).split("\n")[:-1]]
+
+
+def changes_of(*members):
+    """(revision, keys) of all lines that say they made a revision."""
+    return sorted((line["revision"], sorted(line["keys"]))
+                  for m in members for line in lines_of(m) if line.get("changed"))
+
+
+def history_of(client):
+    last = client.get(b"k").header.revision
+    return [(revision, sorted(event.kv.key.decode() for event in events))
+            for revision, events in client.history(2, last)]
+
+
+def verify(m, *flags):
+    return subprocess.run([backup_case.utl_binary(), "audit", "verify", m.audit, *flags],
+                          capture_output=True, text=True, check=False)
+
+
+def dropped(m):
+    return metric(fetch(m.port, "/metrics")[2], "etcdd_audit_log_dropped_lines_total")
+
+
+def put_op(key):
+    return api.RequestOp(request_put={"key": key, "value": b"VALUE"})
+
+
+def begin_write(client, rng, key, earlier):
+    kind = rng.randrange(4)
+    if kind == 0:
+        return client.Put.future(api.PutRequest(key=key, value=b"VALUE"))
+    if kind == 1:
+        return client.DeleteRange.future(api.DeleteRangeRequest(key=earlier))
+    if kind == 2:
+        return client.Lock.future(api.LockRequest(name=key, lease=1))
+    inner = {"compare": [api.Compare(key=earlier, target=3, value=b"VALUE")],
+             "success": [put_op(key + b"/yes")], "failure": [put_op(key + b"/no")]}
+    return client.Txn.future(api.TxnRequest(
+        success=[put_op(key), api.RequestOp(request_txn=inner)], failure=[put_op(b"never")]))
+
+
+class AuditLogTest(ProcessesTest):
+
+    def verdict(self, m):
+        said = verify(m, "-w", "json")
+        self.assertEqual(said.returncode, 0, said.stderr)
+        return json.loads(said.stdout)
+
+    def test_a_random_run_has_each_write_once(self):
+        cluster = self.cluster(3, "--election-timeout=3000")
+        for m in cluster.members:
+            with_log(m, "--audit-log-max-bytes=8192", "--audit-log-max-files=99")
+        clients = [self.client(m) for m in cluster.start().members]
+        rng = random.Random(1)
+        clients[0].grant(600, 1)
+        for first in range(0, 300, 30):
+            calls = [begin_write(rng.choice(clients), rng, b"k%d" % n, b"k%d" % rng.randint(0, n))
+                     for n in range(first, first + 30)]
+            rng.shuffle(calls)
+            for call in calls[:10]:
+                call.cancel()
+            for call in calls[10:]:
+                call.result(60)
+        clients[1].LeaseRevoke(api.LeaseRevokeRequest(ID=1))
+        self.until("the logs have the history",
+                   lambda: changes_of(*cluster.members) == history_of(clients[0]))
+        for m in cluster.members:
+            self.assertGreater(self.verdict(m)["files"], 1)
+            self.assertNotIn("VALUE", text_of(m))
+            self.assertEqual(os.stat(m.audit).st_mode & 0o777, 0o600)
+
+    def test_elections_expiry_and_the_gateway(self):
+        m = with_log(self.member()).start()
+        client = self.client(m)
+        lease = client.grant(600).ID
+        leader = client.Campaign(api.CampaignRequest(name=b"e", lease=lease, value=b"VALUE")).leader
+        rival = client.Campaign.future(api.CampaignRequest(name=b"e"))
+        self.until("it waits", lambda: client.get(b"e", range_end=b"f").count == 2)
+        rival.cancel()
+        self.until("it has left", lambda: client.get(b"e", range_end=b"f").count == 1)
+        client.Proclaim(api.ProclaimRequest(leader=leader, value=b"VALUE2"))
+        client.Resign(api.ResignRequest(leader=leader))
+        client.Unlock(api.UnlockRequest(key=client.Lock(api.LockRequest(name=b"l", lease=lease)).key))
+        urllib.request.urlopen(f"http://{m.endpoint}/v3/kv/put", b'{"key": "Zw=="}').close()
+        self.until("a put", lambda: client.put(b"short", b"VALUE", client.grant(1).ID))
+        self.until("it expires", lambda: client.value(b"short") is None)
+        history = history_of(client)
+        m.terminate()
+        self.assertEqual(changes_of(m), history)
+        self.assertEqual([line["method"].split("/")[-1] for line in lines_of(m) if line["keys"]],
+                         ["Campaign"] * 3 + ["Proclaim", "Resign", "Lock", "Unlock", "Put", "Put",
+                                             "lease_expiry"])
+        self.assertNotIn("VALUE", text_of(m))
+
+    def test_logins_refusals_administration_and_reads(self):
+        m = with_log(self.member("--bcrypt-cost=4"), "--audit-log-read-prefixes=alice/s/").start()
+        client = self.client(m)
+        logins.turn_on(client, "alice")
+        login = logins.log_in(client, "alice")
+        alice = self.client(m, metadata=login)
+        alice.get(b"alice/open")
+        alice.get(b"alice/", range_end=b"alice0")
+        alice.put(b"alice/\n\xff", b"VALUE")
+        # An unknown group stands before the key.
+        alice.Put(b"\x7b\x08\x01\x7c\x0a\x07alice/g")
+        for refused in (lambda: logins.log_in(client, "alice", "WRONG"), lambda: alice.get(b"b"),
+                        lambda: alice.put(b"c", b"VALUE"), lambda: alice.compact(1),
+                        lambda: list(alice.Snapshot(b""))):
+            self.assertRaises(grpc.RpcError, refused)
+        watch = api.Stream(alice.Watch)
+        for key in b"alice/s/1", b"d":
+            watch.send(api.WatchRequest(create_request={"key": key}))
+            next(watch)
+        watch.cancel()
+        m.terminate()
+        lines = lines_of(m)
+        self.assertEqual(
+            [(line["method"].split("/")[-1], line["keys"], line["outcome"])
+             for line in lines if line["user"] == "alice"],
+            [("Authenticate", [], "ok"), ("Range", ["alice/"], "ok"),
+             ("Put", ["alice/\n\\xff"], "ok"), ("Put", ["alice/g"], "ok"),
+             ("Authenticate", [], "refused"), ("Range", ["b"], "refused"),
+             ("Put", ["c"], "refused"), ("Compact", [], "refused"), ("Snapshot", [], "refused"),
+             ("Watch", ["alice/s/1"], "ok"), ("Watch", ["d"], "refused")])
+        self.assertIn({"name": "alice", "permType": "READWRITE", "key": "alice",
+                       "range_end": "alicf"}, [line.get("details") for line in lines])
+        for secret in "VALUE", "WRONG", logins.PASSWORD, login[0][1], "$2":
+            self.assertNotIn(secret, text_of(m))
+
+    def test_a_write_that_times_out_and_happens_later(self):
+        cluster = self.cluster(2, "--election-timeout=3000")
+        for m in cluster.members:
+            with_log(m)
+        self.clients = {m: self.client(m) for m in cluster.start().members}
+        leader = self.leader_of(cluster)
+        follower, = [m for m in cluster.members if m is not leader]
+        follower.kill()
+        self.assertRaises(grpc.RpcError, self.clients[leader].Txn,
+                          api.TxnRequest(success=[put_op(b"late")]), timeout=0.5)
+        self.until("a line", lambda: "late" in text_of(leader))
+        follower.start()
+        self.until("the logs have the history",
+                   lambda: changes_of(leader) == history_of(self.clients[leader]))
+        first = next(line for line in lines_of(leader) if line["keys"] == ["late"])
+        self.assertTrue(first["client_gone"])
+        self.assertIn(first["outcome"], ("unknown", "failed"))
+
+    def test_a_crash_and_tampering(self):
+        m = with_log(self.member()).start()
+        client = self.client(m)
+        for n in range(4):
+            client.put(b"k%d" % n, b"VALUE")
+        self.until("the lines", lambda: "k3" in text_of(m))
+        m.kill()
+        path = pathlib.Path(m.audit)
+        path.write_text(text_of(m)[:text_of(m).index("k2")], "utf-8")
+        m.start()
+        history = history_of(client)
+        m.terminate()
+        self.assertEqual(changes_of(m), history)
+        verdict = self.verdict(m)
+        self.assertEqual(verdict["crashes"], 1)
+
+        text = text_of(m)
+        previous = "0" * 64
+        for line in text.splitlines():
+            previous = hashlib.sha256((previous + line[:line.rindex(',"hash"')]).encode()).hexdigest()
+        self.assertEqual(previous, verdict["last_hash"])
+        self.assertEqual(verify(m, "--hash", previous).returncode, 0)
+        path.write_text(text.replace("k1", "kx"), "utf-8")
+        self.assertIn("line 3: its hash is wrong", verify(m).stderr)
+        path.write_text("".join(text.splitlines(keepends=True)[:-1]), "utf-8")
+        self.assertEqual(verify(m, "--hash", previous).returncode, 1)
+
+    def on_faulty_disk(self, *flags):
+        m = self.member("--memory-limit-bytes=268435456")
+        disk = faulty_disk.FaultyDisk(m)
+        with_log(m, *flags, folder=disk.root)
+        disk.launch(None)
+        m.wait_for_log(m.ready)
+        return m, disk, self.client(m)
+
+    def test_a_stalled_disk_drops_lines(self):
+        m, disk, client = self.on_faulty_disk()
+        with disk.stall("write *audit.log"):
+            self.until("drops", lambda: client.txn(
+                [put_op(b"%d" % n + b"k" * 1000) for n in range(100)]) and dropped(m) > 0)
+            count = dropped(m)
+        writes = client.get(b"k").header.revision - 1
+        m.terminate()
+        self.assertEqual(self.verdict(m)["dropped_lines"], count)
+        self.assertEqual(len(changes_of(m)) + count, writes)
+
+    def test_a_stalled_disk_delays_requests(self):
+        m, disk, client = self.on_faulty_disk("--audit-log-when-slow=delay")
+        with disk.stall("write *audit.log"):
+            client.put(b"first", b"VALUE")
+            m.wait_for_log("the disk of the audit log is slow")
+            self.assert_code(grpc.StatusCode.UNAVAILABLE, "audit log", client.put, b"never", b"")
+            waiting = client.Put.future(api.PutRequest(key=b"second"))
+            self.assertEqual(client.get(b"a", range_end=b"z").count, 1)
+        waiting.result(60)
+        m.terminate()
+        outcomes = collections.Counter((*line["keys"], line["outcome"])
+                                       for line in lines_of(m) if line["keys"])
+        self.assertEqual(outcomes, {("first", "ok"): 1, ("never", "failed"): 1, ("second", "ok"): 1})
+
+
+if __name__ == "__main__":
+    unittest.main()

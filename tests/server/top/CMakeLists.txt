@@ -1,0 +1,1 @@
+etcdd_test(NAME top_test SOURCES top_test.cc DEPENDS etcdd_top)

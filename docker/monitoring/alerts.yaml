@@ -184,3 +184,17 @@ groups:
           description: >-
             NOSPACE: the quota is reached. CORRUPT: this member holds other data than the rest;
             replace it. Then `etcdctl alarm disarm`.
+
+      - alert: etcdAuditLogDropsLines
+        expr: increase(etcdd_audit_log_dropped_lines_total{job=~".*etcd.*"}[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: the audit log of {{ $labels.instance }} drops lines."
+          description: The disk of --audit-log-path is slow, full or failing (docs/audit.md).
+
+      - alert: etcdAuditLogFails
+        expr: increase(etcdd_audit_log_failures_total{job=~".*etcd.*"}[3m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.instance }} cannot write its audit log."
+          description: Soon its lines are dropped, or requests wait (docs/audit.md).

@@ -127,3 +127,20 @@ tests:
           - {labels: '{alertname="etcdExcessiveDatabaseGrowth", severity="warning"}', value: 1}
           - {labels: '{alertname="etcdDatabaseQuotaLowSpace", severity="critical"}', value: 1}
           - {labels: '{alertname="etcdAlarmRaised", severity="critical"}', value: 1}
+
+  - name: the disk of one audit log fails, and later its lines are dropped
+    interval: 1m
+    input_series:
+      - {series: 'etcdd_audit_log_failures_total{job="etcd", instance="a"}', values: '0x5 60+60x25'}
+      - {series: 'etcdd_audit_log_dropped_lines_total{job="etcd", instance="a"}', values: '0x15 9+9x15'}
+      - {series: 'etcdd_audit_log_dropped_lines_total{job="etcd", instance="b"}', values: '7x30'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="etcdAuditLogFails", instance="a"}', value: 1}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="etcdAuditLogFails", instance="a"}', value: 1}
+          - {labels: '{alertname="etcdAuditLogDropsLines", instance="a"}', value: 1}

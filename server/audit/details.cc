@@ -19,10 +19,10 @@ using google::protobuf::FieldDescriptor;
 
 // No value, password or token has one of these names.
 constexpr std::string_view kShownFields[] = {
-    "ID",       "TTL",      "action",  "alarm",       "bytes",     "isLearner", "key",
-    "keys",     "memberID", "name",    "no_password", "options",   "peerURLs",  "perm",
-    "permType", "physical", "prefix",  "quota",       "range_end", "revision",  "role",
-    "targetID", "user",     "version", "warn_only"};
+    "ID",       "TTL",      "action", "alarm",       "bytes",         "isLearner", "key",
+    "keys",     "memberID", "name",   "no_password", "options",       "peerURLs",  "perm",
+    "permType", "physical", "prefix", "limits",      "history_bytes", "range_end", "revision",
+    "role",     "targetID", "user",   "version",     "warn_only"};
 
 bool IsShown(const FieldDescriptor& field) {
   return std::count(std::begin(kShownFields), std::end(kShownFields), field.name()) > 0;

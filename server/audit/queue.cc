@@ -25,7 +25,7 @@ Queue::Queue(Parts parts, const Options& options, std::unique_ptr<Writer> writer
 }
 
 void Queue::Push(Event& event) {
-  if (dropped_ > 0 || batch_.bytes() >= options_.bytes_max) {
+  if (batch_.bytes() >= options_.bytes_max && !(options_.delays && event.facts.changed)) {
     counters_.dropped.AddAsOnlyWriter();
     if (++dropped_ == 1 && warnings_.Note("drop", parts_.clock->Monotonic()) > 0) {
       ETCDD_LOG(kWarn, "the audit log does not keep up and drops lines");

@@ -52,7 +52,8 @@ class Queue {
   struct Options {
     // Further events are dropped.
     size_t bytes_max = 8 << 20;
-    // Requests wait from half of that on. The rest is for those that are under way.
+    // Requests wait from half of that on, and no change is dropped. The member's own limits bound
+    // those that still come: the writes under way, and the leases that expire.
     bool delays = false;
   };
   Queue(Parts parts, const Options& options, std::unique_ptr<Writer> writer);
@@ -79,7 +80,7 @@ class Queue {
   const std::unique_ptr<Writer> writer_;  // the thread's while is_writing_
 
   Batch batch_;
-  uint64_t dropped_ = 0;  // behind the events of batch_
+  uint64_t dropped_ = 0;  // since the last batch left
   bool is_writing_ = false;
   bool has_failed_ = false;  // the writer has lines that it could not write
   bool is_behind_ = false;   // it has failed, or takes long

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "mvcc/read_options.h"
 #include "mvcc/watch/watch_state.h"
 #include "server/base/api_error.h"
 #include "server/base/log.h"

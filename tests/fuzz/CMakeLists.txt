@@ -26,6 +26,8 @@ etcdd_binary(
     etcdd_apply_wire etcdd_auth etcdd_bench_client etcdd_bolt_fixture etcdd_flags etcdd_json
     etcdd_membership etcdd_mvcc etcdd_proto etcdd_snap etcdd_transport etcdd_wal net_test_support
     resolv)
+target_sources(fuzzer PRIVATE audit_fuzz.cc)
+target_link_libraries(fuzzer PRIVATE etcdd_audit_file etcdd_request_keys etcdd_top)
 
 if(ETCDD_SANITIZE MATCHES "fuzzer")
   set_source_files_properties(driver.cc PROPERTIES COMPILE_DEFINITIONS ETCDD_LIBFUZZER

@@ -104,6 +104,7 @@ etcdd_test(NAME sim_checkers_test
   DEPENDS etcdd_sim_cluster)
 etcdd_test(NAME sim_scenarios_test
   SOURCES
+    audit_scenarios_test.cc
     disk_scenarios_test.cc
     far_scenarios_test.cc
     feature_level_scenarios_test.cc
@@ -117,7 +118,7 @@ etcdd_test(NAME sim_scenarios_test
     scenario.cc
     scenarios_test.cc
     simulation_test.cc
-  DEPENDS etcdd_sim_cluster)
+  DEPENDS etcdd_audit etcdd_sim_cluster)
 
 # Each seed is 45 simulated seconds.
 set(seeds --seeds=1000 --check-probes)

@@ -12,7 +12,7 @@
 
 #include "absl/time/time.h"
 #include "server/member/etcd_server.h"
-#include "server/rpc/call.h"
+#include "server/rpc/dispatch.h"
 #include "tests/sim/position.h"
 #include "tests/sim/scheduler.h"
 #include "tests/sim/sim_request.h"
@@ -42,6 +42,8 @@ class RequestSide {
   // Drops threads and services. After the loop has gone, before the server goes.
   void End();
 
+  // Requires: open.
+  rpc::ServiceDispatcher* services() const { return services_.get(); }
   // A new request of a client. Requires: open.
   std::shared_ptr<SimRequest> Start(RequestOptions options);
   // Requires: open. Must be asked after each task of the member, to notice images.
@@ -58,7 +60,7 @@ class RequestSide {
   std::vector<std::unique_ptr<SimStrand>> threads_;
   server::EtcdServer* server_ = nullptr;
   SimStrand* strand_ = nullptr;
-  std::unique_ptr<rpc::Dispatcher> services_;
+  std::unique_ptr<rpc::ServiceDispatcher> services_;
   std::vector<std::shared_ptr<SimRequest>> requests_;
   const mvcc::Backend* loaded_backend_ = nullptr;
   uint64_t loaded_index_ = 0;

@@ -13,6 +13,7 @@ class TroubleshootingPageTest(reader.PageTest):
         for m in others:
             m.do("systemctl stop etcdd")
         self.follow(self.below("Troubleshooting"), first)
+        self.follow(self.below("The cluster is slow"), first)
 
 
 if __name__ == "__main__":

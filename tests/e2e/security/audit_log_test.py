@@ -116,7 +116,8 @@ class AuditLogTest(ProcessesTest):
         self.until("it has left", lambda: client.get(b"e", range_end=b"f").count == 1)
         client.Proclaim(api.ProclaimRequest(leader=leader, value=b"VALUE2"))
         client.Resign(api.ResignRequest(leader=leader))
-        client.Unlock(api.UnlockRequest(key=client.Lock(api.LockRequest(name=b"l", lease=lease)).key))
+        lock = client.Lock(api.LockRequest(name=b"l", lease=lease))
+        client.Unlock(api.UnlockRequest(key=lock.key))
         urllib.request.urlopen(f"http://{m.endpoint}/v3/kv/put", b'{"key": "Zw=="}').close()
         self.until("a put", lambda: client.put(b"short", b"VALUE", client.grant(1).ID))
         self.until("it expires", lambda: client.value(b"short") is None)
@@ -200,7 +201,8 @@ class AuditLogTest(ProcessesTest):
         text = text_of(m)
         previous = "0" * 64
         for line in text.splitlines():
-            previous = hashlib.sha256((previous + line[:line.rindex(',"hash"')]).encode()).hexdigest()
+            hashed = previous + line[:line.rindex(',"hash"')]
+            previous = hashlib.sha256(hashed.encode()).hexdigest()
         self.assertEqual(previous, verdict["last_hash"])
         self.assertEqual(verify(m, "--hash", previous).returncode, 0)
         path.write_text(text.replace("k1", "kx"), "utf-8")
@@ -239,7 +241,8 @@ class AuditLogTest(ProcessesTest):
         m.terminate()
         outcomes = collections.Counter((*line["keys"], line["outcome"])
                                        for line in lines_of(m) if line["keys"])
-        self.assertEqual(outcomes, {("first", "ok"): 1, ("never", "failed"): 1, ("second", "ok"): 1})
+        self.assertEqual(outcomes,
+                         {("first", "ok"): 1, ("never", "failed"): 1, ("second", "ok"): 1})
 
 
 if __name__ == "__main__":

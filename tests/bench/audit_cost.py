@@ -32,7 +32,7 @@ def _puts_per_second(args: argparse.Namespace, audited: bool) -> float:
         page = http_pages.fetch(m.port, "/metrics")[2]
         if http_pages.metric(page, "etcdd_audit_log_dropped_lines_total") > 0:
             sys.exit("the audit log dropped lines, so the figures would flatter it")
-        return float(json.loads(report)["ops_per_second"])
+        return float(json.loads(report)["rate"])
 
 
 def main() -> None:

@@ -9,6 +9,7 @@
 #include "proto/parse.h"
 #include "proto/rpc.pb.h"
 #include "proto/usage.pb.h"
+#include "proto/top.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 #include "proxy/caller.h"
@@ -145,6 +146,7 @@ GrpcProxy::GrpcProxy(Upstream* upstream, const KeySpace* space, MemberNames* nam
   for (const auto* file :
        {etcdserverpb::PutRequest::descriptor()->file(), v3lockpb::LockRequest::descriptor()->file(),
         v1::UsageEntry::descriptor()->file(),
+        v1::TopRequest::descriptor()->file(),
         v3electionpb::CampaignRequest::descriptor()->file()}) {
     for (int i = 0; i < file->service_count(); ++i) {
       const auto& service = *file->service(i);

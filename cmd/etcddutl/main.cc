@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "cmd/etcddutl/archive/archive_commands.h"
+#include "cmd/etcddutl/audit_command.h"
 #include "cmd/etcddutl/command_line.h"
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/completion.h"
@@ -21,6 +22,7 @@
 #include "cmd/etcddutl/rescue_commands.h"
 #include "cmd/etcddutl/undo/undo_command.h"
 #include "cmd/etcddutl/usage/commands.h"
+#include "cmd/etcddutl/top_command.h"
 #include "server/base/log.h"
 #include "server/base/log/journal.h"
 #include "server/config/version.h"
@@ -189,6 +191,8 @@ int Main(int argc, char** argv) {
   AddDuCommand(app, run);
   AddQuotaCommands(app, run);
   AddMigrateCluster(app, run);
+  AddTopCommand(app, run);
+  AddAuditCommand(app, flags.form, run);
   AddCompletionCommands(app, run);
   std::vector<std::string> words(argv + 1, argv + argc);
   if (name == "bbolt") {

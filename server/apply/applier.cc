@@ -254,6 +254,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
     absl::Status within = JudgeByQuotas(NetChange(*parts_.store, request, **path), position);
     if (!within.ok()) return Refuse(std::move(within));
   }
+  if (position.txn_path != nullptr) *position.txn_path = **path;
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
   if (position.work == nullptr && IsLongChange(KeysChanged(request, **path, txn))) {
     txn.End();

@@ -16,8 +16,10 @@ etcdd_library(
     tls.cc
     tracing.cc
     upkeep.cc
+    audit_log.cc
   HEADERS
     backup.h
+    audit_log.h
     clients.h
     daemon.h
     directory_watch.h
@@ -36,6 +38,7 @@ etcdd_library(
     absl::status
     etcdd_config
   PRIVATE_DEPENDS
+    etcdd_audit
     etcdd_backup
     etcdd_discovery
     etcdd_failpoint

@@ -110,6 +110,7 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"memory-limit-bytes", config.memory_limit_bytes},
        {"backup-url", config.backup.url.empty() ? "" : objects::RedactUrl(config.backup.url)},
        {"backup-retention", base::LogDuration(config.backup.retention)},
+       {"audit-log-path", config.audit_log.path},
        {"auto-repair", config.auto_repair},
        {"auto-disarm-nospace", config.auto_disarm_nospace},
        {"allow-etcd34-clients", config.allow_etcd34_clients},

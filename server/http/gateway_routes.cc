@@ -8,6 +8,7 @@
 #include "absl/strings/str_replace.h"
 #include "proto/rpc.pb.h"
 #include "proto/usage.pb.h"
+#include "proto/top.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 #include "server/base/abseil.h"
@@ -25,6 +26,7 @@ std::vector<GatewayRoute> MakeRoutes() {
   v1::UsageEntry::descriptor();
   v3lockpb::LockRequest::descriptor();
   v3electionpb::CampaignRequest::descriptor();
+  v1::TopRequest::descriptor();
   auto* factory = google::protobuf::MessageFactory::generated_factory();
   std::vector<GatewayRoute> routes;
   for (const rpc::Method& method : rpc::Methods()) {

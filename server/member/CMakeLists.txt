@@ -34,6 +34,7 @@ etcdd_library(
     write_costs.cc
     writes.cc
     writes_quotas.cc
+    top.cc
   HEADERS
     applied_stream.h
     applier_parts.h
@@ -70,6 +71,7 @@ etcdd_library(
     request_id.h
     request_waiter.h
     stall_watch.h
+    top.h
     users.h
     versions.h
     write_costs.h
@@ -94,6 +96,7 @@ etcdd_library(
     etcdd_server_metrics
     etcdd_snap
     etcdd_start
+    etcdd_top
     etcdd_upkeep
     etcdd_watch
   PRIVATE_DEPENDS

@@ -14,6 +14,7 @@
 #include "server/member/no_space_alarm.h"
 #include "server/member/quota_changes.h"
 #include "server/member/raft_log.h"
+#include "server/member/top.h"
 #include "server/start/damage.h"
 #include "server/upkeep/defragmenter.h"
 
@@ -215,6 +216,9 @@ void EtcdServer::MakeRequestPath() {
   quota_changes_ = std::make_unique<QuotaChanges>(
       QuotaChanges::Parts{parts_.clock, &prefix_quotas(), &store(), &cluster(), versions_.get(),
                           this, &metrics_->registry});
+  top_ = std::make_unique<Top>(
+      Top::Parts{parts_.clock, &cluster(), &network_, watch_hub_.get()},
+      Top::Options{identity_.cluster_id, identity_.member_id, options_.timeouts().Question()});
 }
 
 void EtcdServer::MakePolicies(uint64_t snapshot_index) {

@@ -36,6 +36,7 @@ inline void Contend(const Request& request, std::shared_ptr<concurrency::Claims>
   if (!memory->HasRoom(bytes)) return request.Finish(memory->Refuse());
   const auto counted = std::make_shared<base::Reservation>(&memory->open, bytes);
   options.who = request.who();
+  options.on_proposed = request.Proposals();
   auto contender =
       std::make_shared<Contender>(server, std::move(claims), std::move(options),
                                   [request, counted, make_reply = std::move(make_reply)](

@@ -14,6 +14,7 @@ std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts) {
   RegisterCluster(dispatcher.get());
   RegisterAuth(dispatcher.get());
   RegisterUsage(dispatcher.get());
+  RegisterTop(dispatcher.get());
   const auto claims = std::make_shared<concurrency::Claims>();
   RegisterLock(claims, dispatcher.get());
   RegisterElection(parts.server, claims, dispatcher.get());

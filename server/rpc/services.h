@@ -34,6 +34,7 @@ void RegisterMaintenance(ServiceDispatcher* dispatcher);
 void RegisterCluster(ServiceDispatcher* dispatcher);
 void RegisterAuth(ServiceDispatcher* dispatcher);
 void RegisterUsage(ServiceDispatcher* dispatcher);
+void RegisterTop(ServiceDispatcher* dispatcher);
 // A lock and an election of one name are the same queue, so they share `claims`.
 void RegisterLock(const std::shared_ptr<concurrency::Claims>& claims,
                   ServiceDispatcher* dispatcher);

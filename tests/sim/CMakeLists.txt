@@ -103,6 +103,7 @@ etcdd_test(NAME sim_checkers_test
   DEPENDS etcdd_sim_cluster)
 etcdd_test(NAME sim_scenarios_test
   SOURCES
+    audit_scenarios_test.cc
     disk_scenarios_test.cc
     far_scenarios_test.cc
     feature_level_scenarios_test.cc
@@ -116,7 +117,7 @@ etcdd_test(NAME sim_scenarios_test
     scenario.cc
     scenarios_test.cc
     simulation_test.cc
-  DEPENDS etcdd_sim_cluster)
+  DEPENDS etcdd_audit etcdd_sim_cluster)
 # Apart, since a replay links RocksDB and a store links libcurl.
 etcdd_test(NAME sim_backup_test
   SOURCES backup_scenarios_test.cc scenario.cc

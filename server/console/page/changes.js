@@ -1,0 +1,86 @@
+// Changes of the cluster. Each shows what it will do, and needs the key to be still as shown.
+
+import {change} from './api.js';
+import {escaped, fromBase64, fromText, toBase64, toReadableText, unescaped} from './bytes.js';
+import {button, failure, fill, h, name, note} from './dom.js';
+import {hexId} from './format.js';
+import {diffPanel} from './value.js';
+
+/** @typedef {import('./api.js').Message} Message */
+/** @typedef {import('./dom.js').Child} Child */
+
+export function reloadView() {
+  window.dispatchEvent(new HashChangeEvent('hashchange'));
+}
+
+/**
+ * Asks before `act` runs. The dialog stays if that fails, and says why.
+ * @param {string} action the text of the button
+ * @param {Child[]} description
+ * @param {() => Promise<unknown>} act
+ */
+export function confirm(action, description, act) {
+  const problem = h('div');
+  const dialog = h('dialog', {'aria-label': action});
+  dialog.addEventListener('close', () => dialog.remove());
+  const go = button(action, () => {
+    go.disabled = true;
+    act().then(reloadView, (error) => fill(problem, failure(error)));
+  }, 'primary');
+  const cancel = button('Cancel', () => dialog.close());
+  fill(dialog, h('div', {class: 'stack'}, h('h2', {}, `${action}?`), ...description, problem,
+    h('div', {class: 'line end'}, cancel, go)));
+  document.body.append(dialog);
+  dialog.showModal();
+  cancel.focus();
+}
+
+/**
+ * @param {string} key
+ * @param {Message | undefined} shown the KeyValue that the user has seen; undefined: none exists
+ * @param {Message} request a RequestOp
+ */
+async function changeIfUnchanged(key, shown, request) {
+  const compare = {key: toBase64(key), target: 'MOD', mod_revision: shown ? shown.mod_revision : 0};
+  const answer = await change('/v3/kv/txn', {compare: [compare], success: [request]});
+  if (answer.succeeded) return;
+  throw new Error('The key has changed since you opened it, so it was left as it is. ' +
+    'Reload to see its present value.');
+}
+
+/**
+ * @param {string} action
+ * @param {string} key
+ * @param {Message | undefined} shown
+ * @param {string} value
+ */
+export function confirmPut(action, key, shown, value) {
+  const lease = shown && shown.lease;
+  confirm(action, [
+    h('p', {}, shown ? 'This changes the value of ' : 'This creates ', name(key),
+      lease ? `, which keeps its lease ${hexId(lease)}.` : '. It has no lease.'),
+    diffPanel(key, fromBase64(shown && shown.value), value),
+  ], () => changeIfUnchanged(key, shown,
+    {request_put: {key: toBase64(key), value: toBase64(value), lease}}));
+}
+
+/** @param {string} key @param {Message} shown */
+export function confirmDelete(key, shown) {
+  confirm('Delete', [h('p', {}, 'This deletes the one key ', name(key), '.'),
+    diffPanel(key, fromBase64(shown.value), '')],
+  () => changeIfUnchanged(key, shown, {request_delete_range: {key: toBase64(key)}}));
+}
+
+/** @param {string} key @param {Message} shown @param {() => void} cancel */
+export function editor(key, shown, cancel) {
+  const value = fromBase64(shown.value);
+  // A text area would change carriage returns.
+  const text = value.includes('\r') ? null : toReadableText(value);
+  const area = h('textarea', {rows: '16', spellcheck: 'false', 'aria-label': 'Value'});
+  area.value = text === null ? escaped(value) : text;
+  const review = () => confirmPut('Save', key, shown,
+    text === null ? unescaped(area.value) : fromText(area.value));
+  return h('div', {class: 'stack'},
+    text === null && note('The value is no plain text: \\xNN is a byte, and \\\\ a backslash.'),
+    area, h('div', {class: 'line'}, button('Review', review, 'primary'), button('Cancel', cancel)));
+}

@@ -1,0 +1,113 @@
+// What a value is, and the forms in which it can be shown.
+
+import {escaped, fromText, hexDump, toReadableText} from './bytes.js';
+import {moment} from './format.js';
+import {fieldsOf, linesOf, valuesOf} from './protobuf.js';
+
+/**
+ * @typedef {object} Decoded
+ * @property {string} kind
+ * @property {[string, string][]} facts Kubernetes' metadata, which is no secret
+ * @property {boolean} isSecret
+ * @property {[string, () => string][]} forms by name, the best first
+ */
+
+const KUBERNETES = 'k8s\0';
+const ENCRYPTED = 'k8s:enc:';
+const SECRET_NAME = /secret|passw(or)?d|credential|private.?key|token/i;
+const INDENT_MAX = 40;
+
+/**
+ * Indents JSON without parsing its numbers, so that long ones stay exact.
+ * @param {string} json valid
+ */
+export function indented(json) {
+  let depth = 0;
+  const line = () => `\n${'  '.repeat(Math.min(depth, INDENT_MAX))}`;
+  return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, (token) => {
+    switch (token) {
+    case '{': case '[': ++depth; return token + line();
+    case '}': case ']': --depth; return line() + token;
+    case ',': return token + line();
+    case ':': return ': ';
+    default: return token.trim();
+    }
+  });
+}
+
+/** @param {string | null} text @returns {any} null unless it is an object or a list */
+function parsedJson(text) {
+  try {
+    return text !== null && /^\s*[{[]/.test(text) ? JSON.parse(text) : null;
+  } catch (error) {
+    return null;
+  }
+}
+
+/** @param {string} message @param {number} number */
+function first(message, number) {
+  return valuesOf(message, number)[0] || '';
+}
+
+/** @param {string} metadata @returns {[string, string][]} */
+function factsOfProtobuf(metadata) {
+  const time = (/** @type {number} */ number) => {
+    const [seconds] = fieldsOf(first(metadata, number)) || [];
+    return seconds && typeof seconds.value === 'bigint' ? moment(seconds.value) : '';
+  };
+  const labels = valuesOf(metadata, 11).map((pair) => `${first(pair, 1)}=${first(pair, 2)}`);
+  const owners = valuesOf(metadata, 13).map((owner) => `${first(owner, 1)} ${first(owner, 3)}`);
+  return [['Name', first(metadata, 1)], ['Namespace', first(metadata, 3)],
+    ['UID', first(metadata, 5)], ['Created', time(8)], ['Deleted', time(9)],
+    ['Labels', labels.join(', ')], ['Owners', owners.join(', ')],
+    ['Finalizers', valuesOf(metadata, 14).join(', ')]];
+}
+
+/** @param {Record<string, unknown>} metadata @returns {[string, string][]} */
+function factsOfJson(metadata) {
+  const text = (/** @type {unknown} */ value) => typeof value === 'string' ? fromText(value) : '';
+  const labels = Object.entries(metadata.labels || {}).map(([a, b]) => `${text(a)}=${text(b)}`);
+  return [['Name', text(metadata.name)], ['Namespace', text(metadata.namespace)],
+    ['UID', text(metadata.uid)], ['Created', text(metadata.creationTimestamp)],
+    ['Labels', labels.join(', ')]];
+}
+
+/** @param {string} key @param {string} value @returns {Decoded} */
+export function decode(key, value) {
+  /** @type {Decoded} */
+  const decoded = {kind: 'binary', facts: [], isSecret: SECRET_NAME.test(key),
+    forms: [['Hex', () => hexDump(value)]]};
+  /** @param {string} version @param {string} kind @param {[string, string][]} facts */
+  const setObject = (version, kind, facts) => {
+    decoded.kind = escaped(`${kind} (${version})`);
+    decoded.facts = facts.map(([term, bytes]) => [term, escaped(bytes)]);
+    decoded.isSecret = decoded.isSecret || kind === 'Secret';
+  };
+  if (value.startsWith(ENCRYPTED)) {
+    const provider = escaped(value.slice(ENCRYPTED.length, 40).split(':')[0]);
+    return {...decoded, kind: `encrypted by Kubernetes (${provider})`, isSecret: false};
+  }
+  const envelope = value.startsWith(KUBERNETES) ? value.slice(KUBERNETES.length) : '';
+  const fields = fieldsOf(first(envelope, 2));
+  if (fields && fields.length > 0) {
+    const type = first(envelope, 1);
+    setObject(first(type, 1), first(type, 2), factsOfProtobuf(first(first(envelope, 2), 1)));
+    decoded.forms.unshift(['Fields', () => linesOf(fields).join('\n')]);
+    return decoded;
+  }
+  const text = toReadableText(value);
+  if (text === null) {
+    decoded.forms.push(['Text', () => escaped(value)]);
+    return decoded;
+  }
+  decoded.kind = 'text';
+  decoded.forms.unshift(['Text', () => text]);
+  const json = parsedJson(text);
+  if (json === null) return decoded;
+  decoded.kind = 'JSON';
+  decoded.forms.unshift(['JSON', () => indented(text)]);
+  if (typeof json.apiVersion === 'string' && typeof json.kind === 'string') {
+    setObject(fromText(json.apiVersion), fromText(json.kind), factsOfJson(json.metadata || {}));
+  }
+  return decoded;
+}

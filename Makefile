@@ -79,7 +79,8 @@ build: deps-test
 	cmake --build --preset dev -j $(JOBS)
 
 run: release
-	exec build/release/cmd/etcdd/etcdd --data-dir $(DATA_DIR)
+	@echo 'The console is at http://127.0.0.1:2379/console/'
+	exec build/release/cmd/etcdd/etcdd --data-dir $(DATA_DIR) --enable-console
 
 cluster: release
 	exec docker/local_cluster.sh build/release/cmd/etcdd/etcdd $(CLUSTER_DIR)
@@ -121,6 +122,7 @@ image:
 compose: image
 	$(COMPOSE) up -d
 	@$(COMPOSE) ps
+	@echo "The console is at http://127.0.0.1:$${ETCDD_PORT1:-2379}/console/"
 
 compose-down:
 	$(COMPOSE) down --volumes
@@ -136,7 +138,7 @@ test-long: build
 	  $(MAKE) --no-print-directory install-test-packages TEST_PACKAGES=golang-go
 	@$(REPORT) dev "-j $(JOBS) -L 'long|docker'"
 
-# clang-format, clang-tidy, shellcheck and flake8 on files that are new since 7bcdc80.
+# clang-format, clang-tidy, shellcheck, flake8, tsc and eslint on files that are new since 7bcdc80.
 lint: build
 	python3 tests/tidy/lint.py
 

@@ -23,6 +23,7 @@ x-member: &member
 
 x-environment: &environment
   ETCD_DATA_DIR: /var/lib/etcd
+  ETCD_ENABLE_CONSOLE: "true"
   # One volume for all three.
   ETCD_BACKUP_URL: file:///var/backups/etcd
   ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379

@@ -38,7 +38,7 @@ start() {
     --listen-client-urls "$client" --advertise-client-urls "$client" \
     --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" \
     --initial-cluster "$initial_cluster" --initial-cluster-token local \
-    --initial-cluster-state "$state" \
+    --initial-cluster-state "$state" --enable-console \
     >>"$directory/$name.log" 2>&1 </dev/null &
   pids[$1]=$!
 }
@@ -121,6 +121,7 @@ trap bring_back USR1
 endpoints=$(printf '127.0.0.1:%s,' "${client_ports[@]}")
 cat <<TEXT
 Three members serve; Ctrl-C stops them. Logs and data are in $2.
+The console is at http://127.0.0.1:${client_ports[0]}/console/
   export ETCDCTL_ENDPOINTS=${endpoints%,}
   etcdctl endpoint status -w table
   kill -9 ${pids[0]}         # etcdd1; etcdd2 is ${pids[1]}, etcdd3 ${pids[2]}

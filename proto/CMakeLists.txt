@@ -38,14 +38,18 @@ target_compile_options(etcdd_proto_parse PRIVATE ${ETCDD_WARNINGS})
 target_link_libraries(etcdd_proto PRIVATE etcdd_proto_parse)
 
 find_program(GRPC_CPP_PLUGIN grpc_cpp_plugin REQUIRED)
-add_custom_command(
-  OUTPUT ${gen}/proto/rpc.grpc.pb.cc ${gen}/proto/rpc.grpc.pb.h
-  COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --grpc_out=${gen}
-          --plugin=protoc-gen-grpc=${GRPC_CPP_PLUGIN} proto/rpc.proto
-  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
-  DEPENDS ${proto_files}
-  VERBATIM)
-add_library(etcdd_stubs STATIC ${gen}/proto/rpc.grpc.pb.cc)
+set(stub_sources)
+foreach(name overview rpc top usage)
+  add_custom_command(
+    OUTPUT ${gen}/proto/${name}.grpc.pb.cc ${gen}/proto/${name}.grpc.pb.h
+    COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --grpc_out=${gen}
+            --plugin=protoc-gen-grpc=${GRPC_CPP_PLUGIN} proto/${name}.proto
+    WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+    DEPENDS ${proto_files}
+    VERBATIM)
+  list(APPEND stub_sources ${gen}/proto/${name}.grpc.pb.cc)
+endforeach()
+add_library(etcdd_stubs STATIC ${stub_sources})
 # By name: gRPC's own package for CMake adds definitions that void our precompiled headers.
 target_link_libraries(etcdd_stubs PUBLIC etcdd_proto grpc++ grpc gpr absl::synchronization)
 target_compile_options(etcdd_stubs PRIVATE -w -O1 -g0)
@@ -66,23 +70,3 @@ add_library(etcdd_otlp STATIC ${otlp})
 target_include_directories(etcdd_otlp SYSTEM PUBLIC ${gen})
 target_link_libraries(etcdd_otlp PUBLIC protobuf::libprotobuf grpc++ grpc gpr absl::synchronization)
 target_compile_options(etcdd_otlp PRIVATE -w -g0)
-
-add_custom_command(
-  OUTPUT ${gen}/proto/usage.grpc.pb.cc ${gen}/proto/usage.grpc.pb.h
-  COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --grpc_out=${gen}
-          --plugin=protoc-gen-grpc=${GRPC_CPP_PLUGIN} proto/usage.proto
-  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
-  DEPENDS ${proto_files}
-  VERBATIM)
-add_library(etcdd_usage_stubs STATIC ${gen}/proto/usage.grpc.pb.cc)
-target_link_libraries(etcdd_usage_stubs PUBLIC etcdd_stubs)
-target_compile_options(etcdd_usage_stubs PRIVATE -w -g0)
-
-add_custom_command(
-  OUTPUT ${gen}/proto/top.grpc.pb.cc ${gen}/proto/top.grpc.pb.h
-  COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --grpc_out=${gen}
-          --plugin=protoc-gen-grpc=${GRPC_CPP_PLUGIN} proto/top.proto
-  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
-  DEPENDS ${proto_files}
-  VERBATIM)
-target_sources(etcdd_stubs PRIVATE ${gen}/proto/top.grpc.pb.cc)

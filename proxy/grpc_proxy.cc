@@ -6,10 +6,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "proto/overview.pb.h"
 #include "proto/parse.h"
 #include "proto/rpc.pb.h"
-#include "proto/usage.pb.h"
 #include "proto/top.pb.h"
+#include "proto/usage.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 #include "proxy/caller.h"
@@ -145,8 +146,8 @@ GrpcProxy::GrpcProxy(Upstream* upstream, const KeySpace* space, MemberNames* nam
                             [this] { return static_cast<double>(cache_.size()); });
   for (const auto* file :
        {etcdserverpb::PutRequest::descriptor()->file(), v3lockpb::LockRequest::descriptor()->file(),
-        v1::UsageEntry::descriptor()->file(),
-        v1::TopRequest::descriptor()->file(),
+        v1::UsageEntry::descriptor()->file(), v1::TopRequest::descriptor()->file(),
+        v1::OverviewRequest::descriptor()->file(),
         v3electionpb::CampaignRequest::descriptor()->file()}) {
     for (int i = 0; i < file->service_count(); ++i) {
       const auto& service = *file->service(i);

@@ -244,6 +244,8 @@ void FillTls(const FlagValues& values, Config* config) {
 
 // --cors and --host-whitelist: lists in which "*" means all.
 void FillHttp(const FlagValues& values, Config* config) {
+  config->console = values.Bool("enable-console");
+  config->console_allows_changes = values.Bool("console-allow-changes");
   config->grpc_gateway = values.Bool("enable-grpc-gateway");
   config->debug_pages = values.Bool("enable-pprof") || values.Text("log-level") == "debug";
   config->host_whitelist = List(values.Text("host-whitelist"));

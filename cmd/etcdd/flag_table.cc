@@ -272,6 +272,10 @@ constexpr FlagRow kFlags[] = {
     {"auto-disarm-nospace", T::kBool, "true", "", G::kOwn, S::kWorks,
      "end a NOSPACE alarm that a member raised when there is room again; false: only `etcdctl "
      "alarm disarm` ends it, as in etcd"},
+    {"enable-console", T::kBool, "false", "", G::kOwn, S::kWorks,
+     "serve the console for browsers at /console/ on the client URLs"},
+    {"console-allow-changes", T::kBool, "false", "", G::kOwn, S::kWorks,
+     "let the console edit and delete keys and set quotas, as far as its user may"},
     {"allow-etcd34-clients", T::kBool, "false", "", G::kOwn, S::kWorks,
      "with authentication on, let clients without a user list the members and keep leases alive, "
      "as in etcd 3.4"},

@@ -20,13 +20,11 @@ etcdd_library(
   DEPENDS etcdd_client etcdd_replay etcdd_utl)
 
 etcdd_binary(NAME etcddutl
-             SOURCES command_line.cc completion.cc connection.cc foreign_commands.cc main.cc
-               migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc
-               rescue_commands.cc archive/archive_commands.cc undo/undo_command.cc
-               usage/du.cc usage/levels.cc usage/quota.cc usage/rows.cc
-             DEPENDS etcdd_utl etcdd_config etcdd_healing etcdd_membership etcdd_net etcdd_transport
-               etcdd_client etcdd_discovery etcdd_utl_archive etcdd_mvcc etcdd_usage_stubs
-               CLI11::CLI11)
-
-target_sources(etcddutl PRIVATE audit_command.cc top_command.cc top_view.cc)
-target_link_libraries(etcddutl PRIVATE etcdd_audit_file etcdd_stubs etcdd_top)
+  SOURCES archive/archive_commands.cc audit_command.cc command_line.cc completion.cc connection.cc
+    console/console_command.cc console/relay.cc foreign_commands.cc main.cc
+    migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc rescue_commands.cc
+    top_command.cc top_view.cc undo/undo_command.cc usage/du.cc usage/levels.cc usage/quota.cc
+    usage/rows.cc
+  DEPENDS etcdd_audit_file etcdd_client etcdd_config etcdd_console etcdd_discovery etcdd_healing
+    etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport etcdd_utl
+    etcdd_utl_archive CLI11::CLI11 OpenSSL::Crypto)

@@ -16,13 +16,14 @@
 #include "cmd/etcddutl/command_line.h"
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/completion.h"
+#include "cmd/etcddutl/console/console_command.h"
 #include "cmd/etcddutl/foreign_commands.h"
 #include "cmd/etcddutl/member_flags.h"
 #include "cmd/etcddutl/migrate/migrate_cluster.h"
 #include "cmd/etcddutl/rescue_commands.h"
+#include "cmd/etcddutl/top_command.h"
 #include "cmd/etcddutl/undo/undo_command.h"
 #include "cmd/etcddutl/usage/commands.h"
-#include "cmd/etcddutl/top_command.h"
 #include "server/base/log.h"
 #include "server/base/log/journal.h"
 #include "server/config/version.h"
@@ -192,6 +193,7 @@ int Main(int argc, char** argv) {
   AddQuotaCommands(app, run);
   AddMigrateCluster(app, run);
   AddTopCommand(app, run);
+  AddConsoleCommand(app, run);
   AddAuditCommand(app, flags.form, run);
   AddCompletionCommands(app, run);
   std::vector<std::string> words(argv + 1, argv + argc);

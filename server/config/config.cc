@@ -187,6 +187,9 @@ absl::Status Config::Validate() const {
   }
   ETCDD_RETURN_IF_ERROR(CheckTracing(tracing));
   ETCDD_RETURN_IF_ERROR(CheckAuditLog(audit_log));
+  if (console_allows_changes && !console) {
+    return Invalid("--console-allow-changes needs --enable-console");
+  }
   ETCDD_RETURN_IF_ERROR(CheckDiscovery(*this));
   ETCDD_RETURN_IF_ERROR(CheckTimes(*this));
   ETCDD_RETURN_IF_ERROR(CheckLimits(*this));

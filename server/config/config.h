@@ -170,6 +170,8 @@ struct Config {
   uint64_t bcrypt_cost = 10;
 
   // --- what clients get over HTTP/1.1
+  bool console = false;
+  bool console_allows_changes = false;
   bool grpc_gateway = true;  // the JSON gateway, /v3/
   std::vector<std::string> cors_origins = {"*"};    // "*", or none: all
   std::vector<std::string> host_whitelist = {"*"};  // likewise, on plain text URLs

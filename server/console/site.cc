@@ -61,7 +61,8 @@ bool IsAddressOrLocalhost(const std::string& host) {
 bool IsSameSecret(std::string_view given, std::string_view secret) {
   if (given.size() != secret.size()) return false;
   unsigned difference = 0;
-  for (size_t i = 0; i < given.size(); ++i) difference |= static_cast<uint8_t>(given[i] ^ secret[i]);
+  for (size_t i = 0; i < given.size(); ++i)
+    difference |= static_cast<uint8_t>(given[i] ^ secret[i]);
   return difference == 0;
 }
 
@@ -122,8 +123,8 @@ std::optional<net::Http1Response> Site::Refusal(const net::Http1Request& request
   }
   // A proxy in front may have ended TLS.
   const std::string_view origin = request.header("Origin");
-  const bool is_own = origin == "https://" + authority ||
-                      (!request.tls && origin == "http://" + authority);
+  const bool is_own =
+      origin == "https://" + authority || (!request.tls && origin == "http://" + authority);
   if (origin.empty() || is_own) return std::nullopt;
   return http::ErrorText(403, "The console takes no request from another page.");
 }
@@ -132,8 +133,9 @@ net::Http1Response Site::File(std::string_view name) const {
   net::Http1Response response;
   if (name == "settings.json") {
     response.content_type = "application/json";
-    response.body = absl::StrCat(R"({"changes":)", options_.allows_changes ? "true" : "false",
-                                 R"(,"needs_code":)", options_.code.empty() ? "false" : "true", "}");
+    response.body =
+        absl::StrCat(R"({"changes":)", options_.allows_changes ? "true" : "false",
+                     R"(,"needs_code":)", options_.code.empty() ? "false" : "true", "}");
     return response;
   }
   const auto files = PageFiles();

@@ -34,12 +34,14 @@ etcdd_library(
     tls.h
     tracing.h
     upkeep.h
+    vitals.h
   DEPENDS
     absl::status
     etcdd_config
   PRIVATE_DEPENDS
     etcdd_audit
     etcdd_backup
+    etcdd_console
     etcdd_discovery
     etcdd_failpoint
     etcdd_healing

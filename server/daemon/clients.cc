@@ -29,6 +29,15 @@ uint64_t ReceivedBytesMax(const Config& config) {
          kReceiveAllowanceBytes;
 }
 
+console::SiteOptions ConsoleOptions(const Config& config) {
+  console::SiteOptions options;
+  options.allows_changes = config.console_allows_changes;
+  options.message_bytes_max = ReceivedBytesMax(config);
+  options.hosts = config.host_whitelist;
+  for (const Url& url : config.advertise_client_urls) options.hosts.push_back(url.host);
+  return options;
+}
+
 }  // namespace
 
 absl::Status DaemonClients::Listen(base::FileSystem* fs, const Config& config,
@@ -128,6 +137,7 @@ void DaemonClients::Open(EtcdServer* server, rpc::ServiceDispatcher* services) {
   options.message_bytes_max = ReceivedBytesMax(config_);
   const http::GatewayParts parts{&late_dispatcher_, loop_, clock_, encoder_, memory_};
   site_.emplace(server, parts, options);
+  if (config_.console) console_.emplace(parts, ConsoleOptions(config_));
   monitoring_pages_.emplace(server, http::Pages::Audience::kMonitoring);
   for (const Url& url : config_.listen_metrics_urls) {
     ETCDD_LOG(kInfo, "serving metrics", {{"address", url.ToString()}});
@@ -162,6 +172,10 @@ void DaemonClients::Serve() {
               served.tls ? "serving client traffic securely"
                          : "serving client traffic insecurely; this is strongly discouraged!",
               {{"traffic", served.traffic}, {"address", served.address}});
+    if (!console_.has_value() || served.traffic == "grpc") continue;
+    const std::string url =
+        absl::StrCat(served.tls ? "https://" : "http://", served.address, "/console/");
+    ETCDD_LOG(kInfo, "serving the console", {{"url", url}});
   }
 }
 

@@ -21,6 +21,7 @@
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
 #include "server/config/config.h"
+#include "server/console/site.h"
 #include "server/http/client_site.h"
 #include "server/http/pages.h"
 #include "server/http/response.h"
@@ -60,6 +61,9 @@ class DaemonClients {
   absl::Status ListenOn(const Url& url, const net::ListenOptions& options);
   absl::Status ListenForMonitoring();
   void LetInIfNoLeaderComes(EtcdServer* server);
+  bool IsForConsole(const net::Http1Request& request) const {
+    return console_.has_value() && console::Site::Owns(request);
+  }
   // Gives the exchange to `serve`; one for the metrics after /proc has been read.
   void ServePage(std::shared_ptr<net::Http1Exchange> exchange, net::Http1Handler* serve);
 
@@ -73,12 +77,16 @@ class DaemonClients {
   Config config_;
   net::HealthService health_;
   std::optional<http::ClientSite> site_;
+  std::optional<console::Site> console_;
   std::optional<http::Pages> monitoring_pages_;
   // Clients are not served before the pages are there.
-  net::Http1Handler serve_site_ = [this](auto exchange) { site_->Serve(std::move(exchange)); };
+  net::Http1Handler serve_site_ = [this](auto exchange) {
+    if (IsForConsole(exchange->request())) return console_->Serve(std::move(exchange));
+    site_->Serve(std::move(exchange));
+  };
   net::Http1Handler handler_ = [this](auto each) { ServePage(std::move(each), &serve_site_); };
   net::Http1BodyPolicy body_policy_ = [this](const net::Http1Request& head) {
-    return site_->BodyRule(head);
+    return IsForConsole(head) ? console_->BodyRule(head) : site_->BodyRule(head);
   };
   net::Http1Handler monitoring_handler_ = [this](auto exchange) {
     ServePage(std::move(exchange), &serve_monitoring_);

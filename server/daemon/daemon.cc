@@ -21,8 +21,8 @@
 #include "server/base/strand.h"
 #include "server/config/data_dir.h"
 #include "server/config/own_dir.h"
-#include "server/daemon/backup.h"
 #include "server/daemon/audit_log.h"
+#include "server/daemon/backup.h"
 #include "server/daemon/clients.h"
 #include "server/daemon/directory_watch.h"
 #include "server/daemon/disk_space.h"
@@ -33,6 +33,7 @@
 #include "server/daemon/threads.h"
 #include "server/daemon/tracing.h"
 #include "server/daemon/upkeep.h"
+#include "server/daemon/vitals.h"
 #include "server/discovery/discovery.h"
 #include "server/healing/repair.h"
 #include "server/interop/import_etcd.h"
@@ -42,6 +43,7 @@
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/restart_loop.h"
 #include "server/member/etcd_server.h"
+#include "server/member/overview.h"
 #include "server/metrics/server_metrics.h"
 #include "server/net/event_loop.h"
 #include "server/os/process_metrics.h"
@@ -205,10 +207,18 @@ class Daemon {
     dispatcher_->TimeCalls(&clock_, config_.warning_unary_request_duration,
                            config_.metrics_extensive);
     clients_.Open(server_, dispatcher_.get());
+    server_->overview().SetHost({[this] { return dispatcher_->calls(); },
+                                 [this](v1::Vitals* vitals) { AddVitals(vitals); }});
     AddFeatureGauges(config_.features, &metrics_);
     os::AddProcessMetrics(&metrics_);
     memory_.AddMetrics(&metrics_);
     upkeep_.emplace(DaemonUpkeep::Parts{&loop_, &clock_, host_.peer_client(), server_}, config_);
+  }
+
+  void AddVitals(v1::Vitals* vitals) const {
+    vitals->set_memory_bytes(AnonymousBytes(*fs_));
+    vitals->set_memory_limit_bytes(memory_.budget().limit_bytes);
+    if (const auto backup = backup_.status()) *vitals->mutable_backup() = VitalsOf(*backup);
   }
 
   void Serve() {

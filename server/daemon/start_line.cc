@@ -110,6 +110,8 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"memory-limit-bytes", config.memory_limit_bytes},
        {"backup-url", config.backup.url.empty() ? "" : objects::RedactUrl(config.backup.url)},
        {"backup-retention", base::LogDuration(config.backup.retention)},
+       {"enable-console", config.console},
+       {"console-allow-changes", config.console_allows_changes},
        {"audit-log-path", config.audit_log.path},
        {"auto-repair", config.auto_repair},
        {"auto-disarm-nospace", config.auto_disarm_nospace},

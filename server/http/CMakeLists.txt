@@ -26,6 +26,7 @@ etcdd_library(NAME etcdd_http
     response.cc
     target.cc
   HEADERS
+    amended_exchange.h
     client_site.h
     debug_pages.h
     gateway.h

@@ -1,10 +1,12 @@
 #include "server/http/client_site.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "server/http/amended_exchange.h"
 #include "server/http/debug_pages.h"
 #include "server/http/gateway_routes.h"
 #include "server/http/response.h"
@@ -22,55 +24,12 @@ void AllowAll(std::vector<std::string>* list) {
   if (Contains(*list, "*")) list->clear();
 }
 
-// Adds what scripts of another origin need to every answer.
-class CorsExchange final : public net::Http1Exchange {
- public:
-  CorsExchange(std::shared_ptr<net::Http1Exchange> inner, std::string origin)
-      : inner_(std::move(inner)), origin_(std::move(origin)) {}
-
-  const net::Http1Request& request() const override { return inner_->request(); }
-  void Respond(net::Http1Response response) override {
-    AddFields(response);
-    inner_->Respond(std::move(response));
-  }
-  void StartStream(net::Http1Response head) override {
-    AddFields(head);
-    inner_->StartStream(std::move(head));
-  }
-  bool Write(std::string chunk) override { return inner_->Write(std::move(chunk)); }
-  bool WriteChunk(net::OutputBuffer* chunk) override { return inner_->WriteChunk(chunk); }
-  void End() override { inner_->End(); }
-  void OnWritable(absl::AnyInvocable<void()> callback) override {
-    inner_->OnWritable(std::move(callback));
-  }
-  void OnCancel(absl::AnyInvocable<void()> callback) override {
-    inner_->OnCancel(std::move(callback));
-  }
-  void ReadBody(BodySink sink) override { inner_->ReadBody(std::move(sink)); }
-  void HoldBody(bool hold) override { inner_->HoldBody(hold); }
-
- private:
-  void AddFields(net::Http1Response& response) const {
-    response.headers.emplace_back("Access-Control-Allow-Methods",
-                                  "POST, GET, OPTIONS, PUT, DELETE");
-    response.headers.emplace_back("Access-Control-Allow-Origin", origin_);
-    response.headers.emplace_back("Access-Control-Allow-Headers",
-                                  "accept, content-type, authorization");
-  }
-
-  const std::shared_ptr<net::Http1Exchange> inner_;
-  const std::string origin_;
-};
-
-// "example.com:2379" -> "example.com", "[::1]:2379" -> "::1"; as it is without a port.
-std::string_view HostOf(std::string_view field) {
-  const size_t colon = field.rfind(':');
-  if (colon == field.npos) return field;
-  const std::string_view host = field.substr(0, colon);
-  if (host.size() >= 2 && host.front() == '[' && host.back() == ']') {
-    return host.substr(1, host.size() - 2);
-  }
-  return host.find(':') == host.npos ? host : field;
+// What scripts of another origin need in every answer.
+void AddCorsFields(const std::string& origin, net::Http1Response& response) {
+  response.headers.emplace_back("Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE");
+  response.headers.emplace_back("Access-Control-Allow-Origin", origin);
+  response.headers.emplace_back("Access-Control-Allow-Headers",
+                                "accept, content-type, authorization");
 }
 
 net::Http1Response UnknownHost(std::string_view host) {
@@ -125,7 +84,8 @@ void ClientSite::Serve(std::shared_ptr<net::Http1Exchange> exchange) const {
   const std::string_view host = HostOf(request.header("Host"));
   if (!request.tls && !KnowsHost(host)) return exchange->Respond(UnknownHost(host));
   if (std::string origin = AllowedOrigin(request); !origin.empty()) {
-    exchange = std::make_shared<CorsExchange>(std::move(exchange), std::move(origin));
+    exchange = std::make_shared<AmendedExchange>(std::move(exchange),
+                                                 std::bind_front(AddCorsFields, std::move(origin)));
   }
   if (request.method == "OPTIONS") return exchange->Respond({});
   const std::string target = WithoutPathAlias(request.target);

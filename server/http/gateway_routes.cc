@@ -6,9 +6,10 @@
 #include <google/protobuf/descriptor.h>
 
 #include "absl/strings/str_replace.h"
+#include "proto/overview.pb.h"
 #include "proto/rpc.pb.h"
-#include "proto/usage.pb.h"
 #include "proto/top.pb.h"
+#include "proto/usage.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 #include "server/base/abseil.h"
@@ -27,6 +28,7 @@ std::vector<GatewayRoute> MakeRoutes() {
   v3lockpb::LockRequest::descriptor();
   v3electionpb::CampaignRequest::descriptor();
   v1::TopRequest::descriptor();
+  v1::OverviewRequest::descriptor();
   auto* factory = google::protobuf::MessageFactory::generated_factory();
   std::vector<GatewayRoute> routes;
   for (const rpc::Method& method : rpc::Methods()) {

@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "proto/parse.h"
 #include "server/base/abseil.h"
 #include "server/base/api_error.h"
 #include "server/base/failpoint.h"
@@ -19,6 +20,7 @@
 #include "server/http/response.h"
 #include "server/member/etcd_server.h"
 #include "server/member/lease_exchange.h"
+#include "server/member/overview.h"
 #include "server/member/replacement.h"
 #include "server/member/top.h"
 
@@ -86,7 +88,8 @@ void PeerPages::Serve(Exchange exchange) const {
   const bool is_promotion = absl::StartsWith(path, Abseil(kPromotePath));
   const bool is_question = path == "/members" || path == "/version" || path == server::kTopPath ||
                            path == "/downgrade/enabled" || path == "/members/hashkv" ||
-                           path == server::kStorageHealthPath || path == server::kIdentityPath;
+                           path == server::kStorageHealthPath || path == server::kIdentityPath ||
+                           path == server::kVitalsPath;
   const bool is_rise = base::kHasFailpoints && path == "/etcdd/feature-level";
   const bool is_help = path == "/etcdd/image" || path == "/etcdd/replace" ||
                        path == server::kRejoinPath || path == "/etcdd/own-version" || is_rise;
@@ -95,6 +98,7 @@ void PeerPages::Serve(Exchange exchange) const {
   if (method != allowed) return exchange->Respond(MethodNotAllowed(allowed));
   if (path == "/members") return exchange->Respond(Members());
   if (path == "/version") return exchange->Respond(Version());
+  if (path == server::kVitalsPath) return exchange->Respond(Vitals(exchange->request()));
   if (path == server::kTopPath) return exchange->Respond(Top(exchange->request()));
   if (path == server::kIdentityPath) {
     const auto& self = server_->identity();
@@ -186,6 +190,15 @@ net::Http1Response PeerPages::Top(const net::Http1Request& request) const {
     return ErrorText(400, "error unmarshalling request");
   }
   return Ok(kProtobuf, top::EncodeSummary(self.member_id, server_->top().Last(seconds)));
+}
+
+net::Http1Response PeerPages::Vitals(const net::Http1Request& request) const {
+  if (request.header(kClusterIdHeader) != base::LogId(server_->identity().cluster_id)) {
+    return ErrorText(412, "cluster ID mismatch");
+  }
+  v1::OverviewRequest asked;
+  if (!proto::Parse(request.body, &asked)) return ErrorText(400, "error unmarshalling request");
+  return Ok(kProtobuf, server_->overview().Own(asked).SerializeAsString());
 }
 
 void PeerPages::ServeHashKv(Exchange exchange) const {

@@ -116,4 +116,14 @@ std::optional<std::string> CleanedTarget(std::string_view text) {
   return Escaped(cleaned).append(QueryOf(text));
 }
 
+std::string_view HostOf(std::string_view field) {
+  const size_t colon = field.rfind(':');
+  if (colon == field.npos) return field;
+  const std::string_view host = field.substr(0, colon);
+  if (host.size() >= 2 && host.front() == '[' && host.back() == ']') {
+    return host.substr(1, host.size() - 2);
+  }
+  return host.find(':') == host.npos ? host : field;
+}
+
 }  // namespace etcdd::http

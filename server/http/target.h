@@ -33,4 +33,7 @@ std::string QueryOf(std::string_view text);
 // or "..". Unset when it is so.
 std::optional<std::string> CleanedTarget(std::string_view text);
 
+// "example.com:2379" -> "example.com", "[::1]:2379" -> "::1"; as it is without a port.
+std::string_view HostOf(std::string_view field);
+
 }  // namespace etcdd::http

@@ -35,6 +35,7 @@ etcdd_library(
     writes.cc
     writes_quotas.cc
     top.cc
+    overview.cc
   HEADERS
     applied_stream.h
     applier_parts.h
@@ -72,6 +73,8 @@ etcdd_library(
     request_waiter.h
     stall_watch.h
     top.h
+    overview.h
+    recent_quantile.h
     users.h
     versions.h
     write_costs.h

@@ -12,6 +12,7 @@
 #include "server/member/applier_parts.h"
 #include "server/member/key_usage.h"
 #include "server/member/no_space_alarm.h"
+#include "server/member/overview.h"
 #include "server/member/quota_changes.h"
 #include "server/member/raft_log.h"
 #include "server/member/top.h"
@@ -216,6 +217,7 @@ void EtcdServer::MakeRequestPath() {
   quota_changes_ = std::make_unique<QuotaChanges>(
       QuotaChanges::Parts{parts_.clock, &prefix_quotas(), &store(), &cluster(), versions_.get(),
                           this, &metrics_->registry});
+  overview_ = std::make_unique<Overview>(this, &network_);
   top_ = std::make_unique<Top>(
       Top::Parts{parts_.clock, &cluster(), &network_, watch_hub_.get()},
       Top::Options{identity_.cluster_id, identity_.member_id, options_.timeouts().Question()});
@@ -466,6 +468,7 @@ void EtcdServer::Housekeeping() {
     WatchIndex();
     no_space_->OnTick();
     quota_changes_->OnTick();
+    overview_->OnTick();
     for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
       metrics_->proposals_failed.Add();
       expired.done(leadership_->TimeoutStatus(expired.started), {});

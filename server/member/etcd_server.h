@@ -78,6 +78,7 @@ namespace etcdd::server {
 class Defragmenter;
 class KeyUsage;
 class NoSpaceAlarm;
+class Overview;
 class QuotaChanges;
 class Top;
 
@@ -114,6 +115,7 @@ class EtcdServer final : public MemberCore,
   Members& members() const { return *members_; }
   Leadership& leadership() const { return *leadership_; }
   Versions& versions() const { return *versions_; }
+  Overview& overview() const { return *overview_; }
   Top& top() const { return *top_; }
   ImageSender& images() const { return *images_; }
   auth::AuthStore& auth() const { return state_->auth(); }
@@ -325,6 +327,7 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<NoSpaceAlarm> no_space_;
   std::unique_ptr<DiskWatch> disk_;
   std::unique_ptr<Top> top_;
+  std::unique_ptr<Overview> overview_;
 
   RequestIdGenerator request_ids_;
   RequestWaiter waiter_;

@@ -114,14 +114,14 @@ void Overview::AskPeer(const v1::OverviewRequest& request, v1::MemberOverview* l
     Answer(*question);
   };
   network_->peers->Ask(server_->cluster().member(listed->id())->peer_urls, std::move(asked),
-                       server_->options().timeouts().Election(), lifetime_.Guard(std::move(take)));
+                       server_->options().timeouts().Question(), lifetime_.Guard(std::move(take)));
 }
 
 void Overview::Answer(Question& question) const {
   v1::OverviewResponse& response = question.response;
   response.set_leader(server_->leader());
   response.set_time(absl::ToUnixSeconds(server_->clock().Wall()));
-  for (const apply::Alarm& alarm : server_->alarms().All()) {
+  for (const apply::Alarm& alarm : server_->alarms().List(apply::kAlarmNone)) {
     etcdserverpb::AlarmMember* const listed = response.add_alarms();
     listed->set_memberid(alarm.member_id);
     listed->set_alarm(static_cast<etcdserverpb::AlarmType>(alarm.type));

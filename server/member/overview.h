@@ -47,7 +47,7 @@ class Overview {
   // Takes a sample when one is due.
   void OnTick();
   v1::Vitals Own(const v1::OverviewRequest& request) const;
-  // Answers with an OverviewResponse, when each member has answered or had an election timeout.
+  // Answers with an OverviewResponse, when each member has answered or had its time.
   void Ask(const v1::OverviewRequest& request, Done done);
 
  private:

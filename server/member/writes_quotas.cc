@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "mvcc/store/memory_reads.h"
+#include "mvcc/store/read_budget.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/net_change.h"
 #include "server/member/writes.h"

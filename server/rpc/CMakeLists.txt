@@ -43,6 +43,7 @@ etcdd_library(NAME etcdd_rpc
     watch_service.cc
     call_load.cc
     top_service.cc
+    overview_service.cc
   HEADERS
     api_services.h
     auditor.h

@@ -1,11 +1,12 @@
 #include "server/rpc/api_services.h"
 
 #include "proto/health.pb.h"
+#include "proto/overview.pb.h"
 #include "proto/reflection.pb.h"
 #include "proto/reflection_v1alpha.pb.h"
 #include "proto/rpc.pb.h"
-#include "proto/usage.pb.h"
 #include "proto/top.pb.h"
+#include "proto/usage.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 
@@ -15,7 +16,7 @@ std::vector<const google::protobuf::ServiceDescriptor*> ApiServices() {
   std::vector<const google::protobuf::ServiceDescriptor*> services;
   for (const auto* file :
        {etcdserverpb::PutRequest::descriptor()->file(), v3lockpb::LockRequest::descriptor()->file(),
-        etcdd::v1::UsageEntry::descriptor()->file(),
+        v1::UsageEntry::descriptor()->file(), v1::OverviewRequest::descriptor()->file(),
         v3electionpb::CampaignRequest::descriptor()->file(), v1::TopRequest::descriptor()->file(),
         grpc::health::v1::HealthCheckRequest::descriptor()->file(),
         grpc::reflection::v1::ServerReflectionRequest::descriptor()->file(),

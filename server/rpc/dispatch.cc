@@ -123,6 +123,12 @@ void ServiceDispatcher::Handle(std::string_view method, StreamHandler handler) {
   EntryOf(method, /*is_stream=*/true).stream = std::move(handler);
 }
 
+uint64_t ServiceDispatcher::calls() const {
+  uint64_t sum = 0;
+  for (const auto& [method, entry] : entries_) sum += entry.started->value();
+  return sum;
+}
+
 void ServiceDispatcher::TimeCalls(const base::RecentClock* clock, absl::Duration slow,
                                   bool histograms) {
   slow_ns_ = absl::ToInt64Nanoseconds(slow);

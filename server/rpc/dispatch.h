@@ -69,6 +69,9 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   using BeginTrace = std::function<std::shared_ptr<CallTrace>(const CallContext&)>;
   void Trace(BeginTrace begin) { begin_trace_ = std::move(begin); }
 
+  // All that were dispatched so far.
+  uint64_t calls() const;
+
   MethodKind Classify(std::string_view method) const override;
   void Dispatch(std::shared_ptr<Call> call) override;
   void Dispatch(std::shared_ptr<Stream> stream) override;

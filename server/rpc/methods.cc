@@ -104,6 +104,8 @@ constexpr Method kMethods[] = {
      kRoot, kRefuse, kOnceAndDrop, kNone, Logged::kSizes, {"/v3/auth/role/grant"}},
     {"/etcdserverpb.Auth/RoleRevokePermission",
      kRoot, kRefuse, kOnceAndDrop, kNone, Logged::kSizes, {"/v3/auth/role/revoke"}},
+    {"/etcdd.v1.Overview/Get",
+     kUser, kServe, kRepeat, kNone, Logged::kSizes, {"/etcdd/v1/overview"}},
     {"/etcdd.v1.Load/Top",
      kRoot, kServe, kRepeat, kNone, Logged::kSizes, {"/etcdd/v1/top"}},
     {"/v3electionpb.Election/Campaign",

@@ -15,6 +15,7 @@ std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts) {
   RegisterAuth(dispatcher.get());
   RegisterUsage(dispatcher.get());
   RegisterTop(dispatcher.get());
+  RegisterOverview(dispatcher.get());
   const auto claims = std::make_shared<concurrency::Claims>();
   RegisterLock(claims, dispatcher.get());
   RegisterElection(parts.server, claims, dispatcher.get());

@@ -35,6 +35,7 @@ void RegisterCluster(ServiceDispatcher* dispatcher);
 void RegisterAuth(ServiceDispatcher* dispatcher);
 void RegisterUsage(ServiceDispatcher* dispatcher);
 void RegisterTop(ServiceDispatcher* dispatcher);
+void RegisterOverview(ServiceDispatcher* dispatcher);
 // A lock and an election of one name are the same queue, so they share `claims`.
 void RegisterLock(const std::shared_ptr<concurrency::Claims>& claims,
                   ServiceDispatcher* dispatcher);

@@ -32,7 +32,8 @@ KINDS = [(b"pods", b"Pod", 30, 300), (b"events", b"Event", 40, 60), (b"leases", 
          (b"services", b"Service", 5, 80)]
 NAMESPACES = [b"shop", b"payments", b"kube-system", b"monitoring", b"search"]
 POD = "/registry/pods/shop/web-0"
-VIEWS = {"overview": "", "keys": "keys?prefix=/registry/", "level": "keys?prefix=/registry/pods/shop/",
+VIEWS = {"overview": "", "keys": "keys?prefix=/registry/",
+         "level": "keys?prefix=/registry/pods/shop/",
          "search": "keys?search=web-77", "key": f"key?key={POD}", "history": f"history?key={POD}",
          "live": "live?prefix=/registry/pods/", "load": "load", "leases": "leases",
          "quotas": "quotas"}
@@ -130,9 +131,10 @@ def main() -> None:
         clients = [api.Client(each.endpoint) for each in cluster.members]
         fill(clients[0], options.keys)
         for prefix, share in (("/registry/events/", 0.47), ("/registry/pods/shop/", 0.5)):
-            subprocess.run([os.environ["ETCDDUTL_BINARY"], "quota", "set", prefix, "--bytes", "1GiB",
-                            "--keys", str(int(options.keys * share)), "--endpoints",
-                            cluster.endpoints()], check=True, stdout=subprocess.DEVNULL)
+            subprocess.run([os.environ["ETCDDUTL_BINARY"], "quota", "set", prefix,
+                            "--bytes", "1GiB", "--keys", str(int(options.keys * share)),
+                            "--endpoints", cluster.endpoints()],
+                           check=True, stdout=subprocess.DEVNULL)
         load(clients, options.load_seconds)
         page = Browser()
         try:

@@ -42,6 +42,10 @@ etcdd_e2e_test(NAME lock_election_test TIMEOUT 180)
 etcdd_e2e_test(NAME long_read_test TIMEOUT 180)
 etcdd_e2e_test(NAME top_test TIMEOUT 180)
 
+# console/
+etcdd_e2e_test(NAME console_guards_test TIMEOUT 180)
+etcdd_e2e_test(NAME console_browser_test TIMEOUT 900 LABELS long)
+
 # security/
 etcdd_e2e_test(NAME audit_log_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME auth_test TIMEOUT 180)
@@ -141,6 +145,7 @@ etcdd_e2e_test(NAME manual_test TIMEOUT 60)
 etcdd_e2e_test(NAME audit_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME backup_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME configuration_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME console_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME damage_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME install_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME kubernetes_page_test TIMEOUT 900 LABELS long)

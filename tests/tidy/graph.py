@@ -65,6 +65,7 @@ OURS = {
     "server/http/": _FLOOR + [
         "raft/describe.h", "server/member/", "server/rpc/", "server/net/http1/http1.h",
         "server/top/"],
+    "server/console/": ["server/base/", "server/http/", "server/net/http1/http1.h"],
     "server/daemon/": ["raft/", "wal/", "snap/", "mvcc/", "proto/", "server/"],
     "proxy/": [
         "proto/", "server/base/", "server/discovery/", "server/http/health_text.h", "server/net/",

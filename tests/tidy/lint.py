@@ -21,6 +21,7 @@ ROOT = Path(__file__).resolve().parents[2]
 # The first commit with promises to users.
 BASE = "7bcdc80"
 JOINED = 8
+PAGE = "server/console/page"
 # Of several folders.
 PACKED = 24
 
@@ -150,6 +151,10 @@ def checks(files, build):
             yield lambda pack=pack: tidy.check(pack)
     if python:
         yield lambda: run(["flake8", "--max-line-length", "100", *python])
+    if any(f.endswith(".js") for f in files):
+        yield lambda: run(["tsc", "--project", PAGE])
+        # Only Debian's own node looks there by itself.
+        yield lambda: run(["env", "NODE_PATH=/usr/share/nodejs", "eslint", PAGE])
     if shell:
         yield lambda: run(["shellcheck", "-x", "--severity=warning", *shell])
 

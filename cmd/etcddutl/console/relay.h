@@ -22,7 +22,8 @@ namespace etcdd::utl {
 class Relay final : public rpc::Dispatcher {
  public:
   // `loop` outlives this object.
-  Relay(base::Strand* loop, std::shared_ptr<const base::Clock> clock, client::ClientOptions options);
+  Relay(base::Strand* loop, std::shared_ptr<const base::Clock> clock,
+        client::ClientOptions options);
 
   // Whether the cluster answers and accepts the login. It blocks.
   absl::Status Check();

@@ -72,8 +72,10 @@ function* warningsOfMember(overview, member) {
 /** @param {Message | undefined} backup @returns {Generator<Warning>} */
 function* warningsOfBackup(backup) {
   if (!backup) return;
-  if (backup.lag_seconds > BACKUP_LAG_SECONDS_MAX) {
-    yield {level: 'warn', what: `The backup is ${duration(backup.lag_seconds)} behind.`,
+  if (backup.store_has_failed || backup.lag_seconds > BACKUP_LAG_SECONDS_MAX) {
+    const what = backup.store_has_failed ? 'The store of the backup fails.' :
+      `The backup is ${duration(backup.lag_seconds)} behind.`;
+    yield {level: 'warn', what,
       remedy: 'Check the store behind --backup-url. The log of the leader names the error.'};
   }
   if (backup.proof_has_failed) {

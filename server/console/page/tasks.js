@@ -60,7 +60,7 @@ export function loaded(signal, draw, everyMs) {
 }
 
 /**
- * Gives `take` each event once, in order, across restarts of the member. Fails when it may not go on.
+ * Gives `take` each event once, in order, across restarts of the member. A refusal ends it.
  * @param {Message} range key and range_end
  * @param {bigint} from the first revision; 0: what happens next
  * @param {AbortSignal} signal

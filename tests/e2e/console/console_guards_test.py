@@ -113,7 +113,8 @@ class GuardsTest(ConsoleCase):
         for wrong in ({}, {"Authorization": code[:-1]}, {"Authorization": "x" * len(code)}):
             for path in ("/v3/kv/range", "/v3/watch"):
                 self.assertEqual(call(url, path, get(b"secret"), **wrong)["error"]["code"], 16)
-        self.assertEqual(call(url, "/v3/kv/range", get(b"secret"), Authorization=code)["count"], "1")
+        self.assertEqual(call(url, "/v3/kv/range", get(b"secret"),
+                              Authorization=code)["count"], "1")
         self.assertEqual(call(url, "/v3/kv/txn", PUT, Authorization=code)["error"]["code"], 7)
         origin = url.removesuffix("/console/")
         self.assertEqual(request(origin + "/v3/kv/range", "POST", "{}")[0], 404)

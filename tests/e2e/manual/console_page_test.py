@@ -8,7 +8,14 @@ class ConsolePageTest(reader.PageTest):
     page = "docs/console.md"
 
     def test_open_it(self):
-        self.follow(self.below("Open it"), self.machine("m1"))
+        m = self.machine("m1")
+        serve, tool = self.below("Open it")
+        self.follow(serve, m)
+        m.insist("curl -sf http://127.0.0.1:2379/console/")
+        m.do(f"{tool.text} >tool.out 2>&1 &")
+        m.insist("curl -sf http://127.0.0.1:8080/console/")
+        self.assertIsNone(tool.fault(*m.run("cat tool.out"), may_fail=False))
+        tool.used = True
 
 
 if __name__ == "__main__":

@@ -111,7 +111,7 @@ void Site::Serve(std::shared_ptr<net::Http1Exchange> exchange) const {
 }
 
 std::optional<net::Http1Response> Site::Refusal(const net::Http1Request& request) const {
-  const std::string authority = absl::AsciiStrToLower(base::Abseil(request.header("Host")));
+  const std::string authority = absl::AsciiStrToLower(Abseil(request.header("Host")));
   const std::string host(http::HostOf(authority));
   const auto is_host = [&](const std::string& name) { return absl::AsciiStrToLower(name) == host; };
   // With TLS the browser has checked the name against the certificate.

@@ -12,7 +12,6 @@ etcdd_library(
     etcd_server_requests.cc
     index_guard.cc
     key_usage.cc
-    late_replies.cc
     lease_exchange.cc
     lease_expiry.cc
     lease_forwarder.cc
@@ -47,7 +46,6 @@ etcdd_library(
     etcd_server_options.h
     index_guard.h
     key_usage.h
-    late_replies.h
     lease_exchange.h
     lease_expiry.h
     lease_forwarder.h

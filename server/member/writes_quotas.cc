@@ -69,9 +69,9 @@ absl::Status Writes::JudgeByQuotas(const etcdserverpb::TxnRequest& request, Coun
   if (!CanJudgeByQuotas() || !apply::PutsAny(request, is_limited)) return absl::OkStatus();
   const mvcc::ReadTxn txn = parts_.store->NewReadTxn();
   if (apply::HasLongCompare(request, kComparedKeysForQuotaMax, txn)) return absl::OkStatus();
-  mvcc::MemoryReads memory;
-  const absl::StatusOr<apply::TxnPath> path = apply::DecidePath(request, txn.Within(&memory));
-  if (!path.ok() || memory.missed()) return absl::OkStatus();
+  mvcc::ReadBudget budget = mvcc::ReadBudget::OfOneTurn();
+  const absl::StatusOr<apply::TxnPath> path = apply::DecidePath(request, txn.Within(&budget));
+  if (!path.ok() || budget.lack() != mvcc::ReadBudget::Lack::kNothing) return absl::OkStatus();
   return parts_.quotas->Judge(apply::NetChange(*parts_.store, request, *path), count);
 }
 

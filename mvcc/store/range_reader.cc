@@ -37,8 +37,14 @@ bool InRange(std::string_view key, std::string_view begin, std::string_view end)
 
 RangeReader::RangeReader(StoreState* state, std::string_view key, std::string_view range_end,
                          Revision read_at, const HistoryHold* hold, ReadBudget* budget)
-    : state_(state), hold_(hold), budget_(budget), point_(range_end.empty()), key_(key),
-      read_at_(read_at), next_(key), missing_max_(MayWait() ? kMissingMax : 1) {
+    : state_(state),
+      hold_(hold),
+      budget_(budget),
+      point_(range_end.empty()),
+      key_(key),
+      read_at_(read_at),
+      next_(key),
+      missing_max_(MayWait() ? kMissingMax : 1) {
   end_ = range_end == kToTheEnd ? std::string_view() : range_end;
 }
 

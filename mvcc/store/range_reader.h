@@ -39,8 +39,8 @@ class RangeReader {
  public:
   // `state` and the views must outlive the reader, and so must `hold`, which may be null: nobody
   // keeps compactions away from what is read. `budget` null: the read may wait and take long.
-  RangeReader(StoreState* state, std::string_view key, std::string_view range_end,
-              Revision read_at, const HistoryHold* hold = nullptr, ReadBudget* budget = nullptr);
+  RangeReader(StoreState* state, std::string_view key, std::string_view range_end, Revision read_at,
+              const HistoryHold* hold = nullptr, ReadBudget* budget = nullptr);
 
   // What a slice calls for each live pair, under the shared lock. False: stop before this pair.
   // `revision` counts only when the pair is not the key's current one.
@@ -118,7 +118,7 @@ class RangeReader {
 
 // Store::Range and ReadTxn::Range at a given place.
 absl::StatusOr<RangeResult> ReadRange(StoreState* state, const RangeOptions& options,
-                                      Revision read_at, const HistoryHold* hold,
-                                      ReadBudget* budget, base::Reply* kvs);
+                                      Revision read_at, const HistoryHold* hold, ReadBudget* budget,
+                                      base::Reply* kvs);
 
 }  // namespace etcdd::mvcc

@@ -315,8 +315,8 @@ class RangeRun {
 }  // namespace
 
 absl::StatusOr<RangeResult> ReadRange(StoreState* state, const RangeOptions& options,
-                                      Revision read_at, const HistoryHold* hold,
-                                      ReadBudget* budget, base::Reply* kvs) {
+                                      Revision read_at, const HistoryHold* hold, ReadBudget* budget,
+                                      base::Reply* kvs) {
   ETCDD_CHECK(!options.key.empty());
   ReadBudget plenty;
   return RangeRun(state, options, read_at, hold, budget != nullptr ? budget : &plenty, kvs).Run();

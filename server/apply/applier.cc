@@ -168,7 +168,8 @@ ApplyResult Applier::ApplyPut(const InternalRequest& request, const PutView& put
     old.late = PairsOfChange(parts_.short_range_keys_max, position.reply_bytes_max)
                    .ReadOld(put.key, "", kPutPrevKvField, txn, &old.read);
   }
-  absl::Status status = txn.Put(put.key, put.value, {put.lease, put.ignore_value, put.ignore_lease});
+  absl::Status status =
+      txn.Put(put.key, put.value, {put.lease, put.ignore_value, put.ignore_lease});
   txn.End();
   if (!status.ok()) return Refuse(std::move(status));
   parts_.metrics->puts.Add();
@@ -198,8 +199,9 @@ ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal,
   }
   OldPairs old;
   if (request.prev_kv && position.awaited) {
-    old.late = PairsOfChange(parts_.short_range_keys_max, position.reply_bytes_max)
-                   .ReadOld(request.key, request.range_end, kDeleteRangePrevKvsField, txn, &old.read);
+    old.late =
+        PairsOfChange(parts_.short_range_keys_max, position.reply_bytes_max)
+            .ReadOld(request.key, request.range_end, kDeleteRangePrevKvsField, txn, &old.read);
   }
   const int64_t deleted = txn.DeleteRange(request.key, request.range_end);
   txn.End();
@@ -280,8 +282,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   }
   applied.read_reply = [request = std::move(parsed), answer = std::move(answer),
                         reply = std::exchange(applied.reply, {})](
-                           mvcc::ReadBudget* budget) mutable
-      -> absl::StatusOr<base::Reply> {
+                           mvcc::ReadBudget* budget) mutable -> absl::StatusOr<base::Reply> {
     ETCDD_RETURN_IF_ERROR(answer.Complete(budget));
     answer.AppendTo(&reply);
     return std::move(reply);

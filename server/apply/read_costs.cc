@@ -84,7 +84,8 @@ double ReplyBytes::Estimate(const mvcc::RangeOptions& range) const {
   const double limit = range.limit > 0 ? static_cast<double>(range.limit) : kCountless;
   // The index does not count the keys of the past.
   if (is_bound_ && range.revision > 0) return limit * pair_bytes_;
-  const auto keys = static_cast<double>(store_.NewReadTxn().CountNewest(range.key, range.range_end));
+  const auto keys =
+      static_cast<double>(store_.NewReadTxn().CountNewest(range.key, range.range_end));
   const double pairs = std::min(limit, keys);
   if (!is_bound_) return pairs * (range.keys_only ? kLikelyKeyBytes : pair_bytes_);
   // All that is in memory, and the longest values that may be on disk.

@@ -343,8 +343,7 @@ absl::Status RunTxn(const TxnRequest& request, mvcc::WriteTxn& txn, TxnPath path
   return Run(request, txn, &txn, answer->path_, &leases, answer, counts);
 }
 
-absl::Status RunReadOnlyTxn(const TxnRequest& request, const mvcc::ReadTxn& txn,
-                            base::Reply* body,
+absl::Status RunReadOnlyTxn(const TxnRequest& request, const mvcc::ReadTxn& txn, base::Reply* body,
                             TxnCounts* counts) {
   TxnAnswer answer;
   answer.request_ = &request;

@@ -114,7 +114,8 @@ class TxnAnswer {
                              TxnPath path, const mvcc::LeaseAttacher& leases, TxnAnswer* answer,
                              TxnCounts* counts);
   friend absl::Status RunReadOnlyTxn(const etcdserverpb::TxnRequest& request,
-                                     const mvcc::ReadTxn& txn, base::Reply* body, TxnCounts* counts);
+                                     const mvcc::ReadTxn& txn, base::Reply* body,
+                                     TxnCounts* counts);
   struct Places {  // how far Append has come
     size_t branch = 0;
     size_t response = 0;
@@ -139,7 +140,6 @@ absl::Status RunTxn(const etcdserverpb::TxnRequest& request, mvcc::WriteTxn& txn
 // The same for a read-only Txn, whose answer is appended to `*body`, but for the header. kCompacted
 // may also mean that a compaction overtook it; the budget of `txn` may end it, too.
 absl::Status RunReadOnlyTxn(const etcdserverpb::TxnRequest& request, const mvcc::ReadTxn& txn,
-                            base::Reply* body,
-                            TxnCounts* counts = nullptr);
+                            base::Reply* body, TxnCounts* counts = nullptr);
 
 }  // namespace etcdd::apply

@@ -20,8 +20,8 @@ bool AnyOp(const etcdserverpb::TxnRequest& txn, const Test& test) {
   return false;
 }
 
-// The sum of `cost(op)` on the path where it is highest; nested Txns cost what is in them. Ends with
-// the first sum above `enough`.
+// The sum of `cost(op)` on the path where it is highest; nested Txns cost what is in them. Ends
+// with the first sum above `enough`.
 template <typename Sum, typename Cost>
 Sum CostOfWorstPath(const etcdserverpb::TxnRequest& txn, const Cost& cost,
                     Sum enough = std::numeric_limits<Sum>::max()) {
@@ -29,7 +29,8 @@ Sum CostOfWorstPath(const etcdserverpb::TxnRequest& txn, const Cost& cost,
   for (const auto* ops : {&txn.success(), &txn.failure()}) {
     Sum sum = 0;
     for (const etcdserverpb::RequestOp& op : *ops) {
-      sum += op.has_request_txn() ? CostOfWorstPath(op.request_txn(), cost, enough - sum) : cost(op);
+      sum +=
+          op.has_request_txn() ? CostOfWorstPath(op.request_txn(), cost, enough - sum) : cost(op);
       if (sum > enough) return sum;
     }
     most = std::max(most, sum);

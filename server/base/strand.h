@@ -41,8 +41,8 @@ class Strand : public Executor {
 // The destructor runs what was posted (not timers) and joins the thread.
 std::unique_ptr<Strand> NewThreadStrand(const char* thread_name);
 
-// Runs `work` on `worker`, and then `then` with its result on `home`. What `work` holds is destroyed
-// on the worker, what `then` holds at home.
+// Runs `work` on `worker`, and then `then` with its result on `home`. What `work` holds is
+// destroyed on the worker, what `then` holds at home.
 template <typename Work, typename Then>
 void Offload(Executor* worker, Work work, Executor* home, Then then) {
   worker->Post([work = std::move(work), home, then = std::move(then)]() mutable {

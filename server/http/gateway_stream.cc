@@ -21,8 +21,12 @@ absl::StatusOr<std::string> ResultLine(std::string_view message, const GatewayRo
 GatewayStream::GatewayStream(const GatewayParts& parts, const GatewayRoute& route,
                              GatewayRequest request, Limits limits,
                              std::shared_ptr<net::Http1Exchange> exchange)
-    : parts_(parts), route_(route), request_(std::move(request)), limits_(limits),
-      exchange_(std::move(exchange)), splitter_(limits.json_bytes_max) {
+    : parts_(parts),
+      route_(route),
+      request_(std::move(request)),
+      limits_(limits),
+      exchange_(std::move(exchange)),
+      splitter_(limits.json_bytes_max) {
   if (request_.timeout != absl::InfiniteDuration()) {
     deadline_ = parts_.clock->Monotonic() + request_.timeout;
   }

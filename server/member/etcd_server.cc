@@ -176,8 +176,8 @@ void EtcdServer::MakeApplyLoop(uint64_t index, uint64_t log_term) {
                        &memory_, metrics_, state_.get(), raft_.get(), installer_.get(),
                        members_.get(), versions_.get(), this},
       apply::ApplierParts{&store(), &state_->lessor(), &state_->alarms(), &state_->cluster(),
-                          quota_.get(), metrics_, identity_, &auth(), options_.short_range_keys_max, options_.changes_at_once_max,
-                          options_.joined_release},
+                          quota_.get(), metrics_, identity_, &auth(), options_.short_range_keys_max,
+                          options_.changes_at_once_max, options_.joined_release},
       index, log_term);
 }
 

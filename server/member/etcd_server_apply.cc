@@ -70,7 +70,7 @@ void EtcdServer::ReadLateReply(ProposalId id, Reads::Attempt attempt, Done done)
   late_replies_[id] = {std::move(done), cancelled};
   auto finish = [this, id, cancelled](absl::Status status, base::Reply reply) {
     auto late = late_replies_.extract(id);
-    if (late.empty()) return;  // a stop has answered it
+    if (late.empty()) return;             // a stop has answered it
     if (!stopped_) compactions_->Kick();  // the reader holds them up no longer
     if (absl::IsResourceExhausted(status)) {
       status = base::RequestError(absl::StatusCode::kResourceExhausted,

@@ -142,7 +142,9 @@ uint64_t Deletion::bytes() const {
 }
 
 DeletionBounds GlanceAtDeletion(const TxnRequest& txn, const mvcc::Store& store) {
-  const auto deletes = [](const auto& op) { return !op.request_delete_range().range_end().empty(); };
+  const auto deletes = [](const auto& op) {
+    return !op.request_delete_range().range_end().empty();
+  };
   if (!apply::AnyOp(txn, deletes)) return {};
   mvcc::ReadBudget budget({.nanoseconds = kLookNanosecondsMax});
   return LookAtTxn(txn, store.NewReadTxn().Within(&budget), store);

@@ -7,7 +7,8 @@ namespace etcdd::net {
 RequestFeed::Request::Request(RequestFeed* feed, size_t missing,
                               absl::AnyInvocable<void(size_t missing)> on_fed)
     : feed_(feed) {
-  auto turn = [this, tell = std::move(on_fed)](absl::StatusOr<base::MemoryQueue::Pass> pass) mutable {
+  auto turn = [this,
+               tell = std::move(on_fed)](absl::StatusOr<base::MemoryQueue::Pass> pass) mutable {
     const auto bytes = static_cast<size_t>(pass_.emplace(*std::move(pass)).reserved.bytes());
     SetMissing(bytes);
     tell(bytes);

@@ -99,8 +99,7 @@ void JudgedStream::OnMessage(std::string_view message) {
     if (held >= kHeldBytesMax) {
       return Finish(base::ApiError(base::ErrorId::kTooManyRequests));
     }
-    if (memory_->HasTooManyUnfinished() &&
-        held + message.size() > kOrdinaryMessageBytesMax) {
+    if (memory_->HasTooManyUnfinished() && held + message.size() > kOrdinaryMessageBytesMax) {
       return Finish(base::TooManyUnfinishedError());
     }
     held_bytes_.Set(held + kBytesPerHeldMessage + message.size());

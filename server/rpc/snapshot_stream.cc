@@ -217,7 +217,7 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
   bool begun_ = false;
   std::optional<base::MemoryQueue::Place> place_;  // while it waits for its turn
   std::optional<server::ReadGate::Pass> turn_;
-  int stalled_seconds_ = 0;  // begun since its client took a blob
+  int stalled_seconds_ = 0;         // begun since its client took a blob
   std::atomic<bool> done_ = false;  // set on the strand; the reader looks, to spare itself work
   absl::Duration began_at_;
   std::string version_;

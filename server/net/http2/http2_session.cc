@@ -13,8 +13,7 @@
 namespace etcdd::net {
 
 Http2Session::Http2Session(const Http2Options* options, SessionHost* host, CallPool* calls,
-                           OutputPool* outputs, RequestFeed* feed,
-                           const Http1Options* http)
+                           OutputPool* outputs, RequestFeed* feed, const Http1Options* http)
     : options_(options),
       host_(host),
       calls_(calls),

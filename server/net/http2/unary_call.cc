@@ -79,9 +79,9 @@ void UnaryCall::OnEndOfInput() {
   CountAssembling(0);
   // One read may bring many long requests if they are compressed.
   const base::ClientMemory& memory = session_->memory();
-  const bool overruns =
-      request_.size() > kPooledStringBytesMax &&
-      memory.unanswered.bytes() > base::ClientMemory::kArrivingSharesMax * memory.requests_bytes_max;
+  const bool overruns = request_.size() > kPooledStringBytesMax &&
+                        memory.unanswered.bytes() >
+                            base::ClientMemory::kArrivingSharesMax * memory.requests_bytes_max;
   if (overruns || session_->held_bytes() > kHeldBytesMax) {
     return Abort(base::ApiError(base::ErrorId::kTooManyRequests));
   }

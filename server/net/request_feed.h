@@ -39,7 +39,10 @@ class RequestFeed {
     RequestFeed* const feed_;
     base::MemoryQueue::Place place_;               // until it is fed
     std::optional<base::MemoryQueue::Pass> pass_;  // for what is missing
-    Timer silence_{[this] { pass_->reserved.Set(0); }};
+    Timer silence_{[this] {
+      pass_->reserved.Set(0);
+      feed_->LetIn();
+    }};
   };
 
   // Both outlive the feed, and the feed its requests.

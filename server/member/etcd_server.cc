@@ -188,6 +188,8 @@ void EtcdServer::MakeApplyLoop(uint64_t index, uint64_t log_term) {
                        &memory_, metrics_, state_.get(), raft_.get(), installer_.get(),
                        members_.get(), versions_.get(), this},
       applier, index, log_term);
+                          quota_.get(), metrics_, identity_, &auth(), options_.short_range_keys_max,
+                          options_.changes_at_once_max, options_.joined_release},
 }
 
 void EtcdServer::MakeRequestPath() {

@@ -90,6 +90,10 @@ if(ETCDD_SANITIZE MATCHES "thread")
   foreach(name CondVar4WaitEPNS0_5MutexE CondVar15WaitWithTimeoutEPNS0_5MutexENS0_8DurationE)
     target_link_options(etcdd_base INTERFACE LINKER:--wrap=_ZN4absl7debian37${name})
   endforeach()
+  target_link_options(etcdd_base INTERFACE LINKER:--wrap=_ZN4absl7debian312Notification6NotifyEv)
+  foreach(name 19WaitForNotificationEv 30WaitForNotificationWithTimeoutENS0_8DurationE)
+    target_link_options(etcdd_base INTERFACE LINKER:--wrap=_ZNK4absl7debian312Notification${name})
+  endforeach()
 endif()
 
 # Apart, because it sets a definition for those with failpoints and for nobody else.

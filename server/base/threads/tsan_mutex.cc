@@ -1,12 +1,13 @@
-// Tells ThreadSanitizer about absl::Mutex; part of thread-sanitizer builds only.
+// Tells ThreadSanitizer about absl::Mutex and Notification; part of thread-sanitizer builds only.
 //
 // The distribution's Abseil is built without the sanitizer, so its locks would go unseen and every
 // field they guard would be reported as a race. The linker's --wrap (see CMakeLists.txt) sends our
-// calls of its locking functions through here. absl::Notification stays unseen: use std::latch.
+// calls of its locking functions through here.
 
 #include <sanitizer/tsan_interface.h>
 
 #include "absl/synchronization/mutex.h"
+#include "absl/synchronization/notification.h"
 #include "absl/time/time.h"
 
 // Exported by the sanitizer's run time, declared by no header of GCC 12.
@@ -139,4 +140,25 @@ ETCDD_WRAP(bool, CondVarWaitWithTimeout,
   Locking(mutex, 0);
   Locked(mutex, 0);
   return result;
+}
+
+// HasBeenNotified is inline, and stays unseen.
+
+ETCDD_WRAP(void, Notify, "_ZN4absl7debian312Notification6NotifyEv", absl::Notification* event) {
+  __tsan_release(event);
+  RealNotify(event);
+}
+
+ETCDD_WRAP(void, WaitFor, "_ZNK4absl7debian312Notification19WaitForNotificationEv",
+           absl::Notification* event) {
+  RealWaitFor(event);
+  __tsan_acquire(event);
+}
+
+ETCDD_WRAP(bool, WaitForWithTimeout,
+           "_ZNK4absl7debian312Notification30WaitForNotificationWithTimeoutENS0_8DurationE",
+           absl::Notification* event, absl::Duration timeout) {
+  const bool notified = RealWaitForWithTimeout(event, timeout);
+  if (notified) __tsan_acquire(event);
+  return notified;
 }

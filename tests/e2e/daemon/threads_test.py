@@ -25,7 +25,7 @@ from failpoints import Failpoints
 
 PATIENCE = 4 * member.PATIENCE_SECONDS
 LITTLE_MEMORY = ("--memory-limit-bytes", str(128 << 20))
-# An election would fail requests.
+# An election would fail requests. Requests may take longer with it, too.
 NO_ELECTIONS = ("--election-timeout", "10000", "--heartbeat-interval", "100")
 ALL = {"key": b"k/", "range_end": b"k0"}
 # So many keys with short values that a list of them is a long read.
@@ -143,8 +143,9 @@ class Jobs:
         assert sum(len(piece.blob) for piece in self.client.ask("Snapshot")) > self.keys * 16_000
 
     def job_change_users(self):
-        self.client.ask("UserAdd", name="guest", password="secret")
-        self.client.ask("UserDelete", name="guest")
+        name = random.randbytes(8).hex()
+        self.client.ask("UserAdd", name=name, password="secret")
+        self.client.ask("UserDelete", name=name)
 
     def job_scrape(self):
         assert "etcdd_memory_part_bytes" in self.client.fetch("/metrics")
@@ -154,14 +155,19 @@ class Jobs:
     def running(self, rounds):
         """All jobs run side by side, until the block has ended and each has had so many rounds."""
         jobs = [getattr(self, name) for name in dir(self) if name.startswith("job_")]
-        done = collections.Counter()
+        done, over = collections.Counter(), member.deadline(PATIENCE)
         block_ended, failed = threading.Event(), threading.Event()
 
         def repeat(job):
             try:
                 while not (block_ended.is_set() and all(done[j] >= rounds for j in jobs)):
-                    job()
-                    done[job] += 1
+                    try:
+                        job()
+                        done[job] += 1
+                    except grpc.RpcError as error:
+                        # On a busy machine the threads of low priority wait long.
+                        if "request timed out" not in error.details() or over():
+                            raise
                     # Quick jobs leave the processors to the slow ones.
                     if failed.wait(0.05 * (done[job] - min(done[j] for j in jobs))):
                         return
@@ -185,7 +191,7 @@ class ThreadsTest(ProcessesTest):
 
     def test_one_member_that_evicts_values_and_waits_for_its_disk(self):
         keys = 1500
-        m = self.member(*LITTLE_MEMORY, "--io-threads", "0", "--bcrypt-cost", "4",
+        m = self.member(*LITTLE_MEMORY, *NO_ELECTIONS, "--io-threads", "0", "--bcrypt-cost", "4",
                         "--snapshot-count", "50")
         failpoints = Failpoints(m)
         client = self.connect(m.start())

@@ -162,3 +162,7 @@ ETCDD_WRAP(bool, WaitForWithTimeout,
   if (notified) __tsan_acquire(event);
   return notified;
 }
+
+// Debian's RocksDB is built without the sanitizer too. It publishes the keys of a memtable with
+// atomics that go unseen, while its calls of memcpy and memcmp are seen.
+extern "C" const char* __tsan_default_suppressions() { return "race:rocksdb::MemTable::Add\n"; }

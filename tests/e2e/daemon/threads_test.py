@@ -164,9 +164,9 @@ class Jobs:
                     try:
                         job()
                         done[job] += 1
-                    except grpc.RpcError as error:
+                    except (grpc.RpcError, AssertionError) as error:
                         # On a busy machine the threads of low priority wait long.
-                        if "request timed out" not in error.details() or over():
+                        if "request timed out" not in str(error) or over():
                             raise
                     # Quick jobs leave the processors to the slow ones.
                     if failed.wait(0.05 * (done[job] - min(done[j] for j in jobs))):

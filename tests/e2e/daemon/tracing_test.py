@@ -166,7 +166,8 @@ class OwnCollectorTest(TracingTest):
             client.Put(api.PutRequest(key=b"not sampled"), metadata=new_trace("00")[1])
             trace, metadata = new_trace()
             gateway = http.client.HTTPConnection(one.endpoint)
-            gateway.request("POST", "/v3/kv/put", '{"key": "aw=="}', dict(metadata))
+            gateway.request("POST", "/v3/kv/put", '{"key": "aw=="}',
+                            {"Grpc-Metadata-" + name: value for name, value in metadata})
             self.assertEqual(gateway.getresponse().status, 200)
             gateway.close()
             self.assert_trace(trace, "KV/Put", "put", {"key": "k"}, WRITE)

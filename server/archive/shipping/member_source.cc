@@ -88,6 +88,8 @@ int MemberSource::rank() const {
   }));
 }
 
+int MemberSource::members() const { return static_cast<int>(server_.cluster().members().size()); }
+
 void MemberSource::Hold(uint64_t first) {
   while (!earlier_.empty() && earlier_.front().index < first) earlier_.pop_front();
   hold_.MoveTo(first);

@@ -45,6 +45,7 @@ class MemberSource final : public Source {
   bool leads() const override;
   uint64_t term() const override;
   int rank() const override;
+  int members() const override;
 
   void OnApplied(std::function<void()> tell) override { on_applied_ = std::move(tell); }
   void Hold(uint64_t first) override;

@@ -95,6 +95,14 @@ bool Shipper::IsItsTurn() const {
          context_.now() - still_since_ >= options_.patience * (2 + source_.rank()) / 2;
 }
 
+bool Shipper::OthersMayFillGap() {
+  if (source_.members() < 2) return false;
+  if (!gap_since_.has_value()) gap_since_ = context_.now();
+  // Beyond the turn of the last rank. Followers wait longer, so that only one begins anew.
+  const int turn = 2 + source_.members() + (source_.leads() ? 0 : 2 + source_.rank());
+  return context_.now() - *gap_since_ < options_.patience * turn / 2;
+}
+
 void Shipper::OnApplied() {
   marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), !source_.ready()});
   Wake();
@@ -207,6 +215,9 @@ void Shipper::OnLooked(bool at_all, absl::StatusOr<Takeover::Verdict> verdict) {
     return EndWork(absl::OkStatus());
   }
   if (at_all && (ships_ || IsItsTurn())) {
+    if (verdict->cause == Cause::kGap && OthersMayFillGap()) {
+      return EndWork(absl::AbortedError(verdict->reason));
+    }
     return BeginGeneration(*std::move(verdict), kEntriesForWitness);
   }
   must_look_at_all_ = true;
@@ -302,6 +313,7 @@ void Shipper::SetTail(const Tail& tail) {
     still_since_ = context_.now();
   }
   tail_ = tail;
+  gap_since_.reset();
   source_.Hold(tail.witness.index != 0 ? tail.witness.index : tail.position.index + 1);
   marks_.DropBefore(tail.position.index + 1);
   AnswerWaiter();

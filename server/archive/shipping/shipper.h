@@ -63,6 +63,8 @@ class Shipper {
 
   bool HasBacklog() const;
   bool IsItsTurn() const;
+  // Another member may have the entries that this one lacks, and gets the time to ship them.
+  bool OthersMayFillGap();
   void OnApplied();
   void Tick();
   void Wake();
@@ -112,7 +114,8 @@ class Shipper {
   absl::Duration looked_at_ = -absl::InfiniteDuration();
   absl::Duration shipped_at_ = -absl::InfiniteDuration();
   absl::Duration retry_at_ = -absl::InfiniteDuration();
-  absl::Duration still_since_;  // entries have waited, and the tail has not moved
+  std::optional<absl::Duration> gap_since_;  // this member has known that it cannot go on
+  absl::Duration still_since_;               // entries have waited, and the tail has not moved
 
   absl::Duration retry_pause_;
   absl::Status failure_;

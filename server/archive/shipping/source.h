@@ -35,6 +35,7 @@ class Source {
   virtual uint64_t term() const = 0;  // of the last applied entry
   // How many members have a lower id.
   virtual int rank() const = 0;
+  virtual int members() const = 0;
 
   // `tell` runs after each batch of entries. Once only.
   virtual void OnApplied(std::function<void()> tell) = 0;

@@ -42,7 +42,8 @@ class ShippingTest(ArchiveTest):
         self.await_backup(one.start(), client.put(b"after the copy", b"").header.revision)
         one.terminate()
         self.assertEqual(len(self.timelines()), 1)
-        self.utl("backup", "restore", self.url, "--data-dir", self.path("restored"))
+        # With the default token and URL it has the cluster id of its ancestor.
+        self.utl("snapshot", "restore", self.restore_file(), "--data-dir", self.path("restored"))
         for cause, directory, flags in (("forced", one.data_dir, ["--force-new-cluster"]),
                                         ("fork", self.path("copy"), []),
                                         ("fork", self.path("restored"), [])):

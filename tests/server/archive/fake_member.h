@@ -63,6 +63,7 @@ class FakeMember final : public Source {
   bool leads() const override { return is_leader; }
   uint64_t term() const override { return log.back().term; }
   int rank() const override { return 0; }
+  int members() const override { return 2; }
   void OnApplied(std::function<void()> tell) override { on_applied_ = std::move(tell); }
   void Hold(uint64_t first) override { held_from = first; }
   uint64_t held_bytes() const override { return 100 * (log.size() + 1 - held_from); }

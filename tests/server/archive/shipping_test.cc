@@ -111,6 +111,19 @@ TEST_F(Shipping, ASuccessorShipsWhatWasLeftWithTheTimesThatItSaw) {
   EXPECT_EQ(entries[entries.size() - 2].time, written);
 }
 
+TEST_F(Shipping, AFollowerShipsWhatALeaderWithAnImageLacks) {
+  Start();
+  Fail([](Operation) { return true; });
+  Write(5);
+  b_.log_first = b_.index() + 1;
+  ElectB();
+  bucket_.SetFaults(nullptr);
+  Write(40, 1);
+  EXPECT_EQ(SpansOf(Only()), "2-50+");
+  EXPECT_TRUE(b_.status().ships);
+  EXPECT_FALSE(a_.status().ships);
+}
+
 TEST_F(Shipping, APausedLeaderThatWakesUpDoesNoHarm) {
   Start();
   a_.shipping.Hold(true);

@@ -44,8 +44,8 @@ class ArchivedMemberTest : public server::AuthServiceTest {
  protected:
   void SetUp() override {
     Start();
-    stream_ = std::make_unique<server::AppliedStream>(&member_.server->apply_loop(), "test", 1,
-                                                      [] {});
+    stream_ =
+        std::make_unique<server::AppliedStream>(&member_.server->apply_loop(), "test", 1, [] {});
     tail_ = archive::StartOf({{absl::FromUnixSeconds(1000), 7, 9}, 1});
     place_.store = store_.get();
     place_.fs = fs_.get();

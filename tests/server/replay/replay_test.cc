@@ -23,7 +23,9 @@ class ReplayTest : public ArchivedMemberTest {
 
   // Many of them are refused, which a replay must do as well.
   void RandomRequest(std::mt19937& random) {
-    const auto below = [&](int end) { return static_cast<int>(random() % static_cast<uint32_t>(end)); };
+    const auto below = [&](int end) {
+      return static_cast<int>(random() % static_cast<uint32_t>(end));
+    };
     const std::string key = absl::StrCat(below(2) == 0 ? "a" : "z", below(8));
     const std::string user = below(3) == 0 ? "alice" : "root";
     const int64_t lease = 1 + below(4);
@@ -54,7 +56,7 @@ class ReplayTest : public ArchivedMemberTest {
         [&] { return GrantRole("alice", "writer", "root"); },
     };
     requests[random() % requests.size()]().IgnoreError();
-    member_.clock.Advance(absl::Milliseconds(100));  // a compaction ends
+    member_.clock.AdvanceBy(absl::Milliseconds(100));  // a compaction ends
     member_.Run();
   }
 
@@ -139,9 +141,9 @@ TEST_F(ReplayTest, AMomentOutsideTheArchiveIsRefusedWithTheNearestOnes) {
   bucket_.Erase(lost);
   EXPECT_THAT(ContentsAt(Moment::OfRevision(1)),
               AllOf(HasSubstr("before the oldest base"), HasSubstr("restored is revision 2 (")));
-  EXPECT_THAT(ContentsAt(Moment::OfRevision(4)),
-              AllOf(HasSubstr("is missing"), HasSubstr("are revision 3 ("),
-                    HasSubstr("and revision 5 (")));
+  EXPECT_THAT(
+      ContentsAt(Moment::OfRevision(4)),
+      AllOf(HasSubstr("is missing"), HasSubstr("are revision 3 ("), HasSubstr("and revision 5 (")));
   EXPECT_THAT(ContentsAt(Moment::OfRevision(7)), HasSubstr("restored is revision 6 ("));
   EXPECT_EQ(ContentsAt({}), Contents(live()));
   EXPECT_EQ(FindMissingFiles(Timeline()).size(), 1u);

@@ -1,5 +1,6 @@
 """What the tests of `etcddutl backup` and `etcddutl undo` share: members with an archive."""
 
+import glob
 import json
 import os
 import subprocess
@@ -49,7 +50,7 @@ class RestoreTest(backup_case.BackupTest):
         return json.loads(out) if "json" in arguments else out + err
 
     def timelines(self):
-        if not os.path.exists(self.archive):
+        if not glob.glob(f"{self.archive}/*/*/*/*"):
             return []
         return self.tool("backup", "list", self.url, *self.reading, "-w", "json")["timelines"]
 

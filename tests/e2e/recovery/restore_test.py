@@ -201,7 +201,8 @@ class DamageTest(RestoreCase):
 
     def test_no_archive(self):
         self.assertIn(self.archive, self.refused())
-        os.mkdir(self.archive)
+        os.makedirs(self.archive)
+        shutil.copy(__file__, self.archive)
         self.assertIn("holds no archive", self.refused())
         self.assertIn("holds no archive", self.tool("backup", "verify", self.url, code=1))
         self.assertIn("holds no archive", self.tool("backup", "list", self.url))

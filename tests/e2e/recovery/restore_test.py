@@ -100,8 +100,9 @@ class MomentsTest(RestoreCase):
         for one in others:
             restore(one, one.data_dir, *flags)
         cluster.start()
+        self.clients = {one: self.client(one) for one in cluster.members}
         self.same_hashes(cluster.members)
-        self.assertEqual([self.client(one).value(b"k") for one in cluster.members], [b"wanted"] * 3)
+        self.assertEqual([each.value(b"k") for each in self.clients.values()], [b"wanted"] * 3)
 
         # Without these flags it has another state, and the others do not take it for theirs.
         cluster_id = self.client(first).status().header.cluster_id

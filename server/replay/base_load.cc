@@ -41,11 +41,12 @@ absl::StatusOr<std::shared_ptr<mvcc::Backend>> LoadBase(
   // The open file keeps its bytes, and no crash leaves them behind.
   ETCDD_RETURN_IF_ERROR(place.fs->RemoveFile(unpacked_path));
   uint64_t written = 0;
-  ETCDD_RETURN_IF_ERROR(ReadBase(*place.store, base, [&](std::string_view piece) {
+  const auto write = [&](std::string_view piece) {
     ETCDD_RETURN_IF_ERROR(unpacked->WriteAt(written, piece));
     written += piece.size();
     return progress(written);
-  }));
+  };
+  ETCDD_RETURN_IF_ERROR(ReadBase(*place.store, base, write));
   ETCDD_ASSIGN_OR_RETURN(auto reader, bolt::FileReader::Open(std::move(unpacked), base.Name()));
   const bolt::FileView view(std::move(reader));
   const mvcc::BackendMemory memory = MemoryShares(place.memory_bytes).backend;

@@ -9,6 +9,8 @@ EXEMPTIONS = [
     ("banned_calls", "server/net/stand_in.cc", "std::mutex: as in thread_strand.cc"),
     ("banned_calls", "tests/server/net/stand_in_test.cc", "the stand-in follows real time"),
     ("banned_calls", "tests/faulty_disk/calls.cc", "a stalled call sleeps, as on a real disk"),
+    ("banned_calls", "cmd/etcddutl/undo/cluster.cc",
+     "a blocking command pauses before it repeats a request; it has no strand and no event"),
     ("banned_calls", "server/base/failpoint.cc",
      "the term sleep(...) is there to hold up the thread that passes the point"),
     ("banned_calls", "server/base/log/log_queue.cc",

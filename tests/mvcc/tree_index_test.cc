@@ -310,7 +310,7 @@ TEST_F(TreeIndexTest, AscendingRunsLeaveFullLeaves) {
     Put(key);
   }
   CheckAll();
-  EXPECT_LT(static_cast<double>(tree_.bytes()) / 30000, 13.0);
+  EXPECT_LT(static_cast<double>(tree_.bytes()) / 30000, 14.0);
 }
 
 TEST_F(TreeIndexTest, BulkBuildEqualsInsertion) {

@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -137,9 +139,9 @@ class RandomUsageTest : public UsageTest, public ::testing::WithParamInterface<u
 
   void TakeImage() {
     auto copy = std::make_shared<MemBackend>();
-    ImageReader reader(disk_->NewView());
+    const std::shared_ptr<MemBackend> origin = std::exchange(disk_, copy);
+    ImageReader reader(origin->NewView());
     ASSERT_TRUE(LoadImage([&reader] { return reader.Next(); }, *copy).ok());
-    disk_ = copy;
     leases_.ForgetKeys();
     store_->Restore(store_->ReadContent(disk_).value());
   }

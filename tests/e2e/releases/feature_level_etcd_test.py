@@ -44,12 +44,6 @@ class EtcdTest(FeatureLevelCase):
         self.assert_refused(self.announce(cluster, self.etcd, ()),
                             "incompatible with current running cluster")
 
-    def test_no_quota_beside_etcd(self):
-        cluster = self.started(1, ANY_CHANGE)
-        self.announce(cluster, self.etcd, ()).start()
-        command = ("quota", "set", "/a/", "--keys", "1", "--endpoints", cluster.members[0].endpoint)
-        self.until("the reason", lambda: "runs etcd 3." in self.utl(*command, code=1))
-
     def test_a_backup_restores_in_etcd_and_comes_back_at_level_0(self):
         # With the ids of a restore, since etcdctl 3.4 leaves the former members in the database.
         origin = self.member().start()

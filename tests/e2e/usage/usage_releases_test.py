@@ -69,6 +69,19 @@ class UsageReleasesTest(UsageCase):
         self.assertNotEqual(old.run_to_end(), 0)
         self.assertIn("etcdd-backend-3", old.log_text())
 
+    def test_no_quota_beside_etcd(self):
+        cluster = self.started(1, "--strict-reconfig-check=false", kind=member.StockEtcd)
+        etcd = cluster.members[0]
+        cluster.kind, cluster.args = member.Member, ("--experimental-join-etcd-cluster",)
+        ours = cluster.joiner()
+        self.etcdctl("member", "add", ours.name, f"--peer-urls={ours.peer_url}",
+                     endpoint=etcd.endpoint)
+        ours.start()
+        self.assertIn("(m0) runs etcd 3.",
+                      self.ask(ours, "quota", "set", "/a/", "--keys", "1", code=1))
+        self.put_somewhere([etcd], b"/a/1", b"")
+        self.assertEqual(self.du(ours, "/a/")[0]["keys"], 1)
+
 
 if __name__ == "__main__":
     unittest.main()

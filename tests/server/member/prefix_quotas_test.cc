@@ -284,17 +284,17 @@ TEST_F(PrefixQuotasTest, WideWalksTakeTurnsUpToALimit) {
   for (int i = 0; i < 1000; ++i) AddPut(&many, absl::StrCat(i, "/k"), 1);
   ASSERT_TRUE(member_.Txn(many).ok());
   std::deque<mvcc::LevelWalk> walks;
-  std::map<absl::StatusCode, size_t> ends;
+  std::map<std::string, size_t> ends;
   for (size_t i = 0; i <= kLevelWalksMax; ++i) {
     walks.emplace_back(mvcc::LevelQuery{.prefix = "", .spans = {{}}, .largest_first = true});
     member_.server->key_usage().Walk(
         &walks.back(), [i] { return i != 0; },
-        [&](const absl::Status& status) { ++ends[status.code()]; });
+        [&](const absl::Status& status) { ++ends[std::string(status.message())]; });
   }
   member_.Run();
-  EXPECT_EQ(ends[absl::StatusCode::kResourceExhausted], 1U);
-  EXPECT_EQ(ends[absl::StatusCode::kCancelled], 1U);
-  EXPECT_EQ(ends[absl::StatusCode::kOk], kLevelWalksMax - 1);
+  EXPECT_EQ(ends["etcdserver: too many requests"], 1U);
+  EXPECT_EQ(ends["context canceled"], 1U);
+  EXPECT_EQ(ends[""], kLevelWalksMax - 1);
   EXPECT_EQ(walks[1].page().front().name, "100/");
 }
 

@@ -51,7 +51,8 @@ std::string Sealed(std::string_view content) {
 }
 
 // The first two bytes are the number of keys and the last compaction; then come a record of the
-// base, one of the journal, and a head. Their checksums are right. They load or are called damaged.
+// base, one of the journal, and a head, which tells their version. Their checksums are right. They
+// load or are called damaged.
 bool FuzzIndexRecords(std::string_view input) {
   constexpr int64_t kBaseRevision = 10;
   constexpr int64_t kJournalRevision = 20;
@@ -61,7 +62,9 @@ bool FuzzIndexRecords(std::string_view input) {
   head.base_keys = testing::TakeByte(&input);
   head.compact_revision = static_cast<int64_t>(testing::TakeByte(&input)) - 1;
   const testing::Parts parts(input);
+  head.has_sizes = false;
   if (const auto other = IndexHead::Decode(Sealed(parts[2]))) {
+    head.has_sizes = other->has_sizes;
     const auto again = IndexHead::Decode(other->Encode());
     ETCDD_CHECK(again.has_value() && again->Encode() == other->Encode());
   }
@@ -82,6 +85,7 @@ bool FuzzIndexRecords(std::string_view input) {
   for (const KeySlot& slot : index->slots) {
     const auto fields = DecodeRecord(slot.record());
     ETCDD_CHECK(fields.has_value() && fields->key == RecordKey(slot.record()));
+    ETCDD_CHECK(slot.usage().keys == (slot.dead() ? 0U : 1U));
   }
   return !index->slots.empty();
 }

@@ -64,6 +64,14 @@ std::string DirectoryOfLog(const std::string& path) {
   return slash == std::string::npos ? "." : path.substr(0, std::max<size_t>(slash, 1));
 }
 
+absl::Status CreateDurably(base::FileSystem& fs, const std::string& directory) {
+  const std::string parent = DirectoryOfLog(directory);
+  if (parent == directory || fs.Exists(directory)) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(CreateDurably(fs, parent));
+  ETCDD_RETURN_IF_ERROR(fs.CreateDirs(directory));
+  return fs.SyncDir(parent);
+}
+
 }  // namespace
 
 Writer::Writer(base::FileSystem* fs, const base::Clock* clock, FileOptions options,
@@ -74,7 +82,7 @@ absl::StatusOr<std::unique_ptr<Writer>> Writer::Open(base::FileSystem* fs, const
                                                      FileOptions options, std::string member,
                                                      int64_t revision) {
   std::unique_ptr<Writer> writer(new Writer(fs, clock, std::move(options), std::move(member)));
-  ETCDD_RETURN_IF_ERROR(fs->CreateDirs(DirectoryOfLog(writer->options_.path)));
+  ETCDD_RETURN_IF_ERROR(CreateDurably(*fs, DirectoryOfLog(writer->options_.path)));
   ETCDD_RETURN_IF_ERROR(writer->OpenFile());
   ETCDD_ASSIGN_OR_RETURN(std::string torn, writer->FindEnd());
   writer->revision_ = writer->found_revision_.value_or(revision);

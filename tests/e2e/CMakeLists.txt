@@ -39,6 +39,7 @@ etcdd_e2e_test(NAME long_read_test TIMEOUT 180)
 etcdd_e2e_test(NAME top_test TIMEOUT 180)
 
 # security/
+etcdd_e2e_test(NAME audit_log_test AS audit_log_short WITH -k logins -k random TIMEOUT 180)
 etcdd_e2e_test(NAME audit_log_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME auth_test TIMEOUT 180)
 etcdd_e2e_test(NAME certificate_rules_test TIMEOUT 180)

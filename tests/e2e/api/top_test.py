@@ -132,6 +132,15 @@ class TopTest(ProxyTest):
             self.assertGreater(row["bytes"], 1 << 20)
             watch.cancel()
 
+    @unittest.skipUnless(member.installed("etcd"), "etcd is not installed")
+    def test_a_member_of_etcd_is_named(self):
+        with member.StockEtcd() as etcd:
+            self.assertIn("runs etcd or an older etcdd", run(etcd.start()).stderr)
+            m = self.member().start()
+            self.client(m).MemberAdd(api.message("MemberAddRequest")(
+                peerURLs=[f"http://127.0.0.1:{etcd.peer_port}"], isLearner=True))
+            self.until("it is named", lambda: "is missing: it runs etcd" in run(m).stdout)
+
     def test_only_root_may_ask(self):
         m = self.member("--bcrypt-cost=4").start()
         client = self.client(m)

@@ -223,6 +223,11 @@ const std::vector<Refusal>& Refusals() {
       // etcd's own refusal comes before ours.
       {{"--memory-limit-bytes=512"}, {}, 1,
        "--memory-limit-bytes must be 0 or at least 134217728 (set to 512)"},
+      {{"--audit-log-max-files=0"}, {}, 1, "--audit-log-max-files must be at least 1"},
+      {{"--audit-log-max-bytes=100"}, {}, 1,
+       "--audit-log-max-bytes must be at least 4096 (set to 100)"},
+      {{"--audit-log-when-slow=delay"}, {}, 1,
+       "--audit-log-when-slow and --audit-log-read-prefixes need --audit-log-path"},
       {{"--io-threads=65"}, {}, 1, "--io-threads must be at most 64 (set to 65)"},
       {{"--enable-pprof", "--heartbeat-interval=0"}, {}, 1,
        "--heartbeat-interval must be >0 (set to 0ms)"},

@@ -53,9 +53,10 @@ void CallLoad::Add(CallContext& call, const Sample& sample) {
   EndPeriodLater();
   const Route& route = *call.admission().route;
   if (!route.is_stream) judge_->LearnName(call);
-  const bool waits_for_others = route.method->permission == Permission::kReadQueueWriteOwn;
+  const bool is_timed =
+      !route.is_stream && route.method->permission != Permission::kReadQueueWriteOwn;
   const top::Amount amount = {sample.is_request ? 1.0 : 0.0, static_cast<double>(sample.bytes),
-                              waits_for_others ? 0 : static_cast<double>(sample.took_ns) / 1000};
+                              is_timed ? MicrosecondsOf(sample.took_ns) : 0};
   top::Summary& summary = judge_->server()->top().Present();
   for (size_t m = 0; m < top::kMeasures; ++m) summary.total[m] += sample.weight * amount[m];
   summary.is_sampled |= !sampler_.draws_all();
@@ -65,6 +66,14 @@ void CallLoad::Add(CallContext& call, const Sample& sample) {
   summary.tables[top::kConnections].Add(top::CallerName(user, address, agent), amount,
                                         sample.weight);
   AddKeys(*route.method, sample.request, amount, sample.weight, &summary);
+}
+
+// `took_ns` ends at the clock's last reading, so it lacks the work of a read on the loop.
+double CallLoad::MicrosecondsOf(int64_t took_ns) const {
+  if (clock_ == nullptr) return 0;
+  const int64_t last_ns = clock_->recent_ns();
+  const int64_t since_ns = absl::ToInt64Nanoseconds(clock_->Monotonic()) - last_ns;
+  return static_cast<double>(took_ns + std::max<int64_t>(since_ns, 0)) / 1000;
 }
 
 // An idle member has no timer.

@@ -25,6 +25,9 @@ class CallLoad {
   // `judge` must outlive this object.
   explicit CallLoad(const Judge* judge) : judge_(judge) {}
 
+  // The one by which calls are timed. It outlives this object.
+  void set_clock(const base::RecentClock* clock) { clock_ = clock; }
+
   // A unary call has ended.
   void CountCall(Call& call, std::string_view request, size_t reply_bytes, int64_t took_ns) {
     const size_t bytes = request.size() + reply_bytes;
@@ -52,9 +55,11 @@ class CallLoad {
   };
 
   void Add(CallContext& call, const Sample& sample);
+  double MicrosecondsOf(int64_t took_ns) const;
   void EndPeriodLater();
 
   const Judge* const judge_;
+  const base::RecentClock* clock_ = nullptr;
   top::Sampler sampler_;
   bool has_timer_ = false;
   base::Lifetime lifetime_;

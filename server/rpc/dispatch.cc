@@ -127,6 +127,7 @@ void ServiceDispatcher::TimeCalls(const base::RecentClock* clock, absl::Duration
                                   bool histograms) {
   slow_ns_ = absl::ToInt64Nanoseconds(slow);
   slow_log_.emplace(clock);
+  judge_.load().set_clock(clock);
   for (auto& [path, entry] : entries_) {
     entry.counters.clock = clock;
     if (!histograms) continue;

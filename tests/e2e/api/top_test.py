@@ -72,6 +72,7 @@ class TopTest(ProxyTest):
         for row in top["callers"][0], top["prefixes"][0]:
             self.assertAlmostEqual(row["requests"], 199, delta=row["error"]["requests"])
         self.assertEqual(self.top(second, "--local")["prefixes"][0]["requests"], 66)
+        self.assertGreater(top["prefixes"][0]["seconds"], 0)
         proxy = self.proxy(first.endpoint, "grpc-proxy")
         self.until("the proxy answers", lambda: "/tenants/bad/" in run(proxy.address).stdout)
 

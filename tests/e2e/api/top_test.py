@@ -72,6 +72,7 @@ class TopTest(ProxyTest):
         for row in top["callers"][0], top["prefixes"][0]:
             self.assertAlmostEqual(row["requests"], 199, delta=row["error"]["requests"])
         self.assertEqual(self.top(second, "--local")["prefixes"][0]["requests"], 66)
+        self.assertGreater(top["prefixes"][0]["seconds"], 0)
         proxy = self.proxy(first.endpoint, "grpc-proxy")
         self.until("the proxy answers", lambda: "/tenants/bad/" in run(proxy.address).stdout)
 
@@ -131,6 +132,15 @@ class TopTest(ProxyTest):
             self.assertEqual(row["requests"], 1)
             self.assertGreater(row["bytes"], 1 << 20)
             watch.cancel()
+
+    @unittest.skipUnless(member.installed("etcd"), "etcd is not installed")
+    def test_a_member_of_etcd_is_named(self):
+        with member.StockEtcd() as etcd:
+            self.assertIn("runs etcd or an older etcdd", run(etcd.start()).stderr)
+            m = self.member().start()
+            self.client(m).MemberAdd(api.message("MemberAddRequest")(
+                peerURLs=[f"http://127.0.0.1:{etcd.peer_port}"], isLearner=True))
+            self.until("it is named", lambda: "is missing: it runs etcd" in run(m).stdout)
 
     def test_only_root_may_ask(self):
         m = self.member("--bcrypt-cost=4").start()

@@ -12,7 +12,6 @@ namespace etcdd::sim {
 namespace {
 
 using authpb::Permission;
-using Kind = AuthChange::Kind;
 
 constexpr const char* kUsers[] = {kRoot, "u1", "u2"};
 constexpr const char* kRoles[] = {"r0", "r1", "r2"};
@@ -91,21 +90,22 @@ void Accounts::ChangeSoon() {
 
 std::optional<AuthChange> Accounts::NextRepair() {
   const AuthState& state = log_->newest();
-  if (state.Find(kRoot) == nullptr) return NewPassword(Kind::kUserAdd, kRoot);
-  if (!state.IsAdmin(kRoot)) return {{.kind = Kind::kGrantRole, .user = kRoot, .role = kRoot}};
-  if (is_set_up_ && !state.enabled) return {{.kind = Kind::kEnable}};
+  if (state.Find(kRoot) == nullptr) return NewPassword(AuthChange::Kind::kUserAdd, kRoot);
+  if (!state.IsAdmin(kRoot))
+    return {{.kind = AuthChange::Kind::kGrantRole, .user = kRoot, .role = kRoot}};
+  if (is_set_up_ && !state.enabled) return {{.kind = AuthChange::Kind::kEnable}};
   for (const char* role : kRoles) {
-    if (!state.roles.contains(role)) return {{.kind = Kind::kRoleAdd, .role = role}};
+    if (!state.roles.contains(role)) return {{.kind = AuthChange::Kind::kRoleAdd, .role = role}};
     if (!state.roles.at(role).empty()) continue;
     // Most requests are to be granted.
     if (sender_.OneIn(3)) return RandomGrant(role);
-    return {{.kind = Kind::kGrantPermission, .role = role, .span = {"k", "r"}}};
+    return {{.kind = AuthChange::Kind::kGrantPermission, .role = role, .span = {"k", "r"}}};
   }
   for (const char* user : kUsers) {
-    if (state.Find(user) == nullptr) return NewPassword(Kind::kUserAdd, user);
-    if (locked_out_.contains(user)) return NewPassword(Kind::kPassword, user);
+    if (state.Find(user) == nullptr) return NewPassword(AuthChange::Kind::kUserAdd, user);
+    if (locked_out_.contains(user)) return NewPassword(AuthChange::Kind::kPassword, user);
     if (!state.Find(user)->roles.empty()) continue;
-    return {{.kind = Kind::kGrantRole, .user = user, .role = RandomRole()}};
+    return {{.kind = AuthChange::Kind::kGrantRole, .user = user, .role = RandomRole()}};
   }
   return std::nullopt;
 }
@@ -113,15 +113,15 @@ std::optional<AuthChange> Accounts::NextRepair() {
 AuthChange Accounts::RandomGrant(const std::string& role) {
   const Permission::Type types[] = {Permission::READ, Permission::WRITE, Permission::READWRITE};
   const KeySpan span = RandomSpan(sender_.random());
-  return {.kind = Kind::kGrantPermission,
+  return {.kind = AuthChange::Kind::kGrantPermission,
           .role = role,
           .span = span,
           .type = RandomElement(types, sender_.random())};
 }
 
-AuthChange Accounts::NewPassword(Kind kind, const std::string& user) {
+AuthChange Accounts::NewPassword(AuthChange::Kind kind, const std::string& user) {
   AuthChange change{.kind = kind, .user = user};
-  const uint64_t form = kind == Kind::kUserAdd ? 0 : sender_.random().Uniform(5);
+  const uint64_t form = kind == AuthChange::Kind::kUserAdd ? 0 : sender_.random().Uniform(5);
   if (form < 2) {
     change.password = absl::StrCat("password", ++serial_);
   } else if (form < 4) {
@@ -136,20 +136,23 @@ AuthChange Accounts::RandomChange() {
   const std::string user = RandomUser();
   const std::string role = RandomRole();
   const uint64_t draw = sender_.random().Uniform(20);
-  if (draw < 4) return NewPassword(Kind::kPassword, user);
-  if (draw < 6) return {.kind = state.enabled ? Kind::kDisable : Kind::kEnable};
-  if (draw < 7) return {.kind = Kind::kUserDelete, .user = user};
-  if (draw < 8) return {.kind = Kind::kRoleDelete, .role = role};
+  if (draw < 4) return NewPassword(AuthChange::Kind::kPassword, user);
+  if (draw < 6)
+    return {.kind = state.enabled ? AuthChange::Kind::kDisable : AuthChange::Kind::kEnable};
+  if (draw < 7) return {.kind = AuthChange::Kind::kUserDelete, .user = user};
+  if (draw < 8) return {.kind = AuthChange::Kind::kRoleDelete, .role = role};
   if (draw < 11) {
-    return {.kind = Kind::kGrantRole, .user = user, .role = sender_.OneIn(5) ? kRoot : role};
+    return {.kind = AuthChange::Kind::kGrantRole,
+            .user = user,
+            .role = sender_.OneIn(5) ? kRoot : role};
   }
   if (draw < 14 && state.Find(user) != nullptr && !state.Find(user)->roles.empty()) {
-    return {.kind = Kind::kRevokeRole,
+    return {.kind = AuthChange::Kind::kRevokeRole,
             .user = user,
             .role = RandomElement(state.Find(user)->roles, sender_.random())};
   }
   if (draw < 17 && state.roles.contains(role) && !state.roles.at(role).empty()) {
-    return {.kind = Kind::kRevokePermission,
+    return {.kind = AuthChange::Kind::kRevokePermission,
             .role = role,
             .span = RandomElement(state.roles.at(role), sender_.random()).first};
   }
@@ -175,14 +178,14 @@ void Accounts::Change(AuthChange change) {
 }
 
 void Accounts::Race(const AuthChange& change) {
-  if (change.kind == Kind::kPassword && !passwords_[change.user].empty()) {
+  if (change.kind == AuthChange::Kind::kPassword && !passwords_[change.user].empty()) {
     sender_.Within(kRaceMax, [this, user = change.user, old = passwords_[change.user].back()] {
       sender_.Roam();
       LogIn(user, old);
     });
     return;
   }
-  const Caller caller = change.kind == Kind::kEnable ? Caller() : PickCaller();
+  const Caller caller = change.kind == AuthChange::Kind::kEnable ? Caller() : PickCaller();
   sender_.Within(2 * kRaceMax, [this, caller] {
     Operation operation = Client::Read("k", "l", /*serializable=*/false);
     if (sender_.OneIn(3)) {

@@ -163,6 +163,6 @@ ETCDD_WRAP(bool, WaitForWithTimeout,
   return notified;
 }
 
-// Debian's RocksDB is built without the sanitizer too. It publishes the keys of a memtable with
-// atomics that go unseen, while its calls of memcpy and memcmp are seen.
-extern "C" const char* __tsan_default_suppressions() { return "race:rocksdb::MemTable::Add\n"; }
+// Debian's RocksDB is built without the sanitizer too. Its atomics go unseen, while its calls
+// of memcmp, new and delete are seen. This also hides races in our code that RocksDB calls.
+extern "C" const char* __tsan_default_suppressions() { return "race:librocksdb.so\n"; }

@@ -109,7 +109,9 @@ bool Keeper::ProofIsDue() const {
   if (chain == nullptr || broken_bases_.contains(chain->base.Name()) || is_finishing_) return false;
   if (context_.now() < proof_backoff_.until || !shipper_.failure().ok()) return false;
   if (!chain->proof.has_value() || suspects_damage_ || !proof_failure_.ok()) return true;
-  return absl::AbsDuration(context_.clock->Wall() - *last_proof()) >= options_.proof_interval;
+  // Another member's clock may have put its proof into the future.
+  return context_.now() >= next_proof_at_ &&
+         absl::AbsDuration(context_.clock->Wall() - *last_proof()) >= options_.proof_interval;
 }
 
 std::vector<File> Keeper::Expired() {
@@ -231,6 +233,7 @@ void Keeper::OnProof(const absl::Status& status) {
   if (status.ok()) {
     ETCDD_LOG(kInfo, "proved that the backup restores");
     proved_at_ = context_.clock->Wall();
+    next_proof_at_ = now + options_.proof_interval;
     proof_failure_ = absl::OkStatus();
     proof_backoff_ = repair_backoff_ = {};
     suspects_damage_ = false;

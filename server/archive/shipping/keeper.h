@@ -101,6 +101,7 @@ class Keeper {
   std::set<std::string> broken_bases_;  // their chains do not restore, whatever an old proof says
   bool suspects_damage_ = false;
   std::optional<absl::Time> proved_at_;
+  absl::Duration next_proof_at_ = -absl::InfiniteDuration();  // by the schedule, at the earliest
   absl::Status proof_failure_;
   absl::Status base_failure_;
   uint64_t failures_ = 0;

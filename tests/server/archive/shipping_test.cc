@@ -277,6 +277,13 @@ TEST_F(Shipping, NothingIsDeletedWhileListingsOrProofsFail) {
   EXPECT_GT(Only().spans.at(0).first.index, first);
 }
 
+TEST_F(Shipping, AProofInTheFutureCausesOneMore) {
+  Start();
+  clock_.JumpWall(-absl::Hours(100));
+  Wait(7 * 3600);
+  EXPECT_EQ(a_.proofs, 2);
+}
+
 TEST_F(Shipping, AStopShipsTheRestAndWaitsNoLongerThanItsBound) {
   Start();
   Write(2, 0);

@@ -17,6 +17,8 @@ EXEMPTIONS = [
      "nanosleep: a signal handler waits for the last lines, and may not take a lock"),
     ("banned_calls", "tests/server/net/front_door_test.cc",
      "real sockets and real time; skips, with a message, what a machine may lack: IPv6, clients"),
+    ("banned_calls", "tests/server/base/pausable_work_test.cc",
+     "libraries throw and catch on the work's own stack"),
     ("columns", "docker/monitoring/alerts_test.yaml", "promtool's series are one line each"),
     ("references", "tests/bench/README.md", "the command there writes that file"),
     ("references", "tests/raft/mutation/mutate.py", "it writes that file"),

@@ -1,7 +1,7 @@
 # Targets of tests/raft/.
-# These have helpers of the same names as other files.
-set_source_files_properties(election_scenario_test.cc leader_scenario_test.cc replication_test.cc
-                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# These have helpers of the same names as other files, or as fields of a header's class.
+set_source_files_properties(election_scenario_test.cc interaction_env.cc leader_scenario_test.cc
+                            replication_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 etcdd_test(
   NAME raft_test
   SOURCES

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/connection.h"
 #include "cmd/etcddutl/console/relay.h"
+#include "server/base/client_memory.h"
 #include "server/base/clock.h"
 #include "server/base/status_macros.h"
 #include "server/console/site.h"
@@ -45,6 +46,7 @@ absl::StatusOr<std::string> NewCode() {
 absl::Status ServeConsole(const Connection& connection, const ConsoleFlags& flags) {
   ETCDD_ASSIGN_OR_RETURN(const client::ClientOptions cluster, connection.Options());
   const std::shared_ptr<const base::Clock> clock = base::NewSystemClock();
+  base::ClientMemory memory;
   net::EventLoop loop(clock.get());
   Relay relay(&loop, clock, cluster);
   ETCDD_RETURN_IF_ERROR(relay.Check());
@@ -52,7 +54,7 @@ absl::Status ServeConsole(const Connection& connection, const ConsoleFlags& flag
   options.allows_changes = flags.allows_changes;
   options.message_bytes_max = kConsoleMessageBytesMax;
   ETCDD_ASSIGN_OR_RETURN(options.code, NewCode());
-  const console::Site site({&relay, &loop, clock.get()}, options);
+  const console::Site site({&relay, &loop, clock.get(), /*encoder=*/&loop, &memory}, options);
 
   net::Http1Handler handler = [&site](std::shared_ptr<net::Http1Exchange> exchange) {
     if (console::Site::Owns(exchange->request())) return site.Serve(std::move(exchange));
@@ -65,6 +67,7 @@ absl::Status ServeConsole(const Connection& connection, const ConsoleFlags& flag
   };
   net::FrontDoorOptions door_options;
   door_options.connections_max = kConsoleConnectionsMax;
+  door_options.client_memory = &memory;
   door_options.http1.handler = &handler;
   door_options.http1.body_policy = &body_policy;
   net::FrontDoor door(&loop, door_options);

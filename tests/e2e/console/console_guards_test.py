@@ -121,6 +121,18 @@ class GuardsTest(ConsoleCase):
         with api.Client(origin.removeprefix("http://"), timeout_seconds=5) as direct:
             self.assertRaises(grpc.RpcError, direct.get, b"secret")
 
+    def test_the_tool_passes_on_long_values_and_events(self):
+        m = self.member().start()
+        value = b"v" * (1 << 20)
+        revision = self.client(m).put(b"long", value).header.revision
+        url, code = self.start_tool("--endpoints", m.endpoint)
+        pair = call(url, "/v3/kv/range", get(b"long"), Authorization=code)["kvs"][0]
+        self.assertEqual(base64.b64decode(pair["value"]), value)
+        # The tool ends a watch that is ahead of its page, which then begins the next one.
+        watch = {"create_request": {**get(b"long"), "start_revision": revision}}
+        last = post(url, "/v3/watch", watch, Authorization=code)[2].splitlines()[-1]
+        self.assertEqual(json.loads(last)["result"]["events"], [{"kv": pair}])
+
     def test_one_member_tells_of_all(self):
         cluster = self.started(3, "--enable-console")
         asked = self.leader_of(cluster)

@@ -1,9 +1,12 @@
+#include <charconv>
+#include <cmath>
+#include <iterator>
+
 #include <google/protobuf/descriptor.h>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
-#include "server/base/check.h"
 #include "server/base/text/json_string.h"
 #include "server/http/json_codec.h"
 
@@ -35,15 +38,22 @@ class ValueWriter {
         return absl::StrAppend(out_, ETCDD_GET(Bool) ? "true" : "false");
       case FieldDescriptor::CPPTYPE_MESSAGE: return AppendJson(ETCDD_GET(Message), out_);
       case FieldDescriptor::CPPTYPE_ENUM: return AppendEnum(ETCDD_GET(EnumValue));
+      case FieldDescriptor::CPPTYPE_FLOAT: return AppendReal(ETCDD_GET(Float));
+      case FieldDescriptor::CPPTYPE_DOUBLE: return AppendReal(ETCDD_GET(Double));
 #undef ETCDD_GET
       case FieldDescriptor::CPPTYPE_STRING: return AppendText(index);
-      case FieldDescriptor::CPPTYPE_DOUBLE:
-      case FieldDescriptor::CPPTYPE_FLOAT: break;
     }
-    ETCDD_CHECK(false && "no JSON form for this type of field");
   }
 
  private:
+  template <typename Real>
+  void AppendReal(Real value) const {
+    if (std::isnan(value)) return absl::StrAppend(out_, "\"NaN\"");
+    if (std::isinf(value)) return absl::StrAppend(out_, value < 0 ? "\"-" : "\"", "Infinity\"");
+    char text[32];
+    out_->append(text, std::to_chars(text, std::end(text), value).ptr);
+  }
+
   void AppendEnum(int number) const {
     const auto* value = field_->enum_type()->FindValueByNumber(number);
     if (value == nullptr) return absl::StrAppend(out_, number);

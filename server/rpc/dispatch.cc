@@ -125,9 +125,7 @@ void ServiceDispatcher::Handle(std::string_view method, StreamHandler handler) {
 
 uint64_t ServiceDispatcher::calls() const {
   uint64_t sum = 0;
-  for (const auto& [method, entry] : entries_) {
-    if (entry.started != nullptr) sum += entry.started->value();
-  }
+  for (const auto& [method, entry] : entries_) sum += entry.started->value();
   return sum;
 }
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3 -B
 """Fills a cluster of three with objects of Kubernetes' shape, and looks at its console.
 
     tests/bench/console.py --screenshots DIRECTORY    # every view, light, dark and narrow

@@ -38,7 +38,7 @@ RelayedMethod Relayed(grpc::Status (Stub::*method)(grpc::ClientContext*, const R
   };
 }
 
-// A client may repeat a call. That does no harm: the page's Txns compare revisions.
+// A client may repeat a call. The page's Txns compare revisions, and it expects a repeat.
 const std::map<std::string_view, RelayedMethod>& RelayedMethods() {
   static const auto& methods = *new std::map<std::string_view, RelayedMethod>{
       {"/etcdd.v1.Load/Top", Relayed(&v1::Load::Stub::Top)},

@@ -26,7 +26,8 @@ export function hasCode(error, ...codes) {
  * @param {unknown} error
  */
 export function isPassing(error) {
-  return hasCode(error, Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED);
+  return hasCode(error, Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED) ||
+    (error instanceof ApiError && error.message === 'etcdserver: too many requests');
 }
 
 /** What the server has said of this console. */

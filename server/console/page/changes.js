@@ -42,8 +42,13 @@ export function confirm(action, description, act) {
  */
 async function changeIfUnchanged(key, shown, request) {
   const compare = {key: toBase64(key), target: 'MOD', mod_revision: shown ? shown.mod_revision : 0};
-  const answer = await change('/v3/kv/txn', {compare: [compare], success: [request]});
+  const answer = await change('/v3/kv/txn',
+    {compare: [compare], success: [request], failure: [{request_range: {key: compare.key}}]});
   if (answer.succeeded) return;
+  // etcddutl repeats a call whose answer was lost, and the first may have made the change.
+  const [present] = answer.responses[0].response_range.kvs || [];
+  const put = request.request_put;
+  if (put ? present && (present.value || '') === put.value : !present) return;
   throw new Error('The key has changed since you opened it, so it was left as it is. ' +
     'Reload to see its present value.');
 }

@@ -39,10 +39,12 @@ export function loaded(signal, draw, everyMs) {
     while (!signal.aborted) {
       let wait = everyMs;
       try {
-        if (!hasContent || !document.hidden) fill(content, ...await draw());
-        hasContent = true;
-        fill(problem);
-        content.classList.remove('old');
+        if (!hasContent || !document.hidden) {
+          fill(content, ...await draw());
+          hasContent = true;
+          fill(problem);
+          content.classList.remove('old');
+        }
       } catch (error) {
         if (!(error instanceof ApiError)) console.error(error);
         fill(problem, explained(error));

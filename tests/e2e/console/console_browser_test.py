@@ -160,6 +160,7 @@ class BrowserTest(ConsoleCase):
         page.sees("1 key", "Time left")
         page.click("Leases", "nav")
         page.sees("1 lease", "7fffffffffffffff")
+        page.click("7fffffffffffffff")
         page.click("/a/k")
         page.click("Delete")
         self.assertIsNotNone(client.value(b"/a/k"))
@@ -174,9 +175,10 @@ class BrowserTest(ConsoleCase):
         page.sees("This creates /a/k")
         page.click("Put back", "dialog")
         self.until("the first version", lambda: client.value(b"/a/k") == b"one")
-        client.compact(client.put(b"/a/k", b"last").header.revision)
+        client.put(b"/a/k", b"last")
+        client.compact(client.put(b"/a/other", b"").header.revision)
         page.open(page.url, "history?key=/a/k")
-        page.sees("Older versions are compacted")
+        page.sees("Older versions are compacted", "+ last")
 
     def test_quotas_are_set_and_removed(self):
         client = self.open()

@@ -1,6 +1,6 @@
 // The versions of a key, and the difference between any two.
 
-import {Code, hasCode, settings} from '../api.js';
+import {Code, hasCode, read, settings} from '../api.js';
 import {escaped, fromBase64, toBase64, unescaped} from '../bytes.js';
 import {confirmPut} from '../changes.js';
 import {address, badge, button, buttonLink, card, failure, fill, h, note, table}
@@ -22,6 +22,8 @@ class Versions {
     this.signal = signal;
     /** @type {Map<string, string | undefined>} revision to version; a deletion has none */
     this.versions = new Map();
+    /** @type {Map<string, string>} where a version was found: its own revision may be compacted */
+    this.foundAt = new Map();
     /** @type {Record<string, string>} revisions */
     this.chosen = {from: query.get('from') || '', to: query.get('to') || ''};
     /** @type {bigint | null} where the walk back goes on; 0: at the newest; null: it has ended */
@@ -35,8 +37,12 @@ class Versions {
   async walkBack() {
     for (let i = 0; i < VERSIONS_AT_ONCE && this.next !== null; ++i) {
       try {
-        const kv = await getKey(this.key, {revision: String(this.next), keys_only: true});
-        if (kv) this.versions.set(kv.mod_revision, kv.version);
+        const {header, kvs: [kv] = []} = await read('/v3/kv/range',
+          {key: toBase64(this.key), revision: String(this.next), keys_only: true});
+        if (kv) {
+          this.versions.set(kv.mod_revision, kv.version);
+          this.foundAt.set(kv.mod_revision, this.next ? String(this.next) : header.revision);
+        }
         this.next = kv && kv.version !== '1' ? big(kv.mod_revision) - 1n : null;
       } catch (error) {
         if (!hasCode(error, Code.OUT_OF_RANGE)) throw error;
@@ -79,7 +85,8 @@ class Versions {
 
   /** @param {string} revision */
   async valueAt(revision) {
-    const kv = revision ? await getKey(this.key, {revision}) : undefined;
+    if (!revision) return '';
+    const kv = await getKey(this.key, {revision: this.foundAt.get(revision) || revision});
     return fromBase64(kv && kv.value);
   }
 

@@ -1,9 +1,9 @@
 // Leases, and the keys of one.
 
-import {Code, hasCode, read} from '../api.js';
+import {read} from '../api.js';
 import {fromBase64} from '../bytes.js';
 import {address, buttonLink, card, facts, h, keyLink, lineForm, note, table} from '../dom.js';
-import {big, count, counted, duration, hexId} from '../format.js';
+import {big, counted, duration, hexId} from '../format.js';
 import {loaded} from '../tasks.js';
 
 /** @typedef {import('../api.js').Message} Message */
@@ -19,15 +19,8 @@ function timeLeft(lease) {
 /** @param {string} ID */
 async function leaseRow(ID) {
   const link = h('a', {class: 'name', href: address('leases', {id: ID})}, hexId(ID));
-  try {
-    const lease = await read('/v3/lease/timetolive', {ID, keys: true});
-    const keys = lease.keys || [];
-    return [link, timeLeft(lease), duration(Number(lease.grantedTTL || 0)), count(keys.length),
-      keys.length > 0 && keyLink(fromBase64(keys[0]))];
-  } catch (error) {
-    if (!hasCode(error, Code.PERMISSION_DENIED)) throw error;
-    return [link, '–', '–', '–', 'Your user may not read its keys.'];
-  }
+  const lease = await read('/v3/lease/timetolive', {ID});
+  return [link, timeLeft(lease), duration(Number(lease.grantedTTL || 0))];
 }
 
 /** @param {number} page from 0 */
@@ -41,7 +34,7 @@ async function list(page) {
   const link = (text, to) =>
     buttonLink(text, address('leases', {page: String(to)}));
   return [card(counted(all.length, 'lease'),
-    table(['Lease', '#Time left', '#Granted', '#Keys', 'First key'], rows, 'There is none.'),
+    table(['Lease', '#Time left', '#Granted'], rows, 'There is none.'),
     h('div', {class: 'line'}, page > 0 && link('Previous', page - 1),
       first + LEASES_PER_PAGE < all.length && link('Next', page + 1)))];
 }

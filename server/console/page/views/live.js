@@ -27,7 +27,7 @@ function rowOf({type, kv}) {
 
 /** @param {string} prefix @param {AbortSignal} signal */
 function changes(prefix, signal) {
-  const [state, list] = [h('div', {class: 'line'}), h('div')];
+  const [state, gap, list] = [h('div', {class: 'line'}), h('div'), h('div')];
   /** @type {ReturnType<typeof rowOf>[]} */
   let rows = [];
   let [seen, drawn] = [0, -1];
@@ -55,7 +55,7 @@ function changes(prefix, signal) {
     fill(state, button('Pause', () => stop('Paused. Changes meanwhile are not shown.')),
       badge('watching', 'good'));
     follow(prefixRange(prefix), 0n, watch.signal, take,
-      (revision) => state.append(note(`Changes before revision ${revision} were missed.`)))
+      (revision) => fill(gap, note(`Changes before revision ${revision} may be missing.`)))
       .catch((error) => fill(state, failure(error)));
   };
   const draw = () => {
@@ -71,7 +71,7 @@ function changes(prefix, signal) {
   });
   start();
   draw();
-  return card('', h('div', {class: 'stack'}, state, list));
+  return card('', h('div', {class: 'stack'}, state, gap, list));
 }
 
 /** @param {URLSearchParams} query @param {AbortSignal} signal */

@@ -1,11 +1,13 @@
 #include "cmd/etcddutl/undo/then.h"
 
 #include <cstdio>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "cmd/etcddutl/archive/work.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
@@ -18,6 +20,14 @@ namespace etcdd::undo {
 namespace {
 
 constexpr uint64_t kStorePageBytes = 1 << 20;
+// A write is in the archive within about a second.
+constexpr absl::Duration kShippingWaitMax = absl::Seconds(3);
+constexpr absl::Duration kShippingPoll = absl::Milliseconds(250);
+
+struct ChosenArchive {
+  utl::OpenedArchive opened;
+  const archive::Timeline* timeline = nullptr;
+};
 
 absl::StatusOr<Plan> PlanFrom(const PageReader& then, int64_t same_history_up_to,
                               const Flags& flags, Cluster& cluster,
@@ -48,44 +58,76 @@ PageReader PagesOfStore(const mvcc::Store& store, std::string range_end) {
   };
 }
 
-// Requires: the catalog was read before this call.
-absl::StatusOr<const archive::Timeline*> TimelineOfCluster(const utl::OpenedArchive& opened,
-                                                           const Flags& flags, Cluster& cluster) {
+absl::StatusOr<etcdserverpb::ResponseHeader> LiveHeader(const Flags& flags, Cluster& cluster) {
   etcdserverpb::RangeRequest request;
   request.set_key(RangeOfPrefix(flags.prefix).key);
   request.set_count_only(true);
   ETCDD_ASSIGN_OR_RETURN(const etcdserverpb::RangeResponse live, cluster.Range(request));
+  return live.header();
+}
+
+// Requires: the catalog was read before `live`.
+absl::StatusOr<const archive::Timeline*> TimelineOfCluster(
+    const utl::OpenedArchive& opened, const etcdserverpb::ResponseHeader& live) {
   const archive::Timeline* own = nullptr;
   for (const archive::Timeline* timeline : opened.timelines) {
-    if (timeline->id.cluster_id == live.header().cluster_id()) own = timeline;
+    if (timeline->id.cluster_id == live.cluster_id()) own = timeline;
   }
-  if (own != nullptr && own->newest.revision <= live.header().revision()) return own;
+  if (own != nullptr && own->newest.revision <= live.revision()) return own;
   const std::string cause =
       own == nullptr ? absl::StrCat("is of another cluster: this one has the id ",
-                                    base::LogId(live.header().cluster_id()))
+                                    base::LogId(live.cluster_id()))
                      : absl::StrCat("is of another history: it has revision ", own->newest.revision,
-                                    ", and this cluster is at ", live.header().revision());
+                                    ", and this cluster is at ", live.revision());
   return absl::FailedPreconditionError(
       absl::StrCat("the archive ", cause, ". To take keys from it all the same, give --timeline ",
                    "with one of ", utl::TimelineNames(opened.timelines)));
 }
 
+absl::Status CheckHasMoment(const ChosenArchive& chosen, const replay::Moment& moment,
+                            absl::Time now) {
+  const absl::Status status = utl::ChooseTimeline({chosen.timeline}, moment, now).status();
+  if (status.ok() || chosen.opened.timelines.size() == 1) return status;
+  return absl::OutOfRangeError(absl::StrCat(status.message(), ". --timeline chooses among ",
+                                            utl::TimelineNames(chosen.opened.timelines)));
+}
+
+// A time behind the end of a timeline means its last state only if the cluster was idle. Writes
+// that the archive lacks may be from before that time, and an undo would take them back.
+absl::StatusOr<ChosenArchive> ChooseArchive(const Flags& flags, const replay::Moment& moment,
+                                            const base::Clock& clock, Cluster& cluster) {
+  const absl::Duration deadline = clock.Monotonic() + kShippingWaitMax;
+  for (std::optional<int64_t> written;; absl::SleepFor(kShippingPoll)) {
+    const bool is_last_look = written.has_value() && clock.Monotonic() >= deadline;
+    ChosenArchive chosen;
+    ETCDD_ASSIGN_OR_RETURN(chosen.opened, utl::OpenArchive(flags.archive));
+    ETCDD_RETURN_IF_ERROR(utl::CheckNotEmpty(chosen.opened));
+    chosen.timeline = chosen.opened.timelines.back();
+    if (flags.archive.timeline.empty()) {
+      ETCDD_ASSIGN_OR_RETURN(const auto live, LiveHeader(flags, cluster));
+      ETCDD_ASSIGN_OR_RETURN(chosen.timeline, TimelineOfCluster(chosen.opened, live));
+      written = written.value_or(live.revision());
+    }
+    ETCDD_RETURN_IF_ERROR(CheckHasMoment(chosen, moment, clock.Wall()));
+    const archive::Position& end = chosen.timeline->newest;
+    if (moment.kind != replay::Moment::Kind::kTime || moment.time < end.time ||
+        written.value_or(0) <= end.revision) {
+      return chosen;
+    }
+    if (!is_last_look) continue;
+    return absl::OutOfRangeError(
+        absl::StrCat(moment.ToString(), " is not known: the archive ends at ",
+                     replay::PositionText(end), ", and lacks the cluster's writes up to revision ",
+                     *written, ". Mend the backup, or give --revision"));
+  }
+}
+
 absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags, const replay::Moment& moment,
                                               const base::Clock& clock, Cluster& cluster) {
-  ETCDD_ASSIGN_OR_RETURN(const utl::OpenedArchive opened, utl::OpenArchive(flags.archive));
-  ETCDD_RETURN_IF_ERROR(utl::CheckNotEmpty(opened));
+  ETCDD_ASSIGN_OR_RETURN(const ChosenArchive chosen, ChooseArchive(flags, moment, clock, cluster));
+  const archive::Timeline* timeline = chosen.timeline;
   const bool is_named = !flags.archive.timeline.empty();
-  const archive::Timeline* timeline = opened.timelines.back();
-  if (!is_named) {
-    ETCDD_ASSIGN_OR_RETURN(timeline, TimelineOfCluster(opened, flags, cluster));
-  }
-  if (const auto chosen = utl::ChooseTimeline({timeline}, moment, clock.Wall()); !chosen.ok()) {
-    if (opened.timelines.size() == 1) return chosen.status();
-    return absl::OutOfRangeError(absl::StrCat(chosen.status().message(),
-                                              ". --timeline chooses among ",
-                                              utl::TimelineNames(opened.timelines)));
-  }
-  utl::Work work(opened.store.get(), "replaying the archive");
+  utl::Work work(chosen.opened.store.get(), "replaying the archive");
   ETCDD_ASSIGN_OR_RETURN(const auto scratch,
                          utl::ScratchDir::Make(utl::ScratchParent(flags.scratch_dir)));
   ETCDD_ASSIGN_OR_RETURN(

@@ -155,6 +155,17 @@ class ArchiveTest(UndoCase):
                              ("archive", revision, 200))
             self.assertEqual(pairs(client), then)
 
+    def test_a_time_behind_an_archive_that_lacks_writes_is_refused(self):
+        client = self.client(server := self.archiving())
+        fill(client, 4)
+        self.shipped(client)
+        os.rename(self.archive, moved := self.path("moved"))
+        fill(client, 8)
+        then = pairs(client)
+        said = self.undo(server, "--time", "-1ms", "--from", f"file://{moved}", "--yes", code=1)
+        self.assertIn("lacks the cluster's writes", said)
+        self.assertEqual(pairs(client), then)
+
     def test_the_archive_of_another_history_is_taken_only_by_name(self):
         client = self.client(source := self.archiving())
         revision = fill(client, 8)
@@ -166,7 +177,8 @@ class ArchiveTest(UndoCase):
         self.assertIn("another cluster", self.undo(other, *flags, code=1))
         twin = self.member().start()  # the same flags give the same id
         self.assertIn("another history", self.undo(twin, *flags, code=1))
-        fill(self.client(twin), 20)
+        self.client(twin).compact(fill(self.client(twin), 20))
+        flags[:2] = "--revision", revision
         self.assertIn("another history", self.undo(twin, *flags, code=1))
         self.undo(twin, "--revision", revision, "--from", self.url, "--timeline",
                   self.timelines()[0]["name"], "--yes")

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/status_macros.h"
 #include "server/replay/check_files.h"
@@ -15,6 +16,8 @@ namespace {
 using archive::Timeline;
 using replay::Moment;
 using Timelines = std::vector<const Timeline*>;
+
+constexpr absl::Duration kClockSkewMax = absl::Minutes(1);
 
 absl::StatusOr<absl::Time> ParseMomentTime(const std::string& text, absl::Time now) {
   absl::Duration offset;
@@ -37,6 +40,42 @@ bool MayBeMeant(const Timeline& timeline, const Moment& moment) {
   return !replay::ChainsTo(timeline, moment).empty();
 }
 
+bool IsBranch(const Timeline& timeline) {
+  return timeline.cause == archive::Cause::kFork || timeline.cause == archive::Cause::kForced;
+}
+
+// The name has the time of the member's clock, which may have been ahead.
+absl::Time Began(const Timeline& timeline) {
+  return std::min(timeline.id.began, timeline.newest.time);
+}
+
+// Whether the cluster has left `old` for `next`, because `old` ended in the future.
+bool WasLeftFor(const Timeline& old, const Timeline& next, absl::Time now) {
+  if (next.cause != archive::Cause::kClock || old.id.cluster_id != next.id.cluster_id ||
+      old.newest.index >= next.newest.index) {
+    return false;
+  }
+  // A copy that was started later may have lower indexes, too.
+  if (old.id.began > next.id.began && IsBranch(old)) return false;
+  // If the two went on side by side, either member's clock may be the wrong one.
+  const std::vector<archive::File>& logs = next.generations.front().logs;
+  return old.newest.time > now + kClockSkewMax ||
+         (!logs.empty() && old.newest.index <= logs.front().end.index);
+}
+
+// By its times, a timeline that ended in the future would be newer than the one that followed it.
+void EndBeforeSuccessors(std::vector<Timeline>& timelines, absl::Time now) {
+  for (Timeline& old : timelines) {
+    for (const Timeline& next : timelines) {
+      if (!WasLeftFor(old, next, now)) continue;
+      old.newest.time = std::min(old.newest.time, Began(next) - absl::Microseconds(1));
+    }
+  }
+  std::stable_sort(timelines.begin(), timelines.end(), [](const Timeline& a, const Timeline& b) {
+    return a.newest.time < b.newest.time;
+  });
+}
+
 }  // namespace
 
 absl::StatusOr<OpenedArchive> OpenArchive(const ArchiveFlags& flags) {
@@ -44,6 +83,7 @@ absl::StatusOr<OpenedArchive> OpenArchive(const ArchiveFlags& flags) {
   ETCDD_ASSIGN_OR_RETURN(opened.store, objects::OpenObjectStore(flags.url, {flags.key_file}));
   ETCDD_RETURN_IF_ERROR(opened.store->Check(objects::Access::kRead));
   ETCDD_ASSIGN_OR_RETURN(opened.catalog, replay::ReadSteadyCatalog(*opened.store));
+  EndBeforeSuccessors(opened.catalog.timelines, ThisMachine({}).clock->Wall());
   Timelines all;
   for (const Timeline& timeline : opened.catalog.timelines) {
     all.push_back(&timeline);
@@ -86,11 +126,9 @@ absl::StatusOr<const Timeline*> ChooseTimeline(const Timelines& timelines, const
   for (const Timeline* timeline : timelines) {
     if (!MayBeMeant(*timeline, moment)) continue;
     meant.push_back(timeline);
-    last_began = std::max(last_began, timeline->id.began);
+    last_began = std::max(last_began, Began(*timeline));
   }
-  std::erase_if(meant, [&](const Timeline* one) {
-    return one->id.began < last_began && one->newest.time < last_began;
-  });
+  std::erase_if(meant, [&](const Timeline* one) { return one->newest.time < last_began; });
   for (const Timeline* one : meant) {
     if (one->id.cluster_id == meant.front()->id.cluster_id) continue;
     return absl::FailedPreconditionError(

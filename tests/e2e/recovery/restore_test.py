@@ -133,6 +133,27 @@ class MomentsTest(RestoreCase):
         self.assertIn(new, self.refused("--timeline", "none", *self.reading))
 
 
+class TimelinesTest(RestoreCase):
+    def name_only(self, began, cause, index, ended):
+        """A timeline whose only file is an empty base; times are in hours from now."""
+        def at(hours):
+            return datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=hours)
+        name = f"{at(began):%Y%m%dT%H%M%S.%fZ}-{1:016x}-{index:08x}"
+        os.makedirs(folder := f"{self.archive}/{name}/{1:020}-{cause}/base")
+        position = f"{index:020}-{0:016x}-{index}-{int(at(ended).timestamp())}000000"
+        with open(f"{folder}/{position}-100-0-{0:08x}.db.zst", "wb"):
+            return name
+
+    def test_a_timeline_that_ended_in_the_future_gives_way_to_its_successor(self):
+        for began in (-9, 8):
+            with self.subTest(began=began):
+                shutil.rmtree(self.archive, ignore_errors=True)
+                self.name_only(began, "first", 10, ended=9)
+                successor = self.name_only(-2, "clock", 20, ended=-1)
+                for moment in ([], ["--time", "-1m"]):
+                    self.assertRegex(self.refused(*moment), f"{successor}/.* is damaged")
+
+
 def flip(path):
     with open(path, "r+b") as file:
         file.seek(-6, os.SEEK_END)

@@ -279,6 +279,9 @@ void Shipper::Upload(std::vector<raft::Entry> entries) {
     marks.pop_back();
     entries.resize(marks.back().index - entries.front().index + 1);
   }
+  // After the clock was set back, an old mark would carry the future into the next timeline.
+  const absl::Time now = context_.clock->Wall();
+  for (Mark& mark : marks) mark.time = std::min(mark.time, now);
   const LogLabel label{.revision = RevisionAtLeast(marks, entries.back().index), .tag = tag_};
   context_.Run(
       context_.shipping, lifetime_,

@@ -111,6 +111,18 @@ TEST_F(Shipping, ASuccessorShipsWhatWasLeftWithTheTimesThatItSaw) {
   EXPECT_EQ(entries[entries.size() - 2].time, written);
 }
 
+TEST_F(Shipping, TheTimelineBehindAClockThatWasSetBackIsNotInTheFuture) {
+  Start();
+  Wait(20);
+  clock_.JumpWall(-absl::Hours(5));
+  Write(1);
+  Wait(2);
+  const Catalog catalog = CatalogOf(bucket_);
+  const Timeline& next = *catalog.Find(a_.status().timeline);
+  EXPECT_EQ(next.cause, Cause::kClock);
+  EXPECT_LE(next.newest.time, clock_.Wall());
+}
+
 TEST_F(Shipping, AFollowerShipsWhatALeaderWithAnImageLacks) {
   Start();
   Fail([](Operation) { return true; });

@@ -44,6 +44,14 @@ bool IsBranch(const Timeline& timeline) {
   return timeline.cause == archive::Cause::kFork || timeline.cause == archive::Cause::kForced;
 }
 
+// A copy of a directory keeps the cluster's id. Two members of one cluster may begin a timeline
+// each, but then for one cause and at about one time.
+bool AreOfTwoClusters(const Timeline& earlier, const Timeline& later) {
+  if (earlier.id.cluster_id != later.id.cluster_id) return true;
+  return IsBranch(later) && earlier.id.began < later.id.began &&
+         (earlier.cause != later.cause || later.id.began - earlier.id.began > kClockSkewMax);
+}
+
 // The name has the time of the member's clock, which may have been ahead.
 absl::Time Began(const Timeline& timeline) {
   return std::min(timeline.id.began, timeline.newest.time);
@@ -130,7 +138,8 @@ absl::StatusOr<const Timeline*> ChooseTimeline(const Timelines& timelines, const
   }
   std::erase_if(meant, [&](const Timeline* one) { return one->newest.time < last_began; });
   for (const Timeline* one : meant) {
-    if (one->id.cluster_id == meant.front()->id.cluster_id) continue;
+    const auto is_rival = [&](const Timeline* other) { return AreOfTwoClusters(*one, *other); };
+    if (std::none_of(meant.begin(), meant.end(), is_rival)) continue;
     return absl::FailedPreconditionError(
         absl::StrCat("several clusters have written to this archive at the same time. Choose with "
                      "--timeline among ",

@@ -69,9 +69,14 @@ absl::StatusOr<etcdserverpb::ResponseHeader> LiveHeader(const Flags& flags, Clus
 // Requires: the catalog was read before `live`.
 absl::StatusOr<const archive::Timeline*> TimelineOfCluster(
     const utl::OpenedArchive& opened, const etcdserverpb::ResponseHeader& live) {
-  const archive::Timeline* own = nullptr;
+  std::vector<const archive::Timeline*> with_id;
   for (const archive::Timeline* timeline : opened.timelines) {
-    if (timeline->id.cluster_id == live.cluster_id()) own = timeline;
+    if (timeline->id.cluster_id == live.cluster_id()) with_id.push_back(timeline);
+  }
+  const archive::Timeline* own = with_id.empty() ? nullptr : with_id.back();
+  if (own != nullptr) {  // a copy of this cluster may write to the archive, too
+    const auto newest = utl::ChooseTimeline(with_id, replay::Moment(), own->newest.time);
+    if (absl::IsFailedPrecondition(newest.status())) return newest.status();
   }
   if (own != nullptr && own->newest.revision <= live.revision()) return own;
   const std::string cause =

@@ -153,6 +153,22 @@ class TimelinesTest(RestoreCase):
                 for moment in ([], ["--time", "-1m"]):
                     self.assertRegex(self.refused(*moment), f"{successor}/.* is damaged")
 
+    def test_a_copy_that_writes_beside_its_original_must_be_chosen(self):
+        (original := self.archiving()).terminate()
+        shutil.copytree(original.data_dir, self.path("copy"))
+        client = self.client(original.start())
+        copy = self.archiving("--force-new-cluster", data_dir=self.path("copy"))
+        client.put(b"k", b"original")
+        self.until("the original's write", lambda: any(
+            one["restorable"][-1]["to"]["revision"] == 2 for one in self.timelines()))
+        self.client(copy).put(b"k", b"copy")
+        copy.terminate()
+        self.assertIn("several clusters", self.refused())
+        self.assertIn("several clusters", self.tool(
+            "undo", "--endpoints", original.endpoint, "--prefix", "k", "--time", "-1ms", "--from",
+            self.url, "--yes", code=1))
+        self.assertEqual(client.value(b"k"), b"original")
+
 
 def flip(path):
     with open(path, "r+b") as file:

@@ -37,6 +37,11 @@ absl::StatusOr<absl::Time> ParseMomentTime(const std::string& text, absl::Time n
 bool MayBeMeant(const Timeline& timeline, const Moment& moment) {
   if (moment.kind == Moment::Kind::kNewest) return true;
   if (moment.kind == Moment::Kind::kTime && timeline.id.began <= moment.time) return true;
+  if (moment.kind == Moment::Kind::kRevision && !timeline.spans.empty() &&
+      timeline.spans.front().first.revision <= moment.revision &&
+      moment.revision <= timeline.newest.revision) {
+    return true;
+  }
   return !replay::ChainsTo(timeline, moment).empty();
 }
 

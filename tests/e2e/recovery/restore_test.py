@@ -237,6 +237,15 @@ class DamageTest(RestoreCase):
         cut(oldest)
         self.assertIn(os.path.basename(oldest), self.refused())
 
+    def test_an_abandoned_history_does_not_stand_in_for_a_missing_file(self):
+        self.write_files(source := self.archiving(), 3)
+        source.kill()
+        self.restore("second", "--revision", 2, "--keep-revision")
+        last = self.write_files(source := self.archiving(data_dir=self.path("second")), 3)
+        source.kill()
+        os.remove(self.files("log")[-2])
+        self.assertIn("a log file is missing", self.refused("--revision", last - 1))
+
     def test_no_archive(self):
         self.assertIn(self.archive, self.refused())
         os.makedirs(self.archive)

@@ -245,7 +245,9 @@ absl::Status CheckHeader(std::string_view header, const EncryptionKey& key, std:
   const bool has_magic = kMagic.starts_with(header.substr(0, kMagic.size()));
   const bool has_checksum =
       header.size() == kHeaderBytes && header.substr(kChecksumOffset) == HeaderChecksum(header);
-  if (!has_magic && !has_checksum) {
+  // A disk that loses a block often gives zeros for it.
+  const bool is_zeroed = header.find_first_not_of('\0') >= kMagic.size();
+  if (!has_magic && !has_checksum && !is_zeroed) {
     return absl::FailedPreconditionError(
         object + " is not encrypted, but a key file was given; if it was written without a key, " +
         "read it without one");

@@ -11,6 +11,8 @@ EXEMPTIONS = [
     ("banned_calls", "tests/faulty_disk/calls.cc", "a stalled call sleeps, as on a real disk"),
     ("banned_calls", "cmd/etcddutl/undo/cluster.cc",
      "a blocking command pauses before it repeats a request; it has no strand and no event"),
+    ("banned_calls", "cmd/etcddutl/undo/then.cc",
+     "a blocking command pauses before it lists the archive again; a store sends no event"),
     ("banned_calls", "server/base/failpoint.cc",
      "the term sleep(...) is there to hold up the thread that passes the point"),
     ("banned_calls", "server/base/log/log_queue.cc",

@@ -133,6 +133,43 @@ class MomentsTest(RestoreCase):
         self.assertIn(new, self.refused("--timeline", "none", *self.reading))
 
 
+class TimelinesTest(RestoreCase):
+    def name_only(self, began, cause, index, ended):
+        """A timeline whose only file is an empty base; times are in hours from now."""
+        def at(hours):
+            return datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=hours)
+        name = f"{at(began):%Y%m%dT%H%M%S.%fZ}-{1:016x}-{index:08x}"
+        os.makedirs(folder := f"{self.archive}/{name}/{1:020}-{cause}/base")
+        position = f"{index:020}-{0:016x}-{index}-{int(at(ended).timestamp())}000000"
+        with open(f"{folder}/{position}-100-0-{0:08x}.db.zst", "wb"):
+            return name
+
+    def test_a_timeline_that_ended_in_the_future_gives_way_to_its_successor(self):
+        for began in (-9, 8):
+            with self.subTest(began=began):
+                shutil.rmtree(self.archive, ignore_errors=True)
+                self.name_only(began, "first", 10, ended=9)
+                successor = self.name_only(-2, "clock", 20, ended=-1)
+                for moment in ([], ["--time", "-1m"]):
+                    self.assertRegex(self.refused(*moment), f"{successor}/.* is damaged")
+
+    def test_a_copy_that_writes_beside_its_original_must_be_chosen(self):
+        (original := self.archiving()).terminate()
+        shutil.copytree(original.data_dir, self.path("copy"))
+        client = self.client(original.start())
+        copy = self.archiving("--force-new-cluster", data_dir=self.path("copy"))
+        client.put(b"k", b"original")
+        self.until("the original's write", lambda: any(
+            one["restorable"][-1]["to"]["revision"] == 2 for one in self.timelines()))
+        self.client(copy).put(b"k", b"copy")
+        copy.terminate()
+        self.assertIn("several clusters", self.refused())
+        self.assertIn("several clusters", self.tool(
+            "undo", "--endpoints", original.endpoint, "--prefix", "k", "--time", "-1ms", "--from",
+            self.url, "--yes", code=1))
+        self.assertEqual(client.value(b"k"), b"original")
+
+
 def flip(path):
     with open(path, "r+b") as file:
         file.seek(-6, os.SEEK_END)
@@ -199,6 +236,26 @@ class DamageTest(RestoreCase):
         self.assertIn(os.path.basename(newer[-1]), result["warnings"][0])
         cut(oldest)
         self.assertIn(os.path.basename(oldest), self.refused())
+
+    def test_an_abandoned_history_does_not_stand_in_for_a_missing_file(self):
+        self.write_files(source := self.archiving(), 3)
+        source.kill()
+        self.restore("second", "--revision", 2, "--keep-revision")
+        last = self.write_files(source := self.archiving(data_dir=self.path("second")), 3)
+        source.kill()
+        os.remove(self.files("log")[-2])
+        self.assertIn("a log file is missing", self.refused("--revision", last - 1))
+
+    def test_an_older_chain_stands_in_for_an_encrypted_base_with_a_zeroed_block(self):
+        with open(key := self.path("key"), "wb") as file:
+            file.write(os.urandom(40).hex().encode())
+        self.reading = ["--key-file", key]
+        source = self.archiving("--backup-key-file", key, "--backup-base-interval", "1s")
+        self.until("two bases", lambda: self.write_files(source, 1) and len(self.files("base")) > 1)
+        source.kill()
+        with open(self.files("base")[-1], "r+b") as file:
+            file.write(bytes(512))
+        self.assertIn("is damaged", self.restore("good", *self.reading))
 
     def test_no_archive(self):
         self.assertIn(self.archive, self.refused())

@@ -9,16 +9,17 @@ find_file(CHART_JS NAMES chart.min.js chart.umd.js PATHS /usr/share/javascript/c
 # The assembler copies each file into the program, between two symbols.
 set(embedded "#include \"server/console/page_files.h\"\n\n")
 set(rows)
-set(paths)
 foreach(name ${page_files} chart.js)
   set(path ${CMAKE_CURRENT_SOURCE_DIR}/page/${name})
   if(name STREQUAL chart.js)
     set(path ${CHART_JS})
   endif()
-  list(APPEND paths ${path})
+  # ccache does not see what the assembler reads, so the source must change with each file.
+  file(SHA1 ${path} hash)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${path})
   string(MAKE_C_IDENTIFIER "console_${name}" begin)
   string(APPEND embedded
-         "asm(R\"(.pushsection .rodata\n${begin}: .incbin \"${path}\"\n"
+         "asm(R\"(/* ${hash} */ .pushsection .rodata\n${begin}: .incbin \"${path}\"\n"
          "${begin}_end:\n.popsection)\");\n"
          "extern \"C\" [[gnu::visibility(\"hidden\")]] const char ${begin}[], ${begin}_end[];\n")
   string(APPEND rows "      {\"${name}\", {${begin}, ${begin}_end}},\n")
@@ -34,4 +35,3 @@ etcdd_library(NAME etcdd_console
   HEADERS page_files.h site.h
   DEPENDS etcdd_http
   PRIVATE_DEPENDS absl::strings)
-set_property(SOURCE ${source} APPEND PROPERTY OBJECT_DEPENDS ${paths})

@@ -7,8 +7,8 @@
 // enum values ignored. Written: original names in the order of declaration, 64-bit numbers as
 // strings, bytes in padded base64, enums by name, zero values left out, no white space.
 //
-// Free functions, thread-safe. Messages have no maps and no floating point fields (etcd's have
-// none); asking for one is a bug of ours.
+// Free functions, thread-safe. Messages have no maps, and requests no floating point fields;
+// asking for one is a bug of ours.
 
 #include <cstddef>
 #include <string>

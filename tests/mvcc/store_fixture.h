@@ -62,6 +62,15 @@ inline std::vector<TestPair> DecodePairs(const base::Reply& reply, uint32_t fiel
   return pairs;
 }
 
+// As a change reads them for prev_kv.
+inline std::vector<TestPair> PairsIn(const WriteTxn& txn, std::string_view key,
+                                     std::string_view end = {}) {
+  base::Reply kvs;
+  const RangeOptions range{.key = key, .range_end = end, .skip_count = true, .pair_field = 3};
+  EXPECT_TRUE(txn.Range(range, &kvs).ok());
+  return DecodePairs(kvs, 3);
+}
+
 // Knows some leases and which keys hang on them.
 class FakeLeases : public LeaseAttacher {
  public:
@@ -179,14 +188,6 @@ class StoreFixture : public ::testing::Test {
     answer.pairs = DecodePairs(kvs);
     EXPECT_EQ(answer.result.kvs_count, static_cast<int64_t>(answer.pairs.size()));
     return answer;
-  }
-  // As a change reads them for prev_kv.
-  static std::vector<TestPair> PairsIn(const WriteTxn& txn, std::string_view key,
-                                       std::string_view end = {}) {
-    base::Reply kvs;
-    const RangeOptions range{.key = key, .range_end = end, .skip_count = true, .pair_field = 3};
-    EXPECT_TRUE(txn.Range(range, &kvs).ok());
-    return DecodePairs(kvs, 3);
   }
   Answer All(int64_t revision = 0) const {
     return Range({.key = kZeroByte, .range_end = kZeroByte, .revision = revision});

@@ -20,7 +20,7 @@ function rowOf({type, kv}) {
   const [from, to] = [String(big(kv.mod_revision) - 1n), kv.mod_revision];
   const kind = type === 'DELETE' ? badge('deleted', 'bad') :
     kv.version === '1' ? badge('created', 'good') : badge('changed');
-  return [new Date().toLocaleTimeString(),
+  return [new Date().toTimeString().slice(0, 8),
     h('a', {href: address('history', {key: escaped(key), from, to})}, to), kind, keyLink(key),
     type !== 'DELETE' && size(fromBase64(kv.value).length)];
 }

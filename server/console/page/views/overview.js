@@ -76,6 +76,8 @@ export function showOverview(_, signal) {
   return [loaded(signal, async () => {
     const samples = performance.now() - plottedAt >= SAMPLES_REFRESH_MS;
     const overview = await read('/etcdd/v1/overview', {samples});
+    /** @type {Message[]} */ (overview.members).sort(
+      (a, b) => nameOf(a).localeCompare(nameOf(b), 'en', {numeric: true}));
     if (samples) {
       plottedAt = performance.now();
       for (const [plot, pick] of plots) {

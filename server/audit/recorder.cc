@@ -301,12 +301,14 @@ void Recorder::RecordOwnEntry(const Applied& applied) {
   const apply::InternalRequest& request = applied.request;
   const RequestKind kind = request.kind;
   if (!applied.status.ok() && !applied.changed) return;
+  // A write that has waited before its proposal, for a quota or for memory, may have lost its call.
+  const bool is_members = applied.awaited && KeysOf(kind) == rpc::Keys::kNone;
   std::string method = "entry/";
   if (!server_->request_ids().Gave(request.id)) {
     // Of an earlier run. Only a revision tells whether it has a line.
     if (!applied.changed || applied.revision <= options_.logged_revision.value_or(INT64_MAX))
       return;
-  } else if (applied.awaited) {
+  } else if (is_members) {
     // Whoever waits for any other kind answers a call.
     if (kind != RequestKind::kLeaseRevoke && kind != RequestKind::kCompaction &&
         kind != RequestKind::kAlarm) {
@@ -316,12 +318,14 @@ void Recorder::RecordOwnEntry(const Applied& applied) {
   } else if (kind == RequestKind::kLeaseCheckpoint || kind == RequestKind::kClusterVersionSet ||
              kind == RequestKind::kClusterMemberAttrSet || kind == RequestKind::kV2) {
     return;  // no client asks for these
+  } else if (applied.awaited && !applied.changed) {
+    return;  // the answer tells of it
   }
   const bool is_expiry = applied.awaited && kind == RequestKind::kLeaseRevoke;
   method += is_expiry ? "lease_expiry" : NameOf(kind);
   event_.Clear();
   event_.method = method;
-  if (!applied.awaited) event_.user = request.username;
+  if (!is_members) event_.user = request.username;
   FinishEntry(applied);
 }
 

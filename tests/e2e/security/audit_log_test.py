@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import random
+import signal
 import subprocess
 import unittest
 import urllib.request
@@ -19,6 +20,7 @@ import faulty_disk
 import logins
 from case import ProcessesTest
 from http_pages import fetch, metric
+from usage_case import call as usage_call
 
 
 def with_log(m, *flags, folder=None):
@@ -181,6 +183,34 @@ class AuditLogTest(ProcessesTest):
         first = next(line for line in lines_of(leader) if line["keys"] == ["late"])
         self.assertTrue(first["client_gone"])
         self.assertIn(first["outcome"], ("unknown", "failed"))
+
+    def test_a_lock_that_a_lagging_member_finds_over_its_quota(self):
+        cluster = self.cluster(3, "--election-timeout=5000")
+        for m in cluster.members:
+            with_log(m)
+        self.clients = {m: self.client(m) for m in cluster.start().members}
+        leader = self.leader_of(cluster)
+        follower = next(m for m in cluster.members if m is not leader)
+        client, lagging = self.clients[leader], self.clients[follower]
+        self.until("a quota", lambda: usage_call(client, "Quota/Set", prefix=b"l/",
+                                                 limits={"keys": 1}))
+        client.grant(600, 1)
+        held = client.Lock(api.LockRequest(name=b"l", lease=1))
+        for lease in range(2, 5):
+            client.grant(600, lease)
+            lagging.get(b"l")
+            follower.signal(signal.SIGSTOP)
+            for _ in range(4):
+                client.put(b"to catch up with", bytes(1 << 20))
+            client.Unlock(api.UnlockRequest(key=held.key), timeout=20)
+            waiting = lagging.Lock.future(api.LockRequest(name=b"l", lease=lease))
+            client.put(b"meanwhile", b"")
+            follower.signal(signal.SIGCONT)
+            held = waiting.result(60)
+        history = history_of(client)
+        for m in cluster.members:
+            m.terminate()
+        self.assertEqual(changes_of(*cluster.members), history)
 
     def test_a_crash_and_tampering(self):
         m = with_log(self.member()).start()

@@ -16,6 +16,7 @@ enum WireType : uint8_t { kVarint, kFixed64, kLength, kGroupBegin, kGroupEnd, kF
 // Fields of rpc.proto.
 constexpr uint32_t kRangeEndField = 2;
 constexpr uint32_t kCompareRangeEndField = 64;
+constexpr uint32_t kLastWatchChoiceField = 3;
 enum TxnField : uint32_t { kCompareField = 1, kSuccessField, kFailureField };
 enum OpField : uint32_t { kRangeOp = 1, kPutOp, kDeleteOp, kTxnOp };
 
@@ -35,7 +36,8 @@ bool MergeKeys(std::string_view message, KeyUse* use) {
 bool VisitOne(KeyAct act, std::string_view message, KeyVisitor visit) {
   KeyUse use{act, {}, {}};
   const bool whole = MergeKeys(message, &use);
-  if (!use.key.empty()) visit(use);
+  // The queue without a name is the keys below "/".
+  if (!use.key.empty() || act == KeyAct::kQueue) visit(use);
   return whole;
 }
 
@@ -43,7 +45,11 @@ bool VisitOne(KeyAct act, std::string_view message, KeyVisitor visit) {
 bool MergeInnerKeys(std::string_view message, std::optional<KeyUse>* use, KeyAct act) {
   bool whole = true;
   for (WireField field; TakeField(&message, &field);) {
-    if (field.number != 1 || !field.has_bytes) continue;
+    if (!field.has_bytes) continue;
+    // Of a oneof the last field counts, and the parser forgets those before it.
+    const bool is_other_choice = field.number > 1 && field.number <= kLastWatchChoiceField;
+    if (act == KeyAct::kWatch && is_other_choice) use->reset();
+    if (field.number != 1) continue;
     if (!use->has_value()) *use = KeyUse{act, {}, {}};
     whole &= MergeKeys(field.bytes, &**use);
   }
@@ -99,9 +105,10 @@ class TxnWalk {
 bool TakeField(std::string_view* message, WireField* field) {
   std::string_view rest = *message;
   for (int groups = 0; !rest.empty() && groups >= 0;) {
-    const std::optional<uint64_t> tag = base::TakeVarint(&rest);
-    if (!tag || *tag < 8) return false;
-    const auto type = static_cast<WireType>(*tag % 8);
+    // The library cuts a tag to 32 bits. The project's own parsers refuse a longer one.
+    const auto tag = static_cast<uint32_t>(base::TakeVarint(&rest).value_or(0));
+    if (tag < 8) return false;
+    const auto type = static_cast<WireType>(tag % 8);
     std::optional<uint64_t> value = 0;
     if (type == kVarint || type == kLength) value = base::TakeVarint(&rest);
     if (!value || type > kFixed32) return false;
@@ -113,8 +120,8 @@ bool TakeField(std::string_view* message, WireField* field) {
     groups += type == kGroupBegin ? 1 : type == kGroupEnd ? -1 : 0;
     if (groups != 0) continue;
     *message = rest;
-    if ((type != kVarint && type != kLength) || *tag > UINT32_MAX) continue;
-    *field = {static_cast<uint32_t>(*tag / 8), type == kLength, *value, bytes};
+    if (type != kVarint && type != kLength) continue;
+    *field = {tag / 8, type == kLength, *value, bytes};
     return true;
   }
   return false;

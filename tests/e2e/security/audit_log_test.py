@@ -212,6 +212,26 @@ class AuditLogTest(ProcessesTest):
             m.terminate()
         self.assertEqual(changes_of(*cluster.members), history)
 
+    def test_unusual_ways_to_read_a_chosen_prefix(self):
+        m = with_log(self.member(), "--audit-log-read-prefixes=/s/").start()
+        client = self.client(m)
+        client.put(b"/s/k", b"VALUE")
+        self.assertEqual(client.Leader(api.LeaderRequest()).kv.value, b"VALUE")
+        # The tag of `success` has a 33rd bit.
+        plain = api.TxnRequest(success=[{"request_range": {"key": b"/s/k"}}]).SerializeToString()
+        self.assertIn(b"VALUE", client.Txn(b"\x92\x80\x80\x80\x10" + plain[1:]).SerializeToString())
+        watch = api.Stream(client.Watch)
+        watch.send(b"".join(api.WatchRequest(**choice).SerializeToString() for choice in (
+            {"create_request": {"key": b"z"}}, {"cancel_request": {}},
+            {"create_request": {"range_end": b"\0", "start_revision": 1}})))
+        next(watch)
+        self.assertEqual(next(watch).events[0].kv.value, b"VALUE")
+        watch.cancel()
+        m.terminate()
+        self.assertEqual([(line["method"].split("/")[-1], line["keys"])
+                          for line in lines_of(m)[2:-1]],
+                         [("Leader", [""]), ("Txn", ["/s/k"]), ("Watch", [""])])
+
     def test_a_crash_and_tampering(self):
         m = with_log(self.member()).start()
         client = self.client(m)

@@ -131,6 +131,10 @@ bool Recorder::Records(const rpc::CallContext& call, std::string_view request) c
         method.proxy == rpc::Proxy::kOnce || method.proxy == rpc::Proxy::kOnceAndDrop;
     if (route.is_stream ? method.permission == rpc::Permission::kRoot : may_change) return true;
     if (options_.read_prefixes.empty()) return false;
+    // It shows the names below its prefix, as a queue does.
+    if (method.permission == rpc::Permission::kReadSomeOfPrefix) {
+      return IsAuditedRead({KeyAct::kQueue, FieldIn(request, 1).bytes, {}});
+    }
   }
   bool records = false;
   const bool is_whole = rpc::ForEachKey(method, request, [&](const rpc::KeyUse& use) {

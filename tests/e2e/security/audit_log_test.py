@@ -232,6 +232,15 @@ class AuditLogTest(ProcessesTest):
                           for line in lines_of(m)[2:-1]],
                          [("Leader", [""]), ("Txn", ["/s/k"]), ("Watch", [""])])
 
+    def test_names_from_the_usage_service(self):
+        m = with_log(self.member(), "--audit-log-read-prefixes=/s/").start()
+        for method, prefix in ("List", b"/open/"), ("List", b"/s/a/"), ("Search", b"/"):
+            usage_call(self.client(m), "Usage/" + method, prefix=prefix)
+        m.terminate()
+        self.assertEqual([(line["method"], line["details"]) for line in lines_of(m)[1:-1]],
+                         [("/etcdd.v1.Usage/List", {"prefix": "/s/a/"}),
+                          ("/etcdd.v1.Usage/Search", {"prefix": "/"})])
+
     def test_a_crash_and_tampering(self):
         m = with_log(self.member()).start()
         client = self.client(m)

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/raft_internal.pb.h"
+#include "proto/usage.pb.h"
 #include "server/base/log.h"
 #include "server/rpc/request_keys.h"
 
@@ -71,6 +72,7 @@ void AddFields(const Descriptor& type, std::string_view message, Event* event) {
   }
 }
 
+// Null for a request of etcdd's own.
 const FieldDescriptor* FieldOf(apply::RequestKind kind) {
   return etcdserverpb::InternalRaftRequest::descriptor()->FindFieldByNumber(static_cast<int>(kind));
 }
@@ -85,6 +87,9 @@ void AddDetails(const rpc::Method& method, std::string_view request, Event* even
 }
 
 void AddDetails(apply::RequestKind kind, std::string_view request, Event* event) {
+  if (kind == apply::RequestKind::kQuotaChange) {
+    return AddFields(*v1::QuotaChange::descriptor(), request, event);
+  }
   const FieldDescriptor* const field = FieldOf(kind);
   if (field != nullptr && field->message_type() != nullptr) {
     AddFields(*field->message_type(), request, event);
@@ -92,6 +97,7 @@ void AddDetails(apply::RequestKind kind, std::string_view request, Event* event)
 }
 
 std::string NameOf(apply::RequestKind kind) {
+  if (kind == apply::RequestKind::kQuotaChange) return "quota_change";
   const FieldDescriptor* const field = FieldOf(kind);
   return field != nullptr ? field->name() : absl::StrCat(static_cast<uint32_t>(kind));
 }

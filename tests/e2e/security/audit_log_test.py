@@ -241,6 +241,34 @@ class AuditLogTest(ProcessesTest):
                          [("/etcdd.v1.Usage/List", {"prefix": "/s/a/"}),
                           ("/etcdd.v1.Usage/Search", {"prefix": "/"})])
 
+    def test_quotas_and_one_that_is_set_after_its_timeout(self):
+        cluster = self.cluster(2)
+        disks = {m: faulty_disk.FaultyDisk(with_log(m)) for m in cluster.members}
+        for disk in disks.values():
+            disk.launch(None)
+        for m in cluster.members:
+            m.wait_for_log(m.ready)
+        self.clients = {m: self.client(m) for m in cluster.members}
+        leader = self.leader_of(cluster)
+        follower, = [m for m in cluster.members if m is not leader]
+        client = self.clients[leader]
+        self.until("a quota", lambda: usage_call(client, "Quota/Set", prefix=b"a",
+                                                 limits={"bytes": 1}))
+        self.assertRaises(grpc.RpcError, client.put, b"a", b"VALUE")
+        with disks[follower].stall("sync *.wal"):
+            self.assertRaises(grpc.RpcError, usage_call, client, "Quota/Set", prefix=b"late",
+                              limits={"keys": 7})
+        self.put_somewhere([leader], b"behind it", b"")
+        quotas = usage_call(client, "Quota/List").quotas
+        leader.terminate()
+        lines = [(line["method"], line["outcome"], line.get("details"))
+                 for line in lines_of(leader)]
+        self.assertIn(("/etcdd.v1.Quota/Set", "ok", {"prefix": "a", "bytes": "1"}), lines)
+        self.assertIn(("/etcdserverpb.KV/Put", "failed", None), lines)
+        self.assertEqual(
+            lines.count(("entry/quota_change", "ok", {"prefix": "late", "keys": "7"})),
+            len(quotas) - 1, lines)
+
     def test_a_crash_and_tampering(self):
         m = with_log(self.member()).start()
         client = self.client(m)

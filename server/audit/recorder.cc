@@ -43,6 +43,14 @@ Outcome OutcomeOf(const absl::Status& status) {
   return IsRefusal(status) ? Outcome::kRefused : Outcome::kFailed;
 }
 
+// A certificate may name no user. Root gets the same error when it asks about a missing one.
+Outcome OutcomeOf(const absl::Status& status, const rpc::CallContext& call,
+                  const auth::AuthStore& users) {
+  const bool is_stranger = HasText(status, ErrorId::kUserNotFound) &&
+                           HasText(users.CheckAdmin(call.admission().who), ErrorId::kUserNotFound);
+  return is_stranger ? Outcome::kRefused : OutcomeOf(status);
+}
+
 // Whether a change that was answered so may happen all the same.
 bool LeavesDoubt(const rpc::CallContext& call, const absl::Status& status) {
   const rpc::Effect effect = call.admission().effect;
@@ -169,16 +177,17 @@ void Recorder::OnAnswer(rpc::Call& call, const absl::Status& status, const base:
     if (doubt_bytes_ > kDoubtBytesMax) GiveUp(proposal);
     return;
   }
-  if ((status.ok() || !IsRefusal(status)) && !Records(call, call.request())) return;
+  Outcome outcome = OutcomeOf(status, call, judge_->auth());
+  if (outcome != Outcome::kRefused && !Records(call, call.request())) return;
   judge_->LearnName(call);
-  const Outcome outcome = LeavesDoubt(call, status) ? Outcome::kUnknown : OutcomeOf(status);
+  if (LeavesDoubt(call, status)) outcome = Outcome::kUnknown;
   RecordRequest(call, call.request(), status, outcome, status.ok() ? RevisionIn(reply) : 0);
 }
 
 void Recorder::OnVerdict(rpc::CallContext& stream, std::string_view message,
                          const absl::Status& verdict) {
   if (verdict.ok() && !Records(stream, message)) return;
-  RecordRequest(stream, message, verdict, OutcomeOf(verdict),
+  RecordRequest(stream, message, verdict, OutcomeOf(verdict, stream, judge_->auth()),
                 verdict.ok() ? server_->store().revision() : 0);
 }
 

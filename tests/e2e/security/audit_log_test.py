@@ -16,9 +16,11 @@ import grpc
 
 import api
 import backup_case
+import certificates
 import faulty_disk
 import logins
 from case import ProcessesTest
+from etcdctl import Etcdctl
 from http_pages import fetch, metric
 from usage_case import call as usage_call
 
@@ -268,6 +270,25 @@ class AuditLogTest(ProcessesTest):
         self.assertEqual(
             lines.count(("entry/quota_change", "ok", {"prefix": "late", "keys": "7"})),
             len(quotas) - 1, lines)
+
+    def test_a_certificate_that_names_no_user(self):
+        m = with_log(self.member())
+        authority = certificates.Authority(m.scratch)
+        url, own = f"https://{m.endpoint}", authority.issue("server")
+        m.args += ["--listen-client-urls", url, "--advertise-client-urls", url, "--cert-file",
+                   own[0], "--key-file", own[1], "--trusted-ca-file", authority.ca,
+                   "--client-cert-auth"]
+        m.start()
+        for name, command in (("root", "user add root --no-password"), ("root", "auth enable"),
+                              ("root", "user get nobody"), ("stranger", "user list"),
+                              ("stranger", "role add r")):
+            certificate, key = authority.issue(name)
+            Etcdctl(url).run("--cacert", authority.ca, "--cert", certificate, "--key", key,
+                             *command.split())
+        m.terminate()
+        self.assertEqual([(line["user"], line["method"].split("/")[-1])
+                          for line in lines_of(m) if line["outcome"] == "refused"],
+                         [("stranger", "UserList"), ("stranger", "RoleAdd")])
 
     def test_a_crash_and_tampering(self):
         m = with_log(self.member()).start()

@@ -84,6 +84,11 @@ absl::StatusOr<std::unique_ptr<Writer>> Writer::Open(base::FileSystem* fs, const
   std::unique_ptr<Writer> writer(new Writer(fs, clock, std::move(options), std::move(member)));
   ETCDD_RETURN_IF_ERROR(CreateDurably(*fs, DirectoryOfLog(writer->options_.path)));
   ETCDD_RETURN_IF_ERROR(writer->OpenFile());
+  // A pipe or a device opens, and would then fail each write.
+  if (const absl::Status synced = writer->file_->Sync(); !synced.ok()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(synced.message(), "; name an ordinary file on a working disk"));
+  }
   ETCDD_ASSIGN_OR_RETURN(std::string torn, writer->FindEnd());
   writer->revision_ = writer->found_revision_.value_or(revision);
   writer->AddOpening(kStartMethod, std::move(torn));

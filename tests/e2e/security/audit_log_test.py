@@ -290,6 +290,12 @@ class AuditLogTest(ProcessesTest):
                           for line in lines_of(m) if line["outcome"] == "refused"],
                          [("stranger", "UserList"), ("stranger", "RoleAdd")])
 
+    def test_a_pipe_is_refused(self):
+        m = with_log(self.member())
+        os.mkfifo(m.audit)
+        self.assertNotEqual(m.run_to_end(), 0)
+        self.assertIn("name an ordinary file", m.log_text())
+
     def test_a_crash_and_tampering(self):
         m = with_log(self.member()).start()
         client = self.client(m)

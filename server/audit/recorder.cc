@@ -43,6 +43,14 @@ Outcome OutcomeOf(const absl::Status& status) {
   return IsRefusal(status) ? Outcome::kRefused : Outcome::kFailed;
 }
 
+// A certificate may name no user. Root gets the same error when it asks about a missing one.
+Outcome OutcomeOf(const absl::Status& status, const rpc::CallContext& call,
+                  const auth::AuthStore& users) {
+  const bool is_stranger = HasText(status, ErrorId::kUserNotFound) &&
+                           HasText(users.CheckAdmin(call.admission().who), ErrorId::kUserNotFound);
+  return is_stranger ? Outcome::kRefused : OutcomeOf(status);
+}
+
 // Whether a change that was answered so may happen all the same.
 bool LeavesDoubt(const rpc::CallContext& call, const absl::Status& status) {
   const rpc::Effect effect = call.admission().effect;
@@ -131,6 +139,10 @@ bool Recorder::Records(const rpc::CallContext& call, std::string_view request) c
         method.proxy == rpc::Proxy::kOnce || method.proxy == rpc::Proxy::kOnceAndDrop;
     if (route.is_stream ? method.permission == rpc::Permission::kRoot : may_change) return true;
     if (options_.read_prefixes.empty()) return false;
+    // It shows the names below its prefix, as a queue does.
+    if (method.permission == rpc::Permission::kReadSomeOfPrefix) {
+      return IsAuditedRead({KeyAct::kQueue, FieldIn(request, 1).bytes, {}});
+    }
   }
   bool records = false;
   const bool is_whole = rpc::ForEachKey(method, request, [&](const rpc::KeyUse& use) {
@@ -165,16 +177,17 @@ void Recorder::OnAnswer(rpc::Call& call, const absl::Status& status, const base:
     if (doubt_bytes_ > kDoubtBytesMax) GiveUp(proposal);
     return;
   }
-  if ((status.ok() || !IsRefusal(status)) && !Records(call, call.request())) return;
+  Outcome outcome = OutcomeOf(status, call, judge_->auth());
+  if (outcome != Outcome::kRefused && !Records(call, call.request())) return;
   judge_->LearnName(call);
-  const Outcome outcome = LeavesDoubt(call, status) ? Outcome::kUnknown : OutcomeOf(status);
+  if (LeavesDoubt(call, status)) outcome = Outcome::kUnknown;
   RecordRequest(call, call.request(), status, outcome, status.ok() ? RevisionIn(reply) : 0);
 }
 
 void Recorder::OnVerdict(rpc::CallContext& stream, std::string_view message,
                          const absl::Status& verdict) {
   if (verdict.ok() && !Records(stream, message)) return;
-  RecordRequest(stream, message, verdict, OutcomeOf(verdict),
+  RecordRequest(stream, message, verdict, OutcomeOf(verdict, stream, judge_->auth()),
                 verdict.ok() ? server_->store().revision() : 0);
 }
 
@@ -301,12 +314,14 @@ void Recorder::RecordOwnEntry(const Applied& applied) {
   const apply::InternalRequest& request = applied.request;
   const RequestKind kind = request.kind;
   if (!applied.status.ok() && !applied.changed) return;
+  // A write that has waited before its proposal, for a quota or for memory, may have lost its call.
+  const bool is_members = applied.awaited && KeysOf(kind) == rpc::Keys::kNone;
   std::string method = "entry/";
   if (!server_->request_ids().Gave(request.id)) {
     // Of an earlier run. Only a revision tells whether it has a line.
     if (!applied.changed || applied.revision <= options_.logged_revision.value_or(INT64_MAX))
       return;
-  } else if (applied.awaited) {
+  } else if (is_members) {
     // Whoever waits for any other kind answers a call.
     if (kind != RequestKind::kLeaseRevoke && kind != RequestKind::kCompaction &&
         kind != RequestKind::kAlarm) {
@@ -316,12 +331,14 @@ void Recorder::RecordOwnEntry(const Applied& applied) {
   } else if (kind == RequestKind::kLeaseCheckpoint || kind == RequestKind::kClusterVersionSet ||
              kind == RequestKind::kClusterMemberAttrSet || kind == RequestKind::kV2) {
     return;  // no client asks for these
+  } else if (applied.awaited && !applied.changed) {
+    return;  // the answer tells of it
   }
   const bool is_expiry = applied.awaited && kind == RequestKind::kLeaseRevoke;
   method += is_expiry ? "lease_expiry" : NameOf(kind);
   event_.Clear();
   event_.method = method;
-  if (!applied.awaited) event_.user = request.username;
+  if (!is_members) event_.user = request.username;
   FinishEntry(applied);
 }
 

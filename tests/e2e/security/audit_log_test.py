@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import random
+import signal
 import subprocess
 import unittest
 import urllib.request
@@ -15,10 +16,13 @@ import grpc
 
 import api
 import backup_case
+import certificates
 import faulty_disk
 import logins
 from case import ProcessesTest
+from etcdctl import Etcdctl
 from http_pages import fetch, metric
+from usage_case import call as usage_call
 
 
 def with_log(m, *flags, folder=None):
@@ -181,6 +185,116 @@ class AuditLogTest(ProcessesTest):
         first = next(line for line in lines_of(leader) if line["keys"] == ["late"])
         self.assertTrue(first["client_gone"])
         self.assertIn(first["outcome"], ("unknown", "failed"))
+
+    def test_a_lock_that_a_lagging_member_finds_over_its_quota(self):
+        cluster = self.cluster(3, "--election-timeout=5000")
+        for m in cluster.members:
+            with_log(m)
+        self.clients = {m: self.client(m) for m in cluster.start().members}
+        leader = self.leader_of(cluster)
+        follower = next(m for m in cluster.members if m is not leader)
+        client, lagging = self.clients[leader], self.clients[follower]
+        self.until("a quota", lambda: usage_call(client, "Quota/Set", prefix=b"l/",
+                                                 limits={"keys": 1}))
+        client.grant(600, 1)
+        held = client.Lock(api.LockRequest(name=b"l", lease=1))
+        for lease in range(2, 5):
+            client.grant(600, lease)
+            lagging.get(b"l")
+            follower.signal(signal.SIGSTOP)
+            for _ in range(4):
+                client.put(b"to catch up with", bytes(1 << 20))
+            client.Unlock(api.UnlockRequest(key=held.key), timeout=20)
+            waiting = lagging.Lock.future(api.LockRequest(name=b"l", lease=lease))
+            client.put(b"meanwhile", b"")
+            follower.signal(signal.SIGCONT)
+            held = waiting.result(60)
+        history = history_of(client)
+        for m in cluster.members:
+            m.terminate()
+        self.assertEqual(changes_of(*cluster.members), history)
+
+    def test_unusual_ways_to_read_a_chosen_prefix(self):
+        m = with_log(self.member(), "--audit-log-read-prefixes=/s/").start()
+        client = self.client(m)
+        client.put(b"/s/k", b"VALUE")
+        self.assertEqual(client.Leader(api.LeaderRequest()).kv.value, b"VALUE")
+        # The tag of `success` has a 33rd bit.
+        plain = api.TxnRequest(success=[{"request_range": {"key": b"/s/k"}}]).SerializeToString()
+        self.assertIn(b"VALUE", client.Txn(b"\x92\x80\x80\x80\x10" + plain[1:]).SerializeToString())
+        watch = api.Stream(client.Watch)
+        watch.send(b"".join(api.WatchRequest(**choice).SerializeToString() for choice in (
+            {"create_request": {"key": b"z"}}, {"cancel_request": {}},
+            {"create_request": {"range_end": b"\0", "start_revision": 1}})))
+        next(watch)
+        self.assertEqual(next(watch).events[0].kv.value, b"VALUE")
+        watch.cancel()
+        m.terminate()
+        self.assertEqual([(line["method"].split("/")[-1], line["keys"])
+                          for line in lines_of(m)[2:-1]],
+                         [("Leader", [""]), ("Txn", ["/s/k"]), ("Watch", [""])])
+
+    def test_names_from_the_usage_service(self):
+        m = with_log(self.member(), "--audit-log-read-prefixes=/s/").start()
+        for method, prefix in ("List", b"/open/"), ("List", b"/s/a/"), ("Search", b"/"):
+            usage_call(self.client(m), "Usage/" + method, prefix=prefix)
+        m.terminate()
+        self.assertEqual([(line["method"], line["details"]) for line in lines_of(m)[1:-1]],
+                         [("/etcdd.v1.Usage/List", {"prefix": "/s/a/"}),
+                          ("/etcdd.v1.Usage/Search", {"prefix": "/"})])
+
+    def test_quotas_and_one_that_is_set_after_its_timeout(self):
+        cluster = self.cluster(2)
+        disks = {m: faulty_disk.FaultyDisk(with_log(m)) for m in cluster.members}
+        for disk in disks.values():
+            disk.launch(None)
+        for m in cluster.members:
+            m.wait_for_log(m.ready)
+        self.clients = {m: self.client(m) for m in cluster.members}
+        leader = self.leader_of(cluster)
+        follower, = [m for m in cluster.members if m is not leader]
+        client = self.clients[leader]
+        self.until("a quota", lambda: usage_call(client, "Quota/Set", prefix=b"a",
+                                                 limits={"bytes": 1}))
+        self.assertRaises(grpc.RpcError, client.put, b"a", b"VALUE")
+        with disks[follower].stall("sync *.wal"):
+            self.assertRaises(grpc.RpcError, usage_call, client, "Quota/Set", prefix=b"late",
+                              limits={"keys": 7})
+        self.put_somewhere([leader], b"behind it", b"")
+        quotas = usage_call(client, "Quota/List").quotas
+        leader.terminate()
+        lines = [(line["method"], line["outcome"], line.get("details"))
+                 for line in lines_of(leader)]
+        self.assertIn(("/etcdd.v1.Quota/Set", "ok", {"prefix": "a", "bytes": "1"}), lines)
+        self.assertIn(("/etcdserverpb.KV/Put", "failed", None), lines)
+        self.assertEqual(
+            lines.count(("entry/quota_change", "ok", {"prefix": "late", "keys": "7"})),
+            len(quotas) - 1, lines)
+
+    def test_a_certificate_that_names_no_user(self):
+        m = with_log(self.member())
+        authority = certificates.Authority(m.scratch)
+        url, own = f"https://{m.endpoint}", authority.issue("server")
+        m.args += ["--listen-client-urls", url, "--advertise-client-urls", url, "--cert-file",
+                   own[0], "--key-file", own[1], "--trusted-ca-file", authority.ca,
+                   "--client-cert-auth"]
+        m.start()
+        for name, command in (("root", "user add root --no-password"), ("root", "auth enable"),
+                              ("root", "user get nobody"), ("stranger", "user list"),
+                              ("stranger", "role add r")):
+            certificate, key = authority.issue(name)
+            Etcdctl(url).run("--cacert", authority.ca, "--cert", certificate, "--key", key,
+                             *command.split())
+        m.terminate()
+        self.assertEqual([(line["user"], line["method"].split("/")[-1])
+                          for line in lines_of(m) if line["outcome"] == "refused"],
+                         [("stranger", "UserList"), ("stranger", "RoleAdd")])
+
+    def test_a_pipe_is_refused(self):
+        m = with_log(self.member())
+        os.mkfifo(m.audit)
+        self.assertNotEqual(m.run_to_end(), 0)
+        self.assertIn("name an ordinary file", m.log_text())
 
     def test_a_crash_and_tampering(self):
         m = with_log(self.member()).start()

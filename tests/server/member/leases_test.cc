@@ -306,7 +306,7 @@ TEST_F(LeasesTest, LongAnswersWaitUntilClientsHaveRead) {
   clients_.unread_text.Set(0);
   clock_.AdvanceBy(absl::Seconds(1));
   EXPECT_TRUE(info_.ok() && listed);
-  EXPECT_EQ(gate_.running().reads, 0U);
+  EXPECT_EQ(gate_.running_bytes(), 0U);
 }
 
 TEST_F(LeasesTest, AReaderSortsALongList) {

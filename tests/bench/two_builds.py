@@ -2,11 +2,13 @@
 
     two_builds.py [--turns 15] OLD_PROGRAM NEW_PROGRAM
 
-Prints a Markdown table with the medians of the turns' ratios, new to old.
+Prints a Markdown table with the medians of the turns' ratios, new to old. BENCH names another load
+generator than the release build's.
 """
 
 import argparse
 import json
+import os
 import pathlib
 import statistics
 import subprocess
@@ -17,7 +19,7 @@ sys.path.insert(0, str(_ROOT / "tests" / "e2e/harness"))
 
 import member  # noqa: E402
 
-_BENCH = _ROOT / "build/release/cmd/etcdd-bench/etcdd-bench"
+_BENCH = os.environ.get("BENCH", _ROOT / "build/release/cmd/etcdd-bench/etcdd-bench")
 _LONE = "--connections 1 --outstanding 1"
 _ROWS = {"get, 1 outstanding": f"--op range {_LONE}",
          "get, 64": "--op range --outstanding 64",

@@ -185,11 +185,11 @@ absl::Status InteractionEnv::RunProcessing(const ScriptCase& one) {
     const char* title;
     absl::Status (InteractionEnv::*run)(Node*);
   };
-  const Step step = one.command == "process-ready"
-                        ? Step{"handling Ready", &InteractionEnv::ProcessReady}
-                    : one.command == "process-append-thread"
-                        ? Step{"processing append thread", &InteractionEnv::ProcessAppend}
-                        : Step{"processing loop", &InteractionEnv::ProcessApply};
+  const Step step =
+      one.command == "process-ready" ? Step{"handling Ready", &InteractionEnv::ProcessReady}
+      : one.command == "process-append-thread"
+          ? Step{"processing append thread", &InteractionEnv::ProcessAppend}
+          : Step{"processing apply thread", &InteractionEnv::ProcessApply};
   const std::vector<NodeId> ids = Ids(one);
   if (ids.size() == 1) return (this->*step.run)(FindNode(ids[0]));
   for (NodeId id : ids) {
@@ -397,7 +397,7 @@ absl::Status InteractionEnv::StabilizeNodes(const std::vector<NodeId>& ids) {
       Node* node = FindNode(id);
       if (node->apply_work.empty()) continue;
       busy = true;
-      output_.Print(absl::StrCat("> ", id, " processing loop\n"));
+      output_.Print(absl::StrCat("> ", id, " processing apply thread\n"));
       while (!node->apply_work.empty()) {
         ETCDD_RETURN_IF_ERROR(output_.Indented([&] { return ProcessApply(node); }));
       }

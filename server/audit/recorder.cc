@@ -1,12 +1,16 @@
 #include "server/audit/recorder.h"
 
 #include <algorithm>
+#include <functional>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "server/apply/request_reader.h"
 #include "server/audit/details.h"
 #include "server/base/abseil.h"
 #include "server/base/api_error.h"
+#include "server/concurrency/key_queue.h"
 #include "server/rpc/caller.h"
 
 namespace etcdd::audit {
@@ -84,6 +88,30 @@ rpc::Keys KeysOf(RequestKind kind) {
   return kind == RequestKind::kTxn ? rpc::Keys::kTxn : rpc::Keys::kNone;
 }
 
+size_t HashOf(std::string_view content) { return std::hash<std::string_view>()(content); }
+
+// Of the key that a lock or an election puts, and else of the entry's body. Nothing: not known.
+std::optional<size_t> ContentHashOf(const rpc::Call& call) {
+  const rpc::Method& method = MethodOf(call);
+  const std::string_view request = call.request();
+  if (method.permission == rpc::Permission::kReadQueueWriteOwn) {
+    const auto lease = static_cast<int64_t>(FieldIn(request, 2).value);
+    if (lease == 0) return std::nullopt;
+    return HashOf(concurrency::QueueKey(FieldIn(request, 1).bytes, lease));
+  }
+  if (method.path == "/v3electionpb.Election/Proclaim") {
+    return HashOf(FieldIn(FieldIn(request, 1).bytes, 2).bytes);
+  }
+  for (const RequestKind kind : {RequestKind::kPut, RequestKind::kDeleteRange, RequestKind::kTxn}) {
+    if (KeysOf(kind) != method.keys) continue;
+    const absl::StatusOr<apply::LogBody> body = apply::BodyForLog(kind, request);
+    return body.ok() && body->rewritten ? HashOf(*body->rewritten) : HashOf(request);
+  }
+  return std::nullopt;
+}
+
+size_t DoubtBytesOf(const rpc::Call& call) { return kBytesPerDoubt + call.request().size(); }
+
 // A listing of alarms goes through the log, but changes nothing.
 bool IsListing(RequestKind kind, std::string_view body) {
   return kind == RequestKind::kAlarm && FieldIn(body, 1).value == 0;
@@ -112,6 +140,7 @@ Recorder::~Recorder() {
   judge_->gate().SetAuditor(nullptr);
   server_->apply_loop().SetWitness(nullptr);
   for (Proposal& proposal : proposals_) GiveUp(proposal);
+  for (auto& [likeness, proposal] : late_) GiveUp(proposal);
 }
 
 // --- Calls ---------------------------------------------------------------------------------------
@@ -152,28 +181,30 @@ bool Recorder::Records(const rpc::CallContext& call, std::string_view request) c
 }
 
 void Recorder::OnProposed(std::shared_ptr<rpc::Call> call, server::ProposalId id) {
-  if (id == 0) {
-    if (!call->admission().is_answered) unproposed_.push_back(std::move(call));
-    return;
+  rpc::Admission& admission = call->admission();
+  // A refusal has come first: the call is over, or has run again.
+  if (id == 0 && (admission.is_answered || admission.proposal != 0)) return;
+  if (const auto earlier = late_by_call_.find(call.get()); earlier != late_by_call_.end()) {
+    RemoveLate(earlier->second);
   }
-  call->admission().proposal = id;
-  proposals_.push_back({id, std::move(call), UINT64_MAX, {}});
+  if (id == 0) {
+    AddLate(std::move(call));
+  } else {
+    admission.proposal = id;
+    proposals_.push_back({id, std::move(call), UINT64_MAX, {}});
+  }
   if (!has_timer_) SweepLater();
 }
 
 void Recorder::OnAnswer(rpc::Call& call, const absl::Status& status, const base::Reply& reply) {
   rpc::Admission& admission = call.admission();
   admission.is_answered = true;
-  if (!unproposed_.empty()) {
-    std::erase_if(unproposed_, [&call](const auto& each) { return each.get() == &call; });
-  }
+  if (!late_.empty() && AnswerLate(call, status)) return;
   if (admission.has_line && (status.ok() || !MethodOf(call).is_recipe())) return;
   const bool is_open = admission.proposal != 0 && !status.ok();
   if (is_open && !MethodOf(call).is_recipe()) {
     Proposal& proposal = *Find(admission.proposal);
-    proposal.answer = status;
-    proposal.last_sweep = sweeps_ + kDoubtSweeps;
-    doubt_bytes_ += kBytesPerDoubt + call.request().size();
+    Doubt(proposal, status);
     if (doubt_bytes_ > kDoubtBytesMax) GiveUp(proposal);
     return;
   }
@@ -235,7 +266,7 @@ Recorder::Proposal Recorder::Settle(Proposal& proposal) {
   if (proposal.call == nullptr) return {};
   uint64_t& last = proposal.call->admission().proposal;
   if (last == proposal.id) last = 0;
-  if (!proposal.answer.ok()) doubt_bytes_ -= kBytesPerDoubt + proposal.call->request().size();
+  if (!proposal.answer.ok()) doubt_bytes_ -= DoubtBytesOf(*proposal.call);
   return std::exchange(proposal, Proposal{proposal.id, nullptr, 0, {}});
 }
 
@@ -246,13 +277,14 @@ Recorder::Proposal Recorder::Take(const Applied& applied) {
     while (!proposals_.empty() && proposals_.front().call == nullptr) proposals_.pop_front();
     return taken;
   }
-  const auto same = std::find_if(unproposed_.begin(), unproposed_.end(), [&](const auto& call) {
-    return call->request() == request.body && call->admission().who.username == request.username;
-  });
-  if (!applied.awaited || same == unproposed_.end()) return {};
-  Proposal taken{request.id, std::move(*same), 0, {}};
-  unproposed_.erase(same);
-  return taken;
+  Proposal late = TakeLate(applied);
+  return Settle(late);
+}
+
+void Recorder::Doubt(Proposal& proposal, const absl::Status& answer) {
+  proposal.answer = answer;
+  proposal.last_sweep = sweeps_ + kDoubtSweeps;
+  doubt_bytes_ += DoubtBytesOf(*proposal.call);
 }
 
 void Recorder::GiveUp(Proposal& proposal) {
@@ -273,9 +305,68 @@ void Recorder::SweepLater() {
       if (proposal.last_sweep < sweeps_) GiveUp(proposal);
     }
     std::erase_if(proposals_, [](const Proposal& proposal) { return proposal.call == nullptr; });
+    for (auto next = late_.begin(); next != late_.end();) {
+      const auto late = next++;
+      uint64_t& last_sweep = late->second.last_sweep;
+      // Any other call is answered in the end, however long it is measured.
+      if (MethodOf(*late->second.call).is_recipe()) {
+        last_sweep = std::min(last_sweep, sweeps_ + 2 * timeout);
+      }
+      if (last_sweep >= sweeps_) continue;
+      Proposal over = RemoveLate(late);
+      GiveUp(over);
+    }
     has_timer_ = false;
-    if (!proposals_.empty()) SweepLater();
+    if (!proposals_.empty() || !late_.empty()) SweepLater();
   }));
+}
+
+// --- Proposals without an id ---------------------------------------------------------------------
+
+void Recorder::AddLate(std::shared_ptr<rpc::Call> call) {
+  const std::optional<size_t> hash = ContentHashOf(*call);
+  if (!hash) return;
+  const rpc::Call* const key = call.get();
+  late_by_call_[key] = late_.emplace(Likeness{key->admission().who.username, *hash, false},
+                                     Proposal{0, std::move(call), UINT64_MAX, {}});
+}
+
+Recorder::Proposal Recorder::RemoveLate(LateProposals::iterator late) {
+  late_by_call_.erase(late->second.call.get());
+  return std::move(late_.extract(late).mapped());
+}
+
+Recorder::Proposal Recorder::TakeLate(const Applied& applied) {
+  const apply::InternalRequest& request = applied.request;
+  const rpc::Keys keys = KeysOf(request.kind);
+  if (late_.empty() || keys == rpc::Keys::kNone || !server_->request_ids().Gave(request.id)) {
+    return {};
+  }
+  Likeness likeness{std::string(request.username), HashOf(request.body), !applied.awaited};
+  const auto oldest = late_.lower_bound(likeness);
+  if (oldest != late_.end() && oldest->first == likeness) return RemoveLate(oldest);
+  if (keys != rpc::Keys::kTxn) return {};
+  rpc::ForEachKey(keys, request.body, [&](const rpc::KeyUse& use) {
+    if (use.act == KeyAct::kPut) likeness.content_hash = HashOf(use.key);
+  });
+  // The newest: a lock that was cancelled gets no answer, and stays here for a while.
+  const auto [first, end] = late_.equal_range(likeness);
+  return first == end ? Proposal() : RemoveLate(std::prev(end));
+}
+
+bool Recorder::AnswerLate(const rpc::Call& call, const absl::Status& status) {
+  const auto found = late_by_call_.find(&call);
+  if (found == late_by_call_.end()) return false;
+  if (!LeavesDoubt(call, status) || doubt_bytes_ + DoubtBytesOf(call) > kDoubtBytesMax) {
+    RemoveLate(found->second);
+    return false;
+  }
+  auto late = late_.extract(found->second);
+  late.key().is_answered = true;
+  found->second = late_.insert(std::move(late));
+  if (MethodOf(call).is_recipe()) return false;
+  Doubt(found->second->second, status);
+  return true;
 }
 
 // --- Entries -------------------------------------------------------------------------------------
@@ -314,7 +405,7 @@ void Recorder::RecordOwnEntry(const Applied& applied) {
   const apply::InternalRequest& request = applied.request;
   const RequestKind kind = request.kind;
   if (!applied.status.ok() && !applied.changed) return;
-  // A write that has waited before its proposal, for a quota or for memory, may have lost its call.
+  // A lock with a lease of its own that has waited for a quota is not tied to its call.
   const bool is_members = applied.awaited && KeysOf(kind) == rpc::Keys::kNone;
   std::string method = "entry/";
   if (!server_->request_ids().Gave(request.id)) {

@@ -7,15 +7,21 @@
 // entry is applied. Any other call gets it with its answer. An entry of this member that belongs
 // to no call gets a line of its own: an expiry, or a write from before a crash.
 //
+// A write that waits before its proposal, to be measured or for a second look at its quotas, does
+// not tell its id. Its entry is known by its user and content.
+//
 // Confined to the loop.
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -58,6 +64,15 @@ class Recorder final : private rpc::Auditor, private server::ApplyLoop::Witness 
     uint64_t last_sweep = 0;          // that it outlasts
     absl::Status answer;              // not OK: the call was answered so, and has no line
   };
+  // What a call without an id has in common with its entry.
+  struct Likeness {
+    std::string user;
+    size_t content_hash = 0;
+    bool is_answered = false;  // so nobody awaits the entry
+    auto operator<=>(const Likeness&) const = default;
+  };
+  // Equal ones are in the order of their arrival.
+  using LateProposals = std::multimap<Likeness, Proposal>;
 
   // rpc::Auditor
   bool HasRoom() const override { return queue_->HasRoom(); }
@@ -75,7 +90,14 @@ class Recorder final : private rpc::Auditor, private server::ApplyLoop::Witness 
   Proposal Take(const Applied& applied);
   Proposal Settle(Proposal& proposal);
   void GiveUp(Proposal& proposal);
+  void Doubt(Proposal& proposal, const absl::Status& answer);
   void SweepLater();
+
+  void AddLate(std::shared_ptr<rpc::Call> call);
+  Proposal RemoveLate(LateProposals::iterator late);
+  Proposal TakeLate(const Applied& applied);
+  // Whether the line of the answer waits for an entry that may still come.
+  bool AnswerLate(const rpc::Call& call, const absl::Status& status);
 
   bool IsAuditedRead(const rpc::KeyUse& use) const;
   void Begin(const rpc::CallContext& call);
@@ -90,8 +112,8 @@ class Recorder final : private rpc::Auditor, private server::ApplyLoop::Witness 
   const Options options_;
 
   std::deque<Proposal> proposals_;  // by id
-  // Writes that are measured before they are proposed.
-  std::deque<std::shared_ptr<rpc::Call>> unproposed_;
+  LateProposals late_;
+  std::unordered_map<const rpc::Call*, LateProposals::iterator> late_by_call_;
   size_t doubt_bytes_ = 0;
   uint64_t sweeps_ = 0;
   bool has_timer_ = false;

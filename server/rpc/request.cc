@@ -123,7 +123,7 @@ void Request::Finish(absl::Status status, base::Reply reply) const {
 std::function<void(server::ProposalId)> Request::Proposals() const {
   if (judge().auditor() == nullptr) return [](server::ProposalId) {};
   return [call = call_, &judge = judge()](server::ProposalId id) {
-    if (id != 0 && judge.auditor() != nullptr) judge.auditor()->OnProposed(call, id);
+    if (judge.auditor() != nullptr) judge.auditor()->OnProposed(call, id);
   };
 }
 

@@ -49,7 +49,7 @@ OURS = {
     "server/healing/": _MEMBER,
     "server/lifecycle/": _MEMBER + ["server/healing/"],
     "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/", "server/top/"],
-    "server/audit/": _MEMBER + ["server/rpc/"],
+    "server/audit/": _MEMBER + ["server/rpc/", "server/concurrency/key_queue.h"],
     "server/tracing/": _FLOOR + [
         "raft/types.h", "server/apply/wire.h", "server/consensus/progress_observer.h",
         "server/rpc/"],

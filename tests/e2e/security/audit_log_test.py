@@ -1,6 +1,7 @@
 """The audit log of real members, and etcddutl audit verify."""
 
 import collections
+import datetime
 import glob
 import hashlib
 import json
@@ -50,6 +51,10 @@ def history_of(client):
     last = client.get(b"k").header.revision
     return [(revision, sorted(event.kv.key.decode() for event in events))
             for revision, events in client.history(2, last)]
+
+
+def time_of(line):
+    return datetime.datetime.fromisoformat(line["time"].replace("Z", "+00:00"))
 
 
 def verify(m, *flags):
@@ -186,7 +191,7 @@ class AuditLogTest(ProcessesTest):
         self.assertTrue(first["client_gone"])
         self.assertIn(first["outcome"], ("unknown", "failed"))
 
-    def test_a_lock_that_a_lagging_member_finds_over_its_quota(self):
+    def test_writes_that_a_lagging_member_finds_over_their_quota(self):
         cluster = self.cluster(3, "--election-timeout=5000")
         for m in cluster.members:
             with_log(m)
@@ -194,8 +199,10 @@ class AuditLogTest(ProcessesTest):
         leader = self.leader_of(cluster)
         follower = next(m for m in cluster.members if m is not leader)
         client, lagging = self.clients[leader], self.clients[follower]
-        self.until("a quota", lambda: usage_call(client, "Quota/Set", prefix=b"l/",
-                                                 limits={"keys": 1}))
+        for prefix in b"l/", b"p/":
+            self.until("a quota", lambda: usage_call(client, "Quota/Set", prefix=prefix,
+                                                     limits={"keys": 1}))
+        client.put(b"p/1", b"")
         client.grant(600, 1)
         held = client.Lock(api.LockRequest(name=b"l", lease=1))
         for lease in range(2, 5):
@@ -205,14 +212,41 @@ class AuditLogTest(ProcessesTest):
             for _ in range(4):
                 client.put(b"to catch up with", bytes(1 << 20))
             client.Unlock(api.UnlockRequest(key=held.key), timeout=20)
+            client.DeleteRange(api.DeleteRangeRequest(key=b"p/%d" % (lease - 1)), timeout=20)
             waiting = lagging.Lock.future(api.LockRequest(name=b"l", lease=lease))
+            # The entry has other bytes: it lacks the unknown group.
+            put = lagging.Put.future(b"\x7b\x08\x01\x7c\x0a\x03p/%d" % lease)
             client.put(b"meanwhile", b"")
             follower.signal(signal.SIGCONT)
             held = waiting.result(60)
+            put.result(60)
         history = history_of(client)
         for m in cluster.members:
             m.terminate()
         self.assertEqual(changes_of(*cluster.members), history)
+        self.assertCountEqual(
+            [(line["method"].split("/")[-1], *line["keys"])
+             for line in lines_of(follower) if line["keys"]],
+            [write for n in range(2, 5) for write in (("Lock", f"l/{n}"), ("Put", f"p/{n}"))])
+
+    def test_a_measured_write_that_happens_just_after_its_timeout(self):
+        disks, leader, follower = self.start_on_faulty_disks(self.cluster(2))
+        client = self.clients[leader]
+        for first in range(0, 5100, 100):
+            client.txn([put_op(b"d/%d" % n) for n in range(first, first + 100)])
+        # The size of a long range of the past is not known, so another thread reads it on trial.
+        past = api.RequestOp(request_range={"key": b"d/", "range_end": b"d0", "revision": 2})
+        with disks[follower].stall("sync *.wal"):
+            began = datetime.datetime.now(datetime.timezone.utc)
+            self.assertRaises(grpc.RpcError, client.Txn,
+                              api.TxnRequest(success=[past, put_op(b"late")]))
+        self.put_somewhere([leader], b"behind it", b"")
+        leader.terminate()
+        first, *further = [line for line in lines_of(leader) if "late" in line["keys"]]
+        self.assertEqual(first["method"], "/etcdserverpb.KV/Txn")
+        # On a slow machine the log gives up first: after the timeout of 7 s, and 3 s more.
+        if further:
+            self.assertGreater((time_of(first) - began).total_seconds(), 9, further)
 
     def test_unusual_ways_to_read_a_chosen_prefix(self):
         m = with_log(self.member(), "--audit-log-read-prefixes=/s/").start()
@@ -243,8 +277,7 @@ class AuditLogTest(ProcessesTest):
                          [("/etcdd.v1.Usage/List", {"prefix": "/s/a/"}),
                           ("/etcdd.v1.Usage/Search", {"prefix": "/"})])
 
-    def test_quotas_and_one_that_is_set_after_its_timeout(self):
-        cluster = self.cluster(2)
+    def start_on_faulty_disks(self, cluster):
         disks = {m: faulty_disk.FaultyDisk(with_log(m)) for m in cluster.members}
         for disk in disks.values():
             disk.launch(None)
@@ -253,6 +286,10 @@ class AuditLogTest(ProcessesTest):
         self.clients = {m: self.client(m) for m in cluster.members}
         leader = self.leader_of(cluster)
         follower, = [m for m in cluster.members if m is not leader]
+        return disks, leader, follower
+
+    def test_quotas_and_one_that_is_set_after_its_timeout(self):
+        disks, leader, follower = self.start_on_faulty_disks(self.cluster(2))
         client = self.clients[leader]
         self.until("a quota", lambda: usage_call(client, "Quota/Set", prefix=b"a",
                                                  limits={"bytes": 1}))

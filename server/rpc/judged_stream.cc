@@ -206,7 +206,10 @@ void JudgedStream::AwaitAuditAndDeliver(std::string message) {
   judge_->gate().Await(MajorityGate::Need::kAuditRoom,
                        [self = shared_from_this(), message = std::move(message)](auto status) {
                          if (self->over_) return;
-                         if (!status.ok()) return self->Finish(std::move(status));
+                         if (!status.ok()) {
+                           self->TellAuditor(message, status);
+                           return self->Finish(std::move(status));
+                         }
                          self->paused_ = false;
                          self->Deliver(message);
                          self->DeliverHeld();

@@ -395,6 +395,32 @@ class AuditLogTest(ProcessesTest):
         self.assertEqual(outcomes,
                          {("first", "ok"): 1, ("never", "failed"): 1, ("second", "ok"): 1})
 
+    def test_a_stalled_disk_delays_messages_of_streams(self):
+        m, disk, client = self.on_faulty_disk("--audit-log-when-slow=delay",
+                                              "--audit-log-read-prefixes=s/")
+
+        def watch(*keys):
+            stream = api.Stream(client.Watch)
+            self.addCleanup(stream.cancel)
+            for number, key in enumerate(keys, 1):
+                stream.send(api.WatchRequest(create_request={"key": key, "watch_id": number}))
+            return stream
+
+        with disk.stall("write *audit.log"):
+            client.put(b"first", b"VALUE")
+            m.wait_for_log("the disk of the audit log is slow")
+            self.assert_code(grpc.StatusCode.UNAVAILABLE, "audit log", next, watch(b"s/never"))
+            waiting = watch(b"open", b"s/second", b"behind it")
+            self.assertEqual(next(waiting).watch_id, 1)
+            self.assertTrue(next(watch(b"open")).created)
+        self.assertEqual([next(waiting).watch_id for _ in range(2)], [2, 3])
+        client.put(b"s/second", b"VALUE")
+        self.assertEqual(next(waiting).events[0].kv.key, b"s/second")
+        m.terminate()
+        self.assertEqual([(*line["keys"], line["outcome"])
+                          for line in lines_of(m) if line["method"].endswith("/Watch")],
+                         [("s/never", "failed"), ("s/second", "ok")])
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -50,6 +50,7 @@ struct SortEntry {
 // The newest loaded record of a key.
 struct NewestOfKey {
   uint32_t hash;           // of the key
+  mutable uint32_t since;  // the key's record before it is so many records back; 0: none is known
   mutable uint64_t index;  // into the loaded records
 };
 
@@ -153,17 +154,26 @@ class ContentLoader {
     }
     loaded_.push_back(std::move(loaded));
     const auto hash = static_cast<uint32_t>(absl::HashOf(added));
-    const auto [newest, is_first] = newest_.insert({hash, loaded_.size() - 1});
-    if (!is_first) DropValue(&loaded_[std::exchange(newest->index, loaded_.size() - 1)]);
+    const auto [newest, is_first] = newest_.insert({hash, 0, loaded_.size() - 1});
+    if (!is_first) Supersede(*newest, loaded_.size() - 1);
     return absl::OkStatus();
   }
 
   // Of a record that is not the last one of its key only key and revision are needed. A store with
   // a long history would otherwise take a multiple of its memory while it is loaded.
-  void DropValue(Loaded* loaded) {
-    loaded_bytes_ -= HeapBytes(loaded->record.size());
-    loaded->record = EncodeRecord({.key = RecordKey(loaded->record.view())});
-    loaded_bytes_ += HeapBytes(loaded->record.size());
+  // All such records of a key share one copy of it.
+  void Supersede(const NewestOfKey& newest, uint64_t index) {
+    Bytes& record = loaded_[newest.index].record;
+    loaded_bytes_ -= HeapBytes(record.size());
+    if (newest.since != 0) {
+      record = loaded_[newest.index - newest.since].record;
+    } else {
+      record = EncodeRecord({.key = RecordKey(record.view())});
+      loaded_bytes_ += HeapBytes(record.size());
+    }
+    const uint64_t since = index - newest.index;
+    newest.since = since <= UINT32_MAX ? static_cast<uint32_t>(since) : 0;
+    newest.index = index;
   }
 
   struct HashOfKey {

@@ -3,15 +3,60 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/container/flat_hash_map.h"
+#include "absl/hash/hash.h"
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/rocks_backend.h"
 #include "mvcc/bolt/file_view.h"
+#include "mvcc/record.h"
 #include "server/archive/base_file.h"
 #include "server/backup/sha256.h"
 #include "server/base/status_macros.h"
 #include "server/replay/replayer.h"
 
 namespace etcdd::replay {
+namespace {
+
+// What mvcc/store/store_load.cc takes at its peak, beside values and the copies of keys.
+constexpr uint64_t kLoadBytesPerRecord = 72;
+constexpr uint64_t kLoadBytesPerKey = 32;
+constexpr size_t kStubBytesBesideKey = 16;
+
+// Opening a store takes memory for each record, and cannot be bounded. So the records are counted
+// while they are copied, and the scan fails if the store would not fit.
+class MeasuredBase final : public bolt::FileView {
+ public:
+  MeasuredBase(std::unique_ptr<bolt::FileReader> reader, uint64_t bytes_max)
+      : FileView(std::move(reader)), bytes_max_(bytes_max) {}
+
+  absl::Status Scan(
+      mvcc::Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view, std::string_view)> visit) const override {
+    if (bucket != mvcc::Bucket::kKey) return FileView::Scan(bucket, begin, end, visit);
+    absl::flat_hash_map<uint32_t, uint8_t> copies;  // of a key, by its hash
+    uint64_t bytes = 0;
+    const auto measure = [&](std::string_view revision, std::string_view record) {
+      const std::string_view key = mvcc::DecodeRecord(record).value_or(mvcc::RecordFields()).key;
+      bytes += kLoadBytesPerRecord;
+      // One for the newest record, and one for all older ones.
+      if (uint8_t& count = copies[static_cast<uint32_t>(absl::HashOf(key))]; count < 2) {
+        bytes += ++count == 1 ? kLoadBytesPerKey + mvcc::HeapBytes(key.size() + kStubBytesBesideKey)
+                              : mvcc::HeapBytes(key.size());
+      }
+      return bytes <= bytes_max_ && visit(revision, record);
+    };
+    ETCDD_RETURN_IF_ERROR(FileView::Scan(bucket, begin, end, measure));
+    if (bytes <= bytes_max_) return absl::OkStatus();
+    return absl::ResourceExhaustedError(
+        absl::StrCat("the keys of the base and their history take more than the ", bytes_max_,
+                     " bytes of memory that the replay has for them: give it more memory"));
+  }
+
+ private:
+  const uint64_t bytes_max_;
+};
+
+}  // namespace
 
 absl::Status ReadBase(objects::ObjectStore& store, const archive::File& base,
                       absl::FunctionRef<absl::Status(std::string_view piece)> take) {
@@ -48,8 +93,9 @@ absl::StatusOr<std::shared_ptr<mvcc::Backend>> LoadBase(
   };
   ETCDD_RETURN_IF_ERROR(ReadBase(*place.store, base, write));
   ETCDD_ASSIGN_OR_RETURN(auto reader, bolt::FileReader::Open(std::move(unpacked), base.Name()));
-  const bolt::FileView view(std::move(reader));
-  const mvcc::BackendMemory memory = MemoryShares(place.memory_bytes).backend;
+  const MemoryShares shares(place.memory_bytes);
+  const MeasuredBase view(std::move(reader), shares.load_bytes);
+  const mvcc::BackendMemory& memory = shares.backend;
   ETCDD_ASSIGN_OR_RETURN(
       std::shared_ptr<mvcc::Backend> backend,
       place.open_backend ? place.open_backend(path, memory) : mvcc::OpenRocksBackend(path, memory));

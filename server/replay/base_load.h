@@ -21,6 +21,7 @@ absl::Status ReadBase(objects::ObjectStore& store, const archive::File& base,
 
 // Makes a backend in the new directory `path`. For a while the unpacked base lies beside it.
 // `progress` hears of the bytes so far, which end at about twice the base's.
+// ResourceExhausted: a store could not be opened on it within Workplace::memory_bytes.
 absl::StatusOr<std::shared_ptr<mvcc::Backend>> LoadBase(
     const Workplace& place, const archive::File& base, const std::string& path,
     absl::FunctionRef<absl::Status(uint64_t done_bytes)> progress);

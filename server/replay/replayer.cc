@@ -59,6 +59,8 @@ MemoryShares::MemoryShares(uint64_t memory_bytes)
   const uint64_t buffers =
       backend.block_cache_bytes + 4 * backend.write_buffer_bytes + value_bytes + kEntriesBytes;
   key_bytes = std::max(memory_bytes - std::min(memory_bytes, buffers), memory_bytes / 4);
+  const uint64_t at_load = buffers - kEntriesBytes - 3 * backend.write_buffer_bytes;
+  load_bytes = std::max(memory_bytes - std::min(memory_bytes, at_load), key_bytes);
 }
 
 Replayer::Replayer(const Workplace& place, uint64_t index)

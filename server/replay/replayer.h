@@ -30,6 +30,7 @@ struct MemoryShares {
   mvcc::BackendMemory backend;
   uint64_t value_bytes;
   uint64_t key_bytes;
+  uint64_t load_bytes;  // for the keys while the base is loaded, when no entries are read
 };
 
 class Replayer {

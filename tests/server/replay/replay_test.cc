@@ -244,5 +244,16 @@ TEST_F(ReplayTest, KeysBeyondItsMemoryEndItButCompactedOnesDoNot) {
   EXPECT_TRUE(absl::IsResourceExhausted(VerifyNewest().status()));
 }
 
+TEST_F(ReplayTest, ABaseWhoseKeysExceedTheMemoryIsNotOpenedButALongHistoryIs) {
+  const std::string long_key(100'000, 'k');
+  place_.memory_bytes = 8 << 20;
+  for (int i = 0; i < 60; ++i) Write(long_key);
+  ShipBase();
+  EXPECT_EQ(ContentsAt(Moment()), Contents(live()));
+  for (int i = 0; i < 60; ++i) Write(absl::StrCat(i, long_key));
+  ShipBase();
+  EXPECT_TRUE(absl::IsResourceExhausted(RebuildAt(Moment()).status()));
+}
+
 }  // namespace
 }  // namespace etcdd::replay

@@ -1,6 +1,7 @@
 #include "cmd/etcddutl/undo/cluster.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -22,9 +23,35 @@ constexpr int64_t kFirstPageKeys = 16;
 constexpr int64_t kPageKeysMax = 1000;
 
 bool MayPass(const absl::Status& status) {
-  return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
+  return IsReplyLost(status) ||
          absl::StrContains(status.message(), "etcdserver: too many requests");
 }
+
+// Such a compare holds again once the key was put and deleted.
+bool WantsAbsence(const etcdserverpb::Compare& compare) { return compare.mod_revision() == 0; }
+
+// The client repeats a call that gets no answer. With this stub the Txn is not sent again.
+class SingleTxnStub {
+ public:
+  struct Request {
+    const etcdserverpb::TxnRequest* txn;
+    mutable grpc::Status lost;
+  };
+
+  explicit SingleTxnStub(const std::shared_ptr<grpc::ChannelInterface>& channel) : stub_(channel) {}
+
+  grpc::Status Txn(grpc::ClientContext* context, const Request& request,
+                   etcdserverpb::TxnResponse* response) {
+    if (!request.lost.ok()) return request.lost;
+    grpc::Status status = stub_.Txn(context, *request.txn, response);
+    if (IsReplyLost({static_cast<absl::StatusCode>(status.error_code()), ""}))
+      request.lost = status;
+    return status;
+  }
+
+ private:
+  etcdserverpb::KV::Stub stub_;
+};
 
 }  // namespace
 
@@ -50,14 +77,35 @@ absl::StatusOr<etcdserverpb::RangeResponse> Cluster::Range(
   etcdserverpb::RangeResponse response;
   ETCDD_RETURN_IF_ERROR(
       Repeat([&] { return client_.Call(&etcdserverpb::KV::Stub::Range, request, &response); }));
+  revision_ = response.header().revision();
   return response;
 }
 
 absl::StatusOr<etcdserverpb::TxnResponse> Cluster::Txn(const etcdserverpb::TxnRequest& request) {
+  const auto& compares = request.compare();
+  const bool may_succeed_twice = std::any_of(compares.begin(), compares.end(), WantsAbsence);
   etcdserverpb::TxnResponse response;
-  ETCDD_RETURN_IF_ERROR(
-      Repeat([&] { return client_.Call(&etcdserverpb::KV::Stub::Txn, request, &response); }));
+  absl::Status status;
+  const auto send = [&] {
+    if (!may_succeed_twice) {
+      return status = client_.Call(&etcdserverpb::KV::Stub::Txn, request, &response);
+    }
+    // OK ends the repeats, and leaves the error in `status`.
+    if (IsReplyLost(status) && !IsUnchanged(compares[0].key())) return absl::OkStatus();
+    return status = client_.Call(&SingleTxnStub::Txn, {&request, {}}, &response);
+  };
+  Repeat(send).IgnoreError();
+  ETCDD_RETURN_IF_ERROR(status);
+  revision_ = response.header().revision();
   return response;
+}
+
+bool Cluster::IsUnchanged(const std::string& readable_key) {
+  const int64_t before = revision_;
+  etcdserverpb::RangeRequest request;
+  request.set_key(readable_key);
+  request.set_count_only(true);
+  return Range(request).ok() && revision_ == before;
 }
 
 absl::StatusOr<bool> Cluster::HasLease(int64_t id) {
@@ -92,6 +140,10 @@ PageReader Cluster::Pages(std::string range_end, int64_t revision) {
     }
     return page;
   };
+}
+
+bool IsReplyLost(const absl::Status& status) {
+  return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status);
 }
 
 bool IsCompacted(const absl::Status& status) {

@@ -34,7 +34,8 @@ class Cluster {
   explicit Cluster(client::Client* client) : client_(*client) {}
 
   absl::StatusOr<etcdserverpb::RangeResponse> Range(const etcdserverpb::RangeRequest& request);
-  // Requires: its compares fail once it has been carried out.
+  // After a lost reply it is repeated only if it cannot be carried out twice.
+  // Requires: it compares the mod revision of each key that it writes.
   absl::StatusOr<etcdserverpb::TxnResponse> Txn(const etcdserverpb::TxnRequest& request);
   // Remembers its answers.
   absl::StatusOr<bool> HasLease(int64_t id);
@@ -45,12 +46,17 @@ class Cluster {
 
  private:
   absl::Status Repeat(absl::FunctionRef<absl::Status()> call);
+  // Whether nothing at all was written since the last reply.
+  bool IsUnchanged(const std::string& readable_key);
 
   client::Client& client_;
   bool has_answered_ = false;
+  int64_t revision_ = 0;  // of the last reply
   absl::flat_hash_map<int64_t, bool> leases_;
 };
 
+// The request may have been carried out or not.
+bool IsReplyLost(const absl::Status& status);
 bool IsCompacted(const absl::Status& status);
 // The request or its reply has more bytes than the server or the client takes.
 bool IsTooLarge(const absl::Status& status);

@@ -72,6 +72,7 @@ class TxnWriter {
       return absl::OkStatus();
     }
     const absl::Status& status = reply.status();
+    if (IsReplyLost(status)) return ConfirmDone(writes, status);
     Outcome outcome = Outcome::kChanged;
     if (IsTooLarge(status)) {
       outcome = Outcome::kTooLarge;
@@ -93,6 +94,17 @@ class TxnWriter {
     }
     tell_(writes.front(), outcome);
     return absl::OkStatus();
+  }
+
+  // A key that is absent may have been put and deleted again, so it is not sent once more.
+  absl::Status ConfirmDone(absl::Span<const Difference> writes, const absl::Status& lost) {
+    absl::Status status;
+    for (const Difference& write : writes) {
+      ETCDD_ASSIGN_OR_RETURN(const bool is_done, IsDone(write));
+      if (is_done) tell_(write, Outcome::kWritten);
+      if (!is_done) status = lost;
+    }
+    return status;
   }
 
   // The other writer may have been this one, in a Txn whose reply was lost.

@@ -2,10 +2,14 @@
 """`etcddutl undo` against etcdd and etcd, from the history and from the archive; and the
 connection flags that it shares with other commands."""
 
+import concurrent.futures
 import datetime
 import os
 import pty
+import types
 import unittest
+
+import grpc
 
 import api
 import certificates
@@ -113,6 +117,41 @@ class HistoryTest(UndoCase):
         again = self.undo(server, "--revision", revision, "--yes", "-w", "json")
         self.assertEqual(again["written"], 2)
         self.assertEqual(pairs(client), then)
+
+    def losing_a_reply(self, of, instead):
+        """A proxy that fails the first Txn, after it has called `instead` with what sends it."""
+        channel = self.enterContext(grpc.insecure_channel(f"127.0.0.1:{of.port}"))
+        pending = [instead]
+
+        def forward(method):
+            def handle(request, context):
+                send = channel.unary_unary(f"/etcdserverpb.KV/{method}")
+                if method == "Txn" and pending:
+                    pending.pop()(lambda: send(request))
+                    context.abort(grpc.StatusCode.UNAVAILABLE, "the reply is lost")
+                return send(request)
+            return grpc.unary_unary_rpc_method_handler(handle)
+        proxy = grpc.server(concurrent.futures.ThreadPoolExecutor(1), [
+            grpc.method_handlers_generic_handler(
+                "etcdserverpb.KV", {method: forward(method) for method in ("Range", "Txn")})])
+        port = proxy.add_insecure_port("127.0.0.1:0")
+        proxy.start()
+        self.addCleanup(proxy.stop, None)
+        return types.SimpleNamespace(endpoint=f"127.0.0.1:{port}")
+
+    def test_a_lost_reply_brings_no_key_back_twice(self):
+        client = self.client(server := self.server())
+        flags = ["--revision", fill(client, 4), "--yes"]
+        then = pairs(client)
+        for instead in (lambda send: None, lambda send: send()):
+            wipe(client)
+            self.assertIn("put back 4 keys",
+                          self.undo(self.losing_a_reply(server, instead), *flags))
+            self.assertEqual(pairs(client), then)
+        wipe(client)
+        proxy = self.losing_a_reply(server, lambda send: (send(), wipe(client)))
+        self.assertIn("Run undo again", self.undo(proxy, *flags, code=1))
+        self.assertEqual(pairs(client), {})
 
     def test_it_keeps_to_the_limits_of_the_server(self):
         client = self.client(server := self.server("--max-txn-ops=5", "--max-request-bytes=20000"))

@@ -57,6 +57,26 @@ bool AreOfTwoClusters(const Timeline& earlier, const Timeline& later) {
          (earlier.cause != later.cause || later.id.began - earlier.id.began > kClockSkewMax);
 }
 
+// The archive does not tell where a timeline has left an older one, so `later` may have had other
+// data at this revision. A restore that raised the revision has skipped it.
+bool MayHaveHadToo(const Timeline& later, const Timeline& earlier, int64_t revision) {
+  const int64_t oldest = (later.spans.empty() ? later.newest : later.spans.front().first).revision;
+  return AreOfTwoClusters(earlier, later) && revision <= later.newest.revision &&
+         oldest - earlier.newest.revision <= kRaiseStep;
+}
+
+absl::Status CheckNotAbandoned(const Timelines& timelines, const Timeline* chosen,
+                               const Moment& moment) {
+  if (moment.kind != Moment::Kind::kRevision) return absl::OkStatus();
+  for (auto later = timelines.rbegin(); *later != chosen; ++later) {
+    if (!MayHaveHadToo(**later, *chosen, moment.revision)) continue;
+    return absl::OutOfRangeError(absl::StrCat(
+        replay::Refusal(**later, moment).message(), ". An older timeline has that revision, ",
+        "perhaps with other data; to take it, give --timeline ", chosen->id.Name()));
+  }
+  return absl::OkStatus();
+}
+
 // The name has the time of the member's clock, which may have been ahead.
 absl::Time Began(const Timeline& timeline) {
   return std::min(timeline.id.began, timeline.newest.time);
@@ -151,7 +171,9 @@ absl::StatusOr<const Timeline*> ChooseTimeline(const Timelines& timelines, const
                      TimelineNames(meant)));
   }
   for (auto one = meant.rbegin(); one != meant.rend(); ++one) {
-    if (!replay::ChainsTo(**one, moment).empty()) return *one;
+    if (replay::ChainsTo(**one, moment).empty()) continue;
+    ETCDD_RETURN_IF_ERROR(CheckNotAbandoned(timelines, *one, moment));
+    return *one;
   }
   std::string text;
   for (const Timeline* one : meant.empty() ? timelines : meant) {

@@ -28,9 +28,6 @@
 namespace etcdd::utl {
 namespace {
 
-// A raised revision is a multiple of this, and at least so far above the archive's highest. So it
-// is also above the writes that never reached the archive, and stays the same while that grows.
-constexpr int64_t kRaiseStep = 1'000'000'000;
 // The archive has a write within about a second. If it is silent for longer, the user is told.
 constexpr absl::Duration kSilenceUnremarked = absl::Minutes(1);
 

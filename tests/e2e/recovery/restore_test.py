@@ -153,6 +153,23 @@ class TimelinesTest(RestoreCase):
                 for moment in ([], ["--time", "-1m"]):
                     self.assertRegex(self.refused(*moment), f"{successor}/.* is damaged")
 
+    def test_a_revision_that_a_newer_history_may_have_had_must_be_chosen(self):
+        client = self.client(source := self.archiving())
+        revision = client.put(b"k", b"abandoned").header.revision
+        source.terminate()
+        old = self.timelines()[0]["name"]
+        self.restore("kept", "--revision", 1, "--keep-revision")
+        self.restore("raised")
+        self.archiving(data_dir=self.path("raised")).terminate()
+        self.assertIn(old, self.restore("skipped", "--revision", revision))
+        client = self.client(kept := self.member(data_dir=self.path("kept")).start())
+        for _ in range(2):
+            client.put(b"k", b"kept")
+        kept.terminate()
+        self.archiving(data_dir=self.path("kept")).terminate()
+        self.assertIn(f"give --timeline {old}", self.refused("--revision", revision))
+        self.restore("chosen", "--revision", revision, "--timeline", old)
+
     def test_a_copy_that_writes_beside_its_original_must_be_chosen(self):
         (original := self.archiving()).terminate()
         shutil.copytree(original.data_dir, self.path("copy"))

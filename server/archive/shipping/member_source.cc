@@ -15,6 +15,9 @@ namespace {
 constexpr uint64_t kReadPieceBytes = 1 << 20;
 // What an entry takes in memory beside its data.
 constexpr uint64_t kEntryOverheadBytes = 64;
+constexpr absl::Duration kContactInterval = absl::Milliseconds(500);
+// Longer than an election.
+constexpr absl::Duration kOutOfTouchAfter = absl::Seconds(3);
 
 // Nothing unless they are this member's history. An image from the leader leaves a hole in the WAL,
 // or entries that were never committed: then a snapshot has another term than its entry.
@@ -61,9 +64,35 @@ std::deque<raft::Entry> ReadEntriesBeforeSnapshot(base::FileSystem& fs, const st
 MemberSource::MemberSource(server::EtcdServer* server, std::deque<raft::Entry> earlier)
     : server_(*server),
       earlier_(std::move(earlier)),
-      hold_(&server->apply_loop(), "backup", 1, [this] {
-        if (on_applied_) on_applied_();
-      }) {}
+      hold_(&server->apply_loop(), "backup", 1,
+            [this] {
+              if (on_applied_) on_applied_();
+            }),
+      in_touch_at_(server->clock().Monotonic()) {
+  NoteContact();
+}
+
+MemberSource::~MemberSource() { server_.strand().Cancel(contact_timer_); }
+
+bool MemberSource::keeps_up() const {
+  return ready() &&
+         (members() == 1 || server_.clock().Monotonic() - in_touch_at_ < kOutOfTouchAfter);
+}
+
+void MemberSource::NoteContact() {
+  contact_timer_ = server_.strand().PostAfter(kContactInterval, [this] { NoteContact(); });
+  const absl::Duration now = server_.clock().Monotonic();
+  const server::MemberCore& member = server_;
+  if (ready() && !member.has_leader()) return;
+  if (!ready() || keeps_up()) {
+    in_touch_at_ = now;
+  } else if (!std::exchange(is_catching_up_, true)) {
+    CatchUp(lifetime_.Guard([this, now](const absl::Status& status) {
+      is_catching_up_ = false;
+      if (status.ok()) in_touch_at_ = std::max(in_touch_at_, now);
+    }));
+  }
+}
 
 uint64_t MemberSource::cluster_id() const { return server_.identity().cluster_id; }
 

@@ -33,6 +33,7 @@ class MemberSource final : public Source {
  public:
   // Before the server starts. `earlier` is of ReadEntriesBeforeSnapshot.
   MemberSource(server::EtcdServer* server, std::deque<raft::Entry> earlier);
+  ~MemberSource() override;
 
   // The last entry in the log, committed or not.
   uint64_t last_log_index() const { return hold_.last_log_index(); }
@@ -42,6 +43,7 @@ class MemberSource final : public Source {
   uint64_t index() const override;
   int64_t revision() const override;
   bool ready() const override;
+  bool keeps_up() const override;
   bool leads() const override;
   uint64_t term() const override;
   int rank() const override;
@@ -66,6 +68,7 @@ class MemberSource final : public Source {
     bool WantsMore() const { return next <= last && (bytes_left > 0 || entries.empty()); }
     void Add(raft::Entry entry);
   };
+  void NoteContact();
   void ContinueReading();
   void EndReading(const absl::Status& status);
 
@@ -75,6 +78,9 @@ class MemberSource final : public Source {
   server::AppliedStream hold_;  // is never read
   Reading reading_;
   std::optional<server::AppliedStream> reader_;
+  absl::Duration in_touch_at_;  // with its cluster, by the monotonic clock
+  bool is_catching_up_ = false;
+  base::TimerId contact_timer_ = 0;
   base::Lifetime lifetime_;
 };
 

@@ -104,7 +104,7 @@ bool Shipper::OthersMayFillGap() {
 }
 
 void Shipper::OnApplied() {
-  marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), !source_.ready()});
+  marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), !source_.keeps_up()});
   Wake();
 }
 

@@ -30,6 +30,9 @@ class Source {
   virtual int64_t revision() const = 0;
   // It has caught up with its cluster since its start.
   virtual bool ready() const = 0;
+  // What it applies was committed a moment ago: it is ready, and is not catching up after a pause
+  // or a time without a leader.
+  virtual bool keeps_up() const = 0;
   // It leads, and has applied an entry of its own term.
   virtual bool leads() const = 0;
   virtual uint64_t term() const = 0;  // of the last applied entry

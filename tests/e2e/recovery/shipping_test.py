@@ -1,9 +1,12 @@
 """Members with --backup-url: what reaches the archive, in which timeline, and what a bad store
 does to them."""
 
+import datetime
 import os
 import shutil
+import signal
 import subprocess
+import time
 import unittest
 from unittest import mock
 
@@ -99,6 +102,23 @@ class ShippingTest(ArchiveTest):
         [timeline] = self.timelines()
         self.assertEqual([gap["cause"] for gap in timeline["gaps"]], ["not shipped"])
         self.assertEqual(len(timeline["restorable"]), 2)
+
+    def test_a_member_that_was_paused_does_not_know_when_entries_were_committed(self):
+        cluster = self.cluster(3)
+        paused, *others = cluster.members
+        paused.args = [*paused.args, "--backup-url", self.url]
+        cluster.start()
+        self.clients = {one: self.client(one, timeout_seconds=10) for one in others}
+        self.put_somewhere(others, b"key", b"before")
+        self.await_backup(paused, 2)
+        paused.signal(signal.SIGSTOP)
+        revision = self.put_somewhere(others, b"key", b"during").header.revision
+        moment = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        time.sleep(3)  # the shortest pause that counts
+        paused.signal(signal.SIGCONT)
+        self.await_backup(paused, revision)
+        self.assertIn("did not see when it was committed", self.utl(
+            "backup", "restore", self.url, "--to-file", self.path("db"), "--time", moment, code=1))
 
     def test_a_proof_finds_a_damaged_base_and_another_one_follows(self):
         one, _ = self.backed_up("--backup-proof-interval", "1s")

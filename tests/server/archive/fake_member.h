@@ -60,6 +60,7 @@ class FakeMember final : public Source {
   uint64_t index() const override { return log.size(); }
   int64_t revision() const override { return static_cast<int64_t>(log.size()); }
   bool ready() const override { return true; }
+  bool keeps_up() const override { return true; }
   bool leads() const override { return is_leader; }
   uint64_t term() const override { return log.back().term; }
   int rank() const override { return 0; }

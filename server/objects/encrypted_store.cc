@@ -23,6 +23,8 @@ namespace {
 constexpr std::string_view kMagic =
     "\x89"
     "etcdd-enc\n";
+// Every file of an archive begins so. Only this tells a plain object from a damaged header.
+constexpr std::string_view kPlainMagic = "\x5e\x2a\x4d\x18";
 constexpr char kFormatVersion = 1;
 constexpr size_t kKeyIdBytes = 8;
 constexpr size_t kSaltBytes = 32;
@@ -245,9 +247,7 @@ absl::Status CheckHeader(std::string_view header, const EncryptionKey& key, std:
   const bool has_magic = kMagic.starts_with(header.substr(0, kMagic.size()));
   const bool has_checksum =
       header.size() == kHeaderBytes && header.substr(kChecksumOffset) == HeaderChecksum(header);
-  // A disk that loses a block often gives zeros for it.
-  const bool is_zeroed = header.find_first_not_of('\0') >= kMagic.size();
-  if (!has_magic && !has_checksum && !is_zeroed) {
+  if (header.starts_with(kPlainMagic)) {
     return absl::FailedPreconditionError(
         object + " is not encrypted, but a key file was given; if it was written without a key, " +
         "read it without one");

@@ -263,16 +263,17 @@ class DamageTest(RestoreCase):
         os.remove(self.files("log")[-2])
         self.assertIn("a log file is missing", self.refused("--revision", last - 1))
 
-    def test_an_older_chain_stands_in_for_an_encrypted_base_with_a_zeroed_block(self):
+    def test_an_older_chain_stands_in_for_an_encrypted_base_with_a_bad_block(self):
         with open(key := self.path("key"), "wb") as file:
             file.write(os.urandom(40).hex().encode())
         self.reading = ["--key-file", key]
         source = self.archiving("--backup-key-file", key, "--backup-base-interval", "1s")
         self.until("two bases", lambda: self.write_files(source, 1) and len(self.files("base")) > 1)
         source.kill()
-        with open(self.files("base")[-1], "r+b") as file:
-            file.write(bytes(512))
-        self.assertIn("is damaged", self.restore("good", *self.reading))
+        for name, block in (("zeros", bytes(512)), ("junk", b"junk" * 128)):
+            with open(self.files("base")[-1], "r+b") as file:
+                file.write(block)
+            self.assertIn("is damaged", self.restore(name, *self.reading))
 
     def test_no_archive(self):
         self.assertIn(self.archive, self.refused())

@@ -76,8 +76,8 @@ TEST_F(EncryptedStoreTest, NamesAWrongKeyAMissingKeyAndAPlainObject) {
   };
   EXPECT_THAT(WithKey('x')->Get("a", kAnySize), needs("wrong key"));
   EXPECT_THAT(NewEncryptedStore(bucket_.Open(), {})->Get("a", kAnySize), needs("missing key"));
-  EXPECT_THAT(Opened("plain"), needs("not encrypted"));
-  EXPECT_THAT(Opened(Pattern(1000)), needs("not encrypted"));
+  EXPECT_THAT(Opened("\x5e\x2a\x4d\x18" + Pattern(1000)), needs("not encrypted"));
+  EXPECT_THAT(Opened(Pattern(1000)), FailsWith(StatusCode::kDataLoss, "damaged"));
 }
 
 TEST_F(EncryptedStoreTest, AFailingStoreIsNoDamage) {

@@ -144,6 +144,14 @@ absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags, const replay::
     std::fprintf(stderr, "Warning: %s. The undo does without this file\n",
                  utl::ForTerminal(std::string(status.message())).c_str());
   }
+  // The cluster cannot tell what a named timeline lacks.
+  if (is_named && moment.kind == replay::Moment::Kind::kTime &&
+      moment.time > timeline->newest.time) {
+    std::fprintf(stderr,
+                 "Warning: the timeline ends at %s. If its cluster wrote between then and --time, "
+                 "the undo takes those writes back, too\n",
+                 replay::PositionText(timeline->newest).c_str());
+  }
   const PageReader pages = PagesOfStore(then.state->store(), RangeOfPrefix(flags.prefix).end);
   ETCDD_ASSIGN_OR_RETURN(Plan plan, PlanFrom(pages, is_named ? 0 : then.end.revision, flags,
                                              cluster, work.place().cancelled));

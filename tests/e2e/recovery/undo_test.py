@@ -203,6 +203,9 @@ class ArchiveTest(UndoCase):
         then = pairs(client)
         said = self.undo(server, "--time", "-1ms", "--from", f"file://{moved}", "--yes", code=1)
         self.assertIn("lacks the cluster's writes", said)
+        said = self.undo(server, "--time", "-1ms", "--from", f"file://{moved}", "--dry-run",
+                         "--timeline", next(name for name in os.listdir(moved) if name[0] != "."))
+        self.assertIn("Warning: the timeline ends at", said)
         self.assertEqual(pairs(client), then)
 
     def test_the_archive_of_another_history_is_taken_only_by_name(self):

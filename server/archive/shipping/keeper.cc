@@ -17,13 +17,13 @@ constexpr absl::Duration kBulkPauseMax = absl::Minutes(10);
 constexpr int kListingTimePart = 20;
 // No upload takes that long.
 constexpr absl::Duration kAbandonedAfter = absl::Hours(24);
+constexpr absl::Duration kSweepInterval = absl::Hours(1);
 
 absl::Status DeleteFiles(objects::ObjectStore& store, const std::vector<File>& files) {
   for (const File& file : files) ETCDD_RETURN_IF_ERROR(store.Delete(file.Name()));
-  if (files.empty()) return absl::OkStatus();
   ETCDD_LOG(kInfo, "deleted backups that are older than --backup-retention",
             {{"files", uint64_t{files.size()}}});
-  return store.RemoveAbandoned(kAbandonedAfter);
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -155,7 +155,9 @@ void Keeper::OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Catal
   listed_tail_ = tail;
   if (base_failure_.ok() && NewestChain() != nullptr) base_backoff_ = {};
   BeginBulkWork();
-  if (!is_finishing_) Tidy();
+  if (is_finishing_) return;
+  Tidy();
+  SweepUploads();
 }
 
 void Keeper::BeginBulkWork() {
@@ -203,6 +205,17 @@ void Keeper::Tidy() {
           ETCDD_LOG(kError, "a file of the backup is damaged", {base::LogField(damage)});
         }
         Report("failed to merge or delete files of the backup", outcome.failure);
+      });
+}
+
+void Keeper::SweepUploads() {
+  if (context_.now() - swept_at_ < kSweepInterval) return;
+  swept_at_ = context_.now();
+  context_.Run(
+      context_.chores, lifetime_,
+      [store = context_.store] { return store->RemoveAbandoned(kAbandonedAfter); },
+      [this](const absl::Status& status) {
+        Report("failed to remove unfinished uploads of the backup", status);
       });
 }
 

@@ -72,6 +72,7 @@ class Keeper {
   void BeginBulkWork();
   void BeginBase();
   void Tidy();
+  void SweepUploads();
   void OnBase(const absl::StatusOr<File>& base);
   void OnProof(const absl::Status& status);
   void Report(std::string_view what, const absl::Status& status);
@@ -91,6 +92,7 @@ class Keeper {
   uint64_t bulk_jobs_ = 0;  // how many have ended; a listing that began before one is outdated
   absl::Duration listed_at_ = -absl::InfiniteDuration();
   absl::Duration list_pause_;
+  absl::Duration swept_at_ = -absl::InfiniteDuration();
 
   std::unique_ptr<BaseUpload> base_;
   std::unique_ptr<ProofRun> proof_;

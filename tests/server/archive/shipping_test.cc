@@ -289,6 +289,14 @@ TEST_F(Shipping, NothingIsDeletedWhileListingsOrProofsFail) {
   EXPECT_GT(Only().spans.at(0).first.index, first);
 }
 
+TEST_F(Shipping, UnfinishedUploadsAreRemovedAlthoughNothingExpires) {
+  Start();
+  Write(5, 20);
+  EXPECT_EQ(bucket_.Count(Operation::kRemoveAbandoned), 1u);
+  Wait(7 * 3600);
+  EXPECT_EQ(bucket_.Count(Operation::kRemoveAbandoned), 2u);
+}
+
 TEST_F(Shipping, AProofInTheFutureCausesOneMore) {
   Start();
   clock_.JumpWall(-absl::Hours(100));

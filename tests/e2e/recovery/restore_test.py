@@ -153,6 +153,23 @@ class TimelinesTest(RestoreCase):
                 for moment in ([], ["--time", "-1m"]):
                     self.assertRegex(self.refused(*moment), f"{successor}/.* is damaged")
 
+    def test_a_revision_that_a_newer_history_may_have_had_must_be_chosen(self):
+        client = self.client(source := self.archiving())
+        revision = client.put(b"k", b"abandoned").header.revision
+        source.terminate()
+        old = self.timelines()[0]["name"]
+        self.restore("kept", "--revision", 1, "--keep-revision")
+        self.restore("raised")
+        self.archiving(data_dir=self.path("raised")).terminate()
+        self.assertIn(old, self.restore("skipped", "--revision", revision))
+        client = self.client(kept := self.member(data_dir=self.path("kept")).start())
+        for _ in range(2):
+            client.put(b"k", b"kept")
+        kept.terminate()
+        self.archiving(data_dir=self.path("kept")).terminate()
+        self.assertIn(f"give --timeline {old}", self.refused("--revision", revision))
+        self.restore("chosen", "--revision", revision, "--timeline", old)
+
     def test_a_copy_that_writes_beside_its_original_must_be_chosen(self):
         (original := self.archiving()).terminate()
         shutil.copytree(original.data_dir, self.path("copy"))
@@ -246,16 +263,17 @@ class DamageTest(RestoreCase):
         os.remove(self.files("log")[-2])
         self.assertIn("a log file is missing", self.refused("--revision", last - 1))
 
-    def test_an_older_chain_stands_in_for_an_encrypted_base_with_a_zeroed_block(self):
+    def test_an_older_chain_stands_in_for_an_encrypted_base_with_a_bad_block(self):
         with open(key := self.path("key"), "wb") as file:
             file.write(os.urandom(40).hex().encode())
         self.reading = ["--key-file", key]
         source = self.archiving("--backup-key-file", key, "--backup-base-interval", "1s")
         self.until("two bases", lambda: self.write_files(source, 1) and len(self.files("base")) > 1)
         source.kill()
-        with open(self.files("base")[-1], "r+b") as file:
-            file.write(bytes(512))
-        self.assertIn("is damaged", self.restore("good", *self.reading))
+        for name, block in (("zeros", bytes(512)), ("junk", b"junk" * 128)):
+            with open(self.files("base")[-1], "r+b") as file:
+                file.write(block)
+            self.assertIn("is damaged", self.restore(name, *self.reading))
 
     def test_no_archive(self):
         self.assertIn(self.archive, self.refused())

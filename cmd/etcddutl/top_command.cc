@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cmd/etcddutl/connection.h"
+#include "cmd/etcddutl/number_flags.h"
 #include "cmd/etcddutl/terminal.h"
 #include "cmd/etcddutl/top_view.h"
 #include "proto/top.grpc.pb.h"
@@ -139,6 +140,7 @@ void AddTopCommand(CLI::App& app, std::function<absl::Status()>& run) {
       ->check(CLI::IsMember({"requests", "bytes", "time"}))
       ->capture_default_str();
   command.add_option("--limit", flags->limit, "Rows of each table; 10, or what fits the terminal")
+      ->transform(Decimal())
       ->check(CLI::Range(1U, top::kRowsMax));
   command.add_option("--interval", flags->interval, "Time between two pictures")
       ->capture_default_str();

@@ -5,6 +5,7 @@
 
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/member_flags.h"
+#include "cmd/etcddutl/number_flags.h"
 
 namespace etcdd::utl {
 namespace {
@@ -15,6 +16,7 @@ void AddArchiveRestoreFlags(CLI::App& command, BackupFlags& flags) {
       .add_option_function<uint64_t>(
           "--log-index", [&flags](uint64_t index) { flags.moment.log_index = index; },
           "The state behind this entry of the log, as another member's restore has printed it")
+      ->transform(Decimal())
       ->excludes("--revision", "--time");
   AddMemberFlags(command, flags.member);
   command.add_flag("--keep-revision", flags.keep_revision,
@@ -24,6 +26,7 @@ void AddArchiveRestoreFlags(CLI::App& command, BackupFlags& flags) {
       .add_option_function<int64_t>(
           "--raise-to", [&flags](int64_t revision) { flags.raise_to = revision; },
           "Raise the revision to this one")
+      ->transform(Decimal())
       ->check(CLI::Range(int64_t{1}, std::numeric_limits<int64_t>::max() / 2).description(""))
       ->excludes("--keep-revision");
   command.add_flag("--skip-hash-check", flags.member.skip_hash_check,
@@ -52,9 +55,11 @@ void AddArchiveFlags(CLI::App& command, ArchiveFlags& flags) {
 }
 
 void AddMomentFlags(CLI::App& command, MomentFlags& flags) {
-  command.add_option_function<int64_t>(
-      "--revision", [&flags](int64_t revision) { flags.revision = revision; },
-      "The state right after this revision was written");
+  command
+      .add_option_function<int64_t>(
+          "--revision", [&flags](int64_t revision) { flags.revision = revision; },
+          "The state right after this revision was written")
+      ->transform(Decimal());
   command
       .add_option_function<std::string>(
           "--time", [&flags](const std::string& time) { flags.time = time; },

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/connection.h"
 #include "cmd/etcddutl/console/relay.h"
+#include "cmd/etcddutl/number_flags.h"
 #include "server/base/client_memory.h"
 #include "server/base/clock.h"
 #include "server/base/status_macros.h"
@@ -89,7 +90,8 @@ absl::Status ServeConsole(const Connection& connection, const ConsoleFlags& flag
 void AddConsoleCommand(CLI::App& app, std::function<absl::Status()>& run) {
   CLI::App& command = *app.add_subcommand("console", "Serve the console on a loopback port");
   const auto flags = std::make_shared<ConsoleFlags>();
-  command.add_option("--port", flags->port, "Port on 127.0.0.1; a free one when not given");
+  command.add_option("--port", flags->port, "Port on 127.0.0.1; a free one when not given")
+      ->transform(Decimal());
   command.add_flag("--console-allow-changes", flags->allows_changes,
                    "Let the page edit and delete keys, and set quotas");
   command.callback([&run, flags, connection = Connection(command)] {

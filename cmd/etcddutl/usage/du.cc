@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/connection.h"
+#include "cmd/etcddutl/number_flags.h"
 #include "cmd/etcddutl/output.h"
 #include "cmd/etcddutl/terminal.h"
 #include "cmd/etcddutl/usage/commands.h"
@@ -98,8 +99,10 @@ void AddDuCommand(CLI::App& app, std::function<absl::Status()>& run) {
   const CLI::Range not_negative(0, INT32_MAX);
   du.add_option("PREFIX", flags->prefix, "All keys when not given");
   du.add_option("--depth", flags->depth, "Levels below the prefix; 1 when not given")
+      ->transform(Decimal())
       ->check(not_negative);
   du.add_option("--limit", flags->level.limit, "Only so many of the largest in each level; 0: all")
+      ->transform(Decimal())
       ->check(not_negative);
   du.add_flag("-a,--all", flags->level.with_keys, "List single keys too");
   du.add_option("--separator", flags->level.separator, "What ends a level")->capture_default_str();

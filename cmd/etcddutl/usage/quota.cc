@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/connection.h"
+#include "cmd/etcddutl/number_flags.h"
 #include "cmd/etcddutl/output.h"
 #include "cmd/etcddutl/terminal.h"
 #include "cmd/etcddutl/usage/commands.h"
@@ -115,7 +116,7 @@ void AddQuotaCommands(CLI::App& app, std::function<absl::Status()>& run) {
   CLI::App& quota = *app.add_subcommand("quota", "Limit the keys and bytes of prefixes");
   const Connection connection(quota);
   const auto positive = CLI::Range(int64_t{1}, int64_t{INT64_MAX}).description("");
-  const auto size = CLI::AsSizeValue(/*kb_is_1000=*/true).description("");
+  const auto size = DecimalSize();
 
   CLI::App& set = *quota.add_subcommand("set", "Give a prefix a quota, or replace all its limits");
   set.add_option("PREFIX", flags->prefix, "Prefix of the keys; '' for all")->required();
@@ -123,7 +124,9 @@ void AddQuotaCommands(CLI::App& app, std::function<absl::Status()>& run) {
       ->transform(size)
       ->check(positive)
       ->type_name("SIZE");
-  set.add_option("--keys", flags->keys, "Number of live keys")->check(positive);
+  set.add_option("--keys", flags->keys, "Number of live keys")
+      ->transform(Decimal())
+      ->check(positive);
   set.add_option("--history-bytes", flags->history_bytes,
                  "Replaced and deleted pairs; at the limit puts are refused until a compaction")
       ->transform(size)

@@ -67,6 +67,15 @@ class MomentsTest(RestoreCase):
         self.assertIn("restored is revision 1 ", self.refused("--time", "-24h"))
         self.assertIn("such as", self.refused("--time", "10:15", code=128))
 
+    def test_flags_as_people_type_them(self):
+        client = self.client(self.archiving())
+        for _ in range(10):
+            client.put(b"k", b"v")
+        self.shipped(client)
+        result = self.restore("a", "--revision", "010", "--raise-to", "0100", "-w", "json")
+        self.assertEqual((result["revision"], result["raisedTo"]), (10, 100))
+        self.assertEqual(self.restore("b", "--log-index", "010", "-w", "json")["logIndex"], 10)
+
     def test_etcd_serves_a_restored_file(self):
         client = self.client(source := self.archiving())
         backup_case.live_through(client, seed=5, steps=80)

@@ -45,6 +45,18 @@ class QuotaTest(UsageCase):
         self.assertNotIn('"/a/"', fetch(m.port, "/metrics")[2])
         self.assertIn("has no quota", self.ask(m, "quota", "remove", "/a/", code=1))
 
+    def test_numbers_are_decimal_and_sizes_may_have_fractions(self):
+        m = self.member().start()
+        for typed, size in (("010", 10), ("1.5GiB", 3 << 29), ("0.1 kb", 100), ("02Mi", 2 << 20)):
+            self.ask(m, "quota", "set", "/a/", "--bytes", typed, "--keys", "010")
+            [quota] = self.quotas(m)
+            self.assertEqual((quota["bytes_limit"], quota["keys_limit"]), (size, 10))
+        for typed in "0x10", "1.2.3", "GiB", "8EiB":
+            self.assertIn("such as", self.ask(m, "quota", "set", "/a/", "--bytes", typed, code=1))
+        for command in ("du --depth", "du --limit", "top --limit", "console --port",
+                        "undo --prefix a --revision"):
+            self.assertIn("decimal", self.ask(m, *command.split(), "0x10", code=1))
+
     def test_mistakes(self):
         self.assertIn("needs --bytes", self.utl("quota", "set", "/a/", code=128))
         for flag in "--bytes=0", "--bytes=-1", "--bytes=2XB", "--bytes=99EiB", "--keys=-1":

@@ -114,12 +114,19 @@ absl::StatusOr<replay::Rebuilt> MakeDataDir(const Order& order, const replay::Wo
   return rebuilt;
 }
 
+absl::Status CheckFileIsNew(base::FileSystem& fs, const std::string& path) {
+  if (!fs.Exists(path)) return absl::OkStatus();
+  return absl::AlreadyExistsError(
+      absl::StrCat(ForTerminal(path), " exists. Remove it, or give --to-file another name"));
+}
+
 absl::StatusOr<replay::Rebuilt> MakeBackupFile(const Order& order, const replay::Workplace& place) {
   const BackupFlags& flags = *order.flags;
   if (!flags.target_version.empty()) {  // a mistake shows before the long work
     const mvcc::MemBackend empty;
     ETCDD_RETURN_IF_ERROR(LowerVersion(empty.NewView(), flags.target_version).status());
   }
+  ETCDD_RETURN_IF_ERROR(CheckFileIsNew(*place.fs, flags.to_file));
   ETCDD_RETURN_IF_ERROR(place.fs->CheckWritable(server::ParentOf(flags.to_file)));
   ETCDD_ASSIGN_OR_RETURN(const auto scratch, ScratchDir::Make(flags.scratch_dir.empty()
                                                                   ? server::ParentOf(flags.to_file)
@@ -136,6 +143,7 @@ absl::StatusOr<replay::Rebuilt> MakeBackupFile(const Order& order, const replay:
     if (!flags.target_version.empty()) {
       ETCDD_ASSIGN_OR_RETURN(view, LowerVersion(std::move(view), flags.target_version));
     }
+    ETCDD_RETURN_IF_ERROR(CheckFileIsNew(*place.fs, flags.to_file));  // the replay took time
     backup::BackupStream stream(backend, std::move(view));
     return backup::SaveBackup(*place.fs, stream, flags.to_file, place.progress);
   };

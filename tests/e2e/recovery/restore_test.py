@@ -4,6 +4,7 @@
 import datetime
 import glob
 import os
+import pathlib
 import shutil
 import unittest
 
@@ -66,6 +67,13 @@ class MomentsTest(RestoreCase):
         self.assertIn(nearest, self.refused("--time", "2999-01-01T00:00:00Z"))
         self.assertIn("restored is revision 1 ", self.refused("--time", "-24h"))
         self.assertIn("such as", self.refused("--time", "10:15", code=128))
+
+    def test_a_file_is_not_overwritten(self):
+        self.archiving()
+        (notes := pathlib.Path(self.path("notes.txt"))).write_bytes(b"mine")
+        said = self.tool("backup", "restore", self.url, "--to-file", notes, code=1)
+        self.assertIn("notes.txt exists", said)
+        self.assertEqual(notes.read_bytes(), b"mine")
 
     def test_flags_as_people_type_them(self):
         client = self.client(self.archiving())

@@ -190,6 +190,7 @@ absl::StatusOr<client::ClientOptions> Connection::Options() const {
     ETCDD_ASSIGN_OR_RETURN(texts[flag.name], TextOf(*command_, flag));
   }
   client::ClientOptions options;
+  options.prefer_nearest_error = true;
   for (const auto& endpoint : absl::StrSplit(texts["endpoints"], ',', absl::SkipWhitespace())) {
     options.endpoints.emplace_back(absl::StripAsciiWhitespace(endpoint));
   }

@@ -34,6 +34,14 @@ bool IsPrintable(const std::string& token) {
   return std::all_of(token.begin(), token.end(), absl::ascii_isprint);
 }
 
+// How near an endpoint came to an answer.
+enum class Reach { kNone, kConnected, kMember };
+
+Reach ReachOf(bool is_connected, const absl::Status& status) {
+  if (!is_connected) return Reach::kNone;
+  return absl::StartsWith(status.message(), "etcdserver: ") ? Reach::kMember : Reach::kConnected;
+}
+
 }  // namespace
 
 Client::Client(const ClientOptions& options, const base::Clock& clock)
@@ -124,19 +132,24 @@ absl::Status Client::CallAnyEndpoint(const Attempt& attempt) {
     status = CallOnChannel(attempt);
     if (channel_ != nullptr) return status;
   }
+  Reach nearest = Reach::kNone;
   for (size_t i = 0; i < endpoints_.size() && attempt.MayRepeat(); ++i) {
     const size_t index = (current_ + i) % endpoints_.size();
     auto channel = Dial(endpoints_[index]);
-    status = channel.status();
-    if (channel.ok()) {
+    absl::Status result = channel.status();
+    const bool is_connected = result.ok();
+    if (is_connected) {
       channel_ = *std::move(channel);
-      status = CallOnChannel(attempt);
+      result = CallOnChannel(attempt);
     }
     if (channel_ != nullptr) {
       current_ = index;
-      break;
+      return result;
     }
-    status = AtEndpoint(endpoints_[index].text, status);
+    const Reach reach = ReachOf(is_connected, result);
+    if (options_.prefer_nearest_error && reach < nearest) continue;
+    nearest = reach;
+    status = AtEndpoint(endpoints_[index].text, result);
   }
   return status;
 }

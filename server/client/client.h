@@ -37,6 +37,9 @@ struct ClientOptions {
   std::string token;        // sent as it is, in place of a login
   std::string server_name;  // what certificates must name; empty: the endpoint's host
   ChannelOptions channel;
+  // If nobody answers, the error is that of the endpoint that came nearest to it: a member's own,
+  // such as "no leader", before a timeout, and that before a failure to connect.
+  bool prefer_nearest_error = false;
 };
 
 class Client {
@@ -48,7 +51,8 @@ class Client {
 
   // Asks the endpoint that answered last, then each other one in the given order. If the old
   // connection is broken, the first one is asked again over a new one. Unavailable and
-  // DeadlineExceeded are no answers; if nobody answers, the error is that of the last endpoint.
+  // DeadlineExceeded are no answers; if nobody answers, the error is that of the last endpoint,
+  // unless the options say otherwise.
   //
   // With a user the client logs in first, unless the cluster has no authentication. It replaces a
   // token that the cluster refuses, once for each call.

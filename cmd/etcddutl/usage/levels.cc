@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "cmd/etcddutl/source.h"
@@ -65,12 +66,24 @@ class MemberLevels final : public Levels {
   }
 
  private:
+  absl::Status Ask(const v1::UsageListRequest& request, v1::UsageListResponse* page) {
+    absl::Status status = client_->Call(&v1::Usage::Stub::List, request, page, timeout_);
+    const bool lacks_majority =
+        absl::StrContains(status.message(), "etcdserver: no leader") ||
+        absl::StrContains(status.message(), "etcdserver: request timed out");
+    if (serializable_ || !lacks_majority) return status;
+    return {
+        status.code(),
+        absl::StrCat(
+            status.message(),
+            ". With --consistency s a member answers from its own state, also without a majority")};
+  }
+
   absl::StatusOr<v1::UsageListResponse> AskUntilExact(const v1::UsageListRequest& request) {
     while (true) {
       v1::UsageListResponse page;
       ETCDD_RETURN_IF_ERROR(
-          ExplainMissingService(client_->Call(&v1::Usage::Stub::List, request, &page, timeout_),
-                                "save a backup, and use `du --backup FILE`"));
+          ExplainMissingService(Ask(request, &page), "save a backup, and use `du --backup FILE`"));
       const absl::Duration waited = clock_->Monotonic() - began_;
       if (page.measuring()) {
         NoteOnce(&told_of_measuring_, "the member measures its values after an upgrade; waiting");

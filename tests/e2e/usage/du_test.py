@@ -107,6 +107,16 @@ class DuTest(UsageCase, ProxyTest):
         self.assertEqual(base64.b64decode(invalid["prefix_base64"]), b"/\xff\xff/")
         self.assertTrue(key["is_key"])
 
+    def test_without_a_majority_the_survivor_is_heard(self):
+        members = self.started(3).members
+        at = ["--endpoints", ",".join(m.endpoint for m in members)]
+        for m in members[1:]:
+            m.kill()
+        self.until("no leader", lambda: self.clients[members[0]].status().leader == 0)
+        self.assertRegex(self.utl("du", *at, code=1), "no leader.*--consistency s")
+        self.assertIn("no leader", self.utl("quota", "list", *at, code=1))
+        self.utl("du", *at, "--consistency", "s")
+
     def test_mistakes(self):
         self.assertIn("--depth", self.utl("du", "--depth", "-1", code=1))
         self.assertIn("excludes", self.utl("du", "--backup", "a", "--data-dir", "b", code=1))

@@ -1,5 +1,6 @@
 #include "cmd/etcddutl/audit_command.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <vector>
@@ -42,6 +43,11 @@ std::string ChainAsJson(const audit::Verdict& verdict, size_t files) {
                          verdict.has_torn_end ? "true" : "false", "\n");
 }
 
+bool IsEachWhole(base::FileSystem& fs, const std::vector<std::string>& paths) {
+  return std::all_of(paths.begin(), paths.end(),
+                     [&fs](const std::string& path) { return audit::Verify(fs, {path}).ok(); });
+}
+
 absl::Status VerifyAuditLog(const AuditFlags& flags, const std::string& form) {
   if (form != "simple" && form != "json") {
     return absl::InvalidArgumentError("audit verify prints simple or json");
@@ -52,7 +58,15 @@ absl::Status VerifyAuditLog(const AuditFlags& flags, const std::string& form) {
     ETCDD_ASSIGN_OR_RETURN(paths, base::OldLogPaths(*fs, flags.paths.front()));
   }
   paths.insert(paths.end(), flags.paths.begin(), flags.paths.end());
-  ETCDD_ASSIGN_OR_RETURN(const audit::Verdict verdict, audit::Verify(*fs, paths, flags.hash));
+  const absl::StatusOr<audit::Verdict> checked = audit::Verify(*fs, paths, flags.hash);
+  if (absl::IsDataLoss(checked.status()) && flags.paths.size() > 1 && IsEachWhole(*fs, paths)) {
+    return absl::DataLossError(absl::StrCat(
+        "each file is whole, but they are not one chain. Each member has a chain of its own: check "
+        "each member's log alone.\nIf these are one member's files, oldest first: ",
+        checked.status().message()));
+  }
+  ETCDD_RETURN_IF_ERROR(checked.status());
+  const audit::Verdict& verdict = *checked;
   if (verdict.lines == 0) {
     return absl::DataLossError(absl::StrCat(paths.back(), " holds no line of an audit log"));
   }
@@ -73,8 +87,9 @@ void AddAuditCommand(CLI::App& app, const std::string& form, std::function<absl:
                           ->add_subcommand("verify", "Check the hash chain of an audit log");
   const auto flags = std::make_shared<AuditFlags>();
   verify
-      .add_option("FILE", flags->paths,
-                  "The log, with the old files beside it; or several files, oldest first")
+      .add_option(
+          "FILE", flags->paths,
+          "The log, with the old files beside it; or several files of one member, oldest first")
       ->required()
       ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
   verify.add_option("--hash", flags->hash, "A last hash of an earlier check, which must be there");

@@ -296,6 +296,16 @@ class AuditLogTest(ProcessesTest):
         self.assertNotEqual(m.run_to_end(), 0)
         self.assertIn("name an ordinary file", m.log_text())
 
+    def test_the_logs_of_two_members_are_not_one_chain(self):
+        one, other = (with_log(self.member()).start() for _ in range(2))
+        for m in one, other:
+            m.terminate()
+        said = verify(one, other.audit)
+        self.assertEqual(said.returncode, 1)
+        self.assertIn("check each member's log alone", said.stderr)
+        pathlib.Path(one.audit).write_text(text_of(one).replace("stop", "stoq"), "utf-8")
+        self.assertNotIn("alone", verify(one, other.audit).stderr)
+
     def test_a_crash_and_tampering(self):
         m = with_log(self.member()).start()
         client = self.client(m)

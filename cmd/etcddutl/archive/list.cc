@@ -102,6 +102,8 @@ absl::Status BackupList(const BackupFlags& flags, const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
   ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
   const std::string url = opened.store->Description();
+  // An empty place may await its first base. One with other files alone is the wrong place.
+  absl::Status status = opened.catalog.foreign.empty() ? absl::OkStatus() : CheckNotEmpty(opened);
   std::string text;
   if (is_json) {
     const auto name_json = [](const objects::ObjectInfo& file) { return JsonText(file.name); };
@@ -109,14 +111,15 @@ absl::Status BackupList(const BackupFlags& flags, const std::string& form) {
                         JsonOfEach(opened.timelines, TimelineJson), R"(,"foreignFiles":)",
                         JsonOfEach(opened.catalog.foreign, name_json), "}\n");
   } else {
-    if (opened.timelines.empty()) text = absl::StrCat(ForTerminal(url), " holds no archive\n");
-    for (const archive::Timeline* timeline : opened.timelines) text += TimelineText(*timeline);
-    for (const objects::ObjectInfo& file : opened.catalog.foreign) {
-      absl::StrAppend(&text, "foreign file, which is not used: ", ForTerminal(file.name), "\n");
+    if (opened.timelines.empty() && status.ok()) {
+      text = absl::StrCat(ForTerminal(url), " holds no archive\n");
     }
+    for (const archive::Timeline* timeline : opened.timelines) text += TimelineText(*timeline);
+    text += ForeignFilesText(opened);
   }
   std::fputs(text.c_str(), stdout);
-  return absl::OkStatus();
+  std::fflush(stdout);
+  return status;
 }
 
 }  // namespace etcdd::utl

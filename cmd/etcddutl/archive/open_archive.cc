@@ -115,6 +115,19 @@ absl::Status CheckNotEmpty(const OpenedArchive& archive) {
                    " holds no archive. Give the URL of the members' --backup-url"));
 }
 
+std::string ForeignFilesText(const OpenedArchive& archive) {
+  constexpr size_t kNamedMax = 5;
+  const std::vector<objects::ObjectInfo>& files = archive.catalog.foreign;
+  std::string text;
+  for (size_t i = 0; i < std::min(files.size(), kNamedMax); ++i) {
+    absl::StrAppend(&text, "foreign file, which is not used: ", ForTerminal(files[i].name), "\n");
+  }
+  if (files.size() > kNamedMax) {
+    absl::StrAppend(&text, "and ", files.size() - kNamedMax, " more; -w json names all\n");
+  }
+  return text;
+}
+
 absl::StatusOr<Moment> MomentOf(const MomentFlags& flags, absl::Time now) {
   if (flags.log_index.has_value()) return Moment::OfIndex(*flags.log_index);
   if (flags.revision.has_value()) {

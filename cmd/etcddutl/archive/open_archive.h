@@ -32,6 +32,8 @@ struct OpenedArchive {
 absl::StatusOr<OpenedArchive> OpenArchive(const ArchiveFlags& flags);
 // NotFound if it has none.
 absl::Status CheckNotEmpty(const OpenedArchive& archive);
+// Lines that name the first few foreign files, and count the others.
+std::string ForeignFilesText(const OpenedArchive& archive);
 
 // At most one is set.
 struct MomentFlags {

@@ -128,9 +128,8 @@ absl::Status BackupVerify(const BackupFlags& flags, const std::string& form) {
   std::vector<std::string> foreign;
   for (const objects::ObjectInfo& file : opened.catalog.foreign) {
     foreign.push_back(file.name);
-    if (is_json) continue;
-    std::printf("foreign file, which is not used: %s\n", ForTerminal(file.name).c_str());
   }
+  if (!is_json) std::fputs(ForeignFilesText(opened).c_str(), stdout);
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
   std::vector<std::string> as_json;
   size_t problems = 0;

@@ -277,10 +277,15 @@ class DamageTest(RestoreCase):
     def test_no_archive(self):
         self.assertIn(self.archive, self.refused())
         os.makedirs(self.archive)
-        shutil.copy(__file__, self.archive)
-        self.assertIn("holds no archive", self.refused())
-        self.assertIn("holds no archive", self.tool("backup", "verify", self.url, code=1))
         self.assertIn("holds no archive", self.tool("backup", "list", self.url))
+        for number in range(20):
+            shutil.copy(__file__, f"{self.archive}/{number}")
+        self.assertIn("holds no archive", self.refused())
+        for command in "verify", "list":
+            said = self.tool("backup", command, self.url, code=1)
+            self.assertRegex(said, r"^(foreign file.*\n){5}and 15 more.*\n.*holds no archive")
+        listed = self.tool("backup", "list", self.url, "-w", "json", code=1)
+        self.assertEqual(len(listed["foreignFiles"]), 20)
         self.tool("backup", "list", self.url, "-w", "fields", code=4)
         self.tool("backup", "list", self.archive, code=128)
 

@@ -19,10 +19,25 @@ using Timelines = std::vector<const Timeline*>;
 
 constexpr absl::Duration kClockSkewMax = absl::Minutes(1);
 
+// "-10m", "-1d", "-1d12h"
+bool ParseTimeAgo(const std::string& text, absl::Duration* offset) {
+  if (!text.starts_with("-")) return false;
+  const size_t unit = text.find_first_not_of("0123456789.", 1);
+  if (unit == std::string::npos || text[unit] != 'd') return absl::ParseDuration(text, offset);
+  const std::string rest = text.substr(unit + 1);
+  absl::Duration hours;
+  if (!absl::ParseDuration(text.substr(0, unit) + "h", &hours) ||
+      !absl::ParseDuration(rest.empty() ? "0" : "-" + rest, offset)) {
+    return false;
+  }
+  *offset += 24 * hours;
+  return true;
+}
+
 absl::StatusOr<absl::Time> ParseMomentTime(const std::string& text, absl::Time now) {
   absl::Duration offset;
   absl::Time time = absl::InfinitePast();
-  if (text.starts_with("-") && absl::ParseDuration(text, &offset)) {
+  if (ParseTimeAgo(text, &offset)) {
     time = now + offset;
   } else if (!absl::ParseTime(absl::RFC3339_full, text, &time, nullptr)) {
     time = absl::InfinitePast();
@@ -30,7 +45,7 @@ absl::StatusOr<absl::Time> ParseMomentTime(const std::string& text, absl::Time n
   if (time != absl::InfinitePast() && time != absl::InfiniteFuture()) return time;
   return absl::InvalidArgumentError(
       absl::StrCat("--time is \"", ForTerminal(text), "\", but must be a time with its zone, such ",
-                   "as 2026-12-26T10:15:00Z, or a time ago, such as -10m or -1h30m"));
+                   "as 2026-12-26T10:15:00Z, or a time ago, such as -10m, -1h30m or -2d"));
 }
 
 // Whether the moment is one of this timeline, be it in a gap.

@@ -5,6 +5,7 @@ import datetime
 import glob
 import os
 import pathlib
+import re
 import shutil
 import unittest
 
@@ -83,6 +84,12 @@ class MomentsTest(RestoreCase):
         result = self.restore("a", "--revision", "010", "--raise-to", "0100", "-w", "json")
         self.assertEqual((result["revision"], result["raisedTo"]), (10, 100))
         self.assertEqual(self.restore("b", "--log-index", "010", "-w", "json")["logIndex"], 10)
+        for ago, hours in ("-1d", 24), ("-1d12h", 36):
+            earliest = datetime.datetime.fromisoformat(now())
+            named = re.search(r"the state at (\S+)", self.refused("--time", ago))[1]
+            asked = datetime.datetime.fromisoformat(named) + datetime.timedelta(hours=hours)
+            self.assertTrue(earliest <= asked <= datetime.datetime.fromisoformat(now()), named)
+        self.assertIn("such as", self.refused("--time", "-1d-1h", code=128))
 
     def test_etcd_serves_a_restored_file(self):
         client = self.client(source := self.archiving())

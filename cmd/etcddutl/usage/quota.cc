@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "cmd/etcddutl/connection.h"
 #include "cmd/etcddutl/number_flags.h"
 #include "cmd/etcddutl/output.h"
@@ -29,16 +30,15 @@ struct QuotaFlags {
 };
 
 template <typename Request, typename Response>
-absl::StatusOr<Response> CallQuota(const Connection& connection,
+absl::StatusOr<Response> CallQuota(const Connection& connection, client::Client& client,
                                    grpc::Status (v1::Quota::Stub::*method)(grpc::ClientContext*,
                                                                            const Request&,
                                                                            Response*),
                                    const Request& request) {
-  ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
   const absl::Duration timeout =
-      connection.IsGiven("command-timeout") ? client->options().request_timeout : kQuotaTimeout;
+      connection.IsGiven("command-timeout") ? client.options().request_timeout : kQuotaTimeout;
   Response response;
-  ETCDD_RETURN_IF_ERROR(ExplainMissingService(client->Call(method, request, &response, timeout),
+  ETCDD_RETURN_IF_ERROR(ExplainMissingService(client.Call(method, request, &response, timeout),
                                               "for quotas all members must run this release"));
   return response;
 }
@@ -47,6 +47,45 @@ std::string LimitFields(const v1::QuotaLimits& limits) {
   return absl::StrCat("\"keys_limit\":", limits.keys(), ",\"bytes_limit\":", limits.bytes(),
                       ",\"history_bytes_limit\":", limits.history_bytes(),
                       ",\"warn_only\":", limits.warn_only() ? "true" : "false");
+}
+
+std::string KeysCell(uint64_t use, uint64_t limit) {
+  return GroupedNumber(use) + (limit == 0 ? "" : " of " + GroupedNumber(limit));
+}
+
+// `step` is 1000 or 1024.
+std::string SizeInSteps(uint64_t bytes, uint32_t step) {
+  auto size = static_cast<double>(bytes);
+  size_t power = 0;
+  for (; size >= step; ++power) size /= step;
+  if (power == 0) return absl::StrCat(bytes, " B");
+  if (step == 1000) return absl::StrFormat("%.4g %cB", size, "kMGTPE"[power - 1]);
+  return absl::StrFormat("%.4g %ciB", size, "KMGTPE"[power - 1]);
+}
+
+// In the units in which the limit is the rounder number, as it was probably typed.
+std::string BytesCell(uint64_t use, uint64_t limit) {
+  if (limit == 0) return ShortSize(use);
+  const auto in_largest_unit = [limit](uint32_t step) {
+    uint64_t number = limit;
+    while (number % step == 0) number /= step;
+    return number;
+  };
+  const uint32_t step = in_largest_unit(1024) < in_largest_unit(1000) ? 1024 : 1000;
+  return absl::StrCat(SizeInSteps(use, step), " of ", SizeInSteps(limit, step));
+}
+
+void WarnIfExceeded(const v1::QuotaStatus& quota) {
+  const v1::QuotaLimits& limits = quota.limits();
+  const auto warn = [&](const char* flag, uint64_t use, uint64_t limit, auto cell) {
+    if (limit == 0 || use <= limit) return;
+    std::fprintf(stderr, "Warning: %s is above %s already: %s%s\n",
+                 PrefixCell(quota.prefix()).c_str(), flag, cell(use, limit).c_str(),
+                 limits.warn_only() ? "" : ". Writes that add to it are refused");
+  };
+  warn("--keys", quota.keys(), limits.keys(), KeysCell);
+  warn("--bytes", quota.bytes(), limits.bytes(), BytesCell);
+  warn("--history-bytes", quota.history_bytes(), limits.history_bytes(), BytesCell);
 }
 
 absl::Status QuotaSet(const QuotaFlags& flags, const Connection& connection) {
@@ -61,11 +100,19 @@ absl::Status QuotaSet(const QuotaFlags& flags, const Connection& connection) {
   limits.set_keys(static_cast<uint64_t>(flags.keys));
   limits.set_history_bytes(static_cast<uint64_t>(flags.history_bytes));
   limits.set_warn_only(flags.warn_only);
-  ETCDD_RETURN_IF_ERROR(CallQuota(connection, &v1::Quota::Stub::Set, request).status());
+  ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
+  ETCDD_RETURN_IF_ERROR(CallQuota(connection, *client, &v1::Quota::Stub::Set, request).status());
   if (json) {
     std::printf("{%s,%s}\n", PrefixFields(flags.prefix).c_str(), LimitFields(limits).c_str());
   } else {
     std::printf("Quota of %s set\n", PrefixCell(flags.prefix).c_str());
+  }
+  std::fflush(stdout);
+  v1::QuotaListResponse list;
+  // The quota is set, whatever becomes of this.
+  client->Call(&v1::Quota::Stub::List, v1::QuotaListRequest(), &list).IgnoreError();
+  for (const v1::QuotaStatus& quota : list.quotas()) {
+    if (quota.prefix() == flags.prefix) WarnIfExceeded(quota);
   }
   return absl::OkStatus();
 }
@@ -74,7 +121,8 @@ absl::Status QuotaRemove(const QuotaFlags& flags, const Connection& connection) 
   ETCDD_ASSIGN_OR_RETURN(const bool json, WantsJson(connection.Form()));
   v1::QuotaRemoveRequest request;
   request.set_prefix(flags.prefix);
-  ETCDD_RETURN_IF_ERROR(CallQuota(connection, &v1::Quota::Stub::Remove, request).status());
+  ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
+  ETCDD_RETURN_IF_ERROR(CallQuota(connection, *client, &v1::Quota::Stub::Remove, request).status());
   if (json) {
     std::printf("{%s}\n", PrefixFields(flags.prefix).c_str());
   } else {
@@ -83,14 +131,12 @@ absl::Status QuotaRemove(const QuotaFlags& flags, const Connection& connection) 
   return absl::OkStatus();
 }
 
-std::string UseCell(uint64_t use, uint64_t limit, std::string (*text)(uint64_t)) {
-  return limit == 0 ? text(use) : absl::StrCat(text(use), " of ", text(limit));
-}
-
 absl::Status QuotaList(const Connection& connection) {
   ETCDD_ASSIGN_OR_RETURN(const bool json, WantsJson(connection.Form()));
-  ETCDD_ASSIGN_OR_RETURN(const v1::QuotaListResponse list,
-                         CallQuota(connection, &v1::Quota::Stub::List, v1::QuotaListRequest()));
+  ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
+  ETCDD_ASSIGN_OR_RETURN(
+      const v1::QuotaListResponse list,
+      CallQuota(connection, *client, &v1::Quota::Stub::List, v1::QuotaListRequest()));
   std::vector<std::string> objects;
   std::vector<std::vector<std::string>> cells = {{"KEYS", "BYTES", "HISTORY", "MODE", "PREFIX"}};
   for (const v1::QuotaStatus& quota : list.quotas()) {
@@ -98,12 +144,11 @@ absl::Status QuotaList(const Connection& connection) {
     objects.push_back(absl::StrCat(
         PrefixFields(quota.prefix()), ",\"keys\":", quota.keys(), ",\"bytes\":", quota.bytes(),
         ",\"history_bytes\":", quota.history_bytes(), ",", LimitFields(limits)));
-    cells.push_back({UseCell(quota.keys(), limits.keys(), GroupedNumber),
-                     UseCell(quota.bytes(), limits.bytes(), ShortSize),
-                     limits.history_bytes() == 0
-                         ? "-"
-                         : UseCell(quota.history_bytes(), limits.history_bytes(), ShortSize),
-                     limits.warn_only() ? "warn" : "refuse", PrefixCell(quota.prefix())});
+    cells.push_back(
+        {KeysCell(quota.keys(), limits.keys()), BytesCell(quota.bytes(), limits.bytes()),
+         limits.history_bytes() == 0 ? "-"
+                                     : BytesCell(quota.history_bytes(), limits.history_bytes()),
+         limits.warn_only() ? "warn" : "refuse", PrefixCell(quota.prefix())});
   }
   json ? PrintJsonList(objects) : PrintColumns(cells);
   return absl::OkStatus();

@@ -1,11 +1,13 @@
 """`etcddutl quota`, and what clients notice of it (docs/usage.md)."""
 
+import subprocess
 import unittest
 
 import grpc
 
 import api
 import logins
+from backup_case import utl_binary
 from http_pages import fetch
 from usage_case import UsageCase, call
 
@@ -56,6 +58,20 @@ class QuotaTest(UsageCase):
         for command in ("du --depth", "du --limit", "top --limit", "console --port",
                         "undo --prefix a --revision"):
             self.assertIn("decimal", self.ask(m, *command.split(), "0x10", code=1))
+
+    def test_limits_are_listed_as_typed_and_one_below_the_use_gets_a_warning(self):
+        m = self.member().start()
+        for size in "2 GiB", "1.5 GiB", "500 MiB", "2 GB", "12.5 MB", "10 B":
+            self.ask(m, "quota", "set", "/a/", "--bytes", size)
+            self.assertIn(f"0 B of {size} ", self.ask(m, "quota", "list"))
+        self.client(m).put(b"/a/1", b"123456")
+
+        def warnings(size):
+            return subprocess.run(
+                [utl_binary(), "quota", "set", "/a/", "--bytes", size, "--endpoints", m.endpoint],
+                capture_output=True, text=True, check=True).stderr
+        self.assertEqual(warnings("10"), "")
+        self.assertIn("/a/ is above --bytes already: 10 B of 9 B", warnings("9"))
 
     def test_mistakes(self):
         self.assertIn("needs --bytes", self.utl("quota", "set", "/a/", code=128))

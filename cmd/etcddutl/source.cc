@@ -41,11 +41,12 @@ absl::Status CheckComplete(base::FileSystem& fs, const server::DataDir& dir,
       ". Start it once, and stop it or take the backup from it"));
 }
 
-absl::StatusOr<Source> OpenMember(const backup::Offline& offline, const server::DataDir& dir) {
+absl::StatusOr<Source> OpenMember(const backup::Offline& offline, const server::DataDir& dir,
+                                  const char* if_running) {
   ETCDD_ASSIGN_OR_RETURN(std::shared_ptr<base::File> lock, TryLockDataDir(*offline.fs, dir));
   if (lock == nullptr) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "a member runs on ", dir.root(), "; to back it up use `etcdctl snapshot save`"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("a member runs on ", dir.root(), "; ", if_running));
   }
   ETCDD_ASSIGN_OR_RETURN(const server::BackendDir current,
                          server::CurrentBackendDir(*offline.fs, dir.SnapDir()));
@@ -73,9 +74,10 @@ backup::Offline ThisMachine(backup::Progress progress) {
   return offline;
 }
 
-absl::StatusOr<Source> OpenSource(const backup::Offline& offline, const std::string& path) {
+absl::StatusOr<Source> OpenSource(const backup::Offline& offline, const std::string& path,
+                                  const char* if_running) {
   const server::DataDir dir(path);
-  if (offline.fs->Exists(dir.VersionFile())) return OpenMember(offline, dir);
+  if (offline.fs->Exists(dir.VersionFile())) return OpenMember(offline, dir, if_running);
   const std::string file = offline.fs->Exists(dir.EtcdDbFile()) ? dir.EtcdDbFile() : path;
   ETCDD_ASSIGN_OR_RETURN(auto opened, backup::OpenDatabaseFile(*offline.fs, file));
   ETCDD_RETURN_IF_ERROR(opened.reader->Check());

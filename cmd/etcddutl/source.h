@@ -26,6 +26,9 @@ struct Source {
 
 // FailedPrecondition: a member runs on the directory, or its log holds entries that its database
 // does not contain yet. DataLoss: a file is damaged (backup::OpenDatabaseFile).
-absl::StatusOr<Source> OpenSource(const backup::Offline& offline, const std::string& path);
+// `if_running` is the remedy in the error for the directory of a running member.
+absl::StatusOr<Source> OpenSource(
+    const backup::Offline& offline, const std::string& path,
+    const char* if_running = "to back it up use `etcdctl snapshot save`");
 
 }  // namespace etcdd::utl

@@ -84,7 +84,18 @@ std::string PinningFlags(const Order& order, const archive::Position& end) {
       order.raise_to == 0 ? " --keep-revision" : absl::StrCat(" --raise-to ", order.raise_to));
 }
 
+absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
+  const RestoreFlags defaults;
+  if (member.name == defaults.name || member.initial_cluster != defaults.initial_cluster) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(absl::StrCat(
+      "--name needs --initial-cluster with all members; for this one alone: --initial-cluster ",
+      ForTerminal(member.name + "=" + member.peer_urls)));
+}
+
 absl::StatusOr<replay::Rebuilt> MakeDataDir(const Order& order, const replay::Workplace& place) {
+  ETCDD_RETURN_IF_ERROR(CheckClusterIsNamed(order.flags->member));
   ETCDD_ASSIGN_OR_RETURN(backup::RestoreOptions options, OptionsOf(order.flags->member));
   const server::DataDir target(order.flags->member.DataDirOrDefault(), order.flags->member.wal_dir);
   const bool existed = place.fs->Exists(target.root());

@@ -165,7 +165,10 @@ absl::StatusOr<Plan> MakePlan(const PlanOptions& options, const PageReader& then
   for (uint64_t keys = 1;; ++keys) {
     ETCDD_ASSIGN_OR_RETURN(const KeyValue* old_pair, old_pairs.Peek());
     ETCDD_ASSIGN_OR_RETURN(const KeyValue* new_pair, new_pairs.Peek());
-    if (old_pair == nullptr && new_pair == nullptr) return plan;
+    if (old_pair == nullptr && new_pair == nullptr) {
+      plan.set_range_empty(keys == 1);
+      return plan;
+    }
     if (old_pair != nullptr && new_pair != nullptr && old_pair->key() != new_pair->key()) {
       (old_pair->key() < new_pair->key() ? new_pair : old_pair) = nullptr;
     }

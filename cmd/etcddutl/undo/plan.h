@@ -53,6 +53,9 @@ class Plan {
   uint64_t writes() const {
     return count(Action::kRestore) + count(Action::kRevert) + count(Action::kDelete);
   }
+  // Whether the range has no key, neither then nor now.
+  bool is_range_empty() const { return is_range_empty_; }
+  void set_range_empty(bool is_empty) { is_range_empty_ = is_empty; }
 
  private:
   struct Close {
@@ -65,6 +68,7 @@ class Plan {
   std::unique_ptr<std::FILE, Close> file_;
   std::string directory_;
   std::array<uint64_t, kActionCount> counts_{};
+  bool is_range_empty_ = false;
 };
 
 struct PlanOptions {

@@ -69,6 +69,8 @@ std::string SummaryText(const Comparison& comparison) {
     absl::StrAppend(&text, KeyCount(plan.count(Action::kLeaseGone)), " skipped because the lease ",
                     "is gone; --without-lease puts such keys back, and they never expire\n");
   }
+  if (plan.is_range_empty())
+    text += "the prefix had no keys then, and has none now; check --prefix\n";
   if (plan.writes() == 0) text += "nothing to put back\n";
   return text;
 }

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/connection.h"
 #include "cmd/etcddutl/number_flags.h"
@@ -82,6 +83,11 @@ absl::Status Du(const DuFlags& flags, const Connection& connection, bool is_offl
   if (flags.level.separator.empty()) return absl::InvalidArgumentError("--separator is empty");
   const std::string path = flags.data_dir + flags.backup;  // they exclude each other
   if (is_offline && path.empty()) return absl::InvalidArgumentError("the path is empty");
+  if (absl::StrContains(flags.backup, "://")) {
+    return absl::InvalidArgumentError(
+        "--backup takes a file, not a URL. `etcddutl backup restore URL --to-file FILE "
+        "--keep-revision` makes one from an archive");
+  }
   ETCDD_ASSIGN_OR_RETURN(const auto levels, is_offline ? LevelsOfFile(path, flags.level)
                                                        : LevelsOfMember(connection, flags.level,
                                                                         flags.consistency == "s"));
@@ -112,7 +118,7 @@ void AddDuCommand(CLI::App& app, std::function<absl::Status()>& run) {
   CLI::Option* const data_dir = du.add_option(
       "--data-dir", flags->data_dir, "Read the data directory of a stopped etcdd or etcd instead");
   CLI::Option* const backup =
-      du.add_option("--backup", flags->backup, "Read a backup of etcdd or etcd instead")
+      du.add_option("--backup", flags->backup, "Read a backup file of etcdd or etcd instead")
           ->excludes(data_dir);
   const Connection connection(du);
   du.callback([=, &run] {

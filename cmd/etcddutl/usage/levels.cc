@@ -160,7 +160,9 @@ absl::StatusOr<std::unique_ptr<Levels>> LevelsOfMember(const Connection& connect
 
 absl::StatusOr<std::unique_ptr<Levels>> LevelsOfFile(const std::string& path,
                                                      const LevelOptions& options) {
-  ETCDD_ASSIGN_OR_RETURN(const Source source, OpenSource(ThisMachine({}), path));
+  ETCDD_ASSIGN_OR_RETURN(
+      const Source source,
+      OpenSource(ThisMachine({}), path, "ask it with --endpoints in place of --data-dir"));
   ETCDD_ASSIGN_OR_RETURN(auto index, mvcc::IndexOf(*source.view));
   return std::make_unique<FileLevels>(std::move(index), options);
 }

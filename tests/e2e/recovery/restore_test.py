@@ -90,6 +90,7 @@ class MomentsTest(RestoreCase):
             asked = datetime.datetime.fromisoformat(named) + datetime.timedelta(hours=hours)
             self.assertTrue(earliest <= asked <= datetime.datetime.fromisoformat(now()), named)
         self.assertIn("such as", self.refused("--time", "-1d-1h", code=128))
+        self.assertIn("--initial-cluster m1=http://", self.refused("--name", "m1", code=128))
 
     def test_etcd_serves_a_restored_file(self):
         client = self.client(source := self.archiving())

@@ -124,6 +124,11 @@ class HistoryTest(UndoCase):
         self.undo(server, "--revision", revision, "--yes", "--max-recv-bytes", 40000)
         self.assertEqual(pairs(client), then)
 
+    def test_a_prefix_without_keys(self):
+        client = self.client(server := self.server())
+        self.assertIn("had no keys then", self.undo(server, "--revision", 1))
+        self.assertNotIn("had no keys", self.undo(server, "--revision", fill(client, 1)))
+
     def test_moments_that_the_history_lacks(self):
         client = self.client(server := self.server())
         client.compact(fill(client, 8))

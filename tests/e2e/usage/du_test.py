@@ -56,7 +56,8 @@ class DuTest(UsageCase, ProxyTest):
         self.assertEqual(self.du(m, "/", "--depth", "0"), rows[:1])
         self.assertEqual(names(self.du(m))[:2], ["", "/"])
         self.assertEqual(self.du_offline("/", "--depth=2", "--backup", self.save(m, "b")), rows)
-        self.assertIn("a member runs", self.utl("du", "--data-dir", m.data_dir, code=1))
+        self.assertRegex(self.utl("du", "--data-dir", m.data_dir, code=1),
+                         "a member runs.*--endpoints")
         m.kill()
         self.assertEqual(self.du(m.start(), "/", "--depth", "2"), rows)
         self.assertEqual(m.terminate(), 0)
@@ -122,6 +123,7 @@ class DuTest(UsageCase, ProxyTest):
         self.assertIn("excludes", self.utl("du", "--backup", "a", "--data-dir", "b", code=1))
         self.assertIn("empty", self.utl("du", "--backup", "", code=128))
         self.assertIn("absent", self.utl("du", "--backup", self.path("absent"), code=1))
+        self.assertIn("takes a file", self.utl("du", "--backup", "file:///absent", code=128))
         self.assertIn("format", self.utl("du", "-w", "fields", code=4))
 
     def test_a_user_sees_nothing_of_other_keys(self):

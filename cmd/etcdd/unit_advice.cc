@@ -76,6 +76,10 @@ std::string UnitAdvice(std::string_view separator, std::string_view flag, bool i
 
 std::string UnitAdvice(std::string_view separator, const FlagRow* row, const std::string& text) {
   if (row == nullptr) return "";
+  if (row->group == FlagGroup::kOwn && row->type == FlagType::kDuration) {
+    return std::string(separator) +
+           "Write a number and one of the units s, m, h and d, such as 7d or 36h";
+  }
   const std::string advice =
       UnitAdvice(separator, row->name, row->type == FlagType::kDuration, text);
   const bool is_number =

@@ -54,6 +54,15 @@ class ShippingTest(ArchiveTest):
                 self.assertEqual(new, [cause])
                 self.assertLessEqual(before.items(), self.files().items())
 
+    def test_a_wrong_unit_gets_the_valid_form(self):
+        for flag, form in (("--backup-retention=7", "such as 7d"),
+                           ("--backup-retention=1w", "such as 7d"),
+                           ("--backup-backlog-bytes=1GiB", "without a unit: 1073741824"),
+                           ("--audit-log-max-bytes=100MiB", "without a unit: 104857600")):
+            one = self.member(flag)
+            self.assertEqual(one.run_to_end(), 2)
+            self.assertIn(form, one.log_text())
+
     def test_a_bad_url_is_refused_without_its_secret(self):
         one = self.member("--backup-url", "s3://key:hush@bucket/etcd")
         self.assertEqual(one.run_to_end(), 1)

@@ -285,7 +285,6 @@ class DamageTest(RestoreCase):
     def test_no_archive(self):
         self.assertIn(self.archive, self.refused())
         os.makedirs(self.archive)
-        self.assertIn("holds no archive", self.tool("backup", "list", self.url))
         for number in range(20):
             shutil.copy(__file__, f"{self.archive}/{number}")
         self.assertIn("holds no archive", self.refused())

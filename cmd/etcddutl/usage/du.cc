@@ -4,8 +4,10 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/connection.h"
+#include "cmd/etcddutl/number_flags.h"
 #include "cmd/etcddutl/output.h"
 #include "cmd/etcddutl/terminal.h"
 #include "cmd/etcddutl/usage/commands.h"
@@ -81,6 +83,11 @@ absl::Status Du(const DuFlags& flags, const Connection& connection, bool is_offl
   if (flags.level.separator.empty()) return absl::InvalidArgumentError("--separator is empty");
   const std::string path = flags.data_dir + flags.backup;  // they exclude each other
   if (is_offline && path.empty()) return absl::InvalidArgumentError("the path is empty");
+  if (absl::StrContains(flags.backup, "://")) {
+    return absl::InvalidArgumentError(
+        "--backup takes a file, not a URL. `etcddutl backup restore URL --to-file FILE "
+        "--keep-revision` makes one from an archive");
+  }
   ETCDD_ASSIGN_OR_RETURN(const auto levels, is_offline ? LevelsOfFile(path, flags.level)
                                                        : LevelsOfMember(connection, flags.level,
                                                                         flags.consistency == "s"));
@@ -98,8 +105,10 @@ void AddDuCommand(CLI::App& app, std::function<absl::Status()>& run) {
   const CLI::Range not_negative(0, INT32_MAX);
   du.add_option("PREFIX", flags->prefix, "All keys when not given");
   du.add_option("--depth", flags->depth, "Levels below the prefix; 1 when not given")
+      ->transform(Decimal())
       ->check(not_negative);
   du.add_option("--limit", flags->level.limit, "Only so many of the largest in each level; 0: all")
+      ->transform(Decimal())
       ->check(not_negative);
   du.add_flag("-a,--all", flags->level.with_keys, "List single keys too");
   du.add_option("--separator", flags->level.separator, "What ends a level")->capture_default_str();
@@ -109,7 +118,7 @@ void AddDuCommand(CLI::App& app, std::function<absl::Status()>& run) {
   CLI::Option* const data_dir = du.add_option(
       "--data-dir", flags->data_dir, "Read the data directory of a stopped etcdd or etcd instead");
   CLI::Option* const backup =
-      du.add_option("--backup", flags->backup, "Read a backup of etcdd or etcd instead")
+      du.add_option("--backup", flags->backup, "Read a backup file of etcdd or etcd instead")
           ->excludes(data_dir);
   const Connection connection(du);
   du.callback([=, &run] {

@@ -4,6 +4,8 @@
 import datetime
 import glob
 import os
+import pathlib
+import re
 import shutil
 import unittest
 
@@ -66,6 +68,29 @@ class MomentsTest(RestoreCase):
         self.assertIn(nearest, self.refused("--time", "2999-01-01T00:00:00Z"))
         self.assertIn("restored is revision 1 ", self.refused("--time", "-24h"))
         self.assertIn("such as", self.refused("--time", "10:15", code=128))
+
+    def test_a_file_is_not_overwritten(self):
+        self.archiving()
+        (notes := pathlib.Path(self.path("notes.txt"))).write_bytes(b"mine")
+        said = self.tool("backup", "restore", self.url, "--to-file", notes, code=1)
+        self.assertIn("notes.txt exists", said)
+        self.assertEqual(notes.read_bytes(), b"mine")
+
+    def test_flags_as_people_type_them(self):
+        client = self.client(self.archiving())
+        for _ in range(10):
+            client.put(b"k", b"v")
+        self.shipped(client)
+        result = self.restore("a", "--revision", "010", "--raise-to", "0100", "-w", "json")
+        self.assertEqual((result["revision"], result["raisedTo"]), (10, 100))
+        self.assertEqual(self.restore("b", "--log-index", "010", "-w", "json")["logIndex"], 10)
+        for ago, hours in ("-1d", 24), ("-1d12h", 36):
+            earliest = datetime.datetime.fromisoformat(now())
+            named = re.search(r"the state at (\S+)", self.refused("--time", ago))[1]
+            asked = datetime.datetime.fromisoformat(named) + datetime.timedelta(hours=hours)
+            self.assertTrue(earliest <= asked <= datetime.datetime.fromisoformat(now()), named)
+        self.assertIn("such as", self.refused("--time", "-1d-1h", code=128))
+        self.assertIn("--initial-cluster m1=http://", self.refused("--name", "m1", code=128))
 
     def test_etcd_serves_a_restored_file(self):
         client = self.client(source := self.archiving())
@@ -278,10 +303,14 @@ class DamageTest(RestoreCase):
     def test_no_archive(self):
         self.assertIn(self.archive, self.refused())
         os.makedirs(self.archive)
-        shutil.copy(__file__, self.archive)
+        for number in range(20):
+            shutil.copy(__file__, f"{self.archive}/{number}")
         self.assertIn("holds no archive", self.refused())
-        self.assertIn("holds no archive", self.tool("backup", "verify", self.url, code=1))
-        self.assertIn("holds no archive", self.tool("backup", "list", self.url))
+        for command in "verify", "list":
+            said = self.tool("backup", command, self.url, code=1)
+            self.assertRegex(said, r"^(foreign file.*\n){5}and 15 more.*\n.*holds no archive")
+        listed = self.tool("backup", "list", self.url, "-w", "json", code=1)
+        self.assertEqual(len(listed["foreignFiles"]), 20)
         self.tool("backup", "list", self.url, "-w", "fields", code=4)
         self.tool("backup", "list", self.archive, code=128)
 

@@ -56,7 +56,8 @@ class DuTest(UsageCase, ProxyTest):
         self.assertEqual(self.du(m, "/", "--depth", "0"), rows[:1])
         self.assertEqual(names(self.du(m))[:2], ["", "/"])
         self.assertEqual(self.du_offline("/", "--depth=2", "--backup", self.save(m, "b")), rows)
-        self.assertIn("a member runs", self.utl("du", "--data-dir", m.data_dir, code=1))
+        self.assertRegex(self.utl("du", "--data-dir", m.data_dir, code=1),
+                         "a member runs.*--endpoints")
         m.kill()
         self.assertEqual(self.du(m.start(), "/", "--depth", "2"), rows)
         self.assertEqual(m.terminate(), 0)
@@ -107,11 +108,22 @@ class DuTest(UsageCase, ProxyTest):
         self.assertEqual(base64.b64decode(invalid["prefix_base64"]), b"/\xff\xff/")
         self.assertTrue(key["is_key"])
 
+    def test_without_a_majority_the_survivor_is_heard(self):
+        members = self.started(3).members
+        at = ["--endpoints", ",".join(m.endpoint for m in members)]
+        for m in members[1:]:
+            m.kill()
+        self.until("no leader", lambda: self.clients[members[0]].status().leader == 0)
+        self.assertRegex(self.utl("du", *at, code=1), "no leader.*--consistency s")
+        self.assertIn("no leader", self.utl("quota", "list", *at, code=1))
+        self.utl("du", *at, "--consistency", "s")
+
     def test_mistakes(self):
         self.assertIn("--depth", self.utl("du", "--depth", "-1", code=1))
         self.assertIn("excludes", self.utl("du", "--backup", "a", "--data-dir", "b", code=1))
         self.assertIn("empty", self.utl("du", "--backup", "", code=128))
         self.assertIn("absent", self.utl("du", "--backup", self.path("absent"), code=1))
+        self.assertIn("takes a file", self.utl("du", "--backup", "file:///absent", code=128))
         self.assertIn("format", self.utl("du", "-w", "fields", code=4))
 
     def test_a_user_sees_nothing_of_other_keys(self):

@@ -58,8 +58,7 @@ absl::Status RangeReader::Pin() {
   if (read_at_ == kReadLatest) return absl::OkStatus();
   // Inside a transaction the revisions of the open batch may be asked for by number.
   if (read_at_.main > state_->index_revision_) return base::ApiError(base::ErrorId::kFutureRev);
-  const bool there =
-      hold_ != nullptr ? hold_->holds() : read_at_.main >= state_->visible_compact_;
+  const bool there = hold_ != nullptr ? hold_->holds() : read_at_.main >= state_->visible_compact_;
   return there ? absl::OkStatus() : base::ApiError(base::ErrorId::kCompacted);
 }
 

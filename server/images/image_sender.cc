@@ -35,15 +35,15 @@ void ImageSender::Send(raft::Message message) {
   if (peers_ == nullptr) return send(ImageForm::kRecords);
   const membership::Member* member = parts_.cluster->member(to);
   if (member == nullptr) return Refuse(to);
-  peers_->Ask(member->peer_urls, membership::VersionQuestion(), timeouts_.Question(),
-              lifetime_.Guard([this, to, send = std::move(send)](
-                                  const absl::StatusOr<PeerReply>& reply) mutable {
-                if (stopped_) return;
-                const auto version =
-                    reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
-                if (!version.has_value()) return Refuse(to);
-                send(version->is_etcdd ? ImageForm::kRecords : ImageForm::kEtcdDatabase);
-              }));
+  peers_->Ask(
+      member->peer_urls, membership::VersionQuestion(), timeouts_.Question(),
+      lifetime_.Guard(
+          [this, to, send = std::move(send)](const absl::StatusOr<PeerReply>& reply) mutable {
+            if (stopped_) return;
+            const auto version = reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
+            if (!version.has_value()) return Refuse(to);
+            send(version->is_etcdd ? ImageForm::kRecords : ImageForm::kEtcdDatabase);
+          }));
 }
 
 absl::Status ImageSender::SendTo(uint64_t id, uint64_t index_min, bool as_leader) {

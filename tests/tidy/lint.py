@@ -154,7 +154,7 @@ def checks(files, build):
     if any(f.endswith(".js") for f in files):
         yield lambda: run(["tsc", "--project", PAGE])
         # Only Debian's own node looks there by itself.
-        yield lambda: run(["env", "NODE_PATH=/usr/share/nodejs", "eslint", PAGE])
+        yield lambda: run(["env", "NODE_PATH=/usr/share/nodejs", "eslint", "-f", "unix", PAGE])
     if shell:
         yield lambda: run(["shellcheck", "-x", "--severity=warning", *shell])
 

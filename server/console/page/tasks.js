@@ -66,7 +66,7 @@ export function loaded(signal, draw, everyMs) {
  * @param {Message} range key and range_end
  * @param {bigint} from the first revision; 0: what happens next
  * @param {AbortSignal} signal
- * @param {(events: Message[]) => void} take
+ * @param {(events: Message[]) => void} take it gets none when a watch has begun
  * @param {(revision: bigint) => void} onCompacted events before this revision are lost
  */
 export async function follow(range, from, signal, take, onCompacted) {
@@ -80,6 +80,7 @@ export async function follow(range, from, signal, take, onCompacted) {
     }
     if (response.canceled) throw new ApiError(0, response.cancel_reason || 'The watch has ended.');
     if (next === 0n) next = big(response.header.revision) + 1n;
+    if (response.created) take([]);
     if (response.events) {
       next = big(response.events[response.events.length - 1].kv.mod_revision) + 1n;
       take(response.events);

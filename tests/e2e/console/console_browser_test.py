@@ -28,11 +28,11 @@ class BrowserTest(ConsoleCase):
         self.served_by = next((m for m in self.members.members if m is not self.leader),
                               self.leader)
         self.browser.errors()
-        self.addCleanup(self.leave)
-        self.browser.open(console_url(self.served_by))
+        if "--enable-console" in flags:
+            self.browser.open(console_url(self.served_by))
         return self.clients[self.served_by]
 
-    def leave(self):
+    def tearDown(self):
         errors = self.browser.errors()
         self.browser.driver.get("about:blank")
         self.assertEqual(errors, [])
@@ -246,7 +246,6 @@ class BrowserTest(ConsoleCase):
     def test_the_tool_goes_on_with_another_member(self):
         client = self.open(flags=[])
         page = self.browser
-        page.errors()  # the members have no console
         others = [m for m in self.members.members if m is not self.leader]
         url, code = self.start_tool(
             "--endpoints", ",".join(m.endpoint for m in [self.leader, *others]))

@@ -33,6 +33,7 @@ function changes(prefix, signal) {
   let [seen, drawn] = [0, -1];
   let second = {begin: 0, events: 0, bytes: 0};
   let watch = new AbortController();
+  const sign = h('span');
   /** @param {string} why */
   const stop = (why) => {
     watch.abort();
@@ -40,6 +41,7 @@ function changes(prefix, signal) {
   };
   /** @param {Message[]} events */
   const take = (events) => {
+    fill(sign, badge('watching', 'good'));
     seen += events.length;
     rows = events.slice(-ROWS_MAX).map(rowOf).reverse().concat(rows).slice(0, ROWS_MAX);
     const now = performance.now();
@@ -52,8 +54,8 @@ function changes(prefix, signal) {
   };
   const start = () => {
     watch = new AbortController();
-    fill(state, button('Pause', () => stop('Paused. Changes meanwhile are not shown.')),
-      badge('watching', 'good'));
+    fill(sign, badge('connecting'));
+    fill(state, button('Pause', () => stop('Paused. Changes meanwhile are not shown.')), sign);
     follow(prefixRange(prefix), 0n, watch.signal, take,
       (revision) => fill(gap, note(`Changes before revision ${revision} may be missing.`)))
       .catch((error) => fill(state, failure(error)));

@@ -110,7 +110,7 @@ absl::Status RunTop(const TopFlags& flags, const Connection& connection) {
   for (bool is_first = true;; is_first = false) {
     request.set_limit(flags.limit == 0 && draws ? RowsThatFit() : flags.limit);
     v1::TopResponse top;
-    const absl::Status status = AskForTop(*client, request, &top);
+    absl::Status status = AskForTop(*client, request, &top);
     if (!status.ok() && (is_first || !draws)) return status;
     std::string text = form == "json" ? TopAsJson(top) : TopAsText(top, request.order());
     if (!status.ok()) {

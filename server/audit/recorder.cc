@@ -420,10 +420,9 @@ void Recorder::RecordOwnEntry(const Applied& applied) {
     }
     method = "member/";
   } else if (kind == RequestKind::kLeaseCheckpoint || kind == RequestKind::kClusterVersionSet ||
-             kind == RequestKind::kClusterMemberAttrSet || kind == RequestKind::kV2) {
-    return;  // no client asks for these
-  } else if (applied.awaited && !applied.changed) {
-    return;  // the answer tells of it
+             kind == RequestKind::kClusterMemberAttrSet || kind == RequestKind::kV2 ||
+             (applied.awaited && !applied.changed)) {
+    return;  // no client asks for it, or the answer tells of it
   }
   const bool is_expiry = applied.awaited && kind == RequestKind::kLeaseRevoke;
   method += is_expiry ? "lease_expiry" : NameOf(kind);

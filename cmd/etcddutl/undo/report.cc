@@ -30,7 +30,7 @@ std::string KeyJson(const std::string& key) {
 
 std::string Reason(const Difference& one) {
   const std::string then = utl::ShortSize(one.value.size());
-  const std::string gone = absl::StrCat("its lease ", LeaseText(one.gone_lease), " is gone");
+  std::string gone = absl::StrCat("its lease ", LeaseText(one.gone_lease), " is gone");
   const std::string without = one.gone_lease == 0 ? "" : "; " + gone + ", so it gets none";
   switch (one.action) {
     case Action::kRestore:

@@ -91,7 +91,7 @@ absl::StatusOr<const archive::Timeline*> TimelineOfCluster(
 
 absl::Status CheckHasMoment(const ChosenArchive& chosen, const replay::Moment& moment,
                             absl::Time now) {
-  const absl::Status status = utl::ChooseTimeline({chosen.timeline}, moment, now).status();
+  absl::Status status = utl::ChooseTimeline({chosen.timeline}, moment, now).status();
   if (status.ok() || chosen.opened.timelines.size() == 1) return status;
   return absl::OutOfRangeError(absl::StrCat(status.message(), ". --timeline chooses among ",
                                             utl::TimelineNames(chosen.opened.timelines)));

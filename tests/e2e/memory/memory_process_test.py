@@ -25,6 +25,13 @@ def peak_bytes(running):
     return status_bytes(pid, "VmHWM") - status_bytes(pid, "RssFile")
 
 
+def looks_at_memory(pid):
+    """How often the member's thread for that has waited."""
+    statuses = (each.read_text() for each in pathlib.Path(f"/proc/{pid}/task").glob("*/status"))
+    status = next(text for text in statuses if text.startswith("Name:\tetcdd-memory"))
+    return int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", status, re.MULTILINE)[1])
+
+
 class LockedMemoryTest(ProcessesTest):
     @unittest.skipUnless(may_lock(), "needs CAP_IPC_LOCK or an unlimited RLIMIT_MEMLOCK")
     def test_freed_memory_goes_back_and_the_rest_stays_locked(self):
@@ -35,6 +42,9 @@ class LockedMemoryTest(ProcessesTest):
         for number in range(500):
             stream.send(api.WatchRequest(create_request={"key": key(number, 100_000)}))
             self.assertFalse(next(stream).canceled)
+        # The member looks once a second, and gives memory back when it has seen the use fall.
+        looks = looks_at_memory(pid)
+        self.until("the watches are seen", lambda: looks_at_memory(pid) >= looks + 3)
         full = anonymous_bytes(pid)
         stream.cancel()
         self.until("the memory is back", lambda: anonymous_bytes(pid) < full - 70 * MIB)

@@ -57,7 +57,7 @@ class CatchUp {
     int64_t next;  // next_revision as this piece moves it
     std::vector<EventRun> pending;
     EventsSize pending_size;
-    bool stopped = false;  // its stream takes no more, or there is no memory
+    bool stopped = false;       // its stream takes no more, or there is no memory
     size_t too_long_bytes = 0;  // above 0: it is stopped before a revision with so many for it
     bool encodes = false;       // its responses are not those of the participant before it
     size_t group_index = 0;

@@ -180,7 +180,7 @@ absl::Status Writer::WritePart(Part& part, bool sync) {
 absl::Status Writer::PutFileAside() {
   ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> old,
                          base::OldLogPaths(*fs_, options_.path));
-  const absl::Status renamed =
+  absl::Status renamed =
       fs_->Rename(options_.path, base::NextOldLogPath(options_.path, old, clock_->Wall()));
   // Somebody else has taken the file away: the chain goes on in a new one.
   if (!renamed.ok() && fs_->Exists(options_.path)) return renamed;

@@ -90,7 +90,7 @@ struct EtcdServerParts {
   base::Executor* reader = nullptr;       // long ranges
   base::Executor* txn_reader = nullptr;   // long Txns, which may take a hundred times as long
   base::Executor* hasher = nullptr;       // hashes and backups of the whole store
-  base::Strand* passwords = nullptr;  // bcrypt; null: inline
+  base::Strand* passwords = nullptr;      // bcrypt; null: inline
   const base::Clock* clock = nullptr;
   base::Random* random = nullptr;
   std::shared_ptr<mvcc::Backend> backend;

@@ -39,7 +39,7 @@ class Writes {
     MemberCore* member = nullptr;
     std::function<uint64_t()> process_bytes;  // null: not known
     base::Strand* strand = nullptr;
-    base::Executor* reader = nullptr;  // for a look at many keys
+    base::Executor* reader = nullptr;             // for a look at many keys
     const apply::PrefixQuotas* quotas = nullptr;  // null: only apply asks them
   };
   struct Options {

@@ -104,7 +104,7 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
   const Method* const method_;
   const std::shared_ptr<Stream> inner_;
   base::ClientMemory* const memory_;
-  Stream::Events events_;             // the handler's
+  Stream::Events events_;  // the handler's
   std::optional<Parts> parts_;
   std::optional<std::string> last_message_;  // without parts_
   base::Reservation last_message_bytes_;

@@ -149,7 +149,7 @@ class Backups : public Scenario {
   archive::Catalog CheckArchive() {
     world_.bucket.SetFaults(nullptr);
     RunFor(absl::Seconds(40));
-    const archive::Catalog catalog = archive::ReadCatalog(*world_.bucket.Open()).value();
+    archive::Catalog catalog = archive::ReadCatalog(*world_.bucket.Open()).value();
     const server::EtcdServer& server = Leader()->server();
     bool reaches_the_end = false;
     for (const archive::Timeline& timeline : catalog.timelines) {

@@ -58,8 +58,10 @@ TEST_F(EncryptedStoreTest, FindsPiecesThatAreMissingMovedOrOfAnotherObject) {
   const std::string last = sealed.substr(kHeader + 2 * kPiece);
   const std::string foreign = Sealed(plain).substr(kHeader + kPiece, kPiece);
   EXPECT_TRUE(Opened(header + first + second + last).value() == plain);
-  for (const std::string& pieces : {first + second, first + last, second + first + last,
-                                    first + first + last, first + foreign + last, last}) {
+  const std::string damaged[] = {first + second,         first + last,
+                                 second + first + last,  first + first + last,
+                                 first + foreign + last, last};
+  for (const std::string& pieces : damaged) {
     EXPECT_THAT(Opened(header + pieces).status(), FailsWith(StatusCode::kDataLoss, "damaged"));
   }
 }

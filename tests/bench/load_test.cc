@@ -21,9 +21,19 @@ Options ShortRun(const CannedServer& server, const std::string& op) {
   return options;
 }
 
+// Longer and longer runs, until one counts more than `least` of `field`: machines differ in speed.
+auto RunUntil(Options options, const std::string& field, double least) {
+  auto report = RunOp(options);
+  while (report.ok() && report->Find(field).value_or(0) <= least && options.seconds < 20) {
+    options.seconds *= 2;
+    report = RunOp(options);
+  }
+  return report;
+}
+
 TEST(Load, RightAnswersCount) {
   const CannedServer server({.message = kHeader});
-  const auto report = RunOp(ShortRun(server, "put"));
+  const auto report = RunUntil(ShortRun(server, "put"), "ops", 10);
   ASSERT_TRUE(report.ok()) << report.status();
   EXPECT_EQ(report->Find("errors"), 0);
   EXPECT_GT(report->Find("ops").value_or(0), 10);
@@ -35,7 +45,7 @@ TEST(Load, MoreOutstandingThanTheConnectionWindowAdmits) {
   Options options = ShortRun(server, "put");
   options.connections = 1;
   options.outstanding = 1000;  // 290 kB of requests in a window of 64 KiB
-  const auto report = RunOp(options);
+  const auto report = RunUntil(options, "ops", 1000);
   ASSERT_TRUE(report.ok()) << report.status();
   EXPECT_EQ(report->Find("errors"), 0);
   EXPECT_GT(report->Find("ops").value_or(0), 1000);
@@ -46,7 +56,7 @@ TEST(Load, MoreOutstandingThanStreamsAdmitted) {
   Options options = ShortRun(server, "put");
   options.connections = 2;
   options.outstanding = 50;
-  const auto report = RunOp(options);
+  const auto report = RunUntil(options, "ops", 50);
   ASSERT_TRUE(report.ok()) << report.status();
   EXPECT_EQ(report->Find("errors"), 0);
   EXPECT_GT(report->Find("ops").value_or(0), 50);
@@ -54,7 +64,7 @@ TEST(Load, MoreOutstandingThanStreamsAdmitted) {
 
 TEST(Load, WrongAnswersAreErrors) {
   const CannedServer server({.message = kHeader});
-  const auto report = RunOp(ShortRun(server, "range"));
+  const auto report = RunUntil(ShortRun(server, "range"), "errors", 10);
   ASSERT_TRUE(report.ok()) << report.status();
   EXPECT_EQ(report->Find("ops"), 0) << "the reply has no key-value";
   EXPECT_GT(report->Find("errors").value_or(0), 10);
@@ -62,7 +72,7 @@ TEST(Load, WrongAnswersAreErrors) {
 
 TEST(Load, MissingMessagesAreErrors) {
   const CannedServer server({.message = ""});
-  const auto report = RunOp(ShortRun(server, "put"));
+  const auto report = RunUntil(ShortRun(server, "put"), "errors", 10);
   ASSERT_TRUE(report.ok()) << report.status();
   EXPECT_EQ(report->Find("ops"), 0);
   EXPECT_GT(report->Find("errors").value_or(0), 10);
@@ -71,7 +81,7 @@ TEST(Load, MissingMessagesAreErrors) {
 TEST(Load, OnlyAStreamedReplyMayHaveSeveralMessages) {
   const CannedServer server({.message = kHeader, .twice = true});
   Options options = ShortRun(server, "put");
-  const auto put = RunOp(options);
+  const auto put = RunUntil(options, "errors", 10);
   ASSERT_TRUE(put.ok()) << put.status();
   EXPECT_GT(put->Find("errors").value_or(0), 10);
   options.op = "page-stream";

@@ -1,0 +1,130 @@
+"""Three members as Kubernetes runs them, with TLS and client certificates on every port, and what
+their processes use. For etcd and etcdd alike."""
+
+import argparse
+import os
+import pathlib
+import shlex
+import sys
+import tempfile
+import time
+from typing import NamedTuple
+
+import grpc
+
+_ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(_ROOT / "tests/e2e/harness"))
+
+import api           # noqa: E402
+import certificates  # noqa: E402
+import member        # noqa: E402
+
+BENCH = os.environ.get("BENCH", str(_ROOT / "build/release/cmd/etcdd-bench/etcdd-bench"))
+_QUOTA_BYTES = 64 << 30
+
+
+class Server(NamedTuple):
+    name: str
+    program: str
+    flags: list
+
+
+def _parse_server(text: str) -> Server:
+    name, _, command = text.partition("=")
+    words = shlex.split(command)
+    if not words:
+        raise argparse.ArgumentTypeError(f"{text!r} is not NAME=PROGRAM")
+    return Server(name, words[0], words[1:])
+
+
+def new_parser(description: str) -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(description=description,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("servers", nargs="+", metavar="NAME=PROGRAM", type=_parse_server,
+                        help="flags may follow the program, in the same word")
+    parser.add_argument("--dir", default=os.environ.get("BENCH_DIR", "/var/tmp"),
+                        help="where the data directories are made [%(default)s]")
+    return parser
+
+
+class Usage(NamedTuple):
+    """What a process has used since its start."""
+    cpu_s: float
+    main_thread_cpu_s: float
+    minor_faults: int
+    anonymous_bytes: int
+    resident_bytes: int
+
+
+def usage(pid: int) -> Usage:
+    """man 5 proc. Raises OSError if there is no such process."""
+    folder = pathlib.Path(f"/proc/{pid}")
+    stat = (folder / "stat").read_text().rpartition(")")[2].split()
+    main_thread_ns = int((folder / f"task/{pid}/schedstat").read_text().split()[0])
+    _, resident, shared = map(int, (folder / "statm").read_text().split()[:3])
+    page = os.sysconf("SC_PAGESIZE")
+    return Usage((int(stat[11]) + int(stat[12])) / os.sysconf("SC_CLK_TCK"), main_thread_ns / 1e9,
+                 int(stat[7]), (resident - shared) * page, resident * page)
+
+
+class _Client(api.Client):
+    def __init__(self, endpoint: str, credentials: grpc.ChannelCredentials) -> None:
+        self._credentials = credentials
+        super().__init__(endpoint)
+
+    def _open_channel(self, options: list) -> grpc.Channel:
+        return grpc.secure_channel(self._endpoint, self._credentials, options=options)
+
+
+class TlsCluster:
+    """Runs inside a `with`; its data is removed afterwards."""
+
+    def __init__(self, server: Server, folder: str) -> None:
+        self._scratch = tempfile.TemporaryDirectory(prefix="etcdd-bench-", dir=folder)
+        authority = certificates.Authority(self._scratch.name)
+        certificate, key = authority.issue("member")
+        self._client_files = (authority.ca, *authority.issue("client"))
+        flags = ["--logger", "zap", "--quota-backend-bytes", str(_QUOTA_BYTES)]
+        for side in ("--", "--peer-"):
+            flags += [side + "cert-file", certificate, side + "key-file", key,
+                      side + "trusted-ca-file", authority.ca, side + "client-cert-auth"]
+        place = {"program": server.program, "scratch_in": self._scratch.name}
+        self._cluster = member.Cluster(3, *flags, *server.flags, places=[place] * 3, scheme="https")
+        self.members = self._cluster.members
+        for m in self.members:
+            m.client_scheme = "https"
+
+    def __enter__(self) -> "TlsCluster":
+        try:
+            self._cluster.start()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._cluster.stop()
+        self._scratch.cleanup()
+
+    def status(self, of: member.Member):
+        ca, certificate, key = (pathlib.Path(path).read_bytes() for path in self._client_files)
+        with _Client(of.endpoint, grpc.ssl_channel_credentials(ca, key, certificate)) as client:
+            return client.status()
+
+    def leader(self) -> member.Member:
+        over = member.deadline()
+        while not over():
+            for m in filter(member.Member.alive, self.members):
+                try:
+                    status = self.status(m)
+                except grpc.RpcError:
+                    continue
+                if status.leader == status.header.member_id:
+                    return m
+            time.sleep(0.05)
+        raise TimeoutError("no member leads")
+
+    def bench_command(self, *words: object) -> list:
+        """etcdd-bench with these words and the client's certificate."""
+        ca, certificate, key = self._client_files
+        return [BENCH, *map(str, words), "--cacert", ca, "--cert", certificate, "--key", key]

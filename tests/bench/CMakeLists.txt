@@ -51,3 +51,7 @@ etcdd_binary(NAME raft_bench SOURCES raft_bench.cc
 # The image of a backend on its way to another member, see image_bench.cc.
 etcdd_binary(NAME image_bench SOURCES image_bench.cc
              DEPENDS etcdd_member etcdd_rocks_backend PkgConfig::jemalloc)
+
+# What the machine needs for a byte, see floor_bench.cc.
+etcdd_binary(NAME floor_bench SOURCES floor_bench.cc
+             DEPENDS etcdd_tls etcdd_test_support benchmark::benchmark)

@@ -9,6 +9,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/net/tls/tls_verify.h"
+#include "server/net/tls/traffic_key.h"
 
 namespace etcdd::net {
 namespace {
@@ -18,6 +19,10 @@ constexpr char kSignatureSchemes[] =
     "rsa_pss_rsae_sha256:ecdsa_secp256r1_sha256:ed25519:rsa_pss_rsae_sha384:rsa_pss_rsae_sha512:"
     "rsa_pkcs1_sha256:rsa_pkcs1_sha384:rsa_pkcs1_sha512:ecdsa_secp384r1_sha384:"
     "ecdsa_secp521r1_sha512";
+
+// Go's, by preference.
+constexpr char kTls13Suites[] =
+    "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
 absl::Status OpensslFailure(const char* what) {
   return absl::InvalidArgumentError(absl::StrCat("tls: ", what, ": ", TakeOpensslError()));
@@ -213,6 +218,7 @@ absl::Status TlsContext::Files::Build(base::FileSystem& fs) {
                                SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
   SSL_CTX_set_session_cache_mode(raw, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(raw, 0);
+  OfferTrafficSecrets(raw);
   // Idle connections keep no buffers; busy ones read several records with one system call.
   SSL_CTX_set_mode(raw, SSL_MODE_RELEASE_BUFFERS);
   SSL_CTX_set_read_ahead(raw, 1);
@@ -251,7 +257,8 @@ absl::Status TlsContext::Files::UseVersions(SSL_CTX* context) const {
       SSL_CTX_set_max_proto_version(context, VersionNumber(config_.max_version)) != 1) {
     return OpensslFailure("cannot set the versions");
   }
-  if (!ciphers_.empty() && SSL_CTX_set_cipher_list(context, ciphers_.c_str()) != 1) {
+  if (SSL_CTX_set_ciphersuites(context, kTls13Suites) != 1 ||
+      (!ciphers_.empty() && SSL_CTX_set_cipher_list(context, ciphers_.c_str()) != 1)) {
     return OpensslFailure("cannot set the cipher suites");
   }
   return absl::OkStatus();

@@ -3,10 +3,7 @@
 #include <openssl/err.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
-#include <algorithm>
-#include <cerrno>
 #include <cstring>
 #include <optional>
 #include <utility>
@@ -15,126 +12,32 @@
 #include "absl/strings/strip.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
-#include "server/net/limits.h"
 #include "server/net/tls/certificate_names.h"
+#include "server/net/tls/record_layer.h"
 #include "server/net/tls/tls_verify.h"
 
 namespace etcdd::net {
 namespace {
 
-constexpr size_t kRecordBytes = SSL3_RT_MAX_PLAIN_LENGTH;
-constexpr int kVectorsPerBatch = 64;
-// Capacity for records that an idle stream keeps.
-constexpr size_t kKeptCipherBytesMax = 4 << 10;
-
-// The socket as OpenSSL sees it. Reads go to the socket at once; writes are collected, since one
-// flush may be many records.
-class SocketBio {
- public:
-  explicit SocketBio(int fd) : fd_(fd) { ETCDD_CHECK(fd >= 0); }
-  ~SocketBio() { ::close(fd_); }
-  SocketBio(const SocketBio&) = delete;
-  SocketBio& operator=(const SocketBio&) = delete;
-
-  // A BIO that reads and writes here, which it must not outlive.
-  BIO* New() {
-    BIO* bio = BIO_new(Method());
-    ETCDD_CHECK(bio != nullptr);
-    BIO_set_data(bio, this);
-    BIO_set_init(bio, 1);
-    return bio;
+// What `ssl` has agreed on in a handshake of TLS 1.3.
+Tls13Session SessionOf(const SSL* ssl, const TrafficSecrets& secrets) {
+  Tls13Session session{.secrets = secrets, .is_server = SSL_is_server(ssl) == 1};
+  switch (SSL_CIPHER_get_id(SSL_get_current_cipher(ssl))) {
+    case TLS1_3_CK_AES_128_GCM_SHA256: session.cipher = Aead::Cipher::kAes128Gcm; break;
+    case TLS1_3_CK_AES_256_GCM_SHA384: session.cipher = Aead::Cipher::kAes256Gcm; break;
+    case TLS1_3_CK_CHACHA20_POLY1305_SHA256:
+      session.cipher = Aead::Cipher::kChaCha20Poly1305;
+      break;
+    default: ETCDD_CHECK_MSG(false, "a cipher suite that no context offers");
   }
-
-  void Reserve(size_t bytes) { waiting_.reserve(bytes); }
-  // Gives what was collected to the kernel. kOk: all of it.
-  IoResult Send() {
-    while (sent_ < waiting_.size()) {
-      const ssize_t sent =
-          ::send(fd_, waiting_.data() + sent_, waiting_.size() - sent_, MSG_NOSIGNAL);
-      if (sent >= 0) {
-        sent_ += static_cast<size_t>(sent);
-        continue;
-      }
-      if (errno == EINTR) continue;
-      if (errno == EAGAIN || errno == EWOULDBLOCK) return IoResult::kWouldBlock;
-      broken_ = errno;
-      return IoResult::kFailed;
-    }
-    sent_ = 0;
-    waiting_.clear();
-    // Not by an empty string's assignment: that keeps the memory.
-    if (waiting_.capacity() > kKeptCipherBytesMax) waiting_.shrink_to_fit();
-    return IoResult::kOk;
+  const int fragment = SSL_SESSION_get_max_fragment_length(SSL_get_session(ssl));
+  if (fragment >= TLSEXT_max_fragment_length_512 && fragment <= TLSEXT_max_fragment_length_4096) {
+    session.content_bytes_max = size_t{256} << fragment;
   }
-
-  // Bytes of the socket which nobody will decrypt any more.
-  IoResult Discard(char* into, size_t capacity, size_t* count) {
-    const ssize_t got = Receive(into, capacity);
-    if (got > 0) *count = static_cast<size_t>(got);
-    if (got > 0) return IoResult::kOk;
-    if (got == 0) return IoResult::kClosed;
-    return broken_ == 0 ? IoResult::kWouldBlock : IoResult::kFailed;
-  }
-
-  bool holds_output() const { return sent_ < waiting_.size(); }
-  size_t output_bytes() const { return waiting_.size(); }
-  bool ended() const { return ended_; }
-  int broken() const { return broken_; }  // errno of the socket's failure; 0: none
-  int fd() const { return fd_; }
-
- private:
-  // -1 with broken_ == 0: nothing there now.
-  ssize_t Receive(char* into, size_t capacity) {
-    for (;;) {
-      const ssize_t got = ::recv(fd_, into, capacity, 0);
-      if (got == 0) ended_ = true;
-      if (got >= 0) return got;
-      if (errno == EINTR) continue;
-      if (errno != EAGAIN && errno != EWOULDBLOCK) broken_ = errno;
-      return -1;
-    }
-  }
-
-  static SocketBio* Self(BIO* bio) { return static_cast<SocketBio*>(BIO_get_data(bio)); }
-
-  static int OnRead(BIO* bio, char* into, int capacity) {
-    BIO_clear_retry_flags(bio);
-    SocketBio* self = Self(bio);
-    const ssize_t got = self->Receive(into, static_cast<size_t>(capacity));
-    if (got < 0 && self->broken_ == 0) BIO_set_retry_read(bio);
-    return static_cast<int>(got);
-  }
-
-  static int OnWrite(BIO* bio, const char* bytes, int count) {
-    BIO_clear_retry_flags(bio);
-    Self(bio)->waiting_.append(bytes, static_cast<size_t>(count));
-    return count;
-  }
-
-  static long OnControl(BIO* bio, int command, long, void*) {
-    if (command == BIO_CTRL_FLUSH) return 1;
-    return command == BIO_CTRL_EOF && Self(bio)->ended_ ? 1 : 0;
-  }
-
-  static const BIO_METHOD* Method() {
-    static const BIO_METHOD* const kMethod = [] {
-      BIO_METHOD* method =
-          BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "etcdd socket");
-      ETCDD_CHECK(method != nullptr);
-      BIO_meth_set_read(method, OnRead);
-      BIO_meth_set_write(method, OnWrite);
-      BIO_meth_set_ctrl(method, OnControl);
-      return method;
-    }();
-    return kMethod;
-  }
-
-  const int fd_;
-  std::string waiting_;  // records; the first sent_ bytes are with the kernel
-  size_t sent_ = 0;
-  bool ended_ = false;
-  int broken_ = 0;
-};
+  // A ticket would have used the first numbers of the server's key.
+  ETCDD_CHECK(SSL_get_num_tickets(ssl) == 0);
+  return session;
+}
 
 class TlsStream final : public ByteStream {
  public:
@@ -155,12 +58,12 @@ class TlsStream final : public ByteStream {
   IoResult Write(OutputBuffer* output) override;
   void ShutdownWrite() override;
   int fd() const override { return socket_.fd(); }
-  bool has_pending() const override { return end_ != IoResult::kOk && !refused_; }
+  bool has_pending() const override { return end_ == IoResult::kOk ? more_input_ : !refused_; }
   bool holds_output() const override { return socket_.holds_output(); }
   size_t output_bytes() const override { return socket_.output_bytes(); }
   bool ready() const override { return ready_; }
   std::string_view peer_common_name() const override { return common_name_; }
-  std::string error_text() const override { return error_; }
+  std::string error_text() const override { return ready_ ? records_->error_text() : error_; }
   void OnHandshakeProgress(absl::AnyInvocable<void()> callback) override {
     on_progress_ = std::move(callback);
   }
@@ -180,9 +83,6 @@ class TlsStream final : public ByteStream {
   void LogRefusal(bool warn) const;
   // What an SSL call that returned `outcome` means for the caller.
   IoResult After(int outcome);
-  // Turns up to kTlsBatchBytes of `output` into records. False: the stream is broken.
-  bool Encrypt(OutputBuffer* output);
-  bool EncryptPiece(const char* bytes, size_t count);
   IoResult SendOutput();
 
   TlsContext* const context_;
@@ -190,10 +90,13 @@ class TlsStream final : public ByteStream {
   const absl::Duration began_;
   CallerNames* const caller_names_;  // may be null
   const std::optional<std::string> hostname_;
-  SocketBio socket_;
+  TlsSocket socket_;
   std::shared_ptr<const TlsState> state_;  // until the handshake is over
   TlsHandshakeFacts facts_;
-  SslPtr ssl_;  // null until the context's files have been looked at
+  TrafficSecrets secrets_;  // until the handshake is over
+  SslPtr ssl_;              // from when the context's files have been looked at until then
+  std::unique_ptr<RecordLayer> records_;  // from then on
+  bool more_input_ = false;               // the last Read may have left some
   bool ready_ = false;
   bool refused_ = false;            // the handshake has failed
   bool close_after_output_ = false;  // ShutdownWrite waits for what the kernel did not take
@@ -207,7 +110,7 @@ class TlsStream final : public ByteStream {
 
 void TlsStream::Watch(EventLoop* loop, IoHandler* handler) {
   loop->Watch(fd(), handler);
-  if (ssl_ != nullptr) return;
+  if (ssl_ != nullptr || ready_) return;
   waiting_ = context_->AwaitCurrent(loop, [this, handler](std::shared_ptr<const TlsState> state) {
     waiting_ = nullptr;
     Begin(std::move(state));
@@ -224,8 +127,10 @@ void TlsStream::Begin(std::shared_ptr<const TlsState> state) {
   state_ = std::move(state);
   ssl_.reset(SSL_new(state_->context.get()));
   ETCDD_CHECK(ssl_ != nullptr);
-  BIO* bio = socket_.New();
+  BIO* bio = socket_.NewBio();
   SSL_set_bio(ssl_.get(), bio, bio);
+  SSL_set_read_ahead(ssl_.get(), 0);  // what follows the handshake is for records_
+  CollectTrafficSecrets(ssl_.get(), &secrets_);
   facts_.config = &context_->config();
   facts_.revoked = state_->revoked;
   SetHandshakeFacts(ssl_.get(), &facts_);
@@ -278,6 +183,13 @@ IoResult TlsStream::OnShaken() {
   facts_.revoked.reset();
   if (certificate != nullptr) common_name_ = certificate->common_name;
   facts_.verified.reset();
+  if (SSL_version(ssl_.get()) == TLS1_3_VERSION) {
+    records_ = NewTls13Records(&socket_, SessionOf(ssl_.get(), secrets_));
+    ssl_.reset();
+  } else {
+    records_ = NewOpensslRecords(&socket_, std::move(ssl_));
+  }
+  secrets_ = {};
   return IoResult::kOk;
 }
 
@@ -340,7 +252,7 @@ IoResult TlsStream::Read(char* into, size_t capacity, size_t* count) {
   *count = 0;
   if (refused_) {
     SendOutput();
-    return socket_.Discard(into, capacity, count);
+    return socket_.Receive(into, capacity, count);
   }
   if (end_ != IoResult::kOk) return end_;
   if (!ready_) {
@@ -348,20 +260,10 @@ IoResult TlsStream::Read(char* into, size_t capacity, size_t* count) {
     if (shaken != IoResult::kOk) return shaken;
   }
   size_t done = 0;
-  IoResult result = IoResult::kOk;
-  while (done < capacity && result == IoResult::kOk) {
-    size_t got = 0;
-    ERR_clear_error();
-    const int outcome = SSL_read_ex(ssl_.get(), into + done, capacity - done, &got);
-    if (outcome == 1) {
-      done += got;
-    } else {
-      result = After(outcome);
-    }
-  }
+  const IoResult result = records_->Read(into, capacity, &done);
+  more_input_ = result == IoResult::kOk;
   if (result == IoResult::kClosed || result == IoResult::kFailed) end_ = result;
-  if (result == IoResult::kFailed) error_ = HandshakeErrorText({});
-  // Reading can make records of its own: answers to key updates, alerts.
+  // Reading can make records of its own: alerts.
   if (socket_.holds_output() && SendOutput() == IoResult::kFailed && done == 0) {
     return end_ = IoResult::kFailed;
   }
@@ -371,7 +273,7 @@ IoResult TlsStream::Read(char* into, size_t capacity, size_t* count) {
 }
 
 IoResult TlsStream::SendOutput() {
-  const IoResult result = socket_.Send();
+  const IoResult result = socket_.Flush();
   if (result == IoResult::kOk && close_after_output_) {
     close_after_output_ = false;
     ::shutdown(socket_.fd(), SHUT_WR);
@@ -384,64 +286,15 @@ IoResult TlsStream::Write(OutputBuffer* output) {
     const IoResult shaken = Handshake();
     if (shaken != IoResult::kOk) return shaken;
   }
-  for (;;) {
-    const IoResult sent = SendOutput();
-    if (sent != IoResult::kOk || output->empty()) return sent;
-    if (!Encrypt(output)) return IoResult::kFailed;
+  IoResult result = SendOutput();
+  while (result == IoResult::kOk && !output->empty()) {
+    result = end_ == IoResult::kFailed ? end_ : records_->WriteBatch(output);
   }
-}
-
-bool TlsStream::EncryptPiece(const char* bytes, size_t count) {
-  size_t written = 0;
-  ERR_clear_error();
-  // All or nothing: the collecting BIO never asks to wait.
-  if (SSL_write_ex(ssl_.get(), bytes, count, &written) == 1) return true;
-  error_ = HandshakeErrorText({});
-  end_ = IoResult::kFailed;
-  return false;
-}
-
-bool TlsStream::Encrypt(OutputBuffer* output) {
-  iovec vectors[kVectorsPerBatch];
-  const int count = output->Vectors(vectors, kVectorsPerBatch);
-  socket_.Reserve(std::min(output->size(), kTlsBatchBytes) + kRecordBytes / 4);
-  // Short pieces are put together: a record costs as much for 20 bytes as for some thousand.
-  char joined[kRecordBytes];
-  size_t joined_bytes = 0;
-  size_t taken = 0;
-  for (int i = 0; i < count && taken < kTlsBatchBytes; ++i) {
-    const char* piece = static_cast<const char*>(vectors[i].iov_base);
-    size_t left = std::min(vectors[i].iov_len, kTlsBatchBytes - taken);
-    taken += left;
-    while (left > 0) {
-      if (joined_bytes == 0 && left >= kRecordBytes) {
-        const size_t whole = left - left % kRecordBytes;
-        if (!EncryptPiece(piece, whole)) return false;
-        piece += whole;
-        left -= whole;
-        continue;
-      }
-      const size_t part = std::min(left, kRecordBytes - joined_bytes);
-      std::memcpy(joined + joined_bytes, piece, part);
-      joined_bytes += part;
-      piece += part;
-      left -= part;
-      if (joined_bytes < kRecordBytes) continue;
-      if (!EncryptPiece(joined, joined_bytes)) return false;
-      joined_bytes = 0;
-    }
-  }
-  if (joined_bytes > 0 && !EncryptPiece(joined, joined_bytes)) return false;
-  output->Consume(taken);
-  return true;
+  return result;
 }
 
 void TlsStream::ShutdownWrite() {
-  if (ready_ && end_ != IoResult::kFailed) {
-    ERR_clear_error();
-    SSL_shutdown(ssl_.get());  // writes the close_notify; the other side's is not waited for
-    ERR_clear_error();
-  }
+  if (ready_ && end_ != IoResult::kFailed) records_->Close();
   close_after_output_ = true;
   SendOutput();
 }

@@ -1,9 +1,8 @@
 #pragma once
 
-// TLS over a socket as a ByteStream. Reads take several records with one system call; writes turn
-// all that is to be sent into records first and hand them to the kernel together.
+// TLS over a socket as a ByteStream. OpenSSL shakes hands; then a RecordLayer carries the bytes.
 //
-// Confined to one loop.
+// Confined to one loop until it is ready(); then any thread may read and write, one at a time.
 
 #include <memory>
 #include <string>

@@ -199,20 +199,21 @@ std::string AddressRefusal(const Certificate& certificate, const std::string& ad
                       absl::StrJoin(names, "\" \""), "\"]");
 }
 
+std::string RemoteAlertText(int alert) {
+  // Not in OpenSSL's list of texts.
+  if (alert == SSL_AD_CERTIFICATE_REQUIRED) return "remote error: tls: certificate required";
+  if (alert == SSL_AD_UNKNOWN_CA) return "remote error: tls: unknown certificate authority";
+  return absl::StrCat("remote error: tls: ",
+                      absl::AsciiStrToLower(SSL_alert_desc_string_long(alert)));
+}
+
 std::string HandshakeErrorText(const std::string& verify_refusal) {
   const unsigned long error = ERR_peek_error();
   const std::string text = TakeOpensslError();
   if (!verify_refusal.empty()) return verify_refusal;
   if (ERR_GET_LIB(error) != ERR_LIB_SSL) return absl::StrCat("tls: ", text);
   const int reason = ERR_GET_REASON(error);
-  if (reason >= SSL_AD_REASON_OFFSET) {
-    const int alert = reason - SSL_AD_REASON_OFFSET;
-    // Not in OpenSSL's list of texts.
-    if (alert == SSL_AD_CERTIFICATE_REQUIRED) return "remote error: tls: certificate required";
-    if (alert == SSL_AD_UNKNOWN_CA) return "remote error: tls: unknown certificate authority";
-    return absl::StrCat("remote error: tls: ",
-                        absl::AsciiStrToLower(SSL_alert_desc_string_long(alert)));
-  }
+  if (reason >= SSL_AD_REASON_OFFSET) return RemoteAlertText(reason - SSL_AD_REASON_OFFSET);
   switch (reason) {
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
       return "tls: client didn't provide a certificate";

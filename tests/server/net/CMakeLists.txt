@@ -14,6 +14,7 @@ etcdd_library(
     echo_service.h
     http1_fixture.h
     http2_fixture.h
+    record_forger.h
     test_certificates.h
     tls_fixture.h
   DEPENDS
@@ -49,6 +50,7 @@ etcdd_test(
     websocket_test.cc
   DEPENDS net_test_support)
 etcdd_test(NAME grpc_link_test SOURCES grpc_link_test.cc DEPENDS etcdd_grpc_link)
+etcdd_test(NAME tls_records_test SOURCES tls_records_test.cc DEPENDS net_test_support)
 etcdd_test(NAME certificate_test SOURCES certificate_forms_test.cc DEPENDS net_test_support)
 etcdd_test(
   NAME net_memory_test

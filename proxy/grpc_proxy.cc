@@ -14,8 +14,8 @@
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
 #include "proxy/caller.h"
-#include "server/base/coding.h"
 #include "server/base/log.h"
+#include "server/base/strict_fields.h"
 #include "server/rpc/methods.h"
 
 namespace etcdd::proxy {
@@ -72,10 +72,8 @@ std::string QuestionOf(const Metadata& metadata, const std::string& body) {
 // The header of a reply; empty where there is none.
 etcdserverpb::ResponseHeader HeaderOf(std::string_view reply) {
   etcdserverpb::ResponseHeader header;
-  if (base::TakeVarint(&reply) != base::BytesTag(1)) return header;
-  const auto size = base::TakeVarint(&reply);
-  if (size.has_value() && *size <= reply.size()) {
-    header.ParseFromArray(reply.data(), static_cast<int>(*size));
+  if (std::string_view bytes; base::TakeField(&reply, {&bytes})) {
+    header.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
   }
   return header;
 }

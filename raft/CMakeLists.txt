@@ -10,7 +10,6 @@ etcdd_library(
     errors.cc
     inflights.cc
     log.cc
-    memory_storage.cc
     progress.cc
     raft.cc
     raft_candidate.cc
@@ -35,7 +34,6 @@ etcdd_library(
     inflights.h
     log.h
     logging.h
-    memory_storage.h
     progress.h
     quorum.h
     raft.h

@@ -2,17 +2,12 @@
 
 #include <algorithm>
 
+#include "server/base/coding.h"
+
 namespace etcdd::raft {
 namespace {
 
-size_t VarintSize(uint64_t value) {
-  size_t size = 1;
-  while (value >= 0x80) {
-    value >>= 7;
-    ++size;
-  }
-  return size;
-}
+using base::VarintSize;
 
 bool SameIds(std::vector<NodeId> a, std::vector<NodeId> b) {
   std::sort(a.begin(), a.end());

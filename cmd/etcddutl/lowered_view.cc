@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/base/status_macros.h"
 #include "server/membership/cluster_version.h"
 
 namespace etcdd::utl {
@@ -62,14 +63,19 @@ class LoweredView final : public mvcc::View {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<const mvcc::View>> LowerVersion(
-    std::unique_ptr<const mvcc::View> view, const std::string& target) {
+absl::StatusOr<Version> ParseTargetVersion(const std::string& target) {
   const std::optional<Version> version = membership::ParseVersion(target);
   if (!version || *version < kOldestTarget || version->major > kOldestTarget.major) {
     return absl::InvalidArgumentError(
         absl::StrCat("wrong target version \"", target, "\": it is 3.4 or later, such as 3.5"));
   }
-  return std::make_unique<LoweredView>(std::move(view), *version);
+  return *version;
+}
+
+absl::StatusOr<std::unique_ptr<const mvcc::View>> LowerVersion(
+    std::unique_ptr<const mvcc::View> view, const std::string& target) {
+  ETCDD_ASSIGN_OR_RETURN(const Version version, ParseTargetVersion(target));
+  return std::make_unique<LoweredView>(std::move(view), version);
 }
 
 }  // namespace etcdd::utl

@@ -8,10 +8,12 @@
 
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
+#include "server/membership/cluster_version.h"
 
 namespace etcdd::utl {
 
 // `target`: "3.5" or "3.5.0", from 3.4 on. InvalidArgument for anything else.
+absl::StatusOr<membership::Version> ParseTargetVersion(const std::string& target);
 absl::StatusOr<std::unique_ptr<const mvcc::View>> LowerVersion(
     std::unique_ptr<const mvcc::View> view, const std::string& target);
 

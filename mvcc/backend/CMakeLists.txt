@@ -1,8 +1,8 @@
 # Targets of mvcc/backend/; see README.md there.
 
 etcdd_library(NAME etcdd_backend
-  SOURCES backend.cc buckets.cc image.cc mem_backend.cc overlay.cc
-  HEADERS backend.h buckets.h image.h mem_backend.h overlay.h
+  SOURCES backend.cc buckets.cc image.cc overlay.cc
+  HEADERS backend.h buckets.h image.h overlay.h
   DEPENDS etcdd_base absl::status absl::statusor absl::synchronization absl::function_ref
           absl::strings)
 

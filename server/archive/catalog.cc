@@ -149,20 +149,6 @@ void AddGapsBetween(std::vector<Timeline>& timelines) {
 
 }  // namespace
 
-const Chain* Timeline::ChainToRevision(int64_t revision) const {
-  const auto found = std::find_if(chains.rbegin(), chains.rend(), [&](const Chain& chain) {
-    return chain.base.end.revision <= revision && revision <= chain.end.revision;
-  });
-  return found == chains.rend() ? nullptr : &*found;
-}
-
-const Chain* Timeline::ChainToTime(absl::Time time) const {
-  const auto found = std::find_if(chains.rbegin(), chains.rend(), [&](const Chain& chain) {
-    return chain.base.end.time <= time && (time <= chain.end.time || chain.reaches_newest);
-  });
-  return found == chains.rend() ? nullptr : &*found;
-}
-
 const Generation& Timeline::GenerationOf(const File& file) const {
   const auto found = std::find_if(generations.begin(), generations.end(),
                                   [&](const Generation& one) { return one.id == file.generation; });
@@ -177,12 +163,6 @@ std::vector<File> Timeline::HashesOf(const Chain& chain) const {
     hashes.push_back(hash);
   }
   return hashes;
-}
-
-const Timeline* Catalog::Find(std::string_view name) const {
-  const auto found = std::find_if(timelines.begin(), timelines.end(),
-                                  [&](const Timeline& one) { return one.id.Name() == name; });
-  return found == timelines.end() ? nullptr : &*found;
 }
 
 Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing) {

@@ -4,8 +4,8 @@
 //
 //   ETCDD_ASSIGN_OR_RETURN(const Catalog catalog, ReadCatalog(store));
 //   const Timeline& timeline = catalog.timelines.back();
-//   const Chain* chain = timeline.ChainToRevision(1234);      // null: see timeline.spans
-//   ...BaseReader::Open(store, chain->base), then ChainReader(&store, timeline, *chain)...
+//   const Chain& chain = timeline.chains.back();
+//   ...BaseReader::Open(store, chain.base), then ChainReader(&store, timeline, chain)...
 //
 // Values; free functions are thread-safe.
 
@@ -76,10 +76,6 @@ struct Timeline {
   uint64_t files = 0;
   uint64_t stored_bytes = 0;
 
-  // The chain with the newest base that leads there; null: none does. Chains before it in `chains`
-  // whose `end` is as far can stand in for a damaged base.
-  const Chain* ChainToRevision(int64_t revision) const;
-  const Chain* ChainToTime(absl::Time time) const;
   // Requires: `file` is of this timeline.
   const Generation& GenerationOf(const File& file) const;
   // The recorded hashes that a replay of `chain` passes, oldest first.
@@ -89,9 +85,6 @@ struct Timeline {
 struct Catalog {
   std::vector<Timeline> timelines;  // by the time of their newest position, the newest last
   std::vector<objects::ObjectInfo> foreign;  // no archive has such names; nothing touches them
-
-  // By TimelineId::Name; null: there is none.
-  const Timeline* Find(std::string_view name) const;
 };
 
 Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing);

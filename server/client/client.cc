@@ -69,12 +69,6 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Make(const ClientOptions& option
   return client;
 }
 
-absl::StatusOr<std::unique_ptr<Client>> Client::ForEndpoint(const std::string& endpoint) const {
-  ClientOptions options = options_;
-  options.endpoints = {endpoint};
-  return Make(options, clock_);
-}
-
 absl::StatusOr<Client::Endpoint> Client::ParseEndpoint(const std::string& text,
                                                        bool secure_by_default) {
   std::string url_text = text;

@@ -74,6 +74,22 @@ class Client {
     return CallAsUser({run, timeout});
   }
 
+  // For a request that must not be executed twice. The client looks for an endpoint that takes a
+  // connection, but does not send the request again after Unavailable or DeadlineExceeded.
+  template <typename Stub, typename Request, typename Response>
+  absl::Status CallOnce(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&,
+                                                     Response*),
+                        const Request& request, Response* response) {
+    bool may_have_run = false;
+    const auto run = [&](const Channel& channel, grpc::ClientContext* context) {
+      grpc::Status status = (Stub(channel.grpc()).*method)(context, request, response);
+      may_have_run = status.error_code() == grpc::StatusCode::UNAVAILABLE ||
+                     status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED;
+      return status;
+    };
+    return CallAsUser({run, options_.request_timeout, &may_have_run});
+  }
+
   // A call with a stream of replies, such as RangeStream. `take(Response&)` gets each reply and
   // returns whether it wants more; false ends the call with OK. `timeout` is for the whole stream
   // and may be infinite. After the first reply the call is not repeated.
@@ -104,9 +120,6 @@ class Client {
     return CallAsUser({run, timeout, &answered});
   }
 
-  // A client with the same options that asks `endpoint` alone.
-  absl::StatusOr<std::unique_ptr<Client>> ForEndpoint(const std::string& endpoint) const;
-
   const ClientOptions& options() const { return options_; }
   // The one that answered last, as it was given.
   const std::string& endpoint() const { return endpoints_[current_].text; }
@@ -115,9 +128,9 @@ class Client {
   struct Attempt {
     absl::FunctionRef<grpc::Status(const Channel&, grpc::ClientContext*)> run;
     absl::Duration timeout;
-    const bool* answered = nullptr;  // of a stream: whether the caller has had a reply
+    const bool* is_final = nullptr;  // set by `run` when the call must not be made again
 
-    bool MayRepeat() const { return answered == nullptr || !*answered; }
+    bool MayRepeat() const { return is_final == nullptr || !*is_final; }
   };
 
   template <typename Response, typename Reader, typename Take>

@@ -135,7 +135,7 @@ void DaemonClients::Open(EtcdServer* server, rpc::ServiceDispatcher* services) {
   options.gateway = config_.grpc_gateway;
   options.debug = config_.debug_pages;
   options.message_bytes_max = ReceivedBytesMax(config_);
-  const http::GatewayParts parts{&late_dispatcher_, loop_, clock_, encoder_, memory_};
+  const http::GatewayParts parts{late_dispatcher_, *loop_, *clock_, *encoder_, *memory_};
   site_.emplace(server, parts, options);
   if (config_.console) console_.emplace(parts, ConsoleOptions(config_));
   monitoring_pages_.emplace(server, http::Pages::Audience::kMonitoring);

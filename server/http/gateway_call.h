@@ -21,11 +21,15 @@ namespace etcdd::http {
 
 // All must outlive the requests.
 struct GatewayParts {
-  rpc::Dispatcher* dispatcher = nullptr;
-  base::Strand* strand = nullptr;  // the loop's
-  const base::Clock* clock = nullptr;
-  base::Executor* encoder = nullptr;      // makes JSON of long replies
-  base::ClientMemory* clients = nullptr;  // counts what streams and replies hold
+  GatewayParts(rpc::Dispatcher& calls, base::Strand& loop, const base::Clock& time,
+               base::Executor& json, base::ClientMemory& memory)
+      : dispatcher(&calls), strand(&loop), clock(&time), encoder(&json), clients(&memory) {}
+
+  rpc::Dispatcher* const dispatcher;
+  base::Strand* const strand;  // the loop's
+  const base::Clock* const clock;
+  base::Executor* const encoder;      // makes JSON of long replies
+  base::ClientMemory* const clients;  // counts what streams and replies hold
 };
 
 // Longer replies take long to encode: about a millisecond for each 100 KB.

@@ -6,12 +6,9 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <chrono>
 #include <cstring>
 #include <limits>
 
-#include "boost/asio/executor_work_guard.hpp"
-#include "boost/asio/posix/stream_descriptor.hpp"
 #include "server/base/check.h"
 #include "server/net/stand_in.h"
 
@@ -23,7 +20,6 @@ constexpr int kEventsPerWait = 256;
 constexpr int kTaskRoundsMax = 64;
 // Long work posts its next step as a task. So further rounds also end this long after the first.
 constexpr absl::Duration kTaskRoundsTimeMax = absl::Microseconds(500);
-constexpr int kAsioHandlersPerTurn = 64;
 // A lone write takes two: the sync of its entry, and the record of its commit.
 constexpr int kBlockingTasksPerTurn = 2;
 
@@ -41,25 +37,6 @@ int WaitMilliseconds(absl::Duration wait) {
 }
 
 }  // namespace
-
-// The io_context of others. Our epoll descriptor is itself watched by it, so that waiting in the
-// io_context waits for everything.
-struct EventLoop::AsioGuest {
-  explicit AsioGuest(int epoll_fd)
-      : work(context.get_executor()), ours(context, ::dup(epoll_fd)) {}
-
-  void Arm() {
-    if (armed) return;
-    armed = true;
-    ours.async_wait(boost::asio::posix::stream_descriptor::wait_read,
-                    [this](const boost::system::error_code&) { armed = false; });
-  }
-
-  boost::asio::io_context context{1};
-  boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work;
-  boost::asio::posix::stream_descriptor ours;
-  bool armed = false;  // a wait for our descriptors is outstanding
-};
 
 EventLoop::EventLoop(const base::Clock* clock)
     : clock_(clock),
@@ -80,7 +57,6 @@ EventLoop::EventLoop(const base::Clock* clock)
 
 EventLoop::~EventLoop() {
   stand_in_.reset();
-  asio_.reset();
   ::close(wake_fd_);
   ::close(epoll_fd_);
 }
@@ -171,7 +147,7 @@ void EventLoop::Turn(absl::Duration wait_max) {
     wait_max = std::min(wait_max, TimeToNextTimer());
   }
   // Hooks of the turn before run after the wait, so that `now_` is theirs too.
-  WaitAndDispatch(wait_max);
+  DispatchReady(WaitMilliseconds(wait_max));
   RunHooks(&next_hooks_, &running_hooks_);
   FireTimers();
   FinishTurn();
@@ -195,24 +171,6 @@ absl::Duration EventLoop::TimeToNextTimer() {
   }
   if (next == absl::InfiniteDuration()) return next;
   return std::max(absl::ZeroDuration(), next - clock_->Monotonic());
-}
-
-void EventLoop::WaitAndDispatch(absl::Duration wait_max) {
-  if (asio_ == nullptr) {
-    DispatchReady(WaitMilliseconds(wait_max));
-    return;
-  }
-  asio_->Arm();
-  if (wait_max == absl::InfiniteDuration()) {
-    asio_->context.run_one();
-  } else if (wait_max > absl::ZeroDuration()) {
-    asio_->context.run_one_for(absl::ToChronoNanoseconds(wait_max));
-  }
-  now_ = clock_->Monotonic();
-  for (int i = 0; i < kAsioHandlersPerTurn && asio_->armed; ++i) {
-    if (asio_->context.poll_one() == 0) break;
-  }
-  DispatchReady(0);
 }
 
 void EventLoop::DispatchReady(int wait_ms) {
@@ -318,11 +276,6 @@ void EventLoop::Unwatch(int fd, IoHandler* handler) {
   for (int i = ready_begin_; i < ready_end_; ++i) {
     if (events[i].data.ptr == handler) events[i].data.ptr = this;
   }
-}
-
-boost::asio::io_context& EventLoop::io_context() {
-  if (asio_ == nullptr) asio_ = std::make_unique<AsioGuest>(epoll_fd_);
-  return asio_->context;
 }
 
 }  // namespace etcdd::net

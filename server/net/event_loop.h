@@ -14,9 +14,7 @@
 //
 // A turn without work of ours allocates nothing; Post from the loop's own thread makes no system
 // call. Readiness is edge-triggered and a descriptor is registered once, so a turn costs one wait
-// plus the reads and writes themselves. Code that wants Boost.Asio objects (peers) gets an
-// io_context that this loop drives; the price of two more system calls per turn is paid only once
-// somebody asked for it.
+// plus the reads and writes themselves.
 //
 // Thread-safe: Post, PostAfter, Cancel, Stop. Everything else: the loop's thread (or before Run).
 // While step 5 hangs, "the loop's thread" is another one: keep no state of the loop thread-local.
@@ -34,7 +32,6 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
-#include "boost/asio/io_context.hpp"
 #include "server/base/clock.h"
 #include "server/base/strand.h"
 #include "server/net/timer_queue.h"
@@ -112,12 +109,7 @@ class EventLoop final : public base::Strand {
   // Takes a hook back; part of destroying it.
   void Forget(TurnHook* hook);
 
-  // For objects built on Boost.Asio; their handlers run on this loop. Everything posted to it from
-  // other threads wakes the loop.
-  boost::asio::io_context& io_context();
-
  private:
-  struct AsioGuest;
   struct BlockingTasks final : base::Executor {
     void Post(base::Task task) override { queue.push_back(std::move(task)); }
     std::deque<base::Task> queue;
@@ -138,7 +130,6 @@ class EventLoop final : public base::Strand {
   void FinishTurn();
   void RunBlockingTask();
   absl::Duration TimeToNextTimer();
-  void WaitAndDispatch(absl::Duration wait_max);
   void DispatchReady(int wait_ms);
   void FireTimers();
   void RunTaskRounds();
@@ -164,7 +155,6 @@ class EventLoop final : public base::Strand {
   void* ready_batch_ = nullptr;  // epoll events not yet handled, for Unwatch
   int ready_begin_ = 0;
   int ready_end_ = 0;
-  std::unique_ptr<AsioGuest> asio_;
   BlockingTasks between_turns_;
   std::unique_ptr<StandIn> stand_in_;
 

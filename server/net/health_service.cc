@@ -6,6 +6,7 @@
 
 #include "absl/status/status.h"
 #include "server/base/coding.h"
+#include "server/base/strict_fields.h"
 
 namespace etcdd::net {
 namespace {
@@ -21,14 +22,7 @@ enum class Serving : uint64_t { kServing = 1, kNotServing = 2, kServiceUnknown =
 // HealthCheckRequest has one field, `string service = 1`. nullopt when it is no such message.
 std::optional<std::string_view> ServiceOf(std::string_view request) {
   std::string_view service;
-  while (!request.empty()) {
-    const auto tag = base::TakeVarint(&request);
-    if (!tag.has_value() || *tag != base::BytesTag(1)) return std::nullopt;
-    const auto size = base::TakeVarint(&request);
-    if (!size.has_value() || *size > request.size()) return std::nullopt;
-    service = request.substr(0, *size);
-    request.remove_prefix(*size);
-  }
+  if (!base::TakeFields(request, {&service})) return std::nullopt;
   return service;
 }
 

@@ -10,7 +10,6 @@ etcdd_library(
     digests.cc
     directory_store.cc
     encrypted_store.cc
-    memory_store.cc
     object_store.cc
     open_store.cc
     store_url.cc
@@ -28,7 +27,6 @@ etcdd_library(
     digests.h
     directory_store.h
     encrypted_store.h
-    memory_store.h
     messages.h
     object_store.h
     s3/bucket_client.h

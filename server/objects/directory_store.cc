@@ -8,6 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
+#include "server/base/disk/files.h"
 #include "server/base/status_macros.h"
 #include "server/objects/messages.h"
 
@@ -17,10 +18,6 @@ namespace {
 constexpr size_t kFilePieceBytes = size_t{1} << 20;
 // Ends a listing that follows a circle of symbolic links.
 constexpr int kFolderDepthMax = 16;
-
-std::string FolderOf(const std::string& path) {
-  return path.substr(0, std::max<size_t>(path.rfind('/'), 1));
-}
 
 class DirectoryStore final : public ObjectStore {
  public:
@@ -81,7 +78,7 @@ class DirectoryStore final : public ObjectStore {
     const std::string path = base::JoinPath(root_, name);
     absl::Status status = fs_->RemoveFile(path);
     // Also when it is absent: an earlier call may have failed before its sync.
-    if (status.ok() || absl::IsNotFound(status)) status = fs_->SyncDir(FolderOf(path));
+    if (status.ok() || absl::IsNotFound(status)) status = fs_->SyncDir(base::ParentOf(path));
     return absl::IsNotFound(status) ? CheckPresent() : Explain(status);
   }
 
@@ -172,12 +169,12 @@ class DirectoryStore final : public ObjectStore {
 
     absl::Status Publish() {
       base::FileSystem& fs = *store_->fs_;
-      ETCDD_RETURN_IF_ERROR(fs.CreateDirs(FolderOf(path_)));
+      ETCDD_RETURN_IF_ERROR(fs.CreateDirs(base::ParentOf(path_)));
       ETCDD_RETURN_IF_ERROR(fs.Rename(temporary_, path_));
       renamed_ = true;
       // All folders: another writer may have created one, and died before its sync.
       for (std::string path = path_; path != store_->root_;) {
-        path = FolderOf(path);
+        path = base::ParentOf(path);
         ETCDD_RETURN_IF_ERROR(fs.SyncDir(path));
       }
       return absl::OkStatus();
@@ -228,10 +225,10 @@ class DirectoryStore final : public ObjectStore {
   absl::Status Prepare() {
     if (marked_ || cancelled_) return CheckPresent();
     std::string existing = unfinished_;
-    while (existing != "/" && !fs_->Exists(existing)) existing = FolderOf(existing);
+    while (existing != "/" && !fs_->Exists(existing)) existing = base::ParentOf(existing);
     ETCDD_RETURN_IF_ERROR(Explain(fs_->CreateDirs(unfinished_)));
     for (std::string path = unfinished_; path != existing;) {
-      path = FolderOf(path);
+      path = base::ParentOf(path);
       ETCDD_RETURN_IF_ERROR(Explain(fs_->SyncDir(path)));
     }
     return CheckPresent();

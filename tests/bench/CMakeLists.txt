@@ -33,11 +33,13 @@ set_tests_properties(bench_smoke_etcdd PROPERTIES LABELS bench-smoke TIMEOUT 120
 
 # The store by itself, see mvcc_bench.cc.
 etcdd_binary(NAME mvcc_bench SOURCES mvcc_bench.cc
-             DEPENDS etcdd_mvcc etcdd_rocks_backend etcdd_test_support benchmark::benchmark)
+             DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_rocks_backend etcdd_test_support
+                     benchmark::benchmark)
 
 # The watch hub by itself, see watch_bench.cc.
 etcdd_binary(NAME watch_bench SOURCES watch_bench.cc
-             DEPENDS etcdd_watch etcdd_backend etcdd_test_support benchmark::benchmark
+             DEPENDS etcdd_mem_backend etcdd_watch etcdd_backend etcdd_test_support
+                     benchmark::benchmark
                      absl::strings)
 
 # The write-ahead log by itself, see wal_bench.cc.
@@ -46,7 +48,7 @@ etcdd_binary(NAME wal_bench SOURCES wal_bench.cc
 
 # The consensus library by itself, see raft_bench.cc.
 etcdd_binary(NAME raft_bench SOURCES raft_bench.cc
-             DEPENDS etcdd_raft etcdd_base benchmark::benchmark)
+             DEPENDS etcdd_raft_support etcdd_raft etcdd_base benchmark::benchmark)
 
 # The image of a backend on its way to another member, see image_bench.cc.
 etcdd_binary(NAME image_bench SOURCES image_bench.cc

@@ -14,12 +14,12 @@
 #include <vector>
 
 #include "benchmark/benchmark.h"
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/backend/rocks_backend.h"
 #include "mvcc/index/tree_index.h"
 #include "mvcc/store/store.h"
 #include "server/base/check.h"
 #include "server/base/random.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/temp_dir.h"
 
 namespace etcdd::mvcc {

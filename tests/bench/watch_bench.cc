@@ -10,11 +10,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "benchmark/benchmark.h"
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/record.h"
 #include "mvcc/watch/backend_history.h"
 #include "mvcc/watch/watch_hub.h"
 #include "server/base/random.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/fake_clock.h"
 
 namespace etcdd::mvcc {

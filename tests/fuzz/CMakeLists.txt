@@ -22,6 +22,8 @@ etcdd_binary(
     driver.cc wal_record_fuzz.cc websocket_fuzz.cc objects_fuzz.cc tracing_fuzz.cc archive_fuzz.cc
     ${parsers}
   DEPENDS
+    etcdd_memory_store
+    etcdd_mem_backend
     etcdd_apply_wire etcdd_auth etcdd_bench_client etcdd_bolt_fixture etcdd_flags etcdd_json
     etcdd_membership etcdd_mvcc etcdd_proto etcdd_snap etcdd_transport etcdd_wal net_test_support
     etcdd_archive etcdd_objects etcdd_span resolv)

@@ -6,12 +6,12 @@
 #include <string>
 #include <string_view>
 
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/bolt/file_view.h"
 #include "mvcc/bolt/page_builder.h"
 #include "server/base/check.h"
 #include "tests/fuzz/driver.h"
 #include "tests/mvcc/bolt_fixture.h"
+#include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::bolt {
 namespace {

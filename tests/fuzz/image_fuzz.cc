@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "mvcc/backend/image.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/crc32c.h"
 #include "tests/fuzz/driver.h"
+#include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::mvcc {
 namespace {

@@ -5,10 +5,10 @@
 
 #include "server/base/check.h"
 #include "server/objects/encrypted_store.h"
-#include "server/objects/memory_store.h"
 #include "server/objects/s3/documents.h"
 #include "server/objects/s3/settings.h"
 #include "tests/fuzz/driver.h"
+#include "tests/server/objects/memory_store.h"
 
 namespace etcdd::objects {
 namespace {

@@ -5,7 +5,6 @@
 #include <string_view>
 #include <vector>
 
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/backend/rocks_manifest.h"
 #include "mvcc/index/index_load.h"
 #include "mvcc/index/index_records.h"
@@ -15,6 +14,7 @@
 #include "snap/membership_json.h"
 #include "snap/snapshot_file.h"
 #include "tests/fuzz/driver.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/fault_file_system.h"
 
 namespace etcdd::mvcc {

@@ -1,8 +1,10 @@
 # Targets of tests/mvcc/.
+etcdd_library(NAME etcdd_mem_backend
+  SOURCES mem_backend.cc HEADERS mem_backend.h DEPENDS etcdd_backend)
 
 etcdd_test(NAME backend_test
   SOURCES backend_test.cc
-  DEPENDS etcdd_backend etcdd_rocks_backend absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_backend etcdd_rocks_backend absl::strings)
 etcdd_test(NAME rocks_backend_test
   SOURCES rocks_backend_test.cc rocks_options_test.cc
   DEPENDS etcdd_backend etcdd_rocks_backend absl::strings RocksDB::rocksdb-shared)
@@ -11,36 +13,37 @@ etcdd_test(NAME rescue_test
   DEPENDS etcdd_backend etcdd_rocks_backend etcdd_test_support absl::strings)
 etcdd_test(NAME image_test
   SOURCES image_test.cc
-  DEPENDS etcdd_backend etcdd_rocks_backend etcdd_test_support absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_backend etcdd_rocks_backend etcdd_test_support absl::strings)
 
 # etcd's database files.
 etcdd_library(NAME etcdd_bolt_fixture HEADERS bolt_fixture.h DEPENDS etcdd_bolt etcdd_backend)
 etcdd_test(NAME bolt_test
   SOURCES bolt_test.cc
-  DEPENDS etcdd_bolt_fixture etcdd_mvcc absl::str_format absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_bolt_fixture etcdd_mvcc absl::str_format absl::strings)
 etcdd_test(NAME buckets_test
   SOURCES buckets_test.cc
-  DEPENDS etcdd_bolt_fixture etcdd_mvcc etcdd_rocks_backend etcdd_test_support absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_bolt_fixture etcdd_mvcc etcdd_rocks_backend etcdd_test_support
+          absl::strings)
 
 # The store: index, transactions, reads, compaction, hashes.
 etcdd_test(NAME mvcc_store_test
   SOURCES store_test.cc compaction_test.cc hash_kv_test.cc record_facts_test.cc tree_index_test.cc
           store_threads_test.cc cancelled_range_test.cc later_read_test.cc index_load_test.cc
           read_budget_test.cc gathered_pairs_test.cc deletion_test.cc
-  DEPENDS etcdd_mvcc etcdd_backend absl::str_format)
+  DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_backend absl::str_format)
 etcdd_test(NAME mvcc_store_property_test
   SOURCES store_property_test.cc store_model.cc
-  DEPENDS etcdd_mvcc etcdd_backend etcdd_rocks_backend etcdd_test_support
+  DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_backend etcdd_rocks_backend etcdd_test_support
   TIMEOUT 900)
 
 etcdd_library(NAME etcdd_index_without_sizes HEADERS index_without_sizes.h DEPENDS etcdd_mvcc)
 etcdd_test(NAME mvcc_usage_test
   SOURCES usage_test.cc
-  DEPENDS etcdd_index_without_sizes etcdd_mvcc etcdd_backend absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_index_without_sizes etcdd_mvcc etcdd_backend absl::strings)
 
 etcdd_test(NAME disposal_test
   SOURCES disposal_test.cc
-  DEPENDS etcdd_watch etcdd_mvcc etcdd_backend etcdd_heap_use absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_watch etcdd_mvcc etcdd_backend etcdd_heap_use absl::strings)
 
 etcdd_test(NAME interval_tree_test
   SOURCES interval_tree_test.cc
@@ -48,11 +51,11 @@ etcdd_test(NAME interval_tree_test
 
 etcdd_test(NAME watch_hub_test
   SOURCES watch_hub_test.cc watch_catch_up_test.cc watch_memory_test.cc watch_store_test.cc
-  DEPENDS etcdd_watch etcdd_proto etcdd_test_support absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_watch etcdd_proto etcdd_test_support absl::strings)
 
 etcdd_test(NAME watch_model_test
   SOURCES watch_model_test.cc
-  DEPENDS etcdd_watch etcdd_proto etcdd_test_support absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_watch etcdd_proto etcdd_test_support absl::strings)
 
 etcdd_test(NAME huge_pages_test SOURCES huge_pages_test.cc DEPENDS etcdd_mvcc)
 if(NOT ETCDD_SANITIZE)

@@ -18,8 +18,8 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/backend/rocks_backend.h"
+#include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::mvcc {
 namespace {

@@ -12,13 +12,13 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "mvcc/backend/buckets.h"
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/bolt/file_view.h"
 #include "mvcc/bolt/page_builder.h"
 #include "mvcc/store/hash_kv.h"
 #include "server/base/crc32c.h"
 #include "server/base/random.h"
 #include "tests/mvcc/bolt_fixture.h"
+#include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::bolt {
 namespace {

@@ -12,11 +12,11 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "mvcc/backend/image.h"
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/backend/rocks_backend.h"
 #include "mvcc/bolt/file_view.h"
 #include "mvcc/store/hash_kv.h"
 #include "tests/mvcc/bolt_fixture.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/temp_dir.h"
 
 namespace etcdd::mvcc {

@@ -13,10 +13,10 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/backend/rocks_backend.h"
 #include "server/base/crc32c.h"
 #include "server/base/random.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/temp_dir.h"
 
 namespace etcdd::mvcc {

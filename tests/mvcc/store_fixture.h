@@ -12,11 +12,11 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/record.h"
 #include "mvcc/store/read_budget.h"
 #include "mvcc/store/store.h"
 #include "server/base/coding.h"
+#include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::mvcc {
 

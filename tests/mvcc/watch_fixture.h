@@ -16,7 +16,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/record.h"
 #include "mvcc/watch/backend_history.h"
 #include "mvcc/watch/watch_hub.h"
@@ -24,6 +23,7 @@
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/random.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/fake_clock.h"
 
 namespace etcdd::mvcc {

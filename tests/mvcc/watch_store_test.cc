@@ -11,11 +11,11 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/store/store.h"
 #include "mvcc/watch/store_history.h"
 #include "mvcc/watch/watch_hub.h"
 #include "server/base/random.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/mvcc/watch_fixture.h"
 #include "tests/support/fake_clock.h"
 

@@ -1,4 +1,10 @@
 # Targets of tests/raft/.
+etcdd_library(
+  NAME etcdd_raft_support
+  SOURCES memory_storage.cc script_text.cc
+  HEADERS memory_storage.h script_text.h
+  DEPENDS etcdd_raft)
+
 # These have helpers of the same names as other files, or as fields of a header's class.
 set_source_files_properties(election_scenario_test.cc interaction_env.cc leader_scenario_test.cc
                             replication_test.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
@@ -28,13 +34,13 @@ etcdd_test(
     single_voter_test.cc
     test_node.cc
     transfer_test.cc
-  DEPENDS etcdd_raft etcdd_base etcdd_proto)
+  DEPENDS etcdd_raft_support etcdd_raft etcdd_base etcdd_proto)
 target_compile_definitions(raft_test PRIVATE ETCDD_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 
 etcdd_test(
   NAME raft_allocation_test
   SOURCES allocation_test.cc
-  DEPENDS etcdd_raft etcdd_base etcdd_heap_use)
+  DEPENDS etcdd_raft_support etcdd_raft etcdd_base etcdd_heap_use)
 
 # The randomized cluster at length, see simulation_test.cc. raft_test itself runs a few seeds only.
 # raft_simulation(name seeds first_seed elections_min steps_min)

@@ -6,7 +6,7 @@
 #include "gtest/gtest.h"
 #include "proto/raft.pb.h"
 #include "raft/codec.h"
-#include "raft/describe.h"
+#include "tests/raft/script_text.h"
 #include "tests/raft/test_node.h"
 
 namespace etcdd::raft {

@@ -9,10 +9,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "raft/conf_change.h"
-#include "raft/describe.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 #include "tests/raft/script_operations.h"
+#include "tests/raft/script_text.h"
 
 namespace etcdd::raft {
 namespace {

@@ -13,9 +13,9 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/types/span.h"
-#include "raft/memory_storage.h"
 #include "raft/raw_node.h"
 #include "tests/raft/datadriven.h"
+#include "tests/raft/memory_storage.h"
 
 namespace etcdd::raft {
 

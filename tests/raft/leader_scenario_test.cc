@@ -6,10 +6,10 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "raft/describe.h"
 #include "raft/progress.h"
 #include "raft/unstable.h"
 #include "tests/raft/cluster.h"
+#include "tests/raft/script_text.h"
 #include "tests/raft/test_node.h"
 
 namespace etcdd::raft {

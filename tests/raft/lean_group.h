@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "raft/memory_storage.h"
 #include "raft/raw_node.h"
 #include "server/base/check.h"
 #include "server/base/random.h"
+#include "tests/raft/memory_storage.h"
 
 namespace etcdd::raft {
 

@@ -5,10 +5,10 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "raft/describe.h"
 #include "raft/log.h"
-#include "raft/memory_storage.h"
 #include "raft/unstable.h"
+#include "tests/raft/memory_storage.h"
+#include "tests/raft/script_text.h"
 #include "tests/raft/test_node.h"
 
 namespace etcdd::raft {

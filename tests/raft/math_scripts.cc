@@ -10,9 +10,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "raft/conf_changer.h"
-#include "raft/describe.h"
 #include "raft/quorum.h"
 #include "tests/raft/script_operations.h"
+#include "tests/raft/script_text.h"
 
 namespace etcdd::raft {
 namespace {

@@ -9,11 +9,11 @@
 #include "gtest/gtest.h"
 #include "raft/conf_change.h"
 #include "raft/conf_changer.h"
-#include "raft/describe.h"
 #include "raft/inflights.h"
 #include "raft/progress.h"
 #include "raft/quorum.h"
 #include "tests/raft/datadriven.h"
+#include "tests/raft/script_text.h"
 #include "tests/raft/test_node.h"
 
 namespace etcdd::raft {

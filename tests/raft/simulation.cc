@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "raft/describe.h"
 #include "server/base/check.h"
+#include "tests/raft/script_text.h"
 #include "tests/raft/simulation_node.h"
 
 namespace etcdd::raft {

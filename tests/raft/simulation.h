@@ -19,8 +19,8 @@
 #include <string>
 #include <vector>
 
-#include "raft/memory_storage.h"
 #include "raft/raw_node.h"
+#include "tests/raft/memory_storage.h"
 #include "tests/raft/test_node.h"
 
 namespace etcdd::raft {

@@ -5,7 +5,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "raft/describe.h"
+#include "tests/raft/script_text.h"
 #include "tests/raft/test_node.h"
 
 namespace etcdd::raft {

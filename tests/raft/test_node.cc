@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "raft/describe.h"
 #include "server/base/check.h"
+#include "tests/raft/script_text.h"
 
 namespace etcdd::raft {
 

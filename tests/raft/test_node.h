@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "raft/memory_storage.h"
 #include "raft/raw_node.h"
 #include "server/base/random.h"
+#include "tests/raft/memory_storage.h"
 
 namespace etcdd::raft {
 

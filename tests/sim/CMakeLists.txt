@@ -84,6 +84,7 @@ etcdd_library(
     watcher.h
     wire.h
   DEPENDS
+    etcdd_mem_backend
     etcdd_backend
     etcdd_config
     etcdd_healing
@@ -121,7 +122,7 @@ etcdd_test(NAME sim_scenarios_test
 # Apart, since a replay links RocksDB and a store links libcurl.
 etcdd_test(NAME sim_backup_test
   SOURCES backup_scenarios_test.cc scenario.cc
-  DEPENDS etcdd_replay etcdd_shipping etcdd_sim_cluster)
+  DEPENDS etcdd_memory_store etcdd_replay etcdd_shipping etcdd_sim_cluster)
 
 # Each seed is 45 simulated seconds.
 set(seeds --seeds=1000 --check-probes)

@@ -8,13 +8,13 @@
 
 #include "absl/strings/str_join.h"
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/archive/chain_reader.h"
 #include "server/archive/shipping/archiver.h"
 #include "server/archive/shipping/member_source.h"
 #include "server/config/data_dir.h"
-#include "server/objects/memory_store.h"
 #include "server/replay/verify.h"
+#include "tests/mvcc/mem_backend.h"
+#include "tests/server/objects/memory_store.h"
 #include "tests/sim/scenario.h"
 #include "tests/support/fault_file_system.h"
 

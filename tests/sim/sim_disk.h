@@ -15,9 +15,9 @@
 #include <vector>
 
 #include "absl/time/time.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/base/file_system.h"
 #include "server/base/random.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/sim/scheduler.h"
 #include "tests/support/fault_file_system.h"
 

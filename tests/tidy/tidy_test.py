@@ -70,7 +70,7 @@ class IncludeTest(unittest.TestCase):
         self.refused("snap/a.cc", "raft/raft.h", "wal/wal.h", "mvcc/backend/backend.h")
         self.refused("mvcc/store/store.cc", "raft/raft.h", "server/lease/lessor.h")
         self.allowed("mvcc/store/store.cc", "mvcc/backend/backend.h", "server/base/check.h")
-        self.refused("mvcc/backend/mem_backend.cc", "mvcc/store/store.h")
+        self.refused("mvcc/backend/overlay.cc", "mvcc/store/store.h")
         self.refused("server/lease/lessor.cc", "server/auth/auth_store.h", "mvcc/store/store.h")
         self.refused("server/consensus/raft_loop.cc", "mvcc/store/store.h",
                      "server/member/etcd_server.h")
@@ -95,7 +95,7 @@ class IncludeTest(unittest.TestCase):
     def test_third_party_has_its_place(self):
         self.allowed("mvcc/backend/rocks_backend.cc", "<rocksdb/db.h>")
         self.refused("mvcc/store/store.cc", "<rocksdb/db.h>")
-        self.refused("mvcc/backend/mem_backend.cc", "<rocksdb/db.h>")
+        self.refused("mvcc/backend/overlay.cc", "<rocksdb/db.h>")
         self.allowed("tests/integration/a.cc", "<grpcpp/grpcpp.h>", "server/net/listener.h")
         self.refused("server/net/a.cc", "<grpcpp/grpcpp.h>", "<gtest/gtest.h>")
         self.allowed("server/auth/jwt_token.cc", "<openssl/evp.h>")

@@ -18,7 +18,6 @@
 #include "cmd/etcddutl/lowered_view.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/backup/backup_file.h"
 #include "server/base/status_macros.h"
 #include "server/config/own_dir.h"
@@ -131,8 +130,7 @@ absl::Status CheckFileIsNew(base::FileSystem& fs, const std::string& path) {
 absl::StatusOr<replay::Rebuilt> MakeBackupFile(const Order& order, const replay::Workplace& place) {
   const BackupFlags& flags = *order.flags;
   if (!flags.target_version.empty()) {  // a mistake shows before the long work
-    const mvcc::MemBackend empty;
-    ETCDD_RETURN_IF_ERROR(LowerVersion(empty.NewView(), flags.target_version).status());
+    ETCDD_RETURN_IF_ERROR(ParseTargetVersion(flags.target_version).status());
   }
   ETCDD_RETURN_IF_ERROR(CheckFileIsNew(*place.fs, flags.to_file));
   ETCDD_RETURN_IF_ERROR(place.fs->CheckWritable(server::ParentOf(flags.to_file)));

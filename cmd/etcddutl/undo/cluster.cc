@@ -1,7 +1,6 @@
 #include "cmd/etcddutl/undo/cluster.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -29,29 +28,6 @@ bool MayPass(const absl::Status& status) {
 
 // Such a compare holds again once the key was put and deleted.
 bool WantsAbsence(const etcdserverpb::Compare& compare) { return compare.mod_revision() == 0; }
-
-// The client repeats a call that gets no answer. With this stub the Txn is not sent again.
-class SingleTxnStub {
- public:
-  struct Request {
-    const etcdserverpb::TxnRequest* txn;
-    mutable grpc::Status lost;
-  };
-
-  explicit SingleTxnStub(const std::shared_ptr<grpc::ChannelInterface>& channel) : stub_(channel) {}
-
-  grpc::Status Txn(grpc::ClientContext* context, const Request& request,
-                   etcdserverpb::TxnResponse* response) {
-    if (!request.lost.ok()) return request.lost;
-    grpc::Status status = stub_.Txn(context, *request.txn, response);
-    if (IsReplyLost({static_cast<absl::StatusCode>(status.error_code()), ""}))
-      request.lost = status;
-    return status;
-  }
-
- private:
-  etcdserverpb::KV::Stub stub_;
-};
 
 }  // namespace
 
@@ -92,7 +68,7 @@ absl::StatusOr<etcdserverpb::TxnResponse> Cluster::Txn(const etcdserverpb::TxnRe
     }
     // OK ends the repeats, and leaves the error in `status`.
     if (IsReplyLost(status) && !IsUnchanged(compares[0].key())) return absl::OkStatus();
-    return status = client_.Call(&SingleTxnStub::Txn, {&request, {}}, &response);
+    return status = client_.CallOnce(&etcdserverpb::KV::Stub::Txn, request, &response);
   };
   Repeat(send).IgnoreError();
   ETCDD_RETURN_IF_ERROR(status);

@@ -4,7 +4,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
+#include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::apply {
 namespace {

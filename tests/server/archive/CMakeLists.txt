@@ -7,7 +7,10 @@ etcdd_test(
     retention_test.cc
     shipping_test.cc
   DEPENDS
+    etcdd_memory_store
+    etcdd_mem_backend
     etcdd_apply_wire
+    etcdd_replay
     etcdd_shipping
     etcdd_test_support
     PkgConfig::libzstd)

@@ -5,10 +5,21 @@
 
 #include "server/archive/shipping/merger.h"
 #include "server/base/random.h"
+#include "server/replay/moment.h"
 #include "tests/server/archive/history.h"
 
 namespace etcdd::archive {
 namespace {
+
+using replay::Moment;
+using Indexes = std::vector<uint64_t>;
+
+// The bases that a restore of the moment tries, in their order.
+Indexes BasesFor(const Timeline& timeline, const Moment& moment) {
+  Indexes bases;
+  for (const Chain* chain : ChainsTo(timeline, moment)) bases.push_back(chain->base.end.index);
+  return bases;
+}
 
 class Listing : public ::testing::Test {
  protected:
@@ -42,12 +53,12 @@ TEST_F(Listing, MomentsLeadToTheNewestBaseBeforeThem) {
   const Timeline timeline = Newest();
   EXPECT_EQ(SpansOf(timeline), "4-20+");
   EXPECT_EQ(CatalogOf(bucket_).foreign.size(), 1u);
-  EXPECT_EQ(timeline.ChainToRevision(3), nullptr);
-  EXPECT_EQ(timeline.ChainToRevision(14)->base.end.index, 4u);
-  EXPECT_EQ(timeline.ChainToRevision(15)->base.end.index, 15u);
-  EXPECT_EQ(timeline.ChainToRevision(21), nullptr);
-  EXPECT_EQ(timeline.ChainToTime(Second(3)), nullptr);
-  EXPECT_EQ(timeline.ChainToTime(Second(9999))->base.end.index, 15u);
+  EXPECT_EQ(BasesFor(timeline, Moment::OfRevision(3)), Indexes());
+  EXPECT_EQ(BasesFor(timeline, Moment::OfRevision(14)), Indexes{4});
+  EXPECT_EQ(BasesFor(timeline, Moment::OfRevision(16)), (Indexes{15, 4}));
+  EXPECT_EQ(BasesFor(timeline, Moment::OfRevision(21)), Indexes());
+  EXPECT_EQ(BasesFor(timeline, Moment::OfTime(Second(3))), Indexes());
+  EXPECT_EQ(BasesFor(timeline, Moment::OfTime(Second(9999))), (Indexes{15, 4}));
   ExpectEntries(history_, 20);
 }
 
@@ -65,8 +76,8 @@ TEST_F(Listing, MissingFilesAndLostEntriesAreGaps) {
   ASSERT_EQ(timeline.gaps.size(), 2u);
   EXPECT_EQ(timeline.gaps[0].kind, Gap::Kind::kFilesMissing);
   EXPECT_EQ(timeline.gaps[1].kind, Gap::Kind::kNotShipped);
-  EXPECT_EQ(timeline.ChainToTime(Second(11)), nullptr);
-  EXPECT_EQ(timeline.ChainToRevision(54), nullptr);
+  EXPECT_EQ(BasesFor(timeline, Moment::OfTime(Second(11))), Indexes());
+  EXPECT_EQ(BasesFor(timeline, Moment::OfRevision(54)), Indexes());
 }
 
 TEST_F(Listing, TimelineBehindAGapClosesTheOneBefore) {
@@ -77,7 +88,7 @@ TEST_F(Listing, TimelineBehindAGapClosesTheOneBefore) {
   next.Base(50);
   const Catalog catalog = CatalogOf(bucket_);
   ASSERT_EQ(catalog.timelines.size(), 2u);
-  EXPECT_EQ(catalog.timelines[0].ChainToTime(Second(20)), nullptr);
+  EXPECT_EQ(BasesFor(catalog.timelines[0], Moment::OfTime(Second(20))), Indexes());
   ASSERT_EQ(catalog.timelines[1].gaps.size(), 1u);
   EXPECT_EQ(catalog.timelines[1].gaps[0].after.index, 10u);
 }

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "mvcc/backend/mem_backend.h"
 #include "server/archive/shipping/archiver.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/server/archive/history.h"
 #include "tests/support/fake_clock.h"
 

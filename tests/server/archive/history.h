@@ -13,8 +13,8 @@
 #include "server/archive/catalog.h"
 #include "server/archive/chain_reader.h"
 #include "server/archive/log_file.h"
-#include "server/objects/memory_store.h"
 #include "tests/server/objects/matchers.h"
+#include "tests/server/objects/memory_store.h"
 
 namespace etcdd::archive {
 

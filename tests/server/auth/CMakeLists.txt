@@ -6,7 +6,7 @@ etcdd_test(NAME auth_test
     jwt_test.cc
     password_hash_test.cc
     token_test.cc
-  DEPENDS etcdd_auth etcdd_backend etcdd_test_support OpenSSL::Crypto)
+  DEPENDS etcdd_mem_backend etcdd_auth etcdd_backend etcdd_test_support OpenSSL::Crypto)
 
 etcdd_test(NAME auth_service_test
   SOURCES

@@ -7,7 +7,6 @@
 #include <string>
 
 #include "mvcc/backend/image.h"
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/revision.h"
 #include "mvcc/store/record_facts.h"
 #include "server/backup/progress.h"
@@ -21,6 +20,7 @@
 #include "server/start/bootstrap.h"
 #include "server/start/first_log.h"
 #include "tests/mvcc/bolt_fixture.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/server/images/backend_disks.h"
 #include "tests/support/fake_clock.h"
 #include "wal/wal.h"

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "mvcc/backend/image.h"
-#include "mvcc/backend/mem_backend.h"
 #include "raft/conf_change.h"
 #include "server/apply/wire.h"
 #include "server/base/coding.h"
@@ -19,6 +18,7 @@
 #include "server/start/bootstrap.h"
 #include "snap/membership_json.h"
 #include "tests/mvcc/bolt_fixture.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fault_file_system.h"
 #include "wal/wal.h"

@@ -9,8 +9,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "raft/memory_storage.h"
 #include "server/base/random.h"
+#include "tests/raft/memory_storage.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fault_file_system.h"
 #include "wal/wal.h"

@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "mvcc/backend/mem_backend.h"
 #include "proto/wal_metadata.pb.h"
 #include "raft/conf_change.h"
 #include "server/base/random.h"
@@ -18,6 +17,7 @@
 #include "server/membership/member.h"
 #include "server/start/damage.h"
 #include "snap/membership_json.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fault_file_system.h"
 #include "wal/wal.h"

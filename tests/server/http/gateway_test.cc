@@ -46,8 +46,8 @@ class GatewayTest : public ::testing::Test {
   void MakeSite(ClientSiteOptions options) {
     options.message_bytes_max = kMessageBytesMax;
     site_.emplace(member_.server.get(),
-                  GatewayParts{dispatcher_.get(), &member_.server->strand(), &member_.clock,
-                               &member_.server->strand(), &member_.clients},
+                  GatewayParts{*dispatcher_, member_.server->strand(), member_.clock,
+                               member_.server->strand(), member_.clients},
                   std::move(options));
   }
 
@@ -391,7 +391,7 @@ class GatewayRequestTest : public ::testing::Test {
   HeldRequests held_;
   testing::FakeStrand encoder_{&clock_};
   base::ClientMemory clients_;
-  Gateway gateway_{GatewayParts{&held_, &strand_, &clock_, &encoder_, &clients_}, kMessageBytesMax};
+  Gateway gateway_{GatewayParts{held_, strand_, clock_, encoder_, clients_}, kMessageBytesMax};
 };
 
 TEST_F(GatewayRequestTest, CallsAreAnsweredOnce) {

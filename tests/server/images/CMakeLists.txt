@@ -1,8 +1,8 @@
 # In-memory backends in directories.
 etcdd_library(NAME etcdd_backend_disks
   HEADERS backend_disks.h
-  DEPENDS etcdd_backend etcdd_test_support absl::strings)
+  DEPENDS etcdd_mem_backend etcdd_backend etcdd_test_support absl::strings)
 etcdd_test(NAME install_image_test SOURCES install_image_test.cc
   DEPENDS etcdd_backend_disks etcdd_images etcdd_rocks_backend etcdd_test_support)
 etcdd_test(NAME images_test SOURCES image_installer_test.cc image_sender_test.cc
-  DEPENDS etcdd_backend etcdd_images etcdd_test_support)
+  DEPENDS etcdd_mem_backend etcdd_backend etcdd_images etcdd_test_support)

@@ -10,8 +10,8 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/base/status_macros.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/fault_file_system.h"
 
 namespace etcdd::testing {

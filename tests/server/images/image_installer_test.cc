@@ -9,7 +9,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/fake_clock.h"
 
 namespace etcdd::server {

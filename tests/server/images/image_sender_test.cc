@@ -10,10 +10,10 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
 #include "server/start/bootstrap.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/server/member/fake_peers.h"
 #include "tests/server/member/recording_transport.h"
 #include "tests/support/fake_clock.h"

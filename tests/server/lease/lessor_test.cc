@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/base/api_error.h"
 #include "server/base/random.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/fake_clock.h"
 
 namespace etcdd::lease {

@@ -2,7 +2,7 @@
 etcdd_library(NAME etcdd_member_fixture
   SOURCES member_fixture.cc
   HEADERS member_fixture.h recording_transport.h
-  DEPENDS etcdd_member etcdd_backend etcdd_proto etcdd_test_support etcdd_wal)
+  DEPENDS etcdd_mem_backend etcdd_member etcdd_backend etcdd_proto etcdd_test_support etcdd_wal)
 etcdd_test(NAME server_test
   SOURCES
     apply_loop_test.cc
@@ -31,4 +31,4 @@ etcdd_test(NAME prefix_quotas_test SOURCES prefix_quotas_test.cc
 etcdd_test(NAME member_parts_test
   SOURCES leadership_test.cc leases_test.cc members_test.cc stall_watch_test.cc users_test.cc
           versions_test.cc
-  DEPENDS etcdd_backend etcdd_member etcdd_proto etcdd_test_support)
+  DEPENDS etcdd_mem_backend etcdd_backend etcdd_member etcdd_proto etcdd_test_support)

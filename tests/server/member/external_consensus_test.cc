@@ -13,7 +13,6 @@
 
 #include "gtest/gtest.h"
 #include "mvcc/backend/image.h"
-#include "mvcc/backend/mem_backend.h"
 #include "mvcc/store/store.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/applier.h"
@@ -24,6 +23,7 @@
 #include "server/member/request_waiter.h"
 #include "server/membership/cluster.h"
 #include "server/metrics/server_metrics.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/fake_clock.h"
 
 namespace etcdd::server {

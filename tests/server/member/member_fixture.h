@@ -19,7 +19,6 @@
 #include <utility>
 #include <vector>
 
-#include "mvcc/backend/mem_backend.h"
 #include "proto/rpc.pb.h"
 #include "server/auth/simple_token.h"
 #include "server/base/metrics.h"
@@ -27,6 +26,7 @@
 #include "server/member/etcd_server.h"
 #include "server/metrics/server_metrics.h"
 #include "server/start/bootstrap.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fault_file_system.h"
 

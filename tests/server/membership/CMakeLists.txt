@@ -1,3 +1,3 @@
 etcdd_test(NAME membership_test
   SOURCES cluster_version_test.cc etcd_release_test.cc membership_test.cc reconfig_check_test.cc
-  DEPENDS etcdd_membership etcdd_backend)
+  DEPENDS etcdd_mem_backend etcdd_membership etcdd_backend)

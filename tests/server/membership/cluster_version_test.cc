@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/base/api_error.h"
+#include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::membership {
 namespace {

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
+#include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::membership {
 namespace {

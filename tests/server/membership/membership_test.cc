@@ -3,10 +3,10 @@
 #include <string>
 
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/base/api_error.h"
 #include "server/membership/cluster.h"
 #include "server/membership/member.h"
+#include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::membership {
 namespace {

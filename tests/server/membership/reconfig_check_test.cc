@@ -7,8 +7,8 @@
 #include <string>
 
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/base/api_error.h"
+#include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::membership {
 namespace {

@@ -15,8 +15,6 @@
 #include <thread>
 #include <vector>
 
-#include "boost/asio/post.hpp"
-#include "boost/asio/steady_timer.hpp"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "server/net/timer_queue.h"
@@ -173,27 +171,6 @@ TEST(EventLoopThreadTest, OtherThreadsWakeItAndStopIt) {
   loop.PostAfter(absl::Milliseconds(1), [&] { loop.Stop(); });
   runner.join();
   EXPECT_EQ(ran.load(), 20'000);
-}
-
-TEST(EventLoopThreadTest, AsioObjectsLiveOnTheSameLoop) {
-  const auto clock = base::NewSystemClock();
-  EventLoop loop(clock.get());
-  std::vector<int> order;
-  boost::asio::steady_timer timer(loop.io_context(), std::chrono::milliseconds(2));
-  timer.async_wait([&](const boost::system::error_code&) {
-    order.push_back(1);
-    loop.Post([&] { order.push_back(2); });
-    boost::asio::post(loop.io_context(), [&] {
-      order.push_back(3);
-      loop.PostAfter(absl::Milliseconds(1), [&] { loop.Stop(); });
-    });
-  });
-  std::thread other([&] { loop.Post([&] { order.push_back(0); }); });
-  other.join();
-  loop.Run();
-  ASSERT_EQ(order.size(), 4u);
-  EXPECT_EQ(order[0], 0);
-  EXPECT_EQ(order[1], 1);
 }
 
 TEST(TimerQueueTest, FiresInOrderOfTime) {

@@ -1,4 +1,7 @@
 # Targets of tests/server/objects/.
+etcdd_library(NAME etcdd_memory_store
+  SOURCES memory_store.cc HEADERS memory_store.h DEPENDS etcdd_objects)
+
 etcdd_test(
   NAME objects_test
   SOURCES
@@ -7,6 +10,7 @@ etcdd_test(
     object_store_test.cc
     s3_test.cc
   DEPENDS
+    etcdd_memory_store
     etcdd_objects
     etcdd_test_support)
 

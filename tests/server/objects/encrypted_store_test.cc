@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "server/objects/memory_store.h"
 #include "tests/server/objects/matchers.h"
+#include "tests/server/objects/memory_store.h"
 #include "tests/support/fault_file_system.h"
 
 namespace etcdd::objects {

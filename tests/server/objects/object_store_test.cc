@@ -9,8 +9,8 @@
 
 #include "absl/synchronization/notification.h"
 #include "server/objects/detached_store.h"
-#include "server/objects/memory_store.h"
 #include "tests/server/objects/matchers.h"
+#include "tests/server/objects/memory_store.h"
 #include "tests/support/temp_dir.h"
 
 namespace etcdd::objects {

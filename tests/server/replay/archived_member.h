@@ -10,14 +10,14 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/archive/base_file.h"
 #include "server/archive/state_hash.h"
 #include "server/backup/backup_stream.h"
 #include "server/member/applied_stream.h"
-#include "server/objects/memory_store.h"
 #include "server/replay/rebuild.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/server/auth/auth_service_fixture.h"
+#include "tests/server/objects/memory_store.h"
 #include "tests/support/temp_dir.h"
 
 namespace etcdd::replay {

@@ -11,7 +11,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "mvcc/backend/mem_backend.h"
+#include "tests/mvcc/mem_backend.h"
 
 namespace etcdd::server {
 

@@ -8,8 +8,8 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "mvcc/backend/mem_backend.h"
 #include "server/config/data_dir.h"
+#include "tests/mvcc/mem_backend.h"
 #include "tests/support/fault_file_system.h"
 
 namespace etcdd::server {

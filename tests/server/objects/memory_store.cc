@@ -1,4 +1,4 @@
-#include "server/objects/memory_store.h"
+#include "tests/server/objects/memory_store.h"
 
 #include <atomic>
 #include <utility>

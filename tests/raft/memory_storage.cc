@@ -1,4 +1,4 @@
-#include "raft/memory_storage.h"
+#include "tests/raft/memory_storage.h"
 
 #include <algorithm>
 #include <utility>

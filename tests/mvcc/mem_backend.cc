@@ -1,4 +1,4 @@
-#include "mvcc/backend/mem_backend.h"
+#include "tests/mvcc/mem_backend.h"
 
 #include <algorithm>
 #include <utility>

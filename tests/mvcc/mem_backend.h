@@ -1,6 +1,6 @@
 #pragma once
 
-// A Backend in memory, for tests, the simulator and embedding. It keeps the promises of backend.h,
+// A Backend in memory, for tests and the simulator. It keeps the promises of backend.h,
 // the crash included: the object plays the disk and outlives the member that uses it.
 //
 //   MemBackend disk;

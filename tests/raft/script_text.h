@@ -1,0 +1,26 @@
+// The text of Readies and messages in the data-driven scripts, byte for byte as etcd's raft has it.
+// Node ids are hexadecimal in messages, decimal in soft and hard states.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "absl/types/span.h"
+#include "raft/describe.h"
+#include "raft/ready.h"
+
+namespace etcdd::raft {
+
+std::string_view Name(EntryType type);    // "EntryNormal"
+std::string Describe(const HardState& state);   // "Term:1 Vote:1 Commit:4"
+std::string Describe(const SoftState& state);   // "Lead:1 State:StateLeader"
+std::string Describe(const Snapshot& snapshot);
+std::string Describe(const Entry& entry);       // 1/4 EntryNormal "b"
+std::string Describe(const Message& message);   // no newline at the end
+std::string Describe(const Ready& ready);       // "<empty Ready>", or lines
+// "v1 l2 r3": the operations alone.
+std::string DescribeOperations(absl::Span<const ConfChangeSingle> changes);
+// One line per entry.
+std::string DescribeEntries(absl::Span<const Entry> entries);
+
+}  // namespace etcdd::raft

@@ -152,7 +152,9 @@ test-ecosystem: build
 	@$(REPORT) dev '-L ecosystem'
 
 # Breaks raft/ rule by rule: would its tests notice?
-mutation: build
+mutation: deps-test
+	@$(call configure,dev)
+	cmake --build --preset dev --target raft_test -j $(JOBS)
 	ctest --preset dev -L mutation
 
 bench: release deps-test

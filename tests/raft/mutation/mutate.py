@@ -120,6 +120,19 @@ def check():
     return 1 if found else 0
 
 
+def compile_commands(build):
+    """The command for each source of raft/, by its path in the tree, and for each file that the
+    build compiles into raft_test, by its absolute path. Those may join several sources."""
+    commands = {}
+    for one in json.loads((build / "compile_commands.json").read_text()):
+        if "/etcdd_raft.dir/" in one["command"]:
+            for source in sorted((ROOT / "raft").glob("*.cc")):
+                commands[f"raft/{source.name}"] = one["command"]
+        elif re.search(r"/(raft_test|etcdd_raft_support)\.dir/", one["command"]):
+            commands[one["file"]] = one["command"]
+    return commands
+
+
 class Workshop:
     """A build of the sound tree, whose objects are linked with what a fault changes."""
 
@@ -129,9 +142,7 @@ class Workshop:
         self.sound_binary = build / "tests" / "raft" / "raft_test"
         self.broken_binary = work / "broken_test"
         (work / "raft").mkdir(parents=True, exist_ok=True)
-        commands = json.loads((build / "compile_commands.json").read_text())
-        self.commands = {str(pathlib.Path(one["file"]).relative_to(ROOT)): one["command"]
-                         for one in commands if pathlib.Path(one["file"]).is_relative_to(ROOT)}
+        self.commands = compile_commands(build)
         lines = self._run(["ninja", "-t", "commands", "raft_test"], cwd=build).stdout
         self.link = lines.strip().splitlines()[-1]
         self.header = work.parent / "precompiled.h"
@@ -140,6 +151,21 @@ class Workshop:
         if not precompiled.exists() or self.header.read_text() != text:
             self.header.write_text(text)
             self._compile(self.header, "raft/raft.cc", precompiled, ["-x", "c++-header"])
+        self.library = work.parent / "libsound.a"
+        self.link = self.link.replace(" raft/libetcdd_raft.a ", f" {self.library} ")
+
+    def build_library(self):
+        """raft/ with an object for each source, so that a broken one can take its place. The
+        build's own library has several sources in one object."""
+        objects = []
+        for name in self.commands:
+            if name.startswith("raft/"):
+                objects.append(self.work / ("sound_" + pathlib.Path(name).name + ".o"))
+                done = self._compile(ROOT / name, name, objects[-1], ["-include", str(self.header)])
+                if done.returncode != 0:
+                    raise RuntimeError(done.stdout)
+        self.library.unlink(missing_ok=True)
+        subprocess.run(["ar", "rcs", self.library, *objects], check=True)
 
     @staticmethod
     def _run(command, **options):
@@ -152,7 +178,7 @@ class Workshop:
         for flag in ("-o", "-c"):
             at = command.index(flag)
             del command[at:at + 2]
-        for flag in ("-MF", "-MT"):
+        for flag in ("-MF", "-MT", "-include"):
             if flag in command:
                 at = command.index(flag)
                 del command[at:at + 2]
@@ -170,8 +196,7 @@ class Workshop:
             sources = {fault.file: overlay}
         else:
             # Templates and inline functions are everywhere.
-            sources = {name: ROOT / name for name in self.commands
-                       if re.match(r"raft/|tests/raft/(?!allocation)", name)}
+            sources = {name: ROOT / name for name in self.commands}
         objects = []
         try:
             for name, source in sources.items():
@@ -182,10 +207,8 @@ class Workshop:
         finally:
             overlay.unlink()
         link = self.link
-        for name in list(sources):
-            target = re.search(r"\S*/" + re.escape(pathlib.Path(name).name) + r"\.o(?= )", link)
-            if target and name.startswith("tests/"):
-                link = link.replace(target.group(0), "")
+        if not fault.file.endswith(".cc"):
+            link = re.sub(r"\S*/raft_test\.dir/\S*\.o ", "", link)
         names = " ".join(str(one) for one in objects)
         done = self._run(link.replace(" -o tests/raft/raft_test ",
                                       f" {names} -o {self.broken_binary} "),
@@ -299,6 +322,7 @@ def run(build, only, resume, jobs):
     if broken:
         print(f"the sound sources fail {broken}")
         return 1
+    shops[0].build_library()
     results = [(fault, *verdicts[key(fault)]) for fault in faults
                if verdicts.get(key(fault), [""])[0] == "caught"]
     done = {fault.name for fault, *_ in results}

@@ -59,6 +59,7 @@ etcdd_library(
     strict_fields.h
     text/json_string.h
     text/pem.h
+    text/percent.h
     text/utf8.h
     threads/arenas.h
     threads/pausable_work.h

@@ -3,35 +3,27 @@
 #include <algorithm>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_split.h"
 #include "server/base/abseil.h"
+#include "server/base/text/percent.h"
 
 namespace etcdd::http {
 namespace {
-
-bool IsHex(char c) { return absl::ascii_isxdigit(static_cast<unsigned char>(c)); }
 
 enum class Part { kPath, kQuery };
 
 std::optional<std::string> Decode(std::string_view text, Part part) {
   std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '+' && part == Part::kQuery) {
-      out.push_back(' ');
-    } else if (text[i] != '%') {
-      out.push_back(text[i]);
-    } else {
-      if (i + 2 >= text.size() || !IsHex(text[i + 1]) || !IsHex(text[i + 2])) return std::nullopt;
-      const char decoded = absl::HexStringToBytes(Abseil(text.substr(i + 1, 2))).front();
-      // It is part of a name, and separates none.
-      if (decoded == '/' && part == Part::kPath) {
-        out.append(kEscapedSlash);
-      } else {
-        out.push_back(decoded);
-      }
-      i += 2;
+  while (!text.empty()) {
+    if (const std::optional<char> byte = base::TakePercentEscape(&text)) {
+      // An escaped slash is part of a name, and separates none.
+      const bool stays_escaped = byte == '/' && part == Part::kPath;
+      out.append(stays_escaped ? kEscapedSlash : std::string_view(&*byte, 1));
+      continue;
     }
+    if (text.front() == '%') return std::nullopt;
+    out.push_back(text.front() == '+' && part == Part::kQuery ? ' ' : text.front());
+    text.remove_prefix(1);
   }
   return out;
 }
@@ -40,20 +32,6 @@ std::optional<std::string> Decode(std::string_view text, Part part) {
 bool IsPathByte(char c) {
   constexpr std::string_view kMarks = "-_.~$&+,/:;=@%";
   return absl::ascii_isalnum(static_cast<unsigned char>(c)) || kMarks.find(c) != kMarks.npos;
-}
-
-std::string Escaped(std::string_view path) {
-  constexpr char kDigits[] = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : path) {
-    if (IsPathByte(c)) {
-      out.push_back(c);
-    } else {
-      const auto byte = static_cast<unsigned char>(c);
-      out.append({'%', kDigits[byte / 16], kDigits[byte % 16]});
-    }
-  }
-  return out;
 }
 
 }  // namespace
@@ -113,7 +91,7 @@ std::optional<std::string> CleanedTarget(std::string_view text) {
   for (const std::string_view name : names) cleaned.append("/").append(name);
   if (cleaned.empty() || path.back() == '/') cleaned.append("/");
   if (cleaned == path) return std::nullopt;
-  return Escaped(cleaned).append(QueryOf(text));
+  return base::PercentEncode(cleaned, IsPathByte).append(QueryOf(text));
 }
 
 std::string_view HostOf(std::string_view field) {

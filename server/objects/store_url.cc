@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_split.h"
 #include "server/base/abseil.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/percent.h"
 #include "server/objects/messages.h"
 #include "server/objects/object_store.h"
 
@@ -27,17 +27,15 @@ std::string_view TakeUntil(std::string_view separator, std::string_view* text) {
 
 absl::StatusOr<std::string> PercentDecode(std::string_view text) {
   std::string plain;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      plain += text[i];
-      continue;
-    }
-    const std::string digits(text.substr(i + 1, 2));
-    if (digits.size() != 2 || digits.find_first_not_of("0123456789abcdefABCDEF") != digits.npos) {
+  while (!text.empty()) {
+    if (const std::optional<char> byte = base::TakePercentEscape(&text)) {
+      plain += *byte;
+    } else if (text.front() == '%') {
       return BadUrl("% is not followed by two hex digits; write %25 for the sign itself");
+    } else {
+      plain += text.front();
+      text.remove_prefix(1);
     }
-    plain += absl::HexStringToBytes(digits);
-    i += 2;
   }
   if (std::any_of(plain.begin(), plain.end(), absl::ascii_iscntrl)) {
     return BadUrl("it has a control character");

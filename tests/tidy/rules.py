@@ -44,6 +44,8 @@ BANNED = [
     (r"\bstd::(?:recursive_|shared_|timed_)?mutex\b|\bstd::condition_variable", _OUTSIDE,
      "absl::Mutex with ABSL_GUARDED_BY"),
     (r"\bthrow\b", ["cmd/etcdd/yaml_value.cc"], "absl::Status"),
+    (r"\bHexStringToBytes\b", [],  # the Abseil of Debian 13 deprecates it
+     "base::TakePercentEscape, or Unhex in tests"),
     (r"\bDISABLED_\w|\bGTEST_SKIP\b", [], "a test that runs, or none"),
 ]
 _BANNED = [(re.compile(pattern), places, instead) for pattern, places, instead in BANNED]

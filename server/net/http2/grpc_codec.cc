@@ -9,18 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "server/base/abseil.h"
+#include "server/base/text/percent.h"
 
 namespace etcdd::net {
-namespace {
-
-int HexDigit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-}  // namespace
 
 std::optional<absl::Duration> ParseGrpcTimeout(std::string_view text) {
   if (text.size() < 2 || text.size() > 9) return std::nullopt;
@@ -48,32 +39,15 @@ std::optional<absl::Duration> ParseGrpcTimeout(std::string_view text) {
 }
 
 std::string PercentEncode(std::string_view text) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
-  std::string result;
-  result.reserve(text.size());
-  for (const char c : text) {
-    if (c >= ' ' && c <= '~' && c != '%') {
-      result.push_back(c);
-      continue;
-    }
-    const auto byte = static_cast<uint8_t>(c);
-    result.push_back('%');
-    result.push_back(kHex[byte >> 4]);
-    result.push_back(kHex[byte & 15]);
-  }
-  return result;
+  return base::PercentEncode(text, [](char c) { return c >= ' ' && c <= '~' && c != '%'; });
 }
 
 std::string PercentDecode(std::string_view text) {
   std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '%' && i + 2 < text.size() && HexDigit(text[i + 1]) >= 0 &&
-        HexDigit(text[i + 2]) >= 0) {
-      out.push_back(static_cast<char>(HexDigit(text[i + 1]) * 16 + HexDigit(text[i + 2])));
-      i += 2;
-    } else {
-      out.push_back(text[i]);
-    }
+  while (!text.empty()) {
+    const std::optional<char> byte = base::TakePercentEscape(&text);
+    out.push_back(byte ? *byte : text.front());
+    if (!byte) text.remove_prefix(1);
   }
   return out;
 }

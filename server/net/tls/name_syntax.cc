@@ -5,10 +5,10 @@
 #include <algorithm>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "server/base/text/percent.h"
 
 namespace etcdd::net {
 namespace {
@@ -71,11 +71,11 @@ bool IsOptionalPort(absl::string_view text) {
 // The zone of an IPv6 address may escape any character that a host may hold.
 bool IsZone(absl::string_view text) {
   if (text.empty() || !HasWholeEscapes(text)) return false;
-  while (!text.empty()) {
-    const bool escaped = text[0] == '%';
-    const char c = escaped ? absl::HexStringToBytes(text.substr(1, 2))[0] : text[0];
+  for (std::string_view rest(text.data(), text.size()); !rest.empty();) {
+    const std::optional<char> escaped = base::TakePercentEscape(&rest);
+    const char c = escaped ? *escaped : rest.front();
     if (c != '%' && !IsAlnumOr(kHostMarks, c)) return false;
-    text.remove_prefix(escaped ? 3 : 1);
+    if (!escaped) rest.remove_prefix(1);
   }
   return true;
 }

@@ -2,22 +2,14 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
+#include "server/base/text/percent.h"
 #include "server/objects/digests.h"
 
 namespace etcdd::objects {
 namespace {
 
 std::string PercentEncode(std::string_view text, std::string_view kept) {
-  std::string encoded;
-  for (const char& c : text) {
-    if (IsMadeOf({&c, 1}, kept)) {
-      encoded += c;
-    } else {
-      absl::StrAppendFormat(&encoded, "%%%02X", static_cast<unsigned char>(c));
-    }
-  }
-  return encoded;
+  return base::PercentEncode(text, [kept](char c) { return IsMadeOf({&c, 1}, kept); });
 }
 
 std::string HexSha256(std::string_view bytes) { return absl::BytesToHexString(Sha256(bytes)); }

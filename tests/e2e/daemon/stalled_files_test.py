@@ -92,7 +92,6 @@ class StalledFilesTest(ClusterTest):
             os.mkfifo(cert + ".new")  # whoever opens it waits for a writer
             os.replace(cert + ".new", cert)
             tls = ssl.create_default_context(cafile=authority.ca)
-            tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
             for _ in range(3):
                 self.assertEqual(page(m, "/readyz", tls), "ok\n")
             self.assertEqual(m.terminate(), 0)

@@ -16,7 +16,9 @@ class Authority:
         self.folder = tempfile.mkdtemp(prefix=name, dir=scratch)
         self.ca = os.path.join(self.folder, "ca.crt")
         self._key = os.path.join(self.folder, "ca.key")
+        # Python 3.13 trusts no authority without a key usage.
         _openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                 "-addext", "keyUsage=critical,keyCertSign,cRLSign",
                  "-days", "2", "-subj", f"/CN={name}", "-keyout", self._key, "-out", self.ca)
 
     def issue(self, name, names="DNS:localhost,IP:127.0.0.1"):

@@ -448,7 +448,6 @@ class GrpcProxyTest(ProxyTest):
         self.until("it answers",
                    lambda: get(api.RangeRequest(key=b"k").SerializeToString(), timeout=5))
         context = ssl.create_default_context(cafile=authority.ca)
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # the authority names no key usage
         self.assertEqual(page(proxy.address, "/health", "https", context)[0], 200)
         self.assertEqual(page(proxy.address, "/metrics", "https", context)[0], 200)
 

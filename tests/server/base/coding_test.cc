@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "server/base/random.h"
+#include "server/base/text/percent.h"
 
 namespace etcdd::base {
 namespace {
@@ -57,6 +58,21 @@ TEST(Coding, FieldsFollowProto3) {
   AppendVarintField(1, 150, &out);
   AppendBytesField(2, "testing", &out);
   EXPECT_EQ(out, std::string("\x08\x96\x01\x12\x07testing"));
+}
+
+TEST(Percent, EveryByteComesBackAndABrokenEscapeStays) {
+  for (int byte = 0; byte < 256; ++byte) {
+    const std::string escape =
+        PercentEncode(std::string(1, static_cast<char>(byte)), [](char) { return false; });
+    std::string_view rest = escape;
+    EXPECT_EQ(TakePercentEscape(&rest), static_cast<char>(byte));
+    EXPECT_EQ(rest, "");
+  }
+  for (const std::string_view broken : {"", "%", "%4", "%4g", "%g4", "%-1", "%+1", "% 1", "a41"}) {
+    std::string_view rest = broken;
+    EXPECT_EQ(TakePercentEscape(&rest), std::nullopt) << broken;
+    EXPECT_EQ(rest, broken);
+  }
 }
 
 }  // namespace

@@ -10,13 +10,12 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/server/net/tls_fixture.h"
+#include "tests/support/hex.h"
 
 namespace etcdd::net {
 namespace {
 
 using ::testing::HasSubstr;
-
-std::string Hex(const char* digits) { return absl::HexStringToBytes(digits); }
 
 std::string Der(int tag, const std::string& content) {
   std::string head(1, static_cast<char>(tag));
@@ -33,7 +32,7 @@ std::string Utc(const char* text) { return Der(0x17, text); }
 std::string Generalized(const char* text) { return Der(0x18, text); }
 
 std::string Extension(const char* id, const std::string& value) {
-  return Sequence(Der(6, Hex(id)) + Der(4, value));
+  return Sequence(Der(6, Unhex(id)) + Der(4, value));
 }
 
 constexpr int kMail = 0x81;
@@ -49,7 +48,7 @@ std::string Excluding(int kind, const std::string& name) {
 std::string MaySign() { return Extension("551d13", Sequence(Der(1, "\xff"))); }
 
 std::string NameWith(int string_type, const std::string& common_name) {
-  return Sequence(Der(0x31, Sequence(Der(6, Hex("550403")) + Der(string_type, common_name))));
+  return Sequence(Der(0x31, Sequence(Der(6, Unhex("550403")) + Der(string_type, common_name))));
 }
 
 struct Form {
@@ -69,8 +68,8 @@ std::string SignedPem(const Form& form, const Form& signer) {
   std::string point(encoded, encoded + size);
   OPENSSL_free(encoded);
   if (form.compressed) point = static_cast<char>(2 + (point.back() & 1)) + point.substr(1, 32);
-  const std::string algorithm = Sequence(Der(6, Hex("2a8648ce3d040302")));
-  const std::string curve = Der(6, Hex("2a8648ce3d0201")) + Der(6, Hex("2a8648ce3d030107"));
+  const std::string algorithm = Sequence(Der(6, Unhex("2a8648ce3d040302")));
+  const std::string curve = Der(6, Unhex("2a8648ce3d0201")) + Der(6, Unhex("2a8648ce3d030107"));
   const std::string body =
       Sequence((form.version == 1 ? "" : Der(0xa0, Der(2, {static_cast<char>(form.version - 1)}))) +
                Der(2, form.serial) + algorithm + signer.subject + Sequence(form.begin + form.end) +
@@ -195,7 +194,7 @@ TEST_F(CertificateFormTest, ConstraintsThatCannotBeReadAreRefused) {
 TEST_F(CertificateFormTest, ExtensionsBelowVersion3CountForNothing) {
   root_.version = leaf_.version = 1;
   root_.extensions = Extension("551d13", Sequence(""));                   // no authority
-  leaf_.extensions = Extension("551d25", Sequence(Der(6, Hex("2a03"))));  // not for clients
+  leaf_.extensions = Extension("551d25", Sequence(Der(6, Unhex("2a03"))));  // not for clients
   EXPECT_EQ(Verdict(), "user leaf");
   leaf_.version = 3;
   EXPECT_THAT(Verdict(), HasSubstr("incompatible key usage"));
@@ -206,7 +205,7 @@ TEST_F(CertificateFormTest, ExtensionsBelowVersion3CountForNothing) {
 TEST_F(CertificateFormTest, TheUserIsTheCommonNameInUtf8) {
   leaf_.subject = NameWith(0x14, "ren\xe9");  // T61String
   EXPECT_EQ(Verdict(), "user ren\xc3\xa9");
-  leaf_.subject = NameWith(0x1e, Hex("006120ac0000"));  // BMPString with a terminator
+  leaf_.subject = NameWith(0x1e, Unhex("006120ac0000"));  // BMPString with a terminator
   EXPECT_EQ(Verdict(), "user a\xe2\x82\xac");
   leaf_.subject = NameWith(0x0c, std::string("root\0x", 6));
   EXPECT_EQ(Verdict(), std::string("user root\0x", 11));
@@ -214,7 +213,7 @@ TEST_F(CertificateFormTest, TheUserIsTheCommonNameInUtf8) {
 
 TEST_F(CertificateFormTest, ANameMustKeepTheRulesOfItsStringType) {
   for (const std::string& subject : {NameWith(0x13, "a@b"), NameWith(0x16, "\xe9"),
-                                     NameWith(0x12, "root"), NameWith(0x1c, Hex("00000061"))}) {
+                                     NameWith(0x12, "root"), NameWith(0x1c, Unhex("00000061"))}) {
     leaf_.subject = subject;
     EXPECT_THAT(Verdict(), HasSubstr("invalid RDNSequence")) << absl::CHexEscape(subject);
   }
@@ -223,7 +222,7 @@ TEST_F(CertificateFormTest, ANameMustKeepTheRulesOfItsStringType) {
 TEST_F(CertificateFormTest, ARevokedSerialNumberMayBeginWithAHighBit) {
   server_config_.crl_file = File("crl.pem", ca_.Revoke({0x80}));
   EXPECT_EQ(Verdict(), "user leaf");
-  middle_.serial = Hex("0080");
+  middle_.serial = Unhex("0080");
   EXPECT_EQ(Verdict(), "transport: certificate serial 80 revoked");
 }
 

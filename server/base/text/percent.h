@@ -1,0 +1,39 @@
+// "%2F" for a byte, as in URLs and in gRPC's messages. Thread-safe.
+#pragma once
+
+#include <charconv>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace etcdd::base {
+
+// Escapes each byte for which `is_kept(char)` is false.
+template <typename IsKept>
+std::string PercentEncode(std::string_view text, IsKept is_kept) {
+  constexpr std::string_view kDigits = "0123456789ABCDEF";
+  std::string out;
+  out.reserve(text.size());
+  for (const char c : text) {
+    const auto byte = static_cast<uint8_t>(c);
+    if (is_kept(c)) {
+      out.push_back(c);
+    } else {
+      out.append({'%', kDigits[byte / 16], kDigits[byte % 16]});
+    }
+  }
+  return out;
+}
+
+// Takes an escape off the front of `text`, and returns its byte; nullopt when none is there.
+inline std::optional<char> TakePercentEscape(std::string_view* text) {
+  if (text->size() < 3 || text->front() != '%') return std::nullopt;
+  uint8_t byte = 0;
+  const char* const end = text->data() + 3;
+  if (std::from_chars(text->data() + 1, end, byte, 16).ptr != end) return std::nullopt;
+  text->remove_prefix(3);
+  return static_cast<char>(byte);
+}
+
+}  // namespace etcdd::base

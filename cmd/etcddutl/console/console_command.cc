@@ -55,7 +55,7 @@ absl::Status ServeConsole(const Connection& connection, const ConsoleFlags& flag
   options.allows_changes = flags.allows_changes;
   options.message_bytes_max = kConsoleMessageBytesMax;
   ETCDD_ASSIGN_OR_RETURN(options.code, NewCode());
-  const console::Site site({&relay, &loop, clock.get(), /*encoder=*/&loop, &memory}, options);
+  const console::Site site({relay, loop, *clock, /*json=*/loop, memory}, options);
 
   net::Http1Handler handler = [&site](std::shared_ptr<net::Http1Exchange> exchange) {
     if (console::Site::Owns(exchange->request())) return site.Serve(std::move(exchange));

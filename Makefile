@@ -160,7 +160,7 @@ mutation: deps-test
 bench: release deps-test
 	tests/bench/compare.sh
 	tests/bench/lists.sh etcd=etcd etcdd=build/release/cmd/etcdd/etcdd
-	tests/bench/kubernetes_day.sh etcd=etcd etcdd=build/release/cmd/etcdd/etcdd
+	tests/bench/kubernetes.py --nodes 5000 --seconds 60 etcd=etcd etcdd=build/release/cmd/etcdd/etcdd
 
 # CMakePresets.json says what is built and run.
 sanitize: deps-test

@@ -17,6 +17,7 @@ etcdd_library(
     watch_load.cc
   HEADERS
     client.h
+    fields.h
     histogram.h
     journal.h
     keepalive_load.h
@@ -36,4 +37,5 @@ etcdd_library(
     absl::statusor
     absl::str_format
     absl::strings)
-etcdd_binary(NAME etcdd-bench SOURCES main.cc DEPENDS etcdd_bench_client CLI11::CLI11)
+add_subdirectory(kubernetes)
+etcdd_binary(NAME etcdd-bench SOURCES main.cc DEPENDS etcdd_bench_kubernetes CLI11::CLI11)

@@ -41,22 +41,30 @@ std::string EndText(const net::RequestEnd& end) {
                       end.status.message());
 }
 
-absl::StatusOr<std::unique_ptr<Client>> Client::New(const Options& options) {
+absl::StatusOr<net::DialTarget> ParseEndpoint(const std::string& endpoint, const Options& options) {
   const bool has_files =
       !options.ca_file.empty() || !options.cert_file.empty() || !options.key_file.empty();
-  const char* const scheme = absl::StrContains(options.endpoint, "://") ? ""
-                             : has_files                                ? "https://"
-                                                                        : "http://";
-  ETCDD_ASSIGN_OR_RETURN(const auto target, net::ParseDialUrl(scheme + options.endpoint));
-  std::unique_ptr<Client> client(new Client(options, target));
-  if (!target.tls) return client;
+  const char* const scheme = absl::StrContains(endpoint, "://") ? ""
+                             : has_files                        ? "https://"
+                                                                : "http://";
+  return net::ParseDialUrl(scheme + endpoint);
+}
+
+absl::StatusOr<std::unique_ptr<net::TlsClientContext>> NewTlsContext(base::FileSystem* files,
+                                                                     const Options& options) {
   net::TlsConfig tls;
   tls.trusted_ca_file = options.ca_file;
   tls.cert_file = options.cert_file;
   tls.key_file = options.key_file;
   tls.alpn_protocols = {"h2"};
-  ETCDD_ASSIGN_OR_RETURN(client->tls_,
-                         net::TlsClientContext::Create(client->files_.get(), std::move(tls)));
+  return net::TlsClientContext::Create(files, std::move(tls));
+}
+
+absl::StatusOr<std::unique_ptr<Client>> Client::New(const Options& options) {
+  ETCDD_ASSIGN_OR_RETURN(const auto target, ParseEndpoint(options.endpoint, options));
+  std::unique_ptr<Client> client(new Client(options, target));
+  if (!target.tls) return client;
+  ETCDD_ASSIGN_OR_RETURN(client->tls_, NewTlsContext(client->files_.get(), options));
   return client;
 }
 

@@ -36,6 +36,11 @@ inline uint64_t Nanoseconds(double seconds) { return static_cast<uint64_t>(secon
 // "grpc-status 8: ...", with -1 where the connection broke.
 std::string EndText(const net::RequestEnd& end);
 
+// An endpoint without a scheme has TLS if `options` name a file for it.
+absl::StatusOr<net::DialTarget> ParseEndpoint(const std::string& endpoint, const Options& options);
+absl::StatusOr<std::unique_ptr<net::TlsClientContext>> NewTlsContext(base::FileSystem* files,
+                                                                     const Options& options);
+
 class Client final : private net::GrpcLink::Owner, private net::IoHandler {
  public:
   // Error: the endpoint or a file of TLS is wrong.

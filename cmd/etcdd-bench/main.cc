@@ -5,6 +5,7 @@
 #include <functional>
 #include <string>
 
+#include "cmd/etcdd-bench/kubernetes/run.h"
 #include "cmd/etcdd-bench/options.h"
 #include "cmd/etcdd-bench/run.h"
 #include "cmd/etcdd-bench/values.h"
@@ -14,12 +15,16 @@
 namespace etcdd::bench {
 namespace {
 
-void AddCommonFlags(CLI::App* app, Options* options) {
-  app->add_option("--endpoint", options->endpoint, "host:port of the server, or its URL")
-      ->capture_default_str();
+void AddTlsFlags(CLI::App* app, Options* options) {
   app->add_option("--cacert", options->ca_file, "TLS: the authority of the server's certificate");
   app->add_option("--cert", options->cert_file, "TLS: the client's certificate");
   app->add_option("--key", options->key_file, "TLS: the key of --cert");
+}
+
+void AddCommonFlags(CLI::App* app, Options* options) {
+  app->add_option("--endpoint", options->endpoint, "host:port of the server, or its URL")
+      ->capture_default_str();
+  AddTlsFlags(app, options);
   app->add_option("--server-pid", options->server_pid, "process whose CPU and memory to report");
   app->add_flag("--json", options->json, "print one flat JSON object");
   app->add_option("--key-bytes", options->key_bytes, "length of a key")->capture_default_str();
@@ -34,8 +39,12 @@ void AddValueFlags(CLI::App* app, Options* options) {
          [options](const std::string& text) { options->value_sizes = *ParseValueSizes(text); },
          "bytes of a value, or sizes with weights: 256:80,10000:19,1000000:1 [256]")
       ->check(find_mistake);
-  app->add_flag("--repeated-text", options->repeated_text,
-                "the same text in every value, which compresses well");
+  app->add_flag_callback(
+      "--repeated-text", [options] { options->text = ValueText::kRepeated; },
+      "the same text in every value, which compresses well");
+  app->add_flag_callback(
+      "--object-text", [options] { options->text = ValueText::kObjects; },
+      "values that compress as Kubernetes' objects do");
   app->add_option("--journal", options->journal,
                   "file that keeps what was acknowledged, for verify");
 }
@@ -73,6 +82,25 @@ void AddOpFlags(CLI::App* app, Options* options) {
       ->capture_default_str();
   app->add_option("--puts-per-second", options->puts_per_second,
                   "watch: put at this pace instead of a closed loop");
+}
+
+void AddKubernetesFlags(CLI::App* app, kubernetes::Plan* plan) {
+  const auto add_seconds = [app](const char* name, double* seconds, const char* meaning) {
+    app->add_option(name, *seconds, meaning)->check(CLI::Range(0.1, 86400.))->capture_default_str();
+  };
+  app->add_option("--endpoints", plan->endpoints, "the members, with commas between them")
+      ->delimiter(',')
+      ->required();
+  app->add_option("--nodes", plan->nodes, "size of the cluster; all else is in proportion")
+      ->check(CLI::Range(10, 1'000'000))
+      ->required();
+  add_seconds("--seconds", &plan->seconds, "measured time");
+  add_seconds("--compact-seconds", &plan->compact_s, "from one compaction to the next");
+  add_seconds("--list-seconds", &plan->list_s, "in which each API server lists everything once");
+  add_seconds("--give-up-seconds", &plan->give_up_s, "the run ends when anything is this late");
+  app->add_option("--kill-at", plan->kill_at_s, "second at which somebody kills the leader");
+  add_seconds("--failover-seconds", &plan->failover_s, "after the kill, left out of the p99");
+  app->add_flag("--wait", plan->wait, "after loading, wait for a line on standard input");
 }
 
 int PrintOutcome(const Options& options, const absl::StatusOr<Report>& report) {
@@ -122,6 +150,16 @@ int Main(int argc, char** argv) {
   probe->add_option("--since", options.since_epoch_ns,
                     "measure from this time, in ns since 1970 (date +%s%N)");
   probe->callback([&] { run = RunRestartProbe; });
+
+  kubernetes::Plan plan;
+  CLI::App* cluster =
+      app.add_subcommand("kubernetes", "load an empty store, and be a Kubernetes cluster to it");
+  AddTlsFlags(cluster, &options);
+  AddKubernetesFlags(cluster, &plan);
+  cluster->callback([&] {
+    options.json = true;
+    run = [&plan](const Options& tls) { return kubernetes::Run(tls, plan); };
+  });
 
   app.require_subcommand(0, 1);
   CLI11_PARSE(app, argc, argv);

@@ -4,50 +4,12 @@
 #include <cstring>
 #include <utility>
 
+#include "cmd/etcdd-bench/fields.h"
 #include "proto/rpc.pb.h"
 #include "server/base/check.h"
-#include "server/base/coding.h"
 
 namespace etcdd::bench {
 namespace {
-
-using base::TakeVarint;
-
-// One field of a protobuf message: a varint's value, or a length-delimited field's content.
-struct Field {
-  uint64_t number = 0;
-  uint64_t varint = 0;
-  std::string_view content;
-};
-
-// Takes the next field off `in`; nullopt when malformed. Requires: !in->empty().
-std::optional<Field> TakeField(std::string_view* in) {
-  const auto tag = TakeVarint(in);
-  if (!tag.has_value()) return std::nullopt;
-  const auto value = TakeVarint(in);
-  if (!value.has_value()) return std::nullopt;
-  Field field;
-  field.number = *tag >> 3;
-  if ((*tag & 7) == 0) {
-    field.varint = *value;
-  } else if ((*tag & 7) == 2 && *value <= in->size()) {
-    field.content = in->substr(0, *value);
-    in->remove_prefix(*value);
-  } else {
-    return std::nullopt;
-  }
-  return field;
-}
-
-// The content of the first occurrence of length-delimited field `number`; nullopt when absent.
-std::optional<std::string_view> FindContent(std::string_view message, uint64_t number) {
-  while (!message.empty()) {
-    const auto field = TakeField(&message);
-    if (!field.has_value()) return std::nullopt;
-    if (field->number == number) return field->content;
-  }
-  return std::nullopt;
-}
 
 bool ParseEvent(std::string_view event, WatchEvent* out) {
   auto kv = FindContent(event, 2);
@@ -164,7 +126,7 @@ std::string_view RequestTemplate::Fill(uint64_t index, uint64_t stamp) {
 }
 
 PutMessages::PutMessages(const Options& options)
-    : values_(options.value_sizes, options.repeated_text) {
+    : values_(options.value_sizes, options.text) {
   for (const SizeShare& share : values_.sizes()) {
     puts_.push_back(RequestTemplate::Put(options.key_bytes, share.bytes));
     txns_.push_back(RequestTemplate::Txn(options.key_bytes, share.bytes));

@@ -26,7 +26,7 @@ struct Options {
   uint64_t keys = 100000;
   uint32_t key_bytes = 16;
   std::vector<SizeShare> value_sizes = {{256, 1}};
-  bool repeated_text = false;  // values that compress well
+  ValueText text = ValueText::kRandom;
   uint32_t page_keys = 500;    // page, verify
   uint64_t seed = 1;
   bool serializable = false;

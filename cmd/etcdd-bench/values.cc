@@ -40,6 +40,26 @@ size_t LargestOf(const std::vector<SizeShare>& sizes) {
   return largest;
 }
 
+// Short random words between phrases that occurred shortly before, as names and ids stand between
+// the field names of an object. Repetitions are near, so a value compresses by itself.
+std::string ObjectText(size_t size) {
+  constexpr size_t kWordBytes = 8;
+  constexpr size_t kPhraseBytes = 80;
+  constexpr size_t kDistanceBytesMax = 512;
+  std::mt19937_64 random(kTextSeed);
+  std::string text = RandomText(size, kTextSeed);
+  for (size_t at = kDistanceBytesMax; at + kPhraseBytes <= size; at += kPhraseBytes + kWordBytes) {
+    const size_t distance = kPhraseBytes + random() % (kDistanceBytesMax - kPhraseBytes);
+    std::memcpy(&text[at], &text[at - distance], kPhraseBytes);
+  }
+  return text;
+}
+
+std::string MakeText(ValueText text, size_t value_bytes_max) {
+  if (text == ValueText::kObjects) return ObjectText(value_bytes_max + kDistinctBytes);
+  return RandomText(value_bytes_max + (text == ValueText::kRandom ? kDistinctBytes : 0), kTextSeed);
+}
+
 }  // namespace
 
 absl::StatusOr<std::vector<SizeShare>> ParseValueSizes(std::string_view text) {
@@ -63,11 +83,11 @@ absl::StatusOr<std::vector<SizeShare>> ParseValueSizes(std::string_view text) {
   return sizes;
 }
 
-Values::Values(std::vector<SizeShare> sizes, bool repeated)
+Values::Values(std::vector<SizeShare> sizes, ValueText text)
     : sizes_(std::move(sizes)),
-      repeated_(repeated),
+      repeated_(text == ValueText::kRepeated),
       weights_(WeightsOf(sizes_)),
-      text_(RandomText(LargestOf(sizes_) + (repeated ? 0 : kDistinctBytes), kTextSeed)) {
+      text_(MakeText(text, LargestOf(sizes_))) {
   ETCDD_CHECK(weights_ > 0);
 }
 

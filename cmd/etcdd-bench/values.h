@@ -31,11 +31,17 @@ absl::StatusOr<std::vector<SizeShare>> ParseValueSizes(std::string_view text);
 inline uint64_t MakeStamp(uint64_t key, uint64_t random) { return random << 32 | key; }
 inline uint64_t KeyOfStamp(uint64_t stamp) { return stamp & 0xffffffff; }
 
+// What follows the stamps.
+enum class ValueText {
+  kRandom,    // a text of its own for each value, in which lz4 finds nothing to save
+  kObjects,   // a text of its own; 10 KB of it compress 3 to 5 times, as Kubernetes' objects do
+  kRepeated,  // the same text in every value
+};
+
 class Values {
  public:
-  // Requires: sizes as ParseValueSizes returns them. `repeated`: all values are the same text but
-  // for their stamps, which compresses well; otherwise each has a text of its own.
-  Values(std::vector<SizeShare> sizes, bool repeated);
+  // Requires: sizes as ParseValueSizes returns them.
+  Values(std::vector<SizeShare> sizes, ValueText text);
 
   const std::vector<SizeShare>& sizes() const { return sizes_; }
 

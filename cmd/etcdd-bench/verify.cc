@@ -22,7 +22,7 @@ class Verifier {
  public:
   Verifier(const Options& options, const Journal& journal, Meter* meter)
       : key_bytes_(options.key_bytes),
-        values_(options.value_sizes, options.repeated_text),
+        values_(options.value_sizes, options.text),
         journal_(journal),
         meter_(meter) {}
 

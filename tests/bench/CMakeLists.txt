@@ -20,6 +20,7 @@ etcdd_test(
     values_test.cc
     verify_test.cc
   DEPENDS etcdd_bench_client bench_canned_server)
+etcdd_test(NAME bench_kubernetes_test SOURCES kubernetes_test.cc DEPENDS etcdd_bench_kubernetes)
 
 # The generator against Debian's etcd, the one server that is surely right (skipped where absent),
 # and against ours.
@@ -30,6 +31,10 @@ add_test(NAME bench_smoke_etcdd
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/smoke.sh $<TARGET_FILE:etcdd-bench>
                  $<TARGET_FILE:etcdd>)
 set_tests_properties(bench_smoke_etcdd PROPERTIES LABELS bench-smoke TIMEOUT 120)
+add_test(NAME bench_smoke_kubernetes
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/kubernetes_smoke_test.py $<TARGET_FILE:etcdd>)
+set_tests_properties(bench_smoke_kubernetes PROPERTIES LABELS bench-smoke TIMEOUT 300
+                                                       ENVIRONMENT BENCH=$<TARGET_FILE:etcdd-bench>)
 
 # The store by itself, see mvcc_bench.cc.
 etcdd_binary(NAME mvcc_bench SOURCES mvcc_bench.cc

@@ -13,7 +13,6 @@ import contextlib
 import json
 import statistics
 import subprocess
-import time
 from typing import NamedTuple
 
 import tls_cluster
@@ -38,7 +37,6 @@ _ROWS = {
     "event": Row(10000, 1, "--op watch --watchers 50 --streams 50 --connections 50 "
                            "--outstanding 16"),
 }
-_IDLE_CORES = 0.15
 _SETTLE_SECONDS_MAX = 10
 
 
@@ -48,25 +46,12 @@ def _bench(cluster, leader, row, words):
         "--endpoint", leader.endpoint, "--json")))
 
 
-def _usage_when_idle(cluster):
-    def read():
-        return {m: tls_cluster.usage(m.process.pid) for m in cluster.members}
-
-    step, after = 0.2, read()
-    for _ in range(round(_SETTLE_SECONDS_MAX / step)):
-        time.sleep(step)
-        before, after = after, read()
-        if sum(after[m].cpu_s - before[m].cpu_s for m in after) <= _IDLE_CORES * step:
-            break
-    return after
-
-
 def _measure(cluster, row, seconds):
     """The figures of one round, in the order of the table's columns."""
     leader = cluster.leader()
-    before = _usage_when_idle(cluster)
+    before = cluster.usage_when_idle(_SETTLE_SECONDS_MAX)
     report = _bench(cluster, leader, row, f"{row.words} --warmup 0 --seconds {seconds}")
-    after = _usage_when_idle(cluster)
+    after = cluster.usage_when_idle(_SETTLE_SECONDS_MAX)
     count = report.get("ops") or report["events"]
     state_s = after[leader].main_thread_cpu_s - before[leader].main_thread_cpu_s
     return (report["rate"],

@@ -21,6 +21,7 @@ import member        # noqa: E402
 
 BENCH = os.environ.get("BENCH", str(_ROOT / "build/release/cmd/etcdd-bench/etcdd-bench"))
 _QUOTA_BYTES = 64 << 30
+_IDLE_CORES = 0.15
 
 
 class Server(NamedTuple):
@@ -123,6 +124,19 @@ class TlsCluster:
                     return m
             time.sleep(0.05)
         raise TimeoutError("no member leads")
+
+    def usage_when_idle(self, seconds_max: float) -> dict:
+        """Waits until the members have finished what they put off; returns each one's Usage."""
+        def read() -> dict:
+            return {m: usage(m.process.pid) for m in self.members}
+
+        step, after = 0.2, read()
+        for _ in range(round(seconds_max / step)):
+            time.sleep(step)
+            before, after = after, read()
+            if sum(after[m].cpu_s - before[m].cpu_s for m in after) <= _IDLE_CORES * step:
+                break
+        return after
 
     def bench_command(self, *words: object) -> list:
         """etcdd-bench with these words and the client's certificate."""

@@ -30,7 +30,7 @@ TEST(ValueSizes, AreNumbersWithWeights) {
 }
 
 TEST(Values, HaveTheSizesAskedForAsOftenAsAskedFor) {
-  const Values values({{10, 9}, {100, 1}}, /*repeated=*/false);
+  const Values values({{10, 9}, {100, 1}}, ValueText::kRandom);
   std::map<size_t, int> sizes;
   for (uint64_t stamp = 0; stamp < 10000; ++stamp) ++sizes[Whole(values, stamp).size()];
   ASSERT_EQ(sizes.size(), 2u);
@@ -39,14 +39,14 @@ TEST(Values, HaveTheSizesAskedForAsOftenAsAskedFor) {
 }
 
 TEST(Values, DifferUnlessAskedToRepeat) {
-  const Values distinct({{1000, 1}}, /*repeated=*/false);
+  const Values distinct({{1000, 1}}, ValueText::kRandom);
   EXPECT_NE(distinct.Of(1).tail, distinct.Of(2).tail);
-  const Values repeated({{1000, 1}}, /*repeated=*/true);
+  const Values repeated({{1000, 1}}, ValueText::kRepeated);
   EXPECT_EQ(repeated.Of(1).tail, repeated.Of(2).tail);
 }
 
 TEST(Values, KnowAValueThatIsNotWhole) {
-  const Values values({{10, 1}, {1000, 1}}, /*repeated=*/false);
+  const Values values({{10, 1}, {1000, 1}}, ValueText::kRandom);
   for (uint64_t stamp = 0; stamp < 10; ++stamp) {
     std::string value = Whole(values, stamp);
     EXPECT_TRUE(values.IsWhole(value));

@@ -34,7 +34,7 @@ class VerifyTest : public testing::Test {
   // A RangeResponse's member for a put of key `index` that was sent as that of key `sent_as`.
   std::string KeyValueField(uint64_t index, uint64_t sent_as, uint64_t revision) {
     const uint64_t stamp = MakeStamp(sent_as, 77);
-    const Values values(options_.value_sizes, false);
+    const Values values(options_.value_sizes, ValueText::kRandom);
     std::string value(reinterpret_cast<const char*>(&stamp), sizeof stamp);
     value.append(values.Of(stamp).tail);
     std::string kv;

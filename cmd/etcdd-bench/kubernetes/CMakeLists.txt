@@ -1,0 +1,27 @@
+# Targets of cmd/etcdd-bench/kubernetes/; see README.md there.
+etcdd_library(
+  NAME etcdd_bench_kubernetes
+  SOURCES
+    api_server.cc
+    compactor.cc
+    connection.cc
+    ledger.cc
+    listing.cc
+    loader.cc
+    resource.cc
+    run.cc
+    timeline.cc
+    wire.cc
+  HEADERS
+    api_server.h
+    compactor.h
+    connection.h
+    ledger.h
+    listing.h
+    loader.h
+    plan.h
+    resource.h
+    run.h
+    timeline.h
+    wire.h
+  DEPENDS etcdd_bench_client)

@@ -1,0 +1,72 @@
+#include "cmd/etcdd-bench/kubernetes/listing.h"
+
+#include <algorithm>
+#include <functional>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/etcdd-bench/fields.h"
+#include "cmd/etcdd-bench/messages.h"
+#include "proto/rpc.pb.h"
+
+namespace etcdd::bench::kubernetes {
+
+Listing::Listing(Ledger* ledger)
+    : resource_(ledger->resource()),
+      revision_(ledger->CompleteRevision()),
+      objects_(ledger->objects()),
+      remaining_(static_cast<uint64_t>(
+          std::count_if(objects_.begin(), objects_.end(), std::mem_fn(&Object::exists)))) {}
+
+std::string Listing::NextRequest() const {
+  etcdserverpb::RangeRequest request;
+  if (next_slot_ == 0) {
+    request.set_key(std::string(resource_.prefix()));
+  } else {
+    resource_.AppendKey(next_slot_ - 1, request.mutable_key());
+    request.mutable_key()->push_back('\0');
+  }
+  request.set_range_end(resource_.prefix_end());
+  request.set_limit(kPageObjects);
+  request.set_revision(revision_);
+  return request.SerializeAsString();
+}
+
+absl::Status Listing::OnPage(std::string_view message) {
+  using Reply = etcdserverpb::RangeResponse;
+  const uint64_t remaining_before = remaining_;
+  const uint32_t first_slot = next_slot_;
+  bool objects_right = true;
+  bool more = false;
+  uint64_t count = 0;
+  const bool whole = VisitFields(message, [&](const Field& field) {
+    if (field.number == Reply::kKvsFieldNumber) {
+      objects_right = objects_right && TakeObject(field.content);
+    }
+    if (field.number == Reply::kMoreFieldNumber) more = field.varint != 0;
+    if (field.number == Reply::kCountFieldNumber) count = field.varint;
+  });
+  const auto wrong = [&](const char* what) {
+    return absl::DataLossError(absl::StrCat("the page of ", std::string(resource_.prefix()),
+                                            " from number ", first_slot, " at revision ", revision_,
+                                            " ", what));
+  };
+  if (!whole) return wrong("is malformed");
+  if (HeaderRevision(message).value_or(0) < revision_) return wrong("has an older header");
+  if (!objects_right) return wrong("has a wrong object, or lacks one");
+  if (remaining_before - remaining_ != std::min<uint64_t>(remaining_before, kPageObjects)) {
+    return wrong("has a wrong length");
+  }
+  if (count != remaining_before || more == done()) return wrong("is wrong about what follows");
+  return absl::OkStatus();
+}
+
+bool Listing::TakeObject(std::string_view message) {
+  const std::optional<KeyValue> kv = ParseKeyValue(message);
+  if (!kv.has_value() || done()) return false;
+  while (!objects_[next_slot_].exists()) ++next_slot_;
+  const uint32_t slot = next_slot_++;
+  --remaining_;
+  return IsObject(resource_, slot, objects_[slot], *kv);
+}
+
+}  // namespace etcdd::bench::kubernetes

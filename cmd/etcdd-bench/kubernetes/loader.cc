@@ -1,0 +1,105 @@
+#include "cmd/etcdd-bench/kubernetes/loader.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::bench::kubernetes {
+namespace {
+
+// Within etcd's default limits of a request.
+constexpr size_t kPutsPerTxnMax = 128;
+constexpr size_t kValueBytesPerTxnMax = 500'000;
+constexpr size_t kRequestsUnderWayMax = 32;
+constexpr int64_t kEventTtl_s = 3600;
+
+class Loader {
+ public:
+  Loader(Network* network, const Plan& plan)
+      : network_(network), plan_(plan), connection_(network, 0) {}
+
+  absl::Status GrantLeases(const Resource& resource) {
+    const int64_t ttl_s = kEventTtl_s + static_cast<int64_t>(plan_.seconds);
+    for (int64_t id = 1; id <= resource.leases(); ++id) {
+      ETCDD_RETURN_IF_ERROR(Send(
+          kMethodLeaseGrant, LeaseGrantMessage(ttl_s, id), [](const Connection::Answer& answer) {
+            if (answer.repeated && absl::IsFailedPrecondition(answer.status)) {
+              return absl::OkStatus();  // the earlier copy has granted it
+            }
+            if (!answer.status.ok()) return answer.status;
+            return ReplyMatches({Expectation::kLeaseGrantReply}, answer.message)
+                       ? absl::OkStatus()
+                       : absl::DataLossError("the grant of a lease has a wrong reply");
+          }));
+    }
+    return AwaitAtMost(0);
+  }
+
+  absl::Status PutObjects(Ledger* ledger) {
+    const Resource& resource = ledger->resource();
+    const size_t puts = std::min(kPutsPerTxnMax, kValueBytesPerTxnMax / resource.value_bytes());
+    std::string request;
+    for (uint32_t slot = 0; slot < resource.slots();) {
+      std::vector<Write> writes;
+      for (; slot < resource.slots() && writes.size() < puts; ++slot) {
+        if (resource.IsLoaded(slot)) writes.push_back({.slot = slot});
+      }
+      if (writes.empty()) break;
+      request.clear();
+      AppendTxn(resource, writes, &request);
+      ETCDD_RETURN_IF_ERROR(
+          Send(kMethodTxn, request, [ledger, writes](const Connection::Answer& answer) {
+            if (!answer.status.ok()) return answer.status;
+            return ledger->OnLoaded(writes, answer.repeated, answer.message);
+          }));
+    }
+    return AwaitAtMost(0);
+  }
+
+ private:
+  absl::Status Send(Method method, std::string_view request, Connection::Done done) {
+    ++under_way_;
+    connection_.Ask(method, request,
+                    [this, check = std::move(done)](const Connection::Answer& answer) mutable {
+                      --under_way_;
+                      answered_ns_ = MonotonicNow();
+                      return check(answer);
+                    });
+    return AwaitAtMost(kRequestsUnderWayMax - 1);
+  }
+
+  absl::Status AwaitAtMost(size_t requests) {
+    while (network_->failure.ok() && under_way_ > requests) {
+      if (MonotonicNow() - answered_ns_ > Nanoseconds(plan_.give_up_s)) {
+        return absl::DeadlineExceededError(absl::StrCat("the store does not take the objects: ",
+                                                        network_->last_refusal.message()));
+      }
+      connection_.Tick(MonotonicNow());
+      network_->RunTick();
+    }
+    return network_->failure;
+  }
+
+  Network* const network_;
+  const Plan& plan_;
+  Connection connection_;
+  size_t under_way_ = 0;
+  uint64_t answered_ns_ = MonotonicNow();
+};
+
+}  // namespace
+
+absl::Status Load(Network* network, const Plan& plan, std::deque<Ledger>* ledgers) {
+  Loader loader(network, plan);
+  for (Ledger& ledger : *ledgers) {
+    ETCDD_RETURN_IF_ERROR(loader.GrantLeases(ledger.resource()));
+    ETCDD_RETURN_IF_ERROR(loader.PutObjects(&ledger));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace etcdd::bench::kubernetes

@@ -1,0 +1,39 @@
+#!/usr/bin/python3
+"""kubernetes.py with a few nodes, and the plot of its results. Speed is not judged.
+
+    BENCH=PATH kubernetes_smoke_test.py ETCDD
+"""
+
+import json
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+from xml.etree import ElementTree
+
+_HERE = pathlib.Path(__file__).resolve().parent
+
+
+class KubernetesSmokeTest(unittest.TestCase):
+    def test_all_planned_work_is_done_and_right_over_a_failover(self):
+        with tempfile.TemporaryDirectory() as scratch:
+            results = pathlib.Path(scratch, "results.json")
+            subprocess.run([_HERE / "kubernetes.py", f"etcdd={sys.argv[1]}", "--nodes", "650",
+                            "--seconds", "6", "--list-seconds", "2", "--give-up-seconds", "120",
+                            "--dir", scratch, "--json", results], check=True)
+            plot = subprocess.check_output([_HERE / "kubernetes_plot.py", results])
+            (run,) = json.loads(results.read_text())
+        self.assertIsNone(run.get("ended_early"))
+        self.assertEqual(run["objects"], 5005)
+        writes = 6 * 65 + 6 * 5 + 3  # of Leases, pods and events
+        self.assertEqual(sum(second["writes"] for second in run["series"]), writes)
+        self.assertEqual(sum(second["events"] for second in run["series"]), 3 * writes)
+        self.assertEqual(run["compactions"], 2)
+        self.assertGreater(run["lists"], 0)
+        self.assertIn("last_refusal", run, "no connection broke: nobody was killed")
+        self.assertEqual(len(ElementTree.fromstring(plot).findall("{*}circle")), 2)
+
+
+if __name__ == "__main__":
+    unittest.main(argv=sys.argv[:1])

@@ -14,6 +14,10 @@ namespace {
 constexpr uint64_t kPageBytes = 4096;
 // When appends have caught up, go on this many steps ahead of them instead of in their way.
 constexpr uint64_t kLeadSteps = 16;
+// Zeros double what the disk must take. For appends of this length that costs more than it saves.
+constexpr uint64_t kLongClaimBytes = 32 << 10;
+// The mean follows about so many claims.
+constexpr uint64_t kClaimsInMean = 32;
 constexpr char kZeros[64 * 1024] = {};
 
 uint64_t RoundUpToPage(uint64_t offset) {
@@ -43,16 +47,24 @@ void Prewriter::Start() {
 absl::Status Prewriter::Claim(uint64_t end) {
   absl::MutexLock lock(&mutex_);
   ETCDD_CHECK(!stopped_);
-  claimed_ = std::max(claimed_, end);
+  const uint64_t bytes = end - std::min(claimed_, end);
+  mean_claim_bytes_ = (mean_claim_bytes_ * (kClaimsInMean - 1) + bytes) / kClaimsInMean;
+  claimed_ += bytes;
   const auto clear = [this, end]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     return !step_ || end <= step_->begin;
   };
   mutex_.Await(absl::Condition(&clear));
-  if (resting_ && (next_ <= claimed_ || next_ - claimed_ < options_.ahead_bytes / 2)) {
+  if (resting_ && mean_claim_bytes_ < kLongClaimBytes &&
+      (next_ <= claimed_ || next_ - claimed_ < options_.ahead_bytes / 2)) {
     resting_ = false;
     strand_.Post([self = shared_from_this()] { self->Step(); });
   }
   return failed_;
+}
+
+bool Prewriter::pays() {
+  absl::MutexLock lock(&mutex_);
+  return mean_claim_bytes_ < kLongClaimBytes;
 }
 
 absl::Status Prewriter::Stop() {
@@ -69,7 +81,7 @@ std::optional<Prewriter::Range> Prewriter::BeginStep() {
   if (stopped_ || !failed_.ok()) return std::nullopt;
   if (claimed_ > next_) next_ = RoundUpToPage(claimed_ + kLeadSteps * options_.chunk_bytes);
   if (next_ >= end_) return std::nullopt;
-  if (next_ - claimed_ >= options_.ahead_bytes) {
+  if (next_ - claimed_ >= options_.ahead_bytes || mean_claim_bytes_ >= kLongClaimBytes) {
     resting_ = true;
     return std::nullopt;
   }

@@ -6,6 +6,8 @@
 // file system convert an extent and commit its journal inside the sync that somebody waits for.
 // Space already written does not: such syncs take about half the time.
 //
+// The gain comes once a sync, and the cost with each byte. So it rests while appends are long.
+//
 // The danger is to write zeros over an appended record. It is ruled out by ranges: the appender
 // claims bytes before it writes them, the prewriter picks its next step behind everything claimed
 // and announces it, both under one mutex; a claim that meets a step in flight waits for its end
@@ -49,6 +51,9 @@ class Prewriter : public std::enable_shared_from_this<Prewriter> {
   // the file is unknown.
   absl::Status Claim(uint64_t end);
 
+  // Whether recent claims were short enough for zeros to pay.
+  bool pays();
+
   // No step is running or will run after it returns; closes the file. Returns as Claim. Idempotent.
   absl::Status Stop();
 
@@ -73,9 +78,10 @@ class Prewriter : public std::enable_shared_from_this<Prewriter> {
   std::unique_ptr<base::File> file_;
   bool started_ ABSL_GUARDED_BY(mutex_) = false;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
-  bool resting_ ABSL_GUARDED_BY(mutex_) = false;  // far enough ahead; Claim wakes it
+  bool resting_ ABSL_GUARDED_BY(mutex_) = false;  // Claim wakes it
   uint64_t claimed_ ABSL_GUARDED_BY(mutex_);  // only grows
   uint64_t next_ ABSL_GUARDED_BY(mutex_);     // where the next step begins; only grows
+  uint64_t mean_claim_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   std::optional<Range> step_ ABSL_GUARDED_BY(mutex_);  // the one in flight
   absl::Status failed_ ABSL_GUARDED_BY(mutex_);
 };

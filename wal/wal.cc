@@ -131,7 +131,10 @@ absl::StatusOr<bool> Wal::Save(const HardState& hard_state, absl::Span<const Ent
     if (absl::Status status = Cut(); !status.ok()) return Poison(std::move(status));
     return false;
   }
-  if (position_ >= options_.segment_bytes / kPrewriteNextPart) pipeline_->Prewrite();
+  if (position_ >= options_.segment_bytes / kPrewriteNextPart && prewriter_ != nullptr &&
+      prewriter_->pays()) {
+    pipeline_->Prewrite();
+  }
   return needs_sync;
 }
 

@@ -96,6 +96,29 @@ TEST_F(PrewriterTest, RestsWhenFarEnoughAheadAndGoesOnWhenHalfIsUsed) {
   EXPECT_EQ(fs_.Count(FileOp::kWrite), 7u) << "filled up again";
 }
 
+TEST_F(PrewriterTest, RestsWhileAppendsAreLong) {
+  auto file = fs_.Open(kPath, base::OpenMode::kReadWrite);
+  ASSERT_TRUE(file.ok());
+  const PrewriteOptions options{kPageBytes, absl::Milliseconds(2), 32 * kPageBytes};
+  auto prewriter = std::make_shared<Prewriter>(*std::move(file), strand_, options, 0, 16 << 20);
+  uint64_t end = 0;
+  const auto append = [&](int count, uint64_t bytes) {
+    for (int i = 0; i < count; ++i) {
+      ASSERT_EQ(prewriter->Claim(end += bytes), absl::OkStatus());
+      strand_.AdvanceBy(absl::Milliseconds(2));
+    }
+  };
+  prewriter->Start();
+  append(40, 64 << 10);
+  const auto before = fs_.Count(FileOp::kWrite);
+  append(40, 64 << 10);
+  EXPECT_FALSE(prewriter->pays());
+  EXPECT_EQ(fs_.Count(FileOp::kWrite), before);
+  append(40, 300);
+  EXPECT_TRUE(prewriter->pays());
+  EXPECT_GT(fs_.Count(FileOp::kWrite), before);
+}
+
 TEST_F(PrewriterTest, StaysBehindEverythingClaimed) {
   fs_.EnableTrace();
   auto prewriter = Make(0, kPageBytes / 2);

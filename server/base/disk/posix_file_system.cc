@@ -22,6 +22,8 @@ namespace {
 
 // Linux takes at most IOV_MAX pieces a call.
 constexpr size_t kPiecesPerCallMax = 1024;
+// The kernel caches a file in pieces of up to this size, and drops only whole ones.
+constexpr uint64_t kCachedPieceBytes = 2 << 20;
 
 absl::Status SystemError(int error, const char* act, const std::string& path) {
   absl::StatusCode code = absl::StatusCode::kInternal;
@@ -90,6 +92,7 @@ class PosixFile final : public File {
       }
       ETCDD_RETURN_IF_ERROR(WriteBatch(batch, count, &offset));
     }
+    written_end_ = offset;
     return absl::OkStatus();
   }
   using File::WriteAt;
@@ -98,6 +101,7 @@ class PosixFile final : public File {
     if (Retry([&] { return fdatasync(fd_.get()); }) != 0) {
       return SystemError(errno, "fdatasync", path_);
     }
+    if (reserved_) UncacheSynced();
     return absl::OkStatus();
   }
 
@@ -111,6 +115,7 @@ class PosixFile final : public File {
 
   absl::Status Preallocate(uint64_t size) override {
     if (size == 0) return absl::OkStatus();
+    reserved_ = true;
     if (fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)) == 0) return absl::OkStatus();
     const int error = errno;
     // Some file systems cannot reserve, and a reservation that is always interrupted would never
@@ -141,6 +146,17 @@ class PosixFile final : public File {
   }
 
  private:
+  // A reserved file is a log: it is written once and seldom read. Its pages would push useful ones
+  // out of the cache, and the next write is cheaper on pages that were just in use.
+  void UncacheSynced() {
+    if (written_end_ < cached_from_ + 2 * kCachedPieceBytes) return;
+    const uint64_t end = (written_end_ / kCachedPieceBytes - 1) * kCachedPieceBytes;
+    // Only a hint.
+    posix_fadvise(fd_.get(), static_cast<off_t>(cached_from_),
+                  static_cast<off_t>(end - cached_from_), POSIX_FADV_DONTNEED);
+    cached_from_ = end;
+  }
+
   // Writes the pieces and moves `offset` behind them. A short write goes on where it stopped.
   absl::Status WriteBatch(iovec* batch, size_t count, uint64_t* offset) {
     while (count > 0) {
@@ -169,6 +185,9 @@ class PosixFile final : public File {
   const std::string path_;
   const std::shared_ptr<HeldPaths> held_;
   std::shared_ptr<void> hold_;
+  bool reserved_ = false;
+  uint64_t written_end_ = 0;  // of the last write
+  uint64_t cached_from_ = 0;
 };
 
 class PosixFileSystem final : public FileSystem {

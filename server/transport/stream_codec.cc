@@ -21,6 +21,9 @@ constexpr char kLinkHeartbeat = 0;
 constexpr char kAppEntries = 1;
 constexpr char kApp = 2;
 constexpr size_t kKeptBytesMax = 64 << 10;
+// A message in pieces gets room for so many times what has arrived. So a long one is not copied
+// while it grows, and a length alone takes no memory.
+constexpr size_t kRoomPerReceivedByte = 64;
 
 // The raftpb bytes of `entry`; what comes before it is in `*small`, as is all of a short one.
 void AppendEntry(const raft::Entry& entry, std::string* small, net::OutputBuffer* out) {
@@ -315,6 +318,9 @@ bool Assembler::Take(std::string_view* in, size_t size, std::string_view* out) {
     return true;
   }
   const size_t count = std::min(size - partial_.size(), in->size());
+  if (const size_t received = partial_.size() + count; received > partial_.capacity()) {
+    partial_.reserve(std::min(size, received * kRoomPerReceivedByte));
+  }
   partial_.append(in->substr(0, count));
   in->remove_prefix(count);
   if (partial_.size() < size) return false;

@@ -44,6 +44,55 @@ size_t BigEndian(std::string_view bytes) {
   return number;
 }
 
+// Walks through the pieces of an output.
+class PieceCursor {
+ public:
+  explicit PieceCursor(std::span<const iovec> pieces) : rest_(pieces) {}
+
+  // Up to `size` bytes of one piece; none at the end.
+  std::string_view Next(size_t size) {
+    if (piece_.empty() && !rest_.empty()) {
+      piece_ = {static_cast<const char*>(rest_.front().iov_base), rest_.front().iov_len};
+      rest_ = rest_.subspan(1);
+    }
+    const std::string_view part = piece_.substr(0, size);
+    piece_.remove_prefix(part.size());
+    return part;
+  }
+
+ private:
+  std::string_view piece_;
+  std::span<const iovec> rest_;
+};
+
+// Gives the pieces to the cipher in short steps, and prefetches two steps ahead. The values of a
+// list lie apart in memory, and the cipher would wait for them longer than it works.
+class Plaintext {
+ public:
+  explicit Plaintext(std::span<const iovec> pieces) : next_(pieces), ahead_(pieces) {
+    Prefetch(2 * kStepBytes);
+  }
+
+  std::string_view Next(size_t size) {
+    const std::string_view part = next_.Next(std::min(size, kStepBytes));
+    Prefetch(part.size());
+    return part;
+  }
+
+ private:
+  static constexpr size_t kStepBytes = 3 << 10;
+  static constexpr size_t kCacheLineBytes = 64;
+
+  void Prefetch(size_t size) {
+    for (std::string_view part; !(part = ahead_.Next(size)).empty(); size -= part.size()) {
+      for (size_t i = 0; i < part.size(); i += kCacheLineBytes) __builtin_prefetch(&part[i], 0, 2);
+    }
+  }
+
+  PieceCursor next_;
+  PieceCursor ahead_;
+};
+
 class Tls13Records final : public RecordLayer {
  public:
   Tls13Records(TlsSocket* socket, const Tls13Session& session)
@@ -69,9 +118,8 @@ class Tls13Records final : public RecordLayer {
     int control_records = 0;
   };
 
-  // Makes a record at `out` of the first `size` bytes of `pieces`, which it consumes. Returns the
-  // record's end.
-  char* Seal(char type, iovec** pieces, size_t size, char* out);
+  // Makes a record at `out` of the next `size` bytes of `plaintext`. Returns the record's end.
+  char* Seal(char type, Plaintext* plaintext, size_t size, char* out);
   char* Seal(char type, std::string_view content, char* out);
   void SendAlert(char level, char alert);
 
@@ -109,8 +157,9 @@ IoResult Tls13Records::WriteBatch(OutputBuffer* output) {
   // Enough for a batch in which short and shared pieces alternate.
   std::array<iovec, 2 * kTlsBatchBytes / kSharedPieceBytesMin> vectors;
   const auto count = static_cast<size_t>(output->Vectors(vectors.data(), vectors.size()));
+  const std::span<const iovec> pieces(vectors.data(), count);
   size_t offered = 0;
-  for (const iovec& vector : std::span(vectors).first(count)) offered += vector.iov_len;
+  for (const iovec& piece : pieces) offered += piece.iov_len;
 
   const std::span<char> buffer = ThreadCiphertext();
   char* end = buffer.data();
@@ -120,20 +169,20 @@ IoResult Tls13Records::WriteBatch(OutputBuffer* output) {
     bytes_of_key_ = 0;
     update_requested_ = false;
   }
-  iovec* pieces = vectors.data();
+  Plaintext plaintext(pieces);
   size_t taken = 0;
   while (taken < offered) {
     const size_t size = std::min(offered - taken, content_bytes_max_);
     const auto room = static_cast<size_t>(buffer.data() + buffer.size() - end);
     if (size + kRecordOverheadBytes > room) break;
-    end = Seal(SSL3_RT_APPLICATION_DATA, &pieces, size, end);
+    end = Seal(SSL3_RT_APPLICATION_DATA, &plaintext, size, end);
     taken += size;
   }
   output->Consume(taken);
   return socket_->Send({buffer.data(), end}, !output->empty());
 }
 
-char* Tls13Records::Seal(char type, iovec** pieces, size_t size, char* out) {
+char* Tls13Records::Seal(char type, Plaintext* plaintext, size_t size, char* out) {
   const size_t length = size + 1 + Aead::kTagBytes;
   const std::array<char, kRecordHeaderBytes> header = {
       SSL3_RT_APPLICATION_DATA, 3, 3, static_cast<char>(length >> 8), static_cast<char>(length)};
@@ -141,14 +190,11 @@ char* Tls13Records::Seal(char type, iovec** pieces, size_t size, char* out) {
   Aead& aead = write_key_.BeginRecord({header.data(), header.size()});
   bytes_of_key_ += length + Aead::kTagBytes;
   while (size > 0) {
-    iovec& piece = **pieces;
-    char* const bytes = static_cast<char*>(piece.iov_base);
-    const size_t part = std::min(size, piece.iov_len);
-    aead.Add({bytes, part}, out);
-    out += part;
-    size -= part;
-    piece = {bytes + part, piece.iov_len - part};
-    if (piece.iov_len == 0) ++*pieces;
+    const std::string_view part = plaintext->Next(size);
+    ETCDD_CHECK(!part.empty());
+    aead.Add(part, out);
+    out += part.size();
+    size -= part.size();
   }
   aead.Add({&type, 1}, out++);
   aead.WriteTag(out);
@@ -156,9 +202,9 @@ char* Tls13Records::Seal(char type, iovec** pieces, size_t size, char* out) {
 }
 
 char* Tls13Records::Seal(char type, std::string_view content, char* out) {
-  iovec piece = {const_cast<char*>(content.data()), content.size()};
-  iovec* pieces = &piece;
-  return Seal(type, &pieces, content.size(), out);
+  const iovec piece = {const_cast<char*>(content.data()), content.size()};
+  Plaintext plaintext({&piece, 1});
+  return Seal(type, &plaintext, content.size(), out);
 }
 
 void Tls13Records::SendAlert(char level, char alert) {

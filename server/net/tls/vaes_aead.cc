@@ -27,10 +27,18 @@ struct GcmLibrary {
   GcmFunctions open_256;
 };
 
+// The library asks only the processor which registers it has. But the kernel may have turned them
+// off, as gather_data_sampling=force does, and then their first use ends the process.
+bool KernelAllows(uint64_t features) {
+  return __builtin_cpu_supports("avx2") &&
+         ((features & IMB_FEATURE_AVX512F) == 0 || __builtin_cpu_supports("avx512f"));
+}
+
 // The library picks its code for the processor, and tests it with known answers.
 std::optional<GcmLibrary> LoadGcmLibrary() {
   constexpr uint64_t kNeeded = IMB_FEATURE_VAES | IMB_FEATURE_VPCLMULQDQ;
-  if ((imb_get_feature_flags() & kNeeded) != kNeeded) return std::nullopt;
+  const uint64_t features = imb_get_feature_flags();
+  if ((features & kNeeded) != kNeeded || !KernelAllows(features)) return std::nullopt;
   const std::unique_ptr<IMB_MGR, decltype(&free_mb_mgr)> m(alloc_mb_mgr(0), free_mb_mgr);
   if (m == nullptr) return std::nullopt;
   init_mb_mgr_auto(m.get(), nullptr);

@@ -44,6 +44,9 @@ TEST(AeadTest, TheProcessorChoosesTheLibrary) {
   std::array<unsigned, 4> r{};
   __get_cpuid_count(7, 0, &r[0], &r[1], &r[2], &r[3]);
   has_vaes = (r[2] & bit_VAES) != 0 && (r[2] & bit_VPCLMULQDQ) != 0;
+  // The kernel may have turned the registers off.
+  has_vaes = has_vaes && __builtin_cpu_supports("avx2") &&
+             ((r[1] & bit_AVX512F) == 0 || __builtin_cpu_supports("avx512f"));
 #endif
   const std::array<uint8_t, 32> key{};
   const auto aead = NewVaesAead(Aead::Cipher::kAes128Gcm, Aead::Use::kSeal, key.data());

@@ -248,8 +248,8 @@ constexpr FlagRow kFlags[] = {
      "convert a data directory of etcd 3.4 to 3.7 at the start; etcd's files are kept in "
      "DATA-DIR/member.etcd"},
     {"io-threads", T::kInt, "-1", "", G::kOwn, S::kWorks,
-     "threads for TLS connections of clients; -1: none on up to four processors, then one for "
-     "every four, four at most"},
+     "threads that help with sockets and TLS of clients and peers under load; -1: one for every "
+     "two processors beyond the first two, six at most"},
     {"memory-limit-bytes", T::kUint, "0", "", G::kOwn, S::kWorks,
      "memory that this process may use; 0: the limit of its control group, or three quarters of "
      "the machine's memory"},

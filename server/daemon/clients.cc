@@ -11,7 +11,6 @@
 #include "server/base/status_macros.h"
 #include "server/daemon/tls.h"
 #include "server/member/etcd_server.h"
-#include "server/process/processors.h"
 #include "server/rpc/reflection_service.h"
 
 namespace etcdd::server {
@@ -50,6 +49,7 @@ absl::Status DaemonClients::Listen(base::FileSystem* fs, const Config& config,
   options.connections_max = connections_max;
   options.reuse_port = config_.socket_reuse_port;
   options.client_memory = memory;
+  options.io_threads = io_threads_;
   options.http1.handler = &handler_;
   options.http1.body_policy = &body_policy_;
   options.http2.dispatcher = &late_dispatcher_;
@@ -63,19 +63,16 @@ absl::Status DaemonClients::Listen(base::FileSystem* fs, const Config& config,
   door_.emplace(loop_, options);
   door_->HoldConnections(true);
   ETCDD_ASSIGN_OR_RETURN(tls_, NewClientListenerTls(fs, config_, clock_->Wall()));
-  if (tls_ != nullptr) StartIoThreads();
   net::ListenOptions both;
   both.tls = tls_.get();
   both.pages = config_.listen_client_http_urls.empty();
   for (const Url& url : config_.listen_client_urls) {
-    both.io_threads = url.IsTls() ? io_threads_.get() : nullptr;
     ETCDD_RETURN_IF_ERROR(ListenOn(url, both));
   }
   net::ListenOptions http_alone;
   http_alone.tls = tls_.get();
   http_alone.grpc = false;
   for (const Url& url : config_.listen_client_http_urls) {
-    http_alone.io_threads = url.IsTls() ? io_threads_.get() : nullptr;
     ETCDD_RETURN_IF_ERROR(ListenOn(url, http_alone));
   }
   return ListenForMonitoring();
@@ -90,13 +87,6 @@ absl::Status DaemonClients::ListenOn(const Url& url, const net::ListenOptions& o
   served.address = addresses.size() > listeners ? addresses.back() : url.address;
   served_.push_back(std::move(served));
   return absl::OkStatus();
-}
-
-void DaemonClients::StartIoThreads() {
-  const int count = config_.io_threads < 0
-                        ? net::IoThreads::CountFor(static_cast<unsigned>(UsableProcessors()))
-                        : static_cast<int>(config_.io_threads);
-  if (count > 0) io_threads_ = std::make_unique<net::IoThreads>(clock_, count);
 }
 
 absl::Status DaemonClients::ListenForMonitoring() {
@@ -187,7 +177,6 @@ void DaemonClients::Drain(absl::Duration wait_max, absl::AnyInvocable<void()> do
 
 void DaemonClients::Close() {
   door_.reset();
-  io_threads_.reset();
   monitoring_door_.reset();
 }
 

@@ -38,9 +38,10 @@ class EtcdServer;
 
 class DaemonClients {
  public:
-  // All outlive it; `encoder` makes JSON of long replies.
-  DaemonClients(net::EventLoop* loop, const base::Clock* clock, base::Executor* encoder)
-      : loop_(loop), clock_(clock), encoder_(encoder), process_(loop) {}
+  // All outlive it; `encoder` makes JSON of long replies. `io_threads` may be null.
+  DaemonClients(net::EventLoop* loop, const base::Clock* clock, base::Executor* encoder,
+                net::IoThreads* io_threads)
+      : loop_(loop), clock_(clock), encoder_(encoder), io_threads_(io_threads), process_(loop) {}
 
   // Binds all URLs for clients and monitoring; clients may have `connections_max` connections.
   // `memory`, where what they hold is counted, outlives this object.
@@ -56,8 +57,6 @@ class DaemonClients {
   void Close();
 
  private:
-  // For TLS: without it they cost more than they save (docs/adr/0008).
-  void StartIoThreads();
   absl::Status ListenOn(const Url& url, const net::ListenOptions& options);
   absl::Status ListenForMonitoring();
   void LetInIfNoLeaderComes(EtcdServer* server);
@@ -70,6 +69,7 @@ class DaemonClients {
   net::EventLoop* const loop_;
   const base::Clock* const clock_;
   base::Executor* const encoder_;
+  net::IoThreads* const io_threads_;
   base::ClientMemory* memory_ = nullptr;
   os::ProcessSampler process_;
   rpc::ServiceDispatcher* services_ = nullptr;
@@ -111,7 +111,6 @@ class DaemonClients {
   };
   LateDispatcher late_dispatcher_;
   std::unique_ptr<net::TlsServerContext> tls_;  // outlives the doors
-  std::unique_ptr<net::IoThreads> io_threads_;  // as well; may be null
   std::optional<net::FrontDoor> door_;
   // What is said of each URL once clients are let in.
   struct Served {

@@ -320,14 +320,16 @@ class Daemon {
   std::unique_ptr<base::Strand> background_ = NewPatientStrand("etcdd-backgrnd");
   std::unique_ptr<Readers> readers_ = std::make_unique<Readers>(memory_.budget());
   std::unique_ptr<base::Strand> passwords_ = NewPatientStrand("etcdd-passwords", kMostPatientNice);
-  DaemonHost host_{{fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_}};
+  const std::unique_ptr<net::IoThreads> io_threads_ =
+      StartIoThreads(config_.io_threads, &loop_, &metrics_);
+  DaemonHost host_{{fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_, io_threads_.get()}};
   DiskSpace disk_space_{&loop_, dir_.WalDir()};
   DirectoryWatch directory_watch_{&loop_, held_, [this] { OnDirectoryLost(); }};
   size_t connections_max_ = 0;
   std::optional<MemberRun> run_;
   EtcdServer* server_ = nullptr;  // the run's, until Close
   std::unique_ptr<rpc::ServiceDispatcher> dispatcher_;
-  DaemonClients clients_{&loop_, &clock_, readers_->json()};
+  DaemonClients clients_{&loop_, &clock_, readers_->json(), io_threads_.get()};
   std::optional<DaemonUpkeep> upkeep_;
   DaemonBackup backup_{{&config_, &loop_, background_.get(), &clock_, random_.get(), fs_.get(),
                         &metrics_, &memory_}};

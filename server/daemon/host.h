@@ -29,6 +29,7 @@ class DaemonHost final : public Host {
     net::EventLoop* loop = nullptr;
     base::Metrics* metrics = nullptr;
     int* stop_signal = nullptr;  // the one that asked the process to stop; 0: none has
+    net::IoThreads* io_threads = nullptr;  // may be null
   };
   explicit DaemonHost(const Parts& parts) : parts_(parts) {}
 
@@ -65,7 +66,7 @@ class DaemonHost final : public Host {
   const Parts parts_;
   // Images on their way to and from peers.
   std::unique_ptr<base::Strand> images_ = NewPatientStrand("etcdd-images");
-  DaemonPeers peers_{{parts_.loop, images_.get(), parts_.metrics}};
+  DaemonPeers peers_{{parts_.loop, images_.get(), parts_.metrics, parts_.io_threads}};
 };
 
 }  // namespace etcdd::server

@@ -28,7 +28,8 @@ DaemonPeers::DaemonPeers(Parts parts)
                [this](int fd, const net::DialTarget& target) {
                  return net::NewTlsClientStream(fd, dial_tls_.get(), target.host);
                },
-               {os::LookUpReachableAddresses, net::Resolver::GoneNames::kKeep}}),
+               {os::LookUpReachableAddresses, net::Resolver::GoneNames::kKeep},
+               {.threads = parts_.io_threads, .peers = true}}),
       client_(&dialer_),
       handler_([this](std::shared_ptr<net::Http1Exchange> exchange) {
         if (raft_pages_.has_value()) return (*raft_pages_->handler())(std::move(exchange));
@@ -62,6 +63,8 @@ absl::Status DaemonPeers::Listen(base::FileSystem* fs, const Config& config, abs
   door.reuse_port = config.socket_reuse_port;
   DaemonMemory(*fs, config).LimitPeers(&door_memory_);
   door.client_memory = &door_memory_;
+  door.io_threads = parts_.io_threads;
+  door.for_peers = true;
   door.http1.handler = &handler_;
   door.http1.body_policy = &body_policy_;
   door_.emplace(parts_.loop, door);

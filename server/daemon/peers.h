@@ -46,6 +46,7 @@ class DaemonPeers {
     net::EventLoop* loop = nullptr;
     base::Strand* blocking = nullptr;  // images on their way
     base::Metrics* metrics = nullptr;
+    net::IoThreads* io_threads = nullptr;  // may be null
   };
   explicit DaemonPeers(Parts parts);
 

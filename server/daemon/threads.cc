@@ -71,6 +71,22 @@ Readers::Readers(const MemoryBudget& memory)
         ReturnFreedSoon();
       }) {}
 
+std::unique_ptr<net::IoThreads> StartIoThreads(int64_t flag, net::EventLoop* loop,
+                                               base::Metrics* metrics) {
+  const int count = flag < 0 ? net::IoThreads::CountFor(static_cast<unsigned>(UsableProcessors()))
+                             : static_cast<int>(flag);
+  if (count == 0) return nullptr;
+  auto threads = std::make_unique<net::IoThreads>(loop, count);
+  threads->Start();
+  metrics->AddCounterFunction("etcdd_io_threads_handovers_total",
+                              "How often the loop has handed a connection to an I/O thread.", {},
+                              [all = threads.get()] { return static_cast<double>(all->loans()); });
+  metrics->AddGaugeFunction("etcdd_io_threads_connections",
+                            "Connections of clients and peers that I/O threads have now.", {},
+                            [all = threads.get()] { return static_cast<double>(all->lent()); });
+  return threads;
+}
+
 void ShareHeapWith(base::Strand& strand) {
   if (mallctl == nullptr) return;
   unsigned arena = 0;

@@ -1,14 +1,18 @@
 #pragma once
 
-// The readers, the threads that give way to others, and where they take memory from.
+// The readers, the I/O threads, the threads that give way to others, and where they take memory
+// from.
 //
-// Thread-safe.
+// Thread-safe, but for the I/O threads.
 
+#include <cstdint>
 #include <memory>
 
+#include "server/base/metrics.h"
 #include "server/base/strand.h"
 #include "server/base/threads/thread_pool.h"
 #include "server/memory/memory_budget.h"
+#include "server/net/io_threads.h"
 
 namespace etcdd::server {
 
@@ -42,6 +46,11 @@ class Readers {
   base::ThreadPool urgent_;
   base::ThreadPool patient_;
 };
+
+// As many as --io-threads says; null for none. `loop` outlives them, and `metrics` are not read after
+// they have gone.
+std::unique_ptr<net::IoThreads> StartIoThreads(int64_t flag, net::EventLoop* loop,
+                                               base::Metrics* metrics);
 
 // From now on the strand's thread allocates from the calling thread's part of the heap. For a
 // strand that loads what the caller then replaces bit by bit: a block returns to the part it came

@@ -23,11 +23,14 @@ etcdd_library(
     dialer.cc
     event_loop.cc
     input_gate.cc
+    io_threads.cc
+    lent_stream.cc
     push_queue.cc
     request_feed.cc
     resolver.cc
     socket_stream.cc
     stand_in.cc
+    threaded_stream.cc
     timer_queue.cc
   HEADERS
     byte_stream.h
@@ -35,6 +38,8 @@ etcdd_library(
     dialer.h
     event_loop.h
     input_gate.h
+    io_threads.h
+    lent_stream.h
     protocol_session.h
     push_queue.h
     receive_buffer.h
@@ -42,6 +47,7 @@ etcdd_library(
     request_feed.h
     resolver.h
     stand_in.h
+    threaded_stream.h
     timer_queue.h
   DEPENDS
     Boost::headers
@@ -68,18 +74,14 @@ etcdd_library(
     connection.cc
     front_door.cc
     health_service.cc
-    io_threads.cc
     listen_url.cc
     listener.cc
-    threaded_stream.cc
   HEADERS
     connection.h
     front_door.h
     health_service.h
-    io_threads.h
     listen_url.h
     listener.h
-    threaded_stream.h
   DEPENDS
     etcdd_base etcdd_os
     etcdd_event_loop

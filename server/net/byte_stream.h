@@ -8,7 +8,8 @@
 // owner whose Write said kWouldBlock tries again after the next readiness event of either kind,
 // once Read has been called: TLS may have to read before it can write.
 //
-// Confined to one loop.
+// Confined to one loop. Once ready() it needs nothing of that loop but the socket's readiness, and
+// may move from thread to thread (threaded_stream.h).
 
 #include <sys/types.h>
 
@@ -36,6 +37,14 @@ class ByteStream {
   // Reads up to `capacity` bytes. kOk: `*count` > 0 bytes were read; fewer than `capacity` means
   // that no more was there, so the next readiness event will tell of more - unless has_pending().
   virtual IoResult Read(char* into, size_t capacity, size_t* count) = 0;
+  // The same without a copy where the stream has the bytes in memory; else they are in `scratch`.
+  // They stay until the next read of any stream or the end of the turn, even if this one goes.
+  virtual IoResult ReadView(char* scratch, size_t capacity, std::string_view* bytes) {
+    size_t count = 0;
+    const IoResult result = Read(scratch, capacity, &count);
+    *bytes = {scratch, count};
+    return result;
+  }
   // Writes from the front of `output` and consumes what was taken. kOk: all of it has been given
   // to the kernel. kWouldBlock: `output` holds the rest; it may be empty, when the rest is inside
   // the stream already.

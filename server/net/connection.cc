@@ -65,7 +65,10 @@ void Connection::OnReady(uint32_t events) {
   if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) hung_up_ = true;
   if ((events & EPOLLOUT) != 0 && unsent_in_stream_.bytes() > 0) {
     stall_timer_.Cancel();
+    const int64_t before = unsent_in_stream_.bytes();
     CountOutputOfStream();
+    // The client reads, however slowly.
+    if (unsent_ != nullptr && unsent_in_stream_.bytes() < before) session_->SetOutputBlocked(true);
   }
   if ((events & EPOLLOUT) != 0 && (unsent_ != nullptr || ending_)) {
     // Much of it has to wait for its turn, as it had to before.
@@ -87,9 +90,9 @@ void Connection::ReadInput() {
             (!session_->wants_input() ||
              !shared_->input_gate.MayRead(session_->requests(), this));
   if (paused_ || (shaking_hands_ && !MayShakeHands())) return;
-  char* const buffer = shared_->receive_buffer.data();
-  size_t count = 0;
-  const IoResult result = stream_->Read(buffer, kReceiveBufferBytes, &count);
+  std::string_view bytes;
+  const IoResult result =
+      stream_->ReadView(shared_->receive_buffer.data(), kReceiveBufferBytes, &bytes);
   if (shaking_hands_ && stream_->ready()) OnHandshakeDone();
   switch (result) {
     case IoResult::kOk: break;
@@ -100,11 +103,11 @@ void Connection::ReadInput() {
       [[fallthrough]];
     case IoResult::kClosed: Close(); return;
   }
-  if (count == kReceiveBufferBytes || hung_up_ || stream_->has_pending()) {
+  if (bytes.size() == kReceiveBufferBytes || hung_up_ || stream_->has_pending()) {
     loop().NextTurn(&read_hook_);
   }
   if (!shaking_hands_ && memory_.is_newcomer()) owner_->OnNewcomerHeard(this);
-  if (!lingering_) Process({buffer, count});
+  if (!lingering_) Process(bytes);
   shared_->input_gate.OnRead(this);
 }
 

@@ -262,7 +262,8 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
   void Finish() {
     if (std::exchange(watched_, false)) loop().Unwatch(fd_, this);
     const int fd = std::exchange(fd_, -1);
-    Tell(target_.tls ? options_->tls(fd, target_) : NewSocketStream(fd));
+    Tell(NewThreadedStream(options_->streams,
+                           target_.tls ? options_->tls(fd, target_) : NewSocketStream(fd)));
   }
 
   void Tell(Result result) {
@@ -293,6 +294,10 @@ bool IsRefusal(const absl::Status& status) {
 
 Dialer::Dialer(Options options)
     : options_(std::move(options)), resolver_(options_.loop, options_.names) {}
+
+Dialer::~Dialer() {
+  if (options_.streams.threads != nullptr) options_.streams.threads->AwaitClosed();
+}
 
 void Dialer::SetLocalAddress(const std::string& address) {
   source_ = nullptr;

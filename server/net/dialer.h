@@ -18,6 +18,7 @@
 #include "server/net/event_loop.h"
 #include "server/net/receive_buffer.h"
 #include "server/net/resolver.h"
+#include "server/net/threaded_stream.h"
 
 namespace etcdd::net {
 
@@ -47,6 +48,7 @@ class Dialer {
     EventLoop* loop = nullptr;
     ClientTlsFactory tls = nullptr;  // null: https is refused
     Resolver::Options names = {};
+    StreamGroup streams = {};  // its threads are started; they outlive the dialer and the streams
   };
 
   using Result = absl::StatusOr<std::unique_ptr<ByteStream>>;
@@ -59,6 +61,7 @@ class Dialer {
   };
 
   explicit Dialer(Options options);
+  ~Dialer();
 
   // Connects within `wait_max`, which the addresses of a name share. `done` is called once, not
   // from within Dial; it may destroy the attempt. Errors (Unavailable) read like

@@ -140,8 +140,8 @@ void EventLoop::RunBlockingTask() {
 
 void EventLoop::Turn(absl::Duration wait_max) {
   owner_.store(std::this_thread::get_id(), std::memory_order_relaxed);
-  if (!next_hooks_.empty() || !end_hooks_.empty() || !last_hooks_.empty() || !tasks_.empty() ||
-      foreign_pending_.load(std::memory_order_acquire)) {
+  if (!next_hooks_.empty() || !end_hooks_.empty() || !last_hooks_.empty() ||
+      !after_hooks_.empty() || !tasks_.empty() || foreign_pending_.load(std::memory_order_acquire)) {
     wait_max = absl::ZeroDuration();
   } else if (wait_max > absl::ZeroDuration()) {
     wait_max = std::min(wait_max, TimeToNextTimer());
@@ -157,6 +157,7 @@ void EventLoop::FinishTurn() {
   RunTaskRounds();
   RunHooks(&end_hooks_, &running_hooks_);
   RunHooks(&last_hooks_, &running_hooks_);
+  RunHooks(&after_hooks_, &running_hooks_);
 }
 
 absl::Duration EventLoop::TimeToNextTimer() {
@@ -185,8 +186,8 @@ void EventLoop::DispatchReady(int wait_ms) {
     if (event.data.ptr == this) continue;  // unwatched meanwhile
     if (event.data.ptr == nullptr) {
       uint64_t counted;
-      while (::read(wake_fd_, &counted, sizeof counted) > 0) {
-      }
+      const ssize_t got = ::read(wake_fd_, &counted, sizeof counted);  // takes the whole count
+      ETCDD_CHECK(got == sizeof counted || errno == EAGAIN);
       // An exchange, not a store: it must see what a poster wrote before it found woken_ set.
       woken_.exchange(false, std::memory_order_acq_rel);
       continue;
@@ -256,7 +257,7 @@ bool EventLoop::RunHooks(std::vector<TurnHook*>* list, std::vector<TurnHook*>* r
 void EventLoop::Forget(TurnHook* hook) {
   // Also when it is not queued: it may be in the batch that runs right now.
   hook->queued_ = false;
-  for (auto* list : {&end_hooks_, &last_hooks_, &next_hooks_, &running_hooks_}) {
+  for (auto* list : {&end_hooks_, &last_hooks_, &after_hooks_, &next_hooks_, &running_hooks_}) {
     std::replace(list->begin(), list->end(), hook, static_cast<TurnHook*>(nullptr));
   }
 }

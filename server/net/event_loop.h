@@ -9,7 +9,7 @@
 //   2. due timers, then posted tasks, until there are none or half a millisecond is over
 //   3. hooks deferred to the end of the turn run once each: connections write their output here, so
 //      all replies of a turn leave in one write per connection
-//   4. hooks that asked to be last, in the same way
+//   4. hooks that asked to be last, in the same way; then those that hand work to other threads
 //   5. a call that may block (between_turns), and after it steps 2 to 4 once more
 //
 // A turn without work of ours allocates nothing; Post from the loop's own thread makes no system
@@ -103,6 +103,8 @@ class EventLoop final : public base::Strand {
   void AtEndOfTurn(TurnHook* hook) { Defer(hook, &end_hooks_); }
   // Runs `hook` in step 4 of this turn, or of the next one when called from there.
   void Last(TurnHook* hook) { Defer(hook, &last_hooks_); }
+  // Runs `hook` when the others of step 4 have run.
+  void AfterLast(TurnHook* hook) { Defer(hook, &after_hooks_); }
   // Runs `hook` at the start of the next turn, which then does not wait. For work split into fair
   // pieces.
   void NextTurn(TurnHook* hook) { Defer(hook, &next_hooks_); }
@@ -150,6 +152,7 @@ class EventLoop final : public base::Strand {
   std::vector<base::Task> running_tasks_;
   std::vector<TurnHook*> end_hooks_;
   std::vector<TurnHook*> last_hooks_;
+  std::vector<TurnHook*> after_hooks_;
   std::vector<TurnHook*> next_hooks_;
   std::vector<TurnHook*> running_hooks_;
   void* ready_batch_ = nullptr;  // epoll events not yet handled, for Unwatch

@@ -4,7 +4,6 @@
 
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
-#include "server/net/threaded_stream.h"
 #include "server/net/tls/either_stream.h"
 #include "server/net/tls/tls_stream.h"
 
@@ -21,6 +20,7 @@ FrontDoor::FrontDoor(EventLoop* loop, FrontDoorOptions options)
     : loop_(loop),
       options_(std::move(options)),
       shared_(loop, options_.client_memory),
+      streams_{options_.io_threads, options_.for_peers, shared_.memory},
       drain_timer_([this] { CloseAll(); }),
       newcomer_timer_([this] { loop_->NextTurn(this); }) {}
 
@@ -29,6 +29,7 @@ FrontDoor::~FrontDoor() {
   CloseAll();
   closed_.clear();
   loop_->Forget(this);
+  if (options_.io_threads != nullptr) options_.io_threads->AwaitClosed();
 }
 
 absl::Status FrontDoor::Listen(std::string_view url, const ListenOptions& options) {
@@ -49,15 +50,13 @@ absl::Status FrontDoor::Listen(std::string_view url, const ListenOptions& option
     if (!same) continue;
     port->tls = options.tls;
     port->plain_too = true;
-    port->io_threads = nullptr;
     return absl::OkStatus();
   }
   // Names of callers are looked up on the loop.
-  ETCDD_CHECK(options.io_threads == nullptr || !parsed.tls ||
+  ETCDD_CHECK(options_.io_threads == nullptr || options_.for_peers || !parsed.tls ||
               !options.tls->config().check_client_address);
   auto port = std::make_unique<Port>();
   port->tls = parsed.tls ? options.tls : nullptr;
-  port->io_threads = options.io_threads;
   port->http1 = options_.http1;
   if (options.http1_handler != nullptr) port->http1.handler = options.http1_handler;
   port->http2 = options_.http2;
@@ -140,10 +139,7 @@ void FrontDoor::OnAccepted(Listener* listener, int fd, std::string peer) {
         port->tls == nullptr ? NewSocketStream(fd)
         : port->plain_too    ? NewEitherStream(fd, port->tls, peer, loop_->now())
                              : NewTlsServerStream(fd, port->tls, peer, loop_->now());
-    if (port->io_threads != nullptr) {
-      stream = NewThreadedStream(loop_, port->io_threads->Next(), std::move(stream),
-                                 shared_.memory);
-    }
+    stream = NewThreadedStream(streams_, std::move(stream));
     const bool shakes_hands = !stream->ready();
     auto connection = std::make_unique<Connection>(&shared_, &port->services, owner,
                                                    std::move(stream), std::move(peer));

@@ -32,6 +32,7 @@
 #include "server/net/io_threads.h"
 #include "server/net/limits.h"
 #include "server/net/listener.h"
+#include "server/net/threaded_stream.h"
 #include "server/net/tls/tls_context.h"
 
 namespace etcdd::net {
@@ -45,6 +46,10 @@ struct FrontDoorOptions {
   // Where the requests and replies of all its clients are counted; must outlive the front door.
   // Null: it has counters of its own.
   base::ClientMemory* client_memory = nullptr;
+  // Who helps with sockets and TLS when the loop is busy; null: nobody. Started, and must outlive
+  // the front door.
+  IoThreads* io_threads = nullptr;
+  bool for_peers = false;  // StreamGroup::peers
 };
 
 // What one URL serves.
@@ -55,9 +60,6 @@ struct ListenOptions {
   Http1Handler* http1_handler = nullptr;  // instead of FrontDoorOptions::http1.handler
   // For https and unixs URLs, which need one; others ignore it. Must outlive the front door.
   TlsServerContext* tls = nullptr;
-  // Who deals with the sockets of connections, and TLS on them; null: the loop. Must outlive the
-  // front door.
-  IoThreads* io_threads = nullptr;
 };
 
 class FrontDoor final : private Listener::Owner, private Connection::Owner, private TurnHook {
@@ -89,7 +91,6 @@ class FrontDoor final : private Listener::Owner, private Connection::Owner, priv
     Services services;
     TlsServerContext* tls = nullptr;  // nullptr: plain
     bool plain_too = false;           // the client's first byte tells
-    IoThreads* io_threads = nullptr;  // nullptr: the loop
     std::unique_ptr<Listener> listener;
   };
 
@@ -119,6 +120,7 @@ class FrontDoor final : private Listener::Owner, private Connection::Owner, priv
   EventLoop* const loop_;
   const FrontDoorOptions options_;
   LoopShared shared_;
+  const StreamGroup streams_;
   bool holding_ = false;
   // Ports stay (connections point to their services); Drain drops only the listeners.
   std::vector<std::unique_ptr<Port>> ports_;

@@ -22,11 +22,17 @@ inline constexpr size_t kWriteBytesMax = 512 << 10;
 inline constexpr int kWritesPerTurnMax = 4;
 // Pieces at least this long are sent from where they lie; shorter ones are copied together.
 inline constexpr size_t kSharedPieceBytesMin = 4 << 10;
+// A turn of the loop with more reads and writes than this lends their streams to I/O threads
+// (threaded_stream.h). Each call counts for its bytes and so many more.
+inline constexpr size_t kBusyTurnBytes = 64 << 10;
+inline constexpr size_t kIoCallBytes = 4 << 10;
+// A stream comes back when it has had no part in such a turn for this long, at most twice as long.
+inline constexpr absl::Duration kLoanQuietTime = absl::Milliseconds(50);
 // Between the thread of a socket and the loop of its connection (threaded_stream.h): received and
 // not taken, written and not sent.
 inline constexpr size_t kThreadedUnreadBytesMax = 512 << 10;
 inline constexpr size_t kThreadedUnwrittenBytesMax = 1 << 20;
-// Above so much of all connections together, each holds one short piece that is not taken.
+// Above so much of a front door's connections, each holds one short piece that is not taken.
 inline constexpr size_t kThreadedUnreadTotalBytesMax = 4 << 20;
 inline constexpr size_t kThreadedShortPieceBytes = 4 << 10;
 inline constexpr int kListenBacklog = 4096;

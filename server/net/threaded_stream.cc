@@ -3,318 +3,276 @@
 #include <sys/epoll.h>
 
 #include <algorithm>
-#include <atomic>
+#include <list>
 #include <string>
 #include <utility>
 
 #include "server/base/check.h"
 #include "server/net/limits.h"
-#include "server/net/receive_buffer.h"
+#include "server/net/timer_queue.h"
 
 namespace etcdd::net {
 namespace {
 
-// Counts::unread of all streams. Connections that wait for memory are not read, and what is read
-// ahead for them must not grow with their number.
-std::atomic<size_t> unread_of_all_streams{0};
-
 // Instead of kThreadedUnwrittenBytesMax while replies are over their share.
 constexpr size_t kCrowdedUnwrittenBytesMax = 64 << 10;
 
-// What the two sides know of each other without a message. Each flag is set by the side that waits
-// and taken by the one it waits for, after which the count is looked at again: nobody sleeps while
-// there is room.
-struct Counts {
-  ~Counts() { unread_of_all_streams.fetch_sub(unread.load()); }
-
-  std::atomic<size_t> unread{0};     // bytes received that the connection has not taken
-  std::atomic<size_t> unwritten{0};  // bytes to send that the kernel has not taken
-  std::atomic<bool> reader_waits{false};
-  std::atomic<bool> writer_waits{false};
-};
-
-// What the socket's side has to tell.
-struct News {
-  std::string input;
-  IoResult end = IoResult::kOk;  // else what Read says after the input
-  bool ready = false;            // the handshake is over
-  bool writable = false;
-  std::string common_name;
-  std::string error;
-};
-
-class ThreadedStream;
-
-// Where news go; only the loop of the connection looks inside.
-struct Mailbox {
-  EventLoop* const loop;
-  ThreadedStream* owner;  // null once it is gone
-};
-
-// The side of the socket. Confined to `loop`; tasks posted there keep it.
-class AwayEnd final : public std::enable_shared_from_this<AwayEnd>, private IoHandler {
+class ThreadedStream final : public ByteStream, private LentStream::Owner {
  public:
-  AwayEnd(EventLoop* loop, std::unique_ptr<ByteStream> stream, std::shared_ptr<Mailbox> mailbox,
-          std::shared_ptr<Counts> counts)
-      : loop_(loop),
-        mailbox_(std::move(mailbox)),
-        counts_(std::move(counts)),
-        stream_(std::move(stream)),
-        told_ready_(stream_->ready()) {}
-
-  void Start() { stream_->Watch(loop_, this); }
-
-  void Write(OutputBuffer output) {
-    if (stream_ == nullptr) return;
-    accepted_ += output.size();
-    if (output_.empty()) {
-      std::swap(output_, output);
-    } else {
-      output_.AppendAll(&output);
-    }
-    Flush();
-  }
-
-  void ShutdownWrite() {
-    if (stream_ == nullptr) return;
-    if (accepted_ > 0) {
-      shutdown_wanted_ = true;
-    } else {
-      stream_->ShutdownWrite();
-    }
-  }
-
-  void Abandon(const std::string& reason) {
-    if (stream_ != nullptr) stream_->AbandonHandshake(reason);
-  }
-
-  void Read() {
-    if (stream_ == nullptr || ended_) return;
-    // Of this thread: no stream needs it between two calls.
-    static thread_local const ReceiveBuffer buffer;
-    const bool crowded = unread_of_all_streams.load() > kThreadedUnreadTotalBytesMax;
-    const size_t unread_max = crowded ? 1 : kThreadedUnreadBytesMax;
-    if (counts_->unread.load() >= unread_max) {
-      counts_->reader_waits.store(true);
-      if (counts_->unread.load() >= unread_max) return;
-    }
-    const size_t capacity = crowded ? kThreadedShortPieceBytes : kReceiveBufferBytes;
-    size_t count = 0;
-    const IoResult result = stream_->Read(buffer.data(), capacity, &count);
-    News news;
-    if (!told_ready_ && stream_->ready()) {
-      news.ready = told_ready_ = true;
-      news.common_name = std::string(stream_->peer_common_name());
-    }
-    switch (result) {
-      case IoResult::kOk:
-        // Bytes behind a failed handshake are nobody's.
-        if (told_ready_) news.input.assign(buffer.data(), count);
-        counts_->unread.fetch_add(news.input.size());
-        unread_of_all_streams.fetch_add(news.input.size());
-        break;
-      case IoResult::kWouldBlock:
-        break;
-      case IoResult::kClosed:
-      case IoResult::kFailed:
-        news.end = result;
-        news.error = stream_->error_text();
-        // After a refused handshake the client is given time to read why.
-        ended_ = told_ready_ || result == IoResult::kClosed || std::exchange(refused_, true);
-        break;
-    }
-    if (news.ready || news.end != IoResult::kOk || !news.input.empty()) Tell(std::move(news));
-    const bool more = count == capacity || hung_up_ || stream_->has_pending();
-    if (more && !ended_ && result != IoResult::kWouldBlock) {
-      loop_->Post([self = shared_from_this()] { self->Read(); });
-    }
-  }
-
-  void Close() {
-    if (stream_ == nullptr) return;
-    stream_->Unwatch(loop_, this);
-    stream_.reset();
-    output_.Clear();
-  }
-
- private:
-  void OnReady(uint32_t events) override {
-    const auto self = shared_from_this();
-    if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) hung_up_ = true;
-    if ((events & EPOLLOUT) != 0 && (!output_.empty() || stream_->holds_output())) Flush();
-    if ((events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) Read();
-  }
-
-  void Flush() {
-    if (write_failed_) return;
-    const IoResult result = stream_->Write(&output_);
-    if (result != IoResult::kOk && result != IoResult::kWouldBlock) {
-      write_failed_ = true;
-      News news;
-      news.end = IoResult::kFailed;
-      news.error = stream_->error_text();
-      return Tell(std::move(news));
-    }
-    // TLS holds records that the kernel did not take.
-    const size_t left = std::min(accepted_, output_.size() + stream_->output_bytes());
-    if (result == IoResult::kWouldBlock && left == accepted_) return;
-    counts_->unwritten.fetch_sub(std::exchange(accepted_, left) - left);
-    if (left == 0 && std::exchange(shutdown_wanted_, false)) stream_->ShutdownWrite();
-    if (counts_->writer_waits.exchange(false)) {
-      News news;
-      news.writable = true;
-      Tell(std::move(news));
-    }
-  }
-
-  void Tell(News news);
-
-  EventLoop* const loop_;
-  const std::shared_ptr<Mailbox> mailbox_;
-  const std::shared_ptr<Counts> counts_;
-  std::unique_ptr<ByteStream> stream_;  // null once closed
-  OutputBuffer output_;
-  size_t accepted_ = 0;  // bytes given to Write and not all with the kernel yet
-  bool told_ready_;
-  bool hung_up_ = false;
-  bool refused_ = false;  // the handshake has failed
-  bool ended_ = false;    // nothing more to read
-  bool write_failed_ = false;
-  bool shutdown_wanted_ = false;
-};
-
-// The side of the connection.
-class ThreadedStream final : public ByteStream {
- public:
-  ThreadedStream(EventLoop* home, EventLoop* away, std::unique_ptr<ByteStream> stream,
-                 const base::ClientMemory* memory)
-      : away_loop_(away),
-        memory_(memory),
+  ThreadedStream(const StreamGroup& group, std::unique_ptr<ByteStream> stream)
+      : threads_(group.threads),
+        memory_(group.memory),
+        of_peer_(group.peers),
         fd_(stream->fd()),
-        ready_(stream->ready()),
-        mailbox_(std::make_shared<Mailbox>(Mailbox{home, this})),
-        counts_(std::make_shared<Counts>()),
-        away_(std::make_shared<AwayEnd>(away, std::move(stream), mailbox_, counts_)) {}
+        lent_(std::make_shared<LentStream>(std::move(stream), static_cast<Owner*>(this),
+                                           group.peers, group.read_ahead)),
+        quiet_timer_([this] { OnQuietTimer(); }) {}
 
   ~ThreadedStream() override {
-    mailbox_->owner = nullptr;
-    away_loop_->Post([away = std::move(away_)] { away->Close(); });
+    lent_->Disown();
+    if (at_home()) {
+      lent_->Close();
+    } else {
+      --thread_->streams;
+      thread_->orders.Post([lent = std::move(lent_)] { lent->Close(); });
+    }
   }
 
-  void Watch(EventLoop*, IoHandler* handler) override {
+  void Watch(EventLoop* loop, IoHandler* handler) override {
+    ETCDD_CHECK(loop == &threads_->home() && at_home());
     handler_ = handler;
-    away_loop_->Post([away = away_] { away->Start(); });
+    if (of_peer_ || own().ready()) return lent_->WatchOn(loop, handler);
+    Lend();  // a signature takes a millisecond
   }
-  void Unwatch(EventLoop*, IoHandler*) override { handler_ = nullptr; }
+  void Unwatch(EventLoop* loop, IoHandler* handler) override {
+    handler_ = nullptr;
+    quiet_timer_.Cancel();
+    if (at_home()) own().Unwatch(loop, handler);
+  }
 
   IoResult Read(char* into, size_t capacity, size_t* count) override {
-    *count = input_.copy(into, capacity, taken_);
-    if (*count > 0) {
-      Took(*count);
+    *count = 0;
+    if (!input_.empty()) {
+      *count = input_.front().view().copy(into, capacity, taken_);
+      taken_ += *count;
+      if (taken_ == input_.front().view().size()) TakePiece();
+      CountCall(*count);
       return IoResult::kOk;
     }
-    const IoResult end = end_;
     // A refused client may still say something until it goes.
-    if (!ready_) end_ = IoResult::kOk;
-    return end == IoResult::kOk ? IoResult::kWouldBlock : end;
+    if (end_ != IoResult::kOk) return ready_ ? end_ : std::exchange(end_, IoResult::kOk);
+    if (!at_home()) return IoResult::kWouldBlock;
+    unannounced_ = false;
+    const IoResult result = own().Read(into, capacity, count);
+    if (result == IoResult::kOk) CountCall(*count);
+    return result;
+  }
+
+  IoResult ReadView(char* scratch, size_t capacity, std::string_view* bytes) override {
+    if (input_.empty() || taken_ > 0 || input_.front().view().size() > capacity) {
+      return ByteStream::ReadView(scratch, capacity, bytes);
+    }
+    *bytes = threads_->Keep(TakePiece());
+    CountCall(bytes->size());
+    return IoResult::kOk;
   }
 
   IoResult Write(OutputBuffer* output) override {
-    if (end_ == IoResult::kFailed) return IoResult::kFailed;
-    if (output->empty()) return IoResult::kOk;
-    const bool crowded = memory_->HasTooMuchUnread();
-    const size_t most = crowded ? kCrowdedUnwrittenBytesMax : kThreadedUnwrittenBytesMax;
-    if (counts_->unwritten.load() >= most && holds_output()) return IoResult::kWouldBlock;
-    OutputBuffer taken;
-    if (crowded && output->size() > most) {
-      taken.AppendFront(output, most);
-      counts_->writer_waits.store(true);
-    } else {
-      std::swap(taken, *output);
+    if (write_failed_) return IoResult::kFailed;
+    awaits_space_ = false;
+    if (!output->empty()) CountCall(output->size());
+    if (at_home()) {
+      const IoResult result = own().Write(output);
+      awaits_space_ = result == IoResult::kWouldBlock;
+      return result;
     }
-    counts_->unwritten.fetch_add(taken.size());
-    away_loop_->Post(
-        [away = away_, taken = std::move(taken)]() mutable { away->Write(std::move(taken)); });
-    return output->empty() ? IoResult::kOk : IoResult::kWouldBlock;
+    const bool crowded = memory_ != nullptr && memory_->HasTooMuchUnread();
+    const size_t most = crowded ? kCrowdedUnwrittenBytesMax : kThreadedUnwrittenBytesMax;
+    while (HasRoom(most)) {
+      if (output->empty()) return IoResult::kOk;
+      HandOver(output, most);
+    }
+    return IoResult::kWouldBlock;
   }
 
   void ShutdownWrite() override {
-    away_loop_->Post([away = away_] { away->ShutdownWrite(); });
+    if (at_home()) return own().ShutdownWrite();
+    Order([](LentStream& lent) { lent.ShutdownWrite(); });
   }
 
   int fd() const override { return fd_; }
-  bool has_pending() const override { return taken_ < input_.size() || end_ != IoResult::kOk; }
-  // Whoever asks and hears yes is told when more of it has left.
+  bool has_pending() const override {
+    if (!input_.empty() || end_ != IoResult::kOk) return true;
+    return at_home() && (unannounced_ || own().has_pending());
+  }
+  // Whoever hears yes is told when more of it has left.
   bool holds_output() const override {
-    if (counts_->unwritten.load() == 0) return false;
-    counts_->writer_waits.store(true);
-    return counts_->unwritten.load() != 0;
+    if (at_home()) return own().holds_output();
+    if (counts().unwritten.load() == 0) return false;
+    counts().writer_waits.store(true);
+    return counts().unwritten.load() != 0;
   }
-  size_t output_bytes() const override { return counts_->unwritten.load(); }
-  bool ready() const override { return ready_; }
-  std::string_view peer_common_name() const override { return common_name_; }
-  std::string error_text() const override { return error_; }
+  size_t output_bytes() const override {
+    return at_home() ? own().output_bytes() : counts().unwritten.load();
+  }
+  bool ready() const override { return ready_ || (at_home() && own().ready()); }
+  bool encrypted() const override { return at_home() ? own().encrypted() : outcome_.encrypted; }
+  std::string_view peer_common_name() const override {
+    return at_home() ? own().peer_common_name() : outcome_.common_name;
+  }
+  std::string error_text() const override {
+    return at_home() && error_.empty() ? own().error_text() : error_;
+  }
+  void OnHandshakeProgress(absl::AnyInvocable<void()> callback) override {
+    if (of_peer_ && at_home()) own().OnHandshakeProgress(std::move(callback));
+  }
   void AbandonHandshake(std::string_view reason) override {
-    away_loop_->Post([away = away_, text = std::string(reason)] { away->Abandon(text); });
-  }
-
-  void OnNews(News news) {
-    if (taken_ == input_.size()) {
-      input_ = std::move(news.input);
-      taken_ = 0;
-    } else {
-      input_.append(news.input);
-    }
-    if (news.end != IoResult::kOk) end_ = news.end;
-    if (!news.error.empty()) error_ = std::move(news.error);
-    if (news.ready) {
-      ready_ = true;
-      common_name_ = std::move(news.common_name);
-    }
-    if (handler_ == nullptr) return;
-    handler_->OnReady(news.writable ? EPOLLOUT : EPOLLIN);
+    if (at_home()) return own().AbandonHandshake(reason);
+    Order([text = std::string(reason)](LentStream& lent) { lent.stream().AbandonHandshake(text); });
   }
 
  private:
-  void Took(size_t count) {
-    taken_ += count;
-    unread_of_all_streams.fetch_sub(count);
-    if (taken_ == input_.size()) {
-      std::string().swap(input_);  // an idle connection holds none
-      taken_ = 0;
-    }
-    if (counts_->unread.fetch_sub(count) - count > kThreadedUnreadBytesMax / 2) return;
-    if (!counts_->reader_waits.exchange(false)) return;
-    away_loop_->Post([away = away_] { away->Read(); });
+  bool at_home() const { return thread_ == nullptr; }
+  ByteStream& own() const { return lent_->stream(); }
+  LentStream::Counts& counts() const { return lent_->counts(); }
+
+  void CountCall(size_t bytes) {
+    if (!threads_->CountCall(bytes)) return;
+    was_busy_ = true;
+    if (!at_home() || handler_ == nullptr || !own().ready()) return;
+    // The owner waits for an event that only the home loop would bring.
+    if (awaits_space_ || own().holds_output()) return;
+    own().Unwatch(&threads_->home(), handler_);
+    ready_ = true;
+    outcome_ = {own().encrypted(), std::string(own().peer_common_name())};
+    Lend();
   }
 
-  EventLoop* const away_loop_;
-  const base::ClientMemory* const memory_;
-  const int fd_;
-  bool ready_;
-  const std::shared_ptr<Mailbox> mailbox_;
-  const std::shared_ptr<Counts> counts_;
-  std::shared_ptr<AwayEnd> away_;
-  IoHandler* handler_ = nullptr;
-  std::string input_;  // from taken_ on nobody has read it
-  size_t taken_ = 0;
-  IoResult end_ = IoResult::kOk;
-  std::string common_name_;
-  std::string error_;
-};
+  void Lend() {
+    thread_ = threads_->Lend();
+    PostTake();
+  }
 
-void AwayEnd::Tell(News news) {
-  mailbox_->loop->Post([mailbox = mailbox_, news = std::move(news)]() mutable {
-    if (mailbox->owner != nullptr) mailbox->owner->OnNews(std::move(news));
-  });
-}
+  void PostTake() {
+    recalled_ = false;
+    thread_->orders.Post([lent = lent_, thread = thread_] { lent->Take(thread); });
+    AwaitQuiet();
+  }
+
+  // An order behind a recall lends the stream again, so that nothing waits for its way back.
+  template <typename Call>
+  void Order(Call call) {
+    if (recalled_) PostTake();
+    thread_->orders.Post([lent = lent_, call = std::move(call)]() mutable { call(*lent); });
+  }
+
+  // Whoever hears no is told when there may be.
+  bool HasRoom(size_t most) const {
+    const auto look = [&] { return counts().unwritten.load() < most && !counts().socket_full; };
+    if (look()) return true;
+    counts().writer_waits.store(true);
+    return look();
+  }
+
+  void HandOver(OutputBuffer* output, size_t most) {
+    OutputBuffer taken;
+    if (output->size() > kOutputCopiedBytesMax && output->size() <= most) {
+      std::swap(taken, *output);
+    } else {
+      taken.AppendFront(output, std::min({output->size(), most, kWriteBytesMax}));
+    }
+    counts().unwritten.fetch_add(taken.size());
+    Order([taken = std::move(taken)](LentStream& lent) mutable { lent.Write(std::move(taken)); });
+  }
+
+  InputPiece TakePiece() {
+    InputPiece piece = std::move(input_.front());
+    input_.pop_front();
+    taken_ = 0;
+    const size_t charge = LentStream::ChargeOf(piece);
+    lent_->read_ahead().fetch_sub(charge);
+    const bool has_room = counts().unread.fetch_sub(charge) - charge <= kThreadedUnreadBytesMax / 2;
+    // Whoever has the stream after a recall reads without being told.
+    if (has_room && counts().reader_waits.exchange(false) && !at_home() && !recalled_) {
+      Order([](LentStream& lent) { lent.ResumeReading(); });
+    }
+    return piece;
+  }
+
+  void AwaitQuiet() {
+    if (!ready_ || recalled_ || quiet_timer_.scheduled()) return;
+    EventLoop& home = threads_->home();
+    quiet_timer_.Schedule(&home.timers(), home.now() + kLoanQuietTime);
+  }
+
+  void OnQuietTimer() {
+    if (std::exchange(was_busy_, false)) return AwaitQuiet();
+    if (holds_output()) return;  // news of it start the timer again
+    recalled_ = true;
+    thread_->orders.Post([lent = lent_, order = ++recalls_] { lent->GiveBack(order); });
+  }
+
+  void OnNews(LentStream::News news) override {
+    if (!news.input.view().empty()) input_.push_back(std::move(news.input));
+    if (handler_ == nullptr) return;
+    uint32_t events = news.writable || news.write_failed ? uint32_t{EPOLLOUT} : 0;
+    if (news.ready != nullptr) {
+      ready_ = true;
+      outcome_ = std::move(*news.ready);
+    }
+    if (news.end != IoResult::kOk) {
+      end_ = news.end;
+      if (ready_) events |= EPOLLRDHUP;
+    }
+    if (!news.error.empty()) error_ = std::move(news.error);
+    write_failed_ |= news.write_failed;
+    if (recalled_ && news.given_back == recalls_) {
+      ComeHome();
+    } else {
+      AwaitQuiet();
+    }
+    if (news.ready != nullptr || has_pending()) events |= EPOLLIN;
+    if (events != 0) handler_->OnReady(events);  // may destroy this
+  }
+
+  void ComeHome() {
+    --std::exchange(thread_, nullptr)->streams;
+    recalled_ = false;
+    unannounced_ = true;
+    lent_->WatchOn(&threads_->home(), handler_);
+  }
+
+  IoThreads* const threads_;
+  const base::ClientMemory* const memory_;
+  const bool of_peer_;
+  const int fd_;
+  std::shared_ptr<LentStream> lent_;  // orders and news on their way keep it as well
+  IoHandler* handler_ = nullptr;
+
+  IoThread* thread_ = nullptr;  // null: the stream is at home
+  bool awaits_space_ = false;   // the last Write, at home, said kWouldBlock
+  bool was_busy_ = false;       // since the timer last fired
+  bool recalled_ = false;       // the last order was GiveBack
+  uint64_t recalls_ = 0;
+  Timer quiet_timer_;
+
+  // What is known of a stream that is lent. Its input and its end stay when it comes home.
+  bool ready_ = false;
+  LentStream::Outcome outcome_;
+  std::list<InputPiece> input_;
+  size_t taken_ = 0;  // of the first piece
+  IoResult end_ = IoResult::kOk;
+  bool write_failed_ = false;
+  std::string error_;
+  bool unannounced_ = false;  // it came home, and was not read since
+};
 
 }  // namespace
 
-std::unique_ptr<ByteStream> NewThreadedStream(EventLoop* home, EventLoop* away,
-                                              std::unique_ptr<ByteStream> stream,
-                                              const base::ClientMemory* memory) {
-  return std::make_unique<ThreadedStream>(home, away, std::move(stream), memory);
+std::unique_ptr<ByteStream> NewThreadedStream(const StreamGroup& group,
+                                              std::unique_ptr<ByteStream> stream) {
+  if (group.threads == nullptr) return stream;
+  return std::make_unique<ThreadedStream>(group, std::move(stream));
 }
 
 }  // namespace etcdd::net

@@ -249,8 +249,8 @@ void Http1Client::ReadInput() {
   // A write may have failed the handshake. A read would only find the end of the connection.
   if (!stream_->ready() && !stream_->error_text().empty()) return Fail(stream_->error_text());
   char* const buffer = options_.dialer->receive_buffer().data();
-  size_t count = 0;
-  switch (stream_->Read(buffer, kReceiveBufferBytes, &count)) {
+  std::string_view bytes;
+  switch (stream_->ReadView(buffer, kReceiveBufferBytes, &bytes)) {
     case IoResult::kOk:
       break;
     case IoResult::kWouldBlock:
@@ -269,14 +269,14 @@ void Http1Client::ReadInput() {
     }
   }
   if (handler_ == nullptr) return Fail("");  // nothing was asked
-  if (count == kReceiveBufferBytes || hung_up_ || stream_->has_pending()) {
+  if (bytes.size() == kReceiveBufferBytes || hung_up_ || stream_->has_pending()) {
     loop().NextTurn(&read_hook_);
   }
   Progress();
   if (input_.empty()) {
-    Parse({buffer, count});
+    Parse(bytes);
   } else {
-    input_.append(buffer, count);
+    input_.append(bytes);
     Parse(std::exchange(input_, std::string()));
   }
 }

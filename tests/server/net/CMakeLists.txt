@@ -44,11 +44,11 @@ etcdd_test(
     input_gate_test.cc
     push_queue_test.cc
     request_feed_test.cc
-    threaded_stream_test.cc
     tls_context_test.cc
     tls_stream_test.cc
     websocket_test.cc
   DEPENDS net_test_support)
+etcdd_test(NAME threaded_stream_test SOURCES threaded_stream_test.cc DEPENDS net_test_support)
 etcdd_test(NAME grpc_link_test SOURCES grpc_link_test.cc DEPENDS etcdd_grpc_link)
 etcdd_test(NAME tls_records_test SOURCES tls_records_test.cc DEPENDS net_test_support)
 etcdd_test(NAME certificate_test SOURCES certificate_forms_test.cc DEPENDS net_test_support)

@@ -116,10 +116,14 @@ class FrontDoorTest : public ::testing::TestWithParam<int> {
     options.http2.dispatcher = &health_;
     options.http1.handler = &http1_;
     health_.SetServing(true);
-    if (GetParam() > 0) io_threads_ = std::make_unique<IoThreads>(clock_.get(), GetParam());
+    if (GetParam() > 0) {
+      io_threads_ = std::make_unique<IoThreads>(&loop_, GetParam());
+      io_threads_->Start();
+    }
+    options.io_threads = io_threads_.get();
     door_ = std::make_unique<FrontDoor>(&loop_, std::move(options));
     for (const std::string& url : urls) {
-      const absl::Status status = door_->Listen(url, {.io_threads = io_threads_.get()});
+      const absl::Status status = door_->Listen(url);
       ASSERT_TRUE(status.ok()) << status;
     }
     addresses_ = door_->addresses();

@@ -8,7 +8,6 @@
 #include "absl/synchronization/notification.h"
 #include "server/base/check.h"
 #include "server/base/threads/arenas.h"
-#include "server/net/limits.h"
 
 namespace etcdd::net {
 namespace {
@@ -45,7 +44,8 @@ int IoThreads::CountFor(unsigned processors) {
   return static_cast<int>(std::min(spare / kProcessorsPerThread, kThreadsMax));
 }
 
-IoThreads::IoThreads(EventLoop* home, int count) : home_(home) {
+IoThreads::IoThreads(EventLoop* home, int count, size_t busy_turn_bytes)
+    : home_(home), busy_turn_bytes_(busy_turn_bytes) {
   ETCDD_CHECK(count > 0);
   for (int i = 0; i < count; ++i) threads_.push_back(std::make_unique<IoThread>(home));
 }
@@ -93,7 +93,7 @@ size_t IoThreads::lent() const {
 bool IoThreads::CountCall(size_t bytes) {
   home_->AfterLast(this);
   turn_bytes_ += kIoCallBytes + bytes;
-  return turn_bytes_ > kBusyTurnBytes;
+  return turn_bytes_ > busy_turn_bytes_;
 }
 
 IoThread* IoThreads::Lend() {

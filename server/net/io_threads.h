@@ -16,6 +16,7 @@
 
 #include "server/base/strand.h"
 #include "server/net/event_loop.h"
+#include "server/net/limits.h"
 #include "server/net/push_queue.h"
 #include "server/net/receive_buffer.h"
 
@@ -84,7 +85,7 @@ struct IoThread {
 class IoThreads final : private TurnHook {
  public:
   // `home` outlives them.
-  IoThreads(EventLoop* home, int count);
+  IoThreads(EventLoop* home, int count, size_t busy_turn_bytes = kBusyTurnBytes);
   // Ends the threads after what they were told. Streams go before.
   ~IoThreads();
   IoThreads(const IoThreads&) = delete;
@@ -117,6 +118,7 @@ class IoThreads final : private TurnHook {
   void OnTurn() override;
 
   EventLoop* const home_;
+  const size_t busy_turn_bytes_;
   std::vector<std::unique_ptr<IoThread>> threads_;
   size_t turn_bytes_ = 0;
   uint64_t loans_ = 0;

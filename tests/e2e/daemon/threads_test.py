@@ -83,6 +83,10 @@ class Client(api.Client):
                                {"Authorization": token for _, token in self.metadata or ()})
             return connection.getresponse().read().decode()
 
+    def io_threads(self, name):
+        return float(re.search(rf"^etcdd_io_threads_{name} (.*)", self.fetch("/metrics"),
+                               re.MULTILINE)[1])
+
     def fill(self, keys):
         for first in range(0, keys, 50):
             self.txn([{"request_put": {"key": key(n), "value": value(n)}}
@@ -215,29 +219,49 @@ class ThreadsTest(ProcessesTest):
         Jobs(self.connect(m, metadata=logins.log_in(client, "root")), keys).job_put_and_get()
         self.assertEqual((m.terminate(), m.errors()), (0, []))
 
+    def test_only_much_input_or_output_leaves_the_loop(self):
+        client = self.connect(self.member(*NO_ELECTIONS, "--io-threads", "1").start())
+        for number in range(20):
+            client.put(key(number), value(number))
+            self.assertEqual(client.value(key(number)), value(number))
+        self.assertEqual(client.io_threads("handovers_total"), 0)
+        self.assertEqual(len(client.get(**ALL).kvs), 20)
+        self.assertGreater(client.io_threads("handovers_total"), 0)
+        self.until("the connection is back", lambda: client.io_threads("connections") == 0)
+
+    def test_a_cluster_with_io_threads_that_sends_an_image(self):
+        self.check_cluster(None, "http")
+
     def test_a_cluster_with_tls_and_io_threads_that_sends_an_image(self):
-        keys = 300
         authority = certificates.Authority(self.enterContext(tempfile.TemporaryDirectory()))
         certificate, private = authority.issue("member")
+        self.check_cluster(
+            authority.ca, "https", "--cert-file", certificate, "--key-file", private,
+            "--peer-cert-file", certificate, "--peer-key-file", private,
+            "--peer-trusted-ca-file", authority.ca, "--peer-client-cert-auth")
+
+    def check_cluster(self, ca, scheme, *flags):
+        keys = 300
         cluster = self.cluster(
             3, *LITTLE_MEMORY, *NO_ELECTIONS, "--io-threads", "2", "--bcrypt-cost", "4",
-            "--snapshot-count", "10", "--snapshot-catchup-entries", "2",
-            "--cert-file", certificate, "--key-file", private, "--peer-cert-file", certificate,
-            "--peer-key-file", private, "--peer-trusted-ca-file", authority.ca,
-            "--peer-client-cert-auth", scheme="https")
+            "--snapshot-count", "10", "--snapshot-catchup-entries", "2", *flags, scheme=scheme)
         for m in cluster.members:
-            m.client_scheme = "https"
-        self.clients = {m: self.connect(m, authority.ca) for m in cluster.start().members}
+            m.client_scheme = scheme
+        self.clients = {m: self.connect(m, ca) for m in cluster.start().members}
         leader = self.leader_of(cluster)
         follower, lagging = (m for m in cluster.members if m is not leader)
         self.assertEqual(lagging.terminate(), 0)
         client = self.clients[follower]
+        # The leader's only long messages are those of its peer. With TLS, each look at its metrics
+        # is a hand-over too.
+        before = self.clients[leader].io_threads("handovers_total")
         client.fill(keys)
+        self.assertGreater(self.clients[leader].io_threads("handovers_total"), before + bool(ca))
         client.fill_short()
         with Jobs(client, keys).running(rounds=1):
             lagging.launch().wait_for_log("applied snapshot", PATIENCE)
             lagging.wait_for_log(lagging.ready, PATIENCE)
-            self.clients[lagging] = self.connect(lagging, authority.ca)
+            self.clients[lagging] = self.connect(lagging, ca)
             self.until("a list", lambda: self.clients[lagging].get(**ALL).count == keys, PATIENCE)
         self.same_hashes(cluster.members)
         self.assertEqual([m.terminate() for m in (leader, follower, lagging)], [0, 0, 0])

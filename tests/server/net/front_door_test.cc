@@ -117,7 +117,7 @@ class FrontDoorTest : public ::testing::TestWithParam<int> {
     options.http1.handler = &http1_;
     health_.SetServing(true);
     if (GetParam() > 0) {
-      io_threads_ = std::make_unique<IoThreads>(&loop_, GetParam());
+      io_threads_ = std::make_unique<IoThreads>(&loop_, GetParam(), /*busy_turn_bytes=*/0);
       io_threads_->Start();
     }
     options.io_threads = io_threads_.get();

@@ -56,7 +56,12 @@ absl::StatusOr<std::unique_ptr<consensus::ImageSink>> RecordingEvents::OnImage(
   return std::make_unique<PatternSink>(landings.back());
 }
 
-Network::Network() = default;
+Network::Network(int io_thread_count)
+    : io_threads(io_thread_count == 0 ? nullptr
+                                      : std::make_unique<net::IoThreads>(&loop, io_thread_count,
+                                                                         /*busy_turn_bytes=*/0)) {
+  if (io_threads != nullptr) io_threads->Start();
+}
 
 Network::~Network() {
   for (const auto& member : members) member->door.reset();
@@ -108,6 +113,8 @@ void Member::Listen(const std::string& where) {
   net::FrontDoorOptions options;
   options.http1.handler = &handler;
   options.http1.body_policy = &policy;
+  options.io_threads = network->io_threads.get();
+  options.for_peers = true;
   door = std::make_unique<net::FrontDoor>(&network->loop, std::move(options));
   ETCDD_CHECK(door->Listen(where).ok());
 }

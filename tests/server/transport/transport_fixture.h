@@ -79,7 +79,8 @@ struct Member;
 // The loop and what its members share.
 class Network {
  public:
-  Network();
+  // With I/O threads, every stream is lent at its first read or write.
+  explicit Network(int io_thread_count = 0);
   ~Network();
 
   // A member that listens and is started; it knows nobody.
@@ -97,7 +98,8 @@ class Network {
   net::EventLoop loop{clock.get()};
   base::Metrics metrics;
   std::unique_ptr<base::Strand> blocking = base::NewThreadStrand("blocking");
-  net::Dialer dialer{{&loop}};
+  std::unique_ptr<net::IoThreads> io_threads;  // may be null
+  net::Dialer dialer{{.loop = &loop, .streams = {.threads = io_threads.get(), .peers = true}}};
   std::vector<std::unique_ptr<Member>> members;
 };
 

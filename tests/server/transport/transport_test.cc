@@ -18,7 +18,8 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::Pair;
 
-class TransportTest : public ::testing::Test {
+// The parameter says how many I/O threads deal with the sockets.
+class TransportTest : public ::testing::TestWithParam<int> {
  protected:
   // Two members with all four streams up.
   void ConnectBoth() {
@@ -26,12 +27,14 @@ class TransportTest : public ::testing::Test {
     ASSERT_TRUE(net_.Await([&] { return a_.streams_attached(2) && b_.streams_attached(1); }));
   }
 
-  Network net_;
+  Network net_{GetParam()};
   Member& a_ = net_.Add(1);
   Member& b_ = net_.Add(2);
 };
 
-TEST_F(TransportTest, MessagesOfAllRoutesArriveAsTheyWere) {
+INSTANTIATE_TEST_SUITE_P(IoThreads, TransportTest, ::testing::Values(0, 2));
+
+TEST_P(TransportTest, MessagesOfAllRoutesArriveAsTheyWere) {
   ConnectBoth();
   std::vector<raft::Message> sent;
   sent.push_back(Append(1, 2, 3, 0, {"one", std::string(10'000, 'x')}));
@@ -49,7 +52,7 @@ TEST_F(TransportTest, MessagesOfAllRoutesArriveAsTheyWere) {
   EXPECT_TRUE(a_.events.messages.empty());
 }
 
-TEST_F(TransportTest, APeerIsActiveOnceItsStreamsStand) {
+TEST_P(TransportTest, APeerIsActiveOnceItsStreamsStand) {
   EXPECT_FALSE(a_.transport->ActiveSince(2).has_value());
   ConnectBoth();
   ASSERT_TRUE(net_.Await([&] { return a_.transport->ActiveSince(2).has_value(); }));
@@ -58,7 +61,7 @@ TEST_F(TransportTest, APeerIsActiveOnceItsStreamsStand) {
   ASSERT_TRUE(net_.Await([&] { return !a_.transport->ActiveSince(2).has_value(); }));
 }
 
-TEST_F(TransportTest, APeerThatEndsItsStreamsAndRefusesNewOnesIsGone) {
+TEST_P(TransportTest, APeerThatEndsItsStreamsAndRefusesNewOnesIsGone) {
   ConnectBoth();
   ASSERT_TRUE(net_.Await([&] { return a_.transport->ActiveSince(2).has_value(); }));
   b_.StopListening();
@@ -67,7 +70,7 @@ TEST_F(TransportTest, APeerThatEndsItsStreamsAndRefusesNewOnesIsGone) {
   EXPECT_LE(a_.events.gone[2], 2) << "once for each stream";
 }
 
-TEST_F(TransportTest, APeerThatOnlyEndsItsStreamsIsNotGone) {
+TEST_P(TransportTest, APeerThatOnlyEndsItsStreamsIsNotGone) {
   ConnectBoth();
   b_.transport->RemovePeer(1);
   ASSERT_TRUE(net_.Await([&] { return !a_.transport->ActiveSince(2).has_value(); }));
@@ -75,14 +78,14 @@ TEST_F(TransportTest, APeerThatOnlyEndsItsStreamsIsNotGone) {
   EXPECT_EQ(a_.events.gone[2], 0);
 }
 
-TEST_F(TransportTest, AMemberWithoutStreamsGetsPosts) {
+TEST_P(TransportTest, AMemberWithoutStreamsGetsPosts) {
   a_.transport->AddRemote(2, {b_.url()});
   for (uint64_t term = 1; term <= 20; ++term) a_.transport->Send(Heartbeat(1, 2, term));
   ASSERT_TRUE(net_.Await([&] { return b_.events.messages.size() == 20; }));
   EXPECT_EQ(a_.events.unreachable.size(), 0u);
 }
 
-TEST_F(TransportTest, ASenderThatIsNoMemberYetCanBeAnswered) {
+TEST_P(TransportTest, ASenderThatIsNoMemberYetCanBeAnswered) {
   a_.transport->AddRemote(2, {b_.url()});
   a_.transport->Send(Heartbeat(1, 2, 1));
   ASSERT_TRUE(net_.Await([&] { return b_.events.messages.size() == 1; }));
@@ -91,7 +94,7 @@ TEST_F(TransportTest, ASenderThatIsNoMemberYetCanBeAnswered) {
   ASSERT_TRUE(net_.Await([&] { return a_.events.messages.size() == 1; }));
 }
 
-TEST_F(TransportTest, WhatCannotBeSentIsReported) {
+TEST_P(TransportTest, WhatCannotBeSentIsReported) {
   b_.StopListening();
   const std::string nobody = "http://127.0.0.1:1";
   a_.transport->AddPeer(2, {nobody});
@@ -99,14 +102,14 @@ TEST_F(TransportTest, WhatCannotBeSentIsReported) {
   ASSERT_TRUE(net_.Await([&] { return a_.events.unreachable[2] > 0; }));
 }
 
-TEST_F(TransportTest, AFullQueueDropsAndReports) {
+TEST_P(TransportTest, AFullQueueDropsAndReports) {
   a_.transport->AddPeer(2, {"http://127.0.0.1:1"});
   for (int i = 0; i < 200; ++i) a_.transport->Send(Heartbeat(1, 2, 1));
   EXPECT_EQ(a_.events.unreachable[2], 0) << "never from within Send";
   ASSERT_TRUE(net_.Await([&] { return a_.events.unreachable[2] > 0; }));
 }
 
-TEST_F(TransportTest, StreamsAreDialledAgainAfterTheOtherCameBack) {
+TEST_P(TransportTest, StreamsAreDialledAgainAfterTheOtherCameBack) {
   ConnectBoth();
   const std::string address = b_.url();
   b_.StopListening();
@@ -118,7 +121,7 @@ TEST_F(TransportTest, StreamsAreDialledAgainAfterTheOtherCameBack) {
   ASSERT_TRUE(net_.Await([&] { return a_.events.messages.size() == 1; }));
 }
 
-TEST_F(TransportTest, APeerMayBeRemovedWhileItsMessageIsDelivered) {
+TEST_P(TransportTest, APeerMayBeRemovedWhileItsMessageIsDelivered) {
   ConnectBoth();
   b_.events.on_message = [&](const raft::Message&) { b_.transport->RemovePeer(1); };
   for (uint64_t term = 1; term <= 5; ++term) a_.transport->Send(Heartbeat(1, 2, term));
@@ -128,7 +131,7 @@ TEST_F(TransportTest, APeerMayBeRemovedWhileItsMessageIsDelivered) {
   EXPECT_EQ(b_.transport->FindPeer(1), nullptr);
 }
 
-TEST_F(TransportTest, ARemovedMemberIsToldOnce) {
+TEST_P(TransportTest, ARemovedMemberIsToldOnce) {
   b_.events.removed[1] = true;
   a_.transport->AddPeer(2, {b_.url()});
   ASSERT_TRUE(net_.Await([&] { return a_.events.removed_by_others > 0; }));
@@ -138,7 +141,7 @@ TEST_F(TransportTest, ARemovedMemberIsToldOnce) {
 
 // Found by the simulator: a follower passes a proposal or a read on to the leader with the name of
 // the member it came from. When that one was removed, the refusal must not be taken for our own.
-TEST_F(TransportTest, RefusedForARemovedMemberIsNotRefusedForWhoPassedItOn) {
+TEST_P(TransportTest, RefusedForARemovedMemberIsNotRefusedForWhoPassedItOn) {
   b_.events.removed[9] = true;
   raft::Message passed_on;
   passed_on.type = raft::MessageType::kReadIndex;
@@ -153,7 +156,7 @@ TEST_F(TransportTest, RefusedForARemovedMemberIsNotRefusedForWhoPassedItOn) {
   EXPECT_TRUE(a_.events.unreachable.empty());
 }
 
-TEST_F(TransportTest, MembersOfAnotherClusterGetNothing) {
+TEST_P(TransportTest, MembersOfAnotherClusterGetNothing) {
   Member& stranger = net_.Add(3, kClusterId + 1);
   stranger.transport->AddPeer(2, {b_.url()});
   b_.transport->AddPeer(3, {stranger.url()});
@@ -163,7 +166,7 @@ TEST_F(TransportTest, MembersOfAnotherClusterGetNothing) {
   EXPECT_FALSE(b_.streams_attached(3));
 }
 
-TEST_F(TransportTest, WhoMeetsAnotherClusterSaysSoOnceInAWhile) {
+TEST_P(TransportTest, WhoMeetsAnotherClusterSaysSoOnceInAWhile) {
   ::testing::internal::CaptureStderr();
   Member& stranger = net_.Add(3, kClusterId + 1);
   stranger.transport->AddPeer(2, {b_.url()});
@@ -183,7 +186,7 @@ TEST_F(TransportTest, WhoMeetsAnotherClusterSaysSoOnceInAWhile) {
   EXPECT_EQ(count("request cluster ID mismatch"), 1u) << log;
 }
 
-TEST_F(TransportTest, AnImageArrivesBeforeItsMessage) {
+TEST_P(TransportTest, AnImageArrivesBeforeItsMessage) {
   ConnectBoth();
   const raft::Message message = SnapshotMessage(1, 2, 77);
   a_.transport->SendSnapshot(message, std::make_unique<PatternSource>(5'000'001));
@@ -197,7 +200,7 @@ TEST_F(TransportTest, AnImageArrivesBeforeItsMessage) {
   EXPECT_TRUE(Same(b_.events.messages[0], message));
 }
 
-TEST_F(TransportTest, ABrokenSourceLeavesNothingBehind) {
+TEST_P(TransportTest, ABrokenSourceLeavesNothingBehind) {
   ConnectBoth();
   a_.transport->SendSnapshot(
       SnapshotMessage(1, 2, 77),
@@ -209,7 +212,7 @@ TEST_F(TransportTest, ABrokenSourceLeavesNothingBehind) {
   for (const auto& landing : b_.events.landings) EXPECT_FALSE(landing->committed);
 }
 
-TEST_F(TransportTest, ASinkThatFailsRefusesTheImage) {
+TEST_P(TransportTest, ASinkThatFailsRefusesTheImage) {
   ConnectBoth();
   b_.events.next_landing.append_result = absl::InternalError("no space left on device");
   a_.transport->SendSnapshot(SnapshotMessage(1, 2, 77),
@@ -224,7 +227,7 @@ TEST_F(TransportTest, ASinkThatFailsRefusesTheImage) {
   EXPECT_TRUE(b_.events.messages.empty());
 }
 
-TEST_F(TransportTest, AnImageThatIsNotWantedIsRefused) {
+TEST_P(TransportTest, AnImageThatIsNotWantedIsRefused) {
   ConnectBoth();
   b_.events.image_result = absl::ResourceExhaustedError("too many");
   a_.transport->SendSnapshot(SnapshotMessage(1, 2, 77),
@@ -233,7 +236,7 @@ TEST_F(TransportTest, AnImageThatIsNotWantedIsRefused) {
   EXPECT_THAT(a_.events.sent, ElementsAre(Pair(2, false)));
 }
 
-TEST_F(TransportTest, AStoppedTransportIsSilent) {
+TEST_P(TransportTest, AStoppedTransportIsSilent) {
   ConnectBoth();
   a_.transport->SendSnapshot(SnapshotMessage(1, 2, 77),
                              std::make_unique<PatternSource>(50'000'000));
@@ -252,7 +255,7 @@ TEST_F(TransportTest, AStoppedTransportIsSilent) {
   EXPECT_TRUE(net_.Await([&] { return drained; })) << "no stream is in the way";
 }
 
-TEST_F(TransportTest, SnapshotToNobodyFails) {
+TEST_P(TransportTest, SnapshotToNobodyFails) {
   a_.transport->SendSnapshot(SnapshotMessage(1, 9, 77), std::make_unique<PatternSource>(10));
   EXPECT_TRUE(a_.events.sent.empty()) << "never from within SendSnapshot";
   ASSERT_TRUE(net_.Await([&] { return !a_.events.sent.empty(); }));

@@ -47,8 +47,8 @@ class Readers {
   base::ThreadPool patient_;
 };
 
-// As many as --io-threads says; null for none. `loop` outlives them, and `metrics` are not read after
-// they have gone.
+// As many as --io-threads says; null for none. `loop` outlives them, and `metrics` are not read
+// after they have gone.
 std::unique_ptr<net::IoThreads> StartIoThreads(int64_t flag, net::EventLoop* loop,
                                                base::Metrics* metrics);
 

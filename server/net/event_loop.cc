@@ -141,7 +141,8 @@ void EventLoop::RunBlockingTask() {
 void EventLoop::Turn(absl::Duration wait_max) {
   owner_.store(std::this_thread::get_id(), std::memory_order_relaxed);
   if (!next_hooks_.empty() || !end_hooks_.empty() || !last_hooks_.empty() ||
-      !after_hooks_.empty() || !tasks_.empty() || foreign_pending_.load(std::memory_order_acquire)) {
+      !after_hooks_.empty() || !tasks_.empty() ||
+      foreign_pending_.load(std::memory_order_acquire)) {
     wait_max = absl::ZeroDuration();
   } else if (wait_max > absl::ZeroDuration()) {
     wait_max = std::min(wait_max, TimeToNextTimer());

@@ -9,7 +9,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <chrono>
 #include <functional>
 #include <memory>
 #include <random>
@@ -173,9 +172,10 @@ class ThreadedStreamTest : public TlsTest {
   }
   // The clock only ends a test that would hang.
   void Until(const std::function<bool()>& step) {
-    const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+    const std::unique_ptr<base::Clock> real = base::NewSystemClock();
+    const absl::Duration end = real->Monotonic() + absl::Seconds(60);
     while (!step()) {
-      ASSERT_LT(std::chrono::steady_clock::now(), end) << "nobody goes on";
+      ASSERT_LT(real->Monotonic(), end) << "nobody goes on";
       Turn(1);
     }
   }

@@ -11,6 +11,9 @@ namespace {
 
 // The block keeps at most this much between uses.
 constexpr size_t kKeptBlockBytesMax = 2 * kWriteBytesMax;
+// Frames cut most long records in two. A copy of the shorter part would fetch it from main memory,
+// which is the work of whoever encrypts or sends it.
+constexpr size_t kSharedPartBytesMin = 256;
 
 }  // namespace
 
@@ -26,7 +29,8 @@ void OutputBuffer::Append(std::string_view piece) {
 }
 
 void OutputBuffer::AppendShared(std::string_view piece, const PieceOwner& owner) {
-  if (piece.size() < kSharedPieceBytesMin) {
+  const bool of_long_record = owner.bytes.size() >= kSharedPieceBytesMin;
+  if (piece.size() < (of_long_record ? kSharedPartBytesMin : kSharedPieceBytesMin)) {
     Append(piece);
     return;
   }

@@ -28,7 +28,8 @@ class OutputBuffer {
  public:
   // Copies `piece`.
   void Append(std::string_view piece);
-  // Refers to `piece` inside `owner` when it is long (kSharedPieceBytesMin), copies it otherwise.
+  // Refers to `piece` inside `owner` when it is long (kSharedPieceBytesMin), or more than a scrap
+  // of a long record. Copies it otherwise.
   void AppendShared(std::string_view piece, const PieceOwner& owner);
   // Moves all bytes of `from` to the end of this one; shared pieces stay where they lie.
   void AppendAll(OutputBuffer* from) { AppendFront(from, from->size()); }

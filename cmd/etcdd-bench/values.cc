@@ -44,7 +44,7 @@ size_t LargestOf(const std::vector<SizeShare>& sizes) {
 // the field names of an object. Repetitions are near, so a value compresses by itself.
 std::string ObjectText(size_t size) {
   constexpr size_t kWordBytes = 8;
-  constexpr size_t kPhraseBytes = 80;
+  constexpr size_t kPhraseBytes = 46;
   constexpr size_t kDistanceBytesMax = 512;
   std::mt19937_64 random(kTextSeed);
   std::string text = RandomText(size, kTextSeed);

@@ -166,7 +166,7 @@ def _row(r):
     reason = r.get("ended_early") or r.get("lagging_member")
     verdict = ("held" if r["held"] else "WRONG ANSWER" if r.get("errors") else "not held")
     cells = [r["server"], f"{r['nodes']:,}", verdict + (f": {reason}" if reason else "")]
-    if "series" in r:
+    if "ended_early" not in r:  # or the figures would lack the slowest requests
         cells += [f"{r['writes_offered_per_s']:,.0f} / {r['writes_reached_per_s']:,.0f}",
                   f"{r['write_p99_ms']:,.0f}", f"{r['event_p99_ms']:,.0f}",
                   f"{r['pages_offered_per_s']:.1f} / {r['pages_reached_per_s']:.1f}",
@@ -175,6 +175,8 @@ def _row(r):
                   f"{r['main_thread_cores']:.2f}",
                   f"{r['member_resident_bytes'] / _GIB:.2f} / {r['member_disk_bytes'] / _GIB:.2f}",
                   f"{r['load_s']:.0f}"]
+    elif "series" in r:
+        cells.append(f"{r['writes_offered_per_s']:,.0f} / {r['writes_reached_per_s']:,.0f}")
     return "| " + " | ".join(cells) + " |"
 
 

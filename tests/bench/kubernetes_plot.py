@@ -69,8 +69,8 @@ class Panel:
 
     def limit(self, ms):
         self.line([(0, ms), (self.x_end, ms)], "#222", ' stroke-dasharray="5 4"')
-        x, y = self.place(self.x_end, ms)
-        _text(x, y - 5, f"limit {ms} ms", "end")
+        x, y = self.place(0, ms)
+        _text(x + 2, y - 5, f"limit {ms} ms", "start")
 
     def band(self, begin, end, label):
         (left, top), (right, _) = self.place(begin, self.y_end), self.place(end, 0)

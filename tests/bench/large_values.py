@@ -6,7 +6,8 @@
 Each row gets fresh clusters. They are measured by turns, through the leader, and the table has the
 medians of the rounds. CPU and faults count until the members are idle again, so they include the
 work that a server puts off. The state thread is the leader's main thread; for etcd that figure
-means nothing. BENCH names another load generator than the release build's.
+means nothing. Values compress as Kubernetes' objects do. BENCH names another load generator than
+the release build's.
 """
 
 import contextlib
@@ -42,7 +43,7 @@ _SETTLE_SECONDS_MAX = 10
 
 def _bench(cluster, leader, row, words):
     return json.loads(subprocess.check_output(cluster.bench_command(
-        *words.split(), "--keys", row.keys, "--value-size", row.value_bytes,
+        *words.split(), "--keys", row.keys, "--value-size", row.value_bytes, "--object-text",
         "--endpoint", leader.endpoint, "--json")))
 
 

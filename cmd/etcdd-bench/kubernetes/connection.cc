@@ -1,5 +1,6 @@
 #include "cmd/etcdd-bench/kubernetes/connection.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "server/base/status_macros.h"
@@ -9,6 +10,8 @@ namespace etcdd::bench::kubernetes {
 namespace {
 
 constexpr uint64_t kTick_ns = 5'000'000;
+// The pause of a request doubles with each refusal, or repetitions would bury a slow store.
+constexpr uint32_t kPauseDoublingsMax = 5;
 constexpr absl::Duration kDialWaitMax = absl::Seconds(2);
 
 // etcd reports a dropped proposal and some timeouts as Unknown.
@@ -49,10 +52,8 @@ Connection::Connection(Network* network, size_t first_member)
 
 void Connection::Tick(uint64_t now_ns) {
   if (now_ns >= dial_ns_) Dial();
-  while (link() != nullptr && !waiting_calls_.empty() &&
-         waiting_calls_.front()->retry_ns <= now_ns) {
-    Send(waiting_calls_.front());
-    waiting_calls_.pop_front();
+  while (link() != nullptr && !waiting_calls_.empty() && waiting_calls_.begin()->first <= now_ns) {
+    Send(waiting_calls_.extract(waiting_calls_.begin()).mapped());
   }
 }
 
@@ -68,16 +69,15 @@ void Connection::Ask(Method method, std::string_view request, Done done) {
   call->method = method;
   call->request = request;
   call->done = std::move(done);
-  call->repeated = false;
-  call->retry_ns = 0;
-  if (link() == nullptr) return waiting_calls_.push_back(call);
-  Send(call);
+  call->repetitions = 0;
+  if (link() != nullptr) return Send(call);
+  waiting_calls_.emplace(0, call);
 }
 
 void Connection::Call::OnMessage(std::string_view message) {
   connection->network_->failure.Update(
       done == nullptr ? absl::DataLossError("a request has two replies")
-                      : std::exchange(done, nullptr)({absl::OkStatus(), message, repeated}));
+                      : std::exchange(done, nullptr)({absl::OkStatus(), message, repetitions > 0}));
 }
 
 void Connection::Call::OnEnd(net::RequestEnd end) {
@@ -85,14 +85,14 @@ void Connection::Call::OnEnd(net::RequestEnd end) {
   if (done != nullptr && IsWorthRepeating(end.status)) {
     ++network.repeated_requests;
     network.last_refusal = std::move(end.status);
-    repeated = true;
-    retry_ns = MonotonicNow() + kRetryPause_ns;
-    return connection->waiting_calls_.push_back(this);
+    const uint64_t pause_ns = kRetryPause_ns << std::min(repetitions++, kPauseDoublingsMax);
+    connection->waiting_calls_.emplace(MonotonicNow() + pause_ns, this);
+    return;
   }
   if (done != nullptr) {
     network.failure.Update(end.status.ok()
                                ? absl::DataLossError("a request has no reply")
-                               : std::exchange(done, nullptr)({end.status, {}, repeated}));
+                               : std::exchange(done, nullptr)({end.status, {}, repetitions > 0}));
   }
   connection->idle_calls_.push_back(this);
 }

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -18,7 +19,7 @@
 
 namespace etcdd::bench::kubernetes {
 
-// How long a refused request, connection or watch waits for its next try.
+// How long a refused request, connection or watch waits for its second try.
 inline constexpr uint64_t kRetryPause_ns = 50'000'000;
 
 // What all connections of a run share.
@@ -74,8 +75,7 @@ class Connection final : private net::GrpcLink::Owner {
     Method method = kMethodTxn;
     std::string request;
     Done done;  // null once it was called
-    bool repeated = false;
-    uint64_t retry_ns = 0;
+    uint32_t repetitions = 0;
   };
 
   void Dial();
@@ -88,8 +88,8 @@ class Connection final : private net::GrpcLink::Owner {
   size_t member_;
   std::deque<Call> calls_;  // used again and again, with the memory of their requests
   std::vector<Call*> idle_calls_;
-  std::deque<Call*> waiting_calls_;
-  uint64_t dial_ns_ = 0;  // UINT64_MAX while it dials or has a link
+  std::multimap<uint64_t, Call*> waiting_calls_;  // by the time of their next try
+  uint64_t dial_ns_ = 0;                          // UINT64_MAX while it dials or has a link
   std::unique_ptr<net::Dialer::Attempt> attempt_;
   std::vector<std::unique_ptr<net::GrpcLink>> links_;  // earlier ones may still end their requests
   net::GrpcLink* link_ = nullptr;

@@ -151,6 +151,15 @@ TEST(IdleMemoryTest, ReadersGiveBackTheRoomOfLongInput) {
   EXPECT_LT(AllocatedBytes(), before + kReaders * kPooledStringBytesMax);
 }
 
+TEST(OutputBufferTest, RefersToAShortPartOfALongRecord) {
+  const PieceOwner owner{base::Bytes::Copy(std::string(10'000, 'r')), nullptr};
+  OutputBuffer buffer;
+  buffer.AppendShared(owner.bytes.view().substr(9'000), owner);
+  iovec vector;
+  ASSERT_EQ(buffer.Vectors(&vector, 1), 1);
+  EXPECT_EQ(vector.iov_base, owner.bytes.view().data() + 9'000);
+}
+
 TEST(OutputBufferTest, KeepsOrderThroughPartialWrites) {
   std::mt19937 random(9);  // NOLINT: one seed, one trace
   for (int round = 0; round < 100; ++round) {

@@ -5,7 +5,7 @@ add_subdirectory(bolt)
 etcdd_library(NAME etcdd_mvcc
   SOURCES record.cc revision.cc index/huge_pages.cc index/index_changes.cc index/index_journal.cc
           index/index_load.cc index/index_records.cc index/inventory.cc index/key_slot.cc
-          index/key_levels.cc store/store_usage.cc
+          index/key_levels.cc store/store_sweep.cc store/store_usage.cc
           index/tree_index.cc index/tree_node.cc store/compaction.cc store/gathered_pairs.cc
           store/hash_kv.cc store/history_hold.cc store/index_writer.cc store/range_reader.cc
           store/range_run.cc store/record_facts.cc store/shown_backend.cc store/store.cc
@@ -15,10 +15,10 @@ etcdd_library(NAME etcdd_mvcc
           index/inventory.h index/key_slot.h index/tree_index.h index/tree_node.h store/compaction.h
           store/gathered_pairs.h store/hash_kv.h store/history_hold.h store/index_writer.h
           store/read_budget.h store/range_reader.h store/record_facts.h store/shown_backend.h
-          store/store.h store/store_state.h store/store_txn.h
+          store/store.h store/store_state.h store/store_txn.h store/sweep.h
           store/value_prefetch.h index/key_levels.h usage.h
   DEPENDS etcdd_backend etcdd_base absl::status absl::statusor absl::synchronization
-          absl::function_ref absl::flat_hash_map absl::strings)
+          absl::function_ref absl::flat_hash_map absl::strings absl::btree)
 
 # The watch hub.
 etcdd_library(NAME etcdd_watch

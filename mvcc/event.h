@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "mvcc/revision.h"
+#include "mvcc/usage.h"
 #include "server/base/bytes.h"
 
 namespace etcdd::mvcc {
@@ -28,6 +29,9 @@ struct Event {
 struct RevisionEvents {
   int64_t revision = 0;
   std::vector<Event> events;
+  // Not empty: the revision has a deletion that is swept, and only history has its events. Their
+  // keys lie within these spans.
+  std::vector<KeySpan> unlisted = {};
 };
 
 // Hears of every transaction with changes, in revision order, on the loop, after the
@@ -41,6 +45,8 @@ class EventObserver {
   virtual bool WantsEvents() const { return true; }
   // The batch has brought the revisions up to this one.
   virtual void OnSilentRevisions(int64_t /*last*/) {}
+  // Until the next call, history can be read up to this revision only. INT64_MAX: all of it.
+  virtual void OnHistoryEnd(int64_t /*last*/) {}
 };
 
 }  // namespace etcdd::mvcc

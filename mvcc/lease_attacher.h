@@ -4,6 +4,7 @@
 // loop (and during restore, before the server runs).
 
 #include <cstdint>
+#include <functional>
 #include <string_view>
 
 namespace etcdd::mvcc {
@@ -16,6 +17,10 @@ class LeaseAttacher {
   // whose lease is gone only logs).
   virtual void Attach(int64_t lease_id, std::string_view key) = 0;
   virtual void Detach(int64_t lease_id, std::string_view key) = 0;
+  // A sweep detaches its keys late. Until the next call, a key for which `is_deleted` holds hangs
+  // on no lease. Null: all that are attached do.
+  using KeyTest = std::function<bool(std::string_view key)>;
+  virtual void SetDeletedKeys(const KeyTest& /*is_deleted*/) {}
 };
 
 }  // namespace etcdd::mvcc

@@ -61,6 +61,12 @@ inline std::string_view RecordKey(std::string_view record) {
   return record.substr(at + 1, size);
 }
 
+// What the backend keeps of a deletion's record: the key alone, which is its front.
+inline std::string_view StoredDeletion(std::string_view record) {
+  const std::string_view key = RecordKey(record);
+  return record.substr(0, static_cast<size_t>(key.data() + key.size() - record.data()));
+}
+
 int64_t RecordModRevision(std::string_view record);
 
 // Fields 1 to 4: what a keys-only read answers (KV-021).

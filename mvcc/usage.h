@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "mvcc/read_options.h"
+
 namespace etcdd::mvcc {
 
 // The arithmetic wraps, so a difference can be added later.
@@ -40,6 +42,12 @@ struct KeySpan {
     if (span.end.empty()) return span;
     span.end.back() = static_cast<char>(static_cast<unsigned char>(span.end.back()) + 1);
     return span;
+  }
+
+  // As a request names them (KV-012).
+  static KeySpan OfRange(std::string_view key, std::string_view range_end) {
+    if (range_end.empty()) return {std::string(key), std::string(key) + '\0'};
+    return {std::string(key), range_end == kToTheEnd ? std::string() : std::string(range_end)};
   }
 
   bool empty() const { return EndsBefore(begin); }

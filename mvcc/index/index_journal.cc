@@ -32,17 +32,37 @@ void IndexJournal::Append(std::string_view record, const KeyRevision& revision) 
   ++changes_;
 }
 
+size_t IndexJournal::Postpone(uint64_t changes) {
+  if (!gathers_) return 0;
+  if (gathered_.empty()) BeginJournal(journal_end_, &gathered_);
+  postponed_ = true;
+  changes_ += changes;
+  return gathered_.size();
+}
+
+std::string IndexJournal::TakeRecord(int64_t last, Batch* batch) {
+  if (!std::exchange(postponed_, false)) return {};
+  std::string record = std::move(gathered_);
+  EndRecord(last, batch);
+  return record;
+}
+
+void IndexJournal::EndRecord(int64_t last, Batch* batch) {
+  ETCDD_CHECK(last > journal_end_);
+  // The stored head may still name a version that has no such records.
+  if (complete_ && !head_.has_sizes) batch->Put(Bucket::kIndex, kIndexHeadName, head_.Encode());
+  journal_.push_back(last);
+  journal_end_ = last;
+  gathered_.clear();
+  unread_bytes_ = 0;
+}
+
 void IndexJournal::Cut(int64_t last, Batch* batch) {
+  ETCDD_CHECK(!postponed_);
   if (!gathered_.empty()) {
-    ETCDD_CHECK(last > journal_end_);
     SealIndexRecord(&gathered_);
     batch->Put(Bucket::kIndex, IndexJournalName(last), gathered_);
-    // The stored head may still name a version that has no such records.
-    if (complete_ && !head_.has_sizes) batch->Put(Bucket::kIndex, kIndexHeadName, head_.Encode());
-    journal_.push_back(last);
-    journal_end_ = last;
-    gathered_.clear();
-    unread_bytes_ = 0;
+    EndRecord(last, batch);
   }
   for (size_t left = std::min(stale_.size(), kStalePerBatch); left > 0; --left) {
     batch->Delete(Bucket::kIndex, stale_.back());

@@ -44,10 +44,18 @@ class IndexJournal {
   // Puts what has gathered into the batch, if it has `record_bytes`, or values behind it that a
   // start would have to read. `last` is the newest revision; all of its changes were added.
   void CutIfDue(size_t record_bytes, int64_t last, Batch* batch) {
+    if (postponed_) return;
     if (gathered_.size() >= record_bytes || unread_bytes_ >= kUnreadBytesMax || !stale_.empty()) {
       Cut(last, batch);
     }
   }
+  // So many changes belong here and are not known yet. Returns their place in what TakeRecord
+  // gives. Nothing is cut until then.
+  size_t Postpone(uint64_t changes);
+  // The record for `last`, without the postponed changes and not sealed: the caller completes it
+  // and puts it into `batch`. Empty: no journal is kept.
+  std::string TakeRecord(int64_t last, Batch* batch);
+
   // A compaction was accepted. It will remove deletions from the key bucket, and keys would come
   // back to life at the next start if the journal did not have these by then.
   void OnCompaction(int64_t last, int64_t compact_revision, Batch* batch);
@@ -72,9 +80,11 @@ class IndexJournal {
 
   void Append(std::string_view record, const KeyRevision& revision);
   void Cut(int64_t last, Batch* batch);
+  void EndRecord(int64_t last, Batch* batch);
 
   bool gathers_ = false;
   bool complete_ = false;
+  bool postponed_ = false;
   IndexHead head_;  // the stored one, when complete_
   int64_t base_begin_ = 0;
   uint64_t base_begin_changes_ = 0;  // changes_ at that time

@@ -252,6 +252,12 @@ Bytes KeySlot::Append(Bytes record, KeyRevision revision) {
   return old;
 }
 
+void KeySlot::Renumber(size_t index, const KeyRevision& deletion) {
+  const KeyRevision before = revision_at(index);
+  ETCDD_CHECK(before.tombstone && deletion.tombstone && deletion <= before);
+  history()->Set(index, deletion);
+}
+
 Bytes KeySlot::ReplaceRecord(Bytes record, bool resident) {
   Bytes old = BorrowedBytes(record_word()).Take();
   SetRecordWord(ReleaseToWord(std::move(record)));

@@ -69,6 +69,9 @@ class KeySlot {
   // Adds a revision after the current one and takes the new record; returns the old one.
   base::Bytes Append(base::Bytes record, KeyRevision revision);
 
+  // Gives the deletion at `index` a lower sub revision, which keeps its place in the history.
+  void Renumber(size_t index, const KeyRevision& deletion);
+
   // Takes the record's stub (resident false) or the whole record again (true); returns the old one.
   base::Bytes ReplaceRecord(base::Bytes record, bool resident);
 

@@ -140,9 +140,9 @@ absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
   std::unique_ptr<View> view;
   {
     absl::ReaderMutexLock lock(&state_->mu_);
-    result.revision = state_->visible_;
+    result.revision = state_->StoredRevision();
     result.compact_revision = state_->visible_compact_;
-    result.hash_revision = rev == 0 ? state_->visible_ : rev;
+    result.hash_revision = rev == 0 ? result.revision : rev;
     // Also those below the compact revision.
     for (const HashKvResult& stored : state_->compaction_hashes_) {
       if (rev == 0 || stored.hash_revision != rev) continue;  // 0 is not a compaction at 0
@@ -154,7 +154,7 @@ absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
     if (rev > 0 && rev < state_->visible_compact_) {
       return base::ApiError(base::ErrorId::kCompacted);
     }
-    if (rev > state_->visible_) return base::ApiError(base::ErrorId::kFutureRev);
+    if (rev > result.revision) return base::ApiError(base::ErrorId::kFutureRev);
     view = state_->backend_->NewView();
   }
   RevisionHasher hasher(rev, result.compact_revision);

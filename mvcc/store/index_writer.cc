@@ -22,6 +22,8 @@ IndexWriter::~IndexWriter() {
 
 bool IndexWriter::AppendSlice(std::string* record) {
   absl::ReaderMutexLock lock(&state_->mu_);
+  // A tombstone may not have its true sub revision yet.
+  if (!state_->sweeps_.empty()) return false;
   const TreeIndex& index = *state_->index_;
   TreeIndex::Path path;
   bool valid = index.Seek(next_key_, &path);
@@ -33,6 +35,7 @@ bool IndexWriter::AppendSlice(std::string* record) {
     ++keys_;
   }
   if (valid) next_key_ = path.slot().key();
+  walked_ = !valid;
   return valid;
 }
 
@@ -43,7 +46,7 @@ bool IndexWriter::Step(Batch* batch) {
   record.reserve(record_bytes + record_bytes / 8);
   for (int i = 0; i < kRecordsPerStep && !walked_; ++i) {
     record.clear();
-    while (!walked_ && record.size() < record_bytes) walked_ = !AppendSlice(&record);
+    for (bool more = true; more && record.size() < record_bytes;) more = AppendSlice(&record);
     if (record.empty()) break;
     SealIndexRecord(&record);
     batch->Put(Bucket::kIndex, IndexBaseName(revision_, records_++), record);

@@ -36,7 +36,7 @@ class IndexWriter {
   friend class Store;
   IndexWriter(StoreState* state, int64_t revision);
 
-  // Appends keys under one lock; true: there are more.
+  // Appends keys under one lock. False: there are no more, or none while the store sweeps.
   bool AppendSlice(std::string* record);
 
   StoreState* const state_;

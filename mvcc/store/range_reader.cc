@@ -33,6 +33,14 @@ bool InRange(std::string_view key, std::string_view begin, std::string_view end)
   return key >= begin && (end.empty() || key < end);
 }
 
+// Empty if the table, which ascends, has none.
+template <typename Table>
+Bytes RecordUnder(Revision revision, const Table& table) {
+  const auto found = std::partition_point(
+      table.begin(), table.end(), [revision](const auto& entry) { return entry.first < revision; });
+  return found != table.end() && found->first == revision ? found->second : Bytes();
+}
+
 }  // namespace
 
 RangeReader::RangeReader(StoreState* state, std::string_view key, std::string_view range_end,
@@ -65,6 +73,9 @@ absl::Status RangeReader::Pin() {
 int64_t RangeReader::CountLocked() const {
   const TreeIndex& index = *state_->index_;
   if (!end_.empty() && end_ <= key_) return 0;
+  if (!state_->sweeps_.empty() && state_->IsSwept({std::string(key_), std::string(end_)})) {
+    return -1;
+  }
   if (read_at_ >= EndOf(state_->index_revision_)) {
     return static_cast<int64_t>(index.CountLive(key_, end_));
   }
@@ -82,6 +93,10 @@ bool RangeReader::VisitSlot(const KeySlot& slot, Visit visit) const {
   if (known == 0) return true;
   const KeyRevision revision = slot.revision_at(known - 1);
   if (revision.tombstone) return true;
+  if (!state_->sweeps_.empty()) {
+    const Sweep* const sweep = state_->SweepOf(slot);
+    if (sweep != nullptr && sweep->last <= read_at_) return true;
+  }
   return visit(slot, revision, known == slot.revision_count());
 }
 
@@ -116,7 +131,7 @@ absl::Status RangeReader::NextSlice(Visit visit, int64_t* count) {
   TreeIndex::Path path;
   bool valid = index.Seek(next_, &path);
   // Nothing is newer than what is read: the current pairs are the ones, whatever their revisions.
-  const bool newest = read_at_ >= EndOf(state_->index_revision_);
+  const bool newest = read_at_ >= EndOf(state_->index_revision_) && state_->sweeps_.empty();
   bool leaf_in_range = false;
   uint32_t keys = 0;
   for (; valid; ++keys, valid = index.Next(&path)) {
@@ -124,7 +139,7 @@ absl::Status RangeReader::NextSlice(Visit visit, int64_t* count) {
     const KeySlot& slot = path.slot();
     if (keys == 0 || path.begins_leaf()) leaf_in_range = end_.empty() || path.leaf_end() < end_;
     if (!leaf_in_range && slot.key() >= end_) break;
-    const auto go_on = [&] {
+    const auto go_on = [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {  // holds mu_
       if (!newest) return VisitSlot(slot, visit);
       return slot.dead() || visit(slot, KeyRevision(), /*current=*/true);
     };
@@ -151,15 +166,9 @@ Pair RangeReader::MakePair(const KeySlot& slot, const KeyRevision& revision, boo
   }
   // Replaced in the open batch: found by the revision that came next.
   const Revision next = slot.revision_at(slot.CountUpTo(revision.revision)).revision;
-  const auto superseded = absl::MakeConstSpan(state_->superseded_);
-  const auto known =
-      std::lower_bound(superseded.begin(), superseded.end(), next,
-                       [](const auto& entry, const Revision& by) { return entry.first < by; });
-  if (known != superseded.end() && known->first == next) {
-    pair.record = known->second;
-  } else {
-    ++missing_;
-  }
+  pair.record = RecordUnder(next, state_->superseded_);
+  if (pair.record.empty()) pair.record = RecordUnder(revision.revision, state_->unwritten_);
+  if (pair.record.empty()) ++missing_;
   return pair;
 }
 

@@ -83,7 +83,7 @@ class RangeReader {
   absl::Status Pin() ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
   int64_t CountLocked() const ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
   // Calls `visit` if the slot is alive at read_at_. False: it said stop.
-  bool VisitSlot(const KeySlot& slot, Visit visit) const;
+  bool VisitSlot(const KeySlot& slot, Visit visit) const ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
   // What the backend says of a revision's record. kCompacted when it is gone because a compaction
   // overtook the read; DataLoss when it should be there.
   absl::StatusOr<base::Bytes> CheckStored(const absl::StatusOr<std::string_view>& stored,

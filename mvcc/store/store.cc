@@ -63,7 +63,7 @@ absl::StatusOr<std::shared_ptr<StoreContent>> Store::ReadContent(
 }
 
 void Store::Restore(const std::shared_ptr<StoreContent>& content) {
-  ETCDD_CHECK(!batch_open());
+  ETCDD_CHECK(settled());
   state_->Load(content.get());
 }
 
@@ -74,7 +74,7 @@ void Store::BeginBatch(Batch* batch) {
 }
 
 void Store::HideWrites() {
-  ETCDD_CHECK(batch_open());
+  ETCDD_CHECK(batch_open() && !holds_writes());
   state_->writes_hidden_ = true;
   const absl::ReaderMutexLock lock(&state_->mu_);
   state_->backend_->HideWrites();
@@ -89,7 +89,7 @@ void Store::FinishBatch(base::Executor* disposer) {
     absl::MutexLock lock(&s.mu_);
     if (std::exchange(s.writes_hidden_, false)) s.backend_->ShowWrites();
     s.visible_ = s.latest_;
-    s.visible_keys_ = s.index_->live_keys();
+    s.visible_keys_ = s.LiveKeys();
     s.visible_compact_ = s.latest_compact_;
     s.visible_copy_.store(s.latest_, std::memory_order_release);
     s.visible_compact_copy_.store(s.latest_compact_, std::memory_order_release);
@@ -144,7 +144,7 @@ int64_t Store::latest_compact_revision() const { return state_->latest_compact_;
 
 absl::Status Store::ScheduleCompaction(int64_t rev) {
   StoreState& s = *state_;
-  ETCDD_CHECK(batch_open() && !s.txn_open_);
+  ETCDD_CHECK(batch_open() && !s.txn_open_ && !holds_writes());
   if (rev <= s.latest_compact_) return base::ApiError(base::ErrorId::kCompacted);
   if (rev > s.latest_) return base::ApiError(base::ErrorId::kFutureRev);
   // MAINT-029: a hash only if everything accepted before is also finished.
@@ -252,7 +252,7 @@ void Store::SetResidentBytesMax(uint64_t bytes) { state_->resident_bytes_max_.st
 
 std::unique_ptr<IndexWriter> Store::NewIndexWriter() {
   StoreState& s = *state_;
-  ETCDD_CHECK(!batch_open());
+  ETCDD_CHECK(settled());
   const StoreOptions& options = s.options_;
   const uint64_t changes_max = std::max(options.index_changes_max, s.journal_.base_keys() / 2);
   const bool due = s.journal_.complete()

@@ -16,6 +16,16 @@
 // Transactions of a batch see each other at once. Readers see a revision only after FinishBatch, so
 // nothing they may need is still on its way to the backend.
 //
+// A deletion of many keys takes effect at once, and is swept into the index later (sweep.h). The
+// backend must get its entry together with all its tombstones, so writes are held meanwhile:
+//
+//   store.HoldWrites();
+//   ... cycles as above, all with one batch that is not written; transactions may begin sweeps ...
+//   while (store.SweepStep()) ... more such cycles ...
+//   store.TakeTombstones(batch.get())();   // the task, and the write, on any thread
+//   backend->Write(*batch);
+//   store.ReleaseWrites();                 // once all that was applied is written
+//
 // Threads: methods under "loop" are confined to it. Methods under "any thread" are
 // thread-safe. They hold the store's lock for one bounded slice at a time and never during I/O:
 // reads share it, compactions and eviction take it alone. The observer and the lease attacher are
@@ -73,6 +83,9 @@ struct StoreOptions {
   uint32_t compaction_step_revisions_max = 1000;
   uint32_t compaction_step_scan_max = 10000;
   uint32_t compaction_step_keys_max = 500;
+  // So many sweeps may begin while writes are held once. A step passes so many keys.
+  uint32_t sweeps_max = 128;
+  uint32_t sweep_step_keys_max = 512;
 };
 
 // Sizes for metrics; moments in time, not consistent with each other.
@@ -108,9 +121,13 @@ class Store {
   // key and value, and the transaction's revision. It must not use the store.
   using ReplacedListener = std::function<void(std::string_view key, uint64_t bytes, int64_t rev)>;
   void OnReplaced(ReplacedListener listener);
+  // Hears instead of a range that is swept, just before the deletion. It may call UsageOf. Neither
+  // listener hears of WriteTxn::SweepKeys.
+  using SweptListener = std::function<void(const KeySpan& span, int64_t rev)>;
+  void OnSwept(SweptListener listener);
 
   // Puts other content in place of this one's (a snapshot from the leader was installed). Requires:
-  // no batch is open and no Compaction object is alive. Reads in flight go on at their revision, or
+  // settled, and no Compaction object is alive. Reads in flight go on at their revision, or
   // end with the compacted error. Afterwards `content` holds what was there, for whoever wants to
   // spend the time to destroy it.
   void Restore(const std::shared_ptr<StoreContent>& content);
@@ -123,6 +140,26 @@ class Store {
   // replaced or deleted, which takes long when that is much.
   void FinishBatch(base::Executor* disposer = nullptr);
   bool batch_open() const;
+
+  // Until ReleaseWrites, FinishBatch does not need its batch written: the store keeps what readers
+  // may need. Views of backend() and hashes show the state of this moment, and no compaction may be
+  // scheduled. Requires: settled.
+  void HoldWrites();
+  // Requires: all batches and all tombstones are written. `disposer` as for FinishBatch.
+  void ReleaseWrites(base::Executor* disposer = nullptr);
+  bool holds_writes() const;
+  // The index, the backend and readers all have the same state.
+  bool settled() const { return !batch_open() && !holds_writes(); }
+  // Whether WriteTxn can sweep all these ranges, or keys of a lease that lie within `bounds`.
+  bool CanSweepRanges(absl::Span<const KeySpan> spans) const;
+  bool CanSweepKeys(const KeySpan& bounds) const;
+  size_t sweeps_begun() const;  // since HoldWrites
+  bool is_sweeping() const;
+  // Takes a fraction of a millisecond. True: call again. Requires: no batch is open.
+  bool SweepStep();
+  // The task adds the tombstones of the finished sweeps to `batch`, on any thread; null if there
+  // are none. Requires: not sweeping, no batch is open, and `batch` holds all that is not written.
+  base::Task TakeTombstones(Batch* batch);
 
   // These keys, at most kForeseenKeysMax, are read or changed next: what the store holds of them is
   // fetched into the processor's cache together. Without effect otherwise.
@@ -150,7 +187,7 @@ class Store {
   void TakeOffRemoved(Compaction* compaction);
 
   // What writes the index for the next start, if that is due, else null. Null as well while a
-  // compaction has begun: ask again when it is finished. Requires: no batch is open.
+  // compaction has begun: ask again when it is finished. Requires: settled.
   std::unique_ptr<IndexWriter> NewIndexWriter();
 
   // ---- Any thread ----
@@ -189,7 +226,7 @@ class Store {
   absl::StatusOr<base::Bytes> GetAt(std::string_view key, int64_t rev) const;
 
   // HashKV of MAINT-026..030; rev 0 = the store's revision. Scans the key bucket: call it on a
-  // worker. kCompacted, kFutureRev.
+  // worker. kCompacted, kFutureRev. While writes are held it knows no later revision.
   absl::StatusOr<HashKvResult> HashKv(int64_t rev) const;
   // Hashes made by compactions, oldest first, at most 10 (MAINT-029).
   std::vector<HashKvResult> compaction_hashes() const;
@@ -208,6 +245,7 @@ class Store {
   bool GiveBack(uint64_t keys_max);
 
   // These three show the newest state, visible or not. Bytes are too few unless knows_sizes.
+  // UsageOf counts keys that a sweep by name has still to pass; ReadIndex those of any sweep.
   Usage UsageOf(const KeySpan& span) const;
   Usage UsageOfKey(std::string_view key) const;
   // `read` runs under the store's lock, so it must be short (mvcc/index/key_levels.h).
@@ -218,7 +256,7 @@ class Store {
   bool knows_sizes() const;
   // Reads a few megabytes of the backend. True: call again. Canceled after EndReads.
   absl::StatusOr<bool> MeasureStep();
-  // The backend in use now. Its views hold no batch that readers cannot see yet.
+  // The backend in use now. Its views hold no batch that readers cannot see yet, and no held one.
   std::shared_ptr<Backend> backend() const;
   StoreStats stats() const;
 

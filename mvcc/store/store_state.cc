@@ -31,6 +31,10 @@ IndexChange StoreState::ApplyPut(std::string_view key, std::string_view value, i
   absl::MutexLock lock(&mu_);
   TreeIndex::Path path;
   const bool known = index_->Locate(key, &path);
+  if (Sweep* const sweep = known && !sweeps_.empty() ? SweepOf(path.slot()) : nullptr) {
+    change.swept_record = Bury(&path, sweep->last);
+    --sweep->covered;
+  }
   if (known && !path.slot().dead()) {
     const auto old = DecodeRecord(path.slot().record());
     ETCDD_CHECK(old.has_value());
@@ -62,6 +66,7 @@ IndexChange StoreState::ApplyPut(std::string_view key, std::string_view value, i
   } else {
     --evicted_;
   }
+  if (holds_writes()) NoteHeld(change);
   return change;
 }
 
@@ -73,7 +78,7 @@ void StoreState::ExpectDeletes(uint64_t count) {
 void StoreState::ApplyDelete(std::string_view key, Revision rev,
                              std::vector<IndexChange>* changes) {
   TreeIndex::Path path;
-  if (index_->Locate(key, &path) && !path.slot().dead()) DeleteAt(&path, rev, changes);
+  if (index_->Locate(key, &path) && IsAlive(path.slot())) DeleteAt(&path, rev, changes);
 }
 
 bool StoreState::ApplyDeletes(std::string* next, std::string_view end, Revision first,
@@ -88,7 +93,7 @@ bool StoreState::ApplyDeletes(std::string* next, std::string_view end, Revision 
       *next = key;
       return true;
     }
-    if (path.slot().dead()) continue;
+    if (!IsAlive(path.slot())) continue;
     DeleteAt(&path, first, changes);
     ++first.sub;
   }
@@ -102,20 +107,33 @@ void StoreState::DeleteAt(TreeIndex::Path* path, Revision rev, std::vector<Index
   change.had_pair = true;
   change.old_revision = slot.current();
   change.old_resident = slot.resident();
-  change.record = EncodeRecord({.key = slot.key(), .mod_revision = rev.main});
-  stub_bytes_ += HeapBytes(change.record.size());
-  stub_bytes_ -= StubHeapBytes(slot.record());
-  index_->Update(path, [&](KeySlot& changed) {
-    change.old_record = changed.Append(change.record, change.revision);
-  });
+  change.old_record = Bury(path, rev);
+  change.record = slot.ShareRecord();
   index_revision_ = rev.main;
   live_changes_.emplace_back(change.record, -1);
-  if (change.old_resident) {
-    resident_bytes_ -= HeapBytes(change.old_record.size());
-    superseded_.emplace_back(rev, change.old_record);
+  if (change.old_resident) superseded_.emplace_back(rev, change.old_record);
+  if (holds_writes()) NoteHeld(change);
+}
+
+Bytes StoreState::Bury(TreeIndex::Path* path, Revision rev) {
+  const KeySlot& slot = path->slot();
+  Bytes record = EncodeRecord({.key = slot.key(), .mod_revision = rev.main});
+  stub_bytes_ += HeapBytes(record.size());
+  stub_bytes_ -= StubHeapBytes(slot.record());
+  if (slot.resident()) {
+    resident_bytes_ -= HeapBytes(slot.record().size());
   } else {
     --evicted_;
   }
+  Bytes old;
+  index_->Update(path, [&](KeySlot& dying) { old = dying.Append(std::move(record), {rev, true}); });
+  return old;
+}
+
+void StoreState::Detach(const Bytes& record) const {
+  const auto fields = DecodeRecord(record.view());
+  ETCDD_CHECK(fields.has_value());
+  if (leases_ != nullptr && fields->lease != 0) leases_->Detach(fields->lease, fields->key);
 }
 
 absl::StatusOr<Bytes> NormalRecord(std::string_view stored, Revision revision) {
@@ -169,8 +187,7 @@ void StoreState::EvictSlice(uint64_t* keys_left, std::vector<Bytes>* freed) {
     const KeySlot& slot = path.slot();
     if (!slot.resident() || slot.dead()) continue;
     ++values;
-    // What is above `visible` is not in the backend yet.
-    if (slot.current().revision.main > visible_) continue;
+    if (slot.current().revision.main > StoredRevision()) continue;
     index_->Update(&path, [&](KeySlot& changed) ABSL_NO_THREAD_SAFETY_ANALYSIS {  // holds mu_
       if (changed.TestAndClearTouched()) return;
       const SplitRecord split = SplitValue(changed.record());
@@ -208,7 +225,9 @@ void StoreState::CheckInvariants() const {
   ETCDD_CHECK(finished_compact_ <= visible_compact_);
   auto live = static_cast<int64_t>(visible_keys_);
   for (const auto& [record, delta] : live_changes_) live += delta;
-  ETCDD_CHECK(live == static_cast<int64_t>(index_->live_keys()));
+  ETCDD_CHECK(live == static_cast<int64_t>(LiveKeys()));
+  ETCDD_CHECK(holds_writes() || (sweeps_.empty() && unwritten_.empty()));
+  uint64_t alive = 0;
   uint64_t resident = 0;
   uint64_t evicted = 0;
   uint64_t stubs = 0;
@@ -218,9 +237,11 @@ void StoreState::CheckInvariants() const {
     ETCDD_CHECK(slot.current().revision.main <= index_revision_);
     stubs += StubHeapBytes(slot.record());
     if (slot.dead()) continue;
+    if (IsAlive(slot)) ++alive;
     (slot.resident() ? resident : evicted) += slot.resident() ? HeapBytes(slot.record().size()) : 1;
   }
   ETCDD_CHECK(resident == resident_bytes_ && evicted == evicted_ && stubs == stub_bytes_);
+  ETCDD_CHECK(alive == LiveKeys());
 }
 
 }  // namespace etcdd::mvcc

@@ -8,7 +8,9 @@
 // the newest state; a reader looks at the newest revision of a key that is not above the one it is
 // pinned to. Between a change and FinishBatch two small tables make that cheap: the records that
 // were superseded in this batch, and what the batch did to the number of live keys.
+// While writes are held, a third table has the records that the backend lacks.
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <deque>
@@ -34,6 +36,7 @@
 #include "mvcc/store/hash_kv.h"
 #include "mvcc/store/shown_backend.h"
 #include "mvcc/store/store.h"
+#include "mvcc/store/sweep.h"
 #include "server/base/bytes.h"
 
 namespace etcdd::mvcc {
@@ -53,6 +56,7 @@ struct IndexChange {
   KeyRevision old_revision;
   base::Bytes old_record;  // of the live pair before; a stub when !old_resident
   bool old_resident = false;
+  base::Bytes swept_record;  // of a put: the pair that it has deleted ahead of a sweep
 };
 
 // A compaction that was accepted and whose removal is not finished.
@@ -109,6 +113,30 @@ class StoreState {
   bool ApplyDeletes(std::string* next, std::string_view end, Revision first,
                     std::vector<IndexChange>* changes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
+  // --- Sweeps (store_sweep.cc) ---
+  bool holds_writes() const { return held_above_.load(std::memory_order_relaxed) != INT64_MAX; }
+  // The newest revision that is visible and in the backend.
+  int64_t StoredRevision() const ABSL_SHARED_LOCKS_REQUIRED(mu_) {
+    return std::min(visible_, held_above_.load(std::memory_order_relaxed));
+  }
+  // The sweep that covers the key; null if none does.
+  Sweep* SweepOf(const KeySlot& slot) const ABSL_SHARED_LOCKS_REQUIRED(mu_);
+  // Whether a sweep has still to pass a part of the span.
+  bool IsSwept(const KeySpan& span) const ABSL_SHARED_LOCKS_REQUIRED(mu_);
+  // These three tell the newest state.
+  bool IsAlive(const KeySlot& slot) const ABSL_SHARED_LOCKS_REQUIRED(mu_) {
+    return !slot.dead() && (sweeps_.empty() || SweepOf(slot) == nullptr);
+  }
+  uint64_t LiveKeys() const ABSL_SHARED_LOCKS_REQUIRED(mu_);
+  Usage UsageOf(const KeySpan& span) const ABSL_SHARED_LOCKS_REQUIRED(mu_);
+  // The deletion takes effect, with the sub revisions from `first` on.
+  void BeginSweep(std::unique_ptr<Sweep> sweep, Revision first);
+  // Appends the pairs that it deletes to `deleted`.
+  void SweepSlice(Sweep* sweep, size_t keys_max, std::vector<base::Bytes>* deleted)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // Takes a deleted pair off its lease. Without the lock.
+  void Detach(const base::Bytes& record) const;
+
   // Takes records just read from the backend back into memory, if nobody holds the lock.
   void TryAdmit(const std::vector<std::pair<Revision, base::Bytes>>& records);
   // Takes those of them that are current and not resident; `touch`: as if they were read just now.
@@ -136,8 +164,13 @@ class StoreState {
   int64_t index_revision_ ABSL_GUARDED_BY(mu_) = 1;
   // Records replaced or deleted in the open batch, whole, by the revision that did it: ascending.
   std::vector<std::pair<Revision, base::Bytes>> superseded_ ABSL_GUARDED_BY(mu_);
-  // Record (for its key) and +1 or -1 per key that came to life or died in the open batch.
-  std::vector<std::pair<base::Bytes, int>> live_changes_ ABSL_GUARDED_BY(mu_);
+  // Record (for its key) and +1 or -1 per key that came to life or died in the open batch. A sweep
+  // has one entry for all its keys.
+  std::vector<std::pair<base::Bytes, int64_t>> live_changes_ ABSL_GUARDED_BY(mu_);
+  // Oldest first. The rest of one overlaps that of another only if both go by name.
+  std::vector<std::unique_ptr<Sweep>> sweeps_ ABSL_GUARDED_BY(mu_);
+  // All that was put since HoldWrites, by its own revision: ascending.
+  std::deque<std::pair<Revision, base::Bytes>> unwritten_ ABSL_GUARDED_BY(mu_);
   uint64_t resident_bytes_ ABSL_GUARDED_BY(mu_) = 0;  // heap for records of live resident keys
   uint64_t evicted_ ABSL_GUARDED_BY(mu_) = 0;         // live keys that are not resident
   // Heap that all records would take without their values: with the tree, what has to fit.
@@ -167,12 +200,17 @@ class StoreState {
   std::atomic<int64_t> visible_compact_copy_{-1};
 
   std::atomic<bool> knows_sizes_{true};  // changes under mu_
+  // The backend may lack later revisions; INT64_MAX unless writes are held. Changes under mu_.
+  std::atomic<int64_t> held_above_{INT64_MAX};
   std::atomic<bool> reads_ended_{false};
   std::atomic<uint64_t> resident_bytes_max_;
 
   // Confined to the loop.
   EventObserver* observer_ = nullptr;
   Store::ReplacedListener on_replaced_;  // may be null
+  Store::SweptListener on_swept_;        // may be null
+  size_t sweeps_begun_ = 0;              // since HoldWrites
+  std::vector<Tombstones> swept_;        // of finished sweeps, oldest first
   bool make_events_ = false;  // in the open batch
   Batch* batch_ = nullptr;
   bool writes_hidden_ = false;  // of the open batch, by backend_
@@ -192,6 +230,12 @@ class StoreState {
 
  private:
   void DeleteAt(TreeIndex::Path* path, Revision rev, std::vector<IndexChange>* changes)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // Gives a live key its tombstone; returns the record that it had.
+  base::Bytes Bury(TreeIndex::Path* path, Revision rev) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // Books a change that was made while writes are held.
+  void NoteHeld(const IndexChange& change) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  void SweepKey(Sweep* sweep, TreeIndex::Path* path, std::vector<base::Bytes>* deleted)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void SetResident(TreeIndex::Path* path, base::Bytes record) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Passes some of `*keys_left` keys; what it frees is to be released after the lock.

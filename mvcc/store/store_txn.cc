@@ -100,7 +100,7 @@ uint64_t ReadTxn::CountNewest(std::string_view key, std::string_view range_end) 
   absl::ReaderMutexLock lock(&state_->mu_);
   if (range_end.empty()) {
     const KeySlot* const slot = state_->index_->Find(key);
-    return slot != nullptr && !slot->dead() ? 1 : 0;
+    return slot != nullptr && state_->IsAlive(*slot) ? 1 : 0;
   }
   if (range_end == kToTheEnd) return state_->index_->CountLive(key, {});
   return range_end <= key ? 0 : state_->index_->CountLive(key, range_end);
@@ -115,6 +115,7 @@ WriteTxn::WriteTxn(StoreState* state, int64_t revision, int64_t compact_revision
 WriteTxn::WriteTxn(WriteTxn&& other) noexcept
     : ReadTxn(other), work_(other.work_), changes_(other.changes_), pause_at_(other.pause_at_),
       put_bytes_(other.put_bytes_), events_(std::move(other.events_)),
+      unlisted_(std::move(other.unlisted_)), sweeps_ranges_(other.sweeps_ranges_),
       ended_(std::exchange(other.ended_, true)) {}
 
 WriteTxn::~WriteTxn() { ETCDD_CHECK(ended_); }
@@ -137,6 +138,7 @@ absl::Status WriteTxn::Put(std::string_view key, std::string_view value,
   }
   put_bytes_ += value.size();
   const IndexChange change = state_->ApplyPut(key, value, lease, NextRevision());
+  if (!change.swept_record.empty()) state_->Detach(change.swept_record);
   const int64_t old_lease = change.had_pair ? StateOf(change.old_record.view()).lease : 0;
   Record(change, lease, old_lease);
   return absl::OkStatus();
@@ -151,10 +153,7 @@ void WriteTxn::Record(const IndexChange& change, int64_t lease, int64_t old_leas
     if (old_lease != 0) leases->Detach(old_lease, key);  // KV-033, KV-036
     if (lease != 0) leases->Attach(lease, key);
   }
-  // A stored deletion is the key alone: the front of its event.
-  const std::string_view stored =
-      is_delete ? record.substr(0, static_cast<size_t>(key.data() + key.size() - record.data()))
-                : record;
+  const std::string_view stored = is_delete ? StoredDeletion(record) : record;
   state_->revision_key_.clear();
   AppendRevision(change.revision.revision, is_delete, &state_->revision_key_);
   state_->batch_->Put(Bucket::kKey, state_->revision_key_, stored);
@@ -198,6 +197,9 @@ void WriteTxn::AddEvent(const IndexChange& change) {
 int64_t WriteTxn::DeleteRange(std::string_view key, std::string_view range_end) {
   ETCDD_CHECK(!ended_ && !key.empty());
   const int64_t changes_before = changes_;
+  if (sweeps_ranges_ && !range_end.empty() && SweepRange(KeySpan::OfRange(key, range_end))) {
+    return changes_ - changes_before;
+  }
   std::vector<IndexChange> changes;
   const std::string_view end = range_end == kToTheEnd ? std::string_view() : range_end;
   std::string next(key);
@@ -218,6 +220,37 @@ int64_t WriteTxn::DeleteRange(std::string_view key, std::string_view range_end) 
     RecordDeletions(&changes);
   }
   return changes_ - changes_before;
+}
+
+bool WriteTxn::SweepRange(const KeySpan& span) {
+  auto sweep = std::make_unique<Sweep>();
+  {
+    absl::ReaderMutexLock lock(&state_->mu_);
+    if (!state_->IsSwept(span)) sweep->covered = state_->index_->CountLive(span.begin, span.end);
+  }
+  if (sweep->covered == 0) return false;
+  if (state_->on_swept_ != nullptr) state_->on_swept_(span, base_revision_ + 1);
+  sweep->rest = span;
+  BeginSweep(std::move(sweep));
+  return true;
+}
+
+void WriteTxn::SweepKeys(absl::btree_set<std::string> keys) {
+  ETCDD_CHECK(!ended_ && !keys.empty());
+  auto sweep = std::make_unique<Sweep>();
+  sweep->rest = {*keys.begin(), *keys.rbegin() + '\0'};
+  sweep->covered = keys.size();
+  sweep->by_name = true;
+  sweep->names = std::move(keys);
+  BeginSweep(std::move(sweep));
+}
+
+void WriteTxn::BeginSweep(std::unique_ptr<Sweep> sweep) {
+  const Revision first = NextRevision();
+  revision_ = first.main;
+  changes_ += static_cast<int64_t>(sweep->covered);
+  if (state_->make_events_) unlisted_.push_back(sweep->rest);
+  state_->BeginSweep(std::move(sweep), first);
 }
 
 void WriteTxn::Expect(uint64_t deletions) {
@@ -276,7 +309,12 @@ int64_t WriteTxn::End() {
   if (changes_ > 0) {
     state_->latest_ = revision_;
     state_->journal_.CutIfDue(state_->options_.index_record_bytes, revision_, state_->batch_);
-    if (!events_.empty()) state_->queued_events_.push_back({revision_, std::move(events_)});
+    if (!unlisted_.empty()) {
+      for (const Event& event : events_) unlisted_.push_back(KeySpan::OfRange(event.key, {}));
+      state_->queued_events_.push_back({revision_, {}, std::move(unlisted_)});
+    } else if (!events_.empty()) {
+      state_->queued_events_.push_back({revision_, std::move(events_)});
+    }
   }
   return revision_;
 }

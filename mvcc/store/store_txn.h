@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/container/btree_set.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -31,6 +32,7 @@ namespace etcdd::mvcc {
 class ReadBudget;
 class StoreState;
 struct IndexChange;
+struct Sweep;
 
 // A KeyState with the bytes it points into.
 struct KeyLookup {
@@ -73,7 +75,8 @@ class ReadTxn {
   absl::Status ForEach(std::string_view key, std::string_view range_end, bool want_value,
                        absl::FunctionRef<bool(const KeyState&)> visit) const;
 
-  // Live keys of the range (KV-012) in the newest state, visible or not, in O(log n).
+  // Live keys of the range (KV-012) in the newest state, visible or not, in O(log n). Of more
+  // than one key it also counts those that a sweep has still to pass.
   uint64_t CountNewest(std::string_view key, std::string_view range_end) const;
 
  protected:
@@ -119,6 +122,13 @@ class WriteTxn : public ReadTxn {
   // Deletes those of the keys that are alive, in this order. Returns how many.
   int64_t DeleteKeys(absl::Span<const std::string> keys);
 
+  // From here on DeleteRange leaves the work to a sweep, unless another one has still to pass the
+  // range. Requires: the store holds its writes.
+  void SweepRanges() { sweeps_ranges_ = true; }
+  // Deletes the keys of a lease by a sweep, and does not detach them. Requires: the store holds its
+  // writes and CanSweepKeys, and the keys are alive, at least one.
+  void SweepKeys(absl::btree_set<std::string> keys);
+
   bool changed() const { return changes_ > 0; }
 
   // The state as it is between two changes, to be read after this batch was finished: on any
@@ -145,12 +155,17 @@ class WriteTxn : public ReadTxn {
   void AddEvent(const IndexChange& change);
   void RecordDeletions(std::vector<IndexChange>* changes);
   void MaybePause();
+  // False: nothing was done, since the range is empty or another sweep is there.
+  bool SweepRange(const KeySpan& span);
+  void BeginSweep(std::unique_ptr<Sweep> sweep);
 
   base::PausableWork* work_;  // null: no pauses
   int64_t changes_ = 0;  // also the next sub revision
   int64_t pause_at_ = kChangesPerTurn;  // changes
   size_t put_bytes_ = 0;                // since the last pause
   std::vector<Event> events_;
+  std::vector<KeySpan> unlisted_;  // RevisionEvents
+  bool sweeps_ranges_ = false;
   bool ended_ = false;
 };
 

@@ -68,13 +68,15 @@ void NoteSize(const MeasuredPair& pair, StoreState* state)
 
 Usage Store::UsageOf(const KeySpan& span) const {
   absl::ReaderMutexLock lock(&state_->mu_);
-  return state_->index_->UsageOf(span.begin, span.end);
+  return state_->UsageOf(span);
 }
 
 Usage Store::UsageOfKey(std::string_view key) const {
   absl::ReaderMutexLock lock(&state_->mu_);
   const KeySlot* slot = state_->index_->Find(key);
-  return slot == nullptr ? Usage() : slot->usage();
+  if (slot == nullptr) return {};
+  const Usage usage = slot->usage();
+  return state_->IsAlive(*slot) ? usage : Usage{0, 0, usage.all_bytes()};
 }
 
 void Store::ReadIndex(absl::FunctionRef<void(const TreeIndex&)> read) const {
@@ -88,6 +90,8 @@ bool Store::has_compacted_history() const {
 }
 
 void Store::OnReplaced(ReplacedListener listener) { state_->on_replaced_ = std::move(listener); }
+
+void Store::OnSwept(SweptListener listener) { state_->on_swept_ = std::move(listener); }
 
 bool Store::knows_sizes() const { return state_->knows_sizes_.load(std::memory_order_acquire); }
 

@@ -52,12 +52,15 @@ void CatchUp::Add(Watcher* watcher) {
   } else if (watcher->next_revision >= state_->ring.first() && !watcher->needs_history &&
              !watcher->reads_apart) {
     watcher->place = Place::kRecent;
+  } else if (watcher->next_revision > state_->history_end) {
+    watcher->place = Place::kHeld;
+    queue = &held_;
   } else {
     watcher->place = Place::kOld;
     queue = &old_;
   }
   watcher->queue_place = queue->insert(queue->end(), watcher);
-  if (watcher->place != Place::kParked) SchedulePump();
+  if (queue == &recent_ || queue == &old_) SchedulePump();
 }
 
 void CatchUp::Remove(Watcher* watcher) {
@@ -70,6 +73,9 @@ void CatchUp::Remove(Watcher* watcher) {
       return;
     case Place::kOld:
       old_.erase(watcher->queue_place);
+      return;
+    case Place::kHeld:
+      held_.erase(watcher->queue_place);
       return;
     case Place::kReading:
       ETCDD_CHECK(reading_[watcher->reading_index] == watcher);
@@ -86,6 +92,10 @@ void CatchUp::OnWritable(WatchStream* stream) {
   std::list<Watcher*> parked = std::move(stream->parked());
   stream->parked().clear();
   for (Watcher* watcher : parked) Add(watcher);
+}
+
+void CatchUp::OnHistoryEnd() {
+  for (Watcher* watcher : std::exchange(held_, {})) Add(watcher);
 }
 
 void CatchUp::SchedulePump() {
@@ -209,13 +219,17 @@ HistoryRequest CatchUp::RequestFor(absl::Span<Watcher* const> watchers) const {
   const Watcher& first = *watchers.front();
   HistoryRequest request;
   request.from = {first.next_revision, first.next_sub};
-  request.to = first.next_sub > 0 ? first.next_revision : state_->current_revision;
+  request.to = first.next_sub > 0 ? first.next_revision
+                                  : std::min(state_->current_revision, state_->history_end);
   request.revisions_max = state_->options.catch_up_revisions_max;
   request.bytes_max = state_->options.history_read_bytes_max;
   const bool alike = std::all_of(watchers.begin(), watchers.end(),
                                  [&first](const Watcher* other) { return Alike(first, *other); });
   request.first_revision_bytes_max =
       alike && !first.fragment ? state_->RevisionBytesMax(/*copies=*/1) : state_->PartBytes();
+  if (alike && !first.fragment) {
+    request.encoded_bytes_min = state_->options.catch_up_response_bytes_max;
+  }
   for (const Watcher* watcher : alike ? watchers.first(1) : watchers) {
     request.from.main = std::min(request.from.main, watcher->next_revision);
     request.wishes.push_back({watcher->range, watcher->filter, watcher->next_revision});
@@ -246,6 +260,7 @@ void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
     DeliverPart(chunk, watchers);
   } else {
     for (Watcher* watcher : watchers) watcher->needs_history = watcher->reads_apart = false;
+    if (chunk.encoded) return DeliverEncoded(chunk, watchers);
     std::vector<const RevisionEvents*> revisions;
     for (const RevisionEvents& revision : chunk.revisions) revisions.push_back(&revision);
     Deliver(revisions, chunk.next.main, watchers);
@@ -276,6 +291,20 @@ void CatchUp::DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> 
     Settle(watcher);
   }
   state_->bodies.Forget();
+}
+
+void CatchUp::DeliverEncoded(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers) {
+  BeginPiece();
+  const OutgoingEvents events{.runs = {}, .size = chunk.encoded->size,
+                              .encoded = &chunk.encoded->body};
+  for (Watcher* watcher : watchers) {
+    if (watcher->stream->IsTooLong(*watcher, events.size)) {
+      watcher->stream->EndTooLong(watcher, chunk.encoded->revision, events.size.bytes);
+      continue;
+    }
+    if (TrySend(watcher, events)) watcher->next_revision = chunk.next.main;
+    Settle(watcher);
+  }
 }
 
 void CatchUp::Deliver(absl::Span<const RevisionEvents* const> revisions, int64_t next,

@@ -6,7 +6,8 @@
 // needs another piece goes to the end, so none starves another.
 //
 // A revision that is too long for a shared read is read apart, for the watches that want the same
-// of it: in parts when they take fragments, else whole, as far as a response may be long.
+// of it: in parts when they take fragments, else whole, as far as a response may be long. The
+// worker encodes a whole one.
 //
 // A watch whose stream takes no more is parked with its stream until the stream is writable; it
 // costs nothing meanwhile. Each stream may hold a response that its client does not read: when
@@ -48,6 +49,8 @@ class CatchUp {
   // Requires: the watcher is behind. It is in no list afterwards.
   void Remove(Watcher* watcher);
   void OnWritable(WatchStream* stream);
+  // WatchState::history_end has changed.
+  void OnHistoryEnd();
   bool waits_for_memory() const { return waits_for_memory_; }
 
  private:
@@ -81,6 +84,8 @@ class CatchUp {
                absl::Span<Watcher* const> watchers);
   // Hands over a part of one revision, all of which the watchers want.
   void DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers);
+  // Hands over a chunk that the worker has encoded.
+  void DeliverEncoded(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers);
   // Returns the bytes that the participant gets of the revision.
   size_t Collect(Participant* participant, int64_t revision, const EventMatch& match);
   void Flush(Participant* participant);
@@ -93,6 +98,7 @@ class CatchUp {
   WatchState* const state_;
   std::list<Watcher*> recent_;
   std::list<Watcher*> old_;
+  std::list<Watcher*> held_;
   // Watchers of the read in flight; a removed one is null.
   std::vector<Watcher*> reading_;
   bool read_in_flight_ = false;

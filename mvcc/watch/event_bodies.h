@@ -3,7 +3,7 @@
 // The events of responses, encoded once for all watchers that want the same. Long records are
 // referred to where they lie; all else is copied into pieces of bounded size.
 //
-// Confined to the loop.
+// Confined to its owner's thread.
 
 #include <array>
 #include <cstddef>

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "mvcc/record.h"
+#include "mvcc/watch/event_bodies.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 
@@ -36,6 +37,10 @@ class ChunkBuilder {
       return {std::move(status), {}, request_.from, {}};
     }
     if (chunk_.cut()) CountWishes();
+    if (chunk_.revisions.size() == 1 && revision_bytes_ >= request_.encoded_bytes_min) {
+      if (!chunk_.cut()) Encode(chunk_.revisions.front());
+      chunk_.revisions.clear();
+    }
     return std::move(chunk_);
   }
 
@@ -164,6 +169,17 @@ class ChunkBuilder {
     revision_bytes_ += bytes;
     chunk_.revisions.back().events.push_back(std::move(event));
     return absl::OkStatus();
+  }
+
+  void Encode(const RevisionEvents& revision) {
+    EventMatch match;
+    for (uint32_t i = 0; i < revision.events.size(); ++i) match.Add(revision, i);
+    EventFilter filter = request_.wishes.front().filter;
+    // A compaction during the read may have taken some of the previous pairs (WATCH-029).
+    filter.prev_kv &= revision.revision > history_.CompactRevision();
+    EventBodies bodies;
+    chunk_.encoded = {revision.revision, match.SizeFor(filter),
+                      bodies.Encode(match.runs(), {filter}).front()};
   }
 
   void CountWishes() {

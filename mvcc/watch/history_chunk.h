@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -13,6 +14,7 @@
 #include "mvcc/watch/event_matcher.h"
 #include "mvcc/watch/history_reader.h"
 #include "mvcc/watch/watcher_group.h"
+#include "server/base/reply.h"
 
 namespace etcdd::mvcc {
 
@@ -34,6 +36,9 @@ struct HistoryRequest {
   // is too long is left to the next chunk.
   size_t first_revision_bytes_max = 0;
   std::vector<HistoryWish> wishes;
+  // For one wish whose watchers take whole revisions. A chunk that holds so many bytes of a single
+  // revision comes without events: it is encoded, or cut and of no use.
+  size_t encoded_bytes_min = SIZE_MAX;
 };
 
 struct HistoryChunk {
@@ -47,6 +52,14 @@ struct HistoryChunk {
   bool cut() const { return next.sub > 0; }
   // When cut: how many of the bytes that it holds each wish has asked for.
   std::vector<size_t> wished_bytes;
+
+  struct Encoded {
+    int64_t revision = 0;
+    EventsSize size;
+    base::Reply body;
+  };
+  // In place of `revisions`.
+  std::optional<Encoded> encoded = std::nullopt;
 };
 
 HistoryChunk ReadHistory(const HistoryReader& history, const HistoryRequest& request);

@@ -42,6 +42,7 @@ void WatchHub::OnRevision(RevisionEvents events) {
   ETCDD_CHECK(events.revision == state_->current_revision + 1);
   if (state_->watchers == 0) return OnSilentRevisions(events.revision);
   state_->current_revision = events.revision;
+  if (!events.unlisted.empty()) return LeaveToHistory(events.unlisted);
   const EventRing::Entry& entry = state_->ring.Push(std::move(events));
   if (!state_->synced.empty()) Distribute(entry.events, entry.lacks_prev);
   state_->ring.Trim(*state_->world.worker);
@@ -74,6 +75,28 @@ void WatchHub::Distribute(const RevisionEvents& revision, bool lacks_prev) {
     }
   }
   state_->bodies.Forget();
+}
+
+void WatchHub::LeaveToHistory(const std::vector<KeySpan>& spans) {
+  const int64_t revision = state_->current_revision;
+  state_->ring.Reset(revision + 1);
+  for (const auto& [number, stream] : state_->streams) {
+    for (const auto& [id, watcher] : stream->watchers()) {
+      if (watcher->place != Watcher::Place::kSynced || watcher->next_revision > revision) continue;
+      const KeyRange& range = watcher->range;
+      const auto is_watched = [&range](const KeySpan& span) {
+        if (range.single) return span.Contains(range.key);
+        return !span.EndsBefore(range.key) && (range.end.empty() || span.begin < range.end);
+      };
+      if (std::any_of(spans.begin(), spans.end(), is_watched)) FallBehind(watcher.get());
+    }
+  }
+}
+
+void WatchHub::OnHistoryEnd(int64_t last) {
+  ETCDD_CHECK(last >= state_->current_revision);
+  state_->history_end = last;
+  catch_up_->OnHistoryEnd();
 }
 
 void WatchHub::FallBehind(Watcher* watcher) {

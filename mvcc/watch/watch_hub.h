@@ -98,6 +98,7 @@ class WatchHub : public EventObserver {
   void OnRevision(RevisionEvents events) override;
   bool WantsEvents() const override;
   void OnSilentRevisions(int64_t last) override;
+  void OnHistoryEnd(int64_t last) override;
   // Another state was put in place of the store's, at `revision`, which is not below the present
   // one. Watches go on from where they are (WATCH-044).
   void OnRestore(int64_t revision);
@@ -117,6 +118,8 @@ class WatchHub : public EventObserver {
 
  private:
   void Distribute(const RevisionEvents& revision, bool lacks_prev);
+  // Those who watch a key in one of the spans read the current revision from history.
+  void LeaveToHistory(const std::vector<KeySpan>& spans);
   void FallBehind(Watcher* watcher);
 
   const std::unique_ptr<WatchState> state_;

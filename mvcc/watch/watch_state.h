@@ -25,6 +25,7 @@ struct Watcher {
     kRecent,   // behind, waits to be served from the ring
     kOld,      // behind, waits to be served from history
     kReading,  // behind, its piece of history is being read
+    kHeld,     // behind, and history does not have its next revision yet
     kDead,     // ended by a compaction; only its id is still taken (WATCH-020)
   };
 
@@ -56,7 +57,7 @@ struct Watcher {
   bool had_event = false;
 
   size_t group_index = 0;                    // kSynced
-  std::list<Watcher*>::iterator queue_place;  // kParked, kRecent, kOld
+  std::list<Watcher*>::iterator queue_place;  // kParked, kRecent, kOld, kHeld
   size_t reading_index = 0;                  // kReading
   // EventMatcher's.
   int64_t touched_revision = 0;
@@ -69,6 +70,7 @@ struct OutgoingEvents {
   EventsSize size;                  // after it
   int64_t compact_revision = 0;     // see EventBodies::Form
   bool more = false;                // they end inside a revision; for watches with fragments only
+  const base::Reply* encoded = nullptr;  // in place of `runs`; for watches without fragments only
 };
 
 struct WatchState {
@@ -86,6 +88,7 @@ struct WatchState {
   const WatchWorld world;
   const WatchHubOptions options;
   int64_t current_revision;  // the last one distributed; only grows
+  int64_t history_end = INT64_MAX;  // EventObserver::OnHistoryEnd
   size_t response_bytes_max;
   EventRing ring;
   EventBodies bodies;

@@ -226,6 +226,7 @@ void WatchStream::SendEvents(Watcher* watcher, std::string_view header_field,
     SendFragments(watcher, header_field, events);
     return;
   }
+  if (events.encoded != nullptr) return Send(std::move(encoded), *events.encoded);
   Send(std::move(encoded),
        state_->bodies.Encode(events.runs, {watcher->filter, events.compact_revision}).front());
 }

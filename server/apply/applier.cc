@@ -10,6 +10,7 @@
 #include "server/apply/access.h"
 #include "server/apply/auth_requests.h"
 #include "server/apply/net_change.h"
+#include "server/apply/prefix_quotas.h"
 #include "server/apply/read_costs.h"
 #include "server/apply/request_reader.h"
 #include "server/apply/txn.h"
@@ -91,6 +92,10 @@ ApplyResult Applier::ApplyRequest(const InternalRequest& request, LogPosition po
     return {UnreadableEntry(position.index, raft_term, UnreadableRequestText(request.kind)), {}};
   }
   if (HasEmptyKey(request.kind, *read)) return Refuse(ApiError(ErrorId::kEmptyKey));
+  // A compaction needs the index's journal whole, and a new quota the usage of its prefix.
+  const bool needs_settled_store =
+      request.kind == RequestKind::kCompaction || request.kind == RequestKind::kQuotaChange;
+  if (needs_settled_store && parts_.store->holds_writes()) return Long();
   switch (request.kind) {
     case RequestKind::kPut:
       return ApplyPut(request, read->put, position);
@@ -151,6 +156,13 @@ bool Applier::IsLongChange(int64_t keys) const {
   return parts_.changes_at_once_max && keys > *parts_.changes_at_once_max;
 }
 
+std::optional<ApplyResult> Applier::UnlessSwept(bool can_sweep) const {
+  if (can_sweep && parts_.store->holds_writes()) return std::nullopt;
+  ApplyResult ended = Long();
+  ended.can_sweep = can_sweep;
+  return ended;
+}
+
 template <typename Check>
 absl::Status Applier::MaySender(const InternalRequest& request, const Check& check) const {
   if (parts_.auth == nullptr || !parts_.auth->enabled()) return absl::OkStatus();
@@ -201,8 +213,13 @@ ApplyResult Applier::ApplyDeleteRange(const InternalRequest& internal,
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
   if (position.work == nullptr &&
       IsLongChange(static_cast<int64_t>(txn.CountNewest(request.key, request.range_end)))) {
-    txn.End();
-    return Long();
+    const auto span = mvcc::KeySpan::OfRange(request.key, request.range_end);
+    if (auto ended = UnlessSwept(!request.range_end.empty() &&
+                                 parts_.store->CanSweepRanges({span}))) {
+      txn.End();
+      return *std::move(ended);
+    }
+    txn.SweepRanges();
   }
   OldPairs old;
   if (request.prev_kv && position.awaited) {
@@ -259,8 +276,13 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   if (position.txn_path != nullptr) *position.txn_path = **path;
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
   if (position.work == nullptr && IsLongChange(KeysChanged(request, **path, txn))) {
-    txn.End();
-    return Long();
+    std::vector<mvcc::KeySpan> ranges;
+    const int64_t others = KeysChanged(request, **path, txn, &ranges);
+    if (auto ended = UnlessSwept(!IsLongChange(others) && parts_.store->CanSweepRanges(ranges))) {
+      txn.End();
+      return *std::move(ended);
+    }
+    txn.SweepRanges();
   }
   TxnAnswer answer(PairsOfChange(parts_.short_range_keys_max, position.reply_bytes_max));
   TxnCounts counts;
@@ -368,30 +390,48 @@ ApplyResult Applier::ApplyLeaseRevoke(const InternalRequest& internal, const Par
   });
   if (!may.ok()) return Refuse(std::move(may));
   if (!parts_.lessor->Exists(request.id())) return Refuse(ApiError(ErrorId::kLeaseNotFound));
-  const uint64_t count = parts_.lessor->SizeOf(request.id()).keys;
-  if (position.work == nullptr && IsLongChange(static_cast<int64_t>(count))) return Long();
-  // LEASE-005: all keys and the record go together, in ascending key order, in one revision. They
-  // leave the lease as they are deleted.
+  auto count = static_cast<int64_t>(parts_.lessor->SizeOf(request.id()).keys);
+  const bool is_long = position.work == nullptr && IsLongChange(count);
+  if (is_long) {
+    // No sum tells how much of a lease lies in a prefix.
+    const auto [first, last] = parts_.lessor->AttachedBounds(request.id());
+    const mvcc::KeySpan span{first, last + '\0'};
+    const bool has_quota = parts_.prefix_quotas != nullptr && parts_.prefix_quotas->Overlaps(span);
+    if (auto ended = UnlessSwept(!has_quota && parts_.store->CanSweepKeys(span))) {
+      return *std::move(ended);
+    }
+  }
+  // LEASE-005: all keys and the record go together, in ascending key order, in one revision.
   mvcc::WriteTxn txn = parts_.store->NewWriteTxn(position.work);
-  txn.Expect(count);
-  std::vector<std::string> together;
-  for (uint64_t done = 0; done < count; done += together.size()) {
-    const std::string from = together.empty() ? "" : together.back() + '\0';
-    together.clear();
-    parts_.lessor->ForEachKey(request.id(), from, [&together](const std::string& key) {
-      together.push_back(key);
-      return together.size() < kKeysTogether;
-    });
-    ETCDD_CHECK(!together.empty());
-    txn.DeleteKeys(together);
+  if (is_long) {
+    txn.SweepKeys(parts_.lessor->TakeKeys(request.id()));
+  } else {
+    count = DeleteKeysOfLease(request.id(), txn);
   }
   txn.End();
   parts_.lessor->Remove(request.id(), batch);
   parts_.metrics->leases_revoked.Add();
-  parts_.metrics->deletes.Add(count);
+  parts_.metrics->deletes.Add(static_cast<uint64_t>(count));
   ApplyResult applied;
   AppendReplyHeader(position.term, &applied.reply);
   return applied;
+}
+
+// They leave the lease as they are deleted.
+int64_t Applier::DeleteKeysOfLease(int64_t id, mvcc::WriteTxn& txn) const {
+  txn.Expect(parts_.lessor->SizeOf(id).keys);
+  int64_t deleted = 0;
+  std::vector<std::string> together;
+  do {
+    const std::string from = together.empty() ? "" : together.back() + '\0';
+    together.clear();
+    parts_.lessor->ForEachKey(id, from, [&together](const std::string& key) {
+      together.push_back(key);
+      return together.size() < kKeysTogether;
+    });
+    deleted += txn.DeleteKeys(together);
+  } while (together.size() == kKeysTogether);
+  return deleted;
 }
 
 ApplyResult Applier::ApplyLeaseCheckpoint(const ParsedRequest& read, uint64_t raft_term,

@@ -50,8 +50,14 @@ struct ApplyResult {
   // Serialized response message, when the status is OK.
   base::Reply reply;
   // Nothing was done, since the entry changes many keys or its compares take long. It is to be
-  // applied again with LogPosition::work, in a batch of its own.
+  // applied again with LogPosition::work, in a batch of its own. While the store holds its writes
+  // it is to be applied again as it was, once they are released.
   bool is_long = false;
+  // With is_long: it needs no `work` if the store holds its writes, since it can sweep its keys.
+  bool can_sweep = false;
+  // It has begun a sweep. The client hears once that is written, so that its next large deletion
+  // finds the store settled. Set by the caller of Apply.
+  bool is_swept = false;
   // Not null: the reply takes long to read. To be called instead, on any thread, once the batch was
   // finished; again after an error (TxnAnswer::Complete).
   absl::AnyInvocable<absl::StatusOr<base::Reply>(mvcc::ReadBudget* budget)> read_reply = nullptr;
@@ -115,6 +121,10 @@ class Applier {
                                LogPosition position);
   ApplyResult ApplyTxn(const InternalRequest& internal, ParsedRequest read, LogPosition position);
   bool IsLongChange(int64_t keys) const;
+  // Of a long change: the result that ends this attempt, or nullopt if it is to be swept at once.
+  std::optional<ApplyResult> UnlessSwept(bool can_sweep) const;
+  // Returns how many it has deleted.
+  int64_t DeleteKeysOfLease(int64_t id, mvcc::WriteTxn& txn) const;
   // Has the worker read those values of `keys` that are on disk. A result ends this attempt.
   std::optional<ApplyResult> FetchValues(absl::Span<const std::string_view> keys,
                                          base::PausableWork* work) const;

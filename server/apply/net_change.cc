@@ -72,9 +72,7 @@ void NetChange::Put(std::string_view key, uint64_t value_bytes, bool keeps_value
 }
 
 void NetChange::Delete(std::string_view key, std::string_view range_end) {
-  mvcc::KeySpan span{std::string(key), std::string(range_end)};
-  if (range_end.empty()) span.end = span.begin + '\0';
-  if (range_end == mvcc::kToTheEnd) span.end.clear();
+  mvcc::KeySpan span = mvcc::KeySpan::OfRange(key, range_end);
   if (span.empty()) return;
   for (auto put = puts_.lower_bound(key); put != puts_.end() && span.Contains(put->first); ++put) {
     put->second.reset();

@@ -109,6 +109,7 @@ absl::Status PrefixQuotas::Restore(const mvcc::View& view, mvcc::Store* store) {
   store->OnReplaced([this](std::string_view key, uint64_t bytes, int64_t revision) {
     if (!quotas_.empty()) OnReplaced(key, bytes, revision);
   });
+  store->OnSwept([this](const mvcc::KeySpan& span, int64_t revision) { OnSwept(span, revision); });
   return absl::OkStatus();
 }
 
@@ -152,6 +153,12 @@ bool PrefixQuotas::Limits(std::string_view key) const {
     if (!quotas_[at].limits.warn_only) return true;
   }
   return false;
+}
+
+bool PrefixQuotas::Overlaps(const mvcc::KeySpan& span) const {
+  return std::any_of(quotas_.begin(), quotas_.end(), [&span](const PrefixQuota& quota) {
+    return !span.Within(mvcc::KeySpan::OfPrefix(quota.prefix)).empty();
+  });
 }
 
 absl::Status PrefixQuotas::Judge(const NetChange& change, Count count) const {
@@ -201,13 +208,25 @@ void PrefixQuotas::Link() {
 
 void PrefixQuotas::OnReplaced(std::string_view key, uint64_t bytes, int64_t revision) {
   for (size_t at = Innermost(key); at != kNone; at = outer_[at]) {
-    PrefixQuota& quota = quotas_[at];
-    if (quota.limits.history_bytes == 0) continue;
-    if (std::find(unsaved_.rbegin(), unsaved_.rend(), at) == unsaved_.rend()) {
-      unsaved_.push_back(at);
-    }
-    AddToLedger(bytes, revision, store_->latest_compact_revision(), &quota);
+    if (quotas_[at].limits.history_bytes != 0) AddHistory(at, bytes, revision);
   }
+}
+
+// All pairs of one revision go into one part of a ledger, so their sum does the same as they do.
+void PrefixQuotas::OnSwept(const mvcc::KeySpan& span, int64_t revision) {
+  for (size_t at = 0; at < quotas_.size(); ++at) {
+    if (quotas_[at].limits.history_bytes == 0) continue;
+    const mvcc::KeySpan part = span.Within(mvcc::KeySpan::OfPrefix(quotas_[at].prefix));
+    const mvcc::Usage deleted = part.empty() ? mvcc::Usage() : store_->UsageOf(part);
+    if (deleted.keys > 0) AddHistory(at, deleted.bytes, revision);
+  }
+}
+
+void PrefixQuotas::AddHistory(size_t place, uint64_t bytes, int64_t revision) {
+  if (std::find(unsaved_.rbegin(), unsaved_.rend(), place) == unsaved_.rend()) {
+    unsaved_.push_back(place);
+  }
+  AddToLedger(bytes, revision, store_->latest_compact_revision(), &quotas_[place]);
 }
 
 void PrefixQuotas::SaveUnsaved(mvcc::Batch& batch) {

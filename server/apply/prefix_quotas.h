@@ -78,6 +78,8 @@ class PrefixQuotas {
   mvcc::Usage UseOf(const PrefixQuota& quota) const;
   // Whether a quota that refuses writes covers the key.
   bool Limits(std::string_view key) const;
+  // Whether any quota covers a part of the span.
+  bool Overlaps(const mvcc::KeySpan& span) const;
 
   // ResourceExhausted, if the change grows the keys or bytes of a prefix beyond its limit, or puts
   // a key where the history has reached its limit. Requires: the store knows its sizes.
@@ -92,6 +94,8 @@ class PrefixQuotas {
   size_t PlaceOf(std::string_view prefix) const;
   void Link();
   void OnReplaced(std::string_view key, uint64_t bytes, int64_t revision);
+  void OnSwept(const mvcc::KeySpan& span, int64_t revision);
+  void AddHistory(size_t place, uint64_t bytes, int64_t revision);
   void SaveUnsaved(mvcc::Batch& batch);
   uint64_t HistoryBytes(const PrefixQuota& quota) const;
   // Empty: the change may be made.

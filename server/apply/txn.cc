@@ -259,15 +259,19 @@ namespace {
 constexpr int64_t kChangesPerKeptValue = 256;
 
 int64_t KeysChanged(const TxnRequest& request, const TxnPath& path, size_t* position,
-                    const mvcc::ReadTxn& txn) {
+                    const mvcc::ReadTxn& txn, std::vector<mvcc::KeySpan>* ranges) {
   int64_t keys = 0;
   const bool succeeded = path[(*position)++];
   for (const RequestOp& op : succeeded ? request.success() : request.failure()) {
     if (op.has_request_txn()) {
-      keys += KeysChanged(op.request_txn(), path, position, txn);
+      keys += KeysChanged(op.request_txn(), path, position, txn, ranges);
     } else if (op.has_request_delete_range() && !op.request_delete_range().range_end().empty()) {
       const auto& range = op.request_delete_range();
-      keys += static_cast<int64_t>(txn.CountNewest(range.key(), range.range_end()));
+      if (ranges == nullptr) {
+        keys += static_cast<int64_t>(txn.CountNewest(range.key(), range.range_end()));
+      } else {
+        ranges->push_back(mvcc::KeySpan::OfRange(range.key(), range.range_end()));
+      }
     } else if (op.has_request_put()) {
       keys += op.request_put().ignore_value() ? kChangesPerKeptValue : 1;
     }
@@ -277,9 +281,10 @@ int64_t KeysChanged(const TxnRequest& request, const TxnPath& path, size_t* posi
 
 }  // namespace
 
-int64_t KeysChanged(const TxnRequest& request, const TxnPath& path, const mvcc::ReadTxn& txn) {
+int64_t KeysChanged(const TxnRequest& request, const TxnPath& path, const mvcc::ReadTxn& txn,
+                    std::vector<mvcc::KeySpan>* ranges) {
   size_t position = 0;
-  return KeysChanged(request, path, &position, txn);
+  return KeysChanged(request, path, &position, txn, ranges);
 }
 
 std::optional<LatePairs> PairsOfChange::Read(const mvcc::RangeOptions& options,

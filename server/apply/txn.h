@@ -83,9 +83,10 @@ inline constexpr uint32_t kPutPrevKvField = 2;           // PutResponse.prev_kv
 inline constexpr uint32_t kDeleteRangePrevKvsField = 3;  // DeleteRangeResponse.prev_kvs
 
 // The work of the branches of `path` in changes of short keys, about: what the Txn itself has
-// changed before is not looked at.
+// changed before is not looked at. If `ranges` is given, the ranges that it deletes are appended
+// there instead of being counted.
 int64_t KeysChanged(const etcdserverpb::TxnRequest& request, const TxnPath& path,
-                    const mvcc::ReadTxn& txn);
+                    const mvcc::ReadTxn& txn, std::vector<mvcc::KeySpan>* ranges = nullptr);
 
 // Operations a Txn carried out.
 struct TxnCounts {

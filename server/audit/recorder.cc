@@ -383,6 +383,8 @@ void Recorder::BeforeApply(const apply::InternalRequest& request) {
     lease_keys_.push_back(key.substr(0, kTextBytesMax + 1));
     return lease_keys_.size() < kKeysMax;
   });
+  // SizeOf counts keys that a sweep has still to detach.
+  if (lease_keys_.size() < kKeysMax) lease_key_count_ = lease_keys_.size();
 }
 
 void Recorder::OnApplied(const Applied& applied) {

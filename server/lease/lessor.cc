@@ -100,13 +100,28 @@ void Lessor::Remove(int64_t id, mvcc::Batch& batch) {
   Forget(id);
 }
 
+absl::btree_set<std::string> Lessor::TakeKeys(int64_t id) {
+  Lease* lease = Find(id);
+  ETCDD_CHECK(lease != nullptr && !hides_changes());
+  large_.erase(id);
+  lease->key_bytes = 0;
+  copies_bytes_ -= std::exchange(lease->copies_bytes, 0);
+  return std::exchange(lease->keys, {});
+}
+
+std::pair<std::string, std::string> Lessor::AttachedBounds(int64_t id) const {
+  const Lease* lease = Find(id);
+  ETCDD_CHECK(lease != nullptr && !lease->keys.empty());
+  return {*lease->keys.begin(), *lease->keys.rbegin()};
+}
+
 void Lessor::Forget(int64_t id) {
   auto found = leases_.find(id);
   ETCDD_CHECK(found != leases_.end());
   std::unique_ptr<Lease> lease = std::move(found->second);
   leases_.erase(found);
   large_.erase(id);
-  for (const std::string& key : lease->keys) copies_bytes_ -= CopyBytes(key);
+  copies_bytes_ -= lease->copies_bytes;
   if (expiries_.size() > 2 * leases_.size() + kStaleExpiriesMax) DropStaleExpiries();
   for (auto& done : lease->on_gone) done(true);
 }
@@ -178,6 +193,7 @@ void Lessor::Attach(int64_t id, std::string_view key) {
   const bool was_large = lease->large();
   if (!lease->keys.emplace(key).second) return;
   lease->key_bytes += key.size();
+  lease->copies_bytes += CopyBytes(key);
   copies_bytes_ += CopyBytes(key);
   if (!was_large && lease->large()) large_.insert(id);
 }
@@ -189,6 +205,7 @@ void Lessor::Detach(int64_t id, std::string_view key) {
   const bool was_large = lease->large();
   if (lease->keys.erase(absl::string_view(key.data(), key.size())) == 0) return;
   lease->key_bytes -= key.size();
+  lease->copies_bytes -= CopyBytes(key);
   copies_bytes_ -= CopyBytes(key);
   if (was_large && !lease->large()) large_.erase(id);
 }
@@ -371,6 +388,7 @@ void Lessor::ForEachKey(int64_t id, std::string_view from,
     for (; detached != hidden.detached.end() && *detached < *key; ++detached) {
       if (!visit(*detached)) return;
     }
+    if (is_deleted_ != nullptr && is_deleted_(*key)) continue;
     if (!hidden.attached.contains(*key) && !visit(*key)) return;
   }
   while (detached != hidden.detached.end() && visit(*detached)) ++detached;

@@ -103,6 +103,10 @@ class Lessor final : public mvcc::LeaseAttacher {
                                 uint64_t index = 0);
   // Forgets the lease and its record, and tells those waiting in OnGone. Requires: it exists.
   void Remove(int64_t id, mvcc::Batch& batch);
+  // Detaches all keys at once and returns them. Requires: it exists, and no changes are hidden.
+  absl::btree_set<std::string> TakeKeys(int64_t id);
+  // The first and the last of those keys. Requires: there is one.
+  std::pair<std::string, std::string> AttachedBounds(int64_t id) const;
   // LEASE-019. Unknown leases are ignored.
   void ApplyCheckpoint(const Checkpoint& checkpoint, mvcc::Batch& batch);
 
@@ -117,6 +121,7 @@ class Lessor final : public mvcc::LeaseAttacher {
   bool Exists(int64_t id) const override;
   void Attach(int64_t id, std::string_view key) override;
   void Detach(int64_t id, std::string_view key) override;
+  void SetDeletedKeys(const KeyTest& is_deleted) override { is_deleted_ = is_deleted; }
 
   // --- Leader ---
 
@@ -157,6 +162,7 @@ class Lessor final : public mvcc::LeaseAttacher {
   void ForEachKey(int64_t id, std::string_view from,
                   absl::FunctionRef<bool(const std::string& key)> visit) const;
   // The first and the last of them, valid until the next change; nullopt when there is none.
+  // The last may be a later key that is deleted and still attached.
   std::optional<std::pair<std::string_view, std::string_view>> KeyBounds(int64_t id) const;
   // All ids, ordered by remaining time, then id (LEASE-013).
   std::vector<int64_t> List() const { return InListOrder(Ends()); }
@@ -168,7 +174,7 @@ class Lessor final : public mvcc::LeaseAttacher {
   size_t size() const { return leases_.size(); }
   // The memory of all leases with their copies of their keys, about.
   uint64_t bytes() const;
-  // Zero for an unknown lease.
+  // Zero for an unknown lease. It counts keys that are deleted and still attached.
   LeaseSize SizeOf(int64_t id) const;
   // In no order.
   std::vector<LeaseSize> LargeLeases() const;
@@ -189,6 +195,7 @@ class Lessor final : public mvcc::LeaseAttacher {
     absl::Duration next_checkpoint = absl::InfiniteDuration();
     absl::btree_set<std::string> keys;
     uint64_t key_bytes = 0;
+    uint64_t copies_bytes = 0;  // the memory of `keys`
     std::vector<GoneDone> on_gone;
     bool large() const {
       return keys.size() >= kLargeLeaseKeys || key_bytes >= kLargeLeaseKeyBytes;
@@ -239,6 +246,7 @@ class Lessor final : public mvcc::LeaseAttacher {
   DueQueue expiries_;
   DueQueue checkpoints_;
   std::unique_ptr<Hidden> hidden_;  // from HideChanges to ShowChanges
+  KeyTest is_deleted_;              // may be null; never beside hidden_
 };
 
 // Key of a lease record in the lease bucket: the id as 8 big-endian bytes.

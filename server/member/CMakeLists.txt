@@ -3,6 +3,7 @@ etcdd_library(
   SOURCES
     applied_stream.cc
     apply_loop.cc
+    apply_loop_held.cc
     bcrypt_queue.cc
     disk_watch.cc
     etcd_server.cc

@@ -113,7 +113,7 @@ ApplyLoop::ApplyLoop(const Parts& parts, const apply::ApplierParts& applier, uin
 
 ApplyLoop::~ApplyLoop() {
   lifetime_.End();
-  Stop();
+  state_ = State::kStopped;
   work_.reset();
 }
 
@@ -123,9 +123,10 @@ size_t ApplyLoop::Apply(absl::Span<const raft::Entry> entries) {
       std::clamp<uint64_t>(parts_.memory->apply_bytes_max, 1, kBatchBytesPerTurnMax);
   size_t done = 0;
   while (done < entries.size() && !stopped()) {
+    if (held_ && HoldsTooMuch()) held_->blocks = true;
     if (state_ == State::kWritten) {
       Commit(entries.subspan(done++, 1));
-    } else if (suspended() || !BackendHasRoom()) {
+    } else if (suspended() || (!held_ && !BackendHasRoom())) {
       return done;
     } else if (bytes_left > 0) {
       done += ApplyBatch(entries.subspan(done), &bytes_left);
@@ -179,8 +180,10 @@ void ApplyLoop::CheckInvariants() const {
   const mvcc::Store& store = parts_.state->store();
   const bool open = state_ == State::kChanging || state_ == State::kWriting;
   ETCDD_CHECK(store.batch_open() == open);
-  ETCDD_CHECK(suspended() == (open || state_ == State::kDeciding));
-  ETCDD_CHECK(suspended() == parts_.state->lessor().hides_changes());
+  ETCDD_CHECK(held_.has_value() == store.holds_writes());
+  ETCDD_CHECK(!held_ || state_ == State::kReady);
+  ETCDD_CHECK((work_ != nullptr) == (open || state_ == State::kDeciding));
+  ETCDD_CHECK((work_ != nullptr) == parts_.state->lessor().hides_changes());
   ETCDD_CHECK(store.latest_revision() <= store.revision() + (open ? 1 : 0));
   ETCDD_CHECK(store.latest_compact_revision() == store.compact_revision());
   ETCDD_CHECK(open || effects_.results.empty());
@@ -212,11 +215,15 @@ size_t ApplyLoop::ApplyBatch(absl::Span<const raft::Entry> entries, uint64_t* by
   *bytes_left -= std::min(*bytes_left, std::max(BatchBytes(), kBytesPerCommit));
   if (count == 0) {
     store.FinishBatch();
+    Enter(State::kReady);
   } else {
     Write(entries[count - 1]);
     if (!stopped()) Commit(entries.first(count));
   }
-  if (step == Step::kLong && !stopped()) Suspend(entries[count]);
+  if (stopped()) return count;
+  if (step == Step::kSweeps) HoldWrites();
+  if (step == Step::kLong && held_) held_->blocks = true;
+  if (step == Step::kLong && !held_) Suspend(entries[count]);
   return count;
 }
 
@@ -224,14 +231,15 @@ void ApplyLoop::OpenBatch(State state) {
   Enter(state);
   began_ = parts_.clock->Monotonic();
   ETCDD_FAILPOINT(beforeStartDBTxn);
-  batch_->Clear();
+  if (!held_) batch_->Clear();
+  batch_bytes_before_ = batch_->bytes() + batch_->count() * kBytesPerChange;
   parts_.state->store().BeginBatch(batch_.get());
   ETCDD_FAILPOINT(afterStartDBTxn);
   room_for_results_ = parts_.host->RoomForResults();
 }
 
 uint64_t ApplyLoop::BatchBytes() const {
-  return batch_->bytes() + batch_->count() * kBytesPerChange;
+  return batch_->bytes() + batch_->count() * kBytesPerChange - batch_bytes_before_;
 }
 
 ApplyLoop::Step ApplyLoop::ApplyEntry(const raft::Entry& entry, bool is_first) {
@@ -260,10 +268,11 @@ ApplyLoop::Step ApplyLoop::ApplyRequest(const apply::InternalRequest& request,
   const bool awaited = parts_.host->IsAwaited(request.id);
   const apply::LogPosition position{entry.index, entry.term, awaited,
                                     std::max(room_for_results_, kFreeWriteReplyBytes), work_.get()};
+  const size_t sweeps = held_ ? parts_.state->store().sweeps_begun() : 0;
   apply::ApplyResult result = witness_ == nullptr ? applier_.Apply(request, position, *batch_)
                                                   : ApplyBeforeWitness(request, position);
   if (stopped()) return Step::kFailed;  // while it was suspended
-  if (result.is_long) return Step::kLong;
+  if (result.is_long) return result.can_sweep ? Step::kSweeps : Step::kLong;
   absl::Status failure;
   if (!result.status.ok() && !base::IsRequestError(result.status)) failure = result.status;
   if (request.kind == RequestKind::kClusterVersionSet || request.kind == RequestKind::kV2) {
@@ -294,6 +303,7 @@ ApplyLoop::Step ApplyLoop::ApplyRequest(const apply::InternalRequest& request,
   // An answer that is not complete may hold all that it was allowed to.
   const uint64_t held = result.read_reply ? room_for_results_ : result.reply.size();
   room_for_results_ -= std::min(room_for_results_, held);
+  result.is_swept = held_ && parts_.state->store().sweeps_begun() > sweeps;
   effects_.results.push_back({request.id, std::move(result)});
   return Step::kApplied;
 }
@@ -366,8 +376,9 @@ ApplyLoop::Step ApplyLoop::StopAt(const raft::Entry& entry, std::string_view why
 }
 
 bool ApplyLoop::IsLongBatch() const {
-  return suspended() && (BatchBytes() >= kBatchBytesPerTurnMax ||
-                         std::cmp_greater(batch_->count(), parts_.options->changes_at_once_max));
+  if (work_ == nullptr) return false;
+  return BatchBytes() >= kBatchBytesPerTurnMax ||
+         std::cmp_greater(batch_->count(), parts_.options->changes_at_once_max);
 }
 
 void ApplyLoop::Write(const raft::Entry& last) {
@@ -382,7 +393,7 @@ void ApplyLoop::Write(const raft::Entry& last) {
     parts_.state->store().HideWrites();
     Enter(State::kWriting);
     if (!work_->Await(write)) return;
-  } else {
+  } else if (!held_) {
     write();
   }
   if (!written.ok()) return parts_.host->Fail(written);
@@ -420,7 +431,7 @@ void ApplyLoop::Commit(absl::Span<const raft::Entry> entries) {
   Measure(entries, now);
   effects_.bytes = BatchBytes();
   // An emptied batch keeps its memory.
-  if (effects_.bytes > 2 * parts_.memory->apply_bytes_max) {
+  if (!held_ && effects_.bytes > 2 * parts_.memory->apply_bytes_max) {
     batch_ = parts_.state->backend()->NewBatch();
   }
   if (effects_.changes_auth) TellAuthChanged();
@@ -500,6 +511,11 @@ void ApplyLoop::Resume() {
 void ApplyLoop::Install(std::shared_ptr<const raft::Snapshot> snapshot,
                         absl::AnyInvocable<void()> done) {
   if (stopped()) return;
+  if (held_) {
+    return WhenStored([this, snapshot, done = std::move(done)](const absl::Status&) mutable {
+      Install(std::move(snapshot), std::move(done));
+    });
+  }
   ETCDD_LOG(kInfo, "applying snapshot",
             {{"current-applied-index", index_},
              {"incoming-leader-snapshot-index", snapshot->index},

@@ -15,6 +15,10 @@
 //              kDeciding
 //   kReady -> kInstalling -> kReady                             another member's image
 //
+// A large deletion is not suspended if the store can sweep it (ADR 0023). It is committed at once,
+// and so are later entries, but their batch is held: it grows until the sweeps have ended, and the
+// worker writes it with the tombstones. A long entry waits until all of that is written.
+//
 // No batch begins while the backend has no room for it, so no write on the strand waits for a disk.
 //
 // Confined to the loop. The worker is joined before this is destroyed.
@@ -71,7 +75,7 @@ class ApplyLoop {
     virtual bool IsAwaited(uint64_t request_id) const = 0;
     // The bytes that the replies of the next batch may take.
     virtual uint64_t RoomForResults() const = 0;
-    // The batch is visible since `now`. The host takes the results.
+    // The batch is visible since `now`, or held writes were released. The host takes the results.
     virtual void OnCommitted(Effects& effects, absl::Duration now) = 0;
     // An image has taken the place of the state.
     virtual void OnSwitched() = 0;
@@ -92,7 +96,7 @@ class ApplyLoop {
       const apply::TxnPath& txn_path;  // empty unless a Txn got as far as its compares
     };
     virtual ~Witness() = default;
-    // Runs twice for a long entry.
+    // Runs more than once for a long entry.
     virtual void BeforeApply(const apply::InternalRequest& request) = 0;
     virtual void OnApplied(const Applied& applied) = 0;
   };
@@ -124,7 +128,12 @@ class ApplyLoop {
   size_t Apply(absl::Span<const raft::Entry> entries);
   void Install(std::shared_ptr<const raft::Snapshot> snapshot, absl::AnyInvocable<void()> done);
   // Nothing is written or committed from here on. Idempotent.
-  void Stop() { state_ = State::kStopped; }
+  void Stop();
+
+  // `then` runs once views of the backend hold all that is applied, which is mostly at once.
+  // Error: kStopped.
+  using Stored = absl::AnyInvocable<void(absl::Status)>;
+  void WhenStored(Stored then);
 
   // `tell` runs when users, roles or permissions have changed, or authentication was switched:
   // after the watch hub has had the events of all earlier entries, and before anybody hears of this
@@ -138,8 +147,8 @@ class ApplyLoop {
   uint64_t index() const { return index_; }
   const uint64_t& term() const { return term_; }
   const raft::ConfState& conf_state() const { return conf_state_; }
-  // A long entry holds up those behind it.
-  bool suspended() const { return work_ != nullptr; }
+  // A long entry holds up those behind it, or entries wait for held writes.
+  bool suspended() const { return work_ != nullptr || (held_ && held_->blocks); }
   // How long apply has waited for room in the backend, or the backend for its disk; the longer.
   absl::Duration StorageWait() const;
   // The part of it that holds up apply.
@@ -169,7 +178,15 @@ class ApplyLoop {
     kAppliedAlone,   // and the batch ends with it
     kNeedsOwnBatch,  // nothing was done
     kLong,           // nothing was done; it has to be suspended
+    kSweeps,         // nothing was done; writes have to be held first
     kFailed,         // the member has stopped
+  };
+
+  // From HoldWrites to ReleaseWrites.
+  struct Held {
+    std::vector<Stored> waiting;
+    uint64_t bytes_written = 0;
+    bool blocks = false;  // the next entry waits for the release
   };
 
   void Enter(State state);
@@ -200,6 +217,14 @@ class ApplyLoop {
   void Advance();
   void Resume();
 
+  // apply_loop_held.cc
+  void HoldWrites();
+  bool HoldsTooMuch() const;
+  // The next step of the sweeps, or the next write of what is held.
+  void ContinueHeld();
+  void WriteHeld(base::Task put_tombstones);
+  void ReleaseWrites();
+
   absl::Status SwitchTo(const raft::Snapshot& snapshot, InstalledImage image);
   void TellAuthChanged() const;
   void TellStreams() const;
@@ -218,6 +243,8 @@ class ApplyLoop {
 
   // The open batch. Its memory serves the next one.
   std::unique_ptr<mvcc::Batch> batch_;
+  uint64_t batch_bytes_before_ = 0;  // of earlier commits that are held in it
+  std::optional<Held> held_;
   Effects effects_;
   uint64_t room_for_results_ = 0;  // bytes
   absl::Duration began_;

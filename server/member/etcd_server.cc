@@ -209,9 +209,11 @@ void EtcdServer::MakeRequestPath() {
                     &prefix_quotas()},
       Writes::Options{options_.changes_at_once_max, options_.request_bytes_max});
   maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
-      parts_.strand, parts_.hasher, parts_.clock, metrics_, &store(), &state_->backend(), this});
+      parts_.strand, parts_.hasher, parts_.clock, metrics_, &store(), &state_->backend(), this,
+      [this](ApplyLoop::Stored then) { apply_->WhenStored(std::move(then)); }});
   key_usage_ = std::make_unique<KeyUsage>(KeyUsage::Parts{
       parts_.strand, &store(), [this](KeyUsage::Ready ready) {
+        if (store().holds_writes()) return apply_->WhenStored(std::move(ready));
         reader_->WhenApplied(applied_index() + 1, request_timeout_, std::move(ready));
       }});
   quota_changes_ = std::make_unique<QuotaChanges>(
@@ -231,7 +233,7 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
       options_.snapshot_count, options_.snapshot_catchup_entries, snapshot_index);
   snapshots_->set_raft_loop(raft_.get());
   const auto state_to_send = [this]() -> absl::StatusOr<SnapshotPoint> {
-    if (!stopped_ && !installer_->installing()) return PresentState();
+    if (!stopped_ && !installer_->installing() && !store().holds_writes()) return PresentState();
     return absl::UnavailableError("this member cannot send an image now");
   };
   images_ = std::make_unique<ImageSender>(

@@ -27,7 +27,8 @@ void EtcdServer::OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) {
   if (effects.other_member_started && !stopped_) versions_->Ask();
   bytes_unseen_by_guard_ += effects.bytes;
   if (bytes_unseen_by_guard_ > memory_.index_bytes_max / kIndexPartUnseenMax) MeasureIndex();
-  if (!stopped_ && snapshots_->Due(applied_index())) snapshots_->Start(PresentState());
+  if (stopped_ || store().holds_writes()) return;
+  if (snapshots_->Due(applied_index())) snapshots_->Start(PresentState());
 }
 
 void EtcdServer::FinishRequest(uint64_t id, apply::ApplyResult result, absl::Duration now) {
@@ -46,6 +47,15 @@ void EtcdServer::FinishRequest(uint64_t id, apply::ApplyResult result, absl::Dur
           [send = std::move(send), status = std::move(status), reply = std::move(reply)]() mutable {
             send(std::move(status), std::move(reply));
           });
+    };
+  }
+  if (result.is_swept) {
+    // Only the reply waits. A request that is still awaited would count as lost in a new term.
+    done = [this, send = std::move(done)](absl::Status status, base::Reply reply) mutable {
+      apply_->WhenStored([send = std::move(send), status = std::move(status),
+                          reply = std::move(reply)](const absl::Status& /*stored*/) mutable {
+        send(std::move(status), std::move(reply));
+      });
     };
   }
   if (result.raise_no_space) {

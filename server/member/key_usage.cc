@@ -7,7 +7,7 @@
 namespace etcdd::server {
 
 void KeyUsage::WhenSettled(Ready ready) {
-  if (!stopped_.ok() || !parts_.store->batch_open()) return ready(stopped_);
+  if (!stopped_.ok() || parts_.store->settled()) return ready(stopped_);
   parts_.await_commit([this, ready = std::move(ready)](absl::Status status) mutable {
     status.ok() ? WhenSettled(std::move(ready)) : ready(std::move(status));
   });

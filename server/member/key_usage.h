@@ -1,8 +1,8 @@
 #pragma once
 
 // Questions about what keys take of the store. The index holds the changes of a suspended entry
-// before anybody may see them, so each look at it waits until no batch is open. Walks through wide
-// levels take turns: one step of one of them in a turn of the loop.
+// before anybody may see them, and lags behind a sweep. So each look at it waits until the store is
+// settled. Walks through wide levels take turns: one step of one of them in a turn of the loop.
 //
 // Confined to the loop.
 
@@ -31,7 +31,8 @@ class KeyUsage {
   struct Parts {
     base::Strand* strand = nullptr;
     const mvcc::Store* store = nullptr;
-    // Tells of the next commit, or fails after the time of a request, or at a stop.
+    // Tells of the next commit, or that held writes were released. Fails at a stop, and when a
+    // commit takes longer than a request may.
     std::function<void(Ready)> await_commit;
   };
   explicit KeyUsage(Parts parts) : parts_(std::move(parts)) {}

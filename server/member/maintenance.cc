@@ -24,16 +24,22 @@ void Maintenance::RunOnHasher(base::Histogram* seconds, Work work, Answer done) 
 }
 
 void Maintenance::Hash(HashDone done) {
-  RunOnHasher(
-      &parts_.metrics->hash_seconds,
-      [backend = *parts_.backend] { return mvcc::HashBackend(*backend->NewView()); },
-      std::move(done));
+  parts_.when_stored([this, done = std::move(done)](const absl::Status& stored) mutable {
+    if (!stored.ok()) return done(stored);
+    RunOnHasher(
+        &parts_.metrics->hash_seconds,
+        [backend = *parts_.backend] { return mvcc::HashBackend(*backend->NewView()); },
+        std::move(done));
+  });
 }
 
 void Maintenance::HashKv(int64_t revision, HashKvDone done) {
-  RunOnHasher(
-      &parts_.metrics->hash_kv_seconds,
-      [store = parts_.store, revision] { return store->HashKv(revision); }, std::move(done));
+  parts_.when_stored([this, revision, done = std::move(done)](const absl::Status& stored) mutable {
+    if (!stored.ok()) return done(stored);
+    RunOnHasher(
+        &parts_.metrics->hash_kv_seconds,
+        [store = parts_.store, revision] { return store->HashKv(revision); }, std::move(done));
+  });
 }
 
 }  // namespace etcdd::server

@@ -5,8 +5,10 @@
 // Confined to the loop. Hashes read the whole store, so they run on a reader.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string_view>
+#include <utility>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -30,8 +32,9 @@ class Maintenance {
     mvcc::Store* store = nullptr;
     const std::shared_ptr<mvcc::Backend>* backend = nullptr;  // an installed image replaces it
     MemberCore* member = nullptr;
+    std::function<void(absl::AnyInvocable<void(absl::Status)>)> when_stored;  // as ApplyLoop's
   };
-  explicit Maintenance(const Parts& parts) : parts_(parts) {}
+  explicit Maintenance(Parts parts) : parts_(std::move(parts)) {}
 
   // `body` is the serialized request; it must stay valid until these return.
   ProposalId Compact(std::string_view body, Done done);

@@ -11,6 +11,7 @@
 #include "mvcc/store/read_budget.h"
 #include "proto/rpc.pb.h"
 #include "server/apply/net_change.h"
+#include "server/apply/read_costs.h"
 #include "server/member/writes.h"
 
 namespace etcdd::server {

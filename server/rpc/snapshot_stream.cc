@@ -97,6 +97,13 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
 
   void OnMemory(const absl::Status& status) {
     if (done_ || !status.ok()) return Finish(status);
+    server_->apply_loop().WhenStored([weak = weak_from_this()](const absl::Status& stored) {
+      if (const auto self = weak.lock()) self->OnStored(stored);
+    });
+  }
+
+  void OnStored(const absl::Status& status) {
+    if (done_ || !status.ok()) return Finish(status);
     began_at_ = clock_->Monotonic();
     version_ = server_->Status().storage_version;
     source_ = std::make_unique<BackupStream>(server_->store().backend());

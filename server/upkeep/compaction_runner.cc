@@ -53,14 +53,15 @@ void CompactionRunner::RunStep(absl::Duration pause) {
 void CompactionRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr<bool> more,
                               absl::Duration took) {
   const bool is_last = more.ok() && !*more;
-  if (more.ok() && *more && !parts_.backend->HasRoom()) {
+  // Behind the write of a held batch, the loop would block.
+  if (more.ok() && *more && (!parts_.backend->HasRoom() || parts_.store->holds_writes())) {
     parts_.strand->PostAfter(mvcc::kRoomAwaited,
                              lifetime_.Guard([this, batch = std::move(batch), took]() mutable {
                                if (!stopped_) OnStep(std::move(batch), /*more=*/true, took);
                              }));
     return;
   }
-  if (is_last && parts_.store->batch_open()) {
+  if (is_last && !parts_.store->settled()) {
     last_step_ = [this, batch = std::move(batch), took]() mutable {
       OnStep(std::move(batch), /*more=*/false, took);
     };

@@ -46,7 +46,7 @@ void IndexRunner::OnCompacted() {
 }
 
 void IndexRunner::Check() {
-  awaits_batch_ = parts_.store->batch_open();
+  awaits_batch_ = !parts_.store->settled();
   if (awaits_batch_) return;
   writer_ = parts_.store->NewIndexWriter();
   if (writer_ != nullptr) {
@@ -68,7 +68,7 @@ void IndexRunner::RunStep(absl::Duration pause) {
 }
 
 void IndexRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, bool more, absl::Duration took) {
-  if (!parts_.backend->HasRoom()) {
+  if (!parts_.backend->HasRoom() || parts_.store->holds_writes()) {
     parts_.strand->PostAfter(
         mvcc::kRoomAwaited, lifetime_.Guard([this, batch = std::move(batch), more, took]() mutable {
           OnStep(std::move(batch), more, took);
@@ -82,7 +82,7 @@ void IndexRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, bool more, absl::Du
 }
 
 void IndexRunner::Finish() {
-  awaits_batch_ = parts_.store->batch_open();
+  awaits_batch_ = !parts_.store->settled();
   if (awaits_batch_) return;
   const std::unique_ptr<mvcc::Batch> batch = parts_.backend->NewBatch();
   writer_->Finish(batch.get());

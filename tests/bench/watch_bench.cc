@@ -69,6 +69,7 @@ class Bench {
       streams_.push_back(hub_->NewStream(sinks_.back().get()));
       for (int j = 0; j < watches; ++j) {
         WatchCreate create;
+        create.prev_kv = prev_kv_;
         create.key = key_of(number++);
         if (prefix) {
           create.range_end = create.key;
@@ -86,11 +87,12 @@ class Bench {
     fields.create_revision = 2;
     fields.mod_revision = ++revision_;
     fields.version = revision_;
-    const std::string value(kValueBytes, 'v');
+    const std::string value(value_bytes_, 'v');
     fields.value = value;
     Event event;
     event.kv = EncodeRecord(fields);
     event.key = RecordKey(event.kv.view());
+    if (prev_kv_) event.prev_kv = std::exchange(last_, event.kv);
     RevisionEvents events;
     events.revision = revision_;
     events.events.push_back(std::move(event));
@@ -100,6 +102,12 @@ class Bench {
     std::vector<RevisionEvents> puts;
     for (int i = 0; i < count; ++i) puts.push_back(MakePut(key));
     return puts;
+  }
+
+  // Before Watch.
+  void UsePreviousValues(size_t value_bytes) {
+    prev_kv_ = true;
+    value_bytes_ = value_bytes;
   }
 
   WatchHub& hub() { return *hub_; }
@@ -114,6 +122,9 @@ class Bench {
   std::vector<std::unique_ptr<CountingSink>> sinks_;
   std::vector<std::unique_ptr<WatchStream>> streams_;
   int64_t revision_ = 1;
+  bool prev_kv_ = false;
+  size_t value_bytes_ = kValueBytes;
+  base::Bytes last_;
 };
 
 constexpr int kPutsPerRound = 100;
@@ -149,6 +160,15 @@ void BM_DeliverToOnePrefixWatcher(benchmark::State& state) {
   Measure(state, bench, "registry/pods/default/some-pod");
 }
 BENCHMARK(BM_DeliverToOnePrefixWatcher);
+
+// Three API servers watch pods of 10 KB, with their previous values.
+void BM_DeliverPods(benchmark::State& state) {
+  Bench bench;
+  bench.UsePreviousValues(10'000);
+  bench.Watch(3, 1, [](int) { return "registry/"; }, /*prefix=*/true);
+  Measure(state, bench, "registry/pods/default/some-pod");
+}
+BENCHMARK(BM_DeliverPods);
 
 void BM_PutNobodyWatchesAnything(benchmark::State& state) {
   Bench bench;

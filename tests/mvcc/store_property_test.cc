@@ -1,8 +1,10 @@
 // The store against StoreModel under random operations: transactions, reads at all revisions with
-// all options (also in the middle of a batch), compactions in pieces, leases, restarts. A failure
-// names its seed; ETCDD_MVCC_SEED=<n> runs that one.
+// all options (also in the middle of a batch), compactions in pieces, leases, sweeps, restarts.
+// A failure names its seed; ETCDD_MVCC_SEED=<n> runs that one.
 
+#include <algorithm>
 #include <cstdlib>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -11,6 +13,7 @@
 #include "mvcc/backend/rocks_backend.h"
 #include "server/base/api_error.h"
 #include "server/base/random.h"
+#include "tests/mvcc/random_requests.h"
 #include "tests/mvcc/store_fixture.h"
 #include "tests/mvcc/store_model.h"
 #include "tests/support/temp_dir.h"
@@ -21,13 +24,15 @@ namespace {
 using base::ErrorId;
 using base::IsApiError;
 
-class ModelRun {
+class ModelRun : private RandomRequests {
  public:
   // Starts that left the values where they were.
   static inline int starts_from_index = 0;
+  static inline int puts_during_sweeps = 0;
+  static inline int crashes_during_sweeps = 0;
 
   ModelRun(uint64_t seed, std::shared_ptr<Backend> backend)
-      : random_(base::NewSeededRandom(seed)), backend_(std::move(backend)) {
+      : RandomRequests(seed), backend_(std::move(backend)) {
     // Half of the runs have next to no room for values, all have tiny slices and steps.
     options_.resident_bytes_max = Chance(50) ? 600 : 1 << 20;
     options_.read_slice_keys_max = static_cast<uint32_t>(1 + Pick(7));
@@ -39,6 +44,8 @@ class ModelRun {
     if (Chance(50)) options_.full_scan_bytes_max = 0;
     options_.index_changes_max = Pick(200);
     options_.index_record_bytes = 1 + Pick(300);
+    options_.sweep_step_keys_max = static_cast<uint32_t>(1 + Pick(8));
+    options_.sweeps_max = static_cast<uint32_t>(1 + Pick(12));
     key_count_ = 5 + Pick(120);
     for (int64_t lease = 1; lease <= 3; ++lease) leases_.Grant(lease);
     Open();
@@ -46,6 +53,7 @@ class ModelRun {
 
   void Run(int operations) {
     for (int i = 0; i < operations && !::testing::Test::HasFailure(); ++i) {
+      if (held_ != nullptr && Chance(40)) StepHeld();
       const uint64_t what = Pick(100);
       if (what < 45) {
         WriteBatch();
@@ -72,29 +80,15 @@ class ModelRun {
   }
 
  private:
-  uint64_t Pick(uint64_t bound) { return random_->Uniform(bound); }
-  bool Chance(uint64_t percent) { return Pick(100) < percent; }
-
-  std::string Key() {
-    const uint64_t n = Pick(key_count_);
-    // Keys that are prefixes of each other, zero bytes and high bytes included.
-    if (n % 7 == 0) return std::string(1 + n / 7 % 4, 'a');
-    if (n % 7 == 1) return std::string("a") + std::string(n / 7 % 3, '\0');
-    if (n % 7 == 2) return std::string("\xff", 1) + static_cast<char>(n);
-    return "key" + std::to_string(n);
-  }
-  std::string RangeEnd(const std::string& key) {
-    switch (Pick(5)) {
-      case 0: return kZeroByte;
-      case 1: return Key();
-      case 2: return key + "\xff";
-      default: return {};
-    }
-  }
-  std::string Value() { return std::string(Pick(4) == 0 ? Pick(200) : Pick(6), 'v') +
-                               std::to_string(Pick(10)); }
-
+  // What is held is lost, as in a crash.
   void Open() {
+    if (held_ != nullptr) {
+      if (store_->is_sweeping()) ++crashes_during_sweeps;
+      model_ = stored_model_;
+      put_tombstones_ = nullptr;
+      held_.reset();
+      writing_.reset();
+    }
     compaction_.reset();
     index_writer_.reset();
     store_.reset();
@@ -113,16 +107,66 @@ class ModelRun {
   void CheckLeases() {
     std::map<int64_t, std::set<std::string>> expected = model_.LeasedKeys();
     for (int64_t lease = 1; lease <= 3; ++lease) expected[lease];
-    ASSERT_EQ(leases_.keys(), expected);
+    std::map<int64_t, std::set<std::string>> attached = leases_.keys();
+    const auto is_deleted = [this](const auto& key) { return store_->UsageOfKey(key).keys == 0; };
+    for (auto& [lease, keys] : attached) {
+      if (store_->is_sweeping()) std::erase_if(keys, is_deleted);
+    }
+    ASSERT_EQ(attached, expected);
+  }
+
+  void CheckUsage() {
+    const std::string key = Key();
+    const std::string end = RangeEnd(key);
+    Usage expected;
+    for (const TestPair& pair : model_.Live(key, end, model_.revision() + 1)) {
+      expected += {1, pair.key.size() + pair.value.size(), 0};
+    }
+    const Usage usage = store_->UsageOf(KeySpan::OfRange(key, end));
+    ASSERT_EQ(usage.keys, expected.keys);
+    ASSERT_EQ(usage.bytes, expected.bytes);
+  }
+
+  void HoldWrites() {
+    store_->HoldWrites();
+    held_ = backend_->NewBatch();
+    stored_model_ = model_;
+    held_above_ = model_.revision();
+    sweeps_by_name_ = false;
+  }
+
+  // As ApplyLoop does it: more batches are applied while one is on its way to the backend.
+  void StepHeld() {
+    if (writing_ != nullptr) {
+      if (put_tombstones_ != nullptr) std::exchange(put_tombstones_, nullptr)();
+      Write(*std::exchange(writing_, nullptr));
+      stored_model_ = writing_model_;
+      return;
+    }
+    if (store_->SweepStep()) return;
+    put_tombstones_ = store_->TakeTombstones(held_.get());
+    if (put_tombstones_ != nullptr) {
+      writing_ = std::exchange(held_, backend_->NewBatch());
+      writing_model_ = model_;
+      return;
+    }
+    Write(*std::exchange(held_, nullptr));
+    store_->ReleaseWrites();
+    CheckLeases();
+  }
+
+  void Settle() {
+    while (held_ != nullptr) StepHeld();
   }
 
   void Write(Batch& batch) { ASSERT_TRUE(backend_->Write(batch).ok()); }
 
   void WriteBatch() {
+    if (held_ == nullptr && Chance(15)) HoldWrites();
     const std::unique_ptr<Batch> batch = backend_->NewBatch();
-    store_->BeginBatch(batch.get());
+    store_->BeginBatch(held_ != nullptr ? held_.get() : batch.get());
     events_.all.clear();
-    expected_events_ = 0;
+    changed_keys_.clear();
     const int64_t visible = model_.revision();
     for (uint64_t n = 1 + Pick(4); n > 0; --n) {
       Transaction();
@@ -132,6 +176,8 @@ class ModelRun {
     Write(*batch);
     store_->FinishBatch();
     ASSERT_EQ(store_->revision(), model_.revision());
+    ASSERT_EQ(store_->stats().keys, model_.Live(kZeroByte, kZeroByte, model_.revision()).size());
+    if (held_ == nullptr || !sweeps_by_name_) CheckUsage();
     CheckEvents(visible);
     CheckLeases();
   }
@@ -142,7 +188,9 @@ class ModelRun {
     for (uint64_t n = 1 + Pick(4); n > 0; --n) {
       if (Chance(30)) CheckTxnRange(txn);
       ASSERT_EQ(txn.revision(), before + (model_.changed() ? 1 : 0));  // KV-009
-      if (Chance(75)) {
+      if (held_ != nullptr && Chance(10)) {
+        Chance(70) ? TxnSweepRange(txn) : TxnSweepLease(txn);
+      } else if (Chance(75)) {
         TxnPut(txn);
       } else {
         TxnDelete(txn);
@@ -177,28 +225,59 @@ class ModelRun {
     ASSERT_TRUE(put.ok()) << put;
     model_.Put(key, options.ignore_value ? old->value : value,
                options.ignore_lease ? old->lease : options.lease);
-    ++expected_events_;
+    changed_keys_[txn.revision()].push_back(key);
+    if (store_->is_sweeping()) ++puts_during_sweeps;
   }
 
   void TxnDelete(WriteTxn& txn) {
     const std::string key = Key();
     const std::string end = Chance(85) ? std::string() : RangeEnd(key);
+    TxnDelete(txn, key, end);
+  }
+
+  void TxnSweepRange(WriteTxn& txn) {
+    const std::string key = Key();
+    const std::string end = RangeEnd(key);
+    if (store_->sweeps_begun() < options_.sweeps_max) txn.SweepRanges();
+    TxnDelete(txn, key, end);
+  }
+
+  // The lease ends, and is granted again at once.
+  void TxnSweepLease(WriteTxn& txn) {
+    const auto lease = static_cast<int64_t>(1 + Pick(3));
+    const std::set<std::string> keys = leases_.keys().at(lease);
+    if (keys.empty() || !store_->CanSweepKeys({*keys.begin(), *keys.rbegin() + '\0'})) return;
+    leases_.Revoke(lease);
+    leases_.Grant(lease);
+    txn.SweepKeys({keys.begin(), keys.end()});
+    sweeps_by_name_ = true;
+    for (const std::string& key : keys) {
+      ASSERT_EQ(model_.DeleteRange(key, {}).size(), 1u);
+      changed_keys_[txn.revision()].push_back(key);
+    }
+  }
+
+  void TxnDelete(WriteTxn& txn, const std::string& key, const std::string& end) {
     const std::vector<TestPair> old = model_.DeleteRange(key, end);
     if (Chance(50)) {
       ASSERT_EQ(PairsIn(txn, key, end), old);
     }
     ASSERT_EQ(txn.DeleteRange(key, end), static_cast<int64_t>(old.size()));
-    expected_events_ += old.size();
+    for (const TestPair& pair : old) changed_keys_[txn.revision()].push_back(pair.key);
   }
 
   // Every event carries what the model knows of its revision and of the one before (WATCH-029).
   void CheckEvents(int64_t after) {
-    size_t seen = 0;
+    ASSERT_EQ(events_.all.size(), changed_keys_.size());
     for (const RevisionEvents& revision : events_.all) {
       ASSERT_EQ(revision.revision, ++after);
+      std::vector<std::string> keys;
+      for (const std::string& key : changed_keys_[after]) {
+        const auto has_it = [&key](const KeySpan& span) { return span.Contains(key); };
+        if (std::ranges::any_of(revision.unlisted, has_it)) keys.push_back(key);
+      }
       for (const Event& event : revision.events) {
-        ++seen;
-        const std::string key(event.key);
+        const std::string key = keys.emplace_back(event.key);
         const TestPair pair = DecodePair(event.kv.view());
         ASSERT_EQ(pair.key, key);
         ASSERT_EQ(pair.mod, after);
@@ -215,27 +294,8 @@ class ModelRun {
           ASSERT_EQ(event.prev_revision.main, prev ? prev->mod : 0);
         }
       }
+      ASSERT_EQ(keys, changed_keys_[after]);
     }
-    ASSERT_EQ(seen, expected_events_);
-  }
-
-  RangeOptions RandomOptions(const std::string& key, const std::string& end, int64_t newest) {
-    RangeOptions o{.key = key, .range_end = end};
-    const auto around = [&] {
-      return static_cast<int64_t>(Pick(static_cast<uint64_t>(newest + 3)));
-    };
-    if (Chance(40)) o.limit = static_cast<int64_t>(Pick(12)) - 1;
-    o.count_only = Chance(10);
-    o.keys_only = Chance(20);
-    if (Chance(40)) {
-      o.sort_order = static_cast<SortOrder>(Pick(3));
-      o.sort_target = static_cast<SortTarget>(Pick(5));
-    }
-    if (Chance(10)) o.min_mod_revision = around();
-    if (Chance(10)) o.max_mod_revision = around() - 1;
-    if (Chance(10)) o.min_create_revision = around();
-    if (Chance(10)) o.max_create_revision = around() - 1;
-    return o;
   }
 
   void Compare(const RangeOptions& o, const absl::StatusOr<RangeResult>& result,
@@ -328,6 +388,7 @@ class ModelRun {
   }
 
   void ScheduleCompaction() {
+    Settle();
     const auto newest = static_cast<uint64_t>(model_.revision());
     const auto rev = static_cast<int64_t>(Pick(4) == 0 ? Pick(newest + 3) : newest - Pick(newest));
     const std::unique_ptr<Batch> batch = backend_->NewBatch();
@@ -347,12 +408,13 @@ class ModelRun {
   }
 
   void WriteIndex() {
-    if (index_writer_ == nullptr) index_writer_ = store_->NewIndexWriter();
+    if (index_writer_ == nullptr && held_ == nullptr) index_writer_ = store_->NewIndexWriter();
     if (index_writer_ == nullptr) return;
     const std::unique_ptr<Batch> batch = backend_->NewBatch();
     if (!index_writer_->Step(batch.get())) {
       Write(*batch);
       batch->Clear();
+      Settle();
       index_writer_->Finish(batch.get());
       index_writer_.reset();
     }
@@ -371,12 +433,13 @@ class ModelRun {
     if (compaction_ == nullptr) compaction_ = store_->NewCompaction();
     if (compaction_ == nullptr) {
       ASSERT_EQ(store_->finished_compact_revision(), compact_);
-      CheckStorage();
+      if (held_ == nullptr) CheckStorage();
       return;
     }
     const std::unique_ptr<Batch> batch = backend_->NewBatch();
     const auto more = compaction_->Step(batch.get());
     ASSERT_TRUE(more.ok()) << more.status();
+    if (!*more) Settle();
     if (!*more) store_->TakeOffRemoved(compaction_.get());
     Write(*batch);
     if (*more) return;
@@ -418,6 +481,10 @@ class ModelRun {
     const auto newest = static_cast<uint64_t>(model_.revision());
     const int64_t rev = static_cast<int64_t>(newest - Pick(newest));
     const auto result = store_->HashKv(rev);
+    if (held_ != nullptr && rev > held_above_) {
+      ASSERT_TRUE(IsApiError(result.status(), ErrorId::kFutureRev));
+      return;
+    }
     if (rev < compact_ && kept.count(rev) == 0) {
       ASSERT_TRUE(IsApiError(result.status(), ErrorId::kCompacted));
       return;
@@ -446,18 +513,25 @@ class ModelRun {
     }
   }
 
-  const std::unique_ptr<base::Random> random_;
   const std::shared_ptr<Backend> backend_;
   StoreOptions options_;
-  uint64_t key_count_;
   FakeLeases leases_;
   RecordedEvents events_;
-  size_t expected_events_ = 0;
+  std::map<int64_t, std::vector<std::string>> changed_keys_;  // in the last batch, by revision
   std::unique_ptr<Store> store_;
   std::unique_ptr<Compaction> compaction_;
   std::unique_ptr<IndexWriter> index_writer_;
   StoreModel model_;
   int64_t compact_ = -1;
+
+  // While writes are held.
+  std::unique_ptr<Batch> held_;
+  std::unique_ptr<Batch> writing_;
+  base::Task put_tombstones_;
+  StoreModel writing_model_;
+  StoreModel stored_model_;
+  int64_t held_above_ = 0;
+  bool sweeps_by_name_ = false;
 };
 
 // Seeds vary from run to run unless one is given.
@@ -480,6 +554,8 @@ TEST(StoreProperty, EqualsTheModelInMemory) {
   // The count varies widely with the seeds. This only proves that such starts are covered.
   if (Rounds(200) > 1) {
     EXPECT_GT(ModelRun::starts_from_index, 10);
+    EXPECT_GT(ModelRun::puts_during_sweeps, 1000);
+    EXPECT_GT(ModelRun::crashes_during_sweeps, 10);
   }
 }
 

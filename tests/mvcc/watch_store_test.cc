@@ -12,6 +12,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "mvcc/store/store.h"
+#include "mvcc/watch/history_chunk.h"
 #include "mvcc/watch/store_history.h"
 #include "mvcc/watch/watch_hub.h"
 #include "server/base/random.h"
@@ -45,6 +46,7 @@ class WatchStoreTest : public ::testing::Test {
     world.on_failure = [](absl::Status status) { FAIL() << status; };
     WatchHubOptions hub_options;
     hub_options.catch_up_revisions_max = 7;
+    hub_options.catch_up_response_bytes_max = 200;  // so that the worker encodes some
     hub_ = std::make_unique<WatchHub>(std::move(world), hub_options, store_->revision());
     store_->SetObserver(hub_.get());
   }
@@ -178,6 +180,59 @@ TEST_F(WatchStoreTest, RestoreFromAnotherBackend) {  // WATCH-044
   Apply({{{"a", "4"}}});
   EXPECT_THAT(ReadAll(*client),
               ElementsAre("PUT a=1@2", "PUT a=2@3 was 1", "PUT a=3@4 was 2", "PUT a=4@5 was 3"));
+}
+
+TEST_F(WatchStoreTest, ASweepHoldsUpOnlyThoseWhoWatchItsKeys) {
+  Apply({{{"a", "1"}, {"b", "1"}, {"c", "1"}}});
+  auto all = Watch(0);
+  Client other;
+  other.stream = hub_->NewStream(&other);
+  other.stream->Create(WatchRange("x", "z", 0));
+  EXPECT_TRUE(other.Read().created());
+
+  store_->HoldWrites();
+  auto batch = backend_->NewBatch();
+  store_->BeginBatch(batch.get());
+  WriteTxn deletion = store_->NewWriteTxn();
+  deletion.SweepRanges();
+  EXPECT_EQ(deletion.DeleteRange("a", "d"), 3);
+  deletion.End();
+  WriteTxn puts = store_->NewWriteTxn();
+  ASSERT_TRUE(puts.Put("b", "2").ok() && puts.Put("y", "2").ok());
+  puts.End();
+  store_->FinishBatch();
+  auto late = Watch(2);
+  EXPECT_THAT(ReadAll(other), ElementsAre("PUT y=2@4"));
+  EXPECT_THAT(ReadAll(*late), ElementsAre("PUT a=1@2", "PUT b=1@2", "PUT c=1@2"));
+  all->stream->RequestProgress();
+  EXPECT_EQ(all->waiting(), 0u);
+  hub_->CheckInvariants();
+
+  EXPECT_FALSE(store_->SweepStep());
+  store_->TakeTombstones(batch.get())();
+  ASSERT_TRUE(backend_->Write(*batch).ok());
+  store_->ReleaseWrites();
+  const auto rest = ElementsAre("DELETE a@3 was 1", "DELETE b@3 was 1", "DELETE c@3 was 1",
+                                "PUT b=2@4", "PUT y=2@4");
+  EXPECT_THAT(ReadAll(*all), rest);
+  EXPECT_THAT(ReadAll(*late), rest);
+}
+
+TEST_F(WatchStoreTest, TheWorkerEncodesALongRevisionAsTheLoopDoes) {
+  const std::string value(300, 'v');
+  Apply({{{"a", value}, {"b", value}}});
+  auto live = Watch(0);
+  Apply({{{"a", std::nullopt}, {"b", "2"}}});
+  const std::vector<std::string> expected = ReadAll(*live);
+  EXPECT_EQ(expected.size(), 2u);
+  HistoryRequest request{{3, 0}, 3, 10, 1 << 20, 1 << 20, {{{"a", "z", false}, {.prev_kv = true}}}};
+  request.encoded_bytes_min = 200;
+  const HistoryChunk chunk = ReadHistory(*history_, request);
+  ASSERT_TRUE(chunk.encoded.has_value() && chunk.revisions.empty());
+  etcdserverpb::WatchResponse response;
+  ASSERT_TRUE(response.ParseFromString(chunk.encoded->body.ToString()));
+  EXPECT_EQ(EventsOf(response), expected);
+  EXPECT_EQ(chunk.encoded->size.bytes, chunk.encoded->body.size());
 }
 
 // A quick client, a slow one and one that starts in the past see the same.

@@ -53,6 +53,9 @@ void DrawSizes(base::Random& random, MemberSettings* settings) {
   settings->log = plenty.log;
   settings->store = plenty.store;
   settings->store.compaction_step_scan_max = OneIn(2, random) ? 100 : 10'000;
+  // Some sweep their long deletions, and others suspend them.
+  settings->store.sweeps_max = OneIn(3, random) ? 0 : 4;
+  settings->store.sweep_step_keys_max = 1;
   if (OneIn(2, random)) GiveLittleMemory(random, settings);
 }
 

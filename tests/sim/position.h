@@ -22,6 +22,7 @@ struct Position {
   uint64_t loaded_index = 0;
   bool calendar_jumped = false;  // at any time so far
   bool in_long_entry = false;    // a long compare or change holds up apply
+  bool in_sweep = false;         // the store holds its writes for a large deletion
   bool in_long_read = false;     // a reader thread is at work
 };
 

@@ -109,6 +109,7 @@ constexpr const char* kExpected[] = {
     "RangeStream ended after its first chunk",
     "RangeStream in several chunks",
     "read answered during a long entry",
+    "read answered during a sweep",
     "read refused by a change during its wait",
     "request answered across a change of users",
     "simple token accepted",
@@ -117,6 +118,7 @@ constexpr const char* kExpected[] = {
     "user deleted",
     "users changed during a long read",
     "watch ended by a change",
+    "write answered during a sweep",
     "write refused by a change during its wait",
     "wrong password refused",
 };

@@ -71,6 +71,7 @@ Position RequestSide::position() {
           .loaded_index = loaded_index_,
           .calendar_jumped = clock_->jumped(),
           .in_long_entry = server_->apply_loop().suspended(),
+          .in_sweep = server_->store().holds_writes(),
           .in_long_read = server_->metrics().long_reads.value() > 0};
 }
 

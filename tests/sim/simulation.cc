@@ -58,6 +58,9 @@ const char* RareAnswer(const Operation& operation) {
     return operation.kind == OperationKind::kLeaseList ? "leases listed during a long entry"
                                                        : "read answered during a long entry";
   }
+  if (operation.answer.in_sweep) {
+    return operation.read_only ? "read answered during a sweep" : "write answered during a sweep";
+  }
   if (operation.with_keys && !operation.names.empty()) return "lease shown with its keys";
   if (operation.streamed &&
       operation.response.responses(0).response_range().kvs_size() > rpc::kFirstChunkKeysMax) {

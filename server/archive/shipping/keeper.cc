@@ -162,7 +162,7 @@ void Keeper::OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Catal
 
 void Keeper::BeginBulkWork() {
   if (proof_ != nullptr && NewestChain() == nullptr) proof_->Cancel();
-  if (base_ != nullptr || proof_ != nullptr) return;
+  if (base_ != nullptr || proof_ != nullptr || !context_.source->is_stored()) return;
   if (BaseIsDue()) {
     BeginBase();
   } else if (ProofIsDue()) {

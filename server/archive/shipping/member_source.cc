@@ -171,6 +171,8 @@ void MemberSource::CatchUp(absl::AnyInvocable<void(absl::Status)> done) {
       }));
 }
 
+bool MemberSource::is_stored() const { return !server_.store().holds_writes(); }
+
 std::unique_ptr<backup::BackupStream> MemberSource::NewBackup() {
   return std::make_unique<backup::BackupStream>(server_.store().backend());
 }

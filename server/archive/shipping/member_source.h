@@ -54,6 +54,7 @@ class MemberSource final : public Source {
   uint64_t held_bytes() const override { return hold_.held_bytes(); }
   void Read(uint64_t first, uint64_t last, uint64_t bytes_max, ReadDone done) override;
   void CatchUp(absl::AnyInvocable<void(absl::Status)> done) override;
+  bool is_stored() const override;
   std::unique_ptr<backup::BackupStream> NewBackup() override;
   Hasher NewHasher() override;
 

@@ -52,7 +52,10 @@ class Source {
   // OK once all that the cluster has committed by now is applied.
   virtual void CatchUp(absl::AnyInvocable<void(absl::Status)> done) = 0;
 
+  // False while the storage lags behind index(), as during a large deletion.
+  virtual bool is_stored() const { return true; }
   // Both are of the state at index(), hold its disk space, and are used on another thread.
+  // Requires: is_stored().
   virtual std::unique_ptr<backup::BackupStream> NewBackup() = 0;
   using Hasher = absl::AnyInvocable<absl::StatusOr<StateHash>()>;
   virtual Hasher NewHasher() = 0;

@@ -110,6 +110,7 @@ class AppliedStreamTest : public ::testing::Test {
     member_.options.snapshot_count = 20;
     member_.options.snapshot_catchup_entries = 5;
     member_.options.changes_at_once_max = 10;
+    member_.options.store.sweeps_max = 0;
     member_.bootstrap.log.memory_bytes = 10'000;
     member_.bootstrap.log.piece_bytes = 1000;
     member_.disk_free_bytes = [this] { return disk_free_bytes_; };

@@ -1,4 +1,4 @@
-// Entries that delete many keys, and the requests of others beside them.
+// Entries that change many keys and are suspended, and the requests of others beside them.
 
 #include <functional>
 #include <set>
@@ -20,6 +20,7 @@ class LongChangesTest : public ::testing::Test {
  protected:
   void SetUp() override {
     member_.options.changes_at_once_max = 10;
+    member_.options.store.sweeps_max = 0;
     ASSERT_TRUE(member_.Start().ok());
     ASSERT_TRUE(member_.LeaseGrant(7, 1000).ok());
     etcdserverpb::TxnRequest txn;

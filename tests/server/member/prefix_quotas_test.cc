@@ -123,6 +123,34 @@ TEST_F(PrefixQuotasTest, OfPutsInOneBatchApplyRefusesThoseThatAreTooMany) {
   EXPECT_TRUE(apply::IsOverQuota(puts[2]->status));
 }
 
+TEST_F(PrefixQuotasTest, WritesBehindASweepAreJudgedAsIfItHadEnded) {
+  TxnRequest load;
+  for (int i = 10; i < 60; ++i) AddPut(&load, "/a/" + std::to_string(i), 5);
+  ASSERT_TRUE(member_.Txn(load).ok());
+  ASSERT_TRUE(Set("/a/", {.keys = 2}).ok());
+  ASSERT_TRUE(Set("/a/1", {.history_bytes = 100}).ok());
+  TxnRequest deletion;
+  AddDelete(&deletion, "/", "0");
+  std::vector<TxnRequest> puts(4);
+  AddPut(&puts[0], "/a/10", 1);  // its ten pairs of ten bytes are history
+  AddPut(&puts[1], "/a/59", 1);
+  AddPut(&puts[2], "/a/x", 1);
+  AddPut(&puts[3], "/a/58", 1);
+  member_.TxnLater(deletion);
+  std::vector<bool> refused;
+  MemberCore& core = *member_.server;
+  for (const TxnRequest& put : puts) {
+    core.Propose(RequestKind::kTxn, put.SerializeAsString(),
+                 [&](const absl::Status& status, const base::Reply&) {
+                   EXPECT_TRUE(member_.server->store().is_sweeping());
+                   refused.push_back(apply::IsOverQuota(status));
+                 });
+  }
+  member_.Run();
+  EXPECT_EQ(refused, (std::vector{true, false, false, true}));
+  EXPECT_EQ(member_.server->prefix_quotas().all()[1].history.at(0).bytes, 100u);
+}
+
 TEST_F(PrefixQuotasTest, OnlyTheBranchThatIsTakenCounts) {
   ASSERT_TRUE(Put("/a/1", 1).ok());
   ASSERT_TRUE(Set("/a/", {.keys = 1}).ok());

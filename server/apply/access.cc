@@ -55,7 +55,9 @@ absl::Status Access::Lease(int64_t id, auth::Access access) const {
   // Mostly one permission covers them all, and a large lease costs no more than a small one.
   const std::string end = std::string(bounds->second) + '\0';
   absl::Status may = auth_->CheckPermission(who_, access, {bounds->first, end});
-  if (!absl::IsPermissionDenied(may)) return may;
+  if (may.ok()) return may;
+  // All keys may be deleted, and a member that has detached them already refuses nobody.
+  may = absl::OkStatus();
   lessor_->ForEachKey(id, "", [&](const std::string& key) {
     may = auth_->CheckPermission(who_, access, {key, {}});
     return may.ok();

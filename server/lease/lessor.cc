@@ -395,19 +395,23 @@ void Lessor::ForEachKey(int64_t id, std::string_view from,
 }
 
 std::optional<std::pair<std::string_view, std::string_view>> Lessor::KeyBounds(int64_t id) const {
-  std::optional<std::string_view> first;
-  ForEachKey(id, "", [&first](const std::string& key) {
-    first = key;
-    return false;
-  });
-  if (!first) return std::nullopt;
+  const Lease* lease = Find(id);
+  if (lease == nullptr) return std::nullopt;
   const HiddenKeys& hidden = HiddenKeysOf(id);
-  const absl::btree_set<std::string>& keys = Find(id)->keys;
-  auto kept = keys.rbegin();
-  while (kept != keys.rend() && hidden.attached.contains(*kept)) ++kept;
-  std::string_view last = kept != keys.rend() ? std::string_view(*kept) : *first;
-  if (!hidden.detached.empty()) last = std::max<std::string_view>(last, *hidden.detached.rbegin());
-  return std::pair(*first, last);
+  std::optional<std::pair<std::string_view, std::string_view>> bounds;
+  const auto widen = [&bounds](std::string_view first, std::string_view last) {
+    if (!bounds) bounds.emplace(first, last);
+    bounds = {std::min(bounds->first, first), std::max(bounds->second, last)};
+  };
+  const auto is_shown = [&hidden](const std::string& key) {
+    return !hidden.attached.contains(key);
+  };
+  const absl::btree_set<std::string>& keys = lease->keys;
+  if (const auto first = std::find_if(keys.begin(), keys.end(), is_shown); first != keys.end()) {
+    widen(*first, *std::find_if(keys.rbegin(), keys.rend(), is_shown));
+  }
+  if (!hidden.detached.empty()) widen(*hidden.detached.begin(), *hidden.detached.rbegin());
+  return bounds;
 }
 
 std::vector<Lessor::End> Lessor::Ends() const {

@@ -162,7 +162,7 @@ class Lessor final : public mvcc::LeaseAttacher {
   void ForEachKey(int64_t id, std::string_view from,
                   absl::FunctionRef<bool(const std::string& key)> visit) const;
   // The first and the last of them, valid until the next change; nullopt when there is none.
-  // The last may be a later key that is deleted and still attached.
+  // Both may be keys that are deleted and still attached.
   std::optional<std::pair<std::string_view, std::string_view>> KeyBounds(int64_t id) const;
   // All ids, ordered by remaining time, then id (LEASE-013).
   std::vector<int64_t> List() const { return InListOrder(Ends()); }

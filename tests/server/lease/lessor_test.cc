@@ -93,6 +93,21 @@ TEST_F(LessorTest, HiddenChangesOfKeysShowTogether) {
   EXPECT_EQ(*lessor_->Keys(2), Keys{"b"});
 }
 
+TEST_F(LessorTest, BoundsNeedNoWalkThroughDeletedKeys) {
+  using Bounds = std::pair<std::string_view, std::string_view>;
+  ASSERT_TRUE(Grant(1, 60).ok());
+  for (const char* key : {"a", "b", "c"}) lessor_->Attach(1, key);
+  int asked = 0;
+  lessor_->SetDeletedKeys([&asked](std::string_view key) {
+    ++asked;
+    return key != "c";
+  });
+  EXPECT_EQ(lessor_->KeyBounds(1), Bounds("a", "c"));
+  EXPECT_EQ(asked, 0);
+  EXPECT_EQ(*lessor_->Keys(1), std::vector<std::string>{"c"});
+  lessor_->SetDeletedKeys(nullptr);
+}
+
 TEST_F(LessorTest, ALeaseWhoseRemovalIsHiddenLivesOn) {
   ASSERT_TRUE(Grant(1, 60).ok());
   lessor_->Promote(absl::ZeroDuration());

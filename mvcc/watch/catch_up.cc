@@ -29,12 +29,26 @@ bool IsBefore(const Watcher* a, const Watcher* b) {
 }
 
 // A shared read has ended inside its first revision. Those with most of it read it apart, so that
-// the others can share the next read. A null watcher has gone meanwhile.
-void SetApart(absl::Span<Watcher* const> watchers, absl::Span<const size_t> wished_bytes) {
+// the others can share the next read. False: nobody has more than `much_bytes` of it. A null
+// watcher has gone meanwhile.
+bool SetApart(absl::Span<Watcher* const> watchers, absl::Span<const size_t> wished_bytes,
+              size_t much_bytes) {
   const size_t most = *std::max_element(wished_bytes.begin(), wished_bytes.end());
+  if (most <= much_bytes) return false;
   for (size_t i = 0; i < watchers.size(); ++i) {
     if (watchers[i] != nullptr && wished_bytes[i] > most / 2) watchers[i]->reads_apart = true;
   }
+  return true;
+}
+
+// Each read scans the whole revision, so many who want a little of it must not read one by one.
+void HalveSharers(std::vector<Watcher*>* watchers) {
+  std::stable_sort(watchers->begin(), watchers->end(), IsBefore);
+  uint32_t kinds = 1;
+  for (size_t i = 1; i < watchers->size(); ++i) {
+    if (!Alike(*(*watchers)[i - 1], *(*watchers)[i])) ++kinds;
+  }
+  for (Watcher* watcher : *watchers) watcher->sharer_kinds_max = (kinds + 1) / 2;
 }
 
 }  // namespace
@@ -135,6 +149,7 @@ std::vector<Watcher*> CatchUp::TakeWithFirst(std::list<Watcher*>* queue, size_t 
   const int64_t from = first.next_revision;
   const int64_t end = from + static_cast<int64_t>(state_->options.catch_up_revisions_max);
   std::vector<Watcher*> taken;
+  uint32_t kinds = 1;
   for (auto it = queue->begin(); it != queue->end() && taken.size() < watchers_max;) {
     Watcher* const watcher = *it;
     const bool near = from <= watcher->next_revision && watcher->next_revision < end;
@@ -142,6 +157,9 @@ std::vector<Watcher*> CatchUp::TakeWithFirst(std::list<Watcher*>* queue, size_t 
     if (!shares) {
       ++it;
       continue;
+    }
+    if (!taken.empty() && !Alike(*taken.back(), *watcher) && ++kinds > first.sharer_kinds_max) {
+      break;
     }
     it = queue->erase(it);
     if (watcher->stream->WritableFor(*watcher)) {
@@ -241,8 +259,10 @@ void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
   read_in_flight_ = false;
   std::vector<Watcher*> watchers = std::exchange(reading_, {});
   const bool needs_split = chunk.status.ok() && chunk.cut() && !alike;
-  if (needs_split) SetApart(watchers, chunk.wished_bytes);
+  const bool is_spread =
+      needs_split && !SetApart(watchers, chunk.wished_bytes, state_->PartBytes() / 2);
   std::erase(watchers, nullptr);
+  if (is_spread) HalveSharers(&watchers);
   if (!chunk.status.ok() && !base::IsApiError(chunk.status, base::ErrorId::kCompacted)) {
     failed_ = true;
     state_->world.on_failure(chunk.status);
@@ -394,6 +414,7 @@ bool CatchUp::TrySend(Watcher* watcher, const OutgoingEvents& events) {
 }
 
 void CatchUp::Settle(Watcher* watcher) {
+  watcher->sharer_kinds_max = UINT32_MAX;
   if (watcher->next_revision <= state_->current_revision) {
     Add(watcher);
     return;

@@ -7,7 +7,7 @@
 //
 // A revision that is too long for a shared read is read apart, for the watches that want the same
 // of it: in parts when they take fragments, else whole, as far as a response may be long. The
-// worker encodes a whole one.
+// worker encodes a whole one. Where each wants little of it, half as many share the next read.
 //
 // A watch whose stream takes no more is parked with its stream until the stream is writable; it
 // costs nothing meanwhile. Each stream may hold a response that its client does not read: when

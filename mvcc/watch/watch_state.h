@@ -55,6 +55,8 @@ struct Watcher {
   bool reads_apart = false;
   // An event was sent since the last progress tick.
   bool had_event = false;
+  // next_revision is too long for all who read it: so many kinds of watchers share its next read.
+  uint32_t sharer_kinds_max = UINT32_MAX;
 
   size_t group_index = 0;                    // kSynced
   std::list<Watcher*>::iterator queue_place;  // kParked, kRecent, kOld, kHeld

@@ -54,6 +54,7 @@ class ModelStore {
     return changes_[static_cast<size_t>(revision)];
   }
   std::shared_ptr<MemBackend> backend() const { return backend_; }
+  int scans() const { return scans_; }  // of its history
 
   // One transaction. Deletions of absent keys do nothing; what remains must not be empty.
   // `prev_in_memory` false: the event names the previous pair's revision only.
@@ -130,7 +131,10 @@ class ModelStore {
 
   BackendHistorySources Sources() {
     BackendHistorySources sources;
-    sources.backend = [this] { return backend_; };
+    sources.backend = [this] {
+      ++scans_;
+      return backend_;
+    };
     sources.compact_revision = [this] { return compact_revision_; };
     sources.pair_at = [this](std::string_view key,
                              int64_t revision) -> absl::StatusOr<base::Bytes> {
@@ -164,6 +168,7 @@ class ModelStore {
   std::map<std::string, std::vector<Version>> keys_;
   std::vector<std::vector<Change>> changes_;  // by revision
   int64_t compact_revision_ = -1;
+  int scans_ = 0;
 };
 
 // A client on one stream. It has room for `room` responses; beyond it Send says false, and when

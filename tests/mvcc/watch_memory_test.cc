@@ -258,6 +258,33 @@ TEST_F(WatchHubTest, LongRevisionOfShortEventsComesWholeFromHistory) {
   for (int i = 0; i < kMany; ++i) ASSERT_EQ(response.events(i).kv().key(), absl::StrCat("k", i));
 }
 
+TEST(WatchSharingTest, WatchesOfSmallPartsOfALongRevisionShareReads) {
+  constexpr int kWatches = 128;
+  WatchHubOptions options;
+  options.history_read_bytes_max = options.fragment_bytes = 40'000;
+  WatchFixture world(options);
+  const std::string value(1000, 'v');
+  std::vector<ModelStore::Op> ops;
+  ops.reserve(kWatches);
+  for (int i = 0; i < kWatches; ++i) ops.push_back({absl::StrCat("k", i), value});
+  const int64_t revision = world.Txn(ops);
+  auto client = world.NewClient();
+  for (const ModelStore::Op& op : ops) {
+    client->stream->Create(WatchKey(op.key, revision));
+    ASSERT_TRUE(client->Read().created());
+  }
+  world.RunAll();
+  ASSERT_EQ(client->waiting(), ops.size());
+  while (client->waiting() > 0) {
+    const WatchResponse response = client->Read();
+    ASSERT_EQ(response.events_size(), 1);
+    EXPECT_EQ(response.events(0).kv().key(), absl::StrCat("k", response.watch_id()));
+  }
+  EXPECT_GT(world.store.scans(), 1);
+  EXPECT_LT(world.store.scans(), kWatches / 4);
+  world.hub->CheckInvariants();
+}
+
 TEST_F(WatchHubTest, LongRecordsAreReferredToAndShortOnesEncodedOnce) {
   PieceSink first;
   PieceSink second;

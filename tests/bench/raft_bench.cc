@@ -63,7 +63,7 @@ void BM_Propose(benchmark::State& state) {
   ReportItems(state, group, items, before);
 }
 BENCHMARK(BM_Propose)->ArgsProduct({{1, 3, 5}, {1, 10, 1000}});
-// The same a known number of times, to count instructions under valgrind; see docs/performance.md.
+// The same a known number of times, to count instructions under valgrind; see README.md here.
 BENCHMARK(BM_Propose)->Name("BM_Counted")->Args({3, 1})->Iterations(5000);
 BENCHMARK(BM_Propose)->Name("BM_Counted")->Args({3, 10})->Iterations(2000);
 BENCHMARK(BM_Propose)->Name("BM_Counted")->Args({3, 1000})->Iterations(50);

@@ -212,10 +212,20 @@ ReadTxn Store::NewHeldReadTxn() const {
   }
 }
 
-absl::StatusOr<base::Bytes> Store::GetAt(std::string_view key, int64_t rev) const {
+std::shared_ptr<const HistoryHold> Store::HoldHistory(int64_t rev) const {
+  return std::make_shared<HistoryHold>(state_.get(), rev);
+}
+
+bool Store::Keeps(const HistoryHold& hold) const {
+  absl::ReaderMutexLock lock(&state_->mu_);
+  return hold.holds();
+}
+
+absl::StatusOr<base::Bytes> Store::GetAt(std::string_view key, int64_t rev,
+                                         const HistoryHold* hold) const {
   if (rev <= 0) rev = revision();
   if (rev > revision()) return base::ApiError(base::ErrorId::kFutureRev);
-  RangeReader reader(state_.get(), key, {}, EndOf(rev));
+  RangeReader reader(state_.get(), key, {}, EndOf(rev), hold);
   std::vector<Pair> pairs;
   ETCDD_RETURN_IF_ERROR(reader.NextSlice(
       [&](const KeySlot& slot, const KeyRevision& revision, bool current)

@@ -223,7 +223,13 @@ class Store {
 
   // The encoded KeyValue of `key` as of `rev` (<= 0: the newest one); empty when the key did not
   // exist then. kCompacted, kFutureRev as Range.
-  absl::StatusOr<base::Bytes> GetAt(std::string_view key, int64_t rev) const;
+  absl::StatusOr<base::Bytes> GetAt(std::string_view key, int64_t rev,
+                                    const HistoryHold* hold = nullptr) const;
+
+  // Keeps the history from `rev` on. On the loop. Requires: `rev` is not compacted.
+  std::shared_ptr<const HistoryHold> HoldHistory(int64_t rev) const;
+  // False once Restore has replaced that history.
+  bool Keeps(const HistoryHold& hold) const;
 
   // HashKV of MAINT-026..030; rev 0 = the store's revision. Scans the key bucket: call it on a
   // worker. kCompacted, kFutureRev. While writes are held it knows no later revision.

@@ -43,4 +43,9 @@ absl::StatusOr<base::Bytes> BackendHistory::PairAt(std::string_view key, int64_t
   return pair;
 }
 
+std::shared_ptr<const HistoryReader> BackendHistory::Pin(int64_t revision) const {
+  if (sources_.pin == nullptr || revision < CompactRevision()) return nullptr;
+  return std::make_shared<BackendHistory>(sources_.pin(revision));
+}
+
 }  // namespace etcdd::mvcc

@@ -20,6 +20,8 @@ struct BackendHistorySources {
   std::function<int64_t()> compact_revision;
   // The stored KeyValue of a key as of a revision; empty: did not exist; kCompacted.
   std::function<absl::StatusOr<base::Bytes>(std::string_view key, int64_t revision)> pair_at;
+  // For HistoryReader::Pin; may be null.
+  std::function<BackendHistorySources(int64_t revision)> pin;
 };
 
 class BackendHistory : public HistoryReader {
@@ -32,6 +34,7 @@ class BackendHistory : public HistoryReader {
                                            std::string_view record)>
                         visit) const override;
   absl::StatusOr<base::Bytes> PairAt(std::string_view key, int64_t revision) const override;
+  std::shared_ptr<const HistoryReader> Pin(int64_t revision) const override;
 
  private:
   const BackendHistorySources sources_;

@@ -62,6 +62,7 @@ void CatchUp::Add(Watcher* watcher) {
   std::list<Watcher*>* queue = &recent_;
   if (!watcher->stream->WritableFor(*watcher)) {
     watcher->place = Place::kParked;
+    watcher->pinned = nullptr;
     queue = &watcher->stream->parked();
   } else if (watcher->next_revision >= state_->ring.first() && !watcher->needs_history &&
              !watcher->reads_apart) {
@@ -148,13 +149,14 @@ std::vector<Watcher*> CatchUp::TakeWithFirst(std::list<Watcher*>* queue, size_t 
   const Watcher& first = *queue->front();
   const int64_t from = first.next_revision;
   const int64_t end = from + static_cast<int64_t>(state_->options.catch_up_revisions_max);
+  const auto pinned = first.pinned;
   std::vector<Watcher*> taken;
   uint32_t kinds = 1;
   for (auto it = queue->begin(); it != queue->end() && taken.size() < watchers_max;) {
     Watcher* const watcher = *it;
     const bool near = from <= watcher->next_revision && watcher->next_revision < end;
     const bool shares = first.reads_apart ? Alike(first, *watcher) : near && !watcher->reads_apart;
-    if (!shares) {
+    if (!shares || watcher->pinned != pinned) {
       ++it;
       continue;
     }
@@ -205,12 +207,11 @@ void CatchUp::ServeFromRing(size_t watchers_max) {
 
 void CatchUp::StartReading(size_t watchers_max) {
   if (read_in_flight_ || old_.empty()) return;
-  const int64_t compact_revision = state_->world.history->CompactRevision();
   // Those who wait for what is gone need no read.
   for (auto it = old_.begin(); it != old_.end();) {
     Watcher* const watcher = *it;
     ++it;
-    if (watcher->next_revision >= compact_revision) continue;
+    if (watcher->next_revision >= HistoryFor(*watcher)->CompactRevision()) continue;
     Remove(watcher);
     watcher->stream->EndCompacted(watcher);
   }
@@ -222,8 +223,10 @@ void CatchUp::StartReading(size_t watchers_max) {
     reading_[i]->reading_index = i;
   }
   read_in_flight_ = true;
+  pinned_for_reading_ = reading_.front()->pinned;
   state_->world.worker->Post([this, alive = lifetime_.token(), apply = state_->world.apply,
-                              history = state_->world.history, request = RequestFor(reading_)] {
+                              history = HistoryFor(*reading_.front()),
+                              request = RequestFor(reading_)] {
     HistoryChunk chunk = ReadHistory(*history, request);
     const bool alike = request.wishes.size() == 1;
     apply->Post([this, alive, alike, chunk = std::move(chunk)]() mutable {
@@ -257,6 +260,7 @@ HistoryRequest CatchUp::RequestFor(absl::Span<Watcher* const> watchers) const {
 
 void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
   read_in_flight_ = false;
+  pinned_for_reading_ = nullptr;
   std::vector<Watcher*> watchers = std::exchange(reading_, {});
   const bool needs_split = chunk.status.ok() && chunk.cut() && !alike;
   const bool is_spread =
@@ -287,14 +291,18 @@ void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
   }
 }
 
-void CatchUp::BeginPiece() {
+const HistoryReader* CatchUp::HistoryFor(const Watcher& watcher) const {
+  return watcher.pinned != nullptr ? watcher.pinned.get() : state_->world.history;
+}
+
+void CatchUp::BeginPiece(const Watcher& first) {
   has_sent_ = false;
   header_field_ = state_->HeaderField(state_->current_revision);
-  compact_revision_ = state_->world.history->CompactRevision();
+  compact_revision_ = HistoryFor(first)->CompactRevision();
 }
 
 void CatchUp::DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers) {
-  BeginPiece();
+  BeginPiece(*watchers.front());
   EventMatch match;
   for (const RevisionEvents& revision : chunk.revisions) {
     for (uint32_t i = 0; i < revision.events.size(); ++i) match.Add(revision, i);
@@ -314,7 +322,7 @@ void CatchUp::DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> 
 }
 
 void CatchUp::DeliverEncoded(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers) {
-  BeginPiece();
+  BeginPiece(*watchers.front());
   const OutgoingEvents events{.runs = {}, .size = chunk.encoded->size,
                               .encoded = &chunk.encoded->body};
   for (Watcher* watcher : watchers) {
@@ -329,7 +337,8 @@ void CatchUp::DeliverEncoded(const HistoryChunk& chunk, absl::Span<Watcher* cons
 
 void CatchUp::Deliver(absl::Span<const RevisionEvents* const> revisions, int64_t next,
                       absl::Span<Watcher* const> watchers) {
-  BeginPiece();
+  if (watchers.empty()) return;
+  BeginPiece(*watchers.front());
   std::vector<Watcher*> ordered(watchers.begin(), watchers.end());
   std::stable_sort(ordered.begin(), ordered.end(), IsBefore);
   std::vector<Participant> participants(ordered.size());
@@ -407,7 +416,10 @@ bool CatchUp::TrySend(Watcher* watcher, const OutgoingEvents& events) {
   // revision does not: a few clients that do not read would take all memory that way.
   const bool long_revision =
       !watcher->fragment && events.size.count > 1 && events.size.bytes > 2 * state_->PartBytes();
-  if ((has_sent_ || long_revision) && !state_->HasRoom()) return false;
+  if ((has_sent_ || long_revision) && !state_->HasRoom()) {
+    watcher->pinned = nullptr;
+    return false;
+  }
   has_sent_ = true;
   watcher->stream->SendEvents(watcher, header_field_, events);
   return true;
@@ -415,6 +427,9 @@ bool CatchUp::TrySend(Watcher* watcher, const OutgoingEvents& events) {
 
 void CatchUp::Settle(Watcher* watcher) {
   watcher->sharer_kinds_max = UINT32_MAX;
+  if (watcher->next_revision > std::min(state_->current_revision, watcher->pinned_until)) {
+    watcher->pinned = nullptr;
+  }
   if (watcher->next_revision <= state_->current_revision) {
     Add(watcher);
     return;

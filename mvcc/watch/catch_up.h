@@ -89,7 +89,9 @@ class CatchUp {
   // Returns the bytes that the participant gets of the revision.
   size_t Collect(Participant* participant, int64_t revision, const EventMatch& match);
   void Flush(Participant* participant);
-  void BeginPiece();
+  const HistoryReader* HistoryFor(const Watcher& watcher) const;
+  // For watchers that read the same history as `first`.
+  void BeginPiece(const Watcher& first);
   // False when the stream takes no more, or there is no memory.
   bool TrySend(Watcher* watcher, const OutgoingEvents& events);
   // Where the watcher goes next.
@@ -101,6 +103,7 @@ class CatchUp {
   std::list<Watcher*> held_;
   // Watchers of the read in flight; a removed one is null.
   std::vector<Watcher*> reading_;
+  std::shared_ptr<const HistoryReader> pinned_for_reading_;  // its watchers may go meanwhile
   bool read_in_flight_ = false;
   bool pump_posted_ = false;
   bool failed_ = false;

@@ -4,6 +4,7 @@
 // reads them from the key bucket.
 
 #include <cstdint>
+#include <memory>
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
@@ -34,6 +35,10 @@ class HistoryReader {
   // The stored KeyValue of `key` as of `revision`; empty when it did not exist then or when that
   // revision is compacted. May block on the disk.
   virtual absl::StatusOr<base::Bytes> PairAt(std::string_view key, int64_t revision) const = 0;
+
+  // A reader for which nothing from `revision` on is compacted while it lives; null if there is
+  // none. On the loop.
+  virtual std::shared_ptr<const HistoryReader> Pin(int64_t revision) const = 0;
 };
 
 }  // namespace etcdd::mvcc

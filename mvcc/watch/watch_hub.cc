@@ -14,6 +14,8 @@ namespace {
 
 // From this length on a live response waits for memory, as those of the past do.
 constexpr size_t kLongResponseBytes = 64u << 10;
+// A watcher that never catches up must not put off the removal of history for ever.
+constexpr int64_t kPinnedRevisionsMax = 1'000'000;
 
 }  // namespace
 
@@ -80,6 +82,7 @@ void WatchHub::Distribute(const RevisionEvents& revision, bool lacks_prev) {
 void WatchHub::LeaveToHistory(const std::vector<KeySpan>& spans) {
   const int64_t revision = state_->current_revision;
   state_->ring.Reset(revision + 1);
+  const auto pinned = state_->world.history->Pin(revision - 1);
   for (const auto& [number, stream] : state_->streams) {
     for (const auto& [id, watcher] : stream->watchers()) {
       if (watcher->place != Watcher::Place::kSynced || watcher->next_revision > revision) continue;
@@ -88,7 +91,10 @@ void WatchHub::LeaveToHistory(const std::vector<KeySpan>& spans) {
         if (range.single) return span.Contains(range.key);
         return !span.EndsBefore(range.key) && (range.end.empty() || span.begin < range.end);
       };
-      if (std::any_of(spans.begin(), spans.end(), is_watched)) FallBehind(watcher.get());
+      if (std::none_of(spans.begin(), spans.end(), is_watched)) continue;
+      watcher->pinned = pinned;
+      watcher->pinned_until = revision + kPinnedRevisionsMax;
+      FallBehind(watcher.get());
     }
   }
 }

@@ -171,6 +171,7 @@ bool WatchStream::IsTooLong(const Watcher& watcher, const EventsSize& size) cons
 
 void WatchStream::EndTooLong(Watcher* watcher, int64_t revision, size_t bytes) {
   watcher->place = Watcher::Place::kDead;
+  watcher->pinned = nullptr;
   --state_->watchers;
   Cancel(watcher->id,
          absl::StrCat(kExhausted, "the events of revision ", revision, " take at least ", bytes,
@@ -183,6 +184,7 @@ void WatchStream::EndCompacted(Watcher* watcher) {
   const bool was_in_parts = IsInParts(*watcher);
   if (was_in_parts) in_parts_ = nullptr;
   watcher->place = Watcher::Place::kDead;
+  watcher->pinned = nullptr;
   --state_->watchers;
   WatchHead head;
   head.watch_id = watcher->id;

@@ -218,6 +218,33 @@ TEST_F(WatchStoreTest, ASweepHoldsUpOnlyThoseWhoWatchItsKeys) {
   EXPECT_THAT(ReadAll(*late), rest);
 }
 
+TEST_F(WatchStoreTest, NoCompactionOvertakesThoseWhomASweepHasPutBehind) {
+  Apply({{{"a", "1"}, {"b", "1"}}});
+  auto synced = Watch(0);
+  store_->HoldWrites();
+  auto batch = backend_->NewBatch();
+  store_->BeginBatch(batch.get());
+  WriteTxn deletion = store_->NewWriteTxn();
+  deletion.SweepRanges();
+  EXPECT_EQ(deletion.DeleteRange("a", "d"), 2);
+  deletion.End();
+  store_->FinishBatch();
+  auto late = Watch(2);
+  EXPECT_FALSE(store_->SweepStep());
+  store_->TakeTombstones(batch.get())();
+  ASSERT_TRUE(backend_->Write(*batch).ok());
+  store_->ReleaseWrites();
+
+  Apply({{{"b", "2"}}, {{"b", "3"}}}, /*compact_to=*/5);
+  RemoveCompacted();
+  EXPECT_EQ(store_->finished_compact_revision(), 2);
+  EXPECT_THAT(ReadAll(*synced), ElementsAre("DELETE a@3 was 1", "DELETE b@3 was 1", "PUT b=2@4",
+                                            "PUT b=3@5 was 2"));
+  EXPECT_EQ(late->Read().compact_revision(), 5);
+  RemoveCompacted();
+  EXPECT_EQ(store_->finished_compact_revision(), 5);
+}
+
 TEST_F(WatchStoreTest, TheWorkerEncodesALongRevisionAsTheLoopDoes) {
   const std::string value(300, 'v');
   Apply({{{"a", value}, {"b", value}}});

@@ -209,6 +209,8 @@ def _parse_options():
     parser.add_argument("--give-up-seconds", type=float, default=20,
                         help="a run ends when anything is this late [%(default)s]")
     options = parser.parse_args()
+    if not all(10 <= nodes <= _FIND_NODES[-1] for nodes in options.nodes):
+        parser.error(f"--nodes must be from 10 to {_FIND_NODES[-1]}")
     options.compact_seconds = options.compact_seconds or min(300, options.seconds / 2)
     options.failover_seconds = options.failover_seconds or min(10, options.seconds / 3)
     if options.failover_seconds >= options.seconds / 2:

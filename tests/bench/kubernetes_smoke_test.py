@@ -12,6 +12,8 @@ import tempfile
 import unittest
 from xml.etree import ElementTree
 
+import tls_cluster
+
 _HERE = pathlib.Path(__file__).resolve().parent
 
 
@@ -33,6 +35,19 @@ class KubernetesSmokeTest(unittest.TestCase):
         self.assertGreater(run["lists"], 0)
         self.assertIn("last_refusal", run, "no connection broke: nobody was killed")
         self.assertEqual(len(ElementTree.fromstring(plot).findall("{*}circle")), 2)
+
+    def test_a_used_store_is_refused(self):
+        with tempfile.TemporaryDirectory() as scratch, tls_cluster.TlsCluster(
+                tls_cluster.Server("etcdd", sys.argv[1], []), scratch) as cluster:
+            leader = cluster.leader()
+            subprocess.run(cluster.bench_command("load", "--keys", 1, "--endpoint",
+                                                 leader.endpoint), check=True)
+            done = subprocess.run(
+                cluster.bench_command("kubernetes", "--nodes", 10, "--seconds", 1, "--endpoints",
+                                      leader.endpoint), capture_output=True, text=True, check=False)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn("the store has been written to", done.stdout + done.stderr)
+            self.assertEqual(cluster.status(leader).header.revision, 2)
 
 
 if __name__ == "__main__":

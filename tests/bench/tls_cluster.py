@@ -5,6 +5,7 @@ import argparse
 import os
 import pathlib
 import shlex
+import shutil
 import sys
 import tempfile
 import time
@@ -35,6 +36,8 @@ def _parse_server(text: str) -> Server:
     words = shlex.split(command)
     if not words:
         raise argparse.ArgumentTypeError(f"{text!r} is not NAME=PROGRAM")
+    if shutil.which(words[0]) is None:
+        raise argparse.ArgumentTypeError(f"{words[0]!r} is no program")
     return Server(name, words[0], words[1:])
 
 

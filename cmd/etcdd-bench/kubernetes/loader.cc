@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "proto/rpc.pb.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::bench::kubernetes {
@@ -21,6 +22,25 @@ class Loader {
  public:
   Loader(Network* network, const Plan& plan)
       : network_(network), plan_(plan), connection_(network, 0) {}
+
+  // The run compacts, which would destroy the history of whoever uses the store.
+  absl::Status RequireUnusedStore() {
+    etcdserverpb::RangeRequest request;
+    request.set_key("/");
+    ETCDD_RETURN_IF_ERROR(
+        Send(kMethodRange, request.SerializeAsString(), [](const Connection::Answer& answer) {
+          if (!answer.status.ok()) return answer.status;
+          etcdserverpb::RangeResponse reply;
+          if (!reply.ParseFromString(std::string(answer.message))) {
+            return absl::DataLossError("a get has a malformed reply");
+          }
+          if (reply.header().revision() == 1) return absl::OkStatus();
+          return absl::FailedPreconditionError(
+              "the store has been written to, and the run would compact its history; start "
+              "members with empty data directories");
+        }));
+    return AwaitAtMost(0);
+  }
 
   absl::Status GrantLeases(const Resource& resource) {
     const int64_t ttl_s = kEventTtl_s + static_cast<int64_t>(plan_.seconds);
@@ -95,6 +115,7 @@ class Loader {
 
 absl::Status Load(Network* network, const Plan& plan, std::deque<Ledger>* ledgers) {
   Loader loader(network, plan);
+  ETCDD_RETURN_IF_ERROR(loader.RequireUnusedStore());
   for (Ledger& ledger : *ledgers) {
     ETCDD_RETURN_IF_ERROR(loader.GrantLeases(ledger.resource()));
     ETCDD_RETURN_IF_ERROR(loader.PutObjects(&ledger));

@@ -185,7 +185,8 @@ TEST_F(LeaderScenario, TheLastVoterLeadsBeforeTheOtherIsRemoved) {
 }
 
 TEST_F(LeaderScenario, AStalledDiskFailsNoRequest) {
-  Start(3);
+  // A member whose unsaved entries are at their limit takes no more, and so cannot answer.
+  Start(3, [](MemberSettings* settings) { settings->log.unsaved_bytes = 32 << 20; });
   SimMember* const leader = Leader();
   Load(sim_->cluster().Active());
   StallDisk(leader, absl::Seconds(10));

@@ -98,6 +98,8 @@ class SimpleTokenTest(LaggingCase):
             self.expect_refused("user name is empty", calls)
             for call in of_root.values():
                 call.result()
+        # The list is not linearizable, and a follower can apply a grant before the leader does.
+        self.ahead.Range(GET, timeout=20, metadata=root)
         leases = self.ahead.LeaseLeases(api.LeaseLeasesRequest(), timeout=20, metadata=root).leases
         self.assertEqual(len(leases), 1 + ROUNDS)
 

@@ -16,7 +16,8 @@
 namespace etcdd::mvcc {
 
 RevisionHasher::RevisionHasher(int64_t revision, int64_t compact_revision)
-    : revision_(revision), compact_revision_(compact_revision),
+    : revision_(revision),
+      compact_revision_(compact_revision),
       hash_(base::Crc32c(0, BucketName(Bucket::kKey))) {}
 
 void RevisionHasher::Add(const DecodedRevision& decoded, bool kept, std::string_view key,
@@ -37,9 +38,8 @@ absl::StatusOr<uint32_t> HashBackend(const View& view) {
     ETCDD_RETURN_IF_ERROR(
         view.Scan(bucket, {}, {}, [&](std::string_view key, std::string_view value) {
           const bool ignored =
-              bucket == Bucket::kMeta &&
-              (key == "consistent_index" || key == "term" || key == "storageVersion" ||
-               key == kProgressKey);
+              bucket == Bucket::kMeta && (key == "consistent_index" || key == "term" ||
+                                          key == "storageVersion" || key == kProgressKey);
           // It says who raised the alarm, which other releases do not note.
           if (bucket == Bucket::kAlarm) value = {};
           if (!ignored) hash = base::Crc32c(base::Crc32c(hash, key), value);
@@ -57,7 +57,9 @@ namespace {
 class KeptRevisions {
  public:
   KeptRevisions(const StoreState& state, int64_t revision, int64_t compact)
-      : state_(state), revision_(revision), compact_(compact),
+      : state_(state),
+        revision_(revision),
+        compact_(compact),
         together_max_(size_t{1000} * state.options_.read_slice_keys_max) {}
 
   // Requires: once, before the rest. kCompacted.
@@ -165,8 +167,8 @@ absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
   }
   absl::Status status;
   const std::string end = rev < 0 ? std::string(1, '\0') : EncodeRevision({rev + 1, 0});
-  ETCDD_RETURN_IF_ERROR(view->Scan(
-      Bucket::kKey, {}, end, [&](std::string_view key, std::string_view value) {
+  ETCDD_RETURN_IF_ERROR(
+      view->Scan(Bucket::kKey, {}, end, [&](std::string_view key, std::string_view value) {
         const auto decoded = DecodeRevision(key);
         if (!decoded) {
           status = absl::DataLossError("mvcc: a record's key is no revision");

@@ -323,8 +323,8 @@ void CatchUp::DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> 
 
 void CatchUp::DeliverEncoded(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers) {
   BeginPiece(*watchers.front());
-  const OutgoingEvents events{.runs = {}, .size = chunk.encoded->size,
-                              .encoded = &chunk.encoded->body};
+  const OutgoingEvents events{
+      .runs = {}, .size = chunk.encoded->size, .encoded = &chunk.encoded->body};
   for (Watcher* watcher : watchers) {
     if (watcher->stream->IsTooLong(*watcher, events.size)) {
       watcher->stream->EndTooLong(watcher, chunk.encoded->revision, events.size.bytes);

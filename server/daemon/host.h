@@ -28,7 +28,7 @@ class DaemonHost final : public Host {
     const base::Clock* clock = nullptr;
     net::EventLoop* loop = nullptr;
     base::Metrics* metrics = nullptr;
-    int* stop_signal = nullptr;  // the one that asked the process to stop; 0: none has
+    int* stop_signal = nullptr;            // the one that asked the process to stop; 0: none has
     net::IoThreads* io_threads = nullptr;  // may be null
   };
   explicit DaemonHost(const Parts& parts) : parts_(parts) {}

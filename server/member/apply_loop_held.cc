@@ -35,7 +35,7 @@ void ApplyLoop::Stop() {
 }
 
 void ApplyLoop::HoldWrites() {
-  held_.emplace();
+  held_ = Held{};
   batch_->Clear();
   parts_.state->store().HoldWrites();
   parts_.strand->Post(lifetime_.Guard([this] { ContinueHeld(); }));

@@ -11,13 +11,13 @@
 
 namespace etcdd::raft {
 
-std::string_view Name(EntryType type);    // "EntryNormal"
-std::string Describe(const HardState& state);   // "Term:1 Vote:1 Commit:4"
-std::string Describe(const SoftState& state);   // "Lead:1 State:StateLeader"
+std::string_view Name(EntryType type);         // "EntryNormal"
+std::string Describe(const HardState& state);  // "Term:1 Vote:1 Commit:4"
+std::string Describe(const SoftState& state);  // "Lead:1 State:StateLeader"
 std::string Describe(const Snapshot& snapshot);
-std::string Describe(const Entry& entry);       // 1/4 EntryNormal "b"
-std::string Describe(const Message& message);   // no newline at the end
-std::string Describe(const Ready& ready);       // "<empty Ready>", or lines
+std::string Describe(const Entry& entry);      // 1/4 EntryNormal "b"
+std::string Describe(const Message& message);  // no newline at the end
+std::string Describe(const Ready& ready);      // "<empty Ready>", or lines
 // "v1 l2 r3": the operations alone.
 std::string DescribeOperations(absl::Span<const ConfChangeSingle> changes);
 // One line per entry.

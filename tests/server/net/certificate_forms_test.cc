@@ -193,7 +193,7 @@ TEST_F(CertificateFormTest, ConstraintsThatCannotBeReadAreRefused) {
 
 TEST_F(CertificateFormTest, ExtensionsBelowVersion3CountForNothing) {
   root_.version = leaf_.version = 1;
-  root_.extensions = Extension("551d13", Sequence(""));                   // no authority
+  root_.extensions = Extension("551d13", Sequence(""));                     // no authority
   leaf_.extensions = Extension("551d25", Sequence(Der(6, Unhex("2a03"))));  // not for clients
   EXPECT_EQ(Verdict(), "user leaf");
   leaf_.version = 3;

@@ -80,7 +80,7 @@ std::string JsonBytes(std::string_view bytes) {
 
 std::string GroupedNumber(uint64_t number) {
   std::string digits = absl::StrCat(number);
-  for (size_t end = digits.size(); end > 3; end -= 3) digits.insert(end - 3, ",");
+  for (size_t end = digits.size(); end > 3; end -= 3) digits.insert(end - 3, 1, ',');
   return digits;
 }
 

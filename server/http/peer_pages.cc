@@ -319,10 +319,10 @@ void PeerPages::ServeLeaseInfo(Exchange exchange) const {
 void PeerPages::ServeLeaseTimes(Exchange exchange) const {
   auto page = server::ParseLeaseTimesRequest(exchange->request().body);
   if (!page) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
-  if (!server_->leases().TakeTimes(*std::move(page))) {
-    return exchange->Respond(ErrorText(412, "not the leader of the next term"));
-  }
-  exchange->Respond(Ok(kPlainText, ""));
+  server_->leases().TakeTimes(*std::move(page), [exchange](bool wanted) {
+    exchange->Respond(wanted ? Ok(kPlainText, "")
+                             : ErrorText(412, "not the leader of the next term"));
+  });
 }
 
 }  // namespace etcdd::http

@@ -167,14 +167,14 @@ void Leases::Tick() {
 
 void Leases::OnHeartbeatAnswer(uint64_t member) { uptime_->OnHeard(member); }
 
-bool Leases::TakeTimes(LeaseTimes page) {
-  if (parts_.member->stopped() || !handover_->Wants(page)) return false;
+void Leases::TakeTimes(LeaseTimes page, absl::AnyInvocable<void(bool wanted)> done) {
+  if (parts_.member->stopped() || !handover_->Wants(page)) return done(false);
   // This member may not have applied all grants yet.
-  WhenCurrent([this, page = std::move(page)](const absl::Status&) mutable {
+  WhenCurrent([this, page = std::move(page), done = std::move(done)](const absl::Status&) mutable {
     handover_->Take(std::move(page));
     if (expiry_ != nullptr) expiry_->RevokeSoon();
+    done(true);
   });
-  return true;
 }
 
 void Leases::WhenTimesAreHandedOver(absl::AnyInvocable<void()> done) {

@@ -314,6 +314,21 @@ TEST_F(LeaseScenario, MoveLeaderCarriesTheTimes) {
   FinishWithAllHeld();
 }
 
+// With slow disks a page reaches the new leader long before a majority has confirmed it.
+TEST_F(LeaseScenario, TheTimesHoldWhenMoveLeaderAnswers) {
+  Start(3);
+  GrantWithKey(1, 100);
+  RunFor(Seconds(10));
+  for (int i = 0; i < 3; ++i) SlowDisk(&member(i), Milliseconds(50));
+  for (int move = 0; move < 10; ++move) {
+    SimMember* const next = Follower();
+    ASSERT_TRUE(MoveLeader(Leader(), IdOf(next)).ok());
+    EXPECT_LE(next->server().lessor().GetTimeToLive(1).ttl_seconds, 90) << move;
+    RunFor(Seconds(1));
+  }
+  Finish();
+}
+
 TEST_F(LeaseScenario, StopCarriesTheTimes) {
   StartWithTwoLeases();
   GrantMany(100, 1000, 5);

@@ -46,7 +46,10 @@ class FakeCore final : public MemberCore {
     return first;
   }
 
-  void LinearizableRead(LinearizableReader::Ready ready) override { ready(read_status); }
+  void LinearizableRead(LinearizableReader::Ready ready) override {
+    if (!holds_reads) return ready(read_status);
+    held_reads.push_back(std::move(ready));
+  }
   void CatchUp(LinearizableReader::Ready ready) override { ready(read_status); }
   void AskLeader(PeerRequest request, PeerClient::Done done) override {
     asked_of_leader.push_back(std::move(request));
@@ -70,6 +73,8 @@ class FakeCore final : public MemberCore {
   std::vector<uint64_t> transfers;  // of the leadership, to whom
   double log_part = 1;              // that all others have
   absl::Status read_status;
+  bool holds_reads = false;  // the majority has not answered yet
+  std::vector<LinearizableReader::Ready> held_reads;
   std::vector<PeerRequest> asked_of_leader;
   absl::StatusOr<PeerReply> leader_says = absl::UnavailableError("nothing set");
   bool is_stopped = false;

@@ -52,6 +52,12 @@ class LeasesTest : public PartTest {
   LeaseTimes Page(uint64_t term, std::vector<lease::TimeLeft> times) const {
     return {cluster_.cluster_id(), term, kApplied, std::move(times)};
   }
+  // Requires: the answer comes at once.
+  bool TakeTimes(LeaseTimes page) {
+    std::optional<bool> wanted;
+    leases_.TakeTimes(std::move(page), [&wanted](bool answer) { wanted = answer; });
+    return wanted.value();
+  }
   int64_t SecondsLeft(int64_t id) const { return lessor_.GetTimeToLive(id).ttl_seconds; }
   // The answer is in answer_ and ttl_.
   void Renew(int64_t id) {
@@ -215,16 +221,31 @@ TEST_F(LeasesTest, TimesOfTheLastLeaderShortenOnlyWhatItKnewAllAbout) {
   Follow(kSelf);
   Renew(2);
   const LeaseTimes page = Page(2, {{1, 5000}, {2, 5000}, {3, 5000}, {4, 0}, {kLease, 99'000}});
-  EXPECT_FALSE(leases_.TakeTimes(Page(1, page.times))) << "another leader came in between";
-  EXPECT_FALSE(leases_.TakeTimes({page.cluster_id + 1, page.term, kApplied, page.times}));
+  EXPECT_FALSE(TakeTimes(Page(1, page.times))) << "another leader came in between";
+  EXPECT_FALSE(TakeTimes({page.cluster_id + 1, page.term, kApplied, page.times}));
   EXPECT_EQ(SecondsLeft(1), 60);
-  EXPECT_TRUE(leases_.TakeTimes(page));
+  EXPECT_TRUE(TakeTimes(page));
   clock_.AdvanceBy(absl::Seconds(2));
-  EXPECT_TRUE(leases_.TakeTimes(page));
+  EXPECT_TRUE(TakeTimes(page));
   EXPECT_EQ(SecondsLeft(1), 3);
   EXPECT_EQ(SecondsLeft(2), 58);
   EXPECT_EQ(SecondsLeft(3), 58);
   EXPECT_EQ(SecondsLeft(kLease), kTtlSeconds - 2);
+}
+
+TEST_F(LeasesTest, APageIsAnsweredOnlyWhenItsTimesHold) {
+  Follow();
+  core_.only_voter = false;
+  core_.holds_reads = true;
+  Follow(kSelf);
+  std::optional<int64_t> left_at_the_answer;
+  leases_.TakeTimes(Page(2, {{kLease, 5000}}), [&](bool wanted) {
+    EXPECT_TRUE(wanted);
+    left_at_the_answer = SecondsLeft(kLease);
+  });
+  EXPECT_EQ(left_at_the_answer, std::nullopt);
+  for (auto& ready : std::exchange(core_.held_reads, {})) ready(absl::OkStatus());
+  EXPECT_EQ(left_at_the_answer, 5);
 }
 
 TEST_F(LeasesTest, TimesGoToTheNextLeaderInPagesAndAStopWaitsForThem) {
@@ -272,7 +293,7 @@ TEST_F(LeasesTest, TimesThatComeAfterTheTermArePassedOn) {
   peers_.answers[Url(3)[0]] = "";
   Follow(3);
   strand_.RunReady();
-  EXPECT_TRUE(leases_.TakeTimes(Page(2, {{1, 5000}, {kLease, 5000}})));
+  EXPECT_TRUE(TakeTimes(Page(2, {{1, 5000}, {kLease, 5000}})));
   const std::optional<LeaseTimes> page = ParseLeaseTimesRequest(peers_.requests.back().body);
   ASSERT_TRUE(page.has_value());
   EXPECT_EQ(page->term, 3U);

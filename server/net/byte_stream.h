@@ -49,7 +49,8 @@ class ByteStream {
   // to the kernel. kWouldBlock: `output` holds the rest; it may be empty, when the rest is inside
   // the stream already.
   virtual IoResult Write(OutputBuffer* output) = 0;
-  // Tells the other side that nothing more follows. Requires: the last Write said kOk.
+  // Tells the other side that nothing more follows. Requires: the last Write said kOk. If the
+  // socket is full, the stream holds_output() afterwards.
   virtual void ShutdownWrite() = 0;
   // The socket. Closed by the destructor.
   virtual int fd() const = 0;

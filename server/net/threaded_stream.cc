@@ -143,8 +143,9 @@ class ThreadedStream final : public ByteStream, private LentStream::Owner {
     // The owner waits for an event that only the home loop would bring.
     if (awaits_space_ || own().holds_output()) return;
     own().Unwatch(&threads_->home(), handler_);
-    ready_ = true;
-    outcome_ = {own().encrypted(), std::string(own().peer_common_name())};
+    if (!std::exchange(ready_, true)) {
+      outcome_ = {own().encrypted(), std::string(own().peer_common_name())};
+    }
     Lend();
   }
 

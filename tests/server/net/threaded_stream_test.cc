@@ -512,12 +512,11 @@ TEST_P(RandomLoansTest, BytesArriveWholeAndInOrderAndTheEndComesLast) {
     bool shut = false;
     bool other_shut = false;
     Until([&] {
-      if (!shut && owner.Write() == IoResult::kOk) {
-        shut = true;
+      // Both write on after their shutdown: at a full socket, TLS still holds its last record.
+      if (owner.Write() == IoResult::kOk && !std::exchange(shut, true)) {
         owner.stream->ShutdownWrite();
       }
-      if (!other_shut && owner.OtherWrites() == IoResult::kOk) {
-        other_shut = true;
+      if (owner.OtherWrites() == IoResult::kOk && !std::exchange(other_shut, true)) {
         owner.other->ShutdownWrite();
       }
       if (Below(4) == 0) BeQuiet();

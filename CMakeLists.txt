@@ -15,7 +15,12 @@ if(CCACHE)
       CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime ${CCACHE})
 endif()
 
-set(ETCDD_WARNINGS -Wall -Wextra -Wshadow -Wconversion -Werror)
+set(ETCDD_WARNINGS -Wall -Wextra -Wshadow -Wconversion)
+# Warnings differ with the compiler and the level of optimisation, and some are false. They fail the
+# builds that CI makes, and never a user's.
+if(NOT CMAKE_BUILD_TYPE STREQUAL Release)
+  list(APPEND ETCDD_WARNINGS -Werror)
+endif()
 # crc32c uses the hardware instruction; every x86-64 machine since 2008 has it.
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   add_compile_options(-msse4.2)

@@ -6,6 +6,7 @@ import os
 import pathlib
 import shlex
 import shutil
+import signal
 import sys
 import tempfile
 import time
@@ -97,8 +98,10 @@ class TlsCluster:
         self.members = self._cluster.members
         for m in self.members:
             m.client_scheme = "https"
+            m.ready = "serving client traffic securely"  # every release of etcd says this
 
     def __enter__(self) -> "TlsCluster":
+        signal.signal(signal.SIGTERM, signal.default_int_handler)  # or gigabytes would stay
         try:
             self._cluster.start()
         except BaseException:

@@ -326,6 +326,7 @@ TEST_F(LeaseScenario, TheTimesHoldWhenMoveLeaderAnswers) {
     EXPECT_LE(next->server().lessor().GetTimeToLive(1).ttl_seconds, 90) << move;
     RunFor(Seconds(1));
   }
+  EXPECT_TRUE(EndsWithin(1, Seconds(85)));
   Finish();
 }
 

@@ -195,6 +195,7 @@ class DowngradeTest(case.MemberTest):
     def test_downgrade(self):
         """CLUS-044, CLUS-050 to CLUS-053."""
         client = self.client(self.member().start())
+        client.put(b"k", b"v")  # behind the entry that sets the cluster's version
         invalid = grpc.StatusCode.INVALID_ARGUMENT
         for version, text in (("", "wrong downgrade target version format"),
                               ("3", "wrong downgrade target version format"),

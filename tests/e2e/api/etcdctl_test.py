@@ -155,7 +155,7 @@ class Script:
         lease = re.search("[0-9a-f]{16}", granted.out).group()
         self.each_format("lease", "grant", "700")
         short = self.run("lease", "grant", "0")  # not zero, but a time that may end before the test
-        self.run("lease", "revoke", re.search("[0-9a-f]{16}", short.out).group())
+        self.ctl.run("lease", "revoke", re.search("[0-9a-f]{16}", short.out).group())
         self.run("lease", "grant", "99999999999")
         self.run("lease", "grant", "x")
         self.run("put", "leased1", "v", "--lease", lease)

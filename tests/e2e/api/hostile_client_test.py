@@ -1,5 +1,6 @@
 """Clients that misbehave, while another client goes on working."""
 
+import contextlib
 import os
 import random
 import resource
@@ -29,6 +30,16 @@ def session(method, request, count=1):
 
 def put_session(key, value):
     return session(b"Put", api.PutRequest(key=key, value=value))
+
+
+def sockets_of(pid):
+    """The names of a process's sockets. A mere count would mix them up with those that it closes
+    meanwhile, and with its files."""
+    names = set()
+    for descriptor in os.listdir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):
+            names.add(os.readlink(f"/proc/{pid}/fd/{descriptor}"))
+    return {name for name in names if name.startswith("socket:")}
 
 
 class HostileClientTest(MemberTest):
@@ -194,8 +205,14 @@ class HostileClientTest(MemberTest):
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, max(soft, 4000)), hard))
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, (soft, hard))
-        descriptors = f"/proc/{self.m.process.pid}/fd"
-        before = len(os.listdir(descriptors))
+        before = sockets_of(self.m.process.pid)
+
+        def await_new_sockets(count):
+            over = member.deadline()
+            while (found := len(sockets_of(self.m.process.pid) - before)) != count and not over():
+                time.sleep(0.01)
+            self.assertEqual(found, count)
+
         held = []
         for number in range(2000):
             connection = socket.create_connection(("127.0.0.1", self.m.port), timeout=20)
@@ -203,16 +220,10 @@ class HostileClientTest(MemberTest):
                 connection.sendall(PREFACE + EMPTY_SETTINGS)
             held.append(connection)
         self.c.put(b"count", b"2000")
-        over = member.deadline()  # some may still wait to be accepted
-        while len(os.listdir(descriptors)) < before + 2000 and not over():
-            time.sleep(0.01)
-        self.assertGreaterEqual(len(os.listdir(descriptors)), before + 2000)
+        await_new_sockets(2000)
         for connection in held:
             connection.close()
-        deadline = time.monotonic() + member.PATIENCE_SECONDS
-        while len(os.listdir(descriptors)) > before and time.monotonic() < deadline:
-            time.sleep(0.01)
-        self.assertLessEqual(len(os.listdir(descriptors)), before)
+        await_new_sockets(0)
         for _ in range(200):
             with api.Client(self.m.endpoint) as passing:
                 passing.put(b"count", b"passing")

@@ -198,7 +198,12 @@ class ChaosTest(ChaosCase):
         leader = self.leader_of(cluster)
         behind = next(m for m in cluster.members if m is not leader)
         behind.kill()
+        beyond = self.clients[leader].status().raftIndex + keep
         last = self.put_many(leader, puts)
+        for m in set(cluster.members) - {behind}:
+            self.until("a log without its entries", lambda m=m: any(
+                line["msg"] == "saved snapshot" and line["snapshot-index"] > beyond
+                for line in m.log()))
         self.restart(behind)
         self.assertIn("applied snapshot", behind.messages())
         self.assertGreaterEqual(self.clients[behind].get(b"k").header.revision, last)

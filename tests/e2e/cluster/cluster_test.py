@@ -69,7 +69,8 @@ class ClusterTest(case.ProcessesTest):
             left.put(b"k", b"lost")
         with self.assertRaises(grpc.RpcError):
             left.get(b"k")
-        self.assertEqual(left.get(b"k", serializable=True).kvs[0].value, b"v")
+        patient = self.clients[cluster.members[2]]
+        self.assertEqual(patient.get(b"k", serializable=True).kvs[0].value, b"v")
         # SRV-023: what waits for a leader goes with its client.
         self.until("no leader", lambda: left.status().leader == 0)
         with self.assertRaises(grpc.RpcError):
@@ -77,7 +78,7 @@ class ClusterTest(case.ProcessesTest):
         for m in cluster.members[:2]:
             m.start()
         self.until("a put", lambda: left.put(b"k", b"again"))
-        self.assertIsNone(left.value(b"withdrawn"))
+        self.assertIsNone(patient.value(b"withdrawn"))
 
     def test_stop_of_the_leader_hands_over_first(self):
         cluster = self.started(3)
@@ -151,6 +152,7 @@ class ClusterTest(case.ProcessesTest):
         for number in range(1, 301):
             self.clients[leader].put(b"k", b"%d" % number)
         self.clients[leader].grant(1000, lease_id=77)
+        leader.wait_for_log("saved snapshot")
         lagging.start()
         self.assertIn("applied snapshot", lagging.messages())
         self.assertEqual(self.clients[lagging].value(b"k"), b"300")

@@ -190,14 +190,14 @@ class PeerTimeoutTest(ProcessesTest):
         usual, patient, paused = cluster.members
         usual.args.append("--raft-read-timeout=1s")  # raised to 5 s
         patient.args.append("--raft-read-timeout=1m")
+        begin = time.monotonic()
         cluster.start()
         self.until("both streams from both peers", lambda: all(
             sum("stream-reader-type" in line and line["msg"].startswith("established")
                 for line in m.log()) >= 4 for m in (usual, patient)))
-        begin = time.monotonic()
         paused.signal(signal.SIGSTOP)
         lost = usual.wait_for_log("lost TCP streaming connection with remote peer")
-        self.assertGreater(time.monotonic() - begin, 3)  # the last sign of life is up to 1.7 s old
+        self.assertGreater(time.monotonic() - begin, 5)  # no stream is older
         self.assertIn("i/o timeout", lost["error"])
         time.sleep(1)
         self.assertNotIn(lost["msg"], patient.messages())

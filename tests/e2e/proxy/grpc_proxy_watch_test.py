@@ -7,6 +7,7 @@ import time
 import unittest
 
 import api
+from http_pages import fetch
 from proxies import ProxyTest
 
 
@@ -64,7 +65,14 @@ class ProxyWatchTest(ProxyTest):
         self.begin()
         stream = self.stream({"key": b"quiet"})
         self.compact()
-        time.sleep(2.5)  # the proxy asks once a second how far its watches have got
+
+        def answers():
+            return float(re.search(r'^grpc_server_msg_sent_total{grpc_method="Watch",'
+                                   r'grpc_service="etcdserverpb.Watch".*} (.*)',
+                                   fetch(self.running.port, "/metrics")[2], re.MULTILINE)[1])
+        before = answers()
+        # The proxy asks once a second how far its watches have got.
+        self.until("two answers", lambda: answers() >= before + 2)
         self.running.kill()
         self.running.start()
         written = self.put(b"quiet")

@@ -121,7 +121,10 @@ class HealingTest(case.ProcessesTest):
             self.copies[m] = damaged_files.Copies(directory, os.path.join(m.scratch, "copies"))
         self.ledger = Ledger(self.cluster_.members)
         self.addCleanup(self.ledger.stop)
-        self.ledger.wait_for(700)  # there are snapshots
+        self.ledger.wait_for(700)
+        for m in self.cluster_.members:
+            self.until("a snapshot", lambda m=m: {"saved snapshot", "applied snapshot"}
+                       & set(m.messages()))
 
     def renew(self, m):
         self.clients[m].close()

@@ -7,6 +7,7 @@ import subprocess
 import unittest
 
 import api
+import wal_file
 from case import ProcessesTest
 from damage_matrix_test import utl
 
@@ -90,6 +91,10 @@ class SalvageTest(ProcessesTest):
         self.fill(client, 0, 50)
         client.put(b"last", b"v")  # with it the logs note that the others are committed
         self.same_hashes(cluster.members)
+        # A member with a slow disk applies entries that its own log does not have yet.
+        self.until("the log has it", lambda: any(
+            b"last" in record
+            for _, record in wal_file.records(cluster.members[1].wal_segments()[-1])))
         for m in cluster.members:
             m.kill()
         new, report = self.salvaged(cluster.members[1], "--force-new-cluster")

@@ -7,6 +7,7 @@ were: after the damage is undone the member starts and has everything.
 import os
 import shutil
 import subprocess
+import time
 import unittest
 
 import grpc
@@ -417,6 +418,10 @@ class FullDiskTest(DataDirTest):
             with self.subTest(free_kib=free_kib):
                 ballast = small_disk.fill(m.data_dir, free_kib)
                 m.launch()
+                over = member.deadline()
+                while m.alive() and m.ready not in m.messages():
+                    self.assertFalse(over(), m.log_text())
+                    time.sleep(0.02)
                 try:
                     code = m.wait(3)
                 except subprocess.TimeoutExpired:

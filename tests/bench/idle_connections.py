@@ -56,10 +56,6 @@ def _resident_bytes(process):
     raise AssertionError("no VmRSS")
 
 
-def _descriptors(process):
-    return len(os.listdir(f"/proc/{process.pid}/fd"))
-
-
 def _open(port, count, greeting, context=None):
     """Connections that have sent the greeting and read (the beginning of) the answer."""
     made = []
@@ -76,14 +72,15 @@ def _open(port, count, greeting, context=None):
 
 def _measure(m, port, count, greeting, context=None):
     """Bytes of resident memory for each of `count` connections."""
-    held = _descriptors(m.process)
+    held = member.sockets_of(m.process.pid)
     connections = _open(port, count // 2, greeting, context)
     time.sleep(1)
     before = _resident_bytes(m.process)
     connections += _open(port, count // 2, greeting, context)
     time.sleep(1)
     grown = _resident_bytes(m.process) - before
-    assert _descriptors(m.process) >= held + len(connections), "the server has closed some"
+    opened = member.sockets_of(m.process.pid) - held
+    assert len(opened) >= len(connections), "the server has closed some"
     for connection in connections:
         connection.close()
     return grown / (count // 2)

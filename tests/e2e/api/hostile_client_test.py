@@ -1,7 +1,5 @@
 """Clients that misbehave, while another client goes on working."""
 
-import contextlib
-import os
 import random
 import resource
 import socket
@@ -30,16 +28,6 @@ def session(method, request, count=1):
 
 def put_session(key, value):
     return session(b"Put", api.PutRequest(key=key, value=value))
-
-
-def sockets_of(pid):
-    """The names of a process's sockets. A mere count would mix them up with those that it closes
-    meanwhile, and with its files."""
-    names = set()
-    for descriptor in os.listdir(f"/proc/{pid}/fd"):
-        with contextlib.suppress(FileNotFoundError):
-            names.add(os.readlink(f"/proc/{pid}/fd/{descriptor}"))
-    return {name for name in names if name.startswith("socket:")}
 
 
 class HostileClientTest(MemberTest):
@@ -205,11 +193,11 @@ class HostileClientTest(MemberTest):
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, max(soft, 4000)), hard))
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, (soft, hard))
-        before = sockets_of(self.m.process.pid)
+        before = member.sockets_of(self.m.process.pid)
 
         def await_new_sockets(count):
             over = member.deadline()
-            while (found := len(sockets_of(self.m.process.pid) - before)) != count and not over():
+            while (found := len(member.sockets_of(self.m.process.pid) - before)) != count and not over():
                 time.sleep(0.01)
             self.assertEqual(found, count)
 

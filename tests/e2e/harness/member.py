@@ -70,6 +70,16 @@ def deadline(seconds=PATIENCE_SECONDS):
     return lambda: time.monotonic() > end
 
 
+def sockets_of(pid):
+    """The names of a process's sockets. A mere count would mix them up with those that it closes
+    meanwhile, and with its files."""
+    names = set()
+    for descriptor in os.listdir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):
+            names.add(os.readlink(f"/proc/{pid}/fd/{descriptor}"))
+    return {name for name in names if name.startswith("socket:")}
+
+
 def await_log_threads(pid):
     """Waits until the threads that write the process's log have nothing to do. Then the log has all
     lines from before the last answer, however busy the machine is."""

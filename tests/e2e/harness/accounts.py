@@ -297,7 +297,7 @@ def check_hash(victim, history):
         with kind("--unsafe-no-fsync") as fresh:
             return replay(history, fresh.start(), got.compact_revision)
 
-    kinds = [member.Member] + ([member.StockEtcd] if member.installed("etcd") else [])
+    kinds = [member.Member, member.StockEtcd]
     with ThreadPoolExecutor() as pool:
         hashes = list(pool.map(replayed, kinds))
     assert hashes == [got.hash] * len(kinds), f"HashKV {got.hash}, uninterrupted {hashes}"

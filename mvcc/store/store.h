@@ -112,7 +112,7 @@ class Store {
                                                      const StoreOptions& options = {});
   ~Store();
 
-  // ---- Apply strand ----
+  // ---- Loop ----
 
   // Hears of all later transactions; null = nobody. Must outlive the store or be replaced.
   void SetObserver(EventObserver* observer);
@@ -190,6 +190,9 @@ class Store {
   // compaction has begun: ask again when it is finished. Requires: settled.
   std::unique_ptr<IndexWriter> NewIndexWriter();
 
+  // Keeps the history from `rev` on. Requires: `rev` is not compacted.
+  std::shared_ptr<const HistoryHold> HoldHistory(int64_t rev) const;
+
   // ---- Any thread ----
 
   // Reads what `backend` holds, for Restore. Takes about a second per million keys. DataLoss when a
@@ -226,9 +229,7 @@ class Store {
   absl::StatusOr<base::Bytes> GetAt(std::string_view key, int64_t rev,
                                     const HistoryHold* hold = nullptr) const;
 
-  // Keeps the history from `rev` on. On the loop. Requires: `rev` is not compacted.
-  std::shared_ptr<const HistoryHold> HoldHistory(int64_t rev) const;
-  // False once Restore has replaced that history.
+  // False once Restore has replaced the history that is held.
   bool Keeps(const HistoryHold& hold) const;
 
   // HashKV of MAINT-026..030; rev 0 = the store's revision. Scans the key bucket: call it on a

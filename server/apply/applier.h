@@ -4,8 +4,9 @@
 // of the store and one batch of the backend. The log alone decides what an entry changes: no clock,
 // no random number, no flag (CONS-013). The member's own quota only changes the reply (KV-082).
 //
-// Apply never blocks its thread. A long entry is suspended instead (LogPosition::work), while a
-// worker runs its compares or reads its values.
+// A long entry is suspended (LogPosition::work), while a worker runs its compares or reads its
+// values. The loop itself reads the storage only for a put that keeps its value: the lengths, if a
+// Txn keeps many, and a value that has left all caches since the worker read it.
 //
 // Confined to the loop. The caller opens the store's batch and writes it (mvcc/store/store.h).
 
@@ -85,7 +86,7 @@ struct ApplierParts {
   // Entries that change more keys than this use ApplyResult::is_long.
   std::optional<int64_t> changes_at_once_max = std::nullopt;
   // Members of an older etcd may apply the same log: what they decide otherwise is decided as they
-  // do (membership/etcd_release.h, etcd_log.h).
+  // do (interop/etcd_release.h, etcd_log.h).
   std::optional<membership::Release> joined_release = std::nullopt;
   // Null: every entry fails once the feature level allows quotas.
   PrefixQuotas* prefix_quotas = nullptr;

@@ -3,14 +3,14 @@
 // Drives one raft node: Ready -> WAL -> send -> apply, and back. Once a member runs, nothing else
 // steps its node or writes its WAL.
 //
-// Proposals that arrive in one turn of the strand go into raft together and share one WAL write.
+// Proposals that arrive in one turn of the loop go into raft together and share one WAL write.
 // While a sync runs, new proposals keep entering raft and all share the next one (wal_writer.h).
 // No method waits for the disk. Between two turns, the thread may sync a small batch (ADR 0002).
 //
 // While the WAL is slow, entries that the others have committed are applied before it has them. The
 // fence keeps their effects off the disk until it does, and their replies wait (ADR 0014).
 //
-// Confined to `strand`. The Application's methods are called on it.
+// Confined to the loop, which is `strand`. The Application's methods are called on it.
 
 #include <cstdint>
 #include <deque>

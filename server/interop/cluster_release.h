@@ -1,6 +1,6 @@
 #pragma once
 
-// By the rules of which etcd a member starts (membership/etcd_release.h).
+// By the rules of which etcd a member starts (interop/etcd_release.h).
 //
 // Blocks; runs before the loop does.
 

@@ -20,7 +20,7 @@ namespace etcdd::apply {
 absl::Status CheckUndisputed(RequestKind kind, std::string_view body, const auth::AuthInfo& who,
                              auth::AuthStore& auth);
 
-// The same for Txns that releases of etcd decide differently (membership/etcd_release.h). A Txn
+// The same for Txns that releases of etcd decide differently (interop/etcd_release.h). A Txn
 // that `access` denies gets that error: some releases would carry it out.
 absl::Status CheckAlikeInAllReleases(RequestKind kind, std::string_view body, const Access& access);
 

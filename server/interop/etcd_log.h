@@ -6,7 +6,7 @@
 // may be proposed. And where they decide otherwise than etcd 3.7 whether a Txn is carried out,
 // members of etcdd must follow them, or the data part.
 //
-// Levels are those of membership/etcd_release.h. Free functions; thread-safe.
+// Levels are those of interop/etcd_release.h. Free functions; thread-safe.
 
 #include <string_view>
 

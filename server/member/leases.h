@@ -40,8 +40,9 @@ class Leases {
   // Answers all who wait.
   void Stop();
 
-  // A page from the leader before this member. `done(true)` once its times hold: the sender then
-  // tells its client that the handover is over. False: it is of no use here, nor are the others.
+  // A page from the leader before this member. `done(true)` once it is dealt with: the sender then
+  // tells its client that the handover is over. Its times hold by then, if a majority has confirmed
+  // this leader. False: it is of no use here, nor are the others.
   void TakeTimes(LeaseTimes page, absl::AnyInvocable<void(bool wanted)> done);
   // `done` once the next leader has the remaining times of the leases, or cannot get them; at once
   // when nothing is to send. A member that has given its leadership away waits for it to stop.

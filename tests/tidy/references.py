@@ -15,7 +15,6 @@ _RAFT_BUG = re.compile(r"\bR(\d{1,2})\b")
 # A file's name, with folders or without, that no path of a script or a URL stands in front of.
 _PAGE = re.compile(
     r"(?<![\w./$*}:-])((?:[\w.-]+/)*[\w-][\w.-]*\.(?:md|tsv))\b(?: sections? (\d+))?")
-# Only in pages: comments also name headers of libraries.
 _SOURCE = re.compile(r"(?<![\w./$*}:<-])((?:[\w.-]+/)+[\w-]+\.(?:h|cc|py|sh|proto|service))\b")
 _ADR = re.compile(r"\bADR (\d{4})\b|\badr/(\d{4})\b")
 _DECISION = re.compile(r"architecture\.md (D\d+)\b")
@@ -91,6 +90,14 @@ def _missing(source, index):
         for match in _RAFT_BUG.finditer(source.text):
             if match.group(1) not in index.raft_bugs:
                 yield match.start(), f"{match.group(0)}: not in {RAFT_RULES}"
+    if source.path.endswith((".h", ".cc")):
+        # Comments also name files of libraries, so only a header that has moved is sure to be ours.
+        for match in _SOURCE.finditer(source.text):
+            name = match.group(1)
+            line = source.text[source.text.rfind("\n", 0, match.start()) + 1:match.start()]
+            if "//" in line and name.endswith(".h") and not index.pages(name):
+                for path in index.pages(posixpath.basename(name))[:1]:
+                    yield match.start(), f"{name}: no such file; there is {path}"
     if source.path.endswith(".md"):
         for match in _SOURCE.finditer(source.text):
             if not index.pages(match.group(1)):

@@ -228,6 +228,11 @@ class ReferencesTest(unittest.TestCase):
         self.assertEqual(self.missing("docs/a.md", "see `raft/gone.h`\n"), [1])
         self.assertEqual(self.missing("raft/a.h", '#include "absl/time/time.h"\n'), [])
 
+    def test_headers_that_comments_name(self):
+        self.assertEqual(self.missing("raft/a.h", "// raft/a.h, and RocksDB's db/b.h\n"), [])
+        self.assertEqual(self.missing("raft/a.h", "// see wal/a.h\n"), [1])
+        self.assertEqual(self.missing("raft/a.h", '#include "absl/a.h"\n'), [])
+
     def test_links(self):
         for link in ("reference/behaviour.md", "reference", "adr/0003-jemalloc.md#why",
                      "adr/0003-jemalloc.md#time-and-memory", "https://a.b/c#d"):

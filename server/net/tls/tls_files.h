@@ -4,7 +4,7 @@
 // whether a file has changed since it was read. What counts in them is what etcd reads, by the
 // rules of Go's crypto/tls: of a certificate file the blocks CERTIFICATE, of a key file the first
 // block whose label ends in PRIVATE KEY, whatever form its content has (PKCS #1, PKCS #8, SEC 1),
-// so that both may be one file. See base/pem.h for the text around them.
+// so that both may be one file. See base/text/pem.h for the text around them.
 //
 // Thread-safe: no state.
 

@@ -189,7 +189,7 @@ class HostileClientTest(MemberTest):
             self.assertEqual(last.count, 50_000)
 
     def test_many_connections(self):
-        """2000 connections at a time, opened and closed: all their descriptors come back."""
+        """2000 connections at a time, opened and closed: all their sockets come back."""
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, max(soft, 4000)), hard))
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, (soft, hard))

@@ -103,7 +103,7 @@ class RestartTest(MemberTest):
             self.assertEqual(client.hash_kv().hash, other.hash_kv().hash)
 
     def test_killed_around_snapshots(self):
-        """With a snapshot every few entries nearly every kill meets one."""
+        """With a snapshot every few entries kills meet one, unless the machine is busy."""
         m = self.member("--snapshot-count", "3", "--snapshot-catchup-entries", "1")
         acknowledged, snapshots = 0, 0
         for number in range(250):

@@ -175,8 +175,8 @@ absl::Status Config::Validate() const {
   if (initial_cluster_state != "new" && initial_cluster_state != "existing") {
     return Invalid("unexpected clusterState \"", initial_cluster_state, "\"");
   }
-  if (io_threads > kIoThreadsMax) {
-    return Invalid("--io-threads must be at most ", kIoThreadsMax, " (set to ", io_threads, ")");
+  if (io_threads < -1 || io_threads > kIoThreadsMax) {
+    return Invalid("--io-threads must be from -1 to ", kIoThreadsMax, " (set to ", io_threads, ")");
   }
   if (memory_limit_bytes > 0 && memory_limit_bytes < kMemoryLimitBytesMin) {
     return Invalid("--memory-limit-bytes must be 0 or at least ", kMemoryLimitBytesMin,

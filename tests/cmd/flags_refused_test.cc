@@ -229,7 +229,8 @@ const std::vector<Refusal>& Refusals() {
        "--audit-log-max-bytes must be at least 4096 (set to 100)"},
       {{"--audit-log-when-slow=delay"}, {}, 1,
        "--audit-log-when-slow and --audit-log-read-prefixes need --audit-log-path"},
-      {{"--io-threads=65"}, {}, 1, "--io-threads must be at most 64 (set to 65)"},
+      {{"--io-threads=65"}, {}, 1, "--io-threads must be from -1 to 64 (set to 65)"},
+      {{"--io-threads=-2"}, {}, 1, "--io-threads must be from -1 to 64 (set to -2)"},
       {{"--enable-pprof", "--heartbeat-interval=0"}, {}, 1,
        "--heartbeat-interval must be >0 (set to 0ms)"},
   };

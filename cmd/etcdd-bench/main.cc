@@ -5,6 +5,7 @@
 #include <functional>
 #include <string>
 
+#include "absl/strings/numbers.h"
 #include "cmd/etcdd-bench/kubernetes/run.h"
 #include "cmd/etcdd-bench/options.h"
 #include "cmd/etcdd-bench/run.h"
@@ -85,8 +86,16 @@ void AddOpFlags(CLI::App* app, Options* options) {
 }
 
 void AddKubernetesFlags(CLI::App* app, kubernetes::Plan* plan) {
-  const auto add_seconds = [app](const char* name, double* seconds, const char* meaning) {
-    app->add_option(name, *seconds, meaning)->check(CLI::Range(0.1, 86400.))->capture_default_str();
+  // CLI::Range lets "nan" pass.
+  const CLI::Validator is_time(
+      [](const std::string& text) {
+        double seconds = 0;
+        const bool good = absl::SimpleAtod(text, &seconds) && seconds >= 0.1 && seconds <= 86400;
+        return good ? std::string() : text + " is not from 0.1 to 86400";
+      },
+      "0.1 to 86400");
+  const auto add_seconds = [&](const char* name, double* seconds, const char* meaning) {
+    app->add_option(name, *seconds, meaning)->check(is_time)->capture_default_str();
   };
   app->add_option("--endpoints", plan->endpoints, "the members, with commas between them")
       ->delimiter(',')
@@ -98,7 +107,8 @@ void AddKubernetesFlags(CLI::App* app, kubernetes::Plan* plan) {
   add_seconds("--compact-seconds", &plan->compact_s, "from one compaction to the next");
   add_seconds("--list-seconds", &plan->list_s, "in which each API server lists everything once");
   add_seconds("--give-up-seconds", &plan->give_up_s, "the run ends when anything is this late");
-  app->add_option("--kill-at", plan->kill_at_s, "second at which somebody kills the leader");
+  app->add_option("--kill-at", plan->kill_at_s, "second at which somebody kills the leader")
+      ->check(is_time);
   add_seconds("--failover-seconds", &plan->failover_s, "after the kill, left out of the p99");
   app->add_flag("--wait", plan->wait, "after loading, wait for a line on standard input");
 }
@@ -158,7 +168,12 @@ int Main(int argc, char** argv) {
   AddKubernetesFlags(cluster, &plan);
   cluster->callback([&] {
     options.json = true;
-    run = [&plan](const Options& tls) { return kubernetes::Run(tls, plan); };
+    run = [&plan](const Options& tls) -> absl::StatusOr<Report> {
+      if (plan.kill_at_s >= plan.seconds) {
+        return absl::InvalidArgumentError("--kill-at must be less than --seconds");
+      }
+      return kubernetes::Run(tls, plan);
+    };
   });
 
   app.require_subcommand(0, 1);

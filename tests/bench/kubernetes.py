@@ -5,10 +5,11 @@ killed halfway. cmd/etcdd-bench/kubernetes/README.md says what is asked and chec
     kubernetes.py --nodes 5000,50000 --json results.json etcd=PATH etcdd=PATH
     kubernetes.py --nodes 5000 --find --seconds 40 etcd=PATH "etcdd=PATH --io-threads 2"
 
-Prints a Markdown table with a row for each run. Exit code 2: an answer was wrong. BENCH names
-another load generator than the release build's.
+Prints a Markdown table with a row for each run. Exit code 2: an answer or an argument was wrong.
+BENCH names another load generator than the release build's.
 """
 
+import argparse
 import contextlib
 import json
 import math
@@ -191,22 +192,41 @@ def _next_to_try(results):
     return nodes if nodes in _FIND_NODES else None
 
 
+def numbers(text):
+    return [int(number) for number in text.split(",")]
+
+
+def seconds(text):
+    if not 0.1 <= float(text) <= 86400:
+        raise argparse.ArgumentTypeError(f"{text} is not from 0.1 to 86400")
+    return float(text)
+
+
+def _earlier_results(parser, path):
+    """Tries the file at once: a run takes minutes."""
+    try:
+        path.open("a").close()
+        return list(json.loads(path.read_text() or "[]"))
+    except (OSError, ValueError, TypeError) as error:
+        return parser.error(f"--json {path}: {error}")
+
+
 def _parse_options():
     parser = tls_cluster.new_parser(__doc__)
     parser.add_argument("--nodes", required=True, help="one number, or several with commas",
-                        type=lambda text: [int(number) for number in text.split(",")])
+                        type=numbers)
     parser.add_argument("--find", action="store_true",
                         help="go on from --nodes to the most that each server holds")
     parser.add_argument("--json", type=pathlib.Path, help="add the results to this file")
-    parser.add_argument("--seconds", type=float, default=600, help="of a run [%(default)s]")
-    parser.add_argument("--compact-seconds", type=float,
+    parser.add_argument("--seconds", type=seconds, default=600, help="of a run [%(default)s]")
+    parser.add_argument("--compact-seconds", type=seconds,
                         help="between compactions [300, or half of a shorter run]")
-    parser.add_argument("--failover-seconds", type=float,
+    parser.add_argument("--failover-seconds", type=seconds,
                         help="after the kill, left out of the p99; the member starts again after "
                              "half of them [10, or a third of a shorter run]")
-    parser.add_argument("--list-seconds", type=float, default=300,
+    parser.add_argument("--list-seconds", type=seconds, default=300,
                         help="in which each API server lists everything [%(default)s]")
-    parser.add_argument("--give-up-seconds", type=float, default=20,
+    parser.add_argument("--give-up-seconds", type=seconds, default=20,
                         help="a run ends when anything is this late [%(default)s]")
     options = parser.parse_args()
     if not all(10 <= nodes <= _FIND_NODES[-1] for nodes in options.nodes):
@@ -215,19 +235,20 @@ def _parse_options():
     options.failover_seconds = options.failover_seconds or min(10, options.seconds / 3)
     if options.failover_seconds >= options.seconds / 2:
         parser.error("the failover must end before the run does")
+    options.earlier = _earlier_results(parser, options.json) if options.json else []
     return options
 
 
 def main():
     options = _parse_options()
-    earlier = json.loads(options.json.read_text()) if options.json and options.json.exists() else []
     results = []
 
     def run(server, nodes):
         results.append(_run(server, nodes, options))
         print(_row(results[-1]), flush=True)
         if options.json:
-            options.json.write_text(json.dumps(earlier + results, separators=(",", ":")) + "\n")
+            text = json.dumps(options.earlier + results, separators=(",", ":"))
+            options.json.write_text(text + "\n")
 
     print("| " + " | ".join(_COLUMNS) + " |\n" + "|---" * len(_COLUMNS) + "|", flush=True)
     for nodes in options.nodes:

@@ -36,6 +36,18 @@ class KubernetesSmokeTest(unittest.TestCase):
         self.assertIn("last_refusal", run, "no connection broke: nobody was killed")
         self.assertEqual(len(ElementTree.fromstring(plot).findall("{*}circle")), 2)
 
+    def test_wrong_arguments_are_refused_before_a_run(self):
+        script = [_HERE / "kubernetes.py", f"etcdd={sys.argv[1]}", "--nodes", "10"]
+        generator = [tls_cluster.BENCH, "kubernetes", "--nodes", "10", "--endpoints", "127.0.0.1:1"]
+        for command, wrong in ((script, "--list-seconds=-1"), (script, "--seconds=nan"),
+                               (script, "--json=/no/such/folder"), (script, "--dir=/no/such"),
+                               (generator, "--seconds=nan"), (generator, "--kill-at=-3"),
+                               (generator, "--kill-at=86400")):
+            done = subprocess.run([*command, wrong], capture_output=True, text=True, check=False)
+            self.assertGreater(done.returncode, 0, wrong)
+            self.assertEqual(done.stdout, "", wrong)
+            self.assertRegex(done.stderr, "(^|: |argument )" + wrong.split("=")[0])
+
     def test_a_used_store_is_refused(self):
         with tempfile.TemporaryDirectory() as scratch, tls_cluster.TlsCluster(
                 tls_cluster.Server("etcdd", sys.argv[1], []), scratch) as cluster:

@@ -42,13 +42,19 @@ def _parse_server(text: str) -> Server:
     return Server(name, words[0], words[1:])
 
 
+def _parse_folder(text: str) -> str:
+    if not os.path.isdir(text):
+        raise argparse.ArgumentTypeError(f"{text!r} is no folder")
+    return text
+
+
 def new_parser(description: str) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description=description,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("servers", nargs="+", metavar="NAME=PROGRAM", type=_parse_server,
                         help="flags may follow the program, in the same word")
     parser.add_argument("--dir", default=os.environ.get("BENCH_DIR", "/var/tmp"),
-                        help="where the data directories are made [%(default)s]")
+                        type=_parse_folder, help="where the data directories go [%(default)s]")
     return parser
 
 

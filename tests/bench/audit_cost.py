@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """What the audit log costs puts: one build with and without it, in alternating turns.
 
   audit_cost.py [--seconds 2] [--rounds 7] [--outstanding 64] [--etcdd PATH] [--bench PATH]

@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """Puts on a member with --backup-url and on one without, in many alternating turns.
 
     backup_cost.py [--turns 9] [--seconds 5] [--sizes 256 10000] PROGRAM

@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """How long other clients wait while a member serves one expensive request.
 
     expensive_requests.py [--keys 200000] [--rounds 3] [--kinds compares,deletion] NAME=PROGRAM...

@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """Failover: from kill -9 of the leader to the first acknowledged write through the others.
 
 A client with one connection to each of the other two members puts through both, again every few

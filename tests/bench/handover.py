@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """Planned handovers under steady writes through all three members: failed puts and longest waits.
 
   handover.py [--moves 100] [--per-second 1000] [--tls] [--etcd PATH] [--etcdd PATH]

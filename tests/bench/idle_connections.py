@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """What an open connection costs a member that has nothing to do for it.
 
 Opens connections of each kind and lets them rest. The first half uses up what the server had free;
@@ -6,8 +7,8 @@ for the sockets is not in it.
 
   idle_connections.py [--connections 10000] [--tls-connections 2000] [--etcd PATH]
 
-With --etcd the same is measured of another binary. Prints a Markdown table. Both processes need as
-many file descriptors as there are connections (ulimit -n).
+With --etcd it measures another binary than the release build. Prints a Markdown table. Both
+processes need as many file descriptors as there are connections (ulimit -n).
 """
 
 import argparse
@@ -92,6 +93,10 @@ def main():
     parser.add_argument("--tls-connections", type=int, default=2_000)
     parser.add_argument("--etcd", help="another binary to measure instead")
     options = parser.parse_args()
+    if min(options.connections, options.tls_connections) < 2:
+        parser.error("it takes two connections at least")
+    release = os.path.join(_HERE, "../../build/release/cmd/etcdd/etcdd")
+    os.environ.setdefault("ETCDD_BINARY", release)
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     with tempfile.TemporaryDirectory() as scratch:

@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """Many clients list large values at the leader of three, while another client puts one key at a
 time. Tells how long it waits, and whether the leader stays.
 

@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """What a storm of logins does to everybody else.
 
 A member with authentication on takes puts at a steady load, first alone, then while many clients

@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """What it costs to send the whole store to a new member: memory on both sides, and the puts that go
 on meanwhile.
 

@@ -1,3 +1,4 @@
+#!/usr/bin/python3
 """Small requests on two programs, in many alternating turns: for differences of a few percent.
 
     two_builds.py [--turns 15] OLD_PROGRAM NEW_PROGRAM

@@ -193,11 +193,12 @@ class HostileClientTest(MemberTest):
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, max(soft, 4000)), hard))
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, (soft, hard))
-        before = member.sockets_of(self.m.process.pid)
+        pid = self.m.process.pid
+        before = member.sockets_of(pid)
 
         def await_new_sockets(count):
             over = member.deadline()
-            while (found := len(member.sockets_of(self.m.process.pid) - before)) != count and not over():
+            while (found := len(member.sockets_of(pid) - before)) != count and not over():
                 time.sleep(0.01)
             self.assertEqual(found, count)
 

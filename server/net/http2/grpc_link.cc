@@ -199,6 +199,8 @@ GrpcLink::GrpcLink(EventLoop* loop, const ReceiveBuffer* buffer, Owner* owner,
   // What a member takes and says passes through: a long token, an error that ends in a blank.
   nghttp2_option_set_max_send_header_block_length(option, kHeaderBlockBytesMax);
   nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
+  // nghttp2 counts each read of a CONTINUATION's head, so its limit of 8 fails good answers.
+  nghttp2_option_set_max_continuations(option, kHeaderBlockBytesMax);
   ETCDD_CHECK(nghttp2_session_client_new2(&session_, made, this, option) == 0);
   const nghttp2_settings_entry settings[] = {
       {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},

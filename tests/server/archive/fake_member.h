@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <utility>
 #include <vector>
 
@@ -42,12 +41,12 @@ class FakeMember final : public Source {
 
   void Start(const Options& options = {}) {
     archiver.reset();
-    archiver.emplace(Context{options, &loop_, &shipping, &loop_, &bulk, &loop_, clock_,
-                             random_.get(), store_.get(), this,
-                             [this](const Timeline&, const Chain&, const std::atomic<bool>&) {
-                               ++proofs;
-                               return proof_result;
-                             }});
+    archiver = std::make_unique<Archiver>(Context{
+        options, &loop_, &shipping, &loop_, &bulk, &loop_, clock_, random_.get(), store_.get(),
+        this, [this](const Timeline&, const Chain&, const std::atomic<bool>&) {
+          ++proofs;
+          return proof_result;
+        }});
   }
   void Apply(const raft::Entry& entry) {
     log.push_back(entry);
@@ -104,7 +103,7 @@ class FakeMember final : public Source {
   bool has_majority = true;
   absl::Status proof_result;
   int proofs = 0;
-  std::optional<Archiver> archiver;
+  std::unique_ptr<Archiver> archiver;
 };
 
 }  // namespace etcdd::archive

@@ -11,7 +11,7 @@
 namespace etcdd::archive {
 namespace {
 
-const Timeline& TimelineNamed(const Catalog& catalog, const std::string& name) {
+Timeline TimelineNamed(const Catalog& catalog, const std::string& name) {
   const auto found = std::find_if(catalog.timelines.begin(), catalog.timelines.end(),
                                   [&](const Timeline& one) { return one.id.Name() == name; });
   ETCDD_CHECK(found != catalog.timelines.end());
@@ -72,7 +72,7 @@ class Shipping : public ::testing::Test {
   void ExpectOwnTimeline(Cause cause, const std::map<std::string, std::string>& before) {
     const Catalog catalog = CatalogOf(bucket_);
     ASSERT_EQ(catalog.timelines.size(), 2u);
-    const Timeline& own = TimelineNamed(catalog, copy_.status().timeline);
+    const Timeline own = TimelineNamed(catalog, copy_.status().timeline);
     EXPECT_EQ(own.cause, cause);
     EXPECT_EQ(own.spans.at(0).last.index, copy_.index());
     EXPECT_THAT(bucket_.Objects(), ::testing::IsSupersetOf(before));
@@ -126,7 +126,7 @@ TEST_F(Shipping, TheTimelineBehindAClockThatWasSetBackIsNotInTheFuture) {
   Write(1);
   Wait(2);
   const Catalog catalog = CatalogOf(bucket_);
-  const Timeline& next = TimelineNamed(catalog, a_.status().timeline);
+  const Timeline next = TimelineNamed(catalog, a_.status().timeline);
   EXPECT_EQ(next.cause, Cause::kClock);
   EXPECT_LE(next.newest.time, clock_.Wall());
 }

@@ -1,5 +1,6 @@
 // Well-signed certificates in forms that no tool writes, each with the verdict of Go's crypto/x509.
 
+#include <openssl/crypto.h>
 #include <openssl/pem.h>
 
 #include <cstdlib>
@@ -111,6 +112,8 @@ class CertificateFormTest : public TlsTest {
     server_config_.trusted_ca_file = File("root.pem", SignedPem(root_, root_));
     Use({SignedPem(leaf_, middle_) + SignedPem(middle_, root_), KeyPemOf(leaf_)}, "client",
         &client_config_);
+    const auto client = TlsClientContext::Create(fs_.get(), client_config_);
+    if (!client.ok()) return std::string(client.status().message());
     MakeContexts();
     const TlsPair pair = Connect();
     if (!pair.server->ready()) return pair.server->error_text();
@@ -125,7 +128,6 @@ class CertificateFormTest : public TlsTest {
 TEST_F(CertificateFormTest, EachFormOfTimeBeginsAndEndsEachCertificate) {
   const std::string times[][2] = {
       {Utc("210101000000Z"), Utc("491231000000Z")},
-      {Utc("2101010000Z"), Utc("4912310000Z")},
       {Utc("500101000000+0100"), Utc("491231000000-0100")},
       {Generalized("20210101000000+0100"), Generalized("29990101000000+0100")}};
   for (Form* form : {&leaf_, &middle_, &root_}) {
@@ -139,6 +141,15 @@ TEST_F(CertificateFormTest, EachFormOfTimeBeginsAndEndsEachCertificate) {
       EXPECT_EQ(Verdict(), "user leaf");
     }
   }
+}
+
+// RFC 5280 forbids it and Go takes it. Debian 12's OpenSSL reads it, and Debian 13's does not.
+TEST_F(CertificateFormTest, ATimeWithoutSecondsCountsIfOpenSslReadsIt) {
+  const bool is_read = OpenSSL_version_num() < 0x30300000;
+  leaf_.end = Utc("2101010000Z");
+  EXPECT_THAT(Verdict(), HasSubstr(is_read ? "has expired" : "x509: malformed"));
+  leaf_.end = Utc("4912310000Z");
+  EXPECT_THAT(Verdict(), HasSubstr(is_read ? "user leaf" : "x509: malformed"));
 }
 
 TEST_F(CertificateFormTest, ATimeThatCannotBeReadIsRefused) {

@@ -51,8 +51,12 @@ class LogTest(MemberTest):
         log = os.path.join(m.scratch, "etcd.log")
         m.args += ["--log-outputs", log, "--enable-log-rotation", "--log-rotation-config-json",
                    '{"maxsize": 1, "maxbackups": 2, "compress": true}']
-        # More than a megabyte of log at once: the name of each unknown variable is told.
-        many = {f"ETCD_UNKNOWN{i}" + "X" * 100_000: "x" for i in range(12)}
+        # The name of each unknown variable is told. A whole megabyte at once would overflow the
+        # log's queue, so the file begins nearly full.
+        with open(log, "w", encoding="utf-8") as file:
+            print(json.dumps({"msg": "unrecognized environment variable", "x": "x" * 900_000}),
+                  file=file)
+        many = {f"ETCD_UNKNOWN{i}" + "X" * 100_000: "x" for i in range(3)}
         m.launch(env={**os.environ, **many})
         self.wait_for(lambda: any(name.endswith(".gz") for name in os.listdir(m.scratch)))
         self.wait_for(lambda: os.path.exists(log) and m.ready in _text(log))
@@ -145,7 +149,7 @@ class SystemdTest(MemberTest):
         heard, environment = self.listener(m)
         m.launch(env=environment)
         self.assertEqual(heard.recv(100), b"READY=1")
-        self.assertIn(m.ready, m.messages())
+        m.wait_for_log(m.ready)  # another thread writes the log
         self.client(m).put(b"k", b"v")
         self.assertEqual(m.terminate(), 0)
         self.assertEqual(heard.recv(100), b"STOPPING=1")

@@ -21,8 +21,9 @@ class DamagedBackupTest(backup_case.BackupTest):
 
     def setUp(self):
         origin = self.member().start()
+        client = self.client(origin)
         for i in range(30):
-            self.client(origin).put(b"k%d" % i, b"the-stored-value" * 50)
+            client.put(b"k%d" % i, b"the-stored-value" * 50)
         self.good = pathlib.Path(self.save(origin, "good")).read_bytes()
         origin.stop()
 

@@ -60,6 +60,7 @@ absl::Status RangeReader::Pin() {
   if (!pinned_) {
     if (read_at_ == kReadVisible) read_at_ = EndOf(state_->visible_);
     visible_ = state_->visible_;
+    content_ = state_->loads_;
     backend_ = state_->backend_;
     pinned_ = true;
   }
@@ -86,6 +87,10 @@ int64_t RangeReader::CountLocked() const {
     if (InRange(RecordKey(record.view()), key_, end_)) count -= delta;
   }
   return count;
+}
+
+void RangeReader::NoteCount(std::string_view key, int64_t count) {
+  if (ReadsHistory()) state_->page_counts_.Note(PageAt(key), count);
 }
 
 bool RangeReader::VisitSlot(const KeySlot& slot, Visit visit) const {
@@ -127,7 +132,10 @@ absl::Status RangeReader::NextSlice(Visit visit, int64_t* count) {
     if (count != nullptr) *count = found ? 1 : 0;
     return absl::OkStatus();
   }
-  if (first && count != nullptr) *count = CountLocked();
+  if (first && count != nullptr) {
+    *count = CountLocked();
+    if (*count < 0 && ReadsHistory()) *count = state_->page_counts_.Find(PageAt(key_));
+  }
   TreeIndex::Path path;
   bool valid = index.Seek(next_, &path);
   // Nothing is newer than what is read: the current pairs are the ones, whatever their revisions.

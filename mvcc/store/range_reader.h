@@ -4,6 +4,7 @@
 // bytes, copies what is in memory, and fetches the rest from the backend after letting go, as many
 // records together as fit into a few megabytes. Internal to mvcc.
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -58,6 +59,9 @@ class RangeReader {
   // Where the next slice begins: after a stop the pair that was refused.
   const std::string& next_key() const { return next_; }
 
+  // So many keys of the range are alive from `key` on. A read that begins there need not count.
+  void NoteCount(std::string_view key, int64_t count);
+
   // Inside `visit`: the pair's record, as far as memory has it. The slice ends when many are
   // missing.
   Pair MakePair(const KeySlot& slot, const KeyRevision& revision, bool current)
@@ -82,6 +86,11 @@ class RangeReader {
   bool MayWait() const { return budget_ == nullptr || budget_->may_wait(); }
   absl::Status Pin() ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
   int64_t CountLocked() const ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
+  // Whether it reads a whole revision that is visible, and so never changes.
+  bool ReadsHistory() const { return read_at_ == EndOf(std::min(read_at_.main, visible_)); }
+  PageCounts::Page PageAt(std::string_view key) const {
+    return {.content = content_, .revision = read_at_.main, .key = key, .end = end_};
+  }
   // Calls `visit` if the slot is alive at read_at_. False: it said stop.
   bool VisitSlot(const KeySlot& slot, Visit visit) const ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
   // What the backend says of a revision's record. kCompacted when it is gone because a compaction
@@ -102,6 +111,7 @@ class RangeReader {
   std::string_view end_;  // empty: to the end of all keys
   Revision read_at_;
   int64_t visible_ = 0;
+  uint64_t content_ = 0;  // StoreState::loads_
   bool pinned_ = false;
   bool done_ = false;
   std::string next_;

@@ -66,6 +66,9 @@ class RangeRun {
       ETCDD_RETURN_IF_ERROR(CountRest());
     }
     ETCDD_RETURN_IF_ERROR(budget_.Take(bytes()));
+    if (!o_.skip_count && result_.more && !next_page_.empty()) {
+      reader_.NoteCount(next_page_, result_.count - o_.limit);
+    }
     if (o_.skip_count) result_.count = 0;
     result_.revision = reader_.visible();
     result_.read_revision = reader_.read_at();
@@ -200,7 +203,9 @@ class RangeRun {
           return false;
         }
         if (slice_bytes >= state_->options_.read_slice_bytes_max) return false;
-        ++result_.kvs_count;
+        if (static_cast<uint64_t>(++result_.kvs_count) == limit_ && !o_.range_end.empty()) {
+          next_page_.append(slot.key()).push_back('\0');
+        }
         const std::string_view record = slot.record();
         const bool waits = IsCopied(record) && kvs_->text().size() >= base::kReplyTextBytesMax;
         if (waiting.empty() && !waits && current && (slot.resident() || o_.keys_only)) {
@@ -310,6 +315,7 @@ class RangeRun {
   int64_t copied_bytes_ = 0;                // that the budget has not heard of
   std::vector<base::ReplyRecord> records_;  // scratch
   int64_t walked_ = 0;                      // pairs the slices have passed
+  std::string next_page_;                   // right behind the key that has filled the limit
 };
 
 }  // namespace

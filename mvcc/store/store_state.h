@@ -34,6 +34,7 @@
 #include "mvcc/lease_attacher.h"
 #include "mvcc/revision.h"
 #include "mvcc/store/hash_kv.h"
+#include "mvcc/store/page_counts.h"
 #include "mvcc/store/shown_backend.h"
 #include "mvcc/store/store.h"
 #include "mvcc/store/sweep.h"
@@ -194,6 +195,8 @@ class StoreState {
   std::multiset<int64_t> held_ ABSL_GUARDED_BY(mu_);  // HistoryHold
   uint64_t loads_ ABSL_GUARDED_BY(mu_) = 0;           // how often the content was replaced
   bool index_is_written_ ABSL_GUARDED_BY(mu_) = false;  // an IndexWriter is alive
+
+  PageCounts page_counts_;
 
   // Copies of the visible revisions for readers without the lock.
   std::atomic<int64_t> visible_copy_{1};

@@ -29,7 +29,7 @@ etcdd_test(NAME buckets_test
 etcdd_test(NAME mvcc_store_test
   SOURCES store_test.cc compaction_test.cc hash_kv_test.cc record_facts_test.cc tree_index_test.cc
           store_threads_test.cc cancelled_range_test.cc later_read_test.cc index_load_test.cc
-          read_budget_test.cc gathered_pairs_test.cc deletion_test.cc
+          read_budget_test.cc gathered_pairs_test.cc deletion_test.cc page_counts_test.cc
   DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_backend absl::str_format)
 etcdd_test(NAME mvcc_store_property_test
   SOURCES store_property_test.cc store_model.cc

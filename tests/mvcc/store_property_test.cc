@@ -334,6 +334,21 @@ class ModelRun : private RandomRequests {
     ASSERT_EQ(result->revision, visible);
     ASSERT_EQ(result->read_revision, main);
     if (!result->resume_key.empty()) CheckPages(o, kvs, *result);
+    CheckListGoesOn(visible);
+    if (result->more && !o.count_only && result->kvs_count > 0) {
+      list_ = {DecodePairs(kvs).back().key + '\0', end, main};
+    }
+  }
+
+  // The next page of a list that began earlier, behind its last key and with a count.
+  void CheckListGoesOn(int64_t visible) {
+    const auto& [key, end, revision] = list_;
+    if (key.empty() || revision < compact_ || revision > visible) return;
+    const RangeOptions o{.key = key, .range_end = end, .revision = revision, .limit = 2};
+    base::Reply kvs;
+    const auto result = store_->Range(o, &kvs);
+    Compare(o, result, kvs, revision);
+    if (result.ok() && result->more) list_.key = DecodePairs(kvs).back().key + '\0';
   }
 
   // Pages pinned to the first one's revision add up to the whole (KV-062).
@@ -523,6 +538,11 @@ class ModelRun : private RandomRequests {
   std::unique_ptr<IndexWriter> index_writer_;
   StoreModel model_;
   int64_t compact_ = -1;
+  struct {
+    std::string key;
+    std::string end;
+    int64_t revision = 0;
+  } list_;
 
   // While writes are held.
   std::unique_ptr<Batch> held_;

@@ -38,9 +38,19 @@ void Client::ListLeasesSoon() {
   });
 }
 
+// As Kubernetes lists: behind the last key, at the revision of the first page.
+void Client::NoteNextPage(const Operation& operation) {
+  const etcdserverpb::RangeResponse& page = operation.response.responses(0).response_range();
+  if (!page.more() || page.kvs().empty() || operation.request.compare_size() > 0) return;
+  next_page_ = operation.request.success(0).request_range();
+  next_page_->set_key(page.kvs().rbegin()->key() + '\0');
+  if (next_page_->revision() == 0) next_page_->set_revision(operation.revision);
+}
+
 void Client::Remember(const Operation& operation) {
   revision_ = std::max(revision_, operation.revision);
   if (operation.result != Result::kOk) return;
+  if (operation.read_only && operation.response.responses_size() == 1) NoteNextPage(operation);
   if (operation.kind == OperationKind::kLeaseGrant) {
     leases_.push_back(operation.lease);
     if (leases_.size() > 4) leases_.erase(leases_.begin());

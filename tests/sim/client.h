@@ -5,6 +5,7 @@
 // Confined to the simulator's thread; runs on the world strand.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -48,6 +49,7 @@ class Client {
   std::string RandomKey();
   std::string NewValue();
   void AddRandomCompare(etcdserverpb::TxnRequest* txn);
+  void NoteNextPage(const Operation& operation);
   void Remember(const Operation& operation);
 
   const ClientSettings settings_;
@@ -59,6 +61,7 @@ class Client {
   int64_t revision_ = 1;
   int64_t compacted_ = 0;
   std::vector<int64_t> leases_;
+  std::optional<etcdserverpb::RangeRequest> next_page_;
 };
 
 }  // namespace etcdd::sim

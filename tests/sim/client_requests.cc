@@ -84,7 +84,11 @@ Operation Client::RandomRead() {
       range->set_revision(std::max<int64_t>(revision_ - back, 1));
       break;
     }
-    default: break;
+    default:
+      if (all && !operation.streamed && next_page_.has_value()) {
+        next_page_->set_serializable(operation.serializable);
+        *range = *std::exchange(next_page_, std::nullopt);
+      }
   }
   return operation;
 }

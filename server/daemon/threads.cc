@@ -1,13 +1,13 @@
 #include "server/daemon/threads.h"
 
-#include <sys/resource.h>
-#include <unistd.h>
+#include <sys/types.h>
 
 #include <algorithm>
 #include <string>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
+#include "server/base/threads/patience.h"
 #include "server/process/processors.h"
 
 // jemalloc's, null where it is not linked.
@@ -24,13 +24,6 @@ constexpr int kColdReaderThreads = 4;
 constexpr uint64_t kReaderThreadsMin = 2;
 // Of the limit, for each thread of a pool: its stack, cache and arena are outside of all shares.
 constexpr uint64_t kLimitBytesPerReader = uint64_t{64} << 20;
-
-// On Linux a thread has a priority of its own.
-void BePatient(int nice) {
-  if (setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), nice) != 0) {
-    ETCDD_LOG(kDebug, "failed to lower the priority of a background thread");
-  }
-}
 
 // Readers pass through much more than they keep, in pieces of many lengths. jemalloc uses little of
 // what they have freed for the next one, and would hold the rest for ten seconds.
@@ -60,14 +53,14 @@ int LongReadsMax(const MemoryBudget& memory) {
 
 std::unique_ptr<base::Strand> NewPatientStrand(const char* thread_name, int nice) {
   auto strand = base::NewThreadStrand(thread_name);
-  strand->Post([nice] { BePatient(nice); });
+  strand->Post([nice] { base::BePatient(nice); });
   return strand;
 }
 
 Readers::Readers(const MemoryBudget& memory)
     : urgent_("etcdd-urgent", {kColdReaderThreads, 1, 1}),
       patient_("etcdd-reader", {LongReadsMax(memory), LongReadsMax(memory), 1, 1}, [] {
-        BePatient(kPatientNice);
+        base::BePatient(kPatientNice);
         ReturnFreedSoon();
       }) {}
 

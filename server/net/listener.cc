@@ -118,6 +118,21 @@ void KeepAlive(int fd) {
   ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof seconds);
 }
 
+bool IsLoopback(const SocketAddress& address) {
+  if (address.storage.ss_family == AF_INET6) {
+    return IN6_IS_ADDR_LOOPBACK(&reinterpret_cast<const sockaddr_in6*>(address.get())->sin6_addr);
+  }
+  const in_addr& host = reinterpret_cast<const sockaddr_in*>(address.get())->sin_addr;
+  return ntohl(host.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+}
+
+// Accepted sockets inherit it. The loopback has no queue to spare, yet BBR would pace it with
+// timers, which are a third of a long reply's cost. Every kernel has Reno, and allows it to all.
+void SendUnpaced(int fd) {
+  constexpr std::string_view kReno = "reno";
+  ::setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, kReno.data(), kReno.size());
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Listener>> Listener::Open(EventLoop* loop, Owner* owner,
@@ -138,6 +153,7 @@ absl::StatusOr<std::unique_ptr<Listener>> Listener::Open(EventLoop* loop, Owner*
     ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     if (reuse_port) ::setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
     KeepAlive(fd);
+    if (IsLoopback(address)) SendUnpaced(fd);
     if (address.storage.ss_family == AF_INET6) {
       ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
     }

@@ -42,6 +42,7 @@ etcdd_test(
     http2_unary_test.cc
     http_stream_test.cc
     input_gate_test.cc
+    listener_test.cc
     push_queue_test.cc
     request_feed_test.cc
     tls_context_test.cc

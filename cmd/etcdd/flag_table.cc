@@ -83,7 +83,7 @@ constexpr FlagRow kFlags[] = {
     {"compaction-batch-limit", T::kInt, "0", "", G::kMember, S::kWorks,
      "revisions that one step of a compaction removes; 0 means 1000"},
     {"compaction-sleep-interval", T::kDuration, "0s", "", G::kMember, S::kWorks,
-     "pause between two steps of a compaction"},
+     "pause before each step of a compaction that removes revisions"},
     {"watch-progress-notify-interval", T::kDuration, "0s", "", G::kMember, S::kWorks,
      "interval of progress messages to watches that ask for them; 0 means 10m, below 100ms means "
      "100ms"},

@@ -122,6 +122,13 @@ class Backend {
       Bucket bucket, absl::Span<const std::string> keys,
       absl::FunctionRef<void(size_t place, const absl::StatusOr<std::string_view>& value)> take)
       const;
+  // As View::Scan, of the newest state. Cheaper than a view, whose end makes RocksDB write anew
+  // all files that came before it.
+  virtual absl::Status Scan(
+      Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const {
+    return NewView()->Scan(bucket, begin, end, visit);
+  }
   virtual std::unique_ptr<View> NewView() const = 0;
 
   // Makes everything written before the call durable. Blocks; call it on a worker strand. Writes

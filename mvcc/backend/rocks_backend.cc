@@ -206,6 +206,12 @@ class RocksBackend : public Backend {
     ReadRecords(db_.get(), families_, bucket, keys, take);
   }
 
+  absl::Status Scan(
+      Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
+    return ScanRecords(db_.get(), families_, MakeReadOptions(), bucket, begin, end, visit);
+  }
+
   std::unique_ptr<View> NewView() const override { return NewRocksView(db_.get(), families_); }
 
   absl::Status Flush() override {
@@ -295,6 +301,9 @@ class RocksBackend : public Backend {
       }
       return;
     }
+    // A file of deletions that overlaps no other was only moved down. The end of a snapshot makes
+    // RocksDB write such files anew.
+    db_->ReleaseSnapshot(db_->GetSnapshot());
     RefreshSize();
     high_water_bytes_.store(measured_bytes_.load());
   }

@@ -22,6 +22,16 @@ uint64_t Wanted(const rocksdb::BlobMetaData& file) {
   return file.total_blob_bytes - std::min(file.total_blob_bytes, file.garbage_blob_bytes);
 }
 
+std::string LargestKey(const rocksdb::ColumnFamilyMetaData& family) {
+  std::string largest;
+  for (const rocksdb::LevelMetaData& level : family.levels) {
+    for (const rocksdb::SstFileMetaData& file : level.files) {
+      largest = std::max(largest, file.largestkey);
+    }
+  }
+  return largest;
+}
+
 rocksdb::Status CompactRange(rocksdb::DB* db, const Families& families,
                              const rocksdb::CompactRangeOptions& options, std::string_view end) {
   // CompactRange flushes when memory holds records of its range, and up to RocksDB 8.0 it leaves
@@ -29,9 +39,13 @@ rocksdb::Status CompactRange(rocksdb::DB* db, const Families& families,
   // flushed before, and then each family gets a deletion of nothing.
   rocksdb::Status status = db->Flush(rocksdb::FlushOptions(), {families.other, families.key});
   if (!status.ok()) return status;
+  // Behind all files, or the file that gets it would overlap them and have them written anew.
+  rocksdb::ColumnFamilyMetaData family;
+  db->GetColumnFamilyMetaData(families.key, &family);
+  const std::string no_revision = std::max(std::string(end), LargestKey(family)) + '\0';
   rocksdb::WriteBatch batch;
   status = batch.Delete(families.other, kNoKey);
-  if (status.ok()) status = batch.Delete(families.key, std::string(end) + '\0');
+  if (status.ok()) status = batch.Delete(families.key, no_revision);
   rocksdb::WriteOptions write_options;
   write_options.disableWAL = true;
   if (status.ok()) status = db->Write(write_options, &batch);
@@ -51,16 +65,6 @@ size_t FilesToEmptyThoroughly(const std::vector<rocksdb::BlobMetaData>& files) {
     if (files[i].garbage_blob_bytes > 0) last = i + 1;
   }
   return garbage > total / kLeftParts ? last : 0;
-}
-
-std::string LargestKey(const rocksdb::ColumnFamilyMetaData& family) {
-  std::string largest;
-  for (const rocksdb::LevelMetaData& level : family.levels) {
-    for (const rocksdb::SstFileMetaData& file : level.files) {
-      largest = std::max(largest, file.largestkey);
-    }
-  }
-  return largest;
 }
 
 }  // namespace

@@ -1,8 +1,5 @@
 #include "mvcc/backend/rocks_options.h"
 
-#include <sys/resource.h>
-#include <unistd.h>
-
 #include <cstdarg>
 #include <cstdio>
 #include <string_view>
@@ -13,6 +10,7 @@
 #include "rocksdb/write_buffer_manager.h"
 #include "server/base/crc32c.h"
 #include "server/base/log.h"
+#include "server/base/threads/patience.h"
 
 // RocksDB's CRC-32C, by the processor's instruction. RocksDB decides at compile time whether it may
 // use the instruction, and distributions build it for processors without. The table it falls back
@@ -43,6 +41,7 @@ constexpr int kSpareLevel0Files = 8;
 constexpr uint64_t kArenaBlockBytes = 64ull << 10;
 // Files are handed to the disk in steps while they are written, not all at the end.
 constexpr uint64_t kSyncStepBytes = 1ull << 20;
+constexpr uint64_t kOneLevelBytesMax = 2ull << 30;
 constexpr size_t kLogLineBytesMax = 1024;
 // A part of the cache must have room for the index of a large file.
 constexpr int kCachePartsLog2 = 3;
@@ -62,12 +61,14 @@ class MembersLog final : public rocksdb::Logger {
 
 // RocksDB itself offers only nice 19 and the idle class of I/O. Both starve compactions on a busy
 // machine, and then writes stall.
-class LowerCompactionPriority final : public rocksdb::EventListener {
+class GiveWay final : public rocksdb::EventListener {
  public:
-  // Called on the thread that compacts. If the kernel refuses, the thread keeps its priority.
+  // Each is called on the thread that does the work.
   void OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& /*job*/) override {
-    const int of_process = getpriority(PRIO_PROCESS, static_cast<id_t>(getpid()));
-    (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), of_process + kCompactionNice);
+    base::BePatient(kCompactionNice);
+  }
+  void OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*job*/) override {
+    base::BePatient(0);
   }
 };
 
@@ -100,7 +101,7 @@ rocksdb::DBOptions MakeDbOptions(const BackendMemory& ours,
   options.stats_persist_period_sec = 0;
   options.skip_stats_update_on_db_open = true;
   options.listeners.push_back(std::move(listener));
-  options.listeners.push_back(std::make_shared<LowerCompactionPriority>());
+  options.listeners.push_back(std::make_shared<GiveWay>());
   return options;
 }
 
@@ -117,12 +118,16 @@ FamilyOptions MakeFamilyOptions(const BackendMemory& ours) {
   // RocksDB delays writes when one less than this many wait.
   options.max_write_buffer_number = kWaitingMemtablesMax + 2;
   options.arena_block_size = kArenaBlockBytes;
-  options.level0_file_num_compaction_trigger = 8;
   // Files of the key family do not overlap, so many in level 0 cost reads little; writes are not
   // held up for them.
   options.level0_slowdown_writes_trigger = kKeyLevel0FilesMax + kSpareLevel0Files;
   options.level0_stop_writes_trigger = options.level0_slowdown_writes_trigger;
   rocksdb::ColumnFamilyOptions key = options;
+  // A compaction of the store reaches over all files, and writes each level that it passes anew.
+  // So up to this size, level 0 goes straight to the last level.
+  key.level_compaction_dynamic_level_bytes = true;
+  key.max_bytes_for_level_base = kOneLevelBytesMax;
+  key.level0_file_num_compaction_trigger = 16;  // the deletions of one compaction mostly fit
   key.enable_blob_files = true;
   key.min_blob_size = kBlobBytesMin;
   key.blob_compression_type = rocksdb::kLZ4Compression;

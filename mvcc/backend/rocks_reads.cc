@@ -39,25 +39,7 @@ class RocksView : public View {
   absl::Status Scan(
       Bucket bucket, std::string_view begin, std::string_view end,
       absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
-    const bool is_key = bucket == Bucket::kKey;
-    const std::string from = is_key ? std::string(begin) : PrefixedKey(bucket, begin);
-    std::string to(end);
-    if (!is_key) {
-      to = end.empty() ? std::string(1, static_cast<char>(static_cast<int>(bucket) + 1))
-                       : PrefixedKey(bucket, end);
-    }
-    const rocksdb::Slice upper_bound(to);
-    rocksdb::ReadOptions options = MakeReadOptions(snapshot_);
-    options.fill_cache = false;  // a scan must not push out what point reads need
-    if (!to.empty()) options.iterate_upper_bound = &upper_bound;
-    std::unique_ptr<rocksdb::Iterator> it(
-        db_->NewIterator(options, is_key ? families_.key : families_.other));
-    for (it->Seek(from); it->Valid(); it->Next()) {
-      std::string_view key = ToView(it->key());
-      if (!is_key) key.remove_prefix(1);
-      if (!visit(key, ToView(it->value()))) break;
-    }
-    return ReadStatus("backend scan failed", it->status());
+    return ScanRecords(db_, families_, MakeReadOptions(snapshot_), bucket, begin, end, visit);
   }
 
  private:
@@ -116,6 +98,30 @@ void ReadRecords(
       values[i].Reset();
     }
   }
+}
+
+absl::Status ScanRecords(
+    rocksdb::DB* db, const Families& families, rocksdb::ReadOptions options, Bucket bucket,
+    std::string_view begin, std::string_view end,
+    absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) {
+  const bool is_key = bucket == Bucket::kKey;
+  const std::string from = is_key ? std::string(begin) : PrefixedKey(bucket, begin);
+  std::string to(end);
+  if (!is_key) {
+    to = end.empty() ? std::string(1, static_cast<char>(static_cast<int>(bucket) + 1))
+                     : PrefixedKey(bucket, end);
+  }
+  const rocksdb::Slice upper_bound(to);
+  options.fill_cache = false;  // a scan must not push out what point reads need
+  if (!to.empty()) options.iterate_upper_bound = &upper_bound;
+  std::unique_ptr<rocksdb::Iterator> it(
+      db->NewIterator(options, is_key ? families.key : families.other));
+  for (it->Seek(from); it->Valid(); it->Next()) {
+    std::string_view key = ToView(it->key());
+    if (!is_key) key.remove_prefix(1);
+    if (!visit(key, ToView(it->value()))) break;
+  }
+  return ReadStatus("backend scan failed", it->status());
 }
 
 std::unique_ptr<View> NewRocksView(rocksdb::DB* db, const Families& families) {

@@ -27,13 +27,17 @@ inline rocksdb::Slice ToSlice(std::string_view bytes) { return {bytes.data(), by
 // such deletions it drops the error of a damaged file that a scan crosses into.
 rocksdb::ReadOptions MakeReadOptions(const rocksdb::Snapshot* snapshot = nullptr);
 
-// As Backend::Get and GetMany.
+// As Backend::Get, GetMany and Scan.
 absl::StatusOr<std::string> ReadRecord(rocksdb::DB* db, const Families& families,
                                        const rocksdb::ReadOptions& options, Bucket bucket,
                                        std::string_view key);
 void ReadRecords(
     rocksdb::DB* db, const Families& families, Bucket bucket, absl::Span<const std::string> keys,
     absl::FunctionRef<void(size_t place, const absl::StatusOr<std::string_view>& value)> take);
+absl::Status ScanRecords(
+    rocksdb::DB* db, const Families& families, rocksdb::ReadOptions options, Bucket bucket,
+    std::string_view begin, std::string_view end,
+    absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit);
 
 // `db` outlives the view.
 std::unique_ptr<View> NewRocksView(rocksdb::DB* db, const Families& families);

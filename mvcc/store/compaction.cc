@@ -12,12 +12,12 @@
 namespace etcdd::mvcc {
 namespace {
 
-// One Step prunes this many slices, each under a lock of its own.
-constexpr int kPruneSlicesPerStep = 32;
 // Passing a key without history costs this small part of pruning one with history.
 constexpr uint32_t kPlainKeysPerPruned = 16;
 // To tighten the bounds of a leaf reads all its records.
 constexpr uint32_t kPlainKeysPerTightened = 256;
+// A step hashes about so much. The caller's pauses are short, and would not slow longer steps down.
+constexpr size_t kHashStepBytes = 1 << 20;
 
 }  // namespace
 
@@ -37,19 +37,25 @@ Compaction::~Compaction() {
 }
 
 absl::StatusOr<bool> Compaction::Step(Batch* batch) {
-  ETCDD_CHECK(phase_ == Phase::kPrune || phase_ == Phase::kRemove);
-  if (phase_ == Phase::kRemove) return RemoveStep(batch);
-  for (int i = 0; i < kPruneSlicesPerStep; ++i) {
-    if (PruneSlice()) continue;
-    std::sort(garbage_.begin(), garbage_.end());
-    hasher_.set_skip(keep_any_);
-    phase_ = Phase::kRemove;
-    break;
+  ETCDD_CHECK(phase_ < Phase::kWritten);
+  if (phase_ == Phase::kHash) {
+    ETCDD_ASSIGN_OR_RETURN(const bool more, HashStep());
+    if (!more) phase_ = Phase::kRemove;
+    return true;
   }
+  if (phase_ == Phase::kRemove) return RemoveStep(batch);
+  std::vector<KeyRevision> found;
+  const bool more = PruneSlice(&found);
+  // Without the lock: to grow, this may copy millions.
+  garbage_.insert(garbage_.end(), found.begin(), found.end());
+  if (more) return true;
+  std::sort(garbage_.begin(), garbage_.end());
+  hasher_.set_skip(keep_any_);
+  phase_ = keep_hash_ ? Phase::kHash : Phase::kRemove;
   return true;
 }
 
-bool Compaction::PruneSlice() {
+bool Compaction::PruneSlice(std::vector<KeyRevision>* found) {
   std::vector<std::string> emptied;
   absl::MutexLock lock(&state_->mu_);
   if (prune_from_.empty()) {
@@ -57,7 +63,7 @@ bool Compaction::PruneSlice() {
     const auto due = std::partition(orphans.begin(), orphans.end(), [this](const KeyRevision& r) {
       return r.revision.main > revision_;
     });
-    garbage_.insert(garbage_.end(), due, orphans.end());
+    found->assign(due, orphans.end());
     orphans.erase(due, orphans.end());
   }
   TreeIndex& index = *state_->index_;
@@ -69,11 +75,11 @@ bool Compaction::PruneSlice() {
     const uint32_t cost = path.slot().has_history() ? kPlainKeysPerPruned : 1;
     left -= std::min(left, cost);
     if (path.slot().has_history()) {
-      const size_t garbage_before = garbage_.size();
+      const size_t found_before = found->size();
       index.Update(&path, [&](KeySlot& slot) {
-        if (slot.Compact(revision_, &garbage_, &keep_any_)) emptied.emplace_back(slot.key());
+        if (slot.Compact(revision_, found, &keep_any_)) emptied.emplace_back(slot.key());
       });
-      leaf_has_shrunk = leaf_has_shrunk || garbage_.size() > garbage_before;
+      leaf_has_shrunk = leaf_has_shrunk || found->size() > found_before;
     } else {
       keep_any_ = keep_any_ || path.slot().CountUpTo(revision_) > 0;
     }
@@ -93,49 +99,20 @@ bool Compaction::PruneSlice() {
   return valid;
 }
 
-absl::StatusOr<bool> Compaction::RemoveStep(Batch* batch) {
-  const StoreOptions& options = state_->options_;
+absl::StatusOr<bool> Compaction::HashStep() {
   const std::shared_ptr<Backend> backend = [this] {
     absl::ReaderMutexLock lock(&state_->mu_);
     return state_->backend_;
   }();
-  bool more;
-  if (keep_hash_) {
-    ETCDD_ASSIGN_OR_RETURN(more, ScanStep(*backend, options, batch));
-  } else {
-    // Without a hash nobody needs to look at the records that stay.
-    for (uint32_t n = 0; n < options.compaction_step_revisions_max &&
-                         garbage_next_ < garbage_.size(); ++n) {
-      Remove(batch);
-    }
-    more = garbage_next_ < garbage_.size();
-  }
-  if (more) return true;
-  ETCDD_CHECK(garbage_next_ == garbage_.size());
-  batch->Put(Bucket::kMeta, kFinishedCompactKey, EncodeRevision({revision_, 0}));
-  phase_ = Phase::kWritten;
-  return false;
-}
-
-void Compaction::Remove(Batch* batch) {
-  const KeyRevision& r = garbage_[garbage_next_++];
-  batch->Delete(Bucket::kKey, EncodeRevision(r.revision, r.tombstone));
-  not_taken_off_.Add(r);
-  ++removed_;
-}
-
-absl::StatusOr<bool> Compaction::ScanStep(const Backend& backend, const StoreOptions& options,
-                                          Batch* batch) {
   uint32_t seen = 0;
-  const uint64_t removed_max = removed_ + options.compaction_step_revisions_max;
+  size_t bytes = 0;
   bool stopped = false;
   absl::Status status;
-  const std::unique_ptr<View> view = backend.NewView();
-  ETCDD_RETURN_IF_ERROR(view->Scan(
-      Bucket::kKey, remove_from_, EncodeRevision({revision_ + 1, 0}),
+  ETCDD_RETURN_IF_ERROR(backend->Scan(
+      Bucket::kKey, hash_from_, EncodeRevision({revision_ + 1, 0}),
       [&](std::string_view key, std::string_view value) {
-        if (seen++ == options.compaction_step_scan_max || removed_ == removed_max) {
-          remove_from_ = key;
+        if (seen++ == state_->options_.compaction_step_scan_max || bytes >= kHashStepBytes) {
+          hash_from_ = key;
           stopped = true;
           return false;
         }
@@ -144,14 +121,29 @@ absl::StatusOr<bool> Compaction::ScanStep(const Backend& backend, const StoreOpt
           status = absl::DataLossError("mvcc: a record's key is no revision");
           return false;
         }
-        const bool garbage = garbage_next_ < garbage_.size() &&
-                             garbage_[garbage_next_].revision == decoded->revision;
+        const bool garbage = garbage_seen_ < garbage_.size() &&
+                             garbage_[garbage_seen_].revision == decoded->revision;
         hasher_.Add(*decoded, !garbage, key, value);
-        if (garbage) Remove(batch);
+        if (garbage) ++garbage_seen_;
+        bytes += value.size();
         return true;
       }));
   if (!status.ok()) return status;
+  ETCDD_CHECK(stopped || garbage_seen_ == garbage_.size());
   return stopped;
+}
+
+bool Compaction::RemoveStep(Batch* batch) {
+  for (uint32_t n = 0; garbage_next_ < garbage_.size(); ++n) {
+    if (n == state_->options_.compaction_step_revisions_max) return true;
+    const KeyRevision& r = garbage_[garbage_next_++];
+    batch->Delete(Bucket::kKey, EncodeRevision(r.revision, r.tombstone));
+    not_taken_off_.Add(r);
+    ++removed_;
+  }
+  batch->Put(Bucket::kMeta, kFinishedCompactKey, EncodeRevision({revision_, 0}));
+  phase_ = Phase::kWritten;
+  return false;
 }
 
 void Compaction::Finish() {

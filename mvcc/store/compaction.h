@@ -31,7 +31,6 @@
 namespace etcdd::mvcc {
 
 class StoreState;
-struct StoreOptions;
 
 class Compaction {
  public:
@@ -46,6 +45,9 @@ class Compaction {
   // An error comes from the backend.
   absl::StatusOr<bool> Step(Batch* batch);
 
+  // Whether the next Step removes records. Those before it only read.
+  bool removes_next() const { return phase_ == Phase::kRemove; }
+
   // Requires: Step said false and its batch was written. Publishes finished_compact_revision and
   // the hash (MAINT-029), and tells the backend that space can be given back.
   void Finish();
@@ -57,24 +59,25 @@ class Compaction {
   Compaction(StoreState* state, int64_t revision, int64_t previous_revision, bool keep_hash);
 
   // Prunes the index a little way on; true: there is more.
-  bool PruneSlice();
-  absl::StatusOr<bool> RemoveStep(Batch* batch);
-  absl::StatusOr<bool> ScanStep(const Backend& backend, const StoreOptions& options,
-                                Batch* batch);
-  void Remove(Batch* batch);
+  bool PruneSlice(std::vector<KeyRevision>* found);
+  absl::StatusOr<bool> HashStep();
+  bool RemoveStep(Batch* batch);
 
   StoreState* const state_;
   const int64_t revision_;
   const int64_t previous_revision_;  // compact revision before this one
   const bool keep_hash_;
 
-  enum class Phase : uint8_t { kPrune, kRemove, kWritten, kFinished };
+  // The deletions come together, behind the hash. Spread over its time they would be in many of the
+  // backend's files, each of which then overlaps all others and has them written anew.
+  enum class Phase : uint8_t { kPrune, kHash, kRemove, kWritten, kFinished };
   Phase phase_ = Phase::kPrune;
   std::string prune_from_;            // next key to prune
   std::vector<KeyRevision> garbage_;  // what pruning found; sorted when it is done
+  size_t garbage_seen_ = 0;           // before it: passed by the hash
   size_t garbage_next_ = 0;           // before it: already in a batch
   bool keep_any_ = false;             // some key has a revision that stays
-  std::string remove_from_;           // next record to look at
+  std::string hash_from_;             // next record to look at
   RevisionHasher hasher_;
   uint64_t removed_ = 0;
   Inventory not_taken_off_;  // the removed records that the store's inventory still has

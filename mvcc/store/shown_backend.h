@@ -45,6 +45,11 @@ class ShownBackend final : public Backend {
                    take) const override {
     backend_->GetMany(bucket, keys, take);
   }
+  absl::Status Scan(
+      Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
+    return backend_->Scan(bucket, begin, end, visit);
+  }
   absl::Status Flush() override { return backend_->Flush(); }
   void CompactHint(std::string_view key_bucket_end) override {
     backend_->CompactHint(key_bucket_end);

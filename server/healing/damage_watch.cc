@@ -63,6 +63,11 @@ class WatchedBackend final : public mvcc::Backend {
                         take(place, value);
                       });
   }
+  absl::Status Scan(
+      mvcc::Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
+    return Noted(backend_->Scan(bucket, begin, end, visit), tell_);
+  }
   std::unique_ptr<mvcc::View> NewView() const override {
     return std::make_unique<WatchedView>(backend_->NewView(), tell_);
   }

@@ -84,8 +84,8 @@ void CompactionRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr
     return;
   }
   if (*more) {
-    RunStep(pause_ > absl::ZeroDuration() ? pause_
-                                          : std::min(pause_max_, kCompactionPauseFactor * took));
+    const bool told = pause_ > absl::ZeroDuration() && compaction_->removes_next();
+    RunStep(told ? pause_ : std::min(pause_max_, kCompactionPauseFactor * took));
   } else {
     Finished();
   }

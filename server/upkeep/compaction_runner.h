@@ -44,7 +44,7 @@ class CompactionRunner {
     // The batch that ends a compaction says what is left (applied_revision.h).
     std::function<void(mvcc::Batch*)> put_progress;
   };
-  // `pause` above 0: after each step.
+  // `pause` above 0: before each step that removes records.
   CompactionRunner(Parts parts, absl::Duration pause_max, absl::Duration pause)
       : parts_(std::move(parts)), pause_max_(pause_max), pause_(pause) {}
 

@@ -182,6 +182,21 @@ TEST_F(CompactionTest, StepsAreBounded) {
   EXPECT_EQ(StoredRecords(), 1u);
 }
 
+TEST_F(CompactionTest, LargeValuesAreHashedInShortStepsAndRemovedTogether) {
+  for (int i = 0; i < 40; ++i) Put("k" + std::to_string(i % 2), std::string(300'000, 'v'));
+  const uint32_t hash = store_->HashKv(41)->hash;
+  ASSERT_TRUE(Schedule(41).ok());
+  const std::unique_ptr<Compaction> compaction = store_->NewCompaction();
+  const std::unique_ptr<Batch> batch = disk_->NewBatch();
+  int steps = 0;
+  for (; *compaction->Step(batch.get()); ++steps) EXPECT_EQ(batch->count(), 0u);
+  EXPECT_GE(steps, 10);
+  ASSERT_TRUE(disk_->Write(*batch).ok());
+  compaction->Finish();
+  EXPECT_EQ(StoredRecords(), 2u);
+  EXPECT_EQ(store_->compaction_hashes().back().hash, hash);
+}
+
 TEST_F(CompactionTest, IndexMemoryComesBack) {
   for (int i = 0; i < 500; ++i) Put("k" + std::to_string(i), "v");
   const StoreStats before = store_->stats();

@@ -100,6 +100,10 @@ class RocksBackendTest : public ::testing::Test {
                                           ++count;
                                           return true;
                                         });
+    int without_view = 0;
+    const auto counts = [&](std::string_view, std::string_view) { return ++without_view > 0; };
+    EXPECT_EQ(backend_->Scan(Bucket::kKey, "", "", counts).code(), status->code());
+    EXPECT_EQ(without_view, count);
     return count;
   }
 
@@ -271,6 +275,23 @@ TEST_F(RocksBackendTest, RoomComesBackWhenEverythingIsDeleted) {
   Compact(500);
   EXPECT_LT(backend_->SizeBytes(), 100000u);
   EXPECT_TRUE(Files(".blob").empty());
+}
+
+TEST_F(RocksBackendTest, DeletionsThatMetTheirRecordsInMemoryDoNotStay) {
+  constexpr int kRecords = 50'000;
+  constexpr uint64_t kEmptyBytesMax = 50'000;
+  options_ = {};
+  Open();
+  Put(0, kRecords, 0);
+  Delete(0, kRecords);
+  Compact(kRecords);
+  // RocksDB tells nobody when it has done that.
+  const absl::Notification never;
+  for (int i = 0; i < 3000 && backend_->SizeBytes() > kEmptyBytesMax; ++i) {
+    never.WaitForNotificationWithTimeout(absl::Milliseconds(10));
+    WaitUntilCompacted();
+  }
+  EXPECT_LE(backend_->SizeBytes(), kEmptyBytesMax);
 }
 
 TEST_F(RocksBackendTest, DamagedValueIsNoValue) {

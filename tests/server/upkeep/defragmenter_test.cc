@@ -78,6 +78,19 @@ TEST_F(DefragmenterTest, AMemberAnswersWhenItsSizeHasFallen) {  // MAINT-031
   EXPECT_LT(size, full / 10);
 }
 
+TEST_F(DefragmenterTest, OnlyRemovalsWaitForTheSleepInterval) {
+  member_.Stop();
+  member_.bootstrap.backend_existed = true;
+  member_.options.compaction_pause = absl::Minutes(1);
+  ASSERT_TRUE(member_.Start().ok());
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(member_.Put("k", std::string(500'000, 'v')).ok());
+  ASSERT_TRUE(member_.Compact(21).ok());
+  member_.clock.AdvanceBy(absl::Seconds(30));
+  EXPECT_LT(member_.server->store().finished_compact_revision(), 21);
+  member_.clock.AdvanceBy(absl::Seconds(60));
+  EXPECT_EQ(member_.server->store().finished_compact_revision(), 21);
+}
+
 TEST_F(DefragmenterTest, ACompactionThatArrivesWhileTheMemberCatchesUpCounts) {
   ASSERT_TRUE(member_.Put("k", "v").ok());
   Call(&first_);

@@ -5,7 +5,9 @@ killed halfway. cmd/etcdd-bench/kubernetes/README.md says what is asked and chec
     kubernetes.py --nodes 5000,50000 --json results.json etcd=PATH etcdd=PATH
     kubernetes.py --nodes 5000 --find --seconds 40 etcd=PATH "etcdd=PATH --io-threads 2"
 
-Prints a Markdown table with a row for each run. Exit code 2: an answer or an argument was wrong.
+Prints a Markdown table with a row for each run. A run is held if it reaches 99 % of the offered
+writes, events and pages, with a p99 of at most 100 ms for writes and 250 ms for events.
+Exit code 1: a program has failed. 2: an answer or an argument was wrong.
 BENCH names another load generator than the release build's.
 """
 
@@ -17,7 +19,6 @@ import os
 import pathlib
 import select
 import subprocess
-import sys
 import time
 
 import grpc
@@ -32,7 +33,7 @@ _FIND_RATIO = 1.15
 _FIND_NODES = range(100, 1_000_001)
 _COLUMNS = ["server", "nodes", "verdict", "writes/s offered / reached", "write p99 ms",
             "event p99 ms", "pages/s offered / reached", "failover: pause / recovery s",
-            "cores: members / client", "busiest main thread", "GiB a member: memory / disk",
+            "cores: members / client", "cores of the busiest loop", "GiB a member: memory / disk",
             "load s"]
 
 
@@ -156,7 +157,7 @@ def _run(server, nodes, options):
     with tls_cluster.TlsCluster(server, options.dir) as cluster:
         try:
             result.update(_drive(cluster, nodes, options))
-        except (ChildProcessError, TimeoutError) as error:
+        except TimeoutError as error:
             return {**result, "held": 0, "ended_early": str(error)}
         if "ended_early" not in result and (why := _lagging_member(cluster, result["revision"])):
             result.update(held=0, lagging_member=why)
@@ -167,6 +168,9 @@ def _row(r):
     reason = r.get("ended_early") or r.get("lagging_member")
     verdict = ("held" if r["held"] else "WRONG ANSWER" if r.get("errors") else "not held")
     cells = [r["server"], f"{r['nodes']:,}", verdict + (f": {reason}" if reason else "")]
+    if not r["held"] and not reason and not r.get("errors"):
+        late = r["write_p99_ms"] > 100 or r["event_p99_ms"] > 250
+        cells[-1] += ": too slow" if late else ": rate not reached"
     if "ended_early" not in r:  # or the figures would lack the slowest requests
         cells += [f"{r['writes_offered_per_s']:,.0f} / {r['writes_reached_per_s']:,.0f}",
                   f"{r['write_p99_ms']:,.0f}", f"{r['event_p99_ms']:,.0f}",
@@ -196,18 +200,15 @@ def numbers(text):
     return [int(number) for number in text.split(",")]
 
 
-def seconds(text):
-    if not 0.1 <= float(text) <= 86400:
-        raise argparse.ArgumentTypeError(f"{text} is not from 0.1 to 86400")
-    return float(text)
-
-
 def _earlier_results(parser, path):
     """Tries the file at once: a run takes minutes."""
     try:
         path.open("a").close()
-        return list(json.loads(path.read_text() or "[]"))
-    except (OSError, ValueError, TypeError) as error:
+        results = json.loads(path.read_text() or "[]")
+        if not isinstance(results, list):
+            raise ValueError("it holds something else than results")
+        return results
+    except (OSError, ValueError) as error:
         return parser.error(f"--json {path}: {error}")
 
 
@@ -218,15 +219,16 @@ def _parse_options():
     parser.add_argument("--find", action="store_true",
                         help="go on from --nodes to the most that each server holds")
     parser.add_argument("--json", type=pathlib.Path, help="add the results to this file")
-    parser.add_argument("--seconds", type=seconds, default=600, help="of a run [%(default)s]")
-    parser.add_argument("--compact-seconds", type=seconds,
+    parser.add_argument("--seconds", type=tls_cluster.seconds, default=600,
+                        help="of a run [%(default)s]")
+    parser.add_argument("--compact-seconds", type=tls_cluster.seconds,
                         help="between compactions [300, or half of a shorter run]")
-    parser.add_argument("--failover-seconds", type=seconds,
+    parser.add_argument("--failover-seconds", type=tls_cluster.seconds,
                         help="after the kill, left out of the p99; the member starts again after "
                              "half of them [10, or a third of a shorter run]")
-    parser.add_argument("--list-seconds", type=seconds, default=300,
+    parser.add_argument("--list-seconds", type=tls_cluster.seconds, default=300,
                         help="in which each API server lists everything [%(default)s]")
-    parser.add_argument("--give-up-seconds", type=seconds, default=20,
+    parser.add_argument("--give-up-seconds", type=tls_cluster.seconds, default=20,
                         help="a run ends when anything is this late [%(default)s]")
     options = parser.parse_args()
     if not all(10 <= nodes <= _FIND_NODES[-1] for nodes in options.nodes):
@@ -264,4 +266,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    tls_cluster.exit_with(main)

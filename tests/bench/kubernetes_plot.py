@@ -107,11 +107,21 @@ def _draw_series(largest, colors):
                         if field in s and s["second"] + 1 <= r["seconds"]], colors[r["server"]])
 
 
+def _read_runs(parser, file):
+    try:
+        runs = json.loads(file.read_text())
+        if not all({"server", "nodes", "held"} <= run.keys() for run in runs):
+            raise ValueError("a run lacks its server, nodes or verdict")
+        return runs
+    except (OSError, ValueError, TypeError, AttributeError) as error:
+        return parser.error(f"{file} has no results of kubernetes.py --json: {error}")
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("files", nargs="+", type=pathlib.Path, metavar="RESULTS.json")
-    runs = [run for file in parser.parse_args().files for run in json.loads(file.read_text())]
+    runs = [run for file in parser.parse_args().files for run in _read_runs(parser, file)]
     servers = list(dict.fromkeys(r["server"] for r in runs))
     if not 0 < len(servers) <= len(_COLORS):
         parser.error(f"the results must be of 1 to {len(_COLORS)} servers")

@@ -5,6 +5,7 @@
 """
 
 import json
+import os
 import pathlib
 import subprocess
 import sys
@@ -47,6 +48,26 @@ class KubernetesSmokeTest(unittest.TestCase):
             self.assertGreater(done.returncode, 0, wrong)
             self.assertEqual(done.stdout, "", wrong)
             self.assertRegex(done.stderr, "(^|: |argument )" + wrong.split("=")[0])
+
+    def test_a_program_that_fails_gives_no_verdict(self):
+        for server, bench in (("/bin/false", tls_cluster.BENCH), (sys.argv[1], "/bin/false")):
+            done = subprocess.run([_HERE / "kubernetes.py", f"a={server}", "--nodes", "10"],
+                                  env={**os.environ, "BENCH": bench}, capture_output=True,
+                                  text=True, check=False)
+            self.assertEqual(done.returncode, 1)
+            self.assertNotIn("held", done.stdout)
+            self.assertRegex(done.stderr, "^no result: ")
+
+    def test_the_plot_refuses_other_files(self):
+        with tempfile.TemporaryDirectory() as scratch:
+            file = pathlib.Path(scratch, "results.json")
+            for content in (None, "", "7", '{"a": 1}', "[1]", '[{"server": "etcd"}]'):
+                if content is not None:
+                    file.write_text(content)
+                done = subprocess.run([_HERE / "kubernetes_plot.py", file], capture_output=True,
+                                      text=True, check=False)
+                self.assertEqual((done.returncode, done.stdout), (2, ""), content)
+                self.assertIn("has no results of kubernetes.py", done.stderr)
 
     def test_a_used_store_is_refused(self):
         with tempfile.TemporaryDirectory() as scratch, tls_cluster.TlsCluster(

@@ -5,7 +5,7 @@
 
 Each row gets fresh clusters. They are measured by turns, through the leader, and the table has the
 medians of the rounds. CPU and faults count until the members are idle again, so they include the
-work that a server puts off. The state thread is the leader's main thread; for etcd that figure
+work that a server puts off. The loop is the leader's main thread; for etcd that figure
 means nothing. Values compress as Kubernetes' objects do. BENCH names another load generator than
 the release build's.
 """
@@ -83,19 +83,23 @@ def _print_row(name, options):
 def main():
     parser = tls_cluster.new_parser(__doc__)
     parser.add_argument("--rows", default=",".join(_ROWS), help="[%(default)s]")
-    parser.add_argument("--seconds", type=float, default=3, help="of a round [%(default)s]")
-    parser.add_argument("--warmup", type=float, default=1, help="seconds [%(default)s]")
+    parser.add_argument("--seconds", type=tls_cluster.seconds, default=3,
+                        help="of a round [%(default)s]")
+    parser.add_argument("--warmup", type=tls_cluster.seconds, default=1,
+                        help="seconds [%(default)s]")
     parser.add_argument("--rounds", type=int, default=3, help="[%(default)s]")
     options = parser.parse_args()
+    if options.rounds < 1:
+        parser.error("--rounds must be 1 or more")
     names = options.rows.split(",")
     if not set(names) <= set(_ROWS):
         parser.error("the rows are " + ", ".join(_ROWS))
     print("| work | server | a second | CPU of all members, us each | to the first server's "
-          "| state thread, us each | state thread, s a GB | page faults each |")
+          "| leader's loop, us each | leader's loop, s a GB | page faults each |")
     print("|---" * 8 + "|", flush=True)
     for name in names:
         _print_row(name, options)
 
 
 if __name__ == "__main__":
-    main()
+    tls_cluster.exit_with(main)

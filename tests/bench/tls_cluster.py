@@ -7,10 +7,11 @@ import pathlib
 import shlex
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
-from typing import NamedTuple
+from typing import Callable, NamedTuple
 
 import grpc
 
@@ -34,8 +35,11 @@ class Server(NamedTuple):
 
 def _parse_server(text: str) -> Server:
     name, _, command = text.partition("=")
-    words = shlex.split(command)
-    if not words:
+    try:
+        words = shlex.split(command)
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(f"{text!r}: {error}") from None
+    if not name or not words:
         raise argparse.ArgumentTypeError(f"{text!r} is not NAME=PROGRAM")
     if shutil.which(words[0]) is None:
         raise argparse.ArgumentTypeError(f"{words[0]!r} is no program")
@@ -46,6 +50,22 @@ def _parse_folder(text: str) -> str:
     if not os.path.isdir(text):
         raise argparse.ArgumentTypeError(f"{text!r} is no folder")
     return text
+
+
+def seconds(text: str) -> float:
+    if not 0.1 <= float(text) <= 86400:
+        raise argparse.ArgumentTypeError(f"{text} is not from 0.1 to 86400")
+    return float(text)
+
+
+def exit_with(main: Callable[[], int | None]) -> None:
+    """Runs a script. If a program fails, it says why and exits with 1: that is no result."""
+    try:
+        sys.exit(main())
+    except (OSError, subprocess.CalledProcessError) as error:
+        sys.exit(f"no result: {error}")
+    except KeyboardInterrupt:
+        sys.exit("no result: interrupted")
 
 
 def new_parser(description: str) -> argparse.ArgumentParser:
@@ -110,8 +130,10 @@ class TlsCluster:
         signal.signal(signal.SIGTERM, signal.default_int_handler)  # or gigabytes would stay
         try:
             self._cluster.start()
-        except BaseException:
+        except BaseException as error:
             self.__exit__()
+            if isinstance(error, AssertionError):  # its text has the member's log
+                raise ChildProcessError(f"a member does not start: {error}") from None
             raise
         return self
 

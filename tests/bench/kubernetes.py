@@ -11,7 +11,6 @@ Exit code 1: a program has failed. 2: an answer or an argument was wrong.
 BENCH names another load generator than the release build's.
 """
 
-import argparse
 import contextlib
 import json
 import math

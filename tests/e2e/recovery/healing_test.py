@@ -194,6 +194,8 @@ class HealingTest(case.ProcessesTest):
                 print(f"--- {one.name}", *lines[-60:], sep="\n", file=sys.stderr)
             raise
         outcome = self.outcome(m)
+        if outcome == "joined again":
+            self.copies[m].take()  # it has a new ID, and refuses the log of another member
         self.outcomes[part, kind, outcome] += 1
         self.took.setdefault(outcome, []).append(time.monotonic() - begin)
         if number % _COMPACT_EVERY == 0:

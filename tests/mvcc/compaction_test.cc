@@ -96,7 +96,9 @@ TEST_F(CompactionTest, Kv073FinishedTellsWhenRecordsAreGone) {
 }
 
 TEST_F(CompactionTest, Kv074ResumesAfterACrashAnywhere) {
-  for (int flushed_steps = 0; flushed_steps < 14; ++flushed_steps) {
+  // Until the compaction has ended before the crash twice: with a flush, and without one.
+  for (int flushed_steps = 0, ended = 0; ended < 2; ++flushed_steps) {
+    ASSERT_LT(flushed_steps, 100);
     SCOPED_TRACE(flushed_steps);
     store_.reset();
     disk_ = std::make_shared<MemBackend>();
@@ -108,6 +110,7 @@ TEST_F(CompactionTest, Kv074ResumesAfterACrashAnywhere) {
     ASSERT_TRUE(Schedule(30).ok());
     ASSERT_TRUE(disk_->Flush().ok());
     const bool finished = Remove(flushed_steps);
+    if (finished) ++ended;
     if (flushed_steps % 2 == 0) {
       ASSERT_TRUE(disk_->Flush().ok());
     }

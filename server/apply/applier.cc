@@ -23,6 +23,7 @@
 #include "server/base/status_macros.h"
 #include "server/base/threads/pausable_work.h"
 #include "server/interop/etcd_log.h"
+#include "server/membership/peer_identity.h"
 #include "server/metrics/server_metrics.h"
 
 namespace etcdd::apply {
@@ -487,6 +488,7 @@ ApplyResult Applier::ApplyMemberAttributes(std::string_view body, const ParsedRe
   parts_.cluster->SetAttributes(
       request.member_id(), attributes.name(),
       {attributes.client_urls().begin(), attributes.client_urls().end()}, batch);
+  if (const auto id = membership::FoundingIdIn(body)) parts_.cluster->SetFoundingId(*id);
   if (body.ends_with(membership::kMetEtcd) && !parts_.cluster->met_etcd()) {
     parts_.cluster->SetMetEtcd(batch);
     ETCDD_LOG(kInfo, "the cluster shares its log with etcd",

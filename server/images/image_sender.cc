@@ -35,8 +35,8 @@ void ImageSender::Send(raft::Message message) {
   if (peers_ == nullptr) return send(ImageForm::kRecords);
   const membership::Member* member = parts_.cluster->member(to);
   if (member == nullptr) return Refuse(to);
-  peers_->Ask(
-      member->peer_urls, membership::VersionQuestion(), timeouts_.Question(),
+  peers_->AskMember(
+      *member, membership::VersionQuestion(), timeouts_.Question(),
       lifetime_.Guard(
           [this, to, send = std::move(send)](const absl::StatusOr<PeerReply>& reply) mutable {
             if (stopped_) return;

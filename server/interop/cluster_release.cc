@@ -41,13 +41,13 @@ std::optional<membership::Version> RunningLevel(const std::vector<membership::Me
 
 // Every start asks this. Members that are cut off share one second, and each gets what a longer
 // election timeout adds.
-bool AnyRunsEtcd37(const std::vector<membership::Member>& others, Timeouts timeouts, Host& host) {
+bool AnyRunsEtcd37(const std::vector<membership::Member>& others, Timeouts timeouts, AskPeer ask) {
   int64_t urls = 0;
   for (const membership::Member& other : others) urls += std::ssize(other.peer_urls);
   const absl::Duration timeout = absl::Seconds(1) / std::max<int64_t>(urls, 2) +
                                  (timeouts.QuestionAtStart() - absl::Seconds(1));
   return std::ranges::any_of(others, [&](const membership::Member& other) {
-    const auto reply = host.Ask(other.peer_urls, membership::VersionQuestion(), timeout);
+    const auto reply = ask(other.peer_urls, membership::VersionQuestion(other.id), timeout);
     const auto version = reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
     return version.has_value() && !version->is_etcdd &&
            membership::ParseVersion(version->release) == membership::kOwnLevel;
@@ -190,13 +190,14 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
   }
   membership::Cluster cluster(member.cluster_id, member.member_id);
   ETCDD_RETURN_IF_ERROR(cluster.Restore(storage));
-  ETCDD_ASSIGN_OR_RETURN(auto release, ReleaseToFollow(fs, config, cluster, member.restarted,
-                                                       absl::bind_front(&Host::Ask, &host),
+  const auto ask_anyone = absl::bind_front(&Host::Ask, &host);
+  const auto ask = InCluster(member.cluster_id, ask_anyone);
+  ETCDD_ASSIGN_OR_RETURN(auto release, ReleaseToFollow(fs, config, cluster, member.restarted, ask,
                                                        [&host] { return WaitForRelease(host); }));
   // A note in the log would come behind all that etcd has written while this member was away.
   const bool may_meet_etcd = !release.has_value() && !cluster.met_etcd() &&
                              cluster.feature_level() == 0 && !config.force_new_cluster;
-  if (may_meet_etcd && AnyRunsEtcd37(OthersOf(cluster, config), config.timeouts(), host)) {
+  if (may_meet_etcd && AnyRunsEtcd37(OthersOf(cluster, config), config.timeouts(), ask)) {
     release = membership::NewestRelease(membership::kOwnLevel);
     ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs, dir, membership::ReleaseText(*release)));
   }

@@ -36,11 +36,13 @@ etcdd_library(
     writes_quotas.cc
     top.cc
     overview.cc
+    bootstrap_agreement.cc
   HEADERS
     applied_stream.h
     applier_parts.h
     apply_loop.h
     bcrypt_queue.h
+    bootstrap_agreement.h
     disk_watch.h
     etcd_server.h
     etcd_server_limits.h

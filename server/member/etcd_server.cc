@@ -10,6 +10,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
 #include "server/member/applier_parts.h"
+#include "server/member/bootstrap_agreement.h"
 #include "server/member/key_usage.h"
 #include "server/member/no_space_alarm.h"
 #include "server/member/overview.h"
@@ -94,6 +95,15 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
       Versions::Parts{parts_.strand, &cluster(), &network_, this,
                       [this] { members_->NoteEtcd(/*beside_etcd=*/true); }},
       options_.joined_release, options_.timeouts());
+  const auto publish = [this](std::optional<uint64_t> founding_id) {
+    members_->Publish([this] { BecomeReady(); }, founding_id);
+  };
+  bootstrap_ = std::make_unique<BootstrapAgreement>(
+      BootstrapAgreement::Parts{parts_.strand, parts_.background, parts_.random, &cluster(),
+                                &network_, this, parts_.save_identity, publish,
+                                [this] { return leader(); },
+                                [this] { return members_->published(); }},
+      options_.bootstrap_id, options_.timeouts());
 
   const uint64_t log_term = bootstrapped.storage->Term(applied).value_or(0);
   const uint64_t snapshot_index = bootstrapped.snapshot_index;
@@ -257,6 +267,9 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
 
 void EtcdServer::SetNetwork(consensus::Transport* transport, PeerClient* peers) {
   network_ = {transport, peers};
+  if (peers != nullptr) {
+    peers->Identify([this](uint64_t to) { return bootstrap_->IdentityFor(to); });
+  }
   raft_->SetTransport(transport);
   images_->SetNetwork(transport, peers);
   for (const membership::Member& remote : remotes_) {
@@ -381,7 +394,7 @@ void EtcdServer::OnSoftState(const raft::SoftState& state) {
   if (state.leader == leader()) return;
   leadership_->OnLeader(state.leader);
   if (has_leader()) reader_->OnNewLeader();
-  if (has_leader()) members_->Publish([this] { BecomeReady(); });
+  if (has_leader()) bootstrap_->OnLeader();
 }
 
 void EtcdServer::BecomeReady() {
@@ -393,12 +406,12 @@ void EtcdServer::BecomeReady() {
 void EtcdServer::AskLeader(PeerRequest request, PeerClient::Done done) {
   const membership::Member* leading = cluster().member(leader());
   if (leading == nullptr || network_.peers == nullptr) return done(ApiError(ErrorId::kNoLeader));
-  network_.peers->Ask(leading->peer_urls, std::move(request), options_.RequestTimeout(),
-                      [done = std::move(done)](absl::StatusOr<PeerReply> reply) mutable {
-                        // Whatever kept the leader from answering, the client may try again.
-                        if (!reply.ok()) return done(ApiError(ErrorId::kTimeout));
-                        done(std::move(reply));
-                      });
+  network_.peers->AskMember(*leading, std::move(request), options_.RequestTimeout(),
+                            [done = std::move(done)](absl::StatusOr<PeerReply> reply) mutable {
+                              // Whatever kept the leader from answering, the client may try again.
+                              if (!reply.ok()) return done(ApiError(ErrorId::kTimeout));
+                              done(std::move(reply));
+                            });
 }
 
 double EtcdServer::LogPartOf(uint64_t id) const {

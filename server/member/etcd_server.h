@@ -75,6 +75,7 @@
 
 namespace etcdd::server {
 
+class BootstrapAgreement;
 class Defragmenter;
 class KeyUsage;
 class NoSpaceAlarm;
@@ -305,6 +306,7 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<Members> members_;
   std::unique_ptr<Leadership> leadership_;
   std::unique_ptr<Versions> versions_;
+  std::unique_ptr<BootstrapAgreement> bootstrap_;
   std::unique_ptr<ImageSender> images_;
   std::unique_ptr<ImageInstaller> installer_;
   std::unique_ptr<apply::Quota> quota_;

@@ -25,6 +25,7 @@
 #include "server/consensus/transport.h"
 #include "server/images/snapshot_policy.h"
 #include "server/interop/etcd_release.h"
+#include "server/membership/peer_identity.h"
 #include "server/memory/memory_budget.h"
 #include "server/metrics/server_metrics.h"
 
@@ -71,6 +72,8 @@ struct EtcdServerOptions {
   std::optional<membership::Release> joined_release = std::nullopt;
   // The last entry that etcd wrote into this member's log before a take-over; 0: none.
   uint64_t etcd_log_end = 0;
+  // As the start found it.
+  membership::BootstrapId bootstrap_id;
 
   Timeouts timeouts() const { return {election_ticks * tick_interval}; }
   absl::Duration RequestTimeout() const { return timeouts().Request(); }
@@ -111,6 +114,8 @@ struct EtcdServerParts {
   // Makes a received image the member's backend, durably. Called on `background`.
   std::function<absl::StatusOr<std::shared_ptr<mvcc::Backend>>(uint64_t index)> install_image;
   std::function<void()> purge_files;
+  // Makes the bootstrap id durable. Called on `background`.
+  std::function<absl::Status(const membership::PeerIdentity&)> save_identity;
   // Of the disk with the WAL; null: there is always room. Called on any thread; must not block.
   std::function<uint64_t()> disk_free_bytes;
   // Memory of the process that cannot be taken away; null: it is not known.

@@ -230,8 +230,8 @@ void Leadership::WatchStorage() {
   next_storage_question_ = now + kStallRetryTimeouts * timeout;
   PeerRequest question;
   question.path = kStorageHealthPath;
-  parts_.network->peers->Ask(
-      successor->peer_urls, std::move(question), timeout,
+  parts_.network->peers->AskMember(
+      *successor, std::move(question), timeout,
       lifetime_.Guard([this, id = successor->id](const absl::StatusOr<PeerReply>& reply) {
         if (!reply.ok() || reply->status != 200) return;
         if (parts_.storage_wait() == absl::ZeroDuration()) return;

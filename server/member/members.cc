@@ -11,6 +11,7 @@
 #include "server/base/log.h"
 #include "server/base/planted_fault.h"
 #include "server/base/status_macros.h"
+#include "server/membership/peer_identity.h"
 
 namespace etcdd::server {
 namespace {
@@ -70,22 +71,24 @@ bool IsInDoubt(membership::Cluster& cluster, uint64_t id, mvcc::Batch& batch) {
 
 }  // namespace
 
-void Members::Publish(std::function<void()> done) {
+void Members::Publish(std::function<void()> done, std::optional<uint64_t> founding_id) {
   if (published_ || parts_.member->stopped()) return;
   const uint64_t attempt = ++publish_attempts_;
   ETCDD_FAILPOINT(beforePublishing);
   const std::string attributes = absl::StrCat("{Name:", options_.name, " ClientURLs:[",
                                               absl::StrJoin(options_.client_urls, " "), "]}");
   parts_.member->Propose(
-      apply::RequestKind::kClusterMemberAttrSet, OwnAttributes(),
-      [this, attempt, attributes, done = std::move(done)](const absl::Status& status,
-                                                          const base::Reply&) {
+      apply::RequestKind::kClusterMemberAttrSet,
+      OwnAttributes().append(founding_id ? membership::FoundingIdField(*founding_id) : ""),
+      [this, attempt, attributes, founding_id, done = std::move(done)](const absl::Status& status,
+                                                                       const base::Reply&) {
         if (published_ || parts_.member->stopped()) return;
         if (!status.ok()) {
           ETCDD_LOG(kWarn, "failed to publish local member to cluster through raft",
                     {{"local-member-id", base::LogId(self())},
                      {"local-member-attributes", attributes},
                      base::LogField(status)});
+          if (founding_id.has_value()) return;
           // Later: a proposal can be refused at once, and again and again.
           parts_.strand->PostAfter(kPublishRetryInterval, lifetime_.Guard([this, attempt, done] {
             if (attempt == publish_attempts_) Publish(done);
@@ -99,7 +102,8 @@ void Members::Publish(std::function<void()> done) {
                    {"cluster-id", base::LogId(parts_.cluster->cluster_id())},
                    {"publish-timeout", base::LogDuration(options_.request_timeout)}});
         done();
-      });
+      },
+      founding_id.has_value() ? Proposer::kLeaderOnly : Proposer::kAnyone);
 }
 
 void Members::NoteEtcd(bool beside_etcd) {

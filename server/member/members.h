@@ -58,7 +58,10 @@ class Members {
   // Tells the cluster this member's name and client URLs. One `done` runs, when they are committed.
   // Until then each call proposes them again: a new leader may lack the previous proposal, and an
   // image may contain it, so that it is never applied here.
-  void Publish(std::function<void()> done);
+  // With `founding_id` the entry carries that bootstrap id. It is then proposed once, and only
+  // while this member leads.
+  void Publish(std::function<void()> done, std::optional<uint64_t> founding_id = std::nullopt);
+  bool published() const { return published_; }
   // Says in the log, unless it says so already, that etcd 3.7 has a part in it: from that entry on
   // all members of etcdd know (Cluster::met_etcd). `beside_etcd`: a member runs etcd.
   void NoteEtcd(bool beside_etcd);

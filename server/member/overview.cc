@@ -113,8 +113,9 @@ void Overview::AskPeer(const v1::OverviewRequest& request, v1::MemberOverview* l
     --questions_;
     Answer(*question);
   };
-  network_->peers->Ask(server_->cluster().member(listed->id())->peer_urls, std::move(asked),
-                       server_->options().timeouts().Question(), lifetime_.Guard(std::move(take)));
+  network_->peers->AskMember(*server_->cluster().member(listed->id()), std::move(asked),
+                             server_->options().timeouts().Question(),
+                             lifetime_.Guard(std::move(take)));
 }
 
 void Overview::Answer(Question& question) const {

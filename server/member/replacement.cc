@@ -231,7 +231,8 @@ PeerRequest ReplacementQuestion(const ReplacementRequest& request) {
   body["member"] = base::LogId(request.member_id);
   body["applied-index"] = request.applied_index;
   body["token"] = request.token;
-  return {"POST", kRejoinPath, "application/json", body.dump(), {}, /*repeatable=*/true};
+  return {"POST", kRejoinPath,         "application/json", body.dump(),
+          {},     /*repeatable=*/true, request.cluster_id};
 }
 
 std::optional<ReplacementRequest> ParseReplacementRequest(std::string_view body) {

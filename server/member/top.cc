@@ -130,8 +130,8 @@ void Top::AskPeer(const membership::Member& member, int index,
   request.path = kTopPath;
   request.body = absl::StrCat(question->request.seconds());
   request.headers = {{"X-Etcd-Cluster-ID", base::LogId(options_.cluster_id)}};
-  parts_.network->peers->Ask(
-      member.peer_urls, std::move(request), options_.peer_timeout,
+  parts_.network->peers->AskMember(
+      member, std::move(request), options_.peer_timeout,
       lifetime_.Guard([this, question, index, id = member.id](absl::StatusOr<PeerReply> reply) {
         std::optional<top::Summary> summary;
         if (reply.ok() && reply->status == 200) summary = top::ParseSummary(id, reply->body);

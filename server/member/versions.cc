@@ -121,8 +121,8 @@ void Versions::AskOthers(AnswersDone done) {
   round->done = std::move(done);
   round->unanswered = round->answers.size();
   for (Answer& answer : round->answers) {
-    parts_.network->peers->Ask(
-        answer.member.peer_urls, membership::VersionQuestion(), timeouts_.Question(),
+    parts_.network->peers->AskMember(
+        answer.member, membership::VersionQuestion(), timeouts_.Question(),
         lifetime_.Guard([this, round, &answer](const absl::StatusOr<PeerReply>& reply) {
           if (parts_.member->stopped()) {
             // The round still ends, so that whoever waits for it gets an answer.

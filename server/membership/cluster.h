@@ -61,6 +61,9 @@ class Cluster {
   mvcc::FeatureLevel feature_level() const { return feature_level_; }
   // Whether a member has said in the log that etcd 3.7 writes, or wrote, entries of this cluster.
   bool met_etcd() const { return met_etcd_; }
+  // The bootstrap id in the founder's entry, if this process has applied it. It is not stored here.
+  std::optional<uint64_t> founding_id() const { return founding_id_; }
+  void SetFoundingId(uint64_t id) { founding_id_ = id; }
 
   // --- Checks before a change is applied (CLUS-012, CLUS-013). ---
   absl::Status CheckAdd(const Member& member, uint64_t learners_max = UINT64_MAX) const;
@@ -104,6 +107,7 @@ class Cluster {
   bool migration_finished_ = false;
   mvcc::FeatureLevel feature_level_ = 0;
   bool met_etcd_ = false;
+  std::optional<uint64_t> founding_id_;
 };
 
 }  // namespace etcdd::membership

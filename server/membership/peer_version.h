@@ -27,7 +27,11 @@ inline constexpr char kFeatureLevelMaxKey[] = "etcdd-feature-level-max";
 inline constexpr char kOwnClusterVersionKey[] = "etcdd-cluster";
 
 // What a member is asked.
-inline server::PeerRequest VersionQuestion() { return {"GET", "/version", {}, {}, {}}; }
+inline server::PeerRequest VersionQuestion(uint64_t member_id = 0) {
+  server::PeerRequest question{"GET", "/version", {}, {}, {}};
+  question.member_id = member_id;
+  return question;
+}
 // nullopt: this is no such answer.
 std::optional<PeerVersion> ParsePeerVersion(const server::PeerReply& reply);
 

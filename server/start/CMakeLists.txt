@@ -3,6 +3,7 @@ etcdd_library(
   SOURCES
     applied_revision.cc
     bootstrap.cc
+    bootstrap_id_file.cc
     ../interop/cluster_release.cc
     damage.cc
     ../interop/downgrade_in_log.cc
@@ -11,6 +12,7 @@ etcdd_library(
   HEADERS
     applied_revision.h
     bootstrap.h
+    bootstrap_id_file.h
     ../interop/cluster_release.h
     damage.h
     ../interop/downgrade_in_log.h

@@ -55,7 +55,7 @@ class Host {
   // Whether two lists of URLs lead to the same places, in any order.
   virtual bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) = 0;
 
-  // Makes the transport for raft's messages. Once. Requires: Listen.
+  // Makes the transport for raft's messages. Once. Requires: Listen, and PeerClient::Identify.
   virtual void Connect(Identity self) = 0;
   virtual consensus::Transport* transport() = 0;
   virtual PeerClient* peer_client() = 0;

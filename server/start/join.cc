@@ -63,7 +63,7 @@ absl::StatusOr<RemoteCluster> AskMembers(const std::string& url, absl::Duration 
   if (!reply.ok()) {
     ETCDD_LOG(kWarn, "failed to get cluster response",
               {{"address", url + "/members"}, base::LogField(reply.status())});
-    return reply.status();
+    return absl::UnavailableError(reply.status().message());
   }
   const uint64_t cluster_id = membership::MemberIdFromText(reply->cluster_id);
   auto members = membership::MembersFromJson(reply->body);
@@ -88,8 +88,10 @@ absl::StatusOr<RemoteCluster> FetchCluster(const std::vector<std::string>& urls,
 
 // A peer answers this only after a linearizable read. So one that answers does not lag.
 std::optional<bool> AskDowngradeAt(const std::vector<std::string>& urls, absl::Duration timeout,
-                                   AskPeer ask) {
-  const auto reply = ask(urls, PeerRequest{"GET", "/downgrade/enabled", {}, {}, {}}, timeout);
+                                   AskPeer ask, uint64_t member_id = 0) {
+  PeerRequest question{"GET", "/downgrade/enabled", {}, {}, {}};
+  question.member_id = member_id;
+  const auto reply = ask(urls, std::move(question), timeout);
   if (!reply.ok() || reply->status != 200) return std::nullopt;
   if (reply->body != "true" && reply->body != "false") return std::nullopt;
   return reply->body == "true";
@@ -235,9 +237,10 @@ absl::StatusOr<Offer> FindOffer(const Config& config, AskPeer ask, SameUrls same
       if (!cluster.ok() || refusals.contains(cluster->cluster_id)) continue;
       unproved[url] = *cluster;
       if (WaitsForThisMember(config, *cluster, same)) continue;
-      const std::optional<bool> downgrading = AskDowngradeAt({url}, timeout, ask);
+      const auto ask_cluster = InCluster(cluster->cluster_id, ask);
+      const std::optional<bool> downgrading = AskDowngradeAt({url}, timeout, ask_cluster);
       if (!downgrading.has_value()) continue;
-      cluster = AskMembers(url, timeout, ask);
+      cluster = AskMembers(url, timeout, ask_cluster);
       if (!cluster.ok()) continue;
       Offer offer = MakeOffer(config, *cluster, downgrading, same);
       if (offer.own_id.ok()) return offer;
@@ -261,7 +264,7 @@ struct OtherMember {
 };
 
 std::optional<PeerVersion> AskVersion(const Member& member, absl::Duration timeout, AskPeer ask) {
-  const auto reply = ask(member.peer_urls, membership::VersionQuestion(), timeout);
+  const auto reply = ask(member.peer_urls, membership::VersionQuestion(member.id), timeout);
   return reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
 }
 
@@ -375,7 +378,8 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
   ETCDD_ASSIGN_OR_RETURN(const uint64_t own, offer.own_id);
   const RemoteCluster* const cluster = &offer.cluster;
   ETCDD_RETURN_IF_ERROR(CheckLearners(config, *cluster));
-  const std::vector<OtherMember> others = AskVersions(*cluster, own, timeouts, ask);
+  const std::vector<OtherMember> others =
+      AskVersions(*cluster, own, timeouts, InCluster(cluster->cluster_id, ask));
   ETCDD_ASSIGN_OR_RETURN(const Release release, FindRelease(others));
   if (release.level == membership::kEtcd34 && !config.join_etcd_cluster) {
     return absl::FailedPreconditionError(
@@ -423,7 +427,7 @@ absl::StatusOr<std::optional<Release>> FindRunningRelease(const std::vector<Memb
 std::optional<bool> AskDowngrade(const std::vector<Member>& members, Timeouts timeouts,
                                  AskPeer ask) {
   for (const Member& member : members) {
-    const auto enabled = AskDowngradeAt(member.peer_urls, JoinTimeout(timeouts), ask);
+    const auto enabled = AskDowngradeAt(member.peer_urls, JoinTimeout(timeouts), ask, member.id);
     if (enabled.has_value()) return enabled;
   }
   return std::nullopt;

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -24,6 +25,13 @@ namespace etcdd::server {
 // Asks at the first of `urls` that answers, and waits for it.
 using AskPeer = absl::FunctionRef<absl::StatusOr<PeerReply>(
     std::vector<std::string> urls, PeerRequest request, absl::Duration timeout)>;
+// Asks so that only members of this cluster can answer. What `ask` refers to outlives the result.
+inline auto InCluster(uint64_t cluster_id, AskPeer ask) {
+  return [=](std::vector<std::string> urls, PeerRequest request, absl::Duration timeout) {
+    request.cluster_id = cluster_id;
+    return ask(std::move(urls), std::move(request), timeout);
+  };
+}
 // Whether two lists of URLs lead to the same places, once their names are resolved. In any order.
 using SameUrls =
     absl::FunctionRef<bool(const std::vector<std::string>& a, const std::vector<std::string>& b)>;

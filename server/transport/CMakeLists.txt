@@ -37,6 +37,7 @@ etcdd_library(
   DEPENDS
     etcdd_base
     etcdd_consensus
+    etcdd_membership
     etcdd_net
     etcdd_raft
     absl::any_invocable

@@ -18,9 +18,18 @@ void ConnectionPool::Borrow(std::weak_ptr<Borrower> borrower, Wanted wanted) {
 void ConnectionPool::GiveBack(const std::shared_ptr<net::Http1Client>& client) {
   const auto found = std::ranges::find(connections_, client, &Connection::client);
   ETCDD_CHECK(found != connections_.end());
-  if (!client->idle()) client->Close();
+  // etcd does not say which member it is. So its name is resolved again from time to time.
+  const bool may_be_stale = found->peer.cluster_id != 0 && found->peer.member_id == 0 &&
+                            now() - found->made >= kPoolIdleMax;
+  if (!client->idle() || may_be_stale) client->Close();
   found->idle_since = now();
   Serve();
+}
+
+membership::PeerIdentity& ConnectionPool::PeerOf(const std::shared_ptr<net::Http1Client>& client) {
+  const auto found = std::ranges::find(connections_, client, &Connection::client);
+  ETCDD_CHECK(found != connections_.end());
+  return found->peer;
 }
 
 void ConnectionPool::CloseIdle() {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "server/membership/peer_identity.h"
 #include "server/net/dialer.h"
 #include "server/net/http1/http1_client.h"
 #include "server/net/timer_queue.h"
@@ -45,7 +46,10 @@ class ConnectionPool {
   void Borrow(std::weak_ptr<Borrower> borrower, Wanted wanted);
   // The connection is kept if it is idle and still connected.
   void GiveBack(const std::shared_ptr<net::Http1Client>& client);
-  // For when one has gone silent: the others may be dead as well.
+  // Who is at the other end of a borrowed connection, if its answers do not say so. All zero on a
+  // new connection. The reference is valid until the next call of the pool.
+  membership::PeerIdentity& PeerOf(const std::shared_ptr<net::Http1Client>& client);
+  // For when one has gone silent or leads to somebody else: the others may do the same.
   void CloseIdle();
 
  private:
@@ -53,6 +57,7 @@ class ConnectionPool {
     std::shared_ptr<net::Http1Client> client;
     absl::Duration made;
     absl::Duration idle_since;  // infinite while it is lent
+    membership::PeerIdentity peer = {};
     bool is_lent() const { return idle_since == absl::InfiniteDuration(); }
   };
   struct Waiter {

@@ -69,8 +69,9 @@ class PeerHost {
   // The URL to try now. Another one is picked after a failure at this one.
   virtual std::string PickUrl() const = 0;
   virtual void OnUrlFailed(const std::string& url) = 0;
-  // Who answers there belongs to another cluster.
-  virtual void OnForeignCluster(const std::string& url, std::string_view cluster_id) = 0;
+  // Whoever answers there is not this peer. `why` comes from VerifyPeer.
+  virtual void OnWrongPeer(const std::string& url, const membership::PeerIdentity& sender,
+                           const absl::Status& why) = 0;
   // Something reached the peer, or did not.
   virtual void OnActive() = 0;
   virtual void OnInactive(const absl::Status& why) = 0;

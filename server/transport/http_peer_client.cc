@@ -3,11 +3,23 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "server/net/http1/http1_client.h"
 #include "server/net/timer_queue.h"
+#include "server/transport/identity.h"
 #include "server/transport/limits.h"
 
 namespace etcdd::transport {
+namespace {
+
+// From "member ID of cluster ID", the answer to GET /etcdd/identity. All zero for any other text.
+membership::PeerIdentity ParseIdentityPage(const std::string& text) {
+  const std::vector<std::string> words = absl::StrSplit(text, absl::MaxSplits(' ', 5));
+  if (words.size() != 5 || words[0] != "member") return {};
+  return {ParseId(words[4]).value_or(0), ParseId(words[1]).value_or(0)};
+}
+
+}  // namespace
 
 // Shared: it leaves its client's set while its own callbacks run.
 class HttpPeerClient::Question final : public std::enable_shared_from_this<Question>,
@@ -34,7 +46,8 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
     Close();
     const absl::Duration left = deadline_ - loop().now();
     if (next_ >= urls_.size() || left <= absl::ZeroDuration()) return Finish(error_);
-    url_deadline_ = loop().now() + left / static_cast<int64_t>(urls_.size() - next_);
+    url_wait_ = left / static_cast<int64_t>(urls_.size() - next_);
+    url_deadline_ = loop().now() + url_wait_;
     timer_.Schedule(&loop().timers(), url_deadline_);
     url_ = urls_[next_++];
     const auto target = net::ParseDialUrl(url_);
@@ -61,11 +74,20 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
       request.headers.emplace_back("Content-Type", request_.content_type);
     }
     request.body.Append(request_.body);
+    asked_as_ = owner_->IdentityFor(request_);
+    if (request_.cluster_id != 0) {
+      request.headers.emplace_back(membership::kPeerIdentityHeader,
+                                   membership::EncodePeerIdentity(asked_as_));
+    }
+    step_ = Step::kQuestion;
     reply_ = server::PeerReply();
     client_->Send(std::move(request), this);
   }
 
  private:
+  // What is being asked on the connection.
+  enum class Step { kQuestion, kIdentityPage, kMembersPage };
+
   net::EventLoop& loop() const { return owner_->dialer_->loop(); }
 
   void Borrow(ConnectionPool::Wanted wanted) {
@@ -93,6 +115,7 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
   void OnHead(int status, const net::Http1Headers& headers) override {
     reply_.status = status;
     reply_.cluster_id = net::FindHeader(headers, "X-Etcd-Cluster-ID");
+    reply_.sender = SenderOf(headers);
   }
   void OnBody(std::string_view piece) override {
     if (reply_.body.size() + piece.size() > kReplyBytesMax) {
@@ -102,7 +125,47 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
   }
   void OnEnd() override {
     const auto self = shared_from_this();
-    Finish(std::move(reply_));
+    if (request_.cluster_id == 0) return Finish(std::move(reply_));
+    membership::PeerIdentity& peer = pool_->PeerOf(client_);
+    if (step_ == Step::kQuestion) {
+      answer_ = std::move(reply_);
+      if (answer_.sender.member_id != 0) return Verify();
+      if (peer.cluster_id == 0 && answer_.status == 503) {
+        client_->Close();
+        return Finish(std::move(answer_));
+      }
+      if (peer.cluster_id == 0) return AskWhoIsThere(Step::kIdentityPage, "/etcdd/identity");
+    } else if (step_ == Step::kIdentityPage && reply_.status == 404) {
+      return AskWhoIsThere(Step::kMembersPage, "/members");
+    } else if (reply_.status == 200 && reply_.sender.member_id == 0) {
+      // A member that names itself here did not send the answer, which named nobody.
+      peer = step_ == Step::kIdentityPage ? ParseIdentityPage(reply_.body) : reply_.sender;
+    }
+    answer_.sender = peer;
+    Verify();
+  }
+  // The answer came in time, so these round trips get a time of their own.
+  void AskWhoIsThere(Step step, const char* path) {
+    if (step_ == Step::kQuestion) timer_.Schedule(&loop().timers(), loop().now() + url_wait_);
+    step_ = step;
+    reply_ = server::PeerReply();
+    net::Http1ClientRequest request;
+    request.target = path;
+    client_->Send(std::move(request), this);
+  }
+  void Verify() {
+    const absl::Status verified =
+        membership::VerifyAnswer(asked_as_, answer_.sender, answer_.status);
+    // A refusal by etcd may come from another member of this cluster.
+    const bool in_doubt =
+        answer_.sender.member_id == 0 && answer_.status >= 400 && answer_.status != 404;
+    if (!verified.ok() || in_doubt) {
+      client_->Close();
+      pool_->CloseIdle();
+    }
+    if (verified.ok()) return Finish(std::move(answer_));
+    reply_ = server::PeerReply();
+    OnFailed(absl::Status(verified.code(), absl::StrCat(url_, ": ", verified.message())));
   }
   void OnFailed(const absl::Status& status) override {
     if (!on_used_connection_ || reply_.status != 0) return GiveUpUrl(status);
@@ -124,12 +187,16 @@ class HttpPeerClient::Question final : public std::enable_shared_from_this<Quest
   Done done_;
   size_t next_ = 0;
   std::string url_;
+  absl::Duration url_wait_;
   absl::Duration url_deadline_;
   ConnectionPool* pool_ = nullptr;  // of `url_`
   std::shared_ptr<void> place_;     // in the pool's queue
   std::shared_ptr<net::Http1Client> client_;
   bool on_used_connection_ = false;
-  server::PeerReply reply_;
+  membership::PeerIdentity asked_as_;
+  Step step_ = Step::kQuestion;
+  server::PeerReply reply_;   // what is arriving
+  server::PeerReply answer_;  // to the question, until it is verified
   absl::Status error_ = absl::UnavailableError("no peer URL to ask");
   net::Timer timer_;
 };

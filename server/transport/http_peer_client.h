@@ -4,6 +4,9 @@
 // breaks before the answer begins, the question is asked again on a new one. So a question that is
 // not repeatable gets a new connection at once.
 //
+// Answers of etcd and of older releases do not name their sender. The first such answer on a
+// connection is held back until further questions on that connection have shown who is there.
+//
 // Confined to the loop.
 
 #include <map>

@@ -9,6 +9,7 @@
 #include "server/base/abseil.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
+#include "server/net/http1/http1_client.h"
 
 namespace etcdd::transport {
 namespace {
@@ -16,6 +17,15 @@ namespace {
 constexpr uint32_t kVersion20 = 2 << 16;
 
 }  // namespace
+
+membership::PeerIdentity Identity::For(raft::NodeId to) const {
+  return source != nullptr ? source->IdentityFor(to) : membership::PeerIdentity{cluster_id, id, to};
+}
+
+membership::PeerIdentity SenderOf(const net::Http1Headers& headers) {
+  return membership::IdentityInHeaders(net::FindHeader(headers, membership::kPeerIdentityHeader),
+                                       net::FindHeader(headers, membership::kClusterIdHeader));
+}
 
 net::Http1Headers RequestHeaders(const Identity& self, raft::NodeId to) {
   net::Http1Headers headers = {

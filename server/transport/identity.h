@@ -12,20 +12,28 @@
 #include <vector>
 
 #include "raft/types.h"
+#include "server/membership/peer_client.h"
+#include "server/membership/peer_identity.h"
 #include "server/net/http1/http1.h"
 
 namespace etcdd::transport {
 
 inline constexpr std::string_view kMinClusterVersion = "3.0.0";
-// The refusal of a member of another cluster.
-inline constexpr std::string_view kClusterMismatch = "cluster ID mismatch";
+using membership::kClusterMismatch;
 
 struct Identity {
   raft::NodeId id = raft::kNoNode;
   uint64_t cluster_id = 0;
   std::vector<std::string> peer_urls;  // advertised
   std::string server_version;          // three numbers, such as 3.7.1
+  // Knows the member's bootstrap id; null: only the ids above are told.
+  const server::PeerClient* source = nullptr;
+
+  membership::PeerIdentity For(raft::NodeId to) const;
 };
+
+// Who has sent these headers.
+membership::PeerIdentity SenderOf(const net::Http1Headers& headers);
 
 // The headers of our requests; with X-Raft-To when `to` is a member.
 net::Http1Headers RequestHeaders(const Identity& self, raft::NodeId to = raft::kNoNode);

@@ -74,13 +74,24 @@ void Peer::OnUrlFailed(const std::string& url) {
   if (!urls_.empty() && urls_[picked_] == url) picked_ = (picked_ + 1) % urls_.size();
 }
 
-void Peer::OnForeignCluster(const std::string& url, std::string_view cluster_id) {
-  const uint64_t times = context_->TimesToLog("foreign cluster", id_);
+void Peer::OnWrongPeer(const std::string& url, const membership::PeerIdentity& sender,
+                       const absl::Status& why) {
+  const bool foreign = sender.cluster_id != 0 && sender.cluster_id != context_->self.cluster_id;
+  const uint64_t times = context_->TimesToLog(
+      foreign ? "foreign cluster" : absl::StatusCodeToString(why.code()), id_);
   if (times == 0) return;
+  if (!foreign) {
+    ETCDD_LOG(kWarn, "failed to verify the remote peer",
+              {{"remote-peer-id", base::LogId(id_)},
+               {"remote-peer-url", url},
+               base::LogField(why),
+               {"times", times}});
+    return;
+  }
   ETCDD_LOG(kError, "request sent was ignored due to cluster ID mismatch",
             {{"remote-peer-id", base::LogId(id_)},
              {"remote-peer-url", url},
-             {"remote-peer-cluster-id", cluster_id},
+             {"remote-peer-cluster-id", base::LogId(sender.cluster_id)},
              {"local-member-cluster-id", base::LogId(context_->self.cluster_id)},
              {"error", kClusterMismatch},
              {"times", times}});

@@ -58,7 +58,8 @@ class Peer final : private PeerHost {
   const PeerMetrics::OfPeer& metrics() const override { return metrics_; }
   std::string PickUrl() const override;
   void OnUrlFailed(const std::string& url) override;
-  void OnForeignCluster(const std::string& url, std::string_view cluster_id) override;
+  void OnWrongPeer(const std::string& url, const membership::PeerIdentity& sender,
+                   const absl::Status& why) override;
   void OnActive() override;
   void OnInactive(const absl::Status& why) override;
   void OnGone() override;

@@ -1,7 +1,7 @@
 #pragma once
 
 // The base of all parts that dial one peer: a connection, and what is kept of the answer to its
-// last request.
+// last request. An answer from anything but that peer ends the connection, and is told by OnFailed.
 //
 // Confined to the loop.
 
@@ -18,13 +18,16 @@ namespace etcdd::transport {
 
 class PeerCaller : private net::Http1AnswerHandler {
  protected:
+  // Both outlive the caller.
+  PeerCaller(Context* context, PeerHost* host) : context_(context), host_(host) {}
   ~PeerCaller() { Disconnect(); }
 
   // Replaces the connection by one to `url_`, which the first request dials. Error: it is no URL.
-  absl::Status Connect(const Context& context, absl::Duration idle_wait_max) {
+  absl::Status Connect(absl::Duration idle_wait_max) {
     Disconnect();
     ETCDD_ASSIGN_OR_RETURN(const net::DialTarget target, net::ParseDialUrl(url_));
-    client_ = net::Http1Client::New({context.dialer, target, context.timeouts.dial, idle_wait_max});
+    client_ =
+        net::Http1Client::New({context_->dialer, target, context_->timeouts.dial, idle_wait_max});
     return absl::OkStatus();
   }
   // No callback follows.
@@ -34,22 +37,44 @@ class PeerCaller : private net::Http1AnswerHandler {
   }
   void Ask(net::Http1ClientRequest request) {
     text_.clear();
+    asked_as_ = context_->self.For(host_->id());
+    request.headers.emplace_back(membership::kPeerIdentityHeader,
+                                 membership::EncodePeerIdentity(asked_as_));
     client_->Send(std::move(request), this);
   }
 
-  void OnHead(int status, const net::Http1Headers& headers) override {
+  // The head of an answer from the peer.
+  virtual void OnVerified(const net::Http1Headers& /*headers*/) {}
+  // Whether the answer may name nobody. Nothing but figures may follow from such an answer.
+  virtual bool TakesAnonymous() const { return false; }
+
+  void OnHead(int status, const net::Http1Headers& headers) final {
     status_ = status;
-    cluster_id_ = net::FindHeader(headers, "X-Etcd-Cluster-ID");
+    sender_ = SenderOf(headers);
+    if ((sender_.cluster_id == 0 && TakesAnonymous()) || Verify(asked_as_)) OnVerified(headers);
+  }
+  // False: the connection has ended.
+  bool Verify(const membership::PeerIdentity& own) {
+    const absl::Status verified = membership::VerifyAnswer(own, sender_, status_);
+    if (verified.ok()) return true;
+    client_->Close();
+    const bool is_starting = status_ == 503 && sender_.cluster_id == 0;
+    if (!is_starting) host_->OnWrongPeer(url_, sender_, verified);
+    OnFailed(verified);
+    return false;
   }
   void OnBody(std::string_view piece) override {
     if (text_.size() + piece.size() <= kAnswerTextBytesMax) text_.append(piece);
   }
 
+  Context* const context_;
+  PeerHost* const host_;
   std::string url_;
+  membership::PeerIdentity asked_as_;
   std::shared_ptr<net::Http1Client> client_;
   // Of the answer; valid from OnHead on.
   int status_ = 0;
-  std::string cluster_id_;
+  membership::PeerIdentity sender_;
   std::string text_;
 };
 

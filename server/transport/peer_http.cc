@@ -9,6 +9,7 @@
 #include "absl/strings/string_view.h"
 #include "raft/codec.h"
 #include "server/base/log.h"
+#include "server/http/amended_exchange.h"
 #include "server/transport/limits.h"
 
 namespace etcdd::transport {
@@ -56,15 +57,26 @@ void PeerHttp::Serve(std::shared_ptr<net::Http1Exchange> exchange) {
   const net::Http1Request& request = exchange->request();
   const std::string_view path = PathOf(request);
   const Identity& self = transport_->self();
-  if (path == kProbePath) return ServeProbe(*exchange);
+  const auto caller =
+      membership::ParsePeerIdentity(request.header(membership::kPeerIdentityHeader));
+  const membership::PeerIdentity own = self.For(caller ? caller->member_id : raft::kNoNode);
+  exchange = std::make_shared<http::AmendedExchange>(
+      std::move(exchange), [own](net::Http1Response& response) {
+        response.headers.emplace_back(membership::kPeerIdentityHeader,
+                                      membership::EncodePeerIdentity(own));
+      });
   const bool stream = path.starts_with(kStreamPrefix);
-  if (!stream && path != kMessagePath && path != kSnapshotPath) {
+  const bool of_raft = stream || path == kMessagePath || path == kSnapshotPath;
+  auto refusal = of_raft ? CheckRequest(self, stream ? "GET" : "POST", request) : std::nullopt;
+  if (refusal && refusal->status == 412) {
+    LogStranger(request, refusal->body.starts_with(kClusterMismatch));
+  }
+  if (!refusal && caller) refusal = VerifyCaller(own, *caller, request.remote);
+  if (refusal) return exchange->Respond(*std::move(refusal));
+  if (path == kProbePath) return ServeProbe(*exchange);
+  if (!of_raft) {
     if (others_ != nullptr) return (*others_)(std::move(exchange));
     return exchange->Respond(Refusal(self, 404, "404 page not found"));
-  }
-  if (auto refusal = CheckRequest(self, stream ? "GET" : "POST", request)) {
-    if (refusal->status == 412) LogStranger(request, refusal->body.starts_with(kClusterMismatch));
-    return exchange->Respond(*std::move(refusal));
   }
   if (!transport_->started()) {
     return exchange->Respond(Refusal(self, 503, "the server is starting"));
@@ -73,6 +85,24 @@ void PeerHttp::Serve(std::shared_ptr<net::Http1Exchange> exchange) {
   LearnSender(request);
   if (path == kMessagePath) return ServeMessage(*exchange);
   transport_->inbox().Receive(std::move(exchange));
+}
+
+std::optional<net::Http1Response> PeerHttp::VerifyCaller(const membership::PeerIdentity& own,
+                                                         const membership::PeerIdentity& caller,
+                                                         std::string_view address) {
+  const absl::Status verified = membership::VerifyPeer(own, caller);
+  if (verified.ok()) return std::nullopt;
+  const bool removed = transport_->started() && transport_->events().IsRemoved(caller.member_id) &&
+                       membership::SharesRemovals(own, caller);
+  if (const uint64_t times = transport_->TimesToLog("unverified", caller.member_id); times > 0) {
+    ETCDD_LOG(kWarn, "rejected request from remote peer",
+              {{"remote-peer-id", base::LogId(caller.member_id)},
+               {"remote-addr", address},
+               {"error", removed ? "removed member" : std::string(verified.message())},
+               {"times", times}});
+  }
+  if (removed) return Refusal(transport_->self(), membership::kHttpRemoved, "removed member");
+  return Refusal(transport_->self(), 412, std::string(verified.message()));
 }
 
 void PeerHttp::LogStranger(const net::Http1Request& request, bool foreign_cluster) {

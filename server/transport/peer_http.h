@@ -11,6 +11,7 @@
 // Confined to the loop.
 
 #include <memory>
+#include <optional>
 #include <string_view>
 
 #include "server/net/http1/http1.h"
@@ -34,6 +35,10 @@ class PeerHttp {
   void ServeMessage(net::Http1Exchange& exchange);
   void ServeStream(std::shared_ptr<net::Http1Exchange> exchange, std::string_view path);
   void ServeProbe(net::Http1Exchange& exchange);
+  // The refusal of a caller that wants another member, or is of another cluster or history.
+  std::optional<net::Http1Response> VerifyCaller(const membership::PeerIdentity& own,
+                                                 const membership::PeerIdentity& caller,
+                                                 std::string_view address);
   // It dials again and again: a line once in a while.
   void LogStranger(const net::Http1Request& request, bool foreign_cluster);
   // The sender says where it can be reached; it counts while it is no member.

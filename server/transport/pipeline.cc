@@ -12,7 +12,8 @@ namespace etcdd::transport {
 // One connection, and the message that is under way on it.
 class Pipeline::Worker final : private PeerCaller {
  public:
-  explicit Worker(Pipeline* pipeline) : pipeline_(pipeline) {}
+  explicit Worker(Pipeline* pipeline)
+      : PeerCaller(pipeline->context_, pipeline->host_), pipeline_(pipeline) {}
 
   bool idle() const { return !busy_; }
 
@@ -24,7 +25,7 @@ class Pipeline::Worker final : private PeerCaller {
     if (client_ == nullptr || url != url_) {
       url_ = url;
       Context& context = *pipeline_->context_;
-      const absl::Status status = Connect(context, context.timeouts.read);
+      const absl::Status status = Connect(context.timeouts.read);
       if (!status.ok()) return context.Post([this, status] { OnFailed(status); });
     }
     net::Http1ClientRequest request;
@@ -50,9 +51,6 @@ class Pipeline::Worker final : private PeerCaller {
     }
     absl::StripAsciiWhitespace(&text_);
     if (status_ == 403 || status_ == 410) pipeline_->context_->ReportRemoved();
-    if (status_ == 412 && text_ == kClusterMismatch) {
-      pipeline_->host_->OnForeignCluster(url_, cluster_id_);
-    }
     OnFailed(absl::UnavailableError(
         absl::StrCat("unexpected http status ", status_, " while posting to ", url_, ": ", text_)));
   }

@@ -33,8 +33,7 @@ std::optional<absl::Time> ParseProbeBody(std::string_view body) {
 }
 
 Prober::Prober(Context* context, PeerHost* host)
-    : context_(context),
-      host_(host),
+    : PeerCaller(context, host),
       probe_timer_([this] { Probe(); }),
       report_timer_([this] { Report(); }) {}
 
@@ -57,7 +56,7 @@ void Prober::Probe() {
   const std::string url = host_->PickUrl();
   if (client_ == nullptr || url != url_ || !client_->idle()) {
     url_ = url;
-    const absl::Status status = Connect(*context_, context_->timeouts.read);
+    const absl::Status status = Connect(context_->timeouts.read);
     if (!status.ok()) return OnFailed(status);
   }
   awaits_answer_ = true;
@@ -85,6 +84,7 @@ void Prober::OnEnd() {
 
 void Prober::OnFailed(const absl::Status& status) {
   awaits_answer_ = false;
+  Disconnect();
   health_ = status;
   const absl::Duration now = context_->loop->now();
   if (now - last_unhealthy_line_ < kProbeUnhealthyInterval) return;

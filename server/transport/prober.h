@@ -39,11 +39,10 @@ class Prober final : private PeerCaller {
  private:
   void Probe();
   void Report();
+  bool TakesAnonymous() const override { return true; }  // as etcd's answers are
   void OnEnd() override;
   void OnFailed(const absl::Status& status) override;
 
-  Context* const context_;
-  PeerHost* const host_;
   absl::Duration asked_;
   absl::Duration round_trip_;   // smoothed
   absl::Duration clock_drift_;  // ours less theirs

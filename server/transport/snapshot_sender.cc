@@ -19,8 +19,7 @@ struct SnapshotSender::Source {
 SnapshotSender::SnapshotSender(Context* context, PeerHost* host, raft::Message message,
                                std::unique_ptr<consensus::ImageSource> image,
                                absl::AnyInvocable<void(bool)> done)
-    : context_(context),
-      host_(host),
+    : PeerCaller(context, host),
       index_(message.snapshot == nullptr ? 0 : message.snapshot->index),
       started_(context->loop->now()),
       done_(std::move(done)),
@@ -42,7 +41,7 @@ SnapshotSender::~SnapshotSender() {
 
 // Not before there is a piece to follow: an etcd that hears nothing for five seconds hangs up.
 bool SnapshotSender::Start() {
-  if (const absl::Status status = Connect(*context_, kSnapshotIdleMax); !status.ok()) {
+  if (const absl::Status status = Connect(kSnapshotIdleMax); !status.ok()) {
     Finish(status);
     return false;
   }

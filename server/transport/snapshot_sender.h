@@ -44,8 +44,6 @@ class SnapshotSender final : private PeerCaller {
   void OnWritable() override;
   void Finish(const absl::Status& status);
 
-  Context* const context_;
-  PeerHost* const host_;
   const uint64_t index_;
   const absl::Duration started_;
   std::string message_;  // encoded; until it is sent

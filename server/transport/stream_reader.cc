@@ -11,8 +11,7 @@
 namespace etcdd::transport {
 
 StreamReader::StreamReader(Context* context, PeerHost* host, StreamKind kind)
-    : context_(context),
-      host_(host),
+    : PeerCaller(context, host),
       kind_(kind),
       redial_wait_(kRedialWaitMin),
       redial_timer_([this] { Dial(); }) {}
@@ -31,7 +30,7 @@ void StreamReader::Stop() {
 void StreamReader::Dial() {
   url_ = host_->PickUrl();
   decoder_.reset();
-  const absl::Status status = Connect(*context_, context_->timeouts.read);
+  const absl::Status status = Connect(context_->timeouts.read);
   if (!status.ok()) return Retry(status);
   net::Http1ClientRequest request;
   request.target = absl::StrCat("/raft/stream/", std::string(StreamPathName(kind_)), "/",
@@ -40,10 +39,9 @@ void StreamReader::Dial() {
   Ask(std::move(request));
 }
 
-void StreamReader::OnHead(int status, const net::Http1Headers& headers) {
-  PeerCaller::OnHead(status, headers);
+void StreamReader::OnVerified(const net::Http1Headers& headers) {
   just_lost_ = false;
-  if (status != 200) return;
+  if (status_ != 200) return;
   if (!SpeaksStreams(net::FindHeader(headers, "X-Server-Version"))) {
     return Retry(absl::FailedPreconditionError("stream type is not supported by the remote peer"));
   }
@@ -58,6 +56,11 @@ void StreamReader::OnHead(int status, const net::Http1Headers& headers) {
 
 void StreamReader::OnBody(std::string_view piece) {
   if (decoder_ == nullptr) return PeerCaller::OnBody(piece);
+  // This member may have learned another bootstrap id since the stream began.
+  if (sender_.bootstrap.known() && !asked_as_.bootstrap.known()) {
+    asked_as_ = context_->self.For(host_->id());
+    if (asked_as_.bootstrap.known() && !Verify(asked_as_)) return;
+  }
   host_->metrics().received_bytes->Add(piece.size());
   const absl::Status status = decoder_->Feed(piece, [this](raft::Message message) {
     return host_->OnReceived(std::move(message)) && !stopped_;
@@ -84,7 +87,6 @@ void StreamReader::OnRefused() {
       return Retry(absl::NotFoundError(absl::StrCat(
           "remote peer does not know this member yet: ", text)));
     case 412:
-      if (text == kClusterMismatch) host_->OnForeignCluster(url_, cluster_id_);
       return Retry(absl::FailedPreconditionError(text));
     default:
       return Retry(absl::UnavailableError(absl::StrCat("unhandled stream status ", status_)));

@@ -31,7 +31,7 @@ class StreamReader final : private PeerCaller {
 
  private:
   void Dial();
-  void OnHead(int status, const net::Http1Headers& headers) override;
+  void OnVerified(const net::Http1Headers& headers) override;
   void OnBody(std::string_view piece) override;
   void OnEnd() override;
   void OnFailed(const absl::Status& status) override;
@@ -39,8 +39,6 @@ class StreamReader final : private PeerCaller {
   // Ends this connection and dials again later.
   void Retry(const absl::Status& why);
 
-  Context* const context_;
-  PeerHost* const host_;
   const StreamKind kind_;
   std::unique_ptr<StreamDecoder> decoder_;  // set: the stream stands
   absl::Duration redial_wait_;

@@ -86,8 +86,8 @@ void CorruptionChecker::AskOthers(int64_t revision, absl::Duration took,
   request.body = absl::StrCat("{\"revision\":", revision, "}");
   request.headers = {{"X-Etcd-Cluster-ID", base::LogId(parts_.cluster_id)}};
   for (const membership::Member& member : others) {
-    parts_.peers->Ask(
-        member.peer_urls, request, options_.answer_timeout + kSlowerHashFactor * took,
+    parts_.peers->AskMember(
+        member, request, options_.answer_timeout + kSlowerHashFactor * took,
         lifetime_.Guard([asked, id = member.id](absl::StatusOr<PeerReply> reply) {
           auto hash = reply.ok() ? ParseAnswer(*reply) : std::nullopt;
           if (hash.has_value()) {

@@ -72,7 +72,7 @@ SimMember* Chaos::RandomAlive() {
 void Chaos::Strike() {
   RestartFallen();
   DisarmAlarms();
-  switch (random_->Uniform(31)) {
+  switch (random_->Uniform(32)) {
     case 0:
     case 1:
     case 2: return Crash();
@@ -102,6 +102,7 @@ void Chaos::Strike() {
     case 26:
     case 27:
     case 28: return Operate();
+    case 29: return Misroute();
     default: return MoveLeader();
   }
 }
@@ -269,6 +270,17 @@ void Chaos::ResetLinks() {
   }
 }
 
+// Pods come back with each other's addresses, or an address goes to another server.
+void Chaos::Misroute() {
+  const std::vector<SimMember*> members = cluster_->Active();
+  SimMember* const one = members[random_->Uniform(members.size())];
+  SimMember* const other = members[random_->Uniform(members.size())];
+  Note(one, one == other ? "loses its address" : "swaps its address");
+  network_->Misroute(*one, one == other ? nullptr : other);
+  if (one != other) network_->Misroute(*other, one);
+  world_->PostAfter(Up(kPartitionMax), [this] { network_->RestoreRoutes(); });
+}
+
 void Chaos::BadWeather() {
   Weather weather;
   weather.in_order = random_->Uniform(2) == 0;
@@ -286,6 +298,7 @@ void Chaos::BadWeather() {
 }
 
 void Chaos::Heal() {
+  network_->RestoreRoutes();
   const bool was_healed = std::exchange(healed_, true);
   kept_down_ = nullptr;
   ++partition_;

@@ -59,6 +59,7 @@ class Chaos {
   void Partition();
   void CutOneWay();
   void ResetLinks();
+  void Misroute();
   void BadWeather();
   // Membership; chaos_members.cc.
   void AddMembers();

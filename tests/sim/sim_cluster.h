@@ -51,6 +51,8 @@ class SimCluster {
   SimMember* AddCopy(SimMember* original);
   // `removed` is told whenever a member has stopped since it is none any more.
   void OnRemoval(std::function<void(SimMember*)> removed) { on_removal_ = std::move(removed); }
+  // Members found a second cluster, whose terms begin anew.
+  void ForgetLeaders() { leaders_.clear(); }
   void Fail(std::string text) const { world_.fail(std::move(text)); }
   // `start` is told whenever a member begins a repair, within its process.
   void OnRepair(std::function<void(SimMember*)> start) { on_repair_ = std::move(start); }

@@ -58,6 +58,50 @@ bool SimNetwork::Resolves(const Endpoint& from, const std::vector<std::string>& 
   });
 }
 
+void SimNetwork::Misroute(const SimMember& member, const SimMember* to) {
+  ++changes_;
+  routes_[member.peer_urls().front()] = to;
+}
+
+void SimNetwork::RestoreRoutes() {
+  if (!routes_.empty()) ++changes_;
+  routes_.clear();
+}
+
+bool SimNetwork::IsMisrouted(const std::vector<std::string>& urls) const {
+  return !urls.empty() && routes_.contains(urls.front());
+}
+
+SimNetwork::Endpoint* SimNetwork::Route(const std::vector<std::string>& urls) const {
+  if (!IsMisrouted(urls)) return Find(urls);
+  const SimMember* const to = routes_.at(urls.front());
+  return to == nullptr ? nullptr : Find(to->peer_urls());
+}
+
+bool SimNetwork::Verifies(const Endpoint& from, const Endpoint& to, raft::NodeId id) {
+  return membership::VerifyPeer(to.IdentityFor(from.id_), from.IdentityFor(id)).ok();
+}
+
+bool SimNetwork::SaysRemoved(const membership::PeerIdentity& from, const Endpoint& to) {
+  return to.events_ != nullptr && to.events_->IsRemoved(from.member_id) &&
+         membership::SharesRemovals(to.IdentityFor(from.member_id), from);
+}
+
+// From a web server, a member of another cluster, or one with the same ids and another history.
+// 404 would end a lease, 410 a member, and 200 would confirm what has not happened.
+server::PeerReply SimNetwork::ForeignAnswer(const membership::PeerIdentity& asker) {
+  constexpr int kStatuses[] = {200, 404, 410};
+  server::PeerReply reply{kStatuses[random_->Uniform(3)], "", ""};
+  const uint64_t kind = random_->Uniform(asker.bootstrap.known() ? 3 : 2);
+  if (kind == 1) reply.sender = {asker.cluster_id + 1, asker.to};
+  if (kind == 2) {
+    reply.sender = {asker.cluster_id, asker.to, asker.member_id, asker.bootstrap};
+    reply.sender.bootstrap.value = ~asker.bootstrap.value;
+  }
+  trace_->Count("question answered by a foreign server");
+  return reply;
+}
+
 void SimNetwork::Reset(int from, int to) {
   if (from == to || !endpoints_.contains(from) || !endpoints_.contains(to)) return;
   Endpoint* const witness = endpoints_[to];
@@ -81,7 +125,8 @@ void SimNetwork::Dial(Endpoint* endpoint) {
   endpoint->loop_->PostAfter(kDialInterval, [this, endpoint] {
     for (const auto& [index, other] : endpoints_) {
       if (other == endpoint || other->pages_ == nullptr || !Connected(*endpoint, *other)) continue;
-      if (other->events_->IsRemoved(endpoint->id_)) return endpoint->events_->OnRemovedByOthers();
+      if (!SaysRemoved(endpoint->IdentityFor(other->id_), *other)) continue;
+      return endpoint->events_->OnRemovedByOthers();
     }
     Dial(endpoint);
   });
@@ -130,8 +175,9 @@ std::optional<absl::Duration> SimNetwork::ConnectedSince(const Endpoint& a,
 
 void SimNetwork::Send(Endpoint* from, const std::vector<std::string>& urls,
                       raft::Message message) {
-  Endpoint* const to = Find(urls);
+  Endpoint* const to = IsMisrouted(from->member_->peer_urls()) ? Route(urls) : Find(urls);
   const int sender = from->index();
+  const membership::PeerIdentity identity = from->IdentityFor(message.to);
   // A message takes the stream that its receiver has dialled, or a connection of its sender.
   if (to == nullptr || to->events_ == nullptr || IsCut(sender, to->index()) ||
       (!Resolves(*from, urls) && !Resolves(*to, from->member_->peer_urls()))) {
@@ -157,22 +203,26 @@ void SimNetwork::Send(Endpoint* from, const std::vector<std::string>& urls,
   if (copies == 2) trace_->Count("message doubled");
   for (int i = 0; i < copies; ++i) {
     const absl::Duration arrival = Arrival(link);
-    to->loop_->PostAt(arrival, [this, sender, to, bytes, arrival] {
-      if (scheduler_->Now() - arrival < kLate) return Deliver(sender, to, bytes);
+    to->loop_->PostAt(arrival, [this, sender, identity, to, bytes, arrival] {
+      if (scheduler_->Now() - arrival < kLate) return Deliver(sender, identity, to, bytes);
       // The process slept. Whose socket it reads first when it wakes is open.
       const absl::Duration wait = absl::Microseconds(random_->Uniform(kWakingMicrosecondsMax));
       to->loop_->PostAfter(
-          wait, [this, sender, to, bytes] { Deliver(sender, to, bytes); });
+          wait, [this, sender, identity, to, bytes] { Deliver(sender, identity, to, bytes); });
     });
   }
 }
 
-void SimNetwork::Deliver(int from, Endpoint* to, const std::string& bytes) {
+void SimNetwork::Deliver(int from, const membership::PeerIdentity& identity, Endpoint* to,
+                         const std::string& bytes) {
   if (IsCut(from, to->index())) return;
   auto message = raft::DecodeMessage(bytes);
   ETCDD_CHECK_MSG(message.ok(), std::string(message.status().message()));
-  if (to->events_->IsRemoved(message->from)) return TellRemoved(from, message->from);
-  if (message->to != to->id_) return;  // another member lived here before
+  if (SaysRemoved(identity, *to)) return TellRemoved(from, identity.member_id);
+  if (to->events_->IsRemoved(message->from)) return;
+  if (!membership::VerifyPeer(to->IdentityFor(identity.member_id), identity).ok()) {
+    return trace_->Count("message refused by the wrong member");
+  }
   // A connection tells whose it is (header X-PeerURLs): a member that knows nobody yet can answer.
   const auto sender = endpoints_.find(from);
   if (sender != endpoints_.end()) {
@@ -253,7 +303,7 @@ void SimNetwork::Endpoint::AddRemote(raft::NodeId id, std::vector<std::string> u
 std::optional<absl::Duration> SimNetwork::Endpoint::ActiveSince(raft::NodeId id) const {
   const auto* urls = UrlsOf(id);
   const Endpoint* const other = urls == nullptr ? nullptr : network_->Find(*urls);
-  if (other == nullptr || other->id_ != id) return std::nullopt;
+  if (other == nullptr || other->id_ != id || !Verifies(*this, *other, id)) return std::nullopt;
   const auto since = network_->ConnectedSince(*this, *other);
   if (!since) return std::nullopt;
   return member_->clock().Monotonic() - (network_->scheduler_->Now() - *since);
@@ -271,12 +321,22 @@ void SimNetwork::Ask(Endpoint* from, const std::vector<std::string>& urls,
                      server::PeerClient::Done done) {
   // Answered once: by the other member or by the time.
   auto waiting = std::make_shared<server::PeerClient::Done>(std::move(done));
-  auto finish = [waiting](absl::StatusOr<server::PeerReply> reply) {
+  const membership::PeerIdentity caller = from->IdentityFor(request);
+  auto finish = [waiting, caller](absl::StatusOr<server::PeerReply> reply) {
+    if (reply.ok() && caller.cluster_id != 0 &&
+        (reply->status != 503 || reply->sender.member_id != 0)) {
+      const absl::Status verified = membership::VerifyAnswer(caller, reply->sender, reply->status);
+      if (!verified.ok()) reply = verified;
+    }
     if (*waiting) std::exchange(*waiting, nullptr)(std::move(reply));
   };
   from->loop_->PostAfter(timeout, [finish] { finish(absl::UnavailableError("no answer")); });
   if (!Resolves(*from, urls)) return trace_->Count("question waits for a name");
-  Endpoint* const to = Find(urls);
+  Endpoint* const to = Route(urls);
+  if (to == nullptr && IsMisrouted(urls)) {
+    from->loop_->PostAfter(Delay(), [finish, reply = ForeignAnswer(caller)] { finish(reply); });
+    return;
+  }
   if (to == nullptr) {
     from->loop_->PostAfter(Delay(), [finish] { finish(absl::UnavailableError("refused")); });
     return;
@@ -286,10 +346,12 @@ void SimNetwork::Ask(Endpoint* from, const std::vector<std::string>& urls,
   to->loop_->PostAt(
       Arrival({here, there}) +
           (from->answered_by_.contains(to->number_) ? absl::ZeroDuration() : Handshake()),
-      [this, to, here, there, request = std::move(request), finish, waiting,
+      [this, to, here, there, request = std::move(request), finish, waiting, caller,
        asker = from->number_] {
         if (IsCut(here, there)) return;
+        const membership::PeerIdentity own = to->IdentityFor(caller.member_id);
         auto answer = [=, this](server::PeerReply reply) {
+          reply.sender = own;
           const auto back = endpoints_.find(here);
           if (back == endpoints_.end() || back->second->number_ != asker) return;
           if (IsCut(there, here) || to->member_->ending()) return;
@@ -300,6 +362,10 @@ void SimNetwork::Ask(Endpoint* from, const std::vector<std::string>& urls,
           });
         };
         if (to->pages_ == nullptr) return answer({503, to->refusal_, ""});
+        if (caller.cluster_id != 0 && !membership::VerifyPeer(own, caller).ok()) {
+          trace_->Count("question refused by the wrong member");
+          return answer({SaysRemoved(caller, *to) ? membership::kHttpRemoved : 412, "", ""});
+        }
         ServePeer(*to->pages_, request, std::move(answer));
       });
 }

@@ -1,9 +1,9 @@
 #pragma once
 
 // The network between the simulated members: messages that are late, lost, doubled and overtaken;
-// members that are far apart; links that are cut in one or both directions; names that hang; images
-// that travel in pieces and break off; and questions over peer URLs. Messages are encoded and
-// decoded on the way, as on a wire.
+// members that are far apart; links that are cut in one or both directions; names that hang or lead
+// to somebody else; images that travel in pieces and break off; and questions over peer URLs.
+// Messages are encoded and decoded on the way, as on a wire.
 //
 // Confined to the simulator's thread.
 
@@ -53,12 +53,17 @@ class SimNetwork {
   void set_weather(const Weather& weather) {
     if (std::exchange(weather_, weather) != weather) ++changes_;
   }
-  bool calm() const { return weather_ == Weather(); }
+  bool calm() const { return weather_ == Weather() && routes_.empty(); }
   // Between any two machines, on top of the weather. A new connection takes two more.
   void set_round_trip(absl::Duration round_trip) { round_trip_ = round_trip; }
   // Look-ups of the machine's name get no answer. Processes that ran before still have its address.
   void SetNameHangs(const SimMember& member, bool hangs);
   bool NameHangs(const SimMember& member) const;
+  // The URLs of `member` lead to the machine `to`; null: to a server outside of the cluster, which
+  // gives the most harmful answer that it can. Raft's messages to the member still arrive on the
+  // streams that it has dialled itself.
+  void Misroute(const SimMember& member, const SimMember* to);
+  void RestoreRoutes();
   // Counts the changes of weather, cuts and names.
   uint64_t changes() const { return changes_; }
   // Doubles many of the forwarded proposals. A transport on TCP that never sends anything twice
@@ -85,6 +90,14 @@ class SimNetwork {
 
   void Dial(Endpoint* endpoint);
   Endpoint* Find(const std::vector<std::string>& urls) const;
+  // Where a new connection leads; null: to no member.
+  Endpoint* Route(const std::vector<std::string>& urls) const;
+  bool IsMisrouted(const std::vector<std::string>& urls) const;
+  // Whether `to` takes what `from` sends to the member `id`.
+  static bool Verifies(const Endpoint& from, const Endpoint& to, raft::NodeId id);
+  // Whether `to` tells `from` that it was removed.
+  static bool SaysRemoved(const membership::PeerIdentity& from, const Endpoint& to);
+  server::PeerReply ForeignAnswer(const membership::PeerIdentity& asker);
   // Whether `from` has an address for these URLs.
   bool Resolves(const Endpoint& from, const std::vector<std::string>& urls) const;
   // What the weather adds to each way.
@@ -100,7 +113,8 @@ class SimNetwork {
   std::optional<absl::Duration> ConnectedSince(const Endpoint& a, const Endpoint& b) const;
 
   void Send(Endpoint* from, const std::vector<std::string>& urls, raft::Message message);
-  void Deliver(int from, Endpoint* to, const std::string& bytes);
+  void Deliver(int from, const membership::PeerIdentity& identity, Endpoint* to,
+               const std::string& bytes);
   void TellRemoved(int sender, raft::NodeId id);
 
   void StartTransfer(Endpoint* from, const std::vector<std::string>& urls, raft::Message message,
@@ -122,6 +136,7 @@ class SimNetwork {
   Weather weather_;
   absl::Duration round_trip_;
   std::map<std::string, absl::Duration> name_hangs_since_;  // by peer URL
+  std::map<std::string, const SimMember*> routes_;          // by peer URL, the wrong ones
   uint64_t changes_ = 0;
   bool doubles_proposals_ = false;
   std::set<Link> cuts_;

@@ -49,7 +49,7 @@ void SimNetwork::StartTransfer(Endpoint* from, const std::vector<std::string>& u
                                std::unique_ptr<consensus::ImageSource> image) {
   auto transfer = std::make_shared<Transfer>();
   transfer->from = from;
-  transfer->to = Find(urls);
+  transfer->to = Route(urls);
   transfer->receiver = message.to;
   raft::AppendEncoded(message, &transfer->message);
   transfer->source = std::move(image);
@@ -71,7 +71,7 @@ void SimNetwork::BeginImage(const std::shared_ptr<Transfer>& transfer) {
   auto message = raft::DecodeMessage(transfer->message);
   ETCDD_CHECK(message.ok());
   consensus::TransportEvents& events = *transfer->to->events_;
-  if (message->to != transfer->to->id_ || events.IsRemoved(message->from)) {
+  if (!Verifies(*transfer->from, *transfer->to, message->to) || events.IsRemoved(message->from)) {
     return EndTransfer(transfer, false);
   }
   auto sink = events.OnImage(*message);

@@ -56,7 +56,8 @@ OURS = {
     "server/net/": ["server/base/", "server/os/", "server/rpc/call.h"],
     "server/process/": ["server/base/", "server/memory/", "server/net/", "server/os/"],
     "server/transport/": _FLOOR + [
-        "raft/", "server/consensus/transport.h", "server/membership/peer_client.h", "server/net/"],
+        "raft/", "server/consensus/transport.h", "server/http/amended_exchange.h",
+        "server/membership/peer_client.h", "server/membership/peer_identity.h", "server/net/"],
     "server/client/": _FLOOR + [
         "server/config/url.h", "server/net/tls/tls_context.h", "server/net/tls/tls_verify.h",
         "server/os/"],

@@ -17,6 +17,7 @@ etcdd_test(
     stream_codec_test.cc
     stream_writer_test.cc
     transport_test.cc
+    wrong_peer_test.cc
   DEPENDS transport_test_support etcdd_test_support)
 
 # Against the installed etcd.

@@ -52,7 +52,8 @@ class QuestionsTest : public ::testing::Test {
   net::Http1Handler handler_ = [this](std::shared_ptr<net::Http1Exchange> exchange) {
     const net::Http1Request& request = exchange->request();
     if (request.target.starts_with("/raft/stream/")) {
-      exchange->StartStream({200, "", {{"X-Server-Version", stream_version_}}, ""});
+      exchange->StartStream(
+          {200, "", {{"X-Server-Version", stream_version_}, {"X-Etcd-Cluster-ID", "c1"}}, ""});
       held_.push_back(exchange);
     } else if (request.target == "/hold" || holds_all_) {
       held_.push_back(exchange);
@@ -127,7 +128,8 @@ class PlainHost final : public PeerHost {
   const PeerMetrics::OfPeer& metrics() const override { return metrics_; }
   std::string PickUrl() const override { return url_; }
   void OnUrlFailed(const std::string&) override { ++url_failures; }
-  void OnForeignCluster(const std::string&, std::string_view) override {}
+  void OnWrongPeer(const std::string&, const membership::PeerIdentity&,
+                   const absl::Status&) override {}
   void OnActive() override { ++active; }
   void OnInactive(const absl::Status& why) override { inactive.emplace_back(why.message()); }
   void OnGone() override {}

@@ -63,7 +63,8 @@ class StreamWriterTest : public ::testing::Test, private PeerHost {
   const PeerMetrics::OfPeer& metrics() const override { return of_peer_; }
   std::string PickUrl() const override { return ""; }
   void OnUrlFailed(const std::string&) override {}
-  void OnForeignCluster(const std::string&, std::string_view) override {}
+  void OnWrongPeer(const std::string&, const membership::PeerIdentity&,
+                   const absl::Status&) override {}
   void OnActive() override {}
   void OnInactive(const absl::Status&) override { ++inactive_; }
   void OnGone() override {}

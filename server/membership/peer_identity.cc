@@ -1,0 +1,153 @@
+#include "server/membership/peer_identity.h"
+
+#include <array>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "server/base/abseil.h"
+#include "server/base/log.h"
+
+namespace etcdd::membership {
+namespace {
+
+using IdState = BootstrapId::State;
+using IdentityFields = std::array<uint64_t, 8>;
+
+// Field 1001 with 16 bytes, which are hex digits.
+constexpr std::string_view kFoundingIdTag = "\xca\x3e\x10";
+constexpr size_t kFoundingIdDigits = 16;
+
+constexpr char kHistoryRemedy[] =
+    ". The two exchange no data and keep their files. Decide which data to keep. To give up a "
+    "member's data, run `etcdctl member remove` and `etcdctl member add` for it, and start it with "
+    "an empty directory. To keep the data of a member without a quorum, stop the others and start "
+    "it once with --force-new-cluster. During a restore, restore all members from the same file";
+
+// Why the data of `one` cannot belong to the history of `witness`; empty if it can.
+std::string Contradiction(const PeerIdentity& one, const PeerIdentity& witness) {
+  const BootstrapId& its = one.bootstrap;
+  const BootstrapId& theirs = witness.bootstrap;
+  // This includes the founder, whose candidate became the id.
+  if (its.state == IdState::kUntold || (theirs.known() && its.value == theirs.value)) return "";
+  const std::string name = "member " + base::LogId(one.member_id);
+  const std::string other = "member " + base::LogId(witness.member_id);
+  if (its.known()) {
+    if (!theirs.known()) return "";
+    return absl::StrCat(name, " has ", base::LogId(its.value), ", and ", other, " has ",
+                        base::LogId(theirs.value));
+  }
+  const Published listed = witness.to == one.member_id ? witness.to_published : Published::kUnknown;
+  if (its.state != IdState::kFounding) {
+    if (!theirs.known() || one.published != Published::kYes || listed != Published::kNo) return "";
+    return absl::StrCat(name, " has served from its data, but never in the cluster of ", other);
+  }
+  // A member leaves kFounding durably before it publishes.
+  if (listed == Published::kYes && theirs.state != IdState::kFounding) {
+    return absl::StrCat(name, " has new or restored data, but ", other,
+                        " has seen it serve from other data");
+  }
+  if (theirs.first_revision == 0 || its.first_revision == theirs.first_revision) return "";
+  return absl::StrCat(name, " was founded or restored at revision ", its.first_revision, ", and ",
+                      other, " at revision ", theirs.first_revision);
+}
+
+absl::Status VerifyHistory(const PeerIdentity& a, const PeerIdentity& b) {
+  std::string why = Contradiction(a, b);
+  if (why.empty()) why = Contradiction(b, a);
+  if (why.empty()) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("bootstrap ID mismatch: ", why, kHistoryRemedy));
+}
+
+absl::Status VerifyAddressee(uint64_t intended, uint64_t actual) {
+  if (intended == 0 || actual == 0 || intended == actual) return absl::OkStatus();
+  return absl::UnavailableError(absl::StrCat(
+      "member ID mismatch: the peer URL of member ", base::LogId(intended), " leads to member ",
+      base::LogId(actual), "; if this lasts, check DNS and `etcdctl member list`"));
+}
+
+}  // namespace
+
+std::string EncodePeerIdentity(const PeerIdentity& identity) {
+  const IdentityFields fields = {identity.cluster_id,
+                                 identity.member_id,
+                                 identity.to,
+                                 static_cast<uint64_t>(identity.bootstrap.state),
+                                 identity.bootstrap.value,
+                                 identity.bootstrap.first_revision,
+                                 static_cast<uint64_t>(identity.published),
+                                 static_cast<uint64_t>(identity.to_published)};
+  std::string text;
+  for (const uint64_t one : fields) absl::StrAppend(&text, text.empty() ? "" : " ", absl::Hex(one));
+  return text;
+}
+
+std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
+  IdentityFields fields = {};
+  size_t count = 0;
+  for (const absl::string_view word : absl::StrSplit(Abseil(text), ' ')) {
+    if (count == fields.size() || !absl::SimpleHexAtoi(word, &fields[count])) break;
+    ++count;
+  }
+  const auto [cluster, member, to, state, value, revision, published, to_published] = fields;
+  constexpr auto kPublishedMax = static_cast<uint64_t>(Published::kYes);
+  if (count < fields.size() || state > static_cast<uint64_t>(IdState::kKnown) ||
+      published > kPublishedMax || to_published > kPublishedMax) {
+    return std::nullopt;
+  }
+  return PeerIdentity{cluster,
+                      member,
+                      to,
+                      {static_cast<IdState>(state), value, revision},
+                      static_cast<Published>(published),
+                      static_cast<Published>(to_published)};
+}
+
+PeerIdentity IdentityInHeaders(std::string_view identity_header, std::string_view cluster_header) {
+  if (const auto identity = ParsePeerIdentity(identity_header)) return *identity;
+  uint64_t cluster_id = 0;
+  return {.cluster_id = absl::SimpleHexAtoi(Abseil(cluster_header), &cluster_id) ? cluster_id : 0};
+}
+
+std::string FoundingIdField(uint64_t id) {
+  return absl::StrCat(Abseil(kFoundingIdTag), absl::Hex(id, absl::kZeroPad16));
+}
+
+// The tag is not valid UTF-8, so no name or URL ends like this field.
+std::optional<uint64_t> FoundingIdIn(std::string_view request) {
+  if (request.size() < kFoundingIdDigits) return std::nullopt;
+  const size_t digits = request.size() - kFoundingIdDigits;
+  uint64_t id = 0;
+  if (!request.substr(0, digits).ends_with(kFoundingIdTag)) return std::nullopt;
+  if (!absl::SimpleHexAtoi(Abseil(request.substr(digits)), &id)) return std::nullopt;
+  return id;
+}
+
+absl::Status VerifyPeer(const PeerIdentity& own, const PeerIdentity& other) {
+  if (other.cluster_id == 0) {
+    return absl::UnavailableError("no running member of a cluster answers at this peer URL");
+  }
+  if (other.cluster_id != own.cluster_id) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(Abseil(kClusterMismatch), ": it is of cluster ", base::LogId(other.cluster_id),
+                     ", not of ", base::LogId(own.cluster_id), "; check the peer URLs and DNS"));
+  }
+  absl::Status status = VerifyHistory(own, other);
+  status.Update(VerifyAddressee(own.to, other.member_id));
+  status.Update(VerifyAddressee(other.to, own.member_id));
+  return status;
+}
+
+bool SharesRemovals(const PeerIdentity& own, const PeerIdentity& other) {
+  if (own.cluster_id != other.cluster_id) return false;
+  if (!own.bootstrap.known() || !other.bootstrap.known()) return VerifyHistory(own, other).ok();
+  return ((own.bootstrap.value ^ other.bootstrap.value) & kBootstrapLineageMask) == 0;
+}
+
+absl::Status VerifyAnswer(const PeerIdentity& own, const PeerIdentity& other, int status) {
+  if (status == kHttpRemoved && SharesRemovals(own, other)) return absl::OkStatus();
+  return VerifyPeer(own, other);
+}
+
+}  // namespace etcdd::membership

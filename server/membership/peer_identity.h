@@ -1,0 +1,81 @@
+#pragma once
+
+// Decides whether the other end of a peer connection is the intended member, of the same cluster
+// and with the same history. An address proves none of these. Every peer request and every answer
+// carries its sender's identity, and both ends call VerifyPeer (ADR 0024).
+//
+// Values and pure functions.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+
+namespace etcdd::membership {
+
+inline constexpr char kClusterIdHeader[] = "X-Etcd-Cluster-ID";
+inline constexpr char kPeerIdentityHeader[] = "X-Etcdd-Identity";
+// etcd's refusal of a member of another cluster.
+inline constexpr std::string_view kClusterMismatch = "cluster ID mismatch";
+// The HTTP status that tells a member that it was removed.
+inline constexpr int kHttpRemoved = 410;
+// --force-new-cluster keeps these bits of the bootstrap id. So the members that it removes can tell
+// the forced member from a stranger, and stop.
+inline constexpr uint64_t kBootstrapLineageMask = 0xffffffff00000000;
+
+// What a member knows of its cluster's bootstrap id.
+struct BootstrapId {
+  // The numbers are sent and stored.
+  enum class State : uint8_t {
+    kUntold = 0,    // etcd, an older etcdd, or a member that is starting
+    kMissing = 1,   // the member joined or was upgraded, and has not learned the id
+    kChoosing = 2,  // as kMissing, and it may be choosing one
+    kFounding = 3,  // founded or restored, and not published yet; `value` is its candidate
+    kKnown = 4,
+  };
+  State state = State::kUntold;
+  uint64_t value = 0;
+  // The store's revision when the cluster was founded (1) or restored; 0: not known.
+  uint64_t first_revision = 0;
+
+  bool known() const { return state == State::kKnown; }
+  bool operator==(const BootstrapId&) const = default;
+};
+
+// Whether a member list shows that a member has published its client URLs. The numbers are sent.
+enum class Published : uint8_t { kUnknown = 0, kNo = 1, kYes = 2 };
+
+// What one end says about itself and about the member that it addresses. An id of 0 is not known.
+struct PeerIdentity {
+  uint64_t cluster_id = 0;
+  uint64_t member_id = 0;
+  uint64_t to = 0;
+  BootstrapId bootstrap = {};
+  Published published = Published::kUnknown;
+  Published to_published = Published::kUnknown;
+
+  bool operator==(const PeerIdentity&) const = default;
+};
+
+// The value of kPeerIdentityHeader. The parser ignores fields that a later release appends.
+std::string EncodePeerIdentity(const PeerIdentity& identity);
+std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text);
+// The sender by the two headers. etcd and older releases send at most the cluster id.
+PeerIdentity IdentityInHeaders(std::string_view identity_header, std::string_view cluster_header);
+
+// The founder appends its bootstrap id to its ClusterMemberAttrSetRequest, as field 1001. Other
+// programs skip that field.
+std::string FoundingIdField(uint64_t id);
+std::optional<uint64_t> FoundingIdIn(std::string_view request);
+
+// FailedPrecondition: `other` is of another cluster or history; the text has the remedy.
+// Unavailable: it is another member, or names no cluster.
+absl::Status VerifyPeer(const PeerIdentity& own, const PeerIdentity& other);
+// Whether the two may tell each other of a removal, whichever members they are.
+bool SharesRemovals(const PeerIdentity& own, const PeerIdentity& other);
+// VerifyPeer for an answer with this HTTP status.
+absl::Status VerifyAnswer(const PeerIdentity& own, const PeerIdentity& other, int status);
+
+}  // namespace etcdd::membership

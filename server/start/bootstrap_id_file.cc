@@ -1,0 +1,76 @@
+#include "server/start/bootstrap_id_file.h"
+
+#include <string>
+
+#include "mvcc/store/record_facts.h"
+#include "server/base/disk/files.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::server {
+namespace {
+
+using membership::BootstrapId;
+
+// The term of the first log of a founded or restored cluster. A member that joins begins at 0, and
+// every leader has a later term.
+constexpr uint64_t kFoundingTerm = 1;
+
+std::string BootstrapIdPath(const DataDir& dir) {
+  return base::JoinPath(dir.SnapDir(), "etcdd.bootstrap");
+}
+
+absl::StatusOr<BootstrapId> ReadBootstrapId(base::FileSystem& fs, const DataDir& dir,
+                                            uint64_t cluster_id, uint64_t member_id) {
+  const BootstrapId missing{BootstrapId::State::kMissing};
+  const absl::StatusOr<std::string> content = base::ReadFile(fs, BootstrapIdPath(dir));
+  if (absl::IsNotFound(content.status())) return missing;
+  if (!absl::IsDataLoss(content.status())) ETCDD_RETURN_IF_ERROR(content.status());
+  const auto stored =
+      membership::ParsePeerIdentity(base::WithoutChecksum(content.value_or("")).value_or(""));
+  if (stored && stored->cluster_id == cluster_id && stored->member_id == member_id) {
+    return stored->bootstrap;
+  }
+  ETCDD_LOG(kWarn, "ignored a corrupt bootstrap ID file; the member takes the ID from its cluster",
+            {{"path", BootstrapIdPath(dir)}});
+  return missing;
+}
+
+}  // namespace
+
+absl::Status IdentifyFromFile(Host& host, const DataDir& dir, uint64_t cluster_id,
+                              uint64_t member_id) {
+  ETCDD_ASSIGN_OR_RETURN(const BootstrapId id,
+                         ReadBootstrapId(host.fs(), dir, cluster_id, member_id));
+  host.peer_client()->Identify({cluster_id, member_id, 0, id.known() ? id : BootstrapId()});
+  return absl::OkStatus();
+}
+
+absl::Status WriteIdentity(base::FileSystem& fs, const DataDir& dir,
+                           const membership::PeerIdentity& self) {
+  return base::WriteDurably(fs, BootstrapIdPath(dir),
+                            base::WithChecksum(membership::EncodePeerIdentity(self)));
+}
+
+absl::StatusOr<BootstrapId> OpenBootstrapId(base::FileSystem& fs, const DataDir& dir,
+                                            const Bootstrapped& member, const mvcc::View& backend,
+                                            bool forced, base::Random& random) {
+  ETCDD_ASSIGN_OR_RETURN(BootstrapId id,
+                         ReadBootstrapId(fs, dir, member.cluster_id, member.member_id));
+  if (forced) {
+    const uint64_t kept =
+        id.state == BootstrapId::State::kMissing ? 0 : membership::kBootstrapLineageMask;
+    id.state = BootstrapId::State::kKnown;
+    id.value = (id.value & kept) | (random.Next() & ~kept);
+  } else if (id.state == BootstrapId::State::kMissing &&
+             member.storage->hard_state().term == kFoundingTerm) {
+    ETCDD_ASSIGN_OR_RETURN(const int64_t revision, mvcc::LastRevision(backend));
+    id = {BootstrapId::State::kFounding, random.Next(), static_cast<uint64_t>(revision)};
+  } else {
+    return id;
+  }
+  ETCDD_RETURN_IF_ERROR(WriteIdentity(fs, dir, {member.cluster_id, member.member_id, 0, id}));
+  return id;
+}
+
+}  // namespace etcdd::server

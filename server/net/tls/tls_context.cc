@@ -24,6 +24,11 @@ constexpr char kSignatureSchemes[] =
 constexpr char kTls13Suites[] =
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
+// SSL_OP_NO_TX_CERTIFICATE_COMPRESSION and SSL_OP_NO_RX_CERTIFICATE_COMPRESSION: tls_verify.cc
+// reads only plain Certificate messages. The library at run time may be newer than the headers, and
+// before OpenSSL 3.2 these bits have neither a name nor an effect.
+constexpr uint64_t kNoCertificateCompression = SSL_OP_BIT(32) | SSL_OP_BIT(33);
+
 absl::Status OpensslFailure(const char* what) {
   return absl::InvalidArgumentError(absl::StrCat("tls: ", what, ": ", TakeOpensslError()));
 }
@@ -67,7 +72,7 @@ class TlsContext::Files {
   Files(TlsConfig config, Role role);
 
   absl::Status Open(base::FileSystem& fs);
-  // Re-reads what has changed; blocks.
+  // Re-reads what has changed, and what failed last time; blocks.
   void Refresh();
   // Does not wait for a reading.
   std::shared_ptr<const TlsState> state() {
@@ -76,11 +81,11 @@ class TlsContext::Files {
   }
 
  private:
-  // The name of a file, and what it looked like when it was last read.
+  // The name of a file, and what it looked like when it was last seen.
   struct Watched {
     std::string path;
     FileStamp stamp;
-    // True when the file differs from what was read last; it counts as read from now on.
+    // True when the file differs from what was seen last.
     bool TakeChange();
   };
 
@@ -91,7 +96,7 @@ class TlsContext::Files {
   // Makes a new state of what was read.
   absl::Status Build(base::FileSystem& fs);
   absl::Status UseKey(SSL_CTX* context) const;
-  absl::Status UseCa(base::FileSystem& fs, SSL_CTX* context) const;
+  absl::Status UseCa(base::FileSystem& fs, SSL_CTX* context);
   absl::Status UseVersions(SSL_CTX* context) const;
   void LogKeyError(const absl::Status& status) const;
 
@@ -105,6 +110,11 @@ class TlsContext::Files {
   Watched key_;
   Watched ca_;
   Watched crl_;
+  // The last outcome of each step of Refresh.
+  absl::Status key_status_;
+  absl::Status ca_status_;
+  absl::Status crl_status_;
+  absl::Status build_status_;
   CertificateAndKey own_;
   std::vector<X509Ptr> authorities_;
   std::shared_ptr<const RevokedSerials> revoked_;
@@ -153,20 +163,26 @@ bool TlsContext::Files::AnyChange() {
 
 void TlsContext::Files::Refresh() {
   const absl::MutexLock lock(&reading_mu_);
-  if (!AnyChange()) return;
-  const std::unique_ptr<base::FileSystem> own_fs = base::NewPosixFileSystem();
-  base::FileSystem& fs = *own_fs;
+  const bool changed = AnyChange();
+  bool rebuild = false;
+  // Runs a step that is due or has failed. True if it fails and the log does not say so yet.
+  const auto fails_anew = [&](auto step, bool due, absl::Status* last) {
+    if (!due && last->ok()) return false;
+    const absl::Status before = std::exchange(*last, (this->*step)(*base::NewPosixFileSystem()));
+    rebuild |= last->ok();
+    return !last->ok() && (due || *last != before);
+  };
   // Each by itself: a bad certificate must not keep a new CRL out.
-  if (const absl::Status status = ReadKey(fs); !status.ok()) LogKeyError(status);
-  if (const absl::Status status = ReadCa(fs); !status.ok()) {
+  if (fails_anew(&Files::ReadKey, changed, &key_status_)) LogKeyError(key_status_);
+  if (fails_anew(&Files::ReadCa, changed, &ca_status_)) {
     ETCDD_LOG(kError, "failed to load trusted CA file; the one read before stays in force",
-              {{"trusted-ca-file", ca_.path}, base::LogField(status)});
+              {{"trusted-ca-file", ca_.path}, base::LogField(ca_status_)});
   }
-  if (const absl::Status status = ReadCrl(fs); !status.ok()) {
+  if (fails_anew(&Files::ReadCrl, changed, &crl_status_)) {
     ETCDD_LOG(kError, "failed to load CRL file; the one read before stays in force",
-              {{"crl-file", crl_.path}, base::LogField(status)});
+              {{"crl-file", crl_.path}, base::LogField(crl_status_)});
   }
-  if (const absl::Status status = Build(fs); !status.ok()) LogKeyError(status);
+  if (fails_anew(&Files::Build, rebuild, &build_status_)) LogKeyError(build_status_);
 }
 
 // etcd's two texts: "peer" for what is shown when accepting, "client" when dialing.
@@ -216,6 +232,7 @@ absl::Status TlsContext::Files::Build(base::FileSystem& fs) {
   ETCDD_RETURN_IF_ERROR(UseVersions(raw));
   SSL_CTX_set_options(raw, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET |
                                SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
+  SSL_CTX_set_options(raw, kNoCertificateCompression);
   SSL_CTX_set_session_cache_mode(raw, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(raw, 0);
   OfferTrafficSecrets(raw);
@@ -278,9 +295,15 @@ absl::Status TlsContext::Files::UseKey(SSL_CTX* context) const {
   return absl::OkStatus();
 }
 
-absl::Status TlsContext::Files::UseCa(base::FileSystem& fs, SSL_CTX* context) const {
+absl::Status TlsContext::Files::UseCa(base::FileSystem& fs, SSL_CTX* context) {
   X509_STORE* const store = SSL_CTX_get_cert_store(context);
   if (ca_.path.empty()) {
+    // The system's CAs are read once, as in Go. OpenSSL reports no failure to read them, so a
+    // reload could end up with none.
+    if (const auto before = state()) {
+      SSL_CTX_set1_cert_store(context, SSL_CTX_get_cert_store(before->context.get()));
+      return absl::OkStatus();
+    }
     if (SSL_CTX_set_default_verify_file(context) != 1) {
       return OpensslFailure("cannot use the system's authorities");
     }

@@ -3,7 +3,8 @@
 // From a TlsConfig to what new connections need of OpenSSL, and the files behind it kept fresh:
 // before every handshake a detached thread looks whether certificate, key, CA bundle or CRL have
 // changed (one stat each) and then reads them anew. Running connections keep what they began with.
-// A new file that is missing, wrong or hangs changes nothing: what was read before stays in force.
+// A new file that is missing, wrong or hangs changes nothing: what was read before stays in force,
+// and the next handshake tries the file again.
 //
 //   ETCDD_ASSIGN_OR_RETURN(auto tls, TlsServerContext::Create(&fs, config));
 //   door.Listen("https://127.0.0.1:2379", {.tls = tls.get()});

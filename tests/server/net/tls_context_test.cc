@@ -136,6 +136,7 @@ TEST_F(TlsContextTest, TheSystemsDirectoryIsReadBeforeTheHandshake) {
   const auto authorities = LoadAuthorities(*fs_, File("ca.pem", ca_.certificate()));
   ASSERT_TRUE(authorities.ok());
   client_config_.trusted_ca_file.clear();
+  Use(ca_.Issue(CertificateRequest()), "renewed", &client_config_);
   ASSERT_EQ(::setenv("SSL_CERT_DIR", PathOf("").c_str(), 1), 0);
   MakeContexts();
   EXPECT_FALSE(Connect().both_ready()) << "only a file with a hashed name counts";
@@ -146,6 +147,28 @@ TEST_F(TlsContextTest, TheSystemsDirectoryIsReadBeforeTheHandshake) {
   ::unsetenv("SSL_CERT_DIR");
   ASSERT_TRUE(fs_->RemoveFile(hashed).ok());
   EXPECT_TRUE(Connect().both_ready());
+  Use(ca_.Issue(CertificateRequest()), "renewed", &client_config_);
+  EXPECT_TRUE(Connect().both_ready()) << "a reload keeps the system's CAs";
+}
+
+TEST_F(TlsContextTest, AFileThatStaysBrokenDoesNotRebuildTheContext) {
+  server_config_.crl_file = File("crl.pem", ca_.Revoke({}));
+  MakeContexts();
+  File("crl.pem", "broken");
+  const auto first = server_->Current();
+  EXPECT_EQ(server_->Current(), first);
+}
+
+// The library at run time may know these options although the headers do not.
+TEST_F(TlsContextTest, CertificateCompressionIsOffWithAnyHeaders) {
+#ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
+  const uint64_t off = SSL_OP_NO_TX_CERTIFICATE_COMPRESSION | SSL_OP_NO_RX_CERTIFICATE_COMPRESSION;
+#else
+  const uint64_t off = uint64_t{3} << 32;
+#endif
+  MakeContexts();
+  EXPECT_EQ(SSL_CTX_get_options(server_->Current()->context.get()) & off, off);
+  EXPECT_EQ(SSL_CTX_get_options(client_->Current()->context.get()) & off, off);
 }
 
 TEST_F(TlsContextTest, ANewCrlTakesEffectThoughTheCertificateIsBroken) {

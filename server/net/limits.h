@@ -35,10 +35,11 @@ inline constexpr size_t kThreadedUnwrittenBytesMax = 1 << 20;
 // Above so much of a front door's connections, each holds one short piece that is not taken.
 inline constexpr size_t kThreadedUnreadTotalBytesMax = 4 << 20;
 inline constexpr size_t kThreadedShortPieceBytes = 4 << 10;
-inline constexpr int kListenBacklog = 4096;
+// The kernel lowers it to net.core.somaxconn.
+inline constexpr int kListenBacklog = 65535;
 // Connections accepted per readiness event before others get their turn.
 inline constexpr int kAcceptsPerTurnMax = 64;
-// Pause of a listener after the process ran out of file descriptors or memory.
+// Pause of a listener after accept has failed, as it does without a free file descriptor.
 inline constexpr absl::Duration kAcceptPause = absl::Milliseconds(100);
 // TCP's own probes of a silent client; the kernel gives up after nine of them.
 inline constexpr absl::Duration kTcpKeepAliveInterval = absl::Seconds(15);
@@ -101,7 +102,10 @@ inline constexpr int kUnsentAnswersMax = 1000;
 inline constexpr size_t kUnsentOutputBytesMax = 4 << 20;
 // Upper bound of SETTINGS_MAX_CONCURRENT_STREAMS whatever the operator sets.
 inline constexpr uint32_t kStreamsPerConnectionMax = 100'000;
-// RST_STREAM frames a client may send: a burst, then a rate per second (rapid reset attack).
+// Cancelled requests of one connection that handlers still hold. At this number new streams are
+// refused (rapid reset attack). The rate of cancellations is not limited.
+inline constexpr int64_t kCancelledRequestsMax = 20'000;
+// Stream errors that a client may cause: a burst, then a rate per second.
 inline constexpr uint64_t kStreamResetBurst = 20'000;
 inline constexpr uint64_t kStreamResetPerSecond = 2'000;
 // Longer unary replies take turns with others, and do not count as follows.

@@ -36,7 +36,8 @@ inline void Contend(const Request& request, std::shared_ptr<concurrency::Claims>
   if (!memory->HasRoom(bytes)) return request.Finish(memory->Refuse());
   const auto counted = std::make_shared<base::Reservation>(&memory->open, bytes);
   options.who = request.who();
-  options.on_proposed = request.Proposals();
+  // Holds the request until the contender ends, so that its connection counts it after a cancel.
+  options.on_proposed = [request, tell = request.Proposals()](server::ProposalId id) { tell(id); };
   auto contender =
       std::make_shared<Contender>(server, std::move(claims), std::move(options),
                                   [request, counted, make_reply = std::move(make_reply)](

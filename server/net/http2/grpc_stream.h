@@ -101,6 +101,7 @@ struct StreamWire {
   bool uses_reserve = false;  // it counts in ReserveUse::requests
   bool headers_sent = false;
   std::unique_ptr<RequestFeed::Request> feed;  // while its first window was not enough
+  std::shared_ptr<void> cancel_token;  // from the client's reset until the handler lets go
   StreamList* list = nullptr;
   GrpcStream* previous = nullptr;
   GrpcStream* next = nullptr;

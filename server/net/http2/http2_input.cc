@@ -239,9 +239,12 @@ void Http2Session::OnPriority(const FrameHeader& frame, std::string_view payload
 
 void Http2Session::OnReset(const FrameHeader& frame) {
   if (frame.length != 4) return EndConnection(NGHTTP2_FRAME_SIZE_ERROR);
-  if (!AllowReset()) return;
-  if (IsIdle(frame.stream)) return OnIdleStream(frame.stream);
-  if (GrpcStream* const stream = Find(frame.stream)) CloseStream(stream, /*by_client=*/true);
+  if (GrpcStream* const stream = Find(frame.stream)) {
+    stream->wire().cancel_token = cancel_token_;
+    CloseStream(stream, /*by_client=*/true);
+  } else if (IsIdle(frame.stream) && AllowReset()) {
+    OnIdleStream(frame.stream);
+  }
 }
 
 // When a call is cancelled at once, gRPC's C core (Python, C++, Ruby, PHP) resets a stream whose

@@ -88,7 +88,7 @@ void Http2Session::OnRequest(int32_t id, bool end_stream,
     if (AllowReset()) WriteReset(id, NGHTTP2_PROTOCOL_ERROR);
     return closed_.Add(id, end_stream);
   }
-  if (drain_ == DrainState::kFinal ||
+  if (drain_ == DrainState::kFinal || cancel_token_.use_count() > kCancelledRequestsMax ||
       streams_.size() >= std::min(options_->streams_max, kStreamsPerConnectionMax)) {
     closed_.Add(id, end_stream);
     return WriteReset(id, NGHTTP2_REFUSED_STREAM);

@@ -175,7 +175,7 @@ class Http2Session final : public ProtocolSession {
   void EndConnection(uint32_t error_code);
   // Ends one stream for the client's fault.
   void ResetStream(GrpcStream* stream, uint32_t error_code);
-  // A client may make us reset streams, or reset them itself, only so often. False: too often.
+  // A client may cause stream errors only so often. False: too often.
   bool AllowReset();
 
   // --- input
@@ -328,6 +328,8 @@ class Http2Session final : public ProtocolSession {
   bool client_left_ = false;  // GOAWAY: it opens no more streams
   DrainState drain_ = DrainState::kNo;
   Timer drain_timer_;
+  // Its other owners are the cancelled requests that still exist. They may outlive the session.
+  const std::shared_ptr<void> cancel_token_ = std::make_shared<char>();
   double resets_left_ = kStreamResetBurst;
   absl::Duration resets_counted_at_;
 

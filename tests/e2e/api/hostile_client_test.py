@@ -2,6 +2,7 @@
 
 import random
 import resource
+import signal
 import socket
 import time
 import unittest
@@ -216,6 +217,26 @@ class HostileClientTest(MemberTest):
         for _ in range(200):
             with api.Client(self.m.endpoint) as passing:
                 passing.put(b"count", b"passing")
+
+
+class RapidResetTest(MemberTest):
+    def test_cancelled_locks_do_not_pile_up(self):
+        cluster = self.enterContext(member.Cluster(2, "--election-timeout", "20000")).start()
+        m, stopped = cluster.members
+        stopped.signal(signal.SIGSTOP)  # no proposal ends
+        connection = self.enterContext(
+            socket.create_connection((m.host, m.port), member.PATIENCE_SECONDS))
+        streams = range(1, 2 * 20_100, 2)
+        reset, cancel, refused = 3, b"\0\0\0\x08", b"\0\0\0\x07"
+        lock = api.METHODS["Lock"].request(name=b"l", lease=1)
+        connection.sendall(PREFACE + EMPTY_SETTINGS + b"".join(
+            grpc_request(b"/v3lockpb.Lock/Lock", lock, stream) + frame(reset, 0, stream, cancel)
+            for stream in streams))
+        received = b""
+        while frame(reset, 0, streams[-1], refused) not in received:
+            piece = connection.recv(1 << 16)
+            self.assertTrue(piece, "the connection ended")
+            received += piece
 
 
 if __name__ == "__main__":

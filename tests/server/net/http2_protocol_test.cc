@@ -341,7 +341,7 @@ TEST(Http2ProtocolTest, ACallCancelledBeforeItsHeadersEndsNoOtherCall) {
               ElementsAre("goaway 1"));
 }
 
-TEST(Http2ProtocolTest, ResetsOfIdleStreamsAreLimitedLikeOthers) {
+TEST(Http2ProtocolTest, ResetsOfIdleStreamsAreLimited) {
   RawClient client;
   std::string bytes = RawClient::Headers(1, "/test.Echo/Hold");
   for (uint64_t i = 0; i < kStreamResetBurst; ++i) {

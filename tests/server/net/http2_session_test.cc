@@ -235,22 +235,35 @@ TEST(Http2SessionTest, AFloodOfPingsEndsTheConnectionWithBoundedOutput) {
   EXPECT_LT(server.output_size(), 1u << 20);
 }
 
-TEST(Http2SessionTest, RapidResetIsCutOff) {
+void CallAndCancel(Http2Pair* pair, int64_t times) {
+  for (int64_t i = 0; i < times; ++i) {
+    const int32_t id = pair->client.Call("/test.Echo/Hold", "x");
+    pair->server.Receive(pair->client.TakeOutput());
+    pair->client.Reset(id);
+    pair->server.Receive(pair->client.TakeOutput());
+  }
+  pair->Exchange();
+}
+
+TEST(Http2SessionTest, CancellationsHaveNoRateLimit) {
   Http2Pair pair;
   pair.Exchange();
-  uint64_t opened = 0;
-  while (!pair.server.finished() && opened < 2 * kStreamResetBurst + 1000) {
-    for (int i = 0; i < 500; ++i, ++opened) {
-      const int32_t id = pair.client.Call("/test.Echo/Hold", "x");
-      pair.server.Receive(pair.client.TakeOutput());
-      pair.client.Reset(id);
-      pair.server.Receive(pair.client.TakeOutput());
-    }
+  for (int round = 0; round < 50; ++round) {
+    CallAndCancel(&pair, 500);
     pair.server.echo.ForgetHeld();
-    pair.client.Feed(pair.server.TakeOutput());
   }
-  EXPECT_TRUE(pair.server.finished());
-  EXPECT_GE(opened, kStreamResetBurst);
+  EXPECT_EQ(pair.server.echo.calls, 25'000);
+  EXPECT_FALSE(pair.server.finished());
+}
+
+TEST(Http2SessionTest, RapidResetIsRefusedWhileHandlersHoldTheCalls) {
+  Http2Pair pair;
+  pair.Exchange();
+  CallAndCancel(&pair, kCancelledRequestsMax + 100);
+  EXPECT_EQ(pair.server.echo.calls, kCancelledRequestsMax);
+  pair.server.echo.ForgetHeld();
+  CallAndCancel(&pair, 1);
+  EXPECT_EQ(pair.server.echo.calls, kCancelledRequestsMax + 1);
 }
 
 TEST(Http2SessionTest, AWrongPrefaceEndsTheConnection) {

@@ -10,6 +10,7 @@
 #include "server/base/status_macros.h"
 #include "server/discovery/dns_resolver.h"
 #include "server/net/listen_url.h"
+#include "server/net/socket_address.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -26,7 +27,7 @@ absl::StatusOr<Endpoint> ParseEndpoint(const std::string& text) {
   }
   std::string host = address.substr(0, colon);
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  return Endpoint{std::move(host), static_cast<uint16_t>(port), 0, 0};
+  return Endpoint{net::UnescapeZone(host), static_cast<uint16_t>(port), 0, 0};
 }
 
 absl::StatusOr<std::vector<Endpoint>> FindEndpoints(discovery::SrvResolver& resolver,

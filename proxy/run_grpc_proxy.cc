@@ -8,6 +8,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "proxy/endpoint_sync.h"
 #include "proxy/grpc_proxy.h"
 #include "proxy/member_names.h"
@@ -149,7 +150,9 @@ absl::StatusOr<std::vector<net::DialTarget>> FindMembers(const GrpcProxyCommand&
     const char* const scheme = absl::StrContains(url, "://") ? ""
                                : WantsMemberTls(command)     ? "https://"
                                                              : "http://";
-    ETCDD_ASSIGN_OR_RETURN(net::DialTarget target, net::ParseDialUrl(scheme + url));
+    // For gRPC, an endpoint without a host is on this machine.
+    const std::string whole = absl::StrReplaceAll(scheme + url, {{"://:", "://localhost:"}});
+    ETCDD_ASSIGN_OR_RETURN(net::DialTarget target, net::ParseDialUrl(whole));
     targets.push_back(std::move(target));
   }
   return targets;

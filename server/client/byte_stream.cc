@@ -94,9 +94,7 @@ absl::StatusOr<std::unique_ptr<ByteStream>> DialAddress(const addrinfo& address,
   if (fd < 0) return SystemError("socket", errno);
   auto stream = std::make_unique<TcpStream>(fd, clock);
   const int on = 1;
-  if (setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0) {
-    return SystemError("setsockopt", errno);
-  }
+  setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);  // optional
   if (connect(fd, address.ai_addr, address.ai_addrlen) == 0) return stream;
   if (errno != EINPROGRESS) return SystemError("connect", errno);
   ETCDD_RETURN_IF_ERROR(stream->FinishConnect(deadline));

@@ -28,7 +28,7 @@ DaemonPeers::DaemonPeers(Parts parts)
                [this](int fd, const net::DialTarget& target) {
                  return net::NewTlsClientStream(fd, dial_tls_.get(), target.host);
                },
-               {os::LookUpReachableAddresses, net::Resolver::GoneNames::kKeep},
+               {os::LookUpAddresses, net::Resolver::GoneNames::kKeep},
                {.threads = parts_.io_threads, .peers = true}}),
       client_(&dialer_),
       handler_([this](std::shared_ptr<net::Http1Exchange> exchange) {

@@ -28,6 +28,7 @@ etcdd_library(
     push_queue.cc
     request_feed.cc
     resolver.cc
+    socket_address.cc
     socket_stream.cc
     stand_in.cc
     threaded_stream.cc
@@ -46,6 +47,7 @@ etcdd_library(
     remote_peer.h
     request_feed.h
     resolver.h
+    socket_address.h
     stand_in.h
     threaded_stream.h
     timer_queue.h

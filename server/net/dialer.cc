@@ -21,15 +21,11 @@
 #include "server/base/check.h"
 #include "server/base/lifetime.h"
 #include "server/net/limits.h"
+#include "server/net/socket_address.h"
 #include "server/net/timer_queue.h"
 
 namespace etcdd::net {
 namespace {
-
-struct SocketAddress {
-  sockaddr_storage storage{};
-  socklen_t size = 0;
-};
 
 struct Lookup {
   std::vector<SocketAddress> addresses;
@@ -67,6 +63,11 @@ Lookup NumericAddresses(const std::vector<std::string>& hosts, uint16_t port) {
     std::memcpy(&address.storage, found->ai_addr, found->ai_addrlen);
     address.size = found->ai_addrlen;
     ::freeaddrinfo(found);
+    address.Unmap();
+    // As in Go, :: also reaches this host where it has no IPv6.
+    if (address.IsWildcard() && address.storage.ss_family == AF_INET6) {
+      result.addresses.push_back(address.Wildcard(AF_INET));
+    }
   }
   return result;
 }
@@ -76,14 +77,7 @@ std::string AddressText(const SocketAddress& address) {
   if (address.storage.ss_family == AF_UNIX) {
     return absl::StrCat("unix ", reinterpret_cast<const sockaddr_un*>(&address.storage)->sun_path);
   }
-  char host[NI_MAXHOST];
-  char port[NI_MAXSERV];
-  if (::getnameinfo(reinterpret_cast<const sockaddr*>(&address.storage), address.size, host,
-                    sizeof host, port, sizeof port, NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
-    return "?";
-  }
-  const bool bracket = address.storage.ss_family == AF_INET6;
-  return absl::StrCat("tcp ", bracket ? "[" : "", host, bracket ? "]:" : ":", port);
+  return "tcp " + address.Text();
 }
 
 }  // namespace
@@ -116,7 +110,7 @@ absl::StatusOr<DialTarget> ParseDialUrl(std::string_view url) {
   if (rest.starts_with('[')) {
     const size_t close = rest.find(']');
     if (close == std::string_view::npos) return bad();
-    target.host = rest.substr(1, close - 1);
+    target.host = UnescapeZone(rest.substr(1, close - 1));
     port = rest.substr(close + 1);
   } else {
     const size_t colon = rest.find(':');
@@ -189,7 +183,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
       const SocketAddress& address = found_.addresses[next_];
       fd_ = ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
       if (fd_ < 0) {
-        Note(address, "socket", ErrorText(errno));
+        if (error_.empty()) Note(address, "socket", ErrorText(errno));
         continue;
       }
       const int one = 1;
@@ -209,7 +203,8 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
         watched_ = true;
         return;
       }
-      Note(address, "connect", ErrorText(errno));
+      // An address family that this host cannot use must not hide the error of one that it can.
+      if (error_.empty() || errno == ECONNREFUSED) Note(address, "connect", ErrorText(errno));
       CloseSocket();
     }
     Tell(absl::UnavailableError(error_));

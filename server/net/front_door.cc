@@ -1,5 +1,6 @@
 #include "server/net/front_door.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "server/base/check.h"
@@ -64,7 +65,20 @@ absl::Status FrontDoor::Listen(std::string_view url, const ListenOptions& option
   if (options.pages && port->http1.handler != nullptr) port->services.http1 = &port->http1;
   const bool any = port->http2.dispatcher != nullptr || port->services.http1 != nullptr;
   if (options.http2 && any) port->services.http2 = &port->http2;
+  // 0.0.0.0 also holds its port on IPv6. If a URL names an IPv6 address with that port, 0.0.0.0 is
+  // bound again afterwards, and then takes IPv4 only.
+  const auto wildcard = std::ranges::find_if(ports_, [&parsed](const auto& other) {
+    const ListenUrl& held = other->listener->url();
+    return held.host == "0.0.0.0" && held.port != 0 && held.port == parsed.port &&
+           parsed.host.find(':') != std::string::npos;
+  });
+  ListenUrl again;
+  if (wildcard != ports_.end()) again = std::exchange((*wildcard)->listener, nullptr)->url();
   ETCDD_ASSIGN_OR_RETURN(port->listener, Listener::Open(loop_, this, parsed, options_.reuse_port));
+  if (wildcard != ports_.end()) {
+    ETCDD_ASSIGN_OR_RETURN((*wildcard)->listener,
+                           Listener::Open(loop_, this, again, options_.reuse_port));
+  }
   ports_.push_back(std::move(port));
   return absl::OkStatus();
 }

@@ -71,7 +71,7 @@ class FrontDoor final : private Listener::Owner, private Connection::Owner, priv
 
   // Starts listening. An address that is listened on already with TLS takes plain connections as
   // well, and the other way round, if both serve the same. Errors: the URL, TLS without a context,
-  // or the bind (text in Listener::Open).
+  // or the bind (text in Listener::Open). After a failed bind, only the destructor may follow.
   absl::Status Listen(std::string_view url, const ListenOptions& options = {});
   // While held, connections wait in the kernel's queue and none is accepted: addresses can be bound
   // before the server behind them is ready. Not held at first.

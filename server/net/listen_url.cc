@@ -4,6 +4,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "server/net/socket_address.h"
 
 namespace etcdd::net {
 namespace {
@@ -46,7 +47,7 @@ absl::StatusOr<ListenUrl> ParseListenUrl(std::string_view url) {
   } else if (host.find(':') != std::string_view::npos) {
     return Invalid(url, "IPv6 addresses need brackets");
   }
-  result.host = host;
+  result.host = UnescapeZone(host);
   return result;
 }
 

@@ -15,37 +15,20 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "server/base/disk/descriptor.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/net/limits.h"
+#include "server/net/socket_address.h"
 
 namespace etcdd::net {
 namespace {
-
-struct SocketAddress {
-  sockaddr_storage storage{};
-  socklen_t size = 0;
-  sockaddr* get() { return reinterpret_cast<sockaddr*>(&storage); }
-  const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
-};
 
 // The system's text as etcd's users know it: "address already in use".
 std::string ErrnoText(int error) {
   std::string text = std::strerror(error);
   if (!text.empty()) text[0] = static_cast<char>(std::tolower(static_cast<uint8_t>(text[0])));
   return text;
-}
-
-std::string AddressText(const SocketAddress& address) {
-  if (address.storage.ss_family == AF_UNIX) return "@";
-  char host[NI_MAXHOST];
-  char port[NI_MAXSERV];
-  if (::getnameinfo(address.get(), address.size, host, sizeof host, port, sizeof port,
-                    NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
-    return "unknown";
-  }
-  return address.storage.ss_family == AF_INET6 ? absl::StrCat("[", host, "]:", port)
-                                               : absl::StrCat(host, ":", port);
 }
 
 absl::Status ListenError(std::string_view network, std::string_view address, std::string_view call,
@@ -81,6 +64,7 @@ absl::StatusOr<SocketAddress> ResolveTcp(const ListenUrl& url) {
   SocketAddress address;
   std::memcpy(&address.storage, chosen->ai_addr, chosen->ai_addrlen);
   address.size = chosen->ai_addrlen;
+  address.Unmap();
   return address;
 }
 
@@ -133,6 +117,50 @@ void SendUnpaced(int fd) {
   ::setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, kReno.data(), kReno.size());
 }
 
+// A listening socket, or the call that failed.
+struct Bound {
+  int fd = -1;
+  const char* call = "";
+  int error = 0;
+};
+
+// Socket options are optional, unless `needs_ipv4` and an IPv6 socket cannot be opened to IPv4.
+Bound BindAndListen(const SocketAddress& address, bool reuse_port, bool needs_ipv4 = false) {
+  const int family = address.storage.ss_family;
+  base::Descriptor owned(::socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const int fd = owned.get();
+  if (fd < 0) return {-1, "socket", errno};
+  const int on = 1;
+  const int off = 0;
+  if (family != AF_UNIX) {
+    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (reuse_port) ::setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
+    KeepAlive(fd);
+    if (IsLoopback(address)) SendUnpaced(fd);
+  }
+  if (family == AF_INET6 && ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) != 0 &&
+      needs_ipv4) {
+    return {-1, "setsockopt", errno};
+  }
+  if (::bind(fd, address.get(), address.size) != 0) return {-1, "bind", errno};
+  if (::listen(fd, kListenBacklog) != 0) return {-1, "listen", errno};
+  return {owned.Release()};
+}
+
+Bound ListenOnAllAddresses(const SocketAddress& wildcard, bool reuse_port) {
+  const bool is_ipv4 = wildcard.storage.ss_family == AF_INET;
+  const Bound both = BindAndListen(wildcard.Wildcard(AF_INET6), reuse_port, is_ipv4);
+  const bool taken = both.error == EADDRINUSE;
+  if (both.fd >= 0 || (taken && !is_ipv4)) return both;
+  const Bound ipv4 = BindAndListen(wildcard.Wildcard(AF_INET), reuse_port);
+  if (ipv4.fd >= 0) {
+    ETCDD_LOG(kInfo, "cannot listen on all IPv6 addresses; listening on IPv4 only",
+              {{"address", wildcard.Text()},
+               {"error", absl::StrCat(both.call, ": ", ErrnoText(both.error))}});
+  }
+  return ipv4;
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Listener>> Listener::Open(EventLoop* loop, Owner* owner,
@@ -140,34 +168,18 @@ absl::StatusOr<std::unique_ptr<Listener>> Listener::Open(EventLoop* loop, Owner*
   const char* network = url.unix_socket ? "unix" : "tcp";
   ETCDD_ASSIGN_OR_RETURN(SocketAddress address,
                          url.unix_socket ? UnixAddress(url.path) : ResolveTcp(url));
-  std::string text = url.unix_socket ? url.path : AddressText(address);
-  const int fd =
-      ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return ListenError(network, text, "socket", errno);
-  absl::Cleanup close_fd = [fd] { ::close(fd); };
-  const int on = 1;
-  const int off = 0;
-  if (url.unix_socket) {
-    RemoveStaleSocket(address, url.path);
-  } else {
-    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    if (reuse_port) ::setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
-    KeepAlive(fd);
-    if (IsLoopback(address)) SendUnpaced(fd);
-    if (address.storage.ss_family == AF_INET6) {
-      ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-    }
-  }
-  if (::bind(fd, address.get(), address.size) != 0) {
-    return ListenError(network, text, "bind", errno);
-  }
-  if (::listen(fd, kListenBacklog) != 0) return ListenError(network, text, "listen", errno);
+  std::string text = url.unix_socket ? url.path : address.Text();
+  if (url.unix_socket) RemoveStaleSocket(address, url.path);
+  const auto [fd, call, error] = address.IsWildcard() ? ListenOnAllAddresses(address, reuse_port)
+                                                      : BindAndListen(address, reuse_port);
+  if (fd < 0) return ListenError(network, text, call, error);
   if (!url.unix_socket) {
     SocketAddress bound;
     bound.size = sizeof bound.storage;
-    if (::getsockname(fd, bound.get(), &bound.size) == 0) text = AddressText(bound);
+    if (::getsockname(fd, bound.get(), &bound.size) == 0) {
+      text = (address.IsWildcard() ? bound.Wildcard(address.storage.ss_family) : bound).Text();
+    }
   }
-  std::move(close_fd).Cancel();
   return std::unique_ptr<Listener>(new Listener(loop, owner, url, fd, std::move(text)));
 }
 
@@ -213,18 +225,18 @@ void Listener::Accept() {
     const int fd = ::accept4(fd_, peer.get(), &peer.size, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
       if (errno == EAGAIN || errno == EWOULDBLOCK) return;
-      if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-        WarnOfPause(ErrnoText(errno));
-        retry_timer_.Schedule(&loop_->timers(), loop_->now() + kAcceptPause);
-        return;
-      }
-      continue;  // that client has gone again (ECONNABORTED and its kin)
+      if (errno == ECONNABORTED || errno == ECONNRESET || errno == EINTR) continue;
+      // Any other error may last, and an immediate retry would spin.
+      WarnOfPause(ErrnoText(errno));
+      retry_timer_.Schedule(&loop_->timers(), loop_->now() + kAcceptPause);
+      return;
     }
     if (!url_.unix_socket) {
       const int on = 1;
       ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     }
-    owner_->OnAccepted(this, fd, AddressText(peer));
+    peer.Unmap();
+    owner_->OnAccepted(this, fd, peer.Text());
   }
   loop_->NextTurn(this);
 }

@@ -1,7 +1,8 @@
 #pragma once
 
 // A listening socket on an event loop: TCP (IPv4, IPv6) or unix. Accepted sockets are non-blocking,
-// close-on-exec and, for TCP, without Nagle's delay.
+// close-on-exec and, for TCP, without Nagle's delay. As in Go, 0.0.0.0, :: and the empty host all
+// listen on both IPv4 and IPv6, or on IPv4 where the host has no IPv6.
 //
 // Confined to the loop.
 

@@ -33,7 +33,7 @@ class Resolver {
   // What becomes of the last good answer when the system says that the name does not exist.
   enum class GoneNames { kForget, kKeep };
   struct Options {
-    LookUp look_up = os::LookUpReachableAddresses;
+    LookUp look_up = os::LookUpAddresses;
     GoneNames gone_names = GoneNames::kForget;
   };
 

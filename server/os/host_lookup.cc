@@ -18,11 +18,13 @@ absl::Status NoSuchHost(const std::string& host) {
   return absl::NotFoundError(absl::StrCat("lookup ", host, ": no such host"));
 }
 
-HostAnswer AskForAddresses(const std::string& host, int flags) {
+}  // namespace
+
+// Without AI_ADDRCONFIG, which hides 127.0.0.1 on an IPv6-only host and ::1 on an IPv4-only one.
+HostAnswer LookUpAddresses(const std::string& host) {
   addrinfo hints{};
   hints.ai_family = AF_UNSPEC;
   hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = flags;
   addrinfo* found = nullptr;
   const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &found);
   if (error == EAI_NONAME || error == EAI_NODATA) return NoSuchHost(host);
@@ -39,14 +41,6 @@ HostAnswer AskForAddresses(const std::string& host, int flags) {
   ::freeaddrinfo(found);
   if (addresses.empty()) return NoSuchHost(host);
   return addresses;
-}
-
-}  // namespace
-
-HostAnswer LookUpAddresses(const std::string& host) { return AskForAddresses(host, /*flags=*/0); }
-
-HostAnswer LookUpReachableAddresses(const std::string& host) {
-  return AskForAddresses(host, AI_ADDRCONFIG);
 }
 
 // getnameinfo would leave out the aliases.

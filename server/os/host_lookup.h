@@ -20,8 +20,6 @@ using HostAnswer = absl::StatusOr<std::vector<std::string>>;
 
 // The numeric addresses of a name or of an address, the best one first.
 HostAnswer LookUpAddresses(const std::string& host);
-// The same, but only of the families in which this machine has an address.
-HostAnswer LookUpReachableAddresses(const std::string& host);
 // The names of a numeric address, with all aliases.
 HostAnswer LookUpNames(const std::string& address);
 

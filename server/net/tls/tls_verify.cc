@@ -9,7 +9,6 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
@@ -144,10 +143,6 @@ void WatchHandshake(int sending, int, int content_type, const void* bytes, size_
 void SetHandshakeFacts(SSL* ssl, TlsHandshakeFacts* facts) {
   ETCDD_CHECK(SSL_set_ex_data(ssl, FactsIndex(), facts) == 1);
   SSL_set_msg_callback(ssl, WatchHandshake);
-#ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
-  // From OpenSSL 3.2 on they could come in another message.
-  SSL_set_options(ssl, SSL_OP_NO_RX_CERTIFICATE_COMPRESSION);
-#endif
 }
 
 void ConnectTo(const std::string& hostname, SSL* ssl, TlsHandshakeFacts* facts) {
@@ -184,10 +179,7 @@ int VerifyCertificate(X509_STORE_CTX* store, void*) {
 }
 
 std::string AddressOf(const std::string& remote) {
-  constexpr absl::string_view kMapped = "::ffff:";
-  const std::string host = WithoutBrackets(remote.substr(0, remote.rfind(':')));
-  const bool mapped = absl::StartsWith(host, kMapped) && absl::StrContains(host, ".");
-  return mapped ? host.substr(kMapped.size()) : host;
+  return WithoutBrackets(remote.substr(0, remote.rfind(':')));
 }
 
 std::string AddressRefusal(const Certificate& certificate, const std::string& address) {

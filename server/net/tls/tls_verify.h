@@ -37,8 +37,7 @@ void ConnectTo(const std::string& hostname, SSL* ssl, TlsHandshakeFacts* facts);
 // hostnames.
 int VerifyCertificate(X509_STORE_CTX* store, void*);
 
-// The address in "192.0.2.1:1234" or "[::1]:1234"; that of an IPv4 caller at an IPv6 socket
-// ("[::ffff:192.0.2.1]:1234") as an IPv4 address.
+// The address in "192.0.2.1:1234" or "[::1]:1234".
 std::string AddressOf(const std::string& remote);
 // Why a caller from `address` may not use the certificate; empty: it may. Its SAN must hold the
 // address, or hold neither addresses nor names. If it has names, they may still lead to the address

@@ -241,7 +241,6 @@ TEST_F(ClientCertificateTest, TheCallersNamesAreLookedUp) {
 TEST(CallerNamesTest, AddressesOfCallers) {
   EXPECT_EQ(AddressOf("192.0.2.1:1234"), "192.0.2.1");
   EXPECT_EQ(AddressOf("[2001:db8::1]:1234"), "2001:db8::1");
-  EXPECT_EQ(AddressOf("[::ffff:192.0.2.1]:1234"), "192.0.2.1");
 }
 
 TEST_F(TlsTest, TheServersNameCounts) {

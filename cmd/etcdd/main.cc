@@ -7,8 +7,9 @@
 #include "absl/synchronization/mutex.h"
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcdd/proxy_commands.h"
-#include "server/base/log/journal.h"
+#include "server/base/log.h"
 #include "server/base/log/log_queue.h"
+#include "server/base/seccomp.h"
 #include "server/daemon/daemon.h"
 #include "server/os/stacks.h"
 #include "server/os/uncaught.h"
@@ -17,12 +18,17 @@
 namespace {
 
 int Run(const std::vector<std::string>& arguments) {
+  const std::vector<std::string> forbidden = etcdd::base::ForbiddenCalls();
   if (etcdd::cmd::IsProxyCommand(arguments)) return etcdd::cmd::RunProxyCommand(arguments);
   const etcdd::cmd::ParsedFlags parsed =
       etcdd::cmd::ParseFlags(arguments, etcdd::cmd::ProcessEnvironment());
   const bool can_log = etcdd::cmd::Report(parsed);
   if (!parsed.run) return parsed.exit_code;
   if (!can_log) return 1;
+  if (!forbidden.empty()) {
+    ETCDD_LOG(kInfo, "a seccomp filter forbids optional system calls; running without them",
+              {{"calls", forbidden}});
+  }
   return etcdd::server::RunDaemon(parsed.config);
 }
 
@@ -34,12 +40,8 @@ int main(int argc, char** argv) {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
 #endif
   etcdd::os::LogUncaughtExceptions();
-  if (const absl::Status stacks = etcdd::os::EnsureLargeStacks(); !stacks.ok()) {
-    etcdd::base::PrintError("etcdd: " + std::string(stacks.message()) + "\n");
-    return 1;
-  }
   etcdd::server::FollowUsableProcessors();
-  const int code = Run({argv, argv + argc});
+  const int code = etcdd::os::RunWithLargeStacks([&] { return Run({argv, argv + argc}); });
   // An ordinary exit flushes stdio, and would wait for an output that has stalled.
   if (!etcdd::base::FlushLog()) std::_Exit(code);
   return code;

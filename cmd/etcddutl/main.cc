@@ -226,9 +226,5 @@ int Main(int argc, char** argv) {
 
 int main(int argc, char** argv) {
   etcdd::os::LogUncaughtExceptions();
-  if (const absl::Status stacks = etcdd::os::EnsureLargeStacks(); !stacks.ok()) {
-    etcdd::base::PrintError("Error: " + std::string(stacks.message()) + "\n");
-    return 1;
-  }
-  return etcdd::utl::Main(argc, argv);
+  return etcdd::os::RunWithLargeStacks([&] { return etcdd::utl::Main(argc, argv); });
 }

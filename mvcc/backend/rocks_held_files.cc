@@ -2,10 +2,10 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <optional>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -16,6 +16,8 @@
 #include "mvcc/backend/rocks_files.h"
 #include "mvcc/backend/rocks_read_places.h"
 #include "server/base/disk/descriptor.h"
+#include "server/base/disk/volume.h"
+#include "server/base/seccomp.h"
 
 namespace etcdd::mvcc {
 namespace {
@@ -118,7 +120,7 @@ class RandomAccessFile final : public rocksdb::FSRandomAccessFile {
   }
   // Only a hint. Without it RocksDB would read ahead into buffers of its own.
   IOStatus Prefetch(uint64_t offset, size_t size, const IOOptions&, IODebugContext*) override {
-    readahead(file_.fd(), static_cast<off_t>(offset), size);
+    if (base::MayCall(SYS_readahead)) readahead(file_.fd(), static_cast<off_t>(offset), size);
     return IOStatus::OK();
   }
 
@@ -142,6 +144,7 @@ class WritableFile final : public rocksdb::FSWritableFile {
   IOStatus Fsync(const IOOptions&, IODebugContext*) override { return file_.SyncAll(); }
   // Only begins to write; the sync reports what fails.
   IOStatus RangeSync(uint64_t offset, uint64_t size, const IOOptions&, IODebugContext*) override {
+    if (!base::MayCall(SYS_sync_file_range)) return IOStatus::OK();
     sync_file_range(file_.fd(), static_cast<off_t>(offset), static_cast<off_t>(size),
                     SYNC_FILE_RANGE_WRITE);
     return IOStatus::OK();
@@ -239,9 +242,7 @@ class Files final : public rocksdb::FileSystem {
     *lock = nullptr;
     std::unique_ptr<Lock> opened;
     if (IOStatus status = Open<Lock>(path, O_RDWR | O_CREAT, &opened); !status.ok()) return status;
-    struct flock whole {};
-    whole.l_type = F_WRLCK;
-    IOStatus status = opened->file.Outcome(fcntl(opened->file.fd(), F_OFD_SETLK, &whole), kLockAct);
+    IOStatus status = opened->file.Outcome(base::LockOpenFile(opened->file.fd()), kLockAct);
     if (status.ok()) *lock = opened.release();
     return status;
   }
@@ -274,10 +275,9 @@ class Files final : public rocksdb::FileSystem {
                         IODebugContext*) override {
     const OpenFile directory(held_->Open(path, O_PATH | O_DIRECTORY), path);
     if (directory.fd() < 0) return StatusOf(directory.fd(), "open", path);
-    struct statvfs disk {};
-    IOStatus status = directory.Outcome(fstatvfs(directory.fd(), &disk), "statvfs");
-    *bytes = uint64_t{disk.f_bsize} * (geteuid() == 0 ? disk.f_bfree : disk.f_bavail);
-    return status;
+    const std::optional<uint64_t> known = base::VolumeFreeBytes(directory.fd(), geteuid() == 0);
+    *bytes = known.value_or(0);
+    return known.has_value() ? IOStatus::OK() : IOStatus::NotSupported("statvfs", path);
   }
 
   IOStatus DeleteFile(const std::string& path, const IOOptions&, IODebugContext*) override {
@@ -290,11 +290,12 @@ class Files final : public rocksdb::FileSystem {
     if (renamed == 0 && to.ends_with("/CURRENT")) HoldCurrent(to);
     return StatusOf(renamed, "rename", absl::StrCat(from, " to ", to));
   }
-  // Where the file system has no links, RocksDB copies.
+  // File systems without hard links refuse with many different errors. RocksDB then copies.
   IOStatus LinkFile(const std::string& from, const std::string& to, const IOOptions&,
                     IODebugContext*) override {
     const int linked = held_->Link(from, to);
-    if (linked == -EXDEV || linked == -ENOTSUP) return IOStatus::NotSupported("link", to);
+    const bool is_fault = linked == -EIO || linked == -ENOSPC || linked == -ESTALE;
+    if (linked < 0 && !is_fault) return IOStatus::NotSupported("link", to);
     return StatusOf(linked, "link", absl::StrCat(from, " to ", to));
   }
   IOStatus CreateDir(const std::string& path, const IOOptions&, IODebugContext*) override {

@@ -10,6 +10,7 @@ etcdd_library(
     disk/files.cc
     disk/held_paths.cc
     disk/posix_file_system.cc
+    disk/volume.cc
     file_system.cc
     log.cc
     log/journal.cc
@@ -19,6 +20,7 @@ etcdd_library(
     metrics.cc
     random.cc
     reply_pieces.cc
+    seccomp.cc
     text/json_string.cc
     text/pem.cc
     text/utf8.cc
@@ -39,6 +41,7 @@ etcdd_library(
     disk/descriptor.h
     disk/files.h
     disk/held_paths.h
+    disk/volume.h
     disk/wal_fence.h
     file_system.h
     lifetime.h
@@ -55,6 +58,7 @@ etcdd_library(
     recent_clock.h
     reply.h
     reply_pieces.h
+    seccomp.h
     status_macros.h
     strand.h
     strict_fields.h

@@ -1,7 +1,6 @@
 #include "server/daemon/backup.h"
 
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include <algorithm>
 #include <utility>
@@ -13,6 +12,7 @@
 #include "server/config/data_dir.h"
 #include "server/daemon/threads.h"
 #include "server/member/etcd_server.h"
+#include "server/process/system.h"
 #include "server/replay/verify.h"
 
 namespace etcdd::server {
@@ -31,9 +31,7 @@ absl::Time ModificationTime(const std::string& path) {
 }
 
 absl::Status CheckScratchSpace(const std::string& dir, uint64_t bytes) {
-  struct statvfs disk {};
-  if (statvfs(dir.c_str(), &disk) != 0) return absl::OkStatus();  // the proof says what is wrong
-  const uint64_t free_bytes = uint64_t{disk.f_bavail} * disk.f_frsize;
+  const uint64_t free_bytes = DiskFreeBytes(dir);
   if (free_bytes >= bytes + kDiskReserveBytes) return absl::OkStatus();
   return absl::ResourceExhaustedError(
       absl::StrCat(dir, " has ", free_bytes, " bytes free, and a proof needs ",

@@ -1,5 +1,6 @@
 #include "server/daemon/memory.h"
 
+#include <sys/sysinfo.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -32,6 +33,14 @@ void ReturnFreedMemory() {
   }
 }
 
+// For a host that hides /proc/meminfo, as systemd's ProcSubset=pid does. Only for the start: a
+// later reading that fails must not replace a cgroup's limit.
+MemoryLimit OrPartOfMachine(MemoryLimit found) {
+  struct sysinfo machine {};
+  if (found.bytes != 0 || sysinfo(&machine) != 0) return found;
+  return {OwnPartOfMachine(uint64_t{machine.totalram} * machine.mem_unit), "sysinfo"};
+}
+
 }  // namespace
 
 uint64_t AnonymousBytes(base::FileSystem& fs) {
@@ -52,7 +61,7 @@ uint64_t AnonymousBytes(base::FileSystem& fs) {
 DaemonMemory::DaemonMemory(base::FileSystem& fs, const Config& config)
     : fs_(fs),
       told_bytes_(config.memory_limit_bytes),
-      found_(Find()),
+      found_(OrPartOfMachine(Find())),
       budget_(Divide(found_.bytes)) {
   LimitClients(budget_);
 }

@@ -18,6 +18,7 @@
 #include "server/base/file_system.h"
 #include "server/base/log/log_queue.h"
 #include "server/base/metrics.h"
+#include "server/base/seccomp.h"
 #include "server/os/fresh_reading.h"
 
 namespace etcdd::os {
@@ -51,7 +52,7 @@ double TicksPerSecond() { return static_cast<double>(sysconf(_SC_CLK_TCK)); }
 
 double CpuSeconds() {
   rusage usage{};
-  if (getrusage(RUSAGE_SELF, &usage) != 0) return 0;
+  if (!base::MayCall(SYS_getrusage) || getrusage(RUSAGE_SELF, &usage) != 0) return 0;
   const auto seconds = [](const timeval& time) {
     return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
   };

@@ -4,26 +4,16 @@
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <csignal>
 #include <cstddef>
+#include <thread>
 
-#include "absl/strings/str_cat.h"
 #include "server/base/check.h"
 
 namespace etcdd::os {
 
-absl::Status EnsureLargeStacks() {
+int RunWithLargeStacks(absl::FunctionRef<int()> run) {
   constexpr size_t kLeastBytes = 8 << 20;
-  rlimit limit{};
-  ETCDD_CHECK(getrlimit(RLIMIT_STACK, &limit) == 0);
-  if (limit.rlim_cur < kLeastBytes) {
-    limit.rlim_cur = kLeastBytes;
-    if (setrlimit(RLIMIT_STACK, &limit) != 0) {
-      return absl::FailedPreconditionError(absl::StrCat(
-          "the hard limit of the stack is ", limit.rlim_max,
-          " bytes, and deep transactions need 8 MiB: raise it (ulimit -s 8192, or LimitSTACK=8M of "
-          "the service)"));
-    }
-  }
   // glibc takes the limit that the process began with, and 2 MiB if there is none.
   pthread_attr_t threads;
   size_t bytes = 0;
@@ -32,7 +22,23 @@ absl::Status EnsureLargeStacks() {
   ETCDD_CHECK(pthread_attr_setstacksize(&threads, std::max(bytes, kLeastBytes)) == 0);
   ETCDD_CHECK(pthread_setattr_default_np(&threads) == 0);
   pthread_attr_destroy(&threads);
-  return absl::OkStatus();
+
+  rlimit limit{};
+  ETCDD_CHECK(getrlimit(RLIMIT_STACK, &limit) == 0);
+  const rlimit raised{kLeastBytes, limit.rlim_max};
+  if (limit.rlim_cur >= kLeastBytes || setrlimit(RLIMIT_STACK, &raised) == 0) return run();
+
+  // The new thread receives the signals in place of this one.
+  sigset_t all;
+  sigset_t before;
+  sigfillset(&all);
+  ETCDD_CHECK(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
+  int result = 0;
+  std::thread([&] {
+    ETCDD_CHECK(pthread_sigmask(SIG_SETMASK, &before, nullptr) == 0);
+    result = run();
+  }).join();
+  return result;
 }
 
 }  // namespace etcdd::os

@@ -9,6 +9,7 @@
 
 #include "server/base/log.h"
 #include "server/base/log/log_queue.h"
+#include "server/base/seccomp.h"
 
 namespace etcdd::server {
 
@@ -48,11 +49,16 @@ void IgnoreHarmlessSignals() {
 SignalWatcher::SignalWatcher(net::EventLoop* loop, absl::AnyInvocable<void(int)> on_signal)
     : loop_(loop), on_signal_(std::move(on_signal)) {
   const sigset_t set = StopSignals();
-  fd_ = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
-  loop_->Watch(fd_, this);
+  if (base::MayCall(SYS_signalfd4)) fd_ = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
+  if (fd_ >= 0) {
+    loop_->Watch(fd_, this);
+  } else {
+    poll_timer_.Schedule(&loop_->timers(), loop_->now());
+  }
 }
 
 SignalWatcher::~SignalWatcher() {
+  if (fd_ < 0) return;
   loop_->Unwatch(fd_, this);
   close(fd_);
 }
@@ -60,10 +66,20 @@ SignalWatcher::~SignalWatcher() {
 void SignalWatcher::OnReady(uint32_t /*events*/) {
   signalfd_siginfo info;
   while (read(fd_, &info, sizeof info) == static_cast<ssize_t>(sizeof info)) {
-    ETCDD_LOG(kInfo, "received signal; shutting down",
-              {{"signal", info.ssi_signo == SIGINT ? "interrupt" : "terminated"}});
-    on_signal_(static_cast<int>(info.ssi_signo));
+    OnSignal(static_cast<int>(info.ssi_signo));
   }
+}
+
+void SignalWatcher::Poll() {
+  constexpr absl::Duration kInterval = absl::Milliseconds(100);
+  poll_timer_.Schedule(&loop_->timers(), loop_->now() + kInterval);
+  if (const int number = WaitForStop(absl::ZeroDuration()); number != 0) OnSignal(number);
+}
+
+void SignalWatcher::OnSignal(int number) {
+  ETCDD_LOG(kInfo, "received signal; shutting down",
+            {{"signal", number == SIGINT ? "interrupt" : "terminated"}});
+  on_signal_(number);
 }
 
 }  // namespace etcdd::server

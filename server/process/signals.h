@@ -9,6 +9,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/time/time.h"
 #include "server/net/event_loop.h"
+#include "server/net/timer_queue.h"
 
 namespace etcdd::server {
 
@@ -33,10 +34,14 @@ class SignalWatcher final : private net::IoHandler {
 
  private:
   void OnReady(uint32_t events) override;
+  // Without signalfd, looks for a signal at intervals.
+  void Poll();
+  void OnSignal(int number);
 
   net::EventLoop* const loop_;
   absl::AnyInvocable<void(int)> on_signal_;
   int fd_ = -1;
+  net::Timer poll_timer_{[this] { Poll(); }};
 };
 
 }  // namespace etcdd::server

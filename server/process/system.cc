@@ -4,7 +4,6 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
-#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -18,6 +17,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
+#include "server/base/disk/volume.h"
+#include "server/base/seccomp.h"
 #include "server/net/front_door.h"
 #include "server/os/detached.h"
 
@@ -35,7 +36,7 @@ std::atomic<bool> memory_is_locked = false;
 bool MayLockAnything() {
   __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
   __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3] = {};
-  if (::syscall(SYS_capget, &header, data) != 0) return false;
+  if (!base::MayCall(SYS_capget) || ::syscall(SYS_capget, &header, data) != 0) return false;
   return (data[0].effective & (1u << CAP_IPC_LOCK)) != 0;
 }
 
@@ -106,9 +107,7 @@ absl::Status LockMemory() {
 }
 
 uint64_t DiskFreeBytes(const std::string& path) {
-  struct statvfs disk {};
-  if (::statvfs(path.c_str(), &disk) != 0) return UINT64_MAX;
-  return uint64_t{disk.f_bavail} * disk.f_frsize;
+  return base::VolumeFreeBytes(path.c_str()).value_or(UINT64_MAX);
 }
 
 void NotifyServiceManager(const std::string& message,

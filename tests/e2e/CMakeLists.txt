@@ -111,6 +111,8 @@ etcdd_e2e_test(NAME memory_connections_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME memory_process_test TIMEOUT 400 LABELS long)
 
 # daemon/
+etcdd_e2e_test(NAME host_calls_test TIMEOUT 300)
+etcdd_e2e_test(NAME host_namespace_test TIMEOUT 300)
 etcdd_e2e_test(NAME lifecycle_test TIMEOUT 180)
 etcdd_e2e_test(NAME monitoring_test TIMEOUT 60)
 etcdd_e2e_test(NAME operation_test TIMEOUT 120)

@@ -14,6 +14,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/disk/files.h"
+#include "server/base/seccomp.h"
 
 namespace etcdd::base {
 namespace {
@@ -68,7 +69,8 @@ bool MayUseFilesOfOthers() {
   __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
   std::array<__user_cap_data_struct, _LINUX_CAPABILITY_U32S_3> sets{};
   constexpr uint32_t kNeeded = (1U << CAP_DAC_OVERRIDE) | (1U << CAP_FOWNER);
-  return syscall(SYS_capget, &header, sets.data()) == 0 && (sets[0].effective & kNeeded) == kNeeded;
+  return MayCall(SYS_capget) && syscall(SYS_capget, &header, sets.data()) == 0 &&
+         (sets[0].effective & kNeeded) == kNeeded;
 }
 
 bool IsEmptyAndOfRoot(int directory) {
@@ -110,6 +112,7 @@ class OthersFolder {
  private:
   // A file system that refuses has no owners to speak of.
   void Give(int fd) const {
+    if (!MayCall(SYS_fchown)) return;
     if (MayUseFilesOfOthers() && fchown(fd, info_.st_uid, info_.st_gid) != 0) errno = 0;
   }
 
@@ -154,6 +157,7 @@ int HeldPaths::MakeDirectory(const std::string& path) {
 }
 
 int HeldPaths::SetMode(const std::string& path, mode_t mode) {
+  if (!MayCall(SYS_fchmod)) return -EPERM;
   return At(path, Reach::kFolder, [mode](int directory, const char* name) {
     // Without /proc, fchmodat cannot refuse a link. It is for a file that its owner may not read.
     const Descriptor fd(OpenAt(directory, name, O_RDONLY | O_NONBLOCK | O_NOFOLLOW));
@@ -163,6 +167,7 @@ int HeldPaths::SetMode(const std::string& path, mode_t mode) {
 }
 
 int HeldPaths::Link(const std::string& from, const std::string& to) {
+  if (!MayCall(SYS_linkat)) return -EPERM;
   return At(from, Reach::kFolder, [&](int from_directory, const char* from_name) {
     return At(to, Reach::kFolder, [&](int directory, const char* name) {
       return Result(linkat(from_directory, from_name, directory, name, 0));

@@ -14,7 +14,9 @@
 #include "server/base/check.h"
 #include "server/base/disk/descriptor.h"
 #include "server/base/disk/held_paths.h"
+#include "server/base/disk/volume.h"
 #include "server/base/file_system.h"
+#include "server/base/seccomp.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::base {
@@ -116,11 +118,15 @@ class PosixFile final : public File {
   absl::Status Preallocate(uint64_t size) override {
     if (size == 0) return absl::OkStatus();
     reserved_ = true;
-    if (fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)) == 0) return absl::OkStatus();
-    const int error = errno;
+    int error = EPERM;
+    if (MayCall(SYS_fallocate)) {
+      if (fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)) == 0) return absl::OkStatus();
+      error = errno;
+    }
     // Some file systems cannot reserve, and a reservation that is always interrupted would never
     // end: then at least the size is right.
-    if (error != ENOTSUP && error != ENOSYS && error != EINTR) {
+    if (error != ENOTSUP && error != ENOSYS && error != EINTR && error != EINVAL &&
+        error != EPERM && error != EACCES) {
       return SystemError(error, "fallocate", path_);
     }
     ETCDD_ASSIGN_OR_RETURN(const uint64_t size_now, Size());
@@ -134,10 +140,7 @@ class PosixFile final : public File {
   }
 
   absl::StatusOr<bool> TryLock() override {
-    struct flock lock {};
-    lock.l_type = F_WRLCK;
-    lock.l_whence = SEEK_SET;  // with start 0 and length 0: the whole file
-    if (Retry([&] { return fcntl(fd_.get(), F_OFD_SETLK, &lock); }) == 0) {
+    if (LockOpenFile(fd_.get()) == 0) {
       hold_ = held_->HoldFile(path_, fd_.get(), HeldPaths::Fixed::kHeader);
       return true;
     }
@@ -149,7 +152,7 @@ class PosixFile final : public File {
   // A reserved file is a log: it is written once and seldom read. Its pages would push useful ones
   // out of the cache, and the next write is cheaper on pages that were just in use.
   void UncacheSynced() {
-    if (written_end_ < cached_from_ + 2 * kCachedPieceBytes) return;
+    if (written_end_ < cached_from_ + 2 * kCachedPieceBytes || !MayCall(SYS_fadvise64)) return;
     const uint64_t end = (written_end_ / kCachedPieceBytes - 1) * kCachedPieceBytes;
     // Only a hint.
     posix_fadvise(fd_.get(), static_cast<off_t>(cached_from_),

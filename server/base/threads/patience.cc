@@ -5,7 +5,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstdint>
+
+#include "server/base/seccomp.h"
 
 namespace etcdd::base {
 namespace {
@@ -28,8 +31,12 @@ struct SchedulerAttributes {
 }  // namespace
 
 void BePatient(int nice) {
-  const int of_process = getpriority(PRIO_PROCESS, static_cast<id_t>(getpid()));
-  (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), of_process + nice);
+  if (MayCall(SYS_getpriority) && MayCall(SYS_setpriority)) {
+    errno = 0;  // -1 is also a priority
+    const int of_process = getpriority(PRIO_PROCESS, static_cast<id_t>(getpid()));
+    if (errno == 0) (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), of_process + nice);
+  }
+  if (!MayCall(SYS_sched_getattr) || !MayCall(SYS_sched_setattr)) return;
   SchedulerAttributes attributes;
   if (syscall(SYS_sched_getattr, 0, &attributes, sizeof(attributes), 0) != 0) return;
   // With other policies, the field means something else.

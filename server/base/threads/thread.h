@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <signal.h>
 
+#include <cerrno>
 #include <thread>
 #include <utility>
 
@@ -30,7 +31,7 @@ std::thread StartThread(const char* name, Function run) {
   };
   // The thread names itself: from here it could have ended already.
   return std::thread([name, run = std::move(run)]() mutable {
-    ETCDD_CHECK(pthread_setname_np(pthread_self(), name) == 0);
+    ETCDD_CHECK(pthread_setname_np(pthread_self(), name) != ERANGE);
     JoinArena();
     run();
   });

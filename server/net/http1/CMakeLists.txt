@@ -25,3 +25,6 @@ etcdd_library(
     ZLIB::ZLIB
     etcdd_event_loop
     etcdd_http1_exchange)
+# Asio watches no descriptor here. Its epoll reactor would call timerfd_create, which a seccomp
+# filter that suits etcd may forbid.
+target_compile_definitions(etcdd_http1 PRIVATE BOOST_ASIO_DISABLE_EPOLL)

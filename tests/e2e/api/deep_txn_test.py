@@ -1,6 +1,5 @@
 """Txns as deep as etcd takes them, through every door, and from the log after a crash."""
 
-import subprocess
 import unittest
 
 import grpc
@@ -8,7 +7,6 @@ import grpc
 import api
 import deep_txn
 import logins
-import member
 from deep_txn import nested, put
 from gateway_test import b64, post
 from proxies import ProxyTest
@@ -56,18 +54,16 @@ class DeepTxnTest(ProxyTest):
     def test_whatever_limit_the_stack_has(self):
         # So long a range is read on another thread.
         long_range = deep_txn.field(1, deep_txn.field(1, b"k") + deep_txn.field(2, b"l"))
-        for soft in "2097152", "unlimited":
-            m = self.member(*_ANY_DEPTH, prefix=["prlimit", f"--stack={soft}:"]).start()
+        for limits in "2097152:", "unlimited:", "2097152:2097152":
+            m = self.member(*_ANY_DEPTH, prefix=["prlimit", f"--stack={limits}"]).start()
             client = self.client(m)
             for part in range(3):
                 client.txn([api.RequestOp(request_put={"key": b"k%d/%d" % (part, i)})
                             for i in range(4000)])
             deep_txn.send(client, nested(_LEVELS_MAX - 1, put(b"deep", b"v"), long_range))
             self.assertEqual(client.value(b"deep"), b"v")
-        refused = subprocess.run(["prlimit", "--stack=2097152", member.etcdd_binary(), "--version"],
-                                 capture_output=True, text=True, timeout=60, check=False)
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("ulimit -s 8192", refused.stderr)
+            self.assertEqual(m.terminate(), 0)
+            self.assertIn("received signal; shutting down", m.messages())
 
     def test_as_json(self):
         m = self.member(*_ANY_DEPTH).start()

@@ -47,6 +47,9 @@ class EventObserver {
   virtual void OnSilentRevisions(int64_t /*last*/) {}
   // Until the next call, history can be read up to this revision only. INT64_MAX: all of it.
   virtual void OnHistoryEnd(int64_t /*last*/) {}
+  // The batch has raised the compact revision from `previous`. Comes after the batch's revisions,
+  // and before any history from `previous` on is removed.
+  virtual void OnCompaction(int64_t /*previous*/) {}
 };
 
 }  // namespace etcdd::mvcc

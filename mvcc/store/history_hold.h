@@ -14,7 +14,7 @@ class StoreState;
 
 class HistoryHold {
  public:
-  // Requires: the revision is not compacted when this returns.
+  // Requires: no compaction beyond the revision has begun when this returns.
   HistoryHold(StoreState* state, int64_t revision);
   ~HistoryHold();
   HistoryHold(const HistoryHold&) = delete;

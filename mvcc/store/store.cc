@@ -84,6 +84,7 @@ void Store::FinishBatch(base::Executor* disposer) {
   StoreState& s = *state_;
   ETCDD_CHECK(batch_open() && !s.txn_open_);
   bool over_limit;
+  const int64_t compact_before = compact_revision();
   const int64_t visible_before = s.visible_copy_.load(std::memory_order_relaxed);
   {
     absl::MutexLock lock(&s.mu_);
@@ -120,6 +121,9 @@ void Store::FinishBatch(base::Executor* disposer) {
     for (RevisionEvents& events : queued) s.observer_->OnRevision(std::move(events));
   } else if (s.observer_ != nullptr && s.latest_ > visible_before) {
     s.observer_->OnSilentRevisions(s.latest_);
+  }
+  if (s.observer_ != nullptr && s.latest_compact_ > compact_before) {
+    s.observer_->OnCompaction(compact_before);
   }
   if (over_limit) s.Evict(kEvictKeysPerBatch + changes * kEvictKeysPerChange);
 }

@@ -190,7 +190,7 @@ class Store {
   // compaction has begun: ask again when it is finished. Requires: settled.
   std::unique_ptr<IndexWriter> NewIndexWriter();
 
-  // Keeps the history from `rev` on. Requires: `rev` is not compacted.
+  // Keeps the history from `rev` on. Requires: no Compaction beyond `rev` has been made.
   std::shared_ptr<const HistoryHold> HoldHistory(int64_t rev) const;
 
   // ---- Any thread ----

@@ -44,7 +44,7 @@ absl::StatusOr<base::Bytes> BackendHistory::PairAt(std::string_view key, int64_t
 }
 
 std::shared_ptr<const HistoryReader> BackendHistory::Pin(int64_t revision) const {
-  if (sources_.pin == nullptr || revision < CompactRevision()) return nullptr;
+  if (sources_.pin == nullptr) return nullptr;
   return std::make_shared<BackendHistory>(sources_.pin(revision));
 }
 

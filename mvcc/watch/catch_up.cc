@@ -62,7 +62,6 @@ void CatchUp::Add(Watcher* watcher) {
   std::list<Watcher*>* queue = &recent_;
   if (!watcher->stream->WritableFor(*watcher)) {
     watcher->place = Place::kParked;
-    watcher->pinned = nullptr;
     queue = &watcher->stream->parked();
   } else if (watcher->next_revision >= state_->ring.first() && !watcher->needs_history &&
              !watcher->reads_apart) {
@@ -111,6 +110,18 @@ void CatchUp::OnWritable(WatchStream* stream) {
 
 void CatchUp::OnHistoryEnd() {
   for (Watcher* watcher : std::exchange(held_, {})) Add(watcher);
+}
+
+std::vector<Watcher*> CatchUp::Behind() const {
+  std::vector<Watcher*> all = reading_;
+  std::erase(all, nullptr);
+  for (const auto* queue : {&recent_, &old_, &held_}) {
+    all.insert(all.end(), queue->begin(), queue->end());
+  }
+  for (const auto& [number, stream] : state_->streams) {
+    all.insert(all.end(), stream->parked().begin(), stream->parked().end());
+  }
+  return all;
 }
 
 void CatchUp::SchedulePump() {
@@ -260,7 +271,7 @@ HistoryRequest CatchUp::RequestFor(absl::Span<Watcher* const> watchers) const {
 
 void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
   read_in_flight_ = false;
-  pinned_for_reading_ = nullptr;
+  const auto pinned = std::exchange(pinned_for_reading_, nullptr);
   std::vector<Watcher*> watchers = std::exchange(reading_, {});
   const bool needs_split = chunk.status.ok() && chunk.cut() && !alike;
   const bool is_spread =
@@ -273,7 +284,10 @@ void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
   }
   if (!old_.empty()) SchedulePump();
   if (watchers.empty()) return;
-  if (!chunk.status.ok() || needs_split) {
+  // A read that began without a watcher's pin may lack previous pairs.
+  const bool pins_changed = std::ranges::any_of(
+      watchers, [&pinned](const Watcher* watcher) { return watcher->pinned != pinned; });
+  if (!chunk.status.ok() || needs_split || pins_changed) {
     // StartReading tells those who wait for what is gone.
     for (Watcher* watcher : watchers) Add(watcher);
   } else if (chunk.cut() && !watchers.front()->fragment) {
@@ -416,10 +430,7 @@ bool CatchUp::TrySend(Watcher* watcher, const OutgoingEvents& events) {
   // revision does not: a few clients that do not read would take all memory that way.
   const bool long_revision =
       !watcher->fragment && events.size.count > 1 && events.size.bytes > 2 * state_->PartBytes();
-  if ((has_sent_ || long_revision) && !state_->HasRoom()) {
-    watcher->pinned = nullptr;
-    return false;
-  }
+  if ((has_sent_ || long_revision) && !state_->HasRoom()) return false;
   has_sent_ = true;
   watcher->stream->SendEvents(watcher, header_field_, events);
   return true;
@@ -427,9 +438,7 @@ bool CatchUp::TrySend(Watcher* watcher, const OutgoingEvents& events) {
 
 void CatchUp::Settle(Watcher* watcher) {
   watcher->sharer_kinds_max = UINT32_MAX;
-  if (watcher->next_revision > std::min(state_->current_revision, watcher->pinned_until)) {
-    watcher->pinned = nullptr;
-  }
+  if (watcher->next_revision > state_->world.history->CompactRevision()) watcher->pinned = nullptr;
   if (watcher->next_revision <= state_->current_revision) {
     Add(watcher);
     return;

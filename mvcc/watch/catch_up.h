@@ -51,6 +51,8 @@ class CatchUp {
   void OnWritable(WatchStream* stream);
   // WatchState::history_end has changed.
   void OnHistoryEnd();
+  // All watchers that are behind.
+  std::vector<Watcher*> Behind() const;
   bool waits_for_memory() const { return waits_for_memory_; }
 
  private:

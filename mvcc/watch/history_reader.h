@@ -37,7 +37,7 @@ class HistoryReader {
   virtual absl::StatusOr<base::Bytes> PairAt(std::string_view key, int64_t revision) const = 0;
 
   // A reader for which nothing from `revision` on is compacted while it lives; null if there is
-  // none. On the loop.
+  // none. On the loop. Requires: the removal of that history has not begun.
   virtual std::shared_ptr<const HistoryReader> Pin(int64_t revision) const = 0;
 };
 

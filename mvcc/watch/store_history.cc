@@ -15,10 +15,11 @@ BackendHistorySources SourcesOf(const Store& store, const std::shared_ptr<const 
     if (hold == nullptr || !store.Keeps(*hold)) return store.compact_revision();
     return std::min(store.compact_revision(), held);
   };
-  sources.pair_at = [&store, hold](std::string_view key,
-                                   int64_t revision) -> absl::StatusOr<base::Bytes> {
+  sources.pair_at = [&store, hold, held](std::string_view key,
+                                         int64_t revision) -> absl::StatusOr<base::Bytes> {
     // To the store, 0 means the newest state.
     if (revision <= 0) return base::Bytes();
+    if (revision < held) return store.GetAt(key, revision);
     auto pair = store.GetAt(key, revision, hold.get());
     // An image has ended the hold, but may have the pair.
     return pair.ok() || hold == nullptr ? pair : store.GetAt(key, revision);

@@ -6,6 +6,7 @@
 #include "mvcc/watch/catch_up.h"
 #include "mvcc/watch/event_matcher.h"
 #include "mvcc/watch/event_ring.h"
+#include "mvcc/watch/history_pins.h"
 #include "mvcc/watch/watch_state.h"
 #include "server/base/check.h"
 
@@ -14,14 +15,13 @@ namespace {
 
 // From this length on a live response waits for memory, as those of the past do.
 constexpr size_t kLongResponseBytes = 64u << 10;
-// A watcher that never catches up must not put off the removal of history for ever.
-constexpr int64_t kPinnedRevisionsMax = 1'000'000;
 
 }  // namespace
 
 WatchHub::WatchHub(WatchWorld world, const WatchHubOptions& options, int64_t revision)
     : state_(std::make_unique<WatchState>(std::move(world), options, revision)),
       catch_up_(std::make_unique<CatchUp>(state_.get())),
+      pins_(std::make_unique<HistoryPins>(state_.get(), catch_up_.get())),
       matcher_(std::make_unique<EventMatcher<Watcher>>()) {}
 
 WatchHub::~WatchHub() { ETCDD_CHECK(state_->streams.empty()); }
@@ -71,7 +71,7 @@ void WatchHub::Distribute(const RevisionEvents& revision, bool lacks_prev) {
       if (watcher->fragment && size.count > 1 && size.bytes > state_->PartBytes()) {
         watcher->reads_apart = true;
       }
-      FallBehind(watcher);
+      FallBehind(watcher, revision.revision);
     } else {
       stream->SendEvents(watcher, header_field, {match.runs(), size});
     }
@@ -82,7 +82,6 @@ void WatchHub::Distribute(const RevisionEvents& revision, bool lacks_prev) {
 void WatchHub::LeaveToHistory(const std::vector<KeySpan>& spans) {
   const int64_t revision = state_->current_revision;
   state_->ring.Reset(revision + 1);
-  const auto pinned = state_->world.history->Pin(revision - 1);
   for (const auto& [number, stream] : state_->streams) {
     for (const auto& [id, watcher] : stream->watchers()) {
       if (watcher->place != Watcher::Place::kSynced || watcher->next_revision > revision) continue;
@@ -92,9 +91,7 @@ void WatchHub::LeaveToHistory(const std::vector<KeySpan>& spans) {
         return !span.EndsBefore(range.key) && (range.end.empty() || span.begin < range.end);
       };
       if (std::none_of(spans.begin(), spans.end(), is_watched)) continue;
-      watcher->pinned = pinned;
-      watcher->pinned_until = revision + kPinnedRevisionsMax;
-      FallBehind(watcher.get());
+      FallBehind(watcher.get(), revision);
     }
   }
 }
@@ -105,9 +102,12 @@ void WatchHub::OnHistoryEnd(int64_t last) {
   catch_up_->OnHistoryEnd();
 }
 
-void WatchHub::FallBehind(Watcher* watcher) {
+void WatchHub::OnCompaction(int64_t previous) { pins_->OnCompaction(previous); }
+
+void WatchHub::FallBehind(Watcher* watcher, int64_t next_revision) {
   state_->synced.Remove(watcher->range, watcher);
-  watcher->next_revision = state_->current_revision;
+  watcher->next_revision = next_revision;
+  watcher->was_synced = true;
   catch_up_->Add(watcher);
 }
 
@@ -121,8 +121,7 @@ void WatchHub::OnRestore(int64_t revision) {
       if (watcher->place != Watcher::Place::kSynced) continue;
       watcher->next_revision = std::max(watcher->next_revision, next);
       if (watcher->next_revision > revision) continue;
-      state_->synced.Remove(watcher->range, watcher.get());
-      catch_up_->Add(watcher.get());
+      FallBehind(watcher.get(), watcher->next_revision);
     }
   }
 }
@@ -173,6 +172,7 @@ void WatchHub::CheckInvariants() const {
       ++watchers;
       ETCDD_CHECK((watcher->next_sub > 0) == stream->IsInParts(*watcher));
       if (watcher->place == Watcher::Place::kSynced) {
+        ETCDD_CHECK(watcher->pinned == nullptr);
         ++synced;
       } else {
         ETCDD_CHECK(watcher->next_revision <= state_->current_revision);

@@ -33,6 +33,7 @@ namespace etcdd::mvcc {
 class CatchUp;
 template <typename Member>
 class EventMatcher;
+class HistoryPins;
 struct Watcher;
 struct WatchState;
 
@@ -70,6 +71,8 @@ struct WatchWorld {
   std::function<std::string(int64_t revision)> header;
   // Whether there is memory for another response of the past, or a long one; null: always.
   std::function<bool()> has_room;
+  // Whether a request waits until compacted history is removed; null: never.
+  std::function<bool()> removal_is_awaited;
   // History cannot be read: the store is broken and the member must stop.
   std::function<void(absl::Status status)> on_failure;
 };
@@ -99,6 +102,7 @@ class WatchHub : public EventObserver {
   bool WantsEvents() const override;
   void OnSilentRevisions(int64_t last) override;
   void OnHistoryEnd(int64_t last) override;
+  void OnCompaction(int64_t previous) override;
   // Another state was put in place of the store's, at `revision`, which is not below the present
   // one. Watches go on from where they are (WATCH-044).
   void OnRestore(int64_t revision);
@@ -120,10 +124,11 @@ class WatchHub : public EventObserver {
   void Distribute(const RevisionEvents& revision, bool lacks_prev);
   // Those who watch a key in one of the spans read the current revision from history.
   void LeaveToHistory(const std::vector<KeySpan>& spans);
-  void FallBehind(Watcher* watcher);
+  void FallBehind(Watcher* watcher, int64_t next_revision);
 
   const std::unique_ptr<WatchState> state_;
   const std::unique_ptr<CatchUp> catch_up_;
+  const std::unique_ptr<HistoryPins> pins_;
   const std::unique_ptr<EventMatcher<Watcher>> matcher_;
 };
 

@@ -58,10 +58,11 @@ struct Watcher {
   bool had_event = false;
   // next_revision is too long for all who read it: so many kinds of watchers share its next read.
   uint32_t sharer_kinds_max = UINT32_MAX;
-  // A sweep has put it behind, not its client: so no compaction overtakes it. The pin ends when it
-  // is synced, has to wait for its client or for memory, or is past `pinned_until`.
+  // The history it reads while a compaction has overtaken it (history_pins.h); else null.
   std::shared_ptr<const HistoryReader> pinned;
-  int64_t pinned_until = 0;
+  int pinned_seconds = 0;
+  // It has fallen behind after it was synced.
+  bool was_synced = false;
 
   size_t group_index = 0;                    // kSynced
   std::list<Watcher*>::iterator queue_place;  // kParked, kRecent, kOld, kHeld

@@ -13,6 +13,7 @@
 #include "gtest/gtest.h"
 #include "mvcc/store/store.h"
 #include "mvcc/watch/history_chunk.h"
+#include "mvcc/watch/history_pins.h"
 #include "mvcc/watch/store_history.h"
 #include "mvcc/watch/watch_hub.h"
 #include "server/base/random.h"
@@ -44,7 +45,10 @@ class WatchStoreTest : public ::testing::Test {
       return header.SerializeAsString();
     };
     world.on_failure = [](absl::Status status) { FAIL() << status; };
+    world.has_room = [this] { return has_room_; };
+    world.removal_is_awaited = [this] { return removal_is_awaited_; };
     WatchHubOptions hub_options;
+    hub_options.fragment_bytes = 1000;
     hub_options.catch_up_revisions_max = 7;
     hub_options.catch_up_response_bytes_max = 200;  // so that the worker encodes some
     hub_ = std::make_unique<WatchHub>(std::move(world), hub_options, store_->revision());
@@ -82,6 +86,7 @@ class WatchStoreTest : public ::testing::Test {
   }
   void RemoveCompacted() {
     const std::unique_ptr<Compaction> compaction = store_->NewCompaction();
+    if (compaction == nullptr) return;
     bool more = true;
     while (more) {
       auto batch = backend_->NewBatch();
@@ -111,6 +116,33 @@ class WatchStoreTest : public ::testing::Test {
     return events;
   }
 
+  // Deletes "a" to "d".
+  void Sweep() {
+    store_->HoldWrites();
+    auto batch = backend_->NewBatch();
+    store_->BeginBatch(batch.get());
+    WriteTxn deletion = store_->NewWriteTxn();
+    deletion.SweepRanges();
+    deletion.DeleteRange("a", "d");
+    deletion.End();
+    store_->FinishBatch();
+    EXPECT_FALSE(store_->SweepStep());
+    store_->TakeTombstones(batch.get())();
+    ASSERT_TRUE(backend_->Write(*batch).ok());
+    store_->ReleaseWrites();
+  }
+  // Writes a key that nobody watches, and compacts all before it.
+  void CompactAll() {
+    Apply({{{"z", "1"}}}, store_->revision() + 1);
+    RemoveCompacted();
+  }
+  bool IsAllRemoved() {
+    RemoveCompacted();
+    return store_->finished_compact_revision() == store_->compact_revision();
+  }
+
+  bool has_room_ = true;
+  bool removal_is_awaited_ = false;
   testing::FakeClock clock_;
   testing::FakeStrand strand_{&clock_};
   std::unique_ptr<base::Random> random_ = base::NewSeededRandom(1);
@@ -221,19 +253,8 @@ TEST_F(WatchStoreTest, ASweepHoldsUpOnlyThoseWhoWatchItsKeys) {
 TEST_F(WatchStoreTest, NoCompactionOvertakesThoseWhomASweepHasPutBehind) {
   Apply({{{"a", "1"}, {"b", "1"}}});
   auto synced = Watch(0);
-  store_->HoldWrites();
-  auto batch = backend_->NewBatch();
-  store_->BeginBatch(batch.get());
-  WriteTxn deletion = store_->NewWriteTxn();
-  deletion.SweepRanges();
-  EXPECT_EQ(deletion.DeleteRange("a", "d"), 2);
-  deletion.End();
-  store_->FinishBatch();
+  Sweep();
   auto late = Watch(2);
-  EXPECT_FALSE(store_->SweepStep());
-  store_->TakeTombstones(batch.get())();
-  ASSERT_TRUE(backend_->Write(*batch).ok());
-  store_->ReleaseWrites();
 
   Apply({{{"b", "2"}}, {{"b", "3"}}}, /*compact_to=*/5);
   RemoveCompacted();
@@ -243,6 +264,70 @@ TEST_F(WatchStoreTest, NoCompactionOvertakesThoseWhomASweepHasPutBehind) {
   EXPECT_EQ(late->Read().compact_revision(), 5);
   RemoveCompacted();
   EXPECT_EQ(store_->finished_compact_revision(), 5);
+}
+
+TEST_F(WatchStoreTest, WatchesThatWaitForTheirStreamOutlastCompactions) {
+  Apply({{{"a", "1"}, {"b", "1"}}});
+  auto client = Watch(0, /*room=*/1);
+  client->stream->Create(WatchRange("b", "c", 0));
+  EXPECT_TRUE(client->Read().created());
+  Apply({{{"b", "2"}}});
+  Sweep();
+  clock_.RunReady();
+  CompactAll();
+  CompactAll();
+  EXPECT_THAT(ReadAll(*client),
+              ::testing::UnorderedElementsAre("PUT b=2@3 was 1", "PUT b=2@3", "DELETE a@4 was 1",
+                                              "DELETE b@4 was 2", "DELETE b@4"));
+  EXPECT_TRUE(IsAllRemoved());
+}
+
+TEST_F(WatchStoreTest, AWatchThatWaitsForMemoryOutlastsACompaction) {
+  const std::string value(2000, 'v');
+  auto client = Watch(0);
+  hub_->SetRingBytesMax(0);
+  has_room_ = false;
+  Apply({{{"a", value}}});
+  clock_.RunReady();
+  CompactAll();
+  EXPECT_EQ(client->waiting(), 0u);
+  has_room_ = true;
+  clock_.AdvanceBy(kCatchUpRoomInterval);
+  EXPECT_THAT(ReadAll(*client), ElementsAre("PUT a=" + value + "@2"));
+}
+
+TEST_F(WatchStoreTest, APreviousPairOnDiskOutlastsACompactionAtAnyStepOfItsRead) {
+  const std::string value(2000, 'v');
+  for (int steps = 0; steps < 5; ++steps) {
+    Apply({{{"a", value}}});
+    auto client = Watch(0);
+    Apply({{{"a", "2"}}});
+    ASSERT_EQ(client->waiting(), 0u);
+    const int64_t revision = store_->revision();
+    for (int step = 0; step < steps; ++step) strand_.RunOne();
+    Apply({}, revision);
+    RemoveCompacted();
+    EXPECT_THAT(ReadAll(*client), ElementsAre(absl::StrCat("PUT a=2@", revision, " was ", value)));
+  }
+}
+
+TEST_F(WatchStoreTest, AClientThatDoesNotReadDelaysTheRemovalForALimitedTime) {
+  hub_->SetRingBytesMax(0);
+  for (const int seconds : {kBlockedPinSecondsMax, kAwaitedPinSecondsMax}) {
+    removal_is_awaited_ = seconds == kAwaitedPinSecondsMax;
+    auto client = Watch(0, /*room=*/1);
+    Apply({{{"a", "1"}}, {{"a", "2"}}});
+    for (int second = 0; second < seconds; ++second) {
+      CompactAll();
+      EXPECT_FALSE(IsAllRemoved());
+      clock_.AdvanceBy(absl::Seconds(1));
+    }
+    CompactAll();
+    EXPECT_TRUE(IsAllRemoved());
+    EXPECT_EQ(client->Read().events_size(), 1);
+    clock_.RunReady();
+    EXPECT_EQ(client->Read().compact_revision(), store_->revision());
+  }
 }
 
 TEST_F(WatchStoreTest, TheWorkerEncodesALongRevisionAsTheLoopDoes) {

@@ -1,0 +1,45 @@
+#pragma once
+
+// Keeps compacted history for watchers that were up to date and have fallen behind.
+//
+// A watcher buffers nothing, so it falls behind even if its client reads at once: after a swept
+// deletion, for a previous pair on disk, or while another response fills its stream. A compaction
+// at that moment must not cancel it. A pin delays the removal of history, so it expires.
+//
+// Confined to the loop.
+
+#include <cstdint>
+
+#include "mvcc/watch/catch_up.h"
+#include "mvcc/watch/watch_state.h"
+#include "server/base/lifetime.h"
+
+namespace etcdd::mvcc {
+
+// Counted from the compaction.
+inline constexpr int kPinSecondsMax = 60;
+// For a watcher that waits for its client or for memory.
+inline constexpr int kBlockedPinSecondsMax = 10;
+// The same while a request waits for the removal. etcdctl gives up after 5 s.
+inline constexpr int kAwaitedPinSecondsMax = 3;
+
+class HistoryPins {
+ public:
+  // Both outlive this.
+  HistoryPins(const WatchState* state, const CatchUp* catch_up)
+      : state_(state), catch_up_(catch_up) {}
+
+  // As EventObserver::OnCompaction.
+  void OnCompaction(int64_t previous);
+
+ private:
+  void ScheduleExpiry();
+  void Expire();
+
+  const WatchState* const state_;
+  const CatchUp* const catch_up_;
+  bool expiry_scheduled_ = false;
+  base::Lifetime lifetime_;
+};
+
+}  // namespace etcdd::mvcc

@@ -66,7 +66,6 @@ class Raft {
   uint64_t stored_term() const { return stored_term_; }
   bool learner() const { return learner_; }
   bool storage_full() const { return storage_full_; }
-  bool applies_unstable() const { return storage_slow_ || !config_.async_storage_writes; }
   const Config& config() const { return config_; }
   const Log& log() const { return log_; }
   bool MayHavePendingConfChange() const { return pending_conf_index_ > log_.applied(); }
@@ -170,7 +169,6 @@ class Raft {
   // Sends an append or a snapshot if the member may get one now; an empty append only if
   // `even_if_empty`. Returns whether something was sent.
   bool MaybeSendAppend(NodeId to, Progress* progress, bool even_if_empty);
-  bool MaybeSendBehindCommit(NodeId to, uint64_t commit, const Progress& progress);
   bool MaybeSendSnapshot(NodeId to, Progress* progress);
   void SendTimeoutNow(NodeId to);
   void HandleAppendResp(const Message& message, Progress* progress);

@@ -134,8 +134,6 @@ absl::Status Raft::HandleHeartbeat(const Message& m) {
   response.type = MessageType::kHeartbeatResp;
   response.to = m.from;
   response.context = m.context;
-  // Its acknowledgements wait for the storage, so the leader cannot tell how far it is.
-  if (storage_slow_ && !storage_full_) response.commit = log_.committed();
   Send(std::move(response));
   return absl::OkStatus();
 }

@@ -65,27 +65,6 @@ bool Raft::MaybeSendAppend(NodeId to, Progress* progress, bool even_if_empty) {
   return true;
 }
 
-// A member with a slow storage has named its commit index. Its acknowledgements are late, so flow
-// control holds back what it needs to answer its clients. It gets one append a heartbeat instead.
-// The acknowledgement of that one will open the window.
-bool Raft::MaybeSendBehindCommit(NodeId to, uint64_t commit, const Progress& progress) {
-  const bool held_back = progress.state() == ProgressState::kProbe || progress.inflights().Full();
-  if (!held_back || commit == 0 || commit + 1 < progress.next()) return false;
-  const absl::StatusOr<uint64_t> term = log_.Term(commit);
-  if (!term.ok()) return false;
-  Message m;
-  if (!log_.Entries(commit + 1, log_.LastIndex() + 1, config_.message_bytes_max, &m.entries).ok()) {
-    return false;
-  }
-  m.type = MessageType::kApp;
-  m.to = to;
-  m.index = commit;
-  m.log_term = *term;
-  m.commit = log_.committed();
-  Send(std::move(m));
-  return true;
-}
-
 void Raft::OnEntriesRead() {
   log_.ResumeApplying();
   if (state_ != StateType::kLeader) return;
@@ -194,9 +173,7 @@ void Raft::HandleHeartbeatResp(const Message& m, Progress* progress) {
   progress->set_recently_active(true);
   // On the response, not on sending: a dead peer stays paused (R23).
   progress->set_flow_paused(false);
-  if (MaybeSendBehindCommit(m.from, m.commit, *progress)) {
-    progress->set_flow_paused(true);
-  } else if (progress->match() < log_.LastIndex() || progress->state() == ProgressState::kProbe) {
+  if (progress->match() < log_.LastIndex() || progress->state() == ProgressState::kProbe) {
     MaybeSendAppend(m.from, progress, /*even_if_empty=*/true);
   }
   // The first request may be lost, or have come before a change of members was applied.

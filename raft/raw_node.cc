@@ -162,7 +162,7 @@ bool RawNode::HasReady() const {
   if (!raft.messages().empty() || !raft.messages_after_append().empty()) return true;
   const Log& log = raft.log();
   if (!log.unstable().NextEntries().empty()) return true;
-  if (log.HasNextCommitted(raft.applies_unstable())) return true;
+  if (log.HasNextCommitted(/*allow_unstable=*/!raft.config().async_storage_writes)) return true;
   const HardState hard_state = raft.hard_state();
   if (!hard_state.empty() && hard_state != previous_hard_state_) return true;
   if (raft.soft_state() != previous_soft_state_) return true;
@@ -195,7 +195,7 @@ void RawNode::TakeReady(Ready* ready) {
   ready->must_sync = ready->must_sync || !entries.empty();
   ready->entries.assign(entries.begin(), entries.end());
   ready->snapshot = log.unstable().NextSnapshot();
-  ready->failure = log.NextCommitted(raft_->applies_unstable(), &ready->committed_entries);
+  ready->failure = log.NextCommitted(/*allow_unstable=*/!async, &ready->committed_entries);
   ready->read_states.swap(raft_->read_states());
   ready->messages.swap(raft_->messages());
 
@@ -259,7 +259,7 @@ void RawNode::FillStorageApply(Ready* ready) {
   uint64_t bytes = 0;
   for (const Entry& entry : ready->committed_entries) bytes += EncodedSize(entry);
   raft_->mutable_log().AcceptApplying(ready->committed_entries.back().index, bytes,
-                                      raft_->applies_unstable());
+                                      /*allow_unstable=*/!async);
   Message ack;
   ack.type = MessageType::kStorageApplyResp;
   ack.to = raft_->id();

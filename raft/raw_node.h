@@ -138,9 +138,7 @@ class RawNode {
   void OnEntriesRead();
 
   // How the application's writes of the log are doing. Asynchronous mode.
-  // Slow: committed entries are handed out before they are stable, and the application must not
-  // make their effects durable earlier. A follower asks its leader for entries beyond those that it
-  // has acknowledged.
+  // Slow: the node leaves the election to others when its leader is reported gone.
   void SetStorageSlow(bool slow);
   // Full: a follower ignores appends. The application holds back a leader's proposals.
   void SetStorageFull(bool full);

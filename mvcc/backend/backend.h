@@ -16,7 +16,6 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "absl/types/span.h"
-#include "server/base/disk/wal_fence.h"
 #include "server/base/strand.h"
 
 namespace etcdd::mvcc {
@@ -106,9 +105,6 @@ class Backend {
   virtual bool HasRoom() { return true; }
   // How long the oldest write or sync that is under way has lasted.
   virtual absl::Duration DiskWait() const { return absl::ZeroDuration(); }
-  // From now on no batch becomes durable before the fence lets it, and one that it never lets is
-  // lost when the backend is closed.
-  virtual void SetFence(std::shared_ptr<const base::WalFence> /*fence*/) {}
 
   // Cheaper than batches for a whole store at once. Requires: the backend is empty, and nobody else
   // writes before the loader is gone; it must not outlive the backend.

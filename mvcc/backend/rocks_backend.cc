@@ -120,7 +120,6 @@ class FailureListener : public rocksdb::EventListener {
     // The thread that read what is damaged calls this.
     const absl::Status failure =
         health_.Fail(ReadStatus("backend background work failed", *status));
-    if (status->ToString().ends_with(kStopsBeforeWal)) return;
     ETCDD_LOG(kError, "storage background work failed",
               {{"error", std::string(failure.message())}});
   }
@@ -152,8 +151,8 @@ class RocksBackend : public Backend {
     stop_compaction_.store(true);
     hints_.reset();
     const KeptTables kept(db_->GetEnv(), db_->GetName(), /*torn=*/false);
-    // When broken or ahead of the WAL, closing must not try to write once more.
-    if (!listener_->health().Get().ok() || disk_->IsAheadOfWal()) {
+    // When broken, closing must not try to write once more.
+    if (!listener_->health().Get().ok()) {
       (void)db_->SetDBOptions({{"avoid_flush_during_shutdown", "true"}});
     }
     (void)db_->DestroyColumnFamilyHandle(families_.key);
@@ -188,9 +187,6 @@ class RocksBackend : public Backend {
     return !full_.load() || !listener_->health().Get().ok();
   }
   absl::Duration DiskWait() const override { return disk_->Wait(); }
-  void SetFence(std::shared_ptr<const base::WalFence> fence) override {
-    disk_->SetFence(std::move(fence));
-  }
 
   std::unique_ptr<Loader> NewLoader() override {
     return NewRocksLoader(db_.get(), families_.other, families_.key, [this] { RefreshSize(); });

@@ -127,21 +127,6 @@ absl::Duration RocksDisk::Wait() const {
   return clock_->Monotonic() - *calls_began_.begin();
 }
 
-void RocksDisk::SetFence(std::shared_ptr<const base::WalFence> fence) {
-  const absl::MutexLock lock(&mu_);
-  fence_ = std::move(fence);
-}
-
-bool RocksDisk::IsAheadOfWal() const {
-  const auto wal = fence();
-  return wal != nullptr && wal->required() > wal->reached();
-}
-
-std::shared_ptr<const base::WalFence> RocksDisk::fence() const {
-  const absl::MutexLock lock(&mu_);
-  return fence_;
-}
-
 IOStatus RocksDisk::Timed(absl::FunctionRef<IOStatus()> call) {
   mu_.Lock();
   const auto began = calls_began_.insert(clock_->Monotonic());
@@ -154,9 +139,6 @@ IOStatus RocksDisk::Timed(absl::FunctionRef<IOStatus()> call) {
 
 // RocksDB writes the manifest on one thread at a time, and without its mutex.
 IOStatus RocksDisk::BeforeManifestWrite() {
-  if (const auto wal = fence(); wal != nullptr && !wal->Await()) {
-    return IOStatus::IOError(kStopsBeforeWal);
-  }
   if (!has_unsynced_names_.exchange(false)) return IOStatus::OK();
   return Timed([this] {
     std::unique_ptr<rocksdb::FSDirectory> directory;

@@ -3,8 +3,6 @@
 // Stands between one database and its files, for the time when a disk stalls:
 //
 //   * It knows how long the oldest read, write or sync has lasted.
-//   * It holds the manifest at the fence. No file is part of the database before the manifest names
-//     it, so no flush counts earlier.
 //   * It syncs the directory for new files just before the manifest names them. RocksDB would do so
 //     while it holds the mutex that writes, views and sizes need.
 //
@@ -22,12 +20,8 @@
 #include "rocksdb/env.h"
 #include "rocksdb/io_status.h"
 #include "server/base/clock.h"
-#include "server/base/disk/wal_fence.h"
 
 namespace etcdd::mvcc {
-
-// How a flush fails that the fence holds back at a stop. Nothing is wrong with the storage.
-inline constexpr char kStopsBeforeWal[] = "the member stops before its WAL has the flushed entries";
 
 class RocksDisk {
  public:
@@ -35,11 +29,8 @@ class RocksDisk {
 
   // For the database, which must not outlive this object.
   rocksdb::Env* env() const { return env_.get(); }
-  // As Backend::DiskWait and Backend::SetFence.
+  // As Backend::DiskWait.
   absl::Duration Wait() const;
-  void SetFence(std::shared_ptr<const base::WalFence> fence);
-  // Whether something was written that the WAL does not have.
-  bool IsAheadOfWal() const;
 
  private:
   class Files;
@@ -47,7 +38,6 @@ class RocksDisk {
   class ReadFile;
   class Directory;
 
-  std::shared_ptr<const base::WalFence> fence() const;
   rocksdb::IOStatus Timed(absl::FunctionRef<rocksdb::IOStatus()> call);
   rocksdb::IOStatus BeforeManifestWrite();
 
@@ -59,7 +49,6 @@ class RocksDisk {
 
   mutable absl::Mutex mu_;
   std::multiset<absl::Duration> calls_began_ ABSL_GUARDED_BY(mu_);
-  std::shared_ptr<const base::WalFence> fence_ ABSL_GUARDED_BY(mu_);
 };
 
 }  // namespace etcdd::mvcc

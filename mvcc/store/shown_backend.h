@@ -33,9 +33,6 @@ class ShownBackend final : public Backend {
   absl::Status Write(Batch& batch) override { return backend_->Write(batch); }
   bool HasRoom() override { return backend_->HasRoom(); }
   absl::Duration DiskWait() const override { return backend_->DiskWait(); }
-  void SetFence(std::shared_ptr<const base::WalFence> fence) override {
-    backend_->SetFence(std::move(fence));
-  }
   std::unique_ptr<Loader> NewLoader() override { return backend_->NewLoader(); }
   absl::StatusOr<std::string> Get(Bucket bucket, std::string_view key) const override {
     return backend_->Get(bucket, key);

@@ -25,7 +25,7 @@ class ProgressObserver {
   virtual void OnAppended(Entries entries) = 0;
   // The WAL has them, after a write and sync that took so long.
   virtual void OnSaved(Entries entries, absl::Duration took) = 0;
-  // They wait for apply. They are saved, unless the WAL is slow (ADR 0014).
+  // They are saved, and wait for apply.
   virtual void OnCommitted(Entries entries) = 0;
   // Everything up to `index` is visible. Its requests are answered after this call.
   virtual void OnApplied(uint64_t index) = 0;

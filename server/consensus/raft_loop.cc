@@ -48,7 +48,6 @@ void RaftLoop::Start() {
 void RaftLoop::Stop() {
   stopped_ = true;
   parts_.strand->Cancel(tick_timer_);
-  fence_->Close();
 }
 
 void RaftLoop::Propose(uint64_t id, base::Bytes data) {
@@ -169,7 +168,6 @@ void RaftLoop::CampaignIfAlone() {
 }
 
 void RaftLoop::HandleReady() {
-  const bool may_be_unsaved = wal_is_slow_;
   node_->TakeReady(&ready_);
   const absl::Status& read = storage_->read_error();
   // No image replaces entries that are not committed: a leader would send images for ever.
@@ -191,10 +189,6 @@ void RaftLoop::HandleReady() {
   // The WAL may start before the apply below: the next sync then runs meanwhile.
   StartWalJob();
   if (!ready_.storage_apply.has_value() || stopped_) return;
-  if (may_be_unsaved) {
-    applied_ahead_ = ready_.storage_apply->entries.back().index;
-    fence_->Require(applied_ahead_);
-  }
   if (parts_.progress != nullptr) parts_.progress->OnCommitted(ready_.storage_apply->entries);
   Apply(*std::exchange(ready_.storage_apply, std::nullopt));
 }
@@ -239,8 +233,10 @@ void RaftLoop::StartWalJob() {
 
 void RaftLoop::JudgeWal() {
   const absl::Duration wait = writer_.Wait();
-  wal_is_slow_ = std::max(wait, writer_.last_sync()) > options_.tick_interval / 2 && !IsAlone();
-  node_->SetStorageSlow(wal_is_slow_);
+  if (node_->committed() <= storage_->LastIndex()) wait_before_commit_ = wait;
+  wal_blocks_apply_ = wait - wait_before_commit_ > options_.stall_timeout;
+  node_->SetStorageSlow(std::max(wait, writer_.last_sync()) > options_.tick_interval / 2 &&
+                        !IsAlone());
   bool full = writer_.waiting_bytes() > storage_->limits().unsaved_bytes;
   // Each member limits what its clients wait for. A leader needs a limit of its own only once they
   // get answers without its disk, or give up.
@@ -258,38 +254,11 @@ bool RaftLoop::IsAlone() const {
 void RaftLoop::FinishWalJob(WalJob& job) {
   if (stopped_) return;
   if (!job.status.ok()) return Fail(job.status);
+  wait_before_commit_ = absl::ZeroDuration();
   if (!job.appends.empty()) FinishAppends(job);
   if (stopped_) return;
-  saved_commit_ = storage_->hard_state().commit;
-  fence_->Reach(saved_commit_);
   if (job.mark.has_value()) FinishMark(*job.mark, job.disk_free_bytes);
-  RunUpTo(saved_commit_, await_saved_);
-  RunUpTo(saved_commit_, held_replies_);
-  TellEntryReaders();
   Drive();
-}
-
-uint64_t RaftLoop::SavedOfApplied(uint64_t index) const {
-  return applied_ahead_ > saved_commit_ ? std::min(index, saved_commit_) : index;
-}
-
-void RaftLoop::WhenAppliedIsSaved(base::Task task) {
-  if (applied_ahead_ <= saved_commit_) return task();
-  await_saved_.emplace_back(applied_ahead_, std::move(task));
-}
-
-bool RaftLoop::RepliesMustWait() const {
-  return applied_ahead_ > saved_commit_ && writer_.Wait() <= options_.stall_timeout;
-}
-
-void RaftLoop::SendHeldReplies() { RunUpTo(UINT64_MAX, held_replies_); }
-
-void RaftLoop::RunUpTo(uint64_t index, WaitingTasks& tasks) {
-  while (!tasks.empty() && tasks.front().first <= index) {
-    base::Task task = std::move(tasks.front().second);
-    tasks.pop_front();
-    task();
-  }
 }
 
 void RaftLoop::FinishAppends(WalJob& job) {
@@ -398,7 +367,7 @@ bool RaftLoop::MayHold(const std::string& holder, uint64_t first, uint64_t disk_
 void RaftLoop::DropEntries() {
   uint64_t index = droppable_before_;  // of the first entry that stays
   for (const auto& [holder, first] : holds_) index = std::min(index, first);
-  index = std::max(index, std::min(withheld_last_, SavedOfApplied(node_->applied())) + 1);
+  index = std::max(index, std::min(withheld_last_, node_->applied()) + 1);
   const uint64_t step = std::min(index, storage_->FirstIndex() + kReleasedEntriesMax);
   if (step <= storage_->FirstIndex()) return;
   const absl::Status compacted = storage_->Compact(step - 1);
@@ -418,20 +387,14 @@ void RaftLoop::CloseDroppedFiles() {
 
 absl::Status RaftLoop::ReadEntries(uint64_t first, uint64_t last, uint64_t bytes_max,
                                    std::vector<raft::Entry>* entries) const {
-  last = SavedOfApplied(last);
-  if (first > last) return raft::EntriesPendingError();
   return storage_->Entries(first, last + 1, bytes_max, entries);
 }
 
 void RaftLoop::OnEntriesRead() {
   if (stopped_) return;
   node_->OnEntriesRead();
-  TellEntryReaders();
-  Drive();
-}
-
-void RaftLoop::TellEntryReaders() {
   for (base::Task& task : std::exchange(entry_readers_, {})) task();
+  Drive();
 }
 
 void RaftLoop::SetLogLimits(const LogLimits& limits) {
@@ -485,7 +448,6 @@ void RaftLoop::Tick() {
   }
   node_->Tick();
   proposals_.OnTick();
-  if (!RepliesMustWait()) SendHeldReplies();
   // Due times are kept on the grid, but a late tick is not made up for by a burst.
   tick_due_ = std::max(tick_due_ + options_.tick_interval, now);
   tick_timer_ = parts_.strand->PostAfter(tick_due_ - now, [this] { Tick(); });

@@ -7,8 +7,7 @@
 // While a sync runs, new proposals keep entering raft and all share the next one (wal_writer.h).
 // No method waits for the disk. Between two turns, the thread may sync a small batch (ADR 0002).
 //
-// While the WAL is slow, entries that the others have committed are applied before it has them. The
-// fence keeps their effects off the disk until it does, and their replies wait (ADR 0014).
+// An entry is applied only after this member's WAL has synced it (ADR 0014).
 //
 // Confined to the loop, which is `strand`. The Application's methods are called on it.
 
@@ -29,7 +28,6 @@
 #include "raft/raw_node.h"
 #include "server/base/bytes.h"
 #include "server/base/clock.h"
-#include "server/base/disk/wal_fence.h"
 #include "server/base/lifetime.h"
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
@@ -142,23 +140,17 @@ class RaftLoop final : public EntryKeeper {
   void WithholdEntries(uint64_t last);
   // Appends entries of [first, last] to `entries`: at least one, and about `bytes_max` at most.
   // raft::CompactedError(): the log has `first` no more. raft::EntriesPendingError(): they are on
-  // their way from the WAL's files or into them; ask again from WhenEntriesMayBeRead.
+  // their way from the WAL's files; ask again from WhenEntriesMayBeRead.
   // Requires: first <= last, and `last` is applied.
   absl::Status ReadEntries(uint64_t first, uint64_t last, uint64_t bytes_max,
                            std::vector<raft::Entry>* entries) const;
-  // Runs `task` once, after the next reading or job of the WAL.
+  // Runs `task` once, after the next read of the WAL's files.
   void WhenEntriesMayBeRead(base::Task task) { entry_readers_.push_back(std::move(task)); }
-  // Runs `task` once the WAL has all entries that were applied so far, which may be at once.
-  void WhenAppliedIsSaved(base::Task task);
-  // Whether the replies to applied entries must wait: the WAL lacks some, and is not stalled.
-  bool RepliesMustWait() const;
-  // Runs `send` once the WAL has all that was applied so far, or stalls, or at SendHeldReplies.
-  void HoldReply(base::Task send) { held_replies_.emplace_back(applied_ahead_, std::move(send)); }
-  void SendHeldReplies();
-  // For the storage that entries are applied to.
-  std::shared_ptr<const base::WalFence> fence() const { return fence_; }
   // How long the WAL's present write or sync has lasted; zero without one.
   absl::Duration WalWait() const { return writer_.Wait(); }
+  // Whether entries that the others have committed have waited `stall_timeout` for one job of the
+  // WAL. At most one tick out of date.
+  bool wal_blocks_apply() const { return wal_blocks_apply_; }
 
   // EntryKeeper
   void HoldEntries(const std::string& holder, uint64_t first) override;
@@ -183,9 +175,7 @@ class RaftLoop final : public EntryKeeper {
 
  private:
   using WalJob = WalWriter::Job;
-  using WaitingTasks = std::deque<std::pair<uint64_t, base::Task>>;  // by the saved_commit_ needed
 
-  static void RunUpTo(uint64_t index, WaitingTasks& tasks);
   void ScheduleDrive();
   void Drive();
   void CampaignIfAlone();
@@ -196,10 +186,7 @@ class RaftLoop final : public EntryKeeper {
   // Tells raft whether the WAL is slow, and whether too much waits for it.
   void JudgeWal();
   void FinishWalJob(WalJob& job);
-  // The last one of the applied entries up to `index` that the WAL is known to have.
-  uint64_t SavedOfApplied(uint64_t index) const;
   void OnEntriesRead();
-  void TellEntryReaders();
   void CloseDroppedFiles();
   void FinishAppends(WalJob& job);
   void InstallNext();
@@ -223,17 +210,14 @@ class RaftLoop final : public EntryKeeper {
   const std::unique_ptr<LogStorage> storage_;
   const std::unique_ptr<raft::RawNode> node_;
   WalWriter writer_;
-  const std::shared_ptr<base::WalFence> fence_ = std::make_shared<base::WalFence>();
 
   ProposalQueue proposals_;
   Transport* transport_ = nullptr;
   raft::Ready ready_;
   std::deque<WalWriter::Mark> waiting_marks_;
-  bool wal_is_slow_ = false;
-  uint64_t applied_ahead_ = 0;  // the last entry that was handed out while it was
-  uint64_t saved_commit_ = 0;   // the last committed entry that the WAL is known to have
-  WaitingTasks await_saved_;
-  WaitingTasks held_replies_;
+  // How long the WAL's present job had lasted when the WAL last had all committed entries.
+  absl::Duration wait_before_commit_;
+  bool wal_blocks_apply_ = false;
   std::vector<base::Task> entry_readers_;
   uint64_t received_index_ = 0;  // of the newest snapshot received from another member
   std::vector<raft::Message> waiting_applies_;  // not empty: the application takes its time

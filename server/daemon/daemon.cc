@@ -272,9 +272,7 @@ class Daemon {
     NotifyServiceManager("STOPPING=1", [](const absl::Status&) {});
     upkeep_->Stop();
     clients_.Drain(server_->options().RequestTimeout(), [this] {
-      // --force-new-cluster finds only those answered writes that are in this member's WAL.
-      server_->leadership().HandOver(
-          [this] { backup_.Finish([this] { server_->WhenAppliedIsSaved([this] { End(); }); }); });
+      server_->leadership().HandOver([this] { backup_.Finish([this] { End(); }); });
     });
   }
 

@@ -47,9 +47,6 @@ class WatchedBackend final : public mvcc::Backend {
   absl::Status Write(mvcc::Batch& batch) override { return Noted(backend_->Write(batch), tell_); }
   bool HasRoom() override { return backend_->HasRoom(); }
   absl::Duration DiskWait() const override { return backend_->DiskWait(); }
-  void SetFence(std::shared_ptr<const base::WalFence> fence) override {
-    backend_->SetFence(std::move(fence));
-  }
   std::unique_ptr<mvcc::Loader> NewLoader() override { return backend_->NewLoader(); }
   absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
     return Noted(backend_->Get(bucket, key), tell_);

@@ -25,11 +25,6 @@ void SnapshotPolicy::Start(SnapshotPoint point) {
              {"local-member-snapshot-index", last_index_},
              {"local-member-snapshot-count", count_},
              {"snapshot-forced", IsForced(point.index)}});
-  loop_->WhenAppliedIsSaved(
-      lifetime_.Guard([this, point = std::move(point)]() mutable { Save(std::move(point)); }));
-}
-
-void SnapshotPolicy::Save(SnapshotPoint point) {
   parts_.background->Post([this, alive = lifetime_.token(), point = std::move(point)]() mutable {
     ETCDD_FAILPOINT(backendBeforeFlush);
     absl::Status status = point.backend->Flush();

@@ -1,9 +1,9 @@
 #pragma once
 
-// When to take a raft snapshot, and in which order (BOOT-050, snap-format.md section 2): wait until
-// the WAL has the applied entries, flush the backend, write the .snap file, mark it in the WAL,
-// give up old WAL segments and keep a tail of entries in memory. The chain "backend durable at >=
-// index, then mark, then truncation" is what makes a crash at any point harmless.
+// When to take a raft snapshot, and in which order (BOOT-050, snap-format.md section 2): flush the
+// backend, write the .snap file, mark it in the WAL, give up old WAL segments and keep a tail of
+// entries in memory. The chain "backend durable at >= index, then mark, then truncation" is what
+// makes a crash at any point harmless.
 //
 // One snapshot at a time: under load the next one starts when the last one is on disk, so a slow
 // disk makes snapshots rarer, never a queue.
@@ -71,7 +71,6 @@ class SnapshotPolicy {
 
  private:
   bool IsForced(uint64_t applied) const { return last_index_ < required_ && required_ <= applied; }
-  void Save(SnapshotPoint point);
   void OnSaved(SnapshotPoint point, const absl::Status& status);
 
   const Parts parts_;

@@ -107,9 +107,7 @@ ApplyLoop::ApplyLoop(const Parts& parts, const apply::ApplierParts& applier, uin
       index_(index),
       term_(StoredTermOr(*parts.state->backend(), log_term)),
       conf_state_(parts.raft->node().conf_state()),
-      batch_(parts.state->backend()->NewBatch()) {
-  parts.state->backend()->SetFence(parts.raft->fence());
-}
+      batch_(parts.state->backend()->NewBatch()) {}
 
 ApplyLoop::~ApplyLoop() {
   lifetime_.End();
@@ -155,7 +153,9 @@ absl::Duration ApplyLoop::StorageWait() const {
 }
 
 absl::Duration ApplyLoop::HeldByStorage() const {
-  if (state_ == State::kDeciding) return parts_.state->backend()->DiskWait();
+  const bool awaits_worker =
+      state_ == State::kDeciding || state_ == State::kWriting || (held_ && held_->blocks);
+  if (awaits_worker) return parts_.state->backend()->DiskWait();
   const absl::Duration now = parts_.clock->Monotonic();
   return now - awaits_room_since_.value_or(now);
 }
@@ -389,7 +389,8 @@ void ApplyLoop::Write(const raft::Entry& last) {
   ETCDD_FAILPOINT(beforeCommit);
   absl::Status written;
   const auto write = [&] { written = parts_.state->backend()->Write(*batch_); };
-  if (IsLongBatch()) {
+  // The memtables may have filled up while the entry was suspended.
+  if (IsLongBatch() || (work_ != nullptr && !parts_.state->backend()->HasRoom())) {
     parts_.state->store().HideWrites();
     Enter(State::kWriting);
     if (!work_->Await(write)) return;
@@ -539,7 +540,6 @@ absl::Status ApplyLoop::SwitchTo(const raft::Snapshot& snapshot, InstalledImage 
   ReplicatedState& state = *parts_.state;
   const std::vector<membership::Member> former = state.cluster().members();
   ETCDD_RETURN_IF_ERROR(state.Restore({image.backend, snapshot.index, image.content}));
-  state.backend()->SetFence(parts_.raft->fence());
   batch_ = state.backend()->NewBatch();
   index_ = snapshot.index;
   term_ = snapshot.term;

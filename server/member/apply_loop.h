@@ -153,6 +153,8 @@ class ApplyLoop {
   absl::Duration StorageWait() const;
   // The part of it that holds up apply.
   absl::Duration HeldByStorage() const;
+  // As RaftLoop::wal_blocks_apply. Other members can answer what this one cannot.
+  bool blocked_by_wal() const { return parts_.raft->wal_blocks_apply(); }
   // Whether no client can have heard of an entry that this member has not applied.
   bool IsSoleSourceOfReplies() const;
 

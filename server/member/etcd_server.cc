@@ -152,7 +152,7 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
       consensus::RaftLoop::Parts{parts_.strand, parts_.clock, this, writer, parts_.cold_reader,
                                  &metrics_->late_heartbeats, parts_.progress},
       consensus::RaftLoopOptions{options_.tick_interval, request_timeout_,
-                                 options_.timeouts().election / 2},
+                                 options_.timeouts().election},
       std::move(node), std::move(bootstrapped.storage), std::move(bootstrapped.wal));
   return absl::OkStatus();
 }
@@ -168,6 +168,7 @@ void EtcdServer::MakeWatchHub() {
     return apply::EncodeHeader(identity_, revision, applied_term());
   };
   world.has_room = [this] { return read_gate_->RoomForEvents() > 0; };
+  world.removal_is_awaited = [this] { return compactions_->awaited(); };
   world.on_failure = [this](absl::Status status) { Fail(status); };
   mvcc::WatchHubOptions options;
   options.fragment_bytes = options_.request_bytes_max + (512u << 10);
@@ -339,7 +340,6 @@ void EtcdServer::EndService(const absl::Status& status) {
   users_->Stop(status);
   store().EndReads();
   for (Done& done : waiter_.TakeAll()) done(status, {});
-  raft_->SendHeldReplies();
   images_->Stop();
   installer_->Stop();
   leadership_->OnStop();
@@ -484,7 +484,13 @@ void EtcdServer::Housekeeping() {
     no_space_->OnTick();
     quota_changes_->OnTick();
     overview_->OnTick();
-    for (auto& expired : waiter_.TakeExpired(parts_.clock->Monotonic())) {
+    absl::Duration deadline = parts_.clock->Monotonic();
+    if (apply_->blocked_by_wal()) {
+      // Requests time out early, so that their clients turn to another member. A proposal still
+      // gets an election timeout to reach the leader: it may release a lock.
+      deadline += request_timeout_ - options_.timeouts().election;
+    }
+    for (auto& expired : waiter_.TakeExpired(deadline)) {
       metrics_->proposals_failed.Add();
       expired.done(leadership_->TimeoutStatus(expired.started), {});
     }

@@ -141,8 +141,6 @@ class EtcdServer final : public MemberCore,
 
   // OK once everything up to `index` is applied; kTimeout when that takes longer than a second.
   void WhenApplied(uint64_t index, LinearizableReader::Ready done);
-  // Runs `task` once the WAL has all that was applied so far, which may be at once (ADR 0014).
-  void WhenAppliedIsSaved(base::Task task) { raft_->WhenAppliedIsSaved(std::move(task)); }
 
   // --- Facts ---
 

@@ -39,16 +39,6 @@ void EtcdServer::FinishRequest(uint64_t id, apply::ApplyResult result, absl::Dur
         .Observe(absl::ToDoubleSeconds(now - waiter->started));
   }
   Done& done = waiter->done;
-  if (raft_->RepliesMustWait()) {
-    // --force-new-cluster on this member keeps what its WAL has.
-    done = [this, send = std::move(done)](absl::Status status, base::Reply reply) mutable {
-      if (stopped_ || !raft_->RepliesMustWait()) return send(std::move(status), std::move(reply));
-      raft_->HoldReply(
-          [send = std::move(send), status = std::move(status), reply = std::move(reply)]() mutable {
-            send(std::move(status), std::move(reply));
-          });
-    };
-  }
   if (result.is_swept) {
     // Only the reply waits. A request that is still awaited would count as lost in a new term.
     done = [this, send = std::move(done)](absl::Status status, base::Reply reply) mutable {

@@ -28,6 +28,12 @@ bool IsCheckedByApply(Permission permission) {
          permission == Permission::kReadQueueWriteOwn;
 }
 
+absl::Status DiskStalled() {
+  return absl::UnavailableError(
+      "etcdserver: this member's disk is stalled, so the request was not carried out; retry "
+      "through another member");
+}
+
 }  // namespace
 
 absl::Status MalformedRequest() {
@@ -42,6 +48,11 @@ server::EtcdServer* Request::Admit(Effect effect) const {
   ETCDD_CHECK(effect != Effect::kWrite || IsCheckedByApply(method.permission));
   if (effect != Effect::kLocalRead && is_cut_off()) {
     RunAgainWith(MajorityGate::Need::kMajority);
+    return nullptr;
+  }
+  if (effect != Effect::kLocalRead && judge.server()->apply_loop().blocked_by_wal()) {
+    admission.effect = Effect::kNone;
+    judge.Answer(*call_, Judge::Refusal(*call_, method, DiskStalled()));
     return nullptr;
   }
   if (judge.AwaitsAudit(*call_, body(), /*is_refused=*/false)) {

@@ -53,12 +53,12 @@ void CompactionRunner::RunStep(absl::Duration pause) {
 void CompactionRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, absl::StatusOr<bool> more,
                               absl::Duration took) {
   const bool is_last = more.ok() && !*more;
-  // Behind the write of a held batch, the loop would block.
-  if (more.ok() && *more && (!parts_.backend->HasRoom() || parts_.store->holds_writes())) {
-    parts_.strand->PostAfter(mvcc::kRoomAwaited,
-                             lifetime_.Guard([this, batch = std::move(batch), took]() mutable {
-                               if (!stopped_) OnStep(std::move(batch), /*more=*/true, took);
-                             }));
+  // The loop would block on full memtables, or behind the worker's write of a held batch.
+  if (more.ok() && (!parts_.backend->HasRoom() || (*more && parts_.store->holds_writes()))) {
+    auto again = [this, batch = std::move(batch), is_last, took]() mutable {
+      if (!stopped_) OnStep(std::move(batch), /*more=*/!is_last, took);
+    };
+    parts_.strand->PostAfter(mvcc::kRoomAwaited, lifetime_.Guard(std::move(again)));
     return;
   }
   if (is_last && !parts_.store->settled()) {

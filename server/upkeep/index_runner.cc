@@ -84,6 +84,10 @@ void IndexRunner::OnStep(std::unique_ptr<mvcc::Batch> batch, bool more, absl::Du
 void IndexRunner::Finish() {
   awaits_batch_ = !parts_.store->settled();
   if (awaits_batch_) return;
+  if (!parts_.backend->HasRoom()) {
+    parts_.strand->PostAfter(mvcc::kRoomAwaited, lifetime_.Guard([this] { Finish(); }));
+    return;
+  }
   const std::unique_ptr<mvcc::Batch> batch = parts_.backend->NewBatch();
   writer_->Finish(batch.get());
   const absl::Status written = parts_.backend->Write(*batch);

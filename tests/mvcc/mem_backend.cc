@@ -123,7 +123,7 @@ absl::Status MemBackend::Write(Batch& batch) {
     std::optional<std::string> old = SetLocked(sequence_, operation.record, operation.value);
     undo.push_back({operation.record, std::move(old)});
   }
-  undo_.push_back({fence_ == nullptr ? 0 : fence_->required(), std::move(undo)});
+  undo_.push_back(std::move(undo));
   CollectGarbageLocked();
   return absl::OkStatus();
 }
@@ -219,29 +219,9 @@ absl::Status MemBackend::Flush() {
     failure_ = absl::DataLossError("backend flush failed: injected fault");
     return failure_;
   }
-  undo_.erase(undo_.begin(), undo_.begin() + static_cast<std::ptrdiff_t>(UnfencedLocked()));
+  undo_.clear();
   CollectGarbageLocked();
   return absl::OkStatus();
-}
-
-void MemBackend::SetFence(std::shared_ptr<const base::WalFence> fence) {
-  absl::MutexLock lock(&mu_);
-  ETCDD_CHECK(UnfencedLocked() == undo_.size());
-  for (Unflushed& batch : undo_) batch.needs_index = 0;
-  fence_ = std::move(fence);
-}
-
-size_t MemBackend::UnfencedLocked() const {
-  size_t count = undo_.size();
-  while (count > 0 && fence_ != nullptr && undo_[count - 1].needs_index > fence_->reached()) {
-    --count;
-  }
-  return count;
-}
-
-size_t MemBackend::fenced_batches() const {
-  absl::ReaderMutexLock lock(&mu_);
-  return undo_.size() - UnfencedLocked();
 }
 
 void MemBackend::CompactHint(std::string_view /*key_bucket_end*/) {
@@ -268,10 +248,8 @@ void MemBackend::Crash(size_t keep_batches) {
   absl::MutexLock lock(&mu_);
   ETCDD_CHECK(views_.empty());
   ++sequence_;
-  keep_batches = std::min(keep_batches, UnfencedLocked());
-  fence_ = nullptr;
   while (undo_.size() > keep_batches) {
-    std::vector<Undo>& batch = undo_.back().undo;
+    std::vector<Undo>& batch = undo_.back();
     for (auto undo = batch.rbegin(); undo != batch.rend(); ++undo) {
       SetLocked(sequence_, undo->record, std::move(undo->old_value));
     }

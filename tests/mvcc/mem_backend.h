@@ -44,9 +44,7 @@ class MemBackend : public Backend {
   absl::Status Write(Batch& batch) override;
   absl::StatusOr<std::string> Get(Bucket bucket, std::string_view key) const override;
   std::unique_ptr<View> NewView() const override;
-  // It does not wait at the fence: what the fence holds back stays unflushed.
   absl::Status Flush() override;
-  void SetFence(std::shared_ptr<const base::WalFence> fence) override;
   // Deletions free memory at once; this only takes SizeBytes back to what is in use.
   void CompactHint(std::string_view key_bucket_end) override;
   void WhenCompacted(base::Task done) override { done(); }
@@ -57,8 +55,6 @@ class MemBackend : public Backend {
 
   // Batches written since the last flush.
   size_t unflushed_batches() const;
-  // The last ones of these, which the fence holds back. No crash keeps them.
-  size_t fenced_batches() const;
   // Forgets all but the first `keep_batches` of the batches that were not flushed (a store may
   // have written some of them by itself), and all injected faults. Requires: no view is alive.
   void Crash(size_t keep_batches = 0);
@@ -89,10 +85,6 @@ class MemBackend : public Backend {
     RecordId record;
     std::optional<std::string> old_value;
   };
-  struct Unflushed {
-    uint64_t needs_index;  // of the WAL
-    std::vector<Undo> undo;
-  };
   // The record has versions which only views older than `sequence` can see.
   struct Garbage {
     uint64_t sequence;
@@ -100,7 +92,6 @@ class MemBackend : public Backend {
   };
 
   absl::Status CheckHealthyLocked() const ABSL_SHARED_LOCKS_REQUIRED(mu_);
-  size_t UnfencedLocked() const ABSL_SHARED_LOCKS_REQUIRED(mu_);
   // Sets the newest state and returns the one before.
   std::optional<std::string> SetLocked(uint64_t sequence, const RecordId& record,
                                        std::optional<std::string> value)
@@ -129,8 +120,7 @@ class MemBackend : public Backend {
   // In sequence order.
   std::deque<Garbage> garbage_ ABSL_GUARDED_BY(mu_);
   // One entry per batch written since the last flush.
-  std::deque<Unflushed> undo_ ABSL_GUARDED_BY(mu_);
-  std::shared_ptr<const base::WalFence> fence_ ABSL_GUARDED_BY(mu_);
+  std::deque<std::vector<Undo>> undo_ ABSL_GUARDED_BY(mu_);
   uint64_t live_bytes_ ABSL_GUARDED_BY(mu_) = 0;
   uint64_t live_bytes_max_ ABSL_GUARDED_BY(mu_) = 0;
   uint64_t fail_write_in_ ABSL_GUARDED_BY(mu_) = 0;

@@ -168,8 +168,8 @@ void Chaos::ForceNewCluster() {
   }
   operating_ = true;
   world_->PostAfter(absl::Milliseconds(500) * pace_, [this, survivor, returns] {
-    if (!healed_ && IsPlain(survivor) && cluster_->KnowsAll(survivor) &&
-        survivor->disk().FlushAll()) {
+    if (!healed_ && IsPlain(survivor) && cluster_->KnowsAll(survivor)) {
+      survivor->disk().MakeAllDurable();
       return GoOnAlone(survivor, returns);
     }
     operating_ = false;

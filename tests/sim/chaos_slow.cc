@@ -18,6 +18,10 @@ constexpr absl::Duration kRecoveryMax = absl::Seconds(5);
 void Chaos::StallDisk() {
   SimMember* const member = RandomRunning();
   if (member == nullptr) return;
+  if (random_->Uniform(2) == 0) {
+    Note(member, "flushes stall");
+    return member->disk().StallFlushes(Up(kStallMax));
+  }
   Note(member, "disk stalls");
   member->disk().Stall(Up(kStallMax));
 }

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/sim/scenario.h"
 
@@ -17,48 +19,103 @@ class SlowDiskScenario : public Scenario {
     settings->flags.snapshot_count_entries = 20;
     settings->flags.snapshot_catchup_entries = 200;
   }
+  std::string Value(SimMember* member) {
+    return Get(member, "k").response.responses(0).response_range().kvs(0).value();
+  }
   static uint64_t EntryBytes(SimMember* member) {
     const auto parts = member->server().MemoryParts();
     return std::ranges::find(parts, "raft_entries", &server::EtcdServer::MemoryPart::name)->bytes;
   }
 };
 
-// More appends than a leader sends without an acknowledgement.
-TEST_F(SlowDiskScenario, AStalledFollowerServesItsClients) {
-  Start(3, FrequentSnapshots);
+TEST_F(SlowDiskScenario, AStalledMemberFailsRequestsFastAndSaysWhichMayTakeEffect) {
+  for (const bool leads : {false, true}) {
+    Start(3, FrequentSnapshots);
+    SimMember* const stalled = leads ? Leader() : Follower(0);
+    SimMember* const other = Follower(1);
+    std::vector<Operation> answers;
+    const auto put_and_get = [&](const std::string& value) {
+      const auto note = [&answers](const Operation& answer) { answers.push_back(answer); };
+      sim_->Send(stalled, Client::Put("k", value), note);
+      RunFor(absl::Milliseconds(50));
+      sim_->Send(stalled, Client::Read("k", "", /*serializable=*/false), note);
+      RunFor(absl::Milliseconds(50));
+    };
+    StallDisk(stalled, absl::Seconds(10));
+    put_and_get("in flight");
+    RunFor(absl::Milliseconds(1300));
+    ASSERT_FALSE(answers.empty());
+    RunFor(absl::Seconds(6));
+    ASSERT_EQ(answers.size(), 2U);
+    put_and_get("refused");
+    ASSERT_EQ(answers.size(), 4U);
+    for (size_t i = 0; i < answers.size(); ++i) {
+      EXPECT_THAT(answers[i].error, ::testing::HasSubstr(i < 2 ? "timed out" : "disk is stalled"));
+    }
+    EXPECT_EQ(Value(other), "in flight");
+    RunFor(absl::Seconds(10));
+    EXPECT_EQ(Value(stalled), "in flight");
+    Finish();
+  }
+}
+
+// No other member could answer sooner.
+TEST_F(SlowDiskScenario, RequestsWaitWhileAllDisksStall) {
+  Start(3);
+  for (SimMember* const each : sim_->cluster().Active()) StallDisk(each, absl::Seconds(3));
+  sim_->Send(Leader(), Client::Put("k", "first"), nullptr);
+  RunFor(absl::Seconds(2));
+  Put(Follower(), "k", "second");
+  Finish();
+}
+
+// The simulated backend fails the run if the loop writes to it while it is full.
+TEST_F(SlowDiskScenario, FullMemtablesNeverBlockTheLoop) {
+  for (const uint32_t sweeps_max : {0U, 4U}) {
+    Start(3, [sweeps_max](MemberSettings* settings) {
+      settings->changes_at_once_max = 1;
+      settings->short_range_keys_max = 1;
+      settings->store.sweeps_max = sweeps_max;
+      settings->store.full_scan_bytes_max = 0;
+      settings->store.index_changes_max = 1;
+    });
+    StartClients();
+    for (int round = 0; round < 100; ++round) {
+      Follower(round % 2)->disk().StallFlushes(absl::Milliseconds(300));
+      Operation compact;
+      compact.kind = OperationKind::kCompact;
+      compact.compact_revision = Put(Leader(), "k", absl::StrCat("round-", round)).revision;
+      sim_->Send(Leader(), compact, nullptr);
+      RunFor(absl::Milliseconds(200));
+    }
+    Finish();
+  }
+}
+
+// The member applies the changes and the compaction in one batch, and has no value in memory.
+TEST_F(SlowDiskScenario, AWatchAtAStalledMemberOutlastsACompaction) {
+  Start(3, [](MemberSettings* settings) {
+    FrequentSnapshots(settings);
+    settings->store.resident_bytes_max = 0;
+  });
   SimMember* const stalled = Follower();
-  StallDisk(stalled, absl::Seconds(20));
-  PutMany(Leader(), 600);
-  const Operation put = Put(stalled, "k", "v");
-  EXPECT_EQ(Get(stalled, "k").revision, put.revision);
-  EXPECT_TRUE(stalled->server().disk().Stall().has_value());
-  Finish();
-}
-
-TEST_F(SlowDiskScenario, ALeaderWhoseDiskStallsFailsNoRequestOfItsOwnClients) {
-  Start(3, FrequentSnapshots);
-  SimMember* const stalled = Leader();
-  StallDisk(stalled, absl::Seconds(20));
-  for (int i = 0; i < 30; ++i) {
-    const Operation put = Put(stalled, "k", absl::StrCat(i));
-    EXPECT_EQ(Get(stalled, "k").revision, put.revision);
-    RunFor(absl::Milliseconds(200));
-  }
-  EXPECT_TRUE(stalled->server().disk().Stall().has_value());
-  Finish();
-}
-
-TEST_F(SlowDiskScenario, AMemberThatHasAppliedAheadOfItsWalStartsAgainAfterACrash) {
-  Start(3, FrequentSnapshots);
-  for (int round = 0; round < 8; ++round) {
-    SimMember* const stalled = round % 2 == 0 ? Leader() : Follower();
-    StallDisk(stalled, absl::Seconds(20));
-    for (int i = 0; i < 25; ++i) Put(stalled, "k", absl::StrCat(round, " ", i));
-    Crash(stalled, round % 4 < 2 ? CrashKind::kKill : CrashKind::kPowerOff);
-    RunFor(absl::Seconds(20));
-    Restart(stalled);
-    ASSERT_TRUE(RunUntil(absl::Seconds(20), [stalled] { return stalled->ready(); }));
-  }
+  const std::string value(200, 'v');
+  Put(stalled, "k", value);
+  etcdserverpb::WatchCreateRequest request;
+  request.set_key("k");
+  request.set_prev_kv(true);
+  std::vector<etcdserverpb::WatchResponse> heard;
+  const auto session = Watch(stalled, request, &heard);
+  RunFor(absl::Seconds(1));
+  StallDisk(stalled, absl::Seconds(2));
+  Put(Leader(), "other", "before");
+  Delete(Leader(), "k");
+  Compact(Leader(), Put(Leader(), "other", "after").revision);
+  RunFor(absl::Seconds(3));
+  session->Cancel();
+  ASSERT_EQ(heard.size(), 2U);
+  ASSERT_EQ(heard[1].events_size(), 1);
+  EXPECT_EQ(heard[1].events(0).prev_kv().value(), value);
   Finish();
 }
 

@@ -184,11 +184,10 @@ TEST_F(LeaderScenario, TheLastVoterLeadsBeforeTheOtherIsRemoved) {
   Finish();
 }
 
-TEST_F(LeaderScenario, AStalledDiskFailsNoRequest) {
-  // A member whose unsaved entries are at their limit takes no more, and so cannot answer.
-  Start(3, [](MemberSettings* settings) { settings->log.unsaved_bytes = 32 << 20; });
+TEST_F(LeaderScenario, AStalledDiskFailsNoRequestThroughTheOthers) {
+  Start(3);
   SimMember* const leader = Leader();
-  Load(sim_->cluster().Active());
+  Load(Followers());
   StallDisk(leader, absl::Seconds(10));
   RunFor(kElectionTimeout);
   ASSERT_NE(sim_->cluster().Leader(), nullptr);

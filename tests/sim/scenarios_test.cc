@@ -60,10 +60,7 @@ TEST_F(Scenario, PowerFailureOfAllMembers) {
 TEST_F(Scenario, LeaderWithAStallingDiskDoesNotStopTheOthers) {
   Start(3);
   SimMember* const leader = Leader();
-  DiskSpeed stalled;
-  stalled.sync_min = absl::Seconds(20);
-  stalled.sync_max = absl::Seconds(20);
-  leader->disk().set_speed(stalled);
+  StallDisk(leader, absl::Seconds(20));
   const absl::Duration begin = sim_->scheduler().Now();
   Put(Follower(), "k", "while the leader's disk stalls");
   EXPECT_LT(sim_->scheduler().Now() - begin, absl::Seconds(1));

@@ -35,6 +35,8 @@ void Scheduler::Charge(absl::Duration duration) {
   charged_ += absl::ToInt64Nanoseconds(duration);
 }
 
+bool Scheduler::OnLoop() const { return running_ != nullptr && running_->is_loop_; }
+
 void Scheduler::RunUntil(absl::Duration end) {
   while (RunOne(absl::ToInt64Nanoseconds(end))) {
   }

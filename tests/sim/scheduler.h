@@ -54,6 +54,8 @@ class Scheduler {
 
   // The running task has taken so long. No effect outside of tasks of strands that can be charged.
   void Charge(absl::Duration duration);
+  // Whether the running task is on a member's event loop.
+  bool OnLoop() const;
 
   // Runs everything that is due up to `end`; then it is `end`.
   void RunUntil(absl::Duration end);
@@ -125,6 +127,7 @@ class SimStrand final : public base::Strand {
   void SetPaused(bool paused) { paused_ = paused; }
   // Each task given to Post takes up to so long. It runs at the end of that time.
   void set_work_max(absl::Duration work_max) { work_max_ = work_max; }
+  void MarkAsLoop() { is_loop_ = true; }
   size_t size() const { return queue_.size(); }
 
  private:
@@ -138,6 +141,7 @@ class SimStrand final : public base::Strand {
   absl::Duration work_max_;
   absl::Duration work_ends_;  // of the task posted last
   bool paused_ = false;
+  bool is_loop_ = false;
 };
 
 }  // namespace etcdd::sim

@@ -1,6 +1,7 @@
 #include "tests/sim/sim_disk.h"
 
 #include <algorithm>
+#include <array>
 #include <limits>
 #include <optional>
 #include <utility>
@@ -19,6 +20,10 @@ namespace etcdd::sim {
 namespace {
 
 constexpr char kBackendFile[] = "CURRENT";
+// Memtables are tiny while a disk has trouble, so that the few writes of a run fill them.
+constexpr uint64_t kMemtableBytes = 1 << 20;
+constexpr uint64_t kTinyMemtableBytes = 200;
+constexpr size_t kFlushingMemtablesMax = 3;
 
 // A file whose Sync takes the disk's time.
 class SimFile final : public base::File {
@@ -69,21 +74,28 @@ class OpenedView final : public mvcc::View {
   const std::unique_ptr<mvcc::View> view_;
 };
 
-// Passes everything on to one of the disk's backends. A flush takes the disk's time.
+// Passes everything on to one of the disk's backends. A flush takes the disk's time. As in RocksDB,
+// a write blocks while all memtables are full; on a member's loop that fails the run.
 class OpenedBackend final : public mvcc::Backend {
  public:
-  OpenedBackend(SimDisk* disk, mvcc::MemBackend* backend) : disk_(disk), backend_(backend) {}
-  // As RocksDB, it does not flush what is ahead of the WAL.
-  ~OpenedBackend() override {
-    if (backend_->fenced_batches() > 0) backend_->Crash(backend_->unflushed_batches());
-  }
+  OpenedBackend(Scheduler* scheduler, SimDisk* disk, mvcc::MemBackend* backend)
+      : scheduler_(scheduler), disk_(disk), backend_(backend) {}
 
-  bool HasRoom() override { return disk_->BackendHasRoom(); }
-  void SetFence(std::shared_ptr<const base::WalFence> fence) override {
-    backend_->SetFence(std::move(fence));
+  bool HasRoom() override {
+    return !disk_->backend_stalls() && std::ranges::min(flush_ends_) <= scheduler_->Now();
   }
   std::unique_ptr<mvcc::Batch> NewBatch() override { return backend_->NewBatch(); }
-  absl::Status Write(mvcc::Batch& batch) override { return backend_->Write(batch); }
+  absl::Status Write(mvcc::Batch& batch) override {
+    ETCDD_CHECK_MSG(HasRoom() || !scheduler_->OnLoop(), "the loop blocks on full memtables");
+    absl::Duration& first_end = *std::ranges::min_element(flush_ends_);
+    scheduler_->Charge(std::max(first_end - scheduler_->Now(), absl::ZeroDuration()));
+    memtable_bytes_ += batch.bytes();
+    if (memtable_bytes_ >= (disk_->sound() ? kMemtableBytes : kTinyMemtableBytes)) {
+      memtable_bytes_ = 0;
+      first_end = scheduler_->Now() + disk_->DrawFlushTime();
+    }
+    return backend_->Write(batch);
+  }
   absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
     ETCDD_RETURN_IF_ERROR(disk_->Touch(backend_));
     return backend_->Get(bucket, key);
@@ -92,7 +104,7 @@ class OpenedBackend final : public mvcc::Backend {
     return std::make_unique<OpenedView>(disk_, backend_);
   }
   absl::Status Flush() override {
-    disk_->ChargeSync();
+    scheduler_->Charge(disk_->DrawFlushTime());
     ETCDD_RETURN_IF_ERROR(disk_->Touch(backend_));
     return backend_->Flush();
   }
@@ -102,8 +114,11 @@ class OpenedBackend final : public mvcc::Backend {
   uint64_t SizeInUseBytes() const override { return backend_->SizeInUseBytes(); }
 
  private:
+  Scheduler* const scheduler_;
   SimDisk* const disk_;
   mvcc::MemBackend* const backend_;
+  uint64_t memtable_bytes_ = 0;
+  std::array<absl::Duration, kFlushingMemtablesMax> flush_ends_;
 };
 
 }  // namespace
@@ -116,7 +131,7 @@ SimDisk::SimDisk(Scheduler* scheduler, uint64_t seed)
 absl::StatusOr<std::unique_ptr<mvcc::Backend>> SimDisk::OpenBackend(const std::string& path) {
   if (!Exists(base::JoinPath(path, kBackendFile))) ETCDD_RETURN_IF_ERROR(MakeBackend(path));
   ETCDD_ASSIGN_OR_RETURN(mvcc::MemBackend* const backend, BackendIn(path));
-  return std::make_unique<OpenedBackend>(this, backend);
+  return std::make_unique<OpenedBackend>(scheduler_, this, backend);
 }
 
 absl::StatusOr<mvcc::MemBackend*> SimDisk::BackendIn(const std::string& path) {
@@ -269,15 +284,15 @@ void SimDisk::PutFiles(const Files& files) {
   MakeAllDurable();
 }
 
-bool SimDisk::FlushAll() {
-  MakeAllDurable();
-  return std::ranges::all_of(backends_,
-                             [](const auto& one) { return one.second.unflushed_batches() == 0; });
-}
-
 // --- Trouble -------------------------------------------------------------------------------------
 
-void SimDisk::ChargeSync() {
+void SimDisk::ChargeSync() { scheduler_->Charge(DrawSyncTime()); }
+
+absl::Duration SimDisk::DrawFlushTime() {
+  return std::max(DrawSyncTime(), flushes_stalled_until_ - scheduler_->Now());
+}
+
+absl::Duration SimDisk::DrawSyncTime() {
   const DiskSpeed speed = speed_.value_or(usual_);
   const int64_t span = absl::ToInt64Nanoseconds(speed.sync_max - speed.sync_min);
   absl::Duration took =
@@ -286,11 +301,16 @@ void SimDisk::ChargeSync() {
   if (speed.stall_one_in > 0 && random_->Uniform(speed.stall_one_in) == 0) {
     took += speed.stall_max / 100 * static_cast<int64_t>(random_->Uniform(100));
   }
-  scheduler_->Charge(std::max(took, stalled_until_ - scheduler_->Now()));
+  return std::max(took, stalled_until_ - scheduler_->Now());
 }
 
 void SimDisk::Stall(absl::Duration duration) {
   stalled_until_ = std::max(stalled_until_, scheduler_->Now() + duration);
+  ++mishaps_;
+}
+
+void SimDisk::StallFlushes(absl::Duration duration) {
+  flushes_stalled_until_ = std::max(flushes_stalled_until_, scheduler_->Now() + duration);
   ++mishaps_;
 }
 

@@ -64,15 +64,20 @@ class SimDisk final : public base::FileSystem {
   // No sync that begins within this time ends before it is over. Repair does not shorten it.
   void Stall(absl::Duration duration);
   bool stalled() const { return scheduler_->Now() < stalled_until_; }
+  // The same for the flushes of backends alone: the WAL works.
+  void StallFlushes(absl::Duration duration);
+  bool flushes_stalled() const { return scheduler_->Now() < flushes_stalled_until_; }
   // It is as fast as usual, and nothing below is wrong with it.
   bool sound() const {
     return !speed_.has_value() && !stalled() && !full_ && !faulty_ && !storage_damaged_ &&
-           !log_damaged_ && !mislaid_;
+           !log_damaged_ && !mislaid_ && !flushes_stalled();
   }
   // Counts the times that it was slowed down.
   uint64_t mishaps() const { return mishaps_; }
   // Sleeps for one sync, as a device does.
   void ChargeSync();
+  // How long the flush of a memtable takes if it begins now.
+  absl::Duration DrawFlushTime();
 
   // Trouble, until it is repaired or (all but a full disk) the machine restarts.
   void FailSoon(testing::FileFault fault);
@@ -102,10 +107,9 @@ class SimDisk final : public base::FileSystem {
   bool storage_damaged() const { return storage_damaged_; }
   bool log_damaged() const { return log_damaged_; }
   void ForgetDamage(bool of_log_too);
-  // The backend of a disk that is not sound is full now and then.
-  bool BackendHasRoom() { return !backend_stalls_ && (sound() || random_->Uniform(4) != 0); }
   // The backend takes no writes, while the WAL works.
   void StallBackend(bool stalls) { backend_stalls_ = stalls; }
+  bool backend_stalls() const { return backend_stalls_; }
   // For each access to a backend.
   absl::Status Touch(const mvcc::MemBackend* backend);
 
@@ -128,8 +132,8 @@ class SimDisk final : public base::FileSystem {
   // The log's directory holds something else for a while.
   void set_mislaid(bool mislaid) { mislaid_ = mislaid; }
   bool mislaid() const { return mislaid_; }
-  // As an orderly stop does. False: a backend is ahead of the log.
-  bool FlushAll();
+  // As an orderly stop does.
+  void MakeAllDurable();
 
   // From now on nothing reaches the disk: the process is about to end, and what its objects do when
   // they are destroyed does not happen.
@@ -147,8 +151,8 @@ class SimDisk final : public base::FileSystem {
   absl::StatusOr<std::unique_ptr<mvcc::Backend>> OpenBackend(const std::string& path);
 
  private:
+  absl::Duration DrawSyncTime();
   void CrashBackends();
-  void MakeAllDurable();
   void CopyTree(const std::string& path, Files* files);
   absl::StatusOr<mvcc::MemBackend*> BackendIn(const std::string& path);
   absl::Status MakeBackend(const std::string& path);
@@ -158,6 +162,7 @@ class SimDisk final : public base::FileSystem {
   DiskSpeed usual_;
   std::optional<DiskSpeed> speed_;
   absl::Duration stalled_until_;
+  absl::Duration flushes_stalled_until_;
   uint64_t mishaps_ = 0;
   std::unique_ptr<testing::FaultFileSystem> files_;
   std::map<int, mvcc::MemBackend> backends_;  // by the number in the directory's file CURRENT

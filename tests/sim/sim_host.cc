@@ -11,7 +11,9 @@ SimHost::SimHost(SimMember* member, Scheduler* scheduler, SimNetwork* network)
     : member_(member),
       network_(network),
       loop_(std::make_unique<SimStrand>(scheduler, &member->clock())),
-      blocking_(std::make_unique<SimStrand>(scheduler, &member->clock())) {}
+      blocking_(std::make_unique<SimStrand>(scheduler, &member->clock())) {
+  loop_->MarkAsLoop();
+}
 
 base::FileSystem& SimHost::fs() { return member_->disk(); }
 

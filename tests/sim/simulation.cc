@@ -363,7 +363,10 @@ void Simulation::CheckFinalReads() {
 
 void Simulation::Settle() {
   for (const auto& member : cluster_->members()) {
-    while (member->disk().stalled() && failures_.empty()) RunFor(absl::Seconds(1));
+    const SimDisk& disk = member->disk();
+    while ((disk.stalled() || disk.flushes_stalled()) && failures_.empty()) {
+      RunFor(absl::Seconds(1));
+    }
   }
   const bool resolved = RunUntil(kRepairMax * pace(), [this] { return chaos_->ResolveMembers(); });
   if (!resolved && failures_.empty()) {

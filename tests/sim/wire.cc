@@ -26,6 +26,7 @@ constexpr int kNestingMax = 1000;
 bool IsRefusal(const absl::Status& status) {
   if (IsAccessError(std::string(status.message()))) return true;
   if (absl::StartsWith(status.message(), "etcdserver: quota of prefix")) return true;
+  if (absl::StartsWith(status.message(), "etcdserver: this member's disk is stalled")) return true;
   const auto refusals = {ErrorId::kCompacted,
                          ErrorId::kFutureRev,
                          ErrorId::kLeaseNotFound,

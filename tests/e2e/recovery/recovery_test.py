@@ -102,20 +102,6 @@ class ForceTest(RecoveryTest):
                     one.kill()
                 self.assertEqual(self.forced(m).value(b"k"), b"answered")
 
-    def test_an_orderly_stop_saves_what_was_answered_ahead_of_a_slow_wal(self):
-        cluster = self.cluster(3, *_TICKS)
-        points = {m: Failpoints(m) for m in cluster.members}
-        self.clients = {m: self.client(m) for m in cluster.start().members}
-        leader = self.leader_of(cluster)
-        m = next(m for m in cluster.members if m is not leader)
-        points[m].arm("walBeforeSync", "sleep(2000)")
-        for number in range(5):
-            self.clients[m].put(b"k", b"%d" % number)
-        for other in set(cluster.members) - {m}:
-            other.kill()
-        self.assertEqual(m.terminate(), 0)
-        self.assertEqual(self.forced(m).value(b"k"), b"4")
-
     def test_on_a_new_machine(self):
         cluster = self.started(3, *_TICKS)
         m = cluster.members[0]

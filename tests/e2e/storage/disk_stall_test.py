@@ -4,6 +4,8 @@ import http.client
 import os
 import unittest
 
+import grpc
+
 import api
 from case import ProcessesTest
 from faulty_disk import FaultyDisk
@@ -75,17 +77,31 @@ class DiskStallTest(ProcessesTest):
         self.expect_recovery(m)
         self.assertEqual(self.clients[m].value(b"k"), b"v")
 
-    def test_a_follower_whose_whole_disk_stalls_serves_reads_and_writes(self):
+    def test_a_follower_whose_whole_disk_stalls_refuses_requests_and_renews_leases(self):
         members = self.start(3)
         leader, follower, _ = members
+        client = self.clients[follower]
+        lease = client.LeaseGrant(api.LeaseGrantRequest(TTL=600)).ID
+
+        def is_refused(call):
+            try:
+                call()
+            except grpc.RpcError as error:
+                self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE)
+                return "disk is stalled" in error.details()
+            return self.fail("a stalled member has answered")
+
         with self.disks[follower].stall("*"):
-            # More appends than a leader sends without an acknowledgement.
-            for number in range(600):
-                self.clients[leader].put(b"k", b"%d" % number)
+            self.clients[leader].put(b"k", b"committed")
             self.expect_stalled(follower, "wal")
-            self.assertEqual(self.clients[follower].value(b"k"), b"599")
-            self.clients[follower].put(b"k", b"through the follower")
+            self.until("a refusal", lambda: is_refused(lambda: client.get(b"k")))
+            self.assertTrue(is_refused(lambda: client.put(b"k", b"refused")))
+            keepalives = api.Stream(client.LeaseKeepAlive)
+            keepalives.send(api.LeaseKeepAliveRequest(ID=lease))
+            self.assertEqual(next(keepalives).TTL, 600)
+            keepalives.cancel()
         self.expect_recovery(follower)
+        self.assertEqual(client.value(b"k"), b"committed")
         self.same_hashes(members)
 
     def test_the_storage_is_never_ahead_of_a_stalled_wal(self):
@@ -94,8 +110,8 @@ class DiskStallTest(ProcessesTest):
         disk = self.disks[follower]
         with disk.stall("write *.wal"):
             self.write(leader, 12)
-            self.until("a flush", lambda: disk.sites()["sync ./data/member/snap/etcdd.db/N.sst"])
             self.expect_stalled(follower, "wal")
+            self.assertFalse(self.clients[follower].get(b"large0", serializable=True).kvs)
             follower.kill()
         disk.launch(None)
         follower.wait_for_log(follower.ready)

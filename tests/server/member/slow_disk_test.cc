@@ -23,10 +23,23 @@ class CrampedBackend final : public mvcc::MemBackend {
   bool HasRoom() override { return has_room; }
   absl::Status Write(mvcc::Batch& batch) override {
     EXPECT_TRUE(has_room);
+    if (fills_up) has_room = false;
     return MemBackend::Write(batch);
   }
+  absl::Duration DiskWait() const override { return disk_wait; }
+
   bool has_room = true;
+  bool fills_up = false;  // with every write
+  absl::Duration disk_wait;
 };
+
+etcdserverpb::TxnRequest KeepValue() {
+  etcdserverpb::TxnRequest txn;
+  auto* const put = txn.add_success()->mutable_request_put();
+  put->set_key("k");
+  put->set_ignore_value(true);
+  return txn;
+}
 
 // The WAL's present job ends; the next one is held.
 void EndOneJob(MemberFixture& member) {
@@ -115,6 +128,49 @@ TEST(SlowDiskTest, NothingIsWrittenToAStorageWithoutRoom) {
   EXPECT_EQ(member.server->disk().Stall(), std::nullopt);
 }
 
+TEST(SlowDiskTest, EveryStepOfACompactionAndOfTheIndexWaitsForRoom) {
+  MemberFixture member;
+  const auto backend = std::make_shared<CrampedBackend>();
+  member.backend = backend;
+  member.options.store.compaction_step_revisions_max = 2;
+  member.options.store.full_scan_bytes_max = 0;
+  member.options.store.index_changes_max = 1;
+  ASSERT_TRUE(member.Start().ok());
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(member.Put("k", "v").ok());
+  const int64_t revision = member.server->store().revision();
+  backend->fills_up = true;
+  ASSERT_TRUE(member.Compact(revision).ok());
+  for (int flush = 0; flush < 50; ++flush) {
+    member.clock.AdvanceBy(absl::Milliseconds(100));
+    backend->has_room = true;
+  }
+  EXPECT_EQ(member.server->store().finished_compact_revision(), revision);
+}
+
+TEST(SlowDiskTest, TheWorkerWritesASuspendedEntryThatFindsNoRoom) {
+  MemberFixture member;
+  const auto backend = std::make_shared<CrampedBackend>();
+  member.backend = backend;
+  member.options.store.resident_bytes_max = 0;
+  ASSERT_TRUE(member.Start().ok());
+  ASSERT_TRUE(member.Put("k", std::string(200, 'v')).ok());
+  member.reader.held = true;
+  const OutcomePointer kept = member.TxnLater(KeepValue());
+  member.Run();
+  backend->has_room = false;
+  member.reader.Release();
+  member.reader.held = true;
+  member.Run();
+  EXPECT_FALSE(kept->done);
+  // A leader hands over by this figure.
+  backend->disk_wait = absl::Seconds(1);
+  EXPECT_EQ(member.server->apply_loop().HeldByStorage(), backend->disk_wait);
+  backend->has_room = true;
+  member.reader.Release();
+  member.Run();
+  EXPECT_TRUE(kept->ok());
+}
+
 TEST(SlowDiskTest, AKeptValueIsReadFromDiskByAnotherThread) {
   MemberFixture member;
   member.options.store.resident_bytes_max = 0;
@@ -122,11 +178,7 @@ TEST(SlowDiskTest, AKeptValueIsReadFromDiskByAnotherThread) {
   const std::string value(200, 'v');
   ASSERT_TRUE(member.Put("k", value).ok());
   member.reader.held = true;
-  etcdserverpb::TxnRequest txn;
-  auto* const put = txn.add_success()->mutable_request_put();
-  put->set_key("k");
-  put->set_ignore_value(true);
-  const OutcomePointer kept = member.TxnLater(txn);
+  const OutcomePointer kept = member.TxnLater(KeepValue());
   member.Run();
   EXPECT_FALSE(kept->done);
   member.reader.Release();
@@ -175,9 +227,9 @@ class StalledFollowerTest : public FollowerTest {
   }
 };
 
-TEST_F(StalledFollowerTest, AppliesWhatIsCommittedButNeitherAcknowledgesNorKeepsIt) {
+TEST_F(StalledFollowerTest, NeitherAppliesNorAcknowledgesWhatItsWalLacks) {
   for (int i = 0; i < 20; ++i) AppendPut(absl::StrCat(i));
-  EXPECT_EQ(Value(), "19");
+  EXPECT_EQ(Value(), "saved");
   EXPECT_FALSE(HasAcknowledged());
   ASSERT_TRUE(member_.backend->Flush().ok());
   KillAndRestart();

@@ -151,8 +151,9 @@ class RocksBackend : public Backend {
     stop_compaction_.store(true);
     hints_.reset();
     const KeptTables kept(db_->GetEnv(), db_->GetName(), /*torn=*/false);
-    // When broken, closing must not try to write once more.
-    if (!listener_->health().Get().ok()) {
+    // When broken or deleted, closing must not try to write once more.
+    if (!listener_->health().Get().ok() ||
+        !db_->GetEnv()->FileExists(db_->GetName() + "/CURRENT").ok()) {
       (void)db_->SetDBOptions({{"avoid_flush_during_shutdown", "true"}});
     }
     (void)db_->DestroyColumnFamilyHandle(families_.key);

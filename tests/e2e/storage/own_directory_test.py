@@ -55,6 +55,15 @@ class OwnDirectoryTest(backup_case.BackupTest, ProcessesTest):
         self.assertIn(text, error)
         self.assertIn("start it again", error)
 
+    def test_a_stop_writes_no_database_into_a_deleted_directory(self):
+        m = self.member().start()
+        self.client(m).put(b"k", b"v")
+        with paused(m):
+            m.signal(signal.SIGTERM)
+            shutil.rmtree(m.data_dir)
+        self.assert_lost(m, "was moved or deleted")
+        self.assertNotIn(".sst", m.log_text())
+
     def test_each_directory_is_replaced_by_a_copy(self):
         for part in ("", "/member", "/member/snap", "/member/snap/etcdd.db", "/member/wal"):
             with self.subTest(part):

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/time.h"
 #include "server/base/check.h"
+#include "server/base/disk/directories.h"
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -18,40 +18,24 @@
 namespace etcdd::wal {
 namespace {
 
-using base::ParentOf;
-
-// Creates `dir` and what is missing above it, and makes the names of the latter durable.
-absl::Status CreateDirsDurably(base::FileSystem& fs, const std::string& dir) {
-  std::vector<std::string> to_sync;
-  for (std::string above = ParentOf(dir); !fs.Exists(above) && above != ParentOf(above);) {
-    above = ParentOf(above);
-    to_sync.push_back(above);
-  }
-  ETCDD_RETURN_IF_ERROR(fs.CreateDirs(dir));
-  for (const std::string& path : to_sync) ETCDD_RETURN_IF_ERROR(fs.SyncDir(path));
-  return absl::OkStatus();
-}
-
 void CheckOptions(const Options& options) {
   ETCDD_CHECK(options.clock != nullptr);
   ETCDD_CHECK(options.segment_bytes > 0);
 }
 
-// AlreadyExists for a log, FailedPrecondition for files that are not ours to remove.
+// AlreadyExists for a log, FailedPrecondition for files of others.
 absl::Status CheckVacant(base::FileSystem& fs, const std::string& dir) {
-  absl::StatusOr<std::vector<std::string>> names = fs.List(dir);
-  if (absl::IsNotFound(names.status())) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(names.status());
-  for (const std::string& name : *names) {
+  ETCDD_ASSIGN_OR_RETURN(const auto names, base::Contents(fs, dir));
+  for (const std::string& name : names) {
     if (name.ends_with(".wal")) {
       return absl::AlreadyExistsError(absl::StrCat(dir, ": holds a log already"));
     }
-    if (!name.ends_with(".tmp")) {
+    if (!name.ends_with(".tmp") && name != ".touch") {
       return absl::FailedPreconditionError(
           absl::StrCat(dir, ": cannot become a WAL directory, it holds ", name));
     }
   }
-  return fs.RemoveTree(dir);
+  return absl::OkStatus();
 }
 
 // Copies `segment` to its name + ".broken" (an earlier copy is replaced), cuts it to `valid_end`
@@ -175,29 +159,28 @@ absl::StatusOr<std::unique_ptr<Wal>> Wal::Create(base::FileSystem& fs, Options o
   CheckOptions(options);
   const std::string dir = base::WithoutLastSlashes(wal_dir);
   ETCDD_RETURN_IF_ERROR(CheckVacant(fs, dir));
-  const std::string draft = absl::StrCat(dir, ".tmp");
-  ETCDD_RETURN_IF_ERROR(fs.RemoveTree(draft));
-  ETCDD_RETURN_IF_ERROR(CreateDirsDurably(fs, draft));
+  // Where etcd and earlier releases prepare a log.
+  if (!base::IsVolume(fs, dir + ".tmp")) fs.RemoveTree(dir + ".tmp").IgnoreError();
+  ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, dir));
 
-  const std::string name = FormatSegmentName({});
-  ETCDD_ASSIGN_OR_RETURN(auto file,
-                         CreateSegmentFile(fs, base::JoinPath(draft, name), options.segment_bytes));
+  const std::string draft = base::JoinPath(dir, "first.tmp");
+  const std::string path = base::JoinPath(dir, FormatSegmentName({}));
+  ETCDD_ASSIGN_OR_RETURN(auto file, CreateSegmentFile(fs, draft, options.segment_bytes));
   RecordEncoder encoder(0);
   encoder.AddCrc();
   encoder.AddMetadata(metadata);
   encoder.AddSnapshot({});
   ETCDD_RETURN_IF_ERROR(file->WriteAt(0, encoder.Pieces()));
   if (!options.unsafe_no_fsync) ETCDD_RETURN_IF_ERROR(file->Sync());
-  ETCDD_RETURN_IF_ERROR(fs.SyncDir(draft));
-  ETCDD_RETURN_IF_ERROR(fs.Rename(draft, dir));
+  ETCDD_RETURN_IF_ERROR(fs.Rename(draft, path));
 
   Position position;
-  position.segments.push_back({{}, base::JoinPath(dir, name), std::move(file)});
+  position.segments.push_back({{}, path, std::move(file)});
   position.offset = encoder.bytes();
   position.crc = encoder.crc();
   std::unique_ptr<Wal> wal(
       new Wal(fs, std::move(options), dir, std::string(metadata), std::move(position)));
-  absl::Status status = fs.SyncDir(ParentOf(dir));
+  absl::Status status = fs.SyncDir(dir);
   if (status.ok()) status = wal->StartBackgroundWork();
   if (status.ok()) {
     // Last, since the note must not outlive a log that is set aside below.
@@ -206,11 +189,8 @@ absl::StatusOr<std::unique_ptr<Wal>> Wal::Create(base::FileSystem& fs, Options o
   }
 
   // The name is there but may not be durable: out of the way, or the next start takes it for real.
-  const std::string aside = absl::StrCat(
-      dir, ".broken.",
-      absl::FormatTime("%Y%m%d.%H%M%E6S", wal->options_.clock->Wall(), absl::UTCTimeZone()));
   wal.reset();
-  if (absl::Status moved = fs.Rename(dir, aside); !moved.ok()) {
+  if (absl::Status moved = fs.Rename(path, draft); !moved.ok()) {
     ETCDD_LOG(kWarn, "failed to set a half-made WAL aside", {base::LogField(moved)});
   }
   return status;

@@ -39,7 +39,9 @@ void TakeFromOthers(base::HeldPaths& held, const std::string& directory) {
   std::vector<std::string> names;
   held.List(directory, &names);
   for (const std::string& name : names) {
-    held.SetMode(absl::StrCat(directory, "/", name), S_IRUSR | S_IWUSR);
+    const std::string path = absl::StrCat(directory, "/", name);
+    struct stat info {};
+    if (held.Stat(path, &info) == 0 && S_ISREG(info.st_mode)) held.SetMode(path, S_IRUSR | S_IWUSR);
   }
 }
 

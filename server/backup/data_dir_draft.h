@@ -1,7 +1,11 @@
 #pragma once
 
-// A data directory in the making: whole under its name, or not there.
+// A data directory that is being filled. No member starts on it until it is complete.
+//
+// A new member directory is built in DATA-DIR/draft and renamed. One that the operator has prepared
+// may consist of volumes, so it is filled in place, under the mark of unfinished_mark.h.
 
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -14,29 +18,32 @@ namespace etcdd::backup {
 
 class DataDirDraft {
  public:
-  // Removes what an interrupted try left, and makes an empty member directory. `wal_dir`: as of
-  // DataDir; a WAL made there is not part of the draft.
-  static absl::StatusOr<DataDirDraft> Begin(base::FileSystem& fs, const std::string& root,
-                                            const std::string& wal_dir);
+  // Checks that `target` is free, removes what an interrupted try left, and makes an empty member.
+  static absl::StatusOr<DataDirDraft> Begin(base::FileSystem& fs, const server::DataDir& target);
 
   // Where to build.
   const server::DataDir& dir() const { return dir_; }
-  // Makes the names in it durable and moves its member directory to `member_dir`, in the same data
-  // directory, where nothing may be. Requires: all files in it are synced.
-  absl::Status PublishAs(const std::string& member_dir);
+  std::string BackendDir() const;
+  // Makes it the target's member, durably. Requires: all files in it are synced.
+  absl::Status Publish();
   // Removes it.
   void Abandon();
 
  private:
-  DataDirDraft(base::FileSystem& fs, std::string root, server::DataDir dir)
-      : fs_(&fs), root_(std::move(root)), dir_(std::move(dir)) {}
+  DataDirDraft(base::FileSystem& fs, server::DataDir target, server::DataDir dir)
+      : fs_(&fs), target_(std::move(target)), dir_(std::move(dir)) {}
+
+  bool in_place() const { return dir_.root() == target_.root(); }
+  absl::Status Clear();
 
   base::FileSystem* fs_;
-  std::string root_;  // the data directory it will be in
+  server::DataDir target_;
   server::DataDir dir_;
+  std::unique_ptr<base::File> lock_;
 };
 
-// FailedPrecondition unless the directory is absent, or empty but for a draft.
-absl::Status CheckFree(base::FileSystem& fs, const char* flag, const std::string& path);
+// FailedPrecondition if `target` holds more than a member's empty directories, lost+found and an
+// unfinished draft. `flag` names the data directory in the error.
+absl::Status CheckFree(base::FileSystem& fs, const char* flag, const server::DataDir& target);
 
 }  // namespace etcdd::backup

@@ -96,20 +96,11 @@ absl::Status MakeLog(const Offline& offline, const server::BootstrapOptions& boo
   return opened.wal->Close();
 }
 
-bool HasWalInside(const server::DataDir& target) {
-  return target.WalDir() == base::JoinPath(target.MemberDir(), "wal");
-}
-
-absl::Status CheckTarget(base::FileSystem& fs, const server::DataDir& target) {
-  ETCDD_RETURN_IF_ERROR(CheckFree(fs, "data-dir", target.root()));
-  return HasWalInside(target) ? absl::OkStatus() : CheckFree(fs, "wal-dir", target.WalDir());
-}
-
 }  // namespace
 
 absl::Status Restore(const Offline& offline, const RestoreOptions& options,
                      const server::DataDir& target) {
-  ETCDD_RETURN_IF_ERROR(CheckTarget(*offline.fs, target));
+  ETCDD_RETURN_IF_ERROR(CheckFree(*offline.fs, "data-dir", target));
   ETCDD_ASSIGN_OR_RETURN(const auto source, OpenSource(*offline.fs, options));
   ETCDD_RETURN_IF_ERROR(mvcc::ReadFeatureLevel(*source).status());
   return RestoreWith(offline, target, [&](const std::string& path, MakeMember make_member) {
@@ -121,11 +112,7 @@ absl::Status Restore(const Offline& offline, const RestoreOptions& options,
 absl::Status RestoreWith(
     const Offline& offline, const server::DataDir& target,
     absl::FunctionRef<absl::Status(const std::string& path, MakeMember make_member)> make_backend) {
-  base::FileSystem& fs = *offline.fs;
-  ETCDD_RETURN_IF_ERROR(CheckTarget(fs, target));
-  ETCDD_ASSIGN_OR_RETURN(
-      DataDirDraft draft,
-      DataDirDraft::Begin(fs, target.root(), HasWalInside(target) ? "" : target.WalDir()));
+  ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft, DataDirDraft::Begin(*offline.fs, target));
   server::BootstrapOptions bootstrap;
   std::vector<Member> members;
   const auto make_member = [&](const RestoreOptions& options, mvcc::Backend& backend) {
@@ -135,9 +122,9 @@ absl::Status RestoreWith(
     members = server::InitialMembers(bootstrap);
     return RewriteBackend(options, members, backend);
   };
-  absl::Status status = make_backend(draft.dir().BackendDir(), make_member);
+  absl::Status status = make_backend(draft.BackendDir(), make_member);
   if (status.ok()) status = MakeLog(offline, bootstrap, members, draft.dir().SnapDir());
-  if (status.ok()) status = draft.PublishAs(target.MemberDir());
+  if (status.ok()) status = draft.Publish();
   if (!status.ok()) draft.Abandon();
   return status;
 }

@@ -31,7 +31,7 @@ struct RestoreOptions {
   uint64_t bump_revisions = 0;
 };
 
-// Makes `target`, which must be absent or empty. A crash or an error leaves no member directory
+// Makes `target`, which must be absent or empty. A crash or an error leaves no usable member
 // there; a dedicated WAL directory may be left, and must be emptied before the next try. Blocks.
 // FailedPrecondition: a directory is in use. Others: see OpenBackup, or the disk's.
 absl::Status Restore(const Offline& offline, const RestoreOptions& options,

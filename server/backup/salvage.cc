@@ -73,11 +73,11 @@ class Salvager {
   }
 
   absl::StatusOr<SalvageReport> Write() {
-    ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft, DataDirDraft::Begin(fs_, to_.root(), ""));
-    absl::Status status = WriteStore(draft.dir().BackendDir());
+    ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft, DataDirDraft::Begin(fs_, to_));
+    absl::Status status = WriteStore(draft.BackendDir());
     Report();
     if (status.ok()) status = WriteLog(draft.dir());
-    if (status.ok()) status = draft.PublishAs(to_.MemberDir());
+    if (status.ok()) status = draft.Publish();
     if (!status.ok()) {
       draft.Abandon();
       return status;
@@ -283,11 +283,12 @@ class Salvager {
 absl::StatusOr<SalvageReport> Salvage(
     const Offline& offline, const DataDir& from, const DataDir& to,
     const std::function<absl::StatusOr<uint64_t>(const std::string& path)>& free_bytes) {
-  ETCDD_RETURN_IF_ERROR(CheckFree(*offline.fs, "to", to.root()));
+  ETCDD_RETURN_IF_ERROR(CheckFree(*offline.fs, "to", to));
   ETCDD_ASSIGN_OR_RETURN(const auto lock, LockUnused(*offline.fs, from));
   Salvager salvager(offline, from, to);
   ETCDD_RETURN_IF_ERROR(salvager.Look());
-  ETCDD_ASSIGN_OR_RETURN(const uint64_t free, free_bytes(to.root()));
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t free,
+                         free_bytes(server::BackendHome(*offline.fs, to.SnapDir())));
   if (free < salvager.bytes()) {
     return absl::ResourceExhaustedError(absl::StrCat("No space left on device: ", free,
                                                      " bytes are free for ", to.root(),

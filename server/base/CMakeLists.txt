@@ -7,6 +7,7 @@ etcdd_library(
     client_memory.cc
     clock.cc
     crc32c.cc
+    disk/directories.cc
     disk/files.cc
     disk/held_paths.cc
     disk/posix_file_system.cc
@@ -39,6 +40,7 @@ etcdd_library(
     coding.h
     crc32c.h
     disk/descriptor.h
+    disk/directories.h
     disk/files.h
     disk/held_paths.h
     disk/volume.h

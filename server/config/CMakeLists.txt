@@ -8,6 +8,7 @@ etcdd_library(
     resolve.cc
     url.cc
   HEADERS
+    aside_dir.h
     backend_dir.h
     config.h
     data_dir.h
@@ -15,6 +16,7 @@ etcdd_library(
     own_dir.h
     resolve.h
     timeouts.h
+    unfinished_mark.h
     url.h
     version.h
   DEPENDS

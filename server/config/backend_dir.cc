@@ -1,5 +1,6 @@
 #include "server/config/backend_dir.h"
 
+#include <algorithm>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -7,6 +8,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "server/base/disk/directories.h"
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -17,6 +19,9 @@ namespace {
 constexpr std::string_view kFirst = "etcdd.db";
 constexpr std::string_view kIndexed = "etcdd.db.";
 constexpr std::string_view kDraft = "etcdd.db.tmp-";
+// While this file exists, no backend counts. It is named like a draft, so that an earlier release
+// removes it before it makes a backend.
+constexpr std::string_view kAllStale = "etcdd.db.tmp-all";
 
 // nullopt: no complete backend's name.
 std::optional<uint64_t> ParseIndex(std::string_view name) {
@@ -24,28 +29,61 @@ std::optional<uint64_t> ParseIndex(std::string_view name) {
   return BackendDirPath("", index) == name ? std::optional(index) : std::nullopt;
 }
 
-}  // namespace
-
-std::string BackendDirPath(const std::string& snap_dir, uint64_t index) {
-  std::string name(kFirst);
-  if (index > 0) absl::StrAppendFormat(&name, ".%016x", index);
-  return base::JoinPath(snap_dir, name);
+bool IsBackendOrDraft(const std::string& name) {
+  return name != kAllStale && (ParseIndex(name).has_value() || name.starts_with(kDraft));
 }
 
-std::string BackendDraftPath(const std::string& snap_dir, uint64_t index) {
-  return base::JoinPath(snap_dir,
-                        absl::StrCat(std::string(kDraft), absl::StrFormat("%016x", index)));
+// A copy of a data directory has the nested backends without the volume.
+bool IsHome(base::FileSystem& fs, const std::string& path, const std::vector<std::string>& names) {
+  return base::IsVolume(fs, path) || std::ranges::any_of(names, IsBackendOrDraft);
+}
+
+// All backends and drafts in `dir`, nested ones included. Only backends have `exists`.
+absl::Status FindBackends(base::FileSystem& fs, const std::string& dir,
+                          std::vector<BackendDir>* found) {
+  const absl::StatusOr<std::vector<std::string>> names = fs.List(dir);
+  if (absl::IsNotFound(names.status())) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(names.status());
+  for (const std::string& name : *names) {
+    if (!IsBackendOrDraft(name)) continue;
+    const std::string path = base::JoinPath(dir, name);
+    const std::optional<uint64_t> index = ParseIndex(name);
+    found->push_back({index.value_or(0), path, index.has_value()});
+    ETCDD_ASSIGN_OR_RETURN(const auto inside, base::Contents(fs, path));
+    if (!IsHome(fs, path, inside)) continue;
+    if (std::ranges::all_of(inside, IsBackendOrDraft)) found->back().exists = false;
+    ETCDD_RETURN_IF_ERROR(FindBackends(fs, path, found));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+std::string BackendHome(base::FileSystem& fs, const std::string& snap_dir) {
+  for (const std::string& name : fs.List(snap_dir).value_or(std::vector<std::string>())) {
+    std::string path = base::JoinPath(snap_dir, name);
+    if (ParseIndex(name).has_value() && base::IsVolume(fs, path)) return path;
+  }
+  return snap_dir;
+}
+
+std::string BackendDirPath(const std::string& home, uint64_t index) {
+  std::string name(kFirst);
+  if (index > 0) absl::StrAppendFormat(&name, ".%016x", index);
+  return base::JoinPath(home, name);
+}
+
+std::string BackendDraftPath(const std::string& home, uint64_t index) {
+  return base::JoinPath(home, absl::StrCat(std::string(kDraft), absl::StrFormat("%016x", index)));
 }
 
 absl::StatusOr<BackendDir> CurrentBackendDir(base::FileSystem& fs, const std::string& snap_dir) {
-  BackendDir current{0, BackendDirPath(snap_dir, 0), false};
-  const absl::StatusOr<std::vector<std::string>> names = fs.List(snap_dir);
-  if (absl::IsNotFound(names.status())) return current;
-  ETCDD_RETURN_IF_ERROR(names.status());
-  for (const std::string& name : *names) {
-    const std::optional<uint64_t> index = ParseIndex(name);
-    if (!index || *index < current.index) continue;
-    current = {*index, BackendDirPath(snap_dir, *index), true};
+  BackendDir current{0, BackendDirPath(BackendHome(fs, snap_dir), 0), false};
+  if (fs.Exists(base::JoinPath(snap_dir, kAllStale))) return current;
+  std::vector<BackendDir> all;
+  ETCDD_RETURN_IF_ERROR(FindBackends(fs, snap_dir, &all));
+  for (const BackendDir& one : all) {
+    if (one.exists && one.index >= current.index) current = one;
   }
   return current;
 }
@@ -53,28 +91,34 @@ absl::StatusOr<BackendDir> CurrentBackendDir(base::FileSystem& fs, const std::st
 absl::Status RemoveStaleBackendDirs(base::FileSystem& fs, const std::string& snap_dir) {
   ETCDD_ASSIGN_OR_RETURN(const BackendDir current, CurrentBackendDir(fs, snap_dir));
   if (!current.exists && !fs.Exists(snap_dir)) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(fs.SyncDir(snap_dir));
-  ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs.List(snap_dir));
-  for (const std::string& name : names) {
-    const std::optional<uint64_t> index = ParseIndex(name);
-    const bool stale = index ? *index < current.index : name.starts_with(kDraft);
-    if (!stale) continue;
-    const std::string path = base::JoinPath(snap_dir, name);
-    ETCDD_RETURN_IF_ERROR(fs.RemoveTree(path));
-    ETCDD_LOG(kInfo, "purged", {{"path", path}});
+  ETCDD_RETURN_IF_ERROR(fs.SyncDir(current.exists ? base::ParentOf(current.path) : snap_dir));
+  std::vector<BackendDir> all;
+  ETCDD_RETURN_IF_ERROR(FindBackends(fs, snap_dir, &all));
+  // Nested ones go first, so that no empty directory stays and counts as a backend.
+  std::ranges::reverse(all);
+  for (const BackendDir& one : all) {
+    if (current.exists && one.path == current.path) continue;
+    ETCDD_RETURN_IF_ERROR(RemoveBackendDir(fs, one.path));
+    if (!fs.Exists(one.path)) ETCDD_LOG(kInfo, "purged", {{"path", one.path}});
   }
-  return fs.SyncDir(snap_dir);
+  ETCDD_RETURN_IF_ERROR(fs.SyncDir(BackendHome(fs, snap_dir)));
+  return base::RemoveDurably(fs, base::JoinPath(snap_dir, kAllStale));
+}
+
+absl::Status RemoveBackendDir(base::FileSystem& fs, const std::string& path) {
+  ETCDD_ASSIGN_OR_RETURN(const auto names, base::Contents(fs, path));
+  if (!IsHome(fs, path, names)) return fs.RemoveTree(path);
+  for (const std::string& name : names) {
+    if (!IsBackendOrDraft(name)) ETCDD_RETURN_IF_ERROR(fs.RemoveTree(base::JoinPath(path, name)));
+  }
+  return absl::OkStatus();
 }
 
 absl::Status RemoveBackendDirs(base::FileSystem& fs, const std::string& snap_dir) {
-  ETCDD_RETURN_IF_ERROR(RemoveStaleBackendDirs(fs, snap_dir));  // none may become current
-  ETCDD_ASSIGN_OR_RETURN(const BackendDir current, CurrentBackendDir(fs, snap_dir));
-  if (!current.exists) return absl::OkStatus();
-  const std::string draft = BackendDraftPath(snap_dir, current.index);
-  ETCDD_RETURN_IF_ERROR(fs.Rename(current.path, draft));
-  ETCDD_RETURN_IF_ERROR(fs.SyncDir(snap_dir));
-  ETCDD_RETURN_IF_ERROR(fs.RemoveTree(draft));
-  return fs.SyncDir(snap_dir);
+  if (!fs.Exists(snap_dir)) return absl::OkStatus();
+  const std::string mark = base::JoinPath(snap_dir, kAllStale);
+  ETCDD_RETURN_IF_ERROR(fs.Open(mark, base::OpenMode::kCreate).status());
+  return RemoveStaleBackendDirs(fs, snap_dir);
 }
 
 }  // namespace etcdd::server

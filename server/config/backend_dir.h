@@ -10,6 +10,8 @@
 // The one with the highest index counts. A directory gets its name only when it is complete and
 // durable, so the rename is the moment at which the backend changes.
 //
+// If one of them is a mount point or a symbolic link, it stays, and later backends are made in it.
+//
 // Thread-safe: no state.
 
 #include <cstdint>
@@ -27,8 +29,10 @@ struct BackendDir {
   bool exists = false;
 };
 
-std::string BackendDirPath(const std::string& snap_dir, uint64_t index);
-std::string BackendDraftPath(const std::string& snap_dir, uint64_t index);
+// The directory in which new backends are made: `snap_dir`, or the backend's own volume.
+std::string BackendHome(base::FileSystem& fs, const std::string& snap_dir);
+std::string BackendDirPath(const std::string& home, uint64_t index);
+std::string BackendDraftPath(const std::string& home, uint64_t index);
 
 // The directory that counts. When there is none: the one to make, with exists = false.
 absl::StatusOr<BackendDir> CurrentBackendDir(base::FileSystem& fs, const std::string& snap_dir);
@@ -37,8 +41,11 @@ absl::StatusOr<BackendDir> CurrentBackendDir(base::FileSystem& fs, const std::st
 // start. Requires: none of them is open or being loaded.
 absl::Status RemoveStaleBackendDirs(base::FileSystem& fs, const std::string& snap_dir);
 
-// Removes all backends, so that there is none. Until the current one's name is gone, a crash leaves
-// it as it is. Requires: as above.
+// Removes one that is not the current one.
+absl::Status RemoveBackendDir(base::FileSystem& fs, const std::string& path);
+
+// Removes all backends. After a crash the current one is intact, or there is none. Requires: none
+// of them is open or being loaded.
 absl::Status RemoveBackendDirs(base::FileSystem& fs, const std::string& snap_dir);
 
 }  // namespace etcdd::server

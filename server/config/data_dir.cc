@@ -8,7 +8,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "server/base/status_macros.h"
+#include "server/config/aside_dir.h"
 #include "server/config/backend_dir.h"
+#include "server/config/unfinished_mark.h"
 #include "server/config/version.h"
 
 namespace etcdd::server {
@@ -112,11 +114,15 @@ std::string DataDir::EtcdLogEndFile() const { return JoinPath(MemberDir(), "etcd
 std::string DataDir::EtcdDbFile() const { return JoinPath(SnapDir(), "db"); }
 
 absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataDir& dir) {
+  if (fs.Exists(UnfinishedMarkPath(dir))) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "a restore, import or salvage into ", dir.root(), " has not finished. Run it again"));
+  }
   DataDirFindings findings;
   ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, NamesIn(fs, dir.root()));
   for (const std::string& name : names) {
     if (name == "member" || name == "proxy" || name == kKeptMemberName) continue;
-    if (name == kBackupScratchName) continue;
+    if (name == kBackupScratchName || name == kRemovedMemberName) continue;
     findings.unknown_names.push_back(name);
   }
   const bool member = Contains(names, "member");

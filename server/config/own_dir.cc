@@ -103,9 +103,8 @@ std::shared_ptr<base::HeldPaths> HoldDataDir(const DataDir& dir) {
     if (Below(wal, path).ends_with(".wal")) return true;
     // The names of later storages begin with that of the first.
     if (!path.starts_with(storage)) return false;
-    const size_t slash = path.find('/', storage.size());
-    if (slash == std::string_view::npos) return true;
-    return path.substr(slash) == "/CURRENT" || path.substr(slash).starts_with("/MANIFEST-");
+    const std::string_view name = path.substr(path.rfind('/'));
+    return name.starts_with("/etcdd.db") || name == "/CURRENT" || name.starts_with("/MANIFEST-");
   });
 }
 

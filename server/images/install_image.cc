@@ -90,7 +90,7 @@ absl::StatusOr<std::shared_ptr<mvcc::Backend>> OpenInstalled(const InstallOption
 
 // Never fails loudly: what stays is removed at the next start.
 void RemoveLeftover(base::FileSystem& fs, const std::string& path) {
-  if (absl::Status removed = fs.RemoveTree(path); !removed.ok()) {
+  if (absl::Status removed = RemoveBackendDir(fs, path); !removed.ok()) {
     ETCDD_LOG(kWarn, "failed to remove a stale database", {{"path", path},
                                                            base::LogField(removed)});
   }
@@ -132,16 +132,17 @@ absl::StatusOr<std::shared_ptr<mvcc::Backend>> InstallImage(const InstallOptions
     return absl::FailedPreconditionError(absl::StrCat(
         "the backend ", current.path, " is newer than the snapshot at index ", index));
   }
-  const std::string path = BackendDirPath(options.snap_dir, index);
-  if (current.exists && current.path == path) return OpenInstalled(options, path);
+  if (current.exists && current.index == index) return OpenInstalled(options, current.path);
 
-  const std::string draft = BackendDraftPath(options.snap_dir, index);
+  const std::string home = BackendHome(*options.fs, options.snap_dir);
+  const std::string path = BackendDirPath(home, index);
+  const std::string draft = BackendDraftPath(home, index);
   if (absl::Status status = LoadDraft(options, index, draft); !status.ok()) {
     RemoveLeftover(*options.fs, draft);
     return status;
   }
   ETCDD_RETURN_IF_ERROR(options.fs->Rename(draft, path));
-  ETCDD_RETURN_IF_ERROR(options.fs->SyncDir(options.snap_dir));
+  ETCDD_RETURN_IF_ERROR(options.fs->SyncDir(home));
   return OpenInstalled(options, path);
 }
 

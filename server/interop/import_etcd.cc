@@ -13,9 +13,12 @@
 #include "server/backup/data_dir_draft.h"
 #include "server/backup/new_members.h"
 #include "server/base/coding.h"
+#include "server/base/disk/directories.h"
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/config/aside_dir.h"
+#include "server/config/backend_dir.h"
 #include "server/interop/downgrade_in_log.h"
 #include "server/interop/etcd_members.h"
 #include "server/start/bootstrap.h"
@@ -31,7 +34,13 @@ namespace {
 using base::JoinPath;
 using server::DataDir;
 
-// A whole member directory of ours that only waits for its name.
+// etcd's files are collected under this name during a take-over.
+constexpr char kKeptDraftName[] = "member.etcd.tmp";
+
+// Renaming etcd's database to this commits a take-over. Moving it away completes it.
+std::string TakenDbFile(const DataDir& dir) { return dir.EtcdDbFile() + ".taken-over"; }
+
+// Earlier releases built a complete member directory here, and then renamed it.
 std::string ReadyMemberDir(const DataDir& dir) { return JoinPath(dir.root(), "member.etcdd"); }
 
 bool HasOwnWalDir(const DataDir& dir) { return dir.WalDir() != JoinPath(dir.MemberDir(), "wal"); }
@@ -85,10 +94,12 @@ absl::StatusOr<Source> OpenSource(base::FileSystem& fs, const DataDir& dir) {
         absl::StrCat(dir.root(), " is no data directory of etcd: there is no ", dir.EtcdDbFile()));
   }
   if (!wal::Wal::Exists(fs, dir.WalDir())) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "there is no WAL in ", dir.WalDir(), ". If it is elsewhere, name its directory; if it is "
-        "lost, make a new cluster of the database with `etcddutl snapshot restore "
-        "--skip-hash-check ", dir.EtcdDbFile(), "`"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("there is no WAL in ", dir.WalDir(),
+                     ". If it is elsewhere, name its directory; if it is "
+                     "lost, make a new cluster of the database with `etcddutl snapshot restore "
+                     "--skip-hash-check ",
+                     dir.EtcdDbFile(), "`"));
   }
   Source source;
   ETCDD_ASSIGN_OR_RETURN(const auto marks, wal::ValidSnapshotRecords(fs, dir.WalDir()));
@@ -102,29 +113,25 @@ absl::StatusOr<Source> OpenSource(base::FileSystem& fs, const DataDir& dir) {
   return source;
 }
 
-// The segments that are needed, under a directory name that appears with all of them.
+// The segments that are needed.
 absl::Status CopyLog(base::FileSystem& fs, const Source& source, const std::string& from,
                      const std::string& to) {
-  const std::string draft = to + ".tmp";
-  ETCDD_RETURN_IF_ERROR(fs.RemoveTree(draft));
-  ETCDD_RETURN_IF_ERROR(fs.CreateDirs(draft));
+  ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, to));
   for (const wal::SegmentName& segment : source.segments) {
     const std::string name = wal::FormatSegmentName(segment);
-    ETCDD_RETURN_IF_ERROR(CopyFile(fs, JoinPath(from, name), JoinPath(draft, name)));
+    ETCDD_RETURN_IF_ERROR(CopyFile(fs, JoinPath(from, name), JoinPath(to, name)));
   }
-  ETCDD_RETURN_IF_ERROR(fs.SyncDir(draft));
-  ETCDD_RETURN_IF_ERROR(fs.Rename(draft, to));
-  return fs.SyncDir(server::ParentOf(to));
+  return fs.SyncDir(to);
 }
 
 // The raft snapshot that the mark is of; etcd's tools want it beside the log.
 absl::Status CopySnapshotFile(base::FileSystem& fs, const Source& source, const DataDir& from,
-                              const DataDir& to) {
+                              const std::string& snap_dir) {
   if (source.mark.index == 0) return absl::OkStatus();
   const std::string name = snap::FormatSnapshotName({source.mark.term, source.mark.index});
   const std::string path = JoinPath(from.SnapDir(), name);
   if (!fs.Exists(path)) return absl::OkStatus();
-  return CopyFile(fs, path, JoinPath(to.SnapDir(), name));
+  return CopyFile(fs, path, JoinPath(snap_dir, name));
 }
 
 // Of a log that holds nothing but how members join. `etcdctl snapshot restore` of 3.4 leaves those
@@ -155,11 +162,11 @@ absl::Status CorrectMembers(base::FileSystem& fs, const DataDir& from, mvcc::Bac
   ETCDD_ASSIGN_OR_RETURN(const auto members, MembersAt(fs, from, applied));
   if (members.empty()) return absl::OkStatus();  // the log has yet to tell
   const std::unique_ptr<mvcc::Batch> batch = backend.NewBatch();
-  ETCDD_RETURN_IF_ERROR(old->Scan(mvcc::Bucket::kMembers, "", "",
-                                  [&](std::string_view key, std::string_view) {
-                                    batch->Delete(mvcc::Bucket::kMembers, key);
-                                    return true;
-                                  }));
+  ETCDD_RETURN_IF_ERROR(
+      old->Scan(mvcc::Bucket::kMembers, "", "", [&](std::string_view key, std::string_view) {
+        batch->Delete(mvcc::Bucket::kMembers, key);
+        return true;
+      }));
   for (const membership::Member& member : members) {
     batch->Put(mvcc::Bucket::kMembers, base::LogId(member.id), membership::MemberToJson(member));
   }
@@ -195,7 +202,7 @@ absl::Status EndDowngrade(base::FileSystem& fs, const Source& source, const std:
 }
 
 absl::Status Convert(const Offline& offline, const Source& source, const DataDir& from,
-                     const DataDir& to) {
+                     const std::string& backend_dir) {
   const auto amend = [&](mvcc::Backend& backend) -> absl::Status {
     if (!IsFreshlyRestored(*offline.fs, from)) return CorrectMembers(*offline.fs, from, backend);
     ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfLog(*offline.fs, from));
@@ -203,9 +210,58 @@ absl::Status Convert(const Offline& offline, const Source& source, const DataDir
     ETCDD_RETURN_IF_ERROR(ReplaceMembers(*backend.NewView(), members, *batch));
     return backend.Write(*batch);
   };
-  ETCDD_RETURN_IF_ERROR(MakeBackend(offline, *source.database, to.BackendDir(), amend));
-  ETCDD_RETURN_IF_ERROR(server::NoteLogOfEtcd(*offline.fs, to));
-  return CopySnapshotFile(*offline.fs, source, from, to);
+  return MakeBackend(offline, *source.database, backend_dir, amend);
+}
+
+// The part of a take-over that leaves etcd's files as they are.
+absl::Status PrepareTakeOver(const Offline& offline, const Source& source, const DataDir& dir,
+                             const std::string& kept, const std::string& backend_dir) {
+  base::FileSystem& fs = *offline.fs;
+  ETCDD_RETURN_IF_ERROR(fs.CheckWritable(dir.MemberDir()));
+  ETCDD_RETURN_IF_ERROR(fs.CheckWritable(dir.WalDir()));
+  const std::string kept_snap = JoinPath(kept, "snap");
+  ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, kept_snap));
+  ETCDD_RETURN_IF_ERROR(Convert(offline, source, dir, backend_dir));
+  ETCDD_RETURN_IF_ERROR(fs.SyncDir(base::ParentOf(backend_dir)));
+  ETCDD_RETURN_IF_ERROR(CopySnapshotFile(fs, source, dir, kept_snap));
+  ETCDD_RETURN_IF_ERROR(fs.SyncDir(kept_snap));
+  return CopyLog(fs, source, dir.WalDir(), JoinPath(kept, "wal"));
+}
+
+absl::Status RenameIfPresent(base::FileSystem& fs, const std::string& from, const std::string& to) {
+  if (fs.Exists(from)) ETCDD_RETURN_IF_ERROR(fs.Rename(from, to));
+  return fs.SyncDir(base::ParentOf(to));
+}
+
+// The part after the commit. Each step can be repeated.
+absl::Status CompleteTakeOver(base::FileSystem& fs, const DataDir& dir) {
+  ETCDD_ASSIGN_OR_RETURN(const auto lock, TryLockDataDir(fs, dir));
+  if (lock == nullptr) return absl::UnavailableError("another process has the data directory");
+  const absl::Status blocked = fs.CreateDirs(dir.EtcdDbFile());
+  if (!blocked.ok() && absl::IsNotFound(fs.List(dir.EtcdDbFile()).status()) &&
+      fs.Exists(dir.EtcdDbFile())) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "etcd was started during an interrupted take-over, and made a new ", dir.EtcdDbFile(),
+        ". If etcd served, remove ", TakenDbFile(dir), "; otherwise remove the new file"));
+  }
+  ETCDD_RETURN_IF_ERROR(blocked);
+  ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir.SnapDir()));
+  const std::string home = server::BackendHome(fs, dir.SnapDir());
+  ETCDD_RETURN_IF_ERROR(
+      RenameIfPresent(fs, server::BackendDraftPath(home, 0), server::BackendDirPath(home, 0)));
+  ETCDD_RETURN_IF_ERROR(server::NoteLogOfEtcd(fs, dir));
+  ETCDD_RETURN_IF_ERROR(InitDataDir(fs, dir));
+  const std::string kept = KeptMemberDir(fs, dir);
+  ETCDD_RETURN_IF_ERROR(RenameIfPresent(fs, AsideDir(fs, dir, kKeptDraftName), kept));
+  const std::string kept_snap = JoinPath(kept, "snap");
+  ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, kept_snap));
+  ETCDD_ASSIGN_OR_RETURN(const auto names, fs.List(dir.SnapDir()));
+  for (const std::string& name : names) {
+    if (!name.ends_with(".snap.db")) continue;  // these are in etcd's format
+    ETCDD_RETURN_IF_ERROR(
+        base::MoveFile(fs, JoinPath(dir.SnapDir(), name), JoinPath(kept_snap, name)));
+  }
+  return base::MoveFile(fs, TakenDbFile(dir), JoinPath(kept_snap, "db"));
 }
 
 }  // namespace
@@ -213,29 +269,26 @@ absl::Status Convert(const Offline& offline, const Source& source, const DataDir
 absl::Status ImportEtcd(const Offline& offline, const DataDir& from, const DataDir& to) {
   base::FileSystem& fs = *offline.fs;
   ETCDD_ASSIGN_OR_RETURN(const Source source, OpenSource(fs, from));
-  ETCDD_RETURN_IF_ERROR(CheckFree(fs, "data-dir", to.root()));
-  if (HasOwnWalDir(to)) ETCDD_RETURN_IF_ERROR(CheckFree(fs, "wal-dir", to.WalDir()));
-  ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft, DataDirDraft::Begin(
-      fs, to.root(), HasOwnWalDir(to) ? to.WalDir() : ""));
-  absl::Status status = Convert(offline, source, from, draft.dir());
+  ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft, DataDirDraft::Begin(fs, to));
+  absl::Status status = Convert(offline, source, from, draft.BackendDir());
+  if (status.ok()) status = server::NoteLogOfEtcd(fs, draft.dir());
+  if (status.ok()) status = CopySnapshotFile(fs, source, from, draft.dir().SnapDir());
   if (status.ok()) status = CopyLog(fs, source, from.WalDir(), draft.dir().WalDir());
   if (status.ok() && !IsFreshlyRestored(fs, from)) {
     status = EndDowngrade(fs, source, draft.dir().WalDir());
   }
-  if (status.ok()) status = draft.PublishAs(to.MemberDir());
+  if (status.ok()) status = draft.Publish();
   if (!status.ok()) draft.Abandon();
   return status;
 }
 
 absl::Status TakeOverEtcd(const Offline& offline, const DataDir& dir) {
   base::FileSystem& fs = *offline.fs;
-  const std::string kept = KeptMemberDir(dir);
-  const std::string ready = ReadyMemberDir(dir);
+  const std::string kept = KeptMemberDir(fs, dir);
   if (fs.Exists(kept)) {
     return absl::FailedPreconditionError(absl::StrCat(
         kept, " is there already, from an earlier take-over: move it away or remove it"));
   }
-  // Also when --wal-dir names the usual place in another way: what is there is never replaced.
   const std::string usual_wal_dir = JoinPath(dir.MemberDir(), "wal");
   if (HasOwnWalDir(dir) && wal::Wal::Exists(fs, usual_wal_dir)) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -243,23 +296,29 @@ absl::Status TakeOverEtcd(const Offline& offline, const DataDir& dir) {
         "if they are the same, or move away the one that is not in use"));
   }
   ETCDD_ASSIGN_OR_RETURN(const Source source, OpenSource(fs, dir));
-  // Of a try that was cut off before etcd's directory was moved; etcd may have run since.
-  ETCDD_RETURN_IF_ERROR(fs.RemoveTree(ready));
-  ETCDD_ASSIGN_OR_RETURN(DataDirDraft draft, DataDirDraft::Begin(fs, dir.root(), ""));
-  absl::Status status = Convert(offline, source, dir, draft.dir());
-  // The log's copy is for whoever will not go on where the log is now.
-  if (status.ok() && !HasOwnWalDir(dir)) {
-    status = CopyLog(fs, source, dir.WalDir(), draft.dir().WalDir());
+  ETCDD_ASSIGN_OR_RETURN(const auto backend, server::CurrentBackendDir(fs, dir.SnapDir()));
+  if (backend.exists) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("there is a database of etcd in ", dir.EtcdDbFile(), " and one of etcdd in ",
+                     backend.path, ": move away the one that is not in use"));
   }
-  if (status.ok()) status = draft.PublishAs(ready);
-  if (status.ok() && HasOwnWalDir(dir)) status = CopyLog(fs, source, dir.WalDir(), usual_wal_dir);
-  if (!status.ok()) {
-    draft.Abandon();
-    return status;
-  }
-  ETCDD_RETURN_IF_ERROR(fs.Rename(dir.MemberDir(), kept));
-  ETCDD_RETURN_IF_ERROR(fs.Rename(ready, dir.MemberDir()));
-  return fs.SyncDir(dir.root());
+  const std::string kept_draft = AsideDir(fs, dir, kKeptDraftName);
+  const std::string backend_draft = server::BackendDraftPath(base::ParentOf(backend.path), 0);
+  const auto remove_drafts = [&] {
+    absl::Status removed;
+    for (const std::string& path :
+         {kept_draft, backend_draft, ReadyMemberDir(dir), JoinPath(dir.root(), "draft")}) {
+      removed.Update(fs.RemoveTree(path));
+    }
+    return removed;
+  };
+  // etcd may have run since an interrupted try.
+  ETCDD_RETURN_IF_ERROR(remove_drafts());
+  absl::Status status = PrepareTakeOver(offline, source, dir, kept_draft, backend_draft);
+  if (status.ok()) status = fs.Rename(dir.EtcdDbFile(), TakenDbFile(dir));
+  if (status.ok()) return CompleteTakeOver(fs, dir);
+  if (fs.Exists(dir.EtcdDbFile())) status.Update(remove_drafts());
+  return status;
 }
 
 absl::StatusOr<membership::Cluster> ReadEtcdCluster(base::FileSystem& fs, const DataDir& dir) {
@@ -303,17 +362,17 @@ bool IsFreshlyRestored(base::FileSystem& fs, const DataDir& dir) {
   return log.ok() && members_alone && log->hard_state.term == 1 && log->last_index == mark->index;
 }
 
-std::string KeptMemberDir(const DataDir& dir) {
-  return JoinPath(dir.root(), server::kKeptMemberName);
+std::string KeptMemberDir(base::FileSystem& fs, const DataDir& dir) {
+  return AsideDir(fs, dir, server::kKeptMemberName);
 }
 
 absl::Status FinishTakeOver(base::FileSystem& fs, const DataDir& dir) {
-  const std::string ready = ReadyMemberDir(dir);
-  if (fs.Exists(dir.MemberDir()) || !fs.Exists(ready)) return absl::OkStatus();
+  const bool has_member = fs.Exists(dir.MemberDir());
+  if (!fs.Exists(has_member ? TakenDbFile(dir) : ReadyMemberDir(dir))) return absl::OkStatus();
   ETCDD_LOG(kInfo, "finishing an interrupted take-over of an etcd data directory",
             {{"data-dir", dir.root()}});
-  ETCDD_RETURN_IF_ERROR(fs.Rename(ready, dir.MemberDir()));
-  return fs.SyncDir(dir.root());
+  return has_member ? CompleteTakeOver(fs, dir)
+                    : RenameIfPresent(fs, ReadyMemberDir(dir), dir.MemberDir());
 }
 
 }  // namespace etcdd::backup

@@ -23,9 +23,9 @@ namespace etcdd::backup {
 absl::Status ImportEtcd(const Offline& offline, const server::DataDir& from,
                         const server::DataDir& to);
 
-// The same in place: etcd's member directory is kept beside the new one, under KeptMemberDir. With
-// a dedicated WAL directory the log goes on there, and a copy is put into what is kept. A crash
-// leaves etcd's directory or the new one; see FinishTakeOver.
+// The same in place. The WAL and all directories stay where they are. KeptMemberDir gets etcd's
+// database and a copy of its WAL. After a crash the directory is still etcd's, or FinishTakeOver
+// completes the work.
 absl::Status TakeOverEtcd(const Offline& offline, const server::DataDir& dir);
 
 // The cluster as a directory of etcd records it. Changes nothing; the errors are ImportEtcd's.
@@ -36,9 +36,8 @@ absl::StatusOr<membership::Cluster> ReadEtcdCluster(base::FileSystem& fs,
 // leaves it: no member of etcd has run on it yet. False when that cannot be read.
 bool IsFreshlyRestored(base::FileSystem& fs, const server::DataDir& dir);
 
-// Where TakeOverEtcd leaves etcd's files: DATA-DIR/member.etcd. To go back to them, give it the
-// name `member` again.
-std::string KeptMemberDir(const server::DataDir& dir);
+// Where TakeOverEtcd leaves a member directory for etcd: member.etcd, on the backend's volume.
+std::string KeptMemberDir(base::FileSystem& fs, const server::DataDir& dir);
 
 // Ends what a crash of TakeOverEtcd interrupted in its last step. For every start, before the data
 // directory is looked at; changes nothing otherwise.

@@ -1,6 +1,7 @@
 #include "server/interop/take_over.h"
 
 #include "absl/functional/bind_front.h"
+#include "absl/strings/str_cat.h"
 #include "server/backup/progress.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -14,6 +15,11 @@ absl::StatusOr<std::optional<membership::Release>> TakeOverDataDir(
   const DataDir dir(config.data_dir, config.wal_dir);
   const bool restored = backup::IsFreshlyRestored(host.fs(), dir);
   if (!config.take_over_etcd_data && !restored) return std::nullopt;
+  if (host.Locate(dir.EtcdDbFile()).path != base::JoinPath(host.Locate(dir.SnapDir()).path, "db")) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        dir.EtcdDbFile(), " is a symbolic link, and the new database would not be on its disk. ",
+        "Nothing was changed. Link the whole of ", dir.SnapDir(), ", or use `etcddutl import`"));
+  }
   std::optional<membership::Release> release;
   if (!config.force_new_cluster) {
     ETCDD_ASSIGN_OR_RETURN(const auto cluster, backup::ReadEtcdCluster(host.fs(), dir));
@@ -33,7 +39,7 @@ absl::StatusOr<std::optional<membership::Release>> TakeOverDataDir(
   ETCDD_RETURN_IF_ERROR(backup::TakeOverEtcd(offline, dir));
   ETCDD_LOG(kInfo, "took over an etcd data directory",
             {{"data-dir", dir.root()},
-             {"former-member-dir", backup::KeptMemberDir(dir)},
+             {"former-member-dir", backup::KeptMemberDir(host.fs(), dir)},
              {"took", base::LogDuration(host.clock().Monotonic() - begin)}});
   return release;
 }

@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/migrate/tls_advice.h"
+#include "server/base/disk/directories.h"
 #include "server/base/status_macros.h"
 #include "server/interop/etcd_release.h"
 #include "server/net/tls/tls_stream.h"
@@ -120,8 +121,10 @@ bool ServesV2(Questioner& ask, const MemberFacts& facts) {
 absl::StatusOr<uint64_t> BytesBelow(const std::string& path) {
   uint64_t sum = 0;
   std::error_code error;
-  for (std::filesystem::recursive_directory_iterator it(path, error), end; !error && it != end;
-       it.increment(error)) {
+  constexpr auto kFollow = std::filesystem::directory_options::follow_directory_symlink;
+  for (std::filesystem::recursive_directory_iterator it(path, kFollow, error), end;
+       !error && it != end; it.increment(error)) {
+    if (it->path().filename() == base::kLostAndFound) it.disable_recursion_pending();
     std::error_code no_file;  // a directory, or the member has just removed it
     const uint64_t bytes = it->file_size(no_file);
     if (!no_file) sum += bytes;
@@ -242,7 +245,9 @@ absl::StatusOr<DiskFacts> LookAtDisk(const std::string& data_dir, const std::str
     ETCDD_ASSIGN_OR_RETURN(const uint64_t log_bytes, BytesBelow(wal_dir));
     disk.used_bytes += log_bytes;
   }
-  disk.free_bytes = std::filesystem::space(data_dir, error).available;
+  const std::string snap_dir = base::JoinPath(member_dir, "snap");
+  const bool has_snap = std::filesystem::exists(snap_dir, error);
+  disk.free_bytes = std::filesystem::space(has_snap ? snap_dir : data_dir, error).available;
   if (!error) return disk;
   return absl::InvalidArgumentError(absl::StrCat("cannot read ", data_dir, ": ", error.message()));
 }

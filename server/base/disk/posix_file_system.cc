@@ -7,12 +7,14 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
 #include "server/base/disk/descriptor.h"
+#include "server/base/disk/directories.h"
 #include "server/base/disk/held_paths.h"
 #include "server/base/disk/volume.h"
 #include "server/base/file_system.h"
@@ -193,7 +195,7 @@ class PosixFile final : public File {
   uint64_t cached_from_ = 0;
 };
 
-class PosixFileSystem final : public FileSystem {
+class PosixFileSystem final : public FileSystem, public Volumes {
  public:
   explicit PosixFileSystem(std::shared_ptr<HeldPaths> held) : held_(std::move(held)) {}
 
@@ -237,6 +239,10 @@ class PosixFileSystem final : public FileSystem {
       if (path[end - 1] == '/') continue;
       const std::string part = path.substr(0, end);
       const int made = held_->MakeDirectory(part);
+      if (made == -EEXIST && !Exists(part)) {
+        return absl::FailedPreconditionError(absl::StrCat(
+            part, " is a symbolic link whose target is missing. Mount its disk or create it"));
+      }
       // A parent which we may not write to but which is there already is as good (EACCES, EROFS).
       if (made < 0 && !IsDirectory(part)) return StatusOf(made, "mkdir", part);
     }
@@ -266,6 +272,17 @@ class PosixFileSystem final : public FileSystem {
     const std::string probe = JoinPath(path, ".touch");
     ETCDD_RETURN_IF_ERROR(Open(probe, OpenMode::kTruncate).status());
     return RemoveFile(probe);
+  }
+
+  bool IsVolume(const std::string& path) override {
+    struct stat info {};
+    if (!IsDirectory(path) || lstat(path.c_str(), &info) != 0) return false;
+    if (S_ISLNK(info.st_mode)) return true;
+    // Linux never renames ".", but it first checks that both paths are on one mount. Unlike device
+    // numbers this finds bind mounts, and unlike statx it works on every kernel.
+    const std::string inside = path + "/.";
+    const std::string above = path + "/../.";
+    return renameat2(AT_FDCWD, inside.c_str(), AT_FDCWD, above.c_str(), 0) != 0 && errno == EXDEV;
   }
 
  private:

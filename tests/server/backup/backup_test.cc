@@ -12,6 +12,7 @@
 #include "server/backup/progress.h"
 #include "server/backup/restore.h"
 #include "server/base/coding.h"
+#include "server/base/disk/directories.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/interop/import_etcd.h"
@@ -157,6 +158,48 @@ TEST_F(BackupTest, ARestoreIsWholeOrNotThereAfterAnyCrash) {
       });
 }
 
+TEST_F(BackupTest, ARestoreIntoPreparedDirectoriesCanBeRepeatedAfterAnyCrash) {
+  const DataDir target("/new");
+  ThroughEveryCrash(
+      [&] {
+        ASSERT_TRUE(fs_.RemoveTree("/new").ok());
+        ASSERT_TRUE(fs_.CreateDirs("/new/member/wal/lost+found").ok());
+        WriteBackup();
+      },
+      [&] { return Restore(offline_, Options(), target); },
+      [&](bool done) {
+        const auto found = server::InspectDataDir(fs_, target);
+        if (!done && (!found.ok() || found->kind == DataDirKind::kEmpty)) {
+          ASSERT_EQ(Restore(offline_, Options(), target), absl::OkStatus()) << "again";
+        }
+        ASSERT_EQ(KindOf(target), DataDirKind::kEtcdd);
+        ExpectWhole(target);
+        EXPECT_TRUE(fs_.Exists("/new/member/wal/lost+found"));
+      });
+}
+
+TEST_F(BackupTest, AMoveLosesNoFileInAnyCrash) {
+  for (const bool across_volumes : {false, true}) {
+    ThroughEveryCrash(
+        [&] {
+          ASSERT_TRUE(fs_.RemoveTree("/to").ok() && fs_.CreateDirs("/from/inner").ok());
+          WriteFile("/from/a", "1");
+          WriteFile("/from/inner/b", "2");
+          if (!across_volumes) return;
+          fs_.Inject({.op = testing::FileOp::kRename,
+                      .for_ever = true,
+                      .error = absl::InternalError("Invalid cross-device link")});
+        },
+        [&] { return base::MoveContents(fs_, "/from", "/to/here"); },
+        [&](bool done) {
+          ASSERT_TRUE(done || base::MoveContents(fs_, "/from", "/to/here").ok());
+          EXPECT_EQ(base::ReadFile(fs_, "/to/here/a").value_or(""), "1");
+          EXPECT_EQ(base::ReadFile(fs_, "/to/here/inner/b").value_or(""), "2");
+          EXPECT_TRUE(fs_.List("/from")->empty());
+        });
+  }
+}
+
 TEST_F(BackupTest, AFullDiskLeavesNoMember) {
   WriteBackup();
   fs_.SetCapacity(fs_.used_bytes() + 100);
@@ -179,14 +222,14 @@ TEST_F(BackupTest, ATakeOverLeavesEtcdsFilesOrOursAfterAnyCrash) {
       [&](bool done) {
         ASSERT_EQ(FinishTakeOver(fs_, dir), absl::OkStatus());
         if (!done && KindOf(dir) == DataDirKind::kEtcd) {
-          EXPECT_FALSE(fs_.Exists(KeptMemberDir(dir)));
+          EXPECT_FALSE(fs_.Exists(KeptMemberDir(fs_, dir)));
           ASSERT_EQ(TakeOverEtcd(offline_, dir), absl::OkStatus()) << "again";
         }
         ASSERT_EQ(KindOf(dir), DataDirKind::kEtcdd);
         ExpectWhole(dir);
         // What was kept is a data directory of etcd as before.
         ASSERT_TRUE(fs_.CreateDirs("/kept").ok());
-        ASSERT_TRUE(fs_.Rename(KeptMemberDir(dir), kept.MemberDir()).ok());
+        ASSERT_TRUE(fs_.Rename(KeptMemberDir(fs_, dir), kept.MemberDir()).ok());
         ASSERT_EQ(ImportEtcd(offline_, kept, DataDir("/kept/again")), absl::OkStatus());
         ExpectWhole(DataDir("/kept/again"));
       });

@@ -17,6 +17,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/own_dir.h"
 #include "server/healing/damage_note.h"
+#include "server/healing/hidden_files.h"
 
 namespace etcdd::utl {
 namespace {
@@ -108,6 +109,7 @@ absl::Status Check(const DirFlags& flags, const std::string& form) {
   }
   if (!error && !std::filesystem::is_directory(kind)) return CheckBackup(flags.dir, form);
   const server::DataDir dir(flags.dir, flags.wal_dir);
+  ETCDD_RETURN_IF_ERROR(healing::CheckNoHiddenFiles(*ThisMachine({}).fs, dir));
   ETCDD_ASSIGN_OR_RETURN(backup::DirReport report, backup::CheckDir(ThisMachine({}), dir));
   ETCDD_ASSIGN_OR_RETURN(const auto note, healing::ReadNote(*base::NewPosixFileSystem(), dir));
   if (note.has_value()) {
@@ -152,9 +154,10 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   offline.progress = backup::LogProgress(*offline.clock, "saving what is whole", {});
   const auto fs = base::NewPosixFileSystem(server::HoldDataDir(server::DataDir(flags.to)));
   offline.fs = fs.get();
+  const server::DataDir from(flags.dir, flags.wal_dir);
+  ETCDD_RETURN_IF_ERROR(healing::CheckNoHiddenFiles(*fs, from));
   ETCDD_ASSIGN_OR_RETURN(const backup::SalvageReport report,
-                         backup::Salvage(offline, server::DataDir(flags.dir, flags.wal_dir),
-                                         server::DataDir(flags.to), FreeBytes));
+                         backup::Salvage(offline, from, server::DataDir(flags.to), FreeBytes));
   server::WarnIfOwnedByRoot(server::DataDir(flags.to));
   if (form == "json") {
     PrintJson({{"complete", report.lost.empty()},

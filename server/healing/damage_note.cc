@@ -23,6 +23,7 @@ constexpr char kAppliedIndex[] = "applied-index";
 constexpr char kStaysLearner[] = "stays-learner";
 constexpr char kNewId[] = "new-member-id";
 constexpr char kCleared[] = "cleared";
+constexpr char kAddedAgain[] = "added-again";
 // Only etcdd 6f185a9 writes these two.
 constexpr char kFormerId[] = "former-member-id";
 constexpr char kAskedToJoin[] = "asked-to-join";
@@ -77,6 +78,7 @@ absl::StatusOr<std::optional<Damage>> ReadNote(base::FileSystem& fs, const serve
     damage.stays_learner = note.value(kStaysLearner, nlohmann::json()) == true;
   }
   damage.new_id = ParseId(note, kNewId);
+  damage.added_again = note.value(kAddedAgain, nlohmann::json()) == true;
   damage.cleared = note.value(kCleared, nlohmann::json()) == true;
   return damage;
 }
@@ -91,6 +93,7 @@ absl::Status WriteNote(base::FileSystem& fs, const server::DataDir& dir, const D
   if (damage.applied_index != 0) note[kAppliedIndex] = damage.applied_index;
   if (damage.stays_learner.has_value()) note[kStaysLearner] = *damage.stays_learner;
   if (damage.new_id != 0) note[kNewId] = base::LogId(damage.new_id);
+  if (damage.added_again) note[kAddedAgain] = true;
   if (damage.cleared) note[kCleared] = true;
   return base::WriteDurably(
       fs, NotePath(dir),

@@ -31,9 +31,10 @@ struct Damage {
   std::string found;  // the error's text
   // Peer URLs of each other member, as far as known.
   std::vector<std::vector<std::string>> others;
-  // These two are not part of the note.
+  // These three are not part of the note.
   KnownMembers stored;               // in the storage, if it could be read
   bool found_while_running = false;  // a start might not find it again
+  bool removed = false;              // the files are intact, but their member was removed
 
   // Whose files are damaged; 0: not known.
   uint64_t member_id = 0;
@@ -44,6 +45,7 @@ struct Damage {
   std::optional<bool> stays_learner;  // it had no vote before the damage
   uint64_t new_id = 0;                // 0: the others have not given it one
   bool cleared = false;               // nothing of the former member's files is left
+  bool added_again = false;           // by an operator; the files are set aside (added_again.h)
 };
 
 std::string NotePath(const server::DataDir& dir);

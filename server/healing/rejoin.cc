@@ -5,11 +5,14 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "server/base/check.h"
+#include "server/base/disk/directories.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/config/backend_dir.h"
 #include "server/healing/complaint.h"
 #include "server/healing/member_log.h"
 #include "server/healing/owner.h"
@@ -94,10 +97,7 @@ class Leaver {
               {{"error", damage_.found}});
     if (damage_.found_while_running) ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
     ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
-    const std::string token =
-        absl::StrCat(server::kRepairTokenPrefix, absl::ToUnixNanos(host_.clock().Wall()), "-",
-                     absl::ToInt64Nanoseconds(host_.clock().Monotonic()));
-    host_.RefuseWith(token);
+    const std::string token = AnswerWithToken(host_);
     Complaint complaint(host_.clock());
     while (true) {
       const absl::StatusOr<server::Successor> successor =
@@ -177,17 +177,9 @@ class Leaver {
   absl::Status RemoveFiles() {
     ETCDD_CHECK(damage_.new_id != 0);
     ETCDD_CHECK(damage_.new_id != damage_.member_id);
-    for (const std::string& directory : {dir_.WalDir(), dir_.SnapDir()}) {
-      const auto names = fs_.List(directory);
-      if (absl::IsNotFound(names.status())) continue;
-      ETCDD_RETURN_IF_ERROR(names.status());
-      for (const std::string& name : *names) {
-        if (name == "lost+found") continue;  // of a disk that is mounted here
-        ETCDD_RETURN_IF_ERROR(fs_.RemoveTree(base::JoinPath(directory, name)));
-      }
-      ETCDD_RETURN_IF_ERROR(fs_.SyncDir(directory));
-    }
-    return absl::OkStatus();
+    ETCDD_RETURN_IF_ERROR(base::RemoveContents(fs_, dir_.WalDir()));
+    ETCDD_RETURN_IF_ERROR(server::RemoveBackendDirs(fs_, dir_.SnapDir()));
+    return base::RemoveContents(fs_, dir_.SnapDir());
   }
 
   server::Host& host_;
@@ -213,13 +205,8 @@ absl::StatusOr<server::JoinedCluster> FindClusterAgain(server::Host& host,
         "--force-new-cluster. If the majority is lost, give that flag to another member"));
   }
   // A URL may have gone to a member of another cluster, which knows nothing of this one.
-  const auto ask = [&](std::vector<std::string> at, server::PeerRequest request,
-                       absl::Duration timeout) -> absl::StatusOr<server::PeerReply> {
-    auto reply = host.Ask(std::move(at), std::move(request), timeout);
-    const uint64_t cluster_id = reply.ok() ? membership::MemberIdFromText(reply->cluster_id) : 0;
-    if (cluster_id == 0 || damage.cluster_id == 0 || cluster_id == damage.cluster_id) return reply;
-    return absl::UnavailableError(absl::StrCat("it is of cluster ", reply->cluster_id));
-  };
+  const auto ask_anyone = absl::bind_front(&server::Host::Ask, &host);
+  const auto ask = server::InCluster(damage.cluster_id, ask_anyone);
   std::vector<std::string> urls;
   for (const auto& one : damage.others) urls.insert(urls.end(), one.begin(), one.end());
   absl::StatusOr<server::JoinedCluster> cluster;
@@ -243,6 +230,14 @@ absl::StatusOr<server::JoinedCluster> FindClusterAgain(server::Host& host,
   return absl::FailedPreconditionError(
       absl::StrCat(name, " has run with other files than those in ", config.data_dir,
                    ". If this is a copy, do not start it. ", HowToReplace(config, damage.new_id)));
+}
+
+std::string AnswerWithToken(server::Host& host) {
+  std::string token =
+      absl::StrCat(server::kRepairTokenPrefix, absl::ToUnixNanos(host.clock().Wall()), "-",
+                   absl::ToInt64Nanoseconds(host.clock().Monotonic()));
+  host.RefuseWith(token);
+  return token;
 }
 
 std::string HowToReplace(const server::Config& config, uint64_t id) {

@@ -28,6 +28,9 @@ absl::StatusOr<server::JoinedCluster> FindClusterAgain(server::Host& host,
                                                        const server::Config& config,
                                                        const Damage& damage);
 
+// Makes the peer listeners answer with a text that identifies this process, and returns it.
+std::string AnswerWithToken(server::Host& host);
+
 // The commands that replace this member, as a sentence. `id` 0: it is not known.
 std::string HowToReplace(const server::Config& config, uint64_t id);
 

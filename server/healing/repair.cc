@@ -14,6 +14,7 @@
 #include "server/config/backend_dir.h"
 #include "server/config/restored_mark.h"
 #include "server/config/version.h"
+#include "server/healing/added_again.h"
 #include "server/healing/complaint.h"
 #include "server/healing/image_receiver.h"
 #include "server/healing/member_log.h"
@@ -68,6 +69,7 @@ class Repairer {
   DamagedPart part() const { return damage_.part; }
 
  private:
+  absl::Status Heal();
   absl::Status HealStorage();
   absl::Status HealLog();
   // Adds the other members that older snapshots and the flags name; some may have gone.
@@ -108,10 +110,18 @@ class Repairer {
 };
 
 absl::Status Repairer::Run() {
-  if (fs_.Exists(server::RestoredMarkPath(dir_))) return JustRestored();
-  if (!config_.auto_repair) return TurnedOff();
+  if (!damage_.removed && fs_.Exists(server::RestoredMarkPath(dir_))) return JustRestored();
+  if (!damage_.removed && !config_.auto_repair) return TurnedOff();
   ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
   if (lock_ == nullptr) return absl::UnavailableError("another process has the data directory");
+  absl::Status status = damage_.removed ? absl::FailedPreconditionError(damage_.found) : Heal();
+  if (!damage_.removed && !SaysRemoved(status)) return status;
+  AddFormerOthers();
+  ETCDD_ASSIGN_OR_RETURN(const bool joins, SetAsideIfAddedAgain(host_, config_, damage_));
+  return joins ? absl::OkStatus() : status;
+}
+
+absl::Status Repairer::Heal() {
   if (damage_.part == DamagedPart::kStorage) {
     absl::Status healed = HealStorage();
     if (server::PartDamagedBy(healed) != DamagedPart::kLog) return healed;

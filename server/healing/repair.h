@@ -11,6 +11,9 @@
 //            under its id. The others remove it and add it again as a learner; it begins with
 //            nothing, and gets its vote back when it has caught up (rejoin.h).
 //
+// A removed member joins with nothing if it was added again (added_again.h). If it was not, and
+// Damage::removed is set, the error's text is Damage::found.
+//
 // Meanwhile it serves no client and takes no part in raft. A kill at any point is harmless: the
 // next start finds the damage again, with the help of the note (damage_note.h).
 //

@@ -12,6 +12,8 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/restored_mark.h"
+#include "server/healing/added_again.h"
+#include "server/healing/hidden_files.h"
 #include "server/healing/member_log.h"
 #include "server/healing/rejoin.h"
 #include "server/interop/cluster_release.h"
@@ -29,6 +31,8 @@ constexpr absl::Duration kLockRetryInterval = absl::Milliseconds(200);
 constexpr absl::Duration kLockWarningAfter = absl::Seconds(1);
 // A member that has joined its cluster again asks this often for its vote.
 constexpr absl::Duration kRejoinInterval = absl::Seconds(1);
+
+constexpr char kRemovedText[] = "the member has been permanently removed from the cluster";
 
 // None if the storage cannot be read.
 healing::KnownMembers MembersIn(const mvcc::Backend* backend) {
@@ -89,9 +93,13 @@ absl::Status MemberRun::Open() {
 
 void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
   server_->Start([this, on_ready = std::move(on_ready)]() mutable {
+    served_ = true;
     RecordOwner();
     on_ready();
-    if (rejoins_.has_value() && rejoins_->stays_learner.value_or(false)) EndRejoin([] {});
+    // A learner that an operator has added is the operator's to promote.
+    if (rejoins_ && (rejoins_->added_again || rejoins_->stays_learner.value_or(false))) {
+      EndRejoin([] {});
+    }
     if (rejoins_.has_value()) AskForVote();
   });
 }
@@ -104,6 +112,7 @@ void MemberRun::Stop(const absl::Status& status) {
 // --- The start -----------------------------------------------------------------------------------
 
 absl::Status MemberRun::OpenDataDir() {
+  ETCDD_RETURN_IF_ERROR(healing::CheckNoHiddenFiles(fs_, dir_));
   ETCDD_RETURN_IF_ERROR(storage_.RepairVersionFile());
   ETCDD_ASSIGN_OR_RETURN(DataDirFindings findings, InspectDataDir(fs_, dir_));
   if (findings.kind == DataDirKind::kEtcd && parts_.take_over) {
@@ -155,6 +164,11 @@ absl::Status MemberRun::ReadDamageNote() {
     rejoins_ = std::move(note);
     return absl::OkStatus();
   }
+  if (note->added_again) {  // some files may have been set aside
+    damage_ = std::move(note);
+    damage_->removed = true;
+    return absl::FailedPreconditionError(damage_->found);
+  }
   // With a new id the files may be half removed. The repair asks the others whether it still holds.
   absl::Status found = note->new_id != 0 ? absl::DataLossError(note->found) : absl::OkStatus();
   if (found.ok() && note->part == DamagedPart::kLog && !config_.force_new_cluster) {
@@ -201,7 +215,7 @@ absl::Status MemberRun::DiscoverCluster() {
 
 absl::Status MemberRun::AskOthers(BootstrapOptions* bootstrap) {
   const auto ask = absl::bind_front(&Host::Ask, &host_);
-  if (rejoins_.has_value()) {
+  if (rejoins_.has_value() && !rejoins_->added_again) {
     ETCDD_ASSIGN_OR_RETURN(bootstrap->join, healing::FindClusterAgain(host_, config_, *rejoins_));
     return absl::OkStatus();
   }
@@ -209,9 +223,12 @@ absl::Status MemberRun::AskOthers(BootstrapOptions* bootstrap) {
     return LogDamage(absl::NotFoundError(
         absl::StrCat("there is no WAL in ", dir_.WalDir(), ", but this member had one")));
   }
-  if (config_.initial_cluster_state == "existing") {
-    ETCDD_ASSIGN_OR_RETURN(bootstrap->join,
-                           JoinCluster(config_, ask, absl::bind_front(&Host::SameUrls, &host_)));
+  if (rejoins_.has_value() || config_.initial_cluster_state == "existing") {
+    ETCDD_ASSIGN_OR_RETURN(
+        bootstrap->join,
+        rejoins_.has_value()
+            ? healing::FindNewMembership(host_, config_, *rejoins_)
+            : JoinCluster(config_, ask, absl::bind_front(&Host::SameUrls, &host_)));
     const auto& release = bootstrap->join->release;
     return SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : "");
   }
@@ -255,6 +272,11 @@ absl::Status MemberRun::OpenServer() {
   ETCDD_ASSIGN_OR_RETURN(tokens_, NewTokenProvider(config_, fs_, *parts.clock, *parts.random));
   parts.tokens = tokens_.get();
   storage_.AddTo(&parts);
+  parts.on_removed = [this] {
+    // A member that has served stops: whoever replaces it may still be about to empty its disk.
+    if (!served_) NoteDamage(absl::FailedPreconditionError(kRemovedText)).IgnoreError();
+    parts_.server.on_removed();
+  };
   parts.on_fatal = [this](const absl::Status& status) {
     parts_.server.on_fatal(NoteDamage(status));
   };
@@ -276,14 +298,17 @@ void MemberRun::OnDamagedRead(const absl::Status& status) {
 }
 
 absl::Status MemberRun::NoteDamage(absl::Status status) {
-  const auto part = PartDamagedBy(status);
+  const bool removed = healing::SaysRemoved(status);
+  const auto part = removed ? DamagedPart::kLog : PartDamagedBy(status);
   if (!part.has_value() || config_.force_new_cluster) return status;
   healing::Damage& damage = damage_.emplace();
   damage.part = *part;
+  damage.removed = removed;
   damage.found = std::string(status.message());
   if (const auto& note = rejoins_.has_value() ? rejoins_ : doubted_note_) {
     damage.stays_learner = note->stays_learner;
     damage.others = note->others;
+    if (removed) damage.cluster_id = note->cluster_id;
   }
   if (*part == DamagedPart::kLog) {
     damage.stored = MembersIn(storage_.backend().get());

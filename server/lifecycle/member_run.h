@@ -79,7 +79,7 @@ class MemberRun {
   EtcdServer* server() const { return server_.get(); }
   // The member had a log when it started.
   bool restarted() const { return restarted_; }
-  // Why the run ended, if its files were found damaged.
+  // Why the run ended, if its files were found damaged, or its member removed before it served.
   const std::optional<healing::Damage>& damage() const { return damage_; }
 
  private:
@@ -114,6 +114,7 @@ class MemberRun {
   std::unique_ptr<base::File> lock_;
   std::optional<membership::Release> taken_over_;
   bool restarted_ = false;
+  bool served_ = false;
   std::atomic<bool> damage_told_ = false;
   std::optional<healing::Owner> owner_;  // of the files, as the start found them
   healing::Place place_;                 // of this run

@@ -24,6 +24,13 @@ absl::Status RunAndRepair(
     const absl::Duration began = clock.Monotonic();
     const std::optional<healing::Damage> damage = run(counts);
     if (!damage.has_value()) return absl::OkStatus();
+    if (damage->removed) {
+      const absl::Status joins = repair(*damage).status();
+      if (joins.ok()) continue;
+      // A server that hears of its removal has logged it, and ends without an error (CLUS-030).
+      const bool logged = damage->found_while_running && joins.message() == damage->found;
+      return logged ? absl::OkStatus() : joins;
+    }
     in_vain = clock.Monotonic() - began < kRepairedInVain ? in_vain + 1 : 1;
     if (in_vain > kRepairedInVainMax) {
       return absl::DataLossError(

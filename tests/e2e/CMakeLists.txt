@@ -80,6 +80,7 @@ etcdd_e2e_test(NAME kill_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME restart_test TIMEOUT 300 LABELS long)
 etcdd_e2e_test(NAME no_space_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME own_directory_test TIMEOUT 300)
+etcdd_e2e_test(NAME volumes_test TIMEOUT 600 LABELS long)
 
 # recovery/
 etcdd_e2e_test(NAME backup_test TIMEOUT 600 LABELS long)
@@ -164,6 +165,7 @@ etcdd_e2e_test(NAME top_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME troubleshooting_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME upgrades_page_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME usage_page_test TIMEOUT 900 LABELS long)
+etcdd_e2e_test(NAME volumes_page_test TIMEOUT 900 LABELS long)
 
 # packaging/
 etcdd_e2e_test(NAME compose_test TIMEOUT 1200 LABELS docker)

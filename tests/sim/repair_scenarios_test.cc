@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
 
 #include "gtest/gtest.h"
 #include "server/config/data_dir.h"
@@ -58,6 +59,98 @@ TEST_F(RepairScenario, PowerGoesAtEachWriteOfAStorageRepair) {
 
 TEST_F(RepairScenario, PowerGoesAtEachWriteOfALogRepair) {
   EXPECT_GT(InterruptAtEachWrite([](SimDisk& disk) { disk.LoseLogEnd(); }), 20U);
+}
+
+class AddedAgainScenario : public RepairScenario {
+ protected:
+  // Returns the new id.
+  uint64_t RemoveAndAdd(SimMember* member, uint64_t id, bool is_learner = false) {
+    RunFor(absl::Seconds(6));
+    EXPECT_TRUE(Remove(Leader(), id).ok());
+    return AddMember(Leader(), member, is_learner);
+  }
+  static std::string Aside() { return std::string(kDataDir) + "/member.removed"; }
+};
+
+TEST_F(AddedAgainScenario, JoinsInItsFirstStartUnderLoad) {
+  Start(3, SmallLogs);
+  StartClients();
+  SimMember* const member = Follower();
+  for (const bool is_learner : {false, true}) {
+    Crash(member);
+    const uint64_t id = RemoveAndAdd(member, member->id(), is_learner);
+    Restart(member);
+    ASSERT_TRUE(WaitUntilWhole(member));
+    RunFor(absl::Seconds(5));
+    EXPECT_EQ(IdOf(member), id);
+    EXPECT_EQ(member->server().is_learner(), is_learner);
+    EXPECT_TRUE(member->disk().Exists(Aside() + "/wal"));
+  }
+  Finish();
+}
+
+// The cluster has no quorum until the member has joined.
+TEST_F(AddedAgainScenario, OneOfTwoThatHasRemovedItself) {
+  Start(2);
+  RunFor(absl::Seconds(6));
+  SimMember* const member = Follower();
+  ASSERT_TRUE(Remove(member, member->id()).ok());
+  Crash(member);
+  const uint64_t id = AddMember(Leader(), member, /*is_learner=*/false);
+  Restart(member);
+  ASSERT_TRUE(WaitUntilWhole(member));
+  EXPECT_EQ(IdOf(member), id);
+  Finish();
+}
+
+TEST_F(AddedAgainScenario, MemberThatIsOnlyRemovedKeepsItsFiles) {
+  Start(3);
+  SimMember* const member = Follower();
+  RunFor(absl::Seconds(6));
+  Crash(member);
+  ASSERT_TRUE(Remove(Leader(), member->id()).ok());
+  Restart(member);
+  ASSERT_TRUE(RunUntil(absl::Seconds(30), [member] { return member->retired(); }));
+  EXPECT_FALSE(member->disk().Exists(Aside()) || member->has_damage_note());
+  Finish();
+}
+
+TEST_F(AddedAgainScenario, CopyAtAnotherAddressDoesNotTakeTheNewId) {
+  Start(3);
+  SimMember* const member = Follower();
+  SimMember* const copy = sim_->cluster().AddCopy(member);
+  copy->settings().flags.initial_advertise_peer_urls =
+      member->settings().flags.initial_advertise_peer_urls;
+  copy->disk().LoseLogEnd();
+  Crash(member);
+  RemoveAndAdd(member, member->id());
+  copy->Start();
+  EXPECT_TRUE(RunUntil(absl::Seconds(90), [copy] { return !copy->alive(); }));
+  EXPECT_FALSE(copy->disk().Exists(Aside()));
+  Finish();
+}
+
+// An orchestrator may remove and add the member once more before the next start.
+TEST_F(AddedAgainScenario, PowerGoesAtEachWrite) {
+  bool interrupted = true;
+  uint64_t writes = 0;
+  for (; interrupted && !HasFailure(); ++writes) {
+    SCOPED_TRACE(writes);
+    Start(3, SmallLogs);
+    PutMany(Leader(), 30);
+    SimMember* const member = Follower();
+    Crash(member);
+    uint64_t id = RemoveAndAdd(member, member->id());
+    member->disk().LosePowerAfter(writes);
+    Restart(member);
+    RunUntil(absl::Seconds(60), [member] { return !member->alive() || member->ready(); });
+    interrupted = !member->alive();
+    if (interrupted && writes % 2 == 0) id = RemoveAndAdd(member, id);
+    Finish();
+    ASSERT_TRUE(member->ready());
+    EXPECT_EQ(IdOf(member), id);
+  }
+  EXPECT_GT(writes, 40U);
 }
 
 // Under its old id it would elect the member that lacks the write.

@@ -251,10 +251,10 @@ void SimMember::Serve(Run& run) {
 }
 
 absl::StatusOr<server::DamagedPart> SimMember::Repair(const healing::Damage& damage) {
-  world_.on_damage(this, damage);
+  if (!damage.removed) world_.on_damage(this, damage);
   SimHost host(this, world_.scheduler, world_.network);
   const absl::StatusOr<server::DamagedPart> part = healing::Repair(host, config_, damage);
-  if (!part.ok() || killed_) return part;
+  if (!part.ok() || killed_ || damage.removed) return part;
   if (*part == server::DamagedPart::kLog) {
     world_.on_repaired(this, Repaired::kLog);
   } else {

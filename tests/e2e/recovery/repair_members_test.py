@@ -33,14 +33,29 @@ class RepairMembersTest(RepairCase):
         self.assert_stops(m, _REMOVED)
         self.assertEqual(len(self.listed(other)), 1)
 
-    def test_removed_and_another_added_at_its_url(self):
+    def test_removed_and_added_again_at_its_url(self):
         m, other, _ = self.serving(3).members
         self.remove(other, self.damaged(m))
         self.assert_stops(m, _REMOVED)
-        self.add(other, m.peer_url, isLearner=True)
-        before = self.listed(other)
-        self.assert_stops(m, _REMOVED)
-        self.assertEqual(self.listed(other), before)
+        new_id = self.add(other, m.peer_url, isLearner=True)
+        self.assertEqual(self.id_of(m.start()), new_id)
+
+    def test_added_again_after_it_has_applied_its_removal(self):
+        m, other, _ = self.serving(3).members
+
+        def remove_and_start():
+            """The others may stop sending before the member learns of the commit."""
+            self.remove(m, self.id_of(m))
+            self.assertEqual(m.wait(), 0)
+            new_id = self.add(other, m.peer_url)
+            m.args.append("--auto-repair=false")
+            has_applied = m.run_to_end() == 1
+            self.assertIn("--auto-repair=true", m.log_text())
+            m.args.pop()
+            self.assertEqual(self.id_of(m.start()), new_id)
+            return has_applied
+
+        self.until("a start with the removal in the database", remove_and_start)
 
     def test_the_others_are_restored(self):
         cluster = self.serving(3, "--snapshot-count", "2")

@@ -64,6 +64,16 @@ class BesideTheFirstReleaseTest(RepairCase):
 
 class BesideEtcdTest(RepairCase):
 
+    def test_added_again(self):
+        etcd = {"program": mixed_case.program(mixed_case.MixedCase.release)}
+        m, other, _ = self.serving(3, places=[{}, etcd, etcd]).members
+        member_id = self.id_of(m)
+        m.terminate()
+        self.remove(other, member_id)
+        new_id = self.add(other, m.peer_url)
+        self.assertEqual(self.id_of(m.start()), new_id)
+        self.assertEqual(self.clients[m].value(b"k"), b"v")
+
     def test_without_and_with_authentication(self):
         etcd = {"program": mixed_case.program(mixed_case.MixedCase.release)}
         m, other, _ = self.serving(3, places=[{}, {}, etcd]).members

@@ -145,7 +145,7 @@ absl::StatusOr<uint64_t> FreeBytes(const std::string& path) {
   }
   const std::filesystem::space_info space = std::filesystem::space(there, error);
   if (error) return absl::InternalError(absl::StrCat(there.string(), ": ", error.message()));
-  return space.available;
+  return space.capacity == 0 ? UINT64_MAX : space.available;  // some volumes report no size
 }
 
 absl::Status Salvage(const DirFlags& flags, const std::string& form) {

@@ -23,7 +23,7 @@ DaemonPeers::DaemonPeers(Parts parts)
     : parts_(std::move(parts)),
       caller_names_(parts_.loop),
       // A name may go while its member runs. An address that has gone to a stranger does no harm:
-      // members check the cluster's id.
+      // members verify who answers.
       dialer_({parts_.loop,
                [this](int fd, const net::DialTarget& target) {
                  return net::NewTlsClientStream(fd, dial_tls_.get(), target.host);
@@ -33,7 +33,10 @@ DaemonPeers::DaemonPeers(Parts parts)
       client_(&dialer_),
       handler_([this](std::shared_ptr<net::Http1Exchange> exchange) {
         if (raft_pages_.has_value()) return (*raft_pages_->handler())(std::move(exchange));
-        exchange->Respond(http::ErrorText(503, starting_text_));
+        net::Http1Response response = http::ErrorText(503, starting_text_);
+        response.headers.emplace_back(membership::kPeerIdentityHeader,
+                                      membership::EncodePeerIdentity(client_.IdentityFor(0)));
+        exchange->Respond(std::move(response));
       }),
       body_policy_([this](const net::Http1Request& request) {
         if (raft_pages_.has_value()) return (*raft_pages_->body_policy())(request);
@@ -88,6 +91,7 @@ absl::StatusOr<PeerReply> DaemonPeers::AskNow(std::vector<std::string> urls, Pee
 }
 
 void DaemonPeers::Open(transport::Identity self) {
+  self.source = &client_;
   transport_.emplace(
       transport::TransportParts{&dialer_, parts_.blocking, parts_.metrics, timeouts_},
       std::move(self));

@@ -19,6 +19,7 @@
 #include "server/healing/owner.h"
 #include "server/healing/rejoin.h"
 #include "server/member/replacement.h"
+#include "server/start/bootstrap_id_file.h"
 #include "server/start/join.h"
 
 namespace etcdd::healing {
@@ -45,8 +46,11 @@ absl::Status CheckAnswersAtOwnUrls(server::Host& host, const server::Config& con
 absl::Status ConfirmAddedAgain(server::Host& host, const server::Config& config,
                                const Damage& damage) {
   ETCDD_RETURN_IF_ERROR(host.Listen(config));
+  // Only the cluster of these files can confirm it: a restored or forced one may lack their writes.
+  const server::DataDir dir(config.data_dir, config.wal_dir);
+  ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host, dir, damage.cluster_id, damage.member_id));
   ETCDD_RETURN_IF_ERROR(FindNewMembership(host, config, damage).status());
-  const std::string mark = server::RestoredMarkPath(server::DataDir(config.data_dir));
+  const std::string mark = server::RestoredMarkPath(dir);
   if (host.fs().Exists(mark)) {
     return absl::FailedPreconditionError(absl::StrCat(
         "its data was restored and has not served yet. To set it aside, run `rm ", mark, "`"));

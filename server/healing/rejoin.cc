@@ -17,6 +17,7 @@
 #include "server/healing/member_log.h"
 #include "server/healing/owner.h"
 #include "server/member/replacement.h"
+#include "server/start/bootstrap_id_file.h"
 #include "server/start/damage.h"
 #include "server/start/join.h"
 #include "wal/wal.h"
@@ -97,6 +98,7 @@ class Leaver {
               {{"error", damage_.found}});
     if (damage_.found_while_running) ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
     ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+    ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, owner.cluster_id, owner.member_id));
     const std::string token = AnswerWithToken(host_);
     Complaint complaint(host_.clock());
     while (true) {
@@ -133,6 +135,10 @@ class Leaver {
       if (!host_.Wait(absl::ZeroDuration())) return absl::CancelledError("asked to stop");
       absl::StatusOr<server::Successor> answer = absl::UnavailableError("no answer");
       if (reply.ok()) answer = server::ParseReplacementReply(*reply);
+      // A member of another cluster or history can never help.
+      if (absl::IsFailedPrecondition(reply.status())) {
+        answer = absl::UnimplementedError(reply.status().message());
+      }
       if (answer.ok()) return answer;
       reasons.push_back(absl::StrCat(absl::StrJoin(urls, ","), ": ", answer.status().message()));
       if (absl::IsUnimplemented(answer.status())) {

@@ -21,6 +21,7 @@
 #include "server/healing/owner.h"
 #include "server/healing/rejoin.h"
 #include "server/membership/member.h"
+#include "server/start/bootstrap_id_file.h"
 #include "snap/db_file.h"
 
 namespace etcdd::healing {
@@ -33,10 +34,6 @@ using server::DamagedPart;
 constexpr absl::Duration kAnswerWaitMin = absl::Seconds(5);
 constexpr absl::Duration kImageWaitMin = absl::Seconds(30);
 constexpr absl::Duration kImagePollInterval = absl::Milliseconds(50);
-
-server::PeerRequest Post(std::string path, const nlohmann::json& body) {
-  return {"POST", std::move(path), "application/json", body.dump(), {}};
-}
 
 void AddNew(const PeerUrls& more, const std::vector<std::string>& own, PeerUrls* urls) {
   for (const std::vector<std::string>& one : more) {
@@ -209,6 +206,7 @@ absl::Status Repairer::HealStorage() {
 
 absl::Status Repairer::ReceiveState(const LogFacts& log) {
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+  ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, log.cluster_id, log.member_id));
   receiver_.emplace(&images_, log.begin_index);
   host_.Connect({log.member_id, log.cluster_id, UrlTexts(config_.initial_advertise_peer_urls),
                  std::string(server::kEtcdVersion)});
@@ -280,7 +278,9 @@ void Repairer::AskForState(const std::vector<std::string>& urls, const LogFacts&
   body["member"] = base::LogId(log.member_id);
   body["index-min"] = log.begin_index;
   body["of-leader"] = of_leader;
-  const auto reply = host_.Ask(urls, Post("/etcdd/image", body), Patience(kAnswerWaitMin));
+  server::PeerRequest question{"POST", "/etcdd/image", "application/json", body.dump(), {}};
+  question.cluster_id = log.cluster_id;
+  const auto reply = host_.Ask(urls, std::move(question), Patience(kAnswerWaitMin));
   if (reply.ok() && reply->status == 202) return WaitForState();
   if (reply.ok() && reply->status == 410) receiver_->OnRemovedByOthers();
   refusal_ = reply.ok() ? absl::StrCat(reply->status, ": ", reply->body)

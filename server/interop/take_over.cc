@@ -5,6 +5,7 @@
 #include "server/backup/progress.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/healing/owner.h"
 #include "server/interop/cluster_release.h"
 #include "server/interop/import_etcd.h"
 
@@ -24,8 +25,12 @@ absl::StatusOr<std::optional<membership::Release>> TakeOverDataDir(
   if (!config.force_new_cluster) {
     ETCDD_ASSIGN_OR_RETURN(const auto cluster, backup::ReadEtcdCluster(host.fs(), dir));
     ETCDD_RETURN_IF_ERROR(host.Listen(config));
+    ETCDD_ASSIGN_OR_RETURN(const auto in_wal, healing::FindOwner(host.fs(), dir));
+    const healing::Owner self = in_wal.value_or(healing::Owner());
+    host.peer_client()->Identify({self.cluster_id, self.member_id});
+    const auto ask = absl::bind_front(&Host::Ask, &host);
     ETCDD_ASSIGN_OR_RETURN(
-        release, ReleaseToTakeOver(config, cluster, restored, absl::bind_front(&Host::Ask, &host),
+        release, ReleaseToTakeOver(config, cluster, restored, InCluster(self.cluster_id, ask),
                                    [&host] { return WaitForRelease(host); }));
   }
   const absl::Duration begin = host.clock().Monotonic();

@@ -19,6 +19,7 @@
 #include "server/interop/cluster_release.h"
 #include "server/lifecycle/options.h"
 #include "server/membership/cluster.h"
+#include "server/start/bootstrap_id_file.h"
 #include "server/start/damage.h"
 #include "server/start/join.h"
 
@@ -259,6 +260,12 @@ absl::Status MemberRun::OpenServer() {
              {"local-member-id", base::LogId(member.member_id)},
              {"commit-index", member.storage->hard_state().commit}});
   EtcdServerOptions options = ServerOptions(config_, parts_.memory);
+  // After the forced change is in the WAL: without it the member must keep its cluster's id.
+  ETCDD_ASSIGN_OR_RETURN(
+      options.bootstrap_id,
+      OpenBootstrapId(fs_, dir_, member, *storage_.backend()->NewView(),
+                      restarted_ && config_.force_new_cluster, *parts_.server.random));
+  ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, member.cluster_id, member.member_id));
   ETCDD_ASSIGN_OR_RETURN(
       options.joined_release,
       ReleaseAtStart(host_, config_, member, *storage_.backend()->NewView(), taken_over_));
@@ -272,6 +279,7 @@ absl::Status MemberRun::OpenServer() {
   ETCDD_ASSIGN_OR_RETURN(tokens_, NewTokenProvider(config_, fs_, *parts.clock, *parts.random));
   parts.tokens = tokens_.get();
   storage_.AddTo(&parts);
+  parts.save_identity = [this](const auto& self) { return WriteIdentity(fs_, dir_, self); };
   parts.on_removed = [this] {
     // A member that has served stops: whoever replaces it may still be about to empty its disk.
     if (!served_) NoteDamage(absl::FailedPreconditionError(kRemovedText)).IgnoreError();

@@ -6,6 +6,7 @@
 
 #include "server/base/api_error.h"
 #include "server/base/failpoint.h"
+#include "server/member/bootstrap_agreement.h"
 #include "server/member/etcd_server.h"
 #include "server/start/applied_revision.h"
 #include "server/upkeep/defragmenter.h"
@@ -15,6 +16,7 @@ namespace etcdd::server {
 
 void EtcdServer::OnCommitted(ApplyLoop::Effects& effects, absl::Duration now) {
   WithholdOldLog();
+  bootstrap_->OnApplied();
   reader_->OnApplied(applied_index());
   for (auto& [id, result] : effects.results) FinishRequest(id, std::move(result), now);
   raft_->OnApplied(applied_term());
@@ -115,7 +117,7 @@ void EtcdServer::InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapshot,
   apply_->Install(std::move(snapshot), [this, done = std::move(done)]() mutable {
     parts_.background->Post([purge = parts_.purge_files] { purge(); });
     done();
-    members_->Publish([this] { BecomeReady(); });
+    bootstrap_->OnLeader();
   });
 }
 

@@ -67,11 +67,12 @@ void LeaseHandover::SendPages() {
   for (; !unsent_.empty() && in_flight_ < kLeasePagesInFlightMax; unsent_.pop_front()) {
     ++in_flight_;
     PeerRequest request = LeaseTimesRequest(unsent_.front());
-    parts_.network->peers->Ask(successor->peer_urls, std::move(request), options_.request_timeout,
-                               lifetime_.Guard([this, page = std::move(unsent_.front())](
-                                                   const absl::StatusOr<PeerReply>& reply) mutable {
-                                 OnAnswer(std::move(page), reply);
-                               }));
+    parts_.network->peers->AskMember(
+        *successor, std::move(request), options_.request_timeout,
+        lifetime_.Guard([this, page = std::move(unsent_.front())](
+                            const absl::StatusOr<PeerReply>& reply) mutable {
+          OnAnswer(std::move(page), reply);
+        }));
   }
   if (in_flight_ == 0) TellWaiting();
 }

@@ -61,6 +61,10 @@ std::string Difference(SimCluster& cluster, const char* what, Make make) {
 
 }  // namespace
 
+membership::BootstrapId BootstrapIdOf(SimMember& member) {
+  return member.server().members().network().peers->IdentityFor(0).bootstrap;
+}
+
 bool ProgressEqual(SimCluster& cluster) {
   uint64_t highest = 0;
   const std::vector<SimMember*> members = cluster.Active();
@@ -72,7 +76,8 @@ bool ProgressEqual(SimCluster& cluster) {
   return leader != 0 &&
          std::all_of(members.begin(), members.end(), [&](SimMember* member) {
            const server::MemberStatus status = member->server().Status();
-           return status.applied_index == highest && status.leader == leader;
+           return status.applied_index == highest && status.leader == leader &&
+                  BootstrapIdOf(*member).known();
          });
 }
 

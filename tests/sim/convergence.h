@@ -22,4 +22,7 @@ std::string FindDifference(SimCluster& cluster);
 // removal may be under way: the hash does not depend on it (MAINT-029). Empty: all equal.
 std::string FindHashDifference(SimCluster& cluster);
 
+// What a running member tells its peers.
+membership::BootstrapId BootstrapIdOf(SimMember& member);
+
 }  // namespace etcdd::sim

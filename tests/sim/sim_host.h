@@ -32,10 +32,7 @@ class SimHost final : public server::Host {
   absl::StatusOr<server::PeerReply> Ask(std::vector<std::string> urls, server::PeerRequest request,
                                         absl::Duration timeout) override;
   bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) override;
-  void Connect(Identity self) override {
-    id_ = self.member_id;
-    endpoint_->Identify({self.cluster_id, self.member_id});
-  }
+  void Connect(Identity self) override { id_ = self.member_id; }
   consensus::Transport* transport() override { return endpoint_.get(); }
   server::PeerClient* peer_client() override { return endpoint_.get(); }
   void Receive(consensus::TransportEvents* events) override { endpoint_->Receive(id_, events); }

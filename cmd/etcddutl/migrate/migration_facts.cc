@@ -247,7 +247,8 @@ absl::StatusOr<DiskFacts> LookAtDisk(const std::string& data_dir, const std::str
   }
   const std::string snap_dir = base::JoinPath(member_dir, "snap");
   const bool has_snap = std::filesystem::exists(snap_dir, error);
-  disk.free_bytes = std::filesystem::space(has_snap ? snap_dir : data_dir, error).available;
+  const auto space = std::filesystem::space(has_snap ? snap_dir : data_dir, error);
+  disk.free_bytes = space.capacity == 0 ? UINT64_MAX : space.available;  // some report no size
   if (!error) return disk;
   return absl::InvalidArgumentError(absl::StrCat("cannot read ", data_dir, ": ", error.message()));
 }

@@ -1,6 +1,6 @@
 #include "proxy/lease_service.h"
 
-#include <algorithm>
+#include <set>
 #include <utility>
 
 #include "proto/rpc.pb.h"
@@ -10,65 +10,47 @@ namespace etcdd::proxy {
 
 // --- many clients, one stream
 
-void JoinedRenewals::Renew(Client* client, int64_t lease) {
-  std::vector<Client*>& clients = waiting_[lease];
-  clients.push_back(client);
-  if (clients.size() == 1) Send(lease);
-}
-
 void JoinedRenewals::Forget(Client* client) {
   // The lease stays: its answer is on the way.
-  for (auto& [lease, clients] : waiting_) std::erase(clients, client);
+  for (Asked& asked : asked_) {
+    if (asked.client == client) asked.client = nullptr;
+  }
 }
 
-void JoinedRenewals::Send(int64_t lease) {
+void JoinedRenewals::Renew(Client* client, int64_t lease) {
   if (request_ == nullptr) {
     answered_ = false;
     request_ = upstream_->Start(start_, this);
   }
-  asked_.push_back(lease);
+  asked_.push_back({client, lease});
   etcdserverpb::LeaseKeepAliveRequest request;
   request.set_id(lease);
   request_->Send(request.SerializeAsString());
 }
 
 void JoinedRenewals::OnMessage(std::string_view message) {
-  etcdserverpb::LeaseKeepAliveResponse response;
-  if (!response.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
+  if (asked_.empty()) return;
   answered_ = true;
-  const auto asked = std::find(asked_.begin(), asked_.end(), response.id());
-  if (asked != asked_.end()) asked_.erase(asked);
-  Tell(response.id(), absl::OkStatus(), message);
-}
-
-void JoinedRenewals::Tell(int64_t lease, const absl::Status& status, std::string_view response) {
-  const auto found = waiting_.find(lease);
-  if (found == waiting_.end()) return;
-  const std::vector<Client*> clients = std::move(found->second);
-  waiting_.erase(found);
-  for (Client* const client : clients) {
-    if (status.ok()) {
-      client->OnRenewed(response);
-    } else {
-      client->OnFailed(status);
-    }
-  }
+  Client* const client = asked_.front().client;
+  asked_.pop_front();
+  if (client != nullptr) client->OnRenewed(message);
 }
 
 void JoinedRenewals::OnEnd(RequestEnd end) {
   request_ = nullptr;
-  std::deque<int64_t> asked = std::exchange(asked_, {});
+  const std::deque<Asked> asked = std::exchange(asked_, {});
   if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
   const bool lost = absl::IsUnavailable(end.status) && answered_;
-  if (!lost && !asked.empty()) {
-    // A member answers in order: it refused the first one. Where none can be reached, all fail.
-    const size_t refused = absl::IsUnavailable(end.status) ? asked.size() : 1;
-    for (size_t i = 0; i < refused; ++i) {
-      Tell(asked.front(), end.status, {});
-      asked.pop_front();
-    }
+  // A member answers in order: it refused the first one. Where none can be reached, all fail.
+  const size_t refused = lost ? 0 : absl::IsUnavailable(end.status) ? asked.size() : 1;
+  std::set<Client*> failed;
+  for (size_t i = 0; i < asked.size(); ++i) {
+    const auto [client, lease] = asked[i];
+    if (client == nullptr) continue;
+    if (i < refused) failed.insert(client);
+    if (!failed.contains(client)) Renew(client, lease);
   }
-  for (const int64_t lease : asked) Send(lease);
+  for (Client* const client : failed) client->OnFailed(end.status);
 }
 
 // --- a client's stream

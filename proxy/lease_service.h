@@ -1,7 +1,7 @@
 #pragma once
 
-// Renewals of leases: those of all clients that are the same to a member go through one stream, and
-// a lease that several renew at a time is renewed once.
+// Renewals of leases: those of all clients that are the same to a member go through one stream.
+// Each is sent at once, since it counts from its arrival at the leader. Answers keep that order.
 //
 // Confined to the loop.
 
@@ -11,7 +11,6 @@
 #include <map>
 #include <memory>
 #include <string_view>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "proxy/caller.h"
@@ -22,7 +21,7 @@
 namespace etcdd::proxy {
 
 // Unanswered requests of one client's stream; it ends beyond.
-inline constexpr size_t kWaitingRenewalsMax = 10000;
+inline constexpr size_t kWaitingRenewalsMax = 100'000;
 
 // One stream at a member.
 class JoinedRenewals final : private AnswerHandler {
@@ -41,22 +40,24 @@ class JoinedRenewals final : private AnswerHandler {
   JoinedRenewals(Upstream* upstream, RequestStart start)
       : upstream_(upstream), start_(std::move(start)) {}
 
-  // Leads to one call of OnRenewed or OnFailed, not from within this one.
+  // Leads to one call of OnRenewed, or to OnFailed for all of the client; not from within this one.
   void Renew(Client* client, int64_t lease);
   void Forget(Client* client);
 
  private:
   void OnMessage(std::string_view message) override;
   void OnEnd(RequestEnd end) override;
-  void Send(int64_t lease);
-  void Tell(int64_t lease, const absl::Status& status, std::string_view response);
+
+  struct Asked {
+    Client* client;  // null: it has gone
+    int64_t lease;
+  };
 
   Upstream* const upstream_;
   const RequestStart start_;
-  std::unique_ptr<Upstream::Request> request_;       // null while there is nothing to renew
-  bool answered_ = false;                            // the member has answered on this stream
-  std::deque<int64_t> asked_;                        // in the order of the answers to come
-  std::map<int64_t, std::vector<Client*>> waiting_;  // by lease; a client once for each request
+  std::unique_ptr<Upstream::Request> request_;  // null while there is nothing to renew
+  bool answered_ = false;                       // the member has answered on this stream
+  std::deque<Asked> asked_;                     // in the order of the answers to come
 };
 
 class LeaseService {

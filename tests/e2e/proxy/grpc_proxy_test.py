@@ -325,6 +325,21 @@ class GrpcProxyTest(ProxyTest):
         with self.assertRaises(StopIteration):
             next(streams[0])
 
+    def test_keepalives_wait_for_a_paused_member_and_keep_their_order(self):
+        m = self.member().start()
+        _, through = self.in_front_of(m)
+        leases = [through.grant(600).ID for _ in range(3)] * 3500
+
+        def requests():
+            m.signal(signal.SIGSTOP)
+            try:
+                yield from (api.LeaseKeepAliveRequest(ID=lease) for lease in leases)
+            finally:
+                m.signal(signal.SIGCONT)
+
+        replies = through.LeaseKeepAlive(requests(), timeout=100)
+        self.assertTrue([reply.ID for reply in replies if reply.TTL == 600] == leases)
+
     def test_serializable_reads_come_from_recent_replies(self):
         m = self.member().start()
         proxy, through = self.in_front_of(m)

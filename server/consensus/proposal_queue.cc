@@ -18,6 +18,7 @@ uint64_t PayloadBytes(const raft::Message& message) {
 void ProposalQueue::Add(uint64_t id, base::Bytes data, bool as_leader) {
   const uint64_t term = as_leader && leads() ? node_->term() : 0;
   unsent_.push_back({.id = id, .data = std::move(data), .term = term, .as_leader = as_leader});
+  has_unsent_as_leader_ |= as_leader;
 }
 
 void ProposalQueue::Add(const raft::ConfChange& change) {
@@ -70,7 +71,12 @@ bool ProposalQueue::FlushOwn() {
   }
   // A client that gave up meanwhile may have asked elsewhere.
   if (std::exchange(unsent_have_waited_, false)) DropUnwanted();
+  if (std::exchange(has_unsent_as_leader_, false)) {
+    std::stable_partition(unsent_.begin(), unsent_.end(),
+                          [](const Proposal& proposal) { return proposal.as_leader; });
+  }
   const size_t count = unsent_.size();
+  const size_t sent_before = sent_.size();
   std::vector<base::Bytes> batch;
   batch.reserve(count);
   const auto send_batch = [&] {
@@ -98,6 +104,12 @@ bool ProposalQueue::FlushOwn() {
     sent_.push_back(std::move(proposal));
   }
   send_batch();
+  if (leads()) {
+    const uint64_t index = node_->last_index();
+    for (size_t i = sent_before; i < sent_.size(); ++i) {
+      if (!sent_[i].changes_members) owner_->OnAppended(index, sent_[i].data.view());
+    }
+  }
   unsent_.clear();
   std::ranges::move(waiting, std::back_inserter(unsent_));
   unsent_have_waited_ = !waiting.empty();
@@ -122,13 +134,19 @@ bool ProposalQueue::Step(Forwarded& forwarded) {
   raft::Message& message = forwarded.message;
   // Its member sends it to the next leader. One without a term, from etcd, is passed on.
   if (message.term != 0 && (message.term != node_->term() || !leads())) return true;
-  if (!RaftTakesProposals()) return false;
+  if (has_unsent_as_leader_) FlushOwn();
+  if (!RaftTakesProposals() || (has_unsent_as_leader_ && leads())) return false;
   for (const raft::Entry& entry : message.entries) {
     if (entry.type == raft::EntryType::kNormal) continue;
     const auto change = raft::DecodeConfChangeEntry(entry);
     if (change.ok() && !AdmitChange(*change, &forwarded.removal_told_in)) return false;
   }
+  const std::vector<raft::Entry> entries = leads() ? message.entries : std::vector<raft::Entry>();
   node_->Step(std::move(message)).IgnoreError();
+  const uint64_t index = node_->last_index();
+  for (const raft::Entry& entry : entries) {
+    if (entry.type == raft::EntryType::kNormal) owner_->OnAppended(index, entry.data.view());
+  }
   return true;
 }
 

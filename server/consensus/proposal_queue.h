@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <string_view>
 #include <vector>
 
 #include "absl/time/time.h"
@@ -42,6 +43,8 @@ class ProposalQueue {
     // This leader is to be removed. The removal waits for another leader: one that removes itself
     // leaves the others without a leader, and a last voter may never learn of the commit.
     virtual void OnRemovalProposed() = 0;
+    // This leader has given raft a proposal. Its entry, if any, is at `index` or before it.
+    virtual void OnAppended(uint64_t /*index*/, std::string_view /*data*/) {}
 
    protected:
     ~Owner() = default;
@@ -57,7 +60,8 @@ class ProposalQueue {
       : node_(node), owner_(owner), clock_(clock), limits_(limits) {}
 
   // A proposal that nobody wants any more is not sent (SRV-023). `as_leader`: it holds only for
-  // the present leadership of this member.
+  // the present leadership of this member. It was decided from the log as it is, so it enters the
+  // log before all other kinds of proposals.
   void Add(uint64_t id, base::Bytes data, bool as_leader);
   void Add(const raft::ConfChange& change);
   // A MsgProp of another member.
@@ -108,6 +112,7 @@ class ProposalQueue {
 
   std::vector<Proposal> unsent_;
   bool unsent_have_waited_ = false;
+  bool has_unsent_as_leader_ = false;
   std::deque<Proposal> sent_;  // terms never fall
   std::vector<Forwarded> held_;
   uint64_t held_bytes_ = 0;

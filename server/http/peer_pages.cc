@@ -83,8 +83,8 @@ void PeerPages::Serve(Exchange exchange) const {
   const Target target = ParseTarget(exchange->request().target);
   const std::string& method = exchange->request().method;
   const std::string& path = target.path;
-  const bool is_lease =
-      path == "/leases" || path == "/leases/internal" || path == server::kLeaseTimesPath;
+  const bool is_lease = path == "/leases" || path == "/leases/internal" ||
+                        path == server::kKeepAlivesPath || path == server::kLeaseTimesPath;
   const bool is_promotion = absl::StartsWith(path, Abseil(kPromotePath));
   const bool is_question = path == "/members" || path == "/version" || path == server::kTopPath ||
                            path == "/downgrade/enabled" || path == "/members/hashkv" ||
@@ -124,6 +124,7 @@ void PeerPages::Serve(Exchange exchange) const {
   if (path == "/etcdd/own-version") return ServeOwnVersion(std::move(exchange));
   if (is_rise) return ServeFeatureLevel(std::move(exchange));
   if (path == "/leases") return ServeLeaseRenewal(std::move(exchange));
+  if (path == server::kKeepAlivesPath) return ServeKeepAlives(std::move(exchange));
   if (path == server::kLeaseTimesPath) return ServeLeaseTimes(std::move(exchange));
   ServeLeaseInfo(std::move(exchange));
 }
@@ -296,7 +297,17 @@ void PeerPages::ServeLeaseRenewal(Exchange exchange) const {
     if (ttl <= 0) return exchange->Respond(ErrorText(404, "lease not found"));
     exchange->Respond(Ok(kProtobuf, server::RenewalReplyBody(id, ttl)));
   };
-  server_->leases().RenewHere(*id, answer, CallerOf(exchange->request()));
+  const server::LeaseCaller caller{CallerOf(exchange->request())};
+  server_->leases().RenewHere({*id, std::make_shared<server::LeaseCaller>(caller)}, answer);
+}
+
+void PeerPages::ServeKeepAlives(Exchange exchange) const {
+  auto keepalives = server::ParseKeepAlivesRequest(exchange->request().body);
+  if (keepalives.empty()) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
+  ETCDD_FAILPOINT(beforeServeHTTPLeaseRenew);
+  server_->leases().RenewBatchHere(std::move(keepalives), [exchange](const auto& results) {
+    exchange->Respond(Ok("application/octet-stream", server::KeepAlivesReplyBody(results)));
+  });
 }
 
 void PeerPages::ServeLeaseInfo(Exchange exchange) const {

@@ -3,8 +3,8 @@
 // What members ask each other over the peer port outside of raft (peer-protocol.md section 1):
 // /members, /version, /downgrade/enabled, /members/promote/ID, /members/hashkv, /leases and
 // /leases/internal; and of members of etcdd alone /etcdd/image and /etcdd/rejoin, with which a
-// damaged one asks for help, /etcdd/lease-times, /etcdd/top and /etcdd/vitals. The paths below
-// /raft are the transport's.
+// damaged one asks for help, /etcdd/keepalives, /etcdd/lease-times, /etcdd/top and /etcdd/vitals.
+// The paths below /raft are the transport's.
 //
 // Confined to the loop.
 
@@ -37,6 +37,7 @@ class PeerPages {
   net::Http1Response Vitals(const net::Http1Request& request) const;
   void ServeHashKv(Exchange exchange) const;
   void ServeLeaseRenewal(Exchange exchange) const;
+  void ServeKeepAlives(Exchange exchange) const;
   void ServeLeaseInfo(Exchange exchange) const;
   void ServeLeaseTimes(Exchange exchange) const;
   void ServeImageRequest(Exchange exchange) const;

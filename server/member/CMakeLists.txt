@@ -13,6 +13,8 @@ etcdd_library(
     etcd_server_requests.cc
     index_guard.cc
     key_usage.cc
+    lease_backlog.cc
+    lease_batcher.cc
     lease_exchange.cc
     lease_expiry.cc
     lease_forwarder.cc
@@ -49,6 +51,8 @@ etcdd_library(
     etcd_server_options.h
     index_guard.h
     key_usage.h
+    lease_backlog.h
+    lease_batcher.h
     lease_exchange.h
     lease_expiry.h
     lease_forwarder.h

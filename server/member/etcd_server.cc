@@ -76,7 +76,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
           [this] {
             return LogProgress{raft_->node().committed(), applied_index(), applied_term()};
           },
-          [this] { return leadership_->LacksMajority(); }},
+          [this] { return leadership_->LacksMajority(); },
+          [this](auto ready) { reader_->ConfirmLeader(std::move(ready)); }},
       Leases::Options{identity_.member_id, options_.tick_interval, options_.timeouts().election,
                       options_.RequestTimeout(), options_.fast_lease_keep_alive});
   members_ = std::make_unique<Members>(

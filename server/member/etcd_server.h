@@ -246,6 +246,9 @@ class EtcdServer final : public MemberCore,
   bool IsAwaited(uint64_t proposal_id) const override { return waiter_.Contains(proposal_id); }
   bool IsWanted(uint64_t proposal_id) const override { return waiter_.IsWanted(proposal_id); }
   void OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss) override;
+  void OnAppended(uint64_t index, std::string_view data) override {
+    leases_->OnAppended(index, data);
+  }
   void OnRemovalProposed() override {
     leadership_->HandOver([] {});
   }

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "proto/lease.pb.h"
 #include "proto/rpc.pb.h"
+#include "server/base/api_error.h"
 #include "server/base/coding.h"
 
 namespace etcdd::server {
@@ -22,6 +23,17 @@ constexpr uint32_t kGrantedTtlField = 4;
 constexpr uint32_t kKeysField = 5;
 // The one field of a LeaseInternalResponse.
 constexpr uint32_t kResponseField = 1;
+// Fields of a batch of keepalives. A name begins a caller, who has sent the ids after it.
+enum BatchField : uint32_t {
+  kBatchId = 1,
+  kBatchName,
+  kBatchRevision,
+  kBatchStamp,
+  kBatchToken,
+  kBatchRefused
+};
+// A tag and a varint.
+constexpr size_t kNumberFieldBytesMax = 11;
 // All that comes before the keys.
 constexpr size_t kFrontBytesMax = 128;
 
@@ -51,8 +63,11 @@ PeerRequest Question(const char* path, std::string body) {
 
 }  // namespace
 
-bool IsLeaseAnswer(const PeerReply& reply) {
-  return reply.status == kHttpOk || reply.status == kHttpNotFound;
+absl::Status LeaseReplyStatus(const absl::StatusOr<PeerReply>& reply) {
+  const int status = reply.ok() ? reply->status : 0;
+  if (status == kHttpOk || status == kHttpNotFound) return absl::OkStatus();
+  return base::ApiError(status == kHttpOldAuthRevision ? base::ErrorId::kAuthOldRevision
+                                                       : base::ErrorId::kTimeout);
 }
 
 std::string EncodeCaller(const auth::AuthInfo& judged) {
@@ -122,6 +137,68 @@ int64_t ParseRenewalReply(const PeerReply& reply) {
   etcdserverpb::LeaseKeepAliveResponse response;
   if (reply.status != kHttpOk || !response.ParseFromString(reply.body)) return 0;
   return response.ttl();
+}
+
+size_t BytesInBatch(const KeepAlive& keepalive, const KeepAlive* previous) {
+  if (previous != nullptr && previous->caller == keepalive.caller) return kNumberFieldBytesMax;
+  const LeaseCaller& caller = *keepalive.caller;
+  return kBatchRefused * kNumberFieldBytesMax + caller.judged.username.size() + caller.token.size();
+}
+
+PeerRequest KeepAlivesRequest(const std::vector<KeepAlive>& keepalives) {
+  std::string body;
+  const LeaseCaller* previous = nullptr;
+  for (const auto& [id, caller] : keepalives) {
+    if (std::exchange(previous, caller.get()) != caller.get()) {
+      base::AppendBytesField(kBatchName, caller->judged.username, &body);
+      base::AppendVarintField(kBatchRevision, caller->judged.revision, &body);
+      base::AppendVarintField(kBatchStamp, caller->judged.password_stamp, &body);
+      base::AppendBytesField(kBatchToken, caller->token, &body);
+      base::AppendVarintField(kBatchRefused, caller->refused_by_member ? 1 : 0, &body);
+    }
+    base::AppendVarint(base::VarintTag(kBatchId), &body);  // also for id 0
+    base::AppendVarint(static_cast<uint64_t>(id), &body);
+  }
+  return Question(kKeepAlivesPath, std::move(body));
+}
+
+std::vector<KeepAlive> ParseKeepAlivesRequest(std::string_view body) {
+  std::vector<KeepAlive> keepalives;
+  std::shared_ptr<LeaseCaller> caller;
+  while (!body.empty()) {
+    const std::optional<Field> field = TakeField(&body);
+    if (!field) return {};
+    const auto [tag, number, bytes] = *field;
+    if (tag == base::BytesTag(kBatchName)) {
+      caller = std::make_shared<LeaseCaller>(LeaseCaller{{std::string(bytes)}});
+    }
+    if (caller == nullptr) return {};
+    auth::AuthInfo& judged = caller->judged;
+    if (tag == base::VarintTag(kBatchRevision)) judged.revision = number;
+    if (tag == base::VarintTag(kBatchStamp)) judged.password_stamp = static_cast<uint32_t>(number);
+    if (tag == base::BytesTag(kBatchToken)) caller->token = bytes;
+    if (tag == base::VarintTag(kBatchRefused)) caller->refused_by_member = number != 0;
+    if (tag == base::VarintTag(kBatchId)) {
+      keepalives.push_back({static_cast<int64_t>(number), caller});
+    }
+  }
+  return keepalives;
+}
+
+std::string KeepAlivesReplyBody(const std::vector<int64_t>& results) {
+  std::string body;
+  for (const int64_t result : results) base::AppendVarint(static_cast<uint64_t>(result), &body);
+  return body;
+}
+
+std::vector<int64_t> ParseKeepAlivesReply(const PeerReply& reply) {
+  if (reply.status != kHttpOk) return {};
+  std::vector<int64_t> results;
+  std::string_view rest = reply.body;
+  while (const std::optional<uint64_t> result = base::TakeVarint(&rest)) {
+    results.push_back(static_cast<int64_t>(*result));
+  }
+  return results;
 }
 
 PeerRequest LeaseInfoRequest(const LeaseInfoQuestion& question) {

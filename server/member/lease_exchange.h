@@ -6,13 +6,16 @@
 // Thread-safe: plain data and functions without state.
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/any_invocable.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "server/auth/auth_info.h"
 #include "server/lease/lessor.h"
 #include "server/membership/peer_client.h"
@@ -34,12 +37,15 @@ struct LeaseInfo {
   absl::Status ForEachKey(absl::FunctionRef<absl::Status(std::string_view key)> visit) const;
 };
 
+using LeaseInfoDone = absl::AnyInvocable<void(absl::StatusOr<LeaseInfo>)>;
+
 // A LeaseTimeToLiveResponse, made in the memory of `info`. `header`: its encoded header field
 // (EtcdServer::AppendHeader).
 std::string LeaseInfoResponse(std::string header, int64_t id, LeaseInfo info);
 
-// Whether the leader has answered: with the lease, or that it is gone.
-bool IsLeaseAnswer(const PeerReply& reply);
+// OK if the leader has answered: with the lease, or that it is gone. Errors: kAuthOldRevision,
+// kTimeout.
+absl::Status LeaseReplyStatus(const absl::StatusOr<PeerReply>& reply);
 
 // The asking member names its client, and the auth revision at which it has judged it. A leader
 // that would not let the client in by what it knows does nothing, and answers with this status.
@@ -62,6 +68,38 @@ std::optional<int64_t> ParseRenewalRequest(const std::string& body);
 std::string RenewalReplyBody(int64_t id, int64_t ttl_seconds);
 // The TTL in seconds; 0: the lease is gone.
 int64_t ParseRenewalReply(const PeerReply& reply);
+
+// --- POST /etcdd/keepalives: a batch of renewals
+
+inline constexpr char kKeepAlivesPath[] = "/etcdd/keepalives";
+inline constexpr size_t kKeepAliveBatchBytesMax = 32 << 10;
+
+// What a member knows of a keepalive's sender. It lets the leader authorize the sender however far
+// that member lags.
+struct LeaseCaller {
+  // With a password stamp the name also holds at later auth revisions, until the password changes.
+  auth::AuthInfo judged = kUnjudged;
+  std::string token = {};  // only of a login that the member has not applied
+  bool refused_by_member = false;
+
+  friend bool operator==(const LeaseCaller&, const LeaseCaller&) = default;
+};
+struct KeepAlive {
+  int64_t id = 0;
+  std::shared_ptr<const LeaseCaller> caller;  // shared by the keepalives of a stream
+};
+// An upper bound. `previous` is null for the first one of a batch.
+size_t BytesInBatch(const KeepAlive& keepalive, const KeepAlive* previous);
+PeerRequest KeepAlivesRequest(const std::vector<KeepAlive>& keepalives);
+// Empty: it is no such request.
+std::vector<KeepAlive> ParseKeepAlivesRequest(std::string_view body);
+
+// The result of a keepalive is the TTL in seconds, 0 if the lease is gone, or one of these.
+inline constexpr int64_t kKeepAliveRefused = -1;    // the leader does not accept the caller
+inline constexpr int64_t kKeepAliveFailed = -2;     // ask whoever leads again
+inline constexpr int64_t kKeepAliveUndecided = -3;  // it waits for apply: ask for it alone
+std::string KeepAlivesReplyBody(const std::vector<int64_t>& results);
+std::vector<int64_t> ParseKeepAlivesReply(const PeerReply& reply);
 
 // --- POST /leases/internal: the time a lease has left, and its keys
 

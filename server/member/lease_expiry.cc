@@ -13,6 +13,7 @@
 namespace etcdd::server {
 
 void LeaseExpiry::OnTick() {
+  for (const int64_t id : std::exchange(deferred_, {})) parts_.lessor->HandBack(id);
   RevokeExpired();
   ProposeCheckpoints();
 }
@@ -25,7 +26,7 @@ void LeaseExpiry::RevokeSoon() {
   }));
 }
 
-// While the clock stands still, entries that wait for apply may have given an id to a new lease.
+// The clock runs only once the entries of earlier terms are applied, as the backlog requires.
 void LeaseExpiry::RevokeExpired() {
   if (!parts_.lessor->clock().running()) return;
   for (uint64_t count = 0; failed_.empty() && in_flight_ < kRevocationsInFlightMax; ++count) {
@@ -37,6 +38,7 @@ void LeaseExpiry::RevokeExpired() {
 }
 
 void LeaseExpiry::Revoke(int64_t id) {
+  if (backlog_->MayReplace(id)) return deferred_.push_back(id);
   const uint64_t weight = 1 + parts_.lessor->SizeOf(id).keys / kKeysPerRevocation;
   in_flight_ += weight;
   std::string body;
@@ -64,8 +66,8 @@ void LeaseExpiry::OnRevoked(int64_t id, const absl::Status& status) {
   ResumeAfterPause();
 }
 
-// A revocation that timed out may still be in the log, and behind it a grant of the same id, which
-// a second revocation would end early. An entry without effect shows when all that is applied.
+// Revocations that timed out may still be in the log, and repeating them would only add to its
+// backlog. An entry without effect shows when all that is applied.
 void LeaseExpiry::ResumeAfterPause() {
   ETCDD_CHECK(!failed_.empty());
   auto resume = lifetime_.Guard([this](const absl::Status& status, const base::Reply&) {
@@ -85,6 +87,7 @@ void LeaseExpiry::ProposeCheckpoints() {
   if (checkpoints.empty()) return;
   etcdserverpb::LeaseCheckpointRequest request;
   for (const lease::Checkpoint& checkpoint : checkpoints) {
+    if (backlog_->MayReplace(checkpoint.id)) continue;
     auto* out = request.add_checkpoints();
     out->set_id(checkpoint.id);
     out->set_remaining_ttl(checkpoint.remaining_ttl_seconds);

@@ -9,6 +9,9 @@
 // A leader that has been replaced may propose without harm. If its entry commits at all, it comes
 // before the first entry of the next leader, who renews nothing until it has applied that.
 //
+// An entry names only the lease's id. So none is proposed while the entries before it may give that
+// id to a new lease, and no other proposal overtakes it (Proposer::kLeaderOnly).
+//
 // Confined to the loop.
 
 #include <cstdint>
@@ -18,6 +21,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "server/base/lifetime.h"
+#include "server/member/lease_backlog.h"
 #include "server/member/lease_parts.h"
 
 namespace etcdd::server {
@@ -33,8 +37,8 @@ inline constexpr absl::Duration kRevocationPause = absl::Milliseconds(500);
 
 class LeaseExpiry {
  public:
-  // `parts` outlives this.
-  explicit LeaseExpiry(const LeaseParts& parts) : parts_(parts) {}
+  // Both outlive this.
+  LeaseExpiry(const LeaseParts& parts, LeaseBacklog* backlog) : parts_(parts), backlog_(backlog) {}
 
   // Called every kLeaseTickInterval.
   void OnTick();
@@ -49,9 +53,11 @@ class LeaseExpiry {
   void ProposeCheckpoints();
 
   const LeaseParts& parts_;
+  LeaseBacklog* const backlog_;
 
-  uint64_t in_flight_ = 0;       // of the window
-  std::vector<int64_t> failed_;  // not empty: it pauses
+  std::vector<int64_t> deferred_;  // until the next tick
+  uint64_t in_flight_ = 0;         // of the window
+  std::vector<int64_t> failed_;    // not empty: it pauses
   bool scheduled_ = false;
   base::Lifetime lifetime_;
 };

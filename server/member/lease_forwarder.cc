@@ -8,10 +8,9 @@
 
 namespace etcdd::server {
 
-void LeaseForwarder::Ask(Question question, const auth::AuthInfo& judged, Done done) {
+void LeaseForwarder::Ask(Question question, Done done) {
   if (parts_.member->stopped()) return done(base::ApiError(base::ErrorId::kStopped));
   if (parts_.lacks_majority()) return done(base::ApiError(base::ErrorId::kNoLeader));
-  question.request.headers.emplace_back(kCallerHeader, EncodeCaller(judged));
   const absl::Duration now = parts_.clock->Monotonic();
   const uint64_t number = ++last_number_;
   pending_.emplace(number, std::make_shared<Pending>(Pending{std::move(question), std::move(done),
@@ -23,6 +22,7 @@ void LeaseForwarder::Ask(Question question, const auth::AuthInfo& judged, Done d
 void LeaseForwarder::OnLeader(uint64_t leader) {
   if (leader == leader_) return;
   leader_ = leader;
+  batcher_.emplace(parts_, options_);
   const absl::Duration now = parts_.clock->Monotonic();
   for (const auto& [number, pending] : pending_) {
     pending->on_its_way = false;
@@ -34,6 +34,7 @@ void LeaseForwarder::OnLeader(uint64_t leader) {
 }
 
 void LeaseForwarder::Stop() {
+  batcher_.reset();
   parts_.strand->Cancel(std::exchange(sweep_timer_, 0));
   while (!pending_.empty()) {
     Finish(pending_.begin()->first, base::ApiError(base::ErrorId::kStopped));
@@ -48,14 +49,7 @@ void LeaseForwarder::Send(uint64_t number) {
       [this, number, attempt = ++pending->attempts](absl::StatusOr<LeaseInfo> info) {
         OnAnswer(number, attempt, std::move(info));
       });
-  if (leader_ == options_.member_id) return pending->question.ask_here(std::move(answer));
-  parts_.member->AskLeader(
-      pending->question.request, [answer = std::move(answer), parse = pending->question.parse](
-                                     const absl::StatusOr<PeerReply>& reply) mutable {
-        if (reply.ok() && IsLeaseAnswer(*reply)) return answer(parse(*reply));
-        const bool is_old = reply.ok() && reply->status == kHttpOldAuthRevision;
-        answer(base::ApiError(is_old ? base::ErrorId::kAuthOldRevision : base::ErrorId::kTimeout));
-      });
+  pending->question(leader_ == options_.member_id, std::move(answer));
 }
 
 void LeaseForwarder::OnAnswer(uint64_t number, uint64_t attempt, absl::StatusOr<LeaseInfo> answer) {

@@ -10,12 +10,14 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "server/base/lifetime.h"
+#include "server/member/lease_batcher.h"
 #include "server/member/lease_exchange.h"
 #include "server/member/lease_parts.h"
 
@@ -26,12 +28,9 @@ inline constexpr absl::Duration kForwardRetryInterval = absl::Milliseconds(50);
 
 class LeaseForwarder {
  public:
-  using Done = absl::AnyInvocable<void(absl::StatusOr<LeaseInfo>)>;
-  struct Question {
-    std::function<void(Done)> ask_here;              // if this member leads
-    PeerRequest request;                             // if another one does
-    LeaseInfo (*parse)(const PeerReply&) = nullptr;  // its answer
-  };
+  using Done = LeaseInfoDone;
+  // Makes one attempt: at this member if it leads (`here`), else at the leader.
+  using Question = std::function<void(bool here, Done)>;
 
   // Both outlive this.
   LeaseForwarder(const LeaseParts& parts, const LeaseOptions& options)
@@ -39,10 +38,12 @@ class LeaseForwarder {
 
   // Errors: kAuthOldRevision; kStopped; kNoLeader once this member lacks a majority; kTimeout or
   // kNoLeader after a request timeout, or two if the leader changes.
-  void Ask(Question question, const auth::AuthInfo& judged, Done done);
+  void Ask(Question question, Done done);
   // 0: there is none.
   void OnLeader(uint64_t leader);
   void Stop();
+  // For keepalives to the present leader. Requires: there is one.
+  LeaseBatcher& batcher() { return *batcher_; }
 
  private:
   struct Pending {
@@ -68,6 +69,7 @@ class LeaseForwarder {
   std::map<uint64_t, std::shared_ptr<Pending>> pending_;  // by their numbers
   uint64_t last_number_ = 0;
   uint64_t leader_ = 0;
+  std::optional<LeaseBatcher> batcher_;
   base::TimerId sweep_timer_ = 0;
   base::Lifetime lifetime_;
 };

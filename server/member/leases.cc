@@ -1,6 +1,7 @@
 #include "server/member/leases.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "proto/rpc.pb.h"
@@ -9,6 +10,7 @@
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
 #include "server/base/failpoint.h"
+#include "server/member/lease_backlog.h"
 #include "server/member/lease_expiry.h"
 #include "server/member/lease_forwarder.h"
 #include "server/member/lease_handover.h"
@@ -61,6 +63,7 @@ std::string ListFields(std::vector<lease::Lessor::End> ends) {
 Leases::Leases(const Parts& parts, const Options& options)
     : parts_(parts),
       options_(options),
+      backlog_(std::make_unique<LeaseBacklog>(parts_)),
       uptime_(std::make_unique<LeaseUptime>(parts_, options_)),
       forwarder_(std::make_unique<LeaseForwarder>(parts_, options_)),
       handover_(std::make_unique<LeaseHandover>(parts_, options_)) {}
@@ -135,6 +138,7 @@ void Leases::OnLeader(uint64_t leader) {
   const bool leads = leader == options_.member_id;
   if (term_ != 0 && (!leads || term_ != parts_.member->raft_term())) EndTerm();
   if (leads && term_ == 0) BeginTerm();
+  backlog_->Trim();
   handover_->OnLeader(leader);
   forwarder_->OnLeader(leader);
 }
@@ -145,7 +149,7 @@ void Leases::BeginTerm() {
   uptime_->BeginTerm(term_);
   parts_.lessor->Promote(options_.election_timeout);
   handover_->BeginTerm(term_);
-  expiry_ = std::make_unique<LeaseExpiry>(parts_);
+  expiry_ = std::make_unique<LeaseExpiry>(parts_, backlog_.get());
   Tick();
   // The clock starts with the answer, so that even a term shorter than a tick counts.
   if (parts_.lessor->size() > 0) WhenCurrent([](const absl::Status&) {});
@@ -160,12 +164,17 @@ void Leases::EndTerm() {
 }
 
 void Leases::Tick() {
+  backlog_->Trim();
   uptime_->Observe();
   expiry_->OnTick();
   tick_timer_ = parts_.strand->PostAfter(kLeaseTickInterval, lifetime_.Guard([this] { Tick(); }));
 }
 
 void Leases::OnHeartbeatAnswer(uint64_t member) { uptime_->OnHeard(member); }
+
+void Leases::OnAppended(uint64_t index, std::string_view data) {
+  backlog_->OnAppended(index, data);
+}
 
 void Leases::TakeTimes(LeaseTimes page, absl::AnyInvocable<void(bool wanted)> done) {
   if (parts_.member->stopped() || !handover_->Wants(page)) return done(false);
@@ -197,18 +206,26 @@ bool Leases::IsConfirmed() const {
                      (parts_.member->is_only_voter() && parts_.progress().applied_term == term_));
 }
 
-void Leases::WhenCurrent(Ready ready) {
+void Leases::WhenConfirmed(Ready ready) {
   if (!Leads()) return ready(NotPrimary());
-  if (IsConfirmed()) return parts_.member->CatchUp(WithinTerm(std::move(ready)));
-  parts_.member->LinearizableRead(
-      WithinTerm([this, asked_at = parts_.clock->Monotonic(),
-                  ready = std::move(ready)](absl::Status status) mutable {
-        if (status.ok()) {
-          confirmed_at_ = std::max(confirmed_at_, asked_at);
-          uptime_->OnConfirmed();
-        }
-        ready(std::move(status));
-      }));
+  if (IsConfirmed()) return ready(absl::OkStatus());
+  Ready confirmed = WithinTerm([this, asked_at = parts_.clock->Monotonic(),
+                                ready = std::move(ready)](absl::Status status) mutable {
+    if (status.ok()) {
+      confirmed_at_ = std::max(confirmed_at_, asked_at);
+      uptime_->OnConfirmed();
+    }
+    ready(std::move(status));
+  });
+  if (parts_.progress().applied_term == term_) return parts_.confirm(std::move(confirmed));
+  parts_.member->LinearizableRead(std::move(confirmed));
+}
+
+void Leases::WhenCurrent(Ready ready) {
+  WhenConfirmed([this, ready = std::move(ready)](absl::Status status) mutable {
+    if (!status.ok()) return ready(std::move(status));
+    parts_.member->CatchUp(WithinTerm(std::move(ready)));
+  });
 }
 
 // A member whose disk stalls applies nothing, but its callers must move on to the next leader.
@@ -224,25 +241,78 @@ void Leases::FailWaiting(const absl::Status& status) {
   for (auto& [number, ready] : std::exchange(waiting_, {})) ready(status);
 }
 
-bool Leases::MayRenew(int64_t id, const auth::AuthInfo& judged) const {
-  if (IsOld(judged.revision)) return false;
-  return judged.username.empty() ||
-         apply::Access(parts_.auth, parts_.lessor, judged).Lease(id, auth::Access::kWrite).ok();
+bool Leases::MayRenew(int64_t id, const LeaseCaller& caller) const {
+  auth::AuthStore* const auth = parts_.auth;
+  if (!auth->enabled()) return true;
+  const auto may_write = [&](const auth::AuthInfo& who) {
+    return apply::Access(auth, parts_.lessor, who).Lease(id, auth::Access::kWrite).ok();
+  };
+  const auth::AuthInfo& judged = caller.judged;
+  if (!IsOld(judged.revision)) return judged.username.empty() || may_write(judged);
+  if (caller.token.empty()) {
+    return judged.password_stamp != 0 &&
+           judged.password_stamp == auth->PasswordStamp(judged.username) &&
+           may_write(auth->AsOfNow(judged));
+  }
+  std::optional<auth::AuthInfo> login;
+  const absl::StatusOr<auth::AuthInfo> who = auth->Identify(caller.token, &login);
+  return who.ok() && auth->CheckUser(*who).ok() && may_write(*who);
 }
 
-void Leases::RenewHere(int64_t id, RenewDone done, const auth::AuthInfo& judged) {
+// LEASE-010. Another member may have applied such an entry already, and answered its client.
+bool Leases::NeedsApply(int64_t id, const LeaseCaller& caller) const {
+  if (!options_.fast_keep_alive || caller.refused_by_member || !MayRenew(id, caller)) return true;
+  return backlog_->Affects(id) && !(parts_.member->is_only_voter() && parts_.lessor->Exists(id));
+}
+
+void Leases::RenewHere(KeepAlive keepalive, RenewDone done) {
   // The renewal has come in time: the wait for the majority must not cost the lease.
-  if (Leads() && MayRenew(id, judged)) parts_.lessor->Prolong(id);
-  // LEASE-010: it may have been granted through another member a moment ago.
-  WhenCurrent([this, id, judged, done = std::move(done)](absl::Status status) mutable {
-    if (!status.ok()) return done(std::move(status), 0);
-    RenewAsLeader(id, judged, std::move(done));
+  if (Leads() && MayRenew(keepalive.id, *keepalive.caller)) parts_.lessor->Prolong(keepalive.id);
+  WhenConfirmed([this, id = keepalive.id, caller = std::move(keepalive.caller),
+                 done = std::move(done)](absl::Status confirmed) mutable {
+    if (!confirmed.ok()) return done(std::move(confirmed), 0);
+    if (!NeedsApply(id, *caller)) return RenewAsLeader(id, std::move(done));
+    parts_.member->CatchUp(
+        WithinTerm([this, id, caller, done = std::move(done)](absl::Status applied) mutable {
+          if (!applied.ok()) return done(std::move(applied), 0);
+          if (!MayRenew(id, *caller)) return done(ApiError(ErrorId::kAuthOldRevision), 0);
+          RenewAsLeader(id, std::move(done));
+        }));
+  });
+}
+
+void Leases::RenewBatchHere(std::vector<KeepAlive> keepalives, BatchDone done) {
+  struct Batch {
+    std::vector<int64_t> results;
+    size_t undecided = 0;
+    BatchDone done;
+    base::TimerId timer = 0;
+    void Answer() {
+      if (done != nullptr) std::exchange(done, nullptr)(results);
+    }
+  };
+  const size_t count = keepalives.size();
+  const auto batch = std::make_shared<Batch>(
+      Batch{std::vector<int64_t>(count, kKeepAliveUndecided), count, std::move(done)});
+  for (size_t i = 0; i < count; ++i) {
+    RenewHere(std::move(keepalives[i]), [this, batch, i](const absl::Status& status, int64_t ttl) {
+      const bool is_refused = base::IsApiError(status, ErrorId::kAuthOldRevision);
+      batch->results[i] = status.ok() ? ttl : is_refused ? kKeepAliveRefused : kKeepAliveFailed;
+      if (--batch->undecided > 0) return;
+      parts_.strand->Cancel(batch->timer);
+      batch->Answer();
+    });
+  }
+  if (count == 1 || batch->undecided == 0) return;
+  WhenConfirmed([this, batch](const absl::Status&) {
+    if (batch->undecided == 0) return;
+    batch->timer = parts_.strand->PostAfter(options_.election_timeout / 2,
+                                            lifetime_.Guard([batch] { batch->Answer(); }));
   });
 }
 
 // Requires: Leads().
-void Leases::RenewAsLeader(int64_t id, const auth::AuthInfo& judged, RenewDone done) {
-  if (!MayRenew(id, judged)) return done(ApiError(ErrorId::kAuthOldRevision), 0);
+void Leases::RenewAsLeader(int64_t id, RenewDone done) {
   const lease::Renewal renewal = parts_.lessor->Renew(id);
   if (renewal.outcome != lease::Renewal::Outcome::kNeedsCheckpoint) {
     return AnswerRenewal(id, renewal, std::move(done));
@@ -291,27 +361,24 @@ void Leases::InfoAsLeader(const LeaseInfoQuestion& question, InfoDone done) {
 
 // --- Requests of clients, which go to the leader -------------------------------------------------
 
-void Leases::Renew(int64_t id, RenewDone done, const auth::AuthInfo& judged) {
-  if (options_.fast_keep_alive && IsConfirmed() && MayRenew(id, judged)) {
+void Leases::Renew(int64_t id, RenewDone done, const std::shared_ptr<const LeaseCaller>& caller) {
+  if (IsConfirmed() && !NeedsApply(id, *caller)) {
     const lease::Renewal renewal = parts_.lessor->Renew(id);
     if (renewal.outcome == lease::Renewal::Outcome::kRenewed) {
       return AnswerRenewal(id, renewal, std::move(done));
     }
   }
-  const auto here = [this, id, judged](InfoDone then) {
+  auto ask = [this, keepalive = KeepAlive{id, caller}](bool here, InfoDone then) {
+    if (!here) return forwarder_->batcher().Send(keepalive, std::move(then));
     auto answer = [then = std::move(then)](absl::Status status, int64_t ttl) mutable {
       if (!status.ok()) return then(std::move(status));
       then(LeaseInfo{ttl, 0, {}});
     };
-    RenewHere(id, std::move(answer), judged);
+    RenewHere(keepalive, std::move(answer));
   };
-  const auto parse = [](const PeerReply& reply) {
-    return LeaseInfo{ParseRenewalReply(reply), 0, {}};
-  };
-  forwarder_->Ask({here, RenewalRequest(id), parse}, judged,
-                  [done = std::move(done)](absl::StatusOr<LeaseInfo> info) mutable {
-                    done(info.status(), info.ok() ? info->ttl_seconds : 0);
-                  });
+  forwarder_->Ask(std::move(ask), [done = std::move(done)](absl::StatusOr<LeaseInfo> info) mutable {
+    done(info.status(), info.ok() ? info->ttl_seconds : 0);
+  });
 }
 
 void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done, const auth::AuthInfo& judged) {
@@ -321,12 +388,21 @@ void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done, const auth::A
 }
 
 void Leases::AskForInfo(const LeaseInfoQuestion& question, InfoDone done) {
-  const auto here = [this, question](InfoDone then) {
-    ETCDD_FAILPOINT(beforeLookupWhenLeaseTimeToLive);
-    InfoAsLeader(question, std::move(then));
+  const auto ask = [this, question](bool here, InfoDone then) {
+    if (here) {
+      ETCDD_FAILPOINT(beforeLookupWhenLeaseTimeToLive);
+      return InfoAsLeader(question, std::move(then));
+    }
+    PeerRequest request = LeaseInfoRequest(question);
+    request.headers.emplace_back(kCallerHeader, EncodeCaller({{}, question.auth_revision}));
+    auto parse = [then = std::move(then)](const absl::StatusOr<PeerReply>& reply) mutable {
+      absl::Status status = LeaseReplyStatus(reply);
+      if (!status.ok()) return then(std::move(status));
+      then(ParseLeaseInfoReply(*reply));
+    };
+    parts_.member->AskLeader(std::move(request), std::move(parse));
   };
-  forwarder_->Ask({here, LeaseInfoRequest(question), ParseLeaseInfoReply},
-                  {{}, question.auth_revision}, std::move(done));
+  forwarder_->Ask(ask, std::move(done));
 }
 
 }  // namespace etcdd::server

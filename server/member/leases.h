@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <string_view>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -20,6 +21,7 @@
 
 namespace etcdd::server {
 
+class LeaseBacklog;
 class LeaseExpiry;
 class LeaseForwarder;
 class LeaseHandover;
@@ -37,6 +39,8 @@ class Leases {
   void OnLeader(uint64_t leader);
   // A member has answered a heartbeat of this term.
   void OnHeartbeatAnswer(uint64_t member);
+  // This leader has put an entry with this data into the log, at `index` or before it.
+  void OnAppended(uint64_t index, std::string_view data);
   // Answers all who wait.
   void Stop();
 
@@ -55,39 +59,48 @@ class Leases {
   // Answers with LeaseLeasesResponse.leases. A long list waits for memory, and a reader sorts it.
   void ListForReply(Done done);
 
-  // Below, `judged` is the caller and the auth revision at which it was let in. kAuthOldRevision:
-  // the leader knows a later one, or keys of the lease that the caller may not renew, and has done
-  // nothing.
-
-  // `done(status, ttl)`: ttl 0 = the lease is gone (LEASE-007).
+  // The leader extends the lease when the keepalive arrives, and answers once a quorum has
+  // confirmed its leadership. `done(status, ttl)`: ttl 0 = the lease is gone (LEASE-007).
+  // kAuthOldRevision: the leader does not accept the caller.
   using RenewDone = absl::AnyInvocable<void(absl::Status, int64_t ttl_seconds)>;
-  void Renew(int64_t id, RenewDone done, const auth::AuthInfo& judged = kUnjudged);
-  using InfoDone = absl::AnyInvocable<void(absl::StatusOr<LeaseInfo>)>;
+  void Renew(int64_t id, RenewDone done,
+             const std::shared_ptr<const LeaseCaller>& caller = std::make_shared<LeaseCaller>());
+  using InfoDone = LeaseInfoDone;
+  // `judged` is the caller and the auth revision at which it was let in. kAuthOldRevision: the
+  // leader knows a later one.
   // With many keys it waits for memory, as a long read does (read_gate.h).
   void TimeToLive(int64_t id, bool with_keys, InfoDone done,
                   const auth::AuthInfo& judged = kUnjudged);
   // The same two for another member that asks this one as the leader: not passed on.
-  void RenewHere(int64_t id, RenewDone done, const auth::AuthInfo& judged = kUnjudged);
+  void RenewHere(KeepAlive keepalive, RenewDone done);
   void TimeToLiveHere(int64_t id, bool with_keys, InfoDone done,
                       const auth::AuthInfo& judged = kUnjudged);
+  // `done` gets a result for each (lease_exchange.h). The keepalives are of many clients, so those
+  // that wait for apply delay the others by half an election timeout at most. Requires: not empty.
+  using BatchDone = absl::AnyInvocable<void(const std::vector<int64_t>& results)>;
+  void RenewBatchHere(std::vector<KeepAlive> keepalives, BatchDone done);
 
  private:
   bool IsOld(uint64_t auth_revision) const {
     return parts_.auth->enabled() && auth_revision < parts_.auth->revision();
   }
-  bool MayRenew(int64_t id, const auth::AuthInfo& judged) const;
+  bool MayRenew(int64_t id, const LeaseCaller& caller) const;
+  // Whether entries that wait for apply could change the answer to a keepalive.
+  bool NeedsApply(int64_t id, const LeaseCaller& caller) const;
   void BeginTerm();
   void EndTerm();
   void Tick();
   bool Leads() const;
   bool IsConfirmed() const;
   using Ready = LinearizableReader::Ready;
-  // OK once this member is known to lead, and has applied what is committed.
+  // OK once this member is known to lead, and has applied the entries of earlier terms.
+  void WhenConfirmed(Ready ready);
+  // The same, and it has applied what is committed.
   void WhenCurrent(Ready ready);
   // The same callback, which gets an error as soon as this member's term ends.
   Ready WithinTerm(Ready ready);
   void FailWaiting(const absl::Status& status);
-  void RenewAsLeader(int64_t id, const auth::AuthInfo& judged, RenewDone done);
+  void RenewAsLeader(int64_t id, RenewDone done);
   void AnswerRenewal(int64_t id, const lease::Renewal& renewal, RenewDone done);
   // Calls `ask(done)` once there is memory for the answer, or `done` with the refusal.
   void WhenInfoFits(int64_t id, bool with_keys, InfoDone done,
@@ -97,6 +110,7 @@ class Leases {
 
   const Parts parts_;
   const Options options_;
+  const std::unique_ptr<LeaseBacklog> backlog_;
   const std::unique_ptr<LeaseUptime> uptime_;
   const std::unique_ptr<LeaseForwarder> forwarder_;
   const std::unique_ptr<LeaseHandover> handover_;

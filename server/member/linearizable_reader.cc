@@ -25,12 +25,20 @@ LinearizableReader::LinearizableReader(uint64_t first_round_id, base::Strand* st
 LinearizableReader::~LinearizableReader() = default;
 
 void LinearizableReader::Read(Ready ready, std::string_view key) {
-  if (!stopped_.ok()) return ready(stopped_);
+  Enqueue({std::move(ready), clock_->Monotonic() + timeout_, key});
+}
+
+void LinearizableReader::ConfirmLeader(Ready ready) {
+  Enqueue({std::move(ready), clock_->Monotonic() + timeout_, {}, /*needs_apply=*/false});
+}
+
+void LinearizableReader::Enqueue(Waiting waiting) {
+  if (!stopped_.ok()) return waiting.ready(stopped_);
   if (next_.size() + round_.size() >= kWaitingReadsMax) {
-    ready(base::ApiError(base::ErrorId::kTooManyRequests));
+    waiting.ready(base::ApiError(base::ErrorId::kTooManyRequests));
     return;
   }
-  next_.push_back({std::move(ready), clock_->Monotonic() + timeout_, key});
+  next_.push_back(std::move(waiting));
   if (observer_ != nullptr) observer_->OnReadQueued();
   ScheduleRound();
 }
@@ -90,7 +98,14 @@ void LinearizableReader::OnReadStates(absl::Span<const raft::ReadState> states) 
     if (state.index <= applied_) {
       Finish(std::move(reads), absl::OkStatus());
     } else {
-      Confirm(state.index, std::move(reads));
+      const auto rest = std::stable_partition(reads.begin(), reads.end(),
+                                              [](const Waiting& one) { return one.needs_apply; });
+      std::vector<Waiting> done(std::make_move_iterator(rest),
+                                std::make_move_iterator(reads.end()));
+      reads.erase(rest, reads.end());
+      if (!done.empty()) reads.shrink_to_fit();
+      if (!reads.empty()) Confirm(state.index, std::move(reads));
+      Finish(std::move(done), absl::OkStatus());
     }
   }
   ScheduleRound();

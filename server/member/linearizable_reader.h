@@ -45,6 +45,8 @@ class LinearizableReader {
 
   // `key`: what is to be read, if it is one key; valid until `ready` runs.
   void Read(Ready ready, std::string_view key = {});
+  // As Read, without the wait for apply: OK once a quorum has confirmed the leader.
+  void ConfirmLeader(Ready ready);
   // Hears the keys of reads that are about to be answered, at most kForeseenReadsMax at a time.
   using Foresee = absl::AnyInvocable<void(absl::Span<const std::string_view> keys)>;
   void SetForesee(Foresee foresee) { foresee_ = std::move(foresee); }
@@ -72,12 +74,14 @@ class LinearizableReader {
     Ready ready;
     absl::Duration deadline;
     std::string_view key;
+    bool needs_apply = true;
   };
   struct Confirmed {
     uint64_t index;
     std::vector<Waiting> reads;
   };
 
+  void Enqueue(Waiting waiting);
   void ScheduleRound();
   void StartRound();
   void Ask();

@@ -23,7 +23,8 @@ using ProposalId = uint64_t;
 
 enum class Proposer {
   kAnyone,
-  // What only the leader may decide must not reach the next leader as this member's wish.
+  // What only the leader may decide must not reach the next leader as this member's wish. Its
+  // entry comes before all other kinds of proposals that are not in the log yet.
   kLeaderOnly,
   // As kAnyone, and the entry is marked: no client has asked for it.
   kMemberItself,

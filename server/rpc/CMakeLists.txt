@@ -25,6 +25,7 @@ etcdd_library(NAME etcdd_rpc
     election_service.cc
     judge.cc
     judged_stream.cc
+    keepalive_stream.cc
     kv_service.cc
     lease_service.cc
     lock_service.cc
@@ -54,6 +55,7 @@ etcdd_library(NAME etcdd_rpc
     dispatch.h
     judge.h
     judged_stream.h
+    keepalive_stream.h
     majority_gate.h
     permissions.h
     range_chunks.h

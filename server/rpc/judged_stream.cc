@@ -65,6 +65,7 @@ void JudgedStream::Serve(Judge* judge, const Method* method, std::shared_ptr<Str
 // Changes from before the login must not end the stream. That holds also while authentication is
 // off here: this member may be about to learn that it is on.
 void JudgedStream::AwaitLogin() {
+  if (on_verdict_) return;
   const auto go_on = [self = shared_from_this()] {
     self->paused_ = false;
     self->DeliverHeld();
@@ -106,16 +107,12 @@ void JudgedStream::OnMessage(std::string_view message) {
     held_.emplace_back(message);
     return;
   }
-  inner_->admission().repeats = 0;
   Deliver(message);
   if (!held_.empty()) DeliverHeld();
 }
 
 void JudgedStream::Resume() {
-  last_message_.reset();  // it is answered
-  last_message_bytes_.Set(0);
-  paused_ = false;
-  DeliverHeld();
+  if (std::exchange(paused_, false)) DeliverHeld();
 }
 
 void JudgedStream::DeliverHeld() {
@@ -125,7 +122,6 @@ void JudgedStream::DeliverHeld() {
     const std::string message = std::move(held_.front());
     held_.pop_front();
     held_bytes_.Add(-static_cast<int64_t>(kBytesPerHeldMessage + message.size()));
-    inner_->admission().repeats = 0;
     Deliver(message);
   }
   if (paused_ || over_ || !std::exchange(half_close_held_, false)) return;
@@ -159,8 +155,12 @@ void JudgedStream::Deliver(std::string_view message) {
   const bool has_caught_up = caught_up_for_ > 0;
   if (has_caught_up) --caught_up_for_;
   absl::Status may = Check(message);
+  if (on_verdict_) {
+    judge_->load().CountReceived(*inner_, message);
+    return RunHandler(message, may);
+  }
   if (!may.ok() && !has_caught_up && judge_->CanCatchUp()) {
-    return CatchUpAndDeliver(std::string(message), /*must_succeed=*/false);
+    return CatchUpAndDeliver(std::string(message));
   }
   if (judge_->AwaitsAudit(*inner_, message, !may.ok())) {
     return AwaitAuditAndDeliver(std::string(message));
@@ -172,28 +172,38 @@ void JudgedStream::Deliver(std::string_view message) {
     return parts_.has_value() ? parts_->refuse(may) : Finish(std::move(may));
   }
   if (!parts_.has_value() && !Remember(message)) return;
+  RunHandler(message, may);
+}
+
+void JudgedStream::RunHandler(std::string_view message, const absl::Status& verdict) {
   const TracedHandler traced(inner_->admission().trace);
-  if (inner_->admission().repeats == 0) traced.OnMessage(message);
+  traced.OnMessage(message);
   delivering_ = true;
-  if (events_.on_message) events_.on_message(message);
+  if (on_verdict_) {
+    on_verdict_(message, verdict);
+  } else if (events_.on_message) {
+    events_.on_message(message);
+  }
   delivering_ = false;
 }
 
-void JudgedStream::Repeat() {
-  if (inner_->admission().repeats == kRepeatsMax) {
-    return Finish(base::ApiError(base::ErrorId::kAuthOldRevision));
-  }
-  ++inner_->admission().repeats;
-  CatchUpAndDeliver(last_message_.value_or(""), /*must_succeed=*/true);
+void JudgedStream::Refuse(std::string message, absl::Status verdict) {
+  auto refuse = [self = shared_from_this(), message = std::move(message),
+                 verdict = std::move(verdict)](absl::Status status) {
+    if (self->over_) return;
+    status.Update(verdict);
+    self->TellAuditor(message, status);
+    self->Finish(Judge::Refusal(*self->inner_, *self->method_, std::move(status)));
+  };
+  judge_->gate().Await(MajorityGate::Need::kAuditRoom, std::move(refuse));
 }
 
-void JudgedStream::CatchUpAndDeliver(std::string message, bool must_succeed) {
+void JudgedStream::CatchUpAndDeliver(std::string message) {
   paused_ = true;
   // It counts for all messages that have come by now.
-  judge_->CatchUp([self = shared_from_this(), message = std::move(message), must_succeed,
-                   messages = 1 + held_.size()](absl::Status status) {
+  judge_->CatchUp([self = shared_from_this(), message = std::move(message),
+                   messages = 1 + held_.size()](const absl::Status&) {
     if (self->over_) return;
-    if (!status.ok() && must_succeed) return self->Finish(std::move(status));
     self->paused_ = false;
     self->caught_up_for_ = messages;
     self->Deliver(message);

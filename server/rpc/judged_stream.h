@@ -56,17 +56,23 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
   void Finish(absl::Status status);
   const CallContext& context() const { return *inner_; }
 
-  // --- For a stream of requests that are answered in turn ---
+  // --- For a stream whose requests the leader authorizes ---
 
-  // The caller of the last message.
+  // `on_message` takes the place of that event. It gets refused messages too, and no message waits
+  // for this member to catch up.
+  using OnVerdict = std::function<void(std::string_view message, const absl::Status& verdict)>;
+  void DeliverWithVerdicts(OnVerdict on_message) { on_verdict_ = std::move(on_message); }
+  // The verdict on a message in the present state.
+  absl::Status Check(std::string_view message);
+  // The caller at the last verdict.
   const auth::AuthInfo& who() const { return inner_->admission().who; }
-  // No further message, and no half-close, comes until Resume or Repeat.
+  // Ends the stream once the audit log has room for the refusal.
+  void Refuse(std::string message, absl::Status verdict);
+  // No further message, and no half-close, comes until Resume.
   void Pause() { paused_ = true; }
-  // The last message has been answered.
   void Resume();
-  // The leader knows later users or roles: the last message is judged in that state and comes
-  // again.
-  void Repeat();
+  bool over() const { return over_; }
+  Judge& judge() const { return *judge_; }
 
   // --- For a stream whose parts end one by one ---
 
@@ -92,11 +98,11 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
   void OnMessage(std::string_view message);
   void OnDone();
   void Deliver(std::string_view message);
+  void RunHandler(std::string_view message, const absl::Status& verdict);
   void DeliverHeld();
-  void CatchUpAndDeliver(std::string message, bool must_succeed);
+  void CatchUpAndDeliver(std::string message);
   void AwaitAuditAndDeliver(std::string message);
   void TellAuditor(std::string_view message, const absl::Status& verdict) const;
-  absl::Status Check(std::string_view message);
   // False: there is no memory for it, and the stream has ended.
   bool Remember(std::string_view message);
 
@@ -105,8 +111,9 @@ class JudgedStream final : public OpenRequest, public std::enable_shared_from_th
   const std::shared_ptr<Stream> inner_;
   base::ClientMemory* const memory_;
   Stream::Events events_;  // the handler's
+  OnVerdict on_verdict_;
   std::optional<Parts> parts_;
-  std::optional<std::string> last_message_;  // without parts_
+  std::optional<std::string> last_message_;  // without either
   base::Reservation last_message_bytes_;
   std::list<std::string> held_;
   base::Reservation held_bytes_;

@@ -1,22 +1,15 @@
-#include <deque>
-#include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 
 #include "proto/rpc.pb.h"
-#include "server/base/api_error.h"
-#include "server/base/coding.h"
+#include "server/apply/access.h"
+#include "server/rpc/keepalive_stream.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {
 namespace {
 
 using server::EtcdServer;
-
-// After a renewal that took so long, those of a stream overlap.
-constexpr absl::Duration kSlowRenewal = absl::Milliseconds(20);
-constexpr size_t kOverlappingRenewalsMax = 32;
 
 void Grant(Request request) {
   etcdserverpb::LeaseGrantRequest grant;
@@ -35,6 +28,10 @@ void Revoke(Request request) {
   EtcdServer* const server = request.Admit(Effect::kChange);
   if (server == nullptr) return;
   const auth::AuthInfo& who = request.who();
+  // Revocations in the log can delay an expiry (LeaseBacklog), so denied ones stay out of it.
+  absl::Status may =
+      apply::Access(&server->auth(), &server->lessor(), who).Revoke(revoke.id(), /*as_etcd=*/true);
+  if (absl::IsPermissionDenied(may)) return request.Finish(std::move(may));
   std::move(request).AnswerWrite([&](server::Done done) {
     return server->leases().Revoke(revoke.id(), std::move(done), who);
   });
@@ -87,107 +84,14 @@ void List(Request request) {
       });
 }
 
-// A keep-alive stream: one answer per request, in order (LEASE-007).
-//
-// Clients renew all their leases on one stream. One by one that takes too long if the leader is far
-// away, so renewals overlap then. With authentication they do not: the stream must judge a message
-// again until it is answered, and keeps only the last one.
-class Renewals : public std::enable_shared_from_this<Renewals> {
- public:
-  Renewals(EtcdServer* server, std::shared_ptr<JudgedStream> stream)
-      : server_(server), stream_(std::move(stream)) {}
-
-  void OnMessage(std::string_view message) {
-    etcdserverpb::LeaseKeepAliveRequest request;
-    if (!proto::Parse(message, &request)) return EndWith(MalformedRequest());
-    Renewal* const renewal = &open_.emplace_back();
-    server_->AppendHeader(&renewal->reply);  // taken before the renewal
-    base::AppendVarintField(2, static_cast<uint64_t>(request.id()), &renewal->reply);
-    stream_->Pause();
-    paused_ = true;
-    const bool is_free = server_->options().allow_etcd34_clients;
-    server_->leases().Renew(
-        request.id(),
-        [self = shared_from_this(), renewal](absl::Status status, int64_t ttl) {
-          self->OnAnswer(renewal, std::move(status), ttl);
-        },
-        is_free ? server::kUnjudged : Judged(*server_, stream_->who()));
-    if (open_.empty()) return;
-    open_.back().began = server_->clock().Monotonic();
-    GoOn();
-  }
-
-  // The stream ends once all before is answered.
-  void EndWith(absl::Status status) {
-    stream_->Pause();
-    end_ = std::move(status);
-    GoOn();
-  }
-
- private:
-  struct Renewal {
-    std::string reply;
-    std::optional<absl::Duration> began;  // unless it was answered at once
-    std::optional<absl::Status> status;
-  };
-
-  void OnAnswer(Renewal* renewal, absl::Status status, int64_t ttl) {
-    is_slow_ = renewal->began && server_->clock().Monotonic() - *renewal->began >= kSlowRenewal;
-    base::AppendVarintField(3, static_cast<uint64_t>(ttl), &renewal->reply);
-    renewal->status = std::move(status);
-    while (!open_.empty() && open_.front().status) {
-      Renewal first = std::move(open_.front());
-      open_.pop_front();
-      if (first.status->ok()) {
-        stream_->Send(std::move(first.reply));
-      } else if (open_.empty() && paused_ && !end_ &&
-                 base::IsApiError(*first.status, base::ErrorId::kAuthOldRevision)) {
-        paused_ = false;
-        return stream_->Repeat();
-      } else {
-        stream_->Finish(*std::move(first.status));
-      }
-    }
-    GoOn();
-  }
-
-  void GoOn() {
-    if (end_) {
-      if (open_.empty()) stream_->Finish(*end_);
-      return;
-    }
-    const bool overlaps = is_slow_ && !server_->auth().enabled();
-    if (paused_ && open_.size() < (overlaps ? kOverlappingRenewalsMax : 1)) {
-      paused_ = false;
-      stream_->Resume();
-    }
-  }
-
-  EtcdServer* const server_;
-  const std::shared_ptr<JudgedStream> stream_;
-  std::deque<Renewal> open_;  // oldest first; they stay at their addresses
-  bool paused_ = false;       // by this, for the last of them
-  bool is_slow_ = false;
-  std::optional<absl::Status> end_;
-};
-
-void KeepAlive(EtcdServer* server, const std::shared_ptr<JudgedStream>& stream) {
-  const auto renewals = std::make_shared<Renewals>(server, stream);
-  Stream::Events events;
-  events.on_message = [renewals](std::string_view message) { renewals->OnMessage(message); };
-  events.on_half_close = [renewals] { renewals->EndWith(absl::OkStatus()); };
-  stream->SetEvents(std::move(events));
-}
-
 }  // namespace
 
-void RegisterLease(EtcdServer* server, ServiceDispatcher* dispatcher) {
+void RegisterLease(ServiceDispatcher* dispatcher) {
   dispatcher->Serve("/etcdserverpb.Lease/LeaseGrant", Grant);
   dispatcher->Serve("/etcdserverpb.Lease/LeaseRevoke", Revoke);
   dispatcher->Serve("/etcdserverpb.Lease/LeaseTimeToLive", TimeToLive);
   dispatcher->Serve("/etcdserverpb.Lease/LeaseLeases", List);
-  dispatcher->ServeStream("/etcdserverpb.Lease/LeaseKeepAlive",
-                          [server](const auto& stream) { KeepAlive(server, stream); });
+  dispatcher->ServeStream("/etcdserverpb.Lease/LeaseKeepAlive", ServeKeepAlives);
 }
 
 }  // namespace etcdd::rpc

@@ -8,7 +8,7 @@ std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts) {
   auto dispatcher = std::make_unique<ServiceDispatcher>(parts.server);
   RegisterKv(parts.server, dispatcher.get());
   RegisterWatch(parts.server, dispatcher.get());
-  RegisterLease(parts.server, dispatcher.get());
+  RegisterLease(dispatcher.get());
   RegisterMaintenance(dispatcher.get());
   RegisterSnapshot({parts.server, parts.slow_reader, parts.clock}, dispatcher.get());
   RegisterCluster(dispatcher.get());

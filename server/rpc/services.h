@@ -29,7 +29,7 @@ std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts);
 // Each adds the handlers of one service. `server` is for streams (judged_stream.h).
 void RegisterKv(server::EtcdServer* server, ServiceDispatcher* dispatcher);
 void RegisterWatch(server::EtcdServer* server, ServiceDispatcher* dispatcher);
-void RegisterLease(server::EtcdServer* server, ServiceDispatcher* dispatcher);
+void RegisterLease(ServiceDispatcher* dispatcher);
 void RegisterMaintenance(ServiceDispatcher* dispatcher);
 void RegisterCluster(ServiceDispatcher* dispatcher);
 void RegisterAuth(ServiceDispatcher* dispatcher);

@@ -11,7 +11,7 @@ namespace etcdd::tracing {
 namespace {
 
 constexpr uint64_t kMillion = 1'000'000;
-// Of one stream: more than the renewals that may overlap.
+// Of one stream: further keepalives get no span until all are answered.
 constexpr size_t kOpenOperationsMax = 64;
 
 // OpenTelemetry blames the server for these, and the client for the others.
@@ -43,7 +43,11 @@ class Tracer::Trace final : public rpc::CallTrace {
   }
 
   void OnMessage(std::string_view message) override {
-    if (ended_ || open_.size() >= kOpenOperationsMax) return;
+    if (ended_) return;
+    if (without_span_ > 0 || open_.size() >= kOpenOperationsMax) {
+      ++without_span_;
+      return;
+    }
     std::optional<Operation> operation = DescribeOperation(method_, message);
     if (!operation.has_value()) return;
     Place(call_.id, Now(), &operation->span);
@@ -60,7 +64,10 @@ class Tracer::Trace final : public rpc::CallTrace {
   }
 
   // A stream answers its renewals in order.
-  void OnSent() override { EndOldest(Operation::Ends::kWithAnswer); }
+  void OnSent() override {
+    if (open_.empty() && without_span_ > 0) --without_span_;
+    EndOldest(Operation::Ends::kWithAnswer);
+  }
 
   void OnEnd(absl::StatusCode code, const base::Reply& reply) override {
     if (std::exchange(ended_, true)) return;
@@ -117,6 +124,7 @@ class Tracer::Trace final : public rpc::CallTrace {
   ProgressTracker::Held progress_;
   ProgressTracker::Held* outer_ = nullptr;  // of the handler in which this one's runs
   int depth_ = 0;                           // of handlers; one may run itself again
+  size_t without_span_ = 0;                 // unanswered messages after those of `open_`
   bool ended_ = false;
 };
 

@@ -18,6 +18,10 @@ void CheckLeaseBodies(const server::PeerReply& reply) {
     ETCDD_CHECK(server::ParseRenewalRequest(server::RenewalRequest(*id).body) == id);
   }
   server::ParseRenewalReply(reply);
+  const auto keepalives = server::ParseKeepAlivesRequest(reply.body);
+  const std::string batch = server::KeepAlivesRequest(keepalives).body;
+  ETCDD_CHECK(server::KeepAlivesRequest(server::ParseKeepAlivesRequest(batch)).body == batch);
+  server::ParseKeepAlivesReply(reply);
   server::ParseLeaseInfoRequest(reply.body);
   const server::LeaseInfo info = server::ParseLeaseInfoReply(reply);
   info.ForEachKey([](std::string_view) { return absl::OkStatus(); }).IgnoreError();

@@ -15,6 +15,7 @@ etcdd_library(
     convergence.cc
     health_log.cc
     history.cc
+    keepalive_client.cc
     kv_checker.cc
     lease_checker.cc
     lock_checker.cc
@@ -53,6 +54,7 @@ etcdd_library(
     convergence.h
     health_log.h
     history.h
+    keepalive_client.h
     kv_checker.h
     lease_checker.h
     lock_checker.h
@@ -108,6 +110,7 @@ etcdd_test(NAME sim_scenarios_test
     disk_scenarios_test.cc
     far_scenarios_test.cc
     feature_level_scenarios_test.cc
+    keepalive_scenarios_test.cc
     leader_scenarios_test.cc
     lease_scenarios_test.cc
     majority_scenarios_test.cc

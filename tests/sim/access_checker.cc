@@ -147,6 +147,9 @@ class AccessChecker {
       case OperationKind::kLeader:
         not_before(auth_.FirstStepOf(operation.revision));
         break;
+      case OperationKind::kLeaseRenew:  // the leader authorizes it, and may be ahead
+        steps.to = std::max(steps.to, operation.newest_auth_step);
+        break;
       case OperationKind::kObserve:
         not_before(auth_.FirstStepOf(operation.pair.mod_revision()));
         break;
@@ -159,7 +162,9 @@ class AccessChecker {
 
   // Whether the keys of leases, as they were at some time of the request, let it pass.
   bool MayGetWithLeases(const Operation& operation, Steps steps) const {
-    for (int64_t rev = operation.arrival.revision; rev <= operation.answer.revision; ++rev) {
+    const bool by_leader = operation.kind == OperationKind::kLeaseRenew;
+    const int64_t last = by_leader ? operation.newest_revision : operation.answer.revision;
+    for (int64_t rev = operation.arrival.revision; rev <= last; ++rev) {
       if (MayGet(operation, NeedsAt(operation, rev), steps)) return true;
     }
     return false;

@@ -84,6 +84,7 @@ struct Operation {
   Position arrival;
   Position answer;
   int64_t newest_revision = 0;  // of any member, when the client heard that
+  uint64_t newest_auth_step = 0;  // likewise
   // Of a stream: when its first message came.
   absl::Duration established = absl::InfiniteDuration();
 
@@ -136,6 +137,7 @@ struct History {
   // References stay valid.
   std::deque<Operation> operations;
   int64_t newest_revision = 0;  // of any member so far
+  uint64_t newest_auth_step = 0;  // likewise
 
   Operation& Begin(Operation operation) {
     operation.id = operations.size() + 1;

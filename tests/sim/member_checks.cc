@@ -62,6 +62,7 @@ std::optional<std::string> MemberChecks::AfterTask(SimMember& member, absl::Dura
   const Position position = member.requests().position();
   const Position before = std::exchange(seen.position, position);
   history_->newest_revision = std::max(history_->newest_revision, position.revision);
+  history_->newest_auth_step = std::max(history_->newest_auth_step, position.auth_step);
   if (std::exchange(seen.life, member.life()) != member.life() ||
       position.loaded_index != before.loaded_index || position.auth_step != before.auth_step) {
     seen.has_auth_state = false;

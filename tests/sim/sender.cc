@@ -139,6 +139,7 @@ void Sender::Note(const Pending& pending, const Position& sent_at, Operation* op
   operation->arrival = pending.request.lock()->arrival();
   operation->answer = sent_at;
   operation->newest_revision = world_.history->newest_revision;
+  operation->newest_auth_step = world_.history->newest_auth_step;
 }
 
 }  // namespace etcdd::sim

@@ -1,6 +1,7 @@
 """Leases of real processes across changes of leader. Times are judged in tests/sim."""
 
 import http.client
+import json
 import signal
 import unittest
 
@@ -39,6 +40,20 @@ class LeaseTest(case.ProcessesTest):
             (api.LeaseKeepAliveRequest(ID=lease) for lease in leases), timeout=60)
         self.assertEqual([(reply.ID, reply.TTL) for reply in replies],
                          [(lease, _TTL) for lease in leases])
+
+    def test_the_gateway_of_a_follower_answers_many_keepalives_in_order(self):
+        members = self.started(3).members
+        leader = self.leader_among(members)
+        follower = next(m for m in members if m is not leader)
+        self.clients[leader].grant(_TTL, 7)
+        leases = [str(1 + number % 10) for number in range(30_000)]
+        connection = http.client.HTTPConnection(follower.endpoint, timeout=60)
+        self.addCleanup(connection.close)
+        connection.request("POST", "/v3/lease/keepalive",
+                           "".join(json.dumps({"ID": lease}) for lease in leases))
+        replies = [json.loads(line)["result"] for line in connection.getresponse()]
+        self.assertTrue([(reply["ID"], "TTL" in reply) for reply in replies]
+                        == [(lease, lease == "7") for lease in leases])
 
     def test_times_that_are_malformed_or_of_another_cluster_are_refused(self):
         only, = self.started(1).members

@@ -11,12 +11,21 @@ from leader_case import LeaderCase
 
 class MixedLeaderTest(LeaderCase):
 
+    def renew_through(self, follower):
+        """The other program takes no batch of keepalives."""
+        client = self.clients[follower]
+        expected = [(client.grant(600).ID, 600), (7, 0)] * 300
+        replies = client.LeaseKeepAlive(
+            (api.LeaseKeepAliveRequest(ID=lease) for lease, _ in expected), timeout=60)
+        self.assertEqual([(reply.ID, reply.TTL) for reply in replies], expected)
+
     def move_and_kill(self, program):
         self.start(places=[{"program": program}, {}, {}])
         other, *ours = self.members
         self.write_through(ours)
         self.move_round(9)
         self.move_to(other)
+        self.renew_through(ours[0])
         self.await_writes()
         other.kill()
         self.await_writes()

@@ -82,6 +82,33 @@ class LeaderTest : public ::testing::Test {
   MemberFixture member_;
 };
 
+// An expiry is decided from the log as it is, so a grant of the same id must not get before it.
+TEST_F(LeaderTest, NoProposalOvertakesOneOfTheLeaderAlone) {
+  using apply::RequestKind;
+  const std::string lease = "\x08\x07";
+  const std::string grant = "\x08\x3c\x10\x07";  // of that lease, for 60 s
+  const auto ignore = [](const absl::Status&, const base::Reply&) {};
+  MemberCore& core = *member_.server;
+  for (const bool forwarded : {false, true}) {
+    if (!forwarded) core.Propose(RequestKind::kLeaseGrant, grant, ignore);
+    core.Propose(RequestKind::kLeaseRevoke, lease, ignore, Proposer::kLeaderOnly);
+    if (forwarded) {
+      raft::Message proposal;
+      proposal.type = raft::MessageType::kProp;
+      proposal.to = member_.server->identity().member_id;
+      for (const uint64_t id : member_.server->cluster().Voters()) {
+        if (id != proposal.to) proposal.from = id;
+      }
+      proposal.entries.emplace_back().data =
+          apply::EncodeInternalRequest({.id = 1}, RequestKind::kLeaseGrant, grant);
+      member_.server->OnMessage(std::move(proposal));
+    }
+    member_.Run();
+    AnswerAll();
+    EXPECT_TRUE(member_.server->lessor().Exists(7)) << forwarded;
+  }
+}
+
 // A member that catches up after an image is behind by as much as was written meanwhile. What raft
 // sends at one time must fit into the queue of its connection: beyond it messages are dropped, and
 // each drop has raft begin again, with the connection full of what it sends twice.

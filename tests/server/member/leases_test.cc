@@ -60,12 +60,21 @@ class LeasesTest : public PartTest {
   }
   int64_t SecondsLeft(int64_t id) const { return lessor_.GetTimeToLive(id).ttl_seconds; }
   // The answer is in answer_ and ttl_.
-  void Renew(int64_t id) {
+  void Renew(int64_t id, const LeaseCaller& caller = {}) {
     ttl_.reset();
-    leases_.Renew(id, [this](absl::Status status, int64_t ttl) {
-      answer_ = std::move(status);
-      ttl_ = ttl;
-    });
+    leases_.Renew(
+        id,
+        [this](absl::Status status, int64_t ttl) {
+          answer_ = std::move(status);
+          ttl_ = ttl;
+        },
+        std::make_shared<LeaseCaller>(caller));
+    strand_.RunReady();
+  }
+  // A grant or revocation of kLease enters the log.
+  void Append(RequestKind kind, uint64_t index) {
+    const char* const body = kind == RequestKind::kLeaseGrant ? "\x10\x07" : "\x08\x07";
+    leases_.OnAppended(index, apply::EncodeInternalRequest({}, kind, body).view());
   }
 
   // 100 kB of them.
@@ -93,7 +102,8 @@ class LeasesTest : public PartTest {
   // Without an election timeout a new leader adds nothing to a lease.
   Leases leases_{
       {&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_, &gate_, &readers_,
-       &cluster_, &network_, [this] { return progress_; }, [this] { return lacks_majority_; }},
+       &cluster_, &network_, [this] { return progress_; }, [this] { return lacks_majority_; },
+       [this](auto ready) { core_.LinearizableRead(std::move(ready)); }},
       {kSelf, absl::Milliseconds(100), absl::ZeroDuration(), kTimeout}};
   std::optional<int64_t> ttl_;
 };
@@ -124,11 +134,62 @@ TEST_F(LeasesTest, AFollowerRevokesNothingAndAsksTheLeaderForRenewals) {
   clock_.AdvanceBy(absl::Seconds(2 * kTtlSeconds));
   EXPECT_TRUE(core_.proposals.empty());
 
-  core_.leader_says = PeerReply{200, RenewalReplyBody(kLease, 42), ""};
+  core_.leader_says = PeerReply{200, KeepAlivesReplyBody({42}), ""};
   Renew(kLease);
   EXPECT_EQ(ttl_, 42);
   ASSERT_EQ(core_.asked_of_leader.size(), 1U);
-  EXPECT_EQ(ParseRenewalRequest(core_.asked_of_leader[0].body), kLease);
+  EXPECT_EQ(ParseKeepAlivesRequest(core_.asked_of_leader[0].body).at(0).id, kLease);
+}
+
+TEST_F(LeasesTest, ALeaderWithoutBatchesGetsOnlyWhatThisMemberPermits) {
+  Follow();
+  core_.leader_says = PeerReply{404, "", ""};
+  Renew(kLease, {auth::kNobody, "token", /*refused_by_member=*/true});
+  EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthOldRevision)) << answer_;
+  core_.leader_says = PeerReply{200, RenewalReplyBody(kLease, 42), ""};
+  const auth::AuthInfo odd{"a:\r\n\xff", 5};
+  Renew(kLease, {odd});
+  EXPECT_EQ(ttl_, 42);
+  ASSERT_EQ(core_.asked_of_leader.size(), 2U);
+  EXPECT_EQ(ParseRenewalRequest(core_.asked_of_leader[1].body), kLease);
+  EXPECT_EQ(ParseCaller(core_.asked_of_leader[1].headers.at(0).second), odd);
+  core_.leader_says = PeerReply{kHttpOldAuthRevision, {}, {}};
+  Renew(kLease, {odd});
+  EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthOldRevision)) << answer_;
+  Follow(3);
+  Renew(kLease);
+  EXPECT_EQ(core_.asked_of_leader.back().path, kKeepAlivesPath);
+}
+
+TEST_F(LeasesTest, ABatchDoesNotWaitForTheRevocationOfOneLease) {
+  ASSERT_TRUE(lessor_.Grant(1, 60, *batch_).ok());
+  clock_.AdvanceBy(absl::Seconds(kTtlSeconds + 1));
+  const auto caller = std::make_shared<LeaseCaller>();
+  std::vector<int64_t> results;
+  leases_.RenewBatchHere({{kLease, caller}, {1, caller}, {2, caller}},
+                         [&results](const auto& told) { results = told; });
+  clock_.AdvanceBy(absl::Seconds(1));
+  EXPECT_EQ(results, (std::vector<int64_t>{kKeepAliveUndecided, 60, 0}));
+  ApplyRevocation();
+}
+
+TEST_F(LeasesTest, AnExpiryWaitsOnlyWhileTheIdMayGoToANewLease) {
+  Append(RequestKind::kLeaseRevoke, kApplied + 1);
+  Append(RequestKind::kLeaseGrant, kApplied + 2);
+  clock_.AdvanceBy(absl::Seconds(2 * kTtlSeconds));
+  EXPECT_TRUE(core_.proposals.empty());
+  ++progress_.applied;  // the revocation was denied, so the grant will fail
+  clock_.AdvanceBy(kLeaseTickInterval);
+  EXPECT_EQ(core_.proposals.size(), 1U);
+}
+
+TEST_F(LeasesTest, EntriesThatAnotherLeaderHasDroppedDelayNoExpiry) {
+  Append(RequestKind::kLeaseRevoke, kApplied + 1);
+  Append(RequestKind::kLeaseGrant, kApplied + 2);
+  Follow();
+  Follow(kSelf);
+  clock_.AdvanceBy(absl::Seconds(kTtlSeconds + 1));
+  EXPECT_EQ(core_.proposals.size(), 1U);
 }
 
 TEST_F(LeasesTest, ASilentLeaderIsATimeoutAndNotALostLease) {
@@ -143,7 +204,7 @@ TEST_F(LeasesTest, ASilentLeaderIsATimeoutAndNotALostLease) {
 
 TEST_F(LeasesTest, ARenewalWaitsForALeaderButNotForEver) {
   Follow(0);
-  core_.leader_says = PeerReply{200, RenewalReplyBody(kLease, 42), ""};
+  core_.leader_says = PeerReply{200, KeepAlivesReplyBody({42}), ""};
   Renew(kLease);
   clock_.AdvanceBy(absl::Seconds(3));
   EXPECT_FALSE(ttl_.has_value());
@@ -386,22 +447,21 @@ TEST_F(LeasesTest, ALeaderThatKnowsLaterRolesDoesNothingForACallerJudgedByEarlie
   ASSERT_TRUE(auth_.UserGrantRole("root", "root", *batch_).ok());
   ASSERT_TRUE(auth_.Enable(*batch_).ok());
   clock_.AdvanceBy(absl::Seconds(4));
-  const auto record = [this](absl::Status status, int64_t) { answer_ = std::move(status); };
-  leases_.Renew(kLease, record, {"root", auth_.revision() - 1});
+  Renew(kLease, {{"root", auth_.revision() - 1}});
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthOldRevision)) << answer_;
   EXPECT_LT(lessor_.GetTimeToLive(kLease).ttl_seconds, kTtlSeconds - 2);
   lessor_.Attach(kLease, "secret");
-  leases_.Renew(kLease, record, {"stranger", auth_.revision()});
+  Renew(kLease, {{"stranger", auth_.revision()}});
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthOldRevision)) << answer_;
-  leases_.Renew(kLease, record, {"root", auth_.revision()});
+  Renew(kLease, {{"root", auth_.revision()}});
   EXPECT_TRUE(answer_.ok()) << answer_;
 
   Follow();
-  core_.leader_says = PeerReply{kHttpOldAuthRevision, {}, {}};
-  const auth::AuthInfo odd{"a:\r\n\xff", 5};
-  leases_.Renew(kLease, record, odd);
+  core_.leader_says = PeerReply{200, KeepAlivesReplyBody({kKeepAliveRefused}), {}};
+  const LeaseCaller odd{{"a:\r\n\xff", 5, 6}, "token", true};
+  Renew(kLease, odd);
   EXPECT_TRUE(base::IsApiError(answer_, ErrorId::kAuthOldRevision)) << answer_;
-  EXPECT_EQ(ParseCaller(core_.asked_of_leader.at(0).headers.at(0).second), odd);
+  EXPECT_EQ(*ParseKeepAlivesRequest(core_.asked_of_leader.at(0).body).at(0).caller, odd);
 }
 
 }  // namespace

@@ -1,0 +1,184 @@
+#include "server/rpc/keepalive_stream.h"
+
+#include <list>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "proto/parse.h"
+#include "proto/rpc.pb.h"
+#include "server/base/api_error.h"
+#include "server/base/coding.h"
+#include "server/rpc/request.h"
+
+namespace etcdd::rpc {
+namespace {
+
+// Estimates for a keepalive: its place in the stream, and its callbacks until it is decided.
+constexpr int64_t kBytesPerOpenKeepAlive = 64;
+constexpr int64_t kBytesPerUndecidedKeepAlive = 768;
+
+class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
+ public:
+  explicit KeepAliveStream(std::shared_ptr<JudgedStream> stream)
+      : stream_(std::move(stream)),
+        judge_(stream_->judge()),
+        server_(judge_.server()),
+        bytes_(&server_->client_memory()->arriving) {}
+
+  void OnMessage(std::string_view message, const absl::Status& verdict) {
+    etcdserverpb::LeaseKeepAliveRequest request;
+    const bool is_valid = proto::Parse(message, &request);
+    Open* const open = &open_.emplace_back();
+    open->id = request.id();
+    open->revision = server_->store().revision();
+    bytes_.Add(kBytesPerOpenKeepAlive + kBytesPerUndecidedKeepAlive);
+    if (!verdict.ok() && (!is_valid || !judge_.CanCatchUp())) return Refuse(open, verdict);
+    if (!is_valid) return Decide(open, MalformedRequest());
+    Renew(open, verdict);
+    if (!HasRoom()) stream_->Pause();
+  }
+
+  void OnHalfClose() {
+    half_closed_ = true;
+    SendAnswers();
+  }
+
+  void SendAnswers() {
+    while (!open_.empty() && open_.front().is_decided && stream_->writable() && !ended_) {
+      const Open first = std::move(open_.front());
+      open_.pop_front();
+      bytes_.Add(-kBytesPerOpenKeepAlive);
+      ended_ = !first.status.ok();
+      if (first.is_refused) return stream_->Refuse(MessageOf(first), first.status);
+      if (ended_) return stream_->Finish(first.status);
+      std::string reply;
+      server_->AppendHeader(first.revision, &reply);
+      base::AppendVarintField(2, static_cast<uint64_t>(first.id), &reply);
+      base::AppendVarintField(3, static_cast<uint64_t>(first.ttl_seconds), &reply);
+      stream_->Send(std::move(reply));
+    }
+    if (failed_) return;
+    if (half_closed_ && open_.empty()) return stream_->Finish(absl::OkStatus());
+    if (HasRoom()) stream_->Resume();
+  }
+
+ private:
+  struct Open {
+    int64_t id = 0;
+    int64_t revision = 0;  // for the header, which is taken before the renewal
+    int64_t ttl_seconds = 0;
+    absl::Status status;
+    uint8_t repeats = 0;
+    bool is_decided = false;
+    bool is_refused = false;  // `status` is about the caller
+  };
+
+  static std::string MessageOf(const Open& open) {
+    std::string message;
+    base::AppendVarintField(1, static_cast<uint64_t>(open.id), &message);
+    return message;
+  }
+
+  bool HasRoom() const {
+    if (open_.empty()) return true;
+    const base::ClientMemory& memory = *server_->client_memory();
+    if (memory.arriving.bytes() >= memory.requests_bytes_max) return false;
+    const bool is_short = memory.arriving.bytes() >= memory.requests_bytes_max / 2;
+    return bytes_.bytes() < (is_short ? kKeepAliveStreamBytesMin : kKeepAliveStreamBytesMax);
+  }
+
+  // `verdict` is that of the stream's last check.
+  server::LeaseCaller CallerFor(const absl::Status& verdict) const {
+    if (server_->options().allow_etcd34_clients) return {};
+    const CallContext& call = stream_->context();
+    const auth::AuthStore& auth = judge_.auth();
+    server::LeaseCaller caller{auth::kNobody, {}, !verdict.ok()};
+    if (auth.enabled() && (verdict.ok() || absl::IsPermissionDenied(verdict))) {
+      caller.judged = auth.AsOfNow(stream_->who());
+      if (const std::optional<auth::AuthInfo>& login = call.admission().login) {
+        caller.judged.password_stamp = login->password_stamp;
+      } else if (token_.empty()) {  // known by its certificate
+        caller.judged.password_stamp = auth.PasswordStamp(caller.judged.username);
+      }
+    } else if (!token_.empty() && (judge_.IsTokenAhead(call) || judge_.IsSignedLater(call))) {
+      caller.token = token_;
+    }
+    return caller;
+  }
+
+  void Renew(Open* open, const absl::Status& verdict) {
+    server::LeaseCaller caller = CallerFor(verdict);
+    if (open->repeats == kRepeatsMax && !caller.judged.username.empty()) {
+      caller.judged.revision = auth::kAnyRevision;
+    }
+    if (caller_ == nullptr || *caller_ != caller) {
+      caller_ = std::make_shared<const server::LeaseCaller>(std::move(caller));
+    }
+    open->status = verdict;
+    auto done = [self = shared_from_this(), open](absl::Status status, int64_t ttl_seconds) {
+      if (self->stream_->over()) return;
+      open->ttl_seconds = ttl_seconds;
+      self->OnLeadersAnswer(open, std::move(status));
+    };
+    server_->leases().Renew(open->id, std::move(done), caller_);
+  }
+
+  void OnLeadersAnswer(Open* open, absl::Status status) {
+    if (status.ok()) return Decide(open, std::move(status));
+    if (!base::IsApiError(status, base::ErrorId::kAuthOldRevision) ||
+        open->repeats++ == kRepeatsMax) {
+      return open->status.ok() ? Decide(open, std::move(status)) : Refuse(open, open->status);
+    }
+    judge_.CatchUp([self = shared_from_this(), open](absl::Status caught_up) {
+      if (self->stream_->over()) return;
+      const absl::Status verdict = self->stream_->Check(MessageOf(*open));
+      if (!verdict.ok()) return self->Refuse(open, verdict);
+      if (!caught_up.ok()) return self->Decide(open, std::move(caught_up));
+      self->Renew(open, verdict);
+    });
+  }
+
+  void Refuse(Open* open, absl::Status verdict) {
+    open->is_refused = true;
+    Decide(open, std::move(verdict));
+  }
+
+  void Decide(Open* open, absl::Status status) {
+    failed_ |= !status.ok();
+    if (failed_) stream_->Pause();
+    open->status = std::move(status);
+    open->is_decided = true;
+    bytes_.Add(-kBytesPerUndecidedKeepAlive);
+    SendAnswers();
+  }
+
+  const std::shared_ptr<JudgedStream> stream_;
+  Judge& judge_;
+  server::EtcdServer* const server_;
+  const std::string_view token_ = TokenOf(stream_->context());
+
+  std::list<Open> open_;  // oldest first
+  base::Reservation bytes_;
+  std::shared_ptr<const server::LeaseCaller> caller_;  // of the last keepalive
+  bool half_closed_ = false;
+  bool failed_ = false;  // a keepalive has: the stream ends after the answers before it
+  bool ended_ = false;
+};
+
+}  // namespace
+
+void ServeKeepAlives(const std::shared_ptr<JudgedStream>& stream) {
+  const auto self = std::make_shared<KeepAliveStream>(stream);
+  Stream::Events events;
+  events.on_half_close = [self] { self->OnHalfClose(); };
+  events.on_writable = [self] { self->SendAnswers(); };
+  stream->SetEvents(std::move(events));
+  // The events own the handler.
+  stream->DeliverWithVerdicts([handler = self.get()](auto message, const absl::Status& verdict) {
+    handler->shared_from_this()->OnMessage(message, verdict);
+  });
+}
+
+}  // namespace etcdd::rpc

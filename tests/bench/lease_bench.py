@@ -1,4 +1,4 @@
-"""What stalled_disk_leases.py and mass_expiry.py share: three members of a server, with or without
+"""What the benchmarks of leases share: three members of a server, with or without
 TLS for clients and peers, and a table with a row for each."""
 
 import argparse

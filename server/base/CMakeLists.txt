@@ -44,7 +44,6 @@ etcdd_library(
     disk/files.h
     disk/held_paths.h
     disk/volume.h
-    disk/wal_fence.h
     file_system.h
     lifetime.h
     log.h

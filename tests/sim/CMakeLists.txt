@@ -121,6 +121,7 @@ etcdd_test(NAME sim_scenarios_test
     scenario.cc
     scenarios_test.cc
     simulation_test.cc
+    identity_scenarios_test.cc
   DEPENDS etcdd_audit etcdd_sim_cluster)
 # Apart, since a replay links RocksDB and a store links libcurl.
 etcdd_test(NAME sim_backup_test

@@ -489,6 +489,7 @@ void EtcdServer::Housekeeping() {
     if (apply_->blocked_by_wal()) {
       // Requests time out early, so that their clients turn to another member. A proposal still
       // gets an election timeout to reach the leader: it may release a lock.
+      reader_->TimeOutUnapplied();
       deadline += request_timeout_ - options_.timeouts().election;
     }
     for (auto& expired : waiter_.TakeExpired(deadline)) {

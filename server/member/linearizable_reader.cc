@@ -150,6 +150,12 @@ void LinearizableReader::OnTick() {
   ScheduleRound();
 }
 
+void LinearizableReader::TimeOutUnapplied() {
+  for (Confirmed& confirmed : std::exchange(confirmed_, {})) {
+    Finish(std::move(confirmed.reads), base::ApiError(base::ErrorId::kTimeout));
+  }
+}
+
 void LinearizableReader::Stop(const absl::Status& status) {
   ETCDD_CHECK(!status.ok());
   stopped_ = status;

@@ -63,6 +63,8 @@ class LinearizableReader {
   void OnNewLeader();
   // Fails reads whose time is up and repeats an unanswered round. Called now and then.
   void OnTick();
+  // Fails all that wait for apply with kTimeout.
+  void TimeOutUnapplied();
   // Fails all waiting reads, and those still to come. Requires: `status` is an error.
   void Stop(const absl::Status& status);
 

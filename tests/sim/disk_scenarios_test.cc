@@ -44,8 +44,6 @@ TEST_F(SlowDiskScenario, AStalledMemberFailsRequestsFastAndSaysWhichMayTakeEffec
     StallDisk(stalled, absl::Seconds(10));
     put_and_get("in flight");
     RunFor(absl::Milliseconds(1300));
-    ASSERT_FALSE(answers.empty());
-    RunFor(absl::Seconds(6));
     ASSERT_EQ(answers.size(), 2U);
     put_and_get("refused");
     ASSERT_EQ(answers.size(), 4U);

@@ -200,15 +200,15 @@ TEST_F(LeaderScenario, AStalledStorageMovesTheLeaderOnlyToOneThatWorks) {
   Start(3);
   SimMember* const leader = Leader();
   Load(Followers());
-  leader->disk().StallBackend(true);
+  leader->disk().StallFlushes(3 * kElectionTimeout);
   RunFor(kElectionTimeout);
   ASSERT_NE(sim_->cluster().Leader(), nullptr);
   EXPECT_NE(sim_->cluster().Leader(), leader);
   const uint64_t term = Term();
-  for (const bool stalls : {true, false}) {
-    for (SimMember* const each : sim_->cluster().Active()) each->disk().StallBackend(stalls);
-    RunFor(2 * kElectionTimeout);
+  for (SimMember* const each : sim_->cluster().Active()) {
+    each->disk().StallFlushes(2 * kElectionTimeout);
   }
+  RunFor(4 * kElectionTimeout);
   EXPECT_EQ(Term(), term);
   ExpectAllAnswered(3 * kElectionTimeout);
 }

@@ -14,7 +14,7 @@ constexpr absl::Duration kLong = absl::Seconds(30);
 
 }  // namespace
 
-void Scenario::SetUpTestSuite() { base::SetLogLevel(base::LogLevel::kFatal); }
+void Scenario::SetUpTestSuite() { base::SetLogLevel(base::LogLevel::kPanic); }
 
 void Scenario::Start(int members, std::function<void(MemberSettings*)> adjust) {
   StartFar(members, Distance(), std::move(adjust));

@@ -81,9 +81,7 @@ class OpenedBackend final : public mvcc::Backend {
   OpenedBackend(Scheduler* scheduler, SimDisk* disk, mvcc::MemBackend* backend)
       : scheduler_(scheduler), disk_(disk), backend_(backend) {}
 
-  bool HasRoom() override {
-    return !disk_->backend_stalls() && std::ranges::min(flush_ends_) <= scheduler_->Now();
-  }
+  bool HasRoom() override { return std::ranges::min(flush_ends_) <= scheduler_->Now(); }
   std::unique_ptr<mvcc::Batch> NewBatch() override { return backend_->NewBatch(); }
   absl::Status Write(mvcc::Batch& batch) override {
     ETCDD_CHECK_MSG(HasRoom() || !scheduler_->OnLoop(), "the loop blocks on full memtables");

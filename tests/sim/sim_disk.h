@@ -107,9 +107,6 @@ class SimDisk final : public base::FileSystem {
   bool storage_damaged() const { return storage_damaged_; }
   bool log_damaged() const { return log_damaged_; }
   void ForgetDamage(bool of_log_too);
-  // The backend takes no writes, while the WAL works.
-  void StallBackend(bool stalls) { backend_stalls_ = stalls; }
-  bool backend_stalls() const { return backend_stalls_; }
   // For each access to a backend.
   absl::Status Touch(const mvcc::MemBackend* backend);
 
@@ -170,7 +167,6 @@ class SimDisk final : public base::FileSystem {
   const mvcc::MemBackend* rotten_ = nullptr;
   uint64_t rotten_one_in_ = 1;
   bool storage_damaged_ = false;
-  bool backend_stalls_ = false;
   bool log_damaged_ = false;
   bool flushes_unasked_ = true;
   bool mislaid_ = false;

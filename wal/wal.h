@@ -82,7 +82,7 @@ class Wal {
   static bool Exists(base::FileSystem& fs, const std::string& dir);
 
   // Makes a new log in `dir` with `metadata` (encoded etcdserverpb.Metadata) and the snapshot mark
-  // (0, 0). Atomic: it is made durable as DIR.tmp and then renamed; a leftover DIR.tmp is removed.
+  // (0, 0). Atomic: the first segment gets its name when it is durable. `dir` is never replaced.
   // Missing directories above `dir` are made durably too; those that exist are taken for durable.
   // AlreadyExists when a log exists. FailedPrecondition when `dir` holds other files.
   static absl::StatusOr<std::unique_ptr<Wal>> Create(base::FileSystem& fs, Options options,

@@ -9,7 +9,7 @@ namespace etcdd::server {
 void LeaseBatcher::Send(KeepAlive keepalive, LeaseInfoDone done) {
   Queued queued{std::move(keepalive), std::move(done), parts_.clock->Monotonic()};
   if (!leader_takes_batches_) {
-    singles_.push_back(std::move(queued));
+    QueueSingle(std::move(queued));
     return Flush();
   }
   gathered_.push_back(std::move(queued));
@@ -17,6 +17,13 @@ void LeaseBatcher::Send(KeepAlive keepalive, LeaseInfoDone done) {
   auto flush = lifetime_.Guard([this] { Flush(); });
   if (batches_in_flight_ < kPromptBatchesMax) return parts_.strand->Post(std::move(flush));
   parts_.strand->PostAfter(kKeepAliveGatherMax, std::move(flush));
+}
+
+void LeaseBatcher::QueueSingle(Queued queued) {
+  const auto [place, is_new] =
+      singles_.try_emplace({queued.keepalive.id, queued.keepalive.caller.get()});
+  place->second.push_back(std::move(queued));
+  if (is_new) singles_order_.push_back(place);
 }
 
 void LeaseBatcher::Flush() {
@@ -32,9 +39,13 @@ void LeaseBatcher::Flush() {
   }
   if (!batch.empty()) SendBatch(std::move(batch), &batches_in_flight_);
   while (!singles_.empty() && singles_in_flight_ < kSingleKeepAlivesMax) {
-    Queued first = std::move(singles_.front());
-    singles_.pop_front();
-    SendSingle(std::move(first));
+    std::vector<Queued> alike = std::move(singles_.extract(singles_order_.front()).mapped());
+    singles_order_.pop_front();
+    Queued all{alike.back().keepalive, nullptr, alike.back().since};
+    all.done = [alike = std::move(alike)](const absl::StatusOr<LeaseInfo>& info) mutable {
+      for (Queued& each : alike) each.done(info);
+    };
+    SendSingle(std::move(all));
   }
 }
 
@@ -64,7 +75,7 @@ void LeaseBatcher::OnBatchReply(std::vector<Queued> batch, const absl::StatusOr<
     if (results[i] >= 0) {
       batch[i].done(LeaseInfo{results[i], 0, {}});
     } else if (results[i] == kKeepAliveUndecided) {
-      singles_.push_back(std::move(batch[i]));
+      QueueSingle(std::move(batch[i]));
     } else {
       batch[i].done(base::ApiError(results[i] == kKeepAliveRefused ? base::ErrorId::kAuthOldRevision
                                                                    : base::ErrorId::kTimeout));

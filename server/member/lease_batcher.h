@@ -4,12 +4,15 @@
 // how many leases a member can renew.
 //
 // A keepalive gets a request of its own if the leader is etcd or an older etcdd, or has left it
-// undecided in a batch.
+// undecided in a batch. Those of one caller and lease share a request while it waits to be sent.
 //
 // Confined to the loop.
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
+#include <map>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -42,6 +45,9 @@ class LeaseBatcher {
     absl::Duration since;
   };
 
+  using Singles = std::map<std::pair<int64_t, const LeaseCaller*>, std::vector<Queued>>;
+
+  void QueueSingle(Queued queued);
   void Flush();
   void SendBatch(std::vector<Queued> batch, size_t* in_flight);
   void OnBatchReply(std::vector<Queued> batch, const absl::StatusOr<PeerReply>& reply);
@@ -52,7 +58,8 @@ class LeaseBatcher {
 
   bool leader_takes_batches_ = true;
   std::vector<Queued> gathered_;
-  std::deque<Queued> singles_;
+  Singles singles_;
+  std::deque<Singles::iterator> singles_order_;  // oldest first
   size_t batches_in_flight_ = 0;
   size_t singles_in_flight_ = 0;
   base::Lifetime lifetime_;

@@ -7,6 +7,7 @@ leader's apply saturated. Tells how many leases are lost, and exits with 1 if an
 
 import argparse
 import collections
+import contextlib
 import select
 import socket
 import ssl
@@ -48,6 +49,9 @@ class Stream:
         self._credit = [0, 0]  # beyond the initial windows: of the connection, of the stream
         self._frames, self._data = bytearray(), bytearray()
         self.unsent = bytearray()
+
+    def close(self) -> None:
+        self._socket.close()
 
     def exchange(self) -> list:
         """Sends what flow control permits, and returns the answers that arrive within 10 ms."""
@@ -144,8 +148,8 @@ def _measure(three: lease_bench.Three, options: argparse.Namespace) -> list:
     over = threading.Event()
     holder = Holder(options.ttl, over)
     through = three.members[options.through == "follower"]
-    with ThreadPoolExecutor(1) as pool:
-        renewing = pool.submit(holder.run, Stream(through, user))
+    with contextlib.closing(Stream(through, user)) as stream, ThreadPoolExecutor(1) as pool:
+        renewing = pool.submit(holder.run, stream)
         try:
             while holder.count < options.leases:
                 leases = range(1, options.leases + 1)[holder.count:][:_GRANTS_TOGETHER]

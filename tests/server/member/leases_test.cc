@@ -161,6 +161,18 @@ TEST_F(LeasesTest, ALeaderWithoutBatchesGetsOnlyWhatThisMemberPermits) {
   EXPECT_EQ(core_.asked_of_leader.back().path, kKeepAlivesPath);
 }
 
+TEST_F(LeasesTest, WaitingKeepAlivesOfOneLeaseShareARequestToALeaderWithoutBatches) {
+  Follow();
+  core_.leader_says = PeerReply{404, "", ""};
+  const auto caller = std::make_shared<LeaseCaller>();
+  int answered = 0;
+  const auto count = [&answered](const absl::Status& status, int64_t) { answered += status.ok(); };
+  for (int i = 0; i < 100; ++i) leases_.Renew(1 + i % 2, count, caller);
+  strand_.RunReady();
+  EXPECT_EQ(answered, 100);
+  EXPECT_EQ(core_.asked_of_leader.size(), 3U) << "the batch, and one for each lease";
+}
+
 TEST_F(LeasesTest, ABatchDoesNotWaitForTheRevocationOfOneLease) {
   ASSERT_TRUE(lessor_.Grant(1, 60, *batch_).ok());
   clock_.AdvanceBy(absl::Seconds(kTtlSeconds + 1));

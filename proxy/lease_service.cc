@@ -1,5 +1,6 @@
 #include "proxy/lease_service.h"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -12,8 +13,15 @@ namespace etcdd::proxy {
 
 void JoinedRenewals::Forget(Client* client) {
   // The lease stays: its answer is on the way.
+  size_t abandoned = 0;
   for (Asked& asked : asked_) {
     if (asked.client == client) asked.client = nullptr;
+    if (asked.client == nullptr) ++abandoned;
+  }
+  if (abandoned <= std::max(kAbandonedRenewalsMax, asked_.size() / 2)) return;
+  request_ = nullptr;
+  for (const Asked& asked : std::exchange(asked_, {})) {
+    if (asked.client != nullptr) Renew(asked.client, asked.lease);
   }
 }
 
@@ -29,10 +37,14 @@ void JoinedRenewals::Renew(Client* client, int64_t lease) {
 }
 
 void JoinedRenewals::OnMessage(std::string_view message) {
-  if (asked_.empty()) return;
+  etcdserverpb::LeaseKeepAliveResponse response;
+  if (!response.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
   answered_ = true;
-  Client* const client = asked_.front().client;
-  asked_.pop_front();
+  // A member answers the first one. Another proxy may answer in any order.
+  const auto asked = std::ranges::find(asked_, response.id(), &Asked::lease);
+  if (asked == asked_.end()) return;
+  Client* const client = asked->client;
+  asked_.erase(asked);
   if (client != nullptr) client->OnRenewed(message);
 }
 

@@ -22,6 +22,9 @@ namespace etcdd::proxy {
 
 // Unanswered requests of one client's stream; it ends beyond.
 inline constexpr size_t kWaitingRenewalsMax = 100'000;
+// Unanswered requests of clients that have gone. Beyond this, once they are the larger part, the
+// others move to a new stream.
+inline constexpr size_t kAbandonedRenewalsMax = 10'000;
 
 // One stream at a member.
 class JoinedRenewals final : private AnswerHandler {

@@ -1,7 +1,9 @@
 """`etcdd grpc-proxy start` in front of members: what clients see is what a member says, and few of
 its watches and streams serve many clients."""
 
+import concurrent.futures
 import json
+import queue
 import re
 import signal
 import ssl
@@ -339,6 +341,46 @@ class GrpcProxyTest(ProxyTest):
 
         replies = through.LeaseKeepAlive(requests(), timeout=100)
         self.assertTrue([reply.ID for reply in replies if reply.TTL == 600] == leases)
+
+    def before_keepalive_server(self, serve):
+        """A client of a proxy whose upstream answers each keepalive stream with `serve`."""
+        upstream = grpc.server(concurrent.futures.ThreadPoolExecutor(4), [
+            grpc.method_handlers_generic_handler(
+                "etcdserverpb.Lease", {"LeaseKeepAlive": grpc.stream_stream_rpc_method_handler(
+                    serve, api.LeaseKeepAliveRequest.FromString, api.serialized)})])
+        endpoint = f"127.0.0.1:{upstream.add_insecure_port('127.0.0.1:0')}"
+        upstream.start()
+        self.addCleanup(upstream.stop, 0)
+        return self.enterContext(api.Client(self.proxy(endpoint, "grpc-proxy").endpoint))
+
+    def test_keepalive_answers_in_another_order_reach_their_clients(self):
+        def reverse(requests, _):
+            for request in reversed([next(requests), next(requests)]):
+                yield api.message("LeaseKeepAliveResponse")(ID=request.ID, TTL=5)
+
+        through = self.before_keepalive_server(reverse)
+        calls = [through.LeaseKeepAlive(iter([api.LeaseKeepAliveRequest(ID=lease)]), timeout=60)
+                 for lease in (1, 2)]
+        self.assertEqual([next(call).ID for call in calls], [1, 2])
+
+    def test_keepalives_of_clients_that_have_gone_are_dropped(self):
+        seen = queue.Queue()
+
+        def silent(requests, _):
+            for request in requests:
+                seen.put(request.ID)
+            yield from ()
+
+        through = self.before_keepalive_server(silent)
+        stays, leaves = (api.Stream(through.LeaseKeepAlive, timeout=200) for _ in range(2))
+        self.addCleanup(stays.cancel)
+        stays.send(api.LeaseKeepAliveRequest(ID=1))
+        for _ in range(10001):
+            leaves.send(api.LeaseKeepAliveRequest(ID=2))
+        for _ in range(10002):
+            seen.get(timeout=60)
+        leaves.cancel()
+        self.assertEqual(seen.get(timeout=60), 1)  # on a new stream
 
     def test_serializable_reads_come_from_recent_replies(self):
         m = self.member().start()

@@ -248,6 +248,10 @@ bool Leases::MayRenew(int64_t id, const LeaseCaller& caller) const {
     return apply::Access(auth, parts_.lessor, who).Lease(id, auth::Access::kWrite).ok();
   };
   const auth::AuthInfo& judged = caller.judged;
+  if (judged.revision == auth::kAnyRevision && judged.password_stamp != 0 &&
+      judged.password_stamp != auth->PasswordStamp(judged.username)) {
+    return false;
+  }
   if (!IsOld(judged.revision)) return judged.username.empty() || may_write(judged);
   if (caller.token.empty()) {
     return judged.password_stamp != 0 &&

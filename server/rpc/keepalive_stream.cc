@@ -131,13 +131,25 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
         open->repeats++ == kRepeatsMax) {
       return open->status.ok() ? Decide(open, std::move(status)) : Refuse(open, open->status);
     }
+    if (server_->apply_loop().blocked_by_wal()) return RenewWithoutCatchUp(open);
     judge_.CatchUp([self = shared_from_this(), open](absl::Status caught_up) {
       if (self->stream_->over()) return;
+      if (!caught_up.ok() && self->server_->apply_loop().blocked_by_wal()) {
+        return self->RenewWithoutCatchUp(open);
+      }
       const absl::Status verdict = self->stream_->Check(MessageOf(*open));
       if (!verdict.ok()) return self->Refuse(open, verdict);
       if (!caught_up.ok()) return self->Decide(open, std::move(caught_up));
       self->Renew(open, verdict);
     });
+  }
+
+  // A member whose WAL stalls cannot catch up. If it accepts the caller, the leader checks the
+  // current permissions. Otherwise the client must turn to another member before its lease ends.
+  void RenewWithoutCatchUp(Open* open) {
+    if (!open->status.ok()) return Decide(open, base::ApiError(base::ErrorId::kTimeout));
+    open->repeats = kRepeatsMax;
+    Renew(open, stream_->Check(MessageOf(*open)));
   }
 
   void Refuse(Open* open, absl::Status verdict) {

@@ -7,6 +7,8 @@ import unittest
 import grpc
 
 import api
+import logins
+import released
 from case import ProcessesTest
 from faulty_disk import FaultyDisk
 
@@ -103,6 +105,29 @@ class DiskStallTest(ProcessesTest):
         self.expect_recovery(follower)
         self.assertEqual(client.value(b"k"), b"committed")
         self.same_hashes(members)
+
+    def test_a_stalled_follower_renews_at_an_older_leader_after_a_change_of_users(self):
+        follower, *older = self.start(3)
+        follower.terminate()
+        for m in older:
+            m.terminate()
+            m.program = released.program("d82ae20")
+            m.launch()
+        leader = self.clients[self.leader_among(older)]
+        self.disks[follower].launch(None)
+        follower.wait_for_log(follower.ready)
+        request = api.LeaseKeepAliveRequest(ID=leader.grant(600).ID)
+        logins.turn_on(leader)
+        root = logins.log_in(self.clients[follower], "root")
+
+        def renew(token):
+            return next(self.clients[follower].LeaseKeepAlive(iter([request]), metadata=token,
+                                                              timeout=60))
+
+        with self.disks[follower].stall("sync *.wal"):
+            leader.RoleAdd(api.message("AuthRoleAddRequest")(name="r"), metadata=root, timeout=20)
+            self.assertEqual(renew(root).TTL, 600)
+            self.assert_code(grpc.StatusCode.UNAVAILABLE, "", renew, logins.log_in(leader, "root"))
 
     def test_the_storage_is_never_ahead_of_a_stalled_wal(self):
         members = self.start(3, *SMALL)

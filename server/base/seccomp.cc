@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <csignal>
 #include <span>
 
 #include "server/base/check.h"
@@ -41,6 +42,7 @@ constexpr auto kOptionalCalls = std::to_array<OptionalCall>({
 });
 
 bool ChildSurvives(std::span<const OptionalCall> calls) {
+  std::signal(SIGCHLD, SIG_DFL);  // if it is inherited as ignored, waitpid gets no status
   const pid_t child = fork();
   if (child == 0) {
     prctl(PR_SET_DUMPABLE, 0);  // SIGSYS would leave a core dump
@@ -48,7 +50,11 @@ bool ChildSurvives(std::span<const OptionalCall> calls) {
     syscall(SYS_exit_group, 0);
   }
   int status = 0;
-  return child > 0 && Retry([&] { return waitpid(child, &status, 0); }) == child && status == 0;
+  if (child > 0 && Retry([&] { return waitpid(child, &status, 0); }) == child) return status == 0;
+  // Without a probe, leave out only what common filters kill for (systemd's @resources).
+  return std::ranges::none_of(calls, [](const OptionalCall& call) {
+    return call.number == SYS_setpriority || call.number == SYS_sched_setattr;
+  });
 }
 
 std::span<const OptionalCall> ProbedCalls() {

@@ -16,7 +16,7 @@
 
 namespace etcdd::base {
 
-// False if the call would kill the process, or if the probe could not run. A permitted call can
+// False if the call would kill the process. A permitted call can
 // still fail. Requires: seccomp.cc lists `number`.
 bool MayCall(int64_t number);
 

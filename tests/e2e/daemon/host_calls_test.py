@@ -75,6 +75,10 @@ class SystemCallsTest(ProcessesTest):
         m = self.member(prefix=syscall_filter.prefix("kill", "sched_setattr")).start()
         self.assertEqual(m.wait_for_log(FORBIDDEN)["calls"], ["sched_setattr"])
 
+    def test_a_probe_without_a_result_leaves_out_only_the_priorities(self):
+        m = self.member(prefix=syscall_filter.prefix("EPERM", "wait4")).start()
+        self.assertEqual(m.wait_for_log(FORBIDDEN)["calls"], ["sched_setattr", "setpriority"])
+
     def test_the_directory_is_locked_without_ofd_locks(self):
         prefix = syscall_filter.prefix("EINVAL", OFD_LOCK)
         first = self.member(prefix=prefix).start()

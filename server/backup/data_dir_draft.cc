@@ -21,6 +21,13 @@ bool HasUsualWalDir(const server::DataDir& dir) {
   return base::WithoutLastSlashes(dir.WalDir()) == server::DataDir(dir.root()).WalDir();
 }
 
+// An operator may have put a member's files beside the mark. Only a member that has served has an
+// owner file.
+bool IsUnfinished(base::FileSystem& fs, const server::DataDir& dir) {
+  return fs.Exists(server::UnfinishedMarkPath(dir)) &&
+         !fs.Exists(base::JoinPath(dir.SnapDir(), "etcdd.owner"));
+}
+
 // The error says what is in the way in `dir`, which is part of `target`.
 absl::Status CheckEmpty(base::FileSystem& fs, const server::DataDir& target,
                         const std::string& dir) {
@@ -34,7 +41,8 @@ absl::Status CheckEmpty(base::FileSystem& fs, const server::DataDir& target,
     const std::string path = base::JoinPath(dir, name);
     if (name == base::kLostAndFound || name == server::kRemovedMemberName) continue;
     if (path == base::JoinPath(target.root(), kDraftName) || path == target.LockFile()) continue;
-    if (path == target.MemberDir() && fs.Exists(server::UnfinishedMarkPath(target))) continue;
+    if (name == server::kKeptMemberName) continue;
+    if (path == target.MemberDir() && IsUnfinished(fs, target)) continue;
     const bool of_layout = path == target.MemberDir() || path == target.SnapDir() ||
                            (target.WalDir() + "/").starts_with(path + "/") ||
                            base::IsVolume(fs, path);

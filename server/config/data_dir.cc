@@ -116,7 +116,8 @@ std::string DataDir::EtcdDbFile() const { return JoinPath(SnapDir(), "db"); }
 absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataDir& dir) {
   if (fs.Exists(UnfinishedMarkPath(dir))) {
     return absl::FailedPreconditionError(absl::StrCat(
-        "a restore, import or salvage into ", dir.root(), " has not finished. Run it again"));
+        "a restore, import or salvage into ", dir.root(), " has not finished. Run it again. If ",
+        "you have put a member's files there since, run `rm ", UnfinishedMarkPath(dir), "`"));
   }
   DataDirFindings findings;
   ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, NamesIn(fs, dir.root()));

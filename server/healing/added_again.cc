@@ -67,7 +67,15 @@ absl::Status MoveMemberFiles(base::FileSystem& fs, const server::DataDir& dir,
   ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, aside));
   ETCDD_ASSIGN_OR_RETURN(const std::string version, base::ReadFile(fs, dir.VersionFile()));
   ETCDD_RETURN_IF_ERROR(base::WriteDurably(fs, base::JoinPath(aside, "etcdd.version"), version));
-  ETCDD_RETURN_IF_ERROR(base::MoveContents(fs, dir.WalDir(), base::JoinPath(aside, "wal")));
+  // The operator may keep other files on the WAL's disk, and the next copy replaces this one.
+  const std::string wal = base::JoinPath(aside, "wal");
+  ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, wal));
+  ETCDD_ASSIGN_OR_RETURN(const auto names, WalFiles(fs, dir));
+  for (const std::string& name : names) {
+    ETCDD_RETURN_IF_ERROR(
+        base::MoveFile(fs, base::JoinPath(dir.WalDir(), name), base::JoinPath(wal, name)));
+  }
+  if (fs.Exists(dir.WalDir())) ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir.WalDir()));
   const std::string home = server::BackendHome(fs, dir.SnapDir());
   ETCDD_RETURN_IF_ERROR(base::MoveContents(fs, home, snap + home.substr(dir.SnapDir().size())));
   return base::MoveContents(fs, dir.SnapDir(), snap);

@@ -183,7 +183,11 @@ class Leaver {
   absl::Status RemoveFiles() {
     ETCDD_CHECK(damage_.new_id != 0);
     ETCDD_CHECK(damage_.new_id != damage_.member_id);
-    ETCDD_RETURN_IF_ERROR(base::RemoveContents(fs_, dir_.WalDir()));
+    ETCDD_ASSIGN_OR_RETURN(const auto names, WalFiles(fs_, dir_));
+    for (const std::string& name : names) {
+      ETCDD_RETURN_IF_ERROR(fs_.RemoveTree(base::JoinPath(dir_.WalDir(), name)));
+    }
+    if (fs_.Exists(dir_.WalDir())) ETCDD_RETURN_IF_ERROR(fs_.SyncDir(dir_.WalDir()));
     ETCDD_RETURN_IF_ERROR(server::RemoveBackendDirs(fs_, dir_.SnapDir()));
     return base::RemoveContents(fs_, dir_.SnapDir());
   }
@@ -244,6 +248,15 @@ std::string AnswerWithToken(server::Host& host) {
                    absl::ToInt64Nanoseconds(host.clock().Monotonic()));
   host.RefuseWith(token);
   return token;
+}
+
+absl::StatusOr<std::vector<std::string>> WalFiles(base::FileSystem& fs,
+                                                  const server::DataDir& dir) {
+  ETCDD_ASSIGN_OR_RETURN(std::vector<std::string> names, base::Contents(fs, dir.WalDir()));
+  std::erase_if(names, [](const std::string& name) {
+    return !name.ends_with(".wal") && !name.ends_with(".wal.broken") && !name.ends_with(".tmp");
+  });
+  return names;
 }
 
 std::string HowToReplace(const server::Config& config, uint64_t id) {

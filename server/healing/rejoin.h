@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -33,5 +34,8 @@ std::string AnswerWithToken(server::Host& host);
 
 // The commands that replace this member, as a sentence. `id` 0: it is not known.
 std::string HowToReplace(const server::Config& config, uint64_t id);
+
+// The names in the WAL's directory that the WAL has made.
+absl::StatusOr<std::vector<std::string>> WalFiles(base::FileSystem& fs, const server::DataDir& dir);
 
 }  // namespace etcdd::healing

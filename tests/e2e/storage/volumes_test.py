@@ -114,6 +114,14 @@ class VolumesTest(backup_case.BackupTest, RepairCase):
                     self.assert_serves(m.start())
                     m.kill()
 
+    def test_a_stale_mark_lets_no_restore_erase_a_member(self):
+        m, backup = self.source()
+        mark = m.data_dir + "/member/snap/member.unfinished"
+        open(mark, "w").close()
+        self.assert_stops(m, "rm " + mark)
+        self.assertIn("not empty",
+                      self.utl("snapshot", "restore", backup, "--data-dir", m.data_dir, code=1))
+
     def test_in_place_migration(self):
         _, backup = self.source()
         for layout in (*LAYOUTS, ("layer", [""])):
@@ -187,17 +195,19 @@ class VolumesTest(backup_case.BackupTest, RepairCase):
 
             member_id = stop()
             damage_log(m)
+            os.mkdir(m.wal_dir() + "/own")
             self.assert_repaired(m.launch(), member_id)
 
             for _ in range(2):
                 self.remove(other, stop())
-                wal = set(os.listdir(m.wal_dir())) - {"lost+found"}
+                wal = set(os.listdir(m.wal_dir())) - {"lost+found", "own"}
                 new_id = self.add(other, m.peer_url)
                 self.assert_serves(m.start())
                 self.assertEqual(self.id_of(m), new_id)
                 aside = m.wait_for_log(SET_ASIDE)["path"]
                 self.assertEqual(glob.glob(m.data_dir + "/**/member.*", recursive=True), [aside])
                 self.assertEqual(set(os.listdir(aside + "/wal")), wal)
+                self.assertIn("own", os.listdir(m.wal_dir()))
                 copy = self.new_dir()
                 os.symlink(aside, copy + "/member")
                 self.assertIn("whole", self.utl("check", copy))

@@ -16,6 +16,7 @@
 #include "server/backup/damaged_store.h"
 #include "server/backup/data_dir_draft.h"
 #include "server/base/coding.h"
+#include "server/base/disk/files.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
 #include "server/consensus/raft_loop.h"
@@ -23,6 +24,7 @@
 #include "server/membership/cluster.h"
 #include "server/start/applied_revision.h"
 #include "server/start/bootstrap.h"
+#include "server/start/bootstrap_id_file.h"
 #include "snap/membership_json.h"
 #include "snap/snapshotter.h"
 #include "wal/wal.h"
@@ -77,6 +79,10 @@ class Salvager {
     absl::Status status = WriteStore(draft.BackendDir());
     Report();
     if (status.ok()) status = WriteLog(draft.dir());
+    if (const std::string id = server::BootstrapIdPath(from_); status.ok() && fs_.Exists(id)) {
+      status = base::WriteDurably(fs_, server::BootstrapIdPath(draft.dir()),
+                                  base::ReadFile(fs_, id).value_or(""));
+    }
     if (status.ok()) status = draft.Publish();
     if (!status.ok()) {
       draft.Abandon();

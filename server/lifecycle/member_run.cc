@@ -181,6 +181,7 @@ absl::Status MemberRun::ReadDamageNote() {
 }
 
 absl::Status MemberRun::OpenStorage() {
+  ETCDD_RETURN_IF_ERROR(NoteLostBootstrapId(fs_, dir_));
   ETCDD_RETURN_IF_ERROR(storage_.Open());
   if (!doubted_note_ || doubted_note_->part != DamagedPart::kStorage) return absl::OkStatus();
   return ReadAllRecords(*storage_.backend()->NewView());

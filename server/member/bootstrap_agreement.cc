@@ -35,6 +35,7 @@ membership::PeerIdentity BootstrapAgreement::IdentityFor(uint64_t to) const {
   } else if (id.state == State::kMissing && (saving_ || (round_ != nullptr && round_->leads))) {
     id.state = State::kChoosing;
   }
+  if (id.known() && met_older_peer_) id.first_revision = 0;
   return {cluster.cluster_id(), self, to, id, published(self), published(to)};
 }
 
@@ -46,17 +47,26 @@ void BootstrapAgreement::OnLeader() {
 // Only a founding member takes the id from the log. One that joins may replay the entry after
 // --force-new-cluster has replaced that id.
 void BootstrapAgreement::OnApplied() {
-  if (stored_.state != State::kFounding || saving_) return;
+  const bool may_differ =
+      stored_.state == State::kFounding || (met_older_peer_ && stored_.first_revision != 0);
+  if (!may_differ || saving_) return;
   const membership::BootstrapId id = IdentityFor(0).bootstrap;
   if (id.known()) Save(id);
+}
+
+void BootstrapAgreement::OnOlderPeer() {
+  met_older_peer_ = true;
+  OnApplied();
 }
 
 void BootstrapAgreement::StartRound() {
   if (stored_.known() || stored_.state == State::kUntold || saving_) return;
   MemberCore& member = *parts_.member;
-  if (member.stopped() || !member.has_leader()) return;
+  if (member.stopped() || parts_.network->peers == nullptr) return;
   parts_.strand->Cancel(std::exchange(retry_, 0));
   round_ = std::make_shared<Round>(Round{member.raft_term(), member.is_leader()});
+  // Only a leader decides by the member list, which must then be current.
+  if (!round_->leads) return AskPeers(round_);
   member.LinearizableRead(lifetime_.Guard([this, round = round_](const absl::Status& read) {
     if (round != round_) return;
     if (!read.ok() || round->term != parts_.member->raft_term()) return RetryLater();
@@ -88,6 +98,7 @@ void BootstrapAgreement::AskPeers(const std::shared_ptr<Round>& round) {
 void BootstrapAgreement::OnAnswer(uint64_t from, const absl::StatusOr<PeerReply>& reply) {
   const bool answered = reply.ok() && reply->status == 200;
   const auto theirs = answered ? reply->sender.bootstrap : membership::BootstrapId();
+  met_older_peer_ |= answered && theirs.state == State::kUntold;
   if (theirs.known()) return Save(theirs);
   // A leader that runs etcd or an older etcdd writes no id into the log.
   if (answered && stored_.state == State::kFounding && theirs.state != State::kFounding &&
@@ -103,12 +114,13 @@ void BootstrapAgreement::Decide() {
   if (!round_->leads) return RetryLater();
   if (stored_.state == State::kFounding) return Save({State::kMissing, 0, stored_.first_revision});
   if (!round_->all_lack_it) return RetryLater();
-  Save({State::kKnown, parts_.random->Next(), stored_.first_revision});
+  Save({State::kKnown, parts_.random->Next()});
 }
 
 void BootstrapAgreement::RetryLater() {
   round_ = nullptr;
   if (parts_.member->stopped()) return;
+  parts_.strand->Cancel(retry_);
   retry_ = parts_.strand->PostAfter(timeouts_.election, lifetime_.Guard([this] { StartRound(); }));
 }
 
@@ -129,6 +141,7 @@ void BootstrapAgreement::Save(const membership::BootstrapId& id) {
       ETCDD_LOG(kInfo, "saved the bootstrap ID", {{"bootstrap-id", base::LogId(id.value)}});
     }
     const bool was_founding = std::exchange(stored_, id).state == State::kFounding;
+    OnApplied();
     if (was_founding && parts_.member->has_leader()) OnLeader();
   };
   base::Offload(

@@ -48,10 +48,13 @@ class BootstrapAgreement {
   // With State::kUntold the member takes no part, and only publishes.
   BootstrapAgreement(Parts parts, membership::BootstrapId stored, Timeouts timeouts);
 
+  void Start() { RetryLater(); }
   // The member has a new leader, or has installed a snapshot. It publishes as soon as it may.
   void OnLeader();
   // Entries were applied.
   void OnApplied();
+  // A member runs etcd or an older etcdd, so it may return with upgraded data.
+  void OnOlderPeer();
   // What this member tells the member `to`, which may be 0.
   membership::PeerIdentity IdentityFor(uint64_t to) const;
 
@@ -79,6 +82,7 @@ class BootstrapAgreement {
   membership::BootstrapId stored_;  // what the file holds
   std::shared_ptr<Round> round_;    // null: none; callbacks of other rounds are dropped
   bool saving_ = false;
+  bool met_older_peer_ = false;
   base::TimerId retry_ = 0;
   base::Lifetime lifetime_;
 };

@@ -94,7 +94,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
                           options_.RequestTimeout()});
   versions_ = std::make_unique<Versions>(
       Versions::Parts{parts_.strand, &cluster(), &network_, this,
-                      [this] { members_->NoteEtcd(/*beside_etcd=*/true); }},
+                      [this] { members_->NoteEtcd(/*beside_etcd=*/true); },
+                      [this] { bootstrap_->OnOlderPeer(); }},
       options_.joined_release, options_.timeouts());
   const auto publish = [this](std::optional<uint64_t> founding_id) {
     members_->Publish([this] { BecomeReady(); }, founding_id);
@@ -292,6 +293,7 @@ void EtcdServer::Start(absl::AnyInvocable<void()> on_ready) {
        {"cluster-version", cluster().version().empty() ? "to_be_decided" : cluster().version()}});
   WithholdOldLog();
   leadership_->Start();
+  bootstrap_->Start();
   raft_->Start();
   compactions_->Kick();
   Housekeeping();
@@ -444,7 +446,10 @@ void EtcdServer::StopAsRemoved() {
     if (stopped_) return;
     ETCDD_LOG(kWarn, "server error",
               {{"error", "the member has been permanently removed from the cluster"}});
-    ETCDD_LOG(kWarn, "data-dir used by this member must be removed");
+    ETCDD_LOG(kWarn, "data-dir used by this member must be removed",
+              {{"advice",
+                "or add the member again. If another member was started with "
+                "--force-new-cluster, keep a copy: this data may be newer"}});
     Stop(ApiError(ErrorId::kStopped));
     parts_.on_removed();
   });

@@ -133,6 +133,10 @@ void Versions::AskOthers(AnswersDone done) {
           } else {
             answer.version = membership::ParsePeerVersion(*reply);
             Remember(answer);
+            if (answer.version.has_value() && parts_.on_no_bootstrap_id &&
+                reply->sender.bootstrap.state == membership::BootstrapId::State::kUntold) {
+              parts_.on_no_bootstrap_id();
+            }
           }
           if (--round->unanswered == 0) round->done(round->answers);
         }));

@@ -35,7 +35,8 @@ class Versions {
     const membership::Cluster* cluster = nullptr;
     const Network* network = nullptr;
     MemberCore* member = nullptr;
-    std::function<void()> on_etcd = nullptr;  // a member has answered that it runs etcd
+    std::function<void()> on_etcd = nullptr;             // a member has answered that it runs etcd
+    std::function<void()> on_no_bootstrap_id = nullptr;  // a member's program has none
   };
   // `joined`: as EtcdServerOptions::joined_release.
   Versions(const Parts& parts, std::optional<membership::Release> joined, Timeouts timeouts = {})

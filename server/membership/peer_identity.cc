@@ -12,17 +12,19 @@ namespace etcdd::membership {
 namespace {
 
 using IdState = BootstrapId::State;
-using IdentityFields = std::array<uint64_t, 8>;
+using IdentityFields = std::array<uint64_t, 9>;
 
 // Field 1001 with 16 bytes, which are hex digits.
 constexpr std::string_view kFoundingIdTag = "\xca\x3e\x10";
 constexpr size_t kFoundingIdDigits = 16;
 
 constexpr char kHistoryRemedy[] =
-    ". The two exchange no data and keep their files. Decide which data to keep. To give up a "
-    "member's data, run `etcdctl member remove` and `etcdctl member add` for it, and start it with "
-    "an empty directory. To keep the data of a member without a quorum, stop the others and start "
-    "it once with --force-new-cluster. During a restore, restore all members from the same file";
+    ". One of them may have been restored from a backup, forced, or started on an empty disk. "
+    "They exchange no data and keep their files. The side with a quorum may be the empty one, so "
+    "copy all directories first. To keep the data of a member without a quorum, stop the others "
+    "and start it once with --force-new-cluster. To give up a member's data, run `etcdctl member "
+    "remove` and `etcdctl member add` for it, and start it with an empty directory. During a "
+    "restore, restore all members from the same file";
 
 // Why the data of `one` cannot belong to the history of `witness`; empty if it can.
 std::string Contradiction(const PeerIdentity& one, const PeerIdentity& witness) {
@@ -36,6 +38,10 @@ std::string Contradiction(const PeerIdentity& one, const PeerIdentity& witness) 
     if (!theirs.known()) return "";
     return absl::StrCat(name, " has ", base::LogId(its.value), ", and ", other, " has ",
                         base::LogId(theirs.value));
+  }
+  if (its.upgraded && theirs.known() && theirs.first_revision != 0) {
+    return absl::StrCat(name, " has data from before bootstrap IDs, and the cluster of ", other,
+                        " was founded or restored later");
   }
   const Published listed = witness.to == one.member_id ? witness.to_published : Published::kUnknown;
   if (its.state != IdState::kFounding) {
@@ -77,7 +83,8 @@ std::string EncodePeerIdentity(const PeerIdentity& identity) {
                                  identity.bootstrap.value,
                                  identity.bootstrap.first_revision,
                                  static_cast<uint64_t>(identity.published),
-                                 static_cast<uint64_t>(identity.to_published)};
+                                 static_cast<uint64_t>(identity.to_published),
+                                 static_cast<uint64_t>(identity.bootstrap.upgraded)};
   std::string text;
   for (const uint64_t one : fields) absl::StrAppend(&text, text.empty() ? "" : " ", absl::Hex(one));
   return text;
@@ -90,7 +97,8 @@ std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
     if (count == fields.size() || !absl::SimpleHexAtoi(word, &fields[count])) break;
     ++count;
   }
-  const auto [cluster, member, to, state, value, revision, published, to_published] = fields;
+  const auto [cluster, member, to, state, value, revision, published, to_published, upgraded] =
+      fields;
   constexpr auto kPublishedMax = static_cast<uint64_t>(Published::kYes);
   if (count < fields.size() || state > static_cast<uint64_t>(IdState::kKnown) ||
       published > kPublishedMax || to_published > kPublishedMax) {
@@ -99,7 +107,7 @@ std::optional<PeerIdentity> ParsePeerIdentity(std::string_view text) {
   return PeerIdentity{cluster,
                       member,
                       to,
-                      {static_cast<IdState>(state), value, revision},
+                      {static_cast<IdState>(state), value, revision, upgraded != 0},
                       static_cast<Published>(published),
                       static_cast<Published>(to_published)};
 }

@@ -37,8 +37,11 @@ struct BootstrapId {
   };
   State state = State::kUntold;
   uint64_t value = 0;
-  // The store's revision when the cluster was founded (1) or restored; 0: not known.
+  // The store's revision when the cluster was founded (1) or restored. 0 in a cluster that has had
+  // a member without bootstrap ids.
   uint64_t first_revision = 0;
+  // The member has no id, and its data comes from etcd or an older etcdd.
+  bool upgraded = false;
 
   bool known() const { return state == State::kKnown; }
   bool operator==(const BootstrapId&) const = default;

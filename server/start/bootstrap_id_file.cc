@@ -6,6 +6,8 @@
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/config/backend_dir.h"
+#include "wal/wal.h"
 
 namespace etcdd::server {
 namespace {
@@ -16,18 +18,17 @@ using membership::BootstrapId;
 // every leader has a later term.
 constexpr uint64_t kFoundingTerm = 1;
 
-std::string BootstrapIdPath(const DataDir& dir) {
-  return base::JoinPath(dir.SnapDir(), "etcdd.bootstrap");
-}
-
 absl::StatusOr<BootstrapId> ReadBootstrapId(base::FileSystem& fs, const DataDir& dir,
                                             uint64_t cluster_id, uint64_t member_id) {
   const BootstrapId missing{BootstrapId::State::kMissing};
   const absl::StatusOr<std::string> content = base::ReadFile(fs, BootstrapIdPath(dir));
-  if (absl::IsNotFound(content.status())) return missing;
+  if (absl::IsNotFound(content.status())) {
+    return BootstrapId{.state = missing.state, .upgraded = wal::Wal::Exists(fs, dir.WalDir())};
+  }
   if (!absl::IsDataLoss(content.status())) ETCDD_RETURN_IF_ERROR(content.status());
   const auto stored =
       membership::ParsePeerIdentity(base::WithoutChecksum(content.value_or("")).value_or(""));
+  if (stored && stored->bootstrap == missing) return missing;
   if (stored && stored->cluster_id == cluster_id && stored->member_id == member_id) {
     return stored->bootstrap;
   }
@@ -38,11 +39,25 @@ absl::StatusOr<BootstrapId> ReadBootstrapId(base::FileSystem& fs, const DataDir&
 
 }  // namespace
 
+std::string BootstrapIdPath(const DataDir& dir) {
+  return base::JoinPath(dir.SnapDir(), "etcdd.bootstrap");
+}
+
+absl::Status NoteLostBootstrapId(base::FileSystem& fs, const DataDir& dir) {
+  if (fs.Exists(BootstrapIdPath(dir)) || !wal::Wal::Exists(fs, dir.WalDir()))
+    return absl::OkStatus();
+  ETCDD_ASSIGN_OR_RETURN(const BackendDir backend, CurrentBackendDir(fs, dir.SnapDir()));
+  if (backend.exists) return absl::OkStatus();
+  return WriteIdentity(fs, dir, {.bootstrap = {BootstrapId::State::kMissing}});
+}
+
 absl::Status IdentifyFromFile(Host& host, const DataDir& dir, uint64_t cluster_id,
                               uint64_t member_id) {
   ETCDD_ASSIGN_OR_RETURN(const BootstrapId id,
                          ReadBootstrapId(host.fs(), dir, cluster_id, member_id));
-  host.peer_client()->Identify({cluster_id, member_id, 0, id.known() ? id : BootstrapId()});
+  // Only the applied log shows whether a member is still founding.
+  const bool tells = id.state != BootstrapId::State::kFounding;
+  host.peer_client()->Identify({cluster_id, member_id, 0, tells ? id : BootstrapId()});
   return absl::OkStatus();
 }
 
@@ -66,9 +81,10 @@ absl::StatusOr<BootstrapId> OpenBootstrapId(base::FileSystem& fs, const DataDir&
              member.storage->hard_state().term == kFoundingTerm) {
     ETCDD_ASSIGN_OR_RETURN(const int64_t revision, mvcc::LastRevision(backend));
     id = {BootstrapId::State::kFounding, random.Next(), static_cast<uint64_t>(revision)};
-  } else {
+  } else if (!id.upgraded || member.storage->hard_state().term > 0) {
     return id;
   }
+  id.upgraded = false;  // also for a member that joins
   ETCDD_RETURN_IF_ERROR(WriteIdentity(fs, dir, {member.cluster_id, member.member_id, 0, id}));
   return id;
 }

@@ -6,6 +6,9 @@
 //
 // Blocks. Thread-safe for different directories.
 
+#include <cstdint>
+#include <string>
+
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
@@ -18,8 +21,14 @@
 
 namespace etcdd::server {
 
-// Sets what the member tells its peers while no server runs: these ids, and the bootstrap id if it
-// is known. Requires: Host::Listen.
+std::string BootstrapIdPath(const DataDir& dir);
+
+// Data without the file is that of an older release. This records that the file was lost instead,
+// if the database was lost with it. Call it before a new database is made.
+absl::Status NoteLostBootstrapId(base::FileSystem& fs, const DataDir& dir);
+
+// Sets what the member tells its peers while no server runs: these ids, and what the file says of
+// the bootstrap id. Requires: Host::Listen.
 absl::Status IdentifyFromFile(Host& host, const DataDir& dir, uint64_t cluster_id,
                               uint64_t member_id);
 

@@ -51,17 +51,12 @@ class PeerCaller : private net::Http1AnswerHandler {
   void OnHead(int status, const net::Http1Headers& headers) final {
     status_ = status;
     sender_ = SenderOf(headers);
-    if ((sender_.cluster_id == 0 && TakesAnonymous()) || Verify(asked_as_)) OnVerified(headers);
-  }
-  // False: the connection has ended.
-  bool Verify(const membership::PeerIdentity& own) {
-    const absl::Status verified = membership::VerifyAnswer(own, sender_, status_);
-    if (verified.ok()) return true;
+    const absl::Status verified = membership::VerifyAnswer(asked_as_, sender_, status);
+    if (verified.ok() || (sender_.cluster_id == 0 && TakesAnonymous())) return OnVerified(headers);
     client_->Close();
     const bool is_starting = status_ == 503 && sender_.cluster_id == 0;
     if (!is_starting) host_->OnWrongPeer(url_, sender_, verified);
     OnFailed(verified);
-    return false;
   }
   void OnBody(std::string_view piece) override {
     if (text_.size() + piece.size() <= kAnswerTextBytesMax) text_.append(piece);

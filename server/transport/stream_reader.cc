@@ -56,10 +56,13 @@ void StreamReader::OnVerified(const net::Http1Headers& headers) {
 
 void StreamReader::OnBody(std::string_view piece) {
   if (decoder_ == nullptr) return PeerCaller::OnBody(piece);
-  // This member may have learned another bootstrap id since the stream began.
-  if (sender_.bootstrap.known() && !asked_as_.bootstrap.known()) {
+  // Until this member has its bootstrap id it learns more, also by the replay of its WAL. The peer
+  // may have changed too, so a new connection decides.
+  if (!asked_as_.bootstrap.known() && (sender_.bootstrap.known() || asked_as_.bootstrap.upgraded)) {
     asked_as_ = context_->self.For(host_->id());
-    if (asked_as_.bootstrap.known() && !Verify(asked_as_)) return;
+    if (!membership::VerifyPeer(asked_as_, sender_).ok()) {
+      return Retry(absl::UnavailableError("the peer must be verified again"));
+    }
   }
   host_->metrics().received_bytes->Add(piece.size());
   const absl::Status status = decoder_->Feed(piece, [this](raft::Message message) {

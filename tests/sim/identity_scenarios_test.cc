@@ -84,11 +84,13 @@ TEST_F(IdentityScenario, TwoEmptyDisksNeverMergeWithTheThird) {
 }
 
 TEST_F(IdentityScenario, DataOfAnOlderReleaseDoesNotJoinASecondCluster) {
-  Start(3);
-  member(2).disk().FlushAll();
-  CrashAll();
-  RemoveIdFiles();
-  ExpectHistoriesStayApart(absl::Seconds(3));
+  for (const int delay_ms : {0, 5, 20, 3000}) {
+    SCOPED_TRACE(delay_ms);
+    Start(3);
+    CrashAll();
+    RemoveIdFiles();
+    ExpectHistoriesStayApart(absl::Milliseconds(delay_ms));
+  }
 }
 
 TEST_F(IdentityScenario, PowerFailureAtAnyMomentOfTheFoundingLeavesOneId) {

@@ -66,7 +66,7 @@ TEST_F(Scenario, RemovedMemberStopsAndDoesNotComeBack) {
   ASSERT_TRUE(Remove(Leader(), id).ok());
   for (int start = 0; start < 2; ++start) {
     Restart(gone);
-    ASSERT_TRUE(RunUntil(absl::Seconds(20), [&] { return !gone->running(); }));
+    ASSERT_TRUE(RunUntil(absl::Seconds(20), [&] { return !gone->alive(); }));
     EXPECT_TRUE(gone->retired());
   }
   Finish();

@@ -116,6 +116,46 @@ class IdentityTest(repair_case.RepairCase):
             self.put_somewhere([m.start()], b"k", b"v")
         self.assert_survives_two_empty_disks(*members)
 
+    def test_disk_from_before_the_upgrade_stays_out_of_a_second_cluster(self):
+        members = self.serving(3, places=[{"program": released.program("d82ae20")}] * 3).members
+        for m in members:
+            m.kill()
+            os.rename(m.data_dir, m.data_dir + ".unmounted")
+            m.program = os.environ["ETCDD_BINARY"]
+        self.start_together(*members)
+        a, _, c = members
+        self.wipe(c)
+        os.rename(c.data_dir + ".unmounted", c.data_dir)
+        self.assertEqual(self.assert_stays_out(c.launch(), a), [b"k"])
+
+    def test_member_that_began_on_an_older_release_is_upgraded(self):
+        a, b, c = self.cluster(3, *repair_case.FLAGS).members
+        self.start_together(a, b)
+        c.program = released.program("d82ae20")
+        c.start()
+        self.until("a note of it", lambda: a.messages().count("saved the bootstrap ID") == 2)
+        for m in a, b, c:
+            m.kill()
+        c.program = a.program
+        self.start_together(a, b, c)
+        self.saved_id(c)
+
+    def test_member_that_has_lost_its_id_with_its_database_gets_both_back(self):
+        a, _, c = self.serving(3).members
+        c.kill()
+        shutil.rmtree(os.path.join(c.data_dir, "member", "snap"))
+        self.assertEqual(self.saved_id(c.start()), self.saved_id(a))
+
+    def test_salvaged_data_keeps_its_id(self):
+        m = self.serving(1).members[0]
+        saved = self.saved_id(m)
+        m.terminate()
+        to = m.data_dir + ".salvaged"
+        subprocess.run([os.environ["ETCDDUTL_BINARY"], "salvage", m.data_dir, "--to", to],
+                       check=True, capture_output=True)
+        with open(os.path.join(to, "member", "snap", "etcdd.bootstrap")) as file:
+            self.assertIn(saved, file.read())
+
     def test_restored_members_do_not_follow_one_that_still_runs(self):
         cluster = self.serving(3)
         a, b, c = cluster.members

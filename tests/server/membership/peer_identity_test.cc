@@ -26,10 +26,10 @@ class PeerIdentityTest : public ::testing::Test {
 };
 
 TEST_F(PeerIdentityTest, TheHeaderHasAFixedFormThatLaterReleasesMayExtend) {
-  const std::string text = "c1 a b 4 1111111122222222 1 2 2";
+  const std::string text = "c1 a b 4 1111111122222222 1 2 2 0";
   EXPECT_EQ(EncodePeerIdentity(a_), text);
   EXPECT_EQ(ParsePeerIdentity(text + " more"), a_);
-  for (const char* bad : {"", "c1 a b 4 1 1 2", "c1 a b 5 1 1 2 2", "c1 a x 4 1 1 2 2"}) {
+  for (const char* bad : {"", "c1 a b 4 1 1 2 2", "c1 a b 5 1 1 2 2 0", "c1 a x 4 1 1 2 2 0"}) {
     EXPECT_FALSE(ParsePeerIdentity(bad).has_value()) << bad;
   }
 }
@@ -79,6 +79,13 @@ TEST_F(PeerIdentityTest, UpgradedDataIsRefusedWhereItHasNeverServed) {
   EXPECT_TRUE(Accepted());
   a_.to_published = Published::kNo;
   EXPECT_TRUE(Foreign());
+}
+
+TEST_F(PeerIdentityTest, UpgradedDataIsRefusedWhereNoOlderProgramHasRun) {
+  b_.bootstrap = {.state = IdState::kMissing, .upgraded = true};
+  EXPECT_TRUE(Foreign());
+  a_.bootstrap.first_revision = 0;
+  EXPECT_TRUE(Accepted());
 }
 
 TEST_F(PeerIdentityTest, TheFoundingIdIsFoundOnlyAfterItsTag) {

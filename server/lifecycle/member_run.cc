@@ -1,5 +1,6 @@
 #include "server/lifecycle/member_run.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -41,6 +42,9 @@ healing::KnownMembers MembersIn(const mvcc::Backend* backend) {
   membership::Cluster cluster(0, 0);
   const absl::StatusOr<uint64_t> index = ReadConsistentIndex(*backend);
   if (!index.ok() || !cluster.Restore(*backend->NewView()).ok()) return {};
+  // Until a member has published, the storage may hold only some of the founding members.
+  const auto has_published = [](const auto& one) { return !one.client_urls.empty(); };
+  if (std::ranges::none_of(cluster.members(), has_published)) return {};
   healing::KnownMembers known{{}, *index};
   for (const membership::Member& one : cluster.members()) known.urls[one.id] = one.peer_urls;
   return known;

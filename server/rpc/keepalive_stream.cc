@@ -71,6 +71,7 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
     int64_t ttl_seconds = 0;
     absl::Status status;
     uint8_t repeats = 0;
+    bool skipped_catch_up = false;
     bool is_decided = false;
     bool is_refused = false;  // `status` is about the caller
   };
@@ -112,6 +113,7 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
     server::LeaseCaller caller = CallerFor(verdict);
     if (open->repeats == kRepeatsMax && !caller.judged.username.empty()) {
       caller.judged.revision = auth::kAnyRevision;
+      if (token_.empty()) caller.judged.password_stamp = 0;  // a certificate outlives a password
     }
     if (caller_ == nullptr || *caller_ != caller) {
       caller_ = std::make_shared<const server::LeaseCaller>(std::move(caller));
@@ -127,8 +129,10 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
 
   void OnLeadersAnswer(Open* open, absl::Status status) {
     if (status.ok()) return Decide(open, std::move(status));
-    if (!base::IsApiError(status, base::ErrorId::kAuthOldRevision) ||
-        open->repeats++ == kRepeatsMax) {
+    const bool is_old = base::IsApiError(status, base::ErrorId::kAuthOldRevision);
+    if (is_old && open->skipped_catch_up)
+      return Decide(open, base::ApiError(base::ErrorId::kTimeout));
+    if (!is_old || open->repeats++ == kRepeatsMax) {
       return open->status.ok() ? Decide(open, std::move(status)) : Refuse(open, open->status);
     }
     if (server_->apply_loop().blocked_by_wal()) return RenewWithoutCatchUp(open);
@@ -149,6 +153,7 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
   void RenewWithoutCatchUp(Open* open) {
     if (!open->status.ok()) return Decide(open, base::ApiError(base::ErrorId::kTimeout));
     open->repeats = kRepeatsMax;
+    open->skipped_catch_up = true;
     Renew(open, stream_->Check(MessageOf(*open)));
   }
 

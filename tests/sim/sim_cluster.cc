@@ -197,8 +197,9 @@ void SimCluster::OnExit(SimMember* member, const absl::Status& status) {
   } else {
     member->disk().KillProcess();
   }
-  // Another member may know more, or know more later.
-  if (member->disk().log_damaged() && Says(status, "It is not repaired")) {
+  // Another member may know more, or know more later. Addresses may lead to members again.
+  if (member->disk().log_damaged() &&
+      (Says(status, "It is not repaired") || Says(status, "ID mismatch"))) {
     return Note(member, "repair refused", status.ToString());
   }
   if (status.ok() || Says(status, "permanently removed")) {

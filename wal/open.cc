@@ -23,16 +23,12 @@ void CheckOptions(const Options& options) {
   ETCDD_CHECK(options.segment_bytes > 0);
 }
 
-// AlreadyExists for a log, FailedPrecondition for files of others.
+// AlreadyExists for a log. The operator's own files may share its disk.
 absl::Status CheckVacant(base::FileSystem& fs, const std::string& dir) {
   ETCDD_ASSIGN_OR_RETURN(const auto names, base::Contents(fs, dir));
   for (const std::string& name : names) {
     if (name.ends_with(".wal")) {
       return absl::AlreadyExistsError(absl::StrCat(dir, ": holds a log already"));
-    }
-    if (!name.ends_with(".tmp") && name != ".touch") {
-      return absl::FailedPreconditionError(
-          absl::StrCat(dir, ": cannot become a WAL directory, it holds ", name));
     }
   }
   return absl::OkStatus();

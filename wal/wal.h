@@ -84,7 +84,7 @@ class Wal {
   // Makes a new log in `dir` with `metadata` (encoded etcdserverpb.Metadata) and the snapshot mark
   // (0, 0). Atomic: the first segment gets its name when it is durable. `dir` is never replaced.
   // Missing directories above `dir` are made durably too; those that exist are taken for durable.
-  // AlreadyExists when a log exists. FailedPrecondition when `dir` holds other files.
+  // AlreadyExists when a log exists. Other files in `dir` are left alone.
   static absl::StatusOr<std::unique_ptr<Wal>> Create(base::FileSystem& fs, Options options,
                                                      const std::string& dir,
                                                      std::string_view metadata);

@@ -265,6 +265,12 @@ absl::Status MemberRun::OpenServer() {
              {"local-member-id", base::LogId(member.member_id)},
              {"commit-index", member.storage->hard_state().commit}});
   EtcdServerOptions options = ServerOptions(config_, parts_.memory);
+  if (member.storage->hard_state().term == kFoundingTerm && !config_.force_new_cluster &&
+      fs_.Exists(RestoredMarkPath(dir_))) {
+    const auto ask = absl::bind_front(&Host::Ask, &host_);
+    ETCDD_RETURN_IF_ERROR(
+        CheckFormerClusterStopped(config_, member.member_id, InCluster(member.cluster_id, ask)));
+  }
   // After the forced change is in the WAL: without it the member must keep its cluster's id.
   ETCDD_ASSIGN_OR_RETURN(
       options.bootstrap_id,

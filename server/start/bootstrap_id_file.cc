@@ -14,10 +14,6 @@ namespace {
 
 using membership::BootstrapId;
 
-// The term of the first log of a founded or restored cluster. A member that joins begins at 0, and
-// every leader has a later term.
-constexpr uint64_t kFoundingTerm = 1;
-
 absl::StatusOr<BootstrapId> ReadBootstrapId(base::FileSystem& fs, const DataDir& dir,
                                             uint64_t cluster_id, uint64_t member_id) {
   const BootstrapId missing{BootstrapId::State::kMissing};

@@ -21,6 +21,10 @@
 
 namespace etcdd::server {
 
+// The term of the first log of a founded or restored cluster. A member that joins begins at 0, and
+// every leader has a later term.
+inline constexpr uint64_t kFoundingTerm = 1;
+
 std::string BootstrapIdPath(const DataDir& dir);
 
 // Data without the file is that of an older release. This records that the file was lost instead,

@@ -372,6 +372,20 @@ absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask) {
   return cluster.ok() ? CheckNeverStarted(config, *cluster, own) : absl::OkStatus();
 }
 
+absl::Status CheckFormerClusterStopped(const Config& config, uint64_t member_id, AskPeer ask) {
+  const absl::Duration timeout = config.timeouts().QuestionAtStart();
+  for (const std::string& url : OtherPeerUrls(config)) {
+    const auto cluster = AskMembers(url, timeout, ask);
+    if (!cluster.ok() || CheckNeverStarted(config, *cluster, member_id).ok()) continue;
+    if (!AskDowngradeAt({url}, timeout, ask).has_value()) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        config.data_dir, " was restored from a backup, salvaged or imported, and has not served ",
+        "yet, but ", url, " still runs the former cluster. To restore, stop all members, restore ",
+        "all, and then start them. To keep the data of the others, replace this member"));
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, SameUrls same) {
   const Timeouts timeouts = config.timeouts();
   ETCDD_ASSIGN_OR_RETURN(const Offer offer, FindOffer(config, ask, same));

@@ -43,6 +43,10 @@ std::vector<membership::Member> OtherMembers(const Config& config);
 // Others that do not answer know nothing.
 absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask);
 
+// The first start on restored data: an error while the cluster in which this member has served
+// still has a quorum. Without one the restored members may go on, and refuse the others.
+absl::Status CheckFormerClusterStopped(const Config& config, uint64_t member_id, AskPeer ask);
+
 // State `existing`. The errors are etcd's. So is the one of CheckNotBootstrapped, which etcd does
 // not look for here. Unlike etcd it does not trust the first peer: that one may lag, be cut off,
 // or belong to another cluster.

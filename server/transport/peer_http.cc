@@ -94,15 +94,16 @@ std::optional<net::Http1Response> PeerHttp::VerifyCaller(const membership::PeerI
   if (verified.ok()) return std::nullopt;
   const bool removed = transport_->started() && transport_->events().IsRemoved(caller.member_id) &&
                        membership::SharesRemovals(own, caller);
+  const std::string why = removed ? "the member has been permanently removed from the cluster"
+                                  : std::string(verified.message());
   if (const uint64_t times = transport_->TimesToLog("unverified", caller.member_id); times > 0) {
     ETCDD_LOG(kWarn, "rejected request from remote peer",
               {{"remote-peer-id", base::LogId(caller.member_id)},
                {"remote-addr", address},
-               {"error", removed ? "removed member" : std::string(verified.message())},
+               {"error", why},
                {"times", times}});
   }
-  if (removed) return Refusal(transport_->self(), membership::kHttpRemoved, "removed member");
-  return Refusal(transport_->self(), 412, std::string(verified.message()));
+  return Refusal(transport_->self(), removed ? membership::kHttpRemoved : 412, why);
 }
 
 void PeerHttp::LogStranger(const net::Http1Request& request, bool foreign_cluster) {

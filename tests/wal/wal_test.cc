@@ -27,7 +27,7 @@ TEST_F(WalTest, NewLogHoldsMetadataAndTheFirstMark) {
   EXPECT_THAT(*ValidSnapshotRecords(fs_, kDir), ElementsAre(SnapshotRecord()));
 }
 
-TEST_F(WalTest, CreateRefusesAnExistingLogAndForeignFiles) {
+TEST_F(WalTest, CreateRefusesAnExistingLogAndKeepsForeignFiles) {
   Create();
   wal_.reset();
   EXPECT_TRUE(
@@ -35,9 +35,7 @@ TEST_F(WalTest, CreateRefusesAnExistingLogAndForeignFiles) {
 
   ASSERT_EQ(fs_.CreateDirs("/other"), absl::OkStatus());
   WriteFile("/other/notes.txt", "mine");
-  const absl::Status refused = Wal::Create(fs_, options(), "/other", kMemberMetadata).status();
-  EXPECT_TRUE(absl::IsFailedPrecondition(refused));
-  EXPECT_THAT(std::string(refused.message()), HasSubstr("notes.txt"));
+  EXPECT_EQ(Wal::Create(fs_, options(), "/other", kMemberMetadata).status(), absl::OkStatus());
   EXPECT_TRUE(fs_.Exists("/other/notes.txt"));
 }
 

@@ -351,7 +351,7 @@ class GrpcProxyTest(ProxyTest):
         endpoint = f"127.0.0.1:{upstream.add_insecure_port('127.0.0.1:0')}"
         upstream.start()
         self.addCleanup(upstream.stop, 0)
-        return self.enterContext(api.Client(self.proxy(endpoint, "grpc-proxy").endpoint))
+        return self.enterContext(api.Client(self.proxy(endpoint, "grpc-proxy").address))
 
     def test_keepalive_answers_in_another_order_reach_their_clients(self):
         def reverse(requests, _):

@@ -28,11 +28,13 @@ membership::PeerIdentity BootstrapAgreement::IdentityFor(uint64_t to) const {
   };
   const uint64_t self = cluster.local_member_id();
   membership::BootstrapId id = stored_;
+  // The member may have published under an older release, after a rollback.
+  const bool is_outdated = id.state == State::kFounding && HasPublished(self);
+  const bool may_choose =
+      id.state == State::kMissing && (saving_ || (round_ != nullptr && round_->leads));
   if (id.state == State::kFounding && cluster.founding_id().has_value()) {
     id = {State::kKnown, *cluster.founding_id(), id.first_revision};
-  } else if (id.state == State::kFounding && HasPublished(self)) {
-    id.state = State::kChoosing;  // the file is out of date, as after a rollback
-  } else if (id.state == State::kMissing && (saving_ || (round_ != nullptr && round_->leads))) {
+  } else if (is_outdated || may_choose) {
     id.state = State::kChoosing;
   }
   if (id.known() && met_older_peer_) id.first_revision = 0;

@@ -1,7 +1,9 @@
 """What the tests of the feature level share. Only builds with ETCDD_FAILPOINTS can raise it on
 request."""
 
+import http.server
 import json
+import threading
 import urllib.error
 import urllib.request
 
@@ -63,14 +65,32 @@ class FeatureLevelCase(MixedCase, BackupTest):
         self.assertEqual(learner.terminate(), 0)
         return learner
 
-    def stand_in(self, for_member, kind):
-        """Answers for a stopped member while the level rises, as if that member had been given
-        another program between the question and the entry."""
-        url = peer_url(for_member)
-        other = kind("--initial-advertise-peer-urls", url, "--initial-cluster", f"default={url}")
-        self.addCleanup(other.stop)
-        other.peer_port = for_member.peer_port
-        return other.start()
+    def rise_without(self, leader, stopped):
+        """Answers for the stopped learner while the level rises, as if it had been given another
+        program between the question and the entry."""
+        with urllib.request.urlopen(f"{peer_url(leader)}/version", timeout=20) as reply:
+            version = reply.read()
+        listed = self.clients[leader].MemberList(api.message("MemberListRequest")(), timeout=20)
+        [learner] = [one.ID for one in listed.members if one.isLearner]
+        identity = f"member {learner:x} of cluster {listed.header.cluster_id:x}".encode()
+
+        class StandIn(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                body = {"/version": version, "/etcdd/identity": identity}.get(self.path, b"")
+                self.send_response(200 if body else 404)
+                self.send_header("Content-Length", str(len(body)))
+                self.end_headers()
+                self.wfile.write(body)
+
+            def log_message(self, *_):
+                pass
+
+        with http.server.ThreadingHTTPServer((stopped.host, stopped.peer_port), StandIn) as server:
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            try:
+                self.rise(leader)
+            finally:
+                server.shutdown()
 
     def cluster_id(self, m):
         return self.client(m).Status(api.StatusRequest()).header.cluster_id

@@ -3,7 +3,6 @@ Backups still restore in etcd."""
 
 import unittest
 
-import member
 from feature_level_case import ANY_CHANGE, SHORT_LOG, FeatureLevelCase
 from mixed_case import kind_of
 
@@ -21,9 +20,7 @@ class EtcdTest(FeatureLevelCase):
         behind.start()
         self.assert_hindered(leader, "(m1) runs etcd 3.7")
         behind.kill()
-        stand_in = self.stand_in(behind, member.Member)
-        self.rise(leader)
-        stand_in.kill()
+        self.rise_without(leader, behind)
         return leader, behind
 
     def test_a_lagging_member_stops_at_the_entry(self):

@@ -65,9 +65,7 @@ class OlderEtcddTest(FeatureLevelCase):
         cluster = self.started(1, ANY_CHANGE, *flags)
         leader = cluster.members[0]
         behind = self.stopped_learner(cluster, self.old_kind)
-        stand_in = self.stand_in(behind, member.Member)
-        self.rise(leader)
-        stand_in.kill()
+        self.rise_without(leader, behind)
         self.clients[leader].put(b"after", b"the rise")
         return leader, behind
 

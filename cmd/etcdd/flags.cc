@@ -18,12 +18,12 @@
 #include "cmd/etcdd/config_file.h"
 #include "cmd/etcdd/old_flags.h"
 #include "cmd/etcdd/unit_advice.h"
+#include "server/backup/objects/object_store.h"
 #include "server/base/check.h"
 #include "server/base/log/journal.h"
 #include "server/base/log/log_queue.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
-#include "server/objects/object_store.h"
 
 namespace etcdd::cmd {
 namespace {

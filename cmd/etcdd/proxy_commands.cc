@@ -5,11 +5,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcdd/command_flags.h"
-#include "proxy/run_gateway.h"
-#include "proxy/run_grpc_proxy.h"
 #include "server/base/log.h"
 #include "server/base/log/journal.h"
 #include "server/base/log/log_queue.h"
+#include "server/proxy/run_gateway.h"
+#include "server/proxy/run_grpc_proxy.h"
 
 namespace etcdd::cmd {
 namespace {

@@ -7,9 +7,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "server/audit/verify.h"
 #include "server/base/log/log_rotation.h"
 #include "server/base/status_macros.h"
+#include "server/rpc/audit/verify.h"
 
 namespace etcdd::utl {
 namespace {

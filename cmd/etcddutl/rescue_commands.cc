@@ -16,8 +16,8 @@
 #include "server/backup/salvage.h"
 #include "server/base/status_macros.h"
 #include "server/config/own_dir.h"
-#include "server/healing/damage_note.h"
-#include "server/healing/hidden_files.h"
+#include "server/lifecycle/repair/damage_note.h"
+#include "server/lifecycle/repair/hidden_files.h"
 
 namespace etcdd::utl {
 namespace {
@@ -109,12 +109,12 @@ absl::Status Check(const DirFlags& flags, const std::string& form) {
   }
   if (!error && !std::filesystem::is_directory(kind)) return CheckBackup(flags.dir, form);
   const server::DataDir dir(flags.dir, flags.wal_dir);
-  ETCDD_RETURN_IF_ERROR(healing::CheckNoHiddenFiles(*ThisMachine({}).fs, dir));
+  ETCDD_RETURN_IF_ERROR(repair::CheckNoHiddenFiles(*ThisMachine({}).fs, dir));
   ETCDD_ASSIGN_OR_RETURN(backup::DirReport report, backup::CheckDir(ThisMachine({}), dir));
-  ETCDD_ASSIGN_OR_RETURN(const auto note, healing::ReadNote(*base::NewPosixFileSystem(), dir));
+  ETCDD_ASSIGN_OR_RETURN(const auto note, repair::ReadNote(*base::NewPosixFileSystem(), dir));
   if (note.has_value()) {
     report.findings.push_back(
-        {healing::NotePath(dir), "a repair has not ended; the member found: " + note->found, ""});
+        {repair::NotePath(dir), "a repair has not ended; the member found: " + note->found, ""});
   }
   const size_t damaged = report.findings.size();
   if (form == "json") {
@@ -155,7 +155,7 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   const auto fs = base::NewPosixFileSystem(server::HoldDataDir(server::DataDir(flags.to)));
   offline.fs = fs.get();
   const server::DataDir from(flags.dir, flags.wal_dir);
-  ETCDD_RETURN_IF_ERROR(healing::CheckNoHiddenFiles(*fs, from));
+  ETCDD_RETURN_IF_ERROR(repair::CheckNoHiddenFiles(*fs, from));
   ETCDD_ASSIGN_OR_RETURN(const backup::SalvageReport report,
                          backup::Salvage(offline, from, server::DataDir(flags.to), FreeBytes));
   server::WarnIfOwnedByRoot(server::DataDir(flags.to));

@@ -19,8 +19,8 @@
 #include "proto/top.grpc.pb.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/utf8.h"
-#include "server/top/history.h"
-#include "server/top/report.h"
+#include "server/metrics/top/history.h"
+#include "server/metrics/top/report.h"
 
 namespace etcdd::utl {
 namespace {

@@ -9,13 +9,13 @@
 #include "cmd/etcddutl/lowered_view.h"
 #include "cmd/etcddutl/source.h"
 #include "server/backup/backup_file.h"
+#include "server/backup/interop/import_etcd.h"
 #include "server/backup/progress.h"
 #include "server/backup/restore.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
 #include "server/config/own_dir.h"
-#include "server/interop/import_etcd.h"
 #include "server/start/join.h"
 
 namespace etcdd::utl {

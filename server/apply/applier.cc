@@ -9,6 +9,7 @@
 #include "proto/rpc.pb.h"
 #include "server/apply/access.h"
 #include "server/apply/auth_requests.h"
+#include "server/apply/etcd_log.h"
 #include "server/apply/net_change.h"
 #include "server/apply/prefix_quotas.h"
 #include "server/apply/read_costs.h"
@@ -22,7 +23,6 @@
 #include "server/base/planted_fault.h"
 #include "server/base/status_macros.h"
 #include "server/base/threads/pausable_work.h"
-#include "server/interop/etcd_log.h"
 #include "server/membership/peer_identity.h"
 #include "server/metrics/server_metrics.h"
 

@@ -26,9 +26,9 @@
 #include "server/apply/txn_path.h"
 #include "server/apply/wire.h"
 #include "server/base/reply.h"
-#include "server/interop/etcd_release.h"
 #include "server/lease/lessor.h"
 #include "server/membership/cluster.h"
+#include "server/membership/etcd_release.h"
 
 namespace etcdserverpb {
 class TxnRequest;
@@ -86,7 +86,7 @@ struct ApplierParts {
   // Entries that change more keys than this use ApplyResult::is_long.
   std::optional<int64_t> changes_at_once_max = std::nullopt;
   // Members of an older etcd may apply the same log: what they decide otherwise is decided as they
-  // do (interop/etcd_release.h, etcd_log.h).
+  // do (membership/etcd_release.h, etcd_log.h).
   std::optional<membership::Release> joined_release = std::nullopt;
   // Null: every entry fails once the feature level allows quotas.
   PrefixQuotas* prefix_quotas = nullptr;

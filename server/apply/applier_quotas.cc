@@ -69,7 +69,7 @@ bool Applier::HasQuota(std::string_view key) const {
 
 absl::Status Applier::JudgeByQuotas(const NetChange& change, const LogPosition& position) const {
   using Count = PrefixQuotas::Count;
-  return parts_.prefix_quotas->Judge(change, position.awaited ? Count::kRefusal : Count::kNothing);
+  return parts_.prefix_quotas->Check(change, position.awaited ? Count::kRefusal : Count::kNothing);
 }
 
 absl::Status Applier::ChangeQuota(const InternalRequest& request, const ParsedRequest& read,

@@ -161,7 +161,7 @@ bool PrefixQuotas::Overlaps(const mvcc::KeySpan& span) const {
   });
 }
 
-absl::Status PrefixQuotas::Judge(const NetChange& change, Count count) const {
+absl::Status PrefixQuotas::Check(const NetChange& change, Count count) const {
   std::set<size_t, std::greater<>> touched;  // inner ones before those around them
   for (const auto& [key, value_bytes] : change.put_keys()) {
     for (size_t at = Innermost(key); at != kNone && touched.insert(at).second;) at = outer_[at];

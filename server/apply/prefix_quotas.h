@@ -84,7 +84,7 @@ class PrefixQuotas {
   // ResourceExhausted, if the change grows the keys or bytes of a prefix beyond its limit, or puts
   // a key where the history has reached its limit. Requires: the store knows its sizes.
   enum class Count { kNothing, kRefusal };
-  absl::Status Judge(const NetChange& change, Count count) const;
+  absl::Status Check(const NetChange& change, Count count) const;
 
  private:
   static constexpr size_t kNone = SIZE_MAX;

@@ -24,7 +24,7 @@ inline constexpr int64_t kLeaseGrantCostBytes = 64;
 int64_t PutCost(size_t key_bytes, size_t value_bytes);
 // The larger branch's sum, nested puts included.
 int64_t TxnCost(const etcdserverpb::TxnRequest& txn);
-// Without Txns inside it, which cost nothing for lenient members (interop/etcd_release.h).
+// Without Txns inside it, which cost nothing for lenient members (membership/etcd_release.h).
 int64_t OuterTxnCost(const etcdserverpb::TxnRequest& txn);
 
 class Quota {

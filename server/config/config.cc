@@ -10,7 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "server/base/status_macros.h"
-#include "server/memory/memory_budget.h"
+#include "server/os/memory/memory_budget.h"
 
 namespace etcdd::server {
 namespace {

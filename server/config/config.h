@@ -21,7 +21,7 @@
 
 namespace etcdd::server {
 
-// Continuous backup (server/archive).
+// Continuous backup (server/backup/archive).
 struct BackupConfig {
   std::string url;  // empty: off
   std::string key_file;

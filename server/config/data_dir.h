@@ -104,7 +104,7 @@ absl::Status WriteVersionFile(base::FileSystem& fs, const DataDir& dir);
 absl::Status InitDataDir(base::FileSystem& fs, const DataDir& dir);
 
 // The etcd of the cluster that this member joined, "3.6.17"; empty: its rules were etcdd's own
-// (interop/etcd_release.h). The log that it shares with members of etcd must never hold what
+// (membership/etcd_release.h). The log that it shares with members of etcd must never hold what
 // they do not know, whatever flags the member is started with later; so it is kept here, and
 // durable before the member says anything. The file holds the CRC-32C of the text in hex, a blank
 // and the text; DataLoss when they do not fit. Requires: the member directory is there.

@@ -11,7 +11,7 @@ namespace etcdd::server {
 inline constexpr std::string_view kEtcdVersion = "3.7.1";
 
 // The older releases of etcd whose members this one was tested with in one cluster
-// (interop/etcd_release.h).
+// (membership/etcd_release.h).
 inline constexpr std::string_view kTestedEtcd34 = "3.4.23";
 inline constexpr std::string_view kTestedOldEtcd35 = "3.5.16";
 inline constexpr std::string_view kTestedEtcd35 = "3.5.36";

@@ -31,7 +31,7 @@
 #include "server/base/lifetime.h"
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
-#include "server/consensus/entry_keeper.h"
+#include "server/consensus/log_retention.h"
 #include "server/consensus/log_storage.h"
 #include "server/consensus/progress_observer.h"
 #include "server/consensus/proposal_queue.h"
@@ -78,7 +78,7 @@ struct RaftLoopOptions {
   absl::Duration stall_timeout = absl::Seconds(1);
 };
 
-class RaftLoop final : public EntryKeeper {
+class RaftLoop final : public LogRetention {
  public:
   // All pointers are borrowed and outlive the loop.
   struct Parts {
@@ -152,7 +152,7 @@ class RaftLoop final : public EntryKeeper {
   // WAL. At most one tick out of date.
   bool wal_blocks_apply() const { return wal_blocks_apply_; }
 
-  // EntryKeeper
+  // LogRetention
   void HoldEntries(const std::string& holder, uint64_t first) override;
   void ReleaseEntries(const std::string& holder) override;
   void ReportSnapshot(raft::NodeId id, bool ok) override;

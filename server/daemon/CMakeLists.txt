@@ -11,7 +11,7 @@ etcdd_library(
     memory.cc
     peers.cc
     start_line.cc
-    ../interop/take_over.cc
+    take_over.cc
     threads.cc
     tls.cc
     tracing.cc
@@ -29,7 +29,7 @@ etcdd_library(
     memory.h
     peers.h
     start_line.h
-    ../interop/take_over.h
+    take_over.h
     threads.h
     tls.h
     tracing.h
@@ -44,7 +44,7 @@ etcdd_library(
     etcdd_console
     etcdd_discovery
     etcdd_failpoint
-    etcdd_healing
+    etcdd_repair
     etcdd_http
     etcdd_lifecycle
     etcdd_member

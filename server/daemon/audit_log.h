@@ -8,11 +8,11 @@
 #include <optional>
 
 #include "absl/status/status.h"
-#include "server/audit/queue.h"
-#include "server/audit/recorder.h"
 #include "server/base/file_system.h"
 #include "server/base/strand.h"
 #include "server/config/config.h"
+#include "server/rpc/audit/queue.h"
+#include "server/rpc/audit/recorder.h"
 
 namespace etcdd::server {
 

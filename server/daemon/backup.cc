@@ -7,13 +7,13 @@
 
 #include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
+#include "server/backup/replay/verify.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
 #include "server/daemon/threads.h"
 #include "server/member/etcd_server.h"
 #include "server/process/system.h"
-#include "server/replay/verify.h"
 
 namespace etcdd::server {
 namespace {
@@ -119,7 +119,7 @@ absl::Status DaemonBackup::Prove(const archive::Timeline& timeline, const archiv
                                  const std::atomic<bool>& cancelled) const {
   const std::string parent = ParentOf(scratch_dir_);
   ETCDD_RETURN_IF_ERROR(CheckScratchSpace(parent, chain.base.bytes));
-  replay::Workplace place;
+  replay::ReplayOptions place;
   place.store = store_.get();
   place.fs = scratch_fs_.get();
   place.clock = parts_.clock;

@@ -17,8 +17,9 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "server/archive/shipping/archiver.h"
-#include "server/archive/shipping/member_source.h"
+#include "server/backup/archive/shipping/archiver.h"
+#include "server/backup/archive/shipping/member_source.h"
+#include "server/backup/objects/object_store.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
 #include "server/base/metrics.h"
@@ -26,7 +27,6 @@
 #include "server/base/strand.h"
 #include "server/config/config.h"
 #include "server/daemon/memory.h"
-#include "server/objects/object_store.h"
 
 namespace etcdd::server {
 

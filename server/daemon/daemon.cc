@@ -10,6 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
 #include "mvcc/backend/rocks_backend.h"
+#include "server/backup/interop/import_etcd.h"
+#include "server/backup/interop/receive_database.h"
 #include "server/base/clock.h"
 #include "server/base/disk/held_paths.h"
 #include "server/base/file_system.h"
@@ -30,20 +32,18 @@
 #include "server/daemon/host.h"
 #include "server/daemon/memory.h"
 #include "server/daemon/start_line.h"
+#include "server/daemon/take_over.h"
 #include "server/daemon/threads.h"
 #include "server/daemon/tracing.h"
 #include "server/daemon/upkeep.h"
 #include "server/daemon/vitals.h"
 #include "server/discovery/discovery.h"
-#include "server/healing/repair.h"
-#include "server/interop/import_etcd.h"
-#include "server/interop/receive_database.h"
-#include "server/interop/take_over.h"
 #include "server/lifecycle/member_run.h"
 #include "server/lifecycle/options.h"
+#include "server/lifecycle/repair/repair.h"
 #include "server/lifecycle/restart_loop.h"
 #include "server/member/etcd_server.h"
-#include "server/member/overview.h"
+#include "server/member/status/overview.h"
 #include "server/metrics/server_metrics.h"
 #include "server/net/event_loop.h"
 #include "server/os/process_metrics.h"
@@ -112,7 +112,7 @@ class Daemon {
     return failed_ ? 1 : 0;
   }
   // Why this member ended, if its files were found damaged.
-  std::optional<healing::Damage> damage() const {
+  std::optional<repair::Damage> damage() const {
     return run_.has_value() && !access_refused_ ? run_->damage() : std::nullopt;
   }
 
@@ -337,7 +337,7 @@ class Daemon {
   bool failed_ = false;
 };
 
-absl::StatusOr<DamagedPart> RepairFiles(const Config& config, const healing::Damage& damage,
+absl::StatusOr<DamagedPart> RepairFiles(const Config& config, const repair::Damage& damage,
                                         const std::shared_ptr<base::HeldPaths>& held,
                                         const base::Clock& clock, int* stop_signal) {
   const std::unique_ptr<base::FileSystem> fs = base::NewPosixFileSystem(held);
@@ -345,7 +345,7 @@ absl::StatusOr<DamagedPart> RepairFiles(const Config& config, const healing::Dam
   net::EventLoop loop(&clock);
   DaemonHost host({fs.get(), &clock, &loop, &metrics, stop_signal});
   const DirectoryWatch watch(&loop, held, [&] { StopIfLost(held->lost(), stop_signal); });
-  return healing::Repair(host, config, damage);
+  return repair::Repair(host, config, damage);
 }
 
 }  // namespace
@@ -366,14 +366,14 @@ int RunDaemon(const Config& config) {
   int code = 0;
   const absl::Status repaired = RunAndRepair(
       *clock,
-      [&](const RepairCounts& repairs) -> std::optional<healing::Damage> {
+      [&](const RepairCounts& repairs) -> std::optional<repair::Damage> {
         code = 0;
         if (stop_signal != 0) return std::nullopt;  // in the last moment of a repair
         Daemon daemon(config, held, repairs, &stop_signal);
         code = daemon.Run();
         return stop_signal == 0 ? daemon.damage() : std::nullopt;
       },
-      [&](const healing::Damage& damage) {
+      [&](const repair::Damage& damage) {
         return RepairFiles(config, damage, held, *clock, &stop_signal);
       });
   if (!repaired.ok()) StopIfLost(held->Check(), &stop_signal);

@@ -22,9 +22,9 @@
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
 #include "server/config/config.h"
-#include "server/memory/memory_budget.h"
-#include "server/memory/memory_governor.h"
-#include "server/memory/memory_limit.h"
+#include "server/os/memory/memory_budget.h"
+#include "server/os/memory/memory_governor.h"
+#include "server/os/memory/memory_limit.h"
 
 namespace etcdd::server {
 

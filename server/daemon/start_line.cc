@@ -9,9 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "server/backup/objects/object_store.h"
 #include "server/base/log.h"
 #include "server/config/version.h"
-#include "server/objects/object_store.h"
 
 namespace etcdd::server {
 namespace {

@@ -11,8 +11,8 @@
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
 #include "server/base/threads/thread_pool.h"
-#include "server/memory/memory_budget.h"
 #include "server/net/io_threads.h"
+#include "server/os/memory/memory_budget.h"
 
 namespace etcdd::server {
 

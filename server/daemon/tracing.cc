@@ -2,7 +2,7 @@
 
 #include "server/base/log.h"
 #include "server/base/random.h"
-#include "server/tracing/exporter.h"
+#include "server/rpc/tracing/exporter.h"
 
 namespace etcdd::server {
 

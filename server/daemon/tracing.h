@@ -11,7 +11,7 @@
 #include "server/base/metrics.h"
 #include "server/config/config.h"
 #include "server/rpc/dispatch.h"
-#include "server/tracing/tracer.h"
+#include "server/rpc/tracing/tracer.h"
 
 namespace etcdd::server {
 

@@ -4,7 +4,7 @@
 
 #include "absl/time/time.h"
 #include "proto/overview.pb.h"
-#include "server/archive/shipping/archiver.h"
+#include "server/backup/archive/shipping/archiver.h"
 
 namespace etcdd::server {
 

@@ -20,9 +20,9 @@
 #include "server/http/response.h"
 #include "server/member/etcd_server.h"
 #include "server/member/lease_exchange.h"
-#include "server/member/overview.h"
 #include "server/member/replacement.h"
-#include "server/member/top.h"
+#include "server/member/status/overview.h"
+#include "server/member/status/top.h"
 
 namespace etcdd::http {
 namespace {

@@ -18,7 +18,7 @@
 #include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/config/timeouts.h"
-#include "server/consensus/entry_keeper.h"
+#include "server/consensus/log_retention.h"
 #include "server/consensus/transport.h"
 #include "server/images/image_transfer.h"
 #include "server/images/snapshot_policy.h"
@@ -41,7 +41,7 @@ class ImageSender {
     base::Strand* strand = nullptr;
     const base::Clock* clock = nullptr;
     const membership::Cluster* cluster = nullptr;
-    consensus::EntryKeeper* raft = nullptr;
+    consensus::LogRetention* raft = nullptr;
     // The member's present state; an error while there is none to send.
     std::function<absl::StatusOr<SnapshotPoint>()> state;
   };

@@ -13,14 +13,14 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/restored_mark.h"
-#include "server/healing/added_again.h"
-#include "server/healing/hidden_files.h"
-#include "server/healing/member_log.h"
-#include "server/healing/rejoin.h"
-#include "server/interop/cluster_release.h"
 #include "server/lifecycle/options.h"
+#include "server/lifecycle/repair/added_again.h"
+#include "server/lifecycle/repair/hidden_files.h"
+#include "server/lifecycle/repair/member_log.h"
+#include "server/lifecycle/repair/rejoin.h"
 #include "server/membership/cluster.h"
 #include "server/start/bootstrap_id_file.h"
+#include "server/start/cluster_release.h"
 #include "server/start/damage.h"
 #include "server/start/join.h"
 
@@ -37,7 +37,7 @@ constexpr absl::Duration kRejoinInterval = absl::Seconds(1);
 constexpr char kRemovedText[] = "the member has been permanently removed from the cluster";
 
 // None if the storage cannot be read.
-healing::KnownMembers MembersIn(const mvcc::Backend* backend) {
+repair::KnownMembers MembersIn(const mvcc::Backend* backend) {
   if (backend == nullptr) return {};
   membership::Cluster cluster(0, 0);
   const absl::StatusOr<uint64_t> index = ReadConsistentIndex(*backend);
@@ -45,7 +45,7 @@ healing::KnownMembers MembersIn(const mvcc::Backend* backend) {
   // Until a member has published, the storage may hold only some of the founding members.
   const auto has_published = [](const auto& one) { return !one.client_urls.empty(); };
   if (std::ranges::none_of(cluster.members(), has_published)) return {};
-  healing::KnownMembers known{{}, *index};
+  repair::KnownMembers known{{}, *index};
   for (const membership::Member& one : cluster.members()) known.urls[one.id] = one.peer_urls;
   return known;
 }
@@ -60,7 +60,7 @@ absl::Status ReadAllRecords(const mvcc::View& view) {
 }
 
 // False if an operator has put the files of another member beside the note.
-bool IsAbout(const healing::Damage& note, const std::optional<healing::Owner>& owner) {
+bool IsAbout(const repair::Damage& note, const std::optional<repair::Owner>& owner) {
   if (!owner.has_value()) return true;
   const uint64_t id = note.cleared ? note.new_id : note.member_id;
   return (id == 0 || id == owner->member_id) &&
@@ -82,18 +82,18 @@ MemberRun::MemberRun(Config* config, Parts parts)
 absl::Status MemberRun::Open() {
   ETCDD_RETURN_IF_ERROR(OpenDataDir());
   ETCDD_RETURN_IF_ERROR(LockDataDir());
-  ETCDD_ASSIGN_OR_RETURN(owner_, healing::FindOwner(fs_, dir_));
+  ETCDD_ASSIGN_OR_RETURN(owner_, repair::FindOwner(fs_, dir_));
   ETCDD_RETURN_IF_ERROR(ReadDamageNote());
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
   if (parts_.listen) ETCDD_RETURN_IF_ERROR(parts_.listen());
   ETCDD_RETURN_IF_ERROR(NoteDamage(OpenStorage()));
   ETCDD_RETURN_IF_ERROR(CheckNoTwin());
   ETCDD_RETURN_IF_ERROR(NoteDamage(OpenServer()));
-  place_ = healing::FindPlace(host_, dir_);
+  place_ = repair::FindPlace(host_, dir_);
   if (!doubted_note_.has_value()) return absl::OkStatus();
   ETCDD_LOG(kWarn, "the damage that an earlier run has noted is not there; this member goes on",
             {{"error", std::exchange(doubted_note_, std::nullopt)->found}});
-  return healing::RemoveNote(fs_, dir_);
+  return repair::RemoveNote(fs_, dir_);
 }
 
 void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
@@ -117,7 +117,7 @@ void MemberRun::Stop(const absl::Status& status) {
 // --- The start -----------------------------------------------------------------------------------
 
 absl::Status MemberRun::OpenDataDir() {
-  ETCDD_RETURN_IF_ERROR(healing::CheckNoHiddenFiles(fs_, dir_));
+  ETCDD_RETURN_IF_ERROR(repair::CheckNoHiddenFiles(fs_, dir_));
   ETCDD_RETURN_IF_ERROR(storage_.RepairVersionFile());
   ETCDD_ASSIGN_OR_RETURN(DataDirFindings findings, InspectDataDir(fs_, dir_));
   if (findings.kind == DataDirKind::kEtcd && parts_.take_over) {
@@ -133,7 +133,7 @@ absl::Status MemberRun::OpenDataDir() {
   ETCDD_LOG(kInfo,
             empty ? "Initialize and start etcd server" : "server has already been initialized",
             {{"data-dir", dir_.root()}, {"dir-type", empty ? "empty" : "member"}});
-  if (!HadWal() && !parts_.discover && !fs_.Exists(healing::NotePath(dir_))) {
+  if (!HadWal() && !parts_.discover && !fs_.Exists(repair::NotePath(dir_))) {
     ETCDD_RETURN_IF_ERROR(CheckInitialCluster(config_));
   }
   ETCDD_RETURN_IF_ERROR(InitDataDir(fs_, dir_));
@@ -162,9 +162,9 @@ absl::Status MemberRun::LockDataDir() {
 }
 
 absl::Status MemberRun::ReadDamageNote() {
-  ETCDD_ASSIGN_OR_RETURN(std::optional<healing::Damage> note, healing::ReadNote(fs_, dir_));
+  ETCDD_ASSIGN_OR_RETURN(std::optional<repair::Damage> note, repair::ReadNote(fs_, dir_));
   if (!note.has_value()) return absl::OkStatus();
-  if (!IsAbout(*note, owner_)) return healing::RemoveNote(fs_, dir_);
+  if (!IsAbout(*note, owner_)) return repair::RemoveNote(fs_, dir_);
   if (note->cleared) {
     rejoins_ = std::move(note);
     return absl::OkStatus();
@@ -177,7 +177,7 @@ absl::Status MemberRun::ReadDamageNote() {
   // With a new id the files may be half removed. The repair asks the others whether it still holds.
   absl::Status found = note->new_id != 0 ? absl::DataLossError(note->found) : absl::OkStatus();
   if (found.ok() && note->part == DamagedPart::kLog && !config_.force_new_cluster) {
-    found = healing::CheckLogAgain(fs_, dir_, *note);
+    found = repair::CheckLogAgain(fs_, dir_, *note);
   }
   if (found.ok()) doubted_note_ = note;
   if (PartDamagedBy(found).has_value()) damage_ = note;
@@ -193,13 +193,13 @@ absl::Status MemberRun::OpenStorage() {
 
 absl::Status MemberRun::CheckNoTwin() {
   if (!owner_.has_value() || config_.force_new_cluster) return absl::OkStatus();
-  healing::Owner self = *owner_;
+  repair::Owner self = *owner_;
   // The owner's file is as old as the last start of this release.
-  const healing::KnownMembers stored = MembersIn(storage_.backend().get());
+  const repair::KnownMembers stored = MembersIn(storage_.backend().get());
   if (const auto own = stored.urls.find(self.member_id); own != stored.urls.end()) {
     self.peer_urls = stored.urls.size() > 1 ? own->second : std::vector<std::string>();
   }
-  return healing::CheckNoTwin(host_, config_, self);
+  return repair::CheckNoTwin(host_, config_, self);
 }
 
 bool MemberRun::HadWal() const {
@@ -222,7 +222,7 @@ absl::Status MemberRun::DiscoverCluster() {
 absl::Status MemberRun::AskOthers(BootstrapOptions* bootstrap) {
   const auto ask = absl::bind_front(&Host::Ask, &host_);
   if (rejoins_.has_value() && !rejoins_->added_again) {
-    ETCDD_ASSIGN_OR_RETURN(bootstrap->join, healing::FindClusterAgain(host_, config_, *rejoins_));
+    ETCDD_ASSIGN_OR_RETURN(bootstrap->join, repair::FindClusterAgain(host_, config_, *rejoins_));
     return absl::OkStatus();
   }
   if (owner_.has_value() || doubted_note_.has_value()) {
@@ -233,7 +233,7 @@ absl::Status MemberRun::AskOthers(BootstrapOptions* bootstrap) {
     ETCDD_ASSIGN_OR_RETURN(
         bootstrap->join,
         rejoins_.has_value()
-            ? healing::FindNewMembership(host_, config_, *rejoins_)
+            ? repair::FindNewMembership(host_, config_, *rejoins_)
             : JoinCluster(config_, ask, absl::bind_front(&Host::SameUrls, &host_)));
     const auto& release = bootstrap->join->release;
     return SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : "");
@@ -317,10 +317,10 @@ void MemberRun::OnDamagedRead(const absl::Status& status) {
 }
 
 absl::Status MemberRun::NoteDamage(absl::Status status) {
-  const bool removed = healing::SaysRemoved(status);
+  const bool removed = repair::SaysRemoved(status);
   const auto part = removed ? DamagedPart::kLog : PartDamagedBy(status);
   if (!part.has_value() || config_.force_new_cluster) return status;
-  healing::Damage& damage = damage_.emplace();
+  repair::Damage& damage = damage_.emplace();
   damage.part = *part;
   damage.removed = removed;
   damage.found = std::string(status.message());
@@ -346,12 +346,12 @@ absl::Status MemberRun::NoteDamage(absl::Status status) {
 
 void MemberRun::RecordOwner() {
   const membership::Cluster& cluster = server_->cluster();
-  healing::Owner owner{cluster.local_member_id(), cluster.cluster_id(), place_, {}};
+  repair::Owner owner{cluster.local_member_id(), cluster.cluster_id(), place_, {}};
   const membership::Member* self = cluster.member(owner.member_id);
   if (self != nullptr && cluster.members().size() > 1) owner.peer_urls = self->peer_urls;
   parts_.server.background->Post([this, owner = std::move(owner)] {
     absl::Status written = base::RemoveDurably(fs_, RestoredMarkPath(dir_));
-    written.Update(healing::RecordOwner(fs_, dir_, owner));
+    written.Update(repair::RecordOwner(fs_, dir_, owner));
     if (!written.ok()) ETCDD_LOG(kWarn, "failed to write a note", {base::LogField(written)});
   });
 }
@@ -376,7 +376,7 @@ void MemberRun::AskForVote() {
 void MemberRun::EndRejoin(base::Task then) {
   rejoins_.reset();
   parts_.server.background->Post([this, then = std::move(then)]() mutable {
-    const absl::Status removed = healing::RemoveNote(fs_, dir_);
+    const absl::Status removed = repair::RemoveNote(fs_, dir_);
     if (!removed.ok()) ETCDD_LOG(kWarn, "failed to remove a note", {base::LogField(removed)});
     then();
   });

@@ -30,8 +30,8 @@
 #include "server/auth/token_provider.h"
 #include "server/config/config.h"
 #include "server/config/data_dir.h"
-#include "server/healing/damage_note.h"
-#include "server/healing/owner.h"
+#include "server/lifecycle/repair/damage_note.h"
+#include "server/lifecycle/repair/owner.h"
 #include "server/lifecycle/storage.h"
 #include "server/member/etcd_server.h"
 #include "server/start/bootstrap.h"
@@ -80,7 +80,7 @@ class MemberRun {
   // The member had a log when it started.
   bool restarted() const { return restarted_; }
   // Why the run ended, if its files were found damaged, or its member removed before it served.
-  const std::optional<healing::Damage>& damage() const { return damage_; }
+  const std::optional<repair::Damage>& damage() const { return damage_; }
 
  private:
   absl::Status OpenDataDir();
@@ -116,13 +116,13 @@ class MemberRun {
   bool restarted_ = false;
   bool served_ = false;
   std::atomic<bool> damage_told_ = false;
-  std::optional<healing::Owner> owner_;  // of the files, as the start found them
-  healing::Place place_;                 // of this run
-  std::optional<healing::Damage> damage_;
+  std::optional<repair::Owner> owner_;  // of the files, as the start found them
+  repair::Place place_;                 // of this run
+  std::optional<repair::Damage> damage_;
   // A note whose damage this start has not found yet. It goes once the member is open.
-  std::optional<healing::Damage> doubted_note_;
+  std::optional<repair::Damage> doubted_note_;
   // This member is a learner in place of the one it was; until it has its vote again.
-  std::optional<healing::Damage> rejoins_;
+  std::optional<repair::Damage> rejoins_;
   MemberStorage storage_;
   std::unique_ptr<auth::TokenProvider> tokens_;
   std::unique_ptr<EtcdServer> server_;

@@ -16,13 +16,13 @@ constexpr int kRepairedInVainMax = 5;
 
 absl::Status RunAndRepair(
     const base::Clock& clock,
-    absl::FunctionRef<std::optional<healing::Damage>(const RepairCounts&)> run,
-    absl::FunctionRef<absl::StatusOr<DamagedPart>(const healing::Damage&)> repair) {
+    absl::FunctionRef<std::optional<repair::Damage>(const RepairCounts&)> run,
+    absl::FunctionRef<absl::StatusOr<DamagedPart>(const repair::Damage&)> repair) {
   RepairCounts counts;
   int in_vain = 0;
   while (true) {
     const absl::Duration began = clock.Monotonic();
-    const std::optional<healing::Damage> damage = run(counts);
+    const std::optional<repair::Damage> damage = run(counts);
     if (!damage.has_value()) return absl::OkStatus();
     if (damage->removed) {
       const absl::Status joins = repair(*damage).status();

@@ -11,7 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "server/base/clock.h"
-#include "server/healing/damage_note.h"
+#include "server/lifecycle/repair/damage_note.h"
 
 namespace etcdd::server {
 
@@ -22,11 +22,11 @@ struct RepairCounts {
 };
 
 // `run` runs the member to its end (member_run.h) and returns the damage to repair, if any.
-// `repair` calls healing::Repair with a new host. OK: the last run ended without damage. Otherwise
+// `repair` calls repair::Repair with a new host. OK: the last run ended without damage. Otherwise
 // the error of the repair, or that the disk is not worth another one.
 absl::Status RunAndRepair(
     const base::Clock& clock,
-    absl::FunctionRef<std::optional<healing::Damage>(const RepairCounts&)> run,
-    absl::FunctionRef<absl::StatusOr<DamagedPart>(const healing::Damage&)> repair);
+    absl::FunctionRef<std::optional<repair::Damage>(const RepairCounts&)> run,
+    absl::FunctionRef<absl::StatusOr<DamagedPart>(const repair::Damage&)> repair);
 
 }  // namespace etcdd::server

@@ -8,7 +8,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
-#include "server/healing/damage_watch.h"
+#include "server/lifecycle/repair/damage_watch.h"
 #include "server/start/bootstrap.h"
 #include "server/start/damage.h"
 #include "wal/wal.h"
@@ -41,7 +41,7 @@ MemberStorage::MemberStorage(Parts parts)
 absl::StatusOr<std::unique_ptr<mvcc::Backend>> MemberStorage::OpenBackend(
     const std::string& path) const {
   ETCDD_ASSIGN_OR_RETURN(auto backend, parts_.open_backend(path));
-  return healing::WatchForDamage(std::move(backend), parts_.on_damage);
+  return repair::WatchForDamage(std::move(backend), parts_.on_damage);
 }
 
 absl::Status MemberStorage::RepairVersionFile() const {

@@ -1,89 +1,89 @@
 etcdd_library(
   NAME etcdd_member
   SOURCES
-    applied_stream.cc
-    apply_loop.cc
-    apply_loop_held.cc
     bcrypt_queue.cc
-    disk_watch.cc
     etcd_server.cc
     etcd_server_apply.cc
     etcd_server_memory.cc
     etcd_server_metrics.cc
     etcd_server_requests.cc
-    index_guard.cc
-    key_usage.cc
-    lease_backlog.cc
-    lease_batcher.cc
     lease_exchange.cc
-    lease_expiry.cc
-    lease_forwarder.cc
-    lease_handover.cc
-    lease_uptime.cc
-    leadership.cc
-    leases.cc
     linearizable_reader.cc
-    maintenance.cc
-    members.cc
-    no_space_alarm.cc
-    quota_changes.cc
-    read_gate.cc
-    reads.cc
     replacement.cc
-    replicated_state.cc
-    users.cc
-    versions.cc
-    write_costs.cc
-    writes.cc
-    writes_quotas.cc
-    top.cc
-    overview.cc
-    bootstrap_agreement.cc
+    admission/index_guard.cc
+    admission/no_space_alarm.cc
+    admission/read_admission.cc
+    admission/write_costs.cc
+    cluster/bootstrap_agreement.cc
+    cluster/leadership.cc
+    cluster/members.cc
+    cluster/versions.cc
+    leases/lease_backlog.cc
+    leases/lease_batcher.cc
+    leases/lease_expiry.cc
+    leases/lease_forwarder.cc
+    leases/lease_handover.cc
+    leases/lease_uptime.cc
+    leases/leases.cc
+    requests/key_usage.cc
+    requests/maintenance.cc
+    requests/quota_changes.cc
+    requests/reads.cc
+    requests/users.cc
+    requests/writes.cc
+    requests/writes_quotas.cc
+    state/applied_stream.cc
+    state/apply_loop.cc
+    state/apply_loop_held.cc
+    state/replicated_state.cc
+    status/disk_watch.cc
+    status/overview.cc
+    status/top.cc
   HEADERS
-    applied_stream.h
-    applier_parts.h
-    apply_loop.h
     bcrypt_queue.h
-    bootstrap_agreement.h
-    disk_watch.h
     etcd_server.h
     etcd_server_limits.h
     etcd_server_options.h
-    index_guard.h
-    key_usage.h
-    lease_backlog.h
-    lease_batcher.h
     lease_exchange.h
-    lease_expiry.h
-    lease_forwarder.h
-    lease_handover.h
-    lease_parts.h
-    lease_uptime.h
-    leadership.h
-    leases.h
     linearizable_reader.h
-    maintenance.h
     member_core.h
     member_status.h
-    members.h
     network.h
-    no_space_alarm.h
-    quota_changes.h
     raft_log.h
-    read_gate.h
-    reads.h
     replacement.h
-    replicated_state.h
     request_id.h
     request_waiter.h
-    stall_watch.h
-    top.h
-    overview.h
-    recent_quantile.h
-    users.h
-    versions.h
-    write_costs.h
-    writes.h
+    admission/index_guard.h
+    admission/no_space_alarm.h
+    admission/read_admission.h
+    admission/write_costs.h
+    cluster/bootstrap_agreement.h
+    cluster/leadership.h
+    cluster/members.h
+    cluster/stall_watch.h
+    cluster/versions.h
+    leases/lease_backlog.h
+    leases/lease_batcher.h
+    leases/lease_expiry.h
+    leases/lease_forwarder.h
+    leases/lease_handover.h
+    leases/lease_parts.h
+    leases/lease_uptime.h
+    leases/leases.h
+    requests/key_usage.h
+    requests/maintenance.h
+    requests/quota_changes.h
+    requests/reads.h
+    requests/users.h
+    requests/writes.h
+    state/applied_stream.h
+    state/applier_parts.h
+    state/apply_loop.h
+    state/replicated_state.h
+    status/disk_watch.h
+    status/overview.h
+    status/recent_quantile.h
+    status/top.h
   DEPENDS
     absl::any_invocable
     absl::flat_hash_map

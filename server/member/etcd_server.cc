@@ -9,14 +9,14 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
-#include "server/member/applier_parts.h"
-#include "server/member/bootstrap_agreement.h"
-#include "server/member/key_usage.h"
-#include "server/member/no_space_alarm.h"
-#include "server/member/overview.h"
-#include "server/member/quota_changes.h"
+#include "server/member/admission/no_space_alarm.h"
+#include "server/member/cluster/bootstrap_agreement.h"
 #include "server/member/raft_log.h"
-#include "server/member/top.h"
+#include "server/member/requests/key_usage.h"
+#include "server/member/requests/quota_changes.h"
+#include "server/member/state/applier_parts.h"
+#include "server/member/status/overview.h"
+#include "server/member/status/top.h"
 #include "server/start/damage.h"
 #include "server/upkeep/defragmenter.h"
 
@@ -66,13 +66,13 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   users_ = std::make_unique<Users>(
       Users::Parts{parts_.strand, parts_.passwords, parts_.random, &auth(), this},
       options_.bcrypt_cost);
-  read_gate_ = std::make_unique<ReadGate>(
+  read_admission_ = std::make_unique<ReadAdmission>(
       parts_.strand, parts_.clients,
-      ReadGate::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
+      ReadAdmission::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
   leases_ = std::make_unique<Leases>(
       Leases::Parts{
           parts_.strand, parts_.clock, parts_.random, metrics_, &state_->lessor(), &auth(), this,
-          read_gate_.get(), parts_.reader, &cluster(), &network_,
+          read_admission_.get(), parts_.reader, &cluster(), &network_,
           [this] {
             return LogProgress{raft_->node().committed(), applied_index(), applied_term()};
           },
@@ -169,7 +169,7 @@ void EtcdServer::MakeWatchHub() {
   world.header = [this](int64_t revision) {
     return apply::EncodeHeader(identity_, revision, applied_term());
   };
-  world.has_room = [this] { return read_gate_->RoomForEvents() > 0; };
+  world.has_room = [this] { return read_admission_->RoomForEvents() > 0; };
   world.removal_is_awaited = [this] { return compactions_->awaited(); };
   world.on_failure = [this](absl::Status status) { Fail(status); };
   mvcc::WatchHubOptions options;
@@ -214,7 +214,7 @@ void EtcdServer::MakeRequestPath() {
   reader_->OnApplied(applied_index());
   reads_ =
       std::make_unique<Reads>(Reads::Parts{&parts_, &options_, metrics_, &store(), reader_.get(),
-                                           read_gate_.get(), this, &apply_->term()},
+                                           read_admission_.get(), this, &apply_->term()},
                               identity_);
   writes_ = std::make_unique<Writes>(
       Writes::Parts{&store(), &auth(), &state_->lessor(), &index_guard_, &memory_, reads_.get(),
@@ -339,7 +339,7 @@ void EtcdServer::EndService(const absl::Status& status) {
   key_usage_->Stop(status);
   reader_->Stop(status);
   for (auto& [id, late] : std::exchange(late_replies_, {})) late.done(status, {});
-  read_gate_->Stop(status);
+  read_admission_->Stop(status);
   users_->Stop(status);
   store().EndReads();
   for (Done& done : waiter_.TakeAll()) done(status, {});

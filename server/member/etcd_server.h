@@ -46,27 +46,27 @@
 #include "server/images/image_sender.h"
 #include "server/images/snapshot_policy.h"
 #include "server/lease/lessor.h"
-#include "server/member/apply_loop.h"
-#include "server/member/disk_watch.h"
+#include "server/member/admission/index_guard.h"
+#include "server/member/admission/read_admission.h"
+#include "server/member/cluster/leadership.h"
+#include "server/member/cluster/members.h"
+#include "server/member/cluster/versions.h"
 #include "server/member/etcd_server_limits.h"
 #include "server/member/etcd_server_options.h"
-#include "server/member/index_guard.h"
-#include "server/member/leadership.h"
-#include "server/member/leases.h"
+#include "server/member/leases/leases.h"
 #include "server/member/linearizable_reader.h"
-#include "server/member/maintenance.h"
 #include "server/member/member_core.h"
 #include "server/member/member_status.h"
-#include "server/member/members.h"
 #include "server/member/network.h"
-#include "server/member/read_gate.h"
-#include "server/member/reads.h"
-#include "server/member/replicated_state.h"
 #include "server/member/request_id.h"
 #include "server/member/request_waiter.h"
-#include "server/member/users.h"
-#include "server/member/versions.h"
-#include "server/member/writes.h"
+#include "server/member/requests/maintenance.h"
+#include "server/member/requests/reads.h"
+#include "server/member/requests/users.h"
+#include "server/member/requests/writes.h"
+#include "server/member/state/apply_loop.h"
+#include "server/member/state/replicated_state.h"
+#include "server/member/status/disk_watch.h"
 #include "server/membership/cluster.h"
 #include "server/membership/peer_client.h"
 #include "server/metrics/server_metrics.h"
@@ -105,7 +105,7 @@ class EtcdServer final : public MemberCore,
   // --- Requests ---
 
   Reads& reads() const { return *reads_; }
-  ReadGate& read_gate() const { return *read_gate_; }
+  ReadAdmission& read_admission() const { return *read_admission_; }
   Writes& writes() const { return *writes_; }
   Maintenance& maintenance() const { return *maintenance_; }
   Defragmenter& defragmenter() const { return *defragmenter_; }
@@ -318,7 +318,7 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<consensus::RaftLoop> raft_;
   std::unique_ptr<ApplyLoop> apply_;
   std::unique_ptr<LinearizableReader> reader_;
-  std::unique_ptr<ReadGate> read_gate_;
+  std::unique_ptr<ReadAdmission> read_admission_;
   std::unique_ptr<Reads> reads_;
   std::unique_ptr<Writes> writes_;
   std::unique_ptr<Maintenance> maintenance_;

@@ -6,7 +6,7 @@
 
 #include "server/base/api_error.h"
 #include "server/base/failpoint.h"
-#include "server/member/bootstrap_agreement.h"
+#include "server/member/cluster/bootstrap_agreement.h"
 #include "server/member/etcd_server.h"
 #include "server/start/applied_revision.h"
 #include "server/upkeep/defragmenter.h"

@@ -56,7 +56,7 @@ uint64_t ValueBytes(const mvcc::StoreStats& store) {
 void EtcdServer::SetMemory(const MemoryBudget& memory) {
   memory_ = memory;
   index_guard_.set_bytes_max(memory.index_bytes_max);
-  read_gate_->SetLimits({memory.replies_bytes_max, memory.reply_bytes_max});
+  read_admission_->SetLimits({memory.replies_bytes_max, memory.reply_bytes_max});
   watch_hub_->SetRingBytesMax(memory.watch_ring_bytes_max);
   watch_hub_->SetResponseBytesMax(WatchResponseBytesMax(memory));
   raft_->SetLogLimits(
@@ -71,7 +71,7 @@ void EtcdServer::SetMemory(const MemoryBudget& memory) {
 
 // Late replies that wait at the gate hold what they have read so far, and it is not counted.
 uint64_t EtcdServer::RoomForResults() const {
-  return read_gate_->has_waiting() ? 0 : read_gate_->RoomForEvents();
+  return read_admission_->has_waiting() ? 0 : read_admission_->RoomForEvents();
 }
 
 uint64_t EtcdServer::WatchBytes() const { return watch_hub_->stats().watcher_bytes; }
@@ -112,7 +112,7 @@ void EtcdServer::MeasureIndex() {
 // A member with less memory than others must not be sent what it cannot hold.
 void EtcdServer::WatchIndex() {
   MeasureIndex();
-  read_gate_->TakeAway(index_guard_.bytes_over());
+  read_admission_->TakeAway(index_guard_.bytes_over());
   if (index_guard_.state() == IndexGuard::State::kFull) RaiseNoSpace([] {});
   parts_.clients->watches_wait = watch_hub_->stats().waits_for_memory;
 }
@@ -133,11 +133,11 @@ std::vector<EtcdServer::MemoryPart> EtcdServer::MemoryParts() const {
           {"storage", state_->backend()->MemoryBytes(), StorageBytesMax(most)},
           {"raft_entries", raft_->MemoryBytes(), most.raft_entries_bytes_max},
           {"requests", unsign(clients.requests()), most.requests_bytes_max},
-          {"replies", unsign(clients.unread_text.bytes()) + read_gate_->running_bytes(),
+          {"replies", unsign(clients.unread_text.bytes()) + read_admission_->running_bytes(),
            most.replies_bytes_max},
           {"replied_values", unsign(clients.unread_records.bytes()),
            most.reply_bytes_max - most.replies_bytes_max},
-          {"backups", read_gate_->backups().bytes(), read_gate_->backups_bytes_max()},
+          {"backups", read_admission_->backups().bytes(), read_admission_->backups_bytes_max()},
           {"watch_ring", watch_hub_->stats().ring_bytes, most.watch_ring_bytes_max}};
 }
 

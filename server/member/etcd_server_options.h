@@ -24,10 +24,10 @@
 #include "server/consensus/progress_observer.h"
 #include "server/consensus/transport.h"
 #include "server/images/snapshot_policy.h"
-#include "server/interop/etcd_release.h"
+#include "server/membership/etcd_release.h"
 #include "server/membership/peer_identity.h"
-#include "server/memory/memory_budget.h"
 #include "server/metrics/server_metrics.h"
+#include "server/os/memory/memory_budget.h"
 
 namespace etcdd::server {
 
@@ -68,7 +68,7 @@ struct EtcdServerOptions {
   // 3.4 (AUTH-035, AUTH-062).
   bool allow_etcd34_clients = false;
   // The etcd by whose rules the cluster lived when this member joined it, unless they were its own:
-  // the log holds only what members of that etcd know (interop/etcd_release.h).
+  // the log holds only what members of that etcd know (membership/etcd_release.h).
   std::optional<membership::Release> joined_release = std::nullopt;
   // The last entry that etcd wrote into this member's log before a take-over; 0: none.
   uint64_t etcd_log_end = 0;

@@ -4,16 +4,16 @@
 #include <utility>
 
 #include "proto/parse.h"
+#include "server/apply/disputed.h"
+#include "server/apply/etcd_log.h"
 #include "server/apply/request_reader.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/interop/disputed.h"
-#include "server/interop/etcd_log.h"
+#include "server/member/admission/no_space_alarm.h"
 #include "server/member/etcd_server.h"
-#include "server/member/no_space_alarm.h"
 #include "server/membership/cluster_version.h"
 
 namespace etcdd::server {

@@ -1,7 +1,7 @@
 #pragma once
 
 // How the cluster gives a member with a damaged log a new id: it removes the former id, and adds a
-// learner at the same URLs. Why that does no harm: server/healing/README.md.
+// learner at the same URLs. Why that does no harm: server/lifecycle/repair/README.md.
 //
 // Confined to the loop; the text forms are thread-safe.
 

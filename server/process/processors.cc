@@ -10,7 +10,7 @@
 
 #include "server/base/file_system.h"
 #include "server/base/threads/arenas.h"
-#include "server/memory/cpu_quota.h"
+#include "server/os/memory/cpu_quota.h"
 
 namespace etcdd::server {
 namespace {

@@ -23,14 +23,14 @@ etcdd_library(NAME etcdd_rpc
     cluster_service.cc
     dispatch.cc
     election_service.cc
-    judge.cc
-    judged_stream.cc
+    authorizer.cc
+    authorized_stream.cc
     keepalive_stream.cc
     kv_service.cc
     lease_service.cc
     lock_service.cc
     maintenance_service.cc
-    majority_gate.cc
+    quorum_wait.cc
     permissions.cc
     range_chunks.cc
     range_stream.cc
@@ -53,10 +53,10 @@ etcdd_library(NAME etcdd_rpc
     client_versions.h
     contend.h
     dispatch.h
-    judge.h
-    judged_stream.h
+    authorizer.h
+    authorized_stream.h
     keepalive_stream.h
-    majority_gate.h
+    quorum_wait.h
     permissions.h
     range_chunks.h
     range_stream.h

@@ -1,6 +1,6 @@
 #pragma once
 
-// What the audit log (server/audit) hears of requests. Unlike an observer of the dispatcher it
+// What the audit log (server/rpc/audit) hears of requests. Unlike an observer of the dispatcher it
 // hears a handler's answer also when the client has gone.
 //
 // Confined to the loop.
@@ -19,7 +19,7 @@ class Auditor {
  public:
   virtual ~Auditor() = default;
 
-  // False: requests that get a line wait until MajorityGate::Review finds room.
+  // False: requests that get a line wait until QuorumWait::Review finds room.
   virtual bool HasRoom() const = 0;
   // Whether a request that is let in gets a line. A refused one always does.
   virtual bool Records(const CallContext& call, std::string_view request) const = 0;

@@ -5,11 +5,11 @@
 #include <utility>
 #include <vector>
 
-#include "server/member/top.h"
+#include "server/member/status/top.h"
+#include "server/metrics/top/names.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/request.h"
 #include "server/rpc/request_keys.h"
-#include "server/top/names.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -52,12 +52,12 @@ void AddKeys(const Method& method, std::string_view request, const top::Amount& 
 void CallLoad::Add(CallContext& call, const Sample& sample) {
   EndPeriodLater();
   const Route& route = *call.admission().route;
-  if (!route.is_stream) judge_->LearnName(call);
+  if (!route.is_stream) authorizer_->LearnName(call);
   const bool is_timed =
       !route.is_stream && route.method->permission != Permission::kReadQueueWriteOwn;
   const top::Amount amount = {sample.is_request ? 1.0 : 0.0, static_cast<double>(sample.bytes),
                               is_timed ? MicrosecondsOf(sample.took_ns) : 0};
-  top::Summary& summary = judge_->server()->top().Present();
+  top::Summary& summary = authorizer_->server()->top().Present();
   for (size_t m = 0; m < top::kMeasures; ++m) summary.total[m] += sample.weight * amount[m];
   summary.is_sampled |= !sampler_.draws_all();
   const auto [user, address, agent] = FactsOf(call);
@@ -79,7 +79,7 @@ double CallLoad::MicrosecondsOf(int64_t took_ns) const {
 // An idle member has no timer.
 void CallLoad::EndPeriodLater() {
   if (std::exchange(has_timer_, true)) return;
-  judge_->server()->strand().PostAfter(top::kSamplerPeriod, lifetime_.Guard([this] {
+  authorizer_->server()->strand().PostAfter(top::kSamplerPeriod, lifetime_.Guard([this] {
     has_timer_ = false;
     sampler_.EndPeriod();
     if (!sampler_.draws_all()) EndPeriodLater();

@@ -1,7 +1,7 @@
 #pragma once
 
-// Counts calls and the messages of streams for top (server/top). Only one that the sampler draws is
-// asked for its caller and its keys.
+// Counts calls and the messages of streams for top (server/metrics/top). Only one that the sampler
+// draws is asked for its caller and its keys.
 //
 // Confined to the loop.
 
@@ -10,12 +10,12 @@
 #include <string_view>
 
 #include "server/base/lifetime.h"
+#include "server/metrics/top/sampler.h"
 #include "server/rpc/call.h"
-#include "server/top/sampler.h"
 
 namespace etcdd::rpc {
 
-class Judge;
+class Authorizer;
 
 // A Txn counts for so many of its first keys.
 inline constexpr size_t kCountedKeysMax = 8;
@@ -23,7 +23,7 @@ inline constexpr size_t kCountedKeysMax = 8;
 class CallLoad {
  public:
   // `judge` must outlive this object.
-  explicit CallLoad(const Judge* judge) : judge_(judge) {}
+  explicit CallLoad(const Authorizer* authorizer) : authorizer_(authorizer) {}
 
   // The one by which calls are timed. It outlives this object.
   void set_clock(const base::RecentClock* clock) { clock_ = clock; }
@@ -58,7 +58,7 @@ class CallLoad {
   double MicrosecondsOf(int64_t took_ns) const;
   void EndPeriodLater();
 
-  const Judge* const judge_;
+  const Authorizer* const authorizer_;
   const base::RecentClock* clock_ = nullptr;
   top::Sampler sampler_;
   bool has_timer_ = false;

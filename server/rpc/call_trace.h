@@ -1,7 +1,7 @@
 #pragma once
 
-// What the services tell of a call that is traced (server/tracing). Other calls have no trace, and
-// cost a test for null.
+// What the services tell of a call that is traced (server/rpc/tracing). Other calls have no trace,
+// and cost a test for null.
 //
 // Confined to the loop.
 

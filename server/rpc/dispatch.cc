@@ -63,23 +63,23 @@ bool RequiresLeader(const CallContext& context) {
 }
 
 // An operator needs these two to choose the member from which to recover the cluster.
-MajorityGate::Need NeedAtStart(const Method& method) {
+QuorumWait::Need NeedAtStart(const Method& method) {
   const bool shows_member = method.path == "/etcdserverpb.Maintenance/Status" ||
                             method.path == "/etcdserverpb.Cluster/MemberList";
-  return shows_member ? MajorityGate::Need::kOwnLog : MajorityGate::Need::kReady;
+  return shows_member ? QuorumWait::Need::kOwnLog : QuorumWait::Need::kReady;
 }
 
 }  // namespace
 
 ServiceDispatcher::ServiceDispatcher(server::EtcdServer* server)
-    : server_(server), judge_(server), client_versions_(&server->metrics().registry) {
+    : server_(server), authorizer_(server), client_versions_(&server->metrics().registry) {
   for (const auto* service : ApiServices()) {
     services_.insert(service->full_name());
     for (int i = 0; i < service->method_count(); ++i) {
       const auto* method = service->method(i);
       const std::string path = absl::StrCat("/", service->full_name(), "/", method->name());
       Entry& entry = entries_[path];
-      entry.route = {&MethodAt(path), &judge_,
+      entry.route = {&MethodAt(path), &authorizer_,
                      method->client_streaming() || method->server_streaming(),
                      [path](const Request& request) { request.Finish(NotServed(path)); }};
       entry.labels = MethodLabels(*method);
@@ -106,10 +106,10 @@ void ServiceDispatcher::Serve(std::string_view method, std::function<void(Reques
   EntryOf(method, /*is_stream=*/false).route.handler = std::move(handler);
 }
 
-void ServiceDispatcher::ServeStream(std::string_view method, JudgedStream::Handler handler) {
+void ServiceDispatcher::ServeStream(std::string_view method, AuthorizedStream::Handler handler) {
   Entry& entry = EntryOf(method, /*is_stream=*/true);
   entry.stream = [route = &entry.route, handler = std::move(handler)](auto stream) {
-    JudgedStream::Serve(route->judge, route->method, std::move(stream), handler);
+    AuthorizedStream::Serve(route->authorizer, route->method, std::move(stream), handler);
   };
 }
 
@@ -133,7 +133,7 @@ void ServiceDispatcher::TimeCalls(const base::RecentClock* clock, absl::Duration
                                   bool histograms) {
   slow_ns_ = absl::ToInt64Nanoseconds(slow);
   slow_log_.emplace(clock);
-  judge_.load().set_clock(clock);
+  authorizer_.load().set_clock(clock);
   for (auto& [path, entry] : entries_) {
     entry.counters.clock = clock;
     if (!histograms) continue;
@@ -161,11 +161,11 @@ void ServiceDispatcher::Dispatch(std::shared_ptr<Call> call) {
   const Entry& entry = entries_.find(call->method())->second;
   absl::Status begun = Begin(entry, *call);
   call->CountReceived(call->request().size());
-  if (!begun.ok()) return judge_.Answer(*call, std::move(begun));
+  if (!begun.ok()) return authorizer_.Answer(*call, std::move(begun));
   if (entry.unary != nullptr) return entry.unary(std::move(call));
   const TracedHandler traced(call->admission().trace);
   traced.OnMessage(call->request());
-  if (judge_.gate().ready()) return entry.route.handler(Request(std::move(call)));
+  if (authorizer_.quorum_wait().ready()) return entry.route.handler(Request(std::move(call)));
   Request(std::move(call)).RunAgainWith(NeedAtStart(*entry.route.method));
 }
 
@@ -188,11 +188,11 @@ void ServiceDispatcher::OnEnd(CallContext& call, absl::StatusCode code, int64_t 
   }
   if (!route.is_stream) {
     Call& unary = static_cast<Call&>(call);
-    judge_.load().CountCall(unary, unary.request(), reply.size(), took_ns);
+    authorizer_.load().CountCall(unary, unary.request(), reply.size(), took_ns);
   }
   if (observers_.empty()) return;
   // A call that was refused for what it says has not been asked who sends it.
-  if (admission.who.username.empty()) judge_.CheckToken(call).IgnoreError();
+  if (admission.who.username.empty()) authorizer_.CheckToken(call).IgnoreError();
   const std::string_view user = (admission.login ? *admission.login : admission.who).username;
   for (const auto& observer : observers_) {
     observer({*route.method, call, route.is_stream, user, code, absl::Nanoseconds(took_ns), reply});

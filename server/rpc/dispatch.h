@@ -15,10 +15,10 @@
 #include <vector>
 
 #include "server/base/lifetime.h"
+#include "server/rpc/authorized_stream.h"
+#include "server/rpc/authorizer.h"
 #include "server/rpc/call.h"
 #include "server/rpc/client_versions.h"
-#include "server/rpc/judge.h"
-#include "server/rpc/judged_stream.h"
 #include "server/rpc/request.h"
 #include "server/rpc/request_stats.h"
 
@@ -47,7 +47,7 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
 
   // Requires: the API has this method, of this kind.
   void Serve(std::string_view method, std::function<void(Request)> handler);
-  void ServeStream(std::string_view method, JudgedStream::Handler handler);
+  void ServeStream(std::string_view method, AuthorizedStream::Handler handler);
   // The same for a handler that does not use the server. Requires: anyone may call the method.
   void Handle(std::string_view method, UnaryHandler handler);
   void Handle(std::string_view method, StreamHandler handler);
@@ -59,8 +59,8 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   void TimeCalls(const base::RecentClock* clock, absl::Duration slow, bool histograms);
   // Until it says that the member is ready, only Status, the member list and the methods of Handle
   // are served.
-  MajorityGate& gate() { return judge_.gate(); }
-  Judge& judge() { return judge_; }
+  QuorumWait& quorum_wait() { return authorizer_.quorum_wait(); }
+  Authorizer& authorizer() { return authorizer_; }
   // `observer` sees every call that was dispatched, once, at its end.
   void Observe(std::function<void(const FinishedCall&)> observer) {
     observers_.push_back(std::move(observer));
@@ -101,7 +101,7 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   void CheckLeader();
 
   server::EtcdServer* const server_;
-  Judge judge_;
+  Authorizer authorizer_;
   std::vector<std::weak_ptr<Stream>> leader_required_;
   bool checking_leader_ = false;
   int checks_without_leader_ = 0;  // in a row

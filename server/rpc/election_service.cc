@@ -86,7 +86,7 @@ void Leader(const Request& request) {
 // One Observe stream. Owned by the events set on the stream.
 class ObserveSession : public std::enable_shared_from_this<ObserveSession> {
  public:
-  ObserveSession(EtcdServer* server, std::shared_ptr<JudgedStream> stream)
+  ObserveSession(EtcdServer* server, std::shared_ptr<AuthorizedStream> stream)
       : server_(server), stream_(std::move(stream)) {}
 
   void Start() {
@@ -120,7 +120,7 @@ class ObserveSession : public std::enable_shared_from_this<ObserveSession> {
   }
 
   EtcdServer* const server_;
-  const std::shared_ptr<JudgedStream> stream_;
+  const std::shared_ptr<AuthorizedStream> stream_;
   std::shared_ptr<Observer> observer_;
 };
 

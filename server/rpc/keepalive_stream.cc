@@ -21,10 +21,10 @@ constexpr int64_t kBytesPerUndecidedKeepAlive = 768;
 
 class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
  public:
-  explicit KeepAliveStream(std::shared_ptr<JudgedStream> stream)
+  explicit KeepAliveStream(std::shared_ptr<AuthorizedStream> stream)
       : stream_(std::move(stream)),
-        judge_(stream_->judge()),
-        server_(judge_.server()),
+        authorizer_(stream_->authorizer()),
+        server_(authorizer_.server()),
         bytes_(&server_->client_memory()->arriving) {}
 
   void OnMessage(std::string_view message, const absl::Status& verdict) {
@@ -34,7 +34,7 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
     open->id = request.id();
     open->revision = server_->store().revision();
     bytes_.Add(kBytesPerOpenKeepAlive + kBytesPerUndecidedKeepAlive);
-    if (!verdict.ok() && (!is_valid || !judge_.CanCatchUp())) return Refuse(open, verdict);
+    if (!verdict.ok() && (!is_valid || !authorizer_.CanCatchUp())) return Refuse(open, verdict);
     if (!is_valid) return Decide(open, MalformedRequest());
     Renew(open, verdict);
     if (!HasRoom()) stream_->Pause();
@@ -94,7 +94,7 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
   server::LeaseCaller CallerFor(const absl::Status& verdict) const {
     if (server_->options().allow_etcd34_clients) return {};
     const CallContext& call = stream_->context();
-    const auth::AuthStore& auth = judge_.auth();
+    const auth::AuthStore& auth = authorizer_.auth();
     server::LeaseCaller caller{auth::kNobody, {}, !verdict.ok()};
     if (auth.enabled() && (verdict.ok() || absl::IsPermissionDenied(verdict))) {
       caller.judged = auth.AsOfNow(stream_->who());
@@ -103,7 +103,8 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
       } else if (token_.empty()) {  // known by its certificate
         caller.judged.password_stamp = auth.PasswordStamp(caller.judged.username);
       }
-    } else if (!token_.empty() && (judge_.IsTokenAhead(call) || judge_.IsSignedLater(call))) {
+    } else if (!token_.empty() &&
+               (authorizer_.IsTokenAhead(call) || authorizer_.IsSignedLater(call))) {
       caller.token = token_;
     }
     return caller;
@@ -136,7 +137,7 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
       return open->status.ok() ? Decide(open, std::move(status)) : Refuse(open, open->status);
     }
     if (server_->apply_loop().blocked_by_wal()) return RenewWithoutCatchUp(open);
-    judge_.CatchUp([self = shared_from_this(), open](absl::Status caught_up) {
+    authorizer_.CatchUp([self = shared_from_this(), open](absl::Status caught_up) {
       if (self->stream_->over()) return;
       if (!caught_up.ok() && self->server_->apply_loop().blocked_by_wal()) {
         return self->RenewWithoutCatchUp(open);
@@ -171,8 +172,8 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
     SendAnswers();
   }
 
-  const std::shared_ptr<JudgedStream> stream_;
-  Judge& judge_;
+  const std::shared_ptr<AuthorizedStream> stream_;
+  Authorizer& authorizer_;
   server::EtcdServer* const server_;
   const std::string_view token_ = TokenOf(stream_->context());
 
@@ -186,7 +187,7 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
 
 }  // namespace
 
-void ServeKeepAlives(const std::shared_ptr<JudgedStream>& stream) {
+void ServeKeepAlives(const std::shared_ptr<AuthorizedStream>& stream) {
   const auto self = std::make_shared<KeepAliveStream>(stream);
   Stream::Events events;
   events.on_half_close = [self] { self->OnHalfClose(); };

@@ -11,15 +11,15 @@
 #include <cstdint>
 #include <memory>
 
-#include "server/rpc/judged_stream.h"
+#include "server/rpc/authorized_stream.h"
 
 namespace etcdd::rpc {
 
-// The memory of one stream's unanswered keepalives. Further ones wait in the JudgedStream.
+// The memory of one stream's unanswered keepalives. Further ones wait in the AuthorizedStream.
 inline constexpr int64_t kKeepAliveStreamBytesMax = 16 << 20;
 // The same while the member is short of memory for requests.
 inline constexpr int64_t kKeepAliveStreamBytesMin = 32 << 10;
 
-void ServeKeepAlives(const std::shared_ptr<JudgedStream>& stream);
+void ServeKeepAlives(const std::shared_ptr<AuthorizedStream>& stream);
 
 }  // namespace etcdd::rpc

@@ -1,7 +1,7 @@
 #include <utility>
 
 #include "proto/overview.pb.h"
-#include "server/member/overview.h"
+#include "server/member/status/overview.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {

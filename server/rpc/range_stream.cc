@@ -22,7 +22,7 @@ constexpr uint64_t kChunkBytesMaxShares = 2;
 // One stream. It lives as long as something may still call it.
 class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSession> {
  public:
-  RangeStreamSession(server::EtcdServer* server, std::shared_ptr<JudgedStream> stream)
+  RangeStreamSession(server::EtcdServer* server, std::shared_ptr<AuthorizedStream> stream)
       : server_(server), stream_(std::move(stream)) {}
 
   void Start() {
@@ -171,7 +171,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
   }
 
   server::EtcdServer* const server_;
-  const std::shared_ptr<JudgedStream> stream_;
+  const std::shared_ptr<AuthorizedStream> stream_;
   std::string request_;      // what range_ points into
   apply::RangeView range_;
   bool started_ = false;
@@ -191,7 +191,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
 
 }  // namespace
 
-void ServeRangeStream(server::EtcdServer* server, std::shared_ptr<JudgedStream> stream) {
+void ServeRangeStream(server::EtcdServer* server, std::shared_ptr<AuthorizedStream> stream) {
   std::make_shared<RangeStreamSession>(server, std::move(stream))->Start();
 }
 

@@ -8,13 +8,13 @@
 #include <memory>
 
 #include "server/member/etcd_server.h"
-#include "server/rpc/judged_stream.h"
+#include "server/rpc/authorized_stream.h"
 
 namespace etcdd::rpc {
 
 // Chunks begin with so many keys and then grow or shrink with the size of the messages (KV-064).
 inline constexpr int64_t kFirstChunkKeysMax = 10;
 
-void ServeRangeStream(server::EtcdServer* server, std::shared_ptr<JudgedStream> stream);
+void ServeRangeStream(server::EtcdServer* server, std::shared_ptr<AuthorizedStream> stream);
 
 }  // namespace etcdd::rpc

@@ -43,51 +43,51 @@ absl::Status MalformedRequest() {
 
 server::EtcdServer* Request::Admit(Effect effect) const {
   Admission& admission = call_->admission();
-  Judge& judge = this->judge();
+  Authorizer& authorizer = this->authorizer();
   const Method& method = *route().method;
   ETCDD_CHECK(effect != Effect::kWrite || IsCheckedByApply(method.permission));
   if (effect != Effect::kLocalRead && is_cut_off()) {
-    RunAgainWith(MajorityGate::Need::kMajority);
+    RunAgainWith(QuorumWait::Need::kMajority);
     return nullptr;
   }
-  if (effect != Effect::kLocalRead && judge.server()->apply_loop().blocked_by_wal()) {
+  if (effect != Effect::kLocalRead && authorizer.server()->apply_loop().blocked_by_wal()) {
     admission.effect = Effect::kNone;
-    judge.Answer(*call_, Judge::Refusal(*call_, method, DiskStalled()));
+    authorizer.Answer(*call_, Authorizer::Refusal(*call_, method, DiskStalled()));
     return nullptr;
   }
-  if (judge.AwaitsAudit(*call_, body(), /*is_refused=*/false)) {
-    RunAgainWith(MajorityGate::Need::kAuditRoom);
+  if (authorizer.AwaitsAudit(*call_, body(), /*is_refused=*/false)) {
+    RunAgainWith(QuorumWait::Need::kAuditRoom);
     return nullptr;
   }
   // Asked only where it decides: reads and writes that pass do not pay for it.
-  const auto may_lag = [&] { return !admission.has_caught_up && judge.MayLag(); };
+  const auto may_lag = [&] { return !admission.has_caught_up && authorizer.MayLag(); };
   if (effect == Effect::kChange && may_lag()) {
     CatchUpAndRunAgain(effect);
     return nullptr;
   }
-  admission.auth_changes = judge.auth().changes();
-  admission.applied_index = judge.server()->applied_index();
+  admission.auth_changes = authorizer.auth().changes();
+  admission.applied_index = authorizer.server()->applied_index();
   admission.effect = effect;
-  if (!judge.auth().enabled()) {
+  if (!authorizer.auth().enabled()) {
     if (admission.who.revision != 0) admission.who = {};
-    return judge.server();
+    return authorizer.server();
   }
-  absl::Status may =
-      effect == Effect::kWrite ? judge.CheckToken(*call_) : judge.Check(*call_, method, body());
-  if (may.ok()) return judge.server();
+  absl::Status may = effect == Effect::kWrite ? authorizer.CheckToken(*call_)
+                                              : authorizer.Check(*call_, method, body());
+  if (may.ok()) return authorizer.server();
 
   admission.effect = Effect::kNone;
   const bool has_bad_token = base::IsApiError(may, ErrorId::kInvalidAuthToken);
-  if (has_bad_token && judge.IsTokenAhead(*call_) &&
+  if (has_bad_token && authorizer.IsTokenAhead(*call_) &&
       !std::exchange(admission.has_awaited_token, true)) {
-    judge.AwaitToken(*call_, [request = *this] { request.RunAgain(); });
+    authorizer.AwaitToken(*call_, [request = *this] { request.RunAgain(); });
   } else if (effect != Effect::kLocalRead && may_lag() &&
-             (!has_bad_token || judge.server()->expects_leader())) {
+             (!has_bad_token || authorizer.server()->expects_leader())) {
     CatchUpAndRunAgain(effect);
-  } else if (judge.AwaitsAudit(*call_, body(), /*is_refused=*/true)) {
-    RunAgainWith(MajorityGate::Need::kAuditRoom);
+  } else if (authorizer.AwaitsAudit(*call_, body(), /*is_refused=*/true)) {
+    RunAgainWith(QuorumWait::Need::kAuditRoom);
   } else {
-    judge.Answer(*call_, Judge::Refusal(*call_, method, std::move(may)));
+    authorizer.Answer(*call_, Authorizer::Refusal(*call_, method, std::move(may)));
   }
   return nullptr;
 }
@@ -95,23 +95,25 @@ server::EtcdServer* Request::Admit(Effect effect) const {
 void Request::RunAgain() const {
   const TracedHandler traced(call_->admission().trace);
   call_->admission().effect = Effect::kNone;
-  if (call_->cancelled()) return judge().Answer(*call_, absl::CancelledError("context canceled"));
+  if (call_->cancelled())
+    return authorizer().Answer(*call_, absl::CancelledError("context canceled"));
   route().handler(*this);
 }
 
-void Request::RunAgainWith(MajorityGate::Need need) const {
+void Request::RunAgainWith(QuorumWait::Need need) const {
   call_->admission().effect = Effect::kNone;
-  judge().gate().Await(need, [request = *this](absl::Status status) {
+  authorizer().quorum_wait().Await(need, [request = *this](absl::Status status) {
     if (status.ok()) return request.RunAgain();
     Call& call = *request.call_;
-    request.judge().Answer(call, Judge::Refusal(call, *request.route().method, std::move(status)));
+    request.authorizer().Answer(
+        call, Authorizer::Refusal(call, *request.route().method, std::move(status)));
   });
 }
 
 void Request::CatchUpAndRunAgain(Effect effect) const {
-  server::EtcdServer* const server = judge().server();
-  judge().CatchUp([request = *this, server, effect,
-                   started = server->clock().Monotonic()](absl::Status status) {
+  server::EtcdServer* const server = authorizer().server();
+  authorizer().CatchUp([request = *this, server, effect,
+                        started = server->clock().Monotonic()](absl::Status status) {
     Call& call = *request.call_;
     call.admission().has_caught_up = status.ok();
     if (status.ok()) return request.RunAgain();
@@ -119,44 +121,45 @@ void Request::CatchUpAndRunAgain(Effect effect) const {
     if (!IsRead(effect) && !server->stopped() && absl::IsUnavailable(status)) {
       status = server->leadership().TimeoutStatus(started);
     }
-    request.judge().Answer(call, Judge::Refusal(call, *request.route().method, std::move(status)));
+    request.authorizer().Answer(
+        call, Authorizer::Refusal(call, *request.route().method, std::move(status)));
   });
 }
 
 void Request::Finish(absl::Status status, base::Reply reply) const {
   const Admission& admission = call_->admission();
   ETCDD_CHECK(admission.effect != Effect::kNone || !status.ok());
-  const bool stands = status.ok() && admission.auth_changes == judge().auth().changes();
+  const bool stands = status.ok() && admission.auth_changes == authorizer().auth().changes();
   if (!stands && admission.effect != Effect::kNone && !Review(&status)) return;
-  judge().Answer(*call_, std::move(status), std::move(reply));
+  authorizer().Answer(*call_, std::move(status), std::move(reply));
 }
 
 std::function<void(server::ProposalId)> Request::Proposals() const {
-  if (judge().auditor() == nullptr) return [](server::ProposalId) {};
-  return [call = call_, &judge = judge()](server::ProposalId id) {
-    if (judge.auditor() != nullptr) judge.auditor()->OnProposed(call, id);
+  if (authorizer().auditor() == nullptr) return [](server::ProposalId) {};
+  return [call = call_, &authorizer = authorizer()](server::ProposalId id) {
+    if (authorizer.auditor() != nullptr) authorizer.auditor()->OnProposed(call, id);
   };
 }
 
 bool Request::Review(absl::Status* status) const {
   Admission& admission = call_->admission();
-  Judge& judge = this->judge();
-  const bool has_changed = admission.auth_changes != judge.auth().changes();
+  Authorizer& authorizer = this->authorizer();
+  const bool has_changed = admission.auth_changes != authorizer.auth().changes();
   const bool is_old = Says(*status, ErrorId::kAuthOldRevision);
   // A token that keeps its own revision stays old.
   const bool was_current =
       admission.who.revision == 0 || admission.login.has_value() || TokenOf(*call_).empty();
   if (has_changed && IsRead(admission.effect) &&
       !base::IsPlanted(base::Fault::kReadJudgedBeforeItsWait)) {
-    absl::Status may = judge.Check(*call_, *route().method, body());
-    if (!may.ok()) *status = Judge::Refusal(*call_, *route().method, std::move(may));
+    absl::Status may = authorizer.Check(*call_, *route().method, body());
+    if (!may.ok()) *status = Authorizer::Refusal(*call_, *route().method, std::move(may));
   }
   if (!IsAboutCaller(*status) || !was_current || admission.repeats == kRepeatsMax) return true;
   const bool may_lag =
-      admission.effect == Effect::kWrite && !admission.has_caught_up && judge.MayLag();
+      admission.effect == Effect::kWrite && !admission.has_caught_up && authorizer.MayLag();
   // No entry has told of the cluster's state: this member, or its leader, has refused beforehand.
   const bool may_be_wrong =
-      is_old || (may_lag && admission.applied_index == judge.server()->applied_index());
+      is_old || (may_lag && admission.applied_index == authorizer.server()->applied_index());
   if (!has_changed && !may_be_wrong) return true;
   ++admission.repeats;
   call_->OnCancel(nullptr);  // that work is over
@@ -181,14 +184,14 @@ class Request::Wait final : public OpenRequest {
 
   void OnAuthChanged() override {
     Call& call = *request_.call_;
-    Judge& judge = request_.judge();
+    Authorizer& authorizer = request_.authorizer();
     if (stop_ == nullptr) return;
     const Method& method = *request_.route().method;
-    absl::Status may = judge.Check(call, method, call.request());
+    absl::Status may = authorizer.Check(call, method, call.request());
     if (may.ok()) return;
     Stop();
     // Not the last word: this member may be about to learn the token.
-    request_.Finish(Judge::Refusal(call, method, std::move(may)));
+    request_.Finish(Authorizer::Refusal(call, method, std::move(may)));
   }
 
  private:
@@ -198,7 +201,7 @@ class Request::Wait final : public OpenRequest {
 
 void Request::WaitForOthers(absl::AnyInvocable<void()> stop) const {
   auto wait = std::make_shared<Wait>(*this, std::move(stop));
-  judge().Add(wait);
+  authorizer().Add(wait);
   call_->OnCancel([wait = std::move(wait)] { wait->Stop(); });
   call_->SetWaitsForOthers();
 }

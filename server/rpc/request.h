@@ -32,8 +32,8 @@
 #include "absl/status/status.h"
 #include "proto/parse.h"
 #include "server/member/etcd_server.h"
+#include "server/rpc/authorizer.h"
 #include "server/rpc/call.h"
-#include "server/rpc/judge.h"
 #include "server/rpc/methods.h"
 
 namespace etcdd::rpc {
@@ -43,7 +43,7 @@ class Request;
 // How the requests of one method are served. Outlives them.
 struct Route {
   const Method* method = nullptr;
-  Judge* judge = nullptr;
+  Authorizer* authorizer = nullptr;
   bool is_stream = false;
   std::function<void(Request)> handler;  // of a unary method
 };
@@ -65,12 +65,12 @@ class Request {
     Finish(MalformedRequest());
     return false;
   }
-  const server::EtcdServerOptions& options() const { return judge().server()->options(); }
-  bool is_on_learner() const { return judge().server()->is_learner(); }
+  const server::EtcdServerOptions& options() const { return authorizer().server()->options(); }
+  bool is_on_learner() const { return authorizer().server()->is_learner(); }
   // From a majority. Only a kLocalRead is admitted then.
-  bool is_cut_off() const { return judge().server()->leadership().IsCutOff(); }
+  bool is_cut_off() const { return authorizer().server()->leadership().IsCutOff(); }
   // Runs the handler once the member has what is needed, or refuses the request.
-  void RunAgainWith(MajorityGate::Need need) const;
+  void RunAgainWith(QuorumWait::Need need) const;
 
   // Null: the request has been refused, or will run again. May be called again after a wait.
   [[nodiscard]] server::EtcdServer* Admit(Effect effect) const;
@@ -91,9 +91,9 @@ class Request {
   // the answer may take long, and is not done for a client that has gone.
   template <typename Propose>
   void AnswerWrite(const Propose& propose, bool long_answer = false) && {
-    server::EtcdServer* const server = judge().server();
+    server::EtcdServer* const server = authorizer().server();
     Call* const waiting = call_.get();  // the callback keeps it
-    Auditor* const auditor = judge().auditor();
+    Auditor* const auditor = authorizer().auditor();
     std::shared_ptr<Call> audited = auditor != nullptr ? call_ : nullptr;
     const server::ProposalId id = propose(std::move(*this).Answer());
     if (auditor != nullptr) auditor->OnProposed(std::move(audited), id);
@@ -119,7 +119,7 @@ class Request {
   class Wait;
 
   const Route& route() const { return *call_->admission().route; }
-  Judge& judge() const { return *route().judge; }
+  Authorizer& authorizer() const { return *route().authorizer; }
   void RunAgain() const;
   void CatchUpAndRunAgain(Effect effect) const;
   // False: the request runs again. Else `*status` is its answer.

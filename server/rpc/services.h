@@ -26,7 +26,7 @@ struct ServiceParts {
 // A dispatcher with all services below.
 std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts);
 
-// Each adds the handlers of one service. `server` is for streams (judged_stream.h).
+// Each adds the handlers of one service. `server` is for streams (authorized_stream.h).
 void RegisterKv(server::EtcdServer* server, ServiceDispatcher* dispatcher);
 void RegisterWatch(server::EtcdServer* server, ServiceDispatcher* dispatcher);
 void RegisterLease(ServiceDispatcher* dispatcher);

@@ -55,9 +55,9 @@ absl::StatusOr<Blobs> ReadBlobs(BackupStream& source) {
 class SnapshotSession final : public std::enable_shared_from_this<SnapshotSession> {
  public:
   SnapshotSession(const SnapshotParts& parts, base::Histogram* seconds,
-                  std::shared_ptr<JudgedStream> stream)
+                  std::shared_ptr<AuthorizedStream> stream)
       : server_(parts.server),
-        gate_(parts.server->read_gate()),
+        quorum_wait_(parts.server->read_admission()),
         reader_(parts.reader),
         clock_(parts.clock),
         seconds_(seconds),
@@ -78,18 +78,18 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
     if (begun_) return Finish(absl::InternalError("a second request on Snapshot"));
     begun_ = true;
     auto turn = [self = shared_from_this()](auto pass) { self->OnTurn(std::move(pass)); };
-    place_ = gate_.backups().Add({server::kBackupBytes, std::move(turn)});
-    gate_.LetInBackups();
+    place_ = quorum_wait_.backups().Add({server::kBackupBytes, std::move(turn)});
+    quorum_wait_.LetInBackups();
   }
 
-  void OnTurn(absl::StatusOr<server::ReadGate::Pass> turn) {
+  void OnTurn(absl::StatusOr<server::ReadAdmission::Pass> turn) {
     place_.reset();
     if (!turn.ok()) return Finish(turn.status());
     turn_.emplace(*std::move(turn));
     WatchClient();
     // What an ended backup has sent stays in memory until its client reads it or is disconnected.
     // The gate knows of that, so the next one asks there first.
-    gate_.Ask(std::min(server::kReplyBytesMin, gate_.limits().reply_bytes_max),
+    quorum_wait_.Ask(std::min(server::kReplyBytesMin, quorum_wait_.limits().reply_bytes_max),
               [weak = weak_from_this()](const auto& pass) {
                 if (const auto self = weak.lock()) self->OnMemory(pass.status());
               });
@@ -119,16 +119,16 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
 
   void EndIfStalled() {
     stalled_seconds_ = waiting_.empty() ? 0 : stalled_seconds_ + 1;
-    if (stalled_seconds_ <= kBackupStallSecondsMax || gate_.backups().waiting().empty()) {
+    if (stalled_seconds_ <= kBackupStallSecondsMax || quorum_wait_.backups().waiting().empty()) {
       WatchClient();
     } else {
       Finish(absl::ResourceExhaustedError(absl::StrCat(
           "etcdserver: the backup was ended: its client took nothing for ", kBackupStallSecondsMax,
           " seconds while other backups waited; this member has memory for ",
-          gate_.backups_bytes_max() / server::kBackupBytes, " at a time")));
+          quorum_wait_.backups_bytes_max() / server::kBackupBytes, " at a time")));
     }
     // At once, so that one who waits ends one backup only. The limit may have grown, too.
-    gate_.LetInBackups();
+    quorum_wait_.LetInBackups();
   }
 
   // The source moves to the reader's thread and back, so only one of the two ever has it.
@@ -202,9 +202,9 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
     waiting_.clear();
     DropSource();
     turn_.reset();
-    if (place_) gate_.backups().Remove(*std::exchange(place_, std::nullopt));
+    if (place_) quorum_wait_.backups().Remove(*std::exchange(place_, std::nullopt));
     // The caller may be a connection that is closing, with more backups on it.
-    if (!gate_.backups().waiting().empty()) gate_.LetInBackupsSoon();
+    if (!quorum_wait_.backups().waiting().empty()) quorum_wait_.LetInBackupsSoon();
   }
 
   // Its end may close a backend that was replaced meanwhile, which takes long. Once the server has
@@ -216,14 +216,14 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
   }
 
   server::EtcdServer* const server_;
-  server::ReadGate& gate_;
+  server::ReadAdmission& quorum_wait_;
   base::Executor* const reader_;
   const base::Clock* const clock_;
   base::Histogram* const seconds_;
-  const std::shared_ptr<JudgedStream> stream_;
+  const std::shared_ptr<AuthorizedStream> stream_;
   bool begun_ = false;
   std::optional<base::MemoryQueue::Place> place_;  // while it waits for its turn
-  std::optional<server::ReadGate::Pass> turn_;
+  std::optional<server::ReadAdmission::Pass> turn_;
   int stalled_seconds_ = 0;         // begun since its client took a blob
   std::atomic<bool> done_ = false;  // set on the strand; the reader looks, to spare itself work
   absl::Duration began_at_;

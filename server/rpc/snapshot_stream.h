@@ -22,7 +22,7 @@ struct SnapshotParts {
 
 // Adds the handler; the parts must outlive it. Pieces are made on the reader and sent as fast as
 // the client takes them; about three of 1 MiB are in memory. Only a few backups run at a time
-// (read_gate.h). Called on the loop.
+// (read_admission.h). Called on the loop.
 void RegisterSnapshot(const SnapshotParts& parts, ServiceDispatcher* dispatcher);
 
 }  // namespace etcdd::rpc

@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "proto/top.pb.h"
-#include "server/member/top.h"
+#include "server/member/status/top.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {

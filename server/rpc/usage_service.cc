@@ -10,8 +10,8 @@
 #include "mvcc/index/key_levels.h"
 #include "proto/usage.pb.h"
 #include "server/apply/quota_messages.h"
-#include "server/member/key_usage.h"
-#include "server/member/quota_changes.h"
+#include "server/member/requests/key_usage.h"
+#include "server/member/requests/quota_changes.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {

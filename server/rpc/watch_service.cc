@@ -7,9 +7,9 @@
 #include "mvcc/watch/watch_state.h"
 #include "proto/rpc.pb.h"
 #include "server/base/failpoint.h"
+#include "server/metrics/top/names.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/services.h"
-#include "server/top/names.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -28,7 +28,7 @@ std::string CancelReason(const absl::Status& status) {
 class WatchSession final : public mvcc::WatchSink,
                            public std::enable_shared_from_this<WatchSession> {
  public:
-  WatchSession(server::EtcdServer* server, std::shared_ptr<JudgedStream> stream)
+  WatchSession(server::EtcdServer* server, std::shared_ptr<AuthorizedStream> stream)
       : server_(server),
         stream_(std::move(stream)),
         watches_(server->watch_hub().NewStream(this)) {}
@@ -123,7 +123,7 @@ class WatchSession final : public mvcc::WatchSink,
   }
 
   server::EtcdServer* const server_;
-  const std::shared_ptr<JudgedStream> stream_;
+  const std::shared_ptr<AuthorizedStream> stream_;
   std::unique_ptr<mvcc::WatchStream> watches_;
 };
 

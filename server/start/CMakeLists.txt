@@ -4,18 +4,18 @@ etcdd_library(
     applied_revision.cc
     bootstrap.cc
     bootstrap_id_file.cc
-    ../interop/cluster_release.cc
+    cluster_release.cc
     damage.cc
-    ../interop/downgrade_in_log.cc
+    downgrade_in_log.cc
     force_new_cluster.cc
     join.cc
   HEADERS
     applied_revision.h
     bootstrap.h
     bootstrap_id_file.h
-    ../interop/cluster_release.h
+    cluster_release.h
     damage.h
-    ../interop/downgrade_in_log.h
+    downgrade_in_log.h
     first_log.h
     force_new_cluster.h
     host.h

@@ -103,7 +103,7 @@ absl::Status OpenLog(base::FileSystem& fs, const BootstrapOptions& options,
 }
 
 // Who votes, as raft had it last. The list of members may say otherwise: some members of etcd list
-// a learner as a voter (interop/etcd_release.h). Etcd up to 3.4 has the list alone, and leaves
+// a learner as a voter (membership/etcd_release.h). Etcd up to 3.4 has the list alone, and leaves
 // what a newer one wrote.
 absl::StatusOr<raft::ConfState> AppliedConfState(const mvcc::Backend& backend,
                                                  const membership::Cluster& cluster) {

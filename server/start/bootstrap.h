@@ -18,7 +18,7 @@
 #include "server/base/file_system.h"
 #include "server/consensus/limits.h"
 #include "server/consensus/log_storage.h"
-#include "server/interop/etcd_release.h"
+#include "server/membership/etcd_release.h"
 #include "server/membership/member.h"
 #include "wal/wal.h"
 

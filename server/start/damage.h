@@ -1,7 +1,7 @@
 #pragma once
 
 // Damage of a member's files, as an error carries it from where it is found to where it is healed
-// (healing/).
+// (server/lifecycle/repair).
 //
 // Thread-safe: no state.
 

@@ -12,7 +12,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/config.h"
-#include "server/interop/downgrade_in_log.h"
+#include "server/start/downgrade_in_log.h"
 #include "wal/wal.h"
 #include "wal/whole_append.h"
 

@@ -9,8 +9,8 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
-#include "server/interop/etcd_release.h"
 #include "server/membership/cluster_version.h"
+#include "server/membership/etcd_release.h"
 #include "server/membership/peer_version.h"
 
 namespace etcdd::server {

@@ -50,7 +50,8 @@ def main():
     os.environ.setdefault("ETCDD_BINARY", str(BUILD / "cmd/etcdd/etcdd"))
     os.environ.setdefault("ETCDDUTL_BINARY", str(BUILD / "cmd/etcddutl/etcddutl"))
     os.environ.setdefault("FAULTY_DISK_LIBRARY", str(BUILD / "tests/faulty_disk/libfaulty_disk.so"))
-    os.environ.setdefault("STORE_TOOL_BINARY", str(BUILD / "tests/server/objects/store_tool"))
+    os.environ.setdefault("STORE_TOOL_BINARY",
+                          str(BUILD / "tests/server/backup/objects/store_tool"))
     sys.path[:1] = [str(script.resolve().parent), str(HERE / "harness")]
     sys.argv = sys.argv[1:]
     unittest.TextTestRunner.resultclass = Result

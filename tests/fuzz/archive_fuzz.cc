@@ -4,10 +4,10 @@
 #include <string_view>
 #include <vector>
 
-#include "server/archive/catalog.h"
-#include "server/archive/header.h"
-#include "server/archive/log_file.h"
-#include "server/archive/zstd_stream.h"
+#include "server/backup/archive/catalog.h"
+#include "server/backup/archive/header.h"
+#include "server/backup/archive/log_file.h"
+#include "server/backup/archive/zstd_stream.h"
 #include "server/base/check.h"
 #include "tests/fuzz/driver.h"
 

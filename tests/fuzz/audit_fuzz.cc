@@ -5,11 +5,11 @@
 
 #include "proto/parse.h"
 #include "proto/rpc.pb.h"
-#include "server/audit/chain.h"
 #include "server/base/check.h"
 #include "server/base/text/utf8.h"
+#include "server/metrics/top/report.h"
+#include "server/rpc/audit/chain.h"
 #include "server/rpc/request_keys.h"
-#include "server/top/report.h"
 #include "tests/fuzz/driver.h"
 
 namespace etcdd::audit {

@@ -3,12 +3,12 @@
 #include <string>
 #include <string_view>
 
+#include "server/backup/objects/encrypted_store.h"
+#include "server/backup/objects/s3/documents.h"
+#include "server/backup/objects/s3/settings.h"
 #include "server/base/check.h"
-#include "server/objects/encrypted_store.h"
-#include "server/objects/s3/documents.h"
-#include "server/objects/s3/settings.h"
 #include "tests/fuzz/driver.h"
-#include "tests/server/objects/memory_store.h"
+#include "tests/server/backup/objects/memory_store.h"
 
 namespace etcdd::objects {
 namespace {

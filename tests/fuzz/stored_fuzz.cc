@@ -9,8 +9,8 @@
 #include "mvcc/index/index_load.h"
 #include "mvcc/index/index_records.h"
 #include "server/base/check.h"
-#include "server/healing/damage_note.h"
-#include "server/memory/control_groups.h"
+#include "server/lifecycle/repair/damage_note.h"
+#include "server/os/memory/control_groups.h"
 #include "snap/membership_json.h"
 #include "snap/snapshot_file.h"
 #include "tests/fuzz/driver.h"
@@ -93,14 +93,14 @@ bool FuzzIndexRecords(std::string_view input) {
 // A note is one whatever it holds, and is written again without loss.
 void CheckDamageNote(std::string_view text) {
   const server::DataDir dir("/data");
-  const std::string path = healing::NotePath(dir);
+  const std::string path = repair::NotePath(dir);
   testing::FaultFileSystem fs;
   ETCDD_CHECK(fs.CreateDirs(dir.MemberDir()).ok());
   ETCDD_CHECK((*fs.Open(path, base::OpenMode::kCreate))->WriteAt(0, text).ok());
   const auto rewrite = [&] {
-    const auto note = healing::ReadNote(fs, dir);
+    const auto note = repair::ReadNote(fs, dir);
     ETCDD_CHECK(note.ok() && note->has_value());
-    ETCDD_CHECK(healing::WriteNote(fs, dir, **note).ok());
+    ETCDD_CHECK(repair::WriteNote(fs, dir, **note).ok());
     return *base::ReadFile(fs, path);
   };
   const std::string once = rewrite();

@@ -19,7 +19,7 @@
 #include "server/config/url.h"
 #include "server/http/base64.h"
 #include "server/http/target.h"
-#include "server/interop/etcd_release.h"
+#include "server/membership/etcd_release.h"
 #include "server/net/dialer.h"
 #include "server/net/listen_url.h"
 #include "server/net/tls/name_syntax.h"

@@ -6,7 +6,7 @@
 #include "absl/strings/str_format.h"
 #include "server/base/check.h"
 #include "server/base/text/utf8.h"
-#include "server/tracing/span.h"
+#include "server/rpc/tracing/span.h"
 #include "tests/fuzz/driver.h"
 
 namespace etcdd::tracing {

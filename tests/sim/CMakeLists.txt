@@ -89,7 +89,7 @@ etcdd_library(
     etcdd_mem_backend
     etcdd_backend
     etcdd_config
-    etcdd_healing
+    etcdd_repair
     etcdd_http
     etcdd_lifecycle
     etcdd_proto

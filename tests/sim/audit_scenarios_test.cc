@@ -6,7 +6,7 @@
 #include <string>
 
 #include "absl/strings/str_split.h"
-#include "server/audit/recorder.h"
+#include "server/rpc/audit/recorder.h"
 #include "tests/sim/scenario.h"
 #include "tests/support/fault_file_system.h"
 

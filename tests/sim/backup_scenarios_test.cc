@@ -8,13 +8,13 @@
 
 #include "absl/strings/str_join.h"
 #include "gtest/gtest.h"
-#include "server/archive/chain_reader.h"
-#include "server/archive/shipping/archiver.h"
-#include "server/archive/shipping/member_source.h"
+#include "server/backup/archive/chain_reader.h"
+#include "server/backup/archive/shipping/archiver.h"
+#include "server/backup/archive/shipping/member_source.h"
+#include "server/backup/replay/verify.h"
 #include "server/config/data_dir.h"
-#include "server/replay/verify.h"
 #include "tests/mvcc/mem_backend.h"
-#include "tests/server/objects/memory_store.h"
+#include "tests/server/backup/objects/memory_store.h"
 #include "tests/sim/scenario.h"
 #include "tests/support/fault_file_system.h"
 
@@ -34,7 +34,7 @@ struct BackupWorld {
 absl::Status Replay(BackupWorld& world, objects::ObjectStore& store, const base::Clock& clock,
                     const archive::Timeline& timeline, const archive::Chain& chain) {
   testing::FaultFileSystem fs;
-  replay::Workplace place;
+  replay::ReplayOptions place;
   place.store = &store;
   place.fs = &fs;
   place.clock = &clock;

@@ -3,7 +3,7 @@
 #include <iterator>
 #include <string>
 
-#include "server/member/quota_changes.h"
+#include "server/member/requests/quota_changes.h"
 #include "tests/sim/sim_member.h"
 
 namespace etcdd::sim {

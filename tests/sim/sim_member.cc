@@ -7,10 +7,10 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
 #include "server/base/metrics.h"
-#include "server/healing/repair.h"
 #include "server/http/peer_pages.h"
 #include "server/images/image_transfer.h"
 #include "server/lifecycle/member_run.h"
+#include "server/lifecycle/repair/repair.h"
 #include "server/lifecycle/restart_loop.h"
 #include "server/metrics/server_metrics.h"
 #include "tests/sim/sim_host.h"
@@ -177,7 +177,7 @@ void SimMember::SetPaused(bool paused) {
 }
 
 bool SimMember::has_damage_note() {
-  return disk_.Exists(healing::NotePath(server::DataDir(kDataDir)));
+  return disk_.Exists(repair::NotePath(server::DataDir(kDataDir)));
 }
 
 // --- Within the process --------------------------------------------------------------------------
@@ -192,15 +192,15 @@ absl::Status SimMember::Main() {
   const absl::Status repaired = server::RunAndRepair(
       clock_,
       [&](const server::RepairCounts&) {
-        std::optional<healing::Damage> damage;
+        std::optional<repair::Damage> damage;
         if (!killed_) end = RunOnce(&damage);
         return killed_ ? std::nullopt : damage;
       },
-      [this](const healing::Damage& damage) { return Repair(damage); });
+      [this](const repair::Damage& damage) { return Repair(damage); });
   return repaired.ok() ? end : repaired;
 }
 
-absl::Status SimMember::RunOnce(std::optional<healing::Damage>* damage) {
+absl::Status SimMember::RunOnce(std::optional<repair::Damage>* damage) {
   const size_t broken = CountBrokenSegments();
   Run run(this);
   run.end = run.run.Open();
@@ -250,10 +250,10 @@ void SimMember::Serve(Run& run) {
   ready_ = false;
 }
 
-absl::StatusOr<server::DamagedPart> SimMember::Repair(const healing::Damage& damage) {
+absl::StatusOr<server::DamagedPart> SimMember::Repair(const repair::Damage& damage) {
   if (!damage.removed) world_.on_damage(this, damage);
   SimHost host(this, world_.scheduler, world_.network);
-  const absl::StatusOr<server::DamagedPart> part = healing::Repair(host, config_, damage);
+  const absl::StatusOr<server::DamagedPart> part = repair::Repair(host, config_, damage);
   if (!part.ok() || killed_ || damage.removed) return part;
   if (*part == server::DamagedPart::kLog) {
     world_.on_repaired(this, Repaired::kLog);

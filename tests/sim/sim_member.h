@@ -18,7 +18,7 @@
 #include "server/base/random.h"
 #include "server/base/threads/pausable_work.h"
 #include "server/config/config.h"
-#include "server/healing/damage_note.h"
+#include "server/lifecycle/repair/damage_note.h"
 #include "server/member/etcd_server.h"
 #include "tests/sim/recorder.h"
 #include "tests/sim/request_side.h"
@@ -72,7 +72,7 @@ class SimMember {
     // These three are called within the process, and must not end it. It has made a server; it
     // begins a repair; it has finished one.
     std::function<void(SimMember*)> on_running;
-    std::function<void(SimMember*, const healing::Damage&)> on_damage;
+    std::function<void(SimMember*, const repair::Damage&)> on_damage;
     std::function<void(SimMember*, Repaired)> on_repaired;
     // The process has ended by itself. OK: the member was removed from its cluster.
     std::function<void(SimMember*, const absl::Status&)> on_exit;
@@ -135,8 +135,8 @@ class SimMember {
 
   absl::Status Main();
   // Returns why the run ended, as World::on_exit gets it.
-  absl::Status RunOnce(std::optional<healing::Damage>* damage);
-  absl::StatusOr<server::DamagedPart> Repair(const healing::Damage& damage);
+  absl::Status RunOnce(std::optional<repair::Damage>* damage);
+  absl::StatusOr<server::DamagedPart> Repair(const repair::Damage& damage);
   void Serve(Run& run);
   void Resume();
   void ReportExit();

@@ -9,7 +9,7 @@ _MVCC_WORDS = ["mvcc/event.h", "mvcc/lease_attacher.h", "mvcc/read_options.h", "
                "mvcc/revision.h", "mvcc/usage.h"]
 _DOMAIN = ["server/membership/", "server/lease/", "server/auth/"]
 _CORE = _FLOOR + _DOMAIN + [
-    "raft/", "wal/", "snap/", "mvcc/", "server/config/", "server/memory/", "server/apply/",
+    "raft/", "wal/", "snap/", "mvcc/", "server/config/", "server/os/memory/", "server/apply/",
     "server/consensus/"]
 _MEMBER = _CORE + ["server/start/", "server/images/", "server/upkeep/", "server/member/"]
 
@@ -28,10 +28,10 @@ OURS = {
     "mvcc/backend/": _FLOOR + ["mvcc/revision.h"],
     "mvcc/bolt/": _FLOOR + ["mvcc/backend/"],
     "server/os/": ["server/base/"],
-    "server/objects/": ["server/base/", "server/os/"],
+    "server/backup/objects/": ["server/base/", "server/os/"],
     "server/metrics/": ["server/base/"],
-    "server/memory/": ["server/base/"],
-    "server/config/": ["server/base/", "server/os/", "server/memory/"],
+    "server/os/memory/": ["server/base/"],
+    "server/config/": ["server/base/", "server/os/", "server/os/memory/"],
     "server/membership/": _FLOOR + ["mvcc/backend/"],
     "server/lease/": _FLOOR + ["mvcc/backend/", "mvcc/lease_attacher.h"],
     "server/auth/": _FLOOR + ["mvcc/backend/", "mvcc/read_options.h", "mvcc/usage.h"],
@@ -40,21 +40,22 @@ OURS = {
     "server/start/": _CORE,
     "server/images/": _CORE + ["server/start/"],
     "server/upkeep/": _CORE,
-    "server/top/": _FLOOR,
-    "server/member/": _MEMBER + ["server/top/"],
+    "server/metrics/top/": _FLOOR,
+    "server/member/": _MEMBER + ["server/metrics/top/"],
     "server/backup/": _MEMBER,
-    "server/archive/": _MEMBER + ["server/backup/", "server/objects/"],
+    "server/backup/archive/": _MEMBER + ["server/backup/", "server/backup/objects/"],
     "server/concurrency/": _MEMBER,
-    "server/replay/": _MEMBER + ["server/archive/", "server/backup/", "server/objects/"],
-    "server/healing/": _MEMBER,
-    "server/lifecycle/": _MEMBER + ["server/healing/"],
-    "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/", "server/top/"],
-    "server/audit/": _MEMBER + ["server/rpc/", "server/concurrency/key_queue.h"],
-    "server/tracing/": _FLOOR + [
+    "server/backup/replay/": _MEMBER + [
+        "server/backup/archive/", "server/backup/", "server/backup/objects/"],
+    "server/lifecycle/repair/": _MEMBER,
+    "server/lifecycle/": _MEMBER + ["server/lifecycle/repair/"],
+    "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/", "server/metrics/top/"],
+    "server/rpc/audit/": _MEMBER + ["server/rpc/", "server/concurrency/key_queue.h"],
+    "server/rpc/tracing/": _FLOOR + [
         "raft/types.h", "server/apply/wire.h", "server/consensus/progress_observer.h",
         "server/rpc/"],
     "server/net/": ["server/base/", "server/os/", "server/rpc/call.h"],
-    "server/process/": ["server/base/", "server/memory/", "server/net/", "server/os/"],
+    "server/process/": ["server/base/", "server/os/memory/", "server/net/", "server/os/"],
     "server/transport/": _FLOOR + [
         "raft/", "server/consensus/transport.h", "server/http/amended_exchange.h",
         "server/membership/peer_client.h", "server/membership/peer_identity.h", "server/net/"],
@@ -65,14 +66,14 @@ OURS = {
         "server/client/", "server/config/", "server/membership/", "server/os/"],
     "server/http/": _FLOOR + [
         "raft/describe.h", "server/member/", "server/rpc/", "server/net/http1/http1.h",
-        "server/top/"],
-    "server/console/": ["server/base/", "server/http/", "server/net/http1/http1.h"],
+        "server/metrics/top/"],
+    "server/http/console/": ["server/base/", "server/http/", "server/net/http1/http1.h"],
     "server/daemon/": ["raft/", "wal/", "snap/", "mvcc/", "proto/", "server/"],
-    "proxy/": [
+    "server/proxy/": [
         "proto/", "server/base/", "server/discovery/", "server/http/health_text.h", "server/net/",
         "server/client/", "server/os/", "server/process/", "server/rpc/call.h",
         "server/rpc/methods.h"],
-    "cmd/etcdd/": ["server/", "proxy/"],
+    "cmd/etcdd/": ["server/"],
     "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/"],
     "cmd/etcddutl/usage/": ["cmd/etcddutl/", "server/base/", "server/client/", "proto/", "mvcc/"],
     "cmd/etcdd-bench/": ["server/base/", "server/net/", "server/os/", "proto/"],
@@ -80,39 +81,26 @@ OURS = {
     "tests/support/": _FLOOR,
 }
 
-# Each file of server/interop is the part of one layer that deals with etcd, and has its rights.
-_INTEROP = {
-    "etcd_release": "server/membership/",
-    "etcd_log": "server/apply/",
-    "disputed": "server/apply/",
-    "cluster_release": "server/start/",
-    "downgrade_in_log": "server/start/",
-    "import_etcd": "server/backup/",
-    "etcd_members": "server/backup/",
-    "receive_database": "server/backup/",
-    "take_over": "server/daemon/",
-}
-
 _RIM = ["server/net/", "server/http/", "server/transport/", "server/client/", "server/process/",
-        "server/objects/", "server/daemon/", "proxy/", "cmd/", "tests/"]
+        "server/backup/objects/", "server/daemon/", "server/proxy/", "cmd/", "tests/"]
 
 # Header name pattern -> where it may be included, and what to do instead.
 THIRD_PARTY = [
     (r"spdlog/|fmt/", ["server/base/log.cc"], "log with server/base/log.h"),
     (r"prometheus/", ["server/base/metrics.cc"], "count with server/base/metrics.h"),
-    (r"curl/|pugixml", ["server/objects/s3/"], "use server/objects/object_store.h"),
+    (r"curl/|pugixml", ["server/backup/objects/s3/"], "use server/backup/objects/object_store.h"),
     (r"rocksdb/", ["mvcc/backend/rocks_*", "tests/mvcc/"], "use mvcc/backend/backend.h"),
     (r"boost/context/", ["server/base/threads/pausable_work.cc"], "use base::PausableWork"),
     (r"nghttp2/|boost/(?!context/)", _RIM, "the network lives at the rim; take an interface"),
     (r"openssl/|crypt\.h", _RIM + ["server/auth/", "server/backup/", "server/membership/",
-                                   "server/audit/chain.cc"],
+                                   "server/rpc/audit/chain.cc"],
      "cryptography lives at the rim, in auth, backup (checksums) and membership (ids)"),
-    (r"grpc\+\+/|grpcpp/|grpc/", ["server/client/", "server/tracing/exporter.cc", "tests/"],
+    (r"grpc\+\+/|grpcpp/|grpc/", ["server/client/", "server/rpc/tracing/exporter.cc", "tests/"],
      "call with server/client/client.h"),
     (r"gtest/|gmock/|benchmark/", ["tests/"], "test libraries stay in tests/"),
     (r"CLI/|yaml-cpp/", ["cmd/", "server/daemon/", "tests/"], "configuration is read in cmd/"),
-    (r"google/protobuf/", ["proto/", "server/http/", "server/rpc/", "proxy/", "cmd/", "tests/",
-                           "server/audit/details.*"],
+    (r"google/protobuf/", ["proto/", "server/http/", "server/rpc/", "server/proxy/", "cmd/",
+                           "tests/"],
      "use the messages of proto/, or write by hand with server/base/coding.h"),
 ]
 _THIRD_PARTY = [(re.compile(name), places, advice) for name, places, advice in THIRD_PARTY]
@@ -124,7 +112,7 @@ _IMPURE = re.compile(
     r"server/base/(clock|strand|file_system|metrics)\.h)$")
 
 
-_TOPS = ("cmd/", "mvcc/", "proto/", "proxy/", "raft/", "server/", "snap/", "tests/", "wal/")
+_TOPS = ("cmd/", "mvcc/", "proto/", "raft/", "server/", "snap/", "tests/", "wal/")
 
 
 def is_ours(target):
@@ -134,8 +122,6 @@ def is_ours(target):
 
 def zone_of(path):
     """The zone a source lies in; None when the graph does not know its folder."""
-    if interop := re.match(r"server/interop/(\w+)", path):
-        return _INTEROP.get(interop[1])
     best = None
     for zone in OURS:
         if path.startswith(zone) and (best is None or len(zone) > len(best)):

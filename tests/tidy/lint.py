@@ -21,7 +21,7 @@ ROOT = Path(__file__).resolve().parents[2]
 # The first commit with promises to users.
 BASE = "7bcdc80"
 JOINED = 8
-PAGE = "server/console/page"
+PAGE = "server/http/console/page"
 # Of several folders.
 PACKED = 24
 

@@ -187,7 +187,7 @@ def every_source_in_a_target(tree):
 def every_folder_has_a_readme(tree):
     folders = {s.folder for s in tree.sources if s.path.endswith((".h", ".cc", ".proto", ".py"))}
     # The tests of one part of the server are a file or two; one map lists them all.
-    for folder in sorted(f for f in folders if not re.fullmatch(r"tests/server/\w+", f)):
+    for folder in sorted(f for f in folders if not re.fullmatch(r"tests/server/[\w/]+", f)):
         readme = folder + "/README.md" if folder else "README.md"
         if readme not in tree.paths:
             yield readme, 0, "every folder with sources has a map"

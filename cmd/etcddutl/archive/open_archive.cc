@@ -7,8 +7,8 @@
 #include "absl/strings/str_join.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
+#include "server/backup/replay/check_files.h"
 #include "server/base/status_macros.h"
-#include "server/replay/check_files.h"
 
 namespace etcdd::utl {
 namespace {

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "server/archive/catalog.h"
-#include "server/objects/object_store.h"
-#include "server/replay/moment.h"
+#include "server/backup/archive/catalog.h"
+#include "server/backup/objects/object_store.h"
+#include "server/backup/replay/moment.h"
 
 namespace etcdd::utl {
 

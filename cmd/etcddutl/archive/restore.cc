@@ -19,9 +19,9 @@
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/backup_file.h"
+#include "server/backup/replay/rebuild.h"
 #include "server/base/status_macros.h"
 #include "server/config/own_dir.h"
-#include "server/replay/rebuild.h"
 #include "server/start/applied_revision.h"
 
 namespace etcdd::utl {
@@ -54,7 +54,7 @@ absl::StatusOr<int64_t> RaisedRevision(const BackupFlags& flags, const archive::
 // Makes the storage of the moment in `path`. `finish` gets it, with the number by which to raise
 // its revision. It is closed afterwards, and the result has no state.
 absl::StatusOr<replay::Rebuilt> RebuildIn(
-    const Order& order, const replay::Workplace& place, const std::string& path,
+    const Order& order, const replay::ReplayOptions& place, const std::string& path,
     absl::FunctionRef<absl::Status(const std::shared_ptr<mvcc::Backend>&, const archive::Position&,
                                    uint64_t raise_by)>
         finish) {
@@ -90,7 +90,8 @@ absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
       ForTerminal(member.name + "=" + member.peer_urls)));
 }
 
-absl::StatusOr<replay::Rebuilt> MakeDataDir(const Order& order, const replay::Workplace& place) {
+absl::StatusOr<replay::Rebuilt> MakeDataDir(const Order& order,
+                                            const replay::ReplayOptions& place) {
   ETCDD_RETURN_IF_ERROR(CheckClusterIsNamed(order.flags->member));
   ETCDD_ASSIGN_OR_RETURN(backup::RestoreOptions options, OptionsOf(order.flags->member));
   const server::DataDir target(order.flags->member.DataDirOrDefault(), order.flags->member.wal_dir);
@@ -127,7 +128,8 @@ absl::Status CheckFileIsNew(base::FileSystem& fs, const std::string& path) {
       absl::StrCat(ForTerminal(path), " exists. Remove it, or give --to-file another name"));
 }
 
-absl::StatusOr<replay::Rebuilt> MakeBackupFile(const Order& order, const replay::Workplace& place) {
+absl::StatusOr<replay::Rebuilt> MakeBackupFile(const Order& order,
+                                               const replay::ReplayOptions& place) {
   const BackupFlags& flags = *order.flags;
   if (!flags.target_version.empty()) {  // a mistake shows before the long work
     ETCDD_RETURN_IF_ERROR(ParseTargetVersion(flags.target_version).status());

@@ -1,6 +1,6 @@
 // etcddutl backup verify: reads every file of an archive, and restores its chains in scratch space.
 
-#include "server/replay/verify.h"
+#include "server/backup/replay/verify.h"
 
 #include <algorithm>
 #include <cstdio>
@@ -14,8 +14,8 @@
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/archive/work.h"
 #include "cmd/etcddutl/terminal.h"
+#include "server/backup/replay/check_files.h"
 #include "server/base/status_macros.h"
-#include "server/replay/check_files.h"
 
 namespace etcdd::utl {
 namespace {

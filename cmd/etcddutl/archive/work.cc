@@ -10,11 +10,11 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/source.h"
 #include "server/backup/progress.h"
+#include "server/backup/replay/cancellable_backend.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/memory/memory_budget.h"
-#include "server/memory/memory_limit.h"
-#include "server/replay/cancellable_backend.h"
+#include "server/os/memory/memory_budget.h"
+#include "server/os/memory/memory_limit.h"
 
 namespace etcdd::utl {
 namespace {

@@ -9,8 +9,8 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/etcddutl/terminal.h"
-#include "server/objects/object_store.h"
-#include "server/replay/workplace.h"
+#include "server/backup/objects/object_store.h"
+#include "server/backup/replay/replay_options.h"
 
 namespace etcdd::utl {
 
@@ -24,13 +24,13 @@ class Work {
   Work(const Work&) = delete;
   Work& operator=(const Work&) = delete;
 
-  const replay::Workplace& place() const { return place_; }
+  const replay::ReplayOptions& place() const { return place_; }
   // Makes room for other output.
   void WipeBar() { bar_.Wipe(); }
 
  private:
   ProgressBar bar_;
-  replay::Workplace place_;
+  replay::ReplayOptions place_;
   struct sigaction former_interrupt_ {};
   struct sigaction former_terminate_ {};
 };

@@ -16,7 +16,7 @@
 #include "server/base/client_memory.h"
 #include "server/base/clock.h"
 #include "server/base/status_macros.h"
-#include "server/console/site.h"
+#include "server/http/console/site.h"
 #include "server/http/response.h"
 #include "server/net/event_loop.h"
 #include "server/net/front_door.h"

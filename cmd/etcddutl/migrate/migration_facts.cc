@@ -12,7 +12,7 @@
 #include "cmd/etcddutl/migrate/tls_advice.h"
 #include "server/base/disk/directories.h"
 #include "server/base/status_macros.h"
-#include "server/interop/etcd_release.h"
+#include "server/membership/etcd_release.h"
 #include "server/net/tls/tls_stream.h"
 
 namespace etcdd::utl {

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "server/base/log.h"
-#include "server/interop/etcd_release.h"
+#include "server/membership/etcd_release.h"
 
 namespace etcdd::utl {
 namespace {

@@ -11,10 +11,10 @@
 #include "cmd/etcddutl/archive/work.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
+#include "server/backup/replay/cancellable_backend.h"
+#include "server/backup/replay/rebuild.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/replay/cancellable_backend.h"
-#include "server/replay/rebuild.h"
 
 namespace etcdd::undo {
 namespace {

@@ -1,6 +1,6 @@
 // Requests that members of etcd may decide otherwise, and their harmless neighbours.
 
-#include "server/interop/disputed.h"
+#include "server/apply/disputed.h"
 
 #include "proto/rpc.pb.h"
 #include "server/apply/auth_requests.h"

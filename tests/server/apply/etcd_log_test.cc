@@ -1,6 +1,6 @@
 // The log shared with members of etcd.
 
-#include "server/interop/etcd_log.h"
+#include "server/apply/etcd_log.h"
 
 #include <string>
 
@@ -11,7 +11,7 @@
 #include "proto/rpc.pb.h"
 #include "server/apply/auth_requests.h"
 #include "server/base/api_error.h"
-#include "server/interop/etcd_release.h"
+#include "server/membership/etcd_release.h"
 
 namespace etcdd::apply {
 namespace {

@@ -1,6 +1,6 @@
 // Who is in a cluster of etcd, where its database has older facts.
 
-#include "server/interop/etcd_members.h"
+#include "server/backup/interop/etcd_members.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -12,8 +12,8 @@
 #include "mvcc/backend/image.h"
 #include "raft/conf_change.h"
 #include "server/apply/wire.h"
+#include "server/backup/interop/receive_database.h"
 #include "server/base/coding.h"
-#include "server/interop/receive_database.h"
 #include "server/membership/cluster.h"
 #include "server/start/bootstrap.h"
 #include "snap/membership_json.h"

@@ -31,7 +31,7 @@ constexpr uint64_t kApplied = 100;
 constexpr char kEtcdd[] = R"({"etcdserver":"3.7.1","etcdcluster":"3.7.0","etcdd":"1"})";
 constexpr char kEtcd[] = R"({"etcdserver":"3.6.14","etcdcluster":"3.6.0"})";
 
-class FakeKeeper final : public consensus::EntryKeeper {
+class FakeLogRetention final : public consensus::LogRetention {
  public:
   void HoldEntries(const std::string& holder, uint64_t first) override { held[holder] = first; }
   void ReleaseEntries(const std::string& holder) override { held.erase(holder); }
@@ -88,7 +88,7 @@ class ImageSenderTest : public ::testing::Test {
   membership::Cluster cluster_{9, kSelf};
   FakePeers peers_{&strand_};
   RecordingTransport transport_;
-  FakeKeeper keeper_;
+  FakeLogRetention keeper_;
   absl::StatusOr<SnapshotPoint> state_ = SnapshotPoint{kApplied, 6, {}, "members", backend_};
   ImageSender sender_{{&strand_, &clock_, &cluster_, &keeper_, [this] { return state_; }},
                       /*catch_up_entries=*/10};

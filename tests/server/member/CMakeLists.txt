@@ -19,7 +19,7 @@ etcdd_test(NAME server_test
     log_rules_test.cc
     long_changes_test.cc
     long_txn_test.cc
-    read_gate_test.cc
+    read_admission_test.cc
     reader_test.cc
     slow_disk_test.cc
     write_costs_test.cc

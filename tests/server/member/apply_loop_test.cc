@@ -9,7 +9,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "mvcc/watch/watch_stream.h"
-#include "server/member/applied_stream.h"
+#include "server/member/state/applied_stream.h"
 #include "tests/server/member/follower_fixture.h"
 #include "tests/server/member/member_fixture.h"
 

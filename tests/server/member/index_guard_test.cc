@@ -1,6 +1,6 @@
 // A member whose memory is full of keys takes no new ones, and does all else.
 
-#include "server/member/index_guard.h"
+#include "server/member/admission/index_guard.h"
 
 #include <optional>
 #include <string>

@@ -1,6 +1,6 @@
 // How a leader of three gives the leadership away, and what is said while nobody has it.
 
-#include "server/member/leadership.h"
+#include "server/member/cluster/leadership.h"
 
 #include <memory>
 #include <string>

@@ -1,6 +1,6 @@
 // Leases of a leader and of a follower; the test applies what is proposed and plays the leader.
 
-#include "server/member/leases.h"
+#include "server/member/leases/leases.h"
 
 #include <cstdint>
 #include <optional>
@@ -10,7 +10,7 @@
 #include "gtest/gtest.h"
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
-#include "server/member/lease_expiry.h"
+#include "server/member/leases/lease_expiry.h"
 #include "tests/server/member/fake_peers.h"
 #include "tests/server/member/part_fixture.h"
 
@@ -94,7 +94,7 @@ class LeasesTest : public PartTest {
   auth::NoTokens tokens_;
   auth::AuthStore auth_{&tokens_};
   base::ClientMemory clients_;
-  ReadGate gate_{&strand_, &clients_, {}};
+  ReadAdmission gate_{&strand_, &clients_, {}};
   testing::FakeStrand readers_{&clock_};
   FakePeers peers_{&strand_};
   bool lacks_majority_ = false;

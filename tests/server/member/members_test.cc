@@ -1,6 +1,6 @@
 // Changes of the members, from the request to the transport, without raft.
 
-#include "server/member/members.h"
+#include "server/member/cluster/members.h"
 
 #include <memory>
 #include <string>

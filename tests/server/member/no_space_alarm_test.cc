@@ -1,6 +1,6 @@
 // Which NOSPACE alarms end by themselves, and when (MAINT-011).
 
-#include "server/member/no_space_alarm.h"
+#include "server/member/admission/no_space_alarm.h"
 
 #include <string>
 

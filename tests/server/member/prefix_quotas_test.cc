@@ -10,8 +10,8 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "server/base/threads/pausable_work.h"
-#include "server/member/key_usage.h"
-#include "server/member/quota_changes.h"
+#include "server/member/requests/key_usage.h"
+#include "server/member/requests/quota_changes.h"
 #include "tests/mvcc/index_without_sizes.h"
 #include "tests/server/member/member_fixture.h"
 

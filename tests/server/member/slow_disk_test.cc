@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "server/interop/etcd_log.h"
+#include "server/apply/etcd_log.h"
 #include "tests/server/member/follower_fixture.h"
 
 namespace etcdd::server {

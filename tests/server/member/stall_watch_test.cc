@@ -1,4 +1,4 @@
-#include "server/member/stall_watch.h"
+#include "server/member/cluster/stall_watch.h"
 
 #include <cstdint>
 #include <optional>

@@ -1,6 +1,6 @@
 // Logins and passwords; the test applies changes of users itself.
 
-#include "server/member/users.h"
+#include "server/member/requests/users.h"
 
 #include <string>
 

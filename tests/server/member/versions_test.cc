@@ -1,6 +1,6 @@
 // The cluster's version, decided and changed by a leader of three; the test plays the other two.
 
-#include "server/member/versions.h"
+#include "server/member/cluster/versions.h"
 
 #include <memory>
 #include <string>

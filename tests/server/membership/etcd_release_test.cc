@@ -1,6 +1,6 @@
 // By whose rules a member applies and writes the log.
 
-#include "server/interop/etcd_release.h"
+#include "server/membership/etcd_release.h"
 
 #include <memory>
 

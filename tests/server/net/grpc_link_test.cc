@@ -1,5 +1,5 @@
-// A link against a server that is played frame by frame. tests/proxy/upstream_test.cc has real
-// ones.
+// A link against a server that is played frame by frame. tests/server/proxy/upstream_test.cc has
+// real ones.
 
 #include "server/net/http2/grpc_link.h"
 

@@ -53,7 +53,7 @@ class BoundedReadTest : public AuthServiceTest {
 
   void LeaveUnread(int64_t mebibytes) {
     member_.clients.unread_text.Set(static_cast<size_t>(mebibytes << 20));
-    member_.clock.AdvanceBy(kReadGateInterval);
+    member_.clock.AdvanceBy(kReadAdmissionInterval);
   }
   // The request waits while clients hold all memory, and has read little by then.
   template <typename Reply>

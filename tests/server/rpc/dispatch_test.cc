@@ -147,7 +147,7 @@ TEST_F(DispatchTest, EveryCallIsTimed) {
 }
 
 TEST_F(DispatchTest, PushesStayPushesAndCostAsMuchMemory) {
-  std::shared_ptr<rpc::JudgedStream> judged;
+  std::shared_ptr<rpc::AuthorizedStream> judged;
   dispatcher_->ServeStream("/etcdserverpb.Watch/Watch",
                            [&judged](auto stream) { judged = stream; });
   const auto inner = Open("Watch/Watch", {});

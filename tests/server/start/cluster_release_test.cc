@@ -1,6 +1,6 @@
 // A member of a cluster of etcd 3.5.16 restarts; the file that names that release may be damaged.
 
-#include "server/interop/cluster_release.h"
+#include "server/start/cluster_release.h"
 
 #include <memory>
 #include <set>

@@ -1,0 +1,117 @@
+#include "server/backup/archive/shipping/archiver.h"
+
+#include <utility>
+
+#include "server/base/log.h"
+
+namespace etcdd::archive {
+namespace {
+
+constexpr absl::Duration kFinishPoll = absl::Milliseconds(5);
+
+double UnixSeconds(const std::optional<absl::Time>& time) {
+  return time.has_value() ? absl::ToDoubleSeconds(*time - absl::UnixEpoch()) : 0;
+}
+
+}  // namespace
+
+Archiver::Archiver(Context context)
+    : context_(std::move(context)),
+      shipper_(&context_, [this] { scheduler_.OnProgress(); }),
+      scheduler_(&context_, &shipper_) {}
+
+void Archiver::Finish(base::Task done) {
+  // The caller may be in the middle of a batch, of which the shipper has not heard yet.
+  timer_ = context_.loop->PostAfter(absl::ZeroDuration(), [this, done = std::move(done)]() mutable {
+    scheduler_.Finish();
+    shipper_.Finish();
+    AwaitFinish(context_.now() + context_.options.finish_timeout, std::move(done));
+  });
+}
+
+void Archiver::AwaitFinish(absl::Duration deadline, base::Task done) {
+  if (!(shipper_.finished() && scheduler_.finished()) && context_.now() < deadline) {
+    timer_ =
+        context_.loop->PostAfter(kFinishPoll, [this, deadline, done = std::move(done)]() mutable {
+          AwaitFinish(deadline, std::move(done));
+        });
+    return;
+  }
+  if (shipper_.ships() && (!shipper_.failure().ok() || context_.now() >= deadline)) {
+    ETCDD_LOG(kWarn, "this member stops before the backup has all of its writes",
+              {{"lag", base::LogDuration(shipper_.Lag())}});
+  }
+  done();
+}
+
+Status Archiver::status() const {
+  Status status;
+  status.url = context_.store->Description();
+  status.ships = shipper_.ships();
+  if (const std::optional<Tail>& tail = shipper_.tail()) {
+    status.timeline = tail->generation.timeline.Name();
+    status.archived = tail->position;
+  }
+  status.lag = shipper_.Lag();
+  status.backlog_bytes = status.lag > absl::ZeroDuration() ? context_.source->held_bytes() : 0;
+  if (const Timeline* timeline = scheduler_.timeline()) {
+    if (!timeline->chains.empty()) status.last_base = timeline->chains.back().base.end.time;
+    if (status.last_base && timeline->spans.back().is_open &&
+        timeline->chains.back().base.generation == shipper_.tail()->generation) {
+      status.restorable = Span{timeline->spans.back().first, status.archived, /*is_open=*/true};
+    }
+    status.stored_bytes = timeline->stored_bytes;
+    status.base_failure = scheduler_.base_failure();
+    status.proof_failure = scheduler_.proof_failure();
+  }
+  status.last_proof = scheduler_.last_proof();
+  status.store_failure = shipper_.failure();
+  status.shipped_bytes = shipper_.shipped_bytes();
+  status.failures = shipper_.failures() + scheduler_.failures();
+  status.gaps = shipper_.gaps() + scheduler_.broken_chains();
+  return status;
+}
+
+void AddMetrics(const std::function<Status()>& status, base::Metrics* metrics) {
+  const auto reader = [&](auto pick) {
+    return [status, pick] { return static_cast<double>(pick(status())); };
+  };
+  const auto gauge = [&](const char* name, const char* help, auto pick) {
+    metrics->AddGaugeFunction(name, help, {}, reader(pick));
+  };
+  const auto counter = [&](const char* name, const char* help, auto pick) {
+    metrics->AddCounterFunction(name, help, {}, reader(pick));
+  };
+  using S = const Status&;
+  gauge("etcdd_backup_shipping", "1 on the member that ships the backup, else 0.",
+        [](S s) { return s.ships; });
+  gauge("etcdd_backup_lag_seconds", "Age of the oldest write that is not known to be backed up.",
+        [](S s) { return absl::ToDoubleSeconds(s.lag); });
+  gauge("etcdd_backup_backlog_bytes", "Log that this member keeps until it is backed up.",
+        [](S s) { return s.backlog_bytes; });
+  gauge("etcdd_backup_revision", "The newest revision that is known to be backed up.",
+        [](S s) { return s.archived.revision; });
+  gauge("etcdd_backup_restorable_from_timestamp_seconds",
+        "Since when every moment can be restored; 0 if none can, or another member ships.",
+        [](S s) { return s.restorable ? UnixSeconds(s.restorable->first.time) : 0; });
+  gauge("etcdd_backup_last_base_timestamp_seconds",
+        "Time of the newest base; 0 if there is none, or another member ships.",
+        [](S s) { return UnixSeconds(s.last_base); });
+  gauge("etcdd_backup_last_proof_timestamp_seconds",
+        "When a restore last had the cluster's hashes; 0 if this member knows of none.",
+        [](S s) { return UnixSeconds(s.last_proof); });
+  gauge("etcdd_backup_proof_failed", "1 while the last proof of the shipping member has failed.",
+        [](S s) { return !s.proof_failure.ok(); });
+  gauge("etcdd_backup_stored_bytes",
+        "Size of the timeline in the store; 0 if another member ships.",
+        [](S s) { return s.stored_bytes; });
+  counter("etcdd_backup_shipped_bytes_total",
+          "Bytes of the log files that this member has shipped.",
+          [](S s) { return s.shipped_bytes; });
+  counter("etcdd_backup_failures_total", "Failed attempts to ship, list, save a base or prove.",
+          [](S s) { return s.failures; });
+  counter("etcdd_backup_gaps_total", "Gaps and broken chains that this member has found.",
+          [](S s) { return s.gaps; });
+}
+
+}  // namespace etcdd::archive

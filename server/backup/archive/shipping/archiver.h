@@ -1,0 +1,76 @@
+#pragma once
+
+// Continuous backup, as one member takes part in it.
+//
+//   Archiver archiver(context);          // begins at once
+//   archiver.status();                   // for metrics and pages
+//   archiver.Finish([] { ... });         // an orderly stop
+//   ...destroy it, cancel the store, join the threads...
+//
+// Confined to the loop. Nothing here waits for the store.
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "server/backup/archive/catalog.h"
+#include "server/backup/archive/shipping/backup_scheduler.h"
+#include "server/backup/archive/shipping/context.h"
+#include "server/backup/archive/shipping/shipper.h"
+#include "server/base/metrics.h"
+#include "server/base/strand.h"
+
+namespace etcdd::archive {
+
+// What one member knows of the backup.
+struct Status {
+  std::string url;  // without credentials
+  bool ships = false;
+  std::string timeline;  // empty: not found or begun yet
+  Position archived;     // a follower hears of it a few seconds later
+  absl::Duration lag;    // the age of the oldest applied entry behind `archived`
+  uint64_t backlog_bytes = 0;
+
+  // Only while it ships.
+  std::optional<Span> restorable;  // the newest; nothing: the newest entries have no base
+  std::optional<absl::Time> last_base;
+  uint64_t stored_bytes = 0;  // of the timeline
+  absl::Status base_failure;
+  absl::Status proof_failure;
+
+  std::optional<absl::Time> last_proof;
+  absl::Status store_failure;  // of the last attempt to ship or to look
+
+  // Since the member's start.
+  uint64_t shipped_bytes = 0;
+  uint64_t failures = 0;
+  uint64_t gaps = 0;
+};
+
+class Archiver {
+ public:
+  explicit Archiver(Context context);
+  ~Archiver() { context_.loop->Cancel(timer_); }
+
+  // `done` runs once the archive has all that is applied now, or has failed to take it, and after
+  // Options::finish_timeout at the latest.
+  void Finish(base::Task done);
+
+  Status status() const;
+
+ private:
+  void AwaitFinish(absl::Duration deadline, base::Task done);
+
+  const Context context_;
+  Shipper shipper_;
+  BackupScheduler scheduler_;
+  base::TimerId timer_ = 0;
+};
+
+// `status` is called on the loop, for each page of metrics.
+void AddMetrics(const std::function<Status()>& status, base::Metrics* metrics);
+
+}  // namespace etcdd::archive

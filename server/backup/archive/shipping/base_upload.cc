@@ -1,0 +1,113 @@
+#include "server/backup/archive/shipping/base_upload.h"
+
+#include <optional>
+#include <utility>
+
+#include "server/backup/archive/base_file.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::archive {
+namespace {
+
+// The store's own retries take less.
+constexpr absl::Duration kBaseStepTimeout = absl::Minutes(5);
+
+}  // namespace
+
+struct BaseUpload::Reading {
+  std::unique_ptr<backup::BackupStream> stream;
+  std::optional<BasePacker> packer;
+};
+
+BaseUpload::BaseUpload(const Context* context, Shipper* shipper, uint32_t level, Done done)
+    : context_(*context),
+      done_(std::move(done)),
+      reading_(std::make_shared<Reading>()),
+      writer_(std::make_shared<std::unique_ptr<objects::ObjectWriter>>()) {
+  file_.level = level;
+  reading_->stream = context_.source->NewBackup();
+  Watch();
+  shipper->WhenShipped(lifetime_.Guard([this](const absl::StatusOr<Tail>& tail) {
+    if (!GoesOn(tail.status())) return;
+    file_.kind = FileKind::kBase;
+    file_.generation = tail->generation;
+    file_.end = tail->position;
+    file_.tag = context_.NewTag();
+    Measure();
+  }));
+}
+
+BaseUpload::~BaseUpload() {
+  context_.loop->Cancel(watch_);
+  DropView();
+  // An unfinished writer removes its parts, and waits for the store to do so.
+  context_.bulk->Post([writer = std::move(writer_)] {});
+}
+
+void BaseUpload::Measure() {
+  context_.Run(
+      context_.bulk, lifetime_, [reading = reading_] { return reading->stream->Measure(); },
+      [this](const absl::StatusOr<bool>& measured) {
+        if (!GoesOn(measured.status())) return;
+        if (!*measured) return Measure();
+        file_.bytes = reading_->stream->bytes() + backup::kSha256Bytes;
+        reading_->packer.emplace(file_);
+        ReadPiece();
+      });
+}
+
+void BaseUpload::ReadPiece() {
+  context_.Run(
+      context_.bulk, lifetime_,
+      [reading = reading_]() -> absl::StatusOr<Piece> {
+        ETCDD_ASSIGN_OR_RETURN(const std::string bytes, reading->stream->Next());
+        if (!bytes.empty()) return Piece{reading->packer->Add(bytes), false};
+        std::string rest = reading->packer->Add(reading->stream->Checksum());
+        rest += reading->packer->Finish();
+        return Piece{std::move(rest), true};
+      },
+      [this](absl::StatusOr<Piece> piece) {
+        if (GoesOn(piece.status())) StorePiece(*std::move(piece));
+      });
+}
+
+void BaseUpload::StorePiece(Piece piece) {
+  const bool is_last = piece.is_last;
+  file_.stored_bytes += piece.bytes.size();
+  if (is_last) DropView();
+  context_.Run(
+      context_.bulk, lifetime_,
+      [store = context_.store, name = file_.Name(), writer = writer_,
+       piece = std::move(piece)]() -> absl::Status {
+        if (*writer == nullptr) {
+          ETCDD_ASSIGN_OR_RETURN(*writer, store->NewWriter(name));
+        }
+        ETCDD_RETURN_IF_ERROR((*writer)->Append(piece.bytes));
+        return piece.is_last ? (*writer)->Commit() : absl::OkStatus();
+      },
+      [this, is_last](const absl::Status& status) {
+        if (is_last && status.ok()) return std::exchange(done_, nullptr)(file_);
+        if (GoesOn(status)) ReadPiece();
+      });
+}
+
+void BaseUpload::Watch() {
+  context_.loop->Cancel(watch_);
+  watch_ = context_.loop->PostAfter(kBaseStepTimeout, [this] { DropView(); });
+}
+
+void BaseUpload::DropView() {
+  if (reading_ != nullptr) context_.disposer->Post([reading = std::move(reading_)] {});
+}
+
+bool BaseUpload::GoesOn(const absl::Status& status) {
+  if (status.ok() && reading_ != nullptr) {
+    Watch();
+    return true;
+  }
+  std::exchange(done_, nullptr)(
+      status.ok() ? absl::DeadlineExceededError("the store took nothing for minutes") : status);
+  return false;
+}
+
+}  // namespace etcdd::archive

@@ -1,0 +1,92 @@
+#pragma once
+
+// What the parts of shipping share: options, threads, the store and the member.
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "server/backup/archive/catalog.h"
+#include "server/backup/archive/log_file.h"
+#include "server/backup/archive/shipping/source.h"
+#include "server/backup/objects/object_store.h"
+#include "server/base/clock.h"
+#include "server/base/lifetime.h"
+#include "server/base/random.h"
+#include "server/base/strand.h"
+
+namespace etcdd::archive {
+
+struct Options {
+  absl::Duration retention = absl::Hours(7 * 24);
+  // A base follows after this time if anything was written, or after this much log if that is
+  // twice the last base as well.
+  absl::Duration base_interval = absl::Hours(24);
+  uint64_t base_log_bytes = uint64_t{1} << 30;
+  absl::Duration proof_interval = absl::Hours(6);
+  // The log that a member keeps for the archive. Beyond it the archive gets a gap.
+  uint64_t backlog_bytes_max = uint64_t{1} << 30;
+  // No timeline in the archive is continued.
+  bool forced_new_cluster = false;
+
+  // The log as the member found it at its start, and when it was last written.
+  struct EarlierRun {
+    uint64_t last_index = 0;
+    uint64_t term = 0;
+    absl::Time ended = absl::InfiniteFuture();
+  };
+  EarlierRun earlier_run;
+
+  // Only tests change the rest.
+  absl::Duration ship_interval = absl::Milliseconds(500);
+  uint64_t file_bytes = kLogFileBytes;
+  // How often the shipper and the others list the end of the archive while entries come.
+  absl::Duration shipper_look_interval = absl::Seconds(10);
+  absl::Duration follower_look_interval = absl::Seconds(2);
+  // A follower ships when the archive has not moved for this long, and half of it for each rank.
+  absl::Duration patience = absl::Seconds(5);
+  absl::Duration chores_interval = absl::Seconds(10);
+  size_t merge_files = 32;
+  // Merged files stay this long, so that every listing finds them or their replacement.
+  absl::Duration merge_grace = absl::Seconds(30);
+  // A stop waits this long for the rest.
+  absl::Duration finish_timeout = absl::Seconds(3);
+};
+
+// Restores `chain` and compares it with its newest hash. Blocks, and ends soon once `cancelled` is
+// set. DataLoss: the chain does not restore, or not to that hash.
+using Prover = std::function<absl::Status(const Timeline& timeline, const Chain& chain,
+                                          const std::atomic<bool>& cancelled)>;
+
+// Pointers are borrowed. The threads are joined before the store and the member go.
+struct Context {
+  Options options;
+  base::Strand* loop = nullptr;
+  base::Executor* shipping = nullptr;  // log files, and listings for them
+  base::Executor* chores = nullptr;    // merges and deletions
+  base::Executor* bulk = nullptr;      // bases, hashes and proofs
+  base::Executor* disposer = nullptr;  // frees a view of the storage; never waits for the store
+  const base::Clock* clock = nullptr;
+  base::Random* random = nullptr;
+  objects::ObjectStore* store = nullptr;
+  Source* source = nullptr;
+  Prover prove;
+
+  absl::Duration now() const { return clock->Monotonic(); }
+  uint32_t NewTag() const { return static_cast<uint32_t>(random->Next()); }
+
+  // Runs `work` on `thread`, and then `done` with its result on the loop while `lifetime` lasts.
+  // `work` owns all that it uses but the store.
+  template <typename Work, typename Done>
+  void Run(base::Executor* thread, const base::Lifetime& lifetime, Work work, Done done) const {
+    thread->Post([to = loop, work = std::move(work),
+                  done = lifetime.Guard(std::move(done))]() mutable {
+      to->Post([result = work(), done = std::move(done)]() mutable { done(std::move(result)); });
+    });
+  }
+};
+
+}  // namespace etcdd::archive

@@ -1,0 +1,88 @@
+#pragma once
+
+// A running member as the source of a backup.
+//
+// Confined to the loop. Must not outlive the server.
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/backup/archive/shipping/source.h"
+#include "server/base/file_system.h"
+#include "server/base/lifetime.h"
+#include "server/member/state/applied_stream.h"
+
+namespace etcdd::server {
+class EtcdServer;
+}
+
+namespace etcdd::archive {
+
+// A start loads the log only from the newest snapshot on, and the archive may end a moment before
+// that. These are the last entries up to the snapshot, as far as the WAL has them and they fit into
+// `bytes_max`. Blocks; nobody may write the WAL meanwhile.
+std::deque<raft::Entry> ReadEntriesBeforeSnapshot(base::FileSystem& fs, const std::string& wal_dir,
+                                                  uint64_t bytes_max);
+
+class MemberSource final : public Source {
+ public:
+  // Before the server starts. `earlier` is of ReadEntriesBeforeSnapshot.
+  MemberSource(server::EtcdServer* server, std::deque<raft::Entry> earlier);
+  ~MemberSource() override;
+
+  // The last entry in the log, committed or not.
+  uint64_t last_log_index() const { return hold_.last_log_index(); }
+
+  uint64_t cluster_id() const override;
+  Rules rules() const override;
+  uint64_t index() const override;
+  int64_t revision() const override;
+  bool ready() const override;
+  bool keeps_up() const override;
+  bool leads() const override;
+  uint64_t term() const override;
+  int rank() const override;
+  int members() const override;
+
+  void OnApplied(std::function<void()> tell) override { on_applied_ = std::move(tell); }
+  void Hold(uint64_t first) override;
+  uint64_t held_bytes() const override { return hold_.held_bytes(); }
+  void Read(uint64_t first, uint64_t last, uint64_t bytes_max, ReadDone done) override;
+  void CatchUp(absl::AnyInvocable<void(absl::Status)> done) override;
+  bool is_stored() const override;
+  std::unique_ptr<backup::BackupStream> NewBackup() override;
+  Hasher NewHasher() override;
+
+ private:
+  struct Reading {
+    uint64_t next = 0;
+    uint64_t last = 0;
+    uint64_t bytes_left = 0;
+    std::vector<raft::Entry> entries;
+    ReadDone done;
+
+    bool WantsMore() const { return next <= last && (bytes_left > 0 || entries.empty()); }
+    void Add(raft::Entry entry);
+  };
+  void NoteContact();
+  void ContinueReading();
+  void EndReading(const absl::Status& status);
+
+  server::EtcdServer& server_;
+  std::deque<raft::Entry> earlier_;
+  std::function<void()> on_applied_;
+  server::AppliedStream hold_;  // is never read
+  Reading reading_;
+  std::optional<server::AppliedStream> reader_;
+  absl::Duration in_touch_at_;  // with its cluster, by the monotonic clock
+  bool is_catching_up_ = false;
+  base::TimerId contact_timer_ = 0;
+  base::Lifetime lifetime_;
+};
+
+}  // namespace etcdd::archive

@@ -1,0 +1,64 @@
+#pragma once
+
+// What shipping needs of a member. member_source.h answers; a test can do it instead.
+//
+// Confined to the loop. No callback runs inside the call that got it.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "raft/types.h"
+#include "server/backup/archive/log_file.h"
+#include "server/backup/archive/state_hash.h"
+#include "server/backup/backup_stream.h"
+
+namespace etcdd::archive {
+
+class Source {
+ public:
+  virtual ~Source() = default;
+
+  virtual uint64_t cluster_id() const = 0;
+  virtual Rules rules() const = 0;
+  // The last entry that is applied, and the store's revision behind it.
+  virtual uint64_t index() const = 0;
+  virtual int64_t revision() const = 0;
+  // It has caught up with its cluster since its start.
+  virtual bool ready() const = 0;
+  // What it applies was committed a moment ago: it is ready, and is not catching up after a pause
+  // or a time without a leader.
+  virtual bool keeps_up() const = 0;
+  // It leads, and has applied an entry of its own term.
+  virtual bool leads() const = 0;
+  virtual uint64_t term() const = 0;  // of the last applied entry
+  // How many members have a lower id.
+  virtual int rank() const = 0;
+  virtual int members() const = 0;
+
+  // `tell` runs after each batch of entries. Once only.
+  virtual void OnApplied(std::function<void()> tell) = 0;
+  // Keeps the entries from `first` on, as far as the log has them. At first all are kept.
+  virtual void Hold(uint64_t first) = 0;
+  virtual uint64_t held_bytes() const = 0;
+  // Entries from `first` on: at least one, none behind `last`, and about `bytes_max` at most.
+  // OutOfRange: the log has lost the first. Requires: first <= last <= index(); one at a time.
+  using ReadDone = absl::AnyInvocable<void(absl::StatusOr<std::vector<raft::Entry>>)>;
+  virtual void Read(uint64_t first, uint64_t last, uint64_t bytes_max, ReadDone done) = 0;
+  // OK once all that the cluster has committed by now is applied.
+  virtual void CatchUp(absl::AnyInvocable<void(absl::Status)> done) = 0;
+
+  // False while the storage lags behind index(), as during a large deletion.
+  virtual bool is_stored() const { return true; }
+  // Both are of the state at index(), hold its disk space, and are used on another thread.
+  // Requires: is_stored().
+  virtual std::unique_ptr<backup::BackupStream> NewBackup() = 0;
+  using Hasher = absl::AnyInvocable<absl::StatusOr<StateHash>()>;
+  virtual Hasher NewHasher() = 0;
+};
+
+}  // namespace etcdd::archive

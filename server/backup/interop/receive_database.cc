@@ -1,0 +1,139 @@
+#include "server/backup/interop/receive_database.h"
+
+#include <atomic>
+#include <string_view>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "mvcc/backend/image.h"
+#include "mvcc/backend/overlay.h"
+#include "mvcc/bolt/file_view.h"
+#include "server/backup/interop/etcd_members.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/images/image_transfer.h"
+#include "server/membership/cluster.h"
+#include "server/membership/etcd_release.h"
+
+namespace etcdd::backup {
+namespace {
+
+// What a member of etcd has sent, with the cluster's records as members of etcdd have them. A
+// cluster of etcd that was restored from a backup of etcdd may hold kMigrationFinishedKey.
+absl::StatusOr<std::unique_ptr<const mvcc::View>> WithOwnClusterRecords(
+    std::unique_ptr<const mvcc::View> view) {
+  ETCDD_ASSIGN_OR_RETURN(auto cluster, mvcc::ReadBucket(*view, mvcc::Bucket::kCluster));
+  cluster.erase(std::string(membership::kMigrationFinishedKey));
+  const auto version = cluster.find("clusterVersion");
+  if (version != cluster.end() &&
+      membership::ParseVersion(version->second) >= membership::kOwnLevel) {
+    cluster.emplace(membership::kMetEtcdKey, "true");
+  }
+  return mvcc::WithBucket(std::move(view), mvcc::Bucket::kCluster, std::move(cluster));
+}
+
+class DatabaseSink final : public consensus::ImageSink {
+ public:
+  DatabaseSink(base::FileSystem& fs, std::string path, std::unique_ptr<base::File> file,
+               snap::DbFiles& files, raft::Snapshot snapshot)
+      : fs_(fs),
+        path_(std::move(path)),
+        file_(std::move(file)),
+        files_(files),
+        snapshot_(std::move(snapshot)) {}
+
+  ~DatabaseSink() override {
+    file_.reset();
+    // The next start removes what stays.
+    if (absl::Status removed = fs_.RemoveFile(path_); !removed.ok()) {
+      ETCDD_LOG(kWarn, "failed to remove a received database",
+                {{"path", path_}, base::LogField(removed)});
+    }
+  }
+
+  absl::Status Append(std::string_view piece) override {
+    ETCDD_RETURN_IF_ERROR(file_->WriteAt(bytes_, piece));
+    bytes_ += piece.size();
+    return absl::OkStatus();
+  }
+
+  absl::Status Commit() override {
+    ETCDD_ASSIGN_OR_RETURN(auto database, bolt::FileReader::Open(fs_, path_));
+    std::unique_ptr<const mvcc::View> view =
+        std::make_unique<bolt::FileView>(std::move(database), bolt::OwnBuckets::kHidden);
+    ETCDD_ASSIGN_OR_RETURN(const bool may_have_old_members, MayHaveOldMembers(*view));
+    if (may_have_old_members) {
+      ETCDD_ASSIGN_OR_RETURN(const auto members, MembersOfSnapshot(snapshot_.data.view()));
+      view = WithMembers(std::move(view), members);
+    }
+    ETCDD_ASSIGN_OR_RETURN(view, WithOwnClusterRecords(std::move(view)));
+    mvcc::ImageReader image(std::move(view));
+    ETCDD_ASSIGN_OR_RETURN(const auto sink, server::ReceiveImage(files_, snapshot_.index));
+    while (true) {
+      ETCDD_ASSIGN_OR_RETURN(const std::string piece, image.Next());
+      if (piece.empty()) return sink->Commit();
+      ETCDD_RETURN_IF_ERROR(sink->Append(piece));
+    }
+  }
+
+ private:
+  base::FileSystem& fs_;
+  const std::string path_;
+  std::unique_ptr<base::File> file_;
+  snap::DbFiles& files_;
+  const raft::Snapshot snapshot_;
+  uint64_t bytes_ = 0;
+};
+
+absl::StatusOr<std::unique_ptr<consensus::ImageSink>> ReceiveDatabase(base::FileSystem& fs,
+                                                                      const std::string& snap_dir,
+                                                                      snap::DbFiles& files,
+                                                                      raft::Snapshot snapshot) {
+  static std::atomic<uint64_t> received = 0;  // tells the names apart
+  std::string path = base::JoinPath(
+      snap_dir, absl::StrCat("tmp-etcd.", snapshot.index, ".", received.fetch_add(1)));
+  ETCDD_ASSIGN_OR_RETURN(auto file, fs.Open(path, base::OpenMode::kTruncate));
+  return std::make_unique<DatabaseSink>(fs, std::move(path), std::move(file), files,
+                                        std::move(snapshot));
+}
+
+// Becomes the sink for what the first bytes say.
+class StateSink final : public consensus::ImageSink {
+ public:
+  StateSink(base::FileSystem& fs, std::string snap_dir, snap::DbFiles& files,
+            const raft::Snapshot& snapshot)
+      : fs_(fs), snap_dir_(std::move(snap_dir)), files_(files), snapshot_(snapshot) {}
+
+  absl::Status Append(std::string_view piece) override {
+    if (sink_ != nullptr) return sink_->Append(piece);
+    begin_.append(piece);
+    if (begin_.size() < mvcc::kImageMagic.size()) return absl::OkStatus();
+    ETCDD_ASSIGN_OR_RETURN(sink_, begin_.starts_with(mvcc::kImageMagic)
+                                      ? server::ReceiveImage(files_, snapshot_.index)
+                                      : ReceiveDatabase(fs_, snap_dir_, files_, snapshot_));
+    return sink_->Append(std::exchange(begin_, {}));
+  }
+
+  absl::Status Commit() override {
+    if (sink_ == nullptr) return absl::DataLossError("the received database is empty");
+    return sink_->Commit();
+  }
+
+ private:
+  base::FileSystem& fs_;
+  const std::string snap_dir_;
+  snap::DbFiles& files_;
+  const raft::Snapshot snapshot_;
+  std::string begin_;
+  std::unique_ptr<consensus::ImageSink> sink_;
+};
+
+}  // namespace
+
+std::unique_ptr<consensus::ImageSink> ReceiveState(base::FileSystem& fs, std::string snap_dir,
+                                                   snap::DbFiles& files,
+                                                   const raft::Snapshot& snapshot) {
+  return std::make_unique<StateSink>(fs, std::move(snap_dir), files, snapshot);
+}
+
+}  // namespace etcdd::backup

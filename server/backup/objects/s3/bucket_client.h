@@ -1,0 +1,60 @@
+#pragma once
+
+// Requests to one bucket: signed, checked, and repeated while the failure may pass. Thread-safe.
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "absl/synchronization/mutex.h"
+#include "server/backup/objects/object_store.h"
+#include "server/backup/objects/s3/credential_source.h"
+#include "server/backup/objects/s3/http_client.h"
+#include "server/backup/objects/s3/settings.h"
+#include "server/base/clock.h"
+#include "server/base/file_system.h"
+#include "server/base/random.h"
+
+namespace etcdd::objects {
+
+struct BucketRequest {
+  const char* action = "";  // the permission that it needs, for messages
+  const char* method = "";
+  std::string key = {};  // with the prefix; empty: the bucket itself
+  Query query = {};
+  HttpHeaders headers = {};
+  std::string_view body = {};
+};
+
+class BucketClient {
+ public:
+  BucketClient(S3Settings settings, const StoreOptions& options);
+
+  // `accept` gets each answer that is not an error, and may take its body. If it returns
+  // Unavailable, the request is repeated. NotFound: no such key, or no such upload.
+  absl::Status Call(const BucketRequest& request,
+                    absl::FunctionRef<absl::Status(HttpAnswer&)> accept);
+
+  void Cancel() { http_.Cancel(); }
+
+  const S3Settings& settings() const { return settings_; }
+  const base::Clock& clock() const { return *clock_; }
+  uint64_t NextRandom();
+
+ private:
+  absl::StatusOr<HttpAnswer> Attempt(const BucketRequest& request, bool* expired);
+
+  const S3Settings settings_;
+  const int attempts_max_;
+  const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
+  const std::unique_ptr<base::FileSystem> fs_ = base::NewPosixFileSystem();
+  HttpClient http_;
+  CredentialSource credentials_;
+  absl::Mutex mu_;
+  const std::unique_ptr<base::Random> random_ ABSL_PT_GUARDED_BY(mu_) = base::NewSystemRandom();
+};
+
+}  // namespace etcdd::objects

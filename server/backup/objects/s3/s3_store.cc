@@ -1,0 +1,143 @@
+#include "server/backup/objects/s3/s3_store.h"
+
+#include <map>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "server/backup/objects/s3/bucket_client.h"
+#include "server/backup/objects/s3/documents.h"
+#include "server/backup/objects/s3/transfers.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::objects {
+namespace {
+
+// Ends the listing of a server that never says that it has ended.
+constexpr int kListingPagesMax = 10000;
+
+class S3Store final : public ObjectStore {
+ public:
+  S3Store(S3Settings settings, const StoreOptions& options)
+      : client_(std::move(settings), options) {}
+
+  absl::Status Check(Access access) override {
+    // No object can have this name, and no listing shows it. Other members use it too, so it may
+    // be gone at any time.
+    const std::string probe = KeyOf(".probe");
+    ETCDD_RETURN_IF_ERROR(ListKeys(probe, "", [](ObjectPage&) {}));
+    if (access == Access::kRead) return absl::OkStatus();
+    ETCDD_RETURN_IF_ERROR(NewUpload(&client_, probe)->Commit());
+    const absl::Status read = NewDownload(&client_, probe).status();
+    if (!absl::IsNotFound(read)) ETCDD_RETURN_IF_ERROR(read);
+    return DeleteKey(probe);
+  }
+
+  absl::StatusOr<std::vector<ObjectInfo>> ListAfter(std::string_view prefix,
+                                                    std::string_view after) override {
+    const std::string key_prefix = KeyOf(prefix);
+    // Not every server sorts its keys, or knows start-after.
+    std::map<std::string, uint64_t> sizes;
+    ETCDD_RETURN_IF_ERROR(
+        ListKeys(key_prefix, after.empty() ? "" : KeyOf(after), [&](ObjectPage& page) {
+          for (const ObjectInfo& object : page.objects) {
+            if (!object.name.starts_with(key_prefix)) continue;
+            const std::string name = object.name.substr(client_.settings().prefix.size());
+            if (name > after && CheckName(name).ok()) sizes[name] = object.size;
+          }
+        }));
+    std::vector<ObjectInfo> found;
+    found.reserve(sizes.size());
+    for (const auto& [name, size] : sizes) found.push_back({name, size});
+    return found;
+  }
+
+  absl::StatusOr<std::unique_ptr<ObjectReader>> NewReader(std::string_view name) override {
+    ETCDD_RETURN_IF_ERROR(CheckName(name));
+    return NewDownload(&client_, KeyOf(name));
+  }
+
+  absl::StatusOr<std::unique_ptr<ObjectWriter>> NewWriter(std::string_view name) override {
+    ETCDD_RETURN_IF_ERROR(CheckName(name));
+    return NewUpload(&client_, KeyOf(name));
+  }
+
+  absl::Status Delete(std::string_view name) override {
+    ETCDD_RETURN_IF_ERROR(CheckName(name));
+    return DeleteKey(KeyOf(name));
+  }
+
+  absl::Status RemoveAbandoned(absl::Duration age) override {
+    const std::string& prefix = client_.settings().prefix;
+    const absl::Time limit = client_.clock().Wall() - age;
+    // An abort between two pages would take away the upload that the second one begins after.
+    std::vector<UploadPage::Upload> abandoned;
+    ETCDD_RETURN_IF_ERROR(ForEachPage<UploadPage>(
+        "s3:ListBucketMultipartUploads", {{"uploads", ""}, {"prefix", prefix}}, ParseUploadPage,
+        [&](UploadPage& page) {
+          for (UploadPage::Upload& upload : page.uploads) {
+            if (upload.begun <= limit && upload.key.starts_with(prefix)) {
+              abandoned.push_back(std::move(upload));
+            }
+          }
+        }));
+    for (const UploadPage::Upload& upload : abandoned) {
+      ETCDD_RETURN_IF_ERROR(AbortUpload(&client_, upload.key, upload.id));
+    }
+    return absl::OkStatus();
+  }
+
+  void Cancel() override { client_.Cancel(); }
+  std::string Description() const override { return client_.settings().description; }
+
+ private:
+  std::string KeyOf(std::string_view name) const {
+    return client_.settings().prefix + std::string(name);
+  }
+
+  template <typename Page>
+  absl::Status ForEachPage(const char* action, const Query& query,
+                           absl::StatusOr<Page> (*parse)(std::string_view),
+                           absl::FunctionRef<void(Page&)> take) {
+    Query next;
+    for (int pages = 0; pages < kListingPagesMax; ++pages) {
+      BucketRequest request{.action = action, .method = "GET", .query = query};
+      request.query.insert(next.begin(), next.end());
+      ETCDD_RETURN_IF_ERROR(client_.Call(request, [&](HttpAnswer& answer) -> absl::Status {
+        ETCDD_ASSIGN_OR_RETURN(Page page, parse(answer.body));
+        if (!next.empty() && page.next == next) {
+          return absl::UnavailableError("the listing does not advance");
+        }
+        next = page.next;
+        take(page);
+        return absl::OkStatus();
+      }));
+      if (next.empty()) return absl::OkStatus();
+    }
+    return absl::UnavailableError(absl::StrCat("the listing of ", Description(), " has more than ",
+                                               kListingPagesMax, " pages"));
+  }
+
+  absl::Status ListKeys(const std::string& prefix, const std::string& after,
+                        absl::FunctionRef<void(ObjectPage&)> take) {
+    Query query = {{"list-type", "2"}, {"prefix", prefix}};
+    if (!after.empty()) query["start-after"] = after;
+    return ForEachPage<ObjectPage>("s3:ListBucket", query, ParseObjectPage, take);
+  }
+
+  absl::Status DeleteKey(const std::string& key) {
+    const absl::Status status =
+        client_.Call({.action = "s3:DeleteObject", .method = "DELETE", .key = key},
+                     [](HttpAnswer&) { return absl::OkStatus(); });
+    return absl::IsNotFound(status) ? absl::OkStatus() : status;
+  }
+
+  BucketClient client_;
+};
+
+}  // namespace
+
+std::unique_ptr<ObjectStore> NewS3Store(S3Settings settings, const StoreOptions& options) {
+  return std::make_unique<S3Store>(std::move(settings), options);
+}
+
+}  // namespace etcdd::objects

@@ -1,0 +1,43 @@
+#pragma once
+
+// Where a bucket is and who asks, from the URL and from the variables of AWS's own tools.
+// Thread-safe.
+
+#include <functional>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "server/backup/objects/s3/signature.h"
+#include "server/backup/objects/store_url.h"
+
+namespace etcdd::objects {
+
+// The value of a variable; empty when it is not set.
+using Environment = std::function<std::string(const char* name)>;
+
+// The first of these that is set is used.
+struct CredentialSettings {
+  Credentials fixed;
+
+  std::string token_file;
+  std::string role;
+  std::string session_name;
+  Endpoint sts;
+
+  std::string shared_file;
+  std::string profile;
+};
+
+struct S3Settings {
+  std::string description;  // s3://BUCKET/PREFIX
+  Endpoint bucket;          // the bucket's name is in its host or in its path
+  std::string prefix;       // empty, or ends with a slash
+  std::string region;
+  std::string ca_file;
+  CredentialSettings credentials;
+};
+
+// InvalidArgument names the parameter or variable, not its value.
+absl::StatusOr<S3Settings> ResolveS3Settings(const StoreUrl& url, const Environment& environment);
+
+}  // namespace etcdd::objects

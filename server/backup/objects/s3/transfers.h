@@ -1,0 +1,26 @@
+#pragma once
+
+// An object on its way from or to a bucket, in pieces that are each one request. So a failure
+// repeats one piece, and no connection waits for a slow caller.
+
+#include <memory>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "server/backup/objects/object_store.h"
+#include "server/backup/objects/s3/bucket_client.h"
+
+namespace etcdd::objects {
+
+// `client` must outlive these. `key` begins with the prefix.
+
+// Reads ranges, the first one at once. Unavailable when the object is replaced meanwhile.
+absl::StatusOr<std::unique_ptr<ObjectReader>> NewDownload(BucketClient* client, std::string key);
+
+// One PUT for a short object, a multipart upload for a long one.
+std::unique_ptr<ObjectWriter> NewUpload(BucketClient* client, std::string key);
+
+// OK when the upload is gone already.
+absl::Status AbortUpload(BucketClient* client, const std::string& key, const std::string& id);
+
+}  // namespace etcdd::objects

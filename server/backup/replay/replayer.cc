@@ -1,0 +1,166 @@
+#include "server/backup/replay/replayer.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "server/apply/request_reader.h"
+#include "server/backup/replay/cancellable_backend.h"
+#include "server/base/api_error.h"
+#include "server/base/check.h"
+#include "server/base/coding.h"
+#include "server/base/log/quiet_thread.h"
+#include "server/base/status_macros.h"
+#include "server/member/state/applier_parts.h"
+#include "server/membership/cluster_version.h"
+#include "server/start/applied_revision.h"
+#include "server/start/bootstrap.h"
+
+namespace etcdd::replay {
+namespace {
+
+constexpr uint64_t kMiB = 1 << 20;
+constexpr uint64_t kBatchBytesMax = kMiB;
+constexpr uint64_t kBatchRecordsMax = 4096;
+// A file of the log: packed, unpacked, and as entries.
+constexpr uint64_t kEntriesBytes = 3 * archive::kLogFileBytes;
+
+// A removal walks all keys, however little it removes. So it waits until at least this much was
+// written, and a fair part of the store's size: then the time of a replay grows with its length
+// alone, however often the cluster compacted.
+constexpr uint64_t kUnsweptRecordsMin = 100'000;
+constexpr uint64_t kUnsweptBytesMin = 256 * kMiB;
+
+server::EtcdServerOptions OptionsWith(const MemoryShares& memory) {
+  server::EtcdServerOptions options;
+  options.store.resident_bytes_max = memory.value_bytes;
+  return options;
+}
+
+server::EtcdServerParts PartsWith(const base::Clock* clock) {
+  server::EtcdServerParts parts;
+  parts.clock = clock;
+  return parts;
+}
+
+void PutNumber(std::string_view key, uint64_t number, mvcc::Batch& batch) {
+  std::string bytes;
+  base::AppendBigEndian64(number, &bytes);
+  batch.Put(mvcc::Bucket::kMeta, key, bytes);
+}
+
+}  // namespace
+
+MemoryShares::MemoryShares(uint64_t memory_bytes)
+    : backend{.block_cache_bytes = std::clamp(memory_bytes / 32, kMiB, 16 * kMiB),
+              .write_buffer_bytes = std::clamp(memory_bytes / 32, kMiB, 16 * kMiB)},
+      value_bytes(std::clamp(memory_bytes / 16, kMiB, 56 * kMiB)) {
+  const uint64_t buffers =
+      backend.block_cache_bytes + 4 * backend.write_buffer_bytes + value_bytes + kEntriesBytes;
+  key_bytes = std::max(memory_bytes - std::min(memory_bytes, buffers), memory_bytes / 4);
+  const uint64_t at_load = buffers - kEntriesBytes - 3 * backend.write_buffer_bytes;
+  load_bytes = std::max(memory_bytes - std::min(memory_bytes, at_load), key_bytes);
+}
+
+Replayer::Replayer(const ReplayOptions& place, uint64_t index)
+    : cancelled_(place.cancelled),
+      memory_(place.memory_bytes),
+      options_(OptionsWith(memory_)),
+      state_(PartsWith(place.clock), options_, &metrics_, {}),
+      index_(index) {}
+
+absl::StatusOr<std::unique_ptr<Replayer>> Replayer::Open(const ReplayOptions& place,
+                                                         std::shared_ptr<mvcc::Backend> backend,
+                                                         uint64_t index) {
+  const base::QuietThread quiet;
+  std::unique_ptr<Replayer> replayer(new Replayer(place, index));
+  server::ReplicatedState& state = replayer->state_;
+  ETCDD_RETURN_IF_ERROR(
+      state.Restore({Cancellable(std::move(backend), place.cancelled), index, nullptr}));
+  replayer->quota_.emplace(*state.backend(), /*limit_bytes=*/-1);  // it only changes replies
+  replayer->batch_ = state.backend()->NewBatch();
+  return replayer;
+}
+
+absl::Status Replayer::Apply(const archive::ArchivedEntry& archived) {
+  const raft::Entry& entry = archived.entry;
+  ETCDD_CHECK(entry.index == index_ + 1);
+  const base::QuietThread quiet;
+  if (!store().batch_open()) store().BeginBatch(batch_.get());
+  if (entry.type == raft::EntryType::kNormal && !entry.data.empty()) {
+    ETCDD_RETURN_IF_ERROR(ApplyRequest(archived));
+  }
+  index_ = entry.index;
+  term_ = entry.term;
+  if (batch_->bytes() < kBatchBytesMax && batch_->count() < kBatchRecordsMax) {
+    return absl::OkStatus();
+  }
+  ETCDD_RETURN_IF_ERROR(WriteBatch());
+  return IsRemovalDue() ? RemoveCompacted() : absl::OkStatus();
+}
+
+absl::Status Replayer::Settle() {
+  if (store().batch_open()) ETCDD_RETURN_IF_ERROR(WriteBatch());
+  return RemoveCompacted();
+}
+
+absl::Status Replayer::ApplyRequest(const archive::ArchivedEntry& archived) {
+  const raft::Entry& entry = archived.entry;
+  const auto request = apply::ParseInternalRequest(entry.data.view());
+  if (!request) return apply::UnreadableEntry(entry.index, entry.term, "it is no request");
+  if (!applier_.has_value() || rules_ != archived.rules) {
+    rules_ = archived.rules;
+    apply::ApplierParts parts = server::ApplierPartsOf(state_);
+    parts.metrics = &metrics_;
+    parts.quota = &*quota_;
+    parts.joined_release = rules_.joined_release;
+    applier_.emplace(parts);
+  }
+  absl::Status status = applier_->Apply(*request, {entry.index, entry.term}, *batch_).status;
+  if (!status.ok() && !base::IsRequestError(status)) return status;
+  const bool sets_version = request->kind == apply::RequestKind::kClusterVersionSet ||
+                            request->kind == apply::RequestKind::kV2;
+  return sets_version ? membership::CheckServerVersion(state_.cluster()) : absl::OkStatus();
+}
+
+absl::Status Replayer::WriteBatch() {
+  PutNumber(server::kConsistentIndexKey, index_, *batch_);
+  PutNumber(server::kTermKey, term_, *batch_);
+  server::PutAppliedRevision(index_, store(), batch_.get());
+  ETCDD_RETURN_IF_ERROR(state_.backend()->Write(*batch_));
+  store().FinishBatch();
+  unswept_records_ += batch_->count();
+  unswept_bytes_ += batch_->bytes();
+  batch_->Clear();
+  if (store().stats().key_bytes > memory_.key_bytes) ETCDD_RETURN_IF_ERROR(RemoveCompacted());
+  const uint64_t key_bytes = store().stats().key_bytes;
+  if (key_bytes <= memory_.key_bytes) return absl::OkStatus();
+  return absl::ResourceExhaustedError(
+      absl::StrCat("the keys take ", key_bytes, " bytes of memory at entry ", index_,
+                   ", and the replay has ", memory_.key_bytes, " for them: give it more memory"));
+}
+
+bool Replayer::IsRemovalDue() {
+  return unswept_records_ >= std::max(kUnsweptRecordsMin, store().stats().index_keys / 2) ||
+         unswept_bytes_ >= std::max(kUnsweptBytesMin, state_.backend()->SizeBytes() / 2);
+}
+
+absl::Status Replayer::RemoveCompacted() {
+  const std::unique_ptr<mvcc::Compaction> compaction = store().NewCompaction();
+  if (compaction == nullptr) return absl::OkStatus();
+  for (bool more = true; more; batch_->Clear()) {
+    ETCDD_RETURN_IF_ERROR(CheckCancelled(cancelled_));
+    ETCDD_ASSIGN_OR_RETURN(more, compaction->Step(batch_.get()));
+    if (!more) {
+      store().TakeOffRemoved(compaction.get());
+      server::PutAppliedRevision(index_, store(), batch_.get());
+    }
+    if (batch_->count() > 0) ETCDD_RETURN_IF_ERROR(state_.backend()->Write(*batch_));
+  }
+  compaction->Finish();
+  unswept_records_ = unswept_bytes_ = 0;
+  return absl::OkStatus();
+}
+
+}  // namespace etcdd::replay

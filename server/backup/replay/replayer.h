@@ -1,0 +1,79 @@
+#pragma once
+
+// Applies committed entries to a storage on which no member runs. It has the member's own
+// replicated state and Applier, so every entry is decided as it was then.
+//
+// Changes of members are left out: no other entry depends on them, and a restore names new members.
+//
+// Confined to one thread at a time; blocks on the disk. After an error it is of no more use.
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "absl/status/statusor.h"
+#include "mvcc/backend/backend.h"
+#include "mvcc/store/store.h"
+#include "server/apply/applier.h"
+#include "server/apply/quota.h"
+#include "server/backup/archive/log_file.h"
+#include "server/backup/replay/replay_options.h"
+#include "server/base/metrics.h"
+#include "server/member/state/replicated_state.h"
+
+namespace etcdd::replay {
+
+// The parts of ReplayOptions::memory_bytes.
+struct MemoryShares {
+  explicit MemoryShares(uint64_t memory_bytes);
+
+  mvcc::BackendMemory backend;
+  uint64_t value_bytes;
+  uint64_t key_bytes;
+  uint64_t load_bytes;  // for the keys while the base is loaded, when no entries are read
+};
+
+class Replayer {
+ public:
+  // `backend` holds the log up to `index`.
+  static absl::StatusOr<std::unique_ptr<Replayer>> Open(const ReplayOptions& place,
+                                                        std::shared_ptr<mvcc::Backend> backend,
+                                                        uint64_t index);
+
+  // Requires: the entry follows index().
+  absl::Status Apply(const archive::ArchivedEntry& archived);
+  // Writes what was applied, and removes what was compacted. Then store() shows all of it.
+  absl::Status Settle();
+
+  // Of the last entry that was applied.
+  uint64_t index() const { return index_; }
+  int64_t revision() { return store().latest_revision(); }
+  mvcc::Store& store() { return state_.store(); }
+
+ private:
+  Replayer(const ReplayOptions& place, uint64_t index);
+
+  absl::Status ApplyRequest(const archive::ArchivedEntry& archived);
+  absl::Status WriteBatch();
+  bool IsRemovalDue();
+  absl::Status RemoveCompacted();
+
+  const std::atomic<bool>* const cancelled_;
+  const MemoryShares memory_;
+  const server::EtcdServerOptions options_;
+  base::Metrics registry_;  // nobody reads it
+  server::ServerMetrics metrics_{&registry_};
+  server::ReplicatedState state_;
+  std::optional<apply::Quota> quota_;
+  std::optional<apply::Applier> applier_;
+  archive::Rules rules_;  // of applier_
+
+  std::unique_ptr<mvcc::Batch> batch_;
+  uint64_t index_;
+  uint64_t term_ = 0;
+  // Written since compacted records were last removed.
+  uint64_t unswept_records_ = 0;
+  uint64_t unswept_bytes_ = 0;
+};
+
+}  // namespace etcdd::replay

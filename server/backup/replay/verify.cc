@@ -1,0 +1,36 @@
+#include "server/backup/replay/verify.h"
+
+#include <utility>
+
+#include "server/backup/replay/rebuild.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::replay {
+namespace {
+
+absl::StatusOr<Verified> VerifyIn(const ReplayOptions& place, const archive::Timeline& timeline,
+                                  const archive::Chain& chain, const std::string& scratch_dir) {
+  ETCDD_RETURN_IF_ERROR(place.fs->CreateDirs(scratch_dir));
+  const RebuildOptions options{Moment::OfIndex(chain.end.index), base::JoinPath(scratch_dir, "db")};
+  ETCDD_ASSIGN_OR_RETURN(Rebuilt rebuilt, Rebuild(place, timeline, {&chain}, options));
+  // The chain has hashes, but none can be read.
+  if (!rebuilt.compared_at.has_value() && !timeline.HashesOf(chain).empty() &&
+      !rebuilt.bypassed.empty()) {
+    return absl::DataLossError(rebuilt.bypassed.front().message());
+  }
+  return Verified{rebuilt.end, rebuilt.compared_at, rebuilt.end.index - chain.base.end.index,
+                  std::move(rebuilt.bypassed)};
+}
+
+}  // namespace
+
+absl::StatusOr<Verified> Verify(const ReplayOptions& place, const archive::Timeline& timeline,
+                                const archive::Chain& chain, const std::string& scratch_dir) {
+  ETCDD_RETURN_IF_ERROR(place.fs->RemoveTree(scratch_dir));
+  absl::StatusOr<Verified> verified = VerifyIn(place, timeline, chain, scratch_dir);
+  const absl::Status removed = place.fs->RemoveTree(scratch_dir);
+  if (verified.ok() && !removed.ok()) return removed;
+  return verified;
+}
+
+}  // namespace etcdd::replay

@@ -1,0 +1,318 @@
+#include "server/lifecycle/repair/repair.h"
+
+#include <algorithm>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/config/backend_dir.h"
+#include "server/config/restored_mark.h"
+#include "server/config/version.h"
+#include "server/lifecycle/repair/added_again.h"
+#include "server/lifecycle/repair/complaint.h"
+#include "server/lifecycle/repair/image_receiver.h"
+#include "server/lifecycle/repair/member_log.h"
+#include "server/lifecycle/repair/owner.h"
+#include "server/lifecycle/repair/rejoin.h"
+#include "server/membership/member.h"
+#include "server/start/bootstrap_id_file.h"
+#include "snap/db_file.h"
+
+namespace etcdd::repair {
+namespace {
+
+using server::Config;
+using server::DamagedPart;
+
+// Another member may take at least so long to answer, and an image to grow.
+constexpr absl::Duration kAnswerWaitMin = absl::Seconds(5);
+constexpr absl::Duration kImageWaitMin = absl::Seconds(30);
+constexpr absl::Duration kImagePollInterval = absl::Milliseconds(50);
+
+void AddNew(const PeerUrls& more, const std::vector<std::string>& own, PeerUrls* urls) {
+  for (const std::vector<std::string>& one : more) {
+    const bool known = std::find(urls->begin(), urls->end(), one) != urls->end();
+    if (!known && one != own) urls->push_back(one);
+  }
+}
+
+PeerUrls OthersIn(const Config& config) {
+  PeerUrls urls;
+  for (const server::InitialMember& listed : config.initial_cluster) {
+    if (listed.name != config.name) urls.push_back(UrlTexts(listed.peer_urls));
+  }
+  return urls;
+}
+
+class Repairer {
+ public:
+  Repairer(server::Host& host, const Config& config, Damage damage)
+      : host_(host),
+        fs_(host.fs()),
+        clock_(host.clock()),
+        config_(config),
+        dir_(config.data_dir, config.wal_dir),
+        damage_(std::move(damage)),
+        images_(fs_, dir_.SnapDir()) {}
+  ~Repairer() { host_.Disconnect(); }
+
+  absl::Status Run();
+  DamagedPart part() const { return damage_.part; }
+
+ private:
+  absl::Status Heal();
+  absl::Status HealStorage();
+  absl::Status HealLog();
+  // Adds the other members that older snapshots and the flags name; some may have gone.
+  void AddFormerOthers();
+  // There is no member to get the state from.
+  absl::Status Alone() const;
+  absl::Status TurnedOff();
+  absl::Status JustRestored() const;
+  absl::Status RemoveStorage();
+
+  // OK once another member's state is on the disk.
+  absl::Status ReceiveState(const LogFacts& log);
+  // Those of the others that answer for this cluster. An error: this process is not its member.
+  absl::StatusOr<PeerUrls> FindSenders(const LogFacts& log);
+  void AskForState(const std::vector<std::string>& urls, const LogFacts& log, bool of_leader);
+  // Until the image is complete, or nothing of it has come for a while.
+  void WaitForState();
+
+  absl::Duration Patience(absl::Duration at_least) const {
+    return std::max(at_least, config_.timeouts().Question());
+  }
+  // Cancelled when the process is asked to stop.
+  absl::Status Pause(absl::Duration duration) {
+    return host_.Wait(duration) ? absl::OkStatus() : absl::CancelledError("asked to stop");
+  }
+  absl::Status CheckStop() { return Pause(absl::ZeroDuration()); }
+
+  server::Host& host_;
+  base::FileSystem& fs_;
+  const base::Clock& clock_;
+  const Config& config_;
+  const server::DataDir dir_;
+  Damage damage_;
+  snap::DbFiles images_;
+  std::optional<ImageReceiver> receiver_;
+  std::unique_ptr<base::File> lock_;
+  std::string refusal_;  // why another member gave no state, of late
+};
+
+absl::Status Repairer::Run() {
+  if (!damage_.removed && fs_.Exists(server::RestoredMarkPath(dir_))) return JustRestored();
+  if (!damage_.removed && !config_.auto_repair) return TurnedOff();
+  ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
+  if (lock_ == nullptr) return absl::UnavailableError("another process has the data directory");
+  absl::Status status = damage_.removed ? absl::FailedPreconditionError(damage_.found) : Heal();
+  if (!damage_.removed && !SaysRemoved(status)) return status;
+  AddFormerOthers();
+  ETCDD_ASSIGN_OR_RETURN(const bool joins, SetAsideIfAddedAgain(host_, config_, damage_));
+  return joins ? absl::OkStatus() : status;
+}
+
+absl::Status Repairer::Heal() {
+  if (damage_.part == DamagedPart::kStorage) {
+    absl::Status healed = HealStorage();
+    if (server::PartDamagedBy(healed) != DamagedPart::kLog) return healed;
+    damage_.part = DamagedPart::kLog;
+    damage_.cleared = false;
+    absl::StrAppend(&damage_.found, "; ", healed.message());
+  }
+  return HealLog();
+}
+
+void Repairer::AddFormerOthers() {
+  const std::vector<std::string> own = UrlTexts(config_.initial_advertise_peer_urls);
+  const auto known = MembersInDamagedFiles(fs_, dir_, own, damage_.stored);
+  if (known.others.has_value()) AddNew(*known.others, {}, &damage_.others);
+  // After --force-new-cluster the flags may name the members of another cluster.
+  const bool known_alone = known.others.has_value() && damage_.others.empty();
+  if (!known_alone) AddNew(OthersIn(config_), own, &damage_.others);
+}
+
+absl::Status Repairer::Alone() const {
+  return absl::FailedPreconditionError(absl::StrCat(
+      damage_.found, ". There is no other member to copy the state from. `etcddutl check ",
+      dir_.root(), "` lists what is damaged, `etcddutl salvage ", dir_.root(),
+      " --to NEW` saves what is whole; or restore a backup"));
+}
+
+absl::Status Repairer::TurnedOff() {
+  const std::optional<Owner> owner = FindOwner(fs_, dir_).value_or(std::nullopt);
+  return absl::FailedPreconditionError(absl::StrCat(
+      damage_.found, ". Nothing is repaired, because of --auto-repair=false. `etcddutl check ",
+      dir_.root(), "` lists what is damaged. To repair it, start the member once with ",
+      "--auto-repair=true. ", HowToReplace(config_, owner.has_value() ? owner->member_id : 0)));
+}
+
+absl::Status Repairer::JustRestored() const {
+  return absl::FailedPreconditionError(absl::StrCat(
+      damage_.found, ". Nothing is repaired: ", dir_.root(),
+      " was restored from a backup, salvaged or imported, and has not served yet. If the other ",
+      "members still run the former cluster, stop all members, restore all, and then start them. ",
+      "To take the state of the others in place of these files, run `rm ",
+      server::RestoredMarkPath(dir_), "` and start the member again"));
+}
+
+absl::Status Repairer::RemoveStorage() {
+  ETCDD_RETURN_IF_ERROR(server::RemoveBackendDirs(fs_, dir_.SnapDir()));
+  return damage_.cleared ? absl::OkStatus() : RemoveNote(fs_, dir_);
+}
+
+// --- The storage ---------------------------------------------------------------------------------
+
+absl::Status Repairer::HealStorage() {
+  ETCDD_ASSIGN_OR_RETURN(const LogFacts log, ReadLogFacts(fs_, dir_));
+  ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> recorded, FindOwner(fs_, dir_));
+  if (const auto place = CheckLogPlace(host_, dir_, recorded.value_or(Owner())); !place.ok()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(damage_.found, ". Nothing was changed. ", place.message()));
+  }
+  if (log.begin_index == 0) {
+    ETCDD_LOG(kWarn, "the storage is damaged; it is rebuilt from the log, which is complete",
+              {{"error", damage_.found}});
+    return RemoveStorage();
+  }
+  AddNew(log.others, UrlTexts(config_.initial_advertise_peer_urls), &damage_.others);
+  if (!log.knows_all_others) AddFormerOthers();
+  if (damage_.others.empty()) return Alone();
+  ETCDD_LOG(kWarn, "the storage is damaged; it is replaced by the state of another member",
+            {{"error", damage_.found},
+             {"local-member-id", base::LogId(log.member_id)},
+             {"log-begins-behind", log.begin_index}});
+  // The note of a member that has joined again stays until it has its vote.
+  if (!damage_.cleared) ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
+  ETCDD_RETURN_IF_ERROR(ReceiveState(log));
+  ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> owner, FindOwner(fs_, dir_));
+  if (!owner || owner->member_id != log.member_id || owner->cluster_id != log.cluster_id) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the files in ", dir_.root(), " were exchanged; start the member again"));
+  }
+  const raft::Snapshot& state = *receiver_->received();
+  ETCDD_RETURN_IF_ERROR(ContinueLogBehind(fs_, clock_, dir_, state));
+  ETCDD_RETURN_IF_ERROR(RemoveStorage());
+  ETCDD_LOG(kInfo, "received the state of another member; the damaged storage is removed",
+            {{"snapshot-index", state.index}, {"bytes", receiver_->bytes()}});
+  return absl::OkStatus();
+}
+
+absl::Status Repairer::ReceiveState(const LogFacts& log) {
+  ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+  ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, log.cluster_id, log.member_id));
+  receiver_.emplace(&images_, log.begin_index);
+  host_.Connect({log.member_id, log.cluster_id, UrlTexts(config_.initial_advertise_peer_urls),
+                 std::string(server::kEtcdVersion)});
+  host_.Receive(&*receiver_);
+  Complaint complaint(clock_);
+  while (true) {
+    ETCDD_ASSIGN_OR_RETURN(const PeerUrls senders, FindSenders(log));
+    // The leader's is the newest, and it keeps the entries behind it.
+    for (const bool of_leader : {true, false}) {
+      for (const std::vector<std::string>& urls : senders) {
+        AskForState(urls, log, of_leader);
+        if (receiver_->received().has_value()) return absl::OkStatus();
+        ETCDD_RETURN_IF_ERROR(CheckStop());
+      }
+    }
+    if (receiver_->removed()) {
+      return absl::FailedPreconditionError(
+          "the member has been permanently removed from the cluster; data-dir used by this member "
+          "must be removed");
+    }
+    if (complaint.IsDue()) {
+      ETCDD_LOG(kWarn, "no other member can send its state now; trying again",
+                {{"others", damage_.others.size()}, {"error", refusal_}});
+    }
+    ETCDD_RETURN_IF_ERROR(Pause(kRetryInterval));
+  }
+}
+
+absl::StatusOr<PeerUrls> Repairer::FindSenders(const LogFacts& log) {
+  PeerUrls senders;
+  Owner self{log.member_id, log.cluster_id, {}, {}};
+  const bool has_served = fs_.Exists(OwnerPath(dir_));
+  size_t strangers = 0;
+  for (const std::vector<std::string>& urls : damage_.others) {
+    const auto reply = host_.Ask(urls, {"GET", "/members", {}, {}, {}}, Patience(kAnswerWaitMin));
+    ETCDD_RETURN_IF_ERROR(CheckStop());
+    if (!reply.ok() || reply->status != 200) {
+      refusal_ = absl::StrCat(urls.front(), " does not serve");
+    } else if (membership::MemberIdFromText(reply->cluster_id) != log.cluster_id) {
+      refusal_ = absl::StrCat(urls.front(), " is of cluster ", reply->cluster_id);
+      ++strangers;
+    } else {
+      const auto members =
+          membership::MembersFromJson(reply->body).value_or(std::vector<membership::Member>());
+      const auto listed = std::ranges::find(members, log.member_id, &membership::Member::id);
+      if (listed != members.end()) self.peer_urls = listed->peer_urls;
+      // A restore with the same names, URLs and token makes the same ids.
+      if (has_served && listed != members.end() && listed->client_urls.empty()) {
+        refusal_ = absl::StrCat(urls.front(), " has not seen this member run; it may have been ",
+                                "restored from a backup. ", HowToReplace(config_, log.member_id));
+      } else {
+        senders.push_back(urls);
+      }
+    }
+  }
+  if (strangers == damage_.others.size()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(damage_.found, ". No other member of cluster ", base::LogId(log.cluster_id),
+                     " is left: ", refusal_, ". ", HowToReplace(config_, 0)));
+  }
+  // The state goes to the member's URLs, whoever has asked for it.
+  ETCDD_RETURN_IF_ERROR(CheckNoTwin(host_, config_, self));
+  return senders;
+}
+
+void Repairer::AskForState(const std::vector<std::string>& urls, const LogFacts& log,
+                           bool of_leader) {
+  nlohmann::json body;
+  body["member"] = base::LogId(log.member_id);
+  body["index-min"] = log.begin_index;
+  body["of-leader"] = of_leader;
+  server::PeerRequest question{"POST", "/etcdd/image", "application/json", body.dump(), {}};
+  question.cluster_id = log.cluster_id;
+  const auto reply = host_.Ask(urls, std::move(question), Patience(kAnswerWaitMin));
+  if (reply.ok() && reply->status == 202) return WaitForState();
+  if (reply.ok() && reply->status == 410) receiver_->OnRemovedByOthers();
+  refusal_ = reply.ok() ? absl::StrCat(reply->status, ": ", reply->body)
+                        : std::string(reply.status().message());
+}
+
+void Repairer::WaitForState() {
+  uint64_t bytes = receiver_->bytes();
+  absl::Duration grew = clock_.Monotonic();
+  const absl::Duration idle_max = Patience(kImageWaitMin);
+  while (!receiver_->received().has_value() && clock_.Monotonic() < grew + idle_max) {
+    if (!host_.Wait(kImagePollInterval)) return;
+    if (receiver_->bytes() == bytes) continue;
+    bytes = receiver_->bytes();
+    grew = clock_.Monotonic();
+  }
+}
+
+// --- The log -------------------------------------------------------------------------------------
+
+absl::Status Repairer::HealLog() {
+  AddFormerOthers();
+  if (damage_.others.empty()) return Alone();
+  return LeaveCluster(host_, config_, damage_);
+}
+
+}  // namespace
+
+absl::StatusOr<DamagedPart> Repair(server::Host& host, const Config& config, Damage damage) {
+  Repairer repairer(host, config, std::move(damage));
+  ETCDD_RETURN_IF_ERROR(repairer.Run());
+  return repairer.part();
+}
+
+}  // namespace etcdd::repair

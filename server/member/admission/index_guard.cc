@@ -1,0 +1,199 @@
+#include "server/member/admission/index_guard.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "server/apply/txn_ops.h"
+#include "server/base/log.h"
+
+namespace etcdd::server {
+namespace {
+
+// Parts of the limit, in 64ths, from which on a state holds. It ends a little below.
+constexpr uint64_t kFilling = 48;
+constexpr uint64_t kRefusing = 58;
+constexpr uint64_t kFull = 63;
+constexpr uint64_t kWhole = 64;
+
+// A key in the index and in its lease, beside the two copies of its bytes.
+constexpr uint64_t kBytesPerAttachedKey = 128;
+
+// What the end of a lease takes in a member that does nothing else; Deletion::bytes allows for
+// watches and full buffers of the storage. Fitted to measured peaks.
+constexpr uint64_t kIdleMemberBytes = 12 << 20;
+uint64_t LeastBytes(const Deletion& end) { return end.keys * 300 + 3 * end.key_bytes; }
+
+// Whether the put makes a key, or attaches one to another lease.
+bool Grows(std::string_view key, int64_t lease, const mvcc::Store& store) {
+  const mvcc::ReadTxn now = store.NewReadTxn();
+  if (now.CountNewest(key, {}) == 0) return true;
+  if (lease == 0) return false;
+  const auto found = now.Lookup(key, /*want_value=*/false);
+  return !found.ok() || found->state.lease != lease;
+}
+
+Deletion LargestLease(const lease::Lessor& lessor) {
+  Deletion largest;
+  for (const lease::LeaseSize& size : lessor.LargeLeases()) {
+    const Deletion deletion{size.keys, size.key_bytes};
+    if (deletion.bytes() > largest.bytes()) largest = deletion;
+  }
+  return largest;
+}
+
+}  // namespace
+
+absl::Status CheckIndexFits(const mvcc::IndexSize& index, const MemoryBudget& budget) {
+  const uint64_t others = EmptyMemberBytes(budget);
+  if (budget.limit_bytes == 0 || index.bytes + others < budget.limit_bytes) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the ", index.keys, " keys of this member take about ", index.bytes,
+                   " bytes of memory, the rest ", others, ", and it may use ", budget.limit_bytes,
+                   "; give it more (the container's limit, or --memory-limit-bytes)"));
+}
+
+absl::Status CheckLeaseEndFits(const mvcc::StoreStats& stats, const lease::Lessor& lessor,
+                               const MemoryBudget& budget) {
+  const Deletion end = LargestLease(lessor);
+  const uint64_t held = stats.key_bytes + lessor.bytes();
+  const uint64_t least = held + LeastBytes(end) + kIdleMemberBytes;
+  if (budget.limit_bytes == 0 || end.keys == 0 ||
+      least < std::max(budget.limit_bytes, kMemoryLimitBytesMin)) {
+    return absl::OkStatus();
+  }
+  uint64_t enough = kMemoryLimitBytesMin;
+  while (held + end.bytes() + EmptyMemberBytes(DivideMemory(enough)) >= enough) {
+    enough += kMemoryLimitBytesMin;
+  }
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the end of the largest lease deletes ", end.keys, " keys at once and takes about ",
+      LeastBytes(end), " bytes of memory; keys and leases take ", held, ", the rest ",
+      kIdleMemberBytes, ", and this member may use ", budget.limit_bytes, "; give it ", enough,
+      " or more (the container's limit, or --memory-limit-bytes) until that lease has ended"));
+}
+
+uint64_t IndexGuard::bytes_left_by_keys() const {
+  const uint64_t most = kRefusing * (bytes_max_ / kWhole);
+  return most - std::min(most, bytes_ - open_bytes_);
+}
+
+IndexGuard::State IndexGuard::StateAt(uint64_t bytes) const {
+  const uint64_t step = bytes_max_ / kWhole;
+  if (bytes >= kFull * step) return State::kFull;
+  if (bytes >= kRefusing * step) return State::kRefusing;
+  return bytes >= kFilling * step ? State::kFilling : State::kRoom;
+}
+
+void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor,
+                        uint64_t watches, uint64_t open_bytes) {
+  largest_lease_ = LargestLease(lessor);
+  const uint64_t open_before = std::exchange(open_bytes_, 0);
+  bytes_ = stats.key_bytes + lessor.bytes() + largest_lease_.bytes();
+  // Clients may overdraw their share for a while. That must not stop the writes of a cluster.
+  open_bytes_ = std::min(open_bytes, std::max(open_before, bytes_left_by_keys() / 4 * 3));
+  bytes_ += open_bytes_;
+  keys_ = stats.index_keys;
+  leases_ = lessor.size();
+  watches_ = watches;
+  State now = StateAt(bytes_);
+  if (now < state_) now = std::min(state_, StateAt(bytes_ + bytes_max_ / kWhole));
+  const State before = std::exchange(state_, now);
+  if (now == before) return;
+  if (now == State::kRoom) {
+    ETCDD_LOG(kInfo, "the key index has room again",
+              {{"keys", keys_},
+               {"leases", leases_},
+               {"watches", watches_},
+               {"index-bytes", bytes_},
+               {"index-bytes-max", bytes_max_}});
+  } else {
+    const char* const text =
+        now == State::kFilling    ? "the key index has nearly filled the memory it may take"
+        : now == State::kRefusing ? "no memory for new keys; requests that add keys are refused"
+                                  : "no memory for new keys; this member raises the NOSPACE alarm";
+    ETCDD_LOG(kWarn, text,
+              {{"keys", keys_},
+               {"leases", leases_},
+               {"watches", watches_},
+               {"index-bytes", bytes_},
+               {"index-bytes-max", bytes_max_},
+               {"connections-and-watches-bytes", open_bytes_},
+               {"largest-lease-keys", largest_lease_.keys}});
+  }
+}
+
+uint64_t IndexGuard::AttachedBytes(std::string_view key, int64_t lease) {
+  if (lease == 0) return 0;
+  return kBytesPerAttachedKey + 2 * key.size() + Deletion{1, key.size()}.bytes();
+}
+
+uint64_t IndexGuard::AttachedBytes(const etcdserverpb::TxnRequest& txn) {
+  return apply::CostOfWorstPath<uint64_t>(txn, [](const etcdserverpb::RequestOp& op) {
+    return AttachedBytes(op.request_put().key(), op.request_put().lease());
+  });
+}
+
+// Proposals are applied in about their order, so the last one speaks for those before it.
+void IndexGuard::Settle(absl::FunctionRef<bool(uint64_t proposal)> waits) {
+  if (!waits(newer_.last)) newer_ = {};  // also while an older one is lost, and waits in vain
+  if (!waits(older_.last)) older_ = std::exchange(newer_, {});
+}
+
+uint64_t IndexGuard::BytesWith(uint64_t attached) const {
+  return attached == 0 ? bytes_ : bytes_ + older_.bytes + newer_.bytes + attached;
+}
+
+bool IndexGuard::HasRoom(uint64_t attached) const {
+  if (state_ >= State::kRefusing) return false;
+  return attached == 0 || StateAt(BytesWith(attached)) < State::kRefusing;
+}
+
+absl::Status IndexGuard::NoRoom(uint64_t attached) const {
+  std::string text = absl::StrCat("etcdserver: no memory for new keys: ", keys_, " keys, ", leases_,
+                                  " leases and ", watches_, " watches take ", bytes_, " of ",
+                                  bytes_max_, " bytes on this member");
+  if (largest_lease_.keys > 0) {
+    absl::StrAppend(&text, "; ", largest_lease_.bytes(), " of them are kept to delete the ",
+                    largest_lease_.keys, " keys of the largest lease");
+  }
+  if (state_ < State::kRefusing) {
+    absl::StrAppend(&text, "; keys on their way to leases need ", BytesWith(attached) - bytes_,
+                    " more");
+  }
+  return absl::ResourceExhaustedError(
+      absl::StrCat(text, "; compact, delete keys in portions, or give the member more memory"));
+}
+
+absl::Status IndexGuard::CheckLease() const {
+  if (state_ < State::kRefusing) return absl::OkStatus();
+  return absl::ResourceExhaustedError(
+      "etcdserver: no memory for new leases and watches on this member; its log has the numbers");
+}
+
+absl::Status IndexGuard::CheckPut(std::string_view key, int64_t lease,
+                                  const mvcc::Store& store) const {
+  const uint64_t attached = AttachedBytes(key, lease);
+  return HasRoom(attached) || !Grows(key, lease, store) ? absl::OkStatus() : NoRoom(attached);
+}
+
+absl::Status IndexGuard::CheckTxn(const etcdserverpb::TxnRequest& txn,
+                                  const mvcc::Store& store) const {
+  const uint64_t attached = AttachedBytes(txn);
+  const auto grows = [&store](const etcdserverpb::RequestOp& op) {
+    return op.has_request_put() && Grows(op.request_put().key(), op.request_put().lease(), store);
+  };
+  return HasRoom(attached) || !apply::AnyOp(txn, grows) ? absl::OkStatus() : NoRoom(attached);
+}
+
+absl::Status IndexGuard::CheckDeletion(const Deletion& deletion, uint64_t bytes_free) {
+  if (deletion.bytes() <= bytes_free) return absl::OkStatus();
+  const uint64_t possible = bytes_free / (deletion.bytes() / deletion.keys);
+  return absl::ResourceExhaustedError(
+      absl::StrCat("etcdserver: no memory to delete ", deletion.keys,
+                   " keys at once: this member has ", bytes_free, " bytes left, enough for about ",
+                   possible, "; delete fewer at a time and compact in between"));
+}
+
+}  // namespace etcdd::server

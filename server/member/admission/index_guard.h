@@ -1,0 +1,113 @@
+#pragma once
+
+// Keys and their revisions must fit in memory, unlike values, and so must leases and what clients
+// have open. This says in time when they will not: first in the log, then new ones are refused, and
+// at last the member raises the NOSPACE alarm, which keeps other members from writing what this one
+// cannot hold.
+//
+// A lease that expires deletes all its keys at once, and that cannot be refused. So the memory for
+// deleting the largest lease counts as taken. One is enough: deletions are applied in turn.
+//
+// Decided where requests are proposed, never where they are applied: there all members must do the
+// same.
+//
+// Confined to the loop.
+
+#include <algorithm>
+#include <cstdint>
+#include <string_view>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "mvcc/index/index_load.h"
+#include "mvcc/store/store.h"
+#include "server/lease/lessor.h"
+#include "server/member/admission/write_costs.h"
+#include "server/os/memory/memory_budget.h"
+
+namespace etcdserverpb {
+class TxnRequest;
+}
+
+namespace etcdd::server {
+
+// OK unless a start would need more memory for keys than the process may have in all: then it is
+// better told than killed.
+absl::Status CheckIndexFits(const mvcc::IndexSize& index, const MemoryBudget& budget);
+// The same for the end of the largest lease, beside all keys and leases.
+absl::Status CheckLeaseEndFits(const mvcc::StoreStats& stats, const lease::Lessor& lessor,
+                               const MemoryBudget& budget);
+
+class IndexGuard {
+ public:
+  enum class State {
+    kRoom,
+    kFilling,   // worth a line in the log
+    kRefusing,  // new keys are refused here
+    kFull,      // all members are to refuse puts
+  };
+
+  explicit IndexGuard(uint64_t bytes_max) : bytes_max_(bytes_max) {}
+
+  // What there is now. Logs what has changed. `open_bytes`: what connections and watches take
+  // beyond their own share.
+  void Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor, uint64_t watches,
+              uint64_t open_bytes);
+
+  // What keys take once a put, or the puts of a Txn, have attached them to a lease.
+  static uint64_t AttachedBytes(std::string_view key, int64_t lease);
+  static uint64_t AttachedBytes(const etcdserverpb::TxnRequest& txn);
+  // That is many times their request. So it counts from the proposal on, until Settle finds that
+  // the proposal waits no longer.
+  void Expect(uint64_t proposal, uint64_t bytes) { newer_ = {proposal, newer_.bytes + bytes}; }
+  void Settle(absl::FunctionRef<bool(uint64_t proposal)> waits);
+
+  State state() const { return state_; }
+  uint64_t bytes() const { return bytes_; }
+  uint64_t bytes_max() const { return bytes_max_; }
+  // Counts from the next Update on.
+  void set_bytes_max(uint64_t bytes) { bytes_max_ = bytes; }
+
+  // How much more there is than may be.
+  uint64_t bytes_over() const { return bytes_ - std::min(bytes_, bytes_max_); }
+
+  // How much keys and leases alone may grow before new ones are refused.
+  uint64_t bytes_left_by_keys() const;
+
+  // OK unless there is no room for another lease or watch. Says nothing of what the member holds:
+  // any client may ask for one.
+  absl::Status CheckLease() const;
+  // OK unless the put would make a key, or attach one to `lease`, and there is no room for that.
+  absl::Status CheckPut(std::string_view key, int64_t lease, const mvcc::Store& store) const;
+  // The same for all puts of a Txn, whichever branch it will take.
+  absl::Status CheckTxn(const etcdserverpb::TxnRequest& txn, const mvcc::Store& store) const;
+
+  // Refuses a deletion that would take more than `bytes_free`: its keys are history until a
+  // compaction, and all go in one batch.
+  static absl::Status CheckDeletion(const Deletion& deletion, uint64_t bytes_free);
+
+ private:
+  // Proposals up to `last`, and what they attach.
+  struct Expected {
+    uint64_t last = 0;
+    uint64_t bytes = 0;
+  };
+
+  uint64_t BytesWith(uint64_t attached) const;
+  bool HasRoom(uint64_t attached) const;
+  absl::Status NoRoom(uint64_t attached) const;
+  State StateAt(uint64_t bytes) const;
+
+  uint64_t bytes_max_;
+  State state_ = State::kRoom;
+  uint64_t bytes_ = 0;
+  uint64_t keys_ = 0;
+  uint64_t leases_ = 0;
+  uint64_t watches_ = 0;
+  uint64_t open_bytes_ = 0;
+  Deletion largest_lease_;
+  Expected older_;
+  Expected newer_;
+};
+
+}  // namespace etcdd::server

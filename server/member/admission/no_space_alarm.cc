@@ -1,0 +1,133 @@
+#include "server/member/admission/no_space_alarm.h"
+
+#include <algorithm>
+#include <string>
+
+#include "proto/rpc.pb.h"
+#include "server/base/log.h"
+
+namespace etcdd::server {
+namespace {
+
+// The margin below the quota is the largest request, within these parts of the quota.
+constexpr int64_t kSmallestMarginPart = 10;
+constexpr int64_t kLargestMarginPart = 4;
+// The disk must have room for the margin, or for this much.
+constexpr int64_t kDiskMarginBytesMax = 64 << 20;
+
+std::string NoSpaceRequest(etcdserverpb::AlarmRequest::AlarmAction action, uint64_t member_id) {
+  etcdserverpb::AlarmRequest request;
+  request.set_action(action);
+  request.set_memberid(member_id);
+  request.set_alarm(etcdserverpb::NOSPACE);
+  return request.SerializeAsString();
+}
+
+}  // namespace
+
+// One proposal at a time is enough, however many requests hit the quota.
+void NoSpaceAlarm::Raise(int64_t cost, base::Task then) {
+  if (cost >= refused_cost_) {
+    refused_cost_ = cost;
+    refused_at_ = parts_.clock->Monotonic();
+  }
+  if (parts_.alarms->Active(apply::kAlarmNoSpace) || raising_ || parts_.member->stopped()) {
+    return then();
+  }
+  raising_ = true;
+  parts_.member->Propose(
+      apply::RequestKind::kAlarm,
+      NoSpaceRequest(etcdserverpb::AlarmRequest::ACTIVATE, parts_.cluster->local_member_id()),
+      [this, then = std::move(then)](const absl::Status&, const base::Reply&) mutable {
+        raising_ = false;
+        then();
+      },
+      Proposer::kMemberItself);
+}
+
+void NoSpaceAlarm::OnTick() {
+  if (!parts_.options->auto_disarm_nospace) return;
+  const absl::Duration now = parts_.clock->Monotonic();
+  if (now - refused_at_ > kRefusalRemembered) refused_cost_ = 0;
+  const apply::Alarm own{apply::kAlarmNoSpace, parts_.cluster->local_member_id()};
+  if (!parts_.alarms->IsFromMember(own) || !HasRoom()) {
+    room_since_.reset();
+  } else if (!room_since_.has_value()) {
+    room_since_ = now;
+  }
+  std::erase_if(ends_proposed_at_,
+                [now](const auto& end) { return now - end.second > kEndRemembered; });
+  if (changing_ || (!FindNeedless().has_value() && !FindLost().has_value())) return;
+  changing_ = true;
+  // A member that lags may not know yet what clients have done with the alarm.
+  parts_.member->LinearizableRead([this](const absl::Status& status) {
+    changing_ = false;
+    if (!status.ok()) return;
+    if (const std::optional<apply::Alarm> lost = FindLost()) {
+      changing_ = true;
+      parts_.member->Propose(
+          apply::RequestKind::kAlarm,
+          NoSpaceRequest(etcdserverpb::AlarmRequest::ACTIVATE, lost->member_id),
+          [this](const absl::Status&, const base::Reply&) { changing_ = false; });
+      return;
+    }
+    if (const std::optional<apply::Alarm> alarm = FindNeedless()) End(*alarm);
+  });
+}
+
+bool NoSpaceAlarm::HasRoom() const {
+  const int64_t limit = parts_.quota->limit_bytes();
+  auto margin = static_cast<int64_t>(
+      std::min<uint64_t>(parts_.options->request_bytes_max, kDiskMarginBytesMax));
+  if (limit > 0) {
+    margin = std::clamp(margin, limit / kSmallestMarginPart, limit / kLargestMarginPart);
+  }
+  const auto disk_margin = static_cast<uint64_t>(std::min(margin, kDiskMarginBytesMax));
+  return parts_.quota->Available(margin + std::max(refused_cost_, apply::kPutCostBytes)) &&
+         parts_.index->state() < IndexGuard::State::kRefusing &&
+         (parts_.disk_free_bytes == nullptr || parts_.disk_free_bytes() >= disk_margin);
+}
+
+std::optional<apply::Alarm> NoSpaceAlarm::FindNeedless() const {
+  const bool room_has_lasted =
+      room_since_.has_value() && parts_.clock->Monotonic() - *room_since_ >= kRoomLastsMin;
+  for (const apply::Alarm& alarm : parts_.alarms->List(apply::kAlarmNoSpace)) {
+    if (!parts_.alarms->IsFromMember(alarm) || !IsInCharge(alarm)) continue;
+    if (alarm.member_id != parts_.cluster->local_member_id() || room_has_lasted) return alarm;
+  }
+  return std::nullopt;
+}
+
+std::optional<apply::Alarm> NoSpaceAlarm::FindLost() const {
+  for (const apply::Alarm& alarm : parts_.alarms->lost()) {
+    if (ends_proposed_at_.contains(alarm)) return alarm;
+  }
+  return std::nullopt;
+}
+
+// Every member looks after the alarm of one that has left: the leader may run another program.
+bool NoSpaceAlarm::IsInCharge(const apply::Alarm& alarm) const {
+  return alarm.member_id == parts_.cluster->local_member_id() ||
+         parts_.cluster->member(alarm.member_id) == nullptr;
+}
+
+void NoSpaceAlarm::End(const apply::Alarm& alarm) {
+  changing_ = true;
+  ends_proposed_at_[alarm] = parts_.clock->Monotonic();
+  parts_.member->Propose(
+      apply::RequestKind::kAlarm,
+      NoSpaceRequest(etcdserverpb::AlarmRequest::DEACTIVATE, alarm.member_id),
+      [this, id = alarm.member_id](const absl::Status& status, const base::Reply&) {
+        changing_ = false;
+        if (!status.ok()) return;
+        const bool own = id == parts_.cluster->local_member_id();
+        ETCDD_LOG(kInfo, "ended the NOSPACE alarm",
+                  {{"from", base::LogId(id)},
+                   {"reason", own ? "there is room again" : "that member has left the cluster"},
+                   {"db-size-bytes", parts_.quota->used_bytes()},
+                   {"quota-size-bytes", parts_.quota->limit_bytes()}});
+      },
+      Proposer::kMemberItself);
+}
+
+}  // namespace etcdd::server

@@ -1,0 +1,77 @@
+#pragma once
+
+// Raises this member's NOSPACE alarm, and ends it when there is room again. It also ends the alarm
+// of a member that has left the cluster. It never ends one that a client has raised (MAINT-011).
+//
+// Both are etcd's ordinary alarm entries, so members of every release apply them alike. Only their
+// mark says that no client sent them (apply/alarm_store.h).
+//
+// Confined to the loop.
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "absl/time/time.h"
+#include "server/apply/alarm_store.h"
+#include "server/apply/quota.h"
+#include "server/base/clock.h"
+#include "server/base/strand.h"
+#include "server/member/admission/index_guard.h"
+#include "server/member/etcd_server_options.h"
+#include "server/member/member_core.h"
+#include "server/membership/cluster.h"
+
+namespace etcdd::server {
+
+// There must be room for so long before the alarm ends.
+inline constexpr absl::Duration kRoomLastsMin = absl::Seconds(2);
+// A refused request must fit, too, unless its client has not sent it again for so long.
+inline constexpr absl::Duration kRefusalRemembered = absl::Minutes(1);
+// A member's entry that ends an alarm may come behind a client's that raises it. The member that
+// proposed it raises the alarm again, for so long. Others do not, nor does a replay of the log.
+inline constexpr absl::Duration kEndRemembered = absl::Minutes(1);
+
+class NoSpaceAlarm {
+ public:
+  // Borrowed, outliving this.
+  struct Parts {
+    const base::Clock* clock = nullptr;
+    const EtcdServerOptions* options = nullptr;
+    const apply::AlarmStore* alarms = nullptr;
+    const membership::Cluster* cluster = nullptr;
+    const apply::Quota* quota = nullptr;
+    const IndexGuard* index = nullptr;
+    MemberCore* member = nullptr;
+    std::function<uint64_t()> disk_free_bytes;  // null: there is always room
+  };
+  explicit NoSpaceAlarm(Parts parts) : parts_(std::move(parts)) {}
+
+  // `cost`: of the request that the quota has refused, or 0. `then` runs once the alarm is in
+  // force, or at once if it is, or is on its way.
+  void Raise(int64_t cost, base::Task then);
+  // Called now and then.
+  void OnTick();
+
+ private:
+  bool HasRoom() const;
+  // An alarm that is to end now.
+  std::optional<apply::Alarm> FindNeedless() const;
+  // A client's alarm that this member has ended.
+  std::optional<apply::Alarm> FindLost() const;
+  // Whether this member looks after the alarm.
+  bool IsInCharge(const apply::Alarm& alarm) const;
+  void End(const apply::Alarm& alarm);
+
+  const Parts parts_;
+  bool raising_ = false;
+  bool changing_ = false;  // OnTick's read or proposal is under way
+  int64_t refused_cost_ = 0;
+  absl::Duration refused_at_;
+  std::optional<absl::Duration> room_since_;  // while this member's own alarm is in force
+  std::map<apply::Alarm, absl::Duration> ends_proposed_at_;
+};
+
+}  // namespace etcdd::server

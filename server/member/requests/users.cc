@@ -1,0 +1,196 @@
+#include "server/member/requests/users.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "proto/raft_internal.pb.h"
+#include "server/auth/password_hash.h"
+#include "server/base/api_error.h"
+#include "server/base/coding.h"
+#include "server/base/log.h"
+#include "server/base/planted_fault.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::server {
+namespace {
+
+using apply::AuthRequestKind;
+using base::ApiError;
+using base::ErrorId;
+
+// No bcrypt hash, so no password matches. Older releases take an entry without any hash for one
+// that sets the empty password.
+constexpr std::string_view kLockedHash = "*";
+
+std::string Reply(const MemberCore& member, std::string_view token) {
+  std::string reply;
+  member.AppendHeader(&reply);
+  base::AppendBytesField(2, token, &reply);
+  return reply;
+}
+
+}  // namespace
+
+// --- Logins --------------------------------------------------------------------------------------
+
+// AUTH-041. What this member knows of the user must not be older than the request.
+void Users::Authenticate(Login login, Done done) {
+  if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped), {});
+  parts_.member->LinearizableRead(
+      [this, login = std::move(login), done = std::move(done)](absl::Status status) mutable {
+        if (!status.ok()) return done(std::move(status), {});
+        auto hash = parts_.auth->PasswordHash(login.name);
+        if (!hash.ok()) {
+          if (parts_.auth->enabled()) {
+            ETCDD_LOG(kWarn, "invalid authentication was requested",
+                      {{"user", login.name}, base::LogField(hash.status())});
+          }
+          return done(hash.status(), {});
+        }
+        CheckPassword(std::move(login), *std::move(hash), std::move(done));
+      });
+}
+
+void Users::CheckPassword(Login login, std::string hash, Done done) {
+  const bool may_share =
+      sharing_ < kHashesWaitingMax && login.password.size() <= kSharedPasswordBytesMax;
+  for (auto [each, end] = comparisons_.equal_range(login.name); each != end; ++each) {
+    std::deque<WaitingLogin>& logins = each->second->logins;
+    if (may_share && each->second->hash == hash &&
+        auth::IsSamePassword(logins.front().login.password, login.password)) {
+      ++sharing_;
+      return logins.push_back({std::move(login), std::move(done)});
+    }
+  }
+  const auto comparison = std::make_shared<Comparison>();
+  comparison->hash = std::move(hash);
+  comparison->logins.push_back({std::move(login), std::move(done)});
+  Compare(comparison);
+}
+
+// The password is not copied: a copy would stay in freed memory, and so in a core file.
+void Users::Compare(const std::shared_ptr<Comparison>& comparison) {
+  const Login* const first = &comparison->logins.front().login;
+  const auto listed = comparisons_.emplace(first->name, comparison);
+  BcryptQueue::Job job;
+  job.wanted = [this, comparison, listed] {
+    const auto is_wanted = [](const WaitingLogin& each) { return each.login.wanted(); };
+    if (std::ranges::any_of(comparison->logins, is_wanted)) return true;
+    sharing_ -= comparison->logins.size() - 1;
+    comparisons_.erase(listed);
+    return false;
+  };
+  job.work = [comparison, first] {
+    comparison->matches = auth::PasswordMatches(first->password, comparison->hash);
+  };
+  job.done = [this, comparison, listed](const absl::Status& status) {
+    sharing_ -= comparison->logins.size() - 1;
+    comparisons_.erase(listed);
+    for (WaitingLogin& each : comparison->logins) {
+      if (status.ok()) {
+        FinishLogin(std::move(each), comparison->hash, comparison->matches);
+      } else {
+        each.done(status, {});
+      }
+    }
+  };
+  bcrypt_.Add(first->name, std::move(job));
+}
+
+// The answer counts only if the password is still the one that was compared. A token that is
+// dropped here was never told to anybody.
+void Users::FinishLogin(WaitingLogin waiting, const std::string& hash, bool matches) {
+  const std::string name = waiting.login.name;
+  const auto has_changed = [this, name, hash] {
+    const auto hash_now = parts_.auth->PasswordHash(name);
+    return !hash_now.ok() || *hash_now != hash;
+  };
+  Done answer = [this, waiting = std::move(waiting), has_changed](absl::Status outcome,
+                                                                  base::Reply reply) mutable {
+    if (has_changed() && !base::IsPlanted(base::Fault::kLoginJudgedBeforeItsEntry)) {
+      return Authenticate(std::move(waiting.login), std::move(waiting.done));
+    }
+    waiting.done(std::move(outcome), std::move(reply));
+  };
+  if (matches && !has_changed()) return IssueToken(name, std::move(answer));
+  if (!matches) ETCDD_LOG(kInfo, "invalid password", {{"user-name", name}});
+  answer(ApiError(ErrorId::kAuthFailed), {});
+}
+
+void Users::IssueToken(const std::string& name, Done done) {
+  const std::string prefix = parts_.auth->tokens().NewPrefix();
+  if (!prefix.empty()) {
+    etcdserverpb::InternalAuthenticateRequest request;
+    request.set_name(name);
+    request.set_simple_token(prefix);
+    return Change(AuthRequestKind::kAuthenticate, request.SerializeAsString(), auth::kNobody,
+                  std::move(done));
+  }
+  // Signed tokens need nothing of the log. To sign may take as long as to hash.
+  struct Signing {
+    absl::StatusOr<std::string> token = std::string();
+    Done done;
+  };
+  auto signing = std::make_shared<Signing>();
+  signing->done = std::move(done);
+  BcryptQueue::Job job;
+  job.wanted = [] { return true; };
+  const auth::AuthInfo info{name, parts_.auth->revision(), parts_.auth->PasswordStamp(name)};
+  job.work = [signing, info, tokens = &parts_.auth->tokens()] {
+    signing->token = tokens->Sign(info);
+  };
+  job.done = [this, signing](absl::Status status) {
+    if (status.ok()) status = signing->token.status();
+    if (!status.ok()) return signing->done(std::move(status), {});
+    signing->done(absl::OkStatus(), Reply(*parts_.member, *signing->token));
+  };
+  bcrypt_.Add(name, std::move(job));
+}
+
+// --- Changes -------------------------------------------------------------------------------------
+
+void Users::Change(AuthRequestKind kind, std::string_view body, const auth::AuthInfo& who,
+                   Done done) {
+  parts_.member->Propose(apply::ToRequestKind(kind), body, std::move(done), Proposer::kAnyone, who);
+}
+
+absl::StatusOr<std::string> Users::GivenHash(std::string_view user,
+                                             std::string_view encoded) const {
+  const std::optional<std::string> hash = apply::DecodePasswordHash(std::string(encoded));
+  if (!hash.has_value()) {
+    ETCDD_RETURN_IF_ERROR(parts_.auth->UserGet(user).status());
+    if (parts_.auth->HasPassword(user)) return ApiError(ErrorId::kNoPasswordUser);
+  }
+  return apply::EncodePasswordHash(hash.value_or("").empty() ? kLockedHash : *hash);
+}
+
+// AUTH-011: the password itself goes no further than this member.
+void Users::HashPassword(const std::string& user, std::string password, HashDone done) {
+  if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped));
+  struct Hashing {
+    std::string password;
+    std::string salt;
+    absl::StatusOr<std::string> hash = std::string();
+    HashDone done;
+  };
+  auto hashing = std::make_shared<Hashing>();
+  hashing->password = std::move(password);
+  while (hashing->salt.size() < auth::kSaltBytes) {
+    base::AppendBigEndian64(parts_.random->Next(), &hashing->salt);
+  }
+  hashing->done = std::move(done);
+  BcryptQueue::Job job;
+  job.wanted = [] { return true; };
+  job.work = [hashing, cost = bcrypt_cost_] {
+    hashing->hash = auth::HashPassword(hashing->password, cost, hashing->salt);
+  };
+  job.done = [hashing](absl::Status worked) {
+    if (!worked.ok()) return hashing->done(std::move(worked));
+    if (!hashing->hash.ok()) return hashing->done(hashing->hash.status());
+    hashing->done(apply::EncodePasswordHash(*hashing->hash));
+  };
+  bcrypt_.Add(user, std::move(job));
+}
+
+}  // namespace etcdd::server

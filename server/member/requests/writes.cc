@@ -1,0 +1,204 @@
+#include "server/member/requests/writes.h"
+
+#include <algorithm>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "proto/rpc.pb.h"
+#include "server/apply/etcd_log.h"
+#include "server/apply/quota.h"
+#include "server/apply/read_costs.h"
+#include "server/apply/txn_ops.h"
+#include "server/base/api_error.h"
+
+namespace etcdd::server {
+namespace {
+
+// Deletions are applied in turn. Each leaves this part of its memory behind for the next one: its
+// history, and a memtable that is not written yet.
+constexpr uint64_t kPartLeftByDeletion = 2;
+constexpr uint64_t kAlwaysFits = UINT64_MAX;
+
+ProposalId Refuse(absl::Status status, Done done) {
+  done(std::move(status), {});
+  return 0;
+}
+
+}  // namespace
+
+// A change that waits, with copies of what its caller had lent.
+struct Writes::HeldChange {
+  HeldChange(const Change& change, Done then)
+      : txn(change.txn),
+        kind(change.kind),
+        body(change.body),
+        who(change.who),
+        done(std::move(then)) {}
+  Change change() const { return {txn, kind, body, who}; }
+
+  const etcdserverpb::TxnRequest txn;
+  const apply::RequestKind kind;
+  const std::string body;
+  const auth::AuthInfo who;
+  Done done;
+  etcdserverpb::TxnRequest reads;
+  ProposalId id = 0;
+};
+
+ProposalId Writes::ProposePut(const apply::PutView& put, std::string_view body, Done done,
+                              const auth::AuthInfo& who) {
+  absl::Status room = parts_.index_guard->CheckPut(put.key, put.lease, *parts_.store);
+  if (!room.ok()) {
+    const auto may = [&](const apply::Access& access) { return access.Put(put); };
+    return Refuse(DenialOr(std::move(room), who, may), std::move(done));
+  }
+  const int64_t cost = apply::PutCost(put.key.size(), put.value.size());
+  const uint64_t attached = IndexGuard::AttachedBytes(put.key, put.lease);
+  return Expect(
+      parts_.member->ProposeWithinQuota(apply::RequestKind::kPut, body, cost, std::move(done), who),
+      attached);
+}
+
+ProposalId Writes::DeleteRange(std::string_view body, Done done, const auth::AuthInfo& who) {
+  const auto request = apply::ParseDeleteRange(body);
+  if (!request || request->range_end.empty()) {
+    return parts_.member->Propose(apply::RequestKind::kDeleteRange, body, std::move(done),
+                                  Proposer::kAnyone, who);
+  }
+  etcdserverpb::TxnRequest txn;
+  auto* const range = txn.add_success()->mutable_request_delete_range();
+  range->set_key(request->key.data(), request->key.size());
+  range->set_range_end(request->range_end.data(), request->range_end.size());
+  range->set_prev_kv(request->prev_kv);
+  return CheckReply({txn, apply::RequestKind::kDeleteRange, body, who}, std::move(done));
+}
+
+// An error after the change would read as if nothing had happened. The index does not know the
+// lengths of values on disk, so a reply that might not fit is read once on trial.
+ProposalId Writes::CheckReply(const Change& change, Done done) {
+  if (apply::ReplyBytes::AtMost(*parts_.store, options_.value_bytes_max).Of(change.txn) <=
+      parts_.reads->reply_bytes_max()) {
+    return SizeDeletion(change, std::move(done));
+  }
+  const auto may = [&](const apply::Access& access) { return access.Txn(change.txn); };
+  absl::Status allowed = DenialOr(absl::OkStatus(), change.who, may);
+  if (!allowed.ok()) return Refuse(std::move(allowed), std::move(done));
+  const auto held = std::make_shared<HeldChange>(change, std::move(done));
+  held->reads = ReadsOf(held->txn);
+  const auto then = [this, alive = lifetime_.token(), held](const absl::Status& status,
+                                                            const base::Reply&) {
+    if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
+    // Other errors are for apply to find, in the state that counts.
+    if (!absl::IsResourceExhausted(status)) {
+      held->id = SizeDeletion(held->change(), std::move(held->done));
+      return;
+    }
+    absl::Status too_long = absl::ResourceExhaustedError(
+        absl::StrCat("etcdserver: nothing is changed: the reply would take more than the ",
+                     parts_.reads->reply_bytes_max(),
+                     " bytes that this member has memory for; ask for fewer keys at a time"));
+    const auto still = [&](const apply::Access& access) { return access.Txn(held->txn); };
+    held->done(DenialOr(std::move(too_long), held->who, still), {});
+  };
+  parts_.reads->ReadOnlyTxn({.request = &held->reads, .serializable = true}, then);
+  return held->id;
+}
+
+ProposalId Writes::SizeDeletion(const Change& change, Done done) {
+  if (!knows_memory()) return Propose(change, {}, std::move(done));
+  const auto [least, most] = GlanceAtDeletion(change.txn, *parts_.store);
+  if (least.bytes() == most.bytes() || most.bytes() <= RoomFor(most)) {
+    return Propose(change, most, std::move(done));
+  }
+  if (least.bytes() > RoomFor(least)) return Propose(change, least, std::move(done));
+  auto held = std::make_unique<HeldChange>(change, std::move(done));
+  const auto measure = [txn = &held->txn, store = parts_.store] {
+    return MeasureDeletion(*txn, *store);
+  };
+  base::Offload(
+      parts_.reader, measure, parts_.strand,
+      [this, alive = lifetime_.token(), held = std::move(held)](const Deletion& deletion) {
+        if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
+        Propose(held->change(), deletion, std::move(held->done));
+      });
+  return 0;
+}
+
+ProposalId Writes::Propose(const Change& change, const Deletion& deletion, Done done) {
+  const etcdserverpb::TxnRequest& request = change.txn;
+  const auth::AuthInfo& who = change.who;
+  const auto may = [&](const apply::Access& access) { return access.Txn(request); };
+  if (change.kind == apply::RequestKind::kDeleteRange) {
+    absl::Status room = AdmitDeletion(deletion, &done);
+    if (!room.ok()) return Refuse(DenialOr(std::move(room), who, may), std::move(done));
+    return parts_.member->Propose(change.kind, change.body, std::move(done), Proposer::kAnyone,
+                                  who);
+  }
+  const membership::Version level = parts_.versions->level();
+  absl::Status allowed = apply::CheckTxnForLog(level, request);
+  // The other members would carry it out without a check of its ranges.
+  if (allowed.ok() && level <= membership::kEtcd36) allowed = DenialOr(absl::OkStatus(), who, may);
+  if (!allowed.ok()) return Refuse(std::move(allowed), std::move(done));
+
+  absl::Status room = parts_.index_guard->CheckTxn(request, *parts_.store);
+  if (room.ok()) room = CheckKeptValues(request, change.body.size());
+  if (room.ok()) room = AdmitDeletion(deletion, &done);
+  if (!room.ok()) return Refuse(DenialOr(std::move(room), who, may), std::move(done));
+  const uint64_t attached = IndexGuard::AttachedBytes(request);
+  return Expect(parts_.member->ProposeWithinQuota(change.kind, change.body, apply::TxnCost(request),
+                                                  std::move(done), who),
+                attached);
+}
+
+ProposalId Writes::Expect(ProposalId id, uint64_t attached_bytes) {
+  if (id != 0 && attached_bytes != 0) parts_.index_guard->Expect(id, attached_bytes);
+  return id;
+}
+
+uint64_t Writes::RoomFor(const Deletion& deletion) const {
+  const bool few = static_cast<int64_t>(deletion.keys) <= options_.small_deletion_keys;
+  if (few && deletion.bytes() <= parts_.memory->apply_bytes_max) return kAlwaysFits;
+  const uint64_t usable = UsableBytes(parts_.memory->limit_bytes);
+  return usable -
+         std::min(usable, parts_.process_bytes() + static_cast<uint64_t>(deleting_.bytes()));
+}
+
+absl::Status Writes::AdmitDeletion(const Deletion& deletion, Done* done) {
+  const uint64_t free_bytes = RoomFor(deletion);
+  if (free_bytes == kAlwaysFits) return absl::OkStatus();
+  absl::Status room = IndexGuard::CheckDeletion(deletion, free_bytes);
+  if (!room.ok()) return room;
+  const auto bytes = static_cast<int64_t>(deletion.bytes() / kPartLeftByDeletion);
+  // No Reservation: raft may hold a reply back until after this object is gone.
+  deleting_.Add(bytes);
+  *done = [this, bytes, then = std::move(*done)](absl::Status status, base::Reply reply) mutable {
+    deleting_.Add(-bytes);
+    then(std::move(status), std::move(reply));
+  };
+  return absl::OkStatus();
+}
+
+// A kept value is written anew, so it takes the same memory as one that the request carries.
+absl::Status Writes::CheckKeptValues(const etcdserverpb::TxnRequest& request,
+                                     uint64_t body_bytes) const {
+  const uint64_t most = parts_.memory->request_bytes_max;
+  const uint64_t left = most - std::min(most, body_bytes);
+  const uint64_t values = apply::CostOfWorstPath<uint64_t>(
+      request, [](const auto& op) { return uint64_t{op.request_put().ignore_value()}; });
+  if (values <= 1 || options_.value_bytes_max <= left / values) return absl::OkStatus();
+  const uint64_t kept = KeptValueBytes(request, *parts_.store, left);
+  if (kept <= left) return absl::OkStatus();
+  return absl::ResourceExhaustedError(absl::StrCat(
+      "etcdserver: nothing is changed: with the ", values, " values that it keeps the txn writes ",
+      body_bytes + kept, " bytes or more, and this member has memory for ", most,
+      "; put fewer keys at a time"));
+}
+
+// A refusal for lack of room reveals that keys exist. A user without permission must not see it.
+absl::Status Writes::DenialOr(absl::Status otherwise, const auth::AuthInfo& who, MayDo may) const {
+  if (!parts_.auth->enabled()) return otherwise;
+  absl::Status allowed = may(apply::Access(parts_.auth, parts_.lessor, who));
+  return allowed.ok() ? otherwise : allowed;
+}
+
+}  // namespace etcdd::server

@@ -1,0 +1,101 @@
+#pragma once
+
+// Clients' changes of keys, on their way to the log. A committed entry must be applied, so a write
+// that would not fit in memory or in the quota is refused here, before it is proposed. It is
+// refused for its real size only: where a bound does not settle that, the write is measured first.
+//
+// Confined to the loop.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "absl/functional/function_ref.h"
+#include "server/apply/access.h"
+#include "server/apply/prefix_quotas.h"
+#include "server/base/lifetime.h"
+#include "server/member/admission/index_guard.h"
+#include "server/member/admission/write_costs.h"
+#include "server/member/cluster/versions.h"
+#include "server/member/member_core.h"
+#include "server/member/requests/reads.h"
+#include "server/os/memory/memory_budget.h"
+
+namespace etcdd::server {
+
+class Writes {
+ public:
+  // Borrowed, outliving this.
+  struct Parts {
+    const mvcc::Store* store = nullptr;
+    auth::AuthStore* auth = nullptr;
+    const lease::Lessor* lessor = nullptr;
+    IndexGuard* index_guard = nullptr;
+    const MemoryBudget* memory = nullptr;
+    Reads* reads = nullptr;
+    const Versions* versions = nullptr;
+    MemberCore* member = nullptr;
+    std::function<uint64_t()> process_bytes;  // null: not known
+    base::Strand* strand = nullptr;
+    base::Executor* reader = nullptr;             // for a look at many keys
+    const apply::PrefixQuotas* quotas = nullptr;  // null: only apply asks them
+  };
+  struct Options {
+    int64_t small_deletion_keys = 0;  // a deletion of so many keys always fits, if they are short
+    uint64_t value_bytes_max = 0;
+  };
+  Writes(Parts parts, const Options& options) : parts_(std::move(parts)), options_(options) {}
+
+  // `body` is the serialized request; it must stay valid until these return. While authentication
+  // is on, kNobody is refused. A write that waits to be measured, or for a second look at its
+  // quotas, has no id yet, and cannot be withdrawn.
+  ProposalId Put(const apply::PutView& put, std::string_view body, Done done,
+                 const auth::AuthInfo& who = auth::kNobody);
+  ProposalId DeleteRange(std::string_view body, Done done,
+                         const auth::AuthInfo& who = auth::kNobody);
+  ProposalId Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
+                 const auth::AuthInfo& who = auth::kNobody);
+
+ private:
+  // A Txn, or a deletion of a range as the Txn that does the same.
+  struct Change {
+    const etcdserverpb::TxnRequest& txn;
+    apply::RequestKind kind;
+    std::string_view body;
+    const auth::AuthInfo& who;
+  };
+  struct HeldChange;
+
+  // OK also where it cannot be told cheaply.
+  bool CanJudgeByQuotas() const;
+  absl::Status JudgeByQuotas(const apply::PutView& put, apply::PrefixQuotas::Count count) const;
+  absl::Status JudgeByQuotas(const etcdserverpb::TxnRequest& request,
+                             apply::PrefixQuotas::Count count) const;
+
+  ProposalId ProposePut(const apply::PutView& put, std::string_view body, Done done,
+                        const auth::AuthInfo& who);
+  // The steps of a change, in order. The first two may wait.
+  ProposalId CheckReply(const Change& change, Done done);
+  ProposalId SizeDeletion(const Change& change, Done done);
+  ProposalId Propose(const Change& change, const Deletion& deletion, Done done);
+
+  // What is free for this deletion.
+  uint64_t RoomFor(const Deletion& deletion) const;
+  // Sets memory aside for the deletion until `*done` has run, or refuses it.
+  absl::Status AdmitDeletion(const Deletion& deletion, Done* done);
+  absl::Status CheckKeptValues(const etcdserverpb::TxnRequest& request, uint64_t body_bytes) const;
+  // Returns `id`.
+  ProposalId Expect(ProposalId id, uint64_t attached_bytes);
+  bool knows_memory() const { return parts_.memory->limit_bytes != 0 && parts_.process_bytes; }
+  using MayDo = absl::FunctionRef<absl::Status(const apply::Access&)>;
+  absl::Status DenialOr(absl::Status otherwise, const auth::AuthInfo& who, MayDo may) const;
+
+  const Parts parts_;
+  const Options options_;
+  base::MemoryPool deleting_;  // set aside for deletions that are not answered yet
+  base::Lifetime lifetime_;
+};
+
+}  // namespace etcdd::server

@@ -1,0 +1,79 @@
+// The look at the quotas of prefixes before a write is proposed. It keeps a client that goes on
+// against its limit out of the log. Apply decides whatever passes here.
+//
+// This member may lag, and in its state a change may seem to grow that does not. So it refuses only
+// what it still finds too much after it has caught up, as for a linearizable read.
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "mvcc/store/read_budget.h"
+#include "proto/rpc.pb.h"
+#include "server/apply/net_change.h"
+#include "server/apply/read_costs.h"
+#include "server/member/requests/writes.h"
+
+namespace etcdd::server {
+namespace {
+
+using Count = apply::PrefixQuotas::Count;
+
+// Compares over more keys are left to apply.
+constexpr int64_t kComparedKeysForQuotaMax = 256;
+
+}  // namespace
+
+ProposalId Writes::Put(const apply::PutView& put, std::string_view body, Done done,
+                       const auth::AuthInfo& who) {
+  if (JudgeByQuotas(put, Count::kNothing).ok()) return ProposePut(put, body, std::move(done), who);
+  parts_.member->LinearizableRead([this, body = std::string(body), who,
+                                   done = std::move(done)](absl::Status status) mutable {
+    if (!status.ok()) return done(std::move(status), {});
+    const apply::PutView held = apply::ParsePut(body).value_or(apply::PutView());
+    status = DenialOr(absl::OkStatus(), who, [&](const auto& access) { return access.Put(held); });
+    if (status.ok()) status = JudgeByQuotas(held, Count::kRefusal);
+    if (!status.ok()) return done(std::move(status), {});
+    ProposePut(held, body, std::move(done), who);
+  });
+  return 0;
+}
+
+ProposalId Writes::Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
+                       const auth::AuthInfo& who) {
+  if (JudgeByQuotas(request, Count::kNothing).ok()) {
+    return CheckReply({request, apply::RequestKind::kTxn, body, who}, std::move(done));
+  }
+  parts_.member->LinearizableRead([this, held = request, body = std::string(body), who,
+                                   done = std::move(done)](absl::Status status) mutable {
+    if (!status.ok()) return done(std::move(status), {});
+    status = DenialOr(absl::OkStatus(), who, [&](const auto& access) { return access.Txn(held); });
+    if (status.ok()) status = JudgeByQuotas(held, Count::kRefusal);
+    if (!status.ok()) return done(std::move(status), {});
+    CheckReply({held, apply::RequestKind::kTxn, body, who}, std::move(done));
+  });
+  return 0;
+}
+
+bool Writes::CanJudgeByQuotas() const {
+  return parts_.quotas != nullptr && !parts_.quotas->empty() && !parts_.store->batch_open() &&
+         parts_.store->knows_sizes();
+}
+
+absl::Status Writes::JudgeByQuotas(const apply::PutView& put, Count count) const {
+  if (!CanJudgeByQuotas() || !parts_.quotas->Limits(put.key)) return absl::OkStatus();
+  return parts_.quotas->Check(apply::NetChange(*parts_.store, put), count);
+}
+
+absl::Status Writes::JudgeByQuotas(const etcdserverpb::TxnRequest& request, Count count) const {
+  const auto is_limited = [this](std::string_view key) { return parts_.quotas->Limits(key); };
+  if (!CanJudgeByQuotas() || !apply::PutsAny(request, is_limited)) return absl::OkStatus();
+  const mvcc::ReadTxn txn = parts_.store->NewReadTxn();
+  if (apply::HasLongCompare(request, kComparedKeysForQuotaMax, txn)) return absl::OkStatus();
+  mvcc::ReadBudget budget = mvcc::ReadBudget::OfOneTurn();
+  const absl::StatusOr<apply::TxnPath> path = apply::DecidePath(request, txn.Within(&budget));
+  if (!path.ok() || budget.lack() != mvcc::ReadBudget::Lack::kNothing) return absl::OkStatus();
+  return parts_.quotas->Check(apply::NetChange(*parts_.store, request, *path), count);
+}
+
+}  // namespace etcdd::server

@@ -1,0 +1,41 @@
+#pragma once
+
+// The load of one stretch of time, on one member or on several.
+//
+// Not thread-safe.
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proto/top.pb.h"
+#include "server/metrics/top/sketch.h"
+
+namespace etcdd::top {
+
+// The order is part of what members tell each other.
+enum Table : size_t { kCallers, kConnections, kPrefixes, kGroups, kKeys, kTables };
+
+inline constexpr size_t kWatchersMax = 64;
+
+struct Summary {
+  // Keeps the kWatchersMax that are furthest behind, in that order, and each of them once.
+  void AddWatchers(const std::vector<v1::TopWatcher>& more);
+  void Merge(const Summary& other);
+
+  uint32_t seconds = 0;
+  Amount total{};
+  bool is_sampled = false;
+  std::array<Sketch, kTables> tables;
+  std::vector<v1::TopWatcher> watchers;
+};
+
+std::string EncodeSummary(uint64_t member_id, const Summary& summary);
+// Nothing: the bytes are no summary of that member, or it breaks a limit.
+std::optional<Summary> ParseSummary(uint64_t member_id, std::string_view bytes);
+
+}  // namespace etcdd::top

@@ -1,0 +1,79 @@
+# Targets of server/proxy/.
+etcdd_library(
+  NAME etcdd_gateway
+  SOURCES
+    endpoint_choice.cc
+    gateway.cc
+    relay.cc
+  HEADERS
+    endpoint_choice.h
+    gateway.h
+    relay.h
+  DEPENDS
+    absl::status
+    absl::strings
+    absl::time
+    etcdd_base
+    etcdd_net)
+
+etcdd_library(
+  NAME etcdd_grpc_proxy
+  SOURCES
+    endpoint_sync.cc
+    grpc_proxy.cc
+    joined_watches.cc
+    key_space.cc
+    lease_service.cc
+    long_response.cc
+    member_names.cc
+    pages.cc
+    reply_cache.cc
+    upstream.cc
+    watch_messages.cc
+    watch_service.cc
+  HEADERS
+    caller.h
+    endpoint_sync.h
+    grpc_proxy.h
+    joined_watches.h
+    key_space.h
+    lease_service.h
+    long_response.h
+    member_names.h
+    pages.h
+    reply_cache.h
+    upstream.h
+    watch_messages.h
+    watch_service.h
+  DEPENDS
+    absl::any_invocable
+    absl::flat_hash_map
+    absl::status
+    absl::strings
+    absl::time
+    etcdd_base
+    etcdd_grpc_link
+    etcdd_json
+    etcdd_net
+    etcdd_rpc_methods
+    etcdd_proto)
+
+etcdd_library(
+  NAME etcdd_proxy
+  SOURCES
+    process.cc
+    run_gateway.cc
+    run_grpc_proxy.cc
+    srv_endpoints.cc
+  HEADERS
+    process.h
+    run_gateway.h
+    run_grpc_proxy.h
+    srv_endpoints.h
+  DEPENDS
+    absl::status
+    absl::statusor
+    etcdd_discovery
+    etcdd_gateway
+    etcdd_grpc_proxy
+    etcdd_process)

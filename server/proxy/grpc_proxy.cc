@@ -1,0 +1,273 @@
+#include "server/proxy/grpc_proxy.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "proto/overview.pb.h"
+#include "proto/parse.h"
+#include "proto/rpc.pb.h"
+#include "proto/top.pb.h"
+#include "proto/usage.pb.h"
+#include "proto/v3election.pb.h"
+#include "proto/v3lock.pb.h"
+#include "server/base/log.h"
+#include "server/base/strict_fields.h"
+#include "server/proxy/caller.h"
+#include "server/rpc/methods.h"
+
+namespace etcdd::proxy {
+namespace {
+
+using MethodKind = rpc::Dispatcher::MethodKind;
+
+// The ranges that a transaction may write, whichever way its compares turn out.
+void AddWrites(const google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>& ops,
+               std::vector<KeyRange>* writes) {
+  for (const etcdserverpb::RequestOp& op : ops) {
+    if (op.has_request_put()) writes->push_back({op.request_put().key(), {}});
+    if (op.has_request_delete_range()) {
+      writes->push_back({op.request_delete_range().key(), op.request_delete_range().range_end()});
+    }
+    if (op.has_request_txn()) {
+      AddWrites(op.request_txn().success(), writes);
+      AddWrites(op.request_txn().failure(), writes);
+    }
+  }
+}
+
+template <typename Request>
+Request Parse(const std::string& body) {
+  Request request;
+  proto::Parse(body, &request);  // what is no such message writes nothing
+  return request;
+}
+
+std::vector<KeyRange> WritesOf(const rpc::Method& method, const std::string& body) {
+  std::vector<KeyRange> writes;
+  if (method.keys == rpc::Keys::kPut) {
+    writes.push_back({Parse<etcdserverpb::PutRequest>(body).key(), {}});
+  } else if (method.keys == rpc::Keys::kDeleteRange) {
+    const auto request = Parse<etcdserverpb::DeleteRangeRequest>(body);
+    writes.push_back({request.key(), request.range_end()});
+  } else if (method.keys == rpc::Keys::kTxn) {
+    const auto request = Parse<etcdserverpb::TxnRequest>(body);
+    AddWrites(request.success(), &writes);
+    AddWrites(request.failure(), &writes);
+  } else if (method.proxy == rpc::Proxy::kOnceAndDrop) {
+    writes.push_back({"", std::string(kToTheEnd)});
+  }
+  return writes;
+}
+
+// Who asks, and what.
+std::string QuestionOf(const Metadata& metadata, const std::string& body) {
+  std::string question;
+  for (const auto& [name, value] : metadata) absl::StrAppend(&question, value, "\n");
+  return question + body;
+}
+
+// The header of a reply; empty where there is none.
+etcdserverpb::ResponseHeader HeaderOf(std::string_view reply) {
+  etcdserverpb::ResponseHeader header;
+  if (std::string_view bytes; base::TakeField(&reply, {&bytes})) {
+    header.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+  }
+  return header;
+}
+
+}  // namespace
+
+// A request whose answer is a stream, or that is one itself, passed on piece by piece.
+class GrpcProxy::PassedStream final : private AnswerHandler,
+                                      public std::enable_shared_from_this<PassedStream> {
+ public:
+  PassedStream(const KeySpace* space, std::shared_ptr<rpc::Stream> stream)
+      : space_(space), stream_(std::move(stream)) {}
+
+  void Begin(Upstream* upstream) {
+    RequestStart start{std::string(stream_->method()), MetadataOf(*stream_), stream_->deadline()};
+    request_ = upstream->Start(std::move(start), this);
+    auto self = shared_from_this();
+    rpc::Stream::Events events;
+    events.on_message = [self](std::string_view message) {
+      std::string body(message);
+      if (!self->space_->EnterRequest(self->stream_->method(), &body)) {
+        return self->stream_->Finish(MalformedRequest());
+      }
+      if (self->request_ != nullptr) self->request_->Send(body);
+    };
+    events.on_half_close = [self] {
+      if (self->request_ != nullptr) self->request_->CloseSend();
+    };
+    events.on_writable = [self] {
+      if (self->request_ != nullptr) self->request_->Hold(false);
+    };
+    events.on_done = [self] { self->request_ = nullptr; };
+    stream_->SetEvents(std::move(events));
+  }
+
+ private:
+  void OnMessage(std::string_view message) override {
+    std::string body(message);
+    space_->LeaveReply(stream_->method(), &body);
+    // A member's own reply is one that this client may get; it is delivered late, never dropped.
+    if (!stream_->Send(std::move(body)) && request_ != nullptr) request_->Hold(true);
+  }
+
+  void OnEnd(RequestEnd end) override {
+    request_ = nullptr;
+    stream_->Finish(std::move(end.status));
+  }
+
+  const KeySpace* const space_;
+  const std::shared_ptr<rpc::Stream> stream_;
+  std::unique_ptr<Upstream::Request> request_;
+};
+
+GrpcProxy::GrpcProxy(Upstream* upstream, const KeySpace* space, MemberNames* names,
+                     base::Metrics* metrics, GrpcProxyOptions options)
+    : upstream_(upstream),
+      space_(space),
+      names_(names),
+      options_(options),
+      watches_(upstream, space, &seen_revision_, metrics),
+      leases_(upstream),
+      cache_hits_(
+          metrics->AddCounter("etcd_grpc_proxy_cache_hits_total", "Total number of cache hits")),
+      cache_misses_(metrics->AddCounter("etcd_grpc_proxy_cache_misses_total",
+                                        "Total number of cache misses")) {
+  metrics->AddGaugeFunction("etcd_grpc_proxy_cache_keys_total",
+                            "Total number of keys/ranges cached", {},
+                            [this] { return static_cast<double>(cache_.size()); });
+  for (const auto* file :
+       {etcdserverpb::PutRequest::descriptor()->file(), v3lockpb::LockRequest::descriptor()->file(),
+        v1::UsageEntry::descriptor()->file(), v1::TopRequest::descriptor()->file(),
+        v1::OverviewRequest::descriptor()->file(),
+        v3electionpb::CampaignRequest::descriptor()->file()}) {
+    for (int i = 0; i < file->service_count(); ++i) {
+      const auto& service = *file->service(i);
+      for (int j = 0; j < service.method_count(); ++j) {
+        const auto& method = *service.method(j);
+        const bool streams = method.client_streaming() || method.server_streaming();
+        const std::string path = absl::StrCat("/", service.full_name(), "/", method.name());
+        if (rpc::MethodAt(path).proxy == rpc::Proxy::kNever) continue;
+        methods_.emplace(path, streams ? MethodKind::kStream : MethodKind::kUnary);
+      }
+    }
+  }
+}
+
+MethodKind GrpcProxy::Classify(std::string_view method) const {
+  const auto found = methods_.find(method);
+  if (found != methods_.end()) return found->second;
+  const std::string_view service = method.substr(0, method.rfind('/') + 1);
+  const bool known = std::any_of(methods_.begin(), methods_.end(), [service](const auto& each) {
+    return std::string_view(each.first).starts_with(service);
+  });
+  return known ? MethodKind::kUnknownMethod : MethodKind::kUnknownService;
+}
+
+void GrpcProxy::Dispatch(std::shared_ptr<rpc::Call> call) {
+  const std::string_view method = call->method();
+  std::string body(call->request());
+  if (names_ != nullptr && method == "/etcdserverpb.Cluster/MemberList") {
+    return names_->List(std::move(call));
+  }
+  if (!space_->EnterRequest(method, &body)) return call->Finish(MalformedRequest(), {});
+  if (method == "/etcdserverpb.KV/Range") return Range(std::move(call), std::move(body));
+  Ask(call, body, [this, call, body](absl::Status status, std::string reply) {
+    const int64_t revision = status.ok() ? HeaderOf(reply).revision() : 0;
+    for (const KeyRange& write : WritesOf(rpc::MethodAt(call->method()), body)) {
+      cache_.OnWrite(write, revision);
+    }
+    call->Finish(std::move(status), std::move(reply));
+  });
+}
+
+void GrpcProxy::Range(std::shared_ptr<rpc::Call> call, std::string body) {
+  etcdserverpb::RangeRequest request;
+  if (!request.ParseFromString(body)) return call->Finish(MalformedRequest(), {});
+  const bool serializable = request.serializable();
+  // Every reply is good enough for a serializable read of the same.
+  request.set_serializable(true);
+  std::string question = QuestionOf(MetadataOf(*call), request.SerializeAsString());
+  if (serializable && !options_.ordered_reads) {
+    if (const std::string* const cached = cache_.Find(question, upstream_->loop().now())) {
+      cache_hits_.Add();
+      return call->Finish(absl::OkStatus(), *cached);
+    }
+    cache_misses_.Add();
+  }
+  KeyRange range{request.key(), request.range_end()};
+  const int64_t known = options_.ordered_reads ? seen_revision_ : cache_.written_revision();
+  const int64_t seen = serializable ? known : 0;
+  Ask(call, body,
+      [this, call, request = std::move(request), question = std::move(question),
+       range = std::move(range), seen](absl::Status status, std::string reply) mutable {
+        const int64_t revision = status.ok() ? HeaderOf(reply).revision() : 0;
+        if (status.ok() && revision < seen) {
+          request.set_serializable(false);
+          return RangeAgain(call, request.SerializeAsString(), seen);
+        }
+        if (status.ok() && !options_.ordered_reads) {
+          cache_.Add(std::move(question), std::move(range), reply, revision,
+                     upstream_->loop().now());
+        }
+        call->Finish(std::move(status), std::move(reply));
+      });
+}
+
+void GrpcProxy::RangeAgain(const std::shared_ptr<rpc::Call>& call, std::string body, int64_t seen) {
+  Ask(call, std::move(body), [this, call, seen](absl::Status status, std::string reply) {
+    const int64_t revision = HeaderOf(reply).revision();
+    if (status.ok() && revision < seen) {  // the cluster was restored from a backup
+      seen_revision_ = revision;
+      cache_.Clear();
+    }
+    call->Finish(std::move(status), std::move(reply));
+  });
+}
+
+void GrpcProxy::Ask(const std::shared_ptr<rpc::Call>& call, std::string body,
+                    Upstream::Answer answer) {
+  const std::string method(call->method());
+  RequestStart start{method, MetadataOf(*call), call->deadline()};
+  const auto asked = upstream_->Ask(
+      std::move(start), std::move(body), rpc::MethodAt(method).proxy == rpc::Proxy::kRepeat,
+      [this, method, began = upstream_->loop().now(), answer = std::move(answer)](
+          absl::Status status, std::string reply) mutable {
+        if (options_.log_requests) {
+          ETCDD_LOG(
+              kInfo, "finished unary call",
+              {{"grpc.method", method},
+               {"grpc.code", static_cast<int>(status.code())},
+               {"grpc.time_ms", absl::ToDoubleMilliseconds(upstream_->loop().now() - began)}});
+        }
+        if (status.ok()) {
+          NoteHeader(HeaderOf(reply));
+          if (!space_->LeaveReply(method, &reply))
+            status = absl::InternalError("the member answered with another message");
+        }
+        answer(std::move(status), std::move(reply));
+      });
+  call->OnCancel([asked] { asked->Cancel(); });
+}
+
+void GrpcProxy::NoteHeader(const etcdserverpb::ResponseHeader& header) {
+  // Another cluster at the same addresses counts from its own beginning.
+  if (std::exchange(cluster_id_, header.cluster_id()) != header.cluster_id()) seen_revision_ = 0;
+  seen_revision_ = std::max(seen_revision_, header.revision());
+}
+
+void GrpcProxy::Dispatch(std::shared_ptr<rpc::Stream> stream) {
+  if (stream->method() == "/etcdserverpb.Watch/Watch") return watches_.Dispatch(std::move(stream));
+  if (stream->method() == "/etcdserverpb.Lease/LeaseKeepAlive") {
+    return leases_.DispatchKeepAlive(std::move(stream));
+  }
+  std::make_shared<PassedStream>(space_, std::move(stream))->Begin(upstream_);
+}
+
+}  // namespace etcdd::proxy

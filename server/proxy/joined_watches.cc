@@ -1,0 +1,420 @@
+#include "server/proxy/joined_watches.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/base/api_error.h"
+
+namespace etcdd::proxy {
+namespace {
+
+using etcdserverpb::WatchRequest;
+using etcdserverpb::WatchResponse;
+
+// Requires: it has events.
+int64_t LastRevision(const WatchResponse& response) {
+  return response.events().rbegin()->kv().mod_revision();
+}
+
+// Of the first event from `revision` on. Requires: there is one.
+int64_t FirstRevision(const WatchResponse& response, int64_t revision) {
+  const auto wanted = [revision](const auto& event) {
+    return event.kv().mod_revision() >= revision;
+  };
+  return std::find_if(response.events().begin(), response.events().end(), wanted)
+      ->kv()
+      .mod_revision();
+}
+
+}  // namespace
+
+// One watch at the member.
+struct SharedWatch {
+  explicit SharedWatch(WatchSpec s) : spec(std::move(s)) {}
+
+  void NoEventUpTo(int64_t revision) {
+    next_revision = std::max(next_revision, revision + 1);
+    for (Watcher* const watcher : watchers) {
+      watcher->next_revision = std::max(watcher->next_revision, revision + 1);
+    }
+  }
+
+  const WatchSpec spec;
+  int64_t id = 0;
+  bool created = false;
+  // What it was created with, and the member's revision then.
+  int64_t start_revision = 0;
+  int64_t created_revision = 0;
+  // Requests for progress that the member got before it; their answers say nothing of it.
+  uint64_t progress_requests_before = 0;
+  // It has delivered every event from some revision below it on, and there was none between: who
+  // wants no event below `from` misses nothing here.
+  int64_t from = 0;
+  // Where it goes on after a lost connection.
+  int64_t next_revision = 0;
+  // History is over: events come when they happen.
+  bool live = false;
+  std::vector<Watcher*> watchers;
+  // The fragments of a response whose last one is yet to come.
+  WatchResponse gathered;
+  size_t gathered_bytes = 0;
+};
+
+bool Watcher::live() const { return shared_ != nullptr && shared_->live; }
+
+JoinedWatches::JoinedWatches(Upstream* upstream, const KeySpace* space,
+                             base::Counter* shared_events, RequestStart start, bool resumes)
+    : upstream_(upstream),
+      space_(space),
+      shared_events_(shared_events),
+      start_(std::move(start)),
+      resumes_(resumes),
+      progress_timer_([this] { RequestProgress(); }),
+      refresh_timer_([this] { Refresh(); }),
+      resume_timer_([this] { Open(); }) {
+  Open();
+}
+
+JoinedWatches::~JoinedWatches() = default;
+
+void JoinedWatches::RemoveClient(Client* client) {
+  std::erase(clients_, client);
+  std::erase_if(asking_, [client](const Asking& asking) { return asking.client == client; });
+}
+
+void JoinedWatches::Open() {
+  answered_ = false;
+  creating_.clear();
+  request_ = upstream_->Start(start_, this);
+  // Without a watch, only a member that does not look at the watches answers this (WATCH-036).
+  SendProgressRequest();
+  progress_comes_early_ = false;
+  progress_requests_ = progress_answers_ = 0;
+  if (resumes_) {
+    refresh_timer_.Schedule(&upstream_->loop().timers(),
+                            upstream_->loop().now() + kRefreshInterval);
+  }
+  const auto former = std::exchange(shared_, {});
+  for (const auto& [id, shared] : former) {
+    CreateAgain(*shared, shared->created ? shared->next_revision : shared->start_revision);
+  }
+}
+
+void JoinedWatches::CreateAgain(const SharedWatch& shared, int64_t start_revision) {
+  auto again = std::make_unique<SharedWatch>(shared.spec);
+  again->start_revision = start_revision;
+  again->watchers = shared.watchers;
+  Create(std::move(again));
+}
+
+void JoinedWatches::Create(std::unique_ptr<SharedWatch> shared) {
+  // Ids are never used again, so that late answers cannot be taken for others.
+  shared->id = ++last_id_;
+  shared->progress_requests_before = progress_requests_;
+  for (Watcher* const watcher : shared->watchers) watcher->shared_ = shared.get();
+  WatchRequest request = CreateRequest(shared->spec, shared->start_revision);
+  etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
+  create.set_progress_notify(true);
+  create.set_watch_id(shared->id);
+  creating_.push_back(shared->id);
+  shared_.emplace(shared->id, std::move(shared));
+  Send(request);
+}
+
+void JoinedWatches::Send(const WatchRequest& request) {
+  if (request_ != nullptr) request_->Send(request.SerializeAsString());
+}
+
+void JoinedWatches::SendCancel(int64_t id) {
+  WatchRequest request;
+  request.mutable_cancel_request()->set_watch_id(id);
+  Send(request);
+}
+
+void JoinedWatches::Add(Watcher* watcher) {
+  auto shared = std::make_unique<SharedWatch>(watcher->spec);
+  shared->start_revision = watcher->next_revision;
+  shared->watchers.push_back(watcher);
+  Create(std::move(shared));
+}
+
+void JoinedWatches::Remove(Watcher* watcher) {
+  SharedWatch* const shared = std::exchange(watcher->shared_, nullptr);
+  if (shared == nullptr) return;
+  std::erase(shared->watchers, watcher);
+  if (shared->watchers.empty()) Drop(shared);
+}
+
+// Nobody needs it any more.
+void JoinedWatches::Drop(SharedWatch* shared) {
+  SendCancel(shared->id);
+  const auto same = by_spec_.find(shared->spec);
+  if (same != by_spec_.end()) {
+    std::erase(same->second, shared);
+    if (same->second.empty()) by_spec_.erase(same);
+  }
+  shared_.erase(shared->id);
+}
+
+void JoinedWatches::OnMessage(std::string_view message) {
+  WatchResponse response;
+  if (!ParseWatchResponse(message, *space_, &response)) return;
+  if (!std::exchange(answered_, true)) progress_comes_early_ = !response.created();
+  if (response.header().revision() >= header_.revision()) header_ = response.header();
+  if (response.created()) {
+    if (SharedWatch* const shared = TakeCreating(response.watch_id())) OnCreated(shared, response);
+    return;
+  }
+  const auto found = shared_.find(response.watch_id());
+  if (found == shared_.end()) {
+    if (response.watch_id() == -1 && !response.canceled()) OnStreamProgress(response.header());
+    return;
+  }
+  SharedWatch* const shared = found->second.get();
+  if (response.canceled()) return OnCanceled(shared, response);
+  if (response.fragment() || shared->gathered_bytes > 0) {
+    return OnFragment(shared, &response, message.size());
+  }
+  if (response.events_size() == 0) return OnProgress(shared, response.header());
+  OnEvents(shared, response);
+}
+
+// A refusal names no watch; the member answers in the order in which it was asked.
+// Null if the watch was dropped meanwhile.
+SharedWatch* JoinedWatches::TakeCreating(int64_t id) {
+  const auto asked =
+      id == -1 ? creating_.begin() : std::find(creating_.begin(), creating_.end(), id);
+  if (asked == creating_.end()) return nullptr;
+  const auto found = shared_.find(*asked);
+  creating_.erase(asked);
+  return found == shared_.end() ? nullptr : found->second.get();
+}
+
+void JoinedWatches::OnCreated(SharedWatch* shared, const WatchResponse& response) {
+  const int64_t id = shared->id;
+  const int64_t revision = response.header().revision();
+  const int64_t start = shared->start_revision == 0 ? revision + 1 : shared->start_revision;
+  const std::vector<Watcher*> watchers = shared->watchers;
+  if (response.canceled()) {
+    for (Watcher* const watcher : watchers) watcher->shared_ = nullptr;
+    shared_.erase(id);
+  } else {
+    shared->created = true;
+    shared->created_revision = revision;
+    shared->from = shared->next_revision = start;
+    shared->live = start > revision;
+    by_spec_[shared->spec].push_back(shared);
+  }
+  for (Watcher* const watcher : watchers) {
+    if (watcher->next_revision == 0) watcher->next_revision = start;
+    if (!std::exchange(watcher->created_, true)) {
+      watcher->OnCreated(response);  // may remove it
+    } else if (response.canceled()) {
+      watcher->OnCanceled(response);
+    }
+  }
+  const auto found = shared_.find(id);
+  if (found == shared_.end()) return;
+  if (start > revision + 1) {
+    // One that begins later could be joined by nobody, and the member would tell no progress.
+    CreateAgain(*shared, revision + 1);
+    shared->watchers.clear();
+    return Drop(shared);
+  }
+  if (!shared->live) WantProgress();
+  Join(shared);
+}
+
+void JoinedWatches::OnFragment(SharedWatch* shared, WatchResponse* response, size_t bytes) {
+  for (mvccpb::Event& event : *response->mutable_events()) {
+    *shared->gathered.add_events() = std::move(event);
+  }
+  shared->gathered_bytes += bytes;
+  if (response->fragment() && shared->gathered_bytes <= kGatheredBytesMax) return;
+  WatchResponse gathered = std::exchange(shared->gathered, {});
+  shared->gathered_bytes = 0;
+  if (gathered.events().empty()) return;
+  *gathered.mutable_header() = response->header();
+  if (!response->fragment()) return OnEvents(shared, gathered);
+  const std::vector<Watcher*> watchers = std::exchange(shared->watchers, {});
+  Drop(shared);
+  for (Watcher* const watcher : watchers) {
+    watcher->shared_ = nullptr;
+    if (watcher->next_revision > LastRevision(gathered)) {
+      Add(watcher);
+    } else {
+      watcher->next_revision = FirstRevision(gathered, watcher->next_revision);
+      watcher->OnTooLong();
+    }
+  }
+}
+
+void JoinedWatches::OnEvents(SharedWatch* shared, const WatchResponse& response) {
+  const int64_t last = LastRevision(response);
+  shared->from = shared->next_revision = last + 1;
+  if (last > shared->created_revision) shared->live = true;
+  const WatchEvents events = {response, EncodeEvents(response, 0, shared->spec.fragment)};
+  if (shared->watchers.size() > 1) {
+    shared_events_->Add((shared->watchers.size() - 1) *
+                        static_cast<size_t>(response.events_size()));
+  }
+  std::vector<Watcher*> full;
+  for (Watcher* const watcher : shared->watchers) {
+    if (watcher->next_revision > last) continue;
+    if (watcher->OnEvents(events)) {
+      watcher->next_revision = last + 1;
+    } else {
+      full.push_back(watcher);
+    }
+  }
+  for (Watcher* const watcher : full) {
+    // It has missed nothing before, however long it was quiet.
+    watcher->next_revision = FirstRevision(response, watcher->next_revision);
+    watcher->shared_ = nullptr;
+    std::erase(shared->watchers, watcher);
+  }
+  if (shared->watchers.empty()) return Drop(shared);
+  Join(shared);
+}
+
+void JoinedWatches::OnProgress(SharedWatch* shared, const etcdserverpb::ResponseHeader& header) {
+  shared->NoEventUpTo(header.revision());
+  shared->live = true;
+  for (Watcher* const watcher : shared->watchers) {
+    if (watcher->MayBeTold(header.revision())) watcher->OnProgress(header);
+  }
+  Join(shared);
+}
+
+void JoinedWatches::OnCanceled(SharedWatch* shared, const WatchResponse& response) {
+  const std::vector<Watcher*> watchers = std::exchange(shared->watchers, {});
+  const int64_t stopped_at = shared->next_revision;
+  Drop(shared);
+  for (Watcher* const watcher : watchers) {
+    watcher->shared_ = nullptr;
+    // What has ended it, a compaction or a long revision, may not concern one that begins later.
+    if (watcher->next_revision > stopped_at) {
+      Add(watcher);
+    } else {
+      watcher->OnCanceled(response);
+    }
+  }
+}
+
+// --- from many to few
+
+// Whether the watchers of `from` miss nothing, and wait for nothing, as watchers of `to`. Until its
+// history is over, the member may yet say that `from` begins below a compaction (WATCH-017).
+bool JoinedWatches::MayJoin(const SharedWatch& from, const SharedWatch& to) const {
+  return from.live && to.live &&
+         std::all_of(from.watchers.begin(), from.watchers.end(),
+                     [&to](Watcher* each) { return each->next_revision >= to.from; });
+}
+
+void JoinedWatches::Join(SharedWatch* shared) {
+  const std::vector<SharedWatch*> same = by_spec_[shared->spec];
+  for (SharedWatch* const other : same) {
+    if (other == shared) continue;
+    if (MayJoin(*shared, *other)) return Move(shared, other);
+    if (MayJoin(*other, *shared)) Move(other, shared);
+  }
+}
+
+void JoinedWatches::Move(SharedWatch* from, SharedWatch* to) {
+  for (Watcher* const watcher : from->watchers) {
+    watcher->shared_ = to;
+    to->watchers.push_back(watcher);
+  }
+  from->watchers.clear();
+  Drop(from);
+}
+
+// --- progress
+
+void JoinedWatches::AskProgress(Client* client, int64_t revision) {
+  asking_.push_back({client, revision, upstream_->loop().now() + kProgressWaitMax});
+  SendProgressRequest();
+  WantProgress();
+}
+
+void JoinedWatches::RequestProgress() {
+  const absl::Duration now = upstream_->loop().now();
+  std::erase_if(asking_, [now](const Asking& asking) { return asking.until < now; });
+  const bool wanted =
+      !asking_.empty() || std::any_of(shared_.begin(), shared_.end(), [](const auto& each) {
+        return each.second->created && !each.second->live;
+      });
+  if (!wanted || request_ == nullptr) return;
+  SendProgressRequest();
+  WantProgress();
+}
+
+void JoinedWatches::Refresh() {
+  if (request_ == nullptr || progress_comes_early_) return;
+  if (!shared_.empty()) SendProgressRequest();
+  refresh_timer_.Schedule(&upstream_->loop().timers(), upstream_->loop().now() + kRefreshInterval);
+}
+
+void JoinedWatches::SendProgressRequest() {
+  ++progress_requests_;
+  WatchRequest request;
+  request.mutable_progress_request();
+  Send(request);
+}
+
+void JoinedWatches::WantProgress() {
+  if (progress_timer_.scheduled()) return;
+  progress_timer_.Schedule(&upstream_->loop().timers(),
+                           upstream_->loop().now() + kProgressInterval);
+}
+
+void JoinedWatches::OnStreamProgress(const etcdserverpb::ResponseHeader& header) {
+  std::erase_if(asking_, [&header](const Asking& asking) {
+    return header.revision() >= asking.revision && asking.client->OnStreamProgress(header);
+  });
+  // Members of etcd 3.4 say so too early: then some wait with others for their history. Nobody
+  // misses anything by it.
+  std::vector<int64_t> joining;
+  ++progress_answers_;
+  for (const auto& [id, shared] : shared_) {
+    if (!shared->created) continue;
+    if (!std::exchange(shared->live, true)) joining.push_back(id);
+    // etcd's answer to a creation may overtake that to an earlier request for progress.
+    const bool covered = shared->created_revision < header.revision() ||
+                         shared->progress_requests_before < progress_answers_;
+    if (covered && !progress_comes_early_) shared->NoEventUpTo(header.revision());
+  }
+  for (const int64_t id : joining) {
+    const auto found = shared_.find(id);
+    if (found != shared_.end()) Join(found->second.get());
+  }
+}
+
+// --- the end of the stream
+
+void JoinedWatches::OnEnd(RequestEnd end) {
+  request_ = nullptr;
+  by_spec_.clear();
+  // A lost member is followed by another one. When there is none, those who want a leader hear of
+  // it; so does everybody of a refusal.
+  const bool wants_leader =
+      std::any_of(start_.metadata.begin(), start_.metadata.end(),
+                  [](const auto& field) { return field.first == "hasleader"; });
+  const bool lost =
+      end.status.ok() || absl::IsUnavailable(end.status) || absl::IsCancelled(end.status);
+  if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
+  if (!resumes_ || !lost) return FailClients(end.status);
+  if (wants_leader && !answered_) return FailClients(base::ApiError(base::ErrorId::kNoLeader));
+  if (base::IsApiError(end.status, base::ErrorId::kNoLeader)) return FailClients(end.status);
+  resume_timer_.Schedule(
+      &upstream_->loop().timers(),
+      upstream_->loop().now() + (answered_ ? absl::ZeroDuration() : kResumeDelay));
+}
+
+void JoinedWatches::FailClients(const absl::Status& status) {
+  failed_ = true;
+  const std::vector<Client*> clients = clients_;
+  for (Client* const client : clients) client->OnFailed(status);
+}
+
+}  // namespace etcdd::proxy

@@ -1,0 +1,197 @@
+#pragma once
+
+// The watches of many clients as few watches of a member.
+//
+// Each client's watch begins as one of its own at the member, which so answers it as it answers
+// any: revision, compaction, permissions. Once its history is over it goes on in a watch of the
+// same range and options that somebody else has, and its own is cancelled. A JoinedWatches is one
+// stream at one member, for clients who are the same to it (who they are, whether they want a
+// leader).
+//
+// When the connection is lost, the watches go on at another member from where they are. A client
+// that does not read its events is set aside, without holding up others or filling memory; what it
+// missed comes from history.
+//
+// Confined to the loop.
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "proto/rpc.pb.h"
+#include "server/base/bytes.h"
+#include "server/base/metrics.h"
+#include "server/net/timer_queue.h"
+#include "server/proxy/key_space.h"
+#include "server/proxy/upstream.h"
+#include "server/proxy/watch_messages.h"
+
+namespace etcdd::proxy {
+
+// A member tells progress only once all watches of the stream are up to date, so it is asked again
+// this often, and for each request of a client no longer than so.
+inline constexpr absl::Duration kProgressInterval = absl::Milliseconds(100);
+inline constexpr absl::Duration kProgressWaitMax = absl::Seconds(5);
+// How often the member is asked how far quiet watches have got. After a lost connection they go on
+// from there, and not from their last event, which may be compacted.
+inline constexpr absl::Duration kRefreshInterval = absl::Seconds(1);
+// Between two tries to go on when no member can be reached.
+inline constexpr absl::Duration kResumeDelay = absl::Milliseconds(500);
+// Fragments are gathered up to so many bytes, and then go to all watchers as one response does. A
+// longer one each watcher reads by itself (long_response.h).
+inline constexpr size_t kGatheredBytesMax = 8 << 20;
+
+// Events of one response, and their encoding, which all who get them share.
+struct WatchEvents {
+  const etcdserverpb::WatchResponse& response;
+  std::vector<base::Bytes> encoded;
+};
+
+// One watch of one client.
+class Watcher {
+ public:
+  Watcher(WatchSpec s, int64_t start_revision)
+      : spec(std::move(s)), next_revision(start_revision), start_revision_(start_revision) {}
+  virtual ~Watcher() = default;
+
+  // The member's answer to the creation, once: created, or refused (`canceled` is set as well; the
+  // watcher is not joined any more).
+  virtual void OnCreated(const etcdserverpb::WatchResponse& response) = 0;
+  // Events, of which those below next_revision are not wanted. False when the client takes nothing
+  // for now: the watcher is then left out until it is added again, and gets them then.
+  virtual bool OnEvents(const WatchEvents& events) = 0;
+  // The response that begins with next_revision is too long to be shared. The watcher is left out
+  // until it is added again.
+  virtual void OnTooLong() = 0;
+  // All up to the revision of this header has been delivered.
+  virtual void OnProgress(const etcdserverpb::ResponseHeader& header) = 0;
+  // The member has ended the watch; it is not joined any more.
+  virtual void OnCanceled(const etcdserverpb::WatchResponse& response) = 0;
+
+  bool joined() const { return shared_ != nullptr; }
+  // Joined, and its history is over.
+  bool live() const;
+  // Whether progress at `revision` lies neither below its start nor below what it has got.
+  bool MayBeTold(int64_t revision) const {
+    return revision >= start_revision_ && revision + 1 >= next_revision;
+  }
+
+  const WatchSpec spec;
+  // Below it, all was delivered or is not wanted. 0: from now on, not yet known.
+  int64_t next_revision;
+
+ private:
+  friend class JoinedWatches;
+  const int64_t start_revision_;
+  struct SharedWatch* shared_ = nullptr;  // null: not joined
+  bool created_ = false;                  // OnCreated was called
+};
+
+class JoinedWatches final : private AnswerHandler {
+ public:
+  // One client's stream, as these watches see it.
+  class Client {
+   public:
+    // All up to the revision of this header has been delivered, if it is so for each watch of the
+    // client. False: not yet.
+    virtual bool OnStreamProgress(const etcdserverpb::ResponseHeader& header) = 0;
+    // The stream at the member has ended in a way that concerns the clients.
+    virtual void OnFailed(const absl::Status& status) = 0;
+
+   protected:
+    ~Client() = default;
+  };
+
+  // `upstream` and `space` must outlive it. `start` says who the clients are; `resumes`: whether
+  // the watches may go on elsewhere after a lost connection (a token may have run out by then: its
+  // owner must know).
+  // `shared_events` counts events that came once for several clients.
+  JoinedWatches(Upstream* upstream, const KeySpace* space, base::Counter* shared_events,
+                RequestStart start, bool resumes);
+  ~JoinedWatches();
+  JoinedWatches(const JoinedWatches&) = delete;
+  JoinedWatches& operator=(const JoinedWatches&) = delete;
+
+  void AddClient(Client* client) { clients_.push_back(client); }
+  // Its watchers are gone already.
+  void RemoveClient(Client* client);
+  bool unused() const { return clients_.empty(); }
+  // Its clients were told; nothing more comes.
+  bool failed() const { return failed_; }
+
+  // Begins the watch, or goes on with one that was left out. Nothing is called from within Add.
+  void Add(Watcher* watcher);
+  void Remove(Watcher* watcher);
+  // Leads to one OnStreamProgress that says true, of at least `revision`, or to none.
+  void AskProgress(Client* client, int64_t revision);
+
+  // Of the member's responses, the one with the highest revision.
+  const etcdserverpb::ResponseHeader& header() const { return header_; }
+  const RequestStart& start() const { return start_; }
+  size_t watches() const { return shared_.size(); }
+
+ private:
+  struct Asking {
+    Client* client;
+    int64_t revision;
+    absl::Duration until;
+  };
+
+  void OnMessage(std::string_view message) override;
+  void OnEnd(RequestEnd end) override;
+
+  void Open();
+  void Create(std::unique_ptr<SharedWatch> shared);
+  // The same watch anew, from another revision.
+  void CreateAgain(const SharedWatch& shared, int64_t start_revision);
+  void Send(const etcdserverpb::WatchRequest& request);
+  void SendCancel(int64_t id);
+  SharedWatch* TakeCreating(int64_t id);
+  void OnCreated(SharedWatch* shared, const etcdserverpb::WatchResponse& response);
+  void OnFragment(SharedWatch* shared, etcdserverpb::WatchResponse* response, size_t bytes);
+  void OnEvents(SharedWatch* shared, const etcdserverpb::WatchResponse& response);
+  void OnProgress(SharedWatch* shared, const etcdserverpb::ResponseHeader& header);
+  void OnStreamProgress(const etcdserverpb::ResponseHeader& header);
+  void OnCanceled(SharedWatch* shared, const etcdserverpb::WatchResponse& response);
+  void Join(SharedWatch* shared);
+  bool MayJoin(const SharedWatch& from, const SharedWatch& to) const;
+  void Move(SharedWatch* from, SharedWatch* to);
+  void Drop(SharedWatch* shared);
+  void Refresh();
+  void SendProgressRequest();
+  void RequestProgress();
+  void WantProgress();
+  void FailClients(const absl::Status& status);
+
+  Upstream* const upstream_;
+  const KeySpace* const space_;
+  base::Counter* const shared_events_;
+  const RequestStart start_;
+  const bool resumes_;
+  std::unique_ptr<Upstream::Request> request_;
+  bool answered_ = false;  // the member has answered anything on this stream
+  // Of this stream. A member of etcd before 3.5.8 tells progress while events are still to come.
+  bool progress_comes_early_ = false;
+  uint64_t progress_requests_ = 0;
+  uint64_t progress_answers_ = 0;
+  bool failed_ = false;
+  etcdserverpb::ResponseHeader header_;
+  int64_t last_id_ = 0;
+  std::map<int64_t, std::unique_ptr<SharedWatch>> shared_;  // by the id at the member
+  std::map<WatchSpec, std::vector<SharedWatch*>> by_spec_;  // created ones
+  std::deque<int64_t> creating_;  // ids that the member has not answered yet, dropped ones too
+  std::vector<Client*> clients_;
+  std::vector<Asking> asking_;
+  net::Timer progress_timer_;
+  net::Timer refresh_timer_;
+  net::Timer resume_timer_;
+};
+
+}  // namespace etcdd::proxy

@@ -1,0 +1,142 @@
+#include "server/proxy/lease_service.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "proto/rpc.pb.h"
+#include "server/base/api_error.h"
+
+namespace etcdd::proxy {
+
+// --- many clients, one stream
+
+void JoinedRenewals::Forget(Client* client) {
+  // The lease stays: its answer is on the way.
+  size_t abandoned = 0;
+  for (Asked& asked : asked_) {
+    if (asked.client == client) asked.client = nullptr;
+    if (asked.client == nullptr) ++abandoned;
+  }
+  if (abandoned <= std::max(kAbandonedRenewalsMax, asked_.size() / 2)) return;
+  request_ = nullptr;
+  for (const Asked& asked : std::exchange(asked_, {})) {
+    if (asked.client != nullptr) Renew(asked.client, asked.lease);
+  }
+}
+
+void JoinedRenewals::Renew(Client* client, int64_t lease) {
+  if (request_ == nullptr) {
+    answered_ = false;
+    request_ = upstream_->Start(start_, this);
+  }
+  asked_.push_back({client, lease});
+  etcdserverpb::LeaseKeepAliveRequest request;
+  request.set_id(lease);
+  request_->Send(request.SerializeAsString());
+}
+
+void JoinedRenewals::OnMessage(std::string_view message) {
+  etcdserverpb::LeaseKeepAliveResponse response;
+  if (!response.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
+  answered_ = true;
+  // A member answers the first one. Another proxy may answer in any order.
+  const auto asked = std::ranges::find(asked_, response.id(), &Asked::lease);
+  if (asked == asked_.end()) return;
+  Client* const client = asked->client;
+  asked_.erase(asked);
+  if (client != nullptr) client->OnRenewed(message);
+}
+
+void JoinedRenewals::OnEnd(RequestEnd end) {
+  request_ = nullptr;
+  const std::deque<Asked> asked = std::exchange(asked_, {});
+  if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
+  const bool lost = absl::IsUnavailable(end.status) && answered_;
+  // A member answers in order: it refused the first one. Where none can be reached, all fail.
+  const size_t refused = lost ? 0 : absl::IsUnavailable(end.status) ? asked.size() : 1;
+  std::set<Client*> failed;
+  for (size_t i = 0; i < asked.size(); ++i) {
+    const auto [client, lease] = asked[i];
+    if (client == nullptr) continue;
+    if (i < refused) failed.insert(client);
+    if (!failed.contains(client)) Renew(client, lease);
+  }
+  for (Client* const client : failed) client->OnFailed(end.status);
+}
+
+// --- a client's stream
+
+class LeaseService::Session final : public JoinedRenewals::Client,
+                                    public std::enable_shared_from_this<Session> {
+ public:
+  Session(LeaseService* service, std::shared_ptr<rpc::Stream> stream)
+      : service_(service), stream_(std::move(stream)), metadata_(MetadataOf(*stream_)) {}
+
+  void Begin() {
+    Joined& joined = service_->joined_[metadata_];
+    if (joined.renewals == nullptr) {
+      RequestStart start;
+      start.method = "/etcdserverpb.Lease/LeaseKeepAlive";
+      start.metadata = metadata_;
+      joined.renewals = std::make_unique<JoinedRenewals>(service_->upstream_, std::move(start));
+    }
+    ++joined.clients;
+    renewals_ = joined.renewals.get();
+    auto self = shared_from_this();
+    rpc::Stream::Events events;
+    events.on_message = [self](std::string_view message) { self->OnMessage(message); };
+    events.on_half_close = [self] {
+      self->half_closed_ = true;
+      self->FinishIfDone();
+    };
+    events.on_writable = [self] {};
+    events.on_done = [self] { self->End(); };
+    stream_->SetEvents(std::move(events));
+  }
+
+  void OnRenewed(std::string_view response) override {
+    --waiting_;
+    stream_->Send(std::string(response));
+    FinishIfDone();
+  }
+
+  void OnFailed(const absl::Status& status) override { stream_->Finish(status); }
+
+ private:
+  void OnMessage(std::string_view message) {
+    etcdserverpb::LeaseKeepAliveRequest request;
+    if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
+      return stream_->Finish(MalformedRequest());
+    }
+    if (waiting_ >= kWaitingRenewalsMax) {
+      return stream_->Finish(base::ApiError(base::ErrorId::kTooManyRequests));
+    }
+    ++waiting_;
+    renewals_->Renew(this, request.id());
+  }
+
+  // LEASE-007: a client that sends no more gets its answers, and then the end.
+  void FinishIfDone() {
+    if (half_closed_ && waiting_ == 0) stream_->Finish(absl::OkStatus());
+  }
+
+  void End() {
+    renewals_->Forget(this);
+    const auto found = service_->joined_.find(metadata_);
+    if (--found->second.clients == 0) service_->joined_.erase(found);
+  }
+
+  LeaseService* const service_;
+  const std::shared_ptr<rpc::Stream> stream_;
+  const Metadata metadata_;
+  JoinedRenewals* renewals_ = nullptr;
+  size_t waiting_ = 0;
+  bool half_closed_ = false;
+};
+
+void LeaseService::DispatchKeepAlive(std::shared_ptr<rpc::Stream> stream) {
+  std::make_shared<Session>(this, std::move(stream))->Begin();
+}
+
+}  // namespace etcdd::proxy

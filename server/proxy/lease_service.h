@@ -1,0 +1,82 @@
+#pragma once
+
+// Renewals of leases: those of all clients that are the same to a member go through one stream.
+// Each is sent at once, since it counts from its arrival at the leader. Answers keep that order.
+//
+// Confined to the loop.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "server/net/timer_queue.h"
+#include "server/proxy/caller.h"
+#include "server/proxy/upstream.h"
+#include "server/rpc/call.h"
+
+namespace etcdd::proxy {
+
+// Unanswered requests of one client's stream; it ends beyond.
+inline constexpr size_t kWaitingRenewalsMax = 100'000;
+// Unanswered requests of clients that have gone. Beyond this, once they are the larger part, the
+// others move to a new stream.
+inline constexpr size_t kAbandonedRenewalsMax = 10'000;
+
+// One stream at a member.
+class JoinedRenewals final : private AnswerHandler {
+ public:
+  // A client's stream.
+  class Client {
+   public:
+    virtual void OnRenewed(std::string_view response) = 0;
+    virtual void OnFailed(const absl::Status& status) = 0;
+
+   protected:
+    ~Client() = default;
+  };
+
+  // `upstream` must outlive it.
+  JoinedRenewals(Upstream* upstream, RequestStart start)
+      : upstream_(upstream), start_(std::move(start)) {}
+
+  // Leads to one call of OnRenewed, or to OnFailed for all of the client; not from within this one.
+  void Renew(Client* client, int64_t lease);
+  void Forget(Client* client);
+
+ private:
+  void OnMessage(std::string_view message) override;
+  void OnEnd(RequestEnd end) override;
+
+  struct Asked {
+    Client* client;  // null: it has gone
+    int64_t lease;
+  };
+
+  Upstream* const upstream_;
+  const RequestStart start_;
+  std::unique_ptr<Upstream::Request> request_;  // null while there is nothing to renew
+  bool answered_ = false;                       // the member has answered on this stream
+  std::deque<Asked> asked_;                     // in the order of the answers to come
+};
+
+class LeaseService {
+ public:
+  explicit LeaseService(Upstream* upstream) : upstream_(upstream) {}
+  void DispatchKeepAlive(std::shared_ptr<rpc::Stream> stream);
+
+ private:
+  class Session;
+  struct Joined {
+    std::unique_ptr<JoinedRenewals> renewals;
+    size_t clients = 0;
+  };
+
+  Upstream* const upstream_;
+  std::map<Metadata, Joined> joined_;
+};
+
+}  // namespace etcdd::proxy

@@ -1,0 +1,47 @@
+#pragma once
+
+// Clients' Watch streams in front of joined watches (joined_watches.h).
+//
+// Confined to the loop.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+
+#include "server/proxy/caller.h"
+#include "server/proxy/joined_watches.h"
+#include "server/proxy/key_space.h"
+#include "server/proxy/upstream.h"
+#include "server/rpc/call.h"
+
+namespace etcdd::proxy {
+
+class WatchService {
+ public:
+  // All must outlive the service. `seen_revision`: the latest that any client was told.
+  WatchService(Upstream* upstream, const KeySpace* space, const int64_t* seen_revision,
+               base::Metrics* metrics);
+
+  void Dispatch(std::shared_ptr<rpc::Stream> stream);
+
+  // Watches of clients, and what they need of the members.
+  size_t watchers() const { return watchers_; }
+  size_t watches() const;
+
+ private:
+  class Session;
+  class ClientWatch;
+
+  JoinedWatches* JoinedFor(const Metadata& metadata);
+  // Destroys it once it has no client.
+  void LeaveJoined(JoinedWatches* joined, JoinedWatches::Client* client);
+
+  Upstream* const upstream_;
+  const KeySpace* const space_;
+  const int64_t* const seen_revision_;
+  base::Counter& shared_events_;
+  std::multimap<Metadata, std::unique_ptr<JoinedWatches>> joined_;
+  size_t watchers_ = 0;
+};
+
+}  // namespace etcdd::proxy

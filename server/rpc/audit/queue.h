@@ -1,0 +1,93 @@
+#pragma once
+
+// The loop's end of the audit log. Events gather in a batch, which another thread formats and
+// writes; one batch is there at a time. The loop never waits for that thread.
+//
+// Confined to the loop.
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "server/base/clock.h"
+#include "server/base/lifetime.h"
+#include "server/base/log/repeated_lines.h"
+#include "server/base/metrics.h"
+#include "server/base/strand.h"
+#include "server/rpc/audit/event.h"
+#include "server/rpc/audit/writer.h"
+
+namespace etcdd::audit {
+
+// A batch leaves after this time, or with so many bytes.
+inline constexpr absl::Duration kBatchDelay = absl::Milliseconds(10);
+inline constexpr size_t kBatchBytes = 256 << 10;
+// Until written lines are synced, and until a failed write is tried again.
+inline constexpr absl::Duration kSyncDelay = absl::Seconds(1);
+// Requests that may be delayed wait once a batch has taken so long.
+inline constexpr absl::Duration kWriteTimeMax = absl::Seconds(1);
+
+// They exist also on a member without an audit log, so that alerts find them.
+struct Counters {
+  explicit Counters(base::Metrics* metrics);
+
+  base::Counter& lines;
+  base::Counter& dropped;
+  base::Counter& failures;
+};
+
+class Queue {
+ public:
+  // All outlive the queue. `thread` runs nothing of it once Close is called.
+  struct Parts {
+    base::Strand* loop = nullptr;
+    base::Executor* thread = nullptr;
+    const base::Clock* clock = nullptr;
+    base::Metrics* metrics = nullptr;
+    std::function<void()> on_room;  // HasRoom may have become true
+  };
+  struct Options {
+    // Further events are dropped.
+    size_t bytes_max = 8 << 20;
+    // Requests wait from half of that on, and no change is dropped. The member's own limits bound
+    // those that still come: the writes under way, and the leases that expire.
+    bool delays = false;
+  };
+  Queue(Parts parts, const Options& options, std::unique_ptr<Writer> writer);
+
+  // Sets the event's time, and copies it.
+  void Push(Event& event);
+  // False: no request that gets a line may begin.
+  bool HasRoom() const {
+    return !options_.delays || (!is_behind_ && batch_.bytes() < options_.bytes_max / 2);
+  }
+  // Writes and syncs all that is left, on the calling thread. Requires: the loop has ended.
+  void Close();
+
+ private:
+  void Note(std::string_view method, uint64_t lines);
+  Batch TakeBatch();
+  void SetTimer(absl::Duration delay, base::Task task);
+  void Send(bool sync);
+  void OnWritten(const absl::Status& status, bool synced);
+
+  const Parts parts_;
+  const Options options_;
+  const Counters counters_;
+  const std::unique_ptr<Writer> writer_;  // the thread's while is_writing_
+
+  Batch batch_;
+  uint64_t dropped_ = 0;  // since the last batch left
+  bool is_writing_ = false;
+  bool has_failed_ = false;  // the writer has lines that it could not write
+  bool is_behind_ = false;   // it has failed, or takes long
+  absl::Duration synced_at_ = -absl::InfiniteDuration();
+  base::TimerId timer_ = 0;
+  base::RepeatedLines warnings_;
+  base::Lifetime lifetime_;
+};
+
+}  // namespace etcdd::audit

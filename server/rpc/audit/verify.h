@@ -1,0 +1,34 @@
+#pragma once
+
+// Checks that files of an audit log hold one unbroken chain.
+//
+// Calls block. Not thread-safe.
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "server/base/file_system.h"
+#include "server/rpc/audit/chain.h"
+
+namespace etcdd::audit {
+
+struct Verdict {
+  uint64_t lines = 0;
+  uint64_t first_seq = 0;  // above 1: earlier lines are not in these files
+  Link last;
+  uint64_t dropped_lines = 0;
+  // Starts that follow no orderly stop. The last lines before them may be missing.
+  uint64_t crashes = 0;
+  // The last file ends within a line: it is being written, or the member has crashed.
+  bool has_torn_end = false;
+  bool has_wanted_hash = false;
+};
+
+// `paths`: oldest first. `wanted_hash` is looked for. DataLoss names the first line that breaks the
+// chain; other errors are the disk's.
+absl::StatusOr<Verdict> Verify(base::FileSystem& fs, const std::vector<std::string>& paths,
+                               std::string_view wanted_hash = {});
+
+}  // namespace etcdd::audit

@@ -1,0 +1,129 @@
+#pragma once
+
+// A stream as its handler sees it. Each message of the client is judged by the method's row
+// (methods.h) before the handler gets it, and the last one again after each change of users or
+// roles. A refusal ends the stream, and nothing is sent after it.
+//
+// Messages wait here while the member learns the client's token, or catches up before it refuses.
+//
+// Confined to the loop.
+
+#include <cstddef>
+#include <functional>
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/base/client_memory.h"
+#include "server/rpc/authorizer.h"
+#include "server/rpc/call.h"
+
+namespace etcdd::rpc {
+
+// The stream of a client that sends more while its messages wait is ended.
+inline constexpr size_t kHeldBytesMax = 16 << 20;
+
+class AuthorizedStream final : public OpenRequest,
+                               public std::enable_shared_from_this<AuthorizedStream> {
+ public:
+  using Handler = std::function<void(std::shared_ptr<AuthorizedStream>)>;
+  // `judge` and `method` must outlive the stream.
+  static void Serve(Authorizer* authorizer, const Method* method, std::shared_ptr<Stream> inner,
+                    const Handler& handler);
+  AuthorizedStream(Authorizer* authorizer, const Method* method, std::shared_ptr<Stream> inner);
+
+  // --- As in Stream ---
+
+  void SetEvents(Stream::Events events) { events_ = std::move(events); }
+  bool Send(std::string head, const base::Bytes& tail = {}) {
+    return Count(head.size() + tail.size()) && inner_->Send(std::move(head), tail);
+  }
+  bool Push(std::string head, const base::Bytes& tail) {
+    return Count(head.size() + tail.size()) && inner_->Push(std::move(head), tail);
+  }
+  bool SendReply(base::Reply message) {
+    return Count(message.size()) && inner_->SendReply(std::move(message));
+  }
+  bool PushReply(base::Reply message) {
+    return Count(message.size()) && inner_->PushReply(std::move(message));
+  }
+  size_t copies() const { return inner_->copies(); }
+  bool writable() const { return inner_->writable(); }
+  void Finish(absl::Status status);
+  const CallContext& context() const { return *inner_; }
+
+  // --- For a stream whose requests the leader authorizes ---
+
+  // `on_message` takes the place of that event. It gets refused messages too, and no message waits
+  // for this member to catch up.
+  using OnVerdict = std::function<void(std::string_view message, const absl::Status& verdict)>;
+  void DeliverWithVerdicts(OnVerdict on_message) { on_verdict_ = std::move(on_message); }
+  // The verdict on a message in the present state.
+  absl::Status Check(std::string_view message);
+  // The caller at the last verdict.
+  const auth::AuthInfo& who() const { return inner_->admission().who; }
+  // Ends the stream once the audit log has room for the refusal.
+  void Refuse(std::string message, absl::Status verdict);
+  // No further message, and no half-close, comes until Resume.
+  void Pause() { paused_ = true; }
+  void Resume();
+  bool over() const { return over_; }
+  Authorizer& authorizer() const { return *authorizer_; }
+
+  // --- For a stream whose parts end one by one ---
+
+  struct Parts {
+    std::function<void(const absl::Status&)> refuse;  // the last message
+    // Ends the parts that `who` may not have any more. Runs only while authentication is on.
+    std::function<void(const absl::StatusOr<auth::AuthInfo>& who)> judge_again;
+  };
+  // These take the place of the stream's end.
+  void JudgeInParts(Parts parts) { parts_ = std::move(parts); }
+
+  void OnAuthChanged() override;
+
+ private:
+  struct Leash;
+  // Counts a message to the client. False: the stream is over.
+  bool Count(size_t bytes) {
+    if (over_) return false;
+    authorizer_->load().CountSent(*inner_, last_message_ ? *last_message_ : std::string_view(),
+                                  bytes);
+    return true;
+  }
+  void AwaitLogin();
+  void OnMessage(std::string_view message);
+  void OnDone();
+  void Deliver(std::string_view message);
+  void RunHandler(std::string_view message, const absl::Status& verdict);
+  void DeliverHeld();
+  void CatchUpAndDeliver(std::string message);
+  void AwaitAuditAndDeliver(std::string message);
+  void TellAuditor(std::string_view message, const absl::Status& verdict) const;
+  // False: there is no memory for it, and the stream has ended.
+  bool Remember(std::string_view message);
+
+  Authorizer* const authorizer_;
+  const Method* const method_;
+  const std::shared_ptr<Stream> inner_;
+  base::ClientMemory* const memory_;
+  Stream::Events events_;  // the handler's
+  OnVerdict on_verdict_;
+  std::optional<Parts> parts_;
+  std::optional<std::string> last_message_;  // without either
+  base::Reservation last_message_bytes_;
+  std::list<std::string> held_;
+  base::Reservation held_bytes_;
+  size_t caught_up_for_ = 0;  // so many of the next messages
+  bool paused_ = false;
+  bool delivering_ = false;
+  bool half_close_held_ = false;
+  bool over_ = false;
+};
+
+}  // namespace etcdd::rpc

@@ -1,0 +1,128 @@
+#include "server/rpc/authorizer.h"
+
+#include <string>
+#include <utility>
+
+#include "server/base/api_error.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/concurrency/store_calls.h"
+#include "server/rpc/permissions.h"
+
+namespace etcdd::rpc {
+namespace {
+
+constexpr std::string_view kBearer = "Bearer ";
+
+}  // namespace
+
+std::string_view TokenOf(const CallContext& context) {
+  auto token = context.metadata("token");
+  if (!token.has_value()) token = context.metadata("authorization");
+  if (!token.has_value()) return {};
+  if (token->starts_with(kBearer)) token->remove_prefix(kBearer.size());
+  return *token;
+}
+
+Authorizer::Authorizer(server::EtcdServer* server) : server_(server), auth_(&server->auth()) {
+  server->OnAuthChanged([weak = std::weak_ptr<OpenRequests>(open_)] {
+    const auto open = weak.lock();
+    if (open == nullptr) return;
+    // A copy: a request that ends may start another.
+    for (const auto& each : std::vector(open->all)) {
+      if (const auto request = each.lock()) request->OnAuthChanged();
+    }
+  });
+}
+
+absl::StatusOr<auth::AuthInfo> Authorizer::Identify(CallContext& call) const {
+  if (!auth_->enabled()) return auth::AuthInfo();
+  const std::string_view token = TokenOf(call);
+  if (!token.empty()) return auth_->Identify(token, &call.admission().login);
+  // The certificate of a gateway's request is not its caller's word on who he is.
+  const bool has_certificate =
+      server_->options().client_cert_auth && !call.metadata("grpcgateway-accept").has_value();
+  const std::string_view name = has_certificate ? call.certificate_common_name() : "";
+  if (name.empty()) return auth::AuthInfo();
+  return auth::AuthInfo{std::string(name), auth_->revision()};
+}
+
+absl::Status Authorizer::Record(CallContext& call, absl::StatusOr<auth::AuthInfo> who) const {
+  if (!who.ok()) return who.status();
+  Admission& admission = call.admission();
+  admission.who = *std::move(who);
+  if (admission.repeats == kRepeatsMax && admission.who.revision == auth_->revision()) {
+    admission.who.revision = auth::kAnyRevision;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Authorizer::Check(CallContext& call, const Method& method,
+                               std::string_view request) const {
+  absl::StatusOr<auth::AuthInfo> who = Identify(call);
+  absl::Status may;
+  if (auth_->enabled()) may = CheckPermission(*server_, method, who, request);
+  Record(call, std::move(who)).IgnoreError();  // `may` has it where it matters
+  return may;
+}
+
+absl::Status Authorizer::CheckToken(CallContext& call) const {
+  ETCDD_RETURN_IF_ERROR(Record(call, Identify(call)));
+  const uint64_t revision = call.admission().who.revision;
+  const bool is_old = revision != 0 && revision < auth_->revision();  // a token of etcd
+  return is_old ? base::ApiError(base::ErrorId::kAuthOldRevision) : absl::OkStatus();
+}
+
+absl::Status Authorizer::Refusal(const CallContext& call, const Method& method,
+                                 absl::Status status) {
+  if (base::IsApiError(status, base::ErrorId::kInvalidAuthToken)) {
+    ETCDD_LOG(kWarn, "invalid auth token",
+              {{"token-fingerprint", auth::TokenFingerprint(TokenOf(call))}});
+  }
+  return method.is_recipe() ? concurrency::AsUnknown(status) : std::move(status);
+}
+
+bool Authorizer::IsTokenAhead(const CallContext& call) const {
+  return auth_->tokens().IndexToWaitFor(TokenOf(call)) > server_->applied_index();
+}
+
+bool Authorizer::IsSignedLater(const CallContext& call) const {
+  const std::string_view token = TokenOf(call);
+  if (token.empty()) return false;
+  const auto login = auth_->tokens().Check(token, auth_->revision());
+  return login.has_value() && login->revision > auth_->revision();
+}
+
+void Authorizer::AwaitToken(const CallContext& call, absl::AnyInvocable<void()> then) {
+  if (*tokens_awaited_ >= kTokensAwaitedMax) return then();
+  ++*tokens_awaited_;
+  server_->WhenApplied(auth_->tokens().IndexToWaitFor(TokenOf(call)),
+                       [weak = std::weak_ptr<size_t>(tokens_awaited_),
+                        then = std::move(then)](const absl::Status&) mutable {
+                         const auto awaited = weak.lock();
+                         if (awaited == nullptr) return;
+                         --*awaited;
+                         then();
+                       });
+}
+
+// A member that applies its log again may be alone only in the past.
+bool Authorizer::MayLag() const {
+  const server::MemberCore& member = *server_;
+  return server_->cluster().members().size() > 1 || !member.is_leader() ||
+         server_->applied_term() != member.raft_term();
+}
+
+void Authorizer::CatchUp(absl::AnyInvocable<void(absl::Status)> done) {
+  server_->LinearizableRead(std::move(done));
+}
+
+void Authorizer::Add(std::weak_ptr<OpenRequest> request) {
+  if (open_->all.size() >= open_->purge_at) {
+    std::erase_if(open_->all, [](const auto& each) { return each.expired(); });
+    open_->purge_at = 2 * open_->all.size() + 1;
+  }
+  open_->all.push_back(std::move(request));
+}
+
+}  // namespace etcdd::rpc

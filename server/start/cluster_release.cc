@@ -1,0 +1,213 @@
+#include "server/start/cluster_release.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/functional/bind_front.h"
+#include "absl/strings/str_cat.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/config/data_dir.h"
+#include "server/config/version.h"
+#include "server/membership/cluster_version.h"
+#include "server/membership/peer_version.h"
+
+namespace etcdd::server {
+namespace {
+
+// `text` is "3.6.17", or "3.6" for its newest patches.
+std::optional<membership::Release> ReleaseNamedBy(const std::string& text) {
+  const auto level = membership::ParseVersion(text);
+  if (!level.has_value()) return std::nullopt;
+  return membership::ParseRelease(text).value_or(membership::NewestRelease(*level));
+}
+
+// The storage of a member that was killed soon after it joined knows no members yet.
+std::vector<membership::Member> OthersOf(const membership::Cluster& cluster, const Config& config) {
+  std::vector<membership::Member> others = cluster.members();
+  if (others.empty()) return OtherMembers(config);
+  std::erase_if(others, [&](const auto& one) { return one.id == cluster.local_member_id(); });
+  return others;
+}
+
+std::optional<membership::Version> RunningLevel(const std::vector<membership::Member>& others,
+                                                Timeouts timeouts, AskPeer ask) {
+  const auto running = FindRunningRelease(others, timeouts, ask).value_or(std::nullopt);
+  return running.has_value() ? std::optional(running->level) : std::nullopt;
+}
+
+// Every start asks this. Members that are cut off share one second, and each gets what a longer
+// election timeout adds.
+bool AnyRunsEtcd37(const std::vector<membership::Member>& others, Timeouts timeouts, AskPeer ask) {
+  int64_t urls = 0;
+  for (const membership::Member& other : others) urls += std::ssize(other.peer_urls);
+  const absl::Duration timeout = absl::Seconds(1) / std::max<int64_t>(urls, 2) +
+                                 (timeouts.QuestionAtStart() - absl::Seconds(1));
+  return std::ranges::any_of(others, [&](const membership::Member& other) {
+    const auto reply = ask(other.peer_urls, membership::VersionQuestion(other.id), timeout);
+    const auto version = reply.ok() ? membership::ParsePeerVersion(*reply) : std::nullopt;
+    return version.has_value() && !version->is_etcdd &&
+           membership::ParseVersion(version->release) == membership::kOwnLevel;
+  });
+}
+
+// Whether this member and those with the peer URLs in `waiting` could elect a leader. So the only
+// voter waits for no learner, which may need it to start.
+bool AreMajority(const membership::Cluster& cluster, const std::vector<membership::Member>& others,
+                 const std::set<std::vector<std::string>>& waiting) {
+  const membership::Member* const self = cluster.member(cluster.local_member_id());
+  int lead = self != nullptr && self->is_learner ? 0 : 1;
+  for (const membership::Member& other : others) {
+    if (!other.is_learner) lead += waiting.contains(other.peer_urls) ? 1 : -1;
+  }
+  return lead > 0;
+}
+
+// The storage knows the minor version only, and the rules depend on the patch as well. So a member
+// that guessed could apply the log differently from the others.
+absl::StatusOr<std::optional<membership::Release>> AwaitRunningRelease(
+    const membership::Cluster& cluster, const std::vector<membership::Member>& others,
+    Timeouts timeouts, AskPeer ask, WaitForOthers wait) {
+  for (bool first = true; !others.empty(); first = false) {
+    std::set<std::vector<std::string>> waiting;
+    const auto ask_and_note = [&](const std::vector<std::string>& urls, PeerRequest request,
+                                  absl::Duration timeout) {
+      absl::StatusOr<PeerReply> reply = ask(urls, std::move(request), timeout);
+      if (reply.ok() && reply->body.starts_with(kWaitsForRelease)) waiting.insert(urls);
+      return reply;
+    };
+    ETCDD_ASSIGN_OR_RETURN(const auto running, FindRunningRelease(others, timeouts, ask_and_note));
+    if (running.has_value()) return running;
+    if (AreMajority(cluster, others, waiting)) break;
+    if (first) {
+      ETCDD_LOG(kWarn,
+                "waiting for another member to say which release it runs; start the others, or "
+                "use --force-new-cluster if they are gone for good",
+                {{"cluster-version", cluster.version()}});
+    }
+    if (!wait()) return absl::CancelledError("stopped while waiting for the other members");
+  }
+  return std::nullopt;
+}
+
+// Beside etcd 3.4 a member never leads, so it must leave those rules to go on alone. Later rules
+// stay until the finish: the entries that are not in the storage yet need them.
+absl::Status LeaveEtcd34(base::FileSystem& fs, const DataDir& dir) {
+  const std::string named = ClusterRelease(fs, dir).value_or("");
+  if (membership::ParseVersion(named) != membership::kEtcd34) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(NoteLogOfEtcd(fs, dir));
+  return SetClusterRelease(fs, dir, "");
+}
+
+}  // namespace
+
+bool WaitForRelease(Host& host) {
+  constexpr absl::Duration kInterval = absl::Milliseconds(200);
+  host.RefuseWith(kWaitsForRelease);
+  return host.Wait(kInterval);
+}
+
+absl::StatusOr<std::optional<membership::Release>> ReleaseToFollow(
+    base::FileSystem& fs, const Config& config, const membership::Cluster& cluster, bool restarted,
+    AskPeer ask, WaitForOthers wait) {
+  const DataDir dir(config.data_dir, config.wal_dir);
+  const Timeouts timeouts = config.timeouts();
+  const absl::StatusOr<std::string> text = ClusterRelease(fs, dir);
+  if (!absl::IsDataLoss(text.status())) ETCDD_RETURN_IF_ERROR(text.status());
+  const auto named = ReleaseNamedBy(text.value_or(""));
+  const auto version = membership::ParseVersion(cluster.version());
+  bool damaged = !text.ok();
+  // An empty file means etcd 3.4, unless it was cut: then the storage or the others know better.
+  if (restarted && named.has_value() && named->level == membership::kEtcd34) {
+    const auto level =
+        version.has_value() ? version : RunningLevel(OthersOf(cluster, config), timeouts, ask);
+    damaged = level > membership::kEtcd34 && level < membership::kOwnLevel;
+  }
+  const bool names_own_level = named.has_value() && named->level == membership::kOwnLevel;
+  if (!damaged && named.has_value() && !names_own_level &&
+      membership::NamedRelease(cluster, named) == *named) {
+    return named;
+  }
+
+  const bool may_be_older = version.has_value() ? *version < membership::kOwnLevel : damaged;
+  std::optional<membership::Release> running;
+  if (restarted && !config.force_new_cluster && may_be_older && !cluster.migration_finished()) {
+    const std::vector<membership::Member> others = OthersOf(cluster, config);
+    // A cluster of etcdd has version 3.0 until all its members have answered once.
+    const bool must_know = !damaged && version >= membership::kEtcd34;
+    ETCDD_ASSIGN_OR_RETURN(running, must_know
+                                        ? AwaitRunningRelease(cluster, others, timeouts, ask, wait)
+                                        : FindRunningRelease(others, timeouts, ask));
+    if (damaged && !others.empty() && !running.has_value()) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          dir.EtcdClusterFile(), " is damaged, and no other member answers. Start one first"));
+    }
+    if (running.has_value() && running->level == membership::kOwnLevel) running.reset();
+  }
+  if (!running.has_value() && names_own_level) running = named;
+  ETCDD_RETURN_IF_ERROR(
+      SetClusterRelease(fs, dir, running.has_value() ? membership::ReleaseText(*running) : ""));
+  if (damaged) ETCDD_LOG(kWarn, "repaired a damaged file", {{"path", dir.EtcdClusterFile()}});
+  return running;
+}
+
+absl::StatusOr<std::optional<membership::Release>> ReleaseToTakeOver(
+    const Config& config, const membership::Cluster& cluster, bool restored, AskPeer ask,
+    WaitForOthers wait) {
+  const std::vector<membership::Member> others = OthersOf(cluster, config);
+  const bool must_know = membership::ParseVersion(cluster.version()) < membership::kOwnLevel;
+  // etcd 3.7 is named, too: its entries are not decided like those of etcdd 6f185a9.
+  std::optional<membership::Release> writer;
+  if (!restored && !must_know) writer = membership::NewestRelease(membership::kOwnLevel);
+  if (others.empty()) return writer;
+  const Timeouts timeouts = config.timeouts();
+  ETCDD_ASSIGN_OR_RETURN(auto running,
+                         must_know ? AwaitRunningRelease(cluster, others, timeouts, ask, wait)
+                                   : FindRunningRelease(others, timeouts, ask));
+  // The others know better: the downgrade may have begun or ended since this member stopped.
+  const std::optional<bool> said =
+      running.has_value() ? AskDowngrade(others, timeouts, ask) : std::nullopt;
+  if (!restored && said.value_or(cluster.downgrade().enabled)) {
+    return absl::FailedPreconditionError(
+        "the cluster is being downgraded, so the data was not taken over. Start etcd again, and "
+        "complete the downgrade or cancel it with `etcdctl downgrade cancel`");
+  }
+  return running.has_value() && running->level != membership::kOwnLevel ? running : writer;
+}
+
+absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
+    Host& host, const Config& config, const Bootstrapped& member, const mvcc::View& storage,
+    const std::optional<membership::Release>& taken_over) {
+  base::FileSystem& fs = host.fs();
+  const DataDir dir(config.data_dir, config.wal_dir);
+  // Not before the bootstrap, which takes the others out of the log.
+  if (member.restarted && config.force_new_cluster) ETCDD_RETURN_IF_ERROR(LeaveEtcd34(fs, dir));
+  if (taken_over.has_value()) {
+    ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs, dir, membership::ReleaseText(*taken_over)));
+  }
+  membership::Cluster cluster(member.cluster_id, member.member_id);
+  ETCDD_RETURN_IF_ERROR(cluster.Restore(storage));
+  const auto ask_anyone = absl::bind_front(&Host::Ask, &host);
+  const auto ask = InCluster(member.cluster_id, ask_anyone);
+  ETCDD_ASSIGN_OR_RETURN(auto release, ReleaseToFollow(fs, config, cluster, member.restarted, ask,
+                                                       [&host] { return WaitForRelease(host); }));
+  // A note in the log would come behind all that etcd has written while this member was away.
+  const bool may_meet_etcd = !release.has_value() && !cluster.met_etcd() &&
+                             cluster.feature_level() == 0 && !config.force_new_cluster;
+  if (may_meet_etcd && AnyRunsEtcd37(OthersOf(cluster, config), config.timeouts(), ask)) {
+    release = membership::NewestRelease(membership::kOwnLevel);
+    ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs, dir, membership::ReleaseText(*release)));
+  }
+  if (release.has_value() && release->level == membership::kEtcd34) {
+    ETCDD_LOG(kWarn,
+              "this member is in a cluster of etcd's members, which is experimental; it follows "
+              "and votes, but never leads",
+              {{"tested-etcd-version", kTestedEtcd34}});
+  }
+  return release;
+}
+
+}  // namespace etcdd::server

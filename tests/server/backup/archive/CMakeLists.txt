@@ -1,0 +1,16 @@
+# Targets of tests/server/backup/archive/.
+etcdd_test(
+  NAME archive_test
+  SOURCES
+    catalog_test.cc
+    format_test.cc
+    retention_test.cc
+    shipping_test.cc
+  DEPENDS
+    etcdd_memory_store
+    etcdd_mem_backend
+    etcdd_apply_wire
+    etcdd_replay
+    etcdd_shipping
+    etcdd_test_support
+    PkgConfig::libzstd)

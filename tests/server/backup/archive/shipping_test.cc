@@ -1,0 +1,330 @@
+// Who ships, into which timeline, and what follows from time and failures. Two members have one
+// log; `a_` leads at first.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "server/base/check.h"
+#include "server/base/log.h"
+#include "tests/server/backup/archive/fake_member.h"
+
+namespace etcdd::archive {
+namespace {
+
+Timeline TimelineNamed(const Catalog& catalog, const std::string& name) {
+  const auto found = std::find_if(catalog.timelines.begin(), catalog.timelines.end(),
+                                  [&](const Timeline& one) { return one.id.Name() == name; });
+  ETCDD_CHECK(found != catalog.timelines.end());
+  return *found;
+}
+
+using objects::Fault;
+using objects::Operation;
+
+class Shipping : public ::testing::Test {
+ protected:
+  Shipping() {
+    base::SetLogLevel(base::LogLevel::kFatal);
+    a_.is_leader = true;
+  }
+  void Start(const Options& options = {}) {
+    a_.Start(options);
+    b_.Start(options);
+    Write(3);
+    Wait(5);
+  }
+  void Wait(double seconds) { clock_.AdvanceBy(absl::Seconds(seconds)); }
+  void Write(int count, double pause = 0.1) {
+    for (int i = 0; i < count; ++i) {
+      const raft::Entry entry = RequestEntry(b_.index() + 1, b_.term());
+      if (a_.index() == b_.index()) a_.Apply(entry);
+      b_.Apply(entry);
+      Wait(pause);
+    }
+  }
+  // `a_` hears of it unless it `is_paused`.
+  void ElectB(bool is_paused = false) {
+    const raft::Entry empty{raft::EntryType::kNormal, b_.term() + 1, b_.index() + 1, {}};
+    b_.is_leader = true;
+    b_.Apply(empty);
+    if (is_paused) return;
+    a_.is_leader = false;
+    a_.Apply(empty);
+  }
+  void Fail(std::function<bool(Operation)> fails) {
+    bucket_.SetFaults([fails = std::move(fails)](Operation operation, std::string_view) {
+      return fails(operation) ? Fault::kUnavailable : Fault::kNone;
+    });
+  }
+  Timeline Only() {
+    const Catalog catalog = CatalogOf(bucket_);
+    EXPECT_EQ(catalog.timelines.size(), 1u);
+    return catalog.timelines.at(0);
+  }
+  // A third member with the first `shared` entries of the others, and then its own.
+  void StartCopy(uint64_t shared, uint64_t own, const Options& options = {}) {
+    copy_.log.assign(a_.log.begin(), a_.log.begin() + static_cast<std::ptrdiff_t>(shared));
+    for (uint64_t i = 1; i <= own; ++i) copy_.log.push_back(RequestEntry(shared + i, 1, 1));
+    copy_.is_leader = true;
+    copy_.Start(options);
+    Wait(5);
+  }
+  void ExpectOwnTimeline(Cause cause, const std::map<std::string, std::string>& before) {
+    const Catalog catalog = CatalogOf(bucket_);
+    ASSERT_EQ(catalog.timelines.size(), 2u);
+    const Timeline own = TimelineNamed(catalog, copy_.status().timeline);
+    EXPECT_EQ(own.cause, cause);
+    EXPECT_EQ(own.spans.at(0).last.index, copy_.index());
+    EXPECT_THAT(bucket_.Objects(), ::testing::IsSupersetOf(before));
+  }
+
+  testing::FakeClock clock_;
+  objects::MemoryBucket bucket_;
+  FakeMember a_{&clock_, &bucket_, 1};
+  FakeMember b_{&clock_, &bucket_, 2};
+  FakeMember copy_{&clock_, &bucket_, 3};
+};
+
+TEST_F(Shipping, AWriteIsThereWithinASecondAndThenTheStoreHearsNothing) {
+  Start();
+  Write(20);
+  Wait(0.6);
+  EXPECT_EQ(SpansOf(Only()), "2-24+");
+  EXPECT_TRUE(Only().last_proof.has_value());
+  Wait(20);
+  EXPECT_EQ(b_.held_from, 24u);
+  int calls = 0;
+  Fail([&](Operation) { return ++calls < 0; });
+  Wait(3600);
+  EXPECT_EQ(calls, 0);
+  const auto before = bucket_.Objects();
+  Wait(6 * 3600);
+  Wait(7 * 3600);
+  EXPECT_EQ(a_.proofs, 3);
+  EXPECT_EQ(bucket_.Objects().size(), before.size() + 2);  // one hash, one proof
+}
+
+TEST_F(Shipping, ASuccessorShipsWhatWasLeftWithTheTimesThatItSaw) {
+  Start();
+  a_.archiver.reset();
+  const absl::Time written = clock_.Wall();
+  Write(1, 2);
+  ElectB();
+  Wait(1);
+  const Timeline timeline = Only();
+  const auto store = bucket_.Open();
+  ChainReader reader(store.get(), timeline, timeline.chains.at(0));
+  const auto entries = ReadRest(reader).value();
+  EXPECT_EQ(entries.back().entry, b_.log.back());
+  EXPECT_EQ(entries[entries.size() - 2].time, written);
+}
+
+TEST_F(Shipping, TheTimelineBehindAClockThatWasSetBackIsNotInTheFuture) {
+  Start();
+  Wait(20);
+  clock_.JumpWall(-absl::Hours(5));
+  Write(1);
+  Wait(2);
+  const Catalog catalog = CatalogOf(bucket_);
+  const Timeline next = TimelineNamed(catalog, a_.status().timeline);
+  EXPECT_EQ(next.cause, Cause::kClock);
+  EXPECT_LE(next.newest.time, clock_.Wall());
+}
+
+TEST_F(Shipping, AFollowerShipsWhatALeaderWithAnImageLacks) {
+  Start();
+  Fail([](Operation) { return true; });
+  Write(5);
+  b_.log_first = b_.index() + 1;
+  ElectB();
+  bucket_.SetFaults(nullptr);
+  Write(40, 1);
+  EXPECT_EQ(SpansOf(Only()), "2-50+");
+  EXPECT_TRUE(b_.status().ships);
+  EXPECT_FALSE(a_.status().ships);
+}
+
+TEST_F(Shipping, APausedLeaderThatWakesUpDoesNoHarm) {
+  Start();
+  a_.shipping.Hold(true);
+  Write(2);
+  a_.has_majority = false;
+  ElectB(/*is_paused=*/true);
+  Write(5, 3);
+  a_.shipping.Hold(false);
+  a_.Apply(b_.log[a_.index()]);
+  Wait(60);
+  EXPECT_EQ(SpansOf(Only()), "2-12+");
+}
+
+TEST_F(Shipping, AFollowerStandsInForALeaderThatDoesNotShipAndGivesWayAgain) {
+  b_.Start();
+  Write(10, 1);
+  EXPECT_TRUE(b_.status().ships);
+  EXPECT_EQ(Only().spans.at(0).last.index, 11u);
+  a_.Start();
+  Write(30, 1);
+  EXPECT_FALSE(b_.status().ships);
+  EXPECT_EQ(Only().spans.at(0).last.index, 41u);
+}
+
+TEST_F(Shipping, CopiesOfEveryLengthBeginTheirOwnTimeline) {
+  Start();
+  const auto before = bucket_.Objects();
+  for (const uint64_t own : {1u, 2u, 9u}) {  // it ends before, at and behind the archive
+    StartCopy(2, own);
+    ExpectOwnTimeline(Cause::kFork, before);
+    for (const auto& [name, bytes] : bucket_.Objects()) {
+      if (!before.contains(name)) bucket_.Erase(name);
+    }
+  }
+}
+
+TEST_F(Shipping, EqualEmptyEntriesAtTheEndProveNothing) {
+  Start();
+  ElectB();
+  Wait(5);
+  const auto before = bucket_.Objects();
+  copy_.log = {a_.log[0], a_.log[1], a_.log[2], RequestEntry(4, 1, 1), a_.log[4]};
+  copy_.is_leader = true;
+  copy_.Start();
+  Wait(5);
+  ExpectOwnTimeline(Cause::kFork, before);
+}
+
+TEST_F(Shipping, AForcedClusterBeginsItsOwnTimelineAndGoesOnWithIt) {
+  Start();
+  const auto before = bucket_.Objects();
+  Options forced;
+  forced.forced_new_cluster = true;
+  StartCopy(4, 1, forced);
+  copy_.Start();
+  copy_.Apply(RequestEntry(6, 1, 1));
+  Wait(5);
+  ExpectOwnTimeline(Cause::kForced, before);
+}
+
+TEST_F(Shipping, TheOriginalLeavesATimelineThatItsCopyHasContinued) {
+  Start();
+  StartCopy(4, 3);
+  EXPECT_EQ(SpansOf(Only()), "2-7+");
+  Wait(10);
+  Write(1, 5);
+  EXPECT_NE(a_.status().timeline, copy_.status().timeline);
+  EXPECT_EQ(a_.status().archived.index, 5u);
+}
+
+TEST_F(Shipping, AnotherClusterNeitherContinuesNorPrunes) {
+  Start();
+  a_.archiver.reset();
+  b_.archiver.reset();
+  const auto before = bucket_.Objects();
+  copy_.cluster = 0xc2;
+  Options options;
+  options.retention = options.base_interval = absl::Seconds(10);
+  StartCopy(4, 0, options);
+  for (uint64_t i = 5; i < 10; ++i) {
+    copy_.Apply(RequestEntry(i));
+    Wait(20);
+  }
+  ExpectOwnTimeline(Cause::kFirst, before);
+  EXPECT_EQ(SpansOf(CatalogOf(bucket_).timelines.back()), "9-9+");
+}
+
+TEST_F(Shipping, ADeadStoreCostsABoundedBacklogAndThenAGap) {
+  Options options;
+  options.backlog_bytes_max = 1000;
+  Start(options);
+  Fail([](Operation) { return true; });
+  Write(50);
+  EXPECT_LE(a_.held_bytes(), 1000u);
+  EXPECT_LE(b_.held_bytes(), 1000u);
+  EXPECT_GT(a_.status().lag, absl::Seconds(4));
+  EXPECT_FALSE(a_.status().store_failure.ok());
+  a_.log_first = b_.log_first = 45;
+  bucket_.SetFaults(nullptr);
+  Wait(30);
+  EXPECT_EQ(SpansOf(Only()), "2-4 54-54+");
+  EXPECT_EQ(Only().generations.back().id.cause, Cause::kGap);
+  EXPECT_TRUE(a_.status().store_failure.ok());
+}
+
+TEST_F(Shipping, ABaseThatHangsHoldsUpNoEntry) {
+  a_.bulk.Hold(true);
+  Start();
+  EXPECT_EQ(Only().newest.index, 4u);
+  EXPECT_FALSE(a_.status().restorable.has_value());
+  a_.bulk.Hold(false);
+  Wait(1);
+  EXPECT_EQ(a_.backend.use_count(), 1);
+  EXPECT_TRUE(a_.status().restorable.has_value());
+}
+
+TEST_F(Shipping, BasesFollowByAmountOfLogAndAfterAMissingFile) {
+  Options options;
+  options.base_log_bytes = 1;
+  Start(options);
+  Write(static_cast<int>(Only().chains[0].base.bytes / 10), 0);
+  Wait(15);
+  ASSERT_EQ(Only().chains.size(), 2u);
+  Write(2, 1);
+  bucket_.Erase(Only().generations[0].logs.rbegin()[1].Name());
+  Wait(15);
+  EXPECT_EQ(Only().chains.size(), 3u);
+  EXPECT_TRUE(Only().spans.back().is_open);
+}
+
+TEST_F(Shipping, NothingIsDeletedWhileListingsOrProofsFail) {
+  Options options;
+  options.retention = absl::Seconds(60);
+  options.base_interval = options.proof_interval = absl::Seconds(15);
+  Start(options);
+  Write(4, 10);
+  Fail([](Operation operation) { return operation == Operation::kList; });
+  Write(10, 10);
+  EXPECT_EQ(Only().newest.index, a_.index());
+  a_.proof_result = absl::DataLossError("the hashes differ");
+  Fail([](Operation) { return false; });
+  const uint64_t deletions = bucket_.Count(Operation::kDelete);
+  EXPECT_EQ(deletions, 0u);
+  Write(3, 10);
+  EXPECT_FALSE(a_.status().proof_failure.ok());
+  const uint64_t first = Only().spans.at(0).first.index;
+  Write(10, 10);
+  EXPECT_EQ(Only().spans.at(0).first.index, first);
+  a_.proof_result = absl::OkStatus();
+  Write(10, 10);
+  EXPECT_GT(Only().spans.at(0).first.index, first);
+}
+
+TEST_F(Shipping, UnfinishedUploadsAreRemovedAlthoughNothingExpires) {
+  Start();
+  Write(5, 20);
+  EXPECT_EQ(bucket_.Count(Operation::kRemoveAbandoned), 1u);
+  Wait(7 * 3600);
+  EXPECT_EQ(bucket_.Count(Operation::kRemoveAbandoned), 2u);
+}
+
+TEST_F(Shipping, AProofInTheFutureCausesOneMore) {
+  Start();
+  clock_.JumpWall(-absl::Hours(100));
+  Wait(7 * 3600);
+  EXPECT_EQ(a_.proofs, 2);
+}
+
+TEST_F(Shipping, AStopShipsTheRestAndWaitsNoLongerThanItsBound) {
+  Start();
+  Write(2, 0);
+  int finished = 0;
+  a_.archiver->Finish([&] { ++finished; });
+  Wait(0.02);
+  EXPECT_EQ(finished, 1);
+  EXPECT_EQ(Only().newest.index, 6u);
+  b_.shipping.Hold(true);
+  b_.archiver->Finish([&] { ++finished; });
+  Wait(3.1);
+  EXPECT_EQ(finished, 2);
+}
+
+}  // namespace
+}  // namespace etcdd::archive

@@ -1,0 +1,119 @@
+// URLs, settings, signatures and documents. Nothing here sends a request; tests/e2e/stores does.
+
+#include <gtest/gtest.h>
+
+#include "server/backup/objects/s3/documents.h"
+#include "server/backup/objects/s3/settings.h"
+#include "server/backup/objects/s3/signature.h"
+#include "tests/server/backup/objects/matchers.h"
+
+namespace etcdd::objects {
+namespace {
+
+using absl::StatusCode;
+using ::testing::EndsWith;
+using ::testing::HasSubstr;
+using ::testing::Not;
+using Variables = std::map<std::string, std::string>;
+
+absl::StatusOr<S3Settings> Resolve(const char* url, Variables variables = {}) {
+  const auto parsed = ParseStoreUrl(url);
+  if (!parsed.ok()) return parsed.status();
+  return ResolveS3Settings(*parsed, [&variables](const char* name) { return variables[name]; });
+}
+
+std::string BucketAt(const char* url, const Variables& variables = {}) {
+  return Resolve(url, variables).value().bucket.ToString();
+}
+
+TEST(StoreUrls, AreShownWithoutParameters) {
+  EXPECT_EQ(RedactUrl("file:///mnt//my%20backups/"), "file:///mnt/my backups");
+  EXPECT_EQ(RedactUrl("file://localhost/mnt"), "file:///mnt");
+  EXPECT_EQ(RedactUrl("s3://bucket"), "s3://bucket");
+  EXPECT_EQ(RedactUrl("s3://bucket/a/b/?region=r"), "s3://bucket/a/b");
+}
+
+TEST(StoreUrls, ThatAreBadAreRefusedAndNotRepeated) {
+  for (const char* url : {"hush",
+                          "/hush",
+                          "ftp://me:hush@host",
+                          "file://hush/a",
+                          "file:///",
+                          "file:///a?hush",
+                          "file:///hush%zz",
+                          "file:///hush%00",
+                          "s3://",
+                          "s3://me:hush@bucket",
+                          "s3://me:hu/sh@b/a",
+                          "s3://me:hush/a",
+                          "s3://hush?x@bucket",
+                          "s3://b/../hush",
+                          "s3://b/a?secret_key=hush",
+                          "s3://b/a?hush",
+                          "s3://b/a&secret=hush",
+                          "s3://b?style=hush",
+                          "s3://b?region=hush/",
+                          "s3://b?endpoint=hush",
+                          "s3://b?endpoint=http://me:hush@host",
+                          "s3://b?endpoint=http://me:hush%40host",
+                          "s3://b?endpoint=http://me:hush"}) {
+    const absl::Status status = Resolve(url).status();
+    EXPECT_EQ(status.code(), StatusCode::kInvalidArgument) << url;
+    EXPECT_THAT(status.ToString() + RedactUrl(url), Not(HasSubstr("hu"))) << url;
+  }
+}
+
+TEST(S3Addresses, ComeFromTheUrlBeforeTheVariables) {
+  EXPECT_EQ(BucketAt("s3://b/p"), "https://b.s3.us-east-1.amazonaws.com");
+  EXPECT_EQ(BucketAt("s3://b.c", {{"AWS_DEFAULT_REGION", "r"}}), "https://s3.r.amazonaws.com/b.c");
+  EXPECT_EQ(BucketAt("s3://b?style=path", {{"AWS_REGION", "cn-1"}, {"AWS_DEFAULT_REGION", "r"}}),
+            "https://s3.cn-1.amazonaws.com.cn/b");
+  const Variables both = {{"AWS_ENDPOINT_URL", "http://all"},
+                          {"AWS_ENDPOINT_URL_S3", "https://own:443/s3/"}};
+  EXPECT_EQ(BucketAt("s3://b", both), "https://own/s3/b");
+  EXPECT_EQ(BucketAt("s3://b?endpoint=http://[::1]:9000", both), "http://[::1]:9000/b");
+  EXPECT_EQ(BucketAt("s3://b?endpoint=http%3A%2F%2Fh:1&style=virtual"), "http://b.h:1");
+}
+
+TEST(S3Credentials, ThatAreHalfGivenAreRefused) {
+  EXPECT_THAT(Resolve("s3://b", {{"AWS_ACCESS_KEY_ID", "a"}}),
+              FailsWith(StatusCode::kInvalidArgument, "AWS_SECRET_ACCESS_KEY"));
+  EXPECT_THAT(Resolve("s3://b", {{"AWS_WEB_IDENTITY_TOKEN_FILE", "/t"}}),
+              FailsWith(StatusCode::kInvalidArgument, "AWS_ROLE_ARN"));
+}
+
+// The examples of AWS's page "Signature Calculations for the Authorization Header".
+TEST(S3Signature, IsThatOfTheExamplesOfAws) {
+  const auto sign = [](const std::string& target, const HttpHeaders& headers) {
+    HttpRequest request{
+        "GET", {"https", "examplebucket.s3.amazonaws.com", ""}, target, headers, {}};
+    Sign({"AKIAIOSFODNN7EXAMPLE", "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY", ""}, "us-east-1",
+         absl::FromUnixSeconds(1369353600), &request);
+    return request.headers["authorization"];
+  };
+  EXPECT_THAT(sign("/test.txt", {{"range", "bytes=0-9"}}),
+              EndsWith("f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"));
+  EXPECT_THAT(sign("/?" + EncodeQuery({{"lifecycle", ""}}), {}),
+              EndsWith("fea454ca298b7da1c68078a5d1bdbfbbe0d65c699e0f91ac7a200a0136783543"));
+  EXPECT_THAT(sign("/?" + EncodeQuery({{"prefix", "J"}, {"max-keys", "2"}}), {}),
+              EndsWith("34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7"));
+}
+
+TEST(S3Documents, NoPartOfAListingIsAListing) {
+  const std::string page =
+      "<ListBucketResult xmlns=\"x\"><IsTruncated>false</IsTruncated>"
+      "<Contents><Key>a&amp;b</Key><Size>3</Size></Contents></ListBucketResult>";
+  EXPECT_EQ(ParseObjectPage(page).value().objects, (std::vector<ObjectInfo>{{"a&b", 3}}));
+  for (size_t size = 0; size + 1 < page.size(); ++size) {
+    EXPECT_FALSE(ParseObjectPage(page.substr(0, size)).ok()) << size;
+  }
+  for (const char* broken :
+       {"<ListBucketResult/>",
+        "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>",
+        "<ListAllMyBucketsResult><IsTruncated>false</IsTruncated></ListAllMyBucketsResult>"}) {
+    EXPECT_THAT(ParseObjectPage(broken), FailsWith(StatusCode::kUnavailable, "no complete"));
+  }
+}
+
+}  // namespace
+}  // namespace etcdd::objects

@@ -1,3 +1,0 @@
-etcdd_test(NAME healing_test SOURCES healing_test.cc
-  DEPENDS etcdd_mem_backend etcdd_backend etcdd_healing etcdd_member etcdd_proto etcdd_test_support
-          etcdd_wal)

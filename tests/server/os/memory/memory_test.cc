@@ -1,0 +1,360 @@
+// What memory there is, how it is divided, and who gives way when it runs short.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "gtest/gtest.h"
+#include "server/os/memory/control_groups.h"
+#include "server/os/memory/cpu_quota.h"
+#include "server/os/memory/memory_budget.h"
+#include "server/os/memory/memory_governor.h"
+#include "server/os/memory/memory_limit.h"
+#include "tests/support/fault_file_system.h"
+
+namespace etcdd::server {
+namespace {
+
+constexpr uint64_t kMiB = uint64_t{1} << 20;
+constexpr uint64_t kGiB = uint64_t{1} << 30;
+
+// --- The limit -----------------------------------------------------------------------------------
+
+constexpr char kV1Mounts[] =
+    "31 22 0:28 / /sys/fs/cgroup rw,relatime - tmpfs tmpfs rw,mode=755\n"
+    "32 31 0:29 / /sys/fs/cgroup/cpu rw,relatime shared:4 - cgroup cgroup rw,cpu\n"
+    "35 31 0:32 / /sys/fs/cgroup/memory rw,relatime - cgroup cgroup rw,memory\n"
+    "41 31 0:38 / /sys/fs/cgroup/unified rw,relatime - cgroup2 cgroup2 rw\n";
+constexpr char kV2Mounts[] =
+    "24 1 0:22 / /proc rw,nosuid - proc proc rw\n"
+    "30 24 0:26 / /sys/fs/cgroup rw,nosuid shared:9 master:2 - cgroup2 cgroup2 rw,nsdelegate\n";
+
+class MemoryLimitTest : public ::testing::Test {
+ protected:
+  MemoryLimitTest() { Write("/proc/meminfo", "MemTotal:       16777216 kB\nMemFree:  1 kB\n"); }
+
+  void Write(const std::string& path, const std::string& text) {
+    ASSERT_TRUE(fs_.CreateDirs(path.substr(0, path.rfind('/'))).ok());
+    auto file = fs_.Open(path, base::OpenMode::kTruncate);
+    ASSERT_TRUE(file.ok()) << file.status();
+    ASSERT_TRUE((*file)->WriteAt(0, text).ok());
+  }
+  void Process(const std::string& cgroup, const std::string& mounts) {
+    Write("/proc/self/cgroup", cgroup);
+    Write("/proc/self/mountinfo", mounts);
+  }
+
+  testing::FaultFileSystem fs_;
+};
+
+TEST_F(MemoryLimitTest, WithoutGroupsItIsAPartOfTheMachine) {
+  const MemoryLimit limit = FindMemoryLimit(fs_);
+  EXPECT_EQ(limit.bytes, 12 * kGiB);
+  EXPECT_EQ(limit.source, "/proc/meminfo");
+}
+
+TEST_F(MemoryLimitTest, NothingCanBeFoundOutWithoutProc) {
+  EXPECT_EQ(FindMemoryLimit(*std::make_unique<testing::FaultFileSystem>()).bytes, 0);
+}
+
+TEST_F(MemoryLimitTest, V1GroupBelowTheMount) {
+  Process("5:devices:/\n4:memory:/system/etcdd\n0::/\n", kV1Mounts);
+  Write("/sys/fs/cgroup/memory/system/etcdd/memory.limit_in_bytes", "536870912\n");
+  Write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+  const MemoryLimit limit = FindMemoryLimit(fs_);
+  EXPECT_EQ(limit.bytes, 512 * kMiB);
+  EXPECT_EQ(limit.source, "/sys/fs/cgroup/memory/system/etcdd/memory.limit_in_bytes");
+}
+
+TEST_F(MemoryLimitTest, GroupsAboveCountAsWell) {
+  Process("4:memory:/pod/etcdd/inner\n", kV1Mounts);
+  Write("/sys/fs/cgroup/memory/pod/etcdd/inner/memory.limit_in_bytes", "9223372036854771712\n");
+  Write("/sys/fs/cgroup/memory/pod/etcdd/memory.limit_in_bytes", "2147483648\n");
+  Write("/sys/fs/cgroup/memory/pod/memory.limit_in_bytes", "1073741824\n");
+  EXPECT_EQ(FindMemoryLimit(fs_).bytes, kGiB);
+  // Also those that only the kernel knows of.
+  Write("/sys/fs/cgroup/memory/pod/etcdd/inner/memory.stat",
+        "cache 12\nhierarchical_memory_limit 268435456\ntotal_cache 5\n");
+  EXPECT_EQ(FindMemoryLimit(fs_).bytes, 256 * kMiB);
+}
+
+TEST_F(MemoryLimitTest, NoLimitIsNone) {
+  Process("4:memory:/\n", kV1Mounts);
+  Write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+  EXPECT_EQ(FindMemoryLimit(fs_).source, "/proc/meminfo");
+  Process("0::/a\n", kV2Mounts);
+  Write("/sys/fs/cgroup/a/memory.max", "max\n");
+  Write("/sys/fs/cgroup/a/memory.high", "max\n");
+  EXPECT_EQ(FindMemoryLimit(fs_).source, "/proc/meminfo");
+  Write("/sys/fs/cgroup/a/memory.max", "");
+  EXPECT_EQ(FindMemoryLimit(fs_).source, "/proc/meminfo");
+}
+
+TEST_F(MemoryLimitTest, V2TakesTheLeastOfMaxAndHigh) {
+  Process("0::/system.slice/etcdd.service\n", kV2Mounts);
+  Write("/sys/fs/cgroup/system.slice/etcdd.service/memory.max", "1073741824\n");
+  EXPECT_EQ(FindMemoryLimit(fs_).bytes, kGiB);
+  Write("/sys/fs/cgroup/system.slice/etcdd.service/memory.high", "805306368\n");
+  EXPECT_EQ(FindMemoryLimit(fs_).bytes, 768 * kMiB);
+  Write("/sys/fs/cgroup/system.slice/memory.max", "536870912\n");
+  EXPECT_EQ(FindMemoryLimit(fs_).bytes, 512 * kMiB);
+}
+
+// As containers see themselves: with a name of the host's, or none.
+TEST(MemoryGroupTest, ContainersFindTheirGroupAtTheMount) {
+  const std::string mount = "/sys/fs/cgroup/memory";
+  const auto v1 = [&](const std::string& group, const std::string& root) {
+    const auto groups = FindControlGroups(
+        "memory", "4:memory:" + group + "\n",
+        "35 31 0:32 " + root + " " + mount + " ro,relatime - cgroup cgroup rw,memory\n");
+    return groups.size() == 1 ? groups[0].directory : std::string("none");
+  };
+  EXPECT_EQ(v1("/", "/"), mount);
+  EXPECT_EQ(v1("/docker/abc", "/docker/abc"), mount);
+  EXPECT_EQ(v1("/docker/abc/init", "/docker/abc"), mount + "/init");
+  EXPECT_EQ(v1("/docker/abcd", "/docker/abc"), mount);
+  EXPECT_EQ(v1("/kubepods/pod1/abc", "/other"), mount);
+  EXPECT_EQ(v1("/../sibling", "/"), mount);
+}
+
+TEST(MemoryGroupTest, OddTextsGiveNoGroups) {
+  EXPECT_TRUE(FindControlGroups("memory", "", "").empty());
+  EXPECT_TRUE(FindControlGroups("memory", "4:memory:/a\n0::/a\n", "").empty());
+  EXPECT_TRUE(FindControlGroups("memory", "4:memory\nx\n::\n", kV1Mounts).empty());
+  EXPECT_TRUE(FindControlGroups("memory", "5:devices:/a\n", kV1Mounts).empty());
+  // A mount point with a blank, and controllers that share a hierarchy.
+  const auto groups = FindControlGroups("memory", "3:cpu,memory:/a\n",
+                                        "1 2 0:3 / /a\\040b rw - cgroup cgroup rw,cpu,memory\n");
+  ASSERT_EQ(groups.size(), 1);
+  EXPECT_EQ(groups[0].directory, "/a b/a");
+}
+
+// --- The processors ------------------------------------------------------------------------------
+
+using CpuQuotaTest = MemoryLimitTest;
+
+TEST_F(CpuQuotaTest, V2TakesTheLowestOfAllGroupsAndRoundsUp) {
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 192);
+  Process("0::/pod/etcdd\n", kV2Mounts);
+  Write("/sys/fs/cgroup/pod/etcdd/cpu.max", "max 100000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 192);
+  Write("/sys/fs/cgroup/pod/etcdd/cpu.max", "800000 100000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 8);
+  EXPECT_EQ(ProcessorsWithinQuota(4, fs_), 4);
+  Write("/sys/fs/cgroup/pod/cpu.max", "125000 50000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 3);
+  Write("/sys/fs/cgroup/cpu.max", "10000 100000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 1);
+}
+
+TEST_F(CpuQuotaTest, V1HasTwoFiles) {
+  Process("4:memory:/other\n2:cpuset:/other\n1:cpu:/pod/etcdd\n0::/\n", kV1Mounts);
+  Write("/sys/fs/cgroup/cpu/pod/etcdd/cpu.cfs_quota_us", "-1\n");
+  Write("/sys/fs/cgroup/cpu/pod/etcdd/cpu.cfs_period_us", "100000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 192);
+  Write("/sys/fs/cgroup/cpu/pod/cpu.cfs_quota_us", "200000\n");
+  Write("/sys/fs/cgroup/cpu/pod/cpu.cfs_period_us", "0\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 192);
+  Write("/sys/fs/cgroup/cpu/pod/cpu.cfs_period_us", "100000\n");
+  EXPECT_EQ(ProcessorsWithinQuota(192, fs_), 2);
+}
+
+// --- The division --------------------------------------------------------------------------------
+
+TEST(MemoryBudgetTest, AllPartsFitWhateverTheLimit) {
+  for (uint64_t limit = kMemoryLimitBytesMin; limit <= 512 * kGiB; limit += limit / 7) {
+    SCOPED_TRACE(limit);
+    const MemoryBudget budget = DivideMemory(limit);
+    const uint64_t usable = UsableBytes(limit);
+    EXPECT_LT(usable, limit);
+    EXPECT_GT(budget.values_bytes_min, 0);
+    EXPECT_LE(budget.values_bytes_min, budget.values_bytes_max);
+    EXPECT_LE(WorkingBytesMax(budget) + budget.values_bytes_max, usable);
+    EXPECT_LE(WorkingBytesMax(budget) + budget.index_bytes_max + budget.values_bytes_min, usable);
+    EXPECT_GE(budget.requests_bytes_max, 4 * kMiB);
+    EXPECT_GE(budget.reply_bytes_max, budget.replies_bytes_max);
+    EXPECT_GE(budget.request_bytes_max, 4 * kMiB);
+    EXPECT_LE(6 * budget.request_bytes_max + EmptyMemberBytes(budget), usable);
+  }
+}
+
+TEST(MemoryBudgetTest, WithPlentyNothingIsLessThanWithoutALimit) {
+  const MemoryBudget plenty;
+  const MemoryBudget budget = DivideMemory(16 * kGiB);
+  EXPECT_EQ(budget.values_bytes_max, plenty.values_bytes_max);
+  EXPECT_EQ(budget.write_buffer_bytes, plenty.write_buffer_bytes);
+  EXPECT_EQ(budget.block_cache_bytes, plenty.block_cache_bytes);
+  EXPECT_EQ(budget.raft_entries_bytes_max, plenty.raft_entries_bytes_max);
+  EXPECT_EQ(budget.apply_bytes_max, plenty.apply_bytes_max);
+  EXPECT_EQ(budget.requests_bytes_max, plenty.requests_bytes_max);
+  EXPECT_EQ(budget.replies_bytes_max, plenty.replies_bytes_max);
+  EXPECT_EQ(budget.watch_ring_bytes_max, plenty.watch_ring_bytes_max);
+}
+
+TEST(MemoryBudgetTest, LessThanTheLeastIsDividedAsTheLeast) {
+  const MemoryBudget least = DivideMemory(kMemoryLimitBytesMin);
+  const MemoryBudget budget = DivideMemory(1);
+  EXPECT_EQ(budget.limit_bytes, 1);
+  EXPECT_EQ(budget.index_bytes_max, least.index_bytes_max);
+}
+
+// --- The governor --------------------------------------------------------------------------------
+
+// A process whose memory is the values, the index and something else.
+class MemoryGovernorTest : public ::testing::Test {
+ protected:
+  class NoStrand final : public base::Strand {
+   public:
+    void Post(base::Task task) override { tasks.push_back(std::move(task)); }
+    base::TimerId PostAfter(absl::Duration delay, base::Task task) override {
+      delays.push_back(delay);
+      Post(std::move(task));
+      return 1;
+    }
+    void Cancel(base::TimerId) override {}
+    std::vector<base::Task> tasks;
+    std::vector<absl::Duration> delays;
+  };
+
+  MemoryGovernor::Levers Levers() {
+    MemoryGovernor::Levers levers;
+    levers.budget = [this] { return budget_; };
+    levers.process_bytes = [this] { return values_ + index_ + other_ + freed_; };
+    levers.store_use = [this] { return MemoryGovernor::StoreUse{index_, values_}; };
+    levers.set_values_bytes_max = [this](uint64_t bytes) { values_max_ = bytes; };
+    levers.drop_values = [this] {
+      if (values_ <= values_max_) return false;
+      const uint64_t step = std::min(values_ - values_max_, 10 * kMiB);
+      values_ -= step;
+      freed_ += step;
+      return values_ > values_max_;
+    };
+    levers.return_freed = [this] { freed_ = 0; };
+    return levers;
+  }
+
+  void RunLast() {
+    base::Task task = std::move(strand_.tasks.back());
+    strand_.tasks.pop_back();
+    task();
+  }
+
+  NoStrand strand_;
+  MemoryBudget budget_ = DivideMemory(512 * kMiB);
+  const uint64_t usable_ = UsableBytes(512 * kMiB);
+  uint64_t values_ = 0;
+  uint64_t values_max_ = 0;
+  uint64_t index_ = 0;
+  uint64_t other_ = 40 * kMiB;
+  uint64_t freed_ = 0;
+};
+
+TEST_F(MemoryGovernorTest, ValuesLeaveRoomForAllOtherShares) {
+  MemoryGovernor governor(&strand_, Levers());
+  EXPECT_EQ(governor.Look(), kGovernorInterval);
+  EXPECT_GT(values_max_, 150 * kMiB);
+  EXPECT_LE(values_max_ + WorkingBytesMax(budget_), usable_);
+}
+
+TEST_F(MemoryGovernorTest, AGrowingIndexTakesFromTheValues) {
+  MemoryGovernor governor(&strand_, Levers());
+  governor.Look();
+  const uint64_t before = values_max_;
+  values_ = before;
+  index_ = 80 * kMiB;
+  governor.Look();
+  EXPECT_LE(values_max_, before - 70 * kMiB);
+  EXPECT_EQ(values_, values_max_);  // dropped without waiting for a write
+  index_ = budget_.index_bytes_max + budget_.open_bytes_min;
+  governor.Look();
+  EXPECT_EQ(values_max_, budget_.values_bytes_min);
+}
+
+TEST_F(MemoryGovernorTest, WhateverElseGrowsTakesFromTheValues) {
+  MemoryGovernor governor(&strand_, Levers());
+  governor.Look();
+  values_ = values_max_;
+  other_ = usable_ - values_ + 50 * kMiB;  // above all that was foreseen
+  EXPECT_EQ(governor.Look(), kGovernorIntervalNearLimit);
+  EXPECT_LE(values_ + index_ + other_ + freed_, usable_);
+  // It stays so while nothing changes, and the values come back when there is room.
+  const uint64_t held = values_;
+  governor.Look();
+  EXPECT_EQ(values_max_, held);
+  other_ = 40 * kMiB;
+  governor.Look();
+  EXPECT_GT(values_max_, held + 40 * kMiB);
+}
+
+TEST_F(MemoryGovernorTest, FreedMemoryGoesBackBeforeValuesDo) {
+  MemoryGovernor governor(&strand_, Levers());
+  governor.Look();
+  values_ = values_max_;
+  const uint64_t before = values_max_;
+  freed_ = usable_ - values_;
+  governor.Look();
+  EXPECT_EQ(freed_, 0);
+  EXPECT_EQ(values_max_, before);
+}
+
+TEST_F(MemoryGovernorTest, MemoryGoesBackWhenClientsLeave) {
+  MemoryGovernor governor(&strand_, Levers());
+  index_ = 50 * kMiB;
+  freed_ = kMiB;
+  governor.Look();
+  EXPECT_EQ(freed_, kMiB);
+  index_ -= 40 * kMiB;
+  freed_ += 40 * kMiB;
+  governor.Look();
+  EXPECT_EQ(freed_, 0);
+}
+
+TEST_F(MemoryGovernorTest, WithPlentyNothingMoves) {
+  budget_ = DivideMemory(24 * kGiB);
+  MemoryGovernor governor(&strand_, Levers());
+  index_ = 2 * kGiB;
+  values_ = 4 * kGiB;
+  freed_ = kGiB;
+  governor.Look();
+  EXPECT_EQ(values_max_, 4 * kGiB);
+  EXPECT_EQ(freed_, kGiB);
+}
+
+TEST_F(MemoryGovernorTest, ALowerLimitTakesFromTheValues) {
+  MemoryGovernor governor(&strand_, Levers());
+  governor.Look();
+  values_ = values_max_;
+  budget_ = DivideMemory(200 * kMiB);
+  EXPECT_EQ(governor.Look(), kGovernorIntervalNearLimit);
+  EXPECT_LE(WorkingBytesMax(budget_) + values_, UsableBytes(200 * kMiB));
+  // It is asked for once a second, however often the governor looks.
+  budget_ = DivideMemory(512 * kMiB);
+  governor.Look();
+  EXPECT_LT(values_max_, 150 * kMiB);
+  for (absl::Duration passed; passed < kBudgetInterval;) passed += governor.Look();
+  governor.Look();
+  EXPECT_GT(values_max_, 150 * kMiB);
+}
+
+TEST_F(MemoryGovernorTest, ASmallLimitIsNearLongBeforeThreeQuarters) {
+  other_ = 60 * kMiB;
+  budget_ = DivideMemory(192 * kMiB);
+  EXPECT_EQ(MemoryGovernor(&strand_, Levers()).Look(), kGovernorIntervalNearLimit);
+}
+
+TEST_F(MemoryGovernorTest, LooksUntilItIsStopped) {
+  auto governor = std::make_unique<MemoryGovernor>(&strand_, Levers());
+  governor->Start();
+  for (int i = 0; i < 3; ++i) RunLast();
+  EXPECT_EQ(strand_.delays, std::vector<absl::Duration>(3, kGovernorInterval));
+  governor.reset();
+  RunLast();
+  EXPECT_TRUE(strand_.tasks.empty());
+}
+
+}  // namespace
+}  // namespace etcdd::server

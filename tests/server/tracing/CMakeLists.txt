@@ -1,4 +1,0 @@
-# Targets of tests/server/tracing/.
-etcdd_test(NAME tracing_test
-  SOURCES tracer_test.cc
-  DEPENDS etcdd_apply_wire etcdd_test_support etcdd_tracer)

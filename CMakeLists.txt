@@ -16,9 +16,9 @@ if(CCACHE)
 endif()
 
 set(ETCDD_WARNINGS -Wall -Wextra -Wshadow -Wconversion)
-# Warnings differ with the compiler and the level of optimisation, and some are false. They fail the
-# builds that CI makes, and never a user's.
-if(NOT CMAKE_BUILD_TYPE STREQUAL Release)
+# Warnings differ between compilers, and some are false. They fail CI's build, and never a user's.
+option(ETCDD_WERROR "Treat warnings as errors" OFF)
+if(ETCDD_WERROR)
   list(APPEND ETCDD_WARNINGS -Werror)
 endif()
 # crc32c uses the hardware instruction; every x86-64 machine since 2008 has it.

@@ -76,8 +76,8 @@ release: deps
 	cmake --build --preset release --target etcdd etcdd-bench etcddutl etcdd_pages -j $(JOBS)
 
 build: deps-test
-	@$(call configure,dev)
-	cmake --build --preset dev -j $(JOBS)
+	@$(call configure,release)
+	cmake --build --preset release -j $(JOBS)
 
 run: release
 	@echo 'The console is at http://127.0.0.1:2379/console/'
@@ -130,14 +130,14 @@ compose-down:
 
 # Tests of processes run after the others: the simulator would take their processors.
 test: build
-	@$(REPORT) dev "-j $(JOBS) -LE '$(NOT_SHORT)|e2e|conformance'" \
+	@$(REPORT) release "-j $(JOBS) -LE '$(NOT_SHORT)|e2e|conformance'" \
 	  "-j $(JOBS) -L 'e2e|conformance' -LE '$(NOT_SHORT)'"
 
 # What takes minutes, Docker, or programs that must be built first: etcd and earlier releases.
 test-long: build
 	@command -v go >/dev/null || [ -x /usr/local/go/bin/go ] || \
 	  $(MAKE) --no-print-directory install-test-packages TEST_PACKAGES=golang-go
-	@$(REPORT) dev "-j $(JOBS) -L 'long|docker'"
+	@$(REPORT) release "-j $(JOBS) -L 'long|docker'"
 
 # clang-format, clang-tidy, shellcheck, flake8, tsc and eslint on files that are new since 7bcdc80.
 lint: build
@@ -145,17 +145,17 @@ lint: build
 
 # With the tests that take minutes or judge the machine's speed.
 test-slow: build
-	@$(REPORT) dev "-LE 'mutation|ecosystem'"
+	@$(REPORT) release "-LE 'mutation|ecosystem'"
 
 # The programs that people run on etcd; installs them.
 test-ecosystem: build
-	@$(REPORT) dev '-L ecosystem'
+	@$(REPORT) release '-L ecosystem'
 
 # Breaks raft/ rule by rule: would its tests notice?
 mutation: deps-test
-	@$(call configure,dev)
-	cmake --build --preset dev --target raft_test -j $(JOBS)
-	ctest --preset dev -L mutation
+	@$(call configure,release)
+	cmake --build --preset release --target raft_test -j $(JOBS)
+	ctest --preset release -L mutation
 
 bench: release deps-test
 	tests/bench/compare.sh

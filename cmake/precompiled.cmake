@@ -46,6 +46,7 @@ function(etcdd_precompile target)
     file(CONFIGURE OUTPUT CMakeFiles/${name}.dir/cmake_pch.hxx.pch.sum CONTENT "${headers}")
     if(name STREQUAL etcdd_precompiled_test)
       target_link_libraries(${name} PRIVATE GTest::gmock GTest::gtest)  # for what they define
+      target_compile_options(${name} PRIVATE ${ETCDD_TEST_CASE_OPTIONS})
     endif()
   endif()
   target_precompile_headers(${target} REUSE_FROM ${name})

@@ -1,3 +1,10 @@
+# Optimising GoogleTest's macros takes far longer than running them. The product's libraries, which
+# the cases call, are the ones that ship.
+set(ETCDD_TEST_CASE_OPTIONS -O0 -g0)
+if(ETCDD_SANITIZE)
+  set(ETCDD_TEST_CASE_OPTIONS)
+endif()
+
 add_subdirectory(support)
 add_subdirectory(raft)
 add_subdirectory(wal)
@@ -9,6 +16,7 @@ add_subdirectory(sim)
 add_subdirectory(conformance)
 add_subdirectory(certificates)
 add_subdirectory(faulty_disk)
+add_subdirectory(failpoints)
 add_subdirectory(e2e)
 add_subdirectory(ecosystem)
 add_subdirectory(fuzz)

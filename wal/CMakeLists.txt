@@ -26,6 +26,4 @@ etcdd_library(
     wal.h
     whole_append.h
   DEPENDS
-    etcdd_base
-  PRIVATE_DEPENDS
-    etcdd_failpoint)
+    etcdd_base)

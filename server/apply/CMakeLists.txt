@@ -12,4 +12,4 @@ etcdd_library(NAME etcdd_apply
     net_change.h prefix_quotas.h quota_messages.h
   DEPENDS etcdd_apply_wire etcdd_auth etcdd_base etcdd_lease etcdd_membership etcdd_mvcc
           etcdd_proto absl::status absl::strings
-  PRIVATE_DEPENDS etcdd_failpoint etcdd_server_metrics)
+  PRIVATE_DEPENDS etcdd_server_metrics)

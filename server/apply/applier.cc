@@ -20,7 +20,6 @@
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
-#include "server/base/planted_fault.h"
 #include "server/base/status_macros.h"
 #include "server/base/threads/pausable_work.h"
 #include "server/membership/peer_identity.h"
@@ -81,11 +80,6 @@ void LogRaised(const Alarm& alarm, const Quota& quota) {
 ApplyResult Applier::ApplyRequest(const InternalRequest& request, LogPosition position,
                                   mvcc::Batch& batch) {
   const uint64_t raft_term = position.term;
-  if (base::IsPlanted(base::Fault::kDeepTxnSkipped) && request.kind == RequestKind::kTxn &&
-      !etcdserverpb::TxnRequest().ParseFromString(std::string(request.body))) {
-    return Refuse(base::RequestError(absl::StatusCode::kInternal,
-                                     "the log holds a txn request that cannot be read"));
-  }
   const bool of_old_etcd =
       request.kind >= RequestKind::kTxn && release().level <= membership::kEtcd36;
   std::optional<ParsedRequest> read = ReadRequest(request.kind, request.body, of_old_etcd);

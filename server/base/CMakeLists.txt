@@ -44,6 +44,7 @@ etcdd_library(
     disk/files.h
     disk/held_paths.h
     disk/volume.h
+    failpoint.h
     file_system.h
     lifetime.h
     log.h
@@ -109,13 +110,3 @@ if(ETCDD_SANITIZE MATCHES "thread")
     target_link_options(etcdd_base INTERFACE LINKER:--wrap=_ZNK4absl7debian312Notification${name})
   endforeach()
 endif()
-
-# Apart, because it sets a definition for those with failpoints and for nobody else.
-option(ETCDD_FAILPOINTS "Points where tests may crash a member; not for builds that hold data" OFF)
-etcdd_library(
-  NAME etcdd_failpoint
-  SOURCES failpoint.cc
-  HEADERS failpoint.h planted_fault.h
-  DEPENDS absl::status
-  PRIVATE_DEPENDS etcdd_base absl::statusor absl::strings absl::synchronization absl::time)
-target_compile_definitions(etcdd_failpoint PUBLIC ETCDD_FAILPOINTS=$<BOOL:${ETCDD_FAILPOINTS}>)

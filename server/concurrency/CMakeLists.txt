@@ -16,5 +16,4 @@ etcdd_library(NAME etcdd_concurrency
     observer.h
     store_calls.h
   DEPENDS etcdd_proto etcdd_member etcdd_watch absl::any_invocable absl::status absl::statusor
-          absl::strings absl::time
-  PRIVATE_DEPENDS etcdd_failpoint)
+          absl::strings absl::time)

@@ -1,7 +1,6 @@
 #include "server/concurrency/key_queue.h"
 
 #include "absl/strings/str_cat.h"
-#include "server/base/planted_fault.h"
 
 namespace etcdd::concurrency {
 namespace {
@@ -61,10 +60,6 @@ etcdserverpb::TxnRequest EnterQueue(const Entry& entry) {
 etcdserverpb::TxnRequest LeaveQueue(std::string_view name, std::string_view key,
                                     int64_t create_revision, bool is_unused) {
   etcdserverpb::TxnRequest txn = IfCreatedAt(key, create_revision);
-  if (base::IsPlanted(base::Fault::kCancelDeletesTheHeldKey)) {
-    txn.add_success()->mutable_request_delete_range()->set_key(std::string(key));
-    return txn;
-  }
   etcdserverpb::TxnRequest& if_first = *txn.add_success()->mutable_request_txn();
   Compare* none_older = if_first.add_compare();
   none_older->set_key(QueuePrefix(name));

@@ -6,7 +6,6 @@ etcdd_library(
     daemon.cc
     directory_watch.cc
     disk_space.cc
-    failpoints.cc
     host.cc
     memory.cc
     peers.cc
@@ -24,7 +23,6 @@ etcdd_library(
     daemon.h
     directory_watch.h
     disk_space.h
-    failpoints.h
     host.h
     memory.h
     peers.h
@@ -43,7 +41,6 @@ etcdd_library(
     etcdd_backup
     etcdd_console
     etcdd_discovery
-    etcdd_failpoint
     etcdd_repair
     etcdd_http
     etcdd_lifecycle

@@ -2,6 +2,7 @@
 
 #include <signal.h>
 
+#include <cstdlib>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,6 +15,7 @@
 #include "server/backup/interop/receive_database.h"
 #include "server/base/clock.h"
 #include "server/base/disk/held_paths.h"
+#include "server/base/failpoint.h"
 #include "server/base/file_system.h"
 #include "server/base/log.h"
 #include "server/base/metrics.h"
@@ -28,7 +30,6 @@
 #include "server/daemon/clients.h"
 #include "server/daemon/directory_watch.h"
 #include "server/daemon/disk_space.h"
-#include "server/daemon/failpoints.h"
 #include "server/daemon/host.h"
 #include "server/daemon/memory.h"
 #include "server/daemon/start_line.h"
@@ -348,15 +349,23 @@ absl::StatusOr<DamagedPart> RepairFiles(const Config& config, const repair::Dama
   return repair::Repair(host, config, damage);
 }
 
+absl::StatusOr<std::shared_ptr<void>> StartFailpointsIfLinked() {
+  if (&base::StartFailpoints != nullptr) return base::StartFailpoints();
+  if (std::getenv("GOFAIL_FAILPOINTS") != nullptr || std::getenv("GOFAIL_HTTP") != nullptr) {
+    ETCDD_LOG(kWarn, "this build has no failpoints; GOFAIL_FAILPOINTS and GOFAIL_HTTP are ignored");
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 int RunDaemon(const Config& config) {
   const sigset_t set = StopSignals();
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
   IgnoreHarmlessSignals();
-  DaemonFailpoints failpoints;
-  if (const absl::Status started = failpoints.Start(); !started.ok()) {
-    ETCDD_LOG(kFatal, "failed to set failpoints", {base::LogField(started)});
+  const absl::StatusOr<std::shared_ptr<void>> failpoints = StartFailpointsIfLinked();
+  if (!failpoints.ok()) {
+    ETCDD_LOG(kFatal, "failed to set failpoints", {base::LogField(failpoints.status())});
     return 1;
   }
   const std::unique_ptr<base::Clock> clock = base::NewSystemClock();

@@ -52,4 +52,4 @@ etcdd_library(NAME etcdd_http
     absl::status
     absl::statusor
     absl::time
-  PRIVATE_DEPENDS absl::strings etcdd_failpoint etcdd_proto ZLIB::ZLIB)
+  PRIVATE_DEPENDS absl::strings etcdd_proto ZLIB::ZLIB)

@@ -90,7 +90,7 @@ void PeerPages::Serve(Exchange exchange) const {
                            path == "/downgrade/enabled" || path == "/members/hashkv" ||
                            path == server::kStorageHealthPath || path == server::kIdentityPath ||
                            path == server::kVitalsPath;
-  const bool is_rise = base::kHasFailpoints && path == "/etcdd/feature-level";
+  const bool is_rise = base::HasFailpoints() && path == "/etcdd/feature-level";
   const bool is_help = path == "/etcdd/image" || path == "/etcdd/replace" ||
                        path == server::kRejoinPath || path == "/etcdd/own-version" || is_rise;
   if (!is_lease && !is_promotion && !is_question && !is_help) return exchange->Respond(NotFound());

@@ -24,6 +24,4 @@ etcdd_library(
     etcdd_consensus
     etcdd_membership
     etcdd_mvcc
-    etcdd_start
-  PRIVATE_DEPENDS
-    etcdd_failpoint)
+    etcdd_start)

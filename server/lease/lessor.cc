@@ -9,7 +9,6 @@
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
-#include "server/base/planted_fault.h"
 
 namespace etcdd::lease {
 namespace {
@@ -92,10 +91,6 @@ absl::StatusOr<int64_t> Lessor::Grant(int64_t id, int64_t ttl_seconds, mvcc::Bat
 
 void Lessor::Remove(int64_t id, mvcc::Batch& batch) {
   batch.Delete(mvcc::Bucket::kLease, LeaseRecordKey(id));
-  if (base::IsPlanted(base::Fault::kLeaseGoneBeforeItsKeys) && hides_changes()) {
-    hidden_->keys.erase(id);
-    return Forget(id);
-  }
   if (hides_changes()) return hidden_->removed.push_back(id);
   Forget(id);
 }

@@ -108,5 +108,4 @@ etcdd_library(
     etcdd_upkeep
     etcdd_watch
   PRIVATE_DEPENDS
-    etcdd_failpoint
     etcdd_proto)

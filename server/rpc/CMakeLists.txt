@@ -69,4 +69,4 @@ etcdd_library(NAME etcdd_rpc
   DEPENDS
     absl::btree absl::status absl::strings etcdd_member etcdd_rpc_call etcdd_rpc_methods etcdd_watch
     etcdd_request_keys
-  PRIVATE_DEPENDS etcdd_backup_stream etcdd_concurrency etcdd_failpoint etcdd_proto)
+  PRIVATE_DEPENDS etcdd_backup_stream etcdd_concurrency etcdd_proto)

@@ -4,7 +4,6 @@
 
 #include "proto/rpc.pb.h"
 #include "server/apply/auth_requests.h"
-#include "server/base/planted_fault.h"
 #include "server/base/status_macros.h"
 #include "server/rpc/services.h"
 
@@ -62,9 +61,7 @@ void UserChangePassword(const Request& request) {
   etcdserverpb::AuthUserChangePasswordRequest change;
   if (!request.Parse(&change)) return;
   constexpr auto kKind = AuthRequestKind::kUserChangePassword;
-  if (!change.password().empty() || base::IsPlanted(base::Fault::kHashOfTheEmptyPassword)) {
-    return ChangeWithHash(request, kKind, std::move(change));
-  }
+  if (!change.password().empty()) return ChangeWithHash(request, kKind, std::move(change));
   EtcdServer* const server = request.Admit(Effect::kChange);
   if (server == nullptr) return;
   auto hash = server->users().GivenHash(change.name(), change.hashedpassword());

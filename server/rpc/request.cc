@@ -2,7 +2,6 @@
 
 #include "server/base/api_error.h"
 #include "server/base/check.h"
-#include "server/base/planted_fault.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -149,8 +148,7 @@ bool Request::Review(absl::Status* status) const {
   // A token that keeps its own revision stays old.
   const bool was_current =
       admission.who.revision == 0 || admission.login.has_value() || TokenOf(*call_).empty();
-  if (has_changed && IsRead(admission.effect) &&
-      !base::IsPlanted(base::Fault::kReadJudgedBeforeItsWait)) {
+  if (has_changed && IsRead(admission.effect)) {
     absl::Status may = authorizer.Check(*call_, *route().method, body());
     if (!may.ok()) *status = Authorizer::Refusal(*call_, *route().method, std::move(may));
   }

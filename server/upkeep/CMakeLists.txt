@@ -23,6 +23,4 @@ etcdd_library(
     etcdd_config
     etcdd_membership
     etcdd_mvcc
-    etcdd_server_metrics
-  PRIVATE_DEPENDS
-    etcdd_failpoint)
+    etcdd_server_metrics)

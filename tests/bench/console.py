@@ -18,8 +18,8 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e/harness"))
-os.environ.setdefault("ETCDD_BINARY", str(ROOT / "build/dev/cmd/etcdd/etcdd"))
-os.environ.setdefault("ETCDDUTL_BINARY", str(ROOT / "build/dev/cmd/etcddutl/etcddutl"))
+os.environ.setdefault("ETCDD_BINARY", str(ROOT / "build/release/cmd/etcdd/etcdd"))
+os.environ.setdefault("ETCDDUTL_BINARY", str(ROOT / "build/release/cmd/etcddutl/etcddutl"))
 
 import api  # noqa: E402
 import member  # noqa: E402

@@ -11,6 +11,7 @@ function(etcdd_e2e_test)
   endif()
   add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${ARG_NAME} ${ARG_WITH})
   set(environment ETCDD_BINARY=$<TARGET_FILE:etcdd> ETCDDUTL_BINARY=$<TARGET_FILE:etcddutl>
+                  ETCDD_FAILPOINTS_BINARY=$<TARGET_FILE:etcdd_with_failpoints>
                   FAULTY_DISK_LIBRARY=$<TARGET_FILE:faulty_disk>
                   STORE_TOOL_BINARY=$<TARGET_FILE:store_tool>)
   set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment}" LABELS "e2e;${ARG_LABELS}"
@@ -77,6 +78,7 @@ etcdd_e2e_test(NAME corruption_test TIMEOUT 120)
 etcdd_e2e_test(NAME data_dir_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME disk_faults_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME disk_stall_test TIMEOUT 1800 LABELS long)
+etcdd_e2e_test(NAME failpoint_test TIMEOUT 300 LABELS long)
 etcdd_e2e_test(NAME kill_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME restart_test TIMEOUT 300 LABELS long)
 etcdd_e2e_test(NAME no_space_test TIMEOUT 1800 LABELS long)
@@ -119,6 +121,7 @@ etcdd_e2e_test(NAME lifecycle_test TIMEOUT 180)
 etcdd_e2e_test(NAME monitoring_test TIMEOUT 60)
 etcdd_e2e_test(NAME operation_test TIMEOUT 120)
 etcdd_e2e_test(NAME stalled_files_test TIMEOUT 180)
+etcdd_e2e_test(NAME threads_test TIMEOUT 900 LABELS long tsan)
 etcdd_e2e_test(NAME messages_test TIMEOUT 180)
 etcdd_e2e_test(NAME tracing_test TIMEOUT 180 WITH OwnCollectorTest)
 etcdd_e2e_test(NAME tracing_test AS tracing_long WITH RealCollectorTest TroubleTest TIMEOUT 1800
@@ -126,6 +129,8 @@ etcdd_e2e_test(NAME tracing_test AS tracing_long WITH RealCollectorTest TroubleT
 
 # releases/; the first time, these build etcd and the released programs
 etcdd_e2e_test(NAME etcd_cluster_test TIMEOUT 200)
+etcdd_e2e_test(NAME feature_level_etcd_test TIMEOUT 1800 LABELS long)
+etcdd_e2e_test(NAME feature_level_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME live_change_test TIMEOUT 900 LABELS slow)
 etcdd_e2e_test(NAME migrate_cluster_test TIMEOUT 120)
 etcdd_e2e_test(NAME mixed_chaos_test TIMEOUT 900 LABELS slow)
@@ -180,11 +185,4 @@ etcdd_e2e_test(NAME chaos_test AS chaos_slow WITH --slow TIMEOUT 3600 LABELS slo
 etcdd_e2e_test(NAME partition_test AS partition_slow WITH --slow TIMEOUT 3600 LABELS slow)
 etcdd_e2e_test(NAME shipping_chaos_test AS shipping_chaos_slow TIMEOUT 3600 LABELS slow
                WITH --kills 50 --revisions 200 --lost-seconds 2)
-
-if(ETCDD_FAILPOINTS)
-  etcdd_e2e_test(NAME failpoint_test TIMEOUT 300 LABELS long)
-  etcdd_e2e_test(NAME feature_level_etcd_test TIMEOUT 1800 LABELS long)
-  etcdd_e2e_test(NAME feature_level_test TIMEOUT 1800 LABELS long)
-  etcdd_e2e_test(NAME threads_test TIMEOUT 900 LABELS long tsan)
-  etcdd_e2e_test(NAME failpoint_test AS failpoint_slow WITH --slow TIMEOUT 3600 LABELS slow)
-endif()
+etcdd_e2e_test(NAME failpoint_test AS failpoint_slow WITH --slow TIMEOUT 3600 LABELS slow)

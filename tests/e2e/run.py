@@ -4,7 +4,7 @@
     tests/e2e/run.py kill_test --rounds 500
 
 The first argument is the name of a script in a folder below this one, or a path. ETCDD_BINARY and
-ETCDDUTL_BINARY name the programs under test; by default they are those of build/dev.
+ETCDDUTL_BINARY name the programs under test; by default they are those of build/release.
 """
 
 import os
@@ -16,7 +16,7 @@ from pathlib import Path
 from harness import sanitizers
 
 HERE = Path(__file__).resolve().parent
-BUILD = HERE.parents[1] / "build" / "dev"
+BUILD = HERE.parents[1] / "build" / "release"
 
 
 class Result(unittest.TextTestResult):
@@ -49,6 +49,7 @@ def main():
         sys.exit(f"no folder below {HERE} has a script {name.stem}.py")
     os.environ.setdefault("ETCDD_BINARY", str(BUILD / "cmd/etcdd/etcdd"))
     os.environ.setdefault("ETCDDUTL_BINARY", str(BUILD / "cmd/etcddutl/etcddutl"))
+    os.environ.setdefault("ETCDD_FAILPOINTS_BINARY", str(BUILD / "tests/failpoints/etcdd"))
     os.environ.setdefault("FAULTY_DISK_LIBRARY", str(BUILD / "tests/faulty_disk/libfaulty_disk.so"))
     os.environ.setdefault("STORE_TOOL_BINARY",
                           str(BUILD / "tests/server/backup/objects/store_tool"))

@@ -99,7 +99,7 @@ etcdd_library(
     etcdd_snap
     etcdd_test_support
     etcdd_wal)
-etcdd_binary(NAME etcdd_sim SOURCES main.cc DEPENDS etcdd_failpoint etcdd_sim_cluster CLI11::CLI11)
+etcdd_binary(NAME etcdd_sim SOURCES main.cc DEPENDS etcdd_sim_cluster CLI11::CLI11)
 etcdd_test(NAME sim_checkers_test
   SOURCES access_checker_test.cc checkers_test.cc lock_checker_test.cc progress_checker_test.cc
           scheduler_test.cc
@@ -137,23 +137,14 @@ add_test(NAME sim_seeds COMMAND etcdd_sim --seed=1 ${seeds} --jobs=2)
 set_tests_properties(sim_seeds PROPERTIES LABELS fast TIMEOUT 900 PROCESSORS 2)
 add_dependencies(fast_tests etcdd_sim)
 
-# The same seeds must find each fault of server/base/planted_fault.h, and name it as what it is.
-function(etcdd_planted_fault name finding)
-  add_test(NAME sim_finds_${name} COMMAND etcdd_sim --seed=1 --seeds=1000 --plant=${name})
-  set_tests_properties(sim_finds_${name} PROPERTIES
-    LABELS fast TIMEOUT 900 PASS_REGULAR_EXPRESSION "FAILED: [^\n]*(${finding})")
-endfunction()
-if(ETCDD_FAILPOINTS)
-  # The checker has another name for such an answer when its caller's token has ended.
-  etcdd_planted_fault(anonymous-read
-                      "an answer that its caller might not get|a token outlives its password")
-  etcdd_planted_fault(deep-txn "a good request is taken for malformed")
-  etcdd_planted_fault(empty-password "a login with a wrong|the right password is refused")
-  etcdd_planted_fault(learners-replay "members differ at index")
-  etcdd_planted_fault(lease-gone "half done")
-  etcdd_planted_fault(lock-again "two holders")
-  etcdd_planted_fault(old-password "a token outlives its password")
-endif()
+# The same seeds must find each fault of planted/, and name it as what it is.
+foreach(name anonymous-read deep-txn empty-password learners-replay lease-gone lock-again
+             old-password)
+  add_test(NAME sim_finds_${name}
+           COMMAND python3 -B planted/plant.py ${PROJECT_BINARY_DIR} planted/${name}.patch
+           WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+  set_tests_properties(sim_finds_${name} PROPERTIES LABELS planted TIMEOUT 900)
+endforeach()
 
 # No gRPC, no RocksDB, no sockets: looked up in all that the simulator is made of.
 function(etcdd_forbid_links target)

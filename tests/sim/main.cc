@@ -2,7 +2,7 @@
 //
 //   etcdd_sim --seed=7 --events                  one run with its trace
 //   etcdd_sim --seed=1 --seeds=1000 --jobs=2     many, in two processes
-//   etcdd_sim --seeds=1000 --plant=lock-again    with a fault put back, until it is found
+//   etcdd_sim --seeds=1000 --stop-at-failure     until the first seed fails
 
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,7 +17,6 @@
 
 #include "CLI/CLI.hpp"
 #include "server/base/log.h"
-#include "server/base/planted_fault.h"
 #include "tests/sim/probes.h"
 #include "tests/sim/simulation.h"
 
@@ -34,7 +33,7 @@ struct Flags {
   bool logs = false;
   bool probes = false;
   bool check_probes = false;
-  std::string plant;
+  bool stop_at_failure = false;
 };
 
 using Probes = std::map<std::string, int64_t>;
@@ -73,10 +72,9 @@ bool RunSeed(const Flags& flags, uint64_t seed, Probes* probes) {
     std::printf("seed %llu FAILED: %s\n", static_cast<unsigned long long>(seed), text.c_str());
   }
   if (simulation.failures().empty()) return true;
-  std::printf("again, with its trace: etcdd_sim --seed=%llu --seconds=%lld%s%s --events\n",
+  std::printf("again, with its trace: etcdd_sim --seed=%llu --seconds=%lld%s --events\n",
               static_cast<unsigned long long>(seed), static_cast<long long>(flags.seconds),
-              flags.members == 0 ? "" : (" --members=" + std::to_string(flags.members)).c_str(),
-              flags.plant.empty() ? "" : (" --plant=" + flags.plant).c_str());
+              flags.members == 0 ? "" : (" --members=" + std::to_string(flags.members)).c_str());
   std::fflush(stdout);
   return false;
 }
@@ -87,7 +85,7 @@ bool RunShare(const Flags& flags, uint64_t job, Probes* probes) {
   bool good = true;
   for (uint64_t i = job; i < flags.seeds; i += flags.jobs) {
     good &= RunSeed(flags, flags.seed + i, probes);
-    if (!good && !flags.plant.empty()) break;
+    if (!good && flags.stop_at_failure) break;
   }
   return good;
 }
@@ -150,20 +148,7 @@ int main(int argc, char** argv) {
   app.add_flag("--logs", flags.logs, "print the members' logs");
   app.add_flag("--probes", flags.probes, "print how often rare things happened");
   app.add_flag("--check-probes", flags.check_probes, "fail when something rare never happened");
-#if ETCDD_FAILPOINTS
-  using etcdd::base::Fault;
-  const std::map<std::string, Fault> faults = {
-      {"anonymous-read", Fault::kReadJudgedBeforeItsWait},
-      {"deep-txn", Fault::kDeepTxnSkipped},
-      {"empty-password", Fault::kHashOfTheEmptyPassword},
-      {"learners-replay", Fault::kLearnersLimitedByLocalFlag},
-      {"lease-gone", Fault::kLeaseGoneBeforeItsKeys},
-      {"lock-again", Fault::kCancelDeletesTheHeldKey},
-      {"old-password", Fault::kLoginJudgedBeforeItsEntry}};
-  app.add_option("--plant", flags.plant, "put a fault back; stop at the first seed that finds it")
-      ->check(CLI::IsMember(faults))
-      ->each([&faults](const std::string& name) { etcdd::base::planted_fault = faults.at(name); });
-#endif
+  app.add_flag("--stop-at-failure", flags.stop_at_failure, "end with the first seed that fails");
   CLI11_PARSE(app, argc, argv);
   if (flags.logs) {
     etcdd::base::SetLogLevel(etcdd::base::LogLevel::kDebug);

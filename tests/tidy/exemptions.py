@@ -13,7 +13,7 @@ EXEMPTIONS = [
      "a blocking command pauses before it repeats a request; it has no strand and no event"),
     ("banned_calls", "cmd/etcddutl/undo/then.cc",
      "a blocking command pauses before it lists the archive again; a store sends no event"),
-    ("banned_calls", "server/base/failpoint.cc",
+    ("banned_calls", "tests/failpoints/table.cc",
      "the term sleep(...) is there to hold up the thread that passes the point"),
     ("banned_calls", "server/base/log/log_queue.cc",
      "nanosleep: a signal handler waits for the last lines, and may not take a lock"),

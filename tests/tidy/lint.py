@@ -162,7 +162,7 @@ def checks(files, build):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
     parser.add_argument("--base", default=BASE)
-    parser.add_argument("--build", type=Path, default=ROOT / "build/dev")
+    parser.add_argument("--build", type=Path, default=ROOT / "build/release")
     options = parser.parse_args()
     if not run(["git", "cat-file", "-e", options.base + "^{commit}"])[0]:
         print(f"no linter ran: this clone does not have {options.base}, which tells what is new")

@@ -9,7 +9,6 @@
 #include "server/base/api_error.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
-#include "server/base/planted_fault.h"
 #include "server/base/status_macros.h"
 #include "server/membership/peer_identity.h"
 
@@ -420,7 +419,6 @@ absl::Status Members::ApplyPromotion(uint64_t id, mvcc::Batch& batch) {
 // flag. The log does not say what they made of it, so this member can only do the same. It keeps
 // the learners that others may have decided otherwise, until a later entry shows who exists.
 absl::Status Members::ApplyAddition(membership::MemberChange change, mvcc::Batch& batch) {
-  if (base::IsPlanted(base::Fault::kLearnersLimitedByLocalFlag)) change.learners_max.reset();
   membership::Cluster& cluster = *parts_.cluster;
   const bool is_learner = change.member.is_learner;
   const bool by_flag = !change.learners_max.has_value();

@@ -9,7 +9,6 @@
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
-#include "server/base/planted_fault.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::server {
@@ -108,9 +107,7 @@ void Users::FinishLogin(WaitingLogin waiting, const std::string& hash, bool matc
   };
   Done answer = [this, waiting = std::move(waiting), has_changed](absl::Status outcome,
                                                                   base::Reply reply) mutable {
-    if (has_changed() && !base::IsPlanted(base::Fault::kLoginJudgedBeforeItsEntry)) {
-      return Authenticate(std::move(waiting.login), std::move(waiting.done));
-    }
+    if (has_changed()) return Authenticate(std::move(waiting.login), std::move(waiting.done));
     waiting.done(std::move(outcome), std::move(reply));
   };
   if (matches && !has_changed()) return IssueToken(name, std::move(answer));

@@ -1,6 +1,7 @@
 """The failpoints of a member, as chaos tools made for etcd reach them."""
 
 import http.client
+import os
 import signal
 import subprocess
 
@@ -12,6 +13,7 @@ class Failpoints:
 
     def __init__(self, of):
         self.member = of
+        of.program = os.environ["ETCDD_FAILPOINTS_BINARY"]
         self.port = member.free_port()
         of.environment["GOFAIL_HTTP"] = f"127.0.0.1:{self.port}"
 

@@ -1,8 +1,9 @@
-"""What the tests of the feature level share. Only builds with ETCDD_FAILPOINTS can raise it on
-request."""
+"""What the tests of the feature level share. Only the binary with failpoints can raise it on
+request, so they run on that one."""
 
 import http.server
 import json
+import os
 import threading
 import urllib.error
 import urllib.request
@@ -10,6 +11,8 @@ import urllib.request
 import api
 from backup_case import BackupTest
 from mixed_case import MixedCase
+
+os.environ["ETCDD_BINARY"] = os.environ["ETCDD_FAILPOINTS_BINARY"]
 
 LEVEL_1 = "1000.1.0+etcdd-feature-level"
 SHORT_LOG = ("--snapshot-count", "20", "--snapshot-catchup-entries", "5")

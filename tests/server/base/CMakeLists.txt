@@ -9,7 +9,6 @@ etcdd_test(
     coding_test.cc
     crc32c_test.cc
     fake_clock_test.cc
-    failpoint_test.cc
     fault_file_system_test.cc
     file_system_test.cc
     held_paths_test.cc
@@ -33,7 +32,6 @@ etcdd_test(
     utf8_test.cc
   DEPENDS
     etcdd_base
-    etcdd_failpoint
     etcdd_os
     etcdd_test_support
     ZLIB::ZLIB)

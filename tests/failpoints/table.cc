@@ -1,6 +1,8 @@
-#include "server/base/failpoint.h"
+#include "tests/failpoints/table.h"
 
 #include <algorithm>
+#include <array>
+#include <atomic>
 #include <limits>
 #include <memory>
 #include <utility>
@@ -21,10 +23,10 @@
 #include "server/base/status_macros.h"
 
 namespace etcdd::base {
-
-std::array<std::atomic<bool>, kFailpointCount> failpoints_armed;
-
 namespace {
+
+// Read without the lock, so that a point that is not armed orders no threads.
+std::array<std::atomic<bool>, kFailpointCount> failpoints_armed;
 
 constexpr std::array<std::string_view, kFailpointCount> kFailpointNames = {
 #define ETCDD_FAILPOINT_NAME(name) #name,
@@ -182,6 +184,9 @@ absl::Status ArmFailpoints(std::string_view list) {
 }
 
 absl::Status ActAtFailpoint(FailpointId id) {
+  if (!failpoints_armed[static_cast<size_t>(id)].load(std::memory_order_relaxed)) {
+    return absl::OkStatus();
+  }
   const FailpointTerm term = FailpointTable::Get().Next(id);
   const std::string_view name = kFailpointNames[static_cast<size_t>(id)];
   switch (term.action) {

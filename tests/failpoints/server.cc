@@ -1,6 +1,17 @@
-#include "server/daemon/failpoints.h"
+// Failpoints from outside, as gofail has it. In the environment, GOFAIL_FAILPOINTS arms some from
+// the start ("name=terms;name=terms"), and GOFAIL_HTTP ("127.0.0.1:22381") opens a port for them:
+//
+//   GET /             a line "name=terms" for each point
+//   PUT /NAME         arms it with the terms of the body
+//   GET /NAME         its terms; 404 while it is not armed
+//   GET /NAME/count   how often it was passed since it was armed
+//   DELETE /NAME      disarms it
+//
+// The port has a thread of its own: it answers while a failpoint holds up the member's.
 
 #include <cstdlib>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -9,11 +20,16 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "server/base/clock.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/base/strand.h"
 #include "server/config/url.h"
 #include "server/http/response.h"
+#include "server/net/event_loop.h"
+#include "server/net/front_door.h"
+#include "tests/failpoints/table.h"
 
 namespace etcdd::server {
 namespace {
@@ -62,26 +78,27 @@ bool IsLoopback(const Url& url) {
   return url.host == "localhost" || url.host == "::1" || absl::StartsWith(url.host, "127.");
 }
 
-}  // namespace
-
-DaemonFailpoints::~DaemonFailpoints() {
-  if (thread_ != nullptr) loop_->Stop();
-  thread_.reset();
-}
-
-absl::Status DaemonFailpoints::Start() {
-  const char* const points = std::getenv(kPointsVariable);
-  const char* const address = std::getenv(kAddressVariable);
-  if (points == nullptr && address == nullptr) return absl::OkStatus();
-  if (!base::kHasFailpoints) {
-    ETCDD_LOG(kWarn, "this build has no failpoints; GOFAIL_FAILPOINTS and GOFAIL_HTTP are ignored");
-    return absl::OkStatus();
+class FailpointPort {
+ public:
+  FailpointPort() = default;
+  ~FailpointPort() {
+    if (thread_ != nullptr) loop_->Stop();
+    thread_.reset();
   }
-  if (points != nullptr) ETCDD_RETURN_IF_ERROR(base::ArmFailpoints(points));
-  return address == nullptr ? absl::OkStatus() : Listen(address);
-}
+  FailpointPort(const FailpointPort&) = delete;
+  FailpointPort& operator=(const FailpointPort&) = delete;
 
-absl::Status DaemonFailpoints::Listen(const char* address) {
+  absl::Status Listen(const char* address);
+
+ private:
+  const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
+  net::Http1Handler handler_;
+  std::optional<net::EventLoop> loop_;
+  std::optional<net::FrontDoor> door_;
+  std::unique_ptr<base::Strand> thread_;  // runs the loop
+};
+
+absl::Status FailpointPort::Listen(const char* address) {
   ETCDD_ASSIGN_OR_RETURN(const Url url, ParseUrl(absl::StrCat("http://", address)));
   if (!IsLoopback(url)) {
     return absl::InvalidArgumentError(
@@ -105,4 +122,16 @@ absl::Status DaemonFailpoints::Listen(const char* address) {
   return absl::OkStatus();
 }
 
+}  // namespace
 }  // namespace etcdd::server
+
+absl::StatusOr<std::shared_ptr<void>> etcdd::base::StartFailpoints() {
+  if (const char* const points = std::getenv(server::kPointsVariable)) {
+    ETCDD_RETURN_IF_ERROR(ArmFailpoints(points));
+  }
+  const auto port = std::make_shared<server::FailpointPort>();
+  if (const char* const address = std::getenv(server::kAddressVariable)) {
+    ETCDD_RETURN_IF_ERROR(port->Listen(address));
+  }
+  return port;
+}

@@ -1,4 +1,4 @@
-#include "server/base/failpoint.h"
+#include "tests/failpoints/table.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -28,21 +28,21 @@ class Failpoint : public ::testing::Test {
   static std::string Pass(int times) {
     std::string all;
     for (int i = 0; i < times; ++i) {
-      all += std::string(PassFailpoint(kTestedPoint).message()) + ",";
+      all += std::string(ActAtFailpoint(kTestedPoint).message()) + ",";
     }
     return all;
   }
 };
 
 TEST_F(Failpoint, DoesNothingUnlessArmed) {
-  EXPECT_TRUE(PassFailpoint(kTestedPoint).ok());
+  EXPECT_TRUE(ActAtFailpoint(kTestedPoint).ok());
   EXPECT_EQ(StateOfPoint().name, kTestedName);
   EXPECT_EQ(StateOfPoint().terms, "");
   ASSERT_TRUE(ArmFailpoint(kTestedName, "return(\"no\")").ok());
-  EXPECT_EQ(PassFailpoint(kTestedPoint), absl::UnknownError("no"));
-  EXPECT_TRUE(PassFailpoint(FailpointId::raftAfterSave).ok());
+  EXPECT_EQ(ActAtFailpoint(kTestedPoint), absl::UnknownError("no"));
+  EXPECT_TRUE(ActAtFailpoint(FailpointId::raftAfterSave).ok());
   ASSERT_TRUE(DisarmFailpoint(kTestedName).ok());
-  EXPECT_TRUE(PassFailpoint(kTestedPoint).ok());
+  EXPECT_TRUE(ActAtFailpoint(kTestedPoint).ok());
 }
 
 TEST_F(Failpoint, TermsTakeTurns) {
@@ -58,7 +58,7 @@ TEST_F(Failpoint, TermsTakeTurns) {
 TEST_F(Failpoint, AProbabilityIsKept) {
   ASSERT_TRUE(ArmFailpoint(kTestedName, "25.0%return(\"x\")").ok());
   int said = 0;
-  for (int i = 0; i < 10'000; ++i) said += PassFailpoint(kTestedPoint).ok() ? 0 : 1;
+  for (int i = 0; i < 10'000; ++i) said += ActAtFailpoint(kTestedPoint).ok() ? 0 : 1;
   // Nine standard deviations.
   EXPECT_GT(said, 2100);
   EXPECT_LT(said, 2900);
@@ -91,7 +91,7 @@ TEST_F(Failpoint, PanicAborts) {
   EXPECT_DEATH(
       {
         ArmFailpoint(kTestedName, "panic").IgnoreError();
-        PassFailpoint(kTestedPoint).IgnoreError();
+        ActAtFailpoint(kTestedPoint).IgnoreError();
       },
       "failpoint panic: raftBeforeSave");
 }

@@ -1,0 +1,75 @@
+"""Puts a fault back into the product, and passes if the simulator finds it.
+
+    python3 tests/sim/planted/plant.py build/release tests/sim/planted/lock-again.patch
+
+It compiles a patched copy of one source, and links it with the other objects of that build.
+"""
+
+import json
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+SIMULATOR = "tests/sim/etcdd_sim"
+
+
+def field(pattern: str, patch: Path) -> str:
+    found = re.findall(pattern, patch.read_text(), re.MULTILINE)
+    if len(found) != 1:
+        sys.exit(f"{patch} must have exactly one line that matches {pattern}")
+    return found[0]
+
+
+def unit_of(build: Path, source: str) -> tuple[str, list[str]]:
+    """The file that the build compiles `source` in, and the compiler with its options."""
+    for command in json.loads((build / "compile_commands.json").read_text()):
+        file = Path(command["file"])
+        is_joined = file.is_relative_to(build) and file.is_file()
+        if file == ROOT / source or (is_joined and f'#include "{source}"' in file.read_text()):
+            words = shlex.split(command["command"])
+            options = [w for w in words if w.startswith(("-D", "-I", "-std", "-m", "-fsanitize="))]
+            options += [f"-isystem{path}" for w, path in zip(words, words[1:]) if w == "-isystem"]
+            return str(file) if is_joined else source, [words[0], *options]
+    sys.exit(f"{build} does not compile {source}")
+
+
+def build_simulator(build: Path, patch: Path, scratch: Path) -> Path:
+    source = field(r"^\+\+\+ b/(\S+)$", patch)
+    (scratch / source).parent.mkdir(parents=True)
+    subprocess.run(["patch", "--fuzz=0", "--input", patch, "--output", scratch / source,
+                    ROOT / source], check=True)
+    unit, (compiler, *options) = unit_of(build, source)
+    subprocess.run([compiler, f"-iquote{scratch}", *options, "-w", "-c", unit, "-o", "planted.o"],
+                   cwd=scratch, check=True)
+    # The new object comes before the libraries, so the linker leaves out the one that it replaces.
+    link = subprocess.check_output(["ninja", "-t", "commands", "-s", SIMULATOR], cwd=build,
+                                   text=True)
+    program = scratch / "etcdd_sim"
+    output = shlex.join([str(scratch / "planted.o"), "-o", str(program)])
+    subprocess.run(link.replace(f"-o {SIMULATOR} ", output + " "), shell=True, cwd=build,
+                   check=True)
+    return program
+
+
+def main() -> int:
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    build, patch = (Path(word).resolve() for word in sys.argv[1:])
+    finding = field(r"^Finding: (.+)$", patch)
+    with tempfile.TemporaryDirectory() as scratch:
+        program = build_simulator(build, patch, Path(scratch))
+        said = subprocess.run([program, "--seed=1", "--seeds=1000", "--stop-at-failure"],
+                              stdout=subprocess.PIPE, text=True, check=False).stdout
+    print(said)
+    if re.search(f"FAILED: .*({finding})", said):
+        return 0
+    print(f"the simulator did not report: {finding}")
+    return 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -9,6 +9,8 @@ ARM64_PACKAGES := $(patsubst %-dev,%-dev:arm64,$(filter-out $(NOT_FOR_ARM64),$(P
                   $(HEADER_PACKAGES) dpkg-dev file g++-aarch64-linux-gnu qemu-user
 SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 JOBS ?= $(shell nproc)
+# ON: a compiler warning fails the build.
+WERROR ?= OFF
 # Where `make run` and `make cluster` keep their data.
 DATA_DIR ?= default.etcd
 CLUSTER_DIR ?= cluster.etcd
@@ -19,14 +21,14 @@ FUZZ_SECONDS ?= 300
 FUZZ_TARGETS ?=
 # Runs ctest, and ends with what passed, failed and was skipped.
 REPORT = python3 -B tests/report/report.py
-NOT_SHORT = long|docker|slow|ecosystem
+NOT_SHORT = long|docker|slow|ecosystem|mutation
 # The plugin of today or the program of Debian 12, whichever is there.
 COMPOSE = $$(docker compose version >/dev/null 2>&1 && echo docker compose || \
             echo docker-compose) -f docker/compose.yaml
 # install_missing(packages): installs those that are not there.
 IS_INSTALLED = dpkg-query -W -f='$${Status}' $$p 2>/dev/null | grep -q 'install ok installed'
 # configure(preset): quiet unless it fails.
-configure = out=$$(cmake --preset $(1) 2>&1) || { echo "$$out"; exit 1; }
+configure = out=$$(cmake --preset $(1) -DETCDD_WERROR=$(WERROR) 2>&1) || { echo "$$out"; exit 1; }
 define install_missing
 	@missing=$$(for p in $(1); do $(IS_INSTALLED) || printf '%s ' $$p; done); \
 	if [ -n "$$missing" ]; then \
@@ -39,6 +41,7 @@ endef
 .PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
 .PHONY: lint test-long test-ecosystem deps deps-test install-test-packages build release image
 .PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz
+.PHONY: deps-go test-outside-ci test-in-arm64
 
 help:
 	@echo 'make run       build and start a member on port 2379, data in ./$(DATA_DIR)'
@@ -50,8 +53,7 @@ help:
 	@echo 'make test-long the long ones: Docker, beside etcd and earlier releases, many faults'
 	@echo 'make image     the container image etcdd:$(VERSION)'
 	@echo 'make lint      the usual linters on newer files'
-	@echo 'make test-ecosystem  run Patroni, Go and Python clients, Prometheus on etcdd'
-	@echo 'make mutation  break raft/ rule by rule and see whether its tests notice'
+	@echo 'make test-outside-ci  hours: test-slow, test-ecosystem, mutation, and the tests on arm64'
 	@echo 'make bench     compare with Debian'"'"'s etcd (about 15 minutes)'
 	@echo 'make sanitize  the fast tests under ASan and UBSan, real members under TSan'
 	@echo 'make fuzz      each parser under libFuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS)'
@@ -113,7 +115,7 @@ test-arm64: deps-arm64
 	$(call install_missing,curl openssl python3 python3-grpcio)
 	@$(call configure,arm64)
 	cmake --build --preset arm64 -j $(JOBS)
-	ctest --preset arm64 -j $(JOBS)
+	@$(REPORT) arm64 '-j $(JOBS)'
 
 image:
 	base=$$(docker/base-image.sh) && docker build --build-arg BASE_IMAGE="$$base" \
@@ -133,29 +135,38 @@ test: build
 	@$(REPORT) release "-j $(JOBS) -LE '$(NOT_SHORT)|e2e|conformance'" \
 	  "-j $(JOBS) -L 'e2e|conformance' -LE '$(NOT_SHORT)'"
 
-# What takes minutes, Docker, or programs that must be built first: etcd and earlier releases.
-test-long: build
+deps-go:
 	@command -v go >/dev/null || [ -x /usr/local/go/bin/go ] || \
 	  $(MAKE) --no-print-directory install-test-packages TEST_PACKAGES=golang-go
+
+# What takes minutes, Docker, or programs that must be built first: etcd and earlier releases.
+test-long: build deps-go
 	@$(REPORT) release "-j $(JOBS) -L 'long|docker'"
 
 # clang-format, clang-tidy, shellcheck, flake8, tsc and eslint on files that are new since 7bcdc80.
 lint: build
 	python3 tests/tidy/lint.py
 
-# With the tests that take minutes or judge the machine's speed.
-test-slow: build
-	@$(REPORT) release "-LE 'mutation|ecosystem'"
+# The tests that .ci/run leaves out. A part that fails does not stop the others.
+test-outside-ci: build
+	$(MAKE) --no-print-directory --keep-going -j1 test-slow test-ecosystem mutation test-in-arm64
 
-# The programs that people run on etcd; installs them.
-test-ecosystem: build
+# The long forms of tests, and tests that depend on the machine's speed.
+test-slow: build deps-go
+	@$(REPORT) release '-L slow'
+
+# More programs that people run on etcd; installs them.
+test-ecosystem: build deps-go
 	@$(REPORT) release '-L ecosystem'
 
 # Breaks raft/ rule by rule: would its tests notice?
 mutation: deps-test
 	@$(call configure,release)
 	cmake --build --preset release --target raft_test -j $(JOBS)
-	ctest --preset release -L mutation
+	@$(REPORT) release '--verbose -L mutation'
+
+test-in-arm64:
+	packaging/in_debian.sh bookworm test-arm64
 
 bench: release deps-test
 	tests/bench/compare.sh

@@ -31,7 +31,7 @@ absl::Status DaemonAuditLog::Open(const AuditLogConfig& config, base::FileSystem
   audit::Recorder::Options options{config.read_prefixes, (*writer)->found_revision()};
   thread_ = base::NewThreadStrand("etcdd-audit");
   queue_.emplace(audit::Queue::Parts{&server->strand(), thread_.get(), &server->clock(), metrics,
-                                     [dispatcher] { dispatcher->gate().Review(); }},
+                                     [dispatcher] { dispatcher->quorum_wait().Review(); }},
                  audit::Queue::Options{AuditQueueBytesMax(server->memory()), config.delays},
                  *std::move(writer));
   recorder_.emplace(server, dispatcher, &*queue_, std::move(options));

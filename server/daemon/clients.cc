@@ -117,7 +117,7 @@ void DaemonClients::Open(EtcdServer* server, rpc::ServiceDispatcher* services) {
   services->Handle("/grpc.health.v1.Health/Watch", watch);
   rpc::RegisterReflection(services);
   services_ = services;
-  services->gate().SetReady(false);
+  services->quorum_wait().SetReady(false);
   late_dispatcher_.Set(services);
   http::ClientSiteOptions options;
   options.cors_origins = config_.cors_origins;
@@ -137,7 +137,7 @@ void DaemonClients::Open(EtcdServer* server, rpc::ServiceDispatcher* services) {
 
 void DaemonClients::LetInIfNoLeaderComes(EtcdServer* server) {
   // A member does not campaign while it applies its log again: that is an ordinary start.
-  if (!server->leadership().VacancyIsLong() || !services_->gate().HasAppliedOwnLog()) {
+  if (!server->leadership().VacancyIsLong() || !services_->quorum_wait().HasAppliedOwnLog()) {
     leader_check_ = loop_->PostAfter(server->options().tick_interval,
                                      [this, server] { LetInIfNoLeaderComes(server); });
     return;
@@ -154,7 +154,7 @@ void DaemonClients::ServePage(std::shared_ptr<net::Http1Exchange> exchange,
 
 void DaemonClients::Serve() {
   loop_->Cancel(leader_check_);
-  services_->gate().SetReady(true);
+  services_->quorum_wait().SetReady(true);
   health_.SetServing(true);
   door_->HoldConnections(false);
   for (const Served& served : served_) {

@@ -143,7 +143,7 @@ foreach(name anonymous-read deep-txn empty-password learners-replay lease-gone l
   add_test(NAME sim_finds_${name}
            COMMAND python3 -B planted/plant.py ${PROJECT_BINARY_DIR} planted/${name}.patch
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(sim_finds_${name} PROPERTIES LABELS planted TIMEOUT 900)
+  set_tests_properties(sim_finds_${name} PROPERTIES LABELS long TIMEOUT 900)
 endforeach()
 
 # No gRPC, no RocksDB, no sockets: looked up in all that the simulator is made of.

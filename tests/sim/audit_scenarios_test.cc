@@ -19,7 +19,7 @@ class SimAuditLog {
   explicit SimAuditLog(SimMember* member) {
     rpc::ServiceDispatcher* const services = member->requests().services();
     queue_.emplace(audit::Queue::Parts{&member->strand(), &member->strand(), &member->clock(),
-                                       &metrics_, [services] { services->gate().Review(); }},
+                                       &metrics_, [services] { services->quorum_wait().Review(); }},
                    audit::Queue::Options{.delays = true},
                    *audit::Writer::Open(&files_, &member->clock(), {"/audit.log"}, "", 1));
     recorder_.emplace(&member->server(), services, &*queue_, audit::Recorder::Options());

@@ -29,7 +29,7 @@ PACKED = 24
 def new_files(base):
     """Files that neither the commit had nor were made from one of its files."""
     listed = subprocess.run(
-        ["git", "diff", "--name-only", "--diff-filter=A", "--find-renames=40%", base, "--"],
+        ["git", "diff", "--name-only", "--diff-filter=A", "--find-renames=40%", "-l0", base, "--"],
         cwd=ROOT, check=True, capture_output=True, text=True).stdout.splitlines()
     return [path for path in listed if "/testdata/" not in path and (ROOT / path).is_file()]
 
@@ -83,6 +83,9 @@ class Tidy:
             if option == "-isystem":
                 flags += [option, path]
         return flags
+
+    def knows(self, source):
+        return source in self._flags
 
     def batches(self, sources):
         """Sources with the same flags, a few at a time."""
@@ -143,6 +146,8 @@ def checks(files, build):
     python = [f for f in files if f.endswith(".py")]
     shell = [f for f in files if is_shell(f)]
     tidy = Tidy(build)
+    if unknown := [f for f in sources if f.endswith(".cc") and not tidy.knows(f)]:
+        yield lambda: (False, f"clang-tidy did not run: {build} does not compile {unknown}")
     for batch in tidy.batches(sources_with_locks()):
         yield lambda batch=batch: tidy.check_locks(batch)
     if sources:
@@ -165,8 +170,9 @@ def main():
     parser.add_argument("--build", type=Path, default=ROOT / "build/release")
     options = parser.parse_args()
     if not run(["git", "cat-file", "-e", options.base + "^{commit}"])[0]:
-        print(f"no linter ran: this clone does not have {options.base}, which tells what is new")
-        return 0
+        print(f"no linter ran: this clone does not have {options.base}, which tells what is new; "
+              "run 'git fetch --unshallow'", file=sys.stderr)
+        return 1
     files = new_files(options.base)
     failed = 0
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as threads:
@@ -175,7 +181,7 @@ def main():
                 failed += 1
                 print(said)
     print(f"{len(files)} new files, {failed} checks failed")
-    return 1 if failed else 0
+    return 1 if failed or not files else 0
 
 
 if __name__ == "__main__":

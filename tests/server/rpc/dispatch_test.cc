@@ -44,7 +44,7 @@ TEST(MethodsDeathTest, AMethodWithoutARowEndsTheProcess) {
 }
 
 TEST_F(DispatchTest, RequestsWaitUntilTheMemberIsReady) {
-  dispatcher_->gate().SetReady(false);
+  dispatcher_->quorum_wait().SetReady(false);
   const auto begin = [this](const char* method, const char* body) {
     auto call = std::make_shared<rpc::FakeCall>(method, body);
     dispatcher_->Dispatch(std::shared_ptr<rpc::Call>(call));
@@ -62,7 +62,7 @@ TEST_F(DispatchTest, RequestsWaitUntilTheMemberIsReady) {
   EXPECT_TRUE(watch->sent.empty());
 
   given_up->Cancel();
-  dispatcher_->gate().SetReady(true);
+  dispatcher_->quorum_wait().SetReady(true);
   member_.Run();
   EXPECT_TRUE(put->status.ok()) << put->status;
   EXPECT_TRUE(status->status.ok()) << status->status;

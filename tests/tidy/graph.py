@@ -136,13 +136,16 @@ def own_include_allowed(path, target):
     target_zone = zone_of(target) or target
     if target_zone == zone:
         return True
+    # An inner folder of server/ with a zone of its own must be named: server/rpc/ does not grant
+    # server/rpc/audit/. Elsewhere a folder includes its inner folders (mvcc/ its backend/).
+    is_inner = re.fullmatch(r"server/\w+/\w+/", target_zone) is not None
     for place in OURS[zone]:
-        if place == "" or place == target or target_zone == place:
+        if place in ("", target, target_zone):
             return True
-        if place.endswith("/") and target.startswith(place):
+        if place.endswith("/") and target.startswith(place) and (
+                place == "server/" or not is_inner):
             return True
-    # A folder may use its own inner folders (mvcc/ its backend/).
-    return target.startswith(zone)
+    return target.startswith(zone) and not is_inner
 
 
 def third_party_advice(path, target):

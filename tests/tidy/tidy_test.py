@@ -92,6 +92,13 @@ class IncludeTest(unittest.TestCase):
         self.refused("server/daemon/daemon.cc", "tests/support/fake_clock.h", "<grpcpp/grpcpp.h>")
         self.refused("server/config/config.cc", "<yaml-cpp/yaml.h>")
 
+    def test_an_inner_folder_of_server_must_be_named(self):
+        self.allowed("server/rpc/audit/a.cc", "server/rpc/call.h")
+        self.allowed("server/daemon/a.cc", "server/rpc/audit/queue.h")
+        self.refused("server/rpc/a.cc", "server/rpc/audit/queue.h", "server/backup/replay/a.h")
+        self.refused("server/http/a.cc", "server/rpc/audit/queue.h")
+        self.refused("raft/a.cc", "server/metrics/top/sketch.h")
+
     def test_third_party_has_its_place(self):
         self.allowed("mvcc/backend/rocks_backend.cc", "<rocksdb/db.h>")
         self.refused("mvcc/store/store.cc", "<rocksdb/db.h>")

@@ -6,6 +6,7 @@ member that was never interrupted (accounts.py).
   failpoint_test.py --slow     each many times, and in a cluster on the leader and on a follower
 """
 
+import os
 import random
 import sys
 import time
@@ -123,8 +124,16 @@ class ControlTest(case.MemberTest):
         self.assertEqual(m.wait(), 1)
         self.assertIn("disk on fire", m.log_text())
 
+    def test_the_released_binary_ignores_the_environment(self):
+        m = self.member()
+        m.environment = {"GOFAIL_FAILPOINTS": "beforeCommit=panic", "GOFAIL_HTTP": "somewhere"}
+        m.start()
+        self.client(m).put(b"k", b"v")
+        self.assertIn("this build has no failpoints", m.log_text())
+
     def test_from_the_environment(self):
         m = self.member()
+        m.program = os.environ["ETCDD_FAILPOINTS_BINARY"]
         for name, value in (("GOFAIL_FAILPOINTS", "nowhere=panic"),
                             ("GOFAIL_FAILPOINTS", "beforeCommit=explode"),
                             ("GOFAIL_HTTP", "0.0.0.0:22381"), ("GOFAIL_HTTP", "somewhere")):

@@ -9,15 +9,15 @@ etcdd_library(NAME etcdd_mvcc
           index/tree_index.cc index/tree_node.cc store/compaction.cc store/gathered_pairs.cc
           store/hash_kv.cc store/history_hold.cc store/index_writer.cc store/page_counts.cc
           store/range_reader.cc
-          store/range_run.cc store/record_facts.cc store/shown_backend.cc store/store.cc
+          store/range_run.cc store/record_facts.cc store/visible_backend.cc store/store.cc
           store/store_load.cc store/store_state.cc store/store_txn.cc store/value_prefetch.cc
   HEADERS event.h lease_attacher.h read_options.h record.h revision.h index/huge_pages.h
           index/index_changes.h index/index_journal.h index/index_load.h index/index_records.h
           index/inventory.h index/key_slot.h index/tree_index.h index/tree_node.h store/compaction.h
           store/gathered_pairs.h store/hash_kv.h store/history_hold.h store/index_writer.h
           store/page_counts.h
-          store/read_budget.h store/range_reader.h store/record_facts.h store/shown_backend.h
-          store/store.h store/store_state.h store/store_txn.h store/sweep.h
+          store/read_budget.h store/range_reader.h store/record_facts.h store/visible_backend.h
+          store/store.h store/store_state.h store/store_txn.h store/deferred_delete.h
           store/value_prefetch.h index/key_levels.h usage.h
   DEPENDS etcdd_backend etcdd_base absl::status absl::statusor absl::synchronization
           absl::function_ref absl::flat_hash_map absl::strings absl::btree)

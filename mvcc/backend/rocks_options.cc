@@ -10,7 +10,7 @@
 #include "rocksdb/write_buffer_manager.h"
 #include "server/base/crc32c.h"
 #include "server/base/log.h"
-#include "server/base/threads/patience.h"
+#include "server/base/threads/low_priority.h"
 
 // RocksDB's CRC-32C, by the processor's instruction. RocksDB decides at compile time whether it may
 // use the instruction, and distributions build it for processors without. The table it falls back
@@ -61,14 +61,14 @@ class MembersLog final : public rocksdb::Logger {
 
 // RocksDB itself offers only nice 19 and the idle class of I/O. Both starve compactions on a busy
 // machine, and then writes stall.
-class GiveWay final : public rocksdb::EventListener {
+class LowPriorityListener final : public rocksdb::EventListener {
  public:
   // Each is called on the thread that does the work.
   void OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& /*job*/) override {
-    base::BePatient(kCompactionNice);
+    base::LowerThreadPriority(kCompactionNice);
   }
   void OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*job*/) override {
-    base::BePatient(0);
+    base::LowerThreadPriority(0);
   }
 };
 
@@ -101,7 +101,7 @@ rocksdb::DBOptions MakeDbOptions(const BackendMemory& ours,
   options.stats_persist_period_sec = 0;
   options.skip_stats_update_on_db_open = true;
   options.listeners.push_back(std::move(listener));
-  options.listeners.push_back(std::make_shared<GiveWay>());
+  options.listeners.push_back(std::make_shared<LowPriorityListener>());
   return options;
 }
 

@@ -138,7 +138,7 @@ class SealedFiles final : public rocksdb::FileSystemWrapper {
   std::map<std::string, std::string> texts_;  // by path
 };
 
-class Silence final : public rocksdb::Logger {
+class NullLogger final : public rocksdb::Logger {
  public:
   using Logger::Logv;
   void Logv(const char*, va_list) override {}
@@ -150,6 +150,6 @@ std::unique_ptr<rocksdb::Env> SealedEnv(const std::string& directory, std::strin
   return rocksdb::NewCompositeEnv(std::make_shared<SealedFiles>(directory, std::move(manifest)));
 }
 
-std::shared_ptr<rocksdb::Logger> SilentLog() { return std::make_shared<Silence>(); }
+std::shared_ptr<rocksdb::Logger> SilentLog() { return std::make_shared<NullLogger>(); }
 
 }  // namespace etcdd::mvcc

@@ -23,7 +23,7 @@ IndexWriter::~IndexWriter() {
 bool IndexWriter::AppendSlice(std::string* record) {
   absl::ReaderMutexLock lock(&state_->mu_);
   // A tombstone may not have its true sub revision yet.
-  if (!state_->sweeps_.empty()) return false;
+  if (!state_->deferred_deletes_.empty()) return false;
   const TreeIndex& index = *state_->index_;
   TreeIndex::Path path;
   bool valid = index.Seek(next_key_, &path);

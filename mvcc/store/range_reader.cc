@@ -74,7 +74,8 @@ absl::Status RangeReader::Pin() {
 int64_t RangeReader::CountLocked() const {
   const TreeIndex& index = *state_->index_;
   if (!end_.empty() && end_ <= key_) return 0;
-  if (!state_->sweeps_.empty() && state_->IsSwept({std::string(key_), std::string(end_)})) {
+  if (!state_->deferred_deletes_.empty() &&
+      state_->IsSwept({std::string(key_), std::string(end_)})) {
     return -1;
   }
   if (read_at_ >= EndOf(state_->index_revision_)) {
@@ -98,9 +99,9 @@ bool RangeReader::VisitSlot(const KeySlot& slot, Visit visit) const {
   if (known == 0) return true;
   const KeyRevision revision = slot.revision_at(known - 1);
   if (revision.tombstone) return true;
-  if (!state_->sweeps_.empty()) {
-    const Sweep* const sweep = state_->SweepOf(slot);
-    if (sweep != nullptr && sweep->last <= read_at_) return true;
+  if (!state_->deferred_deletes_.empty()) {
+    const DeferredDelete* const deferred = state_->DeferredDeleteOf(slot);
+    if (deferred != nullptr && deferred->last <= read_at_) return true;
   }
   return visit(slot, revision, known == slot.revision_count());
 }
@@ -139,7 +140,8 @@ absl::Status RangeReader::NextSlice(Visit visit, int64_t* count) {
   TreeIndex::Path path;
   bool valid = index.Seek(next_, &path);
   // Nothing is newer than what is read: the current pairs are the ones, whatever their revisions.
-  const bool newest = read_at_ >= EndOf(state_->index_revision_) && state_->sweeps_.empty();
+  const bool newest =
+      read_at_ >= EndOf(state_->index_revision_) && state_->deferred_deletes_.empty();
   bool leaf_in_range = false;
   uint32_t keys = 0;
   for (; valid; ++keys, valid = index.Next(&path)) {

@@ -16,8 +16,9 @@
 // Transactions of a batch see each other at once. Readers see a revision only after FinishBatch, so
 // nothing they may need is still on its way to the backend.
 //
-// A deletion of many keys takes effect at once, and is swept into the index later (sweep.h). The
-// backend must get its entry together with all its tombstones, so writes are held meanwhile:
+// A deletion of many keys takes effect at once, and is swept into the index later
+// (deferred_delete.h). The backend must get its entry together with all its tombstones, so writes
+// are held meanwhile:
 //
 //   store.HoldWrites();
 //   ... cycles as above, all with one batch that is not written; transactions may begin sweeps ...

@@ -256,7 +256,7 @@ absl::StatusOr<std::unique_ptr<StoreContent>> StoreContent::Read(std::shared_ptr
     }
     ETCDD_RETURN_IF_ERROR(content->ReadKeyBucket(*view, resident_bytes_max));
   }
-  content->backend = std::make_shared<ShownBackend>(std::move(backend));
+  content->backend = std::make_shared<VisibleBackend>(std::move(backend));
   return content;
 }
 

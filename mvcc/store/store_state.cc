@@ -31,9 +31,10 @@ IndexChange StoreState::ApplyPut(std::string_view key, std::string_view value, i
   absl::MutexLock lock(&mu_);
   TreeIndex::Path path;
   const bool known = index_->Locate(key, &path);
-  if (Sweep* const sweep = known && !sweeps_.empty() ? SweepOf(path.slot()) : nullptr) {
-    change.swept_record = Bury(&path, sweep->last);
-    --sweep->covered;
+  if (DeferredDelete* const deferred =
+          known && !deferred_deletes_.empty() ? DeferredDeleteOf(path.slot()) : nullptr) {
+    change.swept_record = Bury(&path, deferred->last);
+    --deferred->covered;
   }
   if (known && !path.slot().dead()) {
     const auto old = DecodeRecord(path.slot().record());
@@ -226,7 +227,7 @@ void StoreState::CheckInvariants() const {
   auto live = static_cast<int64_t>(visible_keys_);
   for (const auto& [record, delta] : live_changes_) live += delta;
   ETCDD_CHECK(live == static_cast<int64_t>(LiveKeys()));
-  ETCDD_CHECK(holds_writes() || (sweeps_.empty() && unwritten_.empty()));
+  ETCDD_CHECK(holds_writes() || (deferred_deletes_.empty() && unwritten_.empty()));
   uint64_t alive = 0;
   uint64_t resident = 0;
   uint64_t evicted = 0;

@@ -33,11 +33,11 @@
 #include "mvcc/index/tree_index.h"
 #include "mvcc/lease_attacher.h"
 #include "mvcc/revision.h"
+#include "mvcc/store/deferred_delete.h"
 #include "mvcc/store/hash_kv.h"
 #include "mvcc/store/page_counts.h"
-#include "mvcc/store/shown_backend.h"
 #include "mvcc/store/store.h"
-#include "mvcc/store/sweep.h"
+#include "mvcc/store/visible_backend.h"
 #include "server/base/bytes.h"
 
 namespace etcdd::mvcc {
@@ -78,7 +78,7 @@ class StoreContent {
                                                             uint64_t full_scan_bytes_max,
                                                             uint64_t resident_bytes_max);
 
-  std::shared_ptr<ShownBackend> backend;
+  std::shared_ptr<VisibleBackend> backend;
   std::unique_ptr<TreeIndex> index;
   int64_t revision = 1;
   int64_t finished_compact = -1;
@@ -121,19 +121,19 @@ class StoreState {
     return std::min(visible_, held_above_.load(std::memory_order_relaxed));
   }
   // The sweep that covers the key; null if none does.
-  Sweep* SweepOf(const KeySlot& slot) const ABSL_SHARED_LOCKS_REQUIRED(mu_);
+  DeferredDelete* DeferredDeleteOf(const KeySlot& slot) const ABSL_SHARED_LOCKS_REQUIRED(mu_);
   // Whether a sweep has still to pass a part of the span.
   bool IsSwept(const KeySpan& span) const ABSL_SHARED_LOCKS_REQUIRED(mu_);
   // These three tell the newest state.
   bool IsAlive(const KeySlot& slot) const ABSL_SHARED_LOCKS_REQUIRED(mu_) {
-    return !slot.dead() && (sweeps_.empty() || SweepOf(slot) == nullptr);
+    return !slot.dead() && (deferred_deletes_.empty() || DeferredDeleteOf(slot) == nullptr);
   }
   uint64_t LiveKeys() const ABSL_SHARED_LOCKS_REQUIRED(mu_);
   Usage UsageOf(const KeySpan& span) const ABSL_SHARED_LOCKS_REQUIRED(mu_);
   // The deletion takes effect, with the sub revisions from `first` on.
-  void BeginSweep(std::unique_ptr<Sweep> sweep, Revision first);
+  void BeginSweep(std::unique_ptr<DeferredDelete> deferred, Revision first);
   // Appends the pairs that it deletes to `deleted`.
-  void SweepSlice(Sweep* sweep, size_t keys_max, std::vector<base::Bytes>* deleted)
+  void SweepSlice(DeferredDelete* deferred, size_t keys_max, std::vector<base::Bytes>* deleted)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Takes a deleted pair off its lease. Without the lock.
   void Detach(const base::Bytes& record) const;
@@ -157,7 +157,7 @@ class StoreState {
   LeaseAttacher* const leases_;
 
   mutable absl::Mutex mu_;
-  std::shared_ptr<ShownBackend> backend_ ABSL_GUARDED_BY(mu_);
+  std::shared_ptr<VisibleBackend> backend_ ABSL_GUARDED_BY(mu_);
   std::unique_ptr<TreeIndex> index_ ABSL_GUARDED_BY(mu_) = std::make_unique<TreeIndex>();
   int64_t visible_ ABSL_GUARDED_BY(mu_) = 1;
   int64_t visible_compact_ ABSL_GUARDED_BY(mu_) = -1;
@@ -169,7 +169,7 @@ class StoreState {
   // has one entry for all its keys.
   std::vector<std::pair<base::Bytes, int64_t>> live_changes_ ABSL_GUARDED_BY(mu_);
   // Oldest first. The rest of one overlaps that of another only if both go by name.
-  std::vector<std::unique_ptr<Sweep>> sweeps_ ABSL_GUARDED_BY(mu_);
+  std::vector<std::unique_ptr<DeferredDelete>> deferred_deletes_ ABSL_GUARDED_BY(mu_);
   // All that was put since HoldWrites, by its own revision: ascending.
   std::deque<std::pair<Revision, base::Bytes>> unwritten_ ABSL_GUARDED_BY(mu_);
   uint64_t resident_bytes_ ABSL_GUARDED_BY(mu_) = 0;  // heap for records of live resident keys
@@ -238,7 +238,7 @@ class StoreState {
   base::Bytes Bury(TreeIndex::Path* path, Revision rev) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Books a change that was made while writes are held.
   void NoteHeld(const IndexChange& change) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  void SweepKey(Sweep* sweep, TreeIndex::Path* path, std::vector<base::Bytes>* deleted)
+  void SweepKey(DeferredDelete* deferred, TreeIndex::Path* path, std::vector<base::Bytes>* deleted)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void SetResident(TreeIndex::Path* path, base::Bytes record) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Passes some of `*keys_left` keys; what it frees is to be released after the lock.

@@ -1,4 +1,5 @@
-// Deletions that are swept (sweep.h), and the writes that are held until the sweeps have ended.
+// Deletions that are swept (deferred_delete.h), and the writes that are held until the sweeps have
+// ended.
 
 #include <algorithm>
 #include <utility>
@@ -50,31 +51,32 @@ std::string WithTombstones(std::string_view gathered, absl::Span<const Tombstone
 
 // --- While sweeps are under way ------------------------------------------------------------------
 
-Sweep* StoreState::SweepOf(const KeySlot& slot) const {
-  for (const std::unique_ptr<Sweep>& sweep : sweeps_) {
-    if (sweep->Covers(slot)) return sweep.get();
+DeferredDelete* StoreState::DeferredDeleteOf(const KeySlot& slot) const {
+  for (const std::unique_ptr<DeferredDelete>& deferred : deferred_deletes_) {
+    if (deferred->Covers(slot)) return deferred.get();
   }
   return nullptr;
 }
 
 bool StoreState::IsSwept(const KeySpan& span) const {
-  return std::any_of(sweeps_.begin(), sweeps_.end(),
-                     [&span](const auto& sweep) { return Overlap(sweep->rest, span); });
+  return std::any_of(deferred_deletes_.begin(), deferred_deletes_.end(),
+                     [&span](const auto& deferred) { return Overlap(deferred->rest, span); });
 }
 
 uint64_t StoreState::LiveKeys() const {
   uint64_t keys = index_->live_keys();
-  for (const std::unique_ptr<Sweep>& sweep : sweeps_) keys -= sweep->covered;
+  for (const std::unique_ptr<DeferredDelete>& deferred : deferred_deletes_)
+    keys -= deferred->covered;
   return keys;
 }
 
 Usage StoreState::UsageOf(const KeySpan& span) const {
   Usage usage = index_->UsageOf(span.begin, span.end);
-  for (const std::unique_ptr<Sweep>& sweep : sweeps_) {
-    const KeySpan part = span.Within(sweep->rest);
-    if (part.empty() || sweep->by_name) continue;
+  for (const std::unique_ptr<DeferredDelete>& deferred : deferred_deletes_) {
+    const KeySpan part = span.Within(deferred->rest);
+    if (part.empty() || deferred->by_name) continue;
     const Usage covered =
-        index_->UsageOf(part.begin, part.end) - sweep->newer.UsageOf(part.begin, part.end);
+        index_->UsageOf(part.begin, part.end) - deferred->newer.UsageOf(part.begin, part.end);
     usage.keys -= covered.keys;
     usage.bytes -= covered.bytes;
     usage.history_bytes += covered.bytes;
@@ -85,70 +87,72 @@ Usage StoreState::UsageOf(const KeySpan& span) const {
 void StoreState::NoteHeld(const IndexChange& change) {
   if (!change.revision.tombstone) unwritten_.emplace_back(change.revision.revision, change.record);
   const std::string_view key = RecordKey(change.record.view());
-  for (const std::unique_ptr<Sweep>& sweep : sweeps_) {
-    if (sweep->by_name || !sweep->rest.Contains(key)) continue;
+  for (const std::unique_ptr<DeferredDelete>& deferred : deferred_deletes_) {
+    if (deferred->by_name || !deferred->rest.Contains(key)) continue;
     TreeIndex::Path path;
-    if (sweep->newer.Locate(key, &path)) sweep->newer.Erase(&path);
+    if (deferred->newer.Locate(key, &path)) deferred->newer.Erase(&path);
     if (change.revision.tombstone) continue;
-    sweep->newer.Locate(key, &path);
-    sweep->newer.Insert(&path, KeySlot::Make(change.record, change.revision));
+    deferred->newer.Locate(key, &path);
+    deferred->newer.Insert(&path, KeySlot::Make(change.record, change.revision));
   }
 }
 
-void StoreState::BeginSweep(std::unique_ptr<Sweep> sweep, Revision first) {
-  ETCDD_CHECK(holds_writes() && sweep->covered > 0);
-  const auto count = static_cast<int64_t>(sweep->covered);
-  sweep->last = {first.main, first.sub + count - 1};
-  sweep->done.first = first;
-  sweep->done.journal_place = journal_.Postpone(sweep->covered);
+void StoreState::BeginSweep(std::unique_ptr<DeferredDelete> deferred, Revision first) {
+  ETCDD_CHECK(holds_writes() && deferred->covered > 0);
+  const auto count = static_cast<int64_t>(deferred->covered);
+  deferred->last = {first.main, first.sub + count - 1};
+  deferred->done.first = first;
+  deferred->done.journal_place = journal_.Postpone(deferred->covered);
   ++sweeps_begun_;
   absl::MutexLock lock(&mu_);
   index_revision_ = first.main;
-  live_changes_.emplace_back(EncodeRecord({.key = sweep->rest.begin}), -count);
-  sweeps_.push_back(std::move(sweep));
+  live_changes_.emplace_back(EncodeRecord({.key = deferred->rest.begin}), -count);
+  deferred_deletes_.push_back(std::move(deferred));
 }
 
 // --- The sweep -----------------------------------------------------------------------------------
 
-void StoreState::SweepKey(Sweep* sweep, TreeIndex::Path* path, std::vector<Bytes>* deleted) {
+void StoreState::SweepKey(DeferredDelete* deferred, TreeIndex::Path* path,
+                          std::vector<Bytes>* deleted) {
   const KeySlot& slot = path->slot();
-  const KeyRevision revision{sweep->done.next(), /*tombstone=*/true};
-  if (!slot.dead() && slot.current().revision < sweep->done.first) {
+  const KeyRevision revision{deferred->done.next(), /*tombstone=*/true};
+  if (!slot.dead() && slot.current().revision < deferred->done.first) {
     deleted->push_back(Bury(path, revision.revision));
-    --sweep->covered;
-    sweep->done.records.push_back(slot.ShareRecord());
+    --deferred->covered;
+    deferred->done.records.push_back(slot.ShareRecord());
   } else {
-    const size_t known = slot.CountUpTo(sweep->last);
-    if (known == 0 || slot.revision_at(known - 1).revision != sweep->last) return;
+    const size_t known = slot.CountUpTo(deferred->last);
+    if (known == 0 || slot.revision_at(known - 1).revision != deferred->last) return;
     index_->Update(path, [&](KeySlot& changed) { changed.Renumber(known - 1, revision); });
-    sweep->done.records.push_back(
+    deferred->done.records.push_back(
         EncodeRecord({.key = slot.key(), .mod_revision = revision.revision.main}));
   }
   inventory_.Add(revision);
 }
 
-void StoreState::SweepSlice(Sweep* sweep, size_t keys_max, std::vector<Bytes>* deleted) {
+void StoreState::SweepSlice(DeferredDelete* deferred, size_t keys_max,
+                            std::vector<Bytes>* deleted) {
   TreeIndex::Path path;
-  if (sweep->by_name) {
-    auto name = sweep->names.begin();
-    for (size_t passed = 0; passed < keys_max && name != sweep->names.end(); ++passed, ++name) {
+  if (deferred->by_name) {
+    auto name = deferred->names.begin();
+    for (size_t passed = 0; passed < keys_max && name != deferred->names.end(); ++passed, ++name) {
       ETCDD_CHECK(index_->Locate(*name, &path));
-      SweepKey(sweep, &path, deleted);
+      SweepKey(deferred, &path, deleted);
     }
-    sweep->names.erase(sweep->names.begin(), name);
-    ETCDD_CHECK(sweep->names.empty() == sweep->finished());
-    if (!sweep->finished()) sweep->rest.begin = *sweep->names.begin();
+    deferred->names.erase(deferred->names.begin(), name);
+    ETCDD_CHECK(deferred->names.empty() == deferred->finished());
+    if (!deferred->finished()) deferred->rest.begin = *deferred->names.begin();
     return;
   }
-  bool valid = index_->Seek(sweep->rest.begin, &path);
-  for (size_t passed = 0; !sweep->finished(); ++passed, valid = index_->Next(&path)) {
-    ETCDD_CHECK(valid && !sweep->rest.EndsBefore(path.slot().key()));
+  bool valid = index_->Seek(deferred->rest.begin, &path);
+  for (size_t passed = 0; !deferred->finished(); ++passed, valid = index_->Next(&path)) {
+    ETCDD_CHECK(valid && !deferred->rest.EndsBefore(path.slot().key()));
     if (passed == keys_max) {
-      sweep->rest.begin = path.slot().key();
+      deferred->rest.begin = path.slot().key();
       return;
     }
     path.PrefetchAhead();
-    SweepKey(sweep, &path, deleted);
+    SweepKey(deferred, &path, deleted);
   }
 }
 
@@ -159,19 +163,19 @@ bool Store::SweepStep() {
   for (size_t left = s.options_.sweep_step_keys_max; left > 0;) {
     const size_t keys = std::min(left, kDeletesPerLock);
     left -= keys;
-    std::unique_ptr<Sweep> finished;  // freed after the lock
+    std::unique_ptr<DeferredDelete> finished;  // freed after the lock
     bool detaches = false;
     {
       absl::MutexLock lock(&s.mu_);
-      if (s.sweeps_.empty()) return false;
-      Sweep& sweep = *s.sweeps_.front();
-      detaches = !sweep.by_name;
-      s.SweepSlice(&sweep, keys, &deleted);
-      if (sweep.finished()) {
-        ETCDD_CHECK(sweep.covered == 0);
-        s.swept_.push_back(std::move(sweep.done));
-        finished = std::move(s.sweeps_.front());
-        s.sweeps_.erase(s.sweeps_.begin());
+      if (s.deferred_deletes_.empty()) return false;
+      DeferredDelete& deferred = *s.deferred_deletes_.front();
+      detaches = !deferred.by_name;
+      s.SweepSlice(&deferred, keys, &deleted);
+      if (deferred.finished()) {
+        ETCDD_CHECK(deferred.covered == 0);
+        s.swept_.push_back(std::move(deferred.done));
+        finished = std::move(s.deferred_deletes_.front());
+        s.deferred_deletes_.erase(s.deferred_deletes_.begin());
       }
     }
     for (const Bytes& record : deleted) {
@@ -202,7 +206,7 @@ bool Store::holds_writes() const { return state_->holds_writes(); }
 
 bool Store::is_sweeping() const {
   absl::ReaderMutexLock lock(&state_->mu_);
-  return !state_->sweeps_.empty();
+  return !state_->deferred_deletes_.empty();
 }
 
 size_t Store::sweeps_begun() const { return state_->sweeps_begun_; }
@@ -220,8 +224,8 @@ bool Store::CanSweepRanges(absl::Span<const KeySpan> spans) const {
 bool Store::CanSweepKeys(const KeySpan& bounds) const {
   if (state_->sweeps_begun_ >= state_->options_.sweeps_max) return false;
   absl::ReaderMutexLock lock(&state_->mu_);
-  return std::ranges::none_of(state_->sweeps_, [&bounds](const auto& sweep) {
-    return !sweep->by_name && Overlap(sweep->rest, bounds);
+  return std::ranges::none_of(state_->deferred_deletes_, [&bounds](const auto& deferred) {
+    return !deferred->by_name && Overlap(deferred->rest, bounds);
   });
 }
 

@@ -223,34 +223,34 @@ int64_t WriteTxn::DeleteRange(std::string_view key, std::string_view range_end) 
 }
 
 bool WriteTxn::SweepRange(const KeySpan& span) {
-  auto sweep = std::make_unique<Sweep>();
+  auto deferred = std::make_unique<DeferredDelete>();
   {
     absl::ReaderMutexLock lock(&state_->mu_);
-    if (!state_->IsSwept(span)) sweep->covered = state_->index_->CountLive(span.begin, span.end);
+    if (!state_->IsSwept(span)) deferred->covered = state_->index_->CountLive(span.begin, span.end);
   }
-  if (sweep->covered == 0) return false;
+  if (deferred->covered == 0) return false;
   if (state_->on_swept_ != nullptr) state_->on_swept_(span, base_revision_ + 1);
-  sweep->rest = span;
-  BeginSweep(std::move(sweep));
+  deferred->rest = span;
+  BeginSweep(std::move(deferred));
   return true;
 }
 
 void WriteTxn::SweepKeys(absl::btree_set<std::string> keys) {
   ETCDD_CHECK(!ended_ && !keys.empty());
-  auto sweep = std::make_unique<Sweep>();
-  sweep->rest = {*keys.begin(), *keys.rbegin() + '\0'};
-  sweep->covered = keys.size();
-  sweep->by_name = true;
-  sweep->names = std::move(keys);
-  BeginSweep(std::move(sweep));
+  auto deferred = std::make_unique<DeferredDelete>();
+  deferred->rest = {*keys.begin(), *keys.rbegin() + '\0'};
+  deferred->covered = keys.size();
+  deferred->by_name = true;
+  deferred->names = std::move(keys);
+  BeginSweep(std::move(deferred));
 }
 
-void WriteTxn::BeginSweep(std::unique_ptr<Sweep> sweep) {
+void WriteTxn::BeginSweep(std::unique_ptr<DeferredDelete> deferred) {
   const Revision first = NextRevision();
   revision_ = first.main;
-  changes_ += static_cast<int64_t>(sweep->covered);
-  if (state_->make_events_) unlisted_.push_back(sweep->rest);
-  state_->BeginSweep(std::move(sweep), first);
+  changes_ += static_cast<int64_t>(deferred->covered);
+  if (state_->make_events_) unlisted_.push_back(deferred->rest);
+  state_->BeginSweep(std::move(deferred), first);
 }
 
 void WriteTxn::Expect(uint64_t deletions) {

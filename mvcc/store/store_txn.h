@@ -32,7 +32,7 @@ namespace etcdd::mvcc {
 class ReadBudget;
 class StoreState;
 struct IndexChange;
-struct Sweep;
+struct DeferredDelete;
 
 // A KeyState with the bytes it points into.
 struct KeyLookup {
@@ -157,7 +157,7 @@ class WriteTxn : public ReadTxn {
   void MaybePause();
   // False: nothing was done, since the range is empty or another sweep is there.
   bool SweepRange(const KeySpan& span);
-  void BeginSweep(std::unique_ptr<Sweep> sweep);
+  void BeginSweep(std::unique_ptr<DeferredDelete> deferred);
 
   base::PausableWork* work_;  // null: no pauses
   int64_t changes_ = 0;  // also the next sub revision

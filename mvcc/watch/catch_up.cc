@@ -31,12 +31,12 @@ bool IsBefore(const Watcher* a, const Watcher* b) {
 // A shared read has ended inside its first revision. Those with most of it read it apart, so that
 // the others can share the next read. False: nobody has more than `much_bytes` of it. A null
 // watcher has gone meanwhile.
-bool SetApart(absl::Span<Watcher* const> watchers, absl::Span<const size_t> wished_bytes,
+bool SetApart(absl::Span<Watcher* const> watchers, absl::Span<const size_t> query_bytes,
               size_t much_bytes) {
-  const size_t most = *std::max_element(wished_bytes.begin(), wished_bytes.end());
+  const size_t most = *std::max_element(query_bytes.begin(), query_bytes.end());
   if (most <= much_bytes) return false;
   for (size_t i = 0; i < watchers.size(); ++i) {
-    if (watchers[i] != nullptr && wished_bytes[i] > most / 2) watchers[i]->reads_apart = true;
+    if (watchers[i] != nullptr && query_bytes[i] > most / 2) watchers[i]->reads_apart = true;
   }
   return true;
 }
@@ -239,7 +239,7 @@ void CatchUp::StartReading(size_t watchers_max) {
                               history = HistoryFor(*reading_.front()),
                               request = RequestFor(reading_)] {
     HistoryChunk chunk = ReadHistory(*history, request);
-    const bool alike = request.wishes.size() == 1;
+    const bool alike = request.queries.size() == 1;
     apply->Post([this, alive, alike, chunk = std::move(chunk)]() mutable {
       if (alive) FinishReading(std::move(chunk), alike);
     });
@@ -264,7 +264,7 @@ HistoryRequest CatchUp::RequestFor(absl::Span<Watcher* const> watchers) const {
   }
   for (const Watcher* watcher : alike ? watchers.first(1) : watchers) {
     request.from.main = std::min(request.from.main, watcher->next_revision);
-    request.wishes.push_back({watcher->range, watcher->filter, watcher->next_revision});
+    request.queries.push_back({watcher->range, watcher->filter, watcher->next_revision});
   }
   return request;
 }
@@ -275,7 +275,7 @@ void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
   std::vector<Watcher*> watchers = std::exchange(reading_, {});
   const bool needs_split = chunk.status.ok() && chunk.cut() && !alike;
   const bool is_spread =
-      needs_split && !SetApart(watchers, chunk.wished_bytes, state_->PartBytes() / 2);
+      needs_split && !SetApart(watchers, chunk.query_bytes, state_->PartBytes() / 2);
   std::erase(watchers, nullptr);
   if (is_spread) HalveSharers(&watchers);
   if (!chunk.status.ok() && !base::IsApiError(chunk.status, base::ErrorId::kCompacted)) {
@@ -292,7 +292,7 @@ void CatchUp::FinishReading(HistoryChunk chunk, bool alike) {
     for (Watcher* watcher : watchers) Add(watcher);
   } else if (chunk.cut() && !watchers.front()->fragment) {
     for (Watcher* watcher : watchers) {
-      watcher->stream->EndTooLong(watcher, chunk.next.main, chunk.wished_bytes.front());
+      watcher->stream->EndTooLong(watcher, chunk.next.main, chunk.query_bytes.front());
     }
   } else if (chunk.cut() || watchers.front()->next_sub > 0) {
     DeliverPart(chunk, watchers);

@@ -25,10 +25,10 @@ class ChunkBuilder {
  public:
   ChunkBuilder(const HistoryReader& history, const HistoryRequest& request)
       : history_(history), request_(request) {
-    wishers_.reserve(request.wishes.size());
-    for (const HistoryWish& wish : request.wishes) {
-      wishers_.push_back({&wish});
-      group_.Add(wish.range, &wishers_.back());
+    queries_.reserve(request.queries.size());
+    for (const HistoryQuery& query : request.queries) {
+      queries_.push_back({&query});
+      group_.Add(query.range, &queries_.back());
     }
   }
 
@@ -36,7 +36,7 @@ class ChunkBuilder {
     if (absl::Status status = Fill(); !status.ok()) {
       return {std::move(status), {}, request_.from, {}};
     }
-    if (chunk_.cut()) CountWishes();
+    if (chunk_.cut()) CountQueries();
     if (chunk_.revisions.size() == 1 && revision_bytes_ >= request_.encoded_bytes_min) {
       if (!chunk_.cut()) Encode(chunk_.revisions.front());
       chunk_.revisions.clear();
@@ -45,8 +45,8 @@ class ChunkBuilder {
   }
 
  private:
-  struct Wisher {
-    const HistoryWish* wish;
+  struct QueryState {
+    const HistoryQuery* query;
     size_t bytes = 0;
     size_t group_index = 0;
   };
@@ -77,9 +77,9 @@ class ChunkBuilder {
   }
 
   template <typename Visit>
-  void VisitWishers(int64_t revision, bool is_delete, std::string_view key, Visit visit) {
-    group_.VisitWatching(key, [&](Wisher& wisher) {
-      if (wisher.wish->from <= revision && wisher.wish->filter.Wants(is_delete)) visit(wisher);
+  void VisitQueries(int64_t revision, bool is_delete, std::string_view key, Visit visit) {
+    group_.VisitWatching(key, [&](QueryState& state) {
+      if (state.query->from <= revision && state.query->filter.Wants(is_delete)) visit(state);
     });
   }
 
@@ -109,9 +109,9 @@ class ChunkBuilder {
     }
     bool wanted = false;
     bool wants_prev = false;
-    VisitWishers(revision.main, is_delete, fields->key, [&](const Wisher& wisher) {
+    VisitQueries(revision.main, is_delete, fields->key, [&](const QueryState& state) {
       wanted = true;
-      wants_prev |= wisher.wish->filter.prev_kv;
+      wants_prev |= state.query->filter.prev_kv;
     });
     if (wanted) Add(revision, is_delete, record, *fields, wants_prev);
     return true;
@@ -174,7 +174,7 @@ class ChunkBuilder {
   void Encode(const RevisionEvents& revision) {
     EventMatch match;
     for (uint32_t i = 0; i < revision.events.size(); ++i) match.Add(revision, i);
-    EventFilter filter = request_.wishes.front().filter;
+    EventFilter filter = request_.queries.front().filter;
     // A compaction during the read may have taken some of the previous pairs (WATCH-029).
     filter.prev_kv &= revision.revision > history_.CompactRevision();
     EventBodies bodies;
@@ -182,19 +182,19 @@ class ChunkBuilder {
                       bodies.Encode(match.runs(), {filter}).front()};
   }
 
-  void CountWishes() {
+  void CountQueries() {
     for (const Event& event : chunk_.revisions.front().events) {
-      VisitWishers(request_.from.main, event.is_delete, event.key, [&event](Wisher& wisher) {
-        wisher.bytes += HeldBytes(event, wisher.wish->filter.prev_kv);
+      VisitQueries(request_.from.main, event.is_delete, event.key, [&event](QueryState& state) {
+        state.bytes += HeldBytes(event, state.query->filter.prev_kv);
       });
     }
-    for (const Wisher& wisher : wishers_) chunk_.wished_bytes.push_back(wisher.bytes);
+    for (const QueryState& state : queries_) chunk_.query_bytes.push_back(state.bytes);
   }
 
   const HistoryReader& history_;
   const HistoryRequest& request_;
-  std::vector<Wisher> wishers_;
-  WatcherGroup<Wisher> group_;
+  std::vector<QueryState> queries_;
+  WatcherGroup<QueryState> group_;
   HistoryChunk chunk_;
   size_t held_bytes_ = 0;      // of the chunk
   size_t revision_bytes_ = 0;  // of its last revision

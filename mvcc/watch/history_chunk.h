@@ -19,7 +19,7 @@
 namespace etcdd::mvcc {
 
 // What one watcher wants of it.
-struct HistoryWish {
+struct HistoryQuery {
   KeyRange range;
   EventFilter filter;
   int64_t from = 0;
@@ -35,7 +35,7 @@ struct HistoryRequest {
   // It ends inside the revision of `from` once it holds so many bytes of it. A later revision that
   // is too long is left to the next chunk.
   size_t first_revision_bytes_max = 0;
-  std::vector<HistoryWish> wishes;
+  std::vector<HistoryQuery> queries;
   // For one wish whose watchers take whole revisions. A chunk that holds so many bytes of a single
   // revision comes without events: it is encoded, or cut and of no use.
   size_t encoded_bytes_min = SIZE_MAX;
@@ -51,7 +51,7 @@ struct HistoryChunk {
   // It ends inside its only revision, before a wanted event.
   bool cut() const { return next.sub > 0; }
   // When cut: how many of the bytes that it holds each wish has asked for.
-  std::vector<size_t> wished_bytes;
+  std::vector<size_t> query_bytes;
 
   struct Encoded {
     int64_t revision = 0;

@@ -26,7 +26,7 @@ etcdd_library(
     text/pem.cc
     text/utf8.cc
     threads/arenas.cc
-    threads/patience.cc
+    threads/low_priority.cc
     threads/pausable_work.cc
     threads/thread_pool.cc
     threads/thread_strand.cc
@@ -69,7 +69,7 @@ etcdd_library(
     text/percent.h
     text/utf8.h
     threads/arenas.h
-    threads/patience.h
+    threads/low_priority.h
     threads/pausable_work.h
     threads/thread.h
     threads/thread_pool.h

@@ -21,7 +21,7 @@ struct ClientMemory {
   // Requests that are half there cannot wait: above so many times their share they are refused.
   static constexpr int64_t kArrivingSharesMax = 4;
 
-  // Above it, connections wait before they are read (net/input_gate.h).
+  // Above it, connections wait before they are read (net/input_throttle.h).
   int64_t requests_bytes_max = int64_t{512} << 20;
   int64_t replies_bytes_max = int64_t{512} << 20;
   // Above it, streams, watches and long headers are refused (net/connection_memory.h).

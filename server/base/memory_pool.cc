@@ -7,7 +7,7 @@ void MemoryQueue::LetIn(absl::FunctionRef<bool(uint64_t bytes)> fits) {
   if (std::exchange(letting_in_, true)) return;
   while (!waiting_.empty() && fits(waiting_.front().bytes)) {
     Waiter next = TakeFirst();
-    next.turn(Pass{passes_, Reservation(passes_.get(), next.bytes)});
+    next.on_permit(Permit{permits_, Reservation(permits_.get(), next.bytes)});
   }
   letting_in_ = false;
 }
@@ -22,7 +22,7 @@ std::list<MemoryQueue::Waiter> MemoryQueue::TakeGuesses() {
 }
 
 void MemoryQueue::RefuseAll(const absl::Status& status) {
-  while (!waiting_.empty()) TakeFirst().turn(status);
+  while (!waiting_.empty()) TakeFirst().on_permit(status);
 }
 
 MemoryQueue::Waiter MemoryQueue::TakeFirst() {

@@ -6,7 +6,7 @@
 //   Reservation body(&requests);   // counts until it is destroyed
 //   body.Set(text.size());
 //
-//   queue.Add({bytes, [](absl::StatusOr<MemoryQueue::Pass> pass) { ... }});
+//   queue.Add({bytes, [](absl::StatusOr<MemoryQueue::Permit> permit) { ... }});
 //   queue.LetIn([&](uint64_t bytes) { return queue.bytes() + bytes <= most; });
 //
 // None of them knows a limit. What fits depends on several pools, so their owner decides that.
@@ -67,14 +67,14 @@ class Reservation : public MemoryPool {
 class MemoryQueue {
  public:
   // What a waiter gets. It may outlive the queue.
-  struct Pass {
+  struct Permit {
     std::shared_ptr<MemoryPool> pool;
     Reservation reserved;
   };
-  using Turn = absl::AnyInvocable<void(absl::StatusOr<Pass> pass)>;
+  using OnPermit = absl::AnyInvocable<void(absl::StatusOr<Permit> permit)>;
   struct Waiter {
     uint64_t bytes = 0;
-    Turn turn;
+    OnPermit on_permit;
     bool is_guess = false;  // it can do with fewer bytes
   };
   // Valid until the waiter's turn begins.
@@ -90,13 +90,13 @@ class MemoryQueue {
   void RefuseAll(const absl::Status& status);
 
   // Of all passes.
-  uint64_t bytes() const { return static_cast<uint64_t>(passes_->bytes()); }
+  uint64_t bytes() const { return static_cast<uint64_t>(permits_->bytes()); }
   const std::list<Waiter>& waiting() const { return waiting_; }
 
  private:
   Waiter TakeFirst();
 
-  const std::shared_ptr<MemoryPool> passes_ = std::make_shared<MemoryPool>();
+  const std::shared_ptr<MemoryPool> permits_ = std::make_shared<MemoryPool>();
   std::list<Waiter> waiting_;
   bool letting_in_ = false;
 };

@@ -175,19 +175,19 @@ void DaemonMemory::AddMetrics(base::Metrics* metrics) const {
 void DaemonMemory::Govern(EtcdServer* server, base::Strand* loop) {
   if (found_.bytes == 0) return;
   mvcc::Store* const store = &server->store();
-  MemoryGovernor::Levers levers;
-  levers.budget = [this, server, loop] { return Renew(server, loop); };
-  levers.process_bytes = [fs = &fs_] { return AnonymousBytes(*fs); };
-  levers.store_use = [server, store] {
+  MemoryGovernor::Hooks hooks;
+  hooks.budget = [this, server, loop] { return Renew(server, loop); };
+  hooks.process_bytes = [fs = &fs_] { return AnonymousBytes(*fs); };
+  hooks.store_use = [server, store] {
     const mvcc::StoreStats stats = store->stats();
     return MemoryGovernor::StoreUse{stats.key_bytes + server->bytes_beside_index(),
                                     stats.resident_bytes};
   };
-  levers.set_values_bytes_max = [store](uint64_t bytes) { store->SetResidentBytesMax(bytes); };
-  levers.drop_values = [store] { return store->GiveBack(kKeysPerStep); };
-  levers.return_freed = ReturnFreedMemory;
+  hooks.set_values_bytes_max = [store](uint64_t bytes) { store->SetResidentBytesMax(bytes); };
+  hooks.drop_values = [store] { return store->GiveBack(kKeysPerStep); };
+  hooks.return_freed = ReturnFreedMemory;
   strand_ = base::NewThreadStrand("etcdd-memory");
-  governor_.emplace(strand_.get(), std::move(levers));
+  governor_.emplace(strand_.get(), std::move(hooks));
   governor_->Start();
 }
 

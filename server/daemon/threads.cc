@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
-#include "server/base/threads/patience.h"
+#include "server/base/threads/low_priority.h"
 #include "server/process/processors.h"
 
 // jemalloc's, null where it is not linked.
@@ -53,14 +53,14 @@ int LongReadsMax(const MemoryBudget& memory) {
 
 std::unique_ptr<base::Strand> NewPatientStrand(const char* thread_name, int nice) {
   auto strand = base::NewThreadStrand(thread_name);
-  strand->Post([nice] { base::BePatient(nice); });
+  strand->Post([nice] { base::LowerThreadPriority(nice); });
   return strand;
 }
 
 Readers::Readers(const MemoryBudget& memory)
     : urgent_("etcdd-urgent", {kColdReaderThreads, 1, 1}),
       patient_("etcdd-reader", {LongReadsMax(memory), LongReadsMax(memory), 1, 1}, [] {
-        base::BePatient(kPatientNice);
+        base::LowerThreadPriority(kPatientNice);
         ReturnFreedSoon();
       }) {}
 

@@ -1,14 +1,14 @@
 etcdd_library(
   NAME etcdd_images
   SOURCES
-    image_installer.cc
-    image_sender.cc
+    snapshot_installer.cc
+    snapshot_provider.cc
     image_transfer.cc
     install_image.cc
     snapshot_policy.cc
   HEADERS
-    image_installer.h
-    image_sender.h
+    snapshot_installer.h
+    snapshot_provider.h
     image_transfer.h
     install_image.h
     snapshot_policy.h

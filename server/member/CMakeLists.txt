@@ -22,7 +22,7 @@ etcdd_library(
     leases/lease_batcher.cc
     leases/lease_expiry.cc
     leases/lease_forwarder.cc
-    leases/lease_handover.cc
+    leases/lease_time_transfer.cc
     leases/lease_uptime.cc
     leases/leases.cc
     requests/key_usage.cc
@@ -66,7 +66,7 @@ etcdd_library(
     leases/lease_batcher.h
     leases/lease_expiry.h
     leases/lease_forwarder.h
-    leases/lease_handover.h
+    leases/lease_time_transfer.h
     leases/lease_parts.h
     leases/lease_uptime.h
     leases/leases.h

@@ -187,7 +187,7 @@ void EtcdServer::MakeWatchHub() {
 }
 
 void EtcdServer::MakeApplyLoop(uint64_t index, uint64_t log_term) {
-  installer_ = std::make_unique<ImageInstaller>(ImageInstaller::Parts{
+  installer_ = std::make_unique<SnapshotInstaller>(SnapshotInstaller::Parts{
       parts_.strand, parts_.background, &store(), parts_.save_image, parts_.install_image});
   apply::ApplierParts applier = ApplierPartsOf(*state_);
   applier.quota = quota_.get();
@@ -249,8 +249,8 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
     if (!stopped_ && !installer_->installing() && !store().holds_writes()) return PresentState();
     return absl::UnavailableError("this member cannot send an image now");
   };
-  images_ = std::make_unique<ImageSender>(
-      ImageSender::Parts{parts_.strand, parts_.clock, &cluster(), raft_.get(), state_to_send},
+  images_ = std::make_unique<SnapshotProvider>(
+      SnapshotProvider::Parts{parts_.strand, parts_.clock, &cluster(), raft_.get(), state_to_send},
       options_.snapshot_catchup_entries, options_.timeouts());
   MakeCompactionRunner();
   defragmenter_ = std::make_unique<Defragmenter>(

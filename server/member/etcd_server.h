@@ -42,9 +42,9 @@
 #include "server/base/strand.h"
 #include "server/consensus/raft_loop.h"
 #include "server/consensus/transport.h"
-#include "server/images/image_installer.h"
-#include "server/images/image_sender.h"
+#include "server/images/snapshot_installer.h"
 #include "server/images/snapshot_policy.h"
+#include "server/images/snapshot_provider.h"
 #include "server/lease/lessor.h"
 #include "server/member/admission/index_guard.h"
 #include "server/member/admission/read_admission.h"
@@ -118,7 +118,7 @@ class EtcdServer final : public MemberCore,
   Versions& versions() const { return *versions_; }
   Overview& overview() const { return *overview_; }
   Top& top() const { return *top_; }
-  ImageSender& images() const { return *images_; }
+  SnapshotProvider& images() const { return *images_; }
   auth::AuthStore& auth() const { return state_->auth(); }
   ApplyLoop& apply_loop() const { return *apply_; }
   // The client has given up: its write is answered with Canceled, and not made if it still waits
@@ -197,7 +197,7 @@ class EtcdServer final : public MemberCore,
 
   // --- consensus::TransportEvents ---
   void OnMessage(raft::Message message) override;
-  ImageInstaller::Sink OnImage(const raft::Message& message) override {
+  SnapshotInstaller::Sink OnImage(const raft::Message& message) override {
     return installer_->Receive(message);
   }
   void OnUnreachable(raft::NodeId id) override;
@@ -308,8 +308,8 @@ class EtcdServer final : public MemberCore,
   std::unique_ptr<Leadership> leadership_;
   std::unique_ptr<Versions> versions_;
   std::unique_ptr<BootstrapAgreement> bootstrap_;
-  std::unique_ptr<ImageSender> images_;
-  std::unique_ptr<ImageInstaller> installer_;
+  std::unique_ptr<SnapshotProvider> images_;
+  std::unique_ptr<SnapshotInstaller> installer_;
   std::unique_ptr<apply::Quota> quota_;
   IndexGuard index_guard_{memory_.index_bytes_max};
   uint64_t bytes_unseen_by_guard_ = 0;  // of batches

@@ -12,7 +12,7 @@ namespace etcdd::server {
 // (SRV-022).
 inline constexpr uint64_t kUnappliedEntriesMax = 5000;
 // Requests waiting for consensus are refused above so many shares of what requests may take.
-// Clients wait at a single one already (net/input_gate.h).
+// Clients wait at a single one already (net/input_throttle.h).
 inline constexpr uint64_t kWaitingProposalShares = 2;
 // The index is measured anew when batches have written this part of what it may take.
 inline constexpr uint64_t kIndexPartUnseenMax = 256;

@@ -70,18 +70,18 @@ absl::Status LeaseReplyStatus(const absl::StatusOr<PeerReply>& reply) {
                                                        : base::ErrorId::kTimeout);
 }
 
-std::string EncodeCaller(const auth::AuthInfo& judged) {
-  return absl::StrCat(judged.revision, ":", absl::Base64Escape(judged.username));
+std::string EncodeCaller(const auth::AuthInfo& authorized) {
+  return absl::StrCat(authorized.revision, ":", absl::Base64Escape(authorized.username));
 }
 
 auth::AuthInfo ParseCaller(std::string_view header) {
   const size_t colon = header.find(':');
-  auth::AuthInfo judged;
+  auth::AuthInfo authorized;
   const bool is_whole =
       colon != std::string_view::npos &&
-      absl::SimpleAtoi(std::string(header.substr(0, colon)), &judged.revision) &&
-      absl::Base64Unescape(std::string(header.substr(colon + 1)), &judged.username);
-  return is_whole ? judged : kUnjudged;
+      absl::SimpleAtoi(std::string(header.substr(0, colon)), &authorized.revision) &&
+      absl::Base64Unescape(std::string(header.substr(colon + 1)), &authorized.username);
+  return is_whole ? authorized : kNotYetAuthorized;
 }
 
 // A key has a tag and its length before it; a longer length takes a byte more for each seven bits.
@@ -142,7 +142,8 @@ int64_t ParseRenewalReply(const PeerReply& reply) {
 size_t BytesInBatch(const KeepAlive& keepalive, const KeepAlive* previous) {
   if (previous != nullptr && previous->caller == keepalive.caller) return kNumberFieldBytesMax;
   const LeaseCaller& caller = *keepalive.caller;
-  return kBatchRefused * kNumberFieldBytesMax + caller.judged.username.size() + caller.token.size();
+  return kBatchRefused * kNumberFieldBytesMax + caller.authorized.username.size() +
+         caller.token.size();
 }
 
 PeerRequest KeepAlivesRequest(const std::vector<KeepAlive>& keepalives) {
@@ -150,9 +151,9 @@ PeerRequest KeepAlivesRequest(const std::vector<KeepAlive>& keepalives) {
   const LeaseCaller* previous = nullptr;
   for (const auto& [id, caller] : keepalives) {
     if (std::exchange(previous, caller.get()) != caller.get()) {
-      base::AppendBytesField(kBatchName, caller->judged.username, &body);
-      base::AppendVarintField(kBatchRevision, caller->judged.revision, &body);
-      base::AppendVarintField(kBatchStamp, caller->judged.password_stamp, &body);
+      base::AppendBytesField(kBatchName, caller->authorized.username, &body);
+      base::AppendVarintField(kBatchRevision, caller->authorized.revision, &body);
+      base::AppendVarintField(kBatchStamp, caller->authorized.password_stamp, &body);
       base::AppendBytesField(kBatchToken, caller->token, &body);
       base::AppendVarintField(kBatchRefused, caller->refused_by_member ? 1 : 0, &body);
     }
@@ -173,9 +174,10 @@ std::vector<KeepAlive> ParseKeepAlivesRequest(std::string_view body) {
       caller = std::make_shared<LeaseCaller>(LeaseCaller{{std::string(bytes)}});
     }
     if (caller == nullptr) return {};
-    auth::AuthInfo& judged = caller->judged;
-    if (tag == base::VarintTag(kBatchRevision)) judged.revision = number;
-    if (tag == base::VarintTag(kBatchStamp)) judged.password_stamp = static_cast<uint32_t>(number);
+    auth::AuthInfo& authorized = caller->authorized;
+    if (tag == base::VarintTag(kBatchRevision)) authorized.revision = number;
+    if (tag == base::VarintTag(kBatchStamp))
+      authorized.password_stamp = static_cast<uint32_t>(number);
     if (tag == base::BytesTag(kBatchToken)) caller->token = bytes;
     if (tag == base::VarintTag(kBatchRefused)) caller->refused_by_member = number != 0;
     if (tag == base::VarintTag(kBatchId)) {

@@ -22,15 +22,15 @@ etcdd_library(
   SOURCES
     dialer.cc
     event_loop.cc
-    input_gate.cc
+    input_throttle.cc
     io_threads.cc
-    lent_stream.cc
+    offloaded_stream.cc
     push_queue.cc
     request_feed.cc
     resolver.cc
     socket_address.cc
     socket_stream.cc
-    stand_in.cc
+    standby_thread.cc
     threaded_stream.cc
     timer_queue.cc
   HEADERS
@@ -38,9 +38,9 @@ etcdd_library(
     connection_memory.h
     dialer.h
     event_loop.h
-    input_gate.h
+    input_throttle.h
     io_threads.h
-    lent_stream.h
+    offloaded_stream.h
     protocol_session.h
     push_queue.h
     receive_buffer.h
@@ -48,7 +48,7 @@ etcdd_library(
     request_feed.h
     resolver.h
     socket_address.h
-    stand_in.h
+    standby_thread.h
     threaded_stream.h
     timer_queue.h
   DEPENDS

@@ -86,9 +86,8 @@ void Connection::OnReady(uint32_t events) {
 
 void Connection::ReadInput() {
   if (stream_ == nullptr) return;
-  paused_ = session_ != nullptr &&
-            (!session_->wants_input() ||
-             !shared_->input_gate.MayRead(session_->requests(), this));
+  paused_ = session_ != nullptr && (!session_->wants_input() ||
+                                    !shared_->input_throttle.MayRead(session_->requests(), this));
   if (paused_ || (shaking_hands_ && !MayShakeHands())) return;
   std::string_view bytes;
   const IoResult result =
@@ -108,7 +107,7 @@ void Connection::ReadInput() {
   }
   if (!shaking_hands_ && memory_.is_newcomer()) owner_->OnNewcomerHeard(this);
   if (!lingering_) Process(bytes);
-  shared_->input_gate.OnRead(this);
+  shared_->input_throttle.OnRead(this);
 }
 
 bool Connection::MayShakeHands() {
@@ -312,7 +311,7 @@ void Connection::Close() {
   loop().Forget(&flush_hook_);
   loop().Forget(&read_hook_);
   shared_->pushes.Remove(this);
-  shared_->input_gate.Remove(this);
+  shared_->input_throttle.Remove(this);
   stream_->Unwatch(&loop(), this);
   stream_.reset();
   CountUnsent(-1);

@@ -17,7 +17,7 @@
 #include "server/net/http1/http1_session.h"
 #include "server/net/http2/http2_session.h"
 #include "server/net/http2/unary_call.h"
-#include "server/net/input_gate.h"
+#include "server/net/input_throttle.h"
 #include "server/net/limits.h"
 #include "server/net/protocol_session.h"
 #include "server/net/push_queue.h"
@@ -34,7 +34,7 @@ struct LoopShared {
       : loop(l),
         memory(m != nullptr ? m : &own_memory),
         pushes(l),
-        input_gate(l, memory),
+        input_throttle(l, memory),
         feed(l, memory) {}
 
   EventLoop* const loop;
@@ -49,7 +49,7 @@ struct LoopShared {
   CallPool calls;
   OutputPool outputs;
   PushQueue pushes;
-  InputGate input_gate;
+  InputThrottle input_throttle;
   RequestFeed feed;
 };
 
@@ -59,8 +59,10 @@ struct Services {
   const Http1Options* http1 = nullptr;
 };
 
-class Connection final : private SessionHost, private IoHandler, private PushQueue::Client,
-                         private InputGate::Client {
+class Connection final : private SessionHost,
+                         private IoHandler,
+                         private PushQueue::Client,
+                         private InputThrottle::Client {
  public:
   class Owner {
    public:
@@ -106,7 +108,7 @@ class Connection final : private SessionHost, private IoHandler, private PushQue
   void WantInput() override;
   const std::shared_ptr<const RemotePeer>& peer() const override { return peer_; }
   ConnectionMemory& open_memory() override { return memory_; }
-  void OnInputGate() override { WantInput(); }
+  void OnInputThrottle() override { WantInput(); }
   void OnReady(uint32_t events) override;
 
   void ReadInput();

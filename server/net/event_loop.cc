@@ -10,7 +10,7 @@
 #include <limits>
 
 #include "server/base/check.h"
-#include "server/net/stand_in.h"
+#include "server/net/standby_thread.h"
 
 namespace etcdd::net {
 namespace {
@@ -43,7 +43,7 @@ EventLoop::EventLoop(const base::Clock* clock)
       epoll_fd_(MustOpen(::epoll_create1(EPOLL_CLOEXEC), "epoll_create1")),
       wake_fd_(MustOpen(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC), "eventfd")),
       now_(clock->Monotonic()) {
-  stand_in_ = std::make_unique<StandIn>(
+  standby_ = std::make_unique<StandbyThread>(
       [this] {
         woken_.exchange(false, std::memory_order_acq_rel);
         Turn(absl::InfiniteDuration());
@@ -56,7 +56,7 @@ EventLoop::EventLoop(const base::Clock* clock)
 }
 
 EventLoop::~EventLoop() {
-  stand_in_.reset();
+  standby_.reset();
   ::close(wake_fd_);
   ::close(epoll_fd_);
 }
@@ -132,7 +132,7 @@ void EventLoop::RunBlockingTask() {
   owner_.store(std::thread::id(), std::memory_order_relaxed);
   // What the task posts needs no system call: whoever goes on with the loop looks for it first.
   woken_.exchange(true, std::memory_order_acq_rel);
-  stand_in_->Cover(std::move(task));
+  standby_->RunBlocking(std::move(task));
   woken_.exchange(false, std::memory_order_acq_rel);
   owner_.store(std::this_thread::get_id(), std::memory_order_relaxed);
   now_ = clock_->Monotonic();

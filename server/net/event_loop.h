@@ -62,7 +62,7 @@ class TurnHook {
   bool queued_ = false;
 };
 
-class StandIn;
+class StandbyThread;
 
 class EventLoop final : public base::Strand {
  public:
@@ -84,8 +84,8 @@ class EventLoop final : public base::Strand {
   void Stop();
 
   // Runs tasks that are short but may hang, one at a time and without waking a thread. Another
-  // thread runs the loop while one lasts (stand_in.h), so a task must treat the loop as a foreign
-  // thread does. Post on the loop's thread only. Run does not return before all have run.
+  // thread runs the loop while one lasts (standby_thread.h), so a task must treat the loop as a
+  // foreign thread does. Post on the loop's thread only. Run does not return before all have run.
   base::Executor& between_turns() { return between_turns_; }
 
   // Time of the current turn, Clock::Monotonic read once per turn.
@@ -159,7 +159,7 @@ class EventLoop final : public base::Strand {
   int ready_begin_ = 0;
   int ready_end_ = 0;
   BlockingTasks between_turns_;
-  std::unique_ptr<StandIn> stand_in_;
+  std::unique_ptr<StandbyThread> standby_;
 
   absl::Mutex mu_;
   std::vector<base::Task> foreign_tasks_ ABSL_GUARDED_BY(mu_);

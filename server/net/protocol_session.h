@@ -13,7 +13,7 @@
 #include "server/base/client_memory.h"
 #include "server/net/connection_memory.h"
 #include "server/net/event_loop.h"
-#include "server/net/input_gate.h"
+#include "server/net/input_throttle.h"
 #include "server/net/output_buffer.h"
 #include "server/net/remote_peer.h"
 
@@ -53,7 +53,7 @@ class ProtocolSession {
   virtual void SetOutputBlocked(bool blocked) = 0;
   // False while more input would only grow memory.
   virtual bool wants_input() const = 0;
-  virtual InputGate::Requests requests() const = 0;
+  virtual InputThrottle::Requests requests() const = 0;
   // True when the connection is to be closed once everything produced has been written.
   virtual bool finished() const = 0;
   // The client is given up: what it has not taken is not for it any more.

@@ -8,8 +8,8 @@ RequestFeed::Request::Request(RequestFeed* feed, size_t missing,
                               absl::AnyInvocable<void(size_t missing)> on_fed)
     : feed_(feed) {
   auto turn = [this,
-               tell = std::move(on_fed)](absl::StatusOr<base::MemoryQueue::Pass> pass) mutable {
-    const auto bytes = static_cast<size_t>(pass_.emplace(*std::move(pass)).reserved.bytes());
+               tell = std::move(on_fed)](absl::StatusOr<base::MemoryQueue::Permit> permit) mutable {
+    const auto bytes = static_cast<size_t>(permit_.emplace(*std::move(permit)).reserved.bytes());
     SetMissing(bytes);
     tell(bytes);
   };
@@ -28,7 +28,7 @@ void RequestFeed::Request::SetMissing(size_t missing) {
     place_->bytes = missing;
     return;
   }
-  pass_->reserved.Set(missing);
+  permit_->reserved.Set(missing);
   silence_.Schedule(&feed_->loop_->timers(), feed_->loop_->now() + kRequestFeedSilence);
 }
 

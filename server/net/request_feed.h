@@ -33,14 +33,14 @@ class RequestFeed {
 
     // A piece has come.
     void SetMissing(size_t missing);
-    bool fed() const { return pass_.has_value(); }
+    bool fed() const { return permit_.has_value(); }
 
    private:
     RequestFeed* const feed_;
     base::MemoryQueue::Place place_;               // until it is fed
-    std::optional<base::MemoryQueue::Pass> pass_;  // for what is missing
+    std::optional<base::MemoryQueue::Permit> permit_;  // for what is missing
     Timer silence_{[this] {
-      pass_->reserved.Set(0);
+      permit_->reserved.Set(0);
       feed_->LetIn();
     }};
   };

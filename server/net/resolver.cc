@@ -11,7 +11,7 @@ Resolver::Resolver(base::Strand* loop, Options options)
     : loop_(loop), options_(std::move(options)), inbox_(loop) {}
 
 Resolver::~Resolver() {
-  for (const auto& [name, known] : names_) loop_->Cancel(known.patience);
+  for (const auto& [name, known] : names_) loop_->Cancel(known.slow_timer);
 }
 
 std::shared_ptr<void> Resolver::Resolve(const std::string& name, Done done) {
@@ -25,7 +25,7 @@ std::shared_ptr<void> Resolver::Resolve(const std::string& name, Done done) {
   }
   Name& known = names_[name];
   if (!known.under_way) Begin(name);
-  if (known.patience == 0 && !known.last_good.empty()) {
+  if (known.slow_timer == 0 && !known.last_good.empty()) {
     TellLater({caller}, known.last_good);
   } else {
     std::erase_if(known.callers, [](const auto& each) { return each.expired(); });
@@ -48,7 +48,7 @@ void Resolver::TellLater(Callers callers, os::HostAnswer answer) {
 void Resolver::Begin(const std::string& name) {
   Name& known = names_.at(name);
   known.under_way = true;
-  known.patience = loop_->PostAfter(kLookupPatience, [this, name] { OnSlow(name); });
+  known.slow_timer = loop_->PostAfter(kSlowLookupTime, [this, name] { OnSlow(name); });
   const auto hand_back = [this, name, send = inbox_.sender()](const os::HostAnswer& answer) {
     send([this, name, answer] { OnAnswer(name, answer); });
   };
@@ -59,14 +59,14 @@ void Resolver::Begin(const std::string& name) {
 
 void Resolver::OnSlow(const std::string& name) {
   Name& known = names_.at(name);
-  known.patience = 0;
+  known.slow_timer = 0;
   if (!known.last_good.empty()) Tell(std::exchange(known.callers, {}), known.last_good);
 }
 
 void Resolver::OnAnswer(const std::string& name, os::HostAnswer answer) {
   Name& known = names_.at(name);
   known.under_way = false;
-  loop_->Cancel(std::exchange(known.patience, 0));
+  loop_->Cancel(std::exchange(known.slow_timer, 0));
   if (answer.ok()) {
     known.last_good = *answer;
   } else if (absl::IsNotFound(answer.status()) && options_.gone_names == GoneNames::kForget) {

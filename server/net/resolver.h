@@ -22,7 +22,7 @@
 namespace etcdd::net {
 
 // A look-up that takes longer is not waited for, if there is an earlier answer.
-inline constexpr absl::Duration kLookupPatience = absl::Milliseconds(100);
+inline constexpr absl::Duration kSlowLookupTime = absl::Milliseconds(100);
 // Names that one resolver remembers, and so the most threads that it has.
 inline constexpr size_t kResolverNamesMax = 1024;
 
@@ -51,7 +51,7 @@ class Resolver {
   struct Name {
     std::vector<std::string> last_good;  // empty: none
     bool under_way = false;
-    base::TimerId patience = 0;  // set while a look-up is under way and not slow yet
+    base::TimerId slow_timer = 0;  // set while a look-up is under way and not slow yet
     Callers callers;
   };
 

@@ -17,31 +17,31 @@ namespace {
 // Instead of kThreadedUnwrittenBytesMax while replies are over their share.
 constexpr size_t kCrowdedUnwrittenBytesMax = 64 << 10;
 
-class ThreadedStream final : public ByteStream, private LentStream::Owner {
+class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
  public:
   ThreadedStream(const StreamGroup& group, std::unique_ptr<ByteStream> stream)
       : threads_(group.threads),
         memory_(group.memory),
         of_peer_(group.peers),
         fd_(stream->fd()),
-        lent_(std::make_shared<LentStream>(std::move(stream), static_cast<Owner*>(this),
-                                           group.peers, group.read_ahead)),
+        offloaded_(std::make_shared<OffloadedStream>(std::move(stream), static_cast<Owner*>(this),
+                                                     group.peers, group.read_ahead)),
         quiet_timer_([this] { OnQuietTimer(); }) {}
 
   ~ThreadedStream() override {
-    lent_->Disown();
+    offloaded_->Disown();
     if (at_home()) {
-      lent_->Close();
+      offloaded_->Close();
     } else {
       --thread_->streams;
-      thread_->orders.Post([lent = std::move(lent_)] { lent->Close(); });
+      thread_->orders.Post([offloaded = std::move(offloaded_)] { offloaded->Close(); });
     }
   }
 
   void Watch(EventLoop* loop, IoHandler* handler) override {
     ETCDD_CHECK(loop == &threads_->home() && at_home());
     handler_ = handler;
-    if (of_peer_ || own().ready()) return lent_->WatchOn(loop, handler);
+    if (of_peer_ || own().ready()) return offloaded_->WatchOn(loop, handler);
     Lend();  // a signature takes a millisecond
   }
   void Unwatch(EventLoop* loop, IoHandler* handler) override {
@@ -97,7 +97,7 @@ class ThreadedStream final : public ByteStream, private LentStream::Owner {
 
   void ShutdownWrite() override {
     if (at_home()) return own().ShutdownWrite();
-    Order([](LentStream& lent) { lent.ShutdownWrite(); });
+    Order([](OffloadedStream& offloaded) { offloaded.ShutdownWrite(); });
   }
 
   int fd() const override { return fd_; }
@@ -128,13 +128,15 @@ class ThreadedStream final : public ByteStream, private LentStream::Owner {
   }
   void AbandonHandshake(std::string_view reason) override {
     if (at_home()) return own().AbandonHandshake(reason);
-    Order([text = std::string(reason)](LentStream& lent) { lent.stream().AbandonHandshake(text); });
+    Order([text = std::string(reason)](OffloadedStream& offloaded) {
+      offloaded.stream().AbandonHandshake(text);
+    });
   }
 
  private:
   bool at_home() const { return thread_ == nullptr; }
-  ByteStream& own() const { return lent_->stream(); }
-  LentStream::Counts& counts() const { return lent_->counts(); }
+  ByteStream& own() const { return offloaded_->stream(); }
+  OffloadedStream::Counts& counts() const { return offloaded_->counts(); }
 
   void CountCall(size_t bytes) {
     if (!threads_->CountCall(bytes)) return;
@@ -156,7 +158,7 @@ class ThreadedStream final : public ByteStream, private LentStream::Owner {
 
   void PostTake() {
     recalled_ = false;
-    thread_->orders.Post([lent = lent_, thread = thread_] { lent->Take(thread); });
+    thread_->orders.Post([offloaded = offloaded_, thread = thread_] { offloaded->Take(thread); });
     AwaitQuiet();
   }
 
@@ -164,7 +166,8 @@ class ThreadedStream final : public ByteStream, private LentStream::Owner {
   template <typename Call>
   void Order(Call call) {
     if (recalled_) PostTake();
-    thread_->orders.Post([lent = lent_, call = std::move(call)]() mutable { call(*lent); });
+    thread_->orders.Post(
+        [offloaded = offloaded_, call = std::move(call)]() mutable { call(*offloaded); });
   }
 
   // Whoever hears no is told when there may be.
@@ -183,19 +186,21 @@ class ThreadedStream final : public ByteStream, private LentStream::Owner {
       taken.AppendFront(output, std::min({output->size(), most, kWriteBytesMax}));
     }
     counts().unwritten.fetch_add(taken.size());
-    Order([taken = std::move(taken)](LentStream& lent) mutable { lent.Write(std::move(taken)); });
+    Order([taken = std::move(taken)](OffloadedStream& offloaded) mutable {
+      offloaded.Write(std::move(taken));
+    });
   }
 
   InputPiece TakePiece() {
     InputPiece piece = std::move(input_.front());
     input_.pop_front();
     taken_ = 0;
-    const size_t charge = LentStream::ChargeOf(piece);
-    lent_->read_ahead().fetch_sub(charge);
+    const size_t charge = OffloadedStream::ChargeOf(piece);
+    offloaded_->read_ahead().fetch_sub(charge);
     const bool has_room = counts().unread.fetch_sub(charge) - charge <= kThreadedUnreadBytesMax / 2;
     // Whoever has the stream after a recall reads without being told.
     if (has_room && counts().reader_waits.exchange(false) && !at_home() && !recalled_) {
-      Order([](LentStream& lent) { lent.ResumeReading(); });
+      Order([](OffloadedStream& offloaded) { offloaded.ResumeReading(); });
     }
     return piece;
   }
@@ -210,29 +215,30 @@ class ThreadedStream final : public ByteStream, private LentStream::Owner {
     if (std::exchange(was_busy_, false)) return AwaitQuiet();
     if (holds_output()) return;  // news of it start the timer again
     recalled_ = true;
-    thread_->orders.Post([lent = lent_, order = ++recalls_] { lent->GiveBack(order); });
+    thread_->orders.Post(
+        [offloaded = offloaded_, order = ++recalls_] { offloaded->GiveBack(order); });
   }
 
-  void OnNews(LentStream::News news) override {
-    if (!news.input.view().empty()) input_.push_back(std::move(news.input));
+  void OnUpdate(OffloadedStream::Update update) override {
+    if (!update.input.view().empty()) input_.push_back(std::move(update.input));
     if (handler_ == nullptr) return;
-    uint32_t events = news.writable || news.write_failed ? uint32_t{EPOLLOUT} : 0;
-    if (news.ready != nullptr) {
+    uint32_t events = update.writable || update.write_failed ? uint32_t{EPOLLOUT} : 0;
+    if (update.ready != nullptr) {
       ready_ = true;
-      outcome_ = std::move(*news.ready);
+      outcome_ = std::move(*update.ready);
     }
-    if (news.end != IoResult::kOk) {
-      end_ = news.end;
+    if (update.end != IoResult::kOk) {
+      end_ = update.end;
       if (ready_) events |= EPOLLRDHUP;
     }
-    if (!news.error.empty()) error_ = std::move(news.error);
-    write_failed_ |= news.write_failed;
-    if (recalled_ && news.given_back == recalls_) {
+    if (!update.error.empty()) error_ = std::move(update.error);
+    write_failed_ |= update.write_failed;
+    if (recalled_ && update.given_back == recalls_) {
       ComeHome();
     } else {
       AwaitQuiet();
     }
-    if (news.ready != nullptr || has_pending()) events |= EPOLLIN;
+    if (update.ready != nullptr || has_pending()) events |= EPOLLIN;
     if (events != 0) handler_->OnReady(events);  // may destroy this
   }
 
@@ -240,14 +246,14 @@ class ThreadedStream final : public ByteStream, private LentStream::Owner {
     --std::exchange(thread_, nullptr)->streams;
     recalled_ = false;
     unannounced_ = true;
-    lent_->WatchOn(&threads_->home(), handler_);
+    offloaded_->WatchOn(&threads_->home(), handler_);
   }
 
   IoThreads* const threads_;
   const base::ClientMemory* const memory_;
   const bool of_peer_;
   const int fd_;
-  std::shared_ptr<LentStream> lent_;  // orders and news on their way keep it as well
+  std::shared_ptr<OffloadedStream> offloaded_;  // orders and news on their way keep it as well
   IoHandler* handler_ = nullptr;
 
   IoThread* thread_ = nullptr;  // null: the stream is at home
@@ -259,7 +265,7 @@ class ThreadedStream final : public ByteStream, private LentStream::Owner {
 
   // What is known of a stream that is lent. Its input and its end stay when it comes home.
   bool ready_ = false;
-  LentStream::Outcome outcome_;
+  OffloadedStream::Outcome outcome_;
   std::list<InputPiece> input_;
   size_t taken_ = 0;  // of the first piece
   IoResult end_ = IoResult::kOk;

@@ -14,7 +14,7 @@
 #include "server/base/client_memory.h"
 #include "server/net/byte_stream.h"
 #include "server/net/io_threads.h"
-#include "server/net/lent_stream.h"
+#include "server/net/offloaded_stream.h"
 
 namespace etcdd::net {
 

@@ -79,7 +79,8 @@ JoinedWatches::~JoinedWatches() = default;
 
 void JoinedWatches::RemoveClient(Client* client) {
   std::erase(clients_, client);
-  std::erase_if(asking_, [client](const Asking& asking) { return asking.client == client; });
+  std::erase_if(pending_progress_,
+                [client](const PendingProgress& pending) { return pending.client == client; });
 }
 
 void JoinedWatches::Open() {
@@ -332,18 +333,19 @@ void JoinedWatches::Move(SharedWatch* from, SharedWatch* to) {
 // --- progress
 
 void JoinedWatches::AskProgress(Client* client, int64_t revision) {
-  asking_.push_back({client, revision, upstream_->loop().now() + kProgressWaitMax});
+  pending_progress_.push_back({client, revision, upstream_->loop().now() + kProgressWaitMax});
   SendProgressRequest();
   WantProgress();
 }
 
 void JoinedWatches::RequestProgress() {
   const absl::Duration now = upstream_->loop().now();
-  std::erase_if(asking_, [now](const Asking& asking) { return asking.until < now; });
-  const bool wanted =
-      !asking_.empty() || std::any_of(shared_.begin(), shared_.end(), [](const auto& each) {
-        return each.second->created && !each.second->live;
-      });
+  std::erase_if(pending_progress_,
+                [now](const PendingProgress& pending) { return pending.until < now; });
+  const bool wanted = !pending_progress_.empty() ||
+                      std::any_of(shared_.begin(), shared_.end(), [](const auto& each) {
+                        return each.second->created && !each.second->live;
+                      });
   if (!wanted || request_ == nullptr) return;
   SendProgressRequest();
   WantProgress();
@@ -369,8 +371,8 @@ void JoinedWatches::WantProgress() {
 }
 
 void JoinedWatches::OnStreamProgress(const etcdserverpb::ResponseHeader& header) {
-  std::erase_if(asking_, [&header](const Asking& asking) {
-    return header.revision() >= asking.revision && asking.client->OnStreamProgress(header);
+  std::erase_if(pending_progress_, [&header](const PendingProgress& pending) {
+    return header.revision() >= pending.revision && pending.client->OnStreamProgress(header);
   });
   // Members of etcd 3.4 say so too early: then some wait with others for their history. Nobody
   // misses anything by it.

@@ -138,7 +138,7 @@ class JoinedWatches final : private AnswerHandler {
   size_t watches() const { return shared_.size(); }
 
  private:
-  struct Asking {
+  struct PendingProgress {
     Client* client;
     int64_t revision;
     absl::Duration until;
@@ -188,7 +188,7 @@ class JoinedWatches final : private AnswerHandler {
   std::map<WatchSpec, std::vector<SharedWatch*>> by_spec_;  // created ones
   std::deque<int64_t> creating_;  // ids that the member has not answered yet, dropped ones too
   std::vector<Client*> clients_;
-  std::vector<Asking> asking_;
+  std::vector<PendingProgress> pending_progress_;
   net::Timer progress_timer_;
   net::Timer refresh_timer_;
   net::Timer resume_timer_;

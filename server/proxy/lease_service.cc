@@ -14,14 +14,14 @@ namespace etcdd::proxy {
 void JoinedRenewals::Forget(Client* client) {
   // The lease stays: its answer is on the way.
   size_t abandoned = 0;
-  for (Asked& asked : asked_) {
-    if (asked.client == client) asked.client = nullptr;
-    if (asked.client == nullptr) ++abandoned;
+  for (PendingRenewal& pending : pending_) {
+    if (pending.client == client) pending.client = nullptr;
+    if (pending.client == nullptr) ++abandoned;
   }
-  if (abandoned <= std::max(kAbandonedRenewalsMax, asked_.size() / 2)) return;
+  if (abandoned <= std::max(kAbandonedRenewalsMax, pending_.size() / 2)) return;
   request_ = nullptr;
-  for (const Asked& asked : std::exchange(asked_, {})) {
-    if (asked.client != nullptr) Renew(asked.client, asked.lease);
+  for (const PendingRenewal& pending : std::exchange(pending_, {})) {
+    if (pending.client != nullptr) Renew(pending.client, pending.lease);
   }
 }
 
@@ -30,7 +30,7 @@ void JoinedRenewals::Renew(Client* client, int64_t lease) {
     answered_ = false;
     request_ = upstream_->Start(start_, this);
   }
-  asked_.push_back({client, lease});
+  pending_.push_back({client, lease});
   etcdserverpb::LeaseKeepAliveRequest request;
   request.set_id(lease);
   request_->Send(request.SerializeAsString());
@@ -41,23 +41,23 @@ void JoinedRenewals::OnMessage(std::string_view message) {
   if (!response.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
   answered_ = true;
   // A member answers the first one. Another proxy may answer in any order.
-  const auto asked = std::ranges::find(asked_, response.id(), &Asked::lease);
-  if (asked == asked_.end()) return;
-  Client* const client = asked->client;
-  asked_.erase(asked);
+  const auto pending = std::ranges::find(pending_, response.id(), &PendingRenewal::lease);
+  if (pending == pending_.end()) return;
+  Client* const client = pending->client;
+  pending_.erase(pending);
   if (client != nullptr) client->OnRenewed(message);
 }
 
 void JoinedRenewals::OnEnd(RequestEnd end) {
   request_ = nullptr;
-  const std::deque<Asked> asked = std::exchange(asked_, {});
+  const std::deque<PendingRenewal> pending = std::exchange(pending_, {});
   if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
   const bool lost = absl::IsUnavailable(end.status) && answered_;
   // A member answers in order: it refused the first one. Where none can be reached, all fail.
-  const size_t refused = lost ? 0 : absl::IsUnavailable(end.status) ? asked.size() : 1;
+  const size_t refused = lost ? 0 : absl::IsUnavailable(end.status) ? pending.size() : 1;
   std::set<Client*> failed;
-  for (size_t i = 0; i < asked.size(); ++i) {
-    const auto [client, lease] = asked[i];
+  for (size_t i = 0; i < pending.size(); ++i) {
+    const auto [client, lease] = pending[i];
     if (client == nullptr) continue;
     if (i < refused) failed.insert(client);
     if (!failed.contains(client)) Renew(client, lease);

@@ -51,7 +51,7 @@ class JoinedRenewals final : private AnswerHandler {
   void OnMessage(std::string_view message) override;
   void OnEnd(RequestEnd end) override;
 
-  struct Asked {
+  struct PendingRenewal {
     Client* client;  // null: it has gone
     int64_t lease;
   };
@@ -60,7 +60,7 @@ class JoinedRenewals final : private AnswerHandler {
   const RequestStart start_;
   std::unique_ptr<Upstream::Request> request_;  // null while there is nothing to renew
   bool answered_ = false;                       // the member has answered on this stream
-  std::deque<Asked> asked_;                     // in the order of the answers to come
+  std::deque<PendingRenewal> pending_;          // in the order of the answers to come
 };
 
 class LeaseService {

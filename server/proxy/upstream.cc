@@ -123,7 +123,7 @@ class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
 };
 
 // A unary request through all its tries.
-class Upstream::Unary final : public Asked, private AnswerHandler {
+class Upstream::Unary final : public PendingRequest, private AnswerHandler {
  public:
   Unary(Upstream* upstream, RequestStart start, std::string message, bool repeatable, Answer answer)
       : upstream_(upstream),
@@ -282,8 +282,8 @@ std::unique_ptr<Upstream::Request> Upstream::Start(RequestStart start, AnswerHan
   return request;
 }
 
-std::shared_ptr<Upstream::Asked> Upstream::Ask(RequestStart start, std::string message,
-                                               bool repeatable, Answer answer) {
+std::shared_ptr<Upstream::PendingRequest> Upstream::Ask(RequestStart start, std::string message,
+                                                        bool repeatable, Answer answer) {
   auto asked = std::make_shared<Unary>(this, std::move(start), std::move(message), repeatable,
                                        std::move(answer));
   asked->Begin(asked);

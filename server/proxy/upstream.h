@@ -81,9 +81,9 @@ class Upstream {
   std::unique_ptr<Request> Start(RequestStart start, AnswerHandler* handler);
 
   // A unary request on its way. Held by whoever may want to cancel it, and by itself.
-  class Asked {
+  class PendingRequest {
    public:
-    virtual ~Asked() = default;
+    virtual ~PendingRequest() = default;
     // Nobody waits for the answer any more.
     virtual void Cancel() = 0;
   };
@@ -91,8 +91,8 @@ class Upstream {
   // Asks once, and another endpoint where that can do no harm: when the first has not looked at the
   // request, or when it is `repeatable` and its connection was lost. `answer` is not called from
   // within Ask.
-  std::shared_ptr<Asked> Ask(RequestStart start, std::string message, bool repeatable,
-                             Answer answer);
+  std::shared_ptr<PendingRequest> Ask(RequestStart start, std::string message, bool repeatable,
+                                      Answer answer);
 
   // The cluster's endpoints have changed. Requests at former ones go on to their end. Requires: not
   // empty.

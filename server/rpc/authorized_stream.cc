@@ -25,9 +25,9 @@ AuthorizedStream::AuthorizedStream(Authorizer* authorizer, const Method* method,
 
 // Held by the events of the stream below, which go once none of them can run any more; and with
 // them the handler's, which own the handler and so this stream.
-struct AuthorizedStream::Leash {
-  explicit Leash(std::shared_ptr<AuthorizedStream> to) : stream(std::move(to)) {}
-  ~Leash() {
+struct AuthorizedStream::StreamOwner {
+  explicit StreamOwner(std::shared_ptr<AuthorizedStream> to) : stream(std::move(to)) {}
+  ~StreamOwner() {
     stream->over_ = true;
     stream->events_ = Stream::Events();
   }
@@ -37,18 +37,18 @@ struct AuthorizedStream::Leash {
 void AuthorizedStream::Serve(Authorizer* authorizer, const Method* method,
                              std::shared_ptr<Stream> inner, const Handler& handler) {
   const auto self = std::make_shared<AuthorizedStream>(authorizer, method, std::move(inner));
-  const auto leash = std::make_shared<Leash>(self);
+  const auto owner = std::make_shared<StreamOwner>(self);
   Stream::Events events;
-  events.on_message = [leash](std::string_view message) { leash->stream->OnMessage(message); };
-  events.on_half_close = [leash] {
-    leash->stream->half_close_held_ = true;
-    leash->stream->DeliverHeld();
+  events.on_message = [owner](std::string_view message) { owner->stream->OnMessage(message); };
+  events.on_half_close = [owner] {
+    owner->stream->half_close_held_ = true;
+    owner->stream->DeliverHeld();
   };
-  events.on_writable = [leash] {
-    AuthorizedStream& stream = *leash->stream;
+  events.on_writable = [owner] {
+    AuthorizedStream& stream = *owner->stream;
     if (!stream.over_ && stream.events_.on_writable) stream.events_.on_writable();
   };
-  events.on_done = [leash] { leash->stream->OnDone(); };
+  events.on_done = [owner] { owner->stream->OnDone(); };
   self->inner_->SetEvents(std::move(events));
   authorizer->Add(self);
   handler(self);
@@ -235,7 +235,7 @@ void AuthorizedStream::TellAuditor(std::string_view message, const absl::Status&
 
 void AuthorizedStream::OnAuthChanged() {
   if (over_ || !authorizer_->auth().enabled()) return;
-  if (parts_.has_value()) return parts_->judge_again(authorizer_->Identify(*inner_));
+  if (parts_.has_value()) return parts_->reauthorize(authorizer_->Identify(*inner_));
   if (!last_message_.has_value()) return;
   absl::Status may = authorizer_->Check(*inner_, *method_, *last_message_);
   if (may.ok()) return;

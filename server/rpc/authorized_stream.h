@@ -80,15 +80,15 @@ class AuthorizedStream final : public OpenRequest,
   struct Parts {
     std::function<void(const absl::Status&)> refuse;  // the last message
     // Ends the parts that `who` may not have any more. Runs only while authentication is on.
-    std::function<void(const absl::StatusOr<auth::AuthInfo>& who)> judge_again;
+    std::function<void(const absl::StatusOr<auth::AuthInfo>& who)> reauthorize;
   };
   // These take the place of the stream's end.
-  void JudgeInParts(Parts parts) { parts_ = std::move(parts); }
+  void AuthorizeInParts(Parts parts) { parts_ = std::move(parts); }
 
   void OnAuthChanged() override;
 
  private:
-  struct Leash;
+  struct StreamOwner;
   // Counts a message to the client. False: the stream is over.
   bool Count(size_t bytes) {
     if (over_) return false;

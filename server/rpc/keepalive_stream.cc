@@ -97,11 +97,11 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
     const auth::AuthStore& auth = authorizer_.auth();
     server::LeaseCaller caller{auth::kNobody, {}, !verdict.ok()};
     if (auth.enabled() && (verdict.ok() || absl::IsPermissionDenied(verdict))) {
-      caller.judged = auth.AsOfNow(stream_->who());
+      caller.authorized = auth.AsOfNow(stream_->who());
       if (const std::optional<auth::AuthInfo>& login = call.admission().login) {
-        caller.judged.password_stamp = login->password_stamp;
+        caller.authorized.password_stamp = login->password_stamp;
       } else if (token_.empty()) {  // known by its certificate
-        caller.judged.password_stamp = auth.PasswordStamp(caller.judged.username);
+        caller.authorized.password_stamp = auth.PasswordStamp(caller.authorized.username);
       }
     } else if (!token_.empty() &&
                (authorizer_.IsTokenAhead(call) || authorizer_.IsSignedLater(call))) {
@@ -112,9 +112,10 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
 
   void Renew(Open* open, const absl::Status& verdict) {
     server::LeaseCaller caller = CallerFor(verdict);
-    if (open->repeats == kRepeatsMax && !caller.judged.username.empty()) {
-      caller.judged.revision = auth::kAnyRevision;
-      if (token_.empty()) caller.judged.password_stamp = 0;  // a certificate outlives a password
+    if (open->repeats == kRepeatsMax && !caller.authorized.username.empty()) {
+      caller.authorized.revision = auth::kAnyRevision;
+      if (token_.empty())
+        caller.authorized.password_stamp = 0;  // a certificate outlives a password
     }
     if (caller_ == nullptr || *caller_ != caller) {
       caller_ = std::make_shared<const server::LeaseCaller>(std::move(caller));

@@ -39,7 +39,7 @@ void Revoke(Request request) {
 
 // The caller at the auth revision at which it was judged just now. That is not always its own: a
 // token of etcd keeps an older one.
-auth::AuthInfo Judged(const EtcdServer& server, const auth::AuthInfo& who) {
+auth::AuthInfo AuthorizedCaller(const EtcdServer& server, const auth::AuthInfo& who) {
   return server.auth().enabled() ? server.auth().AsOfNow(who) : auth::kNobody;
 }
 
@@ -57,7 +57,7 @@ void TimeToLive(Request request) {
   if (!request.Parse(&question)) return;
   EtcdServer* const server = request.Admit(Effect::kRead);
   if (server == nullptr) return;
-  const auth::AuthInfo judged = Judged(*server, request.who());
+  const auth::AuthInfo authorized = AuthorizedCaller(*server, request.who());
   auto answer = [server, id = question.id(),
                  request = std::move(request)](absl::StatusOr<server::LeaseInfo> lease) {
     if (!lease.ok()) return request.Finish(lease.status());
@@ -68,7 +68,7 @@ void TimeToLive(Request request) {
     request.Finish(absl::OkStatus(),
                    server::LeaseInfoResponse(std::move(header), id, *std::move(lease)));
   };
-  server->leases().TimeToLive(question.id(), question.keys(), std::move(answer), judged);
+  server->leases().TimeToLive(question.id(), question.keys(), std::move(answer), authorized);
 }
 
 void List(Request request) {

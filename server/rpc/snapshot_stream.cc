@@ -77,12 +77,12 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
   void Begin() {
     if (begun_) return Finish(absl::InternalError("a second request on Snapshot"));
     begun_ = true;
-    auto turn = [self = shared_from_this()](auto pass) { self->OnTurn(std::move(pass)); };
+    auto turn = [self = shared_from_this()](auto permit) { self->OnTurn(std::move(permit)); };
     place_ = quorum_wait_.backups().Add({server::kBackupBytes, std::move(turn)});
     quorum_wait_.LetInBackups();
   }
 
-  void OnTurn(absl::StatusOr<server::ReadAdmission::Pass> turn) {
+  void OnTurn(absl::StatusOr<server::ReadAdmission::Permit> turn) {
     place_.reset();
     if (!turn.ok()) return Finish(turn.status());
     turn_.emplace(*std::move(turn));
@@ -90,9 +90,9 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
     // What an ended backup has sent stays in memory until its client reads it or is disconnected.
     // The gate knows of that, so the next one asks there first.
     quorum_wait_.Ask(std::min(server::kReplyBytesMin, quorum_wait_.limits().reply_bytes_max),
-              [weak = weak_from_this()](const auto& pass) {
-                if (const auto self = weak.lock()) self->OnMemory(pass.status());
-              });
+                     [weak = weak_from_this()](const auto& permit) {
+                       if (const auto self = weak.lock()) self->OnMemory(permit.status());
+                     });
   }
 
   void OnMemory(const absl::Status& status) {
@@ -223,7 +223,7 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
   const std::shared_ptr<AuthorizedStream> stream_;
   bool begun_ = false;
   std::optional<base::MemoryQueue::Place> place_;  // while it waits for its turn
-  std::optional<server::ReadAdmission::Pass> turn_;
+  std::optional<server::ReadAdmission::Permit> turn_;
   int stalled_seconds_ = 0;         // begun since its client took a blob
   std::atomic<bool> done_ = false;  // set on the strand; the reader looks, to spare itself work
   absl::Duration began_at_;

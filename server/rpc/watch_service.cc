@@ -43,7 +43,7 @@ class WatchSession final : public mvcc::WatchSink,
     };
     events.on_done = [self] { self->watches_.reset(); };
     stream_->SetEvents(std::move(events));
-    stream_->JudgeInParts(
+    stream_->AuthorizeInParts(
         {[this](const absl::Status& status) { watches_->RejectCreate(CancelReason(status)); },
          [this](const auto& who) { EndForbiddenWatches(who); }});
   }

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "cmd/etcdd-bench/client.h"
-#include "cmd/etcdd-bench/kubernetes/ledger.h"
+#include "cmd/etcdd-bench/kubernetes/history_checker.h"
 #include "cmd/etcdd-bench/kubernetes/listing.h"
 #include "cmd/etcdd-bench/kubernetes/timeline.h"
 #include "proto/rpc.pb.h"
@@ -93,7 +93,7 @@ struct Store {
 };
 
 // 600 pods. The writes are a creation, three updates and a deletion, again and again.
-class LedgerTest : public ::testing::Test {
+class HistoryCheckerTest : public ::testing::Test {
  protected:
   static const Resource& Pods() {
     static const Resource pods(Kind::kPods, PlanOf(200));
@@ -105,7 +105,7 @@ class LedgerTest : public ::testing::Test {
     for (uint32_t slot = 0; slot < Pods().slots(); ++slot) {
       if (Pods().IsLoaded(slot)) writes.push_back({.slot = slot});
     }
-    ASSERT_TRUE(ledger_.OnLoaded(writes, false, Apply(writes).SerializeAsString()).ok());
+    ASSERT_TRUE(checker_.OnLoaded(writes, false, Apply(writes).SerializeAsString()).ok());
     store_.events.clear();
   }
 
@@ -114,9 +114,9 @@ class LedgerTest : public ::testing::Test {
     AppendTxn(Pods(), writes, &request);
     return store_.Txn(request);
   }
-  Write Begin() { return ledger_.Begin(Pods().WriteAt(begun_++)); }
+  Write Begin() { return checker_.Begin(Pods().WriteAt(begun_++)); }
   absl::Status Reply(const Write& write, const TxnResponse& reply, bool repeated = false) {
-    return ledger_.OnReply(write, repeated, reply.SerializeAsString());
+    return checker_.OnReply(write, repeated, reply.SerializeAsString());
   }
   void Acknowledge(int writes) {
     for (int i = 0; i < writes; ++i) {
@@ -125,7 +125,7 @@ class LedgerTest : public ::testing::Test {
     }
   }
   absl::Status Tell(size_t watcher, const mvccpb::Event& event) {
-    return ledger_.OnEvent(watcher, event.SerializeAsString()).status();
+    return checker_.OnEvent(watcher, event.SerializeAsString()).status();
   }
   absl::Status Tell(size_t watcher, size_t event) { return Tell(watcher, store_.events[event]); }
   void TellAll(size_t watcher) {
@@ -134,42 +134,42 @@ class LedgerTest : public ::testing::Test {
 
   Store store_;
   int64_t store_revision_ = 0;
-  Ledger ledger_{&Pods(), &store_revision_};
+  HistoryChecker checker_{&Pods(), &store_revision_};
   uint64_t begun_ = 0;
 };
 
-TEST_F(LedgerTest, RightAnswersPassWhileSlotsAreUsedAgain) {
+TEST_F(HistoryCheckerTest, RightAnswersPassWhileSlotsAreUsedAgain) {
   Acknowledge(5 * static_cast<int>(Pods().slots()));
   for (size_t watcher = 0; watcher < kApiServers; ++watcher) TellAll(watcher);
-  EXPECT_EQ(ledger_.OldestOpenTime(), UINT64_MAX);
+  EXPECT_EQ(checker_.OldestOpenTime(), UINT64_MAX);
   EXPECT_EQ(store_.kvs.size(), 600u);
 }
 
-TEST_F(LedgerTest, AWriteIsOpenUntilItHasItsReplyAndAllEvents) {
+TEST_F(HistoryCheckerTest, AWriteIsOpenUntilItHasItsReplyAndAllEvents) {
   const Write write = Begin();
   const TxnResponse reply = Apply({write});
   TellAll(0);
   TellAll(1);
   EXPECT_TRUE(Reply(write, reply).ok());
-  EXPECT_EQ(ledger_.OldestOpenTime(), 0u);
-  EXPECT_EQ(ledger_.ResumeRevision(1), store_.revision + 1);
-  EXPECT_EQ(ledger_.ResumeRevision(2), store_.revision);
+  EXPECT_EQ(checker_.OldestOpenTime(), 0u);
+  EXPECT_EQ(checker_.ResumeRevision(1), store_.revision + 1);
+  EXPECT_EQ(checker_.ResumeRevision(2), store_.revision);
   TellAll(2);
-  EXPECT_EQ(ledger_.OldestOpenTime(), UINT64_MAX);
+  EXPECT_EQ(checker_.OldestOpenTime(), UINT64_MAX);
 }
 
-TEST_F(LedgerTest, CatchesAnEventThatTheFirstWatcherLost) {
+TEST_F(HistoryCheckerTest, CatchesAnEventThatTheFirstWatcherLost) {
   Acknowledge(2);
   EXPECT_THAT(Tell(0, 1), IsWrong("left out"));
 }
 
-TEST_F(LedgerTest, CatchesAnEventThatALaterWatcherLost) {
+TEST_F(HistoryCheckerTest, CatchesAnEventThatALaterWatcherLost) {
   Acknowledge(2);
   TellAll(0);
   EXPECT_THAT(Tell(1, 1), IsWrong("another watch"));
 }
 
-TEST_F(LedgerTest, CatchesALostOrReorderedEventBeforeItsReplyIsThere) {
+TEST_F(HistoryCheckerTest, CatchesALostOrReorderedEventBeforeItsReplyIsThere) {
   const Write write = Begin();
   const TxnResponse reply = Apply({write});
   Acknowledge(1);
@@ -178,7 +178,7 @@ TEST_F(LedgerTest, CatchesALostOrReorderedEventBeforeItsReplyIsThere) {
   EXPECT_THAT(Reply(write, reply), IsWrong("left it out"));
 }
 
-TEST_F(LedgerTest, CatchesADoubledEvent) {
+TEST_F(HistoryCheckerTest, CatchesADoubledEvent) {
   Acknowledge(2);
   TellAll(0);
   EXPECT_THAT(Tell(0, 1), IsWrong("twice"));
@@ -186,14 +186,14 @@ TEST_F(LedgerTest, CatchesADoubledEvent) {
   EXPECT_THAT(Tell(1, 0), IsWrong("another watch"));
 }
 
-TEST_F(LedgerTest, CatchesAnEventOfNoWrite) {
+TEST_F(HistoryCheckerTest, CatchesAnEventOfNoWrite) {
   Acknowledge(1);
   TellAll(0);
   store_.events[0].mutable_kv()->set_mod_revision(store_.revision + 1);
   EXPECT_THAT(Tell(0, 0), IsWrong("nobody sent"));
 }
 
-TEST_F(LedgerTest, CatchesEachWrongPartOfAnEvent) {
+TEST_F(HistoryCheckerTest, CatchesEachWrongPartOfAnEvent) {
   using Lie = std::function<void(mvccpb::Event&)>;
   const Lie lies[] = {[](auto& e) { e.set_type(mvccpb::Event::DELETE); },
                       [](auto& e) { e.mutable_kv()->mutable_value()->back() ^= 1; },
@@ -209,19 +209,20 @@ TEST_F(LedgerTest, CatchesEachWrongPartOfAnEvent) {
   Acknowledge(2);
   ASSERT_TRUE(Tell(0, 0).ok());
   for (const Lie& lie : lies) {
-    Ledger ledger = ledger_;
+    HistoryChecker checker = checker_;
     mvccpb::Event update = store_.events[1];
     lie(update);
-    EXPECT_THAT(ledger.OnEvent(0, update.SerializeAsString()).status(), IsWrong("")) << &lie - lies;
+    EXPECT_THAT(checker.OnEvent(0, update.SerializeAsString()).status(), IsWrong(""))
+        << &lie - lies;
   }
   EXPECT_TRUE(Tell(0, 1).ok());
 }
 
-TEST_F(LedgerTest, CatchesWrongReplies) {
+TEST_F(HistoryCheckerTest, CatchesWrongReplies) {
   const Write write = Begin();
   const TxnResponse right = Apply({write});
   const auto check = [&](const TxnResponse& reply) {
-    return Ledger(ledger_).OnReply(write, false, reply.SerializeAsString());
+    return HistoryChecker(checker_).OnReply(write, false, reply.SerializeAsString());
   };
   TxnResponse reply = right;
   reply.clear_responses();
@@ -236,26 +237,26 @@ TEST_F(LedgerTest, CatchesWrongReplies) {
   EXPECT_TRUE(check(right).ok());
 }
 
-TEST_F(LedgerTest, ARepeatedWriteFindsWhatItsFirstCopyDid) {
+TEST_F(HistoryCheckerTest, ARepeatedWriteFindsWhatItsFirstCopyDid) {
   for (int i = 0; i < 5; ++i) {
     const Write write = Begin();
     Apply({write});
     EXPECT_EQ(Reply(write, Apply({write}), /*repeated=*/true), absl::OkStatus());
   }
   for (size_t watcher = 0; watcher < kApiServers; ++watcher) TellAll(watcher);
-  EXPECT_EQ(ledger_.OldestOpenTime(), UINT64_MAX);
+  EXPECT_EQ(checker_.OldestOpenTime(), UINT64_MAX);
 }
 
-TEST_F(LedgerTest, ARepeatedWriteCatchesAnotherValue) {
+TEST_F(HistoryCheckerTest, ARepeatedWriteCatchesAnotherValue) {
   const Write write = Begin();
   Apply({{.slot = write.slot, .serial = write.serial + 1}});
   EXPECT_THAT(Reply(write, Apply({write}), /*repeated=*/true), IsWrong("neither"));
 }
 
-TEST_F(LedgerTest, AListStaysAtItsRevision) {
+TEST_F(HistoryCheckerTest, AListStaysAtItsRevision) {
   Acknowledge(7);
   TellAll(0);
-  Listing listing(&ledger_);
+  Listing listing(&checker_);
   EXPECT_EQ(listing.revision(), store_.revision);
   const Store then = store_;
   store_.events.clear();
@@ -271,7 +272,7 @@ TEST_F(LedgerTest, AListStaysAtItsRevision) {
   EXPECT_TRUE(listing.done());
 }
 
-TEST_F(LedgerTest, CatchesEachWrongPartOfAPage) {
+TEST_F(HistoryCheckerTest, CatchesEachWrongPartOfAPage) {
   using Lie = std::function<void(RangeResponse&)>;
   const Lie lies[] = {[](auto& r) { r.mutable_kvs()->DeleteSubrange(7, 1); },
                       [](auto& r) { r.mutable_kvs()->RemoveLast(); },
@@ -282,7 +283,7 @@ TEST_F(LedgerTest, CatchesEachWrongPartOfAPage) {
                       [](auto& r) { r.set_count(r.count() - 1); },
                       [](auto& r) { r.mutable_header()->set_revision(1); }};
   for (const Lie& lie : lies) {
-    Listing listing(&ledger_);
+    Listing listing(&checker_);
     RangeResponse page = store_.Range(listing.NextRequest());
     lie(page);
     EXPECT_THAT(listing.OnPage(page.SerializeAsString()), IsWrong("page")) << &lie - lies;

@@ -237,7 +237,7 @@ TEST_F(WatchMemoryTest, PreviousPairsCountInAChunk) {
   for (int i = 0; i < kKeys; ++i) request.to = Delete(Key(i));
   request.revisions_max = 1000;
   request.bytes_max = request.first_revision_bytes_max = kPartBytes;
-  request.wishes.push_back({{"k", "l", false}, {.prev_kv = true}});
+  request.queries.push_back({{"k", "l", false}, {.prev_kv = true}});
   const HistoryChunk chunk = ReadHistory(history, request);
   EXPECT_EQ(chunk.revisions.size(), kPartBytes / kValueBytes);
   EXPECT_EQ(chunk.next.main, chunk.revisions.back().revision + 1);

@@ -5,9 +5,9 @@ reported, so the list only shrinks."""
 EXEMPTIONS = [
     ("banned_calls", "server/base/threads/thread_strand.cc",
      "std::mutex: timers wait on the steady clock, which absl::Mutex cannot"),
-    ("banned_calls", "server/net/stand_in.h", "std::mutex: as in thread_strand.cc"),
-    ("banned_calls", "server/net/stand_in.cc", "std::mutex: as in thread_strand.cc"),
-    ("banned_calls", "tests/server/net/stand_in_test.cc", "the stand-in follows real time"),
+    ("banned_calls", "server/net/standby_thread.h", "std::mutex: as in thread_strand.cc"),
+    ("banned_calls", "server/net/standby_thread.cc", "std::mutex: as in thread_strand.cc"),
+    ("banned_calls", "tests/server/net/standby_thread_test.cc", "the thread follows real time"),
     ("banned_calls", "tests/faulty_disk/calls.cc", "a stalled call sleeps, as on a real disk"),
     ("banned_calls", "cmd/etcddutl/undo/cluster.cc",
      "a blocking command pauses before it repeats a request; it has no strand and no event"),

@@ -5,7 +5,7 @@ etcdd_library(
     api_server.cc
     compactor.cc
     connection.cc
-    ledger.cc
+    history_checker.cc
     listing.cc
     loader.cc
     resource.cc
@@ -16,7 +16,7 @@ etcdd_library(
     api_server.h
     compactor.h
     connection.h
-    ledger.h
+    history_checker.h
     listing.h
     loader.h
     plan.h

@@ -18,9 +18,9 @@ constexpr Kind kFirstLists[kApiServers] = {Kind::kPods, Kind::kEvents, Kind::kNo
 ApiServer::ApiServer(size_t number, const Plan& plan, const Parts& parts)
     : number_(number), parts_(parts), listed_(static_cast<size_t>(kFirstLists[number])) {
   uint64_t pages_of_all = 0;
-  for (Ledger& ledger : *parts.ledgers) {
-    storages_.emplace_back(this, &ledger);
-    pages_of_all += (ledger.resource().loaded_objects() + kPageObjects - 1) / kPageObjects;
+  for (HistoryChecker& checker : *parts.checkers) {
+    storages_.emplace_back(this, &checker);
+    pages_of_all += (checker.resource().loaded_objects() + kPageObjects - 1) / kPageObjects;
   }
   page_interval_ns_ = Nanoseconds(plan.list_s) / pages_of_all;
   const uint64_t end_ns = Nanoseconds(plan.seconds);
@@ -29,9 +29,9 @@ ApiServer::ApiServer(size_t number, const Plan& plan, const Parts& parts)
   parts.timeline->Offer(Timeline::kPage, planned_pages_);
 }
 
-ApiServer::Storage::Storage(ApiServer* owner, Ledger* of)
+ApiServer::Storage::Storage(ApiServer* owner, HistoryChecker* of)
     : server(owner),
-      ledger(of),
+      checker(of),
       connection(owner->parts_.network, owner->number_),
       next_write(owner->number_) {}
 
@@ -52,7 +52,7 @@ bool ApiServer::IsWatching() const {
 uint64_t ApiServer::OldestOpenTime() const {
   uint64_t oldest_ns = NextPageTime();
   for (const Storage& storage : storages_) {
-    const Resource& resource = storage.ledger->resource();
+    const Resource& resource = storage.checker->resource();
     if (storage.next_write >= resource.writes()) continue;
     oldest_ns = std::min(oldest_ns, resource.WriteAt(storage.next_write).time_ns);
   }
@@ -60,12 +60,12 @@ uint64_t ApiServer::OldestOpenTime() const {
 }
 
 void ApiServer::Watch(Storage* storage) const {
-  const Resource& resource = storage->ledger->resource();
+  const Resource& resource = storage->checker->resource();
   etcdserverpb::WatchRequest request;
   etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
   create.set_key(std::string(resource.prefix()));
   create.set_range_end(resource.prefix_end());
-  create.set_start_revision(storage->ledger->ResumeRevision(number_));
+  create.set_start_revision(storage->checker->ResumeRevision(number_));
   create.set_prev_kv(true);
   net::GrpcLink* const link = storage->connection.link();
   link->Send(link->Open(parts_.network->starts[kMethodWatch], storage),
@@ -93,33 +93,33 @@ absl::Status ApiServer::OnWatchReply(Storage* storage, std::string_view message)
     if (field->number == Reply::kCreatedFieldNumber) storage->watching = true;
     if (field->number == Reply::kCanceledFieldNumber) {
       const std::string what =
-          absl::StrCat("the watch of ", std::string(storage->ledger->resource().prefix()));
-      return storage->ledger->ResumeRevision(number_) <= parts_.compactor->revision()
+          absl::StrCat("the watch of ", std::string(storage->checker->resource().prefix()));
+      return storage->checker->ResumeRevision(number_) <= parts_.compactor->revision()
                  ? absl::DeadlineExceededError(what + " fell behind a compaction")
                  : absl::DataLossError(what + " was canceled");
     }
     if (field->number != Reply::kEventsFieldNumber) continue;
     ETCDD_ASSIGN_OR_RETURN(const uint64_t planned_ns,
-                           storage->ledger->OnEvent(number_, field->content));
+                           storage->checker->OnEvent(number_, field->content));
     parts_.timeline->Record(Timeline::kEvent, planned_ns, run_ns);
   }
   return absl::OkStatus();
 }
 
 void ApiServer::SendWrites(Storage* storage, uint64_t run_ns) {
-  Ledger* const ledger = storage->ledger;
-  const Resource& resource = ledger->resource();
+  HistoryChecker* const checker = storage->checker;
+  const Resource& resource = checker->resource();
   for (; storage->next_write < resource.writes(); storage->next_write += kApiServers) {
     const PlannedWrite planned = resource.WriteAt(storage->next_write);
-    if (planned.time_ns > run_ns || ledger->IsBusy(planned.slot)) return;
-    const Write write = ledger->Begin(planned);
+    if (planned.time_ns > run_ns || checker->IsBusy(planned.slot)) return;
+    const Write write = checker->Begin(planned);
     request_.clear();
     AppendTxn(resource, {&write, 1}, &request_);
     storage->connection.Ask(kMethodTxn, request_,
-                            [this, ledger, write, planned](const Connection::Answer& answer) {
+                            [this, checker, write, planned](const Connection::Answer& answer) {
                               ETCDD_RETURN_IF_ERROR(answer.status);
                               parts_.timeline->Record(Timeline::kWrite, planned.time_ns, RunTime());
-                              return ledger->OnReply(write, answer.repeated, answer.message);
+                              return checker->OnReply(write, answer.repeated, answer.message);
                             });
   }
 }
@@ -131,7 +131,7 @@ uint64_t ApiServer::NextPageTime() const {
 
 void ApiServer::AskForPage() {
   Storage& storage = storages_[listed_];
-  Listing* const listing = listing_.has_value() ? &*listing_ : &listing_.emplace(storage.ledger);
+  Listing* const listing = listing_.has_value() ? &*listing_ : &listing_.emplace(storage.checker);
   page_under_way_ = true;
   storage.connection.Ask(
       kMethodRange, listing->NextRequest(),

@@ -14,7 +14,7 @@
 #include "absl/status/status.h"
 #include "cmd/etcdd-bench/kubernetes/compactor.h"
 #include "cmd/etcdd-bench/kubernetes/connection.h"
-#include "cmd/etcdd-bench/kubernetes/ledger.h"
+#include "cmd/etcdd-bench/kubernetes/history_checker.h"
 #include "cmd/etcdd-bench/kubernetes/listing.h"
 #include "cmd/etcdd-bench/kubernetes/timeline.h"
 
@@ -25,7 +25,7 @@ class ApiServer {
   // All must outlive the API server.
   struct Parts {
     Network* network;
-    std::deque<Ledger>* ledgers;
+    std::deque<HistoryChecker>* checkers;
     Timeline* timeline;
     const Compactor* compactor;
   };
@@ -44,12 +44,12 @@ class ApiServer {
  private:
   // The part for one resource. It handles the watch's stream.
   struct Storage final : net::AnswerHandler {
-    Storage(ApiServer* owner, Ledger* of);
+    Storage(ApiServer* owner, HistoryChecker* of);
     void OnMessage(std::string_view message) override;
     void OnEnd(net::RequestEnd end) override;
 
     ApiServer* const server;
-    Ledger* const ledger;
+    HistoryChecker* const checker;
     Connection connection;
     uint64_t next_write;    // its number in the resource
     uint64_t watch_ns = 0;  // when to open the watch; UINT64_MAX while it is open

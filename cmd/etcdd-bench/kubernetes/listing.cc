@@ -10,10 +10,10 @@
 
 namespace etcdd::bench::kubernetes {
 
-Listing::Listing(Ledger* ledger)
-    : resource_(ledger->resource()),
-      revision_(ledger->CompleteRevision()),
-      objects_(ledger->objects()),
+Listing::Listing(HistoryChecker* checker)
+    : resource_(checker->resource()),
+      revision_(checker->CompleteRevision()),
+      objects_(checker->objects()),
       remaining_(static_cast<uint64_t>(
           std::count_if(objects_.begin(), objects_.end(), std::mem_fn(&Object::exists)))) {}
 

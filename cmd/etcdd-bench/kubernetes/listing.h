@@ -9,14 +9,14 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/etcdd-bench/kubernetes/ledger.h"
+#include "cmd/etcdd-bench/kubernetes/history_checker.h"
 
 namespace etcdd::bench::kubernetes {
 
 class Listing {
  public:
   // At the newest revision that the ledger knows completely.
-  explicit Listing(Ledger* ledger);
+  explicit Listing(HistoryChecker* checker);
 
   int64_t revision() const { return revision_; }
   bool done() const { return remaining_ == 0; }

@@ -59,8 +59,8 @@ class Loader {
     return AwaitAtMost(0);
   }
 
-  absl::Status PutObjects(Ledger* ledger) {
-    const Resource& resource = ledger->resource();
+  absl::Status PutObjects(HistoryChecker* checker) {
+    const Resource& resource = checker->resource();
     const size_t puts = std::min(kPutsPerTxnMax, kValueBytesPerTxnMax / resource.value_bytes());
     std::string request;
     for (uint32_t slot = 0; slot < resource.slots();) {
@@ -72,9 +72,9 @@ class Loader {
       request.clear();
       AppendTxn(resource, writes, &request);
       ETCDD_RETURN_IF_ERROR(
-          Send(kMethodTxn, request, [ledger, writes](const Connection::Answer& answer) {
+          Send(kMethodTxn, request, [checker, writes](const Connection::Answer& answer) {
             if (!answer.status.ok()) return answer.status;
-            return ledger->OnLoaded(writes, answer.repeated, answer.message);
+            return checker->OnLoaded(writes, answer.repeated, answer.message);
           }));
     }
     return AwaitAtMost(0);
@@ -113,12 +113,12 @@ class Loader {
 
 }  // namespace
 
-absl::Status Load(Network* network, const Plan& plan, std::deque<Ledger>* ledgers) {
+absl::Status Load(Network* network, const Plan& plan, std::deque<HistoryChecker>* checkers) {
   Loader loader(network, plan);
   ETCDD_RETURN_IF_ERROR(loader.RequireUnusedStore());
-  for (Ledger& ledger : *ledgers) {
-    ETCDD_RETURN_IF_ERROR(loader.GrantLeases(ledger.resource()));
-    ETCDD_RETURN_IF_ERROR(loader.PutObjects(&ledger));
+  for (HistoryChecker& checker : *checkers) {
+    ETCDD_RETURN_IF_ERROR(loader.GrantLeases(checker.resource()));
+    ETCDD_RETURN_IF_ERROR(loader.PutObjects(&checker));
   }
   return absl::OkStatus();
 }

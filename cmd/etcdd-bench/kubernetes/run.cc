@@ -33,19 +33,19 @@ class Cluster {
       : network_(network), plan_(plan), timeline_(plan), compactor_(network, plan) {
     for (const Kind kind : kKinds) {
       const Resource& resource = resources_.emplace_back(kind, plan);
-      ledgers_.emplace_back(&resource, &store_revision_);
+      checkers_.emplace_back(&resource, &store_revision_);
       timeline_.Offer(Timeline::kWrite, resource.writes());
       timeline_.Offer(Timeline::kEvent, resource.writes() * kApiServers);
     }
     for (size_t number = 0; number < kApiServers; ++number) {
       servers_.emplace_back(number, plan,
-                            ApiServer::Parts{network, &ledgers_, &timeline_, &compactor_});
+                            ApiServer::Parts{network, &checkers_, &timeline_, &compactor_});
     }
   }
 
   absl::Status LoadObjects() {
     const uint64_t began_ns = MonotonicNow();
-    ETCDD_RETURN_IF_ERROR(Load(network_, plan_, &ledgers_));
+    ETCDD_RETURN_IF_ERROR(Load(network_, plan_, &checkers_));
     double objects = 0;
     double bytes = 0;
     for (const Resource& resource : resources_) {
@@ -99,7 +99,8 @@ class Cluster {
 
   uint64_t OldestOpenTime() const {
     uint64_t oldest_ns = compactor_.OldestOpenTime();
-    for (const Ledger& ledger : ledgers_) oldest_ns = std::min(oldest_ns, ledger.OldestOpenTime());
+    for (const HistoryChecker& checker : checkers_)
+      oldest_ns = std::min(oldest_ns, checker.OldestOpenTime());
     for (const ApiServer& server : servers_) {
       oldest_ns = std::min(oldest_ns, server.OldestOpenTime());
     }
@@ -148,7 +149,7 @@ class Cluster {
   const Plan& plan_;
   int64_t store_revision_ = 0;
   std::deque<Resource> resources_;  // in the order of Kind
-  std::deque<Ledger> ledgers_;
+  std::deque<HistoryChecker> checkers_;
   Timeline timeline_;
   Compactor compactor_;
   std::deque<ApiServer> servers_;

@@ -11,10 +11,10 @@ namespace etcdd::utl {
 namespace {
 
 void AddArchiveRestoreFlags(CLI::App& command, BackupFlags& flags) {
-  AddMomentFlags(command, flags.moment);
+  AddRecoveryTargetFlags(command, flags.target);
   command
       .add_option_function<uint64_t>(
-          "--log-index", [&flags](uint64_t index) { flags.moment.log_index = index; },
+          "--log-index", [&flags](uint64_t index) { flags.target.log_index = index; },
           "The state behind this entry of the log, as another member's restore has printed it")
       ->transform(Decimal())
       ->excludes("--revision", "--time");
@@ -54,7 +54,7 @@ void AddArchiveFlags(CLI::App& command, ArchiveFlags& flags) {
                      "Use this timeline alone: its name in `backup list`, or the beginning of it");
 }
 
-void AddMomentFlags(CLI::App& command, MomentFlags& flags) {
+void AddRecoveryTargetFlags(CLI::App& command, RecoveryTargetFlags& flags) {
   command
       .add_option_function<int64_t>(
           "--revision", [&flags](int64_t revision) { flags.revision = revision; },

@@ -18,6 +18,6 @@ void AddArchiveCommands(CLI::App& app, const std::string& form, std::function<ab
 // --key-file and --timeline.
 void AddArchiveFlags(CLI::App& command, ArchiveFlags& flags);
 // --revision and --time, which exclude each other.
-void AddMomentFlags(CLI::App& command, MomentFlags& flags);
+void AddRecoveryTargetFlags(CLI::App& command, RecoveryTargetFlags& flags);
 
 }  // namespace etcdd::utl

@@ -18,7 +18,7 @@ struct BackupFlags {
   bool all_chains = false;  // of verify
 
   // Of restore.
-  MomentFlags moment;
+  RecoveryTargetFlags target;
   RestoreFlags member;
   bool keep_revision = false;
   std::optional<int64_t> raise_to;

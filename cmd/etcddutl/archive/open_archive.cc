@@ -14,7 +14,7 @@ namespace etcdd::utl {
 namespace {
 
 using archive::Timeline;
-using replay::Moment;
+using replay::RecoveryTarget;
 using Timelines = std::vector<const Timeline*>;
 
 constexpr absl::Duration kClockSkewMax = absl::Minutes(1);
@@ -34,7 +34,7 @@ bool ParseTimeAgo(const std::string& text, absl::Duration* offset) {
   return true;
 }
 
-absl::StatusOr<absl::Time> ParseMomentTime(const std::string& text, absl::Time now) {
+absl::StatusOr<absl::Time> ParseTargetTime(const std::string& text, absl::Time now) {
   absl::Duration offset;
   absl::Time time = absl::InfinitePast();
   if (ParseTimeAgo(text, &offset)) {
@@ -49,15 +49,15 @@ absl::StatusOr<absl::Time> ParseMomentTime(const std::string& text, absl::Time n
 }
 
 // Whether the moment is one of this timeline, be it in a gap.
-bool MayBeMeant(const Timeline& timeline, const Moment& moment) {
-  if (moment.kind == Moment::Kind::kNewest) return true;
-  if (moment.kind == Moment::Kind::kTime && timeline.id.began <= moment.time) return true;
-  if (moment.kind == Moment::Kind::kRevision && !timeline.spans.empty() &&
-      timeline.spans.front().first.revision <= moment.revision &&
-      moment.revision <= timeline.newest.revision) {
+bool MayBeMeant(const Timeline& timeline, const RecoveryTarget& target) {
+  if (target.kind == RecoveryTarget::Kind::kNewest) return true;
+  if (target.kind == RecoveryTarget::Kind::kTime && timeline.id.began <= target.time) return true;
+  if (target.kind == RecoveryTarget::Kind::kRevision && !timeline.spans.empty() &&
+      timeline.spans.front().first.revision <= target.revision &&
+      target.revision <= timeline.newest.revision) {
     return true;
   }
-  return !replay::ChainsTo(timeline, moment).empty();
+  return !replay::ChainsTo(timeline, target).empty();
 }
 
 bool IsBranch(const Timeline& timeline) {
@@ -81,12 +81,12 @@ bool MayHaveHadToo(const Timeline& later, const Timeline& earlier, int64_t revis
 }
 
 absl::Status CheckNotAbandoned(const Timelines& timelines, const Timeline* chosen,
-                               const Moment& moment) {
-  if (moment.kind != Moment::Kind::kRevision) return absl::OkStatus();
+                               const RecoveryTarget& target) {
+  if (target.kind != RecoveryTarget::Kind::kRevision) return absl::OkStatus();
   for (auto later = timelines.rbegin(); *later != chosen; ++later) {
-    if (!MayHaveHadToo(**later, *chosen, moment.revision)) continue;
+    if (!MayHaveHadToo(**later, *chosen, target.revision)) continue;
     return absl::OutOfRangeError(absl::StrCat(
-        replay::Refusal(**later, moment).message(), ". An older timeline has that revision, ",
+        replay::Refusal(**later, target).message(), ". An older timeline has that revision, ",
         "perhaps with other data; to take it, give --timeline ", chosen->id.Name()));
   }
   return absl::OkStatus();
@@ -163,29 +163,30 @@ std::string ForeignFilesText(const OpenedArchive& archive) {
   return text;
 }
 
-absl::StatusOr<Moment> MomentOf(const MomentFlags& flags, absl::Time now) {
-  if (flags.log_index.has_value()) return Moment::OfIndex(*flags.log_index);
+absl::StatusOr<RecoveryTarget> RecoveryTargetOf(const RecoveryTargetFlags& flags, absl::Time now) {
+  if (flags.log_index.has_value()) return RecoveryTarget::OfIndex(*flags.log_index);
   if (flags.revision.has_value()) {
     if (*flags.revision < 1) return absl::InvalidArgumentError("--revision must be 1 or more");
-    return Moment::OfRevision(*flags.revision);
+    return RecoveryTarget::OfRevision(*flags.revision);
   }
-  if (!flags.time.has_value()) return Moment();
-  ETCDD_ASSIGN_OR_RETURN(const absl::Time time, ParseMomentTime(*flags.time, now));
-  return Moment::OfTime(time);
+  if (!flags.time.has_value()) return RecoveryTarget();
+  ETCDD_ASSIGN_OR_RETURN(const absl::Time time, ParseTargetTime(*flags.time, now));
+  return RecoveryTarget::OfTime(time);
 }
 
-absl::StatusOr<const Timeline*> ChooseTimeline(const Timelines& timelines, const Moment& moment,
-                                               absl::Time now) {
+absl::StatusOr<const Timeline*> ChooseTimeline(const Timelines& timelines,
+                                               const RecoveryTarget& target, absl::Time now) {
   const Timeline& newest = *timelines.back();
-  if (moment.kind == Moment::Kind::kTime && moment.time > std::max(now, newest.newest.time)) {
+  if (target.kind == RecoveryTarget::Kind::kTime &&
+      target.time > std::max(now, newest.newest.time)) {
     return absl::OutOfRangeError(absl::StrCat(
-        replay::TimeText(moment.time), " is in the future",
+        replay::TimeText(target.time), " is in the future",
         replay::NearestText(newest.spans.empty() ? nullptr : &newest.spans.back().last, nullptr)));
   }
   Timelines meant;
   absl::Time last_began = absl::InfinitePast();
   for (const Timeline* timeline : timelines) {
-    if (!MayBeMeant(*timeline, moment)) continue;
+    if (!MayBeMeant(*timeline, target)) continue;
     meant.push_back(timeline);
     last_began = std::max(last_began, Began(*timeline));
   }
@@ -199,13 +200,13 @@ absl::StatusOr<const Timeline*> ChooseTimeline(const Timelines& timelines, const
                      TimelineNames(meant)));
   }
   for (auto one = meant.rbegin(); one != meant.rend(); ++one) {
-    if (replay::ChainsTo(**one, moment).empty()) continue;
-    ETCDD_RETURN_IF_ERROR(CheckNotAbandoned(timelines, *one, moment));
+    if (replay::ChainsTo(**one, target).empty()) continue;
+    ETCDD_RETURN_IF_ERROR(CheckNotAbandoned(timelines, *one, target));
     return *one;
   }
   std::string text;
   for (const Timeline* one : meant.empty() ? timelines : meant) {
-    absl::StrAppend(&text, text.empty() ? "" : ".\n", replay::Refusal(*one, moment).message());
+    absl::StrAppend(&text, text.empty() ? "" : ".\n", replay::Refusal(*one, target).message());
   }
   if (!meant.empty() && meant.size() < timelines.size()) {
     absl::StrAppend(&text, ". --timeline chooses among ", TimelineNames(timelines));

@@ -11,7 +11,7 @@
 #include "absl/status/statusor.h"
 #include "server/backup/archive/catalog.h"
 #include "server/backup/objects/object_store.h"
-#include "server/backup/replay/moment.h"
+#include "server/backup/replay/recovery_target.h"
 
 namespace etcdd::utl {
 
@@ -40,18 +40,19 @@ absl::Status CheckNotEmpty(const OpenedArchive& archive);
 std::string ForeignFilesText(const OpenedArchive& archive);
 
 // At most one is set.
-struct MomentFlags {
+struct RecoveryTargetFlags {
   std::optional<int64_t> revision;
   std::optional<std::string> time;  // RFC 3339, or a negative duration from now
   std::optional<uint64_t> log_index;
 };
-absl::StatusOr<replay::Moment> MomentOf(const MomentFlags& flags, absl::Time now);
+absl::StatusOr<replay::RecoveryTarget> RecoveryTargetOf(const RecoveryTargetFlags& flags,
+                                                        absl::Time now);
 
 // The one among `timelines` that has the moment. A timeline gives way to one that began after its
 // end. Errors: OutOfRange names the nearest moments; FailedPrecondition: several clusters have it.
 // Requires: there are timelines, the newest last.
 absl::StatusOr<const archive::Timeline*> ChooseTimeline(
-    const std::vector<const archive::Timeline*>& timelines, const replay::Moment& moment,
+    const std::vector<const archive::Timeline*>& timelines, const replay::RecoveryTarget& target,
     absl::Time now);
 
 // "A, B"

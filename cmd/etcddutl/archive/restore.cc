@@ -30,10 +30,10 @@ namespace {
 // The archive has a write within about a second. If it is silent for longer, the user is told.
 constexpr absl::Duration kSilenceUnremarked = absl::Minutes(1);
 
-struct Order {
+struct RestoreRequest {
   const BackupFlags* flags;
   const archive::Timeline* timeline;
-  replay::Moment moment;
+  replay::RecoveryTarget target;
   int64_t raise_to;  // 0: the revision is kept
 };
 
@@ -54,30 +54,30 @@ absl::StatusOr<int64_t> RaisedRevision(const BackupFlags& flags, const archive::
 // Makes the storage of the moment in `path`. `finish` gets it, with the number by which to raise
 // its revision. It is closed afterwards, and the result has no state.
 absl::StatusOr<replay::Rebuilt> RebuildIn(
-    const Order& order, const replay::ReplayOptions& place, const std::string& path,
+    const RestoreRequest& request, const replay::ReplayOptions& place, const std::string& path,
     absl::FunctionRef<absl::Status(const std::shared_ptr<mvcc::Backend>&, const archive::Position&,
                                    uint64_t raise_by)>
         finish) {
   ETCDD_ASSIGN_OR_RETURN(
       replay::Rebuilt rebuilt,
-      replay::Rebuild(place, *order.timeline, replay::ChainsTo(*order.timeline, order.moment),
-                      {order.moment, path, !order.flags->member.skip_hash_check}));
-  if (order.raise_to != 0 && order.raise_to <= rebuilt.end.revision) {
+      replay::Rebuild(place, *request.timeline, replay::ChainsTo(*request.timeline, request.target),
+                      {request.target, path, !request.flags->member.skip_hash_check}));
+  if (request.raise_to != 0 && request.raise_to <= rebuilt.end.revision) {
     return absl::InvalidArgumentError(
         absl::StrCat("--raise-to must be above the restored revision, ", rebuilt.end.revision));
   }
   const std::shared_ptr<mvcc::Backend> backend = rebuilt.state->store().backend();
   rebuilt.state.reset();
-  const int64_t raise_by = order.raise_to == 0 ? 0 : order.raise_to - rebuilt.end.revision;
+  const int64_t raise_by = request.raise_to == 0 ? 0 : request.raise_to - rebuilt.end.revision;
   ETCDD_RETURN_IF_ERROR(finish(backend, rebuilt.end, static_cast<uint64_t>(raise_by)));
   return rebuilt;
 }
 
 // With these, every restore has the same result.
-std::string PinningFlags(const Order& order, const archive::Position& end) {
+std::string PinningFlags(const RestoreRequest& request, const archive::Position& end) {
   return absl::StrCat(
-      "--timeline ", order.timeline->id.Name(), " --log-index ", end.index,
-      order.raise_to == 0 ? " --keep-revision" : absl::StrCat(" --raise-to ", order.raise_to));
+      "--timeline ", request.timeline->id.Name(), " --log-index ", end.index,
+      request.raise_to == 0 ? " --keep-revision" : absl::StrCat(" --raise-to ", request.raise_to));
 }
 
 absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
@@ -90,11 +90,12 @@ absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
       ForTerminal(member.name + "=" + member.peer_urls)));
 }
 
-absl::StatusOr<replay::Rebuilt> MakeDataDir(const Order& order,
+absl::StatusOr<replay::Rebuilt> MakeDataDir(const RestoreRequest& request,
                                             const replay::ReplayOptions& place) {
-  ETCDD_RETURN_IF_ERROR(CheckClusterIsNamed(order.flags->member));
-  ETCDD_ASSIGN_OR_RETURN(backup::RestoreOptions options, OptionsOf(order.flags->member));
-  const server::DataDir target(order.flags->member.DataDirOrDefault(), order.flags->member.wal_dir);
+  ETCDD_RETURN_IF_ERROR(CheckClusterIsNamed(request.flags->member));
+  ETCDD_ASSIGN_OR_RETURN(backup::RestoreOptions options, OptionsOf(request.flags->member));
+  const server::DataDir target(request.flags->member.DataDirOrDefault(),
+                               request.flags->member.wal_dir);
   const bool existed = place.fs->Exists(target.root());
   backup::Offline offline = ThisMachine({});
   const auto fs = base::NewPosixFileSystem(server::HoldDataDir(target));
@@ -105,13 +106,13 @@ absl::StatusOr<replay::Rebuilt> MakeDataDir(const Order& order,
                             const archive::Position& end, uint64_t raise_by) {
       options.bump_revisions = raise_by;
       // Members that were restored to different states get different ids, and never form a cluster.
-      absl::StrAppend(&options.cluster_token, "/", order.timeline->id.Name(), "/", end.index, "/",
-                      order.raise_to);
+      absl::StrAppend(&options.cluster_token, "/", request.timeline->id.Name(), "/", end.index, "/",
+                      request.raise_to);
       ETCDD_RETURN_IF_ERROR(backup::ForgetMigration(*backend));
       ETCDD_RETURN_IF_ERROR(make_member(options, *backend));
       return backend->Flush();
     };
-    rebuilt = RebuildIn(order, place, path, finish);
+    rebuilt = RebuildIn(request, place, path, finish);
     return rebuilt.ok() ? fs->SyncDir(path) : rebuilt.status();
   };
   if (const absl::Status made = backup::RestoreWith(offline, target, make_backend); !made.ok()) {
@@ -128,9 +129,9 @@ absl::Status CheckFileIsNew(base::FileSystem& fs, const std::string& path) {
       absl::StrCat(ForTerminal(path), " exists. Remove it, or give --to-file another name"));
 }
 
-absl::StatusOr<replay::Rebuilt> MakeBackupFile(const Order& order,
+absl::StatusOr<replay::Rebuilt> MakeBackupFile(const RestoreRequest& request,
                                                const replay::ReplayOptions& place) {
-  const BackupFlags& flags = *order.flags;
+  const BackupFlags& flags = *request.flags;
   if (!flags.target_version.empty()) {  // a mistake shows before the long work
     ETCDD_RETURN_IF_ERROR(ParseTargetVersion(flags.target_version).status());
   }
@@ -155,19 +156,19 @@ absl::StatusOr<replay::Rebuilt> MakeBackupFile(const Order& order,
     backup::BackupStream stream(backend, std::move(view));
     return backup::SaveBackup(*place.fs, stream, flags.to_file, place.progress);
   };
-  return RebuildIn(order, place, scratch->PathOf("db"), finish);
+  return RebuildIn(request, place, scratch->PathOf("db"), finish);
 }
 
-std::vector<std::string> WarningsOf(const Order& order, const OpenedArchive& opened,
+std::vector<std::string> WarningsOf(const RestoreRequest& request, const OpenedArchive& opened,
                                     const replay::Rebuilt& rebuilt) {
   std::vector<std::string> warnings;
   for (const absl::Status& status : rebuilt.bypassed) {
     warnings.push_back(absl::StrCat(status.message(), ". The restore did without this file"));
   }
-  if (order.moment.kind == replay::Moment::Kind::kTime &&
-      order.moment.time - order.timeline->newest.time > kSilenceUnremarked) {
+  if (request.target.kind == replay::RecoveryTarget::Kind::kTime &&
+      request.target.time - request.timeline->newest.time > kSilenceUnremarked) {
     warnings.push_back(absl::StrCat(
-        "the timeline ends at ", replay::TimeText(order.timeline->newest.time),
+        "the timeline ends at ", replay::TimeText(request.timeline->newest.time),
         ". The cluster was idle from then on, or its writes did not reach the archive"));
   }
   if (opened.timelines.size() > 1) {
@@ -175,47 +176,48 @@ std::vector<std::string> WarningsOf(const Order& order, const OpenedArchive& ope
                        TimelineNames(opened.timelines));
   }
   for (const objects::ObjectInfo& file : opened.catalog.foreign) {
-    if (!file.name.starts_with(order.timeline->id.Name())) continue;
+    if (!file.name.starts_with(request.timeline->id.Name())) continue;
     warnings.push_back("foreign file, which is not used: " + file.name);
   }
   return warnings;
 }
 
-std::string ResultText(const Order& order, const replay::Rebuilt& rebuilt) {
-  const BackupFlags& flags = *order.flags;
+std::string ResultText(const RestoreRequest& request, const replay::Rebuilt& rebuilt) {
+  const BackupFlags& flags = *request.flags;
   std::string text = absl::StrCat(
-      "restored ", replay::PositionText(rebuilt.end), " of timeline ", order.timeline->id.Name(),
+      "restored ", replay::PositionText(rebuilt.end), " of timeline ", request.timeline->id.Name(),
       " to ", ForTerminal(flags.to_file.empty() ? flags.member.DataDirOrDefault() : flags.to_file),
       "\n");
   if (rebuilt.compared_at.has_value()) {
     absl::StrAppend(&text, "the hash equals the live cluster's at revision ",
                     rebuilt.compared_at->revision, "\n");
   }
-  if (order.raise_to != 0) {
-    absl::StrAppend(&text, "the revision is raised to ", order.raise_to, " and marked compacted\n");
+  if (request.raise_to != 0) {
+    absl::StrAppend(&text, "the revision is raised to ", request.raise_to,
+                    " and marked compacted\n");
   }
   if (flags.to_file.empty()) {
-    absl::StrAppend(&text, "restore the other members with: ", PinningFlags(order, rebuilt.end),
+    absl::StrAppend(&text, "restore the other members with: ", PinningFlags(request, rebuilt.end),
                     "\n");
   }
   return text;
 }
 
-std::string ResultJson(const Order& order, const replay::Rebuilt& rebuilt,
+std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& rebuilt,
                        const std::vector<std::string>& warnings) {
-  const BackupFlags& flags = *order.flags;
+  const BackupFlags& flags = *request.flags;
   const bool is_file = !flags.to_file.empty();
-  return absl::StrCat(R"({"timeline":)", JsonText(order.timeline->id.Name()), R"(,"revision":)",
+  return absl::StrCat(R"({"timeline":)", JsonText(request.timeline->id.Name()), R"(,"revision":)",
                       rebuilt.end.revision, R"(,"time":)",
                       JsonText(replay::TimeText(rebuilt.end.time)), R"(,"logIndex":)",
                       rebuilt.end.index, R"(,"raisedTo":)",
-                      order.raise_to == 0 ? "null" : absl::StrCat(order.raise_to),
+                      request.raise_to == 0 ? "null" : absl::StrCat(request.raise_to),
                       is_file ? R"(,"file":)" : R"(,"dataDir":)",
                       JsonText(is_file ? flags.to_file : flags.member.DataDirOrDefault()),
                       R"(,"base":)", JsonText(rebuilt.base.Name()), R"(,"entries":)",
                       rebuilt.end.index - rebuilt.base.end.index, R"(,"hashComparedAt":)",
                       rebuilt.compared_at.has_value() ? PositionJson(*rebuilt.compared_at) : "null",
-                      R"(,"flagsForOtherMembers":)", JsonText(PinningFlags(order, rebuilt.end)),
+                      R"(,"flagsForOtherMembers":)", JsonText(PinningFlags(request, rebuilt.end)),
                       R"(,"warnings":)", JsonTexts(warnings), "}\n");
 }
 
@@ -224,24 +226,25 @@ std::string ResultJson(const Order& order, const replay::Rebuilt& rebuilt,
 absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
   const base::Clock& clock = *ThisMachine({}).clock;
-  Order order{&flags, nullptr, {}, 0};
-  ETCDD_ASSIGN_OR_RETURN(order.moment, MomentOf(flags.moment, clock.Wall()));
+  RestoreRequest request{&flags, nullptr, {}, 0};
+  ETCDD_ASSIGN_OR_RETURN(request.target, RecoveryTargetOf(flags.target, clock.Wall()));
   ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
-  ETCDD_ASSIGN_OR_RETURN(order.timeline,
-                         ChooseTimeline(opened.timelines, order.moment, clock.Wall()));
-  ETCDD_ASSIGN_OR_RETURN(order.raise_to, RaisedRevision(flags, opened.catalog));
+  ETCDD_ASSIGN_OR_RETURN(request.timeline,
+                         ChooseTimeline(opened.timelines, request.target, clock.Wall()));
+  ETCDD_ASSIGN_OR_RETURN(request.raise_to, RaisedRevision(flags, opened.catalog));
   Work work(opened.store.get(), "restoring");
-  ETCDD_ASSIGN_OR_RETURN(const replay::Rebuilt rebuilt, flags.to_file.empty()
-                                                            ? MakeDataDir(order, work.place())
-                                                            : MakeBackupFile(order, work.place()));
+  ETCDD_ASSIGN_OR_RETURN(const replay::Rebuilt rebuilt,
+                         flags.to_file.empty() ? MakeDataDir(request, work.place())
+                                               : MakeBackupFile(request, work.place()));
   work.WipeBar();
-  const std::vector<std::string> warnings = WarningsOf(order, opened, rebuilt);
+  const std::vector<std::string> warnings = WarningsOf(request, opened, rebuilt);
   for (const std::string& warning : warnings) {
     std::fprintf(stderr, "Warning: %s\n", ForTerminal(warning).c_str());
   }
-  std::fputs((is_json ? ResultJson(order, rebuilt, warnings) : ResultText(order, rebuilt)).c_str(),
-             stdout);
+  std::fputs(
+      (is_json ? ResultJson(request, rebuilt, warnings) : ResultText(request, rebuilt)).c_str(),
+      stdout);
   return absl::OkStatus();
 }
 

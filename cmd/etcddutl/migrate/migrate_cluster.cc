@@ -41,8 +41,8 @@ struct MigrationFlags {
 };
 
 // The files for peer URLs also serve for client URLs, unless those have their own.
-Questioner::Options QuestionerOptions(const MigrationFlags& flags) {
-  Questioner::Options options{flags.peer_tls, flags.peer_tls, {}};
+MemberClient::Options MemberClientOptions(const MigrationFlags& flags) {
+  MemberClient::Options options{flags.peer_tls, flags.peer_tls, {}};
   if (!flags.client_tls.cert_file.empty()) {
     options.client_tls.cert_file = flags.client_tls.cert_file;
     options.client_tls.key_file = flags.client_tls.key_file;
@@ -74,7 +74,7 @@ void Print(const ClusterFacts& cluster) {
 }
 
 // Only the leader does it, and who that is they do not say here.
-absl::Status Finish(Questioner& ask, const ClusterFacts& cluster) {
+absl::Status Finish(MemberClient& ask, const ClusterFacts& cluster) {
   absl::Status last;
   for (const MemberFacts& one : cluster.members) {
     const auto done = ask.AskPeer(one.member.peer_urls, {"POST", "/etcdd/own-version", {}, {}, {}},
@@ -111,7 +111,7 @@ absl::Status RunCommand(const std::string& command, const membership::Member& me
                    ". Make sure that this member runs, then repeat migrate-cluster"));
 }
 
-absl::StatusOr<ClusterFacts> ChangeAll(Questioner& ask, const ClusterFacts& cluster,
+absl::StatusOr<ClusterFacts> ChangeAll(MemberClient& ask, const ClusterFacts& cluster,
                                        const MigrationFlags& flags) {
   // The member that --peer-urls names will be away, too.
   std::vector<std::string> urls;
@@ -135,7 +135,7 @@ absl::StatusOr<ClusterFacts> ChangeAll(Questioner& ask, const ClusterFacts& clus
 }
 
 absl::Status Run(const MigrationFlags& flags) {
-  ETCDD_ASSIGN_OR_RETURN(const auto ask, Questioner::Create(QuestionerOptions(flags)));
+  ETCDD_ASSIGN_OR_RETURN(const auto ask, MemberClient::Create(MemberClientOptions(flags)));
   ETCDD_ASSIGN_OR_RETURN(ClusterFacts cluster, LookAt(*ask, flags.peer_urls));
   if (!flags.data_dir.empty()) {
     ETCDD_ASSIGN_OR_RETURN(cluster.disk, LookAtDisk(flags.data_dir, flags.wal_dir));

@@ -41,7 +41,8 @@ struct Hash {
   int64_t compact_revision = 0;
 };
 
-absl::StatusOr<Hash> AskHash(Questioner& ask, const membership::Member& member, int64_t revision) {
+absl::StatusOr<Hash> AskHash(MemberClient& ask, const membership::Member& member,
+                             int64_t revision) {
   const std::string body = absl::StrCat("{\"revision\":", revision, "}");
   ETCDD_ASSIGN_OR_RETURN(const PeerReply reply,
                          ask.AskPeer(member.peer_urls, Get("/members/hashkv", body), kHashTimeout));
@@ -61,7 +62,7 @@ bool IsBehind(const absl::Status& status) {
 // At the highest revision of any member: at a lower one, a skipped write would not show. A member
 // that is at this revision is not asked for it by number. If it was compacted there, etcd would
 // answer with the hash from before that compaction.
-void CompareHashes(Questioner& ask, ClusterFacts* cluster) {
+void CompareHashes(MemberClient& ask, ClusterFacts* cluster) {
   std::vector<absl::StatusOr<Hash>> newest;
   for (const MemberFacts& one : cluster->members) {
     newest.push_back(AskHash(ask, one.member, 0));
@@ -90,7 +91,7 @@ void CompareHashes(Questioner& ask, ClusterFacts* cluster) {
 }
 
 // /health knows of alarms and of the leader.
-void AskHealth(Questioner& ask, MemberFacts* facts) {
+void AskHealth(MemberClient& ask, MemberFacts* facts) {
   if (facts->member.client_urls.empty()) {
     facts->health = "it has not joined the cluster yet";
     return;
@@ -109,7 +110,7 @@ void AskHealth(Questioner& ask, MemberFacts* facts) {
 }
 
 // The v2 API answers a missing key with an error code of its own.
-bool ServesV2(Questioner& ask, const MemberFacts& facts) {
+bool ServesV2(MemberClient& ask, const MemberFacts& facts) {
   if (facts.version->is_etcdd ||
       membership::ParseVersion(facts.version->release) > membership::kEtcd35) {
     return false;
@@ -135,13 +136,13 @@ absl::StatusOr<uint64_t> BytesBelow(const std::string& path) {
 
 }  // namespace
 
-Questioner::Questioner()
+MemberClient::MemberClient()
     : dialer_({&loop_, [this](int fd, const net::DialTarget& target) {
                  return net::NewTlsClientStream(fd, tls_, target.host);
                }}) {}
 
-absl::StatusOr<std::unique_ptr<Questioner>> Questioner::Create(const Options& options) {
-  auto made = std::unique_ptr<Questioner>(new Questioner());
+absl::StatusOr<std::unique_ptr<MemberClient>> MemberClient::Create(const Options& options) {
+  auto made = std::unique_ptr<MemberClient>(new MemberClient());
   made->health_urls_ = options.health_urls;
   ETCDD_ASSIGN_OR_RETURN(made->peer_tls_,
                          net::TlsClientContext::Create(made->fs_.get(), options.peer_tls));
@@ -150,9 +151,9 @@ absl::StatusOr<std::unique_ptr<Questioner>> Questioner::Create(const Options& op
   return made;
 }
 
-absl::StatusOr<PeerReply> Questioner::Ask(net::TlsClientContext* tls,
-                                          const std::vector<std::string>& urls, PeerRequest request,
-                                          absl::Duration timeout) {
+absl::StatusOr<PeerReply> MemberClient::Ask(net::TlsClientContext* tls,
+                                            const std::vector<std::string>& urls,
+                                            PeerRequest request, absl::Duration timeout) {
   tls_ = tls;
   std::optional<absl::StatusOr<PeerReply>> answer;
   client_.Ask(urls, std::move(request), timeout,
@@ -166,27 +167,28 @@ absl::StatusOr<PeerReply> Questioner::Ask(net::TlsClientContext* tls,
                                           .has_certificate = !tls->config().cert_file.empty()});
 }
 
-absl::StatusOr<PeerReply> Questioner::AskPeer(const std::vector<std::string>& urls,
-                                              PeerRequest request, absl::Duration timeout) {
+absl::StatusOr<PeerReply> MemberClient::AskPeer(const std::vector<std::string>& urls,
+                                                PeerRequest request, absl::Duration timeout) {
   ETCDD_ASSIGN_OR_RETURN(PeerReply reply, Ask(peer_tls_.get(), urls, std::move(request), timeout));
   if (reply.status >= 300) return absl::UnavailableError(StatusAndBody(reply));
   return reply;
 }
 
-absl::StatusOr<PeerReply> Questioner::GetPage(const membership::Member& member, std::string path) {
+absl::StatusOr<PeerReply> MemberClient::GetPage(const membership::Member& member,
+                                                std::string path) {
   const auto named = health_urls_.find(member.name);
   return Ask(client_tls_.get(),
              named == health_urls_.end() ? member.client_urls : std::vector{named->second},
              Get(std::move(path)), kAnswerTimeout);
 }
 
-void Questioner::Pause(absl::Duration length) {
+void MemberClient::Pause(absl::Duration length) {
   bool over = false;
   loop_.PostAfter(length, [&over] { over = true; });
   while (!over) loop_.RunTurn(kTurnMax);
 }
 
-absl::StatusOr<ClusterFacts> LookAt(Questioner& ask, const std::vector<std::string>& urls,
+absl::StatusOr<ClusterFacts> LookAt(MemberClient& ask, const std::vector<std::string>& urls,
                                     uint64_t changed) {
   const auto listed = ask.AskPeer(urls, Get("/members"), kAnswerTimeout);
   if (!listed.ok()) {

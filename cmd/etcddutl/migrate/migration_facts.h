@@ -25,7 +25,7 @@
 namespace etcdd::utl {
 
 // Asks members, one question at a time.
-class Questioner {
+class MemberClient {
  public:
   struct Options {
     net::TlsConfig peer_tls;
@@ -33,7 +33,7 @@ class Questioner {
     // By member's name: where it serves /health, if not on its client URLs.
     std::map<std::string, std::string> health_urls;
   };
-  static absl::StatusOr<std::unique_ptr<Questioner>> Create(const Options& options);
+  static absl::StatusOr<std::unique_ptr<MemberClient>> Create(const Options& options);
 
   // On peer URLs. An answer with a status from 300 on is an error. FailedPrecondition: something
   // listens there, and the error names the remedy (tls_advice.h).
@@ -46,7 +46,7 @@ class Questioner {
   absl::Duration now() const { return loop_.now(); }
 
  private:
-  Questioner();
+  MemberClient();
   absl::StatusOr<server::PeerReply> Ask(net::TlsClientContext* tls,
                                         const std::vector<std::string>& urls,
                                         server::PeerRequest request, absl::Duration timeout);
@@ -66,7 +66,7 @@ class Questioner {
 inline constexpr absl::Duration kAnswerTimeout = absl::Seconds(20);
 
 // `changed`: the id of a member that is expected to run etcdd, or 0.
-absl::StatusOr<ClusterFacts> LookAt(Questioner& ask, const std::vector<std::string>& urls,
+absl::StatusOr<ClusterFacts> LookAt(MemberClient& ask, const std::vector<std::string>& urls,
                                     uint64_t changed = 0);
 
 // `wal_dir`: the member's --wal-dir, or empty.

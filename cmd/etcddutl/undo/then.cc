@@ -75,7 +75,7 @@ absl::StatusOr<const archive::Timeline*> TimelineOfCluster(
   }
   const archive::Timeline* own = with_id.empty() ? nullptr : with_id.back();
   if (own != nullptr) {  // a copy of this cluster may write to the archive, too
-    const auto newest = utl::ChooseTimeline(with_id, replay::Moment(), own->newest.time);
+    const auto newest = utl::ChooseTimeline(with_id, replay::RecoveryTarget(), own->newest.time);
     if (absl::IsFailedPrecondition(newest.status())) return newest.status();
   }
   if (own != nullptr && own->newest.revision <= live.revision()) return own;
@@ -89,9 +89,9 @@ absl::StatusOr<const archive::Timeline*> TimelineOfCluster(
                    "with one of ", utl::TimelineNames(opened.timelines)));
 }
 
-absl::Status CheckHasMoment(const ChosenArchive& chosen, const replay::Moment& moment,
+absl::Status CheckHasTarget(const ChosenArchive& chosen, const replay::RecoveryTarget& target,
                             absl::Time now) {
-  absl::Status status = utl::ChooseTimeline({chosen.timeline}, moment, now).status();
+  absl::Status status = utl::ChooseTimeline({chosen.timeline}, target, now).status();
   if (status.ok() || chosen.opened.timelines.size() == 1) return status;
   return absl::OutOfRangeError(absl::StrCat(status.message(), ". --timeline chooses among ",
                                             utl::TimelineNames(chosen.opened.timelines)));
@@ -99,7 +99,8 @@ absl::Status CheckHasMoment(const ChosenArchive& chosen, const replay::Moment& m
 
 // A time behind the end of a timeline means its last state only if the cluster was idle. Writes
 // that the archive lacks may be from before that time, and an undo would take them back.
-absl::StatusOr<ChosenArchive> ChooseArchive(const Flags& flags, const replay::Moment& moment,
+absl::StatusOr<ChosenArchive> ChooseArchive(const Flags& flags,
+                                            const replay::RecoveryTarget& target,
                                             const base::Clock& clock, Cluster& cluster) {
   const absl::Duration deadline = clock.Monotonic() + kShippingWaitMax;
   for (std::optional<int64_t> written;; absl::SleepFor(kShippingPoll)) {
@@ -113,23 +114,24 @@ absl::StatusOr<ChosenArchive> ChooseArchive(const Flags& flags, const replay::Mo
       ETCDD_ASSIGN_OR_RETURN(chosen.timeline, TimelineOfCluster(chosen.opened, live));
       written = written.value_or(live.revision());
     }
-    ETCDD_RETURN_IF_ERROR(CheckHasMoment(chosen, moment, clock.Wall()));
+    ETCDD_RETURN_IF_ERROR(CheckHasTarget(chosen, target, clock.Wall()));
     const archive::Position& end = chosen.timeline->newest;
-    if (moment.kind != replay::Moment::Kind::kTime || moment.time < end.time ||
+    if (target.kind != replay::RecoveryTarget::Kind::kTime || target.time < end.time ||
         written.value_or(0) <= end.revision) {
       return chosen;
     }
     if (!is_last_look) continue;
     return absl::OutOfRangeError(
-        absl::StrCat(moment.ToString(), " is not known: the archive ends at ",
+        absl::StrCat(target.ToString(), " is not known: the archive ends at ",
                      replay::PositionText(end), ", and lacks the cluster's writes up to revision ",
                      *written, ". Mend the backup, or give --revision"));
   }
 }
 
-absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags, const replay::Moment& moment,
+absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags,
+                                              const replay::RecoveryTarget& target,
                                               const base::Clock& clock, Cluster& cluster) {
-  ETCDD_ASSIGN_OR_RETURN(const ChosenArchive chosen, ChooseArchive(flags, moment, clock, cluster));
+  ETCDD_ASSIGN_OR_RETURN(const ChosenArchive chosen, ChooseArchive(flags, target, clock, cluster));
   const archive::Timeline* timeline = chosen.timeline;
   const bool is_named = !flags.archive.timeline.empty();
   utl::Work work(chosen.opened.store.get(), "replaying the archive");
@@ -137,16 +139,16 @@ absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags, const replay::
                          utl::ScratchDir::Make(utl::ScratchParent(flags.scratch_dir)));
   ETCDD_ASSIGN_OR_RETURN(
       const replay::Rebuilt then,
-      replay::Rebuild(work.place(), *timeline, replay::ChainsTo(*timeline, moment),
-                      {moment, scratch->PathOf("db")}));
+      replay::Rebuild(work.place(), *timeline, replay::ChainsTo(*timeline, target),
+                      {target, scratch->PathOf("db")}));
   work.WipeBar();
   for (const absl::Status& status : then.bypassed) {
     std::fprintf(stderr, "Warning: %s. The undo does without this file\n",
                  utl::ForTerminal(std::string(status.message())).c_str());
   }
   // The cluster cannot tell what a named timeline lacks.
-  if (is_named && moment.kind == replay::Moment::Kind::kTime &&
-      moment.time > timeline->newest.time) {
+  if (is_named && target.kind == replay::RecoveryTarget::Kind::kTime &&
+      target.time > timeline->newest.time) {
     std::fprintf(stderr,
                  "Warning: the timeline ends at %s. If its cluster wrote between then and --time, "
                  "the undo takes those writes back, too\n",
@@ -162,30 +164,31 @@ absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags, const replay::
 
 absl::StatusOr<Comparison> CompareWithThen(const Flags& flags, Cluster& cluster) {
   const base::Clock& clock = *utl::ThisMachine({}).clock;
-  ETCDD_ASSIGN_OR_RETURN(const replay::Moment moment, utl::MomentOf(flags.moment, clock.Wall()));
+  ETCDD_ASSIGN_OR_RETURN(const replay::RecoveryTarget target,
+                         utl::RecoveryTargetOf(flags.target, clock.Wall()));
   const bool has_archive = !flags.archive.url.empty();
-  if (moment.kind == replay::Moment::Kind::kNewest) {
+  if (target.kind == replay::RecoveryTarget::Kind::kNewest) {
     return absl::InvalidArgumentError("undo needs the moment to go back to: --revision or --time");
   }
-  if (moment.kind == replay::Moment::Kind::kTime && !has_archive) {
+  if (target.kind == replay::RecoveryTarget::Kind::kTime && !has_archive) {
     return absl::InvalidArgumentError(
         "--time needs --from with the URL of the archive, since a cluster's history has no times. "
         "Without an archive use --revision");
   }
   // A revision of a named timeline may be another state than the cluster's of that number.
-  if (moment.kind == replay::Moment::Kind::kTime || !flags.archive.timeline.empty()) {
-    return CompareWithArchive(flags, moment, clock, cluster);
+  if (target.kind == replay::RecoveryTarget::Kind::kTime || !flags.archive.timeline.empty()) {
+    return CompareWithArchive(flags, target, clock, cluster);
   }
-  const PageReader history = cluster.Pages(RangeOfPrefix(flags.prefix).end, moment.revision);
+  const PageReader history = cluster.Pages(RangeOfPrefix(flags.prefix).end, target.revision);
   absl::StatusOr<Plan> plan = PlanFrom(history, 0, flags, cluster, nullptr);
-  if (plan.ok()) return Comparison{*std::move(plan), moment.revision, ""};
+  if (plan.ok()) return Comparison{*std::move(plan), target.revision, ""};
   if (absl::StrContains(plan.status().message(), "is a future revision")) {
     return absl::OutOfRangeError(
-        absl::StrCat("revision ", moment.revision, " is in the future of this cluster"));
+        absl::StrCat("revision ", target.revision, " is in the future of this cluster"));
   }
   if (!IsCompacted(plan.status())) return plan.status();
-  if (has_archive) return CompareWithArchive(flags, moment, clock, cluster);
-  return absl::OutOfRangeError(absl::StrCat("revision ", moment.revision,
+  if (has_archive) return CompareWithArchive(flags, target, clock, cluster);
+  return absl::OutOfRangeError(absl::StrCat("revision ", target.revision,
                                             " has been compacted. Give the URL of the ",
                                             "cluster's archive (--backup-url) with --from"));
 }

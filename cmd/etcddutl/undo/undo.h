@@ -12,7 +12,7 @@ namespace etcdd::undo {
 
 struct Flags {
   std::string prefix;
-  utl::MomentFlags moment;
+  utl::RecoveryTargetFlags target;
   utl::ArchiveFlags archive;  // without a URL only the history is read
   bool dry_run = false;
   bool yes = false;

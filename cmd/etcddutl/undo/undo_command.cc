@@ -15,7 +15,7 @@ void AddUndo(CLI::App& app, std::function<absl::Status()>& run) {
       "undo", "Put the keys under a prefix back to an earlier moment, while the cluster runs");
   command.add_option("--prefix", flags->prefix, "The keys that begin with this; '' for all")
       ->required();
-  AddMomentFlags(command, flags->moment);
+  AddRecoveryTargetFlags(command, flags->target);
   command.add_option("--from", flags->archive.url,
                      "URL of the cluster's archive, for --time and for a compacted revision");
   AddArchiveFlags(command, flags->archive);

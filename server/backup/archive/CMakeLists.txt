@@ -9,11 +9,11 @@ etcdd_library(NAME etcdd_archive
 
 etcdd_library(NAME etcdd_shipping
   SOURCES shipping/archiver.cc shipping/base_upload.cc shipping/backup_scheduler.cc
-    shipping/marks.cc shipping/merger.cc shipping/proof_run.cc shipping/retention.cc
-    shipping/shipper.cc shipping/member_source.cc shipping/takeover.cc
+    shipping/marks.cc shipping/merger.cc shipping/restore_test_run.cc shipping/retention.cc
+    shipping/wal_archiver.cc shipping/member_source.cc shipping/resume_point_finder.cc
   HEADERS shipping/archiver.h shipping/base_upload.h shipping/context.h
     shipping/backup_scheduler.h
-    shipping/marks.h shipping/member_source.h shipping/merger.h shipping/proof_run.h
-    shipping/retention.h shipping/shipper.h shipping/source.h shipping/takeover.h
+    shipping/marks.h shipping/member_source.h shipping/merger.h shipping/restore_test_run.h
+    shipping/retention.h shipping/wal_archiver.h shipping/source.h shipping/resume_point_finder.h
   DEPENDS etcdd_archive etcdd_backup_stream etcdd_member
   PRIVATE_DEPENDS etcdd_wal)

@@ -21,7 +21,7 @@ constexpr uint64_t kTimeIsLate = 4;
 constexpr uint64_t kTermFollows = 8;
 constexpr uint64_t kRulesFollow = 16;
 
-constexpr size_t kWitnessNumbers = 2;
+constexpr size_t kUniqueEntryNumbers = 2;
 // Protobuf's limit for one entry, and the others of its file.
 constexpr uint64_t kUnpackedBytesMax = (uint64_t{2} << 30) + 2 * kLogFileBytes;
 // Records go to zstd in pieces of this size; longer data goes from where it is.
@@ -156,8 +156,8 @@ PackedLog PackLog(const Tail& previous, absl::Span<ArchivedEntry> entries, const
   end.revision = std::max(end.revision, label.revision);
   for (size_t i = entries.size(); i-- > 0;) {
     if (!HasRequestId(entries[i].entry)) continue;
-    packed.tail.witness = {entries[i].entry.index,
-                           i > 0 ? entries[i - 1].digest : previous.position.digest};
+    packed.tail.unique_entry = {entries[i].entry.index,
+                                i > 0 ? entries[i - 1].digest : previous.position.digest};
     break;
   }
   File& file = packed.file;
@@ -167,14 +167,14 @@ PackedLog PackLog(const Tail& previous, absl::Span<ArchivedEntry> entries, const
   file.previous_digest = previous.position.digest;
   file.level = label.level;
   file.tag = label.tag;
-  const Witness& witness = packed.tail.witness;
-  packed.bytes.insert(0, EncodeHeader(file, {witness.index, witness.digest_before}));
+  const UniqueEntry& unique_entry = packed.tail.unique_entry;
+  packed.bytes.insert(0, EncodeHeader(file, {unique_entry.index, unique_entry.digest_before}));
   file.stored_bytes = packed.bytes.size();
   return packed;
 }
 
 absl::StatusOr<std::vector<ArchivedEntry>> UnpackLog(const File& file, std::string_view bytes) {
-  ETCDD_RETURN_IF_ERROR(TakeHeader(file, kWitnessNumbers, &bytes).status());
+  ETCDD_RETURN_IF_ERROR(TakeHeader(file, kUniqueEntryNumbers, &bytes).status());
   ETCDD_ASSIGN_OR_RETURN(const std::string records, UnpackRecords(file, bytes));
   std::vector<ArchivedEntry> entries;
   ArchivedEntry one;
@@ -201,7 +201,7 @@ absl::StatusOr<std::vector<ArchivedEntry>> ReadLog(objects::ObjectStore& store, 
 }
 
 absl::StatusOr<Tail> ReadTail(objects::ObjectStore& store, const File& file) {
-  ETCDD_ASSIGN_OR_RETURN(const OpenedFile opened, OpenFile(store, file, kWitnessNumbers));
+  ETCDD_ASSIGN_OR_RETURN(const OpenedFile opened, OpenFile(store, file, kUniqueEntryNumbers));
   if (opened.numbers[0] > file.end.index) return Damaged(file, "its header is malformed");
   return Tail{file.generation, file.end, {opened.numbers[0], opened.numbers[1]}};
 }

@@ -49,18 +49,18 @@ uint64_t NextDigest(uint64_t digest, const raft::Entry& entry);
 
 // The newest entry with a request id, which no other history has. A member whose own entries from
 // there on lead to a file's digest has the same history as the file.
-struct Witness {
+struct UniqueEntry {
   uint64_t index = 0;  // 0: the generation has none yet
   uint64_t digest_before = 0;
 
-  friend bool operator==(const Witness&, const Witness&) = default;
+  friend bool operator==(const UniqueEntry&, const UniqueEntry&) = default;
 };
 
 // The end of a log file: all that the next one needs.
 struct Tail {
   GenerationId generation;
   Position position;
-  Witness witness;
+  UniqueEntry unique_entry;
 
   friend bool operator==(const Tail&, const Tail&) = default;
 };

@@ -9,7 +9,7 @@
 #include "server/backup/archive/state_hash.h"
 #include "server/backup/replay/base_load.h"
 #include "server/backup/replay/cancellable_backend.h"
-#include "server/backup/replay/moment.h"
+#include "server/backup/replay/recovery_target.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::replay {

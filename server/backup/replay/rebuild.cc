@@ -31,7 +31,7 @@ class ChainReplay {
         timeline_(*timeline),
         chain_(*chain),
         options_(*options),
-        moment_(options->moment) {
+        target_(options->target) {
     result_.base = chain_.base;
     result_.end = chain_.base.end;
     for (const archive::File& log : timeline_.GenerationOf(chain_.base).logs) {
@@ -39,7 +39,7 @@ class ChainReplay {
         continue;
       log_bytes_ += log.bytes;
       last_index_ = log.end.index;
-      if (!moment_.Passes(log.end)) break;
+      if (!target_.Passes(log.end)) break;
     }
   }
 
@@ -68,10 +68,11 @@ class ChainReplay {
       ETCDD_ASSIGN_OR_RETURN(more, ApplyWanted(*entries));
       ETCDD_RETURN_IF_ERROR(Tell(2 * chain_.base.bytes + LogBytesDone()));
     }
-    if (moment_.kind == Moment::Kind::kRevision && result_.end.revision != moment_.revision) {
+    if (target_.kind == RecoveryTarget::Kind::kRevision &&
+        result_.end.revision != target_.revision) {
       return WithNearest(absl::DataLossError(
           absl::StrCat("the entries behind ", chain_.base.Name(), " do not lead to revision ",
-                       moment_.revision, ", although the names of their files say so")));
+                       target_.revision, ", although the names of their files say so")));
     }
     ETCDD_RETURN_IF_ERROR(result_.state->Settle());
     result_.bypassed.insert(result_.bypassed.end(), reader.bypassed().begin(),
@@ -84,7 +85,7 @@ class ChainReplay {
   absl::Status ChooseHash() {
     const std::vector<archive::File> files = timeline_.HashesOf(chain_);
     for (auto file = files.rbegin(); file != files.rend(); ++file) {
-      if (!moment_.Passes(file->end) && file->end.index != chain_.base.end.index) continue;
+      if (!target_.Passes(file->end) && file->end.index != chain_.base.end.index) continue;
       const auto hash = archive::ReadHashFile(*place_.store, *file);
       if (hash.ok()) {
         recorded_.emplace(*file, *hash);
@@ -114,16 +115,16 @@ class ChainReplay {
   }
 
   bool HasArrived() const {
-    return moment_.kind == Moment::Kind::kRevision
-               ? result_.end.revision >= moment_.revision
-               : moment_.kind == Moment::Kind::kIndex && result_.end.index >= moment_.index;
+    return target_.kind == RecoveryTarget::Kind::kRevision
+               ? result_.end.revision >= target_.revision
+               : target_.kind == RecoveryTarget::Kind::kIndex && result_.end.index >= target_.index;
   }
 
   // True: the next entries are wanted, too.
   absl::StatusOr<bool> ApplyWanted(const std::vector<ArchivedEntry>& entries) {
     for (const ArchivedEntry& next : entries) {
-      if (moment_.kind == Moment::Kind::kTime && next.time > moment_.time) {
-        if (next.time_is_late && moment_.time > result_.end.time) return UnknownTime(next);
+      if (target_.kind == RecoveryTarget::Kind::kTime && next.time > target_.time) {
+        if (next.time_is_late && target_.time > result_.end.time) return UnknownTime(next);
         return false;
       }
       ETCDD_RETURN_IF_ERROR(result_.state->Apply(next));
@@ -136,7 +137,7 @@ class ChainReplay {
 
   absl::Status UnknownTime(const ArchivedEntry& next) const {
     return absl::OutOfRangeError(absl::StrCat(
-        moment_.ToString(), " cannot be restored: the member that shipped entry ", next.entry.index,
+        target_.ToString(), " cannot be restored: the member that shipped entry ", next.entry.index,
         " did not see when it was committed. The nearest moments that can be restored are ",
         PositionText(result_.end), " and ", TimeText(next.time)));
   }
@@ -167,7 +168,7 @@ class ChainReplay {
   const archive::Timeline& timeline_;
   const archive::Chain& chain_;
   const RebuildOptions& options_;
-  const Moment& moment_;
+  const RecoveryTarget& target_;
   // Of the log files up to the moment, for the progress.
   uint64_t log_bytes_ = 0;
   uint64_t last_index_ = 0;
@@ -205,7 +206,7 @@ absl::StatusOr<Rebuilt> Rebuild(const ReplayOptions& place, const archive::Timel
     const auto is_other = [&](const archive::Chain* tried) { return tried->base == other.base; };
     if (std::any_of(chains.begin(), chains.end(), is_other)) continue;
     if (other.end.index < chains.front()->base.end.index) before = &other.end;
-    if (after == nullptr && !options.moment.Passes(other.base.end)) after = &other.base.end;
+    if (after == nullptr && !options.target.Passes(other.base.end)) after = &other.base.end;
   }
   return absl::DataLossError(text + NearestText(before, after));
 }

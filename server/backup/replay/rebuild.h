@@ -13,7 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "server/backup/archive/catalog.h"
-#include "server/backup/replay/moment.h"
+#include "server/backup/replay/recovery_target.h"
 #include "server/backup/replay/replay_options.h"
 #include "server/backup/replay/replayer.h"
 
@@ -29,7 +29,7 @@ struct Rebuilt {
 };
 
 struct RebuildOptions {
-  Moment moment;
+  RecoveryTarget target;
   std::string backend_dir;  // must not exist; after an error it may hold anything
   bool compare_hash = true;
 };

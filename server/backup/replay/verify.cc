@@ -11,7 +11,8 @@ namespace {
 absl::StatusOr<Verified> VerifyIn(const ReplayOptions& place, const archive::Timeline& timeline,
                                   const archive::Chain& chain, const std::string& scratch_dir) {
   ETCDD_RETURN_IF_ERROR(place.fs->CreateDirs(scratch_dir));
-  const RebuildOptions options{Moment::OfIndex(chain.end.index), base::JoinPath(scratch_dir, "db")};
+  const RebuildOptions options{RecoveryTarget::OfIndex(chain.end.index),
+                               base::JoinPath(scratch_dir, "db")};
   ETCDD_ASSIGN_OR_RETURN(Rebuilt rebuilt, Rebuild(place, timeline, {&chain}, options));
   // The chain has hashes, but none can be read.
   if (!rebuilt.compared_at.has_value() && !timeline.HashesOf(chain).empty() &&

@@ -15,7 +15,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/aside_dir.h"
 #include "server/config/restored_mark.h"
-#include "server/lifecycle/repair/complaint.h"
+#include "server/lifecycle/repair/log_rate_limiter.h"
 #include "server/lifecycle/repair/owner.h"
 #include "server/lifecycle/repair/rejoin.h"
 #include "server/member/replacement.h"

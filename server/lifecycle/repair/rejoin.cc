@@ -13,7 +13,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
-#include "server/lifecycle/repair/complaint.h"
+#include "server/lifecycle/repair/log_rate_limiter.h"
 #include "server/lifecycle/repair/member_log.h"
 #include "server/lifecycle/repair/owner.h"
 #include "server/member/replacement.h"
@@ -100,7 +100,7 @@ class Leaver {
     ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
     ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, owner.cluster_id, owner.member_id));
     const std::string token = AnswerWithToken(host_);
-    Complaint complaint(host_.clock());
+    LogRateLimiter log_limiter(host_.clock());
     while (true) {
       const absl::StatusOr<server::Successor> successor =
           AskOthers({owner.cluster_id, owner.member_id, damage_.applied_index, token});
@@ -111,7 +111,7 @@ class Leaver {
         return WriteNote(fs_, dir_, damage_);
       }
       if (!absl::IsUnavailable(successor.status())) return successor.status();
-      if (complaint.IsDue()) {
+      if (log_limiter.IsDue()) {
         ETCDD_LOG(kWarn, "the other members cannot add this member again now; trying again",
                   {base::LogField(successor.status())});
       }
@@ -220,11 +220,11 @@ absl::StatusOr<server::JoinedCluster> FindClusterAgain(server::Host& host,
   std::vector<std::string> urls;
   for (const auto& one : damage.others) urls.insert(urls.end(), one.begin(), one.end());
   absl::StatusOr<server::JoinedCluster> cluster;
-  Complaint complaint(host.clock());
+  LogRateLimiter log_limiter(host.clock());
   while (true) {
     cluster = server::JoinAgain(urls, damage.new_id, config.timeouts(), ask);
     if (!absl::IsUnavailable(cluster.status())) break;
-    if (complaint.IsDue()) {
+    if (log_limiter.IsDue()) {
       ETCDD_LOG(kWarn, "this member cannot find its cluster to join it again; trying again",
                 {{"peer-urls", urls}, base::LogField(cluster.status())});
     }

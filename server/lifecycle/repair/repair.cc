@@ -15,11 +15,11 @@
 #include "server/config/restored_mark.h"
 #include "server/config/version.h"
 #include "server/lifecycle/repair/added_again.h"
-#include "server/lifecycle/repair/complaint.h"
-#include "server/lifecycle/repair/image_receiver.h"
+#include "server/lifecycle/repair/log_rate_limiter.h"
 #include "server/lifecycle/repair/member_log.h"
 #include "server/lifecycle/repair/owner.h"
 #include "server/lifecycle/repair/rejoin.h"
+#include "server/lifecycle/repair/snapshot_receiver.h"
 #include "server/membership/member.h"
 #include "server/start/bootstrap_id_file.h"
 #include "snap/db_file.h"
@@ -66,9 +66,9 @@ class Repairer {
   DamagedPart part() const { return damage_.part; }
 
  private:
-  absl::Status Heal();
-  absl::Status HealStorage();
-  absl::Status HealLog();
+  absl::Status RepairFiles();
+  absl::Status RepairStorage();
+  absl::Status RepairLog();
   // Adds the other members that older snapshots and the flags name; some may have gone.
   void AddFormerOthers();
   // There is no member to get the state from.
@@ -85,7 +85,7 @@ class Repairer {
   // Until the image is complete, or nothing of it has come for a while.
   void WaitForState();
 
-  absl::Duration Patience(absl::Duration at_least) const {
+  absl::Duration PeerTimeout(absl::Duration at_least) const {
     return std::max(at_least, config_.timeouts().Question());
   }
   // Cancelled when the process is asked to stop.
@@ -101,7 +101,7 @@ class Repairer {
   const server::DataDir dir_;
   Damage damage_;
   snap::DbFiles images_;
-  std::optional<ImageReceiver> receiver_;
+  std::optional<SnapshotReceiver> receiver_;
   std::unique_ptr<base::File> lock_;
   std::string refusal_;  // why another member gave no state, of late
 };
@@ -111,22 +111,23 @@ absl::Status Repairer::Run() {
   if (!damage_.removed && !config_.auto_repair) return TurnedOff();
   ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
   if (lock_ == nullptr) return absl::UnavailableError("another process has the data directory");
-  absl::Status status = damage_.removed ? absl::FailedPreconditionError(damage_.found) : Heal();
+  absl::Status status =
+      damage_.removed ? absl::FailedPreconditionError(damage_.found) : RepairFiles();
   if (!damage_.removed && !SaysRemoved(status)) return status;
   AddFormerOthers();
   ETCDD_ASSIGN_OR_RETURN(const bool joins, SetAsideIfAddedAgain(host_, config_, damage_));
   return joins ? absl::OkStatus() : status;
 }
 
-absl::Status Repairer::Heal() {
+absl::Status Repairer::RepairFiles() {
   if (damage_.part == DamagedPart::kStorage) {
-    absl::Status healed = HealStorage();
+    absl::Status healed = RepairStorage();
     if (server::PartDamagedBy(healed) != DamagedPart::kLog) return healed;
     damage_.part = DamagedPart::kLog;
     damage_.cleared = false;
     absl::StrAppend(&damage_.found, "; ", healed.message());
   }
-  return HealLog();
+  return RepairLog();
 }
 
 void Repairer::AddFormerOthers() {
@@ -169,7 +170,7 @@ absl::Status Repairer::RemoveStorage() {
 
 // --- The storage ---------------------------------------------------------------------------------
 
-absl::Status Repairer::HealStorage() {
+absl::Status Repairer::RepairStorage() {
   ETCDD_ASSIGN_OR_RETURN(const LogFacts log, ReadLogFacts(fs_, dir_));
   ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> recorded, FindOwner(fs_, dir_));
   if (const auto place = CheckLogPlace(host_, dir_, recorded.value_or(Owner())); !place.ok()) {
@@ -211,7 +212,7 @@ absl::Status Repairer::ReceiveState(const LogFacts& log) {
   host_.Connect({log.member_id, log.cluster_id, UrlTexts(config_.initial_advertise_peer_urls),
                  std::string(server::kEtcdVersion)});
   host_.Receive(&*receiver_);
-  Complaint complaint(clock_);
+  LogRateLimiter log_limiter(clock_);
   while (true) {
     ETCDD_ASSIGN_OR_RETURN(const PeerUrls senders, FindSenders(log));
     // The leader's is the newest, and it keeps the entries behind it.
@@ -227,7 +228,7 @@ absl::Status Repairer::ReceiveState(const LogFacts& log) {
           "the member has been permanently removed from the cluster; data-dir used by this member "
           "must be removed");
     }
-    if (complaint.IsDue()) {
+    if (log_limiter.IsDue()) {
       ETCDD_LOG(kWarn, "no other member can send its state now; trying again",
                 {{"others", damage_.others.size()}, {"error", refusal_}});
     }
@@ -241,7 +242,8 @@ absl::StatusOr<PeerUrls> Repairer::FindSenders(const LogFacts& log) {
   const bool has_served = fs_.Exists(OwnerPath(dir_));
   size_t strangers = 0;
   for (const std::vector<std::string>& urls : damage_.others) {
-    const auto reply = host_.Ask(urls, {"GET", "/members", {}, {}, {}}, Patience(kAnswerWaitMin));
+    const auto reply =
+        host_.Ask(urls, {"GET", "/members", {}, {}, {}}, PeerTimeout(kAnswerWaitMin));
     ETCDD_RETURN_IF_ERROR(CheckStop());
     if (!reply.ok() || reply->status != 200) {
       refusal_ = absl::StrCat(urls.front(), " does not serve");
@@ -280,7 +282,7 @@ void Repairer::AskForState(const std::vector<std::string>& urls, const LogFacts&
   body["of-leader"] = of_leader;
   server::PeerRequest question{"POST", "/etcdd/image", "application/json", body.dump(), {}};
   question.cluster_id = log.cluster_id;
-  const auto reply = host_.Ask(urls, std::move(question), Patience(kAnswerWaitMin));
+  const auto reply = host_.Ask(urls, std::move(question), PeerTimeout(kAnswerWaitMin));
   if (reply.ok() && reply->status == 202) return WaitForState();
   if (reply.ok() && reply->status == 410) receiver_->OnRemovedByOthers();
   refusal_ = reply.ok() ? absl::StrCat(reply->status, ": ", reply->body)
@@ -290,7 +292,7 @@ void Repairer::AskForState(const std::vector<std::string>& urls, const LogFacts&
 void Repairer::WaitForState() {
   uint64_t bytes = receiver_->bytes();
   absl::Duration grew = clock_.Monotonic();
-  const absl::Duration idle_max = Patience(kImageWaitMin);
+  const absl::Duration idle_max = PeerTimeout(kImageWaitMin);
   while (!receiver_->received().has_value() && clock_.Monotonic() < grew + idle_max) {
     if (!host_.Wait(kImagePollInterval)) return;
     if (receiver_->bytes() == bytes) continue;
@@ -301,7 +303,7 @@ void Repairer::WaitForState() {
 
 // --- The log -------------------------------------------------------------------------------------
 
-absl::Status Repairer::HealLog() {
+absl::Status Repairer::RepairLog() {
   AddFormerOthers();
   if (damage_.others.empty()) return Alone();
   return LeaveCluster(host_, config_, damage_);

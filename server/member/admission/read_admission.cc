@@ -128,10 +128,10 @@ void ReadAdmission::LetInBackups() {
   backups_.LetIn([this](uint64_t) { return backups_.bytes() < backups_bytes_max(); });
 }
 
-void ReadAdmission::Ask(uint64_t bytes, base::MemoryQueue::Turn turn, Length length) {
-  if (!stopped_.ok()) return turn(stopped_);
-  if (bytes > limits_.reply_bytes_max) return turn(TooLong(bytes));
-  Enqueue({bytes, std::move(turn), length == Length::kGuessed});
+void ReadAdmission::Ask(uint64_t bytes, base::MemoryQueue::OnPermit on_permit, Length length) {
+  if (!stopped_.ok()) return on_permit(stopped_);
+  if (bytes > limits_.reply_bytes_max) return on_permit(TooLong(bytes));
+  Enqueue({bytes, std::move(on_permit), length == Length::kGuessed});
   LetIn();
 }
 

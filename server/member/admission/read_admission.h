@@ -40,7 +40,7 @@ inline constexpr uint64_t kBackupBytes = 4 << 20;
 
 class ReadAdmission {
  public:
-  using Pass = base::MemoryQueue::Pass;
+  using Permit = base::MemoryQueue::Permit;
 
   struct Limits {
     uint64_t bytes_max = UINT64_MAX;        // of all replies, made or being made
@@ -56,9 +56,9 @@ class ReadAdmission {
       : strand_(strand), clients_(clients), full_(limits), limits_(limits) {}
   ~ReadAdmission() { clients_->reads_wait = false; }
 
-  // Runs `turn` now or later. With an error when the reply would be longer than any may be, or when
-  // the server stops.
-  void Ask(uint64_t bytes, base::MemoryQueue::Turn turn, Length length = Length::kKnown);
+  // Runs `on_permit` now or later. With an error when the reply would be longer than any may be, or
+  // when the server stops.
+  void Ask(uint64_t bytes, base::MemoryQueue::OnPermit on_permit, Length length = Length::kKnown);
   // A pass has ended: those who wait need not wait for the next look.
   void LetIn();
   // Refuses all who wait and all who come with `status`.

@@ -23,7 +23,7 @@ constexpr absl::Duration kPublishRetryInterval = absl::Milliseconds(500);
 constexpr double kLearnerReadyPart = 0.9;
 // A learner's port opens a moment before it has the log and its leader knows: a client that asks
 // for the promotion in between is not refused.
-constexpr int kLearnerPatienceTicks = 10;
+constexpr int kLearnerWaitTicks = 10;
 constexpr absl::Duration kLearnerLookInterval = absl::Milliseconds(5);
 // The context of a removal by a repair. Members of etcd and of etcdd 6f185a9 do not read it.
 constexpr char kRemovalForRepair[] = R"({"etcddRepair":true})";
@@ -291,7 +291,7 @@ void Members::AskLeaderToPromote(uint64_t id, const std::string& token, Done don
 }
 
 void Members::PromoteHere(uint64_t id, Done done) {
-  PromoteOnceReady(id, parts_.clock->Monotonic() + kLearnerPatienceTicks * options_.tick_interval,
+  PromoteOnceReady(id, parts_.clock->Monotonic() + kLearnerWaitTicks * options_.tick_interval,
                    std::move(done));
 }
 

@@ -96,7 +96,7 @@ void LeaseBatcher::SendSingle(Queued queued) {
   // etcd renews whatever a member sends it.
   if (caller.refused_by_member) return queued.done(base::ApiError(base::ErrorId::kAuthOldRevision));
   PeerRequest request = RenewalRequest(queued.keepalive.id);
-  request.headers.emplace_back(kCallerHeader, EncodeCaller(caller.judged));
+  request.headers.emplace_back(kCallerHeader, EncodeCaller(caller.authorized));
   ++singles_in_flight_;
   auto answer = [this,
                  done = std::move(queued.done)](const absl::StatusOr<PeerReply>& reply) mutable {

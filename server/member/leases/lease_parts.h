@@ -38,7 +38,7 @@ struct LeaseParts {
   lease::Lessor* lessor = nullptr;
   auth::AuthStore* auth = nullptr;
   MemberCore* member = nullptr;
-  ReadAdmission* gate = nullptr;
+  ReadAdmission* admission = nullptr;
   base::Executor* readers = nullptr;  // for long lists
   const membership::Cluster* cluster = nullptr;
   const Network* network = nullptr;

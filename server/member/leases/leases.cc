@@ -13,7 +13,7 @@
 #include "server/member/leases/lease_backlog.h"
 #include "server/member/leases/lease_expiry.h"
 #include "server/member/leases/lease_forwarder.h"
-#include "server/member/leases/lease_handover.h"
+#include "server/member/leases/lease_time_transfer.h"
 #include "server/member/leases/lease_uptime.h"
 
 namespace etcdd::server {
@@ -66,7 +66,7 @@ Leases::Leases(const Parts& parts, const Options& options)
       backlog_(std::make_unique<LeaseBacklog>(parts_)),
       uptime_(std::make_unique<LeaseUptime>(parts_, options_)),
       forwarder_(std::make_unique<LeaseForwarder>(parts_, options_)),
-      handover_(std::make_unique<LeaseHandover>(parts_, options_)) {}
+      time_transfer_(std::make_unique<LeaseTimeTransfer>(parts_, options_)) {}
 
 Leases::~Leases() = default;
 
@@ -75,7 +75,7 @@ void Leases::Stop() {
   expiry_ = nullptr;
   forwarder_->Stop();
   FailWaiting(ApiError(ErrorId::kStopped));
-  handover_->Stop();
+  time_transfer_->Stop();
 }
 
 ProposalId Leases::Grant(int64_t id, int64_t ttl_seconds, Done done) {
@@ -103,16 +103,16 @@ ProposalId Leases::Revoke(int64_t id, Done done, const auth::AuthInfo& who) {
 void Leases::ListForReply(Done done) {
   const uint64_t bytes = parts_.lessor->size() * kListedLeaseBytes;
   if (bytes <= kSmallReadBytes) return done(absl::OkStatus(), ListFields(parts_.lessor->Ends()));
-  parts_.gate->Ask(
-      bytes, [this, done = std::move(done)](absl::StatusOr<ReadAdmission::Pass> pass) mutable {
-        if (!pass.ok()) return done(pass.status(), {});
+  parts_.admission->Ask(
+      bytes, [this, done = std::move(done)](absl::StatusOr<ReadAdmission::Permit> permit) mutable {
+        if (!permit.ok()) return done(permit.status(), {});
         std::vector<lease::Lessor::End> ends = parts_.lessor->Ends();
         base::Executor* const sorter =
             ends.size() > kSortedOnStrandMax ? parts_.readers : parts_.strand;
         base::Offload(
             sorter, [ends = std::move(ends)]() mutable { return ListFields(std::move(ends)); },
             parts_.strand,
-            [pass = *std::move(pass), done = std::move(done)](std::string fields) mutable {
+            [permit = *std::move(permit), done = std::move(done)](std::string fields) mutable {
               done(absl::OkStatus(), std::move(fields));
             });
       });
@@ -123,12 +123,11 @@ void Leases::WhenInfoFits(int64_t id, bool with_keys, InfoDone done,
                           absl::AnyInvocable<void(InfoDone)> ask) {
   const uint64_t bytes = with_keys ? KeyFieldsBytes(*parts_.lessor, id) : 0;
   if (bytes <= kSmallReadBytes) return ask(std::move(done));
-  parts_.gate->Ask(bytes, [done = std::move(done),
-                           ask = std::move(ask)](absl::StatusOr<ReadAdmission::Pass> pass) mutable {
-    if (!pass.ok()) return done(pass.status());
-    ask([done = std::move(done), pass = *std::move(pass)](absl::StatusOr<LeaseInfo> info) mutable {
-      done(std::move(info));
-    });
+  parts_.admission->Ask(bytes, [done = std::move(done), ask = std::move(ask)](
+                                   absl::StatusOr<ReadAdmission::Permit> permit) mutable {
+    if (!permit.ok()) return done(permit.status());
+    ask([done = std::move(done), permit = *std::move(permit)](
+            absl::StatusOr<LeaseInfo> info) mutable { done(std::move(info)); });
   });
 }
 
@@ -139,7 +138,7 @@ void Leases::OnLeader(uint64_t leader) {
   if (term_ != 0 && (!leads || term_ != parts_.member->raft_term())) EndTerm();
   if (leads && term_ == 0) BeginTerm();
   backlog_->Trim();
-  handover_->OnLeader(leader);
+  time_transfer_->OnLeader(leader);
   forwarder_->OnLeader(leader);
 }
 
@@ -148,7 +147,7 @@ void Leases::BeginTerm() {
   confirmed_at_ = -absl::InfiniteDuration();
   uptime_->BeginTerm(term_);
   parts_.lessor->Promote(options_.election_timeout);
-  handover_->BeginTerm(term_);
+  time_transfer_->BeginTerm(term_);
   expiry_ = std::make_unique<LeaseExpiry>(parts_, backlog_.get());
   Tick();
   // The clock starts with the answer, so that even a term shorter than a tick counts.
@@ -159,7 +158,7 @@ void Leases::EndTerm() {
   term_ = 0;
   parts_.strand->Cancel(tick_timer_);
   expiry_ = nullptr;
-  handover_->EndTerm(parts_.lessor->Demote());
+  time_transfer_->EndTerm(parts_.lessor->Demote());
   FailWaiting(NotPrimary());
 }
 
@@ -177,17 +176,17 @@ void Leases::OnAppended(uint64_t index, std::string_view data) {
 }
 
 void Leases::TakeTimes(LeaseTimes page, absl::AnyInvocable<void(bool wanted)> done) {
-  if (parts_.member->stopped() || !handover_->Wants(page)) return done(false);
+  if (parts_.member->stopped() || !time_transfer_->Wants(page)) return done(false);
   // This member may not have applied all grants yet.
   WhenCurrent([this, page = std::move(page), done = std::move(done)](const absl::Status&) mutable {
-    handover_->Take(std::move(page));
+    time_transfer_->Take(std::move(page));
     if (expiry_ != nullptr) expiry_->RevokeSoon();
     done(true);
   });
 }
 
 void Leases::WhenTimesAreHandedOver(absl::AnyInvocable<void()> done) {
-  handover_->WhenSent(std::move(done));
+  time_transfer_->WhenSent(std::move(done));
 }
 
 // --- The leader's part ---------------------------------------------------------------------------
@@ -247,16 +246,16 @@ bool Leases::MayRenew(int64_t id, const LeaseCaller& caller) const {
   const auto may_write = [&](const auth::AuthInfo& who) {
     return apply::Access(auth, parts_.lessor, who).Lease(id, auth::Access::kWrite).ok();
   };
-  const auth::AuthInfo& judged = caller.judged;
-  if (judged.revision == auth::kAnyRevision && judged.password_stamp != 0 &&
-      judged.password_stamp != auth->PasswordStamp(judged.username)) {
+  const auth::AuthInfo& authorized = caller.authorized;
+  if (authorized.revision == auth::kAnyRevision && authorized.password_stamp != 0 &&
+      authorized.password_stamp != auth->PasswordStamp(authorized.username)) {
     return false;
   }
-  if (!IsOld(judged.revision)) return judged.username.empty() || may_write(judged);
+  if (!IsOld(authorized.revision)) return authorized.username.empty() || may_write(authorized);
   if (caller.token.empty()) {
-    return judged.password_stamp != 0 &&
-           judged.password_stamp == auth->PasswordStamp(judged.username) &&
-           may_write(auth->AsOfNow(judged));
+    return authorized.password_stamp != 0 &&
+           authorized.password_stamp == auth->PasswordStamp(authorized.username) &&
+           may_write(auth->AsOfNow(authorized));
   }
   std::optional<auth::AuthInfo> login;
   const absl::StatusOr<auth::AuthInfo> who = auth->Identify(caller.token, &login);
@@ -347,8 +346,8 @@ void Leases::AnswerRenewal(int64_t id, const lease::Renewal& renewal, RenewDone 
 }
 
 void Leases::TimeToLiveHere(int64_t id, bool with_keys, InfoDone done,
-                            const auth::AuthInfo& judged) {
-  const LeaseInfoQuestion question{id, with_keys, judged.revision};
+                            const auth::AuthInfo& authorized) {
+  const LeaseInfoQuestion question{id, with_keys, authorized.revision};
   WhenInfoFits(id, with_keys, std::move(done),
                [this, question](InfoDone then) { InfoAsLeader(question, std::move(then)); });
 }
@@ -385,8 +384,9 @@ void Leases::Renew(int64_t id, RenewDone done, const std::shared_ptr<const Lease
   });
 }
 
-void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done, const auth::AuthInfo& judged) {
-  const LeaseInfoQuestion question{id, with_keys, judged.revision};
+void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done,
+                        const auth::AuthInfo& authorized) {
+  const LeaseInfoQuestion question{id, with_keys, authorized.revision};
   WhenInfoFits(id, with_keys, std::move(done),
                [this, question](InfoDone then) { AskForInfo(question, std::move(then)); });
 }

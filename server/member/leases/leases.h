@@ -24,7 +24,7 @@ namespace etcdd::server {
 class LeaseBacklog;
 class LeaseExpiry;
 class LeaseForwarder;
-class LeaseHandover;
+class LeaseTimeTransfer;
 class LeaseUptime;
 
 class Leases {
@@ -66,15 +66,15 @@ class Leases {
   void Renew(int64_t id, RenewDone done,
              const std::shared_ptr<const LeaseCaller>& caller = std::make_shared<LeaseCaller>());
   using InfoDone = LeaseInfoDone;
-  // `judged` is the caller and the auth revision at which it was let in. kAuthOldRevision: the
+  // `authorized` is the caller and the auth revision at which it was let in. kAuthOldRevision: the
   // leader knows a later one.
   // With many keys it waits for memory, as a long read does (read_admission.h).
   void TimeToLive(int64_t id, bool with_keys, InfoDone done,
-                  const auth::AuthInfo& judged = kUnjudged);
+                  const auth::AuthInfo& authorized = kNotYetAuthorized);
   // The same two for another member that asks this one as the leader: not passed on.
   void RenewHere(KeepAlive keepalive, RenewDone done);
   void TimeToLiveHere(int64_t id, bool with_keys, InfoDone done,
-                      const auth::AuthInfo& judged = kUnjudged);
+                      const auth::AuthInfo& authorized = kNotYetAuthorized);
   // `done` gets a result for each (lease_exchange.h). The keepalives are of many clients, so those
   // that wait for apply delay the others by half an election timeout at most. Requires: not empty.
   using BatchDone = absl::AnyInvocable<void(const std::vector<int64_t>& results)>;
@@ -113,7 +113,7 @@ class Leases {
   const std::unique_ptr<LeaseBacklog> backlog_;
   const std::unique_ptr<LeaseUptime> uptime_;
   const std::unique_ptr<LeaseForwarder> forwarder_;
-  const std::unique_ptr<LeaseHandover> handover_;
+  const std::unique_ptr<LeaseTimeTransfer> time_transfer_;
 
   // While this member leads.
   uint64_t term_ = 0;

@@ -66,7 +66,7 @@ mvcc::ReadBudget::Limits Reads::LimitsOf(uint64_t bytes, const std::atomic<bool>
 template <typename Request>
 uint64_t Reads::GuessBytes(const Request& request) const {
   const auto likely = apply::ReplyBytes::Likely(*parts_.store, parts_.options->request_bytes_max);
-  return std::max({likely.Of(request), kSmallReadBytes, parts_.gate->Spare()});
+  return std::max({likely.Of(request), kSmallReadBytes, parts_.admission->Spare()});
 }
 
 template <typename Read, typename FirstPass>
@@ -79,7 +79,7 @@ void Reads::Run(const Plan& plan, const Read& read, const FirstPass& first_pass,
     absl::StatusOr<base::Reply> reply = read(&budget, *parts_.applied_term);
     SpendStrandTime(budget.spent());
     if (budget.lack() == Lack::kNothing) {
-      if (reply.ok() && reply->size() > kSmallReadBytes) parts_.gate->Passed(reply->size());
+      if (reply.ok() && reply->size() > kSmallReadBytes) parts_.admission->Passed(reply->size());
       return Answer(std::move(reply), std::move(done));
     }
     if (budget.lack() != Lack::kTime) readers = parts_.process->cold_reader;
@@ -91,16 +91,16 @@ void Reads::Run(const Plan& plan, const Read& read, const FirstPass& first_pass,
 }
 
 void Reads::Await(Job job, uint64_t bytes, ReadAdmission::Length length) {
-  auto turn = [this, job = std::move(job)](absl::StatusOr<ReadAdmission::Pass> pass) mutable {
-    if (!pass.ok()) return job.done(pass.status(), {});
-    PostToReader(std::move(job), *std::move(pass));
+  auto turn = [this, job = std::move(job)](absl::StatusOr<ReadAdmission::Permit> permit) mutable {
+    if (!permit.ok()) return job.done(permit.status(), {});
+    PostToReader(std::move(job), *std::move(permit));
   };
   // An estimate is no reason to refuse: a reply that is too long ends when it has become so.
-  parts_.gate->Ask(std::min(bytes, reply_bytes_max()), std::move(turn), length);
+  parts_.admission->Ask(std::min(bytes, reply_bytes_max()), std::move(turn), length);
 }
 
-void Reads::PostToReader(Job job, ReadAdmission::Pass pass) {
-  const auto bytes = std::min(static_cast<uint64_t>(pass.reserved.bytes()), reply_bytes_max());
+void Reads::PostToReader(Job job, ReadAdmission::Permit permit) {
+  const auto bytes = std::min(static_cast<uint64_t>(permit.reserved.bytes()), reply_bytes_max());
   // The reader borrows the job: what it holds belongs to the loop.
   auto owned = std::make_unique<Job>(std::move(job));
   Job* const lent = owned.get();
@@ -114,17 +114,17 @@ void Reads::PostToReader(Job job, ReadAdmission::Pass pass) {
     return std::pair(std::move(reply), budget);
   };
   auto finish = [this, alive = lifetime_.token(), owned = std::move(owned),
-                 pass = std::move(pass)](auto outcome) mutable {
+                 permit = std::move(permit)](auto outcome) mutable {
     auto& [reply, budget] = outcome;
     if (alive && budget.lack() == Lack::kBytes) {
-      pass.reserved.Set(0);
+      permit.reserved.Set(0);
       AwaitMore(std::move(*owned), budget);
     } else {
       owned->read = nullptr;  // it may hold up compactions
       Answer(std::move(reply), std::move(owned->done));
-      pass.reserved.Set(0);  // once the reply counts as unread
+      permit.reserved.Set(0);  // once the reply counts as unread
     }
-    if (alive) parts_.gate->LetIn();
+    if (alive) parts_.admission->LetIn();
   };
   base::Offload(lent->readers, std::move(read), parts_.process->strand, std::move(finish));
 }
@@ -132,7 +132,7 @@ void Reads::PostToReader(Job job, ReadAdmission::Pass pass) {
 void Reads::AwaitMore(Job job, const mvcc::ReadBudget& outgrown) {
   if (!outgrown.limits().may_grow) {
     job.read = nullptr;
-    return job.done(parts_.gate->TooLong(outgrown.bytes_needed()), {});
+    return job.done(parts_.admission->TooLong(outgrown.bytes_needed()), {});
   }
   // A pass at least doubles, so that all attempts together read little more than the last one.
   const uint64_t bytes = std::max(WithMargin(outgrown.bytes_needed()), 2 * outgrown.limits().bytes);
@@ -184,7 +184,7 @@ void Reads::DoRange(const apply::RangeView& range, Done done) {
   if (!range.range_end.empty()) {
     plan.is_long = apply::IsLongRead(options, parts_.options->short_range_keys_max,
                                      parts_.store->NewReadTxn());
-    plan.bytes_on_loop = parts_.gate->Room();
+    plan.bytes_on_loop = parts_.admission->Room();
   }
   const auto read = [this, options](mvcc::ReadBudget* budget, uint64_t raft_term) {
     if (!budget->may_wait()) return ReadRange(options, budget, raft_term);
@@ -200,7 +200,7 @@ void Reads::DoRange(const apply::RangeView& range, Done done) {
 
 void Reads::ReadPage(mvcc::RangeOptions options, const std::atomic<bool>* cancelled,
                      uint64_t bytes_expected, PageDone done) {
-  const uint64_t share = std::min(parts_.gate->limits().bytes_max, reply_bytes_max());
+  const uint64_t share = std::min(parts_.admission->limits().bytes_max, reply_bytes_max());
   options.page_bytes = std::max<uint64_t>(1, std::min(share / kPagePart, options.page_bytes));
   const auto result = std::make_shared<mvcc::RangeResult>();
   const auto read = [this, options, result](mvcc::ReadBudget* budget,
@@ -209,7 +209,7 @@ void Reads::ReadPage(mvcc::RangeOptions options, const std::atomic<bool>* cancel
     ETCDD_ASSIGN_OR_RETURN(*result, parts_.store->Range(options, &kvs, budget));
     return kvs;
   };
-  Plan plan{parts_.process->reader, false, parts_.gate->Room(), cancelled};
+  Plan plan{parts_.process->reader, false, parts_.admission->Room(), cancelled};
   uint64_t bytes = 2 * options.page_bytes;  // a page ends behind its bytes, with one more value
   if (bytes_expected > 0) {
     plan.length = ReadAdmission::Length::kKnown;
@@ -228,7 +228,7 @@ void Reads::ReadLateReply(Attempt attempt, const std::atomic<bool>* cancelled, D
     return attempt(budget);
   };
   Await({std::move(read), parts_.process->txn_reader, cancelled, std::move(done)},
-        parts_.gate->limits().bytes_max / 4, ReadAdmission::Length::kGuessed);
+        parts_.admission->limits().bytes_max / 4, ReadAdmission::Length::kGuessed);
 }
 
 void Reads::ReadOnlyTxn(const TxnToRead& txn, Done done) {
@@ -278,7 +278,7 @@ void Reads::DoReadOnlyTxn(const TxnToRead& txn, Done done) {
     return ReadTxn(*request, budget, raft_term);
   };
   Run(
-      {parts_.process->txn_reader, is_long, parts_.gate->Room(), txn.cancelled}, read,
+      {parts_.process->txn_reader, is_long, parts_.admission->Room(), txn.cancelled}, read,
       [&] { return GuessBytes(*request); }, std::move(done));
 }
 

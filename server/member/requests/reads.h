@@ -50,7 +50,7 @@ class Reads {
     ServerMetrics* metrics = nullptr;
     const mvcc::Store* store = nullptr;
     LinearizableReader* linearizable = nullptr;
-    ReadAdmission* gate = nullptr;
+    ReadAdmission* admission = nullptr;
     const MemberCore* member = nullptr;
     const uint64_t* applied_term = nullptr;
   };
@@ -76,7 +76,7 @@ class Reads {
   void ReadLateReply(Attempt attempt, const std::atomic<bool>* cancelled, Done done);
 
   // A longer reply is refused.
-  uint64_t reply_bytes_max() const { return parts_.gate->limits().reply_bytes_max; }
+  uint64_t reply_bytes_max() const { return parts_.admission->limits().reply_bytes_max; }
 
  private:
   // How a read begins.
@@ -109,7 +109,7 @@ class Reads {
   void Run(const Plan& plan, const Read& read, const FirstPass& first_pass, Done done);
   // The steps of a job: it waits at the gate, a reader makes an attempt, and it may wait again.
   void Await(Job job, uint64_t bytes, ReadAdmission::Length length);
-  void PostToReader(Job job, ReadAdmission::Pass pass);
+  void PostToReader(Job job, ReadAdmission::Permit permit);
   void AwaitMore(Job job, const mvcc::ReadBudget& outgrown);
   mvcc::ReadBudget::Limits LimitsOf(uint64_t bytes, const std::atomic<bool>* cancelled) const;
   template <typename Request>

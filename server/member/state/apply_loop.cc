@@ -269,8 +269,8 @@ ApplyLoop::Step ApplyLoop::ApplyRequest(const apply::InternalRequest& request,
   const apply::LogPosition position{entry.index, entry.term, awaited,
                                     std::max(room_for_results_, kFreeWriteReplyBytes), work_.get()};
   const size_t sweeps = held_ ? parts_.state->store().sweeps_begun() : 0;
-  apply::ApplyResult result = witness_ == nullptr ? applier_.Apply(request, position, *batch_)
-                                                  : ApplyBeforeWitness(request, position);
+  apply::ApplyResult result = observer_ == nullptr ? applier_.Apply(request, position, *batch_)
+                                                   : ApplyObserved(request, position);
   if (stopped()) return Step::kFailed;  // while it was suspended
   if (result.is_long) return result.can_sweep ? Step::kSweeps : Step::kLong;
   absl::Status failure;
@@ -308,17 +308,17 @@ ApplyLoop::Step ApplyLoop::ApplyRequest(const apply::InternalRequest& request,
   return Step::kApplied;
 }
 
-apply::ApplyResult ApplyLoop::ApplyBeforeWitness(const apply::InternalRequest& request,
-                                                 apply::LogPosition position) {
+apply::ApplyResult ApplyLoop::ApplyObserved(const apply::InternalRequest& request,
+                                            apply::LogPosition position) {
   const mvcc::Store& store = parts_.state->store();
   const int64_t before = store.latest_revision();
   apply::TxnPath path;
   position.txn_path = &path;
-  witness_->BeforeApply(request);
+  observer_->BeforeApply(request);
   apply::ApplyResult result = applier_.Apply(request, position, *batch_);
-  if (stopped() || result.is_long || witness_ == nullptr) return result;
+  if (stopped() || result.is_long || observer_ == nullptr) return result;
   const int64_t after = store.latest_revision();
-  witness_->OnApplied({request, position.awaited, result.status, after, after != before, path});
+  observer_->OnApplied({request, position.awaited, result.status, after, after != before, path});
   return result;
 }
 
@@ -527,7 +527,7 @@ void ApplyLoop::Install(std::shared_ptr<const raft::Snapshot> snapshot,
   Enter(State::kInstalling);
   const uint64_t index = snapshot->index;
   parts_.installer->Install(index, [this, snapshot = std::move(snapshot), done = std::move(done)](
-                                       absl::StatusOr<InstalledImage> image) mutable {
+                                       absl::StatusOr<InstalledSnapshot> image) mutable {
     const absl::Status status =
         image.ok() ? SwitchTo(*snapshot, *std::move(image)) : image.status();
     if (!status.ok()) return parts_.host->Fail(status);
@@ -536,7 +536,7 @@ void ApplyLoop::Install(std::shared_ptr<const raft::Snapshot> snapshot,
 }
 
 // All parts change over within one turn of the strand: no request sees a mix.
-absl::Status ApplyLoop::SwitchTo(const raft::Snapshot& snapshot, InstalledImage image) {
+absl::Status ApplyLoop::SwitchTo(const raft::Snapshot& snapshot, InstalledSnapshot image) {
   ReplicatedState& state = *parts_.state;
   const std::vector<membership::Member> former = state.cluster().members();
   ETCDD_RETURN_IF_ERROR(state.Restore({image.backend, snapshot.index, image.content}));

@@ -44,7 +44,7 @@
 #include "server/base/lifetime.h"
 #include "server/base/strand.h"
 #include "server/consensus/raft_loop.h"
-#include "server/images/image_installer.h"
+#include "server/images/snapshot_installer.h"
 #include "server/member/cluster/members.h"
 #include "server/member/cluster/versions.h"
 #include "server/member/state/replicated_state.h"
@@ -85,7 +85,7 @@ class ApplyLoop {
   };
 
   // Hears of each request in the log, in order, before its batch is committed.
-  class Witness {
+  class Observer {
    public:
     struct Applied {
       const apply::InternalRequest& request;
@@ -95,7 +95,7 @@ class ApplyLoop {
       bool changed;                    // it has made that revision
       const apply::TxnPath& txn_path;  // empty unless a Txn got as far as its compares
     };
-    virtual ~Witness() = default;
+    virtual ~Observer() = default;
     // Runs more than once for a long entry.
     virtual void BeforeApply(const apply::InternalRequest& request) = 0;
     virtual void OnApplied(const Applied& applied) = 0;
@@ -112,7 +112,7 @@ class ApplyLoop {
     ServerMetrics* metrics = nullptr;
     ReplicatedState* state = nullptr;
     consensus::RaftLoop* raft = nullptr;
-    ImageInstaller* installer = nullptr;
+    SnapshotInstaller* installer = nullptr;
     Members* members = nullptr;
     const Versions* versions = nullptr;
     Host* host = nullptr;
@@ -141,7 +141,7 @@ class ApplyLoop {
   void OnAuthChanged(std::function<void()> tell) { on_auth_changed_.push_back(std::move(tell)); }
 
   // Null: none.
-  void SetWitness(Witness* witness) { witness_ = witness; }
+  void SetObserver(Observer* observer) { observer_ = observer; }
 
   // Of the last entry that is visible. Both only grow.
   uint64_t index() const { return index_; }
@@ -202,8 +202,8 @@ class ApplyLoop {
   uint64_t BatchBytes() const;
   Step ApplyEntry(const raft::Entry& entry, bool is_first);
   Step ApplyRequest(const apply::InternalRequest& request, const raft::Entry& entry);
-  apply::ApplyResult ApplyBeforeWitness(const apply::InternalRequest& request,
-                                        apply::LogPosition position);
+  apply::ApplyResult ApplyObserved(const apply::InternalRequest& request,
+                                   apply::LogPosition position);
   Step ApplyConfChange(const raft::Entry& entry);
   // Other members may have applied what this one cannot read: it is never skipped.
   Step StopAt(const raft::Entry& entry, std::string_view why);
@@ -227,7 +227,7 @@ class ApplyLoop {
   void WriteHeld(base::Task put_tombstones);
   void ReleaseWrites();
 
-  absl::Status SwitchTo(const raft::Snapshot& snapshot, InstalledImage image);
+  absl::Status SwitchTo(const raft::Snapshot& snapshot, InstalledSnapshot image);
   void TellAuthChanged() const;
   void TellStreams() const;
 
@@ -235,7 +235,7 @@ class ApplyLoop {
   apply::Applier applier_;
   std::vector<std::function<void()>> on_auth_changed_;
   std::map<std::string, std::function<void()>> streams_;  // by name
-  Witness* witness_ = nullptr;
+  Observer* observer_ = nullptr;
 
   State state_ = State::kReady;
   uint64_t index_;

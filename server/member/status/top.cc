@@ -65,7 +65,7 @@ top::Summary& Top::Present() {
   const absl::Duration now = parts_.clock->Monotonic();
   top::Summary& present = history_.At(now);
   if (now >= next_look_) {
-    next_look_ = now + absl::Seconds(top::kShortestStretchSeconds);
+    next_look_ = now + absl::Seconds(top::kShortestIntervalSeconds);
     present.AddWatchers(WatchersBehind());
   }
   return present;

@@ -15,8 +15,8 @@
 namespace etcdd::top {
 
 inline constexpr int64_t kHistorySeconds = 3600;
-inline constexpr int64_t kShortestStretchSeconds = 10;
-inline constexpr size_t kStretchesMax = 26;
+inline constexpr int64_t kShortestIntervalSeconds = 10;
+inline constexpr size_t kIntervalsMax = 26;
 
 class History {
  public:
@@ -27,20 +27,20 @@ class History {
   // All stretches that reach into the last `seconds`, so it may cover more than was asked for.
   Summary Last(int64_t seconds, absl::Duration now) const;
 
-  size_t stretches() const { return stretches_.size(); }
+  size_t intervals() const { return intervals_.size(); }
 
  private:
   // In seconds since start_.
-  struct Stretch {
+  struct Interval {
     int64_t begin = 0;
     int64_t end = 0;
-    Summary summary;  // the ages of its watchers are as of kShortestStretchSeconds before `end`
+    Summary summary;  // the ages of its watchers are as of kShortestIntervalSeconds before `end`
   };
 
   void Coarsen(int64_t now);
 
   const absl::Duration start_;
-  std::deque<Stretch> stretches_;  // oldest first; a time without load has none
+  std::deque<Interval> intervals_;  // oldest first; a time without load has none
 };
 
 }  // namespace etcdd::top

@@ -54,9 +54,10 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   void Produce(OutputBuffer* out) override;
   void SetOutputBlocked(bool blocked) override;
   bool wants_input() const override;
-  InputGate::Requests requests() const override {
-    if (exchange_ != nullptr && !in_pieces_) return InputGate::Requests::kComplete;
-    return arriving_.bytes() == 0 ? InputGate::Requests::kNone : InputGate::Requests::kArriving;
+  InputThrottle::Requests requests() const override {
+    if (exchange_ != nullptr && !in_pieces_) return InputThrottle::Requests::kComplete;
+    return arriving_.bytes() == 0 ? InputThrottle::Requests::kNone
+                                  : InputThrottle::Requests::kArriving;
   }
   bool finished() const override;
   bool failed() const override { return failed_; }

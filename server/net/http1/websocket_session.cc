@@ -502,7 +502,7 @@ class WebSocketSession final : public ProtocolSession {
   void Produce(OutputBuffer* out) override { conversation_->Produce(out); }
   void SetOutputBlocked(bool) override {}
   bool wants_input() const override { return conversation_->wants_input(); }
-  InputGate::Requests requests() const override { return InputGate::Requests::kNone; }
+  InputThrottle::Requests requests() const override { return InputThrottle::Requests::kNone; }
   bool finished() const override { return conversation_->finished(); }
   void OnConnectionLost() override {
     if (conversation_ != nullptr) std::exchange(conversation_, nullptr)->Lose();

@@ -67,12 +67,12 @@ class Http2Session final : public ProtocolSession {
   void Produce(OutputBuffer* out) override;
   void SetOutputBlocked(bool blocked) override;
   bool wants_input() const override;
-  InputGate::Requests requests() const override {
+  InputThrottle::Requests requests() const override {
     // What waits for its window comes no further by reading.
     const bool arriving = fed_requests_ > 0 || (assembling_.bytes() > 0 && unfed_requests_ == 0);
-    if (arriving) return InputGate::Requests::kArriving;
+    if (arriving) return InputThrottle::Requests::kArriving;
     const bool none = held_requests_.bytes() == 0 && assembling_.bytes() == 0;
-    return none ? InputGate::Requests::kNone : InputGate::Requests::kComplete;
+    return none ? InputThrottle::Requests::kNone : InputThrottle::Requests::kComplete;
   }
   bool finished() const override;
   bool failed() const override { return failed_; }

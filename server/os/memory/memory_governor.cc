@@ -30,12 +30,12 @@ uint64_t MemoryGovernor::ValuesBytesMax(const StoreUse& store, uint64_t process_
 
 absl::Duration MemoryGovernor::Look() {
   if (budget_age_ >= kBudgetInterval) {
-    budget_ = levers_.budget();
+    budget_ = hooks_.budget();
     usable_bytes_ = UsableBytes(std::max(budget_.limit_bytes, kMemoryLimitBytesMin));
     budget_age_ = absl::ZeroDuration();
   }
-  const StoreUse store = levers_.store_use();
-  uint64_t process_bytes = levers_.process_bytes();
+  const StoreUse store = hooks_.store_use();
+  uint64_t process_bytes = hooks_.process_bytes();
   // The allocator gives memory back only while it is used, and clients that have left use none.
   constexpr uint64_t kWorthReturningBytes = uint64_t{4} << 20;
   index_bytes_peak_ = std::max(index_bytes_peak_, store.index_bytes);
@@ -43,13 +43,13 @@ absl::Duration MemoryGovernor::Look() {
       index_bytes_peak_ - store.index_bytes > std::max(kWorthReturningBytes, index_bytes_peak_ / 4);
   if (has_shrunk || process_bytes > usable_bytes_ / 8 * 7) {
     index_bytes_peak_ = store.index_bytes;
-    levers_.return_freed();
-    process_bytes = levers_.process_bytes();
+    hooks_.return_freed();
+    process_bytes = hooks_.process_bytes();
   }
-  levers_.set_values_bytes_max(ValuesBytesMax(store, process_bytes));
+  hooks_.set_values_bytes_max(ValuesBytesMax(store, process_bytes));
   bool dropped = false;
-  while (!*stopped_ && levers_.drop_values()) dropped = true;
-  if (dropped && process_bytes > usable_bytes_) levers_.return_freed();
+  while (!*stopped_ && hooks_.drop_values()) dropped = true;
+  if (dropped && process_bytes > usable_bytes_) hooks_.return_freed();
   // Within a second, reads of large values can free so much that the allocator still holds.
   constexpr uint64_t kBurstBytes = uint64_t{128} << 20;
   const bool near_limit = process_bytes + std::max(usable_bytes_ / 4, kBurstBytes) > usable_bytes_;

@@ -36,7 +36,7 @@ class MemoryGovernor {
     uint64_t value_bytes = 0;
   };
   // What it reads and moves; each is called on the strand.
-  struct Levers {
+  struct Hooks {
     // The division that is in force.
     std::function<MemoryBudget()> budget;
     // Memory of the process that no file backs; 0: it cannot be told.
@@ -50,8 +50,7 @@ class MemoryGovernor {
   };
 
   // `strand` outlives the governor and is joined before what the levers use goes.
-  MemoryGovernor(base::Strand* strand, Levers levers)
-      : strand_(strand), levers_(std::move(levers)) {}
+  MemoryGovernor(base::Strand* strand, Hooks hooks) : strand_(strand), hooks_(std::move(hooks)) {}
   ~MemoryGovernor() { Stop(); }
 
   void Start();
@@ -66,7 +65,7 @@ class MemoryGovernor {
   static void LookAgain(std::shared_ptr<const std::atomic<bool>> stopped, MemoryGovernor* governor);
 
   base::Strand* const strand_;
-  const Levers levers_;
+  const Hooks hooks_;
   MemoryBudget budget_;
   uint64_t usable_bytes_ = 0;
   uint64_t index_bytes_peak_ = 0;  // since freed memory was given back

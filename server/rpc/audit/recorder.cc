@@ -136,14 +136,14 @@ Recorder::Recorder(server::EtcdServer* server, rpc::ServiceDispatcher* dispatche
       queue_(queue),
       options_(std::move(options)) {
   authorizer_->quorum_wait().SetAuditor(this);
-  server_->apply_loop().SetWitness(this);
+  server_->apply_loop().SetObserver(this);
 }
 
 Recorder::~Recorder() {
   authorizer_->quorum_wait().SetAuditor(nullptr);
-  server_->apply_loop().SetWitness(nullptr);
+  server_->apply_loop().SetObserver(nullptr);
   for (Proposal& proposal : proposals_) GiveUp(proposal);
-  for (auto& [likeness, proposal] : late_) GiveUp(proposal);
+  for (auto& [match_key, proposal] : late_) GiveUp(proposal);
 }
 
 // --- Calls ---------------------------------------------------------------------------------------
@@ -330,7 +330,7 @@ void Recorder::AddLate(std::shared_ptr<rpc::Call> call) {
   const std::optional<size_t> hash = ContentHashOf(*call);
   if (!hash) return;
   const rpc::Call* const key = call.get();
-  late_by_call_[key] = late_.emplace(Likeness{key->admission().who.username, *hash, false},
+  late_by_call_[key] = late_.emplace(MatchKey{key->admission().who.username, *hash, false},
                                      Proposal{0, std::move(call), UINT64_MAX, {}});
 }
 
@@ -345,15 +345,15 @@ Recorder::Proposal Recorder::TakeLate(const Applied& applied) {
   if (late_.empty() || keys == rpc::Keys::kNone || !server_->request_ids().Gave(request.id)) {
     return {};
   }
-  Likeness likeness{std::string(request.username), HashOf(request.body), !applied.awaited};
-  const auto oldest = late_.lower_bound(likeness);
-  if (oldest != late_.end() && oldest->first == likeness) return RemoveLate(oldest);
+  MatchKey match_key{std::string(request.username), HashOf(request.body), !applied.awaited};
+  const auto oldest = late_.lower_bound(match_key);
+  if (oldest != late_.end() && oldest->first == match_key) return RemoveLate(oldest);
   if (keys != rpc::Keys::kTxn) return {};
   rpc::ForEachKey(keys, request.body, [&](const rpc::KeyUse& use) {
-    if (use.act == KeyAct::kPut) likeness.content_hash = HashOf(use.key);
+    if (use.act == KeyAct::kPut) match_key.content_hash = HashOf(use.key);
   });
   // The newest: a lock that was cancelled gets no answer, and stays here for a while.
-  const auto [first, end] = late_.equal_range(likeness);
+  const auto [first, end] = late_.equal_range(match_key);
   return first == end ? Proposal() : RemoveLate(std::prev(end));
 }
 

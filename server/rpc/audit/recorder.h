@@ -41,7 +41,7 @@ namespace etcdd::audit {
 inline constexpr uint64_t kDoubtSweeps = 3;
 inline constexpr size_t kDoubtBytesMax = 8 << 20;
 
-class Recorder final : private rpc::Auditor, private server::ApplyLoop::Witness {
+class Recorder final : private rpc::Auditor, private server::ApplyLoop::Observer {
  public:
   struct Options {
     std::vector<std::string> read_prefixes;
@@ -65,14 +65,14 @@ class Recorder final : private rpc::Auditor, private server::ApplyLoop::Witness 
     absl::Status answer;              // not OK: the call was answered so, and has no line
   };
   // What a call without an id has in common with its entry.
-  struct Likeness {
+  struct MatchKey {
     std::string user;
     size_t content_hash = 0;
     bool is_answered = false;  // so nobody awaits the entry
-    auto operator<=>(const Likeness&) const = default;
+    auto operator<=>(const MatchKey&) const = default;
   };
   // Equal ones are in the order of their arrival.
-  using LateProposals = std::multimap<Likeness, Proposal>;
+  using LateProposals = std::multimap<MatchKey, Proposal>;
 
   // rpc::Auditor
   bool HasRoom() const override { return queue_->HasRoom(); }
@@ -81,7 +81,7 @@ class Recorder final : private rpc::Auditor, private server::ApplyLoop::Witness 
   void OnAnswer(rpc::Call& call, const absl::Status& status, const base::Reply& reply) override;
   void OnVerdict(rpc::CallContext& stream, std::string_view message,
                  const absl::Status& verdict) override;
-  // ApplyLoop::Witness
+  // ApplyLoop::Observer
   void BeforeApply(const apply::InternalRequest& request) override;
   void OnApplied(const Applied& applied) override;
 

@@ -16,7 +16,7 @@ constexpr size_t kHeldProgressMax = 16;
 std::vector<Wait> WaitsOf(const Progress& progress, absl::Duration now) {
   std::vector<Wait> waits;
   absl::Duration begin = progress.queued;
-  const auto add = [&](const char* name, Progress::Moment end) {
+  const auto add = [&](const char* name, Progress::Timestamp end) {
     waits.push_back({name, begin, std::max(begin, end.value_or(now)), end.has_value()});
     begin = waits.back().end;
     return end.has_value();

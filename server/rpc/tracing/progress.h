@@ -19,13 +19,13 @@ namespace etcdd::tracing {
 
 // Of one proposal or read, in steady time. A step that is missing was not passed.
 struct Progress {
-  using Moment = std::optional<absl::Duration>;
+  using Timestamp = std::optional<absl::Duration>;
 
   absl::Duration queued = {};
-  Moment began = {};  // a read was asked; an entry was appended, or later its sync began
-  Moment saved = {};
-  Moment confirmed = {};  // by a majority
-  Moment applied = {};
+  Timestamp began = {};  // a read was asked; an entry was appended, or later its sync began
+  Timestamp saved = {};
+  Timestamp confirmed = {};  // by a majority
+  Timestamp applied = {};
   bool is_write = false;
   uint64_t index = 0;  // that it needs applied; 0: not known yet
   uint64_t term = 0;   // of a write's entry

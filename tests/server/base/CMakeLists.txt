@@ -21,7 +21,7 @@ etcdd_test(
     memory_pool_test.cc
     metrics_test.cc
     mutex_test.cc
-    patience_test.cc
+    low_priority_test.cc
     pausable_work_test.cc
     pem_test.cc
     random_test.cc

@@ -29,17 +29,17 @@ TEST(Reservation, CountsInAllPoolsAboveItUntilItEnds) {
 class MemoryQueueTest : public ::testing::Test {
  protected:
   MemoryQueue::Place Ask(char name, uint64_t bytes, bool is_guess = false) {
-    const auto turn = [this, name](absl::StatusOr<MemoryQueue::Pass> pass) {
-      (pass.ok() ? admitted_ : refused_).push_back(name);
-      if (pass.ok()) passes_.push_back(*std::move(pass));
+    const auto on_permit = [this, name](absl::StatusOr<MemoryQueue::Permit> permit) {
+      (permit.ok() ? admitted_ : refused_).push_back(name);
+      if (permit.ok()) permits_.push_back(*std::move(permit));
     };
-    return queue_->Add({bytes, turn, is_guess});
+    return queue_->Add({bytes, on_permit, is_guess});
   }
   void LetIn() {
     queue_->LetIn([this](uint64_t bytes) { return queue_->bytes() + bytes <= 100; });
   }
 
-  std::vector<MemoryQueue::Pass> passes_;  // they outlive the queue
+  std::vector<MemoryQueue::Permit> permits_;  // they outlive the queue
   std::optional<MemoryQueue> queue_{std::in_place};
   std::string admitted_;
   std::string refused_;
@@ -51,7 +51,7 @@ TEST_F(MemoryQueueTest, NobodyOvertakes) {
   Ask('c', 10);
   LetIn();
   EXPECT_EQ(admitted_, "a");
-  passes_.clear();
+  permits_.clear();
   LetIn();
   EXPECT_EQ(admitted_, "abc");
   EXPECT_EQ(queue_->bytes(), 70u);

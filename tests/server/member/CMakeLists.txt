@@ -25,7 +25,7 @@ etcdd_test(NAME server_test
     write_costs_test.cc
   DEPENDS etcdd_backup_stream etcdd_member_fixture etcdd_whole_log)
 etcdd_test(NAME no_space_alarm_test SOURCES no_space_alarm_test.cc DEPENDS etcdd_member_fixture)
-etcdd_test(NAME sweep_test SOURCES sweep_test.cc DEPENDS etcdd_member_fixture)
+etcdd_test(NAME deferred_delete_test SOURCES deferred_delete_test.cc DEPENDS etcdd_member_fixture)
 etcdd_test(NAME prefix_quotas_test SOURCES prefix_quotas_test.cc
   DEPENDS etcdd_index_without_sizes etcdd_member_fixture)
 # The parts of a member, each without the rest.

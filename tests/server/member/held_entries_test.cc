@@ -176,7 +176,7 @@ TEST_F(HeldEntriesTest, TheyGoWhenTheMemberStaysAway) {
   Put(kPuts);
   member_.server->OnSnapshotSent(joiner_, true);
   transport_.active_since = std::nullopt;
-  member_.clock.AdvanceBy(kEntriesHeldAfterImage + 2 * kHeldEntriesCheckInterval);
+  member_.clock.AdvanceBy(kEntriesHeldAfterSnapshot + 2 * kHeldEntriesCheckInterval);
   Put(30);
   transport_.active_since = absl::ZeroDuration();
   TellInstalled();

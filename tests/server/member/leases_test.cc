@@ -94,17 +94,17 @@ class LeasesTest : public PartTest {
   auth::NoTokens tokens_;
   auth::AuthStore auth_{&tokens_};
   base::ClientMemory clients_;
-  ReadAdmission gate_{&strand_, &clients_, {}};
+  ReadAdmission admission_{&strand_, &clients_, {}};
   testing::FakeStrand readers_{&clock_};
   FakePeers peers_{&strand_};
   bool lacks_majority_ = false;
   LogProgress progress_{kApplied, kApplied, 1};
   // Without an election timeout a new leader adds nothing to a lease.
-  Leases leases_{
-      {&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_, &gate_, &readers_,
-       &cluster_, &network_, [this] { return progress_; }, [this] { return lacks_majority_; },
-       [this](auto ready) { core_.LinearizableRead(std::move(ready)); }},
-      {kSelf, absl::Milliseconds(100), absl::ZeroDuration(), kTimeout}};
+  Leases leases_{{&strand_, &clock_, random_.get(), &metrics_, &lessor_, &auth_, &core_,
+                  &admission_, &readers_, &cluster_, &network_, [this] { return progress_; },
+                  [this] { return lacks_majority_; },
+                  [this](auto ready) { core_.LinearizableRead(std::move(ready)); }},
+                 {kSelf, absl::Milliseconds(100), absl::ZeroDuration(), kTimeout}};
   std::optional<int64_t> ttl_;
 };
 
@@ -377,7 +377,7 @@ TEST_F(LeasesTest, TimesThatComeAfterTheTermArePassedOn) {
 
 TEST_F(LeasesTest, KeysThatCannotFitAreRefusedAndTheTimeIsTold) {
   AttachKeys();
-  gate_.SetLimits({70'000, 70'000});
+  admission_.SetLimits({70'000, 70'000});
   TimeToLive(/*with_keys=*/true);
   EXPECT_EQ(info_.status().code(), absl::StatusCode::kResourceExhausted);
   TimeToLive(/*with_keys=*/false);
@@ -389,7 +389,7 @@ TEST_F(LeasesTest, KeysThatCannotFitAreRefusedAndTheTimeIsTold) {
 TEST_F(LeasesTest, LongAnswersWaitUntilClientsHaveRead) {
   AttachKeys();
   for (int64_t id = 100; id < 10'000; ++id) ASSERT_TRUE(lessor_.Grant(id, 100, *batch_).ok());
-  gate_.SetLimits({400'000, 400'000});
+  admission_.SetLimits({400'000, 400'000});
   clients_.unread_text.Set(600'000);
   TimeToLive(/*with_keys=*/true);
   bool listed = false;
@@ -400,7 +400,7 @@ TEST_F(LeasesTest, LongAnswersWaitUntilClientsHaveRead) {
   clients_.unread_text.Set(0);
   clock_.AdvanceBy(absl::Seconds(1));
   EXPECT_TRUE(info_.ok() && listed);
-  EXPECT_EQ(gate_.running_bytes(), 0U);
+  EXPECT_EQ(admission_.running_bytes(), 0U);
 }
 
 TEST_F(LeasesTest, AReaderSortsALongList) {

@@ -18,20 +18,20 @@ namespace {
 class ReadAdmissionTest : public ::testing::Test {
  protected:
   struct Read {
-    std::optional<ReadAdmission::Pass> pass;
+    std::optional<ReadAdmission::Permit> permit;
     absl::Status status;
   };
   using ReadPointer = std::shared_ptr<Read>;
 
   ReadPointer Ask(uint64_t bytes, ReadAdmission::Length length = ReadAdmission::Length::kKnown) {
     auto read = std::make_shared<Read>();
-    gate_->Ask(
+    admission_->Ask(
         bytes,
-        [read](absl::StatusOr<ReadAdmission::Pass> pass) {
-          if (pass.ok()) {
-            read->pass.emplace(*std::move(pass));
+        [read](absl::StatusOr<ReadAdmission::Permit> permit) {
+          if (permit.ok()) {
+            read->permit.emplace(*std::move(permit));
           } else {
-            read->status = pass.status();
+            read->status = permit.status();
           }
         },
         length);
@@ -46,7 +46,7 @@ class ReadAdmissionTest : public ::testing::Test {
   testing::FakeClock clock_;
   testing::FakeStrand strand_{&clock_};
   base::ClientMemory clients_;
-  std::unique_ptr<ReadAdmission> gate_ =
+  std::unique_ptr<ReadAdmission> admission_ =
       std::make_unique<ReadAdmission>(&strand_, &clients_, ReadAdmission::Limits{1000, 5000});
 };
 
@@ -54,12 +54,12 @@ TEST_F(ReadAdmissionTest, ReadsRunWhileThereIsRoom) {
   const ReadPointer a = Ask(600);
   const ReadPointer b = Ask(400);
   const ReadPointer c = Ask(300);
-  EXPECT_TRUE(a->pass.has_value() && b->pass.has_value());
-  EXPECT_FALSE(c->pass.has_value());
-  EXPECT_EQ(gate_->running_bytes(), 1000u);
-  b->pass.reset();
+  EXPECT_TRUE(a->permit.has_value() && b->permit.has_value());
+  EXPECT_FALSE(c->permit.has_value());
+  EXPECT_EQ(admission_->running_bytes(), 1000u);
+  b->permit.reset();
   Wait();
-  EXPECT_TRUE(c->pass.has_value());
+  EXPECT_TRUE(c->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, RepliesThatWaitForTheirClientsCount) {
@@ -67,11 +67,11 @@ TEST_F(ReadAdmissionTest, RepliesThatWaitForTheirClientsCount) {
   const ReadPointer a = Ask(300);
   const ReadPointer b = Ask(300);
   Wait();
-  EXPECT_TRUE(a->pass.has_value());
-  EXPECT_FALSE(b->pass.has_value());
+  EXPECT_TRUE(a->permit.has_value());
+  EXPECT_FALSE(b->permit.has_value());
   clients_.unread_text.Set(400);
   Wait();
-  EXPECT_TRUE(b->pass.has_value());
+  EXPECT_TRUE(b->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, AClientThatReadsNothingLeavesOthersOneReadAtATime) {
@@ -79,16 +79,16 @@ TEST_F(ReadAdmissionTest, AClientThatReadsNothingLeavesOthersOneReadAtATime) {
   const ReadPointer a = Ask(900);
   const ReadPointer b = Ask(900);
   Wait();
-  EXPECT_TRUE(a->pass.has_value());
-  EXPECT_FALSE(b->pass.has_value());
-  a->pass.reset();
+  EXPECT_TRUE(a->permit.has_value());
+  EXPECT_FALSE(b->permit.has_value());
+  a->permit.reset();
   Wait();
-  EXPECT_TRUE(b->pass.has_value());
-  b->pass.reset();
+  EXPECT_TRUE(b->permit.has_value());
+  b->permit.reset();
   clients_.unread_text.Set(1001);
   const ReadPointer c = Ask(900);
   Wait();
-  EXPECT_FALSE(c->pass.has_value());
+  EXPECT_FALSE(c->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, ValuesThatWaitForTheirClientsAreFreeWhileThereIsRoomBesideThem) {
@@ -97,16 +97,16 @@ TEST_F(ReadAdmissionTest, ValuesThatWaitForTheirClientsAreFreeWhileThereIsRoomBe
   for (int i = 0; i < 20; ++i) clients_.CountUnread(value, +1);  // twenty replies, one value
   ReadPointer a = Ask(600);
   ReadPointer b = Ask(400);
-  EXPECT_TRUE(a->pass.has_value() && b->pass.has_value());
-  a->pass.reset();
+  EXPECT_TRUE(a->permit.has_value() && b->permit.has_value());
+  a->permit.reset();
   clients_.CountUnread(other, +1);  // 900 bytes more than other values make room for
   ReadPointer c = Ask(600);
   Wait();
-  EXPECT_FALSE(c->pass.has_value());
+  EXPECT_FALSE(c->permit.has_value());
   EXPECT_TRUE(clients_.NeedsReplies());  // who does not read is let go
   clients_.CountUnread(other, -1);
   Wait();
-  EXPECT_TRUE(c->pass.has_value());
+  EXPECT_TRUE(c->permit.has_value());
   EXPECT_FALSE(clients_.NeedsReplies());
 }
 
@@ -115,22 +115,22 @@ TEST_F(ReadAdmissionTest, ALongReplyWaitsUntilItFitsBesideTheValuesThatClientsLe
   clients_.CountUnread(value, +1);
   const ReadPointer large = Ask(4000);
   Wait();
-  EXPECT_FALSE(large->pass.has_value());
+  EXPECT_FALSE(large->permit.has_value());
   clients_.CountUnread(value, -1);
   Wait();
-  EXPECT_TRUE(large->pass.has_value());
+  EXPECT_TRUE(large->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, MemoryThatIsTakenAwayShortensTheLongestReply) {
-  ReadAdmission& gate = *gate_;
-  gate.SetLimits({.reply_bytes_max = 4 * kReplyBytesMin});
-  gate.TakeAway(kReplyBytesMin);
-  EXPECT_EQ(gate.limits().reply_bytes_max, 3 * kReplyBytesMin);
+  ReadAdmission& admission = *admission_;
+  admission.SetLimits({.reply_bytes_max = 4 * kReplyBytesMin});
+  admission.TakeAway(kReplyBytesMin);
+  EXPECT_EQ(admission.limits().reply_bytes_max, 3 * kReplyBytesMin);
   EXPECT_FALSE(Ask(3 * kReplyBytesMin + 1)->status.ok());
-  gate.TakeAway(UINT64_MAX);
-  EXPECT_EQ(gate.limits().reply_bytes_max, kReplyBytesMin);
-  gate.TakeAway(0);
-  EXPECT_TRUE(Ask(4 * kReplyBytesMin)->pass.has_value());
+  admission.TakeAway(UINT64_MAX);
+  EXPECT_EQ(admission.limits().reply_bytes_max, kReplyBytesMin);
+  admission.TakeAway(0);
+  EXPECT_TRUE(Ask(4 * kReplyBytesMin)->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, LongReadsKeepTheirOrder) {
@@ -138,10 +138,10 @@ TEST_F(ReadAdmissionTest, LongReadsKeepTheirOrder) {
   const ReadPointer b = Ask(500);
   const ReadPointer c = Ask(300);
   Wait();
-  EXPECT_FALSE(b->pass.has_value() || c->pass.has_value());
-  a->pass.reset();
+  EXPECT_FALSE(b->permit.has_value() || c->permit.has_value());
+  a->permit.reset();
   Wait();
-  EXPECT_TRUE(b->pass.has_value() && c->pass.has_value());
+  EXPECT_TRUE(b->permit.has_value() && c->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, AReplyAboveTheShareIsMadeAlone) {
@@ -149,109 +149,109 @@ TEST_F(ReadAdmissionTest, AReplyAboveTheShareIsMadeAlone) {
   const ReadPointer large = Ask(3000);
   const ReadPointer next = Ask(300);
   Wait();
-  EXPECT_FALSE(large->pass.has_value());
-  small->pass.reset();
+  EXPECT_FALSE(large->permit.has_value());
+  small->permit.reset();
   clients_.unread_text.Set(1000);  // of clients that read nothing
   Wait();
-  EXPECT_TRUE(large->pass.has_value());
-  EXPECT_FALSE(next->pass.has_value());
-  large->pass.reset();
+  EXPECT_TRUE(large->permit.has_value());
+  EXPECT_FALSE(next->permit.has_value());
+  large->permit.reset();
   Wait();
-  EXPECT_TRUE(next->pass.has_value());
+  EXPECT_TRUE(next->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, EachShortLaneHasAReserve) {
   Fill();
   const ReadPointer list = Ask(3000);
-  EXPECT_EQ(gate_->Room(), 250u);
+  EXPECT_EQ(admission_->Room(), 250u);
   for (const uint64_t bytes : {250, 125, 15}) {
-    EXPECT_TRUE(Ask(bytes)->pass.has_value()) << bytes;
+    EXPECT_TRUE(Ask(bytes)->permit.has_value()) << bytes;
     clients_.unread_text.Add(250);
-    EXPECT_FALSE(Ask(bytes)->pass.has_value()) << bytes;
-    EXPECT_LT(gate_->Room(), bytes);
+    EXPECT_FALSE(Ask(bytes)->permit.has_value()) << bytes;
+    EXPECT_LT(admission_->Room(), bytes);
   }
-  EXPECT_FALSE(list->pass.has_value());
+  EXPECT_FALSE(list->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, ShortReadsThatRunAreBoundedAndDoNotHoldUpALongOne) {
   const ReadPointer a = Ask(250);
   const ReadPointer b = Ask(250);
   const ReadPointer c = Ask(250);
-  EXPECT_FALSE(c->pass.has_value());
+  EXPECT_FALSE(c->permit.has_value());
   EXPECT_FALSE(clients_.NeedsReplies());
-  EXPECT_TRUE(Ask(5000)->pass.has_value());
-  a->pass.reset();
-  gate_->LetIn();
-  EXPECT_TRUE(c->pass.has_value());
+  EXPECT_TRUE(Ask(5000)->permit.has_value());
+  a->permit.reset();
+  admission_->LetIn();
+  EXPECT_TRUE(c->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, AGuessDoesNotWaitForMemory) {
-  EXPECT_EQ(Ask(3000, ReadAdmission::Length::kGuessed)->pass->reserved.bytes(), 3000);
+  EXPECT_EQ(Ask(3000, ReadAdmission::Length::kGuessed)->permit->reserved.bytes(), 3000);
   Fill();
   const ReadPointer known = Ask(3000);
   const ReadPointer guessed = Ask(3000, ReadAdmission::Length::kGuessed);
-  ASSERT_TRUE(guessed->pass.has_value());
-  EXPECT_EQ(guessed->pass->reserved.bytes(), 15);
-  EXPECT_FALSE(known->pass.has_value());
+  ASSERT_TRUE(guessed->permit.has_value());
+  EXPECT_EQ(guessed->permit->reserved.bytes(), 15);
+  EXPECT_FALSE(known->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, AGuessThatWaitsForItsTurnGoesOnWhenMemoryRunsOut) {
   const std::vector running = {Ask(250), Ask(250)};
   const ReadPointer known = Ask(250);
   const ReadPointer guessed = Ask(250, ReadAdmission::Length::kGuessed);
-  EXPECT_FALSE(guessed->pass.has_value());
+  EXPECT_FALSE(guessed->permit.has_value());
   Fill();
   Wait();
-  EXPECT_TRUE(guessed->pass.has_value());
-  EXPECT_FALSE(known->pass.has_value());
+  EXPECT_TRUE(guessed->permit.has_value());
+  EXPECT_FALSE(known->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, ShortReadsPauseForALongOneWhileClientsRead) {
   clients_.unread_text.Set(2000);
   const ReadPointer list = Ask(5000);
-  for (int i = 0; i < 20; ++i) EXPECT_TRUE(Ask(250)->pass.has_value());
+  for (int i = 0; i < 20; ++i) EXPECT_TRUE(Ask(250)->permit.has_value());
   const ReadPointer paused = Ask(250);
-  EXPECT_TRUE(Ask(15)->pass.has_value());
+  EXPECT_TRUE(Ask(15)->permit.has_value());
   while (clients_.unread_text.bytes() > 1000) {
-    EXPECT_FALSE(paused->pass.has_value());
+    EXPECT_FALSE(paused->permit.has_value());
     clients_.unread_text.Add(-10);
     Wait();
   }
-  EXPECT_TRUE(list->pass.has_value());
-  list->pass.reset();
+  EXPECT_TRUE(list->permit.has_value());
+  list->permit.reset();
   Wait();
-  EXPECT_TRUE(paused->pass.has_value());
+  EXPECT_TRUE(paused->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, APauseEndsWhenClientsTakeNothing) {
   clients_.unread_text.Set(2000);
   const ReadPointer list = Ask(5000);
-  gate_->Passed(5000);
+  admission_->Passed(5000);
   const ReadPointer paused = Ask(250);
-  EXPECT_FALSE(paused->pass.has_value());
+  EXPECT_FALSE(paused->permit.has_value());
   for (int i = 0; i <= kIdleLooksMax; ++i) Wait();
-  EXPECT_TRUE(paused->pass.has_value());
-  EXPECT_FALSE(list->pass.has_value());
+  EXPECT_TRUE(paused->permit.has_value());
+  EXPECT_FALSE(list->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, AReplyThatCannotBeHeldIsRefused) {
   const ReadPointer read = Ask(5001);
   EXPECT_EQ(read->status.code(), absl::StatusCode::kResourceExhausted);
   EXPECT_EQ(read->status.message(), "grpc: trying to send message larger than max (5001 vs. 5000)");
-  EXPECT_TRUE(Ask(5000)->pass.has_value());
+  EXPECT_TRUE(Ask(5000)->permit.has_value());
 }
 
 TEST_F(ReadAdmissionTest, AStopAnswersAllWhoWait) {
   const ReadPointer a = Ask(1000);
   const ReadPointer b = Ask(1000);
-  gate_->Stop(base::ApiError(base::ErrorId::kStopped));
+  admission_->Stop(base::ApiError(base::ErrorId::kStopped));
   const ReadPointer c = Ask(1);
   EXPECT_TRUE(base::IsApiError(b->status, base::ErrorId::kStopped));
   EXPECT_TRUE(base::IsApiError(c->status, base::ErrorId::kStopped));
   // A read that runs may end after the gate.
-  gate_.reset();
+  admission_.reset();
   Wait();
-  a->pass.reset();
+  a->permit.reset();
 }
 
 }  // namespace

@@ -28,7 +28,7 @@ etcdd_test(
     codec_test.cc
     connection_memory_test.cc
     event_loop_test.cc
-    stand_in_test.cc
+    standby_thread_test.cc
     front_door_test.cc
     hanging_calls_test.cc
     header_codec_test.cc
@@ -41,7 +41,7 @@ etcdd_test(
     http2_stream_test.cc
     http2_unary_test.cc
     http_stream_test.cc
-    input_gate_test.cc
+    input_throttle_test.cc
     listener_test.cc
     push_queue_test.cc
     request_feed_test.cc

@@ -97,7 +97,7 @@ TEST_F(HangingCallsTest, TheLastGoodAddressStandsInForOneThatHangs) {
   held_->Hold();
   *says_ = 2;
   const auto first = Ask(resolver, "held");
-  clock_.AdvanceBy(kLookupPatience);
+  clock_.AdvanceBy(kSlowLookupTime);
   EXPECT_EQ(Await(first), "192.0.2.1");
   EXPECT_EQ(Await(Ask(resolver, "held")), "192.0.2.1") << "without another wait";
   held_->Release();
@@ -126,7 +126,7 @@ TEST_F(HangingCallsTest, AResolverEndsWhileItsLookUpHangs) {
   RunUntil([this] { return held_->calls() == 1; });
   resolver.reset();
   held_->Release();
-  clock_.AdvanceBy(kLookupPatience);
+  clock_.AdvanceBy(kSlowLookupTime);
   loop_.RunTurn(absl::Milliseconds(20));
   EXPECT_FALSE(asked->answer.has_value());
 }

@@ -25,7 +25,7 @@ class RequestFeedTest : public ::testing::Test {
     return requests_.emplace_back(std::make_unique<RequestFeed::Request>(
         &feed_, missing, [this, stream](size_t) { fed_.push_back(stream); }));
   }
-  void Pass(absl::Duration time) {
+  void Permit(absl::Duration time) {
     clock_.Advance(time);
     loop_.RunTurn(absl::ZeroDuration());
   }
@@ -49,11 +49,11 @@ TEST_F(RequestFeedTest, RequestsComeInOrderAsFarAsTheyFit) {
   // What has arrived takes as much as what was missing.
   first->SetMissing(100);
   memory_.arriving.Set(400);
-  Pass(kRequestFeedInterval);
+  Permit(kRequestFeedInterval);
   EXPECT_THAT(fed_, ElementsAre(1, 2));
   first.reset();
   memory_.arriving.Set(50);
-  Pass(absl::ZeroDuration());
+  Permit(absl::ZeroDuration());
   EXPECT_THAT(fed_, ElementsAre(1, 2, 3, 4));
 }
 
@@ -62,16 +62,16 @@ TEST_F(RequestFeedTest, AnswersMakeRoom) {
   Add(1, 10);
   EXPECT_THAT(fed_, IsEmpty());
   memory_.unanswered.Set(0);
-  Pass(kRequestFeedInterval);
+  Permit(kRequestFeedInterval);
   EXPECT_THAT(fed_, ElementsAre(1));
 }
 
 TEST_F(RequestFeedTest, WhoSendsNothingHoldsUpNobody) {
   Add(1, 900);
   Add(2, 900);
-  Pass(kRequestFeedSilence / 2);
+  Permit(kRequestFeedSilence / 2);
   EXPECT_THAT(fed_, ElementsAre(1));
-  Pass(kRequestFeedSilence / 2);
+  Permit(kRequestFeedSilence / 2);
   EXPECT_THAT(fed_, ElementsAre(1, 2));
 }
 
@@ -81,10 +81,10 @@ TEST_F(RequestFeedTest, OneThatIsLongerThanAllMayBeComesAlone) {
   Add(3, 100);
   EXPECT_THAT(fed_, ElementsAre(1));
   small.reset();
-  Pass(absl::ZeroDuration());
+  Permit(absl::ZeroDuration());
   EXPECT_THAT(fed_, ElementsAre(1, 2));
   large.reset();
-  Pass(absl::ZeroDuration());
+  Permit(absl::ZeroDuration());
   EXPECT_THAT(fed_, ElementsAre(1, 2, 3));
 }
 
@@ -94,7 +94,7 @@ TEST_F(RequestFeedTest, WhoGivesUpLeavesItsPlace) {
   second.reset();
   EXPECT_EQ(feed_.waiting(), 0u);
   first.reset();
-  Pass(kRequestFeedInterval);
+  Permit(kRequestFeedInterval);
   EXPECT_THAT(fed_, ElementsAre(1));
 }
 

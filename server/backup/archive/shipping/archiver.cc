@@ -17,29 +17,29 @@ double UnixSeconds(const std::optional<absl::Time>& time) {
 
 Archiver::Archiver(Context context)
     : context_(std::move(context)),
-      shipper_(&context_, [this] { scheduler_.OnProgress(); }),
-      scheduler_(&context_, &shipper_) {}
+      wal_archiver_(&context_, [this] { scheduler_.OnProgress(); }),
+      scheduler_(&context_, &wal_archiver_) {}
 
 void Archiver::Finish(base::Task done) {
   // The caller may be in the middle of a batch, of which the shipper has not heard yet.
   timer_ = context_.loop->PostAfter(absl::ZeroDuration(), [this, done = std::move(done)]() mutable {
     scheduler_.Finish();
-    shipper_.Finish();
+    wal_archiver_.Finish();
     AwaitFinish(context_.now() + context_.options.finish_timeout, std::move(done));
   });
 }
 
 void Archiver::AwaitFinish(absl::Duration deadline, base::Task done) {
-  if (!(shipper_.finished() && scheduler_.finished()) && context_.now() < deadline) {
+  if (!(wal_archiver_.finished() && scheduler_.finished()) && context_.now() < deadline) {
     timer_ =
         context_.loop->PostAfter(kFinishPoll, [this, deadline, done = std::move(done)]() mutable {
           AwaitFinish(deadline, std::move(done));
         });
     return;
   }
-  if (shipper_.ships() && (!shipper_.failure().ok() || context_.now() >= deadline)) {
+  if (wal_archiver_.ships() && (!wal_archiver_.failure().ok() || context_.now() >= deadline)) {
     ETCDD_LOG(kWarn, "this member stops before the backup has all of its writes",
-              {{"lag", base::LogDuration(shipper_.Lag())}});
+              {{"lag", base::LogDuration(wal_archiver_.Lag())}});
   }
   done();
 }
@@ -47,17 +47,17 @@ void Archiver::AwaitFinish(absl::Duration deadline, base::Task done) {
 Status Archiver::status() const {
   Status status;
   status.url = context_.store->Description();
-  status.ships = shipper_.ships();
-  if (const std::optional<Tail>& tail = shipper_.tail()) {
+  status.ships = wal_archiver_.ships();
+  if (const std::optional<Tail>& tail = wal_archiver_.tail()) {
     status.timeline = tail->generation.timeline.Name();
     status.archived = tail->position;
   }
-  status.lag = shipper_.Lag();
+  status.lag = wal_archiver_.Lag();
   status.backlog_bytes = status.lag > absl::ZeroDuration() ? context_.source->held_bytes() : 0;
   if (const Timeline* timeline = scheduler_.timeline()) {
     if (!timeline->chains.empty()) status.last_base = timeline->chains.back().base.end.time;
     if (status.last_base && timeline->spans.back().is_open &&
-        timeline->chains.back().base.generation == shipper_.tail()->generation) {
+        timeline->chains.back().base.generation == wal_archiver_.tail()->generation) {
       status.restorable = Span{timeline->spans.back().first, status.archived, /*is_open=*/true};
     }
     status.stored_bytes = timeline->stored_bytes;
@@ -65,10 +65,10 @@ Status Archiver::status() const {
     status.proof_failure = scheduler_.proof_failure();
   }
   status.last_proof = scheduler_.last_proof();
-  status.store_failure = shipper_.failure();
-  status.shipped_bytes = shipper_.shipped_bytes();
-  status.failures = shipper_.failures() + scheduler_.failures();
-  status.gaps = shipper_.gaps() + scheduler_.broken_chains();
+  status.store_failure = wal_archiver_.failure();
+  status.shipped_bytes = wal_archiver_.shipped_bytes();
+  status.failures = wal_archiver_.failures() + scheduler_.failures();
+  status.gaps = wal_archiver_.gaps() + scheduler_.broken_chains();
   return status;
 }
 

@@ -19,7 +19,7 @@
 #include "server/backup/archive/catalog.h"
 #include "server/backup/archive/shipping/backup_scheduler.h"
 #include "server/backup/archive/shipping/context.h"
-#include "server/backup/archive/shipping/shipper.h"
+#include "server/backup/archive/shipping/wal_archiver.h"
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
 
@@ -65,7 +65,7 @@ class Archiver {
   void AwaitFinish(absl::Duration deadline, base::Task done);
 
   const Context context_;
-  Shipper shipper_;
+  WalArchiver wal_archiver_;
   BackupScheduler scheduler_;
   base::TimerId timer_ = 0;
 };

@@ -33,10 +33,10 @@ void BackupScheduler::Backoff::Fail(absl::Duration now, absl::Duration max) {
   until = now + pause;
 }
 
-BackupScheduler::BackupScheduler(const Context* context, Shipper* shipper)
+BackupScheduler::BackupScheduler(const Context* context, WalArchiver* wal_archiver)
     : context_(*context),
       options_(context->options),
-      shipper_(*shipper),
+      wal_archiver_(*wal_archiver),
       retention_(context->clock, options_.retention, options_.base_interval),
       merger_(std::make_shared<Merger>(
           context->store,
@@ -51,16 +51,16 @@ void BackupScheduler::OnProgress() {
     timer_ = context_.loop->PostAfter(kSchedulerTick, [this] { Tick(); });
     listed_tail_.reset();
   }
-  if (!listed_tail_ || listed_tail_->generation != shipper_.tail()->generation) List();
+  if (!listed_tail_ || listed_tail_->generation != wal_archiver_.tail()->generation) List();
 }
 
 void BackupScheduler::Finish() {
   is_finishing_ = true;
-  if (proof_ != nullptr) proof_->Cancel();
+  if (restore_test_ != nullptr) restore_test_->Cancel();
 }
 
 bool BackupScheduler::finished() const {
-  if (timer_ == 0 || !shipper_.ships() || !shipper_.failure().ok()) return true;
+  if (timer_ == 0 || !wal_archiver_.ships() || !wal_archiver_.failure().ok()) return true;
   return NewestChain() != nullptr || (base_ == nullptr && !base_failure_.ok());
 }
 
@@ -73,9 +73,10 @@ std::optional<absl::Time> BackupScheduler::last_proof() const {
 
 void BackupScheduler::Tick() {
   timer_ = 0;
-  if (!shipper_.ships()) return;
+  if (!wal_archiver_.ships()) return;
   timer_ = context_.loop->PostAfter(kSchedulerTick, [this] { Tick(); });
-  const bool bulk_is_due = base_ == nullptr && proof_ == nullptr && (BaseIsDue() || ProofIsDue());
+  const bool bulk_is_due =
+      base_ == nullptr && restore_test_ == nullptr && (BaseIsDue() || RestoreTestIsDue());
   const bool may_list = context_.now() - listed_at_ >= list_pause_;
   if (bulk_is_due || (may_list && (is_stale_ || !Expired().empty()))) List();
 }
@@ -84,7 +85,7 @@ const Chain* BackupScheduler::NewestChain() const {
   if (timeline_ == nullptr || !listed_tail_.has_value()) return nullptr;
   const auto found =
       std::find_if(timeline_->chains.rbegin(), timeline_->chains.rend(), [&](const Chain& one) {
-        return one.base.generation == shipper_.tail()->generation &&
+        return one.base.generation == wal_archiver_.tail()->generation &&
                one.end.index >= listed_tail_->position.index;
       });
   return found == timeline_->chains.rend() ? nullptr : &*found;
@@ -92,22 +93,22 @@ const Chain* BackupScheduler::NewestChain() const {
 
 bool BackupScheduler::BaseIsDue() const {
   const absl::Duration now = context_.now();
-  if (now < base_backoff_.until || !shipper_.failure().ok()) return false;
+  if (now < base_backoff_.until || !wal_archiver_.failure().ok()) return false;
   const Chain* chain = NewestChain();
   if (chain == nullptr) return true;
   if (is_finishing_) return false;
   if (broken_bases_.contains(chain->base.Name())) return now >= repair_backoff_.until;
   // Without a proof of the last base, retention could not follow the new ones.
   if (!chain->proof.has_value() && proof_failure_.ok()) return false;
-  if (shipper_.tail()->position.index <= chain->base.end.index) return false;
+  if (wal_archiver_.tail()->position.index <= chain->base.end.index) return false;
   return context_.clock->Wall() - chain->base.end.time >= options_.base_interval ||
          chain->log_bytes >= std::max(options_.base_log_bytes, 2 * chain->base.bytes);
 }
 
-bool BackupScheduler::ProofIsDue() const {
+bool BackupScheduler::RestoreTestIsDue() const {
   const Chain* chain = NewestChain();
   if (chain == nullptr || broken_bases_.contains(chain->base.Name()) || is_finishing_) return false;
-  if (context_.now() < proof_backoff_.until || !shipper_.failure().ok()) return false;
+  if (context_.now() < proof_backoff_.until || !wal_archiver_.failure().ok()) return false;
   if (!chain->proof.has_value() || suspects_damage_ || !proof_failure_.ok()) return true;
   // Another member's clock may have put its proof into the future.
   return context_.now() >= next_proof_at_ &&
@@ -122,11 +123,11 @@ std::vector<File> BackupScheduler::Expired() {
 // --- A round -------------------------------------------------------------------------------------
 
 void BackupScheduler::List() {
-  if (is_listing_ || !shipper_.ships()) return;
+  if (is_listing_ || !wal_archiver_.ships()) return;
   is_listing_ = true;
   is_stale_ = false;
   listed_at_ = context_.now();
-  const Tail tail = *shipper_.tail();
+  const Tail tail = *wal_archiver_.tail();
   context_.Run(
       context_.chores, lifetime_,
       [store = context_.store, prefix = tail.generation.timeline.Name() + "/"] {
@@ -146,8 +147,8 @@ void BackupScheduler::OnListed(const Tail& tail, uint64_t bulk_jobs,
     is_stale_ = true;
     return Report("failed to list the backup; nothing is merged or deleted", catalog.status());
   }
-  if (!shipper_.ships()) return;
-  if (bulk_jobs != bulk_jobs_ || tail.generation != shipper_.tail()->generation) return List();
+  if (!wal_archiver_.ships()) return;
+  if (bulk_jobs != bulk_jobs_ || tail.generation != wal_archiver_.tail()->generation) return List();
   Timeline timeline = catalog->timelines.empty() ? Timeline() : std::move(catalog->timelines[0]);
   for (Chain& chain : timeline.chains) {
     if (broken_bases_.contains(chain.base.Name())) chain.proof.reset();
@@ -162,14 +163,14 @@ void BackupScheduler::OnListed(const Tail& tail, uint64_t bulk_jobs,
 }
 
 void BackupScheduler::BeginBulkWork() {
-  if (proof_ != nullptr && NewestChain() == nullptr) proof_->Cancel();
-  if (base_ != nullptr || proof_ != nullptr || !context_.source->is_stored()) return;
+  if (restore_test_ != nullptr && NewestChain() == nullptr) restore_test_->Cancel();
+  if (base_ != nullptr || restore_test_ != nullptr || !context_.source->is_stored()) return;
   if (BaseIsDue()) {
     BeginBase();
-  } else if (ProofIsDue()) {
+  } else if (RestoreTestIsDue()) {
     proved_base_ = NewestChain()->base.Name();
-    proof_ = std::make_unique<ProofRun>(&context_, &shipper_,
-                                        [this](const absl::Status& status) { OnProof(status); });
+    restore_test_ = std::make_unique<RestoreTestRun>(
+        &context_, &wal_archiver_, [this](const absl::Status& status) { OnRestoreTest(status); });
   }
 }
 
@@ -184,7 +185,7 @@ void BackupScheduler::BeginBase() {
                 {{"base", last.base.Name()}, {"first-missing-index", last.end.index + 1}});
     }
   }
-  base_ = std::make_unique<BaseUpload>(&context_, &shipper_, level,
+  base_ = std::make_unique<BaseUpload>(&context_, &wal_archiver_, level,
                                        [this](const absl::StatusOr<File>& base) { OnBase(base); });
 }
 
@@ -241,7 +242,7 @@ void BackupScheduler::OnBase(const absl::StatusOr<File>& base) {
   List();
 }
 
-void BackupScheduler::OnProof(const absl::Status& status) {
+void BackupScheduler::OnRestoreTest(const absl::Status& status) {
   ++bulk_jobs_;
   const absl::Duration now = context_.now();
   if (status.ok()) {
@@ -263,7 +264,7 @@ void BackupScheduler::OnProof(const absl::Status& status) {
     proof_backoff_.Fail(now, options_.proof_interval);
     Report("failed to prove that the backup restores; nothing is deleted", status);
   }
-  proof_.reset();
+  restore_test_.reset();
   List();
 }
 

@@ -21,9 +21,9 @@
 #include "server/backup/archive/shipping/base_upload.h"
 #include "server/backup/archive/shipping/context.h"
 #include "server/backup/archive/shipping/merger.h"
-#include "server/backup/archive/shipping/proof_run.h"
+#include "server/backup/archive/shipping/restore_test_run.h"
 #include "server/backup/archive/shipping/retention.h"
-#include "server/backup/archive/shipping/shipper.h"
+#include "server/backup/archive/shipping/wal_archiver.h"
 #include "server/base/lifetime.h"
 #include "server/base/log/repeated_lines.h"
 
@@ -32,7 +32,7 @@ namespace etcdd::archive {
 class BackupScheduler {
  public:
   // Both outlive this object.
-  BackupScheduler(const Context* context, Shipper* shipper);
+  BackupScheduler(const Context* context, WalArchiver* wal_archiver);
   ~BackupScheduler();
 
   // The shipper has written a file, or begins to ship.
@@ -43,7 +43,7 @@ class BackupScheduler {
   bool finished() const;
 
   // As last listed; null before, and while another member ships.
-  const Timeline* timeline() const { return shipper_.ships() ? timeline_.get() : nullptr; }
+  const Timeline* timeline() const { return wal_archiver_.ships() ? timeline_.get() : nullptr; }
   // Of this member or, by the listing, of another one.
   std::optional<absl::Time> last_proof() const;
   // Of the last attempts of this member.
@@ -64,7 +64,7 @@ class BackupScheduler {
   // The chain that leads to what was shipped before the last listing; null: there is none.
   const Chain* NewestChain() const;
   bool BaseIsDue() const;
-  bool ProofIsDue() const;
+  bool RestoreTestIsDue() const;
   std::vector<File> Expired();
 
   void List();
@@ -74,12 +74,12 @@ class BackupScheduler {
   void Tidy();
   void SweepUploads();
   void OnBase(const absl::StatusOr<File>& base);
-  void OnProof(const absl::Status& status);
+  void OnRestoreTest(const absl::Status& status);
   void Report(std::string_view what, const absl::Status& status);
 
   const Context& context_;
   const Options& options_;
-  Shipper& shipper_;
+  WalArchiver& wal_archiver_;
   Retention retention_;
   const std::shared_ptr<Merger> merger_;  // shared with the task on the chores' thread
 
@@ -95,7 +95,7 @@ class BackupScheduler {
   absl::Duration swept_at_ = -absl::InfiniteDuration();
 
   std::unique_ptr<BaseUpload> base_;
-  std::unique_ptr<ProofRun> proof_;
+  std::unique_ptr<RestoreTestRun> restore_test_;
   Backoff base_backoff_;
   Backoff proof_backoff_;
   Backoff repair_backoff_;              // of bases that replace a chain which does not restore

@@ -19,7 +19,7 @@ struct BaseUpload::Reading {
   std::optional<BasePacker> packer;
 };
 
-BaseUpload::BaseUpload(const Context* context, Shipper* shipper, uint32_t level, Done done)
+BaseUpload::BaseUpload(const Context* context, WalArchiver* wal_archiver, uint32_t level, Done done)
     : context_(*context),
       done_(std::move(done)),
       reading_(std::make_shared<Reading>()),
@@ -27,7 +27,7 @@ BaseUpload::BaseUpload(const Context* context, Shipper* shipper, uint32_t level,
   file_.level = level;
   reading_->stream = context_.source->NewBackup();
   Watch();
-  shipper->WhenShipped(lifetime_.Guard([this](const absl::StatusOr<Tail>& tail) {
+  wal_archiver->WhenShipped(lifetime_.Guard([this](const absl::StatusOr<Tail>& tail) {
     if (!GoesOn(tail.status())) return;
     file_.kind = FileKind::kBase;
     file_.generation = tail->generation;

@@ -12,7 +12,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "server/backup/archive/shipping/context.h"
-#include "server/backup/archive/shipping/shipper.h"
+#include "server/backup/archive/shipping/wal_archiver.h"
 #include "server/base/lifetime.h"
 
 namespace etcdd::archive {
@@ -21,7 +21,7 @@ class BaseUpload {
  public:
   // Of the state that the member has now. `done` may destroy this object.
   using Done = absl::AnyInvocable<void(absl::StatusOr<File>)>;
-  BaseUpload(const Context* context, Shipper* shipper, uint32_t level, Done done);
+  BaseUpload(const Context* context, WalArchiver* wal_archiver, uint32_t level, Done done);
   ~BaseUpload();
 
  private:

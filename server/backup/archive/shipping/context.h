@@ -47,7 +47,7 @@ struct Options {
   absl::Duration shipper_look_interval = absl::Seconds(10);
   absl::Duration follower_look_interval = absl::Seconds(2);
   // A follower ships when the archive has not moved for this long, and half of it for each rank.
-  absl::Duration patience = absl::Seconds(5);
+  absl::Duration stall_timeout = absl::Seconds(5);
   absl::Duration chores_interval = absl::Seconds(10);
   size_t merge_files = 32;
   // Merged files stay this long, so that every listing finds them or their replacement.
@@ -58,8 +58,8 @@ struct Options {
 
 // Restores `chain` and compares it with its newest hash. Blocks, and ends soon once `cancelled` is
 // set. DataLoss: the chain does not restore, or not to that hash.
-using Prover = std::function<absl::Status(const Timeline& timeline, const Chain& chain,
-                                          const std::atomic<bool>& cancelled)>;
+using RestoreTester = std::function<absl::Status(const Timeline& timeline, const Chain& chain,
+                                                 const std::atomic<bool>& cancelled)>;
 
 // Pointers are borrowed. The threads are joined before the store and the member go.
 struct Context {
@@ -73,7 +73,7 @@ struct Context {
   base::Random* random = nullptr;
   objects::ObjectStore* store = nullptr;
   Source* source = nullptr;
-  Prover prove;
+  RestoreTester prove;
 
   absl::Duration now() const { return clock->Monotonic(); }
   uint32_t NewTag() const { return static_cast<uint32_t>(random->Next()); }

@@ -4,20 +4,20 @@
 #include <gtest/gtest.h>
 
 #include "server/backup/archive/shipping/merger.h"
-#include "server/backup/replay/moment.h"
+#include "server/backup/replay/recovery_target.h"
 #include "server/base/random.h"
 #include "tests/server/backup/archive/history.h"
 
 namespace etcdd::archive {
 namespace {
 
-using replay::Moment;
+using replay::RecoveryTarget;
 using Indexes = std::vector<uint64_t>;
 
 // The bases that a restore of the moment tries, in their order.
-Indexes BasesFor(const Timeline& timeline, const Moment& moment) {
+Indexes BasesFor(const Timeline& timeline, const RecoveryTarget& target) {
   Indexes bases;
-  for (const Chain* chain : ChainsTo(timeline, moment)) bases.push_back(chain->base.end.index);
+  for (const Chain* chain : ChainsTo(timeline, target)) bases.push_back(chain->base.end.index);
   return bases;
 }
 
@@ -53,12 +53,12 @@ TEST_F(Listing, MomentsLeadToTheNewestBaseBeforeThem) {
   const Timeline timeline = Newest();
   EXPECT_EQ(SpansOf(timeline), "4-20+");
   EXPECT_EQ(CatalogOf(bucket_).foreign.size(), 1u);
-  EXPECT_EQ(BasesFor(timeline, Moment::OfRevision(3)), Indexes());
-  EXPECT_EQ(BasesFor(timeline, Moment::OfRevision(14)), Indexes{4});
-  EXPECT_EQ(BasesFor(timeline, Moment::OfRevision(16)), (Indexes{15, 4}));
-  EXPECT_EQ(BasesFor(timeline, Moment::OfRevision(21)), Indexes());
-  EXPECT_EQ(BasesFor(timeline, Moment::OfTime(Second(3))), Indexes());
-  EXPECT_EQ(BasesFor(timeline, Moment::OfTime(Second(9999))), (Indexes{15, 4}));
+  EXPECT_EQ(BasesFor(timeline, RecoveryTarget::OfRevision(3)), Indexes());
+  EXPECT_EQ(BasesFor(timeline, RecoveryTarget::OfRevision(14)), Indexes{4});
+  EXPECT_EQ(BasesFor(timeline, RecoveryTarget::OfRevision(16)), (Indexes{15, 4}));
+  EXPECT_EQ(BasesFor(timeline, RecoveryTarget::OfRevision(21)), Indexes());
+  EXPECT_EQ(BasesFor(timeline, RecoveryTarget::OfTime(Second(3))), Indexes());
+  EXPECT_EQ(BasesFor(timeline, RecoveryTarget::OfTime(Second(9999))), (Indexes{15, 4}));
   ExpectEntries(history_, 20);
 }
 
@@ -76,8 +76,8 @@ TEST_F(Listing, MissingFilesAndLostEntriesAreGaps) {
   ASSERT_EQ(timeline.gaps.size(), 2u);
   EXPECT_EQ(timeline.gaps[0].kind, Gap::Kind::kFilesMissing);
   EXPECT_EQ(timeline.gaps[1].kind, Gap::Kind::kNotShipped);
-  EXPECT_EQ(BasesFor(timeline, Moment::OfTime(Second(11))), Indexes());
-  EXPECT_EQ(BasesFor(timeline, Moment::OfRevision(54)), Indexes());
+  EXPECT_EQ(BasesFor(timeline, RecoveryTarget::OfTime(Second(11))), Indexes());
+  EXPECT_EQ(BasesFor(timeline, RecoveryTarget::OfRevision(54)), Indexes());
 }
 
 TEST_F(Listing, TimelineBehindAGapClosesTheOneBefore) {
@@ -88,7 +88,7 @@ TEST_F(Listing, TimelineBehindAGapClosesTheOneBefore) {
   next.Base(50);
   const Catalog catalog = CatalogOf(bucket_);
   ASSERT_EQ(catalog.timelines.size(), 2u);
-  EXPECT_EQ(BasesFor(catalog.timelines[0], Moment::OfTime(Second(20))), Indexes());
+  EXPECT_EQ(BasesFor(catalog.timelines[0], RecoveryTarget::OfTime(Second(20))), Indexes());
   ASSERT_EQ(catalog.timelines[1].gaps.size(), 1u);
   EXPECT_EQ(catalog.timelines[1].gaps[0].after.index, 10u);
 }

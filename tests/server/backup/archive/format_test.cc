@@ -75,7 +75,7 @@ TEST_F(Format, LogKeepsTypesTermsRulesAndTimesThatDoNotGoBack) {
   const PackedLog packed =
       PackLog(StartOf(history_.Base(1).generation), absl::MakeSpan(entries), {.revision = 7});
   EXPECT_EQ(entries[2].time, Second(2));
-  EXPECT_EQ(packed.tail.witness, (Witness{3, entries[1].digest}));
+  EXPECT_EQ(packed.tail.unique_entry, (UniqueEntry{3, entries[1].digest}));
   EXPECT_EQ(UnpackLog(packed.file, packed.bytes).value(), entries);
   bucket_.Set(packed.file.Name(), packed.bytes);
   EXPECT_EQ(ReadTail(*bucket_.Open(7), packed.file).value(), packed.tail);

@@ -107,15 +107,15 @@ class ArchivedMemberTest : public server::AuthServiceTest {
 
   archive::Timeline Timeline() { return archive::ReadCatalog(*store_).value().timelines.at(0); }
 
-  absl::StatusOr<Rebuilt> RebuildAt(const Moment& moment) {
+  absl::StatusOr<Rebuilt> RebuildAt(const RecoveryTarget& target) {
     const archive::Timeline timeline = Timeline();
-    const auto chains = ChainsTo(timeline, moment);
-    if (chains.empty()) return Refusal(timeline, moment);
-    return Rebuild(place_, timeline, chains, {moment, scratch_.Path("db")});
+    const auto chains = ChainsTo(timeline, target);
+    if (chains.empty()) return Refusal(timeline, target);
+    return Rebuild(place_, timeline, chains, {target, scratch_.Path("db")});
   }
   // Or the error's text.
-  std::string ContentsAt(const Moment& moment) {
-    const absl::StatusOr<Rebuilt> rebuilt = RebuildAt(moment);
+  std::string ContentsAt(const RecoveryTarget& target) {
+    const absl::StatusOr<Rebuilt> rebuilt = RebuildAt(target);
     return rebuilt.ok() ? Contents(rebuilt->state->store()) : rebuilt.status().ToString();
   }
 

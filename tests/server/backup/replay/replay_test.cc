@@ -92,12 +92,13 @@ TEST_F(ReplayTest, EveryMomentOfARandomHistoryIsTheLiveState) {
   ASSERT_GT(by_revision.size(), 40u);
   ASSERT_GT(live().compact_revision(), 20);
   for (const auto& [at, contents] : by_index) {
-    ASSERT_EQ(ContentsAt(Moment::OfTime(TimeOf(at) + absl::Milliseconds(500))), contents) << at;
+    ASSERT_EQ(ContentsAt(RecoveryTarget::OfTime(TimeOf(at) + absl::Milliseconds(500))), contents)
+        << at;
   }
   for (const auto& [at, contents] : by_revision) {
-    ASSERT_EQ(ContentsAt(Moment::OfRevision(at)), contents) << at;
+    ASSERT_EQ(ContentsAt(RecoveryTarget::OfRevision(at)), contents) << at;
   }
-  EXPECT_EQ(ContentsAt(Moment::OfIndex(by_index.begin()->first)), by_index.begin()->second);
+  EXPECT_EQ(ContentsAt(RecoveryTarget::OfIndex(by_index.begin()->first)), by_index.begin()->second);
   EXPECT_EQ(ContentsAt({}), Contents(live()));
 }
 
@@ -108,7 +109,7 @@ TEST_F(ReplayTest, ARevisionIsTheSameEntryWhenTheArchiveGrows) {
   const std::string then = Contents(live());
   ASSERT_TRUE(member_.LeaseGrant(1, 100).ok());
   ShipBase();
-  EXPECT_EQ(ContentsAt(Moment::OfRevision(revision())), then);
+  EXPECT_EQ(ContentsAt(RecoveryTarget::OfRevision(revision())), then);
   EXPECT_NE(ContentsAt({}), then);
 }
 
@@ -139,12 +140,12 @@ TEST_F(ReplayTest, AMomentOutsideTheArchiveIsRefusedWithTheNearestOnes) {
   Write("k");
   ShipLog();
   bucket_.Erase(lost);
-  EXPECT_THAT(ContentsAt(Moment::OfRevision(1)),
+  EXPECT_THAT(ContentsAt(RecoveryTarget::OfRevision(1)),
               AllOf(HasSubstr("before the oldest base"), HasSubstr("restored is revision 2 (")));
   EXPECT_THAT(
-      ContentsAt(Moment::OfRevision(4)),
+      ContentsAt(RecoveryTarget::OfRevision(4)),
       AllOf(HasSubstr("is missing"), HasSubstr("are revision 3 ("), HasSubstr("and revision 5 (")));
-  EXPECT_THAT(ContentsAt(Moment::OfRevision(7)), HasSubstr("restored is revision 6 ("));
+  EXPECT_THAT(ContentsAt(RecoveryTarget::OfRevision(7)), HasSubstr("restored is revision 6 ("));
   EXPECT_EQ(ContentsAt({}), Contents(live()));
   EXPECT_EQ(FindMissingFiles(Timeline()).size(), 1u);
 }
@@ -155,8 +156,8 @@ TEST_F(ReplayTest, ATimeBeforeAnEntryWhoseTimeIsNotKnownIsRefused) {
   const std::string then = Contents(live());
   Write("k");
   ShipLog(/*is_late=*/true);
-  EXPECT_EQ(ContentsAt(Moment::OfTime(TimeOf(known))), then);
-  EXPECT_THAT(ContentsAt(Moment::OfTime(TimeOf(known) + absl::Milliseconds(1))),
+  EXPECT_EQ(ContentsAt(RecoveryTarget::OfTime(TimeOf(known))), then);
+  EXPECT_THAT(ContentsAt(RecoveryTarget::OfTime(TimeOf(known) + absl::Milliseconds(1))),
               HasSubstr("did not see when it was committed"));
 }
 
@@ -185,7 +186,7 @@ TEST_F(ReplayTest, ADamagedLogFileEndsWhatCanBeRestored) {
   const std::string damaged = ShipLog();
   Flip(damaged);
   EXPECT_THAT(ContentsAt({}), AllOf(HasSubstr(damaged), HasSubstr("restored is revision 2 (")));
-  EXPECT_EQ(ContentsAt(Moment::OfRevision(2)), then);
+  EXPECT_EQ(ContentsAt(RecoveryTarget::OfRevision(2)), then);
   const auto found = CheckFiles(place_, Timeline()).value();
   ASSERT_EQ(found.size(), 1u);
   EXPECT_THAT(found[0].ToString(), HasSubstr(damaged));
@@ -249,10 +250,10 @@ TEST_F(ReplayTest, ABaseWhoseKeysExceedTheMemoryIsNotOpenedButALongHistoryIs) {
   place_.memory_bytes = 8 << 20;
   for (int i = 0; i < 60; ++i) Write(long_key);
   ShipBase();
-  EXPECT_EQ(ContentsAt(Moment()), Contents(live()));
+  EXPECT_EQ(ContentsAt(RecoveryTarget()), Contents(live()));
   for (int i = 0; i < 60; ++i) Write(absl::StrCat(i, long_key));
   ShipBase();
-  EXPECT_TRUE(absl::IsResourceExhausted(RebuildAt(Moment()).status()));
+  EXPECT_TRUE(absl::IsResourceExhausted(RebuildAt(RecoveryTarget()).status()));
 }
 
 }  // namespace

@@ -94,12 +94,12 @@ TEST(SamplerTest, NamesOneOf200WithAThirdOfTheLoadWithinTheStatedError) {
   EXPECT_LT(error, 20'000);
 }
 
-TEST(HistoryTest, HoldsAnHourInFewStretches) {
+TEST(HistoryTest, HoldsAnHourInFewIntervals) {
   History history(absl::Seconds(77));
   for (int64_t second = 0; second < 3 * kHistorySeconds; second += 5) {
     const absl::Duration now = absl::Seconds(77 + second);
     history.At(now).total[kRequests] += 5;
-    ASSERT_LE(history.stretches(), kStretchesMax);
+    ASSERT_LE(history.intervals(), kIntervalsMax);
     if (second < kHistorySeconds || second % 185 != 0) continue;
     for (const auto& [asked, excess_max] : {std::pair(30U, 10U), {300U, 60U}, {3600U, 600U}}) {
       const Summary last = history.Last(asked, now);

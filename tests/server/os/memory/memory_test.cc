@@ -220,21 +220,21 @@ class MemoryGovernorTest : public ::testing::Test {
     std::vector<absl::Duration> delays;
   };
 
-  MemoryGovernor::Levers Levers() {
-    MemoryGovernor::Levers levers;
-    levers.budget = [this] { return budget_; };
-    levers.process_bytes = [this] { return values_ + index_ + other_ + freed_; };
-    levers.store_use = [this] { return MemoryGovernor::StoreUse{index_, values_}; };
-    levers.set_values_bytes_max = [this](uint64_t bytes) { values_max_ = bytes; };
-    levers.drop_values = [this] {
+  MemoryGovernor::Hooks Hooks() {
+    MemoryGovernor::Hooks hooks;
+    hooks.budget = [this] { return budget_; };
+    hooks.process_bytes = [this] { return values_ + index_ + other_ + freed_; };
+    hooks.store_use = [this] { return MemoryGovernor::StoreUse{index_, values_}; };
+    hooks.set_values_bytes_max = [this](uint64_t bytes) { values_max_ = bytes; };
+    hooks.drop_values = [this] {
       if (values_ <= values_max_) return false;
       const uint64_t step = std::min(values_ - values_max_, 10 * kMiB);
       values_ -= step;
       freed_ += step;
       return values_ > values_max_;
     };
-    levers.return_freed = [this] { freed_ = 0; };
-    return levers;
+    hooks.return_freed = [this] { freed_ = 0; };
+    return hooks;
   }
 
   void RunLast() {
@@ -254,14 +254,14 @@ class MemoryGovernorTest : public ::testing::Test {
 };
 
 TEST_F(MemoryGovernorTest, ValuesLeaveRoomForAllOtherShares) {
-  MemoryGovernor governor(&strand_, Levers());
+  MemoryGovernor governor(&strand_, Hooks());
   EXPECT_EQ(governor.Look(), kGovernorInterval);
   EXPECT_GT(values_max_, 150 * kMiB);
   EXPECT_LE(values_max_ + WorkingBytesMax(budget_), usable_);
 }
 
 TEST_F(MemoryGovernorTest, AGrowingIndexTakesFromTheValues) {
-  MemoryGovernor governor(&strand_, Levers());
+  MemoryGovernor governor(&strand_, Hooks());
   governor.Look();
   const uint64_t before = values_max_;
   values_ = before;
@@ -275,7 +275,7 @@ TEST_F(MemoryGovernorTest, AGrowingIndexTakesFromTheValues) {
 }
 
 TEST_F(MemoryGovernorTest, WhateverElseGrowsTakesFromTheValues) {
-  MemoryGovernor governor(&strand_, Levers());
+  MemoryGovernor governor(&strand_, Hooks());
   governor.Look();
   values_ = values_max_;
   other_ = usable_ - values_ + 50 * kMiB;  // above all that was foreseen
@@ -291,7 +291,7 @@ TEST_F(MemoryGovernorTest, WhateverElseGrowsTakesFromTheValues) {
 }
 
 TEST_F(MemoryGovernorTest, FreedMemoryGoesBackBeforeValuesDo) {
-  MemoryGovernor governor(&strand_, Levers());
+  MemoryGovernor governor(&strand_, Hooks());
   governor.Look();
   values_ = values_max_;
   const uint64_t before = values_max_;
@@ -302,7 +302,7 @@ TEST_F(MemoryGovernorTest, FreedMemoryGoesBackBeforeValuesDo) {
 }
 
 TEST_F(MemoryGovernorTest, MemoryGoesBackWhenClientsLeave) {
-  MemoryGovernor governor(&strand_, Levers());
+  MemoryGovernor governor(&strand_, Hooks());
   index_ = 50 * kMiB;
   freed_ = kMiB;
   governor.Look();
@@ -315,7 +315,7 @@ TEST_F(MemoryGovernorTest, MemoryGoesBackWhenClientsLeave) {
 
 TEST_F(MemoryGovernorTest, WithPlentyNothingMoves) {
   budget_ = DivideMemory(24 * kGiB);
-  MemoryGovernor governor(&strand_, Levers());
+  MemoryGovernor governor(&strand_, Hooks());
   index_ = 2 * kGiB;
   values_ = 4 * kGiB;
   freed_ = kGiB;
@@ -325,7 +325,7 @@ TEST_F(MemoryGovernorTest, WithPlentyNothingMoves) {
 }
 
 TEST_F(MemoryGovernorTest, ALowerLimitTakesFromTheValues) {
-  MemoryGovernor governor(&strand_, Levers());
+  MemoryGovernor governor(&strand_, Hooks());
   governor.Look();
   values_ = values_max_;
   budget_ = DivideMemory(200 * kMiB);
@@ -343,11 +343,11 @@ TEST_F(MemoryGovernorTest, ALowerLimitTakesFromTheValues) {
 TEST_F(MemoryGovernorTest, ASmallLimitIsNearLongBeforeThreeQuarters) {
   other_ = 60 * kMiB;
   budget_ = DivideMemory(192 * kMiB);
-  EXPECT_EQ(MemoryGovernor(&strand_, Levers()).Look(), kGovernorIntervalNearLimit);
+  EXPECT_EQ(MemoryGovernor(&strand_, Hooks()).Look(), kGovernorIntervalNearLimit);
 }
 
 TEST_F(MemoryGovernorTest, LooksUntilItIsStopped) {
-  auto governor = std::make_unique<MemoryGovernor>(&strand_, Levers());
+  auto governor = std::make_unique<MemoryGovernor>(&strand_, Hooks());
   governor->Start();
   for (int i = 0; i < 3; ++i) RunLast();
   EXPECT_EQ(strand_.delays, std::vector<absl::Duration>(3, kGovernorInterval));

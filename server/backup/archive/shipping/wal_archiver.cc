@@ -1,0 +1,391 @@
+#include "server/backup/archive/shipping/wal_archiver.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::archive {
+namespace {
+
+constexpr absl::Duration kWalArchiverTick = absl::Milliseconds(50);
+constexpr absl::Duration kRetryPauseMin = absl::Milliseconds(50);
+constexpr absl::Duration kRetryPauseMax = absl::Seconds(2);
+// A call that takes longer is reported while it lasts.
+constexpr absl::Duration kSlowStoreCall = absl::Seconds(10);
+// Short entries take more memory than bytes.
+constexpr uint64_t kEntriesPerFileMax = 1 << 16;
+// Only new leaders write entries without a request id, one each.
+constexpr uint64_t kEntriesForUniqueEntry = 16;
+
+std::vector<ArchivedEntry> WithTimes(std::vector<raft::Entry> entries,
+                                     const std::vector<Mark>& marks, const Rules& rules,
+                                     const Options::EarlierRun& earlier) {
+  std::vector<ArchivedEntry> timed;
+  timed.reserve(entries.size());
+  auto mark = marks.begin();
+  for (raft::Entry& entry : entries) {
+    while (mark->index < entry.index) ++mark;
+    const bool is_old = entry.index <= earlier.last_index && entry.term <= earlier.term;
+    const absl::Time time = is_old ? std::min(mark->time, earlier.ended) : mark->time;
+    timed.push_back({std::move(entry), time, mark->is_late, rules});
+  }
+  return timed;
+}
+
+int64_t RevisionAtLeast(const std::vector<Mark>& marks, uint64_t index) {
+  const auto known = std::find_if(marks.rbegin(), marks.rend(),
+                                  [&](const Mark& mark) { return mark.index <= index; });
+  return known == marks.rend() ? 0 : known->revision;
+}
+
+}  // namespace
+
+WalArchiver::WalArchiver(const Context* context, std::function<void()> on_progress)
+    : context_(*context),
+      options_(context->options),
+      source_(*context->source),
+      on_progress_(std::move(on_progress)),
+      tag_(context->NewTag()),
+      resume_point_finder_(context, tag_),
+      must_fork_(options_.forced_new_cluster),
+      retry_pause_(kRetryPauseMin) {
+  source_.OnApplied(lifetime_.Guard([this] { OnApplied(); }));
+  marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), /*is_late=*/true});
+  Wake();
+  Step();
+}
+
+WalArchiver::~WalArchiver() { context_.loop->Cancel(timer_); }
+
+void WalArchiver::WhenShipped(Shipped done) {
+  waiter_ = Waiter{source_.index(), source_.revision(), std::move(done)};
+  context_.loop->Post(lifetime_.Guard([this] {
+    AnswerWaiter();
+    Step();
+  }));
+}
+
+void WalArchiver::Finish() {
+  finish_at_ = source_.index();
+  retry_at_ = looked_at_ = -absl::InfiniteDuration();
+  Step();
+}
+
+bool WalArchiver::finished() const {
+  if (finish_failed_ || !source_.ready()) return true;
+  return tail_.has_value() ? tail_->position.index >= finish_at_ : !source_.leads();
+}
+
+absl::Duration WalArchiver::Lag() const {
+  const uint64_t shipped = tail_.has_value() ? tail_->position.index : 0;
+  if (shipped >= source_.index()) return absl::ZeroDuration();
+  return std::max(context_.clock->Wall() - marks_.Of(shipped + 1).time, absl::ZeroDuration());
+}
+
+// --- What is due ---------------------------------------------------------------------------------
+
+bool WalArchiver::HasBacklog() const {
+  return !tail_.has_value() || tail_->position.index < source_.index();
+}
+
+bool WalArchiver::IsItsTurn() const {
+  return source_.leads() ||
+         context_.now() - still_since_ >= options_.stall_timeout * (2 + source_.rank()) / 2;
+}
+
+bool WalArchiver::OthersMayFillGap() {
+  if (source_.members() < 2) return false;
+  if (!gap_since_.has_value()) gap_since_ = context_.now();
+  // Beyond the turn of the last rank. Followers wait longer, so that only one begins anew.
+  const int turn = 2 + source_.members() + (source_.leads() ? 0 : 2 + source_.rank());
+  return context_.now() - *gap_since_ < options_.stall_timeout * turn / 2;
+}
+
+void WalArchiver::OnApplied() {
+  marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), !source_.keeps_up()});
+  Wake();
+}
+
+void WalArchiver::Wake() {
+  if (timer_ != 0) return;
+  still_since_ = context_.now();
+  timer_ = context_.loop->PostAfter(kWalArchiverTick, [this] { Tick(); });
+}
+
+void WalArchiver::Tick() {
+  timer_ = 0;
+  if (HasBacklog() || busy_since_.has_value() || (source_.leads() && !ships_)) {
+    timer_ = context_.loop->PostAfter(kWalArchiverTick, [this] { Tick(); });
+  }
+  const absl::Duration now = context_.now();
+  if (busy_since_ && now - *busy_since_ > kSlowStoreCall && lines_.Note("slow", now) > 0) {
+    ETCDD_LOG(kWarn, "the backup store does not answer; writes go on, but are not backed up",
+              {{"backup-url", context_.store->Description()},
+               {"waited", base::LogDuration(now - *busy_since_)}});
+  }
+  LimitBacklog();
+  Step();
+}
+
+void WalArchiver::LimitBacklog() {
+  const uint64_t bytes = source_.held_bytes();
+  if (bytes <= options_.backlog_bytes_max) return;
+  source_.Hold(source_.index() + 1);
+  if (lines_.Note("backlog", context_.now()) == 0) return;
+  ETCDD_LOG(kWarn,
+            "too much log waits for the backup store, and this member keeps it no longer; the "
+            "backup may get a gap. Mend the store, or raise --backup-backlog-bytes",
+            {{"backup-url", context_.store->Description()}, {"bytes", bytes}});
+}
+
+void WalArchiver::Step() {
+  if (busy_since_.has_value() || context_.now() < retry_at_) return;
+  if (!store_checked_) return CheckStore();
+  if (!source_.ready()) {
+    still_since_ = context_.now();
+    return;
+  }
+  if (finish_at_.has_value() && finished()) return;
+  if (!finish_at_.has_value() && term_ != source_.term()) SetShips(false);
+  if (!HasBacklog() && (ships_ || !source_.leads())) return;
+  ships_ ? StepAsShipper() : StepAsFollower();
+}
+
+void WalArchiver::StepAsShipper() {
+  const absl::Duration now = context_.now();
+  const bool has_file = tail_->position.index >= tail_->generation.first_index;
+  if (must_look_at_all_) return Look(/*at_all=*/true);
+  if (has_file && now - looked_at_ >= options_.shipper_look_interval) {
+    // Whoever a follower stands in for may have begun another generation.
+    return Look(/*at_all=*/!source_.leads() && !finish_at_.has_value());
+  }
+  if (now - shipped_at_ >= options_.ship_interval || waiter_ || finish_at_ ||
+      tail_->position.index < due_index_ || source_.held_bytes() >= options_.file_bytes) {
+    Ship();
+  }
+}
+
+void WalArchiver::StepAsFollower() {
+  if (finish_at_.has_value()) return Look(/*at_all=*/!tail_.has_value());
+  if (source_.leads()) return Look(/*at_all=*/true);
+  if (context_.now() - looked_at_ < options_.follower_look_interval) return;
+  Look(/*at_all=*/!tail_.has_value() || IsItsTurn());
+}
+
+// --- Finding the tail ----------------------------------------------------------------------------
+
+void WalArchiver::CheckStore() {
+  BeginWork();
+  context_.Run(
+      context_.shipping, lifetime_,
+      [store = context_.store] { return store->Check(objects::Access::kWrite); },
+      [this](const absl::Status& status) {
+        store_checked_ = status.ok();
+        EndWork(status);
+      });
+}
+
+void WalArchiver::Look(bool at_all) {
+  BeginWork();
+  if (at_all) term_ = source_.term();
+  auto done = [this, at_all](absl::StatusOr<ResumePointFinder::Result> result) {
+    OnLooked(at_all, std::move(result));
+  };
+  if (at_all) return resume_point_finder_.LookAtAll(tail_, must_fork_, done);
+  resume_point_finder_.LookBehind(*tail_, done);
+}
+
+void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePointFinder::Result> result) {
+  looked_at_ = context_.now();
+  // A shipper that cannot list goes on: what it writes can do no harm.
+  if (!result.ok()) return EndWork(result.status());
+  if (result->tail.has_value()) {
+    const Tail& found = *result->tail;
+    const bool is_behind = tail_ && found.position.index < tail_->position.index;
+    const bool other_ships = result->by_other && !is_behind;
+    SetTail(found);
+    must_look_at_all_ = false;
+    if (finish_at_.has_value() || source_.leads()) {
+      SetShips(at_all || ships_ || finish_at_.has_value());
+    } else {
+      SetShips(ships_ ? !other_ships : at_all && IsItsTurn());
+    }
+    return EndWork(absl::OkStatus());
+  }
+  if (at_all && (ships_ || IsItsTurn())) {
+    if (result->cause == Cause::kGap && OthersMayFillGap()) {
+      return EndWork(absl::AbortedError(result->reason));
+    }
+    return BeginGeneration(*std::move(result), kEntriesForUniqueEntry);
+  }
+  must_look_at_all_ = true;
+  finish_failed_ = finish_at_.has_value() && !ships_;
+  EndWork(absl::OkStatus());
+}
+
+void WalArchiver::BeginGeneration(ResumePointFinder::Result result, uint64_t entries) {
+  const uint64_t last = source_.index();
+  const uint64_t after = result.before_gap ? result.before_gap->position.index : 0;
+  const uint64_t first = std::min(last, std::max(last - std::min(last, entries), after) + 1);
+  const auto begin = [this, result = std::move(result), entries,
+                      first](const absl::StatusOr<std::vector<raft::Entry>>& read) {
+    if (!read.ok() && entries > 1) return BeginGeneration(result, entries / 2);
+    if (!read.ok()) return EndWork(absl::AbortedError("the log is empty"));
+    const TimelineId fresh{WholeMicroseconds(context_.clock->Wall()), source_.cluster_id(),
+                           context_.NewTag()};
+    const std::optional<Tail>& before = result.before_gap;
+    Tail start = StartOf({before ? before->generation.timeline : fresh, first, result.cause});
+    if (before.has_value()) start.position.time = before->position.time;
+    const bool is_gap = result.cause == Cause::kGap;
+    gaps_ += is_gap ? 1 : 0;
+    base::Log(result.cause == Cause::kFirst ? base::LogLevel::kInfo : base::LogLevel::kWarn, "",
+              __FILE__, __LINE__,
+              is_gap ? "the backup has a gap; a new base follows" : "the backup begins a timeline",
+              {{"timeline", start.generation.timeline.Name()},
+               {"first-index", first},
+               {"reason", result.reason}});
+    SetTail(start);
+    must_look_at_all_ = false;
+    SetShips(true);
+    EndWork(absl::OkStatus());
+  };
+  source_.Read(first, first, 1, lifetime_.Guard(begin));
+}
+
+// --- Shipping ------------------------------------------------------------------------------------
+
+void WalArchiver::Ship() {
+  BeginWork();
+  shipped_at_ = context_.now();
+  if (tail_->position.index >= due_index_) due_index_ = source_.index();
+  const uint64_t first = tail_->position.index + 1;
+  uint64_t last = std::min(source_.index(), first + kEntriesPerFileMax - 1);
+  if (waiter_.has_value() && waiter_->index >= first) last = std::min(last, waiter_->index);
+  const auto on_read = [this](absl::StatusOr<std::vector<raft::Entry>> entries) {
+    if (entries.ok()) return Upload(*std::move(entries));
+    must_look_at_all_ = true;
+    EndWork(absl::AbortedError(entries.status().message()));
+  };
+  source_.Read(first, last, options_.file_bytes, lifetime_.Guard(on_read));
+}
+
+void WalArchiver::Upload(std::vector<raft::Entry> entries) {
+  std::vector<Mark> marks = marks_.Between(entries.front().index, entries.back().index);
+  // Only behind a batch is the revision known. The rest of a long one opens the next file.
+  if (marks.size() > 1 && marks.back().index > entries.back().index &&
+      !(waiter_.has_value() && waiter_->index == entries.back().index)) {
+    marks.pop_back();
+    entries.resize(marks.back().index - entries.front().index + 1);
+  }
+  // After the clock was set back, an old mark would carry the future into the next timeline.
+  const absl::Time now = context_.clock->Wall();
+  for (Mark& mark : marks) mark.time = std::min(mark.time, now);
+  const LogLabel label{.revision = RevisionAtLeast(marks, entries.back().index), .tag = tag_};
+  context_.Run(
+      context_.shipping, lifetime_,
+      [store = context_.store, previous = *tail_, entries = std::move(entries),
+       marks = std::move(marks), label, rules = source_.rules(),
+       earlier = options_.earlier_run]() mutable -> absl::StatusOr<PackedLog> {
+        std::vector<ArchivedEntry> timed = WithTimes(std::move(entries), marks, rules, earlier);
+        PackedLog packed = PackLog(previous, absl::MakeSpan(timed), label);
+        ETCDD_RETURN_IF_ERROR(store->Put(packed.file.Name(), std::exchange(packed.bytes, {})));
+        return packed;
+      },
+      [this](absl::StatusOr<PackedLog> shipped) { OnShipped(std::move(shipped)); });
+}
+
+void WalArchiver::OnShipped(absl::StatusOr<PackedLog> shipped) {
+  if (!shipped.ok()) return EndWork(shipped.status());
+  must_fork_ = false;
+  shipped_bytes_ += shipped->file.stored_bytes;
+  // Another member may have begun a generation while this one's first file was on its way.
+  if (shipped->file.previous_index < tail_->generation.first_index && !source_.leads()) {
+    must_look_at_all_ = true;
+  }
+  SetTail(shipped->tail);
+  on_progress_();
+  EndWork(absl::OkStatus());
+}
+
+// --- State ---------------------------------------------------------------------------------------
+
+void WalArchiver::SetTail(const Tail& tail) {
+  if (!tail_.has_value() || tail_->position.index < tail.position.index) {
+    still_since_ = context_.now();
+  }
+  tail_ = tail;
+  gap_since_.reset();
+  source_.Hold(tail.unique_entry.index != 0 ? tail.unique_entry.index : tail.position.index + 1);
+  marks_.DropBefore(tail.position.index + 1);
+  AnswerWaiter();
+}
+
+void WalArchiver::SetShips(bool ships) {
+  if (std::exchange(ships_, ships) == ships) return;
+  still_since_ = context_.now();
+  AnswerWaiter();
+  if (finish_at_.has_value()) return;
+  if (!ships) {
+    ETCDD_LOG(kInfo, "this member leaves the backup to whoever leads");
+    return;
+  }
+  const std::string timeline = tail_->generation.timeline.Name();
+  if (source_.leads()) {
+    ETCDD_LOG(kInfo, "this member ships the backup",
+              {{"backup-url", context_.store->Description()}, {"timeline", timeline}});
+  } else {
+    ETCDD_LOG(kWarn,
+              "the leader does not ship the backup, so this member does; the leader may run etcd, "
+              "lack --backup-url, or not reach the store",
+              {{"backup-url", context_.store->Description()}, {"timeline", timeline}});
+  }
+  on_progress_();
+}
+
+void WalArchiver::AnswerWaiter() {
+  if (!waiter_.has_value()) return;
+  const bool goes_on = ships_ && failure_.ok();
+  if (goes_on && tail_->position.index < waiter_->index) return;
+  absl::StatusOr<Tail> answer = absl::AbortedError("the entries before it are not shipped");
+  if (ships_ && tail_->position.index == waiter_->index) {
+    answer = *tail_;
+    answer->position.revision = waiter_->revision;
+  }
+  context_.loop->Post([done = std::move(waiter_->done), answer]() mutable { done(answer); });
+  waiter_.reset();
+}
+
+void WalArchiver::BeginWork() {
+  Wake();
+  busy_since_ = context_.now();
+}
+
+void WalArchiver::EndWork(const absl::Status& status) {
+  busy_since_.reset();
+  const absl::Duration now = context_.now();
+  if (status.ok()) {
+    // A store that lists and takes no files has not recovered.
+    if (!failure_.ok() && (!ships_ || !HasBacklog() || shipped_at_ >= retry_at_)) {
+      ETCDD_LOG(kInfo, "the backup store works again");
+      failure_ = absl::OkStatus();
+    }
+    if (failure_.ok()) retry_pause_ = kRetryPauseMin;
+    return Step();
+  }
+  retry_at_ = now + retry_pause_;
+  retry_pause_ = std::min(2 * retry_pause_, kRetryPauseMax);
+  finish_failed_ = finish_at_.has_value() && retry_pause_ >= kRetryPauseMax / 4;
+  if (absl::IsAborted(status)) return;
+  failure_ = status;
+  ++failures_;
+  AnswerWaiter();
+  if (const uint64_t times = lines_.Note("failed", now); times > 0) {
+    ETCDD_LOG(
+        kError, "the backup store fails; writes go on, but are not backed up",
+        {{"backup-url", context_.store->Description()}, {"times", times}, base::LogField(status)});
+  }
+}
+
+}  // namespace etcdd::archive

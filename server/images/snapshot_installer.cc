@@ -1,0 +1,39 @@
+#include "server/images/snapshot_installer.h"
+
+#include "server/base/check.h"
+#include "server/base/failpoint.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::server {
+
+SnapshotInstaller::Sink SnapshotInstaller::Receive(const raft::Message& message) const {
+  if (!lifetime_.token() || message.snapshot == nullptr || parts_.save == nullptr) {
+    return absl::UnavailableError("this member takes no images now");
+  }
+  return parts_.save(*message.snapshot);
+}
+
+void SnapshotInstaller::Install(uint64_t index, Done done) {
+  ETCDD_CHECK(!installing_);
+  installing_ = true;
+  // A flush or a step of a compaction that is under way there ends first.
+  parts_.background->Post(
+      [this, alive = lifetime_.token(), index, done = std::move(done)]() mutable {
+        parts_.strand->Post([this, alive, image = Load(index), done = std::move(done)]() mutable {
+          if (!alive) return;
+          installing_ = false;
+          done(std::move(image));
+        });
+      });
+}
+
+absl::StatusOr<InstalledSnapshot> SnapshotInstaller::Load(uint64_t index) const {
+  InstalledSnapshot image;
+  ETCDD_FAILPOINT(applyBeforeOpenSnapshot);
+  ETCDD_ASSIGN_OR_RETURN(image.backend, parts_.install(index));
+  ETCDD_FAILPOINT(applyAfterOpenSnapshot);
+  ETCDD_ASSIGN_OR_RETURN(image.content, parts_.store->ReadContent(image.backend));
+  return image;
+}
+
+}  // namespace etcdd::server

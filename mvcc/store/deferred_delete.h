@@ -1,11 +1,12 @@
 #pragma once
 
-// A deletion of many keys that has taken effect, and that the index does not show yet (ADR 0023).
-// It has its revision and all its sub revisions. A key that it covers counts as dead, until the
-// sweep arrives there and gives it its tombstone.
+// A deletion of many keys that has taken effect but is not in the index yet (ADR 0023). It already
+// has its revision and all its sub revisions. The store writes its tombstones in steps, in key
+// order; this pass is called the sweep. Until the sweep reaches a covered key, reads treat the key
+// as deleted.
 //
-// A put does not wait for that. It gives its key a tombstone with the deletion's last sub revision,
-// which readers cannot tell from the true one, and the sweep corrects the number.
+// A put does not wait for the sweep. It gives its key a tombstone with the deletion's last sub
+// revision, which readers cannot tell from the right one. The sweep corrects the number later.
 //
 // Internal to mvcc. The loop changes it under the store's lock.
 
@@ -22,7 +23,7 @@
 
 namespace etcdd::mvcc {
 
-// What a sweep leaves for the backend.
+// The tombstones that a sweep has made and that are still to be written to the backend.
 struct Tombstones {
   Revision first;
   std::deque<base::Bytes> records;  // in the order of their sub revisions
@@ -40,14 +41,14 @@ struct DeferredDelete {
   }
   bool finished() const { return done.next() > last; }
 
-  KeySpan rest;  // where the sweep has not been
-  // It deletes only these keys of `rest`.
+  KeySpan rest;  // the keys that the sweep has not reached
+  // If set, the deletion covers only the keys of `rest` that are in `names`.
   bool by_name = false;
   absl::btree_set<std::string> names;
   Revision last;
-  uint64_t covered = 0;  // keys that are alive in the index
-  // Unless by_name: the live pairs that were put into `rest` after the deletion. They give the
-  // usage of a span there.
+  uint64_t covered = 0;  // deleted keys that are still live in the index
+  // Unless by_name: the live pairs that were put into `rest` after the deletion. They are needed to
+  // compute the usage of a key span there.
   TreeIndex newer;
   Tombstones done;
 };

@@ -1,10 +1,10 @@
 #pragma once
 
-// A backend whose views never run ahead of the store. A long batch is written on another thread,
-// and the store shows it some turns later. In between, a hash, a backup or an image must not have
-// what reads do not have yet: new views show the state before the batch.
+// A backend whose views contain only writes that the store has made visible. A long batch is
+// written on another thread, and becomes visible to reads some loop iterations later. Until then a
+// hash, a backup or a snapshot must not contain it, so new views show the state before the batch.
 //
-// Thread-safe. Internal to mvcc; others get it from Store::backend.
+// Thread-safe. Internal to mvcc; other code gets it from Store::backend.
 
 #include <cstdint>
 #include <memory>
@@ -22,13 +22,13 @@ class VisibleBackend final : public Backend {
  public:
   explicit VisibleBackend(std::shared_ptr<Backend> backend) : backend_(std::move(backend)) {}
 
-  // Until ShowWrites, new views show the state of this moment.
+  // Until ShowWrites, new views show the state at the time of this call.
   void HideWrites();
   void ShowWrites();
 
   std::unique_ptr<View> NewView() const override;
 
-  // The rest is the other backend's.
+  // The other methods forward to the wrapped backend.
   std::unique_ptr<Batch> NewBatch() override { return backend_->NewBatch(); }
   absl::Status Write(Batch& batch) override { return backend_->Write(batch); }
   bool HasRoom() override { return backend_->HasRoom(); }
@@ -60,7 +60,7 @@ class VisibleBackend final : public Backend {
  private:
   const std::shared_ptr<Backend> backend_;
   mutable absl::Mutex mu_;
-  // Shared with the views that were handed out. Null: nothing is hidden.
+  // The view taken by HideWrites, shared with the views made since. Null if no write is hidden.
   std::shared_ptr<const View> shown_ ABSL_GUARDED_BY(mu_);
 };
 

@@ -246,7 +246,7 @@ void CatchUp::StartReading(size_t watchers_max) {
   });
 }
 
-// It has one wish when all watchers are alike, else one for each.
+// It has one query when all watchers are alike, else one for each.
 HistoryRequest CatchUp::RequestFor(absl::Span<Watcher* const> watchers) const {
   const Watcher& first = *watchers.front();
   HistoryRequest request;

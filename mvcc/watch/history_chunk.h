@@ -18,7 +18,7 @@
 
 namespace etcdd::mvcc {
 
-// What one watcher wants of it.
+// The events that one watcher needs from the history.
 struct HistoryQuery {
   KeyRange range;
   EventFilter filter;
@@ -36,8 +36,8 @@ struct HistoryRequest {
   // is too long is left to the next chunk.
   size_t first_revision_bytes_max = 0;
   std::vector<HistoryQuery> queries;
-  // For one wish whose watchers take whole revisions. A chunk that holds so many bytes of a single
-  // revision comes without events: it is encoded, or cut and of no use.
+  // Applies to a single query whose watchers take whole revisions. A chunk with this many bytes of
+  // one revision has no events: it is either encoded, or cut and unusable.
   size_t encoded_bytes_min = SIZE_MAX;
 };
 
@@ -50,7 +50,7 @@ struct HistoryChunk {
   Revision next;
   // It ends inside its only revision, before a wanted event.
   bool cut() const { return next.sub > 0; }
-  // When cut: how many of the bytes that it holds each wish has asked for.
+  // If cut: for each query, how many of the chunk's bytes it matches.
   std::vector<size_t> query_bytes;
 
   struct Encoded {

@@ -30,7 +30,7 @@ class ReplyBytes {
  public:
   // `store` outlives the estimate. No pair is longer than `pair_bytes_max`.
   static ReplyBytes AtMost(const mvcc::Store& store, uint64_t pair_bytes_max);
-  // By the store's average, with a margin: a pass that is a little too small means a second read.
+  // By the store's average, with a margin: a permit that is a little too small means a second read.
   static ReplyBytes Likely(const mvcc::Store& store, uint64_t pair_bytes_max);
 
   uint64_t Of(const mvcc::RangeOptions& range) const;

@@ -3,7 +3,7 @@
 namespace etcdd::base {
 
 void MemoryQueue::LetIn(absl::FunctionRef<bool(uint64_t bytes)> fits) {
-  // A call from within a turn leaves the rest to this loop, so that the stack does not grow.
+  // A call from a callback leaves the rest to this loop, so that the stack does not grow.
   if (std::exchange(letting_in_, true)) return;
   while (!waiting_.empty() && fits(waiting_.front().bytes)) {
     Waiter next = TakeFirst();

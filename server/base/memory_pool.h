@@ -1,7 +1,7 @@
 #pragma once
 
-// The one way to reserve memory. A pool is a sum of bytes; a reservation is the part that one thing
-// has in it; a queue hands out reservations in the order in which they were asked for.
+// Memory accounting. A MemoryPool counts bytes. A Reservation is one user's share of a pool. A
+// MemoryQueue grants reservations in the order of the requests.
 //
 //   Reservation body(&requests);   // counts until it is destroyed
 //   body.Set(text.size());
@@ -9,7 +9,8 @@
 //   queue.Add({bytes, [](absl::StatusOr<MemoryQueue::Permit> permit) { ... }});
 //   queue.LetIn([&](uint64_t bytes) { return queue.bytes() + bytes <= most; });
 //
-// None of them knows a limit. What fits depends on several pools, so their owner decides that.
+// These classes enforce no limit. Whether a request fits depends on several pools, so their owner
+// decides.
 //
 // Not thread-safe.
 
@@ -31,7 +32,7 @@ class MemoryPool {
   void Add(int64_t change) {
     for (MemoryPool* pool = this; pool != nullptr; pool = pool->whole_) pool->bytes_ += change;
   }
-  // Returns whether it has grown.
+  // Returns whether the count has grown.
   bool Set(size_t bytes) {
     const int64_t change = static_cast<int64_t>(bytes) - bytes_;
     if (change != 0) Add(change);
@@ -44,10 +45,10 @@ class MemoryPool {
   int64_t bytes_ = 0;
 };
 
-// It is a pool for its own parts, too. Then it must not be moved.
+// A reservation can be the pool of other reservations. It must not be moved while it is.
 class Reservation : public MemoryPool {
  public:
-  // `whole` lives as long as this holds any bytes. Null: nobody counts.
+  // `whole` must stay alive while this holds any bytes. If it is null, no pool counts them.
   explicit Reservation(MemoryPool* whole, size_t bytes = 0) {
     whole_ = whole;
     Set(bytes);
@@ -66,7 +67,7 @@ class Reservation : public MemoryPool {
 
 class MemoryQueue {
  public:
-  // What a waiter gets. It may outlive the queue.
+  // The memory granted to a waiter; destroying it releases the memory. It may outlive the queue.
   struct Permit {
     std::shared_ptr<MemoryPool> pool;
     Reservation reserved;
@@ -75,21 +76,22 @@ class MemoryQueue {
   struct Waiter {
     uint64_t bytes = 0;
     OnPermit on_permit;
-    bool is_guess = false;  // it can do with fewer bytes
+    bool is_guess = false;  // `bytes` is an estimate, and fewer would do
   };
-  // Valid until the waiter's turn begins.
+  // Valid until the waiter's callback starts.
   using Place = std::list<Waiter>::iterator;
 
   Place Add(Waiter waiter) { return waiting_.insert(waiting_.end(), std::move(waiter)); }
   void Remove(Place place) { waiting_.erase(place); }
-  // Gives the first waiter its turn as long as `fits` its bytes. A turn may use the queue.
+  // Grants a permit to the first waiter, and repeats while `fits` accepts the next one's bytes. The
+  // callbacks may use the queue.
   void LetIn(absl::FunctionRef<bool(uint64_t bytes)> fits);
-  // Takes the guesses out of the queue.
+  // Removes and returns the waiters with `is_guess`.
   std::list<Waiter> TakeGuesses();
-  // Gives all waiters `status` in place of a pass.
+  // Fails all waiters with `status`.
   void RefuseAll(const absl::Status& status);
 
-  // Of all passes.
+  // The bytes that all permits hold.
   uint64_t bytes() const { return static_cast<uint64_t>(permits_->bytes()); }
   const std::list<Waiter>& waiting() const { return waiting_; }
 

@@ -1,7 +1,7 @@
 #pragma once
 
-// What the sender of an image asks of raft: the entries behind the image, and another try. RaftLoop
-// answers; a test can do it instead.
+// The part of raft that the sender of a database snapshot needs: it retains the log entries after
+// the snapshot, and retries a failed transfer. RaftLoop implements it; tests use a fake.
 //
 // Confined to the loop.
 
@@ -16,14 +16,15 @@ class LogRetention {
  public:
   virtual ~LogRetention() = default;
 
-  // Keeps all entries from `first` on for `holder`, in place of what it held before: a member that
-  // takes in an image needs those behind it. An entry stays while any holder holds it. A hold is
-  // given up when its entries become too many, and none outlasts a restart or a received image.
+  // Retains all entries from `first` on for `holder`, replacing its earlier hold. A member that
+  // installs a snapshot needs the entries after it. An entry stays while any holder holds it. A
+  // hold is dropped when it retains too many entries, at a restart, and when this member receives a
+  // snapshot.
   virtual void HoldEntries(const std::string& holder, uint64_t first) = 0;
   virtual void ReleaseEntries(const std::string& holder) = 0;
-  // What became of an image. Raft asks for another one when it did not arrive.
+  // Reports the result of a transfer. After a failure, raft requests another snapshot.
   virtual void ReportSnapshot(raft::NodeId id, bool ok) = 0;
-  // How far the others are, among the rest.
+  // Raft's status, which includes the replication progress of the other members.
   virtual raft::NodeStatus Status() const = 0;
 };
 

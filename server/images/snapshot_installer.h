@@ -1,7 +1,7 @@
 #pragma once
 
-// Takes in the image that a leader sends, and prepares it as this member's state (BOOT-054). The
-// slow part runs in the background; reads of the previous state go on meanwhile.
+// Receives the database snapshot that a leader sends, and prepares it as this member's state
+// (BOOT-054). The slow part runs in the background, while reads still use the previous state.
 //
 // Confined to the loop.
 
@@ -22,7 +22,7 @@
 
 namespace etcdd::server {
 
-// An image that is the durable backend, and the index of its keys.
+// A snapshot that has durably become the backend, and its key index.
 struct InstalledSnapshot {
   std::shared_ptr<mvcc::Backend> backend;
   std::shared_ptr<mvcc::StoreContent> content;
@@ -31,25 +31,27 @@ struct InstalledSnapshot {
 class SnapshotInstaller {
  public:
   using Sink = absl::StatusOr<std::unique_ptr<consensus::ImageSink>>;
-  // Borrowed, outliving this. `background` is joined before this is destroyed.
+  // The pointers are borrowed and must outlive this object. `background` must be joined before this
+  // object is destroyed.
   struct Parts {
     base::Strand* strand = nullptr;
     base::Strand* background = nullptr;
     const mvcc::Store* store = nullptr;
-    // Where the bytes of an image go; null for a member without peers.
+    // Returns the sink for a snapshot's bytes. Null for a member without peers.
     std::function<Sink(const raft::Snapshot&)> save;
-    // Makes a saved image the backend (install_image.h). Called on `background`.
+    // Turns a saved snapshot into the backend (install_image.h). Runs on `background`.
     std::function<absl::StatusOr<std::shared_ptr<mvcc::Backend>>(uint64_t index)> install;
   };
   explicit SnapshotInstaller(Parts parts) : parts_(std::move(parts)) {}
   ~SnapshotInstaller() { Stop(); }
 
-  // The image of `message` begins to arrive.
+  // Returns the sink for the snapshot that `message` announces.
   Sink Receive(const raft::Message& message) const;
-  // Raft has accepted the snapshot at `index`. `done` runs on the strand, but not after Stop.
+  // Installs the snapshot at `index`, which raft has accepted. `done` runs on the strand, but not
+  // after Stop.
   using Done = absl::AnyInvocable<void(absl::StatusOr<InstalledSnapshot>)>;
   void Install(uint64_t index, Done done);
-  // From Install until its `done` runs.
+  // True from Install until its `done` runs.
   bool installing() const { return installing_; }
   void Stop() { lifetime_.End(); }
 

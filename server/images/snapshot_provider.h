@@ -1,7 +1,7 @@
 #pragma once
 
-// Sends others the state of this member as an image: to those that lag behind the log, and to those
-// whose storage is damaged (BOOT-052, BOOT-053).
+// Provides a snapshot of this member's database to members that need entries which the log no
+// longer has, and to members whose database is corrupt (BOOT-052, BOOT-053).
 //
 // Confined to the loop.
 
@@ -27,50 +27,51 @@
 
 namespace etcdd::server {
 
-// After an image has reached a member, the entries behind it are kept until it has them, or has
-// been out of reach for so long.
+// After a member has received a snapshot, the later entries are retained until it has caught up, or
+// has been unreachable for this long.
 inline constexpr absl::Duration kEntriesHeldAfterSnapshot = absl::Seconds(30);
 inline constexpr absl::Duration kHeldEntriesCheckInterval = absl::Seconds(1);
-// Images on their way to other members at one time.
+// The limit of concurrent snapshot transfers, including those whose entries are still retained.
 inline constexpr size_t kSnapshotsInFlightMax = 16;
 
 class SnapshotProvider {
  public:
-  // Borrowed, outliving this.
+  // The pointers are borrowed and must outlive this object.
   struct Parts {
     base::Strand* strand = nullptr;
     const base::Clock* clock = nullptr;
     const membership::Cluster* cluster = nullptr;
     consensus::LogRetention* raft = nullptr;
-    // The member's present state; an error while there is none to send.
+    // Returns the member's current state, or an error while it has none to send.
     std::function<absl::StatusOr<SnapshotPoint>()> state;
   };
-  // `catch_up_entries`: how many a member may lack and still get them from the log.
+  // `catch_up_entries` is how many entries a member may lag and still get them from the log.
   SnapshotProvider(Parts parts, uint64_t catch_up_entries, Timeouts timeouts = {})
       : parts_(std::move(parts)), catch_up_entries_(catch_up_entries), timeouts_(timeouts) {}
 
-  // Before the first image; both outlive this. `peers` null: the others are members of etcdd.
+  // Call before the first snapshot. Both must outlive this object. If `peers` is null, all other
+  // members are assumed to run etcdd.
   void SetNetwork(consensus::Transport* transport, PeerClient* peers) {
     transport_ = transport;
     peers_ = peers;
   }
   void Stop() { stopped_ = true; }
 
-  // Raft wants `message.to` to have a snapshot, and hears what became of it.
+  // Sends the snapshot that raft requests for `message.to`, and reports the result to raft.
   void Send(raft::Message message);
-  // What another member asks for whose storage is damaged. An error when there is nothing to give
-  // now: the state contains less than the entries up to `index_min`, or `as_leader` and this member
-  // does not lead.
+  // Sends a snapshot to a member that repairs its database. Fails if none can be sent now: for
+  // example, the applied index is below `index_min`, or `as_leader` is set and this member is not
+  // the leader.
   absl::Status SendTo(uint64_t id, uint64_t index_min, bool as_leader);
-  // The transport is done with an image.
+  // Call when the transport has finished or failed a transfer.
   void OnSent(raft::NodeId id, bool ok);
 
  private:
   void Refuse(raft::NodeId to);
-  // `message` gets `state` as its snapshot.
+  // Sends `message` with `state` as its snapshot.
   absl::Status SendState(const SnapshotPoint& state, raft::Message message,
                          uint64_t hold_entries_from, ImageForm form);
-  // Checks now and then whether the member that got an image still needs the entries behind it.
+  // Checks periodically whether the receiver of a snapshot still needs the entries after it.
   void HoldEntriesFor(raft::NodeId id, absl::Duration until);
   bool NeedsHeldEntries(raft::NodeId id) const;
   void ReleaseEntries(raft::NodeId id);
@@ -80,7 +81,7 @@ class SnapshotProvider {
   const Timeouts timeouts_;
   consensus::Transport* transport_ = nullptr;
   PeerClient* peers_ = nullptr;
-  // The receiver of each image that is on its way, or has entries held behind it.
+  // The receiver of each snapshot that is being sent or whose later entries are retained.
   std::multiset<raft::NodeId> in_flight_;
   bool stopped_ = false;
   base::Lifetime lifetime_;

@@ -81,7 +81,7 @@ auth::AuthInfo ParseCaller(std::string_view header) {
       colon != std::string_view::npos &&
       absl::SimpleAtoi(std::string(header.substr(0, colon)), &authorized.revision) &&
       absl::Base64Unescape(std::string(header.substr(colon + 1)), &authorized.username);
-  return is_whole ? authorized : kNotYetAuthorized;
+  return is_whole ? authorized : kUncheckedCaller;
 }
 
 // A key has a tag and its length before it; a longer length takes a byte more for each seven bits.

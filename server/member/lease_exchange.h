@@ -52,11 +52,11 @@ absl::Status LeaseReplyStatus(const absl::StatusOr<PeerReply>& reply);
 // etcd neither sends nor reads the header.
 inline constexpr char kCallerHeader[] = "X-Etcdd-Caller";
 inline constexpr int kHttpOldAuthRevision = 412;
-// A caller whom the leader does not judge.
-inline const auth::AuthInfo kNotYetAuthorized{{}, auth::kAnyRevision};
+// A caller whose permissions the leader does not check.
+inline const auth::AuthInfo kUncheckedCaller{{}, auth::kAnyRevision};
 // The revision, a colon, and the name in base64.
 std::string EncodeCaller(const auth::AuthInfo& authorized);
-// kNotYetAuthorized if `header` is no such text.
+// kUncheckedCaller if `header` is no such text.
 auth::AuthInfo ParseCaller(std::string_view header);
 
 // --- POST /leases: a renewal
@@ -78,7 +78,7 @@ inline constexpr size_t kKeepAliveBatchBytesMax = 32 << 10;
 // that member lags.
 struct LeaseCaller {
   // With a password stamp the name also holds at later auth revisions, until the password changes.
-  auth::AuthInfo authorized = kNotYetAuthorized;
+  auth::AuthInfo authorized = kUncheckedCaller;
   std::string token = {};  // only of a login that the member has not applied
   bool refused_by_member = false;
 

@@ -1,13 +1,13 @@
 #pragma once
 
-// The problem: requests wait for consensus, and clients send them faster than it goes. When those
-// that are not answered take more memory than all may together, clients are read no further, and
-// their own sockets tell them to wait.
+// Applies backpressure to clients that send requests faster than consensus commits them. When
+// unanswered requests exceed their memory limit, the server stops reading from client sockets, and
+// TCP flow control makes the clients wait.
 //
-// Requests that are half there are no reason to wait for: they end only when they are read on. When
-// they alone take the memory, a few clients that have some are read at a time, each until a request
-// of it is whole. A connection without requests is read until twice as much is held: a health check
-// is small.
+// A partly received request frees its memory only if the server reads the rest. So when such
+// requests take most of the memory, a few of their connections are read at a time. Each gets a time
+// slice (a "turn") that ends when one of its requests is complete. A connection without pending
+// requests is read up to twice the limit, so that small health checks get through.
 //
 // Confined to the loop.
 
@@ -20,12 +20,12 @@
 
 namespace etcdd::net {
 
-// How often it is looked at whether those who wait may go on.
+// How often throttled connections are checked again.
 inline constexpr absl::Duration kInputThrottleInterval = absl::Milliseconds(1);
-// After so long a connection is read once in any case: what all wait for may be in its socket, such
-// as room for a reply.
+// After this wait a connection is read once regardless of memory. Its socket may hold what the
+// others wait for, such as a flow-control update that lets a reply leave.
 inline constexpr absl::Duration kInputThrottleWaitMax = absl::Seconds(5);
-// How long a client is read while others wait, and how long it may send nothing meanwhile.
+// While others wait: the length of a time slice, and how long its client may send nothing.
 inline constexpr absl::Duration kInputThrottleSlice = absl::Milliseconds(100);
 inline constexpr absl::Duration kInputThrottleIdleMax = absl::Milliseconds(5);
 
@@ -33,7 +33,7 @@ class InputThrottle {
  public:
   class Client {
    public:
-    // It may ask again.
+    // Tells the client to call MayRead again.
     virtual void OnInputThrottle() = 0;
 
    protected:
@@ -46,20 +46,20 @@ class InputThrottle {
     absl::Duration waits_since_ = absl::InfiniteDuration();
     bool has_turn_ = false;  // in turns_
     absl::Duration turn_began_;
-    absl::Duration turn_ends_;  // unless it is read before
-    uint64_t arrivals_ = 0;     // before it was read
+    absl::Duration turn_ends_;  // unless it is read again by then
+    uint64_t arrivals_ = 0;     // ClientMemory::arrivals before its last read
   };
 
-  // Both outlive the gate.
+  // `loop` and `memory` must outlive this object.
   InputThrottle(EventLoop* loop, const base::ClientMemory* memory);
 
   enum class Requests {
     kNone,
-    kComplete,  // some are being handled, none is half there
+    kComplete,  // some are being handled; none is partly received
     kArriving,
   };
-  // Whether to read a connection that has such requests now. If not, the client is told when to ask
-  // again.
+  // Returns whether a connection with such requests may be read now. If not, the client gets an
+  // OnInputThrottle call later.
   bool MayRead(Requests requests, Client* client) {
     if (IsClosed(requests) && !client->may_read_ && !HasTurn(requests, client)) {
       Wait(client);
@@ -69,11 +69,11 @@ class InputThrottle {
     client->waits_since_ = absl::InfiniteDuration();
     return true;
   }
-  // After a read: once a request of the client is whole, the next client has its turn.
+  // Call after each read. A complete request ends the client's time slice.
   void OnRead(Client* client) {
     if (client->has_turn_ && memory_->arrivals != client->arrivals_) EndTurn(client);
   }
-  // Part of destroying a client.
+  // Must be called before a client is destroyed.
   void Remove(Client* client);
   size_t waiting() const { return waiting_.size(); }
 
@@ -82,7 +82,8 @@ class InputThrottle {
     const int64_t most = memory_->requests_bytes_max;
     return memory_->requests() >= (requests == Requests::kNone ? 2 * most : most);
   }
-  // While the gate is closed and there is little that will be answered.
+  // Whether the client has or gets a time slice. There are slices only while complete requests hold
+  // less than a quarter of the limit: answering them would free too little.
   bool HasTurn(Requests requests, Client* client);
   bool BeginTurn(Requests requests, Client* client);
   void EndTurn(Client* client);
@@ -93,7 +94,7 @@ class InputThrottle {
   const base::ClientMemory* const memory_;
   std::vector<Client*> waiting_;
   std::vector<Client*> turns_;
-  absl::Duration last_turn_ = -absl::InfiniteDuration();  // of a client with half a request
+  absl::Duration last_turn_ = -absl::InfiniteDuration();  // last slice for a partial request
   Timer timer_;
 };
 

@@ -1,9 +1,9 @@
 #pragma once
 
-// The half of a threaded stream (threaded_stream.h) that crosses threads: the socket with its TLS,
-// and what an I/O thread does with it. The home loop sends orders and gets news. One of the two has
-// the stream at a time: the I/O thread from an order on, and the home loop again when it hears that
-// its last order, GiveBack, was obeyed.
+// The part of a threaded stream (threaded_stream.h) that moves between threads: the socket, its TLS
+// state, and the I/O on them. The home loop, which owns the connection, posts commands to an I/O
+// thread and receives updates. One thread owns the stream at a time: the I/O thread from the first
+// command on, and the home loop again once an update confirms its last command, GiveBack.
 
 #include <atomic>
 #include <cstddef>
@@ -19,15 +19,15 @@
 
 namespace etcdd::net {
 
-// Bytes that were read ahead for a group of streams. Connections that wait for memory are not read,
-// and what is read for them must not grow with their number.
+// Bytes read ahead for a group of streams. Throttled connections do not consume their input, and
+// this shared count keeps the read-ahead from growing with their number.
 using ReadAhead = std::atomic<size_t>;
 
 class OffloadedStream final : public std::enable_shared_from_this<OffloadedStream>,
                               private IoHandler,
                               private PushQueue::Client {
  public:
-  // Of the handshake.
+  // The result of the handshake.
   struct Outcome {
     bool encrypted = false;
     std::string common_name;
@@ -35,11 +35,11 @@ class OffloadedStream final : public std::enable_shared_from_this<OffloadedStrea
   struct Update {
     std::unique_ptr<Outcome> ready;
     InputPiece input;
-    IoResult end = IoResult::kOk;  // else what Read says after the input
+    IoResult end = IoResult::kOk;  // otherwise the result of Read after `input`
     std::string error;
     bool writable = false;
     bool write_failed = false;
-    uint64_t given_back = 0;  // the number of that order
+    uint64_t given_back = 0;  // the number of the confirmed GiveBack command
   };
   class Owner {
    public:
@@ -49,11 +49,12 @@ class OffloadedStream final : public std::enable_shared_from_this<OffloadedStrea
     ~Owner() = default;
   };
 
-  // What both sides know without a message. A side that waits sets its flag and looks at the count
-  // again; the other changes the count and takes the flag. So nobody sleeps while there is room.
+  // State that both threads share without messages. A thread that must wait sets its flag and then
+  // reads the count again. The other thread changes the count and then clears the flag. This order
+  // prevents lost wake-ups.
   struct Counts {
-    std::atomic<size_t> unread{0};     // ChargeOf the pieces that the owner has not taken
-    std::atomic<size_t> unwritten{0};  // bytes that the kernel has not taken
+    std::atomic<size_t> unread{0};     // sum of ChargeOf over input the owner has not read
+    std::atomic<size_t> unwritten{0};  // output bytes that the kernel has not accepted
     std::atomic<bool> socket_full{false};
     std::atomic<bool> reader_waits{false};
     std::atomic<bool> writer_waits{false};
@@ -68,30 +69,31 @@ class OffloadedStream final : public std::enable_shared_from_this<OffloadedStrea
   Counts& counts() { return counts_; }
   ReadAhead& read_ahead() { return *read_ahead_; }
 
-  // --- by the side that has the stream
+  // --- on the thread that owns the stream
   ByteStream& stream() { return *stream_; }
-  // Tells `handler` of the socket's readiness. A ready stream needs nothing else of a loop.
+  // Reports the socket's readiness to `handler`. After its handshake, a stream needs nothing else
+  // from a loop.
   void WatchOn(EventLoop* loop, IoHandler* handler);
-  // Sends what the kernel takes at once, and closes the socket.
+  // Writes what the kernel accepts without blocking, and closes the socket.
   void Close();
 
   // --- on the home loop
   void Disown() { owner_ = nullptr; }
 
-  // --- orders, on the I/O thread
-  // Comes before the others, and again after GiveBack.
+  // --- commands, on the I/O thread
+  // Must be the first command, and the first one after each GiveBack.
   void Take(IoThread* thread);
   void Write(OutputBuffer output);
   void ShutdownWrite();
   void ResumeReading();
-  // Requires: nothing is unwritten.
+  // Requires: all output has been written.
   void GiveBack(uint64_t order);
 
  private:
   void OnReady(uint32_t events) override;
-  // Asks for a step if there is something to do.
+  // Schedules a step if there is I/O to do.
   void Queue();
-  // One step: a write and a read.
+  // Runs one step: a write and a read.
   size_t WritePushes() override;
   size_t WriteSome(Update* update);
   size_t ReadSome(Update* update);
@@ -102,15 +104,15 @@ class OffloadedStream final : public std::enable_shared_from_this<OffloadedStrea
   const bool of_peer_;
   const std::shared_ptr<ReadAhead> read_ahead_;
   Counts counts_;
-  Owner* owner_;  // confined to the home loop; null once it is gone
+  Owner* owner_;  // confined to the home loop; null after Disown
 
-  // Confined to the side that has the stream.
+  // Confined to the thread that owns the stream.
   std::unique_ptr<ByteStream> stream_;  // null once closed
-  IoThread* thread_ = nullptr;          // null at home
-  PushQueue* queue_ = nullptr;          // where it waits for its step
-  std::list<OutputBuffer> output_;      // one for each step
-  size_t output_bytes_ = 0;             // of these
-  size_t accepted_bytes_ = 0;           // its part of Counts::unwritten
+  IoThread* thread_ = nullptr;          // null while the home loop owns the stream
+  PushQueue* queue_ = nullptr;          // the queue that holds its next step, or null
+  std::list<OutputBuffer> output_;      // each step writes one buffer
+  size_t output_bytes_ = 0;             // total size of output_
+  size_t accepted_bytes_ = 0;           // the part of Counts::unwritten that has arrived here
   bool told_ready_ = false;
   bool readable_ = false;
   bool writable_ = false;

@@ -1,12 +1,12 @@
 #pragma once
 
-// Lets the thread of an event loop make a call that is nearly always short, but may hang: a sync.
-// If the call lasts, another thread runs the loop until it returns (ADR 0002).
+// Keeps an event loop running while its thread is blocked in a call that is usually short, such as
+// fsync. If the call takes long, a standby thread runs the loop until the call returns (ADR 0002).
 //
-// No call wakes that thread while calls keep coming: it looks by itself at intervals, and sleeps
-// after a second without any.
+// The standby thread polls, so frequent calls do not pay for waking it. It sleeps after one second
+// without a call, and the next call wakes it.
 //
-// Cover and the destructor belong to the loop's own thread.
+// Only the loop's own thread may call RunBlocking and the destructor.
 
 #include <condition_variable>
 #include <cstdint>
@@ -21,16 +21,16 @@ namespace etcdd::net {
 
 class StandbyThread {
  public:
-  // `turn` runs one turn of the loop, and may wait for work. `wake` ends the present or the next
-  // such wait from another thread.
+  // `turn` runs one iteration of the loop and may wait for work. `wake` interrupts the current or
+  // the next such wait from another thread.
   StandbyThread(std::function<void()> turn, std::function<void()> wake)
       : turn_(std::move(turn)), wake_(std::move(wake)) {}
   ~StandbyThread();
   StandbyThread(const StandbyThread&) = delete;
   StandbyThread& operator=(const StandbyThread&) = delete;
 
-  // Runs and destroys `call`. On return the loop belongs to the caller again.
-  // Requires: no turn is under way, and `call` touches nothing that is confined to the loop.
+  // Runs and destroys `call`. On return the calling thread owns the loop again.
+  // Requires: no iteration is running, and `call` touches nothing that is confined to the loop.
   void RunBlocking(base::Task call);
 
  private:
@@ -40,17 +40,17 @@ class StandbyThread {
   const std::function<void()> turn_;
   const std::function<void()> wake_;
 
-  // Not absl::Mutex, whose timed waits follow the calendar clock.
+  // Not absl::Mutex, because its timed waits use the wall clock.
   std::mutex mutex_;
   std::condition_variable changed_;
   // Guarded by mutex_.
-  uint64_t calls_ = 0;  // that have begun
+  uint64_t calls_ = 0;  // number of calls started
   bool in_call_ = false;
   bool has_loop_ = false;
   bool asleep_ = false;
   bool ending_ = false;
 
-  std::thread thread_;  // from the first call on
+  std::thread thread_;  // started by the first call
 };
 
 }  // namespace etcdd::net

@@ -80,7 +80,7 @@ class Upstream {
   // Start, and may destroy the request.
   std::unique_ptr<Request> Start(RequestStart start, AnswerHandler* handler);
 
-  // A unary request on its way. Held by whoever may want to cancel it, and by itself.
+  // A unary request in flight. It keeps itself alive; others hold it in order to cancel it.
   class PendingRequest {
    public:
     virtual ~PendingRequest() = default;

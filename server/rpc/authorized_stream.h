@@ -1,10 +1,11 @@
 #pragma once
 
-// A stream as its handler sees it. Each message of the client is judged by the method's row
-// (methods.h) before the handler gets it, and the last one again after each change of users or
-// roles. A refusal ends the stream, and nothing is sent after it.
+// Wraps a stream and authorizes it for its handler. Each client message is checked against the
+// method's rules (methods.h) before the handler gets it. The last message is checked again after
+// each change of users or roles. A failed check ends the stream, and nothing is sent afterwards.
 //
-// Messages wait here while the member learns the client's token, or catches up before it refuses.
+// Messages are buffered while the member waits to apply the login of the client's token, and while
+// it catches up with the leader before it rejects one.
 //
 // Confined to the loop.
 
@@ -25,14 +26,14 @@
 
 namespace etcdd::rpc {
 
-// The stream of a client that sends more while its messages wait is ended.
+// The limit of buffered messages. A client that sends more loses its stream.
 inline constexpr size_t kHeldBytesMax = 16 << 20;
 
 class AuthorizedStream final : public OpenRequest,
                                public std::enable_shared_from_this<AuthorizedStream> {
  public:
   using Handler = std::function<void(std::shared_ptr<AuthorizedStream>)>;
-  // `judge` and `method` must outlive the stream.
+  // `authorizer` and `method` must outlive the stream.
   static void Serve(Authorizer* authorizer, const Method* method, std::shared_ptr<Stream> inner,
                     const Handler& handler);
   AuthorizedStream(Authorizer* authorizer, const Method* method, std::shared_ptr<Stream> inner);
@@ -59,37 +60,37 @@ class AuthorizedStream final : public OpenRequest,
 
   // --- For a stream whose requests the leader authorizes ---
 
-  // `on_message` takes the place of that event. It gets refused messages too, and no message waits
-  // for this member to catch up.
+  // `on_message` replaces the event of that name. It also gets rejected messages, and no message
+  // waits for this member to catch up.
   using OnVerdict = std::function<void(std::string_view message, const absl::Status& verdict)>;
   void DeliverWithVerdicts(OnVerdict on_message) { on_verdict_ = std::move(on_message); }
-  // The verdict on a message in the present state.
+  // Authorizes a message against the current users and roles.
   absl::Status Check(std::string_view message);
-  // The caller at the last verdict.
+  // The caller, as identified by the last check.
   const auth::AuthInfo& who() const { return inner_->admission().who; }
-  // Ends the stream once the audit log has room for the refusal.
+  // Ends the stream with `verdict` once the audit log can accept the event.
   void Refuse(std::string message, absl::Status verdict);
-  // No further message, and no half-close, comes until Resume.
+  // Delivers no message and no half-close until Resume.
   void Pause() { paused_ = true; }
   void Resume();
   bool over() const { return over_; }
   Authorizer& authorizer() const { return *authorizer_; }
 
-  // --- For a stream whose parts end one by one ---
+  // --- For a stream whose parts, such as watches, end separately ---
 
   struct Parts {
-    std::function<void(const absl::Status&)> refuse;  // the last message
-    // Ends the parts that `who` may not have any more. Runs only while authentication is on.
+    std::function<void(const absl::Status&)> refuse;  // rejects the last message
+    // Ends the parts that `who` may no longer access. Runs only while authentication is on.
     std::function<void(const absl::StatusOr<auth::AuthInfo>& who)> reauthorize;
   };
-  // These take the place of the stream's end.
+  // A failed check then calls `parts` instead of ending the stream.
   void AuthorizeInParts(Parts parts) { parts_ = std::move(parts); }
 
   void OnAuthChanged() override;
 
  private:
   struct StreamOwner;
-  // Counts a message to the client. False: the stream is over.
+  // Counts a message to the client in the load statistics. Returns false if the stream has ended.
   bool Count(size_t bytes) {
     if (over_) return false;
     authorizer_->load().CountSent(*inner_, last_message_ ? *last_message_ : std::string_view(),
@@ -105,7 +106,7 @@ class AuthorizedStream final : public OpenRequest,
   void CatchUpAndDeliver(std::string message);
   void AwaitAuditAndDeliver(std::string message);
   void TellAuditor(std::string_view message, const absl::Status& verdict) const;
-  // False: there is no memory for it, and the stream has ended.
+  // Keeps `message` for later checks. If memory is short, ends the stream and returns false.
   bool Remember(std::string_view message);
 
   Authorizer* const authorizer_;
@@ -115,11 +116,11 @@ class AuthorizedStream final : public OpenRequest,
   Stream::Events events_;  // the handler's
   OnVerdict on_verdict_;
   std::optional<Parts> parts_;
-  std::optional<std::string> last_message_;  // without either
+  std::optional<std::string> last_message_;  // unused with on_verdict_ or parts_
   base::Reservation last_message_bytes_;
   std::list<std::string> held_;
   base::Reservation held_bytes_;
-  size_t caught_up_for_ = 0;  // so many of the next messages
+  size_t caught_up_for_ = 0;  // this many next messages need no further catch-up
   bool paused_ = false;
   bool delivering_ = false;
   bool half_close_held_ = false;

@@ -22,7 +22,7 @@ inline constexpr size_t kCountedKeysMax = 8;
 
 class CallLoad {
  public:
-  // `judge` must outlive this object.
+  // `authorizer` must outlive this object.
   explicit CallLoad(const Authorizer* authorizer) : authorizer_(authorizer) {}
 
   // The one by which calls are timed. It outlives this object.

@@ -1,9 +1,10 @@
 #pragma once
 
-// Where requests wait while this member cannot serve them: it is cut off from a majority, or it has
-// started and is not ready yet (SRV-001). They go on if that ends soon. Once it is known that there
-// is no majority they get `no leader`, and have had no effect.
-// They also wait here for an audit log that must drop nothing.
+// Holds requests while this member cannot serve them: it cannot reach a quorum, or it has started
+// and is not ready yet (SRV-001). They continue if that ends before the request timeout. Once the
+// member knows that there is no quorum, they fail with `no leader` and have had no effect.
+//
+// Requests also wait here when the audit log is full and must not drop events.
 //
 // Confined to the loop.
 
@@ -26,26 +27,27 @@ class QuorumWait {
     kOwnLog,    // the member is ready, or has applied its own log and knows its cluster
     kReady,     // the member is ready
     kMajority,  // it has a leader, or reaches enough voters to elect one
-    kAuditRoom  // the audit log keeps up
+    kAuditRoom  // the audit log can accept an event
   };
 
-  // `server` must outlive the gate.
+  // `server` must outlive this object.
   explicit QuorumWait(server::EtcdServer* server) : server_(server) {}
 
-  // True at first: only a member that lets clients in before it is ready says otherwise.
+  // Initially true. Only a member that accepts clients before it is ready sets it to false.
   bool ready() const { return ready_; }
   void SetReady(bool ready);
 
-  // Null: none. It outlives its use here.
+  // Null means no audit log. `auditor` must stay alive while it is set.
   void SetAuditor(Auditor* auditor) { auditor_ = auditor; }
   Auditor* auditor() const { return auditor_; }
-  // Lets those go on who have what they need. It also happens at every tick.
+  // Resumes the requests whose need is met. Also runs at every tick while requests wait.
   void Review();
 
   bool Has(Need need) const;
-  // Whether it has applied all that it can without a leader.
+  // Whether the member has no leader and has applied all that it can without one.
   bool HasAppliedOwnLog() const;
-  // OK once the member has what is needed. `done` may run within Await.
+  // Calls `done` with OK once `need` is met, or with the error for the client. `done` may run
+  // before Await returns.
   using Done = absl::AnyInvocable<void(absl::Status)>;
   void Await(Need need, Done done);
 
@@ -56,7 +58,7 @@ class QuorumWait {
     Done done;
   };
 
-  // Nothing: it waits on.
+  // Returns nullopt if the request must keep waiting.
   std::optional<absl::Status> Verdict(const Waiter& waiter) const;
   void AnswerOrKeep(Waiter waiter);
 

@@ -1,8 +1,8 @@
 #pragma once
 
-// What the store must say about one resource. The ledger knows every write that was sent. The first
-// watcher to tell of a write adds it to a history, if it agrees with the request and its reply; the
-// other watchers must tell the same history. A wrong answer is a DataLoss error. Pure.
+// Checks the replies and watch events of one resource against the writes that were sent. The first
+// watcher to report a write adds it to the history, if the event matches the request and its reply.
+// The other watchers must report the same history. A wrong answer is a DataLoss error. Does no I/O.
 
 #include <array>
 #include <cstdint>
@@ -21,7 +21,7 @@
 
 namespace etcdd::bench::kubernetes {
 
-// A slot after a write.
+// The state of a slot after a write.
 struct Object {
   bool exists() const { return version > 0; }
 
@@ -31,22 +31,23 @@ struct Object {
   uint32_t version = 0;
 };
 
-// Whether `kv` is this object in every field and byte.
+// Whether `kv` matches this object in every field and byte.
 bool IsObject(const Resource& resource, uint32_t slot, const Object& object, const KeyValue& kv);
 
 class HistoryChecker {
  public:
-  // `store_revision` is the highest revision that any answer has shown; the ledgers of a store
-  // share and raise it. Both arguments must outlive the ledger.
+  // `store_revision` is the highest revision seen in any answer; all checkers of a store share and
+  // raise it. Both arguments must outlive this object.
   HistoryChecker(const Resource* resource, int64_t* store_revision);
 
   const Resource& resource() const { return *resource_; }
 
-  // The reply to a Txn that created objects before the watches began. `repeated`, here and below:
-  // the Txn was sent before with an unknown outcome, so its compare may fail on its own write.
+  // Checks the reply to a Txn that created objects before the watches started. Here and below,
+  // `repeated` means that the Txn was sent before with an unknown outcome, so its compare may fail
+  // on its own write.
   absl::Status OnLoaded(std::span<const Write> writes, bool repeated, std::string_view message);
 
-  // A slot takes one write at a time.
+  // A slot has at most one write in flight.
   bool IsBusy(uint32_t slot) const { return writers_[slot].busy; }
   Write Begin(const PlannedWrite& planned);
   absl::Status OnReply(const Write& write, bool repeated, std::string_view message);
@@ -56,14 +57,14 @@ class HistoryChecker {
   // The newest revision up to which the history is complete, and the slots at that revision.
   int64_t CompleteRevision();
   const std::vector<Object>& objects() const { return objects_; }
-  // Where this watcher goes on after its stream has ended.
+  // The revision at which this watcher resumes after its stream has ended.
   int64_t ResumeRevision(size_t watcher);
 
   // The planned time of the oldest write that lacks its reply or an event; UINT64_MAX if none does.
   uint64_t OldestOpenTime() const;
 
  private:
-  // A slot as the replies tell it.
+  // The state of a slot according to the replies.
   struct Writer {
     int64_t mod_revision = 0;
     uint32_t serial = 0;
@@ -100,7 +101,7 @@ class HistoryChecker {
   size_t unseen_writes_ = 0;
   // Revisions of acknowledged writes that are not in the history yet, the lowest on top.
   std::priority_queue<int64_t, std::vector<int64_t>, std::greater<>> awaited_;
-  std::deque<Change> history_;                 // what some watcher has yet to tell
+  std::deque<Change> history_;                 // changes that some watcher has not reported
   std::array<size_t, kApiServers> cursors_{};  // by watcher: its next change in history_
   int64_t complete_revision_ = 0;              // only grows
 };

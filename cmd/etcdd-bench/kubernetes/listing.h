@@ -1,7 +1,7 @@
 #pragma once
 
-// One list of a resource, page by page at a fixed revision: asks for the pages and checks them
-// against a copy of the ledger's objects. Pure.
+// One list of a resource, page by page at a fixed revision. Requests the pages, and checks them
+// against a copy of the HistoryChecker's objects. Does no I/O.
 
 #include <cstdint>
 #include <string>
@@ -15,7 +15,7 @@ namespace etcdd::bench::kubernetes {
 
 class Listing {
  public:
-  // At the newest revision that the ledger knows completely.
+  // At the newest revision up to which the checker's history is complete.
   explicit Listing(HistoryChecker* checker);
 
   int64_t revision() const { return revision_; }

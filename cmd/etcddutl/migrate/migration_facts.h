@@ -1,6 +1,6 @@
 #pragma once
 
-// Asks the members of a running cluster for the facts of migration_plan.h.
+// Queries the members of a running cluster for the facts that migration_plan.h needs.
 //
 // Blocks; confined to one thread.
 
@@ -24,22 +24,22 @@
 
 namespace etcdd::utl {
 
-// Asks members, one question at a time.
+// A blocking HTTP client for members. It sends one request at a time.
 class MemberClient {
  public:
   struct Options {
     net::TlsConfig peer_tls;
     net::TlsConfig client_tls;
-    // By member's name: where it serves /health, if not on its client URLs.
+    // By member name: the URL at which it serves /health, if not on its client URLs.
     std::map<std::string, std::string> health_urls;
   };
   static absl::StatusOr<std::unique_ptr<MemberClient>> Create(const Options& options);
 
-  // On peer URLs. An answer with a status from 300 on is an error. FailedPrecondition: something
-  // listens there, and the error names the remedy (tls_advice.h).
+  // Sends a request to peer URLs. An HTTP status of 300 or above is an error. FailedPrecondition
+  // means that something listens there, and the error names the remedy (tls_advice.h).
   absl::StatusOr<server::PeerReply> AskPeer(const std::vector<std::string>& urls,
                                             server::PeerRequest request, absl::Duration timeout);
-  // A page for clients, with whatever status.
+  // Gets an HTTP endpoint for clients. Every HTTP status counts as a reply.
   absl::StatusOr<server::PeerReply> GetPage(const membership::Member& member, std::string path);
 
   void Pause(absl::Duration length);
@@ -57,7 +57,7 @@ class MemberClient {
   std::map<std::string, std::string> health_urls_;
   std::unique_ptr<net::TlsClientContext> peer_tls_;
   std::unique_ptr<net::TlsClientContext> client_tls_;
-  net::TlsClientContext* tls_ = nullptr;  // of the question under way
+  net::TlsClientContext* tls_ = nullptr;  // of the running request
   net::Dialer dialer_;
   transport::HttpPeerClient client_{&dialer_};
 };
@@ -65,11 +65,11 @@ class MemberClient {
 // Enough for a new connection with TLS and a linearizable read, at round trips of two seconds.
 inline constexpr absl::Duration kAnswerTimeout = absl::Seconds(20);
 
-// `changed`: the id of a member that is expected to run etcdd, or 0.
+// `changed` is the id of a member that is expected to run etcdd, or 0.
 absl::StatusOr<ClusterFacts> LookAt(MemberClient& ask, const std::vector<std::string>& urls,
                                     uint64_t changed = 0);
 
-// `wal_dir`: the member's --wal-dir, or empty.
+// `wal_dir` is the member's --wal-dir, or empty.
 absl::StatusOr<DiskFacts> LookAtDisk(const std::string& data_dir, const std::string& wal_dir);
 
 }  // namespace etcdd::utl

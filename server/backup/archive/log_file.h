@@ -47,8 +47,8 @@ struct ArchivedEntry {
 // The digest of a history with one more entry. Times are not part of it: members differ in them.
 uint64_t NextDigest(uint64_t digest, const raft::Entry& entry);
 
-// The newest entry with a request id, which no other history has. A member whose own entries from
-// there on lead to a file's digest has the same history as the file.
+// The newest entry with a request id. No other history contains that id. So if a member's own
+// entries from there on produce a file's digest, the member and the file have the same history.
 struct UniqueEntry {
   uint64_t index = 0;  // 0: the generation has none yet
   uint64_t digest_before = 0;

@@ -1,6 +1,6 @@
 #pragma once
 
-// What a replay needs of the world, and what it may take.
+// Dependencies, memory limit and cancellation flag of a replay.
 
 #include <atomic>
 #include <cstdint>
@@ -16,21 +16,22 @@
 
 namespace etcdd::replay {
 
-// Pointers are borrowed, and outlive the work and its result.
+// The pointers are borrowed, and must outlive the replay and its result.
 struct ReplayOptions {
   objects::ObjectStore* store = nullptr;
   base::FileSystem* fs = nullptr;
   const base::Clock* clock = nullptr;
-  // Makes an empty backend in a new directory. Null: RocksDB.
+  // Creates an empty backend in a new directory. If null, RocksDB is used.
   std::function<absl::StatusOr<std::unique_ptr<mvcc::Backend>>(const std::string& path,
                                                                const mvcc::BackendMemory& memory)>
       open_backend;
-  // For everything. Buffers take about a quarter, and at most 160 MiB; the keys take as much as in
-  // the live member. The work ends with ResourceExhausted when they outgrow the rest.
+  // The total memory limit. Buffers take about a quarter, at most 160 MiB. The keys take as much as
+  // in the live member; if they outgrow the rest, the replay fails with ResourceExhausted.
   uint64_t memory_bytes = uint64_t{512} << 20;
-  // May be set by any thread; the work then ends soon with Cancelled. Null: never.
+  // Any thread may set this flag; the replay then fails soon with Cancelled. May be null.
   const std::atomic<bool>* cancelled = nullptr;
-  // Hears of each MiB or so, on the calling thread. Its error ends the work. May be null.
+  // Called about once per MiB, on the calling thread. An error from it ends the replay. May be
+  // null.
   std::function<absl::Status(uint64_t done_bytes, uint64_t total_bytes)> progress;
 };
 

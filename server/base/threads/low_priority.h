@@ -1,13 +1,14 @@
 #pragma once
 
-// How a thread with long work gives way to those that serve requests. On Linux each thread has a
-// priority of its own. If the kernel refuses a change, the thread stays as it is.
+// Lowers the scheduling priority of background threads, so that threads which serve requests run
+// first. On Linux each thread has its own priority. If the kernel rejects a change, the thread
+// keeps its settings.
 
 namespace etcdd::base {
 
-// Gives the calling thread `nice` more than the process has, and so a smaller share of a busy
-// processor. Since Linux 6.12 a thread that wakes also takes the processor from it at once, and
-// not at the end of its time slice.
+// Sets the calling thread's nice value to that of the process plus `nice`, which gives it a smaller
+// share of a busy CPU. Since Linux 6.12, a thread that wakes up also preempts it at once, and not
+// at the end of its time slice.
 void LowerThreadPriority(int nice);
 
 }  // namespace etcdd::base

@@ -1,6 +1,6 @@
 #pragma once
 
-// The pace of a repair that waits for the other members.
+// How often a repair retries and logs while it waits for the other members.
 //
 // Confined to the thread of the repair.
 
@@ -11,7 +11,7 @@ namespace etcdd::repair {
 
 inline constexpr absl::Duration kRetryInterval = absl::Seconds(1);
 
-// Says at once, and then every few seconds, what is waited for.
+// Limits a repeated log line. IsDue returns true at the first call, and then once per interval.
 class LogRateLimiter {
  public:
   explicit LogRateLimiter(const base::Clock& clock) : clock_(clock) {}

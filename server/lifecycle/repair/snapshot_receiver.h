@@ -1,9 +1,9 @@
 #pragma once
 
-// Takes one image of another member's state, and nothing else that members say to each other: what
-// a member listens with while its own state is damaged.
+// Receives one database snapshot from another member, and ignores all other raft messages. It
+// handles the transport's events while this member's own data is corrupt.
 //
-// Confined to the loop; pieces are written on the strand that may block.
+// Confined to the loop. Chunks are written on the strand for blocking work.
 
 #include <atomic>
 #include <cstdint>
@@ -18,15 +18,16 @@ namespace etcdd::repair {
 
 class SnapshotReceiver final : public consensus::TransportEvents {
  public:
-  // `images`, where it is written, outlives this object. States before `index_min` are refused.
+  // `images` stores the snapshot and must outlive this object. A snapshot with an index below
+  // `index_min` is rejected.
   SnapshotReceiver(snap::DbFiles* images, uint64_t index_min)
       : images_(images), index_min_(index_min) {}
 
-  // Set once an image is complete and durable: what it is the state of.
+  // The snapshot's metadata. Set once the snapshot is complete and durable.
   const std::optional<raft::Snapshot>& received() const { return received_; }
-  // Grows while an image arrives.
+  // The bytes received so far.
   uint64_t bytes() const { return *bytes_; }
-  // Another member said that this one was removed from the cluster.
+  // Whether another member has reported that this one was removed from the cluster.
   bool removed() const { return removed_; }
 
   void OnMessage(raft::Message message) override;

@@ -1,17 +1,17 @@
 #pragma once
 
-// The problem: a thousand requests of a few bytes can ask for gigabytes. A read asks here before it
-// takes memory, and has its turn when earlier replies have been read. Its reply must not be longer
-// than its pass; reads.h sees to that.
+// Admission control for reads: a thousand tiny requests can ask for gigabytes of replies. A read
+// requests a permit before it allocates its reply, and gets it when clients have read enough of the
+// earlier replies. A reply must not exceed its permit; reads.h enforces that.
 //
-// Reads wait in lanes, by their length, and keep their order within a lane. Each short lane has a
-// reserve beyond what the longer ones can fill, so a get does not wait for lists that their clients
-// leave unread. Short reads pause now and then for a long one that waits, so that it cannot starve.
+// Reads queue in lanes by reply size, first in, first out within a lane. Each lane of short reads
+// has a reserve that longer reads cannot use, so a get does not wait for lists that their clients
+// leave unread. Short reads pause at times for a waiting long read, so that it does not starve.
 //
-// A client that leaves its replies unread holds up others only once these take memory of their own:
-// values that lie in memory anyway are free until there is no room for others beside them.
+// Unread replies delay other reads only when they take extra memory. Values that are cached anyway
+// do not count until they leave no memory for other values.
 //
-// Confined to the loop, and so is the end of a Pass, which may outlive the gate.
+// Confined to the loop. A Permit must be destroyed on the loop too, but may outlive this object.
 
 #include <array>
 #include <bitset>
@@ -27,15 +27,15 @@
 
 namespace etcdd::server {
 
-// A read of unknown length tries with so much when it cannot have more.
+// A read of unknown size starts with this many bytes when it cannot get more.
 inline constexpr uint64_t kSmallReadBytes = 64 << 10;
-// However little memory there is, a reply may be so long.
+// A reply of this size is allowed however little memory there is.
 inline constexpr uint64_t kReplyBytesMin = 1 << 20;
-// How often it is looked at whether clients have read enough for the next one in the queue.
+// How often the queues are checked for memory that clients have freed by reading.
 inline constexpr absl::Duration kReadAdmissionInterval = absl::Milliseconds(5);
-// A pause for a long read ends after so many looks at which clients have taken nothing.
+// A pause for a long read ends after this many checks at which clients have read nothing.
 inline constexpr int kIdleLooksMax = 20;
-// What a running backup holds, about: the piece that is made, its blobs, and those before them.
+// The approximate memory of a running backup: the current chunk, its blobs, and earlier ones.
 inline constexpr uint64_t kBackupBytes = 4 << 20;
 
 class ReadAdmission {
@@ -43,37 +43,38 @@ class ReadAdmission {
   using Permit = base::MemoryQueue::Permit;
 
   struct Limits {
-    uint64_t bytes_max = UINT64_MAX;        // of all replies, made or being made
-    uint64_t reply_bytes_max = UINT64_MAX;  // of one, which may be more when it is alone
+    uint64_t bytes_max = UINT64_MAX;        // total of all replies, finished or in progress
+    uint64_t reply_bytes_max = UINT64_MAX;  // of one reply; may exceed bytes_max if it is alone
   };
 
-  // A guess may be far too high. So it does not wait for memory: it gets a small pass instead, with
-  // which the read ends or finds out its length.
+  // A guessed size may be far too high, so such a read does not wait for memory. It gets a small
+  // permit instead, and either completes with it or learns its real size.
   enum class Length { kKnown, kGuessed };
 
-  // `strand` and `clients` outlive the gate.
+  // `strand` and `clients` must outlive this object.
   ReadAdmission(base::Strand* strand, base::ClientMemory* clients, const Limits& limits)
       : strand_(strand), clients_(clients), full_(limits), limits_(limits) {}
   ~ReadAdmission() { clients_->reads_wait = false; }
 
-  // Runs `on_permit` now or later. With an error when the reply would be longer than any may be, or
-  // when the server stops.
+  // Calls `on_permit` now or later. It gets an error if `bytes` exceeds reply_bytes_max, or if the
+  // server stops.
   void Ask(uint64_t bytes, base::MemoryQueue::OnPermit on_permit, Length length = Length::kKnown);
-  // A pass has ended: those who wait need not wait for the next look.
+  // Admits the waiting reads that fit. Call it after releasing a permit, so that they need not wait
+  // for the next periodic check.
   void LetIn();
-  // Refuses all who wait and all who come with `status`.
+  // Fails all waiting and future reads with `status`.
   void Stop(const absl::Status& status);
 
-  // A reply that is made and handed over in this turn of the strand needs no pass. It may be so
-  // long, and is told to Passed.
+  // A reply that is built and sent within the current task of the strand needs no permit. It may
+  // have up to Room() bytes, and the caller reports its size to Passed.
   uint64_t Room() const;
   void Passed(uint64_t bytes);
-  // What a read may ask for just in case, without holding up another.
+  // How many bytes a read may reserve as a precaution without delaying another read.
   uint64_t Spare() const;
-  // How much more clients may leave unread before events and long replies of writes wait.
+  // How many more bytes clients may leave unread before watch events and long write replies wait.
   uint64_t RoomForEvents() const;
 
-  // Backups wait here for kBackupBytes each, which they hold until they end.
+  // Each backup queues here for kBackupBytes, and holds them until it ends.
   base::MemoryQueue& backups() { return backups_; }
   uint64_t backups_bytes_max() const;
   void LetInBackups();
@@ -81,20 +82,20 @@ class ReadAdmission {
     strand_->Post(lifetime_.Guard([this] { LetInBackups(); }));
   }
 
-  // gRPC's error for a reply that is longer than any may be. It had so many bytes when it was given
-  // up, or would have taken them to make.
+  // Returns gRPC's error for a reply above reply_bytes_max. `bytes` is the size that the reply had
+  // when it was abandoned, or the memory that building it would take.
   absl::Status TooLong(uint64_t bytes) const;
   const Limits& limits() const { return limits_; }
-  // In place of those at the start. Ends what TakeAway said.
+  // Replaces the limits, and cancels the effect of TakeAway.
   void SetLimits(const Limits& limits) { full_ = limits_ = limits; }
-  // While something else takes so much of the memory for one long reply.
+  // Lowers reply_bytes_max by `bytes` while something else uses that memory. Calls do not add up.
   void TakeAway(uint64_t bytes);
-  // Of the passes of all reads.
+  // The bytes that the permits of all reads hold.
   uint64_t running_bytes() const;
   bool has_waiting() const;
 
  private:
-  // Places in lanes_. Tiny replies cost no more than their requests, and never wait for memory.
+  // Indexes into lanes_. Tiny replies cost no more than their requests, and never wait for memory.
   static constexpr size_t kTiny = 0;
   static constexpr size_t kSmall = 1;
   static constexpr size_t kLong = 4;
@@ -114,13 +115,13 @@ class ReadAdmission {
 
   base::Strand* const strand_;
   base::ClientMemory* const clients_;
-  Limits full_;    // before TakeAway
-  Limits limits_;  // in force
+  Limits full_;    // without the effect of TakeAway
+  Limits limits_;  // the effective limits
   std::array<base::MemoryQueue, kLong + 1> lanes_;
-  std::bitset<kLong + 1> lacks_memory_;  // for the first read of the lane
+  std::bitset<kLong + 1> lacks_memory_;  // by lane: its first read does not fit
   base::MemoryQueue backups_;
-  uint64_t overtaken_bytes_ = 0;        // what has passed the first long read that waits
-  uint64_t least_unread_ = UINT64_MAX;  // in this pause
+  uint64_t overtaken_bytes_ = 0;        // admitted ahead of the first waiting long read
+  uint64_t least_unread_ = UINT64_MAX;  // the fewest unread bytes during this pause
   int idle_looks_ = 0;
   bool look_posted_ = false;
   absl::Status stopped_;

@@ -1,15 +1,18 @@
 #pragma once
 
-// Carries the remaining times of leases from one leader to the next (LEASE-016), beside the log.
+// Transfers the remaining TTLs of leases from one leader to the next (LEASE-016). They travel in
+// pages over the peer protocol, not in the raft log.
 //
-// A new leader begins with full TTLs, which is always safe. The one before it sends what each lease
-// had left when it stepped down, and the new one shortens its times to that. It does so only
-//   - if its term is the very next one: no other leader has renewed anything in between;
-//   - for leases that it has not renewed itself, and whose id has not been granted anew;
-//   - counting from the arrival, which is later than the last renewal of the old leader.
-// So a page may be lost, late or doubled. etcd and older releases refuse the pages and send none.
+// A new leader starts with full TTLs, which is always safe. The previous leader sends the time that
+// each lease had left when it stepped down, and the new leader shortens its TTLs to match. It does
+// so only
+//   - if its term is the very next one, so that no other leader has renewed a lease in between;
+//   - for leases that it has not renewed itself, and whose id has not been granted again;
+//   - counting from the page's arrival, which is later than the old leader's last keepalive.
+// So a lost, late or duplicated page is harmless. etcd and older releases reject pages and send
+// none.
 //
-// A page that arrives after this member's term has ended is passed on to the next leader.
+// A page that arrives after this member's term has ended is forwarded to the next leader.
 //
 // Confined to the loop.
 
@@ -27,29 +30,30 @@
 namespace etcdd::server {
 
 inline constexpr int kLeasePagesInFlightMax = 4;
-// After so many pages without an answer the rest is given up.
+// The transfer is abandoned after this many unanswered pages.
 inline constexpr int kLeasePagesLostMax = 8;
 
 class LeaseTimeTransfer {
  public:
-  // Both outlive this.
+  // Both must outlive this object.
   LeaseTimeTransfer(const LeaseParts& parts, const LeaseOptions& options)
       : parts_(parts), options_(options) {}
 
-  // This member leads. What it has not sent of an earlier term is given up.
+  // Call when this member becomes leader. Drops the unsent pages of an earlier term.
   void BeginTerm(uint64_t term);
-  // It has stepped down, and its leases had these times left.
+  // Call when it steps down. `times` are the remaining TTLs of its leases.
   void EndTerm(const std::vector<lease::TimeLeft>& times);
-  // The leader of raft's present term; 0: none is known.
+  // Reports the leader of raft's current term; 0 if none is known.
   void OnLeader(uint64_t leader);
   void Stop() { GiveUp(); }
 
-  // Whether the page is from the term before the last one that this member has led.
+  // Whether the page is from the term just before the last one that this member has led, and that
+  // term's transfer has not been abandoned.
   bool Wants(const LeaseTimes& page) const;
-  // Ignores a page that it does not want.
+  // Applies or forwards the page. Ignores it unless Wants(page).
   void Take(LeaseTimes page);
 
-  // `done` once nothing is left to send, after an election timeout at the latest.
+  // Calls `done` once nothing is left to send, or after an election timeout at the latest.
   void WhenSent(absl::AnyInvocable<void()> done);
 
  private:
@@ -61,9 +65,9 @@ class LeaseTimeTransfer {
   const LeaseParts& parts_;
   const LeaseOptions& options_;
 
-  // Of the last term that this member has led.
+  // The state of the last term that this member has led.
   uint64_t term_ = 0;
-  uint64_t successor_ = 0;  // 0: not known yet
+  uint64_t successor_ = 0;  // the next leader; 0: not known yet
   bool given_up_ = false;
   std::deque<LeaseTimes> unsent_;
   int in_flight_ = 0;

@@ -70,11 +70,11 @@ class Leases {
   // leader knows a later one.
   // With many keys it waits for memory, as a long read does (read_admission.h).
   void TimeToLive(int64_t id, bool with_keys, InfoDone done,
-                  const auth::AuthInfo& authorized = kNotYetAuthorized);
+                  const auth::AuthInfo& authorized = kUncheckedCaller);
   // The same two for another member that asks this one as the leader: not passed on.
   void RenewHere(KeepAlive keepalive, RenewDone done);
   void TimeToLiveHere(int64_t id, bool with_keys, InfoDone done,
-                      const auth::AuthInfo& authorized = kNotYetAuthorized);
+                      const auth::AuthInfo& authorized = kUncheckedCaller);
   // `done` gets a result for each (lease_exchange.h). The keepalives are of many clients, so those
   // that wait for apply delay the others by half an election timeout at most. Requires: not empty.
   using BatchDone = absl::AnyInvocable<void(const std::vector<int64_t>& results)>;

@@ -134,7 +134,7 @@ void Reads::AwaitMore(Job job, const mvcc::ReadBudget& outgrown) {
     job.read = nullptr;
     return job.done(parts_.admission->TooLong(outgrown.bytes_needed()), {});
   }
-  // A pass at least doubles, so that all attempts together read little more than the last one.
+  // A permit at least doubles, so that all attempts together read little more than the last one.
   const uint64_t bytes = std::max(WithMargin(outgrown.bytes_needed()), 2 * outgrown.limits().bytes);
   Await(std::move(job), bytes + kFrameBytes, ReadAdmission::Length::kKnown);
 }

@@ -5,8 +5,8 @@
 // A short read of values in memory runs on the strand. Long reads go to threads. Short reads that
 // need the disk go to other threads, so that a get never waits behind a list of all keys.
 //
-// A get from memory is always answered. Every other read keeps within what the gate allows.
-// The length of a reply is known only when it has been read. So a read that outgrows its pass is
+// A get from memory is always answered. Every other read keeps within what ReadAdmission allows.
+// The length of a reply is known only when it has been read. So a read that outgrows its permit is
 // dropped, and waits again for a larger one.
 //
 // Permissions are not checked here: server/rpc judges the caller when the reply leaves.
@@ -61,7 +61,7 @@ class Reads {
   void ReadOnlyTxn(const TxnToRead& txn, Done done);
 
   // One page of `options`, which ends by page_bytes, or sooner where memory is short. Does not wait
-  // for consensus. `done` runs at once when all values are in memory and the gate has room. What
+  // for consensus. `done` runs at once when all values are in memory and admission has room. What
   // `options` and `cancelled` point to must stay valid until then. `bytes_expected`: as the page
   // before suggests, or 0.
   using PageDone =
@@ -72,7 +72,7 @@ class Reads {
   // One attempt at a read. It may run on any thread, and again after an error.
   using Attempt = absl::AnyInvocable<absl::StatusOr<base::Reply>(mvcc::ReadBudget* budget)>;
   // Has a reader make the reply of a change that is applied already. `cancelled` must stay valid
-  // until `done` runs. ResourceExhausted: no pass is large enough.
+  // until `done` runs. ResourceExhausted: no permit is large enough.
   void ReadLateReply(Attempt attempt, const std::atomic<bool>* cancelled, Done done);
 
   // A longer reply is refused.
@@ -85,7 +85,7 @@ class Reads {
     bool is_long = false;               // the loop does not try it
     uint64_t bytes_on_loop = 0;
     const std::atomic<bool>* cancelled = nullptr;
-    ReadAdmission::Length length = ReadAdmission::Length::kGuessed;  // of its first pass
+    ReadAdmission::Length length = ReadAdmission::Length::kGuessed;  // of its first permit
   };
   // A read that the loop has not answered.
   struct Job {
@@ -107,7 +107,7 @@ class Reads {
   // the bytes to ask for, unless the attempt has shown them.
   template <typename Read, typename FirstPass>
   void Run(const Plan& plan, const Read& read, const FirstPass& first_pass, Done done);
-  // The steps of a job: it waits at the gate, a reader makes an attempt, and it may wait again.
+  // The steps of a job: it waits for a permit, a reader makes an attempt, and it may wait again.
   void Await(Job job, uint64_t bytes, ReadAdmission::Length length);
   void PostToReader(Job job, ReadAdmission::Permit permit);
   void AwaitMore(Job job, const mvcc::ReadBudget& outgrown);

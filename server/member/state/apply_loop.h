@@ -84,15 +84,15 @@ class ApplyLoop {
     virtual void Fail(const absl::Status& status) = 0;
   };
 
-  // Hears of each request in the log, in order, before its batch is committed.
+  // Is notified of each request in the log, in order, before its batch is committed.
   class Observer {
    public:
     struct Applied {
       const apply::InternalRequest& request;
       bool awaited;
       const absl::Status& status;
-      int64_t revision;                // of the store, after it
-      bool changed;                    // it has made that revision
+      int64_t revision;                // of the store, after the request
+      bool changed;                    // the request has created that revision
       const apply::TxnPath& txn_path;  // empty unless a Txn got as far as its compares
     };
     virtual ~Observer() = default;

@@ -6,7 +6,7 @@
 namespace etcdd::top {
 namespace {
 
-// Stretches that ended so long ago may share one of this length.
+// Intervals that ended so long ago may share one of this length.
 int64_t LengthAtAge(int64_t seconds) {
   if (seconds >= 600) return 600;
   return seconds >= 60 ? 60 : kShortestIntervalSeconds;

@@ -22,9 +22,9 @@ class History {
  public:
   explicit History(absl::Duration start) : start_(start) {}
 
-  // Where the load at `now` belongs. Valid until the next call.
+  // Returns the summary that counts the load at `now`. Valid until the next call.
   Summary& At(absl::Duration now);
-  // All stretches that reach into the last `seconds`, so it may cover more than was asked for.
+  // Merges all intervals that overlap the last `seconds`, so the result may cover a longer time.
   Summary Last(int64_t seconds, absl::Duration now) const;
 
   size_t intervals() const { return intervals_.size(); }

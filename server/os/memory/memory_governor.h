@@ -5,7 +5,7 @@
 // should be, whatever the reason, they make room for that too. Freed memory is given back to the
 // kernel where it is needed.
 //
-//   MemoryGovernor governor(&strand, levers);
+//   MemoryGovernor governor(&strand, hooks);
 //   governor.Start();
 //
 // Confined to its strand, which may block: best a thread of its own, which a busy loop does not
@@ -35,21 +35,22 @@ class MemoryGovernor {
     uint64_t index_bytes = 0;  // all that cannot give way: keys, leases, connections, watches
     uint64_t value_bytes = 0;
   };
-  // What it reads and moves; each is called on the strand.
+  // How the governor measures and limits memory. Each is called on the strand.
   struct Hooks {
-    // The division that is in force.
+    // The current memory budget.
     std::function<MemoryBudget()> budget;
-    // Memory of the process that no file backs; 0: it cannot be told.
+    // The anonymous memory of the process; 0 if unknown.
     std::function<uint64_t()> process_bytes;
     std::function<StoreUse()> store_use;
     std::function<void(uint64_t)> set_values_bytes_max;
-    // Drops some of the values above the bound. True: there are more.
+    // Evicts some of the values above the limit. Returns true if more remain.
     std::function<bool()> drop_values;
-    // Gives memory that was freed back to the kernel.
+    // Returns freed memory to the kernel.
     std::function<void()> return_freed;
   };
 
-  // `strand` outlives the governor and is joined before what the levers use goes.
+  // `strand` must outlive the governor, and be joined before anything that `hooks` use is
+  // destroyed.
   MemoryGovernor(base::Strand* strand, Hooks hooks) : strand_(strand), hooks_(std::move(hooks)) {}
   ~MemoryGovernor() { Stop(); }
 

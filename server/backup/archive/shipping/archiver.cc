@@ -21,7 +21,7 @@ Archiver::Archiver(Context context)
       scheduler_(&context_, &wal_archiver_) {}
 
 void Archiver::Finish(base::Task done) {
-  // The caller may be in the middle of a batch, of which the shipper has not heard yet.
+  // The caller may be in the middle of a batch, which the WalArchiver has not seen yet.
   timer_ = context_.loop->PostAfter(absl::ZeroDuration(), [this, done = std::move(done)]() mutable {
     scheduler_.Finish();
     wal_archiver_.Finish();

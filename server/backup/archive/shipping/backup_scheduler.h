@@ -1,10 +1,12 @@
 #pragma once
 
-// What the shipping member does for its own timeline beside shipping: bases, proofs, merges and
-// retention. Each round begins with a listing and decides from that alone, so a successor needs no
-// handover, and a failed listing leads to nothing.
+// Schedules base backups, restore tests, merges and retention. It is active on the member that
+// uploads the log, for that member's timeline. Each round lists the archive and decides from that
+// listing alone. So another member can take over without any transfer of state, and a failed
+// listing starts nothing.
 //
-// A base or a proof runs beside the rounds, one at a time. Neither holds up entries.
+// One base backup or restore test at a time runs concurrently with the rounds. Neither delays WAL
+// archiving.
 //
 // Confined to the loop.
 
@@ -31,29 +33,30 @@ namespace etcdd::archive {
 
 class BackupScheduler {
  public:
-  // Both outlive this object.
+  // Both must outlive this object.
   BackupScheduler(const Context* context, WalArchiver* wal_archiver);
   ~BackupScheduler();
 
-  // The shipper has written a file, or begins to ship.
+  // Call when the WalArchiver has uploaded a file or starts uploading.
   void OnProgress();
 
-  // The member stops: only a base without which the newest entries are of no use is still made.
+  // Call at shutdown. Afterwards a base backup is made only if the newest entries cannot be
+  // restored without it.
   void Finish();
   bool finished() const;
 
-  // As last listed; null before, and while another member ships.
+  // The timeline as last listed. Null before the first listing, and while another member uploads.
   const Timeline* timeline() const { return wal_archiver_.ships() ? timeline_.get() : nullptr; }
-  // Of this member or, by the listing, of another one.
+  // The time of the last successful restore test, by this member or, as listed, by another one.
   std::optional<absl::Time> last_proof() const;
-  // Of the last attempts of this member.
+  // The errors of this member's last attempts, or OK.
   const absl::Status& proof_failure() const { return proof_failure_; }
   const absl::Status& base_failure() const { return base_failure_; }
   uint64_t failures() const { return failures_; }
   uint64_t broken_chains() const { return broken_bases_.size(); }
 
  private:
-  // Pauses that grow after each failure.
+  // Exponential backoff after failures.
   struct Backoff {
     absl::Duration until = -absl::InfiniteDuration();
     absl::Duration pause;
@@ -61,7 +64,7 @@ class BackupScheduler {
   };
 
   void Tick();
-  // The chain that leads to what was shipped before the last listing; null: there is none.
+  // The chain that reaches the entries uploaded before the last listing; null if there is none.
   const Chain* NewestChain() const;
   bool BaseIsDue() const;
   bool RestoreTestIsDue() const;
@@ -84,12 +87,12 @@ class BackupScheduler {
   const std::shared_ptr<Merger> merger_;  // shared with the task on the chores' thread
 
   std::shared_ptr<const Timeline> timeline_;
-  std::optional<Tail> listed_tail_;  // the shipper's, before that listing
-  bool is_stale_ = true;             // the archive has changed since
+  std::optional<Tail> listed_tail_;  // the WalArchiver's tail before that listing
+  bool is_stale_ = true;             // the archive has changed since that listing
   bool is_listing_ = false;
   bool is_tidying_ = false;
   bool is_finishing_ = false;
-  uint64_t bulk_jobs_ = 0;  // how many have ended; a listing that began before one is outdated
+  uint64_t bulk_jobs_ = 0;  // finished bases and restore tests; each outdates running listings
   absl::Duration listed_at_ = -absl::InfiniteDuration();
   absl::Duration list_pause_;
   absl::Duration swept_at_ = -absl::InfiniteDuration();
@@ -98,12 +101,12 @@ class BackupScheduler {
   std::unique_ptr<RestoreTestRun> restore_test_;
   Backoff base_backoff_;
   Backoff proof_backoff_;
-  Backoff repair_backoff_;              // of bases that replace a chain which does not restore
-  std::string proved_base_;             // by the proof that runs
-  std::set<std::string> broken_bases_;  // their chains do not restore, whatever an old proof says
+  Backoff repair_backoff_;              // for bases that replace a chain which does not restore
+  std::string proved_base_;             // the base of the running restore test
+  std::set<std::string> broken_bases_;  // their chains do not restore, despite older tests
   bool suspects_damage_ = false;
   std::optional<absl::Time> proved_at_;
-  absl::Duration next_proof_at_ = -absl::InfiniteDuration();  // by the schedule, at the earliest
+  absl::Duration next_proof_at_ = -absl::InfiniteDuration();  // the earliest scheduled test
   absl::Status proof_failure_;
   absl::Status base_failure_;
   uint64_t failures_ = 0;

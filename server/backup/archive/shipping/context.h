@@ -56,8 +56,8 @@ struct Options {
   absl::Duration finish_timeout = absl::Seconds(3);
 };
 
-// Restores `chain` and compares it with its newest hash. Blocks, and ends soon once `cancelled` is
-// set. DataLoss: the chain does not restore, or not to that hash.
+// Restores `chain` and compares the result with its newest hash. Blocks, and returns soon once
+// `cancelled` is set. DataLoss means that the chain does not restore, or restores to another hash.
 using RestoreTester = std::function<absl::Status(const Timeline& timeline, const Chain& chain,
                                                  const std::atomic<bool>& cancelled)>;
 

@@ -1,8 +1,8 @@
 #pragma once
 
-// One proof: the member records the hashes of its present state in the archive, restores the newest
-// chain up to there, and notes the success. What the archive has already is not written again, so
-// an idle cluster only reads.
+// Runs one restore test. The member records the hashes of its current state in the archive,
+// restores the newest chain up to that state, and records the success. Records that the archive
+// already has are not written again, so the test of an idle cluster only reads.
 //
 // Confined to the loop.
 
@@ -19,13 +19,14 @@ namespace etcdd::archive {
 
 class RestoreTestRun {
  public:
-  // `done` may destroy this object. DataLoss: the chain does not restore. Aborted or Cancelled:
-  // nothing was found out. Others are the store's, or say that memory or disk are too small.
+  // `done` may destroy this object. DataLoss means that the chain does not restore. Aborted and
+  // Cancelled mean that the test has no result. Other errors come from the object store, or report
+  // too little memory or disk space.
   using Done = absl::AnyInvocable<void(absl::Status)>;
   RestoreTestRun(const Context* context, WalArchiver* wal_archiver, Done done);
   ~RestoreTestRun();
 
-  // `done` follows soon.
+  // Stops the test. `done` runs soon afterwards.
   void Cancel() { *cancelled_ = true; }
 
  private:
@@ -34,8 +35,8 @@ class RestoreTestRun {
 
   const Context& context_;
   Done done_;
-  Source::Hasher hasher_;  // until the entries are shipped
-  // Shared with the task.
+  Source::Hasher hasher_;  // held until the entries are uploaded
+  // Shared with the background task.
   const std::shared_ptr<std::atomic<bool>> cancelled_ = std::make_shared<std::atomic<bool>>(false);
   base::TimerId watch_ = 0;
   base::Lifetime lifetime_;

@@ -1,13 +1,14 @@
 #pragma once
 
-// Where in the archive this member's history goes on.
+// Finds the point in the archive at which this member can resume WAL archiving.
 //
-// Ids prove nothing: a restored cluster, a forced one and a copied directory have the cluster id,
-// the indexes and the terms of their ancestor. So a member continues a generation only if its own
-// entries, from the witness on (log_file.h), lead to the digest of the archive's last file.
-// Otherwise it begins a new generation, in a new timeline unless it has followed this one before.
+// Ids are not enough: a restored cluster, a cluster started with --force-new-cluster and a copied
+// data directory all share the cluster id, indexes and terms of their origin. So a member continues
+// a generation only if its own entries, from the UniqueEntry on (log_file.h), produce the digest of
+// the archive's last file. Otherwise it starts a new generation, in a new timeline unless it has
+// followed this timeline before.
 //
-// Confined to the loop. One look at a time.
+// Confined to the loop. Only one search may run at a time.
 
 #include <cstddef>
 #include <cstdint>
@@ -26,22 +27,23 @@ namespace etcdd::archive {
 class ResumePointFinder {
  public:
   struct Result {
-    // The end of this member's history in the archive. Nothing: it was not found.
+    // The end of this member's history in the archive; nullopt if it was not found.
     std::optional<Tail> tail;
-    bool by_other = false;  // another member has shipped up to there
-    // Without a tail, after a look at all: what the next generation is to be.
+    bool by_other = false;  // another member has uploaded up to there
+    // If LookAtAll finds no tail, these describe the generation to start.
     Cause cause = Cause::kFirst;
-    std::optional<Tail> before_gap;  // where its timeline has ended; nothing: a new timeline
-    std::string reason;              // for the log
+    std::optional<Tail> before_gap;  // the end of its timeline; nullopt: a new timeline
+    std::string reason;              // for the server log
   };
-  // Aborted: the member cannot tell yet, since it has no majority. Other errors are the store's.
+  // Aborted means that the member cannot decide yet, because it has no quorum. Other errors come
+  // from the object store.
   using Done = absl::AnyInvocable<void(absl::StatusOr<Result>)>;
 
-  // `tag` is in the names of the log files that this member ships.
+  // `tag` is part of the names of the log files that this member uploads.
   ResumePointFinder(const Context* context, uint32_t tag) : context_(*context), tag_(tag) {}
 
-  // `known` is what this member has last found or written.
-  // Lists the whole archive. With `only_known` it considers no other timeline.
+  // Lists the whole archive. `known` is the tail that this member has last found or written. With
+  // `only_known`, other timelines are ignored.
   void LookAtAll(const std::optional<Tail>& known, bool only_known, Done done);
   // Lists only the files from `known` on.
   void LookBehind(const Tail& known, Done done);
@@ -57,12 +59,12 @@ class ResumePointFinder {
   };
   using Candidates = absl::StatusOr<std::vector<Candidate>>;
 
-  // Blocks. The newest timeline is the first.
+  // Blocks. Returns the newest timeline first.
   static Candidates ReadCandidates(objects::ObjectStore& store, const Catalog& catalog,
                                    uint64_t cluster_id, uint32_t tag);
   void Begin(Candidates candidates, bool may_wait);
   void Examine(size_t number);
-  // Goes on at `next` with the `digest` so far.
+  // Continues the comparison at entry `next`; `digest` covers the entries before it.
   void Compare(size_t number, uint64_t next, uint64_t digest);
   bool IsInTheFuture(const Candidate& candidate) const;
   Result Decide() const;
@@ -71,7 +73,7 @@ class ResumePointFinder {
   const Context& context_;
   const uint32_t tag_;
 
-  // Of the look under way.
+  // The state of the running search.
   std::optional<Tail> known_;
   bool only_known_ = false;
   std::vector<Candidate> candidates_;

@@ -1,13 +1,14 @@
 #pragma once
 
-// Brings the applied entries into the archive. It runs on every member.
+// Uploads applied raft entries to the backup archive (WAL archiving, or log shipping). It runs on
+// every member.
 //
-// The leader ships. A follower looks now and then how far the archive is, and keeps its log from
-// there on. If the archive stands still, the follower ships until it sees files of another member:
-// the leader may run etcd, lack the flag, or be cut off from the store. No member asks for
-// permission. Two that ship at once write the same entries under different names.
+// The leader uploads. A follower periodically checks where the archive ends, and retains its log
+// from there on. If the archive stops growing, the follower uploads until it sees files of another
+// member: the leader may run etcd, lack --backup-url, or be unable to reach the object store.
+// Members do not coordinate. Two that upload at once write the same entries under different names.
 //
-// While the archive has all that is applied, no timer runs and the store hears nothing.
+// While the archive has all applied entries, no timer runs and the object store gets no requests.
 //
 // Confined to the loop.
 
@@ -29,26 +30,27 @@ namespace etcdd::archive {
 
 class WalArchiver {
  public:
-  // Begins at once. `on_progress` runs when this member has shipped a file, or begins to ship.
+  // Starts at once. `on_progress` runs when this member has uploaded a file or starts uploading.
   WalArchiver(const Context* context, std::function<void()> on_progress);
   ~WalArchiver();
 
-  // Ends a file behind the entry that is applied last, and gives its end with the exact revision.
-  // Aborted: this member did not ship it. A second call takes the place of the first.
+  // Ends a log file after the last applied entry, and passes its tail, with the exact revision, to
+  // `done`. Aborted means that this member did not upload the file. A second call replaces the
+  // first.
   using Shipped = absl::AnyInvocable<void(absl::StatusOr<Tail>)>;
   void WhenShipped(Shipped done);
 
-  // The member stops: what it has applied by now is shipped at once, whoever leads.
+  // Call at shutdown. Uploads all entries applied so far at once, even on a follower.
   void Finish();
   bool finished() const;
 
-  // This member ships. Then there is a tail.
+  // Whether this member is uploading. If so, tail() is set.
   bool ships() const { return ships_; }
-  // How far the archive has this member's history, as far as the member knows.
+  // The end of this member's history in the archive, as far as the member knows.
   const std::optional<Tail>& tail() const { return tail_; }
-  // The age of the oldest entry behind the tail.
+  // The age of the oldest applied entry after the tail.
   absl::Duration Lag() const;
-  // Of the last attempt.
+  // The error of the last attempt, or OK.
   const absl::Status& failure() const { return failure_; }
   uint64_t shipped_bytes() const { return shipped_bytes_; }
   uint64_t failures() const { return failures_; }
@@ -63,13 +65,13 @@ class WalArchiver {
 
   bool HasBacklog() const;
   bool IsItsTurn() const;
-  // Another member may have the entries that this one lacks, and gets the time to ship them.
+  // Whether to keep waiting for another member, which may have the entries that this one lacks.
   bool OthersMayFillGap();
   void OnApplied();
   void Tick();
   void Wake();
   void LimitBacklog();
-  // Begins what is due, if nothing is under way.
+  // Starts the next operation that is due, unless one is running.
   void Step();
   void StepAsShipper();
   void StepAsFollower();
@@ -77,7 +79,8 @@ class WalArchiver {
   void CheckStore();
   void Look(bool at_all);
   void OnLooked(bool at_all, absl::StatusOr<ResumePointFinder::Result> result);
-  // Tries to begin `entries` before the last applied one, so that the generation has a witness.
+  // Tries to start `entries` entries before the last applied one, so that the generation contains a
+  // UniqueEntry (log_file.h).
   void BeginGeneration(ResumePointFinder::Result result, uint64_t entries);
   void Ship();
   void Upload(std::vector<raft::Entry> entries);
@@ -87,7 +90,7 @@ class WalArchiver {
   void SetShips(bool ships);
   void AnswerWaiter();
   void BeginWork();
-  // Ends the work under way, and goes on with the next.
+  // Ends the running operation and starts the next.
   void EndWork(const absl::Status& status);
 
   const Context& context_;
@@ -102,11 +105,11 @@ class WalArchiver {
   bool ships_ = false;
   bool store_checked_ = false;
   bool must_fork_;                // until the first file of a forced cluster is written
-  bool must_look_at_all_ = true;  // the tail is in doubt
-  uint64_t term_ = 0;             // in which it has last looked at all
-  uint64_t due_index_ = 0;        // files follow each other without a pause up to here
+  bool must_look_at_all_ = true;  // the tail may be wrong
+  uint64_t term_ = 0;             // the raft term of the last full listing
+  uint64_t due_index_ = 0;        // up to here, files are uploaded without a pause
   std::optional<Waiter> waiter_;
-  std::optional<uint64_t> finish_at_;  // the last index that a stop waits for
+  std::optional<uint64_t> finish_at_;  // the last index that shutdown waits for
   bool finish_failed_ = false;
 
   // Readings of the monotonic clock.
@@ -114,8 +117,8 @@ class WalArchiver {
   absl::Duration looked_at_ = -absl::InfiniteDuration();
   absl::Duration shipped_at_ = -absl::InfiniteDuration();
   absl::Duration retry_at_ = -absl::InfiniteDuration();
-  std::optional<absl::Duration> gap_since_;  // this member has known that it cannot go on
-  absl::Duration still_since_;               // entries have waited, and the tail has not moved
+  std::optional<absl::Duration> gap_since_;  // when this member found that it lacks entries
+  absl::Duration still_since_;               // since when entries wait and the tail is unchanged
 
   absl::Duration retry_pause_;
   absl::Status failure_;

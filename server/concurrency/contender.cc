@@ -14,21 +14,20 @@ constexpr char kNotLeader[] = "election: not leader";
 
 }  // namespace
 
-Contender::Contender(server::EtcdServer* server, std::shared_ptr<Claims> claims, Options options,
-                     Done done)
-    : server_(server),
+Contender::Contender(const Parts& parts, std::shared_ptr<Claims> claims, Options options, Done done)
+    : parts_(parts),
       claims_(std::move(claims)),
       options_(std::move(options)),
       done_(std::move(done)) {}
 
 void Contender::Start() {
-  EnsureLease(server_, options_.lease, options_.on_proposed,
+  EnsureLease(parts_, options_.lease, options_.on_proposed,
               [self = shared_from_this()](absl::StatusOr<int64_t> lease) {
                 self->OnLease(std::move(lease));
               });
 }
 
-auth::AuthInfo Contender::Admitted() const { return server_->auth().AsOfNow(options_.who); }
+auth::AuthInfo Contender::Admitted() const { return parts_.member->auth().AsOfNow(options_.who); }
 
 void Contender::OnLease(absl::StatusOr<int64_t> lease) {
   if (over_) return;
@@ -40,7 +39,7 @@ void Contender::OnLease(absl::StatusOr<int64_t> lease) {
 }
 
 void Contender::Enter() {
-  RunTxn(server_, Admitted(), EnterQueue({options_.name, options_.value, place_.lease}),
+  RunTxn(parts_, Admitted(), EnterQueue({options_.name, options_.value, place_.lease}),
          options_.on_proposed,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> entered) {
            self->OnEntered(std::move(entered));
@@ -75,7 +74,7 @@ void Contender::Proclaim() {
   put->set_key(place_.key);
   put->set_value(options_.value);
   put->set_lease(place_.lease);
-  RunTxn(server_, Admitted(), txn, options_.on_proposed,
+  RunTxn(parts_, Admitted(), txn, options_.on_proposed,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> proclaimed) {
            if (self->over_) return;
            if (!proclaimed.ok()) return self->Fail(proclaimed.status());
@@ -90,7 +89,7 @@ void Contender::Wait() {
   etcdserverpb::RangeRequest earlier = NewestKeyBefore(options_.name, place_.create_revision);
   earlier.set_serializable(true);
   earlier.set_keys_only(true);
-  ReadRange(server_, std::move(earlier),
+  ReadRange(parts_, std::move(earlier),
             [self = shared_from_this()](absl::StatusOr<etcdserverpb::RangeResponse> found) {
               self->OnEarlier(std::move(found));
             });
@@ -118,8 +117,8 @@ void Contender::WatchDeletion(const std::string& key, int64_t revision) {
     self->Wait();
   };
   watch_ = std::make_unique<HubWatch>(
-      &server_->watch_hub(), create,
-      [server = server_, again, told = false](const etcdserverpb::WatchResponse&) mutable {
+      parts_.watch_hub, create,
+      [server = parts_.member, again, told = false](const etcdserverpb::WatchResponse&) mutable {
         if (!std::exchange(told, true)) server->strand().Post(again);
         return true;
       });
@@ -130,7 +129,7 @@ void Contender::Verify() {
   etcdserverpb::RangeRequest own;
   own.set_key(place_.key);
   ReadPatiently(
-      server_, std::move(own), [self = shared_from_this()] { return !self->over_; },
+      parts_, std::move(own), [self = shared_from_this()] { return !self->over_; },
       [self = shared_from_this()](absl::StatusOr<etcdserverpb::RangeResponse> found) {
         if (!found.ok()) return self->Fail(found.status());
         if (found->kvs_size() == 0 ||
@@ -145,13 +144,13 @@ void Contender::Verify() {
 // Another member may have created the key for a request that has given up, and may delete it at any
 // later time. A second write takes that right away (LeaveQueue).
 void Contender::OnFirst(int64_t version) {
-  if (has_created_ || version > 1 || server_->cluster().members().size() == 1) return Win();
+  if (has_created_ || version > 1 || parts_.member->cluster().members().size() == 1) return Win();
   etcdserverpb::TxnRequest txn = IfCreatedAt(place_.key, place_.create_revision);
   auto* put = txn.add_success()->mutable_request_put();
   put->set_key(place_.key);
   put->set_ignore_value(true);
   put->set_ignore_lease(true);
-  RunTxn(server_, Admitted(), txn, options_.on_proposed,
+  RunTxn(parts_, Admitted(), txn, options_.on_proposed,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> written) {
            if (self->over_) return;
            if (!written.ok()) return self->Fail(written.status());
@@ -196,20 +195,21 @@ void Contender::Cancel() {
 void Contender::Withdraw(int tries_left) {
   if (claim_ == nullptr) return;
   claim_->Leave();
-  if (place_.create_revision == 0 || tries_left == 0 || server_->stopped()) return;
+  if (place_.create_revision == 0 || tries_left == 0 || parts_.member->stopped()) return;
   const auto again = [self = shared_from_this(), tries_left] {
-    self->server_->strand().PostAfter(kRetryInterval,
-                                      [self, tries_left] { self->Withdraw(tries_left - 1); });
+    self->parts_.member->strand().PostAfter(kRetryInterval,
+                                            [self, tries_left] { self->Withdraw(tries_left - 1); });
   };
   // The other request may fail before it learns of the key.
   if (!claim_->MayDelete()) return again();
   const etcdserverpb::TxnRequest txn = LeaveQueue(options_.name, place_.key, place_.create_revision,
                                                   claim_->IsUnused(place_.create_revision));
   // As root: the client that could put the key may have lost that right since.
-  RunTxn(server_, {std::string(auth::kRootUser), auth::kAnyRevision}, txn, options_.on_proposed,
-         [server = server_, again](const absl::StatusOr<etcdserverpb::TxnResponse>& withdrawn) {
-           if (!withdrawn.ok() && !server->stopped()) again();
-         });
+  RunTxn(
+      parts_, {std::string(auth::kRootUser), auth::kAnyRevision}, txn, options_.on_proposed,
+      [server = parts_.member, again](const absl::StatusOr<etcdserverpb::TxnResponse>& withdrawn) {
+        if (!withdrawn.ok() && !server->stopped()) again();
+      });
 }
 
 }  // namespace etcdd::concurrency

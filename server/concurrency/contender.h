@@ -46,9 +46,8 @@ class Contender : public std::enable_shared_from_this<Contender> {
 
   // `done` runs once the first place is reached or cannot be, unless Cancel comes first; perhaps
   // before Start returns. Errors have the code Unknown. The caller keeps the contender in a
-  // shared_ptr until then, and `server` longer.
-  Contender(server::EtcdServer* server, std::shared_ptr<Claims> claims, Options options,
-            Done done);
+  // shared_ptr until then, and what `parts` points to longer.
+  Contender(const Parts& parts, std::shared_ptr<Claims> claims, Options options, Done done);
   void Start();
 
   // Nobody waits any more: the key leaves the queue, also when it is only being entered now
@@ -75,7 +74,7 @@ class Contender : public std::enable_shared_from_this<Contender> {
   void Fail(const absl::Status& status);
   void Withdraw(int tries_left);
 
-  server::EtcdServer* const server_;
+  const Parts parts_;
   const std::shared_ptr<Claims> claims_;
   const Options options_;
   Done done_;

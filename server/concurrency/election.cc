@@ -7,15 +7,13 @@
 #include "server/concurrency/store_calls.h"
 
 namespace etcdd::concurrency {
-using server::EtcdServer;
-
 absl::Status CheckLeader(const v3electionpb::LeaderKey* leader) {
   if (leader == nullptr) return absl::UnknownError("\"leader\" field must be provided");
   return leader->key().empty() ? AsUnknown(base::ApiError(base::ErrorId::kEmptyKey))
                                : absl::OkStatus();
 }
 
-void Proclaim(EtcdServer* server, const auth::AuthInfo& who,
+void Proclaim(const Parts& parts, const auth::AuthInfo& who,
               const v3electionpb::ProclaimRequest& request, ProclaimDone done,
               const Proposed& proposed) {
   const v3electionpb::LeaderKey& leader = request.leader();
@@ -23,12 +21,12 @@ void Proclaim(EtcdServer* server, const auth::AuthInfo& who,
   auto* put = txn.add_success()->mutable_request_put();
   put->set_key(leader.key());
   put->set_value(request.value());
-  EnsureLease(server, leader.lease(), proposed,
-              [server, who, proposed, txn = std::move(txn),
+  EnsureLease(parts, leader.lease(), proposed,
+              [parts, who, proposed, txn = std::move(txn),
                done = std::move(done)](absl::StatusOr<int64_t> lease) mutable {
                 if (!lease.ok()) return done(lease.status());
                 txn.mutable_success(0)->mutable_request_put()->set_lease(*lease);
-                RunTxn(server, who, txn, proposed,
+                RunTxn(parts, who, txn, proposed,
                        [done = std::move(done)](
                            absl::StatusOr<etcdserverpb::TxnResponse> proclaimed) mutable {
                          if (!proclaimed.ok()) return done(proclaimed.status());
@@ -41,12 +39,12 @@ void Proclaim(EtcdServer* server, const auth::AuthInfo& who,
               });
 }
 
-void Resign(EtcdServer* server, const auth::AuthInfo& who,
+void Resign(const Parts& parts, const auth::AuthInfo& who,
             const v3electionpb::ResignRequest& request, ResignDone done, const Proposed& proposed) {
   const v3electionpb::LeaderKey& leader = request.leader();
   etcdserverpb::TxnRequest txn = IfCreatedAt(leader.key(), leader.rev());
   txn.add_success()->mutable_request_delete_range()->set_key(leader.key());
-  RunTxn(server, who, txn, proposed,
+  RunTxn(parts, who, txn, proposed,
          [done = std::move(done)](absl::StatusOr<etcdserverpb::TxnResponse> resigned) mutable {
            if (!resigned.ok()) return done(resigned.status());
            v3electionpb::ResignResponse response;
@@ -55,8 +53,8 @@ void Resign(EtcdServer* server, const auth::AuthInfo& who,
          });
 }
 
-void Leader(EtcdServer* server, std::string_view name, LeaderDone done) {
-  ReadRange(server, OldestKey(name),
+void Leader(const Parts& parts, std::string_view name, LeaderDone done) {
+  ReadRange(parts, OldestKey(name),
             [done = std::move(done)](absl::StatusOr<etcdserverpb::RangeResponse> oldest) mutable {
               if (!oldest.ok()) return done(oldest.status());
               if (oldest->kvs_size() == 0) return done(absl::UnknownError("election: no leader"));

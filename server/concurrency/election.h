@@ -11,7 +11,7 @@
 #include "absl/status/statusor.h"
 #include "proto/v3election.pb.h"
 #include "server/concurrency/store_calls.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 
 namespace etcdd::concurrency {
 
@@ -19,16 +19,16 @@ namespace etcdd::concurrency {
 absl::Status CheckLeader(const v3electionpb::LeaderKey* leader);
 
 using ProclaimDone = absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ProclaimResponse>)>;
-void Proclaim(server::EtcdServer* server, const auth::AuthInfo& who,
+void Proclaim(const Parts& parts, const auth::AuthInfo& who,
               const v3electionpb::ProclaimRequest& request, ProclaimDone done,
               const Proposed& proposed);
 
 // OK also when the leadership has ended before.
 using ResignDone = absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ResignResponse>)>;
-void Resign(server::EtcdServer* server, const auth::AuthInfo& who,
+void Resign(const Parts& parts, const auth::AuthInfo& who,
             const v3electionpb::ResignRequest& request, ResignDone done, const Proposed& proposed);
 
 using LeaderDone = absl::AnyInvocable<void(absl::StatusOr<v3electionpb::LeaderResponse>)>;
-void Leader(server::EtcdServer* server, std::string_view name, LeaderDone done);
+void Leader(const Parts& parts, std::string_view name, LeaderDone done);
 
 }  // namespace etcdd::concurrency

@@ -7,8 +7,8 @@
 
 namespace etcdd::concurrency {
 
-Observer::Observer(server::EtcdServer* server, std::string name, Client client)
-    : server_(server), name_(std::move(name)), client_(std::move(client)) {}
+Observer::Observer(const Parts& parts, std::string name, Client client)
+    : parts_(parts), name_(std::move(name)), client_(std::move(client)) {}
 
 void Observer::OnWritable() {
   writable_ = true;
@@ -27,7 +27,7 @@ void Observer::Look() {
     return;
   }
   ReadPatiently(
-      server_, OldestKey(name_), [self = shared_from_this()] { return !self->stopped_; },
+      parts_, OldestKey(name_), [self = shared_from_this()] { return !self->stopped_; },
       [self = shared_from_this()](absl::StatusOr<etcdserverpb::RangeResponse> oldest) {
         self->OnLeader(std::move(oldest));
       });
@@ -45,7 +45,7 @@ void Observer::OnLeader(absl::StatusOr<etcdserverpb::RangeResponse> oldest) {
 }
 
 void Observer::Next(std::function<void(Observer&)> step) {
-  server_->strand().Post([weak = weak_from_this(), step = std::move(step)] {
+  parts_.member->strand().Post([weak = weak_from_this(), step = std::move(step)] {
     const auto self = weak.lock();
     if (self == nullptr || self->stopped_) return;
     self->watch_.reset();
@@ -60,7 +60,7 @@ void Observer::AwaitLeader(int64_t revision) {
   create.start_revision = revision + 1;
   create.no_delete = true;
   watch_ = std::make_unique<HubWatch>(
-      &server_->watch_hub(), create,
+      parts_.watch_hub, create,
       [this, found = false](const etcdserverpb::WatchResponse& response) mutable {
         if (std::exchange(found, true)) return writable_;
         if (response.canceled()) {
@@ -80,7 +80,7 @@ void Observer::Follow(const std::string& key, int64_t revision) {
   create.key = key;
   create.start_revision = revision + 1;
   watch_ = std::make_unique<HubWatch>(
-      &server_->watch_hub(), create,
+      parts_.watch_hub, create,
       [this, gone = false](const etcdserverpb::WatchResponse& response) mutable {
         if (gone) return writable_;
         for (const auto& event : response.events()) {

@@ -13,7 +13,7 @@
 #include "absl/status/statusor.h"
 #include "proto/v3election.pb.h"
 #include "server/concurrency/hub_watch.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 
 namespace etcdd::concurrency {
 
@@ -25,8 +25,8 @@ class Observer : public std::enable_shared_from_this<Observer> {
     std::function<bool(const v3electionpb::LeaderResponse&)> send;
     std::function<void(const absl::Status&)> end;
   };
-  // `server` must outlive the observer.
-  Observer(server::EtcdServer* server, std::string name, Client client);
+  // what `parts` points to must outlive the observer.
+  Observer(const Parts& parts, std::string name, Client client);
 
   void Start() { Look(); }
   void OnWritable();
@@ -43,7 +43,7 @@ class Observer : public std::enable_shared_from_this<Observer> {
   void Next(std::function<void(Observer&)> step);
   void Send(const etcdserverpb::ResponseHeader& header, const mvccpb::KeyValue& kv);
 
-  server::EtcdServer* const server_;
+  const Parts parts_;
   const std::string name_;
   const Client client_;
   std::unique_ptr<HubWatch> watch_;

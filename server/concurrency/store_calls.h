@@ -18,7 +18,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "proto/rpc.pb.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 
 namespace etcdd::concurrency {
 
@@ -26,6 +26,15 @@ namespace etcdd::concurrency {
 inline constexpr int64_t kOwnLeaseTtlSeconds = 60;
 // A request that found no quorum is tried again after this time, where it is tried again.
 inline constexpr absl::Duration kRetryInterval = absl::Milliseconds(100);
+
+// The parts of the member that the recipes use.
+struct Parts {
+  server::LocalMember* member;
+  server::Leases* leases;
+  server::Reads* reads;
+  server::Writes* writes;
+  mvcc::WatchHub* watch_hub;
+};
 
 // The same text under the code Unknown; OK and a quota's refusal stay as they are.
 absl::Status AsUnknown(const absl::Status& status);
@@ -35,25 +44,24 @@ using Proposed = std::function<void(server::ProposalId)>;
 
 // `lease`, or when it is 0 a new one of kOwnLeaseTtlSeconds that nobody renews.
 using LeaseDone = absl::AnyInvocable<void(absl::StatusOr<int64_t> lease)>;
-void EnsureLease(server::EtcdServer* server, int64_t lease, const Proposed& proposed,
-                 LeaseDone done);
+void EnsureLease(const Parts& parts, int64_t lease, const Proposed& proposed, LeaseDone done);
 
 // Requires: one of its operations is a write.
 using TxnDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::TxnResponse>)>;
-void RunTxn(server::EtcdServer* server, const auth::AuthInfo& who,
-            const etcdserverpb::TxnRequest& request, const Proposed& proposed, TxnDone done);
+void RunTxn(const Parts& parts, const auth::AuthInfo& who, const etcdserverpb::TxnRequest& request,
+            const Proposed& proposed, TxnDone done);
 
 using RangeDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::RangeResponse>)>;
-void ReadRange(server::EtcdServer* server, etcdserverpb::RangeRequest request, RangeDone done);
+void ReadRange(const Parts& parts, etcdserverpb::RangeRequest request, RangeDone done);
 // For those who wait anyway: reads again while the cluster has no leader or no quorum, until
 // `wanted` says no (then `done` does not run) or the server stops.
 using Wanted = std::function<bool()>;
-void ReadPatiently(server::EtcdServer* server, etcdserverpb::RangeRequest request, Wanted wanted,
+void ReadPatiently(const Parts& parts, etcdserverpb::RangeRequest request, Wanted wanted,
                    RangeDone done);
 
 // Requires: `key` is not empty.
 using DeleteDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::DeleteRangeResponse>)>;
-void DeleteKey(server::EtcdServer* server, const auth::AuthInfo& who, std::string_view key,
+void DeleteKey(const Parts& parts, const auth::AuthInfo& who, std::string_view key,
                const Proposed& proposed, DeleteDone done);
 
 }  // namespace etcdd::concurrency

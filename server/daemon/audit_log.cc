@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
+#include "server/member/memory_accounting.h"
 
 namespace etcdd::server {
 namespace {
@@ -17,7 +18,7 @@ size_t AuditQueueBytesMax(const MemoryBudget& memory) {
 }  // namespace
 
 absl::Status DaemonAuditLog::Open(const AuditLogConfig& config, base::FileSystem* fs,
-                                  EtcdServer* server, rpc::ServiceDispatcher* dispatcher) {
+                                  LocalMember* server, rpc::ServiceDispatcher* dispatcher) {
   base::Metrics* const metrics = &server->metrics().registry;
   const audit::Counters shown_in_any_case(metrics);
   if (config.path.empty()) return absl::OkStatus();
@@ -30,10 +31,11 @@ absl::Status DaemonAuditLog::Open(const AuditLogConfig& config, base::FileSystem
   }
   audit::Recorder::Options options{config.read_prefixes, (*writer)->found_revision()};
   thread_ = base::NewThreadStrand("etcdd-audit");
-  queue_.emplace(audit::Queue::Parts{&server->strand(), thread_.get(), &server->clock(), metrics,
-                                     [dispatcher] { dispatcher->quorum_wait().Review(); }},
-                 audit::Queue::Options{AuditQueueBytesMax(server->memory()), config.delays},
-                 *std::move(writer));
+  queue_.emplace(
+      audit::Queue::Parts{&server->strand(), thread_.get(), &server->clock(), metrics,
+                          [dispatcher] { dispatcher->quorum_wait().Review(); }},
+      audit::Queue::Options{AuditQueueBytesMax(server->memory().budget()), config.delays},
+      *std::move(writer));
   recorder_.emplace(server, dispatcher, &*queue_, std::move(options));
   return absl::OkStatus();
 }

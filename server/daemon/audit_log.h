@@ -19,7 +19,7 @@ namespace etcdd::server {
 class DaemonAuditLog {
  public:
   // Does nothing without a path. Before the server starts; all three live until Close.
-  absl::Status Open(const AuditLogConfig& config, base::FileSystem* fs, EtcdServer* server,
+  absl::Status Open(const AuditLogConfig& config, base::FileSystem* fs, LocalMember* server,
                     rpc::ServiceDispatcher* dispatcher);
   // Writes the last lines, however long the disk takes. Requires: the server has stopped.
   void Close();

@@ -12,7 +12,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
 #include "server/daemon/threads.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 #include "server/process/system.h"
 
 namespace etcdd::server {
@@ -53,7 +53,7 @@ absl::Status DaemonBackup::Open() {
   return absl::OkStatus();
 }
 
-void DaemonBackup::Start(EtcdServer* server) {
+void DaemonBackup::Start(LocalMember* server) {
   if (store_ == nullptr) return;
   const Config& config = *parts_.config;
   const DataDir dir(config.data_dir, config.wal_dir);

@@ -30,7 +30,7 @@
 
 namespace etcdd::server {
 
-class EtcdServer;
+class LocalMember;
 
 class DaemonBackup {
  public:
@@ -50,7 +50,7 @@ class DaemonBackup {
 
   // InvalidArgument: the URL or the key file is bad. It does not wait for the store.
   absl::Status Open();
-  void Start(EtcdServer* server);
+  void Start(LocalMember* server);
   // As Archiver::Finish.
   void Finish(base::Task done);
   // Does not wait for the store. Idempotent.
@@ -69,7 +69,7 @@ class DaemonBackup {
   const Parts parts_;
   absl::Time log_written_ = absl::InfiniteFuture();  // last, before this run
   std::unique_ptr<objects::ObjectStore> store_;
-  EtcdServer* server_ = nullptr;
+  LocalMember* server_ = nullptr;
   std::string scratch_dir_;
   // It may lie outside of the member's directories.
   const std::unique_ptr<base::FileSystem> scratch_fs_ = base::NewPosixFileSystem();

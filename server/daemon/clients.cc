@@ -126,9 +126,9 @@ void DaemonClients::Open(EtcdServer* server, rpc::ServiceDispatcher* services) {
   options.debug = config_.debug_pages;
   options.message_bytes_max = ReceivedBytesMax(config_);
   const http::GatewayParts parts{late_dispatcher_, *loop_, *clock_, *encoder_, *memory_};
-  site_.emplace(server, parts, options);
+  site_.emplace(server, &server->reads(), parts, options);
   if (config_.console) console_.emplace(parts, ConsoleOptions(config_));
-  monitoring_pages_.emplace(server, http::Pages::Audience::kMonitoring);
+  monitoring_pages_.emplace(server, &server->reads(), http::Pages::Audience::kMonitoring);
   for (const Url& url : config_.listen_metrics_urls) {
     ETCDD_LOG(kInfo, "serving metrics", {{"address", url.ToString()}});
   }

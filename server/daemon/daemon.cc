@@ -213,7 +213,9 @@ class Daemon {
     AddFeatureGauges(config_.features, &metrics_);
     os::AddProcessMetrics(&metrics_);
     memory_.AddMetrics(&metrics_);
-    upkeep_.emplace(DaemonUpkeep::Parts{&loop_, &clock_, host_.peer_client(), server_}, config_);
+    upkeep_.emplace(
+        DaemonUpkeep::Parts{&loop_, &clock_, host_.peer_client(), server_, &server_->maintenance()},
+        config_);
   }
 
   void AddVitals(v1::Vitals* vitals) const {

@@ -10,7 +10,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "server/base/log.h"
-#include "server/member/etcd_server.h"
+#include "server/member/memory_accounting.h"
 #include "server/process/processors.h"
 
 // jemalloc's, null where it is not linked.
@@ -141,7 +141,7 @@ void DaemonMemory::LimitRequests(Config* config) const {
   config->request_bytes_max = memory.request_bytes_max;
 }
 
-MemoryBudget DaemonMemory::Renew(EtcdServer* server, base::Strand* loop) {
+MemoryBudget DaemonMemory::Renew(LocalMember* server, base::Strand* loop) {
   const MemoryLimit limit = Find();
   const MemoryBudget former = budget();
   if (limit.bytes == 0 || limit.bytes == former.limit_bytes) return former;
@@ -153,7 +153,7 @@ MemoryBudget DaemonMemory::Renew(EtcdServer* server, base::Strand* loop) {
   LogDivision(now, limit.source);
   loop->Post([this, server, now] {
     LimitClients(now);
-    server->SetMemory(now);
+    server->memory().SetBudget(now);
   });
   return now;
 }
@@ -172,7 +172,7 @@ void DaemonMemory::AddMetrics(base::Metrics* metrics) const {
                               {}, [this] { return static_cast<double>(clients_.refusals); });
 }
 
-void DaemonMemory::Govern(EtcdServer* server, base::Strand* loop) {
+void DaemonMemory::Govern(LocalMember* server, base::Strand* loop) {
   if (found_.bytes == 0) return;
   mvcc::Store* const store = &server->store();
   MemoryGovernor::Hooks hooks;
@@ -180,7 +180,7 @@ void DaemonMemory::Govern(EtcdServer* server, base::Strand* loop) {
   hooks.process_bytes = [fs = &fs_] { return AnonymousBytes(*fs); };
   hooks.store_use = [server, store] {
     const mvcc::StoreStats stats = store->stats();
-    return MemoryGovernor::StoreUse{stats.key_bytes + server->bytes_beside_index(),
+    return MemoryGovernor::StoreUse{stats.key_bytes + server->memory().bytes_beside_index(),
                                     stats.resident_bytes};
   };
   hooks.set_values_bytes_max = [store](uint64_t bytes) { store->SetResidentBytesMax(bytes); };

@@ -28,7 +28,7 @@
 
 namespace etcdd::server {
 
-class EtcdServer;
+class LocalMember;
 
 class DaemonMemory {
  public:
@@ -49,7 +49,7 @@ class DaemonMemory {
   void AddMetrics(base::Metrics* metrics) const;
 
   // `loop` is the server's, and that of the front door.
-  void Govern(EtcdServer* server, base::Strand* loop);
+  void Govern(LocalMember* server, base::Strand* loop);
   // Joins the governor's thread.
   void Stop();
 
@@ -59,7 +59,7 @@ class DaemonMemory {
   static void LogDivision(const MemoryBudget& budget, const std::string& source);
   void LimitClients(const MemoryBudget& budget);
   // Reads the limit again. On the governor's strand.
-  MemoryBudget Renew(EtcdServer* server, base::Strand* loop);
+  MemoryBudget Renew(LocalMember* server, base::Strand* loop);
 
   base::FileSystem& fs_;
   const uint64_t told_bytes_;  // by the operator; 0: nothing

@@ -99,8 +99,10 @@ void DaemonPeers::Open(transport::Identity self) {
 }
 
 void DaemonPeers::Start(EtcdServer* server) {
-  pages_.emplace(server);
-  transport_->Start(server);
+  pages_.emplace(http::PeerPages::Parts{server, &server->members(), &server->versions(),
+                                        &server->leases(), &server->maintenance(),
+                                        &server->images(), &server->overview(), &server->top()});
+  transport_->Start(&server->events());
 }
 
 void DaemonPeers::Close() {

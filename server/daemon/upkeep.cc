@@ -7,7 +7,8 @@
 #include <vector>
 
 #include "server/base/coding.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
+#include "server/member/requests/maintenance.h"
 
 namespace etcdd::server {
 namespace {
@@ -16,24 +17,25 @@ namespace {
 constexpr absl::Duration kCheckTurnMax = absl::Milliseconds(100);
 
 AutoCompactor::Parts CompactorParts(const DaemonUpkeep::Parts& given) {
-  EtcdServer* const server = given.server;
+  LocalMember* const server = given.server;
   AutoCompactor::Parts parts;
   parts.strand = given.loop;
   parts.clock = given.clock;
   parts.revision = [server] { return server->store().revision(); };
   parts.is_leader = [server] { return server->is_leader(); };
-  parts.compact = [server](int64_t revision, absl::AnyInvocable<void(absl::Status)> done) {
+  parts.compact = [maintenance = given.maintenance](int64_t revision,
+                                                    absl::AnyInvocable<void(absl::Status)> done) {
     std::string request;
     base::AppendVarintField(1, static_cast<uint64_t>(revision), &request);
-    server->maintenance().Compact(request, [done = std::move(done)](absl::Status status,
-                                                                    std::string) mutable {
-      done(std::move(status));
-    });
+    maintenance->Compact(request,
+                         [done = std::move(done)](absl::Status status, std::string) mutable {
+                           done(std::move(status));
+                         });
   };
   return parts;
 }
 
-void RaiseCorrupt(EtcdServer* server, uint64_t member_id) {
+void RaiseCorrupt(LocalMember* server, Maintenance* maintenance, uint64_t member_id) {
   const std::vector<apply::Alarm> active = server->alarms().List(apply::kAlarmCorrupt);
   const apply::Alarm alarm{apply::kAlarmCorrupt, member_id};
   if (std::find(active.begin(), active.end(), alarm) != active.end()) return;
@@ -43,11 +45,11 @@ void RaiseCorrupt(EtcdServer* server, uint64_t member_id) {
   base::AppendVarintField(2, member_id, &request);
   base::AppendVarintField(3, uint64_t{apply::kAlarmCorrupt}, &request);
   // If it fails, the next check finds the same.
-  server->maintenance().Alarm(request, [](absl::Status, std::string) {});
+  maintenance->Alarm(request, [](absl::Status, std::string) {});
 }
 
 CorruptionChecker::Parts CheckerParts(const DaemonUpkeep::Parts& given) {
-  EtcdServer* const server = given.server;
+  LocalMember* const server = given.server;
   CorruptionChecker::Parts parts;
   parts.strand = given.loop;
   parts.clock = given.clock;
@@ -62,19 +64,22 @@ CorruptionChecker::Parts CheckerParts(const DaemonUpkeep::Parts& given) {
     });
     return others;
   };
-  parts.hash_kv = [server](int64_t revision, CorruptionChecker::HashDone done) {
-    server->maintenance().HashKv(revision, std::move(done));
+  parts.hash_kv = [maintenance = given.maintenance](int64_t revision,
+                                                    CorruptionChecker::HashDone done) {
+    maintenance->HashKv(revision, std::move(done));
   };
   parts.compaction_hashes = [server] { return server->store().compaction_hashes(); };
   parts.compact_revision = [server] { return server->store().compact_revision(); };
   parts.linearizable_read = [server](absl::AnyInvocable<void(absl::Status)> done) {
     server->LinearizableRead(std::move(done));
   };
-  parts.raise_alarm = [server](uint64_t member_id) { RaiseCorrupt(server, member_id); };
+  parts.raise_alarm = [server, maintenance = given.maintenance](uint64_t member_id) {
+    RaiseCorrupt(server, maintenance, member_id);
+  };
   return parts;
 }
 
-CorruptionCheckOptions CheckOptions(const Config& config, const EtcdServer& server) {
+CorruptionCheckOptions CheckOptions(const Config& config, const LocalMember& server) {
   CorruptionCheckOptions options;
   options.interval = config.corrupt_check_interval;
   options.compact_hashes = config.features.compact_hash_check;

@@ -19,7 +19,8 @@
 
 namespace etcdd::server {
 
-class EtcdServer;
+class LocalMember;
+class Maintenance;
 
 class DaemonUpkeep {
  public:
@@ -28,7 +29,8 @@ class DaemonUpkeep {
     net::EventLoop* loop = nullptr;
     const base::Clock* clock = nullptr;
     PeerClient* peers = nullptr;
-    EtcdServer* server = nullptr;
+    LocalMember* server = nullptr;
+    Maintenance* maintenance = nullptr;
   };
   DaemonUpkeep(const Parts& parts, const Config& config);
 

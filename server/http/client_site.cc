@@ -11,7 +11,7 @@
 #include "server/http/gateway_routes.h"
 #include "server/http/response.h"
 #include "server/http/target.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 
 namespace etcdd::http {
 namespace {
@@ -47,9 +47,11 @@ net::Http1Response UnknownHost(std::string_view host) {
 
 }  // namespace
 
-ClientSite::ClientSite(server::EtcdServer* server, const GatewayParts& parts,
+ClientSite::ClientSite(server::LocalMember* server, server::Reads* reads, const GatewayParts& parts,
                        ClientSiteOptions options)
-    : server_(server), pages_(server, Pages::Audience::kClients), options_(std::move(options)) {
+    : server_(server),
+      pages_(server, reads, Pages::Audience::kClients),
+      options_(std::move(options)) {
   if (options_.gateway) gateway_.emplace(parts, options_.message_bytes_max);
   AllowAll(&options_.cors_origins);
   AllowAll(&options_.host_whitelist);

@@ -30,7 +30,8 @@ struct ClientSiteOptions {
 class ClientSite {
  public:
   // `server` and what `parts` points to must outlive all exchanges served.
-  ClientSite(server::EtcdServer* server, const GatewayParts& parts, ClientSiteOptions options);
+  ClientSite(server::LocalMember* server, server::Reads* reads, const GatewayParts& parts,
+             ClientSiteOptions options);
 
   // For Http1Options::body_policy.
   net::Http1BodyRule BodyRule(const net::Http1Request& head) const;
@@ -44,7 +45,7 @@ class ClientSite {
   // Whether it shows a certificate as if that could log it in (AUTH-047).
   bool IsLoginByCertificate(const net::Http1Request& request) const;
 
-  server::EtcdServer* const server_;
+  server::LocalMember* const server_;
   const Pages pages_;
   std::optional<Gateway> gateway_;
   ClientSiteOptions options_;

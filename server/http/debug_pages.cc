@@ -8,7 +8,7 @@
 #include "raft/describe.h"
 #include "server/base/abseil.h"
 #include "server/http/response.h"
-#include "server/member/etcd_server.h"
+#include "server/member/memory_accounting.h"
 
 namespace etcdd::http {
 namespace {
@@ -42,18 +42,18 @@ std::string RaftStatus(const raft::NodeStatus& status) {
                       "},\"leadtransferee\":\"", absl::Hex(status.transfer_target), "\"}");
 }
 
-std::string MemoryUse(const server::EtcdServer& server) {
+std::string MemoryUse(const server::LocalMember& server) {
   std::string parts;
-  for (const server::EtcdServer::MemoryPart& part : server.MemoryParts()) {
+  for (const server::MemoryPart& part : server.memory().Parts()) {
     absl::StrAppend(&parts, ",\"", absl::string_view(part.name.data(), part.name.size()),
                     "\":{\"bytes\":", part.bytes, ",\"max\":", part.bytes_max, "}");
   }
-  return absl::StrCat("{\"limit\":", server.memory().limit_bytes, parts, "}");
+  return absl::StrCat("{\"limit\":", server.memory().budget().limit_bytes, parts, "}");
 }
 
 }  // namespace
 
-net::Http1Response VarsPage(const server::EtcdServer& server, std::string_view method) {
+net::Http1Response VarsPage(const server::LocalMember& server, std::string_view method) {
   if (method != "GET") return MethodNotAllowed("GET");
   rlimit descriptors{};
   getrlimit(RLIMIT_NOFILE, &descriptors);

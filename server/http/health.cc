@@ -11,12 +11,14 @@
 #include "server/base/log.h"
 #include "server/http/health_text.h"
 #include "server/http/response.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
+#include "server/member/requests/reads.h"
+#include "server/member/status/disk_watch.h"
 
 namespace etcdd::http {
 namespace {
 
-using server::EtcdServer;
+using server::LocalMember;
 using Exchange = std::shared_ptr<net::Http1Exchange>;
 
 constexpr std::string_view kSerializableRead = "serializable_read";
@@ -28,17 +30,17 @@ constexpr std::string_view kDisk = "disk";
 absl::string_view View(std::string_view text) { return {text.data(), text.size()}; }
 
 // Reads the key of one zero byte, there or not, which takes every step of a read.
-void Read(EtcdServer* server, bool serializable, server::Done done) {
+void Read(server::Reads* reads, bool serializable, server::Done done) {
   static constexpr std::string_view kKey("\0", 1);
   apply::RangeView range;
   range.key = kKey;
   range.keys_only = true;
   range.limit = 1;
   range.serializable = serializable;
-  server->reads().Range(range, std::move(done));  // AUTH-065
+  reads->Range(range, std::move(done));  // AUTH-065
 }
 
-void AnswerHealth(EtcdServer* server, net::Http1Exchange& exchange, std::string_view reason) {
+void AnswerHealth(LocalMember* server, net::Http1Exchange& exchange, std::string_view reason) {
   const std::string body = HealthText(reason);
   if (reason.empty()) {
     server->metrics().health_successes.Add();
@@ -53,7 +55,7 @@ void AnswerHealth(EtcdServer* server, net::Http1Exchange& exchange, std::string_
 }
 
 // The name of an alarm that is in force and not overlooked.
-std::optional<std::string_view> FirstAlarm(const EtcdServer& server,
+std::optional<std::string_view> FirstAlarm(const LocalMember& server,
                                            const std::vector<std::string>& excluded) {
   for (const apply::Alarm& alarm : server.alarms().List(apply::kAlarmNone)) {
     const std::string_view name = apply::AlarmName(alarm.type);
@@ -65,8 +67,9 @@ std::optional<std::string_view> FirstAlarm(const EtcdServer& server,
 // Checks under way for one request. Owned by the callbacks of its checks.
 class CheckRun : public std::enable_shared_from_this<CheckRun> {
  public:
-  CheckRun(EtcdServer* server, const Target& target, Exchange exchange)
+  CheckRun(LocalMember* server, server::Reads* reads, const Target& target, Exchange exchange)
       : server_(server),
+        reads_(reads),
         path_(target.path),
         page_(path_.substr(1, path_.find('/', 1) - 1)),
         verbose_(target.Has("verbose")),
@@ -105,7 +108,7 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
     if (is_refused) {
       return End(i, std::string(base::ApiErrorText(base::ErrorId::kNoLeader)));
     }
-    Read(server_, name == kSerializableRead,
+    Read(reads_, name == kSerializableRead,
          [self = shared_from_this(), i](absl::Status status, std::string) {
            self->End(i, status.ok() ? std::nullopt
                                     : std::optional<std::string>(status.message()));
@@ -139,7 +142,8 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
     exchange_->Respond(std::move(response));
   }
 
-  EtcdServer* const server_;
+  LocalMember* const server_;
+  server::Reads* const reads_;
   const std::string path_;
   const std::string page_;  // "livez", "readyz"
   const bool verbose_;
@@ -152,7 +156,8 @@ bool IsPage(std::string_view path) { return path.find('/', 1) == std::string_vie
 
 }  // namespace
 
-void ServeHealth(EtcdServer* server, const Target& target, Exchange exchange) {
+void ServeHealth(LocalMember* server, server::Reads* reads, const Target& target,
+                 Exchange exchange) {
   if (const auto alarm = FirstAlarm(*server, target.Values("exclude"))) {
     ETCDD_LOG(kWarn, "serving /health false due to an alarm", {{"alarm", *alarm}});
     return AnswerHealth(server, *exchange, absl::StrCat("ALARM ", View(*alarm)));
@@ -164,7 +169,7 @@ void ServeHealth(EtcdServer* server, const Target& target, Exchange exchange) {
     ETCDD_LOG(kWarn, "serving /health false; no leader");
     return AnswerHealth(server, *exchange, "RAFT NO LEADER");
   }
-  Read(server, serializable,
+  Read(reads, serializable,
        [server, exchange = std::move(exchange)](absl::Status status, std::string) {
          if (status.ok()) return AnswerHealth(server, *exchange, "");
          ETCDD_LOG(kWarn, "serving /health false; Range fails", {base::LogField(status)});
@@ -191,7 +196,8 @@ std::vector<std::string_view> ChecksOf(std::string_view path) {
   return {};
 }
 
-void ServeChecks(EtcdServer* server, const Target& target, Exchange exchange) {
+void ServeChecks(LocalMember* server, server::Reads* reads, const Target& target,
+                 Exchange exchange) {
   std::vector<std::string_view> names = ChecksOf(target.path);
   if (IsPage(target.path)) {
     std::vector<std::string> unknown;
@@ -207,7 +213,7 @@ void ServeChecks(EtcdServer* server, const Target& target, Exchange exchange) {
   if (std::ranges::count(names, kDisk) > 0 && server->disk().Stall().has_value()) {
     std::erase(names, kLinearizableRead);
   }
-  std::make_shared<CheckRun>(server, target, std::move(exchange))->Start(names);
+  std::make_shared<CheckRun>(server, reads, target, std::move(exchange))->Start(names);
 }
 
 }  // namespace etcdd::http

@@ -13,7 +13,8 @@
 #include "server/net/http1/http1.h"
 
 namespace etcdd::server {
-class EtcdServer;
+class LocalMember;
+class Reads;
 }
 
 namespace etcdd::http {
@@ -21,7 +22,7 @@ namespace etcdd::http {
 // The answer to GET /health: alarms, then the leader, then a read. Parameters `exclude` (an alarm
 // to overlook, repeatable) and `serializable=true` (a local read, whoever leads).
 // `server` must outlive the exchange.
-void ServeHealth(server::EtcdServer* server, const Target& target,
+void ServeHealth(server::LocalMember* server, server::Reads* reads, const Target& target,
                  std::shared_ptr<net::Http1Exchange> exchange);
 
 // The checks of a page in etcd's order, all of them or one named by the sub-path: empty when
@@ -30,7 +31,7 @@ std::vector<std::string_view> ChecksOf(std::string_view path);
 
 // The answer to GET on one of these paths. Parameters `verbose`, and for the pages themselves
 // `exclude` (repeatable). Requires: ChecksOf(target.path) is not empty.
-void ServeChecks(server::EtcdServer* server, const Target& target,
+void ServeChecks(server::LocalMember* server, server::Reads* reads, const Target& target,
                  std::shared_ptr<net::Http1Exchange> exchange);
 
 }  // namespace etcdd::http

@@ -7,7 +7,7 @@
 #include "server/config/version.h"
 #include "server/http/health.h"
 #include "server/http/response.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 
 namespace etcdd::http {
 void Pages::Serve(std::shared_ptr<net::Http1Exchange> exchange) const {
@@ -30,8 +30,8 @@ void Pages::Route(const Target& target, std::shared_ptr<net::Http1Exchange> exch
   }
   if (!is_health && !is_check && !is_version) return exchange->Respond(NotFound());
   if (exchange->request().method != "GET") return exchange->Respond(MethodNotAllowed("GET"));
-  if (is_health) return ServeHealth(server_, target, std::move(exchange));
-  if (is_check) return ServeChecks(server_, target, std::move(exchange));
+  if (is_health) return ServeHealth(server_, reads_, target, std::move(exchange));
+  if (is_check) return ServeChecks(server_, reads_, target, std::move(exchange));
   exchange->Respond(VersionPage(*server_, server::kEtcdVersion, server_->cluster().version()));
 }
 
@@ -43,7 +43,7 @@ net::Http1Response Pages::Metrics() const {
   return response;
 }
 
-net::Http1Response VersionPage(const server::EtcdServer& server, std::string_view release,
+net::Http1Response VersionPage(const server::LocalMember& server, std::string_view release,
                                const std::string& cluster) {
   const std::string storage = server.Status().storage_version;
   net::Http1Response response;

@@ -2,7 +2,7 @@
 
 // What is served over plain HTTP: /health, /livez, /readyz, /metrics and, to clients, /version.
 //
-//   Pages pages(server, Pages::Audience::kClients);
+//   Pages pages(server, reads, Pages::Audience::kClients);
 //   pages.Serve(exchange);     // answers now or later
 //
 // Confined to the loop.
@@ -15,14 +15,15 @@
 #include "server/net/http1/http1.h"
 
 namespace etcdd::server {
-class EtcdServer;
+class LocalMember;
+class Reads;
 }
 
 namespace etcdd::http {
 
 // GET /version, which peers ask for as well as clients. `release`: of etcd, whose member it says
 // this is. `cluster`: what it gives as the cluster's version.
-net::Http1Response VersionPage(const server::EtcdServer& server, std::string_view release,
+net::Http1Response VersionPage(const server::LocalMember& server, std::string_view release,
                                const std::string& cluster);
 
 class Pages {
@@ -31,7 +32,8 @@ class Pages {
   enum class Audience { kClients, kMonitoring };
 
   // `server` must outlive all exchanges served.
-  Pages(server::EtcdServer* server, Audience audience) : server_(server), audience_(audience) {}
+  Pages(server::LocalMember* server, server::Reads* reads, Audience audience)
+      : server_(server), reads_(reads), audience_(audience) {}
 
   void Serve(std::shared_ptr<net::Http1Exchange> exchange) const;
 
@@ -39,7 +41,8 @@ class Pages {
   void Route(const Target& target, std::shared_ptr<net::Http1Exchange> exchange) const;
   net::Http1Response Metrics() const;
 
-  server::EtcdServer* const server_;
+  server::LocalMember* const server_;
+  server::Reads* const reads_;
   const Audience audience_;
 };
 

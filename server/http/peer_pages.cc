@@ -18,9 +18,13 @@
 #include "server/config/version.h"
 #include "server/http/pages.h"
 #include "server/http/response.h"
-#include "server/member/etcd_server.h"
+#include "server/images/snapshot_provider.h"
+#include "server/member/cluster/members.h"
+#include "server/member/cluster/versions.h"
 #include "server/member/lease_exchange.h"
+#include "server/member/leases/leases.h"
 #include "server/member/replacement.h"
+#include "server/member/requests/maintenance.h"
 #include "server/member/status/overview.h"
 #include "server/member/status/top.h"
 
@@ -101,12 +105,12 @@ void PeerPages::Serve(Exchange exchange) const {
   if (path == server::kVitalsPath) return exchange->Respond(Vitals(exchange->request()));
   if (path == server::kTopPath) return exchange->Respond(Top(exchange->request()));
   if (path == server::kIdentityPath) {
-    const auto& self = server_->identity();
+    const auto& self = parts_.member->identity();
     return exchange->Respond(
         Ok("text/plain", server::IdentityText(self.cluster_id, self.member_id)));
   }
   if (path == server::kStorageHealthPath) {
-    return exchange->Respond(server_->leadership().StorageKeepsUp()
+    return exchange->Respond(parts_.member->leadership().StorageKeepsUp()
                                  ? Ok(kJson, "{}")
                                  : ErrorText(503, "the storage is slow"));
   }
@@ -130,19 +134,20 @@ void PeerPages::Serve(Exchange exchange) const {
 }
 
 net::Http1Response PeerPages::Members() const {
-  auto response = Ok(kJson, membership::MembersToJson(server_->cluster().members()) + "\n");
-  response.headers.emplace_back(kClusterIdHeader, base::LogId(server_->identity().cluster_id));
+  auto response = Ok(kJson, membership::MembersToJson(parts_.member->cluster().members()) + "\n");
+  response.headers.emplace_back(kClusterIdHeader,
+                                base::LogId(parts_.member->identity().cluster_id));
   return response;
 }
 
 // Others learn from it whether they may say in the log what only etcdd's members, or only those of
 // a newer etcd, understand.
 net::Http1Response PeerPages::Version() const {
-  const membership::Release release = server_->versions().named_release();
-  const membership::Cluster& cluster = server_->cluster();
+  const membership::Release release = parts_.versions->named_release();
+  const membership::Cluster& cluster = parts_.member->cluster();
   const mvcc::FeatureLevel level = cluster.feature_level();
   net::Http1Response response =
-      VersionPage(*server_, membership::ReleaseText(release),
+      VersionPage(*parts_.member, membership::ReleaseText(release),
                   level > 0 ? membership::FeatureLevelText(level) : cluster.version());
   if (release.level == membership::kEtcd34) return response;
   response.body.pop_back();
@@ -158,13 +163,13 @@ net::Http1Response PeerPages::Version() const {
 }
 
 void PeerPages::ServeDowngradeEnabled(Exchange exchange) const {
-  server_->LinearizableRead([this, exchange = std::move(exchange)](absl::Status status) {
+  parts_.member->LinearizableRead([this, exchange = std::move(exchange)](absl::Status status) {
     if (!status.ok()) {
       return exchange->Respond(
           ErrorText(500, absl::StrCat("failed linearized read: ", status.message())));
     }
     exchange->Respond(
-        Ok("text/plain", server_->cluster().downgrade().enabled ? "true" : "false"));
+        Ok("text/plain", parts_.member->cluster().downgrade().enabled ? "true" : "false"));
   });
 }
 
@@ -175,14 +180,14 @@ void PeerPages::ServePromote(std::string_view text, Exchange exchange) const {
     return exchange->Respond(
         ErrorText(404, absl::StrCat("member ", Abseil(text), " not found in cluster")));
   }
-  server_->members().PromoteHere(
+  parts_.members->PromoteHere(
       id, [this, exchange = std::move(exchange)](absl::Status status, std::string) {
         exchange->Respond(status.ok() ? Members() : PromotionRefused(status));
       });
 }
 
 net::Http1Response PeerPages::Top(const net::Http1Request& request) const {
-  const auto& self = server_->identity();
+  const auto& self = parts_.member->identity();
   if (request.header(kClusterIdHeader) != base::LogId(self.cluster_id)) {
     return ErrorText(412, "cluster ID mismatch");
   }
@@ -190,21 +195,21 @@ net::Http1Response PeerPages::Top(const net::Http1Request& request) const {
   if (!absl::SimpleAtoi(request.body, &seconds) || seconds > top::kHistorySeconds) {
     return ErrorText(400, "error unmarshalling request");
   }
-  return Ok(kProtobuf, top::EncodeSummary(self.member_id, server_->top().Last(seconds)));
+  return Ok(kProtobuf, top::EncodeSummary(self.member_id, parts_.top->Last(seconds)));
 }
 
 net::Http1Response PeerPages::Vitals(const net::Http1Request& request) const {
-  if (request.header(kClusterIdHeader) != base::LogId(server_->identity().cluster_id)) {
+  if (request.header(kClusterIdHeader) != base::LogId(parts_.member->identity().cluster_id)) {
     return ErrorText(412, "cluster ID mismatch");
   }
   v1::OverviewRequest asked;
   if (!proto::Parse(request.body, &asked)) return ErrorText(400, "error unmarshalling request");
-  return Ok(kProtobuf, server_->overview().Own(asked).SerializeAsString());
+  return Ok(kProtobuf, parts_.overview->Own(asked).SerializeAsString());
 }
 
 void PeerPages::ServeHashKv(Exchange exchange) const {
   const net::Http1Request& request = exchange->request();
-  const std::string own = base::LogId(server_->identity().cluster_id);
+  const std::string own = base::LogId(parts_.member->identity().cluster_id);
   const std::string_view asked = request.header(kClusterIdHeader);
   if (!asked.empty() && asked != own) {
     return exchange->Respond(ErrorText(412, "cluster ID mismatch"));
@@ -215,8 +220,8 @@ void PeerPages::ServeHashKv(Exchange exchange) const {
   if (auto found = body.find("revision"); found != body.end() && found->is_number_integer()) {
     revision = found->get<int64_t>();
   }
-  server_->maintenance().HashKv(revision, [this, own, exchange = std::move(exchange)](
-                                              absl::StatusOr<mvcc::HashKvResult> result) {
+  parts_.maintenance->HashKv(revision, [this, own, exchange = std::move(exchange)](
+                                           absl::StatusOr<mvcc::HashKvResult> result) {
     if (!result.ok()) {
       const char* text = IsApiError(result.status(), ErrorId::kCompacted)
                              ? "mvcc: required revision has been compacted"
@@ -226,7 +231,7 @@ void PeerPages::ServeHashKv(Exchange exchange) const {
       return exchange->Respond(ErrorText(400, text));
     }
     nlohmann::ordered_json object;
-    object["header"]["revision"] = server_->store().revision();
+    object["header"]["revision"] = parts_.member->store().revision();
     object["hash"] = result->hash;
     if (result->compact_revision != 0) object["compact_revision"] = result->compact_revision;
     if (result->hash_revision != 0) object["hash_revision"] = result->hash_revision;
@@ -244,8 +249,8 @@ void PeerPages::ServeImageRequest(Exchange exchange) const {
                      body.contains("of-leader") && body["of-leader"].is_boolean();
   if (!valid) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
   const absl::Status sent =
-      server_->images().SendTo(membership::MemberIdFromText(body["member"].get<std::string>()),
-                               body["index-min"].get<uint64_t>(), body["of-leader"].get<bool>());
+      parts_.images->SendTo(membership::MemberIdFromText(body["member"].get<std::string>()),
+                            body["index-min"].get<uint64_t>(), body["of-leader"].get<bool>());
   if (!sent.ok()) {
     const bool removed = IsApiError(sent, ErrorId::kMemberNotFound);
     return exchange->Respond(ErrorText(removed ? 410 : 503, Text(sent)));
@@ -259,7 +264,7 @@ void PeerPages::ServeReplacement(Exchange exchange) const {
   auto request = server::ParseReplacementRequest(exchange->request().body);
   if (!request) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
   server::ReplaceMember(
-      server_, *std::move(request),
+      parts_.member, parts_.members, parts_.versions, *std::move(request),
       [exchange = std::move(exchange)](const absl::StatusOr<server::Successor>& successor) {
         const server::PeerReply reply = server::ReplacementReply(successor);
         exchange->Respond(successor.ok() ? Ok(kJson, reply.body)
@@ -269,7 +274,7 @@ void PeerPages::ServeReplacement(Exchange exchange) const {
 
 // No body. 412 with the reason when the cluster cannot take etcdd's version now.
 void PeerPages::ServeOwnVersion(Exchange exchange) const {
-  server_->versions().LeaveOldLevel(
+  parts_.versions->LeaveOldLevel(
       [exchange = std::move(exchange)](absl::Status status, std::string) {
         if (!status.ok()) return exchange->Respond(ErrorText(412, Text(status)));
         exchange->Respond(Ok(kPlainText, ""));
@@ -282,7 +287,7 @@ void PeerPages::ServeFeatureLevel(Exchange exchange) const {
   if (!absl::SimpleAtoi(exchange->request().body, &level)) {
     return exchange->Respond(ErrorText(400, "error unmarshalling request"));
   }
-  server_->versions().Require(
+  parts_.versions->Require(
       level, [exchange = std::move(exchange)](const absl::Status& status, const base::Reply&) {
         exchange->Respond(status.ok() ? Ok(kPlainText, "") : ErrorText(412, Text(status)));
       });
@@ -298,14 +303,14 @@ void PeerPages::ServeLeaseRenewal(Exchange exchange) const {
     exchange->Respond(Ok(kProtobuf, server::RenewalReplyBody(id, ttl)));
   };
   const server::LeaseCaller caller{CallerOf(exchange->request())};
-  server_->leases().RenewHere({*id, std::make_shared<server::LeaseCaller>(caller)}, answer);
+  parts_.leases->RenewHere({*id, std::make_shared<server::LeaseCaller>(caller)}, answer);
 }
 
 void PeerPages::ServeKeepAlives(Exchange exchange) const {
   auto keepalives = server::ParseKeepAlivesRequest(exchange->request().body);
   if (keepalives.empty()) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
   ETCDD_FAILPOINT(beforeServeHTTPLeaseRenew);
-  server_->leases().RenewBatchHere(std::move(keepalives), [exchange](const auto& results) {
+  parts_.leases->RenewBatchHere(std::move(keepalives), [exchange](const auto& results) {
     exchange->Respond(Ok("application/octet-stream", server::KeepAlivesReplyBody(results)));
   });
 }
@@ -314,13 +319,13 @@ void PeerPages::ServeLeaseInfo(Exchange exchange) const {
   const auto asked = server::ParseLeaseInfoRequest(exchange->request().body);
   if (!asked) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
   ETCDD_FAILPOINT(beforeLookupWhenForwardLeaseTimeToLive);
-  server_->leases().TimeToLiveHere(
+  parts_.leases->TimeToLiveHere(
       asked->id, asked->with_keys,
       [this, id = asked->id, exchange](absl::StatusOr<server::LeaseInfo> lease) {
         if (!lease.ok()) return exchange->Respond(LeaseError(500, lease.status()));
         if (lease->ttl_seconds < 0) return exchange->Respond(ErrorText(404, "lease not found"));
         std::string header;
-        server_->AppendHeader(&header);
+        parts_.member->AppendHeader(&header);
         exchange->Respond(
             Ok(kProtobuf, server::LeaseInfoReplyBody(std::move(header), id, *std::move(lease))));
       },
@@ -330,7 +335,7 @@ void PeerPages::ServeLeaseInfo(Exchange exchange) const {
 void PeerPages::ServeLeaseTimes(Exchange exchange) const {
   auto page = server::ParseLeaseTimesRequest(exchange->request().body);
   if (!page) return exchange->Respond(ErrorText(400, "error unmarshalling request"));
-  server_->leases().TakeTimes(*std::move(page), [exchange](bool wanted) {
+  parts_.leases->TakeTimes(*std::move(page), [exchange](bool wanted) {
     exchange->Respond(wanted ? Ok(kPlainText, "")
                              : ErrorText(412, "not the leader of the next term"));
   });

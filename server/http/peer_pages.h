@@ -11,18 +11,25 @@
 #include <memory>
 
 #include "server/http/target.h"
+#include "server/member/local_member.h"
 #include "server/net/http1/http1.h"
-
-namespace etcdd::server {
-class EtcdServer;
-}
 
 namespace etcdd::http {
 
 class PeerPages {
  public:
-  // `server` must outlive all exchanges served.
-  explicit PeerPages(server::EtcdServer* server) : server_(server) {}
+  // All outlive the exchanges that are served.
+  struct Parts {
+    server::LocalMember* member;
+    server::Members* members;
+    server::Versions* versions;
+    server::Leases* leases;
+    server::Maintenance* maintenance;
+    server::SnapshotProvider* images;
+    server::Overview* overview;
+    server::Top* top;
+  };
+  explicit PeerPages(const Parts& parts) : parts_(parts) {}
 
   // Answers now or later; 404 for paths that are not known.
   void Serve(std::shared_ptr<net::Http1Exchange> exchange) const;
@@ -45,7 +52,7 @@ class PeerPages {
   void ServeOwnVersion(Exchange exchange) const;
   void ServeFeatureLevel(Exchange exchange) const;
 
-  server::EtcdServer* const server_;
+  const Parts parts_;
 };
 
 }  // namespace etcdd::http

@@ -18,6 +18,7 @@
 #include "server/lifecycle/repair/hidden_files.h"
 #include "server/lifecycle/repair/member_log.h"
 #include "server/lifecycle/repair/rejoin.h"
+#include "server/member/cluster/members.h"
 #include "server/membership/cluster.h"
 #include "server/start/bootstrap_id_file.h"
 #include "server/start/cluster_release.h"
@@ -312,7 +313,7 @@ void MemberRun::OnDamagedRead(const absl::Status& status) {
   if (damage_told_.exchange(true)) return;
   parts_.server.strand->Post([this, status] {
     damage_told_ = server_ != nullptr;
-    if (server_ != nullptr) server_->OnDamage(status);
+    if (server_ != nullptr) server_->Fail(status);
   });
 }
 

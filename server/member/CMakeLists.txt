@@ -3,12 +3,13 @@ etcdd_library(
   SOURCES
     bcrypt_queue.cc
     etcd_server.cc
-    etcd_server_apply.cc
-    etcd_server_memory.cc
     etcd_server_metrics.cc
-    etcd_server_requests.cc
     lease_exchange.cc
     linearizable_reader.cc
+    local_member.cc
+    member_events.cc
+    memory_accounting.cc
+    proposals.cc
     replacement.cc
     admission/index_guard.cc
     admission/no_space_alarm.cc
@@ -41,14 +42,19 @@ etcdd_library(
     status/top.cc
   HEADERS
     bcrypt_queue.h
+    components.h
     etcd_server.h
     etcd_server_limits.h
     etcd_server_options.h
     lease_exchange.h
     linearizable_reader.h
+    local_member.h
     member_core.h
+    member_events.h
     member_status.h
+    memory_accounting.h
     network.h
+    proposals.h
     raft_log.h
     replacement.h
     request_id.h

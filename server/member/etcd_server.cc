@@ -4,20 +4,33 @@
 #include <optional>
 #include <utility>
 
+#include "mvcc/watch/backend_history.h"
 #include "mvcc/watch/store_history.h"
+#include "mvcc/watch/watch_hub.h"
+#include "server/apply/quota.h"
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/cluster/bootstrap_agreement.h"
+#include "server/member/cluster/members.h"
+#include "server/member/cluster/versions.h"
+#include "server/member/etcd_server_limits.h"
+#include "server/member/member_events.h"
+#include "server/member/memory_accounting.h"
 #include "server/member/raft_log.h"
 #include "server/member/requests/key_usage.h"
+#include "server/member/requests/maintenance.h"
 #include "server/member/requests/quota_changes.h"
+#include "server/member/requests/users.h"
+#include "server/member/requests/writes.h"
 #include "server/member/state/applier_parts.h"
+#include "server/member/status/disk_watch.h"
 #include "server/member/status/overview.h"
 #include "server/member/status/top.h"
 #include "server/start/damage.h"
+#include "server/upkeep/compaction_runner.h"
 #include "server/upkeep/defragmenter.h"
 
 namespace etcdd::server {
@@ -34,6 +47,11 @@ constexpr absl::Duration kPeersAwaited = absl::Seconds(5);
 
 }  // namespace
 
+Components::Components(EtcdServerParts given, EtcdServerOptions settings)
+    : host(std::move(given)), options(std::move(settings)) {}
+
+Components::~Components() = default;
+
 absl::StatusOr<std::unique_ptr<EtcdServer>> EtcdServer::Create(Parts parts,
                                                                EtcdServerOptions options,
                                                                Bootstrapped bootstrapped) {
@@ -43,68 +61,71 @@ absl::StatusOr<std::unique_ptr<EtcdServer>> EtcdServer::Create(Parts parts,
 }
 
 EtcdServer::EtcdServer(Parts parts, EtcdServerOptions options)
-    : parts_(std::move(parts)), options_(std::move(options)), metrics_(parts_.metrics) {
-  if (parts_.clients == nullptr) parts_.clients = &own_clients_;
-  if (metrics_ != nullptr) return;
-  own_registry_ = std::make_unique<base::Metrics>();
-  own_metrics_ = std::make_unique<ServerMetrics>(own_registry_.get());
-  metrics_ = own_metrics_.get();
+    : LocalMember(std::move(parts), std::move(options)) {
+  if (parts_.clients == nullptr) parts_.clients = &own_.fallback_clients;
+  if (own_.metrics != nullptr) return;
+  own_.fallback_registry = std::make_unique<base::Metrics>();
+  own_.fallback_metrics = std::make_unique<ServerMetrics>(own_.fallback_registry.get());
+  own_.metrics = own_.fallback_metrics.get();
 }
 
-EtcdServer::~EtcdServer() = default;
+consensus::TransportEvents& EtcdServer::events() const { return *own_.events; }
 
 absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
-  identity_ = {bootstrapped.cluster_id, bootstrapped.member_id};
-  request_ids_ = RequestIdGenerator(identity_.member_id, parts_.clock->Wall());
-  remotes_ = bootstrapped.remotes;
+  own_.identity = {bootstrapped.cluster_id, bootstrapped.member_id};
+  own_.proposals = std::make_unique<Proposals>(this, &own_);
+  own_.memory = std::make_unique<MemoryAccounting>(this, &own_);
+  own_.events = std::make_unique<MemberEvents>(this, &own_, [this] { StopAsRemoved(); });
+  own_.remotes = bootstrapped.remotes;
   const uint64_t applied = bootstrapped.applied;
-  state_ = std::make_unique<ReplicatedState>(parts_, options_, metrics_, identity_);
-  ETCDD_RETURN_IF_ERROR(state_->Restore({std::move(parts_.backend), applied, nullptr}));
+  own_.state = std::make_unique<ReplicatedState>(parts_, options_, own_.metrics, own_.identity);
+  ETCDD_RETURN_IF_ERROR(own_.state->Restore({std::move(parts_.backend), applied, nullptr}));
   ETCDD_LOG(kInfo, "kvstore restored", {{"current-rev", store().revision()}});
   MakeWatchHub();
-  quota_ = std::make_unique<apply::Quota>(*state_->backend(), options_.quota_bytes);
-  users_ = std::make_unique<Users>(
+  own_.quota = std::make_unique<apply::Quota>(*own_.state->backend(), options_.quota_bytes);
+  own_.users = std::make_unique<Users>(
       Users::Parts{parts_.strand, parts_.passwords, parts_.random, &auth(), this},
       options_.bcrypt_cost);
-  read_admission_ = std::make_unique<ReadAdmission>(
+  own_.read_admission = std::make_unique<ReadAdmission>(
       parts_.strand, parts_.clients,
       ReadAdmission::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
-  leases_ = std::make_unique<Leases>(
+  own_.leases = std::make_unique<Leases>(
       Leases::Parts{
-          parts_.strand, parts_.clock, parts_.random, metrics_, &state_->lessor(), &auth(), this,
-          read_admission_.get(), parts_.reader, &cluster(), &network_,
+          parts_.strand, parts_.clock, parts_.random, own_.metrics, &own_.state->lessor(), &auth(),
+          this, own_.read_admission.get(), parts_.reader, &cluster(), &own_.network,
           [this] {
-            return LogProgress{raft_->node().committed(), applied_index(), applied_term()};
+            return LogProgress{own_.raft->node().committed(), applied_index(), applied_term()};
           },
-          [this] { return leadership_->LacksMajority(); },
-          [this](auto ready) { reader_->ConfirmLeader(std::move(ready)); }},
-      Leases::Options{identity_.member_id, options_.tick_interval, options_.timeouts().election,
+          [this] { return own_.leadership->LacksMajority(); },
+          [this](auto ready) { own_.reader->ConfirmLeader(std::move(ready)); }},
+      Leases::Options{own_.identity.member_id, options_.tick_interval, options_.timeouts().election,
                       options_.RequestTimeout(), options_.fast_lease_keep_alive});
-  members_ = std::make_unique<Members>(
-      Members::Parts{parts_.strand, parts_.clock, &state_->cluster(), &network_, metrics_, this},
+  own_.members = std::make_unique<Members>(
+      Members::Parts{parts_.strand, parts_.clock, &own_.state->cluster(), &own_.network,
+                     own_.metrics, this},
       Members::Options{options_.name, options_.client_urls, options_.strict_reconfig_check,
                        options_.tick_interval, options_.RequestTimeout(), options_.joined_release,
                        options_.learners_max});
-  leadership_ = std::make_unique<Leadership>(
-      Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &network_, metrics_, this,
-                        [this](auto done) { leases_->WhenTimesAreHandedOver(std::move(done)); },
-                        [this] { return raft_->Status(); },
-                        [this] { return apply_->HeldByStorage(); }},
+  own_.leadership = std::make_unique<Leadership>(
+      Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &own_.network, own_.metrics, this,
+                        [this](auto done) { own_.leases->WhenTimesAreHandedOver(std::move(done)); },
+                        [this] { return own_.raft->Status(); },
+                        [this] { return own_.apply->HeldByStorage(); }},
       Leadership::Options{options_.election_ticks * options_.tick_interval,
                           options_.RequestTimeout()});
-  versions_ = std::make_unique<Versions>(
-      Versions::Parts{parts_.strand, &cluster(), &network_, this,
-                      [this] { members_->NoteEtcd(/*beside_etcd=*/true); },
-                      [this] { bootstrap_->OnOlderPeer(); }},
+  own_.versions = std::make_unique<Versions>(
+      Versions::Parts{parts_.strand, &cluster(), &own_.network, this,
+                      [this] { own_.members->NoteEtcd(/*beside_etcd=*/true); },
+                      [this] { own_.bootstrap->OnOlderPeer(); }},
       options_.joined_release, options_.timeouts());
   const auto publish = [this](std::optional<uint64_t> founding_id) {
-    members_->Publish([this] { BecomeReady(); }, founding_id);
+    own_.members->Publish([this] { BecomeReady(); }, founding_id);
   };
-  bootstrap_ = std::make_unique<BootstrapAgreement>(
+  own_.bootstrap = std::make_unique<BootstrapAgreement>(
       BootstrapAgreement::Parts{parts_.strand, parts_.background, parts_.random, &cluster(),
-                                &network_, this, parts_.save_identity, publish,
+                                &own_.network, this, parts_.save_identity, publish,
                                 [this] { return leader(); },
-                                [this] { return members_->published(); }},
+                                [this] { return own_.members->published(); }},
       options_.bootstrap_id, options_.timeouts());
 
   const uint64_t log_term = bootstrapped.storage->Term(applied).value_or(0);
@@ -118,9 +139,9 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
 }
 
 absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
-  raft_log_ = std::make_unique<RaftLog>(parts_.clock);
+  own_.raft_log = std::make_unique<RaftLog>(parts_.clock);
   raft::Config config;
-  config.id = identity_.member_id;
+  config.id = own_.identity.member_id;
   config.election_ticks = options_.election_ticks;
   config.heartbeat_ticks = 1;
   config.applied = bootstrapped.applied;
@@ -137,7 +158,7 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   config.proposals_carry_term = true;
   config.step_down_on_removal = true;
   config.random = parts_.random;
-  config.logger = raft_log_.get();
+  config.logger = own_.raft_log.get();
   ETCDD_ASSIGN_OR_RETURN(auto node, raft::RawNode::Create(config, bootstrapped.storage.get()));
   const auto save_snapshot = [save = parts_.save_snapshot](const raft::Snapshot& snapshot) {
     return save({snapshot.index, snapshot.term, snapshot.conf_state,
@@ -149,28 +170,29 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
                                            parts_.clock,
                                            save_snapshot,
                                            parts_.disk_free_bytes,
-                                           &metrics_->wal_write_seconds};
-  raft_ = std::make_unique<consensus::RaftLoop>(
-      consensus::RaftLoop::Parts{parts_.strand, parts_.clock, this, writer, parts_.cold_reader,
-                                 &metrics_->late_heartbeats, parts_.progress},
-      consensus::RaftLoopOptions{options_.tick_interval, request_timeout_,
+                                           &own_.metrics->wal_write_seconds};
+  own_.raft = std::make_unique<consensus::RaftLoop>(
+      consensus::RaftLoop::Parts{parts_.strand, parts_.clock, own_.events.get(), writer,
+                                 parts_.cold_reader, &own_.metrics->late_heartbeats,
+                                 parts_.progress},
+      consensus::RaftLoopOptions{options_.tick_interval, own_.request_timeout,
                                  options_.timeouts().election},
       std::move(node), std::move(bootstrapped.storage), std::move(bootstrapped.wal));
   return absl::OkStatus();
 }
 
 void EtcdServer::MakeWatchHub() {
-  history_ = std::make_unique<mvcc::BackendHistory>(mvcc::HistoryOf(store()));
+  own_.history = std::make_unique<mvcc::BackendHistory>(mvcc::HistoryOf(store()));
   mvcc::WatchWorld world;
   world.apply = parts_.strand;
   world.worker = parts_.history;
   world.random = parts_.random;
-  world.history = history_.get();
+  world.history = own_.history.get();
   world.header = [this](int64_t revision) {
-    return apply::EncodeHeader(identity_, revision, applied_term());
+    return apply::EncodeHeader(own_.identity, revision, applied_term());
   };
-  world.has_room = [this] { return read_admission_->RoomForEvents() > 0; };
-  world.removal_is_awaited = [this] { return compactions_->awaited(); };
+  world.has_room = [this] { return own_.read_admission->RoomForEvents() > 0; };
+  world.removal_is_awaited = [this] { return own_.compactions->awaited(); };
   world.on_failure = [this](absl::Status status) { Fail(status); };
   mvcc::WatchHubOptions options;
   options.fragment_bytes = options_.request_bytes_max + (512u << 10);
@@ -182,268 +204,198 @@ void EtcdServer::MakeWatchHub() {
   options.history_read_bytes_max =
       std::clamp<size_t>(options_.memory.replies_bytes_max / 8, 1, options.history_read_bytes_max);
   options.response_bytes_max = WatchResponseBytesMax(options_.memory);
-  watch_hub_ = std::make_unique<mvcc::WatchHub>(std::move(world), options, store().revision());
-  store().SetObserver(watch_hub_.get());
+  own_.watch_hub = std::make_unique<mvcc::WatchHub>(std::move(world), options, store().revision());
+  store().SetObserver(own_.watch_hub.get());
 }
 
 void EtcdServer::MakeApplyLoop(uint64_t index, uint64_t log_term) {
-  installer_ = std::make_unique<SnapshotInstaller>(SnapshotInstaller::Parts{
+  own_.installer = std::make_unique<SnapshotInstaller>(SnapshotInstaller::Parts{
       parts_.strand, parts_.background, &store(), parts_.save_image, parts_.install_image});
-  apply::ApplierParts applier = ApplierPartsOf(*state_);
-  applier.quota = quota_.get();
-  applier.metrics = metrics_;
-  applier.identity = identity_;
+  apply::ApplierParts applier = ApplierPartsOf(*own_.state);
+  applier.quota = own_.quota.get();
+  applier.metrics = own_.metrics;
+  applier.identity = own_.identity;
   applier.joined_release = options_.joined_release;
   applier.short_range_keys_max = options_.short_range_keys_max;
   applier.changes_at_once_max = options_.changes_at_once_max;
-  apply_ = std::make_unique<ApplyLoop>(
+  own_.apply = std::make_unique<ApplyLoop>(
       ApplyLoop::Parts{parts_.strand, parts_.decider, parts_.background, parts_.clock, &options_,
-                       &memory_, metrics_, state_.get(), raft_.get(), installer_.get(),
-                       members_.get(), versions_.get(), this},
+                       &own_.budget, own_.metrics, own_.state.get(), own_.raft.get(),
+                       own_.installer.get(), own_.members.get(), own_.versions.get(),
+                       own_.events.get()},
       applier, index, log_term);
 }
 
 void EtcdServer::MakeRequestPath() {
-  reader_ = std::make_unique<LinearizableReader>(
-      request_ids_.Next(), parts_.strand, parts_.clock, options_.timeouts(), metrics_,
-      [this](base::Bytes context) { raft_->ReadIndex(std::move(context)); });
-  reader_->SetForesee([this](absl::Span<const std::string_view> keys) {
+  own_.reader = std::make_unique<LinearizableReader>(
+      own_.proposals->ids().Next(), parts_.strand, parts_.clock, options_.timeouts(), own_.metrics,
+      [this](base::Bytes context) { own_.raft->ReadIndex(std::move(context)); });
+  own_.reader->SetForesee([this](absl::Span<const std::string_view> keys) {
     store().Foresee(keys, mvcc::Store::Access::kRead);
   });
-  reader_->SetObserver(parts_.progress);
-  reader_->OnApplied(applied_index());
-  reads_ =
-      std::make_unique<Reads>(Reads::Parts{&parts_, &options_, metrics_, &store(), reader_.get(),
-                                           read_admission_.get(), this, &apply_->term()},
-                              identity_);
-  writes_ = std::make_unique<Writes>(
-      Writes::Parts{&store(), &auth(), &state_->lessor(), &index_guard_, &memory_, reads_.get(),
-                    versions_.get(), this, parts_.process_bytes, parts_.strand, parts_.reader,
-                    &prefix_quotas()},
+  own_.reader->SetObserver(parts_.progress);
+  own_.reader->OnApplied(applied_index());
+  own_.reads = std::make_unique<Reads>(
+      Reads::Parts{&parts_, &options_, own_.metrics, &store(), own_.reader.get(),
+                   own_.read_admission.get(), this, &own_.apply->term()},
+      own_.identity);
+  own_.writes = std::make_unique<Writes>(
+      Writes::Parts{&store(), &auth(), &own_.state->lessor(), &own_.memory->index_guard(),
+                    &own_.budget, own_.reads.get(), own_.versions.get(), this, parts_.process_bytes,
+                    parts_.strand, parts_.reader, &prefix_quotas()},
       Writes::Options{options_.changes_at_once_max, options_.request_bytes_max});
-  maintenance_ = std::make_unique<Maintenance>(Maintenance::Parts{
-      parts_.strand, parts_.hasher, parts_.clock, metrics_, &store(), &state_->backend(), this,
-      [this](ApplyLoop::Stored then) { apply_->WhenStored(std::move(then)); }});
-  key_usage_ = std::make_unique<KeyUsage>(KeyUsage::Parts{
+  own_.maintenance = std::make_unique<Maintenance>(Maintenance::Parts{
+      parts_.strand, parts_.hasher, parts_.clock, own_.metrics, &store(), &own_.state->backend(),
+      this, [this](ApplyLoop::Stored then) { own_.apply->WhenStored(std::move(then)); }});
+  own_.key_usage = std::make_unique<KeyUsage>(KeyUsage::Parts{
       parts_.strand, &store(), [this](KeyUsage::Ready ready) {
-        if (store().holds_writes()) return apply_->WhenStored(std::move(ready));
-        reader_->WhenApplied(applied_index() + 1, request_timeout_, std::move(ready));
+        if (store().holds_writes()) return own_.apply->WhenStored(std::move(ready));
+        own_.reader->WhenApplied(applied_index() + 1, own_.request_timeout, std::move(ready));
       }});
-  quota_changes_ = std::make_unique<QuotaChanges>(
-      QuotaChanges::Parts{parts_.clock, &prefix_quotas(), &store(), &cluster(), versions_.get(),
-                          this, &metrics_->registry});
-  overview_ = std::make_unique<Overview>(this, &network_);
-  top_ = std::make_unique<Top>(
-      Top::Parts{parts_.clock, &cluster(), &network_, watch_hub_.get()},
-      Top::Options{identity_.cluster_id, identity_.member_id, options_.timeouts().Question()});
+  own_.quota_changes = std::make_unique<QuotaChanges>(
+      QuotaChanges::Parts{parts_.clock, &prefix_quotas(), &store(), &cluster(), own_.versions.get(),
+                          this, &own_.metrics->registry});
+  own_.overview = std::make_unique<Overview>(this, &own_.network);
+  own_.top = std::make_unique<Top>(
+      Top::Parts{parts_.clock, &cluster(), &own_.network, own_.watch_hub.get()},
+      Top::Options{own_.identity.cluster_id, own_.identity.member_id,
+                   options_.timeouts().Question()});
 }
 
 void EtcdServer::MakePolicies(uint64_t snapshot_index) {
-  snapshots_ = std::make_unique<SnapshotPolicy>(
+  own_.snapshots = std::make_unique<SnapshotPolicy>(
       SnapshotPolicy::Parts{parts_.strand, parts_.background, parts_.save_snapshot,
                             parts_.purge_files,
                             [this](const absl::Status& status) { Fail(status); }},
       options_.snapshot_count, options_.snapshot_catchup_entries, snapshot_index);
-  snapshots_->set_raft_loop(raft_.get());
+  own_.snapshots->set_raft_loop(own_.raft.get());
   const auto state_to_send = [this]() -> absl::StatusOr<SnapshotPoint> {
-    if (!stopped_ && !installer_->installing() && !store().holds_writes()) return PresentState();
+    if (!own_.stopped && !own_.installer->installing() && !store().holds_writes())
+      return own_.events->PresentState();
     return absl::UnavailableError("this member cannot send an image now");
   };
-  images_ = std::make_unique<SnapshotProvider>(
-      SnapshotProvider::Parts{parts_.strand, parts_.clock, &cluster(), raft_.get(), state_to_send},
+  own_.images = std::make_unique<SnapshotProvider>(
+      SnapshotProvider::Parts{parts_.strand, parts_.clock, &cluster(), own_.raft.get(),
+                              state_to_send},
       options_.snapshot_catchup_entries, options_.timeouts());
-  MakeCompactionRunner();
-  defragmenter_ = std::make_unique<Defragmenter>(
+  own_.events->MakeCompactionRunner();
+  own_.defragmenter = std::make_unique<Defragmenter>(
       Defragmenter::Parts{parts_.strand, &store(), [this] { return has_leader(); },
                           [this](Defragmenter::Done done) { LinearizableRead(std::move(done)); },
                           [this](int64_t revision, base::Task done) {
-                            compactions_->WhenFinished(revision, std::move(done));
+                            own_.compactions->WhenFinished(revision, std::move(done));
                           }});
-  no_space_ = std::make_unique<NoSpaceAlarm>(
-      NoSpaceAlarm::Parts{parts_.clock, &options_, &alarms(), &cluster(), quota_.get(),
-                          &index_guard_, this, parts_.disk_free_bytes});
-  disk_ = std::make_unique<DiskWatch>(
-      DiskWatch::Parts{parts_.clock, &metrics_->registry, [this] { return raft_->WalWait(); },
-                       [this] { return apply_->StorageWait(); }},
-      options_.timeouts().election);
+  own_.no_space = std::make_unique<NoSpaceAlarm>(
+      NoSpaceAlarm::Parts{parts_.clock, &options_, &alarms(), &cluster(), own_.quota.get(),
+                          &own_.memory->index_guard(), this, parts_.disk_free_bytes});
+  own_.disk =
+      std::make_unique<DiskWatch>(DiskWatch::Parts{parts_.clock, &own_.metrics->registry,
+                                                   [this] { return own_.raft->WalWait(); },
+                                                   [this] { return own_.apply->StorageWait(); }},
+                                  options_.timeouts().election);
 }
 
 void EtcdServer::SetNetwork(consensus::Transport* transport, PeerClient* peers) {
-  network_ = {transport, peers};
+  own_.network = {transport, peers};
   if (peers != nullptr) {
-    peers->Identify([this](uint64_t to) { return bootstrap_->IdentityFor(to); });
+    peers->Identify([this](uint64_t to) { return own_.bootstrap->IdentityFor(to); });
   }
-  raft_->SetTransport(transport);
-  images_->SetNetwork(transport, peers);
-  for (const membership::Member& remote : remotes_) {
-    if (remote.id != identity_.member_id) transport->AddRemote(remote.id, remote.peer_urls);
+  own_.raft->SetTransport(transport);
+  own_.images->SetNetwork(transport, peers);
+  for (const membership::Member& remote : own_.remotes) {
+    if (remote.id != own_.identity.member_id) transport->AddRemote(remote.id, remote.peer_urls);
   }
   // etcd counts a member among its own peers.
-  metrics_->SetKnownPeer(identity_.member_id, identity_.member_id, true);
-  members_->Connect({});
+  own_.metrics->SetKnownPeer(own_.identity.member_id, own_.identity.member_id, true);
+  own_.members->Connect({});
 }
 
 void EtcdServer::Start(absl::AnyInvocable<void()> on_ready) {
-  on_ready_ = std::move(on_ready);
+  own_.on_ready = std::move(on_ready);
   ETCDD_LOG(
       kInfo, "starting etcd server",
-      {{"local-member-id", base::LogId(identity_.member_id)},
+      {{"local-member-id", base::LogId(own_.identity.member_id)},
        {"local-server-version", kEtcdVersion},
-       {"cluster-id", base::LogId(identity_.cluster_id)},
+       {"cluster-id", base::LogId(own_.identity.cluster_id)},
        {"cluster-version", cluster().version().empty() ? "to_be_decided" : cluster().version()}});
-  WithholdOldLog();
-  leadership_->Start();
-  bootstrap_->Start();
-  raft_->Start();
-  compactions_->Kick();
+  own_.events->WithholdOldLog();
+  own_.leadership->Start();
+  own_.bootstrap->Start();
+  own_.raft->Start();
+  own_.compactions->Kick();
   Housekeeping();
-  versions_->Start();
+  own_.versions->Start();
   if (!options_.initial_election_tick_advance) return;
   parts_.strand->PostAfter(kPeersAwaited, lifetime_.Guard([this] {
-    if (!stopped_) FastForwardElection();
+    if (!own_.stopped) FastForwardElection();
   }));
 }
 
 // A member that has had its time to hear of a leader and has not need not wait out a whole election
 // timeout on top (--initial-election-tick-advance).
 void EtcdServer::FastForwardElection() {
-  if (has_leader() || network_.transport == nullptr || options_.election_ticks <= 2) return;
+  if (has_leader() || own_.network.transport == nullptr || options_.election_ticks <= 2) return;
   bool any = false;
-  for (uint64_t id : cluster().Voters()) any |= network_.ActiveSince(id).has_value();
+  for (uint64_t id : cluster().Voters()) any |= own_.network.ActiveSince(id).has_value();
   if (!any) return;
   const int ticks = options_.election_ticks - 2;
   ETCDD_LOG(
       kInfo, "initialized peer connections; fast-forwarding election ticks",
-      {{"local-member-id", base::LogId(identity_.member_id)},
+      {{"local-member-id", base::LogId(own_.identity.member_id)},
        {"forward-ticks", ticks},
        {"forward-duration", base::LogDuration(ticks * options_.tick_interval)},
        {"election-ticks", options_.election_ticks},
        {"election-timeout", base::LogDuration(options_.election_ticks * options_.tick_interval)}});
-  raft_->AdvanceTicks(ticks);
+  own_.raft->AdvanceTicks(ticks);
 }
 
 void EtcdServer::Stop(const absl::Status& status) {
-  raft_->Stop();
+  own_.raft->Stop();
   EndService(status);
 }
 
 void EtcdServer::EndService(const absl::Status& status) {
-  if (stopped_) return;
-  stopped_ = true;
-  apply_->Stop();
+  if (own_.stopped) return;
+  own_.stopped = true;
+  own_.apply->Stop();
   parts_.strand->Cancel(housekeeping_timer_);
-  leases_->Stop();
-  versions_->Stop();
-  compactions_->Stop();
-  defragmenter_->Stop(status);
-  key_usage_->Stop(status);
-  reader_->Stop(status);
-  for (auto& [id, late] : std::exchange(late_replies_, {})) late.done(status, {});
-  read_admission_->Stop(status);
-  users_->Stop(status);
+  own_.leases->Stop();
+  own_.versions->Stop();
+  own_.compactions->Stop();
+  own_.defragmenter->Stop(status);
+  own_.key_usage->Stop(status);
+  own_.reader->Stop(status);
+  own_.proposals->FailLateReplies(status);
+  own_.read_admission->Stop(status);
+  own_.users->Stop(status);
   store().EndReads();
-  for (Done& done : waiter_.TakeAll()) done(status, {});
-  images_->Stop();
-  installer_->Stop();
-  leadership_->OnStop();
+  own_.proposals->FailAll(status);
+  own_.images->Stop();
+  own_.installer->Stop();
+  own_.leadership->OnStop();
 }
 
 void EtcdServer::CheckInvariants() const {
-  raft_->node().CheckInvariants();
-  state_->CheckInvariants();
-  apply_->CheckInvariants();
-  waiter_.CheckInvariants();
-  reader_->CheckInvariants(applied_index());
-  ETCDD_CHECK(snapshots_->last_index() <= applied_index());
-  ETCDD_CHECK(!stopped_ || waiter_.size() == 0);
-}
-
-// --- Raft and the other members ------------------------------------------------------------------
-
-void EtcdServer::OnMessage(raft::Message message) {
-  if (stopped_ && !leadership_->giving_up()) return;
-  if (message.type == raft::MessageType::kHeartbeatResp && message.term == raft_term()) {
-    leases_->OnHeartbeatAnswer(message.from);
-    leadership_->OnHeartbeatAnswer(message.from);
-  }
-  raft_->Step(std::move(message));
-}
-
-void EtcdServer::OnUnreachable(raft::NodeId id) {
-  if (!stopped_) raft_->ReportUnreachable(id);
-}
-
-void EtcdServer::OnGone(raft::NodeId id) {
-  if (!stopped_) raft_->ReportGone(id);
-}
-
-void EtcdServer::OnReadStates(absl::Span<const raft::ReadState> states) {
-  if (stopped_) return;
-  const bool overtakes = apply_->suspended() && apply_->IsSoleSourceOfReplies();
-  if (!overtakes) return reader_->OnReadStates(states);
-  // So nobody has heard of what waits for a long entry, and reads need not wait for it either.
-  std::vector<raft::ReadState> seen(states.begin(), states.end());
-  for (raft::ReadState& state : seen) state.index = std::min(state.index, applied_index());
-  reader_->OnReadStates(seen);
-}
-
-void EtcdServer::OnSoftState(const raft::SoftState& state) {
-  const bool leads = state.state == raft::StateType::kLeader;
-  if (stopped_) {
-    if (!leads) leadership_->OnSuccessor();
-    return;
-  }
-  leases_->OnLeader(state.leader);
-  if (state.leader == leader()) return;
-  leadership_->OnLeader(state.leader);
-  if (has_leader()) reader_->OnNewLeader();
-  if (has_leader()) bootstrap_->OnLeader();
+  own_.raft->node().CheckInvariants();
+  own_.state->CheckInvariants();
+  own_.apply->CheckInvariants();
+  own_.proposals->waiter().CheckInvariants();
+  own_.reader->CheckInvariants(applied_index());
+  ETCDD_CHECK(own_.snapshots->last_index() <= applied_index());
+  ETCDD_CHECK(!own_.stopped || own_.proposals->waiter().size() == 0);
 }
 
 void EtcdServer::BecomeReady() {
-  MeasureIndex();
-  versions_->Ask();
-  if (on_ready_) std::exchange(on_ready_, nullptr)();
-}
-
-void EtcdServer::AskLeader(PeerRequest request, PeerClient::Done done) {
-  const membership::Member* leading = cluster().member(leader());
-  if (leading == nullptr || network_.peers == nullptr) return done(ApiError(ErrorId::kNoLeader));
-  network_.peers->AskMember(*leading, std::move(request), options_.RequestTimeout(),
-                            [done = std::move(done)](absl::StatusOr<PeerReply> reply) mutable {
-                              // Whatever kept the leader from answering, the client may try again.
-                              if (!reply.ok()) return done(ApiError(ErrorId::kTimeout));
-                              done(std::move(reply));
-                            });
-}
-
-double EtcdServer::LogPartOf(uint64_t id) const {
-  uint64_t own = 0;
-  uint64_t theirs = 0;
-  for (const raft::PeerStatus& peer : raft_->node().Status().peers) {
-    if (peer.id == identity_.member_id) own = peer.match;
-    if (peer.id == id) theirs = peer.match;
-  }
-  return own == 0 ? 0 : static_cast<double>(theirs) / static_cast<double>(own);
+  own_.memory->MeasureIndex();
+  own_.versions->Ask();
+  if (own_.on_ready) std::exchange(own_.on_ready, nullptr)();
 }
 
 // --- The end -------------------------------------------------------------------------------------
 
-void EtcdServer::OnSelfRemoved() {
-  parts_.strand->PostAfter(kRemovalGrace, lifetime_.Guard([this] { StopAsRemoved(); }));
-}
-
-// The others send this member nothing more, so it may never apply its own removal.
-void EtcdServer::OnRemovedByOthers() {
-  std::optional<RequestWaiter::Waiter> removal = waiter_.Take(own_removal_);
-  if (removal) removal->done(absl::OkStatus(), {});
-  const bool has_replies = own_removal_ != 0 || raft_->node().committed() > applied_index();
-  has_replies ? OnSelfRemoved() : StopAsRemoved();
-}
-
 void EtcdServer::StopAsRemoved() {
-  leases_->WhenTimesAreHandedOver([this] {
-    if (stopped_) return;
+  own_.leases->WhenTimesAreHandedOver([this] {
+    if (own_.stopped) return;
     ETCDD_LOG(kWarn, "server error",
               {{"error", "the member has been permanently removed from the cluster"}});
     ETCDD_LOG(kWarn, "data-dir used by this member must be removed",
@@ -455,19 +407,14 @@ void EtcdServer::StopAsRemoved() {
   });
 }
 
-// Of the raft loop: whatever is lost there is the log's.
-void EtcdServer::OnFatal(const absl::Status& status) {
-  Fail(absl::IsDataLoss(status) ? DamageOf(DamagedPart::kLog, status) : status);
-}
-
 void EtcdServer::Fail(const absl::Status& status) {
-  if (stopped_) return;
+  if (own_.stopped) return;
   ETCDD_LOG(kFatal, "this member cannot go on and stops", {base::LogField(status)});
   // With a damaged log it must not say anything more.
   if (PartDamagedBy(status) == DamagedPart::kStorage && is_leader()) {
     EndService(ApiError(ErrorId::kStopped));
-    return leadership_->GiveUp([this, status] {
-      raft_->Stop();
+    return own_.leadership->GiveUp([this, status] {
+      own_.raft->Stop();
       parts_.on_fatal(status);
     });
   }
@@ -479,28 +426,25 @@ void EtcdServer::Fail(const absl::Status& status) {
 
 void EtcdServer::Housekeeping() {
   housekeeping_timer_ = parts_.strand->PostAfter(kHousekeepingInterval, lifetime_.Guard([this] {
-    if (stopped_) return;
-    reader_->OnTick();
-    disk_->OnTick();
-    leadership_->OnTick();
-    members_->NoteEtcd(versions_->beside_etcd());
-    compactions_->Kick();  // a read may have held one up
-    defragmenter_->OnTick();
-    WatchIndex();
-    no_space_->OnTick();
-    quota_changes_->OnTick();
-    overview_->OnTick();
+    if (own_.stopped) return;
+    own_.reader->OnTick();
+    own_.disk->OnTick();
+    own_.leadership->OnTick();
+    own_.members->NoteEtcd(own_.versions->beside_etcd());
+    own_.compactions->Kick();  // a read may have held one up
+    own_.defragmenter->OnTick();
+    own_.memory->WatchIndex();
+    own_.no_space->OnTick();
+    own_.quota_changes->OnTick();
+    own_.overview->OnTick();
     absl::Duration deadline = parts_.clock->Monotonic();
-    if (apply_->blocked_by_wal()) {
+    if (own_.apply->blocked_by_wal()) {
       // Requests time out early, so that their clients turn to another member. A proposal still
       // gets an election timeout to reach the leader: it may release a lock.
-      reader_->TimeOutUnapplied();
-      deadline += request_timeout_ - options_.timeouts().election;
+      own_.reader->TimeOutUnapplied();
+      deadline += own_.request_timeout - options_.timeouts().election;
     }
-    for (auto& expired : waiter_.TakeExpired(deadline)) {
-      metrics_->proposals_failed.Add();
-      expired.done(leadership_->TimeoutStatus(expired.started), {});
-    }
+    own_.proposals->FailExpired(deadline);
     Housekeeping();
   }));
 }

@@ -5,14 +5,19 @@
 #include <utility>
 #include <vector>
 
+#include "mvcc/watch/watch_hub.h"
+#include "server/apply/quota.h"
 #include "server/base/log.h"
 #include "server/config/version.h"
+#include "server/images/snapshot_installer.h"
 #include "server/member/etcd_server.h"
+#include "server/member/memory_accounting.h"
+#include "server/member/proposals.h"
 
 namespace etcdd::server {
 
 void EtcdServer::AddGauges() {
-  base::Metrics& registry = metrics_->registry;
+  base::Metrics& registry = own_.metrics->registry;
   // The page may still be asked for when this server is gone.
   const auto gauge = [&](std::string_view name, std::string_view help,
                          std::function<double()> read) {
@@ -27,18 +32,18 @@ void EtcdServer::AddGauges() {
   gauge("etcd_server_is_leader", "1 when this member leads, else 0.",
         [=, this] { return number(is_leader()); });
   gauge("etcd_server_is_learner", "1 when this member is a learner, else 0.",
-        [=, this] { return number(raft_->node().IsLearner()); });
+        [=, this] { return number(own_.raft->node().IsLearner()); });
   gauge("etcd_server_proposals_committed_total", "Index of the last committed raft entry.",
-        [=, this] { return number(raft_->node().committed()); });
+        [=, this] { return number(own_.raft->node().committed()); });
   gauge("etcd_server_proposals_applied_total", "Index of the last applied raft entry.",
         [=, this] { return number(applied_index()); });
   gauge("etcd_server_proposals_pending", "Writes that wait for their result.",
-        [=, this] { return number(waiter_.size()); });
+        [=, this] { return number(own_.proposals->waiter().size()); });
   gauge("etcd_server_quota_backend_bytes", "Backend size from which on writes are refused.",
-        [=, this] { return number(quota_->limit_bytes()); });
+        [=, this] { return number(own_.quota->limit_bytes()); });
   gauge("etcd_server_snapshot_apply_in_progress_total",
         "1 while a snapshot from the leader is being taken in, else 0.",
-        [=, this] { return number(installer_->installing()); });
+        [=, this] { return number(own_.installer->installing()); });
 
   gauge("etcd_debugging_auth_revision", "How often users, roles or permissions have changed.",
         [=, this] { return number(auth().revision()); });
@@ -50,29 +55,31 @@ void EtcdServer::AddGauges() {
   gauge("etcd_debugging_mvcc_keys_total", "Keys that exist now.",
         [=, this] { return number(store().stats().keys); });
   gauge("etcd_debugging_mvcc_watch_stream_total", "Open Watch streams.",
-        [=, this] { return number(watch_hub_->stats().streams); });
+        [=, this] { return number(own_.watch_hub->stats().streams); });
   gauge("etcd_debugging_mvcc_watcher_total", "Watches.",
-        [=, this] { return number(watch_hub_->stats().watchers); });
+        [=, this] { return number(own_.watch_hub->stats().watchers); });
   gauge("etcd_debugging_mvcc_slow_watcher_total", "Watches that are behind the newest revision.",
-        [=, this] { return number(watch_hub_->stats().slow_watchers); });
+        [=, this] { return number(own_.watch_hub->stats().slow_watchers); });
   gauge("etcd_debugging_mvcc_pending_events_total",
         "Always 0: a watch that is behind is a position in the history and queues no events.",
         [] { return 0.0; });
   gauge("etcd_mvcc_db_total_size_in_bytes", "Space the backend takes.",
-        [=, this] { return number(state_->backend()->SizeBytes()); });
+        [=, this] { return number(own_.state->backend()->SizeBytes()); });
   gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The part of it that holds live data.",
-        [=, this] { return number(state_->backend()->SizeInUseBytes()); });
+        [=, this] { return number(own_.state->backend()->SizeInUseBytes()); });
   registry.AddCounterFunction("etcd_debugging_mvcc_events_total", "Events sent to watches.", {},
                               [alive = lifetime_.token(), this] {
                                 if (!alive) return 0.0;
-                                return static_cast<double>(watch_hub_->stats().events_sent);
+                                return static_cast<double>(own_.watch_hub->stats().events_sent);
                               });
 
   registry.AddGauge("etcd_server_version", "1 for the version of etcd that is spoken.",
                     {{"server_version", std::string(kEtcdVersion)}}).Set(1);
-  registry.AddGauge("etcd_server_id", "1 for the id of this member.",
-                    {{"server_id", base::LogId(identity_.member_id)}}).Set(1);
-  AddMemoryGauges();
+  registry
+      .AddGauge("etcd_server_id", "1 for the id of this member.",
+                {{"server_id", base::LogId(own_.identity.member_id)}})
+      .Set(1);
+  own_.memory->AddGauges();
 }
 
 }  // namespace etcdd::server

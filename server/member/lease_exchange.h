@@ -1,7 +1,7 @@
 #pragma once
 
 // What members ask their leader about leases over its peer URLs, in the bytes of both ends
-// (peer-protocol.md section 1): EtcdServer asks, http/peer_pages answers.
+// (peer-protocol.md section 1): the member asks, http/peer_pages answers.
 //
 // Thread-safe: plain data and functions without state.
 
@@ -40,7 +40,7 @@ struct LeaseInfo {
 using LeaseInfoDone = absl::AnyInvocable<void(absl::StatusOr<LeaseInfo>)>;
 
 // A LeaseTimeToLiveResponse, made in the memory of `info`. `header`: its encoded header field
-// (EtcdServer::AppendHeader).
+// (LocalMember::AppendHeader).
 std::string LeaseInfoResponse(std::string header, int64_t id, LeaseInfo info);
 
 // OK if the leader has answered: with the lease, or that it is gone. Errors: kAuthOldRevision,

@@ -1,7 +1,7 @@
 #pragma once
 
 // What the parts of a member (leases.h, members.h and others) ask of it: entries for the log, reads
-// that are up to date, and the leader's word. EtcdServer answers; a test can do it instead.
+// that are up to date, and the leader's word. LocalMember answers; a test can do it instead.
 //
 // Confined to the loop.
 
@@ -18,7 +18,7 @@
 
 namespace etcdd::server {
 
-// What EtcdServer::Withdraw takes; 0: there is nothing to withdraw.
+// What Proposals::Withdraw takes; 0: there is nothing to withdraw.
 using ProposalId = uint64_t;
 
 enum class Proposer {

@@ -13,7 +13,9 @@
 #include "absl/strings/str_join.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
-#include "server/member/etcd_server.h"
+#include "server/member/cluster/members.h"
+#include "server/member/cluster/versions.h"
+#include "server/member/local_member.h"
 
 namespace etcdd::server {
 namespace {
@@ -27,10 +29,12 @@ constexpr std::array<std::pair<absl::StatusCode, int>, 4> kRefusalStatuses = {
 // One request. Each step judges the cluster anew, since anything may have changed in its wait.
 class Replacement : public std::enable_shared_from_this<Replacement> {
  public:
-  Replacement(EtcdServer* server, ReplacementRequest request, ReplacementDone done)
+  Replacement(LocalMember* server, Members* members, const Versions* versions,
+              ReplacementRequest request, ReplacementDone done)
       : server_(*server),
         cluster_(server->cluster()),
-        members_(server->members()),
+        members_(*members),
+        versions_(*versions),
         request_(std::move(request)),
         name_(absl::StrCat("member ", base::LogId(request_.member_id))),
         done_(std::move(done)) {}
@@ -133,8 +137,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
           "--max-learners 1, and then this member");
     }
     // Older programs apply their own limit, which is 1 or more.
-    const Versions& versions = server_.versions();
-    if (versions.beside_etcd() || versions.MayBeBesideFirstRelease()) room = 1;
+    if (versions_.beside_etcd() || versions_.MayBeBesideFirstRelease()) room = 1;
     std::vector<uint64_t> taken = cluster_.Learners();
     std::erase(taken, former.id);
     // A vacancy is promised a learner. Two vacancies must not wait for each other.
@@ -154,8 +157,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
   // Whether all steps can be taken: the removal, the addition, and the promotion.
   absl::Status CheckCanFinish(const membership::Member& former) const {
     if (NeedsItsVote()) return NoMajorityWithout();
-    const Versions& versions = server_.versions();
-    if (!former.is_learner && versions.beside_etcd() && server_.auth().enabled()) {
+    if (!former.is_learner && versions_.beside_etcd() && server_.auth().enabled()) {
       return absl::FailedPreconditionError(
           "authentication is on, and members of etcd promote a learner only for a user");
     }
@@ -202,9 +204,10 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
                              });
   }
 
-  EtcdServer& server_;
+  LocalMember& server_;
   const membership::Cluster& cluster_;
   Members& members_;
+  const Versions& versions_;
   const ReplacementRequest request_;
   const std::string name_;
   ReplacementDone done_;
@@ -217,8 +220,10 @@ std::string TextField(const nlohmann::json& object, const char* key) {
 
 }  // namespace
 
-void ReplaceMember(EtcdServer* server, ReplacementRequest request, ReplacementDone done) {
-  std::make_shared<Replacement>(server, std::move(request), std::move(done))->Start();
+void ReplaceMember(LocalMember* server, Members* members, const Versions* versions,
+                   ReplacementRequest request, ReplacementDone done) {
+  std::make_shared<Replacement>(server, members, versions, std::move(request), std::move(done))
+      ->Start();
 }
 
 std::string IdentityText(uint64_t cluster_id, uint64_t member_id) {

@@ -16,7 +16,9 @@
 
 namespace etcdd::server {
 
-class EtcdServer;
+class LocalMember;
+class Members;
+class Versions;
 
 inline constexpr char kIdentityPath[] = "/etcdd/identity";
 inline constexpr char kRejoinPath[] = "/etcdd/rejoin";
@@ -42,7 +44,8 @@ struct Successor {
 //   FailedPrecondition  only an operator can replace it;
 //   any other           not now.
 using ReplacementDone = absl::AnyInvocable<void(absl::StatusOr<Successor>)>;
-void ReplaceMember(EtcdServer* server, ReplacementRequest request, ReplacementDone done);
+void ReplaceMember(LocalMember* server, Members* members, const Versions* versions,
+                   ReplacementRequest request, ReplacementDone done);
 
 // --- GET /etcdd/identity ---
 

@@ -5,47 +5,47 @@
 #include "proto/rpc.pb.h"
 #include "server/apply/auth_requests.h"
 #include "server/base/status_macros.h"
+#include "server/member/requests/users.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {
 namespace {
 
 using apply::AuthRequestKind;
-using server::EtcdServer;
 
 // --- Changes -------------------------------------------------------------------------------------
 
 // Apply asks only whether the name is root's, so these are admitted as changes: then the login is
 // known to be valid too.
-void Propose(const Request& request, AuthRequestKind kind, std::string_view body) {
-  EtcdServer* const server = request.Admit(Effect::kChange);
-  if (server == nullptr) return;
-  server->users().Change(kind, body, request.who(), Request(request).Answer());
+void Propose(const RequestTo<AuthParts>& request, AuthRequestKind kind, std::string_view body) {
+  const AuthParts* const parts = request.Admit(Effect::kChange);
+  if (parts == nullptr) return;
+  parts->users->Change(kind, body, request.who(), Request(request).Answer());
 }
 
 // One that goes into the log as it came.
 template <typename Message, AuthRequestKind kKind>
-void Change(const Request& request) {
+void Change(const RequestTo<AuthParts>& request) {
   Message message;
   if (request.Parse(&message)) Propose(request, kKind, request.body());
 }
 
 // One whose password is replaced by its hash. Only who may make the change may ask for that work.
 template <typename Message>
-void ChangeWithHash(const Request& request, AuthRequestKind kind, Message message) {
-  EtcdServer* const server = request.Admit(Effect::kChange);
-  if (server == nullptr) return;
+void ChangeWithHash(const RequestTo<AuthParts>& request, AuthRequestKind kind, Message message) {
+  const AuthParts* const parts = request.Admit(Effect::kChange);
+  if (parts == nullptr) return;
   std::string password = std::move(*message.mutable_password());
   message.clear_password();
-  server->users().HashPassword(message.name(), std::move(password),
-                               [request, kind, message](absl::StatusOr<std::string> hash) mutable {
-                                 if (!hash.ok()) return request.Finish(hash.status());
-                                 message.set_hashedpassword(*std::move(hash));
-                                 Propose(request, kind, message.SerializeAsString());
-                               });
+  parts->users->HashPassword(message.name(), std::move(password),
+                             [request, kind, message](absl::StatusOr<std::string> hash) mutable {
+                               if (!hash.ok()) return request.Finish(hash.status());
+                               message.set_hashedpassword(*std::move(hash));
+                               Propose(request, kind, message.SerializeAsString());
+                             });
 }
 
-void UserAdd(const Request& request) {
+void UserAdd(const RequestTo<AuthParts>& request) {
   etcdserverpb::AuthUserAddRequest add;
   if (!request.Parse(&add)) return;
   add.clear_hashedpassword();  // the client's word is no hash
@@ -57,29 +57,29 @@ void UserAdd(const Request& request) {
 }
 
 // AUTH-012: a password wins over a hash.
-void UserChangePassword(const Request& request) {
+void UserChangePassword(const RequestTo<AuthParts>& request) {
   etcdserverpb::AuthUserChangePasswordRequest change;
   if (!request.Parse(&change)) return;
   constexpr auto kKind = AuthRequestKind::kUserChangePassword;
   if (!change.password().empty()) return ChangeWithHash(request, kKind, std::move(change));
-  EtcdServer* const server = request.Admit(Effect::kChange);
-  if (server == nullptr) return;
-  auto hash = server->users().GivenHash(change.name(), change.hashedpassword());
+  const AuthParts* const parts = request.Admit(Effect::kChange);
+  if (parts == nullptr) return;
+  auto hash = parts->users->GivenHash(change.name(), change.hashedpassword());
   if (!hash.ok()) return request.Finish(hash.status());
   change.set_hashedpassword(*std::move(hash));
   Propose(request, kKind, change.SerializeAsString());
 }
 
-void Authenticate(Request request) {
+void Authenticate(RequestTo<AuthParts> request) {
   etcdserverpb::AuthenticateRequest asked;
   if (!request.Parse(&asked)) return;
-  EtcdServer* const server = request.Admit(Effect::kRead);
-  if (server == nullptr) return;
+  const AuthParts* const parts = request.Admit(Effect::kRead);
+  if (parts == nullptr) return;
   server::Login login;
   login.name = std::move(*asked.mutable_name());
   login.password = std::move(*asked.mutable_password());
   login.wanted = [request] { return !request.cancelled(); };
-  server->users().Authenticate(std::move(login), std::move(request).Answer());
+  parts->users->Authenticate(std::move(login), std::move(request).Answer());
 }
 
 // --- Questions -----------------------------------------------------------------------------------
@@ -87,16 +87,16 @@ void Authenticate(Request request) {
 // Answers with `answer(store, question, response)` on what is committed now.
 template <typename Question, typename Response>
 auto Ask(absl::Status (*answer)(const auth::AuthStore&, const Question&, Response*)) {
-  return [answer](const Request& request) {
+  return [answer](const RequestTo<AuthParts>& request) {
     Question question;
     if (!request.Parse(&question)) return;
-    EtcdServer* const server = request.Admit(Effect::kRead);
-    if (server == nullptr) return;
-    server->LinearizableRead([server, answer, request, question](absl::Status status) {
+    const AuthParts* const parts = request.Admit(Effect::kRead);
+    if (parts == nullptr) return;
+    parts->member->LinearizableRead([parts, answer, request, question](absl::Status status) {
       std::string reply;
-      server->AppendHeader(&reply);
+      parts->member->AppendHeader(&reply);
       Response response;
-      if (status.ok()) status = answer(server->auth(), question, &response);
+      if (status.ok()) status = answer(parts->member->auth(), question, &response);
       response.AppendToString(&reply);
       request.Finish(std::move(status), std::move(reply));
     });
@@ -139,11 +139,11 @@ absl::Status RoleGet(const auth::AuthStore& store, const etcdserverpb::AuthRoleG
 
 }  // namespace
 
-void RegisterAuth(ServiceDispatcher* dispatcher) {
+void RegisterAuth(const AuthParts& parts, ServiceDispatcher* dispatcher) {
   using Kind = AuthRequestKind;
   const struct {
     const char* method;
-    std::function<void(Request)> handler;
+    std::function<void(RequestTo<AuthParts>)> handler;
   } handlers[] = {
       {"AuthEnable", Change<etcdserverpb::AuthEnableRequest, Kind::kEnable>},
       {"AuthDisable", Change<etcdserverpb::AuthDisableRequest, Kind::kDisable>},
@@ -165,7 +165,7 @@ void RegisterAuth(ServiceDispatcher* dispatcher) {
       {"RoleRevokePermission",
        Change<etcdserverpb::AuthRoleRevokePermissionRequest, Kind::kRoleRevokePermission>}};
   for (const auto& [method, handler] : handlers) {
-    dispatcher->Serve(std::string("/etcdserverpb.Auth/") + method, handler);
+    dispatcher->Serve(std::string("/etcdserverpb.Auth/") + method, parts, handler);
   }
 }
 

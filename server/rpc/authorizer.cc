@@ -24,8 +24,8 @@ std::string_view TokenOf(const CallContext& context) {
   return *token;
 }
 
-Authorizer::Authorizer(server::EtcdServer* server) : server_(server), auth_(&server->auth()) {
-  server->OnAuthChanged([weak = std::weak_ptr<OpenRequests>(open_)] {
+Authorizer::Authorizer(server::LocalMember* server) : server_(server), auth_(&server->auth()) {
+  server->apply_loop().OnAuthChanged([weak = std::weak_ptr<OpenRequests>(open_)] {
     const auto open = weak.lock();
     if (open == nullptr) return;
     // A copy: a request that ends may start another.

@@ -17,7 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "server/auth/auth_info.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 #include "server/rpc/auditor.h"
 #include "server/rpc/call.h"
 #include "server/rpc/call_load.h"
@@ -49,11 +49,11 @@ class OpenRequest {
 class Authorizer {
  public:
   // `server` must outlive this object.
-  explicit Authorizer(server::EtcdServer* server);
+  explicit Authorizer(server::LocalMember* server);
   Authorizer(const Authorizer&) = delete;
   Authorizer& operator=(const Authorizer&) = delete;
 
-  server::EtcdServer* server() const { return server_; }
+  server::LocalMember* server() const { return server_; }
   const auth::AuthStore& auth() const { return *auth_; }
   QuorumWait& quorum_wait() { return quorum_wait_; }
   CallLoad& load() { return load_; }
@@ -113,7 +113,7 @@ class Authorizer {
   };
   absl::Status Record(CallContext& call, absl::StatusOr<auth::AuthInfo> who) const;
 
-  server::EtcdServer* const server_;
+  server::LocalMember* const server_;
   auth::AuthStore* const auth_;
   QuorumWait quorum_wait_{server_};
   CallLoad load_{this};

@@ -7,16 +7,17 @@
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
 #include "server/config/url.h"
+#include "server/member/cluster/members.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {
 namespace {
 
-using server::EtcdServer;
+using server::LocalMember;
 
 // The header and the members, as every answer of this service has them.
 template <typename Response>
-void Fill(const EtcdServer& server, Response* response) {
+void Fill(const LocalMember& server, Response* response) {
   // KV-008: revision 0.
   response->mutable_header()->set_cluster_id(server.identity().cluster_id);
   response->mutable_header()->set_member_id(server.identity().member_id);
@@ -31,22 +32,23 @@ void Fill(const EtcdServer& server, Response* response) {
   }
 }
 
-std::string MemberListReply(const EtcdServer& server) {
+std::string MemberListReply(const LocalMember& server) {
   etcdserverpb::MemberListResponse response;
   Fill(server, &response);
   return response.SerializeAsString();
 }
 
-void MemberList(Request request) {
+void MemberList(RequestTo<ClusterParts> request) {
   etcdserverpb::MemberListRequest list;
   if (!request.Parse(&list)) return;
-  EtcdServer* const server =
+  const ClusterParts* const parts =
       request.Admit(list.linearizable() ? Effect::kRead : Effect::kLocalRead);
-  if (server == nullptr) return;
-  if (!list.linearizable()) return request.Finish(absl::OkStatus(), MemberListReply(*server));
-  server->LinearizableRead([server, request = std::move(request)](absl::Status status) {
+  if (parts == nullptr) return;
+  if (!list.linearizable())
+    return request.Finish(absl::OkStatus(), MemberListReply(*parts->member));
+  parts->member->LinearizableRead([parts, request = std::move(request)](absl::Status status) {
     if (!status.ok()) return request.Finish(std::move(status));
-    request.Finish(absl::OkStatus(), MemberListReply(*server));
+    request.Finish(absl::OkStatus(), MemberListReply(*parts->member));
   });
 }
 
@@ -68,44 +70,44 @@ absl::StatusOr<std::vector<std::string>> PeerUrls(const Message& request) {
 
 // A member without a majority cannot catch up, so it first tells what `check` finds by itself.
 template <typename Check>
-EtcdServer* AdmitChange(const Request& request, const Check& check) {
-  EtcdServer* const server =
+const ClusterParts* AdmitChange(const RequestTo<ClusterParts>& request, const Check& check) {
+  const ClusterParts* const parts =
       request.Admit(request.is_cut_off() ? Effect::kLocalRead : Effect::kRead);
-  if (server == nullptr) return nullptr;
-  absl::Status status = check(*server);
+  if (parts == nullptr) return nullptr;
+  absl::Status status = check(*parts);
   if (status.ok()) return request.Admit(Effect::kChange);
   request.Finish(std::move(status));
   return nullptr;
 }
 
-void MemberAdd(Request request) {
+void MemberAdd(RequestTo<ClusterParts> request) {
   etcdserverpb::MemberAddRequest add;
   if (!request.Parse(&add)) return;
   auto urls = PeerUrls(add);
   if (!urls.ok()) return request.Finish(urls.status());
-  EtcdServer* const server = AdmitChange(request, [&](const EtcdServer& member) {
-    return member.members().CheckAdd(*urls, add.islearner());
+  const ClusterParts* const parts = AdmitChange(request, [&](const ClusterParts& cluster) {
+    return cluster.members->CheckAdd(*urls, add.islearner());
   });
-  if (server == nullptr) return;
-  server->members().Add(*std::move(urls), add.islearner(),
-                        [server, request = std::move(request)](absl::StatusOr<uint64_t> id) {
-                          if (!id.ok()) return request.Finish(id.status());
-                          etcdserverpb::MemberAddResponse response;
-                          Fill(*server, &response);
-                          for (const auto& member : response.members()) {
-                            if (member.id() == *id) *response.mutable_member() = member;
-                          }
-                          request.Finish(absl::OkStatus(), response.SerializeAsString());
-                        });
+  if (parts == nullptr) return;
+  parts->members->Add(*std::move(urls), add.islearner(),
+                      [parts, request = std::move(request)](absl::StatusOr<uint64_t> id) {
+                        if (!id.ok()) return request.Finish(id.status());
+                        etcdserverpb::MemberAddResponse response;
+                        Fill(*parts->member, &response);
+                        for (const auto& member : response.members()) {
+                          if (member.id() == *id) *response.mutable_member() = member;
+                        }
+                        request.Finish(absl::OkStatus(), response.SerializeAsString());
+                      });
 }
 
 // A member that hears of its own removal from the others still lists itself.
 template <typename Response>
-server::Done FinishWithMembers(EtcdServer* server, Request request, uint64_t removed = 0) {
-  return [server, request = std::move(request), removed](absl::Status status, std::string) {
+server::Done FinishWithMembers(const ClusterParts* parts, Request request, uint64_t removed = 0) {
+  return [parts, request = std::move(request), removed](absl::Status status, std::string) {
     if (!status.ok()) return request.Finish(std::move(status));
     Response response;
-    Fill(*server, &response);
+    Fill(*parts->member, &response);
     auto& members = *response.mutable_members();
     const auto is_removed = [removed](const auto& member) { return member.id() == removed; };
     members.erase(std::remove_if(members.begin(), members.end(), is_removed), members.end());
@@ -113,49 +115,51 @@ server::Done FinishWithMembers(EtcdServer* server, Request request, uint64_t rem
   };
 }
 
-void MemberRemove(Request request) {
+void MemberRemove(RequestTo<ClusterParts> request) {
   etcdserverpb::MemberRemoveRequest remove;
   if (!request.Parse(&remove)) return;
-  EtcdServer* const server = AdmitChange(
-      request, [&](const EtcdServer& member) { return member.members().CheckRemove(remove.id()); });
-  if (server == nullptr) return;
-  server->members().Remove(remove.id(), FinishWithMembers<etcdserverpb::MemberRemoveResponse>(
-                                            server, std::move(request), remove.id()));
+  const ClusterParts* const parts = AdmitChange(request, [&](const ClusterParts& cluster) {
+    return cluster.members->CheckRemove(remove.id());
+  });
+  if (parts == nullptr) return;
+  parts->members->Remove(remove.id(), FinishWithMembers<etcdserverpb::MemberRemoveResponse>(
+                                          parts, std::move(request), remove.id()));
 }
 
-void MemberUpdate(Request request) {
+void MemberUpdate(RequestTo<ClusterParts> request) {
   etcdserverpb::MemberUpdateRequest update;
   if (!request.Parse(&update)) return;
   auto urls = PeerUrls(update);
   if (!urls.ok()) return request.Finish(urls.status());
-  EtcdServer* const server = request.Admit(Effect::kChange);
-  if (server == nullptr) return;
-  server->members().Update(
+  const ClusterParts* const parts = request.Admit(Effect::kChange);
+  if (parts == nullptr) return;
+  parts->members->Update(
       update.id(), *std::move(urls),
-      FinishWithMembers<etcdserverpb::MemberUpdateResponse>(server, std::move(request)));
+      FinishWithMembers<etcdserverpb::MemberUpdateResponse>(parts, std::move(request)));
 }
 
-void MemberPromote(Request request) {
+void MemberPromote(RequestTo<ClusterParts> request) {
   etcdserverpb::MemberPromoteRequest promote;
   if (!request.Parse(&promote)) return;
-  EtcdServer* const server = AdmitChange(request, [](const EtcdServer& member) {
-    return member.expects_leader() ? absl::OkStatus() : base::ApiError(base::ErrorId::kNoLeader);
+  const ClusterParts* const parts = AdmitChange(request, [](const ClusterParts& cluster) {
+    return cluster.member->expects_leader() ? absl::OkStatus()
+                                            : base::ApiError(base::ErrorId::kNoLeader);
   });
-  if (server == nullptr) return;
+  if (parts == nullptr) return;
   const std::string token(request.token());
-  server->members().Promote(
+  parts->members->Promote(
       promote.id(),
-      FinishWithMembers<etcdserverpb::MemberPromoteResponse>(server, std::move(request)), token);
+      FinishWithMembers<etcdserverpb::MemberPromoteResponse>(parts, std::move(request)), token);
 }
 
 }  // namespace
 
-void RegisterCluster(ServiceDispatcher* dispatcher) {
-  dispatcher->Serve("/etcdserverpb.Cluster/MemberList", MemberList);
-  dispatcher->Serve("/etcdserverpb.Cluster/MemberAdd", MemberAdd);
-  dispatcher->Serve("/etcdserverpb.Cluster/MemberRemove", MemberRemove);
-  dispatcher->Serve("/etcdserverpb.Cluster/MemberUpdate", MemberUpdate);
-  dispatcher->Serve("/etcdserverpb.Cluster/MemberPromote", MemberPromote);
+void RegisterCluster(const ClusterParts& parts, ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/etcdserverpb.Cluster/MemberList", parts, MemberList);
+  dispatcher->Serve("/etcdserverpb.Cluster/MemberAdd", parts, MemberAdd);
+  dispatcher->Serve("/etcdserverpb.Cluster/MemberRemove", parts, MemberRemove);
+  dispatcher->Serve("/etcdserverpb.Cluster/MemberUpdate", parts, MemberUpdate);
+  dispatcher->Serve("/etcdserverpb.Cluster/MemberPromote", parts, MemberPromote);
 }
 
 }  // namespace etcdd::rpc

@@ -25,13 +25,14 @@ inline Effect EffectWithLease(int64_t lease) {
   return lease == 0 ? Effect::kChange : Effect::kWrite;
 }
 
-inline void Contend(const Request& request, std::shared_ptr<concurrency::Claims> claims,
+inline void Contend(const RequestTo<concurrency::Parts>& request,
+                    std::shared_ptr<concurrency::Claims> claims,
                     concurrency::Contender::Options options,
                     std::function<std::string(const concurrency::Contender::Place&)> make_reply) {
   using concurrency::Contender;
-  server::EtcdServer* const server = request.Admit(EffectWithLease(options.lease));
-  if (server == nullptr) return;
-  base::ClientMemory* const memory = server->client_memory();
+  const concurrency::Parts* const parts = request.Admit(EffectWithLease(options.lease));
+  if (parts == nullptr) return;
+  base::ClientMemory* const memory = parts->member->client_memory();
   const size_t bytes = kContenderBytes + kContenderCopies * request.body().size();
   if (!memory->HasRoom(bytes)) return request.Finish(memory->Refuse());
   const auto counted = std::make_shared<base::Reservation>(&memory->open, bytes);
@@ -39,7 +40,7 @@ inline void Contend(const Request& request, std::shared_ptr<concurrency::Claims>
   // Holds the request until the contender ends, so that its connection counts it after a cancel.
   options.on_proposed = [request, tell = request.Proposals()](server::ProposalId id) { tell(id); };
   auto contender =
-      std::make_shared<Contender>(server, std::move(claims), std::move(options),
+      std::make_shared<Contender>(*parts, std::move(claims), std::move(options),
                                   [request, counted, make_reply = std::move(make_reply)](
                                       absl::StatusOr<Contender::Place> place) {
                                     counted->Set(0);

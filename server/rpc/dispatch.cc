@@ -8,7 +8,7 @@
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/text/utf8.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 #include "server/metrics/server_metrics.h"
 #include "server/rpc/api_services.h"
 
@@ -71,7 +71,7 @@ QuorumWait::Need NeedAtStart(const Method& method) {
 
 }  // namespace
 
-ServiceDispatcher::ServiceDispatcher(server::EtcdServer* server)
+ServiceDispatcher::ServiceDispatcher(server::LocalMember* server)
     : server_(server), authorizer_(server), client_versions_(&server->metrics().registry) {
   for (const auto* service : ApiServices()) {
     services_.insert(service->full_name());

@@ -43,10 +43,15 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
  public:
   // Knows all methods of the API from the start, and ends the process if one of them has no row in
   // methods.h. `server` must outlive the dispatcher.
-  explicit ServiceDispatcher(server::EtcdServer* server);
+  explicit ServiceDispatcher(server::LocalMember* server);
 
   // Requires: the API has this method, of this kind.
   void Serve(std::string_view method, std::function<void(Request)> handler);
+  // The same for a handler of RequestTo<Parts>.
+  template <typename Parts, typename Handler>
+  void Serve(std::string_view method, const Parts& parts, Handler handler) {
+    Serve(method, [parts, handler](Request request) { handler({std::move(request), &parts}); });
+  }
   void ServeStream(std::string_view method, AuthorizedStream::Handler handler);
   // The same for a handler that does not use the server. Requires: anyone may call the method.
   void Handle(std::string_view method, UnaryHandler handler);
@@ -100,7 +105,7 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   void WatchForLeader(std::shared_ptr<Stream> stream);
   void CheckLeader();
 
-  server::EtcdServer* const server_;
+  server::LocalMember* const server_;
   Authorizer authorizer_;
   std::vector<std::weak_ptr<Stream>> leader_required_;
   bool checking_leader_ = false;

@@ -15,7 +15,6 @@ namespace {
 using concurrency::Claims;
 using concurrency::Contender;
 using concurrency::Observer;
-using server::EtcdServer;
 
 // Answers the request with whatever the recipe says.
 template <typename Response>
@@ -36,7 +35,7 @@ bool ParseWithLeader(const Request& request, Message* message) {
   return status.ok();
 }
 
-void Campaign(const std::shared_ptr<Claims>& claims, const Request& request) {
+void Campaign(const std::shared_ptr<Claims>& claims, const RequestTo<concurrency::Parts>& request) {
   v3electionpb::CampaignRequest campaign;
   if (!request.Parse(&campaign)) return;
   Contender::Options options;
@@ -57,37 +56,37 @@ void Campaign(const std::shared_ptr<Claims>& claims, const Request& request) {
           });
 }
 
-void Proclaim(const Request& request) {
+void Proclaim(const RequestTo<concurrency::Parts>& request) {
   v3electionpb::ProclaimRequest proclaim;
   if (!ParseWithLeader(request, &proclaim)) return;
-  EtcdServer* const server = request.Admit(EffectWithLease(proclaim.leader().lease()));
-  if (server == nullptr) return;
-  concurrency::Proclaim(server, request.who(), proclaim,
+  const concurrency::Parts* const parts = request.Admit(EffectWithLease(proclaim.leader().lease()));
+  if (parts == nullptr) return;
+  concurrency::Proclaim(*parts, request.who(), proclaim,
                         FinishWith<v3electionpb::ProclaimResponse>(request), request.Proposals());
 }
 
-void Resign(const Request& request) {
+void Resign(const RequestTo<concurrency::Parts>& request) {
   v3electionpb::ResignRequest resign;
   if (!ParseWithLeader(request, &resign)) return;
-  EtcdServer* const server = request.Admit(Effect::kWrite);
-  if (server == nullptr) return;
-  concurrency::Resign(server, request.who(), resign,
+  const concurrency::Parts* const parts = request.Admit(Effect::kWrite);
+  if (parts == nullptr) return;
+  concurrency::Resign(*parts, request.who(), resign,
                       FinishWith<v3electionpb::ResignResponse>(request), request.Proposals());
 }
 
-void Leader(const Request& request) {
+void Leader(const RequestTo<concurrency::Parts>& request) {
   v3electionpb::LeaderRequest question;
   if (!request.Parse(&question)) return;
-  EtcdServer* const server = request.Admit(Effect::kRead);
-  if (server == nullptr) return;
-  concurrency::Leader(server, question.name(), FinishWith<v3electionpb::LeaderResponse>(request));
+  const concurrency::Parts* const parts = request.Admit(Effect::kRead);
+  if (parts == nullptr) return;
+  concurrency::Leader(*parts, question.name(), FinishWith<v3electionpb::LeaderResponse>(request));
 }
 
 // One Observe stream. Owned by the events set on the stream.
 class ObserveSession : public std::enable_shared_from_this<ObserveSession> {
  public:
-  ObserveSession(EtcdServer* server, std::shared_ptr<AuthorizedStream> stream)
-      : server_(server), stream_(std::move(stream)) {}
+  ObserveSession(const concurrency::Parts& parts, std::shared_ptr<AuthorizedStream> stream)
+      : parts_(parts), stream_(std::move(stream)) {}
 
   void Start() {
     auto self = shared_from_this();
@@ -115,26 +114,27 @@ class ObserveSession : public std::enable_shared_from_this<ObserveSession> {
       return stream->Send(response.SerializeAsString());
     };
     client.end = [stream = stream_](const absl::Status& status) { stream->Finish(status); };
-    observer_ = std::make_shared<Observer>(server_, request.name(), std::move(client));
+    observer_ = std::make_shared<Observer>(parts_, request.name(), std::move(client));
     observer_->Start();
   }
 
-  EtcdServer* const server_;
+  const concurrency::Parts parts_;
   const std::shared_ptr<AuthorizedStream> stream_;
   std::shared_ptr<Observer> observer_;
 };
 
 }  // namespace
 
-void RegisterElection(EtcdServer* server, const std::shared_ptr<Claims>& claims,
+void RegisterElection(const concurrency::Parts& parts, const std::shared_ptr<Claims>& claims,
                       ServiceDispatcher* dispatcher) {
-  dispatcher->Serve("/v3electionpb.Election/Campaign",
-                    [claims](const Request& request) { Campaign(claims, request); });
-  dispatcher->Serve("/v3electionpb.Election/Proclaim", Proclaim);
-  dispatcher->Serve("/v3electionpb.Election/Resign", Resign);
-  dispatcher->Serve("/v3electionpb.Election/Leader", Leader);
-  dispatcher->ServeStream("/v3electionpb.Election/Observe", [server](auto stream) {
-    std::make_shared<ObserveSession>(server, std::move(stream))->Start();
+  dispatcher->Serve(
+      "/v3electionpb.Election/Campaign", parts,
+      [claims](const RequestTo<concurrency::Parts>& request) { Campaign(claims, request); });
+  dispatcher->Serve("/v3electionpb.Election/Proclaim", parts, Proclaim);
+  dispatcher->Serve("/v3electionpb.Election/Resign", parts, Resign);
+  dispatcher->Serve("/v3electionpb.Election/Leader", parts, Leader);
+  dispatcher->ServeStream("/v3electionpb.Election/Observe", [parts](auto stream) {
+    std::make_shared<ObserveSession>(parts, std::move(stream))->Start();
   });
 }
 

@@ -10,6 +10,7 @@
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
+#include "server/member/leases/leases.h"
 #include "server/rpc/request.h"
 
 namespace etcdd::rpc {
@@ -21,10 +22,11 @@ constexpr int64_t kBytesPerUndecidedKeepAlive = 768;
 
 class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
  public:
-  explicit KeepAliveStream(std::shared_ptr<AuthorizedStream> stream)
+  KeepAliveStream(server::Leases* leases, std::shared_ptr<AuthorizedStream> stream)
       : stream_(std::move(stream)),
         authorizer_(stream_->authorizer()),
         server_(authorizer_.server()),
+        leases_(leases),
         bytes_(&server_->client_memory()->arriving) {}
 
   void OnMessage(std::string_view message, const absl::Status& verdict) {
@@ -126,7 +128,7 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
       open->ttl_seconds = ttl_seconds;
       self->OnLeadersAnswer(open, std::move(status));
     };
-    server_->leases().Renew(open->id, std::move(done), caller_);
+    leases_->Renew(open->id, std::move(done), caller_);
   }
 
   void OnLeadersAnswer(Open* open, absl::Status status) {
@@ -175,7 +177,8 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
 
   const std::shared_ptr<AuthorizedStream> stream_;
   Authorizer& authorizer_;
-  server::EtcdServer* const server_;
+  server::LocalMember* const server_;
+  server::Leases* const leases_;
   const std::string_view token_ = TokenOf(stream_->context());
 
   std::list<Open> open_;  // oldest first
@@ -188,8 +191,8 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
 
 }  // namespace
 
-void ServeKeepAlives(const std::shared_ptr<AuthorizedStream>& stream) {
-  const auto self = std::make_shared<KeepAliveStream>(stream);
+void ServeKeepAlives(server::Leases* leases, const std::shared_ptr<AuthorizedStream>& stream) {
+  const auto self = std::make_shared<KeepAliveStream>(leases, stream);
   Stream::Events events;
   events.on_half_close = [self] { self->OnHalfClose(); };
   events.on_writable = [self] { self->SendAnswers(); };

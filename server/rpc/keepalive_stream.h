@@ -20,6 +20,6 @@ inline constexpr int64_t kKeepAliveStreamBytesMax = 16 << 20;
 // The same while the member is short of memory for requests.
 inline constexpr int64_t kKeepAliveStreamBytesMin = 32 << 10;
 
-void ServeKeepAlives(const std::shared_ptr<AuthorizedStream>& stream);
+void ServeKeepAlives(server::Leases* leases, const std::shared_ptr<AuthorizedStream>& stream);
 
 }  // namespace etcdd::rpc

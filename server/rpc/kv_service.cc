@@ -5,14 +5,14 @@
 
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
+#include "server/member/requests/maintenance.h"
+#include "server/member/requests/writes.h"
 #include "server/rpc/range_stream.h"
 #include "server/rpc/services.h"
 #include "server/rpc/validation.h"
 
 namespace etcdd::rpc {
 namespace {
-
-using server::EtcdServer;
 
 // Whether the client has gone. For reads that may be long and happen on another thread, which must
 // not ask the call itself.
@@ -24,7 +24,7 @@ std::shared_ptr<const std::atomic<bool>> CancelFlag(const Request& request) {
 
 Effect ReadEffect(bool serializable) { return serializable ? Effect::kLocalRead : Effect::kRead; }
 
-void Range(Request request) {
+void Range(RequestTo<KvParts> request) {
   auto range = apply::ParseRange(request.body());
   if (!range) return request.Finish(MalformedRequest());
   absl::Status status = CheckRange(*range);
@@ -32,89 +32,90 @@ void Range(Request request) {
   if (request.is_on_learner() && !range->serializable) {  // CLUS-031
     return request.Finish(base::ApiError(base::ErrorId::kNotSupportedForLearner));
   }
-  EtcdServer* const server = request.Admit(ReadEffect(range->serializable));
-  if (server == nullptr) return;
-  if (range->range_end.empty()) return server->reads().Range(*range, std::move(request).Answer());
+  const KvParts* const parts = request.Admit(ReadEffect(range->serializable));
+  if (parts == nullptr) return;
+  if (range->range_end.empty()) return parts->reads->Range(*range, std::move(request).Answer());
   auto cancelled = CancelFlag(request);
   range->cancelled = cancelled.get();
-  server->reads().Range(*range, [request = std::move(request), cancelled = std::move(cancelled)](
-                                    absl::Status answer, base::Reply reply) {
+  parts->reads->Range(*range, [request = std::move(request), cancelled = std::move(cancelled)](
+                                  absl::Status answer, base::Reply reply) {
     request.Finish(std::move(answer), std::move(reply));
   });
 }
 
-void Put(Request request) {
+void Put(RequestTo<KvParts> request) {
   const std::string_view body = request.body();
   const auto put = apply::ParsePut(body);
   if (!put) return request.Finish(MalformedRequest());
   absl::Status status = CheckPut(*put);
   if (!status.ok()) return request.Finish(std::move(status));
-  EtcdServer* const server = request.Admit(Effect::kWrite);
-  if (server == nullptr) return;
+  const KvParts* const parts = request.Admit(Effect::kWrite);
+  if (parts == nullptr) return;
   const auth::AuthInfo& who = request.who();
   std::move(request).AnswerWrite(
-      [&](server::Done done) { return server->writes().Put(*put, body, std::move(done), who); });
+      [&](server::Done done) { return parts->writes->Put(*put, body, std::move(done), who); });
 }
 
-void DeleteRange(Request request) {
+void DeleteRange(RequestTo<KvParts> request) {
   const std::string_view body = request.body();
   const auto deletion = apply::ParseDeleteRange(body);
   if (!deletion) return request.Finish(MalformedRequest());
   absl::Status status = CheckDeleteRange(*deletion);
   if (!status.ok()) return request.Finish(std::move(status));
-  EtcdServer* const server = request.Admit(Effect::kWrite);
-  if (server == nullptr) return;
+  const KvParts* const parts = request.Admit(Effect::kWrite);
+  if (parts == nullptr) return;
   const auth::AuthInfo& who = request.who();
   std::move(request).AnswerWrite(
-      [&](server::Done done) { return server->writes().DeleteRange(body, std::move(done), who); });
+      [&](server::Done done) { return parts->writes->DeleteRange(body, std::move(done), who); });
 }
 
-void Txn(Request request) {
+void Txn(RequestTo<KvParts> request) {
   auto txn = std::make_shared<etcdserverpb::TxnRequest>();
   if (!request.Parse(txn.get())) return;
   absl::Status status = CheckTxn(*txn, request.options().txn_ops_max);
   if (!status.ok()) return request.Finish(std::move(status));
   if (!IsReadOnlyTxn(*txn)) {
-    EtcdServer* const server = request.Admit(Effect::kWrite);
-    if (server == nullptr) return;
+    const KvParts* const parts = request.Admit(Effect::kWrite);
+    if (parts == nullptr) return;
     const std::string_view body = request.body();
     const auth::AuthInfo& who = request.who();
     return std::move(request).AnswerWrite(
-        [&](server::Done done) { return server->writes().Txn(*txn, body, std::move(done), who); },
+        [&](server::Done done) { return parts->writes->Txn(*txn, body, std::move(done), who); },
         /*long_answer=*/true);
   }
   const bool serializable = IsSerializableTxn(*txn);
-  EtcdServer* const server = request.Admit(ReadEffect(serializable));
-  if (server == nullptr) return;
+  const KvParts* const parts = request.Admit(ReadEffect(serializable));
+  if (parts == nullptr) return;
   auto cancelled = CancelFlag(request);
   const server::TxnToRead read{txn.get(), serializable, cancelled.get()};
-  server->reads().ReadOnlyTxn(
+  parts->reads->ReadOnlyTxn(
       read, [request = std::move(request), txn = std::move(txn), cancelled = std::move(cancelled)](
                 absl::Status answer, base::Reply reply) {
         request.Finish(std::move(answer), std::move(reply));
       });
 }
 
-void Compact(Request request) {
+void Compact(RequestTo<KvParts> request) {
   etcdserverpb::CompactionRequest compaction;
   if (!request.Parse(&compaction)) return;
-  EtcdServer* const server = request.Admit(Effect::kChange);
-  if (server == nullptr) return;
+  const KvParts* const parts = request.Admit(Effect::kChange);
+  if (parts == nullptr) return;
   const std::string_view body = request.body();
   std::move(request).AnswerWrite(
-      [&](server::Done done) { return server->maintenance().Compact(body, std::move(done)); });
+      [&](server::Done done) { return parts->maintenance->Compact(body, std::move(done)); });
 }
 
 }  // namespace
 
-void RegisterKv(EtcdServer* server, ServiceDispatcher* dispatcher) {
-  dispatcher->Serve("/etcdserverpb.KV/Range", Range);
-  dispatcher->Serve("/etcdserverpb.KV/Put", Put);
-  dispatcher->Serve("/etcdserverpb.KV/DeleteRange", DeleteRange);
-  dispatcher->Serve("/etcdserverpb.KV/Txn", Txn);
-  dispatcher->Serve("/etcdserverpb.KV/Compact", Compact);
-  dispatcher->ServeStream("/etcdserverpb.KV/RangeStream",
-                          [server](auto stream) { ServeRangeStream(server, std::move(stream)); });
+void RegisterKv(const KvParts& parts, ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/etcdserverpb.KV/Range", parts, Range);
+  dispatcher->Serve("/etcdserverpb.KV/Put", parts, Put);
+  dispatcher->Serve("/etcdserverpb.KV/DeleteRange", parts, DeleteRange);
+  dispatcher->Serve("/etcdserverpb.KV/Txn", parts, Txn);
+  dispatcher->Serve("/etcdserverpb.KV/Compact", parts, Compact);
+  dispatcher->ServeStream("/etcdserverpb.KV/RangeStream", [parts](auto stream) {
+    ServeRangeStream(parts.member, parts.reads, std::move(stream));
+  });
 }
 
 }  // namespace etcdd::rpc

@@ -14,7 +14,7 @@ namespace {
 using concurrency::Claims;
 using concurrency::Contender;
 
-void Lock(const std::shared_ptr<Claims>& claims, const Request& request) {
+void Lock(const std::shared_ptr<Claims>& claims, const RequestTo<concurrency::Parts>& request) {
   v3lockpb::LockRequest lock;
   if (!request.Parse(&lock)) return;
   Contender::Options options;
@@ -29,29 +29,31 @@ void Lock(const std::shared_ptr<Claims>& claims, const Request& request) {
   });
 }
 
-void Unlock(const Request& request) {
+void Unlock(const RequestTo<concurrency::Parts>& request) {
   v3lockpb::UnlockRequest unlock;
   if (!request.Parse(&unlock)) return;
   if (unlock.key().empty()) {
     return request.Finish(concurrency::AsUnknown(base::ApiError(base::ErrorId::kEmptyKey)));
   }
-  server::EtcdServer* const server = request.Admit(Effect::kWrite);
-  if (server == nullptr) return;
+  const concurrency::Parts* const parts = request.Admit(Effect::kWrite);
+  if (parts == nullptr) return;
   const auto answer = [request](absl::StatusOr<etcdserverpb::DeleteRangeResponse> deleted) {
     if (!deleted.ok()) return request.Finish(deleted.status());
     v3lockpb::UnlockResponse response;
     *response.mutable_header() = deleted->header();
     request.Finish(absl::OkStatus(), response.SerializeAsString());
   };
-  concurrency::DeleteKey(server, request.who(), unlock.key(), request.Proposals(), answer);
+  concurrency::DeleteKey(*parts, request.who(), unlock.key(), request.Proposals(), answer);
 }
 
 }  // namespace
 
-void RegisterLock(const std::shared_ptr<Claims>& claims, ServiceDispatcher* dispatcher) {
-  dispatcher->Serve("/v3lockpb.Lock/Lock",
-                    [claims](const Request& request) { Lock(claims, request); });
-  dispatcher->Serve("/v3lockpb.Lock/Unlock", Unlock);
+void RegisterLock(const concurrency::Parts& parts, const std::shared_ptr<Claims>& claims,
+                  ServiceDispatcher* dispatcher) {
+  dispatcher->Serve(
+      "/v3lockpb.Lock/Lock", parts,
+      [claims](const RequestTo<concurrency::Parts>& request) { Lock(claims, request); });
+  dispatcher->Serve("/v3lockpb.Lock/Unlock", parts, Unlock);
 }
 
 }  // namespace etcdd::rpc

@@ -8,27 +8,29 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/version.h"
+#include "server/member/cluster/versions.h"
+#include "server/member/requests/maintenance.h"
 #include "server/rpc/services.h"
 #include "server/upkeep/defragmenter.h"
 
 namespace etcdd::rpc {
 namespace {
 
-using server::EtcdServer;
+using server::LocalMember;
 
-void FillHeader(const EtcdServer& server, int64_t revision, etcdserverpb::ResponseHeader* header) {
+void FillHeader(const LocalMember& server, int64_t revision, etcdserverpb::ResponseHeader* header) {
   header->set_cluster_id(server.identity().cluster_id);
   header->set_member_id(server.identity().member_id);
   header->set_revision(revision);
   header->set_raft_term(server.applied_term());
 }
 
-void Status(Request request) {
-  EtcdServer* const server = request.Admit(Effect::kLocalRead);
-  if (server == nullptr) return;
-  const server::MemberStatus status = server->Status();
+void Status(RequestTo<MaintenanceParts> request) {
+  const MaintenanceParts* const parts = request.Admit(Effect::kLocalRead);
+  if (parts == nullptr) return;
+  const server::MemberStatus status = parts->member->Status();
   etcdserverpb::StatusResponse response;
-  FillHeader(*server, server->store().revision(), response.mutable_header());
+  FillHeader(*parts->member, parts->member->store().revision(), response.mutable_header());
   response.set_version(std::string(server::kEtcdVersion));
   response.set_dbsize(static_cast<int64_t>(status.db_size_bytes));
   response.set_dbsizeinuse(static_cast<int64_t>(status.db_size_in_use_bytes));
@@ -40,54 +42,53 @@ void Status(Request request) {
   response.set_islearner(status.is_learner);
   response.set_storageversion(status.storage_version);
   response.set_dbsizequota(status.db_size_quota_bytes);
-  const membership::Downgrade& downgrade = server->cluster().downgrade();
+  const membership::Downgrade& downgrade = parts->member->cluster().downgrade();
   response.mutable_downgradeinfo()->set_enabled(downgrade.enabled);
   response.mutable_downgradeinfo()->set_targetversion(downgrade.target_version);
   request.Finish(absl::OkStatus(), response.SerializeAsString());
 }
 
-void Alarm(Request request) {
+void Alarm(RequestTo<MaintenanceParts> request) {
   etcdserverpb::AlarmRequest asked;
   if (!request.Parse(&asked)) return;
   if (asked.action() < 0 || asked.action() > 2) {  // MAINT-001
     return request.Finish(absl::InvalidArgumentError(
         absl::StrCat("etcdserver: unknown alarm action ", asked.action())));
   }
-  EtcdServer* const server = request.Admit(Effect::kChange);
-  if (server == nullptr) return;
+  const MaintenanceParts* const parts = request.Admit(Effect::kChange);
+  if (parts == nullptr) return;
   const std::string_view body = request.body();
   std::move(request).AnswerWrite(
-      [&](server::Done done) { return server->maintenance().Alarm(body, std::move(done)); });
+      [&](server::Done done) { return parts->maintenance->Alarm(body, std::move(done)); });
 }
 
-void Hash(Request request) {
-  EtcdServer* const server = request.Admit(Effect::kLocalRead);
-  if (server == nullptr) return;
-  server->maintenance().Hash([server, request](absl::StatusOr<uint32_t> hash) {
+void Hash(RequestTo<MaintenanceParts> request) {
+  const MaintenanceParts* const parts = request.Admit(Effect::kLocalRead);
+  if (parts == nullptr) return;
+  parts->maintenance->Hash([parts, request](absl::StatusOr<uint32_t> hash) {
     if (!hash.ok()) return request.Finish(hash.status());
     etcdserverpb::HashResponse response;
-    FillHeader(*server, server->store().revision(), response.mutable_header());
+    FillHeader(*parts->member, parts->member->store().revision(), response.mutable_header());
     response.set_hash(*hash);
     request.Finish(absl::OkStatus(), response.SerializeAsString());
   });
 }
 
-void HashKv(Request request) {
+void HashKv(RequestTo<MaintenanceParts> request) {
   etcdserverpb::HashKVRequest asked;
   if (!request.Parse(&asked)) return;
-  EtcdServer* const server = request.Admit(Effect::kLocalRead);
-  if (server == nullptr) return;
-  server->maintenance().HashKv(
-      asked.revision(),
-      [server, request = std::move(request)](absl::StatusOr<mvcc::HashKvResult> result) {
-        if (!result.ok()) return request.Finish(result.status());
-        etcdserverpb::HashKVResponse response;
-        FillHeader(*server, result->revision, response.mutable_header());
-        response.set_hash(result->hash);
-        response.set_compact_revision(result->compact_revision);
-        response.set_hash_revision(result->hash_revision);
-        request.Finish(absl::OkStatus(), response.SerializeAsString());
-      });
+  const MaintenanceParts* const parts = request.Admit(Effect::kLocalRead);
+  if (parts == nullptr) return;
+  parts->maintenance->HashKv(asked.revision(), [parts, request = std::move(request)](
+                                                   absl::StatusOr<mvcc::HashKvResult> result) {
+    if (!result.ok()) return request.Finish(result.status());
+    etcdserverpb::HashKVResponse response;
+    FillHeader(*parts->member, result->revision, response.mutable_header());
+    response.set_hash(result->hash);
+    response.set_compact_revision(result->compact_revision);
+    response.set_hash_revision(result->hash_revision);
+    request.Finish(absl::OkStatus(), response.SerializeAsString());
+  });
 }
 
 // Chaos tools stop etcd in the middle of it.
@@ -101,61 +102,62 @@ absl::Status PassDefragFailpoints() {
 
 // Nothing to rewrite: the storage engine gives space back by itself after a compaction. The answer
 // waits for that, so that "compact, defrag, alarm disarm, put" works as with etcd.
-void Defragment(Request request) {
-  EtcdServer* const server = request.Admit(Effect::kLocalRead);
-  if (server == nullptr) return;
+void Defragment(RequestTo<MaintenanceParts> request) {
+  const MaintenanceParts* const parts = request.Admit(Effect::kLocalRead);
+  if (parts == nullptr) return;
   if (absl::Status status = PassDefragFailpoints(); !status.ok()) {
     return request.Finish(std::move(status));
   }
   ETCDD_LOG(kInfo, "defragmentation is not needed: freed space is returned in the background");
-  server->defragmenter().Run([request] { return request.cancelled(); },
-                             [request](absl::Status status) { request.Finish(std::move(status)); });
+  parts->defragmenter->Run([request] { return request.cancelled(); },
+                           [request](absl::Status status) { request.Finish(std::move(status)); });
 }
 
-void MoveLeader(Request request) {
+void MoveLeader(RequestTo<MaintenanceParts> request) {
   etcdserverpb::MoveLeaderRequest asked;
   if (!request.Parse(&asked)) return;
   // Other members refuse it at once, also without a leader.
-  EtcdServer* const server =
+  const MaintenanceParts* const parts =
       request.Admit(request.is_cut_off() ? Effect::kLocalRead : Effect::kRead);
-  if (server == nullptr) return;
-  if (server->is_leader() && request.Admit(Effect::kChange) == nullptr) return;
-  server->leadership().Move(asked.targetid(), std::move(request).Answer());
+  if (parts == nullptr) return;
+  if (parts->member->is_leader() && request.Admit(Effect::kChange) == nullptr) return;
+  parts->member->leadership().Move(asked.targetid(), std::move(request).Answer());
 }
 
-void Downgrade(Request request) {
+void Downgrade(RequestTo<MaintenanceParts> request) {
   etcdserverpb::DowngradeRequest asked;
   if (!request.Parse(&asked)) return;
-  EtcdServer* const server = request.Admit(Effect::kChange);
-  if (server == nullptr) return;
+  const MaintenanceParts* const parts = request.Admit(Effect::kChange);
+  if (parts == nullptr) return;
   using Action = etcdserverpb::DowngradeRequest;
-  auto done = [server, request](absl::StatusOr<std::string> version) {
+  auto done = [parts, request](absl::StatusOr<std::string> version) {
     if (!version.ok()) return request.Finish(version.status());
     etcdserverpb::DowngradeResponse response;
-    FillHeader(*server, server->store().revision(), response.mutable_header());
+    FillHeader(*parts->member, parts->member->store().revision(), response.mutable_header());
     response.set_version(*std::move(version));
     request.Finish(absl::OkStatus(), response.SerializeAsString());
   };
   switch (asked.action()) {
     case Action::VALIDATE:
-      return server->versions().ValidateDowngrade(asked.version(), std::move(done));
+      return parts->versions->ValidateDowngrade(asked.version(), std::move(done));
     case Action::ENABLE:
-      return server->versions().EnableDowngrade(asked.version(), std::move(done));
-    case Action::CANCEL: return server->versions().CancelDowngrade(std::move(done));
+      return parts->versions->EnableDowngrade(asked.version(), std::move(done));
+    case Action::CANCEL:
+      return parts->versions->CancelDowngrade(std::move(done));
     default: return done(absl::UnknownError("etcdserver: unknown method"));
   }
 }
 
 }  // namespace
 
-void RegisterMaintenance(ServiceDispatcher* dispatcher) {
-  dispatcher->Serve("/etcdserverpb.Maintenance/Status", Status);
-  dispatcher->Serve("/etcdserverpb.Maintenance/Alarm", Alarm);
-  dispatcher->Serve("/etcdserverpb.Maintenance/Hash", Hash);
-  dispatcher->Serve("/etcdserverpb.Maintenance/HashKV", HashKv);
-  dispatcher->Serve("/etcdserverpb.Maintenance/Defragment", Defragment);
-  dispatcher->Serve("/etcdserverpb.Maintenance/MoveLeader", MoveLeader);
-  dispatcher->Serve("/etcdserverpb.Maintenance/Downgrade", Downgrade);
+void RegisterMaintenance(const MaintenanceParts& parts, ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/etcdserverpb.Maintenance/Status", parts, Status);
+  dispatcher->Serve("/etcdserverpb.Maintenance/Alarm", parts, Alarm);
+  dispatcher->Serve("/etcdserverpb.Maintenance/Hash", parts, Hash);
+  dispatcher->Serve("/etcdserverpb.Maintenance/HashKV", parts, HashKv);
+  dispatcher->Serve("/etcdserverpb.Maintenance/Defragment", parts, Defragment);
+  dispatcher->Serve("/etcdserverpb.Maintenance/MoveLeader", parts, MoveLeader);
+  dispatcher->Serve("/etcdserverpb.Maintenance/Downgrade", parts, Downgrade);
 }
 
 }  // namespace etcdd::rpc

@@ -6,12 +6,12 @@
 
 namespace etcdd::rpc {
 
-void RegisterOverview(ServiceDispatcher* dispatcher) {
-  dispatcher->Serve("/etcdd.v1.Overview/Get", [](Request request) {
+void RegisterOverview(const OverviewParts& parts, ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/etcdd.v1.Overview/Get", parts, [](RequestTo<OverviewParts> request) {
     v1::OverviewRequest asked;
     if (!request.Parse(&asked)) return;
-    server::EtcdServer* const server = request.Admit(Effect::kLocalRead);
-    if (server != nullptr) server->overview().Ask(asked, std::move(request).Answer());
+    const OverviewParts* const admitted = request.Admit(Effect::kLocalRead);
+    if (admitted != nullptr) admitted->overview->Ask(asked, std::move(request).Answer());
   });
 }
 

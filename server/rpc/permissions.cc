@@ -17,7 +17,7 @@ namespace etcdd::rpc {
 namespace {
 
 using auth::AuthInfo;
-using server::EtcdServer;
+using server::LocalMember;
 
 // `check(message)`, if `request` is such a message.
 template <typename Message, typename Check>
@@ -26,7 +26,7 @@ absl::Status IfParsed(std::string_view request, const Check& check) {
   return proto::Parse(request, &message) ? check(message) : MalformedRequest();
 }
 
-absl::Status CheckWatch(const EtcdServer& server, const absl::StatusOr<AuthInfo>& who,
+absl::Status CheckWatch(const LocalMember& server, const absl::StatusOr<AuthInfo>& who,
                         std::string_view request) {
   etcdserverpb::WatchRequest message;
   // The handler ends the stream at a message that does not parse.
@@ -38,7 +38,7 @@ absl::Status CheckWatch(const EtcdServer& server, const absl::StatusOr<AuthInfo>
   return server.auth().CheckPermission(*who, auth::Access::kRead, {key, create.range_end()});
 }
 
-absl::Status CheckAllLeases(const EtcdServer& server, const AuthInfo& who) {
+absl::Status CheckAllLeases(const LocalMember& server, const AuthInfo& who) {
   ETCDD_RETURN_IF_ERROR(server.auth().CheckUser(who));
   if (server.auth().MayEverything(who)) return absl::OkStatus();
   const apply::Access access(&server.auth(), &server.lessor(), who);
@@ -67,7 +67,7 @@ absl::Status CheckQueue(const apply::Access& access, std::string_view request, b
 }
 
 // The requests of List and Search both begin with the prefix, as that of Remove does.
-absl::Status CheckSomeOfPrefix(const EtcdServer& server, const AuthInfo& who,
+absl::Status CheckSomeOfPrefix(const LocalMember& server, const AuthInfo& who,
                                std::string_view request) {
   using PrefixOnly = v1::QuotaRemoveRequest;
   static_assert(int{PrefixOnly::kPrefixFieldNumber} == v1::UsageListRequest::kPrefixFieldNumber &&
@@ -77,7 +77,7 @@ absl::Status CheckSomeOfPrefix(const EtcdServer& server, const AuthInfo& who,
   });
 }
 
-absl::Status CheckKnown(const EtcdServer& server, Permission permission, const AuthInfo& who,
+absl::Status CheckKnown(const LocalMember& server, Permission permission, const AuthInfo& who,
                         std::string_view request) {
   const auth::AuthStore& store = server.auth();
   const apply::Access access(&server.auth(), &server.lessor(), who);
@@ -133,7 +133,7 @@ absl::Status CheckKnown(const EtcdServer& server, Permission permission, const A
 
 }  // namespace
 
-absl::Status CheckPermission(const EtcdServer& server, const Method& method,
+absl::Status CheckPermission(const LocalMember& server, const Method& method,
                              const absl::StatusOr<AuthInfo>& who, std::string_view request) {
   const Permission permission = method.permission;
   const bool is_free_in_etcd34 =

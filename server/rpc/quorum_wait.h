@@ -16,7 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "server/base/lifetime.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 #include "server/rpc/auditor.h"
 
 namespace etcdd::rpc {
@@ -31,7 +31,7 @@ class QuorumWait {
   };
 
   // `server` must outlive this object.
-  explicit QuorumWait(server::EtcdServer* server) : server_(server) {}
+  explicit QuorumWait(server::LocalMember* server) : server_(server) {}
 
   // Initially true. Only a member that accepts clients before it is ready sets it to false.
   bool ready() const { return ready_; }
@@ -62,7 +62,7 @@ class QuorumWait {
   std::optional<absl::Status> Verdict(const Waiter& waiter) const;
   void AnswerOrKeep(Waiter waiter);
 
-  server::EtcdServer* const server_;
+  server::LocalMember* const server_;
   Auditor* auditor_ = nullptr;
   bool ready_ = true;
   bool review_due_ = false;

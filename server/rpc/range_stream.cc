@@ -9,6 +9,7 @@
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
 #include "server/base/failpoint.h"
+#include "server/member/requests/reads.h"
 #include "server/rpc/range_chunks.h"
 #include "server/rpc/request.h"
 #include "server/rpc/validation.h"
@@ -22,8 +23,9 @@ constexpr uint64_t kChunkBytesMaxShares = 2;
 // One stream. It lives as long as something may still call it.
 class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSession> {
  public:
-  RangeStreamSession(server::EtcdServer* server, std::shared_ptr<AuthorizedStream> stream)
-      : server_(server), stream_(std::move(stream)) {}
+  RangeStreamSession(server::LocalMember* server, server::Reads* reads,
+                     std::shared_ptr<AuthorizedStream> stream)
+      : server_(server), reads_(reads), stream_(std::move(stream)) {}
 
   void Start() {
     auto self = shared_from_this();
@@ -69,22 +71,20 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     apply::RangeView range = range_;
     range.serializable = true;  // Begin has waited
     range.cancelled = &cancelled_;
-    server_->reads().Range(
-        range, [self = shared_from_this()](absl::Status status, base::Reply reply) {
-          if (!status.ok()) return self->Finish(std::move(status));
-          const auto send = [&self](base::Reply response) {
-            base::Reply message;
-            message.AppendField(1, std::move(response));
-            self->stream_->SendReply(std::move(message));
-          };
-          if (self->range_.limit < 0) {
-            send(std::move(reply));
-          } else {
-            CutIntoChunks(reply, kFirstChunkKeysMax, self->server_->options().request_bytes_max,
-                          send);
-          }
-          self->Finish(absl::OkStatus());
-        });
+    reads_->Range(range, [self = shared_from_this()](absl::Status status, base::Reply reply) {
+      if (!status.ok()) return self->Finish(std::move(status));
+      const auto send = [&self](base::Reply response) {
+        base::Reply message;
+        message.AppendField(1, std::move(response));
+        self->stream_->SendReply(std::move(message));
+      };
+      if (self->range_.limit < 0) {
+        send(std::move(reply));
+      } else {
+        CutIntoChunks(reply, kFirstChunkKeysMax, self->server_->options().request_bytes_max, send);
+      }
+      self->Finish(absl::OkStatus());
+    });
   }
 
   // Each chunk is a task of its own: between two of them others get their turn.
@@ -113,7 +113,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     // The values may be larger than those that the number of keys was made for.
     options.page_bytes = kChunkBytesMaxShares * server_->options().request_bytes_max;
     reading_ = true;
-    server_->reads().ReadPage(
+    reads_->ReadPage(
         options, &cancelled_, next_bytes_,
         [self = shared_from_this()](absl::StatusOr<mvcc::RangeResult> result, base::Reply kvs) {
           self->reading_ = false;
@@ -170,7 +170,8 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     stream_->Finish(std::move(status));
   }
 
-  server::EtcdServer* const server_;
+  server::LocalMember* const server_;
+  server::Reads* const reads_;
   const std::shared_ptr<AuthorizedStream> stream_;
   std::string request_;      // what range_ points into
   apply::RangeView range_;
@@ -191,8 +192,9 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
 
 }  // namespace
 
-void ServeRangeStream(server::EtcdServer* server, std::shared_ptr<AuthorizedStream> stream) {
-  std::make_shared<RangeStreamSession>(server, std::move(stream))->Start();
+void ServeRangeStream(server::LocalMember* server, server::Reads* reads,
+                      std::shared_ptr<AuthorizedStream> stream) {
+  std::make_shared<RangeStreamSession>(server, reads, std::move(stream))->Start();
 }
 
 }  // namespace etcdd::rpc

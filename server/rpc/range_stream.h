@@ -7,7 +7,7 @@
 
 #include <memory>
 
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 #include "server/rpc/authorized_stream.h"
 
 namespace etcdd::rpc {
@@ -15,6 +15,7 @@ namespace etcdd::rpc {
 // Chunks begin with so many keys and then grow or shrink with the size of the messages (KV-064).
 inline constexpr int64_t kFirstChunkKeysMax = 10;
 
-void ServeRangeStream(server::EtcdServer* server, std::shared_ptr<AuthorizedStream> stream);
+void ServeRangeStream(server::LocalMember* server, server::Reads* reads,
+                      std::shared_ptr<AuthorizedStream> stream);
 
 }  // namespace etcdd::rpc

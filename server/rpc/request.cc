@@ -40,40 +40,40 @@ absl::Status MalformedRequest() {
       "grpc: error unmarshalling request: cannot parse invalid wire-format data");
 }
 
-server::EtcdServer* Request::Admit(Effect effect) const {
+bool Request::Admit(Effect effect) const {
   Admission& admission = call_->admission();
   Authorizer& authorizer = this->authorizer();
   const Method& method = *route().method;
   ETCDD_CHECK(effect != Effect::kWrite || IsCheckedByApply(method.permission));
   if (effect != Effect::kLocalRead && is_cut_off()) {
     RunAgainWith(QuorumWait::Need::kMajority);
-    return nullptr;
+    return false;
   }
   if (effect != Effect::kLocalRead && authorizer.server()->apply_loop().blocked_by_wal()) {
     admission.effect = Effect::kNone;
     authorizer.Answer(*call_, Authorizer::Refusal(*call_, method, DiskStalled()));
-    return nullptr;
+    return false;
   }
   if (authorizer.AwaitsAudit(*call_, body(), /*is_refused=*/false)) {
     RunAgainWith(QuorumWait::Need::kAuditRoom);
-    return nullptr;
+    return false;
   }
   // Asked only where it decides: reads and writes that pass do not pay for it.
   const auto may_lag = [&] { return !admission.has_caught_up && authorizer.MayLag(); };
   if (effect == Effect::kChange && may_lag()) {
     CatchUpAndRunAgain(effect);
-    return nullptr;
+    return false;
   }
   admission.auth_changes = authorizer.auth().changes();
   admission.applied_index = authorizer.server()->applied_index();
   admission.effect = effect;
   if (!authorizer.auth().enabled()) {
     if (admission.who.revision != 0) admission.who = {};
-    return authorizer.server();
+    return true;
   }
   absl::Status may = effect == Effect::kWrite ? authorizer.CheckToken(*call_)
                                               : authorizer.Check(*call_, method, body());
-  if (may.ok()) return authorizer.server();
+  if (may.ok()) return true;
 
   admission.effect = Effect::kNone;
   const bool has_bad_token = base::IsApiError(may, ErrorId::kInvalidAuthToken);
@@ -88,7 +88,7 @@ server::EtcdServer* Request::Admit(Effect effect) const {
   } else {
     authorizer.Answer(*call_, Authorizer::Refusal(*call_, method, std::move(may)));
   }
-  return nullptr;
+  return false;
 }
 
 void Request::RunAgain() const {
@@ -110,7 +110,7 @@ void Request::RunAgainWith(QuorumWait::Need need) const {
 }
 
 void Request::CatchUpAndRunAgain(Effect effect) const {
-  server::EtcdServer* const server = authorizer().server();
+  server::LocalMember* const server = authorizer().server();
   authorizer().CatchUp([request = *this, server, effect,
                         started = server->clock().Monotonic()](absl::Status status) {
     Call& call = *request.call_;

@@ -1,13 +1,13 @@
 #pragma once
 
-// A unary call as its handler sees it. The handler has no other way to the server or to the client,
-// so it cannot forget the caller:
+// A unary call as its handler sees it. The handler has no other way to the parts of its service or
+// to the client, so it cannot forget the caller:
 //
-//   void Range(Request request) {
+//   void Range(RequestTo<KvParts> request) {
 //     ... parse and check request.body(); request.Finish(error) ...
-//     EtcdServer* server = request.Admit(Effect::kRead);
-//     if (server == nullptr) return;
-//     server->reads().Range(range, std::move(request).Answer());
+//     const KvParts* kv = request.Admit(Effect::kRead);
+//     if (kv == nullptr) return;
+//     kv->reads->Range(range, std::move(request).Answer());
 //   }
 //
 // The caller is judged by the method's row (methods.h), in the state in which the request takes
@@ -31,7 +31,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "proto/parse.h"
-#include "server/member/etcd_server.h"
+#include "server/member/proposals.h"
 #include "server/rpc/authorizer.h"
 #include "server/rpc/call.h"
 #include "server/rpc/methods.h"
@@ -72,8 +72,6 @@ class Request {
   // Runs the handler once the member has what is needed, or refuses the request.
   void RunAgainWith(QuorumWait::Need need) const;
 
-  // Null: the request has been refused, or will run again. May be called again after a wait.
-  [[nodiscard]] server::EtcdServer* Admit(Effect effect) const;
   // As of the last Admit; for the request's entries.
   const auth::AuthInfo& who() const { return call_->admission().who; }
   std::string_view token() const { return TokenOf(*call_); }
@@ -91,7 +89,7 @@ class Request {
   // the answer may take long, and is not done for a client that has gone.
   template <typename Propose>
   void AnswerWrite(const Propose& propose, bool long_answer = false) && {
-    server::EtcdServer* const server = authorizer().server();
+    server::LocalMember* const server = authorizer().server();
     Call* const waiting = call_.get();  // the callback keeps it
     Auditor* const auditor = authorizer().auditor();
     std::shared_ptr<Call> audited = auditor != nullptr ? call_ : nullptr;
@@ -99,9 +97,9 @@ class Request {
     if (auditor != nullptr) auditor->OnProposed(std::move(audited), id);
     if (id == 0) return;
     if (long_answer || !server->has_leader()) {
-      waiting->OnCancel([server, id] { server->Withdraw(id); });
+      waiting->OnCancel([server, id] { server->proposals().Withdraw(id); });
     } else {
-      waiting->OnCancel([server, id] { server->DoNotRepeat(id); });
+      waiting->OnCancel([server, id] { server->proposals().DoNotRepeat(id); });
     }
   }
 
@@ -115,6 +113,9 @@ class Request {
   // after that.
   void WaitForOthers(absl::AnyInvocable<void()> stop) const;
 
+ protected:
+  [[nodiscard]] bool Admit(Effect effect) const;
+
  private:
   class Wait;
 
@@ -126,6 +127,21 @@ class Request {
   bool Review(absl::Status* status) const;
 
   std::shared_ptr<Call> call_;
+};
+
+// A request to the service that works with `Parts`.
+template <typename Parts>
+class RequestTo : public Request {
+ public:
+  RequestTo(Request request, const Parts* parts) : Request(std::move(request)), parts_(parts) {}
+
+  // Null: the request has been refused, or will run again. May be called again after a wait.
+  [[nodiscard]] const Parts* Admit(Effect effect) const {
+    return Request::Admit(effect) ? parts_ : nullptr;
+  }
+
+ private:
+  const Parts* parts_;  // in the route
 };
 
 }  // namespace etcdd::rpc

@@ -1,25 +1,32 @@
 #include "server/rpc/services.h"
 
+#include "server/member/etcd_server.h"
 #include "server/rpc/snapshot_stream.h"
 
 namespace etcdd::rpc {
 
 std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts) {
-  auto dispatcher = std::make_unique<ServiceDispatcher>(parts.server);
-  RegisterKv(parts.server, dispatcher.get());
-  RegisterWatch(parts.server, dispatcher.get());
-  RegisterLease(dispatcher.get());
-  RegisterMaintenance(dispatcher.get());
-  RegisterSnapshot({parts.server, parts.slow_reader, parts.clock}, dispatcher.get());
-  RegisterCluster(dispatcher.get());
-  RegisterAuth(dispatcher.get());
-  RegisterUsage(dispatcher.get());
-  RegisterTop(dispatcher.get());
-  RegisterOverview(dispatcher.get());
+  server::EtcdServer* const server = parts.server;
+  auto services = std::make_unique<ServiceDispatcher>(server);
+  RegisterKv({server, &server->reads(), &server->writes(), &server->maintenance()}, services.get());
+  RegisterWatch(server, &server->watch_hub(), services.get());
+  RegisterLease({server, &server->leases()}, services.get());
+  RegisterMaintenance(
+      {server, &server->maintenance(), &server->defragmenter(), &server->versions()},
+      services.get());
+  RegisterSnapshot({server, &server->read_admission(), parts.slow_reader, parts.clock},
+                   services.get());
+  RegisterCluster({server, &server->members()}, services.get());
+  RegisterAuth({server, &server->users()}, services.get());
+  RegisterUsage({server, &server->key_usage(), &server->quota_changes()}, services.get());
+  RegisterTop({server, &server->top()}, services.get());
+  RegisterOverview({&server->overview()}, services.get());
+  const concurrency::Parts recipes{server, &server->leases(), &server->reads(), &server->writes(),
+                                   &server->watch_hub()};
   const auto claims = std::make_shared<concurrency::Claims>();
-  RegisterLock(claims, dispatcher.get());
-  RegisterElection(parts.server, claims, dispatcher.get());
-  return dispatcher;
+  RegisterLock(recipes, claims, services.get());
+  RegisterElection(recipes, claims, services.get());
+  return services;
 }
 
 }  // namespace etcdd::rpc

@@ -1,7 +1,8 @@
 #pragma once
 
-// The services of etcd's API. Each handler checks the shape of a request, calls the server and
-// translates the answer; it decides nothing. Unary handlers get the server from Request::Admit.
+// The services of etcd's API. Each handler checks the shape of a request, calls a part of the
+// member and translates the answer; it decides nothing. Unary handlers get the parts of their
+// service from RequestTo::Admit.
 //
 // Confined to the loop.
 
@@ -10,8 +11,12 @@
 #include "server/base/clock.h"
 #include "server/base/strand.h"
 #include "server/concurrency/claims.h"
-#include "server/member/etcd_server.h"
+#include "server/concurrency/store_calls.h"
 #include "server/rpc/dispatch.h"
+
+namespace etcdd::server {
+class EtcdServer;
+}
 
 namespace etcdd::rpc {
 
@@ -26,20 +31,66 @@ struct ServiceParts {
 // A dispatcher with all services below.
 std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts);
 
-// Each adds the handlers of one service. `server` is for streams (authorized_stream.h).
-void RegisterKv(server::EtcdServer* server, ServiceDispatcher* dispatcher);
-void RegisterWatch(server::EtcdServer* server, ServiceDispatcher* dispatcher);
-void RegisterLease(ServiceDispatcher* dispatcher);
-void RegisterMaintenance(ServiceDispatcher* dispatcher);
-void RegisterCluster(ServiceDispatcher* dispatcher);
-void RegisterAuth(ServiceDispatcher* dispatcher);
-void RegisterUsage(ServiceDispatcher* dispatcher);
-void RegisterTop(ServiceDispatcher* dispatcher);
-void RegisterOverview(ServiceDispatcher* dispatcher);
+// --- Each function adds the handlers of one service, which work with the given parts. ---
+
+struct KvParts {
+  server::LocalMember* member;
+  server::Reads* reads;
+  server::Writes* writes;
+  server::Maintenance* maintenance;
+};
+void RegisterKv(const KvParts& parts, ServiceDispatcher* dispatcher);
+
+struct LeaseParts {
+  server::LocalMember* member;
+  server::Leases* leases;
+};
+void RegisterLease(const LeaseParts& parts, ServiceDispatcher* dispatcher);
+
+struct MaintenanceParts {
+  server::LocalMember* member;
+  server::Maintenance* maintenance;
+  server::Defragmenter* defragmenter;
+  server::Versions* versions;
+};
+void RegisterMaintenance(const MaintenanceParts& parts, ServiceDispatcher* dispatcher);
+
+struct ClusterParts {
+  server::LocalMember* member;
+  server::Members* members;
+};
+void RegisterCluster(const ClusterParts& parts, ServiceDispatcher* dispatcher);
+
+struct AuthParts {
+  server::LocalMember* member;
+  server::Users* users;
+};
+void RegisterAuth(const AuthParts& parts, ServiceDispatcher* dispatcher);
+
+struct UsageParts {
+  server::LocalMember* member;
+  server::KeyUsage* key_usage;
+  server::QuotaChanges* quota_changes;
+};
+void RegisterUsage(const UsageParts& parts, ServiceDispatcher* dispatcher);
+
+struct TopParts {
+  server::LocalMember* member;
+  server::Top* top;
+};
+void RegisterTop(const TopParts& parts, ServiceDispatcher* dispatcher);
+
+struct OverviewParts {
+  server::Overview* overview;
+};
+void RegisterOverview(const OverviewParts& parts, ServiceDispatcher* dispatcher);
+
+void RegisterWatch(server::LocalMember* server, mvcc::WatchHub* hub, ServiceDispatcher* dispatcher);
 // A lock and an election of one name are the same queue, so they share `claims`.
-void RegisterLock(const std::shared_ptr<concurrency::Claims>& claims,
+void RegisterLock(const concurrency::Parts& parts,
+                  const std::shared_ptr<concurrency::Claims>& claims,
                   ServiceDispatcher* dispatcher);
-void RegisterElection(server::EtcdServer* server,
+void RegisterElection(const concurrency::Parts& parts,
                       const std::shared_ptr<concurrency::Claims>& claims,
                       ServiceDispatcher* dispatcher);
 

@@ -13,6 +13,7 @@
 #include "server/base/log.h"
 #include "server/base/metrics.h"
 #include "server/base/status_macros.h"
+#include "server/member/admission/read_admission.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -43,8 +44,7 @@ absl::StatusOr<Blobs> ReadBlobs(BackupStream& source) {
   result.total_bytes = source.bytes();
   ETCDD_ASSIGN_OR_RETURN(const std::string piece, source.Next());
   for (size_t at = 0; at < piece.size(); at += kBlobBytesMax) {
-    result.blobs.push_back(
-        base::Bytes::Copy(std::string_view(piece).substr(at, kBlobBytesMax)));
+    result.blobs.push_back(base::Bytes::Copy(std::string_view(piece).substr(at, kBlobBytesMax)));
   }
   result.last = piece.empty();
   if (result.last) result.blobs.push_back(base::Bytes::Copy(source.Checksum()));
@@ -57,7 +57,7 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
   SnapshotSession(const SnapshotParts& parts, base::Histogram* seconds,
                   std::shared_ptr<AuthorizedStream> stream)
       : server_(parts.server),
-        quorum_wait_(parts.server->read_admission()),
+        admission_(*parts.admission),
         reader_(parts.reader),
         clock_(parts.clock),
         seconds_(seconds),
@@ -77,9 +77,9 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
   void Begin() {
     if (begun_) return Finish(absl::InternalError("a second request on Snapshot"));
     begun_ = true;
-    auto turn = [self = shared_from_this()](auto permit) { self->OnTurn(std::move(permit)); };
-    place_ = quorum_wait_.backups().Add({server::kBackupBytes, std::move(turn)});
-    quorum_wait_.LetInBackups();
+    auto turn = [self = shared_from_this()](auto pass) { self->OnTurn(std::move(pass)); };
+    place_ = admission_.backups().Add({server::kBackupBytes, std::move(turn)});
+    admission_.LetInBackups();
   }
 
   void OnTurn(absl::StatusOr<server::ReadAdmission::Permit> turn) {
@@ -89,10 +89,10 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
     WatchClient();
     // What an ended backup has sent stays in memory until its client reads it or is disconnected.
     // The gate knows of that, so the next one asks there first.
-    quorum_wait_.Ask(std::min(server::kReplyBytesMin, quorum_wait_.limits().reply_bytes_max),
-                     [weak = weak_from_this()](const auto& permit) {
-                       if (const auto self = weak.lock()) self->OnMemory(permit.status());
-                     });
+    admission_.Ask(std::min(server::kReplyBytesMin, admission_.limits().reply_bytes_max),
+                   [weak = weak_from_this()](const auto& permit) {
+                     if (const auto self = weak.lock()) self->OnMemory(permit.status());
+                   });
   }
 
   void OnMemory(const absl::Status& status) {
@@ -119,29 +119,28 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
 
   void EndIfStalled() {
     stalled_seconds_ = waiting_.empty() ? 0 : stalled_seconds_ + 1;
-    if (stalled_seconds_ <= kBackupStallSecondsMax || quorum_wait_.backups().waiting().empty()) {
+    if (stalled_seconds_ <= kBackupStallSecondsMax || admission_.backups().waiting().empty()) {
       WatchClient();
     } else {
       Finish(absl::ResourceExhaustedError(absl::StrCat(
           "etcdserver: the backup was ended: its client took nothing for ", kBackupStallSecondsMax,
           " seconds while other backups waited; this member has memory for ",
-          quorum_wait_.backups_bytes_max() / server::kBackupBytes, " at a time")));
+          admission_.backups_bytes_max() / server::kBackupBytes, " at a time")));
     }
     // At once, so that one who waits ends one backup only. The limit may have grown, too.
-    quorum_wait_.LetInBackups();
+    admission_.LetInBackups();
   }
 
   // The source moves to the reader's thread and back, so only one of the two ever has it.
   void ReadOn() {
     if (source_ == nullptr || done_ || last_read_ || waiting_.size() >= kWaitingBlobsMax) return;
-    reader_->Post([self = shared_from_this(),
-                                 source = std::move(source_)]() mutable {
+    reader_->Post([self = shared_from_this(), source = std::move(source_)]() mutable {
       auto blobs = self->done_ ? Blobs() : ReadBlobs(*source);
       base::Strand& strand = self->server_->strand();
-      strand.Post([self = std::move(self), source = std::move(source),
-                   blobs = std::move(blobs)]() mutable {
-        self->OnBlobs(std::move(source), std::move(blobs));
-      });
+      strand.Post(
+          [self = std::move(self), source = std::move(source), blobs = std::move(blobs)]() mutable {
+            self->OnBlobs(std::move(source), std::move(blobs));
+          });
     });
   }
 
@@ -202,9 +201,9 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
     waiting_.clear();
     DropSource();
     turn_.reset();
-    if (place_) quorum_wait_.backups().Remove(*std::exchange(place_, std::nullopt));
+    if (place_) admission_.backups().Remove(*std::exchange(place_, std::nullopt));
     // The caller may be a connection that is closing, with more backups on it.
-    if (!quorum_wait_.backups().waiting().empty()) quorum_wait_.LetInBackupsSoon();
+    if (!admission_.backups().waiting().empty()) admission_.LetInBackupsSoon();
   }
 
   // Its end may close a backend that was replaced meanwhile, which takes long. Once the server has
@@ -215,8 +214,8 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
     reader_->Post([source = std::move(source_)] {});
   }
 
-  server::EtcdServer* const server_;
-  server::ReadAdmission& quorum_wait_;
+  server::LocalMember* const server_;
+  server::ReadAdmission& admission_;
   base::Executor* const reader_;
   const base::Clock* const clock_;
   base::Histogram* const seconds_;

@@ -4,7 +4,7 @@
 
 #include "server/base/clock.h"
 #include "server/base/strand.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 #include "server/rpc/dispatch.h"
 
 namespace etcdd::rpc {
@@ -13,7 +13,8 @@ namespace etcdd::rpc {
 inline constexpr int kBackupStallSecondsMax = 10;
 
 struct SnapshotParts {
-  server::EtcdServer* server = nullptr;
+  server::LocalMember* server = nullptr;
+  server::ReadAdmission* admission = nullptr;
   // Where the state is read, in steps of some ten milliseconds; nobody must wait behind them. It
   // must run until the server has stopped.
   base::Executor* reader = nullptr;

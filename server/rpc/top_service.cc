@@ -8,14 +8,14 @@
 namespace etcdd::rpc {
 namespace {
 
-void ServeTop(const Request& request) {
+void ServeTop(const RequestTo<TopParts>& request) {
   v1::TopRequest question;
   if (!request.Parse(&question)) return;
-  server::EtcdServer* const server = request.Admit(Effect::kLocalRead);
-  if (server == nullptr) return;
-  server->top().Ask(question, [server, request](absl::Status status, const v1::TopResponse& top) {
+  const TopParts* const parts = request.Admit(Effect::kLocalRead);
+  if (parts == nullptr) return;
+  parts->top->Ask(question, [parts, request](absl::Status status, const v1::TopResponse& top) {
     std::string reply;
-    server->AppendHeader(&reply);
+    parts->member->AppendHeader(&reply);
     top.AppendToString(&reply);
     request.Finish(std::move(status), std::move(reply));
   });
@@ -23,8 +23,8 @@ void ServeTop(const Request& request) {
 
 }  // namespace
 
-void RegisterTop(ServiceDispatcher* dispatcher) {
-  dispatcher->Serve("/etcdd.v1.Load/Top", ServeTop);
+void RegisterTop(const TopParts& parts, ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/etcdd.v1.Load/Top", parts, ServeTop);
 }
 
 }  // namespace etcdd::rpc

@@ -17,7 +17,7 @@
 namespace etcdd::rpc {
 namespace {
 
-using server::EtcdServer;
+using server::LocalMember;
 
 constexpr size_t kUsageEntriesMax = 1000;
 constexpr size_t kSeparatorBytesMax = 64;
@@ -36,7 +36,7 @@ void FillEntry(const mvcc::LevelEntry& entry, v1::UsageEntry* message) {
   message->set_history_bytes(entry.usage.history_bytes);
 }
 
-void FinishWithHeader(const EtcdServer& server, const Request& request,
+void FinishWithHeader(const LocalMember& server, const Request& request,
                       const google::protobuf::Message& rest) {
   std::string reply;
   server.AppendHeader(&reply);
@@ -46,25 +46,26 @@ void FinishWithHeader(const EtcdServer& server, const Request& request,
 
 // Runs `then` in a state that is as new as `effect` asks, with no batch open, and with the caller
 // admitted in that state.
-void WhenReadable(const Request& request, Effect effect,
-                  absl::AnyInvocable<void(EtcdServer*)> then) {
-  EtcdServer* const server = request.Admit(effect);
-  if (server == nullptr) return;
+void WhenReadable(const RequestTo<UsageParts>& request, Effect effect,
+                  absl::AnyInvocable<void(const UsageParts*)> then) {
+  const UsageParts* const parts = request.Admit(effect);
+  if (parts == nullptr) return;
   auto settled = [request, effect, then = std::move(then)](absl::Status status) mutable {
     if (!status.ok()) return request.Finish(std::move(status));
-    if (EtcdServer* const admitted = request.Admit(effect)) then(admitted);
+    if (const UsageParts* const admitted = request.Admit(effect)) then(admitted);
   };
-  if (effect == Effect::kLocalRead) return server->key_usage().WhenSettled(std::move(settled));
-  server->LinearizableRead([server, settled = std::move(settled)](absl::Status status) mutable {
-    if (!status.ok()) return settled(std::move(status));
-    server->key_usage().WhenSettled(std::move(settled));
-  });
+  if (effect == Effect::kLocalRead) return parts->key_usage->WhenSettled(std::move(settled));
+  parts->member->LinearizableRead(
+      [parts, settled = std::move(settled)](absl::Status status) mutable {
+        if (!status.ok()) return settled(std::move(status));
+        parts->key_usage->WhenSettled(std::move(settled));
+      });
 }
 
 Effect UsageEffect(bool serializable) { return serializable ? Effect::kLocalRead : Effect::kRead; }
 
 // Requires: the request was admitted in this turn.
-std::vector<mvcc::KeySpan> ReadableSpans(const EtcdServer& server, const Request& request,
+std::vector<mvcc::KeySpan> ReadableSpans(const LocalMember& server, const Request& request,
                                          std::string_view prefix) {
   return server.auth()
       .ReadableParts(request.who(), mvcc::KeySpan::OfPrefix(prefix))
@@ -88,7 +89,7 @@ mvcc::LevelQuery QueryOf(const v1::UsageListRequest& list, std::vector<mvcc::Key
   return query;
 }
 
-void AnswerLevel(const EtcdServer& server, const Request& request, const mvcc::LevelWalk& walk,
+void AnswerLevel(const LocalMember& server, const Request& request, const mvcc::LevelWalk& walk,
                  bool was_measuring) {
   const mvcc::LevelQuery& query = walk.query();
   mvcc::LevelEntry total{query.prefix};
@@ -105,87 +106,89 @@ void AnswerLevel(const EtcdServer& server, const Request& request, const mvcc::L
   FinishWithHeader(server, request, response);
 }
 
-void ListUsage(const Request& request) {
+void ListUsage(const RequestTo<UsageParts>& request) {
   v1::UsageListRequest list;
   if (!request.Parse(&list)) return;
   if (list.separator().size() > kSeparatorBytesMax) {
     return request.Finish(TooLongField("separator", kSeparatorBytesMax));
   }
   const Effect effect = UsageEffect(list.serializable());
-  WhenReadable(request, effect, [request, effect, list = std::move(list)](EtcdServer* server) {
-    const bool measuring = !server->store().knows_sizes();
+  WhenReadable(request, effect, [request, effect, list = std::move(list)](const UsageParts* parts) {
+    const bool measuring = !parts->member->store().knows_sizes();
     auto owned = std::make_unique<mvcc::LevelWalk>(
-        QueryOf(list, ReadableSpans(*server, request, list.prefix())));
+        QueryOf(list, ReadableSpans(*parts->member, request, list.prefix())));
     mvcc::LevelWalk* const walk = owned.get();
-    if (list.limit() == 0) return AnswerLevel(*server, request, *walk, measuring);
+    if (list.limit() == 0) return AnswerLevel(*parts->member, request, *walk, measuring);
     auto done = [request, effect, measuring, owned = std::move(owned)](absl::Status status) {
       if (!status.ok()) return request.Finish(std::move(status));
-      const EtcdServer* const admitted = request.Admit(effect);
+      const UsageParts* const admitted = request.Admit(effect);
       if (admitted == nullptr) return;
       // The caller's roles may have changed during the walk.
-      if (ReadableSpans(*admitted, request, owned->query().prefix) != owned->query().spans) {
+      if (ReadableSpans(*admitted->member, request, owned->query().prefix) !=
+          owned->query().spans) {
         return ListUsage(request);
       }
-      AnswerLevel(*admitted, request, *owned, measuring);
+      AnswerLevel(*admitted->member, request, *owned, measuring);
     };
-    server->key_usage().Walk(
+    parts->key_usage->Walk(
         walk, [request] { return !request.cancelled(); }, std::move(done));
   });
 }
 
-void SearchUsage(const Request& request) {
+void SearchUsage(const RequestTo<UsageParts>& request) {
   v1::UsageSearchRequest search;
   if (!request.Parse(&search)) return;
   if (search.text().size() > kSearchedBytesMax) {
     return request.Finish(TooLongField("searched text", kSearchedBytesMax));
   }
   const Effect effect = UsageEffect(search.serializable());
-  WhenReadable(request, effect, [request, search = std::move(search)](EtcdServer* server) {
-    const std::vector<mvcc::KeySpan> spans = ReadableSpans(*server, request, search.prefix());
+  WhenReadable(request, effect, [request, search = std::move(search)](const UsageParts* parts) {
+    const std::vector<mvcc::KeySpan> spans =
+        ReadableSpans(*parts->member, request, search.prefix());
     const size_t limit =
         search.limit() == 0 ? kUsageEntriesMax : std::min<size_t>(search.limit(), kUsageEntriesMax);
     v1::UsageSearchResponse response;
-    response.set_measuring(!server->store().knows_sizes());
+    response.set_measuring(!parts->member->store().knows_sizes());
     mvcc::FoundNames found;
-    server->store().ReadIndex([&](const mvcc::TreeIndex& index) {
+    parts->member->store().ReadIndex([&](const mvcc::TreeIndex& index) {
       found = mvcc::SearchNames(index, spans, search.from(), search.prefix().size(), search.text(),
                                 limit);
     });
     for (const mvcc::LevelEntry& key : found.keys) FillEntry(key, response.add_keys());
     response.set_next(std::move(found.next));
     response.set_partial(IsPartial(spans, search.prefix()));
-    FinishWithHeader(*server, request, response);
+    FinishWithHeader(*parts->member, request, response);
   });
 }
 
-void SetQuota(Request request) {
+void SetQuota(RequestTo<UsageParts> request) {
   v1::QuotaSetRequest set;
   if (!request.Parse(&set)) return;
   const apply::QuotaLimits limits = apply::FromMessage(set.limits());
   absl::Status status = apply::CheckQuota(set.prefix(), limits);
   if (!status.ok()) return request.Finish(std::move(status));
-  EtcdServer* const server = request.Admit(Effect::kChange);
-  if (server == nullptr) return;
+  const UsageParts* const parts = request.Admit(Effect::kChange);
+  if (parts == nullptr) return;
   const auth::AuthInfo who = request.who();
-  server->quota_changes().Set(set.prefix(), limits, std::move(request).Answer(), who);
+  parts->quota_changes->Set(set.prefix(), limits, std::move(request).Answer(), who);
 }
 
-void RemoveQuota(Request request) {
+void RemoveQuota(RequestTo<UsageParts> request) {
   v1::QuotaRemoveRequest remove;
   if (!request.Parse(&remove)) return;
-  EtcdServer* const server = request.Admit(Effect::kChange);
-  if (server == nullptr) return;
+  const UsageParts* const parts = request.Admit(Effect::kChange);
+  if (parts == nullptr) return;
   const auth::AuthInfo who = request.who();
-  server->quota_changes().Remove(remove.prefix(), std::move(request).Answer(), who);
+  parts->quota_changes->Remove(remove.prefix(), std::move(request).Answer(), who);
 }
 
-void ListQuotas(const Request& request) {
+void ListQuotas(const RequestTo<UsageParts>& request) {
   v1::QuotaListRequest list;
   if (!request.Parse(&list)) return;
-  WhenReadable(request, Effect::kRead, [request](EtcdServer* server) {
+  WhenReadable(request, Effect::kRead, [request](const UsageParts* parts) {
     v1::QuotaListResponse response;
-    for (const apply::PrefixQuota& quota : server->prefix_quotas().all()) {
-      const mvcc::Usage use = server->prefix_quotas().UseOf(quota);
+    for (const apply::PrefixQuota& quota : parts->member->prefix_quotas().all()) {
+      const mvcc::Usage use = parts->member->prefix_quotas().UseOf(quota);
       v1::QuotaStatus* status = response.add_quotas();
       status->set_prefix(quota.prefix);
       *status->mutable_limits() = apply::ToMessage(quota.limits);
@@ -193,18 +196,18 @@ void ListQuotas(const Request& request) {
       status->set_bytes(use.bytes);
       status->set_history_bytes(use.history_bytes);
     }
-    FinishWithHeader(*server, request, response);
+    FinishWithHeader(*parts->member, request, response);
   });
 }
 
 }  // namespace
 
-void RegisterUsage(ServiceDispatcher* dispatcher) {
-  dispatcher->Serve("/etcdd.v1.Usage/List", ListUsage);
-  dispatcher->Serve("/etcdd.v1.Usage/Search", SearchUsage);
-  dispatcher->Serve("/etcdd.v1.Quota/Set", SetQuota);
-  dispatcher->Serve("/etcdd.v1.Quota/Remove", RemoveQuota);
-  dispatcher->Serve("/etcdd.v1.Quota/List", ListQuotas);
+void RegisterUsage(const UsageParts& parts, ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/etcdd.v1.Usage/List", parts, ListUsage);
+  dispatcher->Serve("/etcdd.v1.Usage/Search", parts, SearchUsage);
+  dispatcher->Serve("/etcdd.v1.Quota/Set", parts, SetQuota);
+  dispatcher->Serve("/etcdd.v1.Quota/Remove", parts, RemoveQuota);
+  dispatcher->Serve("/etcdd.v1.Quota/List", parts, ListQuotas);
 }
 
 }  // namespace etcdd::rpc

@@ -7,6 +7,7 @@
 #include "mvcc/watch/watch_state.h"
 #include "proto/rpc.pb.h"
 #include "server/base/failpoint.h"
+#include "server/member/memory_accounting.h"
 #include "server/metrics/top/names.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/services.h"
@@ -28,10 +29,9 @@ std::string CancelReason(const absl::Status& status) {
 class WatchSession final : public mvcc::WatchSink,
                            public std::enable_shared_from_this<WatchSession> {
  public:
-  WatchSession(server::EtcdServer* server, std::shared_ptr<AuthorizedStream> stream)
-      : server_(server),
-        stream_(std::move(stream)),
-        watches_(server->watch_hub().NewStream(this)) {}
+  WatchSession(server::LocalMember* server, mvcc::WatchHub* hub,
+               std::shared_ptr<AuthorizedStream> stream)
+      : server_(server), stream_(std::move(stream)), watches_(hub->NewStream(this)) {}
 
   void Start() {
     auto self = shared_from_this();
@@ -85,7 +85,7 @@ class WatchSession final : public mvcc::WatchSink,
 
   void Create(etcdserverpb::WatchCreateRequest& request) {
     const size_t key_bytes = request.key().size() + request.range_end().size();
-    if (const absl::Status room = server_->CheckRoomForWatch(key_bytes); !room.ok()) {
+    if (const absl::Status room = server_->memory().CheckRoomForWatch(key_bytes); !room.ok()) {
       return watches_->RejectCreate(CancelReason(room));
     }
     watches_->Create(ToCreate(request));
@@ -122,16 +122,17 @@ class WatchSession final : public mvcc::WatchSink,
     return create;
   }
 
-  server::EtcdServer* const server_;
+  server::LocalMember* const server_;
   const std::shared_ptr<AuthorizedStream> stream_;
   std::unique_ptr<mvcc::WatchStream> watches_;
 };
 
 }  // namespace
 
-void RegisterWatch(server::EtcdServer* server, ServiceDispatcher* dispatcher) {
-  dispatcher->ServeStream("/etcdserverpb.Watch/Watch", [server](auto stream) {
-    std::make_shared<WatchSession>(server, std::move(stream))->Start();
+void RegisterWatch(server::LocalMember* server, mvcc::WatchHub* hub,
+                   ServiceDispatcher* dispatcher) {
+  dispatcher->ServeStream("/etcdserverpb.Watch/Watch", [server, hub](auto stream) {
+    std::make_shared<WatchSession>(server, hub, std::move(stream))->Start();
   });
 }
 

@@ -23,8 +23,8 @@ class SlowDiskScenario : public Scenario {
     return Get(member, "k").response.responses(0).response_range().kvs(0).value();
   }
   static uint64_t EntryBytes(SimMember* member) {
-    const auto parts = member->server().MemoryParts();
-    return std::ranges::find(parts, "raft_entries", &server::EtcdServer::MemoryPart::name)->bytes;
+    const auto parts = member->server().memory().Parts();
+    return std::ranges::find(parts, "raft_entries", &server::MemoryPart::name)->bytes;
   }
 };
 

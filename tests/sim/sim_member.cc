@@ -234,7 +234,7 @@ void SimMember::Serve(Run& run) {
   StartRecorder(std::max<int64_t>(server_->store().compact_revision(), 1));
   if (settings_.attach) attachment_ = settings_.attach(this);
   strand_->Post([this, &run] {
-    run.host.Receive(server_);
+    run.host.Receive(&server_->events());
     run.host.Serve(&run.pages.emplace(server_));
     run.run.Start([this] { ready_ = true; });
   });

@@ -66,7 +66,7 @@ OURS = {
         "server/client/", "server/config/", "server/membership/", "server/os/"],
     "server/http/": _FLOOR + [
         "raft/describe.h", "server/member/", "server/rpc/", "server/net/http1/http1.h",
-        "server/metrics/top/"],
+        "server/metrics/top/", "server/images/snapshot_provider.h"],
     "server/http/console/": ["server/base/", "server/http/", "server/net/http1/http1.h"],
     "server/daemon/": ["raft/", "wal/", "snap/", "mvcc/", "proto/", "server/"],
     "server/proxy/": [
@@ -80,6 +80,12 @@ OURS = {
     "tests/": [""],
     "tests/support/": _FLOOR,
 }
+
+# Only code that builds a member or wires it to services may include the whole server.
+_WHOLE_SERVER = "server/member/etcd_server.h"
+_WIRING = ("server/member/etcd_server", "server/lifecycle/member_run.", "server/rpc/services.cc",
+           "server/daemon/daemon.cc", "server/daemon/clients.cc", "server/daemon/peers.cc",
+           "tests/")
 
 _RIM = ["server/net/", "server/http/", "server/transport/", "server/client/", "server/process/",
         "server/backup/objects/", "server/daemon/", "server/proxy/", "cmd/", "tests/"]
@@ -133,6 +139,8 @@ def own_include_allowed(path, target):
     zone = zone_of(path)
     if zone is None:
         return False
+    if target == _WHOLE_SERVER:
+        return path.startswith(_WIRING)
     target_zone = zone_of(target) or target
     if target_zone == zone:
         return True

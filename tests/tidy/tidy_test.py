@@ -80,7 +80,9 @@ class IncludeTest(unittest.TestCase):
                      "server/config/config.h", "server/consensus/raft_loop.h", "mvcc/store/store.h")
         self.refused("server/member/etcd_server.cc", "server/rpc/call.h", "server/net/listener.h",
                      "server/daemon/daemon.h")
-        self.allowed("server/rpc/kv_service.cc", "server/member/etcd_server.h")
+        self.allowed("server/rpc/kv_service.cc", "server/member/local_member.h")
+        self.refused("server/rpc/kv_service.cc", "server/member/etcd_server.h")
+        self.allowed("server/rpc/services.cc", "server/member/etcd_server.h")
         self.refused("server/rpc/kv_service.cc", "server/net/listener.h", "<boost/asio.hpp>")
         self.allowed("server/net/a.cc", "server/rpc/call.h", "<nghttp2/nghttp2.h>")
         self.refused("server/net/a.cc", "server/rpc/kv_service.h", "server/member/etcd_server.h",

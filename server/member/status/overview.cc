@@ -8,7 +8,8 @@
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/config/version.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
+#include "server/member/status/disk_watch.h"
 
 namespace etcdd::server {
 namespace {
@@ -32,7 +33,7 @@ struct Overview::Question {
   size_t awaited = 0;  // members
 };
 
-Overview::Overview(const EtcdServer* server, const Network* network)
+Overview::Overview(const LocalMember* server, const Network* network)
     : server_(server),
       network_(network),
       write_latency_(WriteHistograms(server->metrics()), kShownQuantile),

@@ -23,7 +23,7 @@
 
 namespace etcdd::server {
 
-class EtcdServer;
+class LocalMember;
 
 // On the peer URLs. The body of the request is an OverviewRequest, that of the reply Vitals.
 inline constexpr std::string_view kVitalsPath = "/etcdd/vitals";
@@ -41,7 +41,7 @@ class Overview {
   };
 
   // Both outlive this object.
-  Overview(const EtcdServer* server, const Network* network);
+  Overview(const LocalMember* server, const Network* network);
   void SetHost(Host host) { host_ = std::move(host); }
 
   // Takes a sample when one is due.
@@ -57,7 +57,7 @@ class Overview {
                const std::shared_ptr<Question>& question);
   void Answer(Question& question) const;
 
-  const EtcdServer* const server_;
+  const LocalMember* const server_;
   const Network* const network_;
   Host host_;
   RecentQuantile write_latency_;

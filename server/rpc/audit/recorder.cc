@@ -129,7 +129,7 @@ std::string_view MessageOf(const absl::Status& status) {
 
 }  // namespace
 
-Recorder::Recorder(server::EtcdServer* server, rpc::ServiceDispatcher* dispatcher, Queue* queue,
+Recorder::Recorder(server::LocalMember* server, rpc::ServiceDispatcher* dispatcher, Queue* queue,
                    Options options)
     : server_(server),
       authorizer_(&dispatcher->authorizer()),
@@ -342,7 +342,7 @@ Recorder::Proposal Recorder::RemoveLate(LateProposals::iterator late) {
 Recorder::Proposal Recorder::TakeLate(const Applied& applied) {
   const apply::InternalRequest& request = applied.request;
   const rpc::Keys keys = KeysOf(request.kind);
-  if (late_.empty() || keys == rpc::Keys::kNone || !server_->request_ids().Gave(request.id)) {
+  if (late_.empty() || keys == rpc::Keys::kNone || !server_->proposals().ids().Gave(request.id)) {
     return {};
   }
   MatchKey match_key{std::string(request.username), HashOf(request.body), !applied.awaited};
@@ -380,7 +380,7 @@ void Recorder::BeforeApply(const apply::InternalRequest& request) {
   lease_key_count_ = 0;
   const auto lease = static_cast<int64_t>(FieldIn(request.body, 1).value);
   const lease::Lessor& lessor = server_->lessor();
-  if (!server_->request_ids().IsOfMember(request.id) || !lessor.Exists(lease)) return;
+  if (!server_->proposals().ids().IsOfMember(request.id) || !lessor.Exists(lease)) return;
   lease_key_count_ = lessor.SizeOf(lease).keys;
   lessor.ForEachKey(lease, "", [this](const std::string& key) {
     lease_keys_.push_back(key.substr(0, kTextBytesMax + 1));
@@ -392,7 +392,7 @@ void Recorder::BeforeApply(const apply::InternalRequest& request) {
 
 void Recorder::OnApplied(const Applied& applied) {
   const apply::InternalRequest& request = applied.request;
-  if (!server_->request_ids().IsOfMember(request.id)) return;
+  if (!server_->proposals().ids().IsOfMember(request.id)) return;
   const Proposal proposal = Take(applied);
   if (IsListing(request.kind, request.body)) return;
   if (proposal.call == nullptr) return RecordOwnEntry(applied);
@@ -413,7 +413,7 @@ void Recorder::RecordOwnEntry(const Applied& applied) {
   // A lock with a lease of its own that has waited for a quota is not tied to its call.
   const bool is_members = applied.awaited && KeysOf(kind) == rpc::Keys::kNone;
   std::string method = "entry/";
-  if (!server_->request_ids().Gave(request.id)) {
+  if (!server_->proposals().ids().Gave(request.id)) {
     // Of an earlier run. Only a revision tells whether it has a line.
     if (!applied.changed || applied.revision <= options_.logged_revision.value_or(INT64_MAX))
       return;

@@ -49,7 +49,7 @@ class Recorder final : private rpc::Auditor, private server::ApplyLoop::Observer
     std::optional<int64_t> logged_revision;
   };
   // Before the server starts. The three outlive the recorder.
-  Recorder(server::EtcdServer* server, rpc::ServiceDispatcher* dispatcher, Queue* queue,
+  Recorder(server::LocalMember* server, rpc::ServiceDispatcher* dispatcher, Queue* queue,
            Options options);
   // The calls that still wait for their entries get their lines.
   ~Recorder() override;
@@ -106,7 +106,7 @@ class Recorder final : private rpc::Auditor, private server::ApplyLoop::Observer
   void RecordOwnEntry(const Applied& applied);
   void FinishEntry(const Applied& applied);
 
-  server::EtcdServer* const server_;
+  server::LocalMember* const server_;
   rpc::Authorizer* const authorizer_;
   Queue* const queue_;
   const Options options_;

@@ -45,7 +45,7 @@ class GatewayTest : public ::testing::Test {
   }
   void MakeSite(ClientSiteOptions options) {
     options.message_bytes_max = kMessageBytesMax;
-    site_.emplace(member_.server.get(),
+    site_.emplace(member_.server.get(), &member_.server->reads(),
                   GatewayParts{*dispatcher_, member_.server->strand(), member_.clock,
                                member_.server->strand(), member_.clients},
                   std::move(options));

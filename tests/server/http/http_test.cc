@@ -64,7 +64,7 @@ class PagesTest : public ::testing::Test {
   std::shared_ptr<FakeExchange> Send(std::string method, std::string target,
                                      Pages::Audience audience) {
     auto exchange = std::make_shared<FakeExchange>(std::move(method), std::move(target));
-    Pages(member_.server.get(), audience).Serve(exchange);
+    Pages(member_.server.get(), &member_.server->reads(), audience).Serve(exchange);
     member_.Run();
     return exchange;
   }
@@ -118,7 +118,7 @@ TEST_F(PagesTest, NoLeaderMakesHealthFalseButNotASerializableOne) {
   LoseLeader();
   // Answered before the member gets to run.
   auto exchange = std::make_shared<FakeExchange>("GET", "/health");
-  const Pages pages(member_.server.get(), Pages::Audience::kMonitoring);
+  const Pages pages(member_.server.get(), &member_.server->reads(), Pages::Audience::kMonitoring);
   pages.Serve(exchange);
   ASSERT_EQ(exchange->answers, 1);
   ExpectErrorText(exchange->answer, 503,
@@ -131,7 +131,8 @@ TEST_F(PagesTest, NoLeaderMakesHealthFalseButNotASerializableOne) {
 
 TEST_F(PagesTest, ReadThatFailsIsTheReason) {
   auto exchange = std::make_shared<FakeExchange>("GET", "/health");
-  Pages(member_.server.get(), Pages::Audience::kMonitoring).Serve(exchange);
+  Pages(member_.server.get(), &member_.server->reads(), Pages::Audience::kMonitoring)
+      .Serve(exchange);
   EXPECT_EQ(exchange->answers, 0);  // the read waits for its round
   member_.server->Stop(absl::UnavailableError("etcdserver: server stopped"));
   ASSERT_EQ(exchange->answers, 1);
@@ -177,7 +178,7 @@ TEST_F(PagesTest, StalledMemberIsAliveButNotReady) {
   LoseLeader();
   auto live = std::make_shared<FakeExchange>("GET", "/livez");
   auto ready = std::make_shared<FakeExchange>("GET", "/readyz");
-  const Pages pages(member_.server.get(), Pages::Audience::kMonitoring);
+  const Pages pages(member_.server.get(), &member_.server->reads(), Pages::Audience::kMonitoring);
   pages.Serve(live);
   pages.Serve(ready);
   EXPECT_EQ(live->answers, 1);
@@ -217,7 +218,7 @@ TEST_F(PagesTest, VersionIsForClientsAndSaysWhatIsNotKnownYet) {
   MemberFixture fresh;
   ASSERT_TRUE(fresh.Start(/*wait_until_ready=*/false).ok());
   auto exchange = std::make_shared<FakeExchange>("GET", "/version");
-  Pages(fresh.server.get(), Pages::Audience::kClients).Serve(exchange);
+  Pages(fresh.server.get(), &fresh.server->reads(), Pages::Audience::kClients).Serve(exchange);
   EXPECT_TRUE(absl::StrContains(exchange->answer.body, R"("etcdcluster":"not_decided")"));
 }
 

@@ -26,7 +26,7 @@ class AuthOrderTest : public ::testing::Test, public mvcc::WatchSink {
   void SetUp() override {
     ASSERT_TRUE(member_.Start().ok());
     first_revision_ = member_.server->auth().revision();
-    member_.server->OnAuthChanged([this] { Note("told"); });
+    member_.server->apply_loop().OnAuthChanged([this] { Note("told"); });
     stream_ = member_.server->watch_hub().NewStream(this);
     mvcc::WatchCreate all;
     all.key = "a";
@@ -93,7 +93,7 @@ TEST_F(AuthOrderTest, ManyChangesTakeSeveralTurns) {
   constexpr size_t kRoles = 300;
   for (size_t i = 0; i < kRoles; ++i) AddRole(absl::StrCat("role", i));
   size_t heard_by_next_turn = 0;
-  member_.server->OnAuthChanged([&] {
+  member_.server->apply_loop().OnAuthChanged([&] {
     if (heard_.size() > 1) return;
     member_.server->strand().Post([&] { heard_by_next_turn = heard_.size(); });
   });
@@ -228,7 +228,7 @@ TEST_F(AppliedStreamTest, AfterARestartItGoesOnFromWhatTheLogHas) {
 
 TEST_F(FollowerTest, AnImageIsToldAsAChangeOfUsersAndEndsStreamsOfEntries) {
   std::vector<std::string> heard;
-  member_.server->OnAuthChanged([&] { heard.emplace_back("users"); });
+  member_.server->apply_loop().OnAuthChanged([&] { heard.emplace_back("users"); });
   AppliedStream stream(&member_.server->apply_loop(), "reader", last_ + 1,
                        [&] { heard.emplace_back("applied"); });
   SendState();

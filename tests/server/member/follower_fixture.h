@@ -74,7 +74,7 @@ class FollowerTest : public ::testing::Test {
     append.log_term = last_ <= 2 ? 1 : kTerm;
     append.entries = {{type, kTerm, ++last_, std::move(data)}};
     append.commit = last_;
-    member_.server->OnMessage(std::move(append));
+    member_.server->events().OnMessage(std::move(append));
   }
   // The leader takes what the member passes on to it, and commits each entry by itself.
   void TakeProposals() {
@@ -98,7 +98,7 @@ class FollowerTest : public ::testing::Test {
     snapshot->conf_state.voters = {std::min(id_, leader_), std::max(id_, leader_)};
     message.snapshot = std::move(snapshot);
     images_[last_] = ImageAt(last_);
-    member_.server->OnMessage(std::move(message));
+    member_.server->events().OnMessage(std::move(message));
   }
 
   RecordingTransport transport_;

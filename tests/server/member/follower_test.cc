@@ -134,7 +134,7 @@ TEST_F(FollowerTest, VotesWhileAStateIsInstalled) {
     request.index = last_;
     request.log_term = kTerm;
     request.context = base::Bytes::Copy("CampaignTransfer");  // not held back by a leader's lease
-    member_.server->OnMessage(std::move(request));
+    member_.server->events().OnMessage(std::move(request));
     member_.Run();
     votes = count(raft::MessageType::kVoteResp);
     acknowledgements = count(raft::MessageType::kAppResp);
@@ -151,7 +151,7 @@ TEST_F(FollowerTest, VotesWhileAStateIsInstalled) {
   raft::Message heartbeat = FromLeader(raft::MessageType::kHeartbeat);
   heartbeat.term = kTerm + 1;
   heartbeat.commit = last_;
-  member_.server->OnMessage(std::move(heartbeat));
+  member_.server->events().OnMessage(std::move(heartbeat));
   member_.Run();
   EXPECT_EQ(member_.server->applied_index(), last_);
 }
@@ -171,7 +171,7 @@ TEST_F(FollowerTest, VotesWhileASecondStateWaits) {
       request.index = last_;
       request.log_term = kTerm;
       request.context = base::Bytes::Copy("CampaignTransfer");
-      member_.server->OnMessage(std::move(request));
+      member_.server->events().OnMessage(std::move(request));
       member_.Run();
       during = transport_.sent;
     }
@@ -251,7 +251,7 @@ TEST_F(FollowerTest, ItsOwnRemovalStopsItAfterAWhile) {
   append.log_term = 1;
   append.entries = {{raft::EntryType::kConfChange, kTerm, ++last_, raft::Encode(change)}};
   append.commit = last_;
-  member_.server->OnMessage(std::move(append));
+  member_.server->events().OnMessage(std::move(append));
   member_.Run();
   EXPECT_FALSE(member_.removed);
   member_.clock.AdvanceBy(kRemovalGrace);
@@ -270,7 +270,7 @@ TEST_F(FollowerTest, AWithdrawnWriteDoesNotReachTheLeader) {
   const uint64_t id = member_.server->leases().Revoke(
       7, [&answer](absl::Status status, std::string) { answer = std::move(status); });
   member_.clock.AdvanceBy(absl::Milliseconds(150));
-  member_.server->Withdraw(id);
+  member_.server->proposals().Withdraw(id);
   EXPECT_TRUE(absl::IsCancelled(answer)) << answer;
   Append();
   member_.Run();
@@ -296,7 +296,7 @@ TEST_F(FollowerTest, AWriteFromBeforeAnElectionThatIsNeverCommitted) {
   const OutcomePointer put = member_.PutLater("k", "v");
   member_.clock.AdvanceBy(absl::Milliseconds(100));
   for (int i = 0; i < 100 && !put->done; ++i) {
-    member_.server->OnMessage(FromLeader(raft::MessageType::kHeartbeat));
+    member_.server->events().OnMessage(FromLeader(raft::MessageType::kHeartbeat));
     member_.clock.AdvanceBy(absl::Milliseconds(100));
   }
   EXPECT_TRUE(base::IsApiError(put->status, base::ErrorId::kTimeoutDueToLeaderFail)) << put->status;
@@ -353,7 +353,7 @@ TEST_F(FollowerTest, MembersAreTheTransportsPeers) {
   append.log_term = 1;
   append.entries = {{raft::EntryType::kConfChange, kTerm, ++last_, raft::Encode(change)}};
   append.commit = last_;
-  member_.server->OnMessage(std::move(append));
+  member_.server->events().OnMessage(std::move(append));
   member_.Run();
   EXPECT_EQ(transport_.peers[77], third.peer_urls);
   EXPECT_TRUE(member_.server->cluster().member(77)->is_learner);

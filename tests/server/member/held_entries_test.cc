@@ -81,11 +81,11 @@ class HeldEntriesTest : public ::testing::Test {
       }
       answer.index = message.index + message.entries.size();
     }
-    member_.server->OnMessage(std::move(answer));
+    member_.server->events().OnMessage(std::move(answer));
   }
 
   void Install() {
-    member_.server->OnSnapshotSent(joiner_, true);
+    member_.server->events().OnSnapshotSent(joiner_, true);
     TellInstalled();
   }
   void TellInstalled() {
@@ -96,7 +96,7 @@ class HeldEntriesTest : public ::testing::Test {
     answer.to = member_.server->identity().member_id;
     answer.term = member_.server->Status().raft_term;
     answer.index = last_;
-    member_.server->OnMessage(std::move(answer));
+    member_.server->events().OnMessage(std::move(answer));
     member_.Run();
   }
 
@@ -123,7 +123,7 @@ TEST_F(HeldEntriesTest, ThirtyTimesWhatMemoryHoldsReachesTheMember) {
 // Then the leader knows that the image has arrived, and not yet what is in it.
 TEST_F(HeldEntriesTest, AMemberThatTakesLongToInstallGetsNoSecondImage) {
   Put(kPuts);
-  member_.server->OnSnapshotSent(joiner_, true);
+  member_.server->events().OnSnapshotSent(joiner_, true);
   installing_ = true;
   Put(kPuts);
   Exchange();
@@ -166,7 +166,7 @@ TEST_F(HeldEntriesTest, TheyGoWhenTheMemberHasThem) {
   member_.clock.AdvanceBy(2 * kHeldEntriesCheckInterval);
   transport_.sent.clear();
   Put(kPuts);  // which it does not hear of
-  member_.server->OnUnreachable(joiner_);
+  member_.server->events().OnUnreachable(joiner_);
   transport_.sent.clear();
   Exchange();
   EXPECT_EQ(images_, 2);
@@ -174,7 +174,7 @@ TEST_F(HeldEntriesTest, TheyGoWhenTheMemberHasThem) {
 
 TEST_F(HeldEntriesTest, TheyGoWhenTheMemberStaysAway) {
   Put(kPuts);
-  member_.server->OnSnapshotSent(joiner_, true);
+  member_.server->events().OnSnapshotSent(joiner_, true);
   transport_.active_since = std::nullopt;
   member_.clock.AdvanceBy(kEntriesHeldAfterSnapshot + 2 * kHeldEntriesCheckInterval);
   Put(30);

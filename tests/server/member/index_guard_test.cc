@@ -87,7 +87,7 @@ TEST_F(IndexGuardTest, LeasesTakeTheSameMemory) {
   EXPECT_EQ(refused.message(),
             "etcdserver: no memory for new leases and watches on this member; its log has the "
             "numbers");
-  EXPECT_EQ(member_.server->CheckRoomForWatch(), refused);
+  EXPECT_EQ(member_.server->memory().CheckRoomForWatch(), refused);
   const absl::Status put = member_.Put("key", "v").status;
   EXPECT_TRUE(absl::StrContains(put.message(), absl::StrCat(leases, " leases"))) << put;
 }
@@ -98,17 +98,17 @@ TEST_F(IndexGuardTest, ALimitThatChangesCountsAtOnce) {
   ASSERT_TRUE(member_.Start().ok());
   for (int i = 0; i < 500; ++i) ASSERT_TRUE(member_.Put(absl::StrCat("key", i), "v").ok());
   MemoryBudget little = DivideMemory(kMemoryLimitBytesMin);
-  for (const EtcdServer::MemoryPart& part : member_.server->MemoryParts()) {
+  for (const MemoryPart& part : member_.server->memory().Parts()) {
     if (part.name == "index") little.index_bytes_max = part.bytes / 15 * 16;
   }
-  member_.server->SetMemory(little);
+  member_.server->memory().SetBudget(little);
   EXPECT_EQ(member_.Put("new", "v").status.code(), absl::StatusCode::kResourceExhausted);
   EXPECT_TRUE(member_.Put("key1", "w").ok());
-  for (const EtcdServer::MemoryPart& part : member_.server->MemoryParts()) {
+  for (const MemoryPart& part : member_.server->memory().Parts()) {
     EXPECT_LT(part.bytes_max, kMemoryLimitBytesMin) << part.name;
   }
-  member_.server->SetMemory(plenty);
-  EXPECT_TRUE(member_.server->CheckRoomForWatch().ok());
+  member_.server->memory().SetBudget(plenty);
+  EXPECT_TRUE(member_.server->memory().CheckRoomForWatch().ok());
 }
 
 // An error after the change would read as if nothing had happened.

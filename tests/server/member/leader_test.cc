@@ -67,7 +67,7 @@ class LeaderTest : public ::testing::Test {
       default:
         return;
     }
-    member_.server->OnMessage(std::move(answer));
+    member_.server->events().OnMessage(std::move(answer));
   }
   // Payload of the entries on their way to the other member.
   size_t BytesSent() const {
@@ -101,7 +101,7 @@ TEST_F(LeaderTest, NoProposalOvertakesOneOfTheLeaderAlone) {
       }
       proposal.entries.emplace_back().data =
           apply::EncodeInternalRequest({.id = 1}, RequestKind::kLeaseGrant, grant);
-      member_.server->OnMessage(std::move(proposal));
+      member_.server->events().OnMessage(std::move(proposal));
     }
     member_.Run();
     AnswerAll();
@@ -122,7 +122,7 @@ TEST_F(LeaderTest, WhatIsOnItsWayToAFollowerFitsIntoItsConnection) {
   }
   // As after a break of the connection: raft probes, and one answer opens the window.
   transport_.sent.clear();
-  member_.server->OnUnreachable(transport_.peers.begin()->first);
+  member_.server->events().OnUnreachable(transport_.peers.begin()->first);
   member_.clock.AdvanceBy(absl::Milliseconds(100));
   size_t most = 0;
   while (!transport_.sent.empty()) {
@@ -191,7 +191,7 @@ TEST_F(LeaderTest, ATimeoutTellsWhatWasWrong) {
 TEST_F(LeaderTest, DamagedStorageGivesTheLeadershipAway) {
   ASSERT_TRUE(member_.PutLater("k", "v") != nullptr);
   AnswerAll();
-  member_.server->OnDamage(absl::DataLossError("a block is damaged"));
+  member_.server->Fail(absl::DataLossError("a block is damaged"));
   EXPECT_TRUE(member_.server->stopped());
   EXPECT_TRUE(member_.fatal.ok()) << "the other one needs its vote";
   member_.Run();
@@ -207,7 +207,7 @@ TEST_F(LeaderTest, DamagedStorageGivesTheLeadershipAway) {
   vote.log_term = last.term;
   vote.context = base::Bytes::Copy(raft::kCampaignTransfer);
   transport_.sent.clear();
-  member_.server->OnMessage(std::move(vote));
+  member_.server->events().OnMessage(std::move(vote));
   member_.Run();
   ASSERT_EQ(transport_.sent.size(), 1u);
   EXPECT_EQ(transport_.sent[0].type, raft::MessageType::kVoteResp);
@@ -218,7 +218,7 @@ TEST_F(LeaderTest, DamagedStorageGivesTheLeadershipAway) {
 }
 
 TEST_F(LeaderTest, DamagedStorageWaitsForNoHeirForLong) {
-  member_.server->OnDamage(absl::DataLossError("a block is damaged"));
+  member_.server->Fail(absl::DataLossError("a block is damaged"));
   member_.clock.AdvanceBy(absl::Seconds(2));
   member_.Run();
   EXPECT_TRUE(absl::IsDataLoss(member_.fatal)) << member_.fatal;

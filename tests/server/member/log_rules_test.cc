@@ -72,7 +72,7 @@ class LogRulesTest : public ::testing::Test {
     append.log_term = last_ <= 2 ? 1 : kTerm;
     append.entries = {{type, kTerm, ++last_, std::move(data)}};
     append.commit = last_;
-    member_.server->OnMessage(std::move(append));
+    member_.server->events().OnMessage(std::move(append));
     member_.Run();
   }
   // As etcd and etcdd 6f185a9 write it.

@@ -114,15 +114,15 @@ TEST_F(NoSpaceAlarmTest, StaysWhileTheDiskIsFull) {
 
 TEST_F(NoSpaceAlarmTest, EndsWhenKeysHaveMemoryAgain) {
   ASSERT_TRUE(member_.Put("k", "v").ok());
-  const MemoryBudget enough = member_.server->memory();
+  const MemoryBudget enough = member_.server->memory().budget();
   MemoryBudget little = enough;
   little.index_bytes_max = 1;
-  member_.server->SetMemory(little);
+  member_.server->memory().SetBudget(little);
   EXPECT_TRUE(StaysFor());
   const uint64_t index = member_.server->applied_index();
   EXPECT_TRUE(StaysFor());
   EXPECT_EQ(member_.server->applied_index(), index);
-  member_.server->SetMemory(enough);
+  member_.server->memory().SetBudget(enough);
   EXPECT_FALSE(StaysFor());
 }
 

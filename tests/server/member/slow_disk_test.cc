@@ -252,7 +252,7 @@ TEST_F(StalledFollowerTest, StaysWithinItsMemoryAndKeepsItsLeader) {
     AppendPut(std::string(1000, 'v'));
     member_.clock.AdvanceBy(absl::Milliseconds(10));
   }
-  for (const EtcdServer::MemoryPart& part : member_.server->MemoryParts()) {
+  for (const MemoryPart& part : member_.server->memory().Parts()) {
     if (part.name != "raft_entries") continue;
     EXPECT_GT(part.bytes, kUnsavedBytes / 2);
     EXPECT_LE(part.bytes, kUnsavedBytes);

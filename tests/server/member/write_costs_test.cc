@@ -59,7 +59,7 @@ class WriteCostsTest : public ::testing::Test {
     ASSERT_TRUE(member_.LeaseGrant(kLease, 1000).ok());
   }
   uint64_t Part(std::string_view name) const {
-    for (const EtcdServer::MemoryPart& part : member_.server->MemoryParts()) {
+    for (const MemoryPart& part : member_.server->memory().Parts()) {
       if (part.name == name) return part.bytes;
     }
     return 0;
@@ -167,7 +167,7 @@ TEST_F(WriteCostsTest, ALeaseCountsWithItsCopiesOfKeys) {
   member_.clock.AdvanceBy(kHousekeepingInterval);
   EXPECT_GT(Part("leases"), 400'000U);
   EXPECT_LT(Part("leases"), 600'000U);
-  EXPECT_GT(member_.server->bytes_beside_index(), Part("leases") + 400'000);
+  EXPECT_GT(member_.server->memory().bytes_beside_index(), Part("leases") + 400'000);
 }
 
 TEST_F(WriteCostsTest, ADeletionCountsWithTheLengthOfItsKeys) {

@@ -80,7 +80,7 @@ class BoundedReadTest : public AuthServiceTest {
     return stream;
   }
   uint64_t BackupBytes() const {
-    for (const EtcdServer::MemoryPart& part : member_.server->MemoryParts()) {
+    for (const MemoryPart& part : member_.server->memory().Parts()) {
       if (part.name == "backups") return part.bytes;
     }
     return 0;

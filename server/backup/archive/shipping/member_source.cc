@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "server/base/check.h"
-#include "server/member/etcd_server.h"
+#include "server/member/local_member.h"
 #include "wal/wal.h"
 
 namespace etcdd::archive {
@@ -61,7 +61,7 @@ std::deque<raft::Entry> ReadEntriesBeforeSnapshot(base::FileSystem& fs, const st
   return ReadBetweenSnapshots(fs, wal_dir, all.last(2), bytes_max);
 }
 
-MemberSource::MemberSource(server::EtcdServer* server, std::deque<raft::Entry> earlier)
+MemberSource::MemberSource(server::LocalMember* server, std::deque<raft::Entry> earlier)
     : server_(*server),
       earlier_(std::move(earlier)),
       hold_(&server->apply_loop(), "backup", 1,

@@ -18,7 +18,7 @@
 #include "server/member/state/applied_stream.h"
 
 namespace etcdd::server {
-class EtcdServer;
+class LocalMember;
 }
 
 namespace etcdd::archive {
@@ -32,7 +32,7 @@ std::deque<raft::Entry> ReadEntriesBeforeSnapshot(base::FileSystem& fs, const st
 class MemberSource final : public Source {
  public:
   // Before the server starts. `earlier` is of ReadEntriesBeforeSnapshot.
-  MemberSource(server::EtcdServer* server, std::deque<raft::Entry> earlier);
+  MemberSource(server::LocalMember* server, std::deque<raft::Entry> earlier);
   ~MemberSource() override;
 
   // The last entry in the log, committed or not.
@@ -73,7 +73,7 @@ class MemberSource final : public Source {
   void ContinueReading();
   void EndReading(const absl::Status& status);
 
-  server::EtcdServer& server_;
+  server::LocalMember& server_;
   std::deque<raft::Entry> earlier_;
   std::function<void()> on_applied_;
   server::AppliedStream hold_;  // is never read

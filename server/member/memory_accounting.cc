@@ -1,14 +1,16 @@
-// What the parts of the member take of its memory, and what they may take.
+#include "server/member/memory_accounting.h"
 
 #include <algorithm>
-#include <cstdint>
 #include <string>
-#include <string_view>
-#include <vector>
+#include <utility>
 
+#include "mvcc/watch/watch_hub.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/member/etcd_server.h"
+#include "server/member/admission/no_space_alarm.h"
+#include "server/member/admission/read_admission.h"
+#include "server/member/etcd_server_limits.h"
+#include "server/member/proposals.h"
 
 namespace etcdd::server {
 namespace {
@@ -53,33 +55,29 @@ uint64_t ValueBytes(const mvcc::StoreStats& store) {
 
 }  // namespace
 
-void EtcdServer::SetMemory(const MemoryBudget& memory) {
-  memory_ = memory;
+void MemoryAccounting::SetBudget(const MemoryBudget& memory) {
+  own_.budget = memory;
   index_guard_.set_bytes_max(memory.index_bytes_max);
-  read_admission_->SetLimits({memory.replies_bytes_max, memory.reply_bytes_max});
-  watch_hub_->SetRingBytesMax(memory.watch_ring_bytes_max);
-  watch_hub_->SetResponseBytesMax(WatchResponseBytesMax(memory));
-  raft_->SetLogLimits(
+  own_.read_admission->SetLimits({memory.replies_bytes_max, memory.reply_bytes_max});
+  own_.watch_hub->SetRingBytesMax(memory.watch_ring_bytes_max);
+  own_.watch_hub->SetResponseBytesMax(WatchResponseBytesMax(memory));
+  own_.raft->SetLogLimits(
       consensus::LogLimitsWithin(memory.raft_entries_bytes_max, memory.apply_bytes_max));
-  state_->backend()->SetMemory({memory.block_cache_bytes, memory.write_buffer_bytes});
-  if (stopped_) return;
+  own_.state->backend()->SetMemory({memory.block_cache_bytes, memory.write_buffer_bytes});
+  if (own_.stopped) return;
   const IndexGuard::State before = index_guard_.state();
   WatchIndex();
   // MeasureIndex has looked if the state has changed.
-  if (index_guard_.state() == before) WarnOfLeaseEnd(index_guard_, state_->lessor(), memory_);
+  if (index_guard_.state() == before)
+    WarnOfLeaseEnd(index_guard_, own_.state->lessor(), own_.budget);
 }
 
-// Late replies that wait at the gate hold what they have read so far, and it is not counted.
-uint64_t EtcdServer::RoomForResults() const {
-  return read_admission_->has_waiting() ? 0 : read_admission_->RoomForEvents();
-}
-
-uint64_t EtcdServer::WatchBytes() const { return watch_hub_->stats().watcher_bytes; }
+uint64_t MemoryAccounting::WatchBytes() const { return own_.watch_hub->stats().watcher_bytes; }
 
 // Watches with long keys arrive faster than the guard is updated.
-absl::Status EtcdServer::CheckRoomForWatch(size_t key_bytes) const {
+absl::Status MemoryAccounting::CheckRoomForWatch(size_t key_bytes) const {
   ETCDD_RETURN_IF_ERROR(index_guard_.CheckLease());
-  base::ClientMemory* const clients = parts_.clients;
+  base::ClientMemory* const clients = own_.host.clients;
   clients->watches.Set(WatchBytes());
   if (clients->HasRoom(kWatchKeyCopies * key_bytes)) return absl::OkStatus();
   clients->Refuse().IgnoreError();  // watches have a text of their own
@@ -88,68 +86,75 @@ absl::Status EtcdServer::CheckRoomForWatch(size_t key_bytes) const {
       "another member, or raise this member's memory limit");
 }
 
-void EtcdServer::MeasureIndex() {
-  const mvcc::StoreStats store = state_->store().stats();
-  index_guard_.Settle([this](uint64_t id) { return waiter_.Contains(id); });
-  base::ClientMemory* const clients = parts_.clients;
+void MemoryAccounting::MeasureIndex() {
+  const mvcc::StoreStats store = own_.state->store().stats();
+  index_guard_.Settle([this](uint64_t id) { return own_.proposals->waiter().Contains(id); });
+  base::ClientMemory* const clients = own_.host.clients;
   clients->watches.Set(WatchBytes());
   const auto open = static_cast<uint64_t>(clients->watches.bytes() + clients->open.bytes() +
                                           clients->newcomers.bytes());
-  const uint64_t own = std::min(open, memory_.open_bytes_min);
+  const uint64_t own = std::min(open, own_.budget.open_bytes_min);
   const IndexGuard::State before = index_guard_.state();
-  index_guard_.Update(store, state_->lessor(), watch_hub_->stats().watchers, open - own);
-  if (index_guard_.state() != before) WarnOfLeaseEnd(index_guard_, state_->lessor(), memory_);
+  index_guard_.Update(store, own_.state->lessor(), own_.watch_hub->stats().watchers, open - own);
+  if (index_guard_.state() != before)
+    WarnOfLeaseEnd(index_guard_, own_.state->lessor(), own_.budget);
   bytes_unseen_by_guard_ = 0;
   bytes_beside_index_ = index_guard_.bytes() - store.key_bytes + own;
-  ShareWithClients(memory_.open_bytes_min, index_guard_.bytes_left_by_keys(), clients);
-  if (ready() || stopped_) return;
+  ShareWithClients(own_.budget.open_bytes_min, index_guard_.bytes_left_by_keys(), clients);
+  if (member_.ready() || own_.stopped) return;
   // A lease may come with the log or an image, after the storage was opened.
-  absl::Status fits = CheckLeaseEndFits(store, state_->lessor(), memory_);
+  absl::Status fits = CheckLeaseEndFits(store, own_.state->lessor(), own_.budget);
   if (fits.ok()) return;
-  parts_.strand->Post(lifetime_.Guard([this, fits = std::move(fits)] { Fail(fits); }));
+  own_.host.strand->Post(lifetime_.Guard([this, fits = std::move(fits)] { member_.Fail(fits); }));
+}
+
+void MemoryAccounting::OnWritten(uint64_t bytes) {
+  bytes_unseen_by_guard_ += bytes;
+  if (bytes_unseen_by_guard_ > own_.budget.index_bytes_max / kIndexPartUnseenMax) MeasureIndex();
 }
 
 // A member with less memory than others must not be sent what it cannot hold.
-void EtcdServer::WatchIndex() {
+void MemoryAccounting::WatchIndex() {
   MeasureIndex();
-  read_admission_->TakeAway(index_guard_.bytes_over());
-  if (index_guard_.state() == IndexGuard::State::kFull) RaiseNoSpace([] {});
-  parts_.clients->watches_wait = watch_hub_->stats().waits_for_memory;
+  own_.read_admission->TakeAway(index_guard_.bytes_over());
+  if (index_guard_.state() == IndexGuard::State::kFull) own_.no_space->Raise(/*cost=*/0, [] {});
+  own_.host.clients->watches_wait = own_.watch_hub->stats().waits_for_memory;
 }
 
-std::vector<EtcdServer::MemoryPart> EtcdServer::MemoryParts() const {
-  const mvcc::StoreStats store = state_->store().stats();
-  const MemoryBudget& most = memory_;
-  const base::ClientMemory& clients = *parts_.clients;
+std::vector<MemoryPart> MemoryAccounting::Parts() const {
+  const mvcc::StoreStats store = own_.state->store().stats();
+  const MemoryBudget& most = own_.budget;
+  const base::ClientMemory& clients = *own_.host.clients;
   const auto unsign = [](int64_t bytes) {
     return static_cast<uint64_t>(std::max<int64_t>(bytes, 0));
   };
   const uint64_t open_max = unsign(clients.open_bytes_max);
-  return {{"values", ValueBytes(store), most.values_bytes_max},
-          {"index", store.key_bytes, most.index_bytes_max},
-          {"leases", state_->lessor().bytes(), most.index_bytes_max},
-          {"watches", WatchBytes(), open_max},
-          {"connections", unsign(clients.open.bytes() + clients.newcomers.bytes()), open_max},
-          {"storage", state_->backend()->MemoryBytes(), StorageBytesMax(most)},
-          {"raft_entries", raft_->MemoryBytes(), most.raft_entries_bytes_max},
-          {"requests", unsign(clients.requests()), most.requests_bytes_max},
-          {"replies", unsign(clients.unread_text.bytes()) + read_admission_->running_bytes(),
-           most.replies_bytes_max},
-          {"replied_values", unsign(clients.unread_records.bytes()),
-           most.reply_bytes_max - most.replies_bytes_max},
-          {"backups", read_admission_->backups().bytes(), read_admission_->backups_bytes_max()},
-          {"watch_ring", watch_hub_->stats().ring_bytes, most.watch_ring_bytes_max}};
+  return {
+      {"values", ValueBytes(store), most.values_bytes_max},
+      {"index", store.key_bytes, most.index_bytes_max},
+      {"leases", own_.state->lessor().bytes(), most.index_bytes_max},
+      {"watches", WatchBytes(), open_max},
+      {"connections", unsign(clients.open.bytes() + clients.newcomers.bytes()), open_max},
+      {"storage", own_.state->backend()->MemoryBytes(), StorageBytesMax(most)},
+      {"raft_entries", own_.raft->MemoryBytes(), most.raft_entries_bytes_max},
+      {"requests", unsign(clients.requests()), most.requests_bytes_max},
+      {"replies", unsign(clients.unread_text.bytes()) + own_.read_admission->running_bytes(),
+       most.replies_bytes_max},
+      {"replied_values", unsign(clients.unread_records.bytes()),
+       most.reply_bytes_max - most.replies_bytes_max},
+      {"backups", own_.read_admission->backups().bytes(), own_.read_admission->backups_bytes_max()},
+      {"watch_ring", own_.watch_hub->stats().ring_bytes, most.watch_ring_bytes_max}};
 }
 
-void EtcdServer::AddMemoryGauges() {
-  const std::vector<MemoryPart> parts = MemoryParts();
+void MemoryAccounting::AddGauges() {
+  const std::vector<MemoryPart> parts = Parts();
   for (size_t i = 0; i < parts.size(); ++i) {
     const auto show = [&](std::string_view name, std::string_view help,
                           uint64_t MemoryPart::*field) {
-      metrics_->registry.AddGaugeFunction(
+      own_.metrics->registry.AddGaugeFunction(
           name, help, {{"part", std::string(parts[i].name)}},
           [alive = lifetime_.token(), this, i, field] {
-            return alive ? static_cast<double>(MemoryParts()[i].*field) : 0.0;
+            return alive ? static_cast<double>(Parts()[i].*field) : 0.0;
           });
     };
     show("etcdd_memory_part_bytes", "Memory that a part of the member holds.", &MemoryPart::bytes);

@@ -1,0 +1,66 @@
+#pragma once
+
+// Proposes entries, and answers each proposer once: with the result of its entry, a timeout, or
+// the stop of the member.
+//
+// Confined to the loop.
+
+#include <atomic>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "absl/container/flat_hash_map.h"
+#include "server/base/lifetime.h"
+#include "server/member/local_member.h"
+#include "server/member/request_id.h"
+#include "server/member/requests/reads.h"
+
+namespace etcdd::server {
+
+class Proposals {
+ public:
+  Proposals(LocalMember* member, Components* own)
+      : member_(*member), own_(*own), ids_(own->identity.member_id, own->host.clock->Wall()) {}
+
+  // As in MemberCore.
+  ProposalId Propose(apply::RequestKind kind, std::string_view body, Done done, Proposer proposer,
+                     const auth::AuthInfo& who);
+  ProposalId ProposeWithinQuota(apply::RequestKind kind, std::string_view body, int64_t cost,
+                                Done done, const auth::AuthInfo& who);
+  void ProposeMemberChange(raft::ConfChangeType type, uint64_t id, std::string context, Done done);
+  // The client has given up: its write is answered with Canceled, and not made if it still waits
+  // for a leader (SRV-023). Later it may happen all the same.
+  void Withdraw(ProposalId id);
+  // The same, but the write is answered as usual: it is only not sent to another leader.
+  void DoNotRepeat(ProposalId id) { waiter_.MarkUnwanted(id); }
+
+  void Finish(uint64_t id, apply::ApplyResult result, absl::Duration now);
+  void OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss);
+  // False: nobody has asked this member to remove itself.
+  bool AnswerOwnRemoval();
+  void FailExpired(absl::Duration deadline);
+  void FailLateReplies(const absl::Status& status);
+  void FailAll(const absl::Status& status);
+
+  RequestIdGenerator& ids() { return ids_; }
+  const RequestWaiter& waiter() const { return waiter_; }
+
+ private:
+  void ReadLateReply(ProposalId id, Reads::Attempt attempt, Done done);
+
+  LocalMember& member_;
+  Components& own_;
+  RequestIdGenerator ids_;
+  RequestWaiter waiter_;
+  // Writes that are applied, while a reader makes their replies.
+  struct LateReply {
+    Done done;
+    std::shared_ptr<std::atomic<bool>> cancelled;
+  };
+  absl::flat_hash_map<ProposalId, LateReply> late_replies_;
+  ProposalId own_removal_ = 0;  // the last proposal to remove this member
+  base::Lifetime lifetime_;
+};
+
+}  // namespace etcdd::server

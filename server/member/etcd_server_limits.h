@@ -14,6 +14,8 @@ inline constexpr uint64_t kUnappliedEntriesMax = 5000;
 // Requests waiting for consensus are refused above so many shares of what requests may take.
 // Clients wait at a single one already (net/input_throttle.h).
 inline constexpr uint64_t kWaitingProposalShares = 2;
+// A request up to this size may use one more share, so that large ones cannot lock it out.
+inline constexpr size_t kSmallProposalBytesMax = 1024;
 // The index is measured anew when batches have written this part of what it may take.
 inline constexpr uint64_t kIndexPartUnseenMax = 256;
 // How often timeouts of waiting requests are looked at.

@@ -70,8 +70,9 @@ ProposalId Proposals::Propose(RequestKind kind, std::string_view body, Done done
   if (own_.stopped) return refuse(ErrorId::kStopped);
   const raft::RawNode& node = own_.raft->node();
   const bool behind = node.committed() > member_.applied_index() + kUnappliedEntriesMax;
+  const uint64_t shares = kWaitingProposalShares + (body.size() <= kSmallProposalBytesMax ? 1 : 0);
   if ((behind && !own_.apply->suspended()) ||
-      waiter_.waiting_bytes() > kWaitingProposalShares * own_.budget.requests_bytes_max) {
+      waiter_.waiting_bytes() > shares * own_.budget.requests_bytes_max) {
     return refuse(ErrorId::kTooManyRequests);
   }
   const size_t sent_bytes = body.size();

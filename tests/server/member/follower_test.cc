@@ -302,6 +302,23 @@ TEST_F(FollowerTest, AWriteFromBeforeAnElectionThatIsNeverCommitted) {
   EXPECT_TRUE(base::IsApiError(put->status, base::ErrorId::kTimeoutDueToLeaderFail)) << put->status;
 }
 
+TEST_F(FollowerTest, LargeWaitingProposalsLeaveRoomForSmallOnes) {
+  MemoryBudget budget = member_.server->memory().budget();
+  budget.requests_bytes_max = 100'000;
+  member_.server->memory().SetBudget(budget);
+  const auto accepted = [this](size_t value_bytes) {
+    for (int count = 0; count < 1000; ++count) {
+      const OutcomePointer put = member_.PutLater("k", std::string(value_bytes, 'v'));
+      if (!put->done) continue;
+      EXPECT_TRUE(base::IsApiError(put->status, base::ErrorId::kTooManyRequests)) << put->status;
+      return count;
+    }
+    return -1;
+  };
+  EXPECT_EQ(accepted(10'000), 20);
+  EXPECT_NEAR(accepted(1000), 97, 3);
+}
+
 // SRV-022.
 TEST_F(FollowerTest, WhoIsFarBehindTakesNoMore) {
   for (uint64_t i = 0; i < kUnappliedEntriesMax; ++i) Append();

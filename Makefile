@@ -9,6 +9,8 @@ ARM64_PACKAGES := $(patsubst %-dev,%-dev:arm64,$(filter-out $(NOT_FOR_ARM64),$(P
                   $(HEADER_PACKAGES) dpkg-dev file g++-aarch64-linux-gnu qemu-user
 SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 JOBS ?= $(shell nproc)
+# Tests of whole processes wait for most of their time.
+PROCESS_JOBS ?= $(shell echo $$(($(JOBS) * 3 / 2)))
 # ON: a compiler warning fails the build.
 WERROR ?= OFF
 # Where `make run` and `make cluster` keep their data.
@@ -41,7 +43,7 @@ endef
 .PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
 .PHONY: lint test-long test-ecosystem deps deps-test install-test-packages build release image
 .PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz
-.PHONY: deps-go test-outside-ci test-in-arm64
+.PHONY: sanitize-build deps-go test-outside-ci test-in-arm64
 
 help:
 	@echo 'make run       build and start a member on port 2379, data in ./$(DATA_DIR)'
@@ -133,7 +135,7 @@ compose-down:
 # Tests of processes run after the others: the simulator would take their processors.
 test: build
 	@$(REPORT) release "-j $(JOBS) -LE '$(NOT_SHORT)|e2e|conformance'" \
-	  "-j $(JOBS) -L 'e2e|conformance' -LE '$(NOT_SHORT)'"
+	  "-j $(PROCESS_JOBS) -L 'e2e|conformance' -LE '$(NOT_SHORT)'"
 
 deps-go:
 	@command -v go >/dev/null || [ -x /usr/local/go/bin/go ] || \
@@ -141,7 +143,7 @@ deps-go:
 
 # What takes minutes, Docker, or programs that must be built first: etcd and earlier releases.
 test-long: build deps-go
-	@$(REPORT) release "-j $(JOBS) -L 'long|docker'"
+	@$(REPORT) release "-j $(PROCESS_JOBS) -L 'long|docker'"
 
 # clang-format, clang-tidy, shellcheck, flake8, tsc and eslint on files that are new since 7bcdc80.
 lint: build
@@ -174,12 +176,14 @@ bench: release deps-test
 	tests/bench/kubernetes.py --nodes 5000 --seconds 60 etcd=etcd etcdd=build/release/cmd/etcdd/etcdd
 
 # CMakePresets.json says what is built and run.
-sanitize: deps-test
+sanitize-build: deps-test
 	@$(call configure,asan-ubsan)
 	cmake --build --preset asan-ubsan -j $(JOBS)
-	@$(REPORT) asan-ubsan '-j $(JOBS)'
 	@$(call configure,tsan)
 	cmake --build --preset tsan -j $(JOBS)
+
+sanitize: sanitize-build
+	@$(REPORT) asan-ubsan '-j $(JOBS)'
 	@$(REPORT) tsan '-j $(JOBS)'
 
 fuzz: deps-test

@@ -57,15 +57,18 @@ function(etcdd_library)
   endif()
 endfunction()
 
-# etcdd_binary(NAME <target> SOURCES ... DEPENDS ...)
+# etcdd_binary(NAME <target> SOURCES ... DEPENDS ... [OPTIMISED])
+# OPTIMISED is for test cases that take longer to run without optimisation than to optimise.
 function(etcdd_binary)
-  cmake_parse_arguments(ARG "" "NAME" "SOURCES;DEPENDS" ${ARGN})
+  cmake_parse_arguments(ARG "OPTIMISED" "NAME" "SOURCES;DEPENDS" ${ARGN})
   etcdd_join(sources ${ARG_NAME} ${ARG_SOURCES})
   add_executable(${ARG_NAME} ${sources})
   target_include_directories(${ARG_NAME} PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(${ARG_NAME} PRIVATE ${ARG_DEPENDS})
   target_compile_options(${ARG_NAME} PRIVATE ${ETCDD_WARNINGS})
-  if(GTest::gtest_main IN_LIST ARG_DEPENDS OR GTest::gtest IN_LIST ARG_DEPENDS)
+  if(ARG_OPTIMISED AND ETCDD_TEST_CASE_OPTIONS)
+    target_compile_options(${ARG_NAME} PRIVATE -O1)
+  elseif(GTest::gtest_main IN_LIST ARG_DEPENDS OR GTest::gtest IN_LIST ARG_DEPENDS)
     target_compile_options(${ARG_NAME} PRIVATE ${ETCDD_TEST_CASE_OPTIONS})
     etcdd_precompile(${ARG_NAME} TEST)
   else()
@@ -76,11 +79,11 @@ endfunction()
 # The programs that the tests with the label `fast` run.
 add_custom_target(fast_tests)
 
-# etcdd_test(NAME <target> SOURCES ... DEPENDS ... [LABELS ...] [TIMEOUT seconds])
+# etcdd_test([OPTIMISED] NAME <target> SOURCES ... DEPENDS ... [LABELS ...] [TIMEOUT seconds])
 # A GoogleTest binary with gtest's own main, run by ctest as one test.
 function(etcdd_test)
   cmake_parse_arguments(ARG "" "NAME;TIMEOUT" "SOURCES;DEPENDS;LABELS" ${ARGN})
-  etcdd_binary(NAME ${ARG_NAME} SOURCES ${ARG_SOURCES}
+  etcdd_binary(${ARG_UNPARSED_ARGUMENTS} NAME ${ARG_NAME} SOURCES ${ARG_SOURCES}
                DEPENDS ${ARG_DEPENDS} GTest::gmock GTest::gtest_main)
   add_test(NAME ${ARG_NAME} COMMAND ${ARG_NAME} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
   if(NOT ARG_LABELS)

@@ -31,7 +31,7 @@ etcdd_test(NAME mvcc_store_test
           store_threads_test.cc cancelled_range_test.cc later_read_test.cc index_load_test.cc
           read_budget_test.cc gathered_pairs_test.cc deletion_test.cc page_counts_test.cc
   DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_backend absl::str_format)
-etcdd_test(NAME mvcc_store_property_test
+etcdd_test(OPTIMISED NAME mvcc_store_property_test
   SOURCES store_property_test.cc store_model.cc
   DEPENDS etcdd_mem_backend etcdd_mvcc etcdd_backend etcdd_rocks_backend etcdd_test_support
   TIMEOUT 900)

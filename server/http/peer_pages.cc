@@ -94,9 +94,8 @@ void PeerPages::Serve(Exchange exchange) const {
                            path == "/downgrade/enabled" || path == "/members/hashkv" ||
                            path == server::kStorageHealthPath || path == server::kIdentityPath ||
                            path == server::kVitalsPath;
-  const bool is_rise = base::HasFailpoints() && path == "/etcdd/feature-level";
   const bool is_help = path == "/etcdd/image" || path == "/etcdd/replace" ||
-                       path == server::kRejoinPath || path == "/etcdd/own-version" || is_rise;
+                       path == server::kRejoinPath || path == "/etcdd/own-version";
   if (!is_lease && !is_promotion && !is_question && !is_help) return exchange->Respond(NotFound());
   const char* const allowed = is_question ? "GET" : "POST";
   if (method != allowed) return exchange->Respond(MethodNotAllowed(allowed));
@@ -126,7 +125,6 @@ void PeerPages::Serve(Exchange exchange) const {
   if (path == "/etcdd/replace") return exchange->Respond(ErrorText(503, kAskerIsTooOld));
   if (path == server::kRejoinPath) return ServeReplacement(std::move(exchange));
   if (path == "/etcdd/own-version") return ServeOwnVersion(std::move(exchange));
-  if (is_rise) return ServeFeatureLevel(std::move(exchange));
   if (path == "/leases") return ServeLeaseRenewal(std::move(exchange));
   if (path == server::kKeepAlivesPath) return ServeKeepAlives(std::move(exchange));
   if (path == server::kLeaseTimesPath) return ServeLeaseTimes(std::move(exchange));
@@ -278,18 +276,6 @@ void PeerPages::ServeOwnVersion(Exchange exchange) const {
       [exchange = std::move(exchange)](absl::Status status, std::string) {
         if (!status.ok()) return exchange->Respond(ErrorText(412, Text(status)));
         exchange->Respond(Ok(kPlainText, ""));
-      });
-}
-
-// In builds for tests only. The body is the level. 412 with the reason when it cannot rise.
-void PeerPages::ServeFeatureLevel(Exchange exchange) const {
-  mvcc::FeatureLevel level = 0;
-  if (!absl::SimpleAtoi(exchange->request().body, &level)) {
-    return exchange->Respond(ErrorText(400, "error unmarshalling request"));
-  }
-  parts_.versions->Require(
-      level, [exchange = std::move(exchange)](const absl::Status& status, const base::Reply&) {
-        exchange->Respond(status.ok() ? Ok(kPlainText, "") : ErrorText(412, Text(status)));
       });
 }
 

@@ -50,7 +50,6 @@ class PeerPages {
   void ServeImageRequest(Exchange exchange) const;
   void ServeReplacement(Exchange exchange) const;
   void ServeOwnVersion(Exchange exchange) const;
-  void ServeFeatureLevel(Exchange exchange) const;
 
   const Parts parts_;
 };

@@ -1,20 +1,17 @@
-"""What the tests of the feature level share. Only the binary with failpoints can raise it on
-request, so they run on that one."""
+"""What the tests of the feature level share. They raise it as users do: with a quota."""
 
 import http.server
 import json
-import os
+import subprocess
 import threading
-import urllib.error
 import urllib.request
 
 import api
-from backup_case import BackupTest
+from backup_case import BackupTest, utl_binary
+from member import PATIENCE_SECONDS
 from mixed_case import MixedCase
 
-os.environ["ETCDD_BINARY"] = os.environ["ETCDD_FAILPOINTS_BINARY"]
-
-LEVEL_1 = "1000.1.0+etcdd-feature-level"
+LEVEL_2 = "1000.2.0+etcdd-feature-level"
 SHORT_LOG = ("--snapshot-count", "20", "--snapshot-catchup-entries", "5")
 ANY_CHANGE = "--strict-reconfig-check=false"
 
@@ -26,13 +23,12 @@ def peer_url(m):
 class FeatureLevelCase(MixedCase, BackupTest):
 
     def require(self, through):
-        """Asks for level 1. Returns the refusal, or the empty text."""
-        request = urllib.request.Request(f"{peer_url(through)}/etcdd/feature-level", data=b"1")
-        try:
-            with urllib.request.urlopen(request, timeout=30):
-                return ""
-        except urllib.error.HTTPError as refusal:
-            return refusal.read().decode()
+        """Sets a quota, which needs level 2. Returns the refusal, or the empty text."""
+        ended = subprocess.run(
+            [utl_binary(), "quota", "set", "/limited/", "--keys", "1", "--endpoints",
+             through.endpoint], capture_output=True, text=True, timeout=PATIENCE_SECONDS,
+            check=False)
+        return f"exit {ended.returncode}: {ended.stderr}" if ended.returncode else ""
 
     def rise(self, through):
         """A busy member may miss the time for its answer, so this asks again."""
@@ -44,7 +40,7 @@ class FeatureLevelCase(MixedCase, BackupTest):
 
     def has_risen(self, m):
         with urllib.request.urlopen(f"{peer_url(m)}/version", timeout=20) as reply:
-            return json.load(reply)["etcdcluster"] == LEVEL_1
+            return json.load(reply)["etcdcluster"] == LEVEL_2
 
     def assert_refused(self, m, sentence):
         self.assertNotEqual(m.run_to_end(), 0)

@@ -5,7 +5,7 @@ import pathlib
 import subprocess
 
 _E2E = pathlib.Path(__file__).resolve().parents[1]
-COMMITS = ("7bcdc80", "6f185a9")
+COMMITS = ("7bcdc80", "6f185a9", "d82ae20")
 
 
 @functools.cache
@@ -15,5 +15,5 @@ def program(commit):
 
 
 def sample(name):
-    """The archive of a data directory that sample.py has made."""
+    """The archive of testdata/ with this name."""
     return _E2E / "testdata" / f"{name}.tar.xz"

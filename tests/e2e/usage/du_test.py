@@ -75,7 +75,7 @@ class DuTest(UsageCase, ProxyTest):
         self.assertEqual(self.du_offline("/a/", "--depth=0", "--data-dir", etcd.data_dir), expected)
 
     def test_a_directory_of_a_release(self):
-        with tarfile.open(released.sample(released.COMMITS[-1])) as archive:
+        with tarfile.open(released.sample("6f185a9")) as archive:
             archive.extractall(self.path("sample"))
         data_dir = self.path("sample/member-a")
         # It was killed, so its database lacks the newest entries.

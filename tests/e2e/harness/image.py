@@ -1,9 +1,9 @@
-"""The container image of the programs under test. The base image and the image `etcdd-runtime` stay
-on the machine, for the next time."""
+"""The container image of the programs under test."""
 
 import os
 import pathlib
 import platform
+import re
 import shutil
 import subprocess
 import sys
@@ -17,7 +17,6 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 OWN_RELEASE = platform.freedesktop_os_release()["VERSION_CODENAME"]
 # The release of Debian that the programs are for.
 RELEASE = os.environ.get("ETCDD_DEBIAN", OWN_RELEASE)
-_RUNTIME_IMAGE = "etcdd-runtime"
 _SKIPPED = 77  # SKIP_RETURN_CODE in CMakeLists.txt
 
 
@@ -47,15 +46,28 @@ def base():
     return run(str(ROOT / "docker" / "base-image.sh"), RELEASE)
 
 
+def _dockerfile(programs):
+    """docker/Dockerfile, with the image `programs` in the place of the stage that compiles."""
+    text, count = re.subn(r"^FROM \S+ AS builder\n.*?(?=^FROM )", f"FROM {programs} AS builder\n",
+                          (ROOT / "docker" / "Dockerfile").read_text(), flags=re.M | re.S)
+    assert count == 1, "docker/Dockerfile has no stage `builder`"
+    return text
+
+
 def build(tag):
-    """Makes the image of the binaries under test. Raises AssertionError without a base image."""
-    run("docker", "build", "--target", "runtime", "--build-arg", f"BASE_IMAGE={base()}",
-        "--file", "docker/Dockerfile", "--tag", _RUNTIME_IMAGE, ".", cwd=ROOT)
-    with tempfile.TemporaryDirectory(prefix="etcdd-image-") as context:
-        for program in (member.etcdd_binary(), backup_case.utl_binary()):
-            run("strip", "-o", os.path.join(context, os.path.basename(program)), program)
-        run("docker", "build", "--build-arg", f"RUNTIME_IMAGE={_RUNTIME_IMAGE}", "--file",
-            str(ROOT / "docker" / "Dockerfile.binary"), "--tag", tag, context)
+    """Makes the image that users get, with the binaries under test. Raises AssertionError without a
+    base image."""
+    programs = f"{tag}-programs"
+    with tempfile.TemporaryDirectory(prefix="etcdd-image-") as scratch:
+        run("strip", "-o", "etcdd", os.path.abspath(member.etcdd_binary()), cwd=scratch)
+        run("strip", "-o", "etcddutl", os.path.abspath(backup_case.utl_binary()), cwd=scratch)
+        run("tar", "--owner=0", "--group=0", "-cf", "all.tar", "etcdd", "etcddutl", cwd=scratch)
+        run("docker", "import", "all.tar", programs, cwd=scratch)
+    try:
+        run("docker", "build", "--build-arg", f"BASE_IMAGE={base()}", "--file", "-", "--tag", tag,
+            ".", cwd=ROOT, input=_dockerfile(programs))
+    finally:
+        remove(programs)
 
 
 def remove(tag):

@@ -18,4 +18,8 @@ if ! printf '%s\n' "$wanted" "${found#go}" | sort -CV; then
   chmod -R a+x "$GOROOT/bin" "$GOROOT/pkg/tool"  # a module's archive has no modes
   export GOROOT PATH=$GOROOT/bin:$PATH
 fi
+# All programs get the same settings, so they share compiled packages in Go's cache. Without debug
+# information and with rarer garbage collections, the compiler takes less time for the same code.
+export CGO_ENABLED=0 GOGC=400
+export GOFLAGS="${GOFLAGS:-} -trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-s"
 exec go "$@"

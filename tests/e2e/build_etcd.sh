@@ -27,6 +27,6 @@ if ! "$go" mod init program 2>go.log || ! "$go" get "$package@v$release" 2>go.lo
   tail -n 5 go.log >&2
   exit 1
 fi
-"$go" build -trimpath -o "$program.new" "$package" >&2
+"$go" build -o "$program.new" "$package" >&2
 mv "$program.new" "$program"
 echo "$program"

@@ -14,8 +14,7 @@ flock 9
 if [ ! -x "$folder/versitygw" ]; then
   cd "$folder"
   # It serves a few requests of tests, so it is built without optimisation, which is faster.
-  CGO_ENABLED=0 GOBIN=$folder/new "$root/tests/go.sh" install -trimpath \
-    -gcflags='github.com/...=-N -l' -ldflags='-s -w' \
+  GOBIN=$folder/new "$root/tests/go.sh" install -gcflags='github.com/...=-N -l -dwarf=false' \
     "github.com/versity/versitygw/cmd/versitygw@v$release" >&2
   mv new/versitygw versitygw
 fi

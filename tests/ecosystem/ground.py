@@ -7,7 +7,6 @@ import os
 import signal
 import subprocess
 import sys
-import tempfile
 import unittest
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
@@ -17,8 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(_HERE), "e2e/harness"))
 SKIPPED = 77
 
 # Packages whose installation starts a service that the tests have no use for.
-_SERVICES = {"patroni": "patroni", "postgresql-15": "postgresql", "prometheus": "prometheus",
-             "etcd-server": "etcd"}
+_SERVICES = {"prometheus": "prometheus", "etcd-server": "etcd"}
 
 
 def skip(reason):
@@ -66,10 +64,9 @@ def _go(name, *command):
     def go(*arguments):
         return subprocess.run([os.path.join(_HERE, "..", "go.sh"), *arguments],
                               cwd=os.path.join(_HERE, "go"), text=True,
-                              env=dict(os.environ, CGO_ENABLED="0"),
                               capture_output=True, check=False)
-    path = os.path.join(tempfile.gettempdir(), f"etcdd-ecosystem-{os.getuid()}", name)
-    built = go(*command, "-trimpath", "-o", path, "./" + name)
+    path = os.path.join(_HERE, "..", "..", "build", "ecosystem", name)
+    built = go(*command, "-o", path, "./" + name)
     if built.returncode != 0:
         raise RuntimeError(built.stderr)
     return path
@@ -80,9 +77,14 @@ def go_program(name):
     return _go(name, "build")
 
 
+def go_test_program(name):
+    """The program of the tests in go/NAME."""
+    return _go(name, "test", "-c")
+
+
 def go_tests(name):
     """Becomes the tests in go/NAME."""
-    program = _go(name, "test", "-c")
+    program = go_test_program(name)
     os.execv(program, [program, "-test.v", "-test.timeout=15m"])
 
 

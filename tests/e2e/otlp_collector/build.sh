@@ -6,7 +6,6 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 program=$(cd "$here/../../.." && pwd)/build/otlp_collector/otlp_collector
 cd "$here"
-# Without optimisation, which is faster to build.
-CGO_ENABLED=0 ../../go.sh build -mod=readonly -trimpath -buildvcs=false \
-  -gcflags='google.golang.org/...=-N -l' -o "$program" . >&2
+# go.mod has the versions that etcd 3.7 uses, so Go's cache has nearly all packages.
+../../go.sh build -mod=readonly -o "$program" . >&2
 echo "$program"

@@ -64,10 +64,10 @@ help:
 deps:
 	$(call install_missing,$(PACKAGES))
 
-# Debian's etcd-server and prometheus start services, the first on etcdd's own ports; the tests need
-# only the programs.
+# These packages start services, the first on etcdd's own ports; the tests need only the programs.
+WITH_SERVICES = etcd-server patroni postgresql prometheus
 deps-test: deps
-	@fresh=$$(for p in etcd-server prometheus; do $(IS_INSTALLED) || echo $${p%-server}; done); \
+	@fresh=$$(for p in $(WITH_SERVICES); do $(IS_INSTALLED) || echo $${p%-server}; done); \
 	$(MAKE) --no-print-directory install-test-packages; \
 	if [ -n "$$fresh" ] && [ -d /run/systemd/system ]; then \
 	  $(SUDO) systemctl disable --now $$fresh; fi
@@ -143,6 +143,7 @@ deps-go:
 
 # What takes minutes, Docker, or programs that must be built first: etcd and earlier releases.
 test-long: build deps-go
+	tests/e2e/prepare.sh
 	@$(REPORT) release "-j $(PROCESS_JOBS) -L 'long|docker'"
 
 # clang-format, clang-tidy, shellcheck, flake8, tsc and eslint on files that are new since 7bcdc80.

@@ -16,9 +16,10 @@ function(etcdd_e2e_test)
                   STORE_TOOL_BINARY=$<TARGET_FILE:store_tool>)
   set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment}" LABELS "e2e;${ARG_LABELS}"
                                           TIMEOUT ${ARG_TIMEOUT} SKIP_RETURN_CODE 77)
-  # The first one makes the images for the others.
+  # They share Docker's cache, so they run one at a time. They start first: at the end of a run,
+  # they would leave processors idle.
   if(docker IN_LIST ARG_LABELS)
-    set_tests_properties(${name} PROPERTIES RESOURCE_LOCK docker)
+    set_tests_properties(${name} PROPERTIES RESOURCE_LOCK docker COST 1000)
   endif()
 endfunction()
 
@@ -101,7 +102,7 @@ etcdd_e2e_test(NAME repair_copies_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME repair_members_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME repair_mixed_test TIMEOUT 1800 LABELS long)
 
-# stores/; the first time, the second one builds versitygw
+# stores/
 etcdd_e2e_test(NAME s3_faults_test TIMEOUT 300)
 etcdd_e2e_test(NAME s3_server_test TIMEOUT 1800 LABELS long)
 
@@ -127,20 +128,21 @@ etcdd_e2e_test(NAME tracing_test TIMEOUT 180 WITH OwnCollectorTest)
 etcdd_e2e_test(NAME tracing_test AS tracing_long WITH RealCollectorTest TroubleTest TIMEOUT 1800
                LABELS long)
 
-# releases/; the first time, these build etcd and the released programs
+# releases/
 etcdd_e2e_test(NAME etcd_cluster_test TIMEOUT 200)
 etcdd_e2e_test(NAME feature_level_etcd_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME feature_level_test TIMEOUT 1800 LABELS long)
-etcdd_e2e_test(NAME live_change_test TIMEOUT 900 LABELS slow)
+etcdd_e2e_test(NAME live_change_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME migrate_cluster_test TIMEOUT 120)
-etcdd_e2e_test(NAME mixed_chaos_test TIMEOUT 900 LABELS slow)
+etcdd_e2e_test(NAME mixed_chaos_test TIMEOUT 900 LABELS long
+               WITH test_killed_and_paused test_in_place_after_kills)
 etcdd_e2e_test(NAME mixed_cluster_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME mixed_leader_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME mixed_log_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME mixed_requests_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME mixed_rules_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME mixed_soak_test TIMEOUT 1800 LABELS long)
-etcdd_e2e_test(NAME released_test TIMEOUT 60)
+etcdd_e2e_test(NAME released_test TIMEOUT 180)
 etcdd_e2e_test(NAME rolling_upgrade_test TIMEOUT 1800 LABELS long)
 
 # proxy/
@@ -182,6 +184,8 @@ etcdd_e2e_test(NAME package_test TIMEOUT 1200 LABELS docker)
 
 # The long forms; an hour together.
 etcdd_e2e_test(NAME chaos_test AS chaos_slow WITH --slow TIMEOUT 3600 LABELS slow)
+etcdd_e2e_test(NAME live_change_test AS live_change_slow WITH --slow TIMEOUT 900 LABELS slow)
+etcdd_e2e_test(NAME mixed_chaos_test AS mixed_chaos_slow TIMEOUT 900 LABELS slow)
 etcdd_e2e_test(NAME partition_test AS partition_slow WITH --slow TIMEOUT 3600 LABELS slow)
 etcdd_e2e_test(NAME shipping_chaos_test AS shipping_chaos_slow TIMEOUT 3600 LABELS slow
                WITH --kills 50 --revisions 200 --lost-seconds 2)

@@ -6,9 +6,6 @@ import urllib.request
 
 import ground
 
-ground.need_packages("etcd-client", "openssl")
-
-# pylint: disable=wrong-import-position
 import certificates
 import member
 from case import MemberTest

@@ -4,12 +4,9 @@ import shutil
 import tempfile
 import time
 
-import ground
-
-ground.need_packages("patroni", "postgresql", "python3-psycopg2", "openssl")
-
-# pylint: disable=wrong-import-position
 import psycopg2
+
+import ground
 
 import certificates
 import etcdctl
@@ -73,17 +70,22 @@ class PatroniTest(ProcessesTest):
 
     def switch(self, primary, other):
         """An orderly change of roles."""
-        primary.control("switchover", "--master", primary.name, "--candidate", other.name,
+        primary.control("switchover", "--leader", primary.name, "--candidate", other.name,
                         "--force")
         self.wait_for(other, "master")
         self.wait_for(primary, "replica")
         self.in_step()
 
     def outlasts_the_lease(self, primary, other):
-        """The roles stay as they are for longer than the lease of the primary."""
-        time.sleep(postgres.LEASE_SECONDS + 2)
-        self.assertEqual((primary.role(), other.role()), ("master", "replica"),
-                         primary.log()[-3000:])
+        """The roles stay as they are for longer than the lease of the primary. Patroni renews it
+        once in a cycle, and a cycle takes at least a second."""
+        enough = primary.cycles_as_leader() + postgres.LEASE_SECONDS + 2
+        led = other.cycles_as_leader()
+        self.until_true(f"{primary.name} keeps the lock",
+                        lambda: primary.cycles_as_leader() >= enough)
+        self.assertEqual(other.cycles_as_leader(), led, other.log()[-3000:])
+        self.wait_for(primary, "master")
+        self.wait_for(other, "replica")
         self.in_step()
 
     def test_one_member(self):

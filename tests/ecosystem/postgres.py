@@ -61,8 +61,8 @@ class Node:
         give(self.scratch)
 
     def _settings(self, store, scope):
-        # Patroni's defaults are 30, 10 and 10; the proportions are kept.
-        timing = {"ttl": LEASE_SECONDS, "loop_wait": 2, "retry_timeout": 3}
+        # A request may take a third of retry_timeout, which must suffice on a busy machine.
+        timing = {"ttl": LEASE_SECONDS, "loop_wait": 1, "retry_timeout": 15}
         rest = f"127.0.0.1:{self.rest_port}"
         address = f"127.0.0.1:{self.port}"
         return {
@@ -71,7 +71,7 @@ class Node:
             "bootstrap": {
                 "dcs": {**timing, "postgresql": {"use_pg_rewind": True,
                                                  "parameters": {"wal_log_hints": "on"}}},
-                "initdb": ["data-checksums", {"encoding": "UTF8"}, {"auth": "trust"}]},
+                "initdb": ["data-checksums", "no-sync", {"encoding": "UTF8"}, {"auth": "trust"}]},
             "postgresql": {
                 "listen": address, "connect_address": address, "bin_dir": bin_dir(),
                 "data_dir": os.path.join(self.scratch, "data"),
@@ -79,7 +79,7 @@ class Node:
                 "pg_hba": ["local all all trust", "host all all 127.0.0.1/32 trust",
                            "host replication all 127.0.0.1/32 trust"],
                 "parameters": {"unix_socket_directories": self.scratch, "shared_buffers": "16MB",
-                               "max_connections": 20},
+                               "max_connections": 20, "fsync": "off"},
                 "authentication": {"superuser": {"username": "postgres"},
                                    "replication": {"username": "replicator"}}}}
 
@@ -136,6 +136,10 @@ class Node:
         return [line for line in self.log().splitlines()
                 if re.search(r" (ERROR|CRITICAL): |Traceback|^\w*Error", line)]
 
+    def cycles_as_leader(self):
+        """How often Patroni has renewed its lock and found nothing else to do."""
+        return self.log().count("the leader with the lock")
+
     def state(self):
         """What Patroni's REST API says of this node; {} when it does not answer."""
         try:
@@ -150,7 +154,8 @@ class Node:
     def role(self):
         """master, replica, or None while it does not run."""
         state = self.state()
-        return state.get("role") if state.get("state") == "running" else None
+        role = state.get("role") if state.get("state") == "running" else None
+        return "master" if role == "primary" else role  # as Patroni 4 calls it
 
     def sql(self, statement):
         """The rows of one statement, if it has any."""

@@ -146,13 +146,15 @@ class MixedCase(ChaosCase):
         # It refuses clients until it has applied its own promotion.
         self.until(f"{new.name} votes", lambda: not self.clients[new].status().isLearner)
 
-    def remove(self, cluster, old, login=None):
-        others = [m for m in cluster.members if m is not old]
-        old_id = self.clients[old].status().header.member_id
-        remove = api.message("MemberRemoveRequest")(ID=old_id)
+    def unlist(self, others, member_id, login=None):
+        remove = api.message("MemberRemoveRequest")(ID=member_id)
         self.change_members(others, "member remove", login,
-                            lambda members: all(one.ID != old_id for one in members),
+                            lambda members: all(one.ID != member_id for one in members),
                             lambda client: client.MemberRemove(remove, timeout=10, metadata=login))
+
+    def remove(self, cluster, old, login=None):
+        self.unlist([m for m in cluster.members if m is not old],
+                    self.clients[old].status().header.member_id, login)
         self.assertEqual(old.wait(), 0)
         self.no_panic(old)
         cluster.forget(old)

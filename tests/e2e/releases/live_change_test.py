@@ -1,11 +1,11 @@
-"""The procedure of docs/migration.md, "Live, member by member", with authentication on and at
-1,000 puts a second: three members of etcd become members of etcdd in place, and are replaced by
-etcd again. Users and roles change after each member. Prints the pauses of writes beside those of
-etcd's own rolling restart.
+"""The procedure of docs/migration.md, "Live, member by member", with authentication on and under
+load: three members of etcd become members of etcdd in place, and are replaced by etcd again. Users
+and roles change after each member.
 
-  live_change_test.py --rounds 10 3.5 3.6 3.7
+  live_change_test.py                                 etcd 3.7, once, at 200 puts a second
+  live_change_test.py --slow --rounds 10 3.5 3.6 3.7  at 1,000 puts a second, with etcd's timeouts
 
-Exit code 77: etcd cannot be built here (build_etcd.sh).
+It prints the pauses of writes; with --slow, beside those of etcd's own rolling restart.
 """
 
 import collections
@@ -19,14 +19,15 @@ import grpc
 import api
 import logins
 import mixed_case
+from chaos_case import SLOW, STEADY_TICKS
 from mixed_case import ETCD_FLAGS, MixedCase, kind_of
 from steady_load import SteadyLoad
 
 _ROUNDS = mixed_case.option("--rounds", 1)
 # One of twenty is a Txn.
-_WRITES_PER_SECOND = 1100
-# etcd's defaults, so that the pauses are those that users see.
-_TIMES = ("--heartbeat-interval", "100", "--election-timeout", "1000")
+_WRITES_PER_SECOND = 1100 if SLOW else 220
+# The long form has etcd's defaults, so that the pauses are those that users see.
+_TIMES = ("--heartbeat-interval", "100", "--election-timeout", "1000") if SLOW else STEADY_TICKS
 
 
 class LiveChangeTest(MixedCase):
@@ -35,7 +36,8 @@ class LiveChangeTest(MixedCase):
         secret = self.enterContext(tempfile.NamedTemporaryFile(buffering=0))
         secret.write(os.urandom(32).hex().encode())
         # Signed tokens hold on every member, whichever program made them.
-        self.flags = (*ETCD_FLAGS, *_TIMES, "--snapshot-count", "2000", "--bcrypt-cost", "4",
+        self.flags = (*ETCD_FLAGS, *_TIMES, "--snapshot-count", "2000" if SLOW else "400",
+                      "--bcrypt-cost", "4",
                       "--auth-token", f"jwt,priv-key={secret.name},sign-method=HS256,ttl=10h")
         self.etcd = kind_of(self.release, verifies=False)
         self.three = self.started(3, *self.flags, kind=self.etcd)
@@ -76,12 +78,11 @@ class LiveChangeTest(MixedCase):
         return heir
 
     def back_to_etcd(self, old):
-        remove = api.message("MemberRemoveRequest")(ID=self.clients[old].status().header.member_id)
+        old_id = self.clients[old].status().header.member_id
         self.stop(old)
         self.three.forget(old)
         shutil.rmtree(old.data_dir)
-        self.through_any(self.three.members, "member remove",
-                         lambda client: client.MemberRemove(remove, timeout=10))
+        self.unlist(self.three.members, old_id, self.root)
         new = self.announce(self.three, self.etcd, self.flags, self.root, votes=True)
         self.serve(new)
         return new
@@ -125,11 +126,12 @@ class LiveChangeTest(MixedCase):
 
     def test_there_and_back(self):
         pauses = collections.defaultdict(list)
+        for_comparison = [self.restart_etcd] if SLOW else []
         for _ in range(_ROUNDS):
-            for step in self.restart_etcd, self.to_etcdd, self.back_to_etcd:
+            for step in *for_comparison, self.to_etcdd, self.back_to_etcd:
                 pauses[step.__name__].append(self.each_member(step))
             self.load.check(self.until)
-        self.assertGreater(self.load.compactions, 0)
+        self.until("a compaction", lambda: self.load.compactions > 0)
         print(f"\netcd {self.release}, {_ROUNDS} rounds: {self.load.acknowledged()} writes, "
               f"{self.load.per_second():.0f} a second, {self.load.compactions} compactions")
         for name, seconds in pauses.items():

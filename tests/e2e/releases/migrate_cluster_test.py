@@ -58,7 +58,8 @@ class MigrateClusterTest(unittest.TestCase):
         server.odd, server.compacted = {}, None
         urls = [f"http://127.0.0.1:{server.server_port}"]
         self.listed.append(dict(id=number, name=f"m{number}", peerURLs=urls, clientURLs=urls))
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        # shutdown() takes as long as the interval.
+        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
         return server

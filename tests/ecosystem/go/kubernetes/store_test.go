@@ -66,26 +66,33 @@ func (c *cache) follow(ctx context.Context, s *store, kind string) error {
 	for _, kv := range listed {
 		c.objects[string(kv.Key)] = string(kv.Value)
 	}
-	watch := s.client.Watch(clientv3.WithRequireLeader(ctx), prefix+kind, clientv3.WithPrefix(),
-		clientv3.WithRev(revision+1), clientv3.WithPrevKV(), clientv3.WithProgressNotify())
 	go func() {
-		for reply := range watch {
-			c.mu.Lock()
-			if err := reply.Err(); err != nil {
-				c.err = err
-			}
-			for _, event := range reply.Events {
-				c.apply(event)
-			}
-			// That of an answer with events may be ahead of events to come.
-			if reply.IsProgressNotify() {
-				c.revision = max(c.revision, reply.Header.Revision)
-				c.progress = c.revision
-			}
-			c.mu.Unlock()
+		// A member without a leader ends the watch; the next one goes on where that one ended.
+		for ctx.Err() == nil {
+			c.watch(ctx, s, kind)
+			time.Sleep(20 * time.Millisecond)
 		}
 	}()
 	return nil
+}
+
+func (c *cache) watch(ctx context.Context, s *store, kind string) {
+	for reply := range s.client.Watch(clientv3.WithRequireLeader(ctx), prefix+kind, clientv3.WithPrefix(),
+		clientv3.WithRev(c.revision+1), clientv3.WithPrevKV(), clientv3.WithProgressNotify()) {
+		c.mu.Lock()
+		if err := reply.Err(); err != nil && !errors.Is(err, rpctypes.ErrNoLeader) {
+			c.err = err
+		}
+		for _, event := range reply.Events {
+			c.apply(event)
+		}
+		// That of an answer with events may be ahead of events to come.
+		if reply.IsProgressNotify() {
+			c.revision = max(c.revision, reply.Header.Revision)
+			c.progress = c.revision
+		}
+		c.mu.Unlock()
+	}
 }
 
 func (c *cache) apply(event *clientv3.Event) {
@@ -118,7 +125,10 @@ func (c *cache) at(t *testing.T, ctx context.Context, s *store, revision int64) 
 			return objects
 		}
 		must(t, ctx.Err())
-		must(t, s.client.RequestProgress(clientv3.WithRequireLeader(ctx)))
+		err = s.client.RequestProgress(clientv3.WithRequireLeader(ctx))
+		if !errors.Is(rpctypes.Error(err), rpctypes.ErrNoLeader) {
+			must(t, err)
+		}
 		time.Sleep(20 * time.Millisecond)
 	}
 }

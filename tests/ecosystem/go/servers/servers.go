@@ -5,12 +5,14 @@ package servers
 import (
 	"crypto/tls"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -32,14 +34,34 @@ type Member struct {
 	ended    chan struct{}
 }
 
+// Tests that run at the same time must not take the port of a member that is down for a moment. As in
+// tests/e2e/harness/member.py, a test locks the byte of this file that has the port's number.
+var portLocks = sync.OnceValues(func() (*os.File, error) {
+	path := filepath.Join(os.TempDir(), fmt.Sprintf("etcdd-e2e-ports-%d", os.Getuid()))
+	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|syscall.O_NOFOLLOW, 0o600)
+})
+
+var portsGiven sync.Map
+
+// freeAddress has a port below those that the kernel gives to outgoing connections.
 func freeAddress(t testing.TB) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	locks, err := portLocks()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer listener.Close()
-	return listener.Addr().String()
+	for {
+		port := 10000 + rand.Int64N(22000)
+		lock := syscall.Flock_t{Type: syscall.F_WRLCK, Start: port, Len: 1}
+		if _, given := portsGiven.LoadOrStore(port, true); given ||
+			syscall.FcntlFlock(locks.Fd(), syscall.F_SETLK, &lock) != nil {
+			continue
+		}
+		if listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
+			listener.Close()
+			return listener.Addr().String()
+		}
+	}
 }
 
 func newMember(t testing.TB, name string, args ...string) *Member {

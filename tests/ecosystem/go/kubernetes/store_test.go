@@ -295,7 +295,7 @@ func TestFeatures(t *testing.T) {
 	}
 	// From here on an answer to RequestProgress is never ahead of the events.
 	if major*10000+minor*100+patch < 30508 {
-		t.Skipf("progress of watches is not reliable in %s", state.Version)
+		t.Fatalf("progress of watches is not reliable in %s", state.Version)
 	}
 	_, err = s.client.Get(ctx, prefix+"health")
 	must(t, err)

@@ -1,14 +1,6 @@
 #include "server/base/log.h"
 
-#include <spdlog/common.h>
-#include <spdlog/details/null_mutex.h>
-#include <spdlog/logger.h>
-#include <spdlog/sinks/base_sink.h>
 #include <spdlog/sinks/basic_file_sink.h>
-#include <spdlog/sinks/stdout_sinks.h>
-// Defines the templates of the header above.
-#include <spdlog/sinks/stdout_sinks-inl.h>
-#include <unistd.h>
 
 #include <array>
 #include <atomic>
@@ -16,12 +8,12 @@
 #include <cmath>
 #include <csignal>
 #include <cstddef>
+#include <cstdio>
 #include <exception>
 #include <functional>
 #include <memory>
 
 #include "absl/strings/str_cat.h"
-#include "absl/synchronization/mutex.h"
 #include "absl/time/clock.h"
 #include "server/base/log/journal.h"
 #include "server/base/log/log_queue.h"
@@ -111,76 +103,56 @@ std::string_view ShortPath(std::string_view path) {
   return before == std::string_view::npos ? path : path.substr(before + 1);
 }
 
-spdlog::level::level_enum SinkLevel(LogLevel level) {
-  switch (level) {
-    case LogLevel::kDebug: return spdlog::level::debug;
-    case LogLevel::kInfo: return spdlog::level::info;
-    case LogLevel::kWarn: return spdlog::level::warn;
-    case LogLevel::kError: return spdlog::level::err;
-    case LogLevel::kPanic:
-    case LogLevel::kFatal: return spdlog::level::critical;
-  }
-  return spdlog::level::info;
+// Writes a line and its end. Each output locks by itself, so a full stderr does not hold up stdout.
+using LogOutput = std::function<void(LogLevel level, std::string_view line)>;
+
+int JournalPriority(LogLevel level) {
+  if (level == LogLevel::kDebug) return 7;
+  if (level == LogLevel::kInfo) return 6;
+  if (level == LogLevel::kWarn) return 4;
+  return level == LogLevel::kError ? 3 : 2;
 }
 
-// Hands lines to something of ours, which locks by itself.
-class OurSink final : public spdlog::sinks::base_sink<spdlog::details::null_mutex> {
- public:
-  using Write = std::function<void(spdlog::level::level_enum level, std::string_view line)>;
-  explicit OurSink(Write write) : write_(std::move(write)) {}
-
- private:
-  void sink_it_(const spdlog::details::log_msg& message) override {
-    write_(message.level, {message.payload.data(), message.payload.size()});
-  }
-  void flush_() override {}
-
-  const Write write_;
-};
-
-int JournalPriority(spdlog::level::level_enum level) {
-  if (level <= spdlog::level::debug) return 7;
-  if (level == spdlog::level::info) return 6;
-  if (level == spdlog::level::warn) return 4;
-  return level == spdlog::level::err ? 3 : 2;
-}
-
-// `sink` writes to the descriptor `fd`. Where that leads to the journal, lines get their priority.
-spdlog::sink_ptr StreamSink(int fd, spdlog::sink_ptr sink) {
-  sink->set_pattern("%v");
-  if (!IsJournalStream(fd)) return sink;
-  return std::make_shared<OurSink>([sink](spdlog::level::level_enum level, std::string_view line) {
-    const std::string text = WithPriority(JournalPriority(level), line);
-    sink->log({{}, level, spdlog::string_view_t(text.data(), text.size())});
-  });
-}
-
-spdlog::sink_ptr StderrSink() {
-  return StreamSink(STDERR_FILENO, std::make_shared<spdlog::sinks::stderr_sink_mt>());
+// Where `stream` leads to the journal, lines get their priority.
+LogOutput StreamOutput(FILE* stream) {
+  const bool journal = IsJournalStream(fileno(stream));
+  return [stream, journal](LogLevel level, std::string_view line) {
+    std::string text = journal ? WithPriority(JournalPriority(level), line) : std::string(line);
+    text.push_back('\n');
+    (void)std::fwrite(text.data(), 1, text.size(), stream);
+    (void)std::fflush(stream);
+  };
 }
 
 // Never destroyed: static objects may log while the process ends.
-spdlog::logger& Sink() {
-  static spdlog::logger* const logger = [] {
-    auto* made = new spdlog::logger("etcdd", StderrSink());
-    made->set_pattern("%v");
-    made->set_level(spdlog::level::trace);
-    made->flush_on(spdlog::level::trace);
-    return made;
-  }();
-  return *logger;
+std::vector<LogOutput>& Outputs() {
+  static auto* const outputs = new std::vector<LogOutput>{StreamOutput(stderr)};
+  return *outputs;
+}
+
+// Appends to the file. The library makes it, and its directories, when they are absent.
+absl::StatusOr<LogOutput> FileOutput(const std::string& path) {
+  std::shared_ptr<spdlog::sinks::basic_file_sink_mt> file;
+  try {  // the library's exceptions end here
+    file = std::make_shared<spdlog::sinks::basic_file_sink_mt>(path);
+  } catch (const spdlog::spdlog_ex& error) {
+    return absl::InvalidArgumentError(error.what());
+  }
+  file->set_pattern("%v");
+  return LogOutput([file](LogLevel, std::string_view line) {
+    file->log({{}, spdlog::level::info, spdlog::string_view_t(line.data(), line.size())});
+    file->flush();
+  });
 }
 
 // What the journal does not take goes to stderr, which systemd reads as well.
-spdlog::sink_ptr JournalSink() {
-  spdlog::sink_ptr errors = StderrSink();
+LogOutput JournalOutput() {
+  LogOutput errors = StreamOutput(stderr);
   std::shared_ptr<Journal> journal = Journal::Connect();
   if (journal == nullptr) return errors;
-  return std::make_shared<OurSink>(
-      [journal, errors](spdlog::level::level_enum level, std::string_view line) {
-        if (journal->Send(JournalPriority(level), line)) return;
-        errors->log({{}, level, spdlog::string_view_t(line.data(), line.size())});
-      });
+  return [journal, errors](LogLevel level, std::string_view line) {
+    if (!journal->Send(JournalPriority(level), line)) errors(level, line);
+  };
 }
 
 std::string JsonLine(LogLevel level, std::string_view logger, std::string_view caller,
@@ -241,15 +213,16 @@ std::vector<std::unique_ptr<LogQueue>>& Queues() {
   return *queues;
 }
 
-LogQueue::Output QueueOutput(spdlog::sink_ptr sink) {
-  const auto write = [sink = std::move(sink)](LogLevel level, std::string_view line) {
-    try {
-      sink->log({{}, SinkLevel(level), spdlog::string_view_t(line.data(), line.size())});
-      sink->flush();
-    } catch (const std::exception&) {
-      // The line is lost: no server stops for its log.
-    }
-  };
+void WriteLine(const LogOutput& output, LogLevel level, std::string_view line) {
+  try {
+    output(level, line);
+  } catch (const std::exception&) {
+    // The line is lost: no server stops for its log.
+  }
+}
+
+LogQueue::Output QueueOutput(const LogOutput& output) {
+  const auto write = std::bind_front(WriteLine, output);
   return {write, [write](uint64_t count) {
             write(LogLevel::kWarn,
                   FormatLine(LogLevel::kWarn, "", __FILE__, __LINE__,
@@ -271,8 +244,8 @@ void FlushAndCrash(int number, siginfo_t* info, void* /*context*/) {
 }  // namespace
 
 void StartLogQueues() {
-  for (const spdlog::sink_ptr& sink : Sink().sinks()) {
-    Queues().push_back(std::make_unique<LogQueue>(QueueOutput(sink)));
+  for (const LogOutput& output : Outputs()) {
+    Queues().push_back(std::make_unique<LogQueue>(QueueOutput(output)));
   }
   struct sigaction action {};
   action.sa_sigaction = FlushAndCrash;
@@ -303,26 +276,9 @@ bool LogEnabled(LogLevel level) {
 
 void SetLogFormat(LogFormat format) { format_now.store(format, std::memory_order_relaxed); }
 
-namespace {
-
-// The library's console sinks share one mutex: a full stderr would hold up stdout.
-struct StdoutMutex {
-  struct mutex_t {
-    void lock() ABSL_NO_THREAD_SAFETY_ANALYSIS { mu.Lock(); }
-    void unlock() ABSL_NO_THREAD_SAFETY_ANALYSIS { mu.Unlock(); }
-    absl::Mutex mu;
-  };
-  static mutex_t& mutex() {
-    static auto* const mutex = new mutex_t;
-    return *mutex;
-  }
-};
-
-}  // namespace
-
 absl::Status SetLogOutputs(const std::vector<std::string>& outputs) {
   if (outputs.empty()) return absl::InvalidArgumentError("no log output given");
-  std::vector<spdlog::sink_ptr> sinks;
+  std::vector<LogOutput> opened;
   bool silent = false;
   for (const std::string& output : outputs) {
     if (output == "default" && outputs.size() > 1) {
@@ -331,35 +287,28 @@ absl::Status SetLogOutputs(const std::vector<std::string>& outputs) {
     if (output == "/dev/null") {
       silent = true;
     } else if (output == "default" || output == "stderr") {
-      sinks.push_back(StderrSink());
+      opened.push_back(StreamOutput(stderr));
     } else if (output == "systemd/journal") {
-      sinks.push_back(JournalSink());
+      opened.push_back(JournalOutput());
     } else if (output == "stdout") {
-      sinks.push_back(
-          StreamSink(STDOUT_FILENO, std::make_shared<spdlog::sinks::stdout_sink<StdoutMutex>>()));
+      opened.push_back(StreamOutput(stdout));
     } else {
-      try {  // the library's exceptions end here
-        sinks.push_back(std::make_shared<spdlog::sinks::basic_file_sink_mt>(output));
-      } catch (const spdlog::spdlog_ex& error) {
-        return absl::InvalidArgumentError(error.what());
-      }
+      ETCDD_ASSIGN_OR_RETURN(opened.emplace_back(), FileOutput(output));
     }
   }
-  if (silent) sinks.clear();
-  for (const spdlog::sink_ptr& sink : sinks) sink->set_pattern("%v");
-  Sink().sinks() = std::move(sinks);
+  if (silent) opened.clear();
+  Outputs() = std::move(opened);
   return absl::OkStatus();
 }
 
 absl::Status SetRotatingLogOutput(const std::string& path, const LogRotation& rotation) {
-  // As the logger itself, for the whole life of the process.
+  // As the outputs themselves, for the whole life of the process.
   static auto* const fs = NewPosixFileSystem().release();
   static auto* const clock = NewSystemClock().release();
   static auto* const background = NewThreadStrand("etcdd-logfiles").release();
   ETCDD_ASSIGN_OR_RETURN(std::shared_ptr<RotatingLogFile> file,
                          RotatingLogFile::Open({fs, clock, background}, path, rotation));
-  Sink().sinks() = {std::make_shared<OurSink>(
-      [file](spdlog::level::level_enum, std::string_view line) { file->Write(line); })};
+  Outputs() = {[file](LogLevel, std::string_view line) { file->Write(line); }};
   return absl::OkStatus();
 }
 
@@ -368,7 +317,7 @@ void Log(LogLevel level, std::string_view logger, const char* file, int line, st
   if (!LogEnabled(level)) return;
   const std::string text = FormatLine(level, logger, file, line, msg, fields);
   if (Queues().empty()) {
-    return Sink().log(SinkLevel(level), spdlog::string_view_t(text.data(), text.size()));
+    for (const LogOutput& output : Outputs()) WriteLine(output, level, text);
   }
   for (const auto& queue : Queues()) queue->Push(level, text);
   if (level >= LogLevel::kPanic) FlushLog();

@@ -51,14 +51,12 @@ std::unique_ptr<Journal> Journal::Connect(const std::string& socket) {
   return listens ? std::move(journal) : nullptr;
 }
 
-Journal::~Journal() { ::close(fd_); }
-
 // Fields of the form NAME=value, one a line (systemd: Native Journal Protocol).
 bool Journal::Send(int priority, std::string_view line) {
   const std::string datagram = absl::StrCat(
       "PRIORITY=", priority,
       "\nSYSLOG_IDENTIFIER=etcdd\nMESSAGE=", absl::string_view(line.data(), line.size()), "\n");
-  const ssize_t sent = ::send(fd_, datagram.data(), datagram.size(), MSG_NOSIGNAL);
+  const ssize_t sent = ::send(fd_.get(), datagram.data(), datagram.size(), MSG_NOSIGNAL);
   return sent == static_cast<ssize_t>(datagram.size());
 }
 

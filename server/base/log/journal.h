@@ -9,6 +9,8 @@
 #include <string>
 #include <string_view>
 
+#include "server/base/disk/descriptor.h"
+
 namespace etcdd::base {
 
 // Whether systemd has connected this descriptor to the journal: JOURNAL_STREAM names it.
@@ -24,9 +26,6 @@ class Journal {
 
   // Null when nobody listens there.
   static std::unique_ptr<Journal> Connect(const std::string& socket = kSocket);
-  ~Journal();
-  Journal(const Journal&) = delete;
-  Journal& operator=(const Journal&) = delete;
 
   // `priority` is syslog's: 2 critical, 3 error, 4 warning, 6 info, 7 debug. `line` has no new
   // line. False when it was not taken.
@@ -35,7 +34,7 @@ class Journal {
  private:
   explicit Journal(int fd) : fd_(fd) {}
 
-  const int fd_;
+  const Descriptor fd_;
 };
 
 }  // namespace etcdd::base

@@ -14,6 +14,9 @@
 
 namespace etcdd::raft {
 
+// raftpb.ConfState, as messages, .snap files and the WAL hold it.
+std::string EncodeConfState(const ConfState& state);
+
 // Appends exactly EncodedSize(entry) bytes.
 void AppendEncoded(const Entry& entry, std::string* out);
 

@@ -7,6 +7,7 @@
 #include "mvcc/bolt/file_view.h"
 #include "mvcc/revision.h"
 #include "mvcc/store/record_facts.h"
+#include "raft/codec.h"
 #include "server/backup/data_dir_draft.h"
 #include "server/backup/new_members.h"
 #include "server/base/coding.h"
@@ -85,7 +86,7 @@ absl::Status MakeLog(const Offline& offline, const server::BootstrapOptions& boo
     document.members.push_back({member.id, member.peer_urls, false, member.name, {}});
   }
   const uint64_t index = members.size();
-  const std::string conf_state = consensus::EncodeConfState(VotersOf(members));
+  const std::string conf_state = raft::EncodeConfState(VotersOf(members));
   snap::Snapshotter snapshotter(*offline.fs, *offline.clock, snap_dir);
   ETCDD_RETURN_IF_ERROR(
       snapshotter.Save({{kFirstTerm, index}, conf_state, snap::MembershipJson(document)}));

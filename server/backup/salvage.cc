@@ -12,6 +12,7 @@
 #include "mvcc/index/inventory.h"
 #include "mvcc/revision.h"
 #include "proto/wal_metadata.pb.h"
+#include "raft/codec.h"
 #include "server/backup/damaged_log.h"
 #include "server/backup/damaged_store.h"
 #include "server/backup/data_dir_draft.h"
@@ -234,7 +235,7 @@ class Salvager {
     conf_state.voters = cluster_.Voters();
     conf_state.learners = cluster_.Learners();
     if (conf_state.voters.empty()) conf_state.voters = {member_id_};
-    const std::string encoded = consensus::EncodeConfState(conf_state);
+    const std::string encoded = raft::EncodeConfState(conf_state);
     snap::Membership document;
     for (const membership::Member& member : cluster_.members()) {
       document.members.push_back(

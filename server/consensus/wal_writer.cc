@@ -3,22 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "proto/raft.pb.h"
+#include "raft/codec.h"
 #include "server/base/check.h"
 #include "server/base/failpoint.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::consensus {
-
-std::string EncodeConfState(const raft::ConfState& state) {
-  raftpb::ConfState out;
-  for (const raft::NodeId id : state.voters) out.add_voters(id);
-  for (const raft::NodeId id : state.learners) out.add_learners(id);
-  for (const raft::NodeId id : state.voters_outgoing) out.add_voters_outgoing(id);
-  for (const raft::NodeId id : state.learners_next) out.add_learners_next(id);
-  out.set_auto_leave(state.auto_leave);
-  return out.SerializeAsString();
-}
 
 WalWriter::WalWriter(Parts parts, std::unique_ptr<wal::Wal> wal, const LogStorage* storage,
                      std::function<void(Job&)> on_done)

@@ -34,9 +34,6 @@ inline constexpr absl::Duration kQuickSyncMax = absl::Milliseconds(5);
 // beginning of the part they are in.
 inline constexpr uint64_t kSavedBytesMax = 256 << 10;
 
-// Encoded raftpb.ConfState, as .snap files and the WAL hold it.
-std::string EncodeConfState(const raft::ConfState& state);
-
 class WalWriter {
  public:
   // Of a snapshot that this member has taken.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "raft/codec.h"
 #include "server/base/check.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
@@ -43,7 +44,7 @@ void SnapshotPolicy::OnSaved(SnapshotPoint point, const absl::Status& status) {
     parts_.on_fatal(status);
     return;
   }
-  wal::SnapshotRecord record{point.index, point.term, consensus::EncodeConfState(point.conf_state)};
+  wal::SnapshotRecord record{point.index, point.term, raft::EncodeConfState(point.conf_state)};
   const uint64_t index = point.index;
   loop_->SaveSnapshotMark(std::move(record), std::move(point.conf_state), catch_up_entries_,
                           lifetime_.Guard([this, index] {

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "raft/codec.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -133,7 +134,7 @@ snap::Snapshotter MemberStorage::NewSnapshotter() const {
 absl::Status MemberStorage::SaveSnapshot(const SnapshotPoint& point) const {
   ETCDD_FAILPOINT(raftBeforeSaveSnap);
   ETCDD_RETURN_IF_ERROR(NewSnapshotter().Save({{point.term, point.index},
-                                               consensus::EncodeConfState(point.conf_state),
+                                               raft::EncodeConfState(point.conf_state),
                                                point.membership_document}));
   ETCDD_FAILPOINT(raftAfterSaveSnap);
   return absl::OkStatus();

@@ -9,6 +9,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "proto/wal_metadata.pb.h"
+#include "raft/codec.h"
 #include "raft/conf_change.h"
 #include "server/base/status_macros.h"
 #include "server/consensus/raft_loop.h"
@@ -208,7 +209,7 @@ absl::Status ContinueLogBehind(base::FileSystem& fs, const base::Clock& clock,
                                                       ", the state received is that of ", "index ",
                                                       snapshot.index));
   }
-  const std::string conf_state = consensus::EncodeConfState(snapshot.conf_state);
+  const std::string conf_state = raft::EncodeConfState(snapshot.conf_state);
   snap::Snapshotter snapshotter(fs, clock, dir.SnapDir());
   ETCDD_RETURN_IF_ERROR(snapshotter.Save(
       {{snapshot.term, snapshot.index}, conf_state, std::string(snapshot.data.view())}));

@@ -41,19 +41,27 @@ RawNode::~RawNode() = default;
 
 void RawNode::Tick() { raft_->Tick(); }
 
-absl::Status RawNode::StepLocal(Message message) { return raft_->Step(std::move(message)); }
-
-void RawNode::Campaign() {
+void RawNode::StepLocal(MessageType type, NodeId from, bool reject) {
   Message m;
-  m.type = MessageType::kHup;
-  const absl::Status status = StepLocal(std::move(m));
+  m.type = type;
+  m.from = from;
+  m.reject = reject;
+  const absl::Status status = raft_->Step(std::move(m));
   ETCDD_CHECK(status.ok());
 }
 
+absl::Status RawNode::StepRequest(MessageType type, EntryType entry_type, base::Bytes data) {
+  Message m;
+  m.type = type;
+  m.from = raft_->id();
+  m.entries.push_back({entry_type, 0, 0, std::move(data)});
+  return raft_->Step(std::move(m));
+}
+
+void RawNode::Campaign() { StepLocal(MessageType::kHup); }
+
 absl::Status RawNode::Propose(base::Bytes data) {
-  std::vector<base::Bytes> one;
-  one.push_back(std::move(data));
-  return Propose(std::move(one));
+  return StepRequest(MessageType::kProp, EntryType::kNormal, std::move(data));
 }
 
 absl::Status RawNode::Propose(std::vector<base::Bytes> data) {
@@ -63,27 +71,15 @@ absl::Status RawNode::Propose(std::vector<base::Bytes> data) {
   m.from = raft_->id();
   m.entries.resize(data.size());
   for (size_t i = 0; i < data.size(); ++i) m.entries[i].data = std::move(data[i]);
-  return StepLocal(std::move(m));
+  return raft_->Step(std::move(m));
 }
 
 absl::Status RawNode::ProposeConfChange(const ConfChange& change) {
-  Message m;
-  m.type = MessageType::kProp;
-  m.from = raft_->id();
-  m.entries.resize(1);
-  m.entries[0].type = EntryType::kConfChange;
-  m.entries[0].data = Encode(change);
-  return StepLocal(std::move(m));
+  return StepRequest(MessageType::kProp, EntryType::kConfChange, Encode(change));
 }
 
 absl::Status RawNode::ProposeConfChange(const ConfChangeV2& change) {
-  Message m;
-  m.type = MessageType::kProp;
-  m.from = raft_->id();
-  m.entries.resize(1);
-  m.entries[0].type = EntryType::kConfChangeV2;
-  m.entries[0].data = Encode(change);
-  return StepLocal(std::move(m));
+  return StepRequest(MessageType::kProp, EntryType::kConfChangeV2, Encode(change));
 }
 
 ConfState RawNode::ApplyConfChange(const ConfChange& change) {
@@ -109,47 +105,18 @@ absl::Status RawNode::Step(Message message) {
 }
 
 absl::Status RawNode::ReadIndex(base::Bytes context) {
-  Message m;
-  m.type = MessageType::kReadIndex;
-  m.from = raft_->id();
-  m.entries.resize(1);
-  m.entries[0].data = std::move(context);
-  return StepLocal(std::move(m));
+  return StepRequest(MessageType::kReadIndex, EntryType::kNormal, std::move(context));
 }
 
-void RawNode::TransferLeader(NodeId target) {
-  Message m;
-  m.type = MessageType::kTransferLeader;
-  m.from = target;
-  const absl::Status status = StepLocal(std::move(m));
-  ETCDD_CHECK(status.ok());
-}
+void RawNode::TransferLeader(NodeId target) { StepLocal(MessageType::kTransferLeader, target); }
 
-void RawNode::ForgetLeader() {
-  Message m;
-  m.type = MessageType::kForgetLeader;
-  const absl::Status status = StepLocal(std::move(m));
-  ETCDD_CHECK(status.ok());
-}
+void RawNode::ForgetLeader() { StepLocal(MessageType::kForgetLeader); }
 
 void RawNode::ReportLeaderGone(NodeId leader) { raft_->ReportLeaderGone(leader); }
 
-void RawNode::ReportUnreachable(NodeId id) {
-  Message m;
-  m.type = MessageType::kUnreachable;
-  m.from = id;
-  const absl::Status status = StepLocal(std::move(m));
-  ETCDD_CHECK(status.ok());
-}
+void RawNode::ReportUnreachable(NodeId id) { StepLocal(MessageType::kUnreachable, id); }
 
-void RawNode::ReportSnapshot(NodeId id, bool ok) {
-  Message m;
-  m.type = MessageType::kSnapStatus;
-  m.from = id;
-  m.reject = !ok;
-  const absl::Status status = StepLocal(std::move(m));
-  ETCDD_CHECK(status.ok());
-}
+void RawNode::ReportSnapshot(NodeId id, bool ok) { StepLocal(MessageType::kSnapStatus, id, !ok); }
 
 void RawNode::OnEntriesRead() { raft_->OnEntriesRead(); }
 void RawNode::SetStorageSlow(bool slow) { raft_->set_storage_slow(slow); }
@@ -346,7 +313,6 @@ NodeStatus RawNode::Status() const {
     peer.match = progress.match();
     peer.next = progress.next();
     peer.pending_snapshot = progress.pending_snapshot();
-    peer.inflight_messages = progress.inflights().count();
     status.peers.push_back(peer);
   }
   return status;

@@ -44,7 +44,6 @@ struct PeerStatus {
   uint64_t match = 0;
   uint64_t next = 0;
   uint64_t pending_snapshot = 0;
-  uint64_t inflight_messages = 0;
 };
 
 struct NodeStatus {
@@ -196,8 +195,9 @@ class RawNode {
  private:
   explicit RawNode(std::unique_ptr<Raft> raft);
 
-  // Steps a message the node sent to itself, or the application's local input.
-  absl::Status StepLocal(Message message);
+  // The application's input as a message: one that cannot fail, and a request with one entry.
+  void StepLocal(MessageType type, NodeId from = kNoNode, bool reject = false);
+  absl::Status StepRequest(MessageType type, EntryType entry_type, base::Bytes data);
   void FillStorageAppend(Ready* ready);
   void FillStorageApply(Ready* ready);
 

@@ -1,6 +1,7 @@
 #include "cmd/etcdd/flag_values.h"
 
 #include <algorithm>
+#include <charconv>
 #include <limits>
 #include <optional>
 #include <utility>
@@ -20,13 +21,6 @@ using server::FeatureGates;
 
 absl::Status ParseError() { return absl::InvalidArgumentError("parse error"); }
 absl::Status RangeError() { return absl::OutOfRangeError("value out of range"); }
-
-int DigitOf(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return 99;
-}
 
 // Takes "0x", "0o", "0b" or a leading zero off and returns the base they stand for.
 unsigned TakeBase(std::string_view* text) {
@@ -74,28 +68,18 @@ absl::StatusOr<bool> ParseBool(std::string_view text) {
 }
 
 absl::StatusOr<uint64_t> ParseUint(std::string_view text, uint64_t max) {
-  if (text == "0") return 0;
-  if (text.empty()) return ParseError();
-  std::string_view digits = text;
-  const unsigned base = TakeBase(&digits);
-  uint64_t value = 0;
   // A "_" may stand behind a digit or a prefix, and not at the end.
-  bool digit_before = digits.size() != text.size();
-  bool overflow = false;
-  for (const char c : digits) {
-    if (c == '_') {
-      if (!digit_before) return ParseError();
-      digit_before = false;
-      continue;
-    }
-    const auto digit = static_cast<unsigned>(DigitOf(c));
-    if (digit >= base) return ParseError();
-    digit_before = true;
-    overflow = overflow || value > (max - digit) / base;
-    if (!overflow) value = value * base + digit;
+  if (text.starts_with('_') || text.ends_with('_') || text.find("__") != text.npos) {
+    return ParseError();
   }
-  if (digits.empty() || !digit_before) return ParseError();
-  if (overflow) return RangeError();
+  const int base = static_cast<int>(TakeBase(&text));
+  std::string digits(text);
+  std::erase(digits, '_');
+  uint64_t value = 0;
+  const char* const last = digits.data() + digits.size();
+  const auto [end, error] = std::from_chars(digits.data(), last, value, base);
+  if (digits.empty() || end != last) return ParseError();
+  if (error != std::errc() || value > max) return RangeError();
   return value;
 }
 

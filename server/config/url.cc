@@ -3,9 +3,9 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
+#include <charconv>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "server/base/status_macros.h"
@@ -41,14 +41,8 @@ bool SplitHostPort(std::string_view address, std::string* host, std::string_view
 }
 
 bool ParsePort(std::string_view text, uint16_t* port) {
-  uint32_t number = 0;
-  const bool digits = !text.empty() && std::all_of(text.begin(), text.end(), absl::ascii_isdigit);
-  if (!digits || !absl::SimpleAtoi(absl::string_view(text.data(), text.size()), &number) ||
-      number > UINT16_MAX) {
-    return false;
-  }
-  *port = static_cast<uint16_t>(number);
-  return true;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *port);
+  return error == std::errc() && end == text.data() + text.size();
 }
 
 bool IsIpAddress(const std::string& host) {

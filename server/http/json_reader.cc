@@ -1,6 +1,7 @@
 #include "server/http/json_reader.h"
 
 #include <algorithm>
+#include <charconv>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
@@ -131,17 +132,12 @@ absl::Status JsonReader::ReadEscape(std::string* out) {
 }
 
 int JsonReader::ReadHex() {
-  int value = 0;
-  for (int i = 0; i < 4; ++i, ++at_) {
-    const char c = at_ < text_.size() ? text_[at_] : ' ';
-    const int digit = IsDigit(c)               ? c - '0'
-                      : c >= 'a' && c <= 'f' ? c - 'a' + 10
-                      : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                             : -1;
-    if (digit < 0) return -1;
-    value = value * 16 + digit;
-  }
-  return value;
+  const std::string_view digits = text_.substr(at_, 4);
+  uint16_t value = 0;
+  const char* const first = digits.data();
+  const auto taken = std::from_chars(first, first + digits.size(), value, 16).ptr - first;
+  at_ += static_cast<size_t>(taken);
+  return taken == 4 ? value : -1;
 }
 
 bool JsonReader::TakeDigits() {

@@ -20,20 +20,10 @@ absl::string_view KeyOf(const RecordFields& fields) {
   return {fields.key.data(), fields.key.size()};
 }
 
-// -1 when absent.
-absl::StatusOr<int64_t> StoredRevision(const View& view, std::string_view name) {
-  const absl::StatusOr<std::string> stored = view.Get(Bucket::kMeta, name);
-  if (absl::IsNotFound(stored.status())) return -1;
-  ETCDD_RETURN_IF_ERROR(stored.status());
-  const auto decoded = DecodeRevision(*stored);
-  if (decoded) return decoded->revision.main;
-  return absl::DataLossError(absl::StrCat("mvcc: ", std::string(name), " is no revision"));
-}
-
 // What is scheduled counts: a start finishes it.
 absl::StatusOr<int64_t> CompactRevision(const View& view) {
-  ETCDD_ASSIGN_OR_RETURN(const int64_t finished, StoredRevision(view, "finishedCompactRev"));
-  ETCDD_ASSIGN_OR_RETURN(const int64_t scheduled, StoredRevision(view, "scheduledCompactRev"));
+  ETCDD_ASSIGN_OR_RETURN(const int64_t finished, ReadCompactRevision(view, "finishedCompactRev"));
+  ETCDD_ASSIGN_OR_RETURN(const int64_t scheduled, ReadCompactRevision(view, "scheduledCompactRev"));
   return std::max(finished, scheduled);
 }
 
@@ -73,6 +63,15 @@ absl::StatusOr<Newest> NewestRevisions(const View& view, int64_t revision) {
 }
 
 }  // namespace
+
+absl::StatusOr<int64_t> ReadCompactRevision(const View& view, std::string_view name) {
+  const absl::StatusOr<std::string> stored = view.Get(Bucket::kMeta, name);
+  if (absl::IsNotFound(stored.status())) return -1;
+  ETCDD_RETURN_IF_ERROR(stored.status());
+  const auto decoded = DecodeRevision(*stored);
+  if (decoded) return decoded->revision.main;
+  return absl::DataLossError(absl::StrCat("mvcc: ", std::string(name), " is no revision"));
+}
 
 absl::StatusOr<int64_t> LastRevision(const View& view) {
   ETCDD_ASSIGN_OR_RETURN(const int64_t compact, CompactRevision(view));

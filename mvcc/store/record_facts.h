@@ -6,12 +6,16 @@
 // Thread-safe: no state. Each call reads the key bucket, some twice, and keeps an entry per key.
 
 #include <cstdint>
+#include <string_view>
 
 #include "absl/status/statusor.h"
 #include "mvcc/backend/backend.h"
 #include "mvcc/store/hash_kv.h"
 
 namespace etcdd::mvcc {
+
+// The revision in the meta record `name`; -1 when absent. Cheap.
+absl::StatusOr<int64_t> ReadCompactRevision(const View& view, std::string_view name);
 
 // The store's current revision. Cheap.
 absl::StatusOr<int64_t> LastRevision(const View& view);

@@ -19,6 +19,7 @@
 #include "mvcc/index/huge_pages.h"
 #include "mvcc/index/index_load.h"
 #include "mvcc/record.h"
+#include "mvcc/store/record_facts.h"
 #include "mvcc/store/store_state.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -218,18 +219,6 @@ class ContentLoader {
   size_t shared_prefix_ = 0;
   bool ascending_ = true;
 };
-
-// -1 when absent.
-absl::StatusOr<int64_t> ReadCompactRevision(const View& view, std::string_view key) {
-  const absl::StatusOr<std::string> stored = view.Get(Bucket::kMeta, key);
-  if (absl::IsNotFound(stored.status())) return -1;
-  if (!stored.ok()) return stored.status();
-  const auto decoded = DecodeRevision(*stored);
-  if (!decoded) {
-    return absl::DataLossError(absl::StrCat("mvcc: ", std::string(key), " is no revision"));
-  }
-  return decoded->revision.main;
-}
 
 }  // namespace
 

@@ -38,7 +38,6 @@ absl::StatusOr<Downgrade> DowngradeFromJson(const std::string& text) {
 absl::Status Cluster::Restore(const mvcc::View& view) {
   members_.clear();
   removed_.clear();
-  version_.clear();
   ETCDD_ASSIGN_OR_RETURN(feature_level_, mvcc::ReadFeatureLevel(view));
   ETCDD_ASSIGN_OR_RETURN(const auto members, mvcc::ReadBucket(view, mvcc::Bucket::kMembers));
   for (const auto& [key, json] : members) {
@@ -47,27 +46,17 @@ absl::Status Cluster::Restore(const mvcc::View& view) {
   }
   ETCDD_ASSIGN_OR_RETURN(const auto removed, mvcc::ReadBucket(view, mvcc::Bucket::kMembersRemoved));
   for (const auto& [key, value] : removed) removed_.insert(MemberIdFromText(key));
-  auto version = view.Get(mvcc::Bucket::kCluster, kClusterVersionKey);
-  if (version.ok()) {
-    version_ = *version;
-  } else if (!absl::IsNotFound(version.status())) {
-    return version.status();
-  }
-  const absl::Status finished = view.Get(mvcc::Bucket::kCluster, kMigrationFinishedKey).status();
-  if (!finished.ok() && !absl::IsNotFound(finished)) return finished;
-  migration_finished_ = finished.ok();
-  const absl::Status met = view.Get(mvcc::Bucket::kCluster, kMetEtcdKey).status();
-  if (!met.ok() && !absl::IsNotFound(met)) return met;
-  met_etcd_ = met.ok();
-  const auto refused = view.Get(mvcc::Bucket::kCluster, kRefusedLearnersKey);
-  if (!refused.ok() && !absl::IsNotFound(refused.status())) return refused.status();
-  ETCDD_ASSIGN_OR_RETURN(refused_learners_, MembersFromJson(refused.value_or("[]")));
-  downgrade_ = {};
-  auto downgrade = view.Get(mvcc::Bucket::kCluster, kDowngradeKey);
-  had_downgrade_ = downgrade.ok();
-  if (absl::IsNotFound(downgrade.status())) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(downgrade.status());
-  ETCDD_ASSIGN_OR_RETURN(downgrade_, DowngradeFromJson(*downgrade));
+  ETCDD_ASSIGN_OR_RETURN(const auto records, mvcc::ReadBucket(view, mvcc::Bucket::kCluster));
+  const auto record = [&records](std::string_view key, const char* absent) {
+    const auto found = records.find(key);
+    return found == records.end() ? std::string(absent) : found->second;
+  };
+  version_ = record(kClusterVersionKey, "");
+  migration_finished_ = records.contains(kMigrationFinishedKey);
+  met_etcd_ = records.contains(kMetEtcdKey);
+  had_downgrade_ = records.contains(kDowngradeKey);
+  ETCDD_ASSIGN_OR_RETURN(refused_learners_, MembersFromJson(record(kRefusedLearnersKey, "[]")));
+  ETCDD_ASSIGN_OR_RETURN(downgrade_, DowngradeFromJson(record(kDowngradeKey, "{}")));
   return absl::OkStatus();
 }
 

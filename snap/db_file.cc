@@ -28,15 +28,13 @@ std::optional<uint64_t> ParseDbName(std::string_view file_name) {
 }
 
 DbFileWriter::DbFileWriter(base::FileSystem& fs, const DbHooks& hooks, std::string draft,
-                           std::string path, std::unique_ptr<base::File> file,
-                           std::unique_ptr<DbVerifier> verifier)
+                           std::string path, std::unique_ptr<base::File> file)
     : fs_(fs),
       hooks_(hooks),
       begin_(Now()),
       draft_(std::move(draft)),
       path_(std::move(path)),
-      file_(std::move(file)),
-      verifier_(std::move(verifier)) {}
+      file_(std::move(file)) {}
 
 DbFileWriter::~DbFileWriter() {
   file_.reset();
@@ -51,8 +49,7 @@ DbFileWriter::~DbFileWriter() {
 absl::Status DbFileWriter::Append(std::string_view piece) {
   ETCDD_RETURN_IF_ERROR(status_);
   ETCDD_CHECK(file_ != nullptr);
-  if (verifier_ != nullptr) status_ = verifier_->Append(piece);
-  if (status_.ok()) status_ = Write(piece);
+  status_ = Write(piece);
   return status_;
 }
 
@@ -84,7 +81,6 @@ absl::Status DbFileWriter::Commit() {
 }
 
 absl::Status DbFileWriter::Publish() {
-  if (verifier_ != nullptr) ETCDD_RETURN_IF_ERROR(verifier_->Finish());
   ETCDD_RETURN_IF_ERROR(Sync());
   file_.reset();
   ETCDD_RETURN_IF_ERROR(fs_.Rename(draft_, path_));
@@ -107,13 +103,11 @@ DbFiles::DbFiles(base::FileSystem& fs, std::string dir, DbHooks hooks)
   ETCDD_CHECK(hooks_.clock != nullptr || (!hooks_.on_sync && !hooks_.on_save));
 }
 
-absl::StatusOr<std::unique_ptr<DbFileWriter>> DbFiles::Receive(
-    uint64_t index, std::unique_ptr<DbVerifier> verifier) {
+absl::StatusOr<std::unique_ptr<DbFileWriter>> DbFiles::Receive(uint64_t index) {
   const std::string draft =
       base::JoinPath(dir_, absl::StrCat("tmp-", FormatDbName(index), ".", received_.fetch_add(1)));
   ETCDD_ASSIGN_OR_RETURN(auto file, fs_.Open(draft, base::OpenMode::kTruncate));
-  return std::make_unique<DbFileWriter>(fs_, hooks_, draft, PathOf(index), std::move(file),
-                                        std::move(verifier));
+  return std::make_unique<DbFileWriter>(fs_, hooks_, draft, PathOf(index), std::move(file));
 }
 
 absl::StatusOr<DbFileReader> DbFiles::Open(uint64_t index) const {

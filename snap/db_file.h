@@ -2,10 +2,10 @@
 
 // Images of a backend that other members sent, DATADIR/member/snap/INDEX.snap.db (16-digit hex),
 // INDEX being the raft index of the snapshot the image belongs to. What the bytes mean is not known
-// here: whoever receives one says how it is checked.
+// here: whoever receives one checks it.
 //
 // An image is written under a temporary name (it begins with "tmp", so Snapshotter::RemoveLeftovers
-// takes what a crash leaves), checked and synced while it arrives, renamed, and the directory is
+// takes what a crash leaves), synced while it arrives, renamed, and the directory is
 // synced: under its name it is whole.
 
 #include <atomic>
@@ -25,15 +25,6 @@
 
 namespace etcdd::snap {
 
-// Looks at an image as it arrives. Confined to one thread at a time.
-class DbVerifier {
- public:
-  virtual ~DbVerifier() = default;
-  virtual absl::Status Append(std::string_view piece) = 0;
-  // All of it was appended.
-  virtual absl::Status Finish() = 0;
-};
-
 // Metrics; each may be empty. Called on the writer's thread.
 struct DbHooks {
   const base::Clock* clock = nullptr;  // required when one of the others is set
@@ -45,24 +36,19 @@ struct DbHooks {
 // it wrote. Confined to one thread at a time; blocks on the disk.
 class DbFileWriter {
  public:
-  // `file` is open under the name `draft`, in the directory of `path`. `verifier` may be null.
+  // `file` is open under the name `draft`, in the directory of `path`.
   DbFileWriter(base::FileSystem& fs, const DbHooks& hooks, std::string draft, std::string path,
-               std::unique_ptr<base::File> file, std::unique_ptr<DbVerifier> verifier);
+               std::unique_ptr<base::File> file);
   ~DbFileWriter();
   DbFileWriter(const DbFileWriter&) = delete;
   DbFileWriter& operator=(const DbFileWriter&) = delete;
 
-  // Checks and writes. An error is final: the verifier's, or the disk's (ResourceExhausted when it
-  // is full).
+  // An error is final; ResourceExhausted when the disk is full.
   absl::Status Append(std::string_view piece);
-  // Finishes the check and makes the image durable under its name; one that is there already is
-  // replaced at once. After an error nothing under the name has changed, or it is the new image
-  // whose durability is unknown. Requires: called once, after no Append failed.
+  // Makes the image durable under its name; one that is there already is replaced at once. After an
+  // error nothing under the name has changed, or it is the new image whose durability is unknown.
+  // Requires: called once, after no Append failed.
   absl::Status Commit();
-
-  uint64_t bytes() const { return bytes_; }
-  // Where the image is once committed.
-  const std::string& path() const { return path_; }
 
  private:
   absl::Status Write(std::string_view piece);
@@ -76,7 +62,6 @@ class DbFileWriter {
   const std::string draft_;
   const std::string path_;
   std::unique_ptr<base::File> file_;
-  const std::unique_ptr<DbVerifier> verifier_;
   absl::Status status_;
   uint64_t bytes_ = 0;
   uint64_t synced_bytes_ = 0;
@@ -110,8 +95,7 @@ class DbFiles {
   DbFiles(base::FileSystem& fs, std::string dir, DbHooks hooks = {});
 
   // Begins to write the image of `index`. Several may be under way at once, of one index too.
-  absl::StatusOr<std::unique_ptr<DbFileWriter>> Receive(uint64_t index,
-                                                        std::unique_ptr<DbVerifier> verifier);
+  absl::StatusOr<std::unique_ptr<DbFileWriter>> Receive(uint64_t index);
   // NotFound when there is none of this index.
   absl::StatusOr<DbFileReader> Open(uint64_t index) const;
   std::string PathOf(uint64_t index) const;

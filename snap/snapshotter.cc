@@ -43,7 +43,7 @@ absl::Status Snapshotter::WriteFile(const Snapshot& snapshot) {
   const std::string draft = base::JoinPath(dir_, absl::StrCat("tmp-", name, ".part"));
   ETCDD_ASSIGN_OR_RETURN(auto file, fs_.Open(draft, base::OpenMode::kTruncate));
   DbFileWriter writer(fs_, {&clock_, hooks_.on_sync, nullptr}, draft, base::JoinPath(dir_, name),
-                      std::move(file), /*verifier=*/nullptr);
+                      std::move(file));
   ETCDD_RETURN_IF_ERROR(writer.Append(content));
   return writer.Commit();
 }

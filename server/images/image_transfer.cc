@@ -59,43 +59,40 @@ class DatabaseSource : public consensus::ImageSource {
   bool measured_ = false;
 };
 
-// Checks an image, and that it contains exactly the entries up to an index.
-class IndexVerifier : public snap::DbVerifier {
+// Writes an image to its file, and checks it and that it contains exactly the entries up to an
+// index. An error is final.
+class ImageFileSink : public consensus::ImageSink {
  public:
-  explicit IndexVerifier(uint64_t index) : index_(index) {}
+  ImageFileSink(std::unique_ptr<snap::DbFileWriter> writer, uint64_t index)
+      : writer_(std::move(writer)), index_(index) {}
 
   absl::Status Append(std::string_view piece) override {
-    return parser_.Append(
+    ETCDD_RETURN_IF_ERROR(status_);
+    status_ = parser_.Append(
         piece, [this](mvcc::Bucket bucket, std::string_view key, std::string_view value) {
           if (bucket == mvcc::Bucket::kMeta && key == kConsistentIndexKey && value.size() == 8) {
             contained_ = base::ReadBigEndian64(value.data());
           }
           return absl::OkStatus();
         });
+    if (status_.ok()) status_ = writer_->Append(piece);
+    return status_;
   }
 
-  absl::Status Finish() override {
+  absl::Status Commit() override {
+    ETCDD_RETURN_IF_ERROR(status_);
     ETCDD_RETURN_IF_ERROR(parser_.Finish());
-    if (contained_ == index_) return absl::OkStatus();
+    if (contained_ == index_) return writer_->Commit();
     return absl::DataLossError(absl::StrCat("the backend image contains entries up to index ",
                                             contained_, ", its snapshot up to ", index_));
   }
 
  private:
+  const std::unique_ptr<snap::DbFileWriter> writer_;
   const uint64_t index_;
   uint64_t contained_ = 0;
   mvcc::ImageParser parser_;
-};
-
-class DbFileSink : public consensus::ImageSink {
- public:
-  explicit DbFileSink(std::unique_ptr<snap::DbFileWriter> writer) : writer_(std::move(writer)) {}
-
-  absl::Status Append(std::string_view piece) override { return writer_->Append(piece); }
-  absl::Status Commit() override { return writer_->Commit(); }
-
- private:
-  const std::unique_ptr<snap::DbFileWriter> writer_;
+  absl::Status status_;
 };
 
 }  // namespace
@@ -125,8 +122,8 @@ absl::StatusOr<BackendImage> ImageOf(std::shared_ptr<const mvcc::Backend> backen
 
 absl::StatusOr<std::unique_ptr<consensus::ImageSink>> ReceiveImage(snap::DbFiles& files,
                                                                    uint64_t index) {
-  ETCDD_ASSIGN_OR_RETURN(auto writer, files.Receive(index, std::make_unique<IndexVerifier>(index)));
-  return std::make_unique<DbFileSink>(std::move(writer));
+  ETCDD_ASSIGN_OR_RETURN(auto writer, files.Receive(index));
+  return std::make_unique<ImageFileSink>(std::move(writer), index);
 }
 
 }  // namespace etcdd::server

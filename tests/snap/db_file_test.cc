@@ -21,24 +21,6 @@ using testing::FileOp;
 
 constexpr char kDir[] = "/snap";
 
-// An image is good when it ends with a dot and has no other.
-class DotVerifier : public DbVerifier {
- public:
-  absl::Status Append(std::string_view piece) override {
-    if (ended_) return absl::DataLossError("more behind the dot");
-    const size_t dot = piece.find('.');
-    ended_ = dot != std::string_view::npos;
-    if (ended_ && dot + 1 != piece.size()) return absl::DataLossError("more behind the dot");
-    return absl::OkStatus();
-  }
-  absl::Status Finish() override {
-    return ended_ ? absl::OkStatus() : absl::DataLossError("no dot");
-  }
-
- private:
-  bool ended_ = false;
-};
-
 class DbFileTest : public ::testing::Test {
  protected:
   DbFileTest() {
@@ -47,7 +29,7 @@ class DbFileTest : public ::testing::Test {
   }
 
   absl::Status Receive(uint64_t index, const std::vector<std::string>& pieces) {
-    auto writer = files_.Receive(index, std::make_unique<DotVerifier>());
+    auto writer = files_.Receive(index);
     if (!writer.ok()) return writer.status();
     for (const std::string& piece : pieces) {
       if (absl::Status status = (*writer)->Append(piece); !status.ok()) return status;
@@ -108,7 +90,7 @@ TEST_F(DbFileTest, ALargeOneIsReadInPiecesAndSyncedOnTheWay) {
 
 TEST_F(DbFileTest, UncommittedItLeavesNothing) {
   {
-    auto writer = *files_.Receive(5, std::make_unique<DotVerifier>());
+    auto writer = *files_.Receive(5);
     ASSERT_EQ(writer->Append("half"), absl::OkStatus());
     EXPECT_EQ(Names().size(), 1u);
     EXPECT_TRUE(absl::StartsWith(Names()[0], "tmp"));
@@ -116,14 +98,8 @@ TEST_F(DbFileTest, UncommittedItLeavesNothing) {
   EXPECT_THAT(Names(), IsEmpty());
 }
 
-TEST_F(DbFileTest, ADamagedOneIsRefusedOnTheWayOrAtTheEnd) {
-  EXPECT_EQ(Receive(5, {"a.b", "c."}), absl::DataLossError("more behind the dot"));
-  EXPECT_EQ(Receive(5, {"abc"}), absl::DataLossError("no dot"));
-  EXPECT_THAT(Names(), IsEmpty());
-}
-
 TEST_F(DbFileTest, AnErrorIsFinal) {
-  auto writer = *files_.Receive(5, std::make_unique<DotVerifier>());
+  auto writer = *files_.Receive(5);
   fs_.Inject({.op = FileOp::kWrite});
   ASSERT_FALSE(writer->Append("a").ok());
   EXPECT_FALSE(writer->Append("b.").ok());
@@ -133,8 +109,8 @@ TEST_F(DbFileTest, AnErrorIsFinal) {
 }
 
 TEST_F(DbFileTest, SeveralAtOnceDoNotMeet) {
-  auto first = *files_.Receive(5, std::make_unique<DotVerifier>());
-  auto second = *files_.Receive(5, std::make_unique<DotVerifier>());
+  auto first = *files_.Receive(5);
+  auto second = *files_.Receive(5);
   ASSERT_EQ(first->Append("first."), absl::OkStatus());
   ASSERT_EQ(second->Append("second."), absl::OkStatus());
   ASSERT_EQ(second->Commit(), absl::OkStatus());
@@ -241,11 +217,12 @@ TEST_F(DbFileTest, DurationsAreReported) {
                 {.clock = &clock,
                  .on_sync = [&](absl::Duration) { ++syncs; },
                  .on_save = [&](absl::Duration took) { saves.push_back(took); }});
-  for (const char* piece : {"not good", "good."}) {
-    auto writer = *files.Receive(1, std::make_unique<DotVerifier>());
+  for (const bool fails : {true, false}) {
+    auto writer = *files.Receive(1);
     clock.AdvanceBy(absl::Seconds(2));
-    ASSERT_EQ(writer->Append(piece), absl::OkStatus());
-    EXPECT_EQ(writer->Commit().ok(), std::string(piece) == "good.");
+    if (fails) fs_.Inject({.op = FileOp::kWrite});
+    EXPECT_EQ(writer->Append("image").ok(), !fails);
+    EXPECT_EQ(writer->Commit().ok(), !fails);
   }
   EXPECT_EQ(syncs, 1);
   EXPECT_THAT(saves, ElementsAre(absl::Seconds(2)));

@@ -202,6 +202,12 @@ TEST_F(InstallImageTest, ASinkThatIsDroppedLeavesNothing) {
   EXPECT_THAT(Names(), ElementsAre("etcdd.db"));
   sink = *ReceiveImage(files_, 10);
   EXPECT_TRUE(absl::IsDataLoss(sink->Append("this is something else")));
+  EXPECT_TRUE(absl::IsDataLoss(sink->Commit()));
+  sink = *ReceiveImage(files_, 10);
+  ASSERT_EQ(sink->Append("etcdd"), absl::OkStatus());
+  EXPECT_TRUE(absl::IsDataLoss(sink->Commit()));
+  sink.reset();
+  EXPECT_THAT(Names(), ElementsAre("etcdd.db"));
 }
 
 // Installs with the power going after `operations`, and starts anew. True when the work was done

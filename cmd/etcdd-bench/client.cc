@@ -41,58 +41,54 @@ std::string EndText(const net::RequestEnd& end) {
                       end.status.message());
 }
 
-absl::StatusOr<net::DialTarget> ParseEndpoint(const std::string& endpoint, const Options& options) {
+Transport::Transport()
+    : dialer({&loop, [this](int fd, const net::DialTarget& target) {
+                return net::NewTlsClientStream(fd, tls.get(), target.host);
+              }}) {
+  for (const char* const path : kMethodPaths) starts.emplace_back().method = path;
+}
+
+absl::Status Transport::AddMember(const std::string& endpoint, const Options& options) {
   const bool has_files =
       !options.ca_file.empty() || !options.cert_file.empty() || !options.key_file.empty();
   const char* const scheme = absl::StrContains(endpoint, "://") ? ""
                              : has_files                        ? "https://"
                                                                 : "http://";
-  return net::ParseDialUrl(scheme + endpoint);
-}
-
-absl::StatusOr<std::unique_ptr<net::TlsClientContext>> NewTlsContext(base::FileSystem* files,
-                                                                     const Options& options) {
-  net::TlsConfig tls;
-  tls.trusted_ca_file = options.ca_file;
-  tls.cert_file = options.cert_file;
-  tls.key_file = options.key_file;
-  tls.alpn_protocols = {"h2"};
-  return net::TlsClientContext::Create(files, std::move(tls));
+  ETCDD_ASSIGN_OR_RETURN(members.emplace_back(), net::ParseDialUrl(scheme + endpoint));
+  if (!members.back().tls || tls != nullptr) return absl::OkStatus();
+  net::TlsConfig config;
+  config.trusted_ca_file = options.ca_file;
+  config.cert_file = options.cert_file;
+  config.key_file = options.key_file;
+  config.alpn_protocols = {"h2"};
+  ETCDD_ASSIGN_OR_RETURN(tls, net::TlsClientContext::Create(files.get(), std::move(config)));
+  return absl::OkStatus();
 }
 
 absl::StatusOr<std::unique_ptr<Client>> Client::New(const Options& options) {
-  ETCDD_ASSIGN_OR_RETURN(const auto target, ParseEndpoint(options.endpoint, options));
-  std::unique_ptr<Client> client(new Client(options, target));
-  if (!target.tls) return client;
-  ETCDD_ASSIGN_OR_RETURN(client->tls_, NewTlsContext(client->files_.get(), options));
+  std::unique_ptr<Client> client(new Client(options));
+  ETCDD_RETURN_IF_ERROR(client->transport_.AddMember(options.endpoint, options));
+  client->link_options_.authority = client->transport_.members.front().authority;
+  client->link_options_.tls = client->transport_.members.front().tls;
   return client;
 }
 
-Client::Client(const Options& options, net::DialTarget target)
-    : target_(std::move(target)),
-      dialer_({&loop_,
-               [this](int fd, const net::DialTarget& dialed) {
-                 return net::NewTlsClientStream(fd, tls_.get(), dialed.host);
-               }}),
-      timer_fd_(timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC)) {
+Client::Client(const Options& options)
+    : timer_fd_(timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC)) {
   ETCDD_CHECK(timer_fd_ >= 0);
-  loop_.Watch(timer_fd_, this);
-  link_options_.authority = target_.authority;
-  link_options_.tls = target_.tls;
+  transport_.loop.Watch(timer_fd_, this);
   link_options_.greeting_wait_max = absl::InfiniteDuration();  // Connect has a limit of its own
   link_options_.write_after_read = true;
   link_options_.reply_window_bytes = static_cast<int32_t>(options.receive_window_bytes);
   link_options_.replies_window_bytes =
       std::max(link_options_.reply_window_bytes, kConnectionWindowBytesMin);
-  for (const char* const path : kMethodPaths) {
-    net::RequestStart& start = starts_.emplace_back();
-    start.method = path;
+  for (net::RequestStart& start : transport_.starts) {
     if (!options.token.empty()) start.metadata.emplace_back("token", options.token);
   }
 }
 
 Client::~Client() {
-  loop_.Unwatch(timer_fd_, this);
+  transport_.loop.Unwatch(timer_fd_, this);
   close(timer_fd_);
 }
 
@@ -100,15 +96,17 @@ absl::StatusOr<std::vector<net::GrpcLink*>> Client::Connect(uint32_t count, doub
   std::vector<net::GrpcLink*> made;
   net::GrpcLink::Owner* const owner = this;
   // Limits count from the loop's time, which stands still between turns.
-  loop_.RunTurn(absl::ZeroDuration());
+  transport_.loop.RunTurn(absl::ZeroDuration());
   // One at a time: many at once would overflow the server's backlog.
   while (made.size() < count) {
     std::optional<net::Dialer::Result> stream;
-    const auto attempt = dialer_.Dial(target_, absl::Seconds(timeout_s),
-                                      [&stream](auto result) { stream = std::move(result); });
-    while (!stream.has_value()) loop_.RunTurn(absl::InfiniteDuration());
+    const auto attempt =
+        transport_.dialer.Dial(transport_.members.front(), absl::Seconds(timeout_s),
+                               [&stream](auto result) { stream = std::move(result); });
+    while (!stream.has_value()) transport_.loop.RunTurn(absl::InfiniteDuration());
     ETCDD_RETURN_IF_ERROR(stream->status());
-    links_.push_back(std::make_unique<net::GrpcLink>(&loop_, &dialer_.receive_buffer(), owner,
+    links_.push_back(std::make_unique<net::GrpcLink>(&transport_.loop,
+                                                     &transport_.dialer.receive_buffer(), owner,
                                                      **std::move(stream), link_options_));
     made.push_back(links_.back().get());
   }
@@ -119,7 +117,7 @@ absl::StatusOr<std::vector<net::GrpcLink*>> Client::Connect(uint32_t count, doub
 }
 
 int32_t Client::Open(net::GrpcLink* link, Method method, net::AnswerHandler* handler) {
-  return link->ready() ? link->Open(starts_[method], handler) : 0;
+  return link->ready() ? link->Open(transport_.starts[method], handler) : 0;
 }
 
 int32_t Client::Ask(net::GrpcLink* link, Method method, const Message& message,
@@ -154,7 +152,7 @@ absl::Status Client::RunUntil(const std::function<bool()>& done,
                               const std::function<uint64_t()>& wake_ns) {
   while (failure_.ok() && !done()) {
     WakeAt(wake_ns());
-    loop_.RunTurn(absl::InfiniteDuration());
+    transport_.loop.RunTurn(absl::InfiniteDuration());
   }
   return failure_;
 }

@@ -36,10 +36,21 @@ inline uint64_t Nanoseconds(double seconds) { return static_cast<uint64_t>(secon
 // "grpc-status 8: ...", with -1 where the connection broke.
 std::string EndText(const net::RequestEnd& end);
 
-// An endpoint without a scheme has TLS if `options` name a file for it.
-absl::StatusOr<net::DialTarget> ParseEndpoint(const std::string& endpoint, const Options& options);
-absl::StatusOr<std::unique_ptr<net::TlsClientContext>> NewTlsContext(base::FileSystem* files,
-                                                                     const Options& options);
+// An event loop, and all that is needed to connect to the members from it.
+struct Transport {
+  Transport();
+  // An endpoint without a scheme has TLS if `options` name a file for it.
+  // Error: the endpoint or a file of TLS is wrong.
+  absl::Status AddMember(const std::string& endpoint, const Options& options);
+
+  const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
+  const std::unique_ptr<base::FileSystem> files = base::NewPosixFileSystem();
+  std::unique_ptr<net::TlsClientContext> tls;  // null: plain text
+  net::EventLoop loop{clock.get()};
+  net::Dialer dialer;
+  std::vector<net::DialTarget> members;
+  std::vector<net::RequestStart> starts;  // by method
+};
 
 class Client final : private net::GrpcLink::Owner, private net::IoHandler {
  public:
@@ -71,20 +82,14 @@ class Client final : private net::GrpcLink::Owner, private net::IoHandler {
   absl::Status RunUntil(const std::function<bool()>& done, uint64_t deadline_ns);
 
  private:
-  Client(const Options& options, net::DialTarget target);
+  explicit Client(const Options& options);
   void WakeAt(uint64_t wake_ns);
   void OnReady(uint32_t /*events*/) override { wake_ns_ = UINT64_MAX; }
   void OnLinkReady(net::GrpcLink* /*link*/) override { ++ready_links_; }
   void OnLinkClosing(net::GrpcLink* link, const absl::Status& why, bool over) override;
 
-  const net::DialTarget target_;
+  Transport transport_;  // to one member
   net::GrpcLink::Options link_options_;
-  std::vector<net::RequestStart> starts_;  // by method
-  const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
-  const std::unique_ptr<base::FileSystem> files_ = base::NewPosixFileSystem();
-  std::unique_ptr<net::TlsClientContext> tls_;  // null: plain text
-  net::EventLoop loop_{clock_.get()};
-  net::Dialer dialer_;
   // A timerfd: the loop's own timers count milliseconds, too coarse to pace puts.
   const int timer_fd_;
   uint64_t wake_ns_ = UINT64_MAX;  // what it is set to

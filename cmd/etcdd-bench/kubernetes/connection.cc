@@ -22,25 +22,6 @@ bool IsWorthRepeating(const absl::Status& status) {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<Network>> Network::New(const Options& options,
-                                                      const std::vector<std::string>& endpoints) {
-  auto network = std::make_unique<Network>();
-  for (const std::string& endpoint : endpoints) {
-    ETCDD_ASSIGN_OR_RETURN(const auto target, ParseEndpoint(endpoint, options));
-    network->members.push_back(target);
-    if (!target.tls || network->tls != nullptr) continue;
-    ETCDD_ASSIGN_OR_RETURN(network->tls, NewTlsContext(network->files.get(), options));
-  }
-  return network;
-}
-
-Network::Network()
-    : dialer({&loop, [this](int fd, const net::DialTarget& target) {
-                return net::NewTlsClientStream(fd, tls.get(), target.host);
-              }}) {
-  for (const char* const path : kMethodPaths) starts.emplace_back().method = path;
-}
-
 void Network::RunTick() {
   uint64_t now_ns = MonotonicNow();
   const uint64_t end_ns = now_ns - now_ns % kTick_ns + kTick_ns;

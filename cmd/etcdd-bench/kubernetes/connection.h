@@ -23,23 +23,10 @@ namespace etcdd::bench::kubernetes {
 inline constexpr uint64_t kRetryPause_ns = 50'000'000;
 
 // What all connections of a run share.
-struct Network {
-  // Error: an endpoint or a file of TLS is wrong.
-  static absl::StatusOr<std::unique_ptr<Network>> New(const Options& options,
-                                                      const std::vector<std::string>& endpoints);
-  Network();
-
+struct Network : Transport {
   // Serves the connections for one tick. Requests leave together at the ticks, which saves the
   // generator most of its system calls.
   void RunTick();
-
-  const std::unique_ptr<base::Clock> clock = base::NewSystemClock();
-  const std::unique_ptr<base::FileSystem> files = base::NewPosixFileSystem();
-  std::unique_ptr<net::TlsClientContext> tls;
-  net::EventLoop loop{clock.get()};
-  net::Dialer dialer;
-  std::vector<net::DialTarget> members;
-  std::vector<net::RequestStart> starts;  // by method
 
   // The first reason to end the run. DataLoss: an answer was wrong.
   absl::Status failure;

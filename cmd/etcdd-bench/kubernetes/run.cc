@@ -158,8 +158,11 @@ class Cluster {
 }  // namespace
 
 absl::StatusOr<Report> Run(const Options& options, const Plan& plan) {
-  ETCDD_ASSIGN_OR_RETURN(const auto network, Network::New(options, plan.endpoints));
-  Cluster cluster(network.get(), plan);
+  Network network;
+  for (const std::string& endpoint : plan.endpoints) {
+    ETCDD_RETURN_IF_ERROR(network.AddMember(endpoint, options));
+  }
+  Cluster cluster(&network, plan);
   ETCDD_RETURN_IF_ERROR(cluster.LoadObjects());
   if (plan.wait && std::getchar() == EOF) return absl::CancelledError("standard input has ended");
   ETCDD_RETURN_IF_ERROR(cluster.StartWatches());

@@ -12,17 +12,13 @@ namespace etcdd::bench {
 namespace {
 
 bool ParseEvent(std::string_view event, WatchEvent* out) {
-  auto kv = FindContent(event, 2);
-  if (!kv.has_value()) return false;
-  while (!kv->empty()) {
-    const auto field = TakeField(&*kv);
-    if (!field.has_value()) return false;
-    if (field->number == 4) out->version = static_cast<int64_t>(field->varint);
-    if (field->number == 5 && field->content.size() >= kStampBytes) {
-      std::memcpy(&out->stamp, field->content.data(), kStampBytes);
+  const auto kv = FindContent(event, 2);
+  return kv.has_value() && VisitFields(*kv, [out](const Field& field) {
+    if (field.number == 4) out->version = static_cast<int64_t>(field.varint);
+    if (field.number == 5 && field.content.size() >= kStampBytes) {
+      std::memcpy(&out->stamp, field.content.data(), kStampBytes);
     }
-  }
-  return true;
+  });
 }
 
 // Stands for a key while a template is encoded; no digit, letter or tag looks like it.
@@ -160,14 +156,13 @@ bool ReplyMatches(const Expectation& expected, std::string_view message) {
   // By the number of a field: how often it occurs, and its last value.
   std::array<uint32_t, 5> occurrences{};
   std::array<uint64_t, 5> varints{};
-  while (!message.empty()) {
-    const auto field = TakeField(&message);
-    if (!field.has_value()) return false;
-    if (field->number >= occurrences.size()) continue;
-    ++occurrences[field->number];
-    varints[field->number] = field->varint;
-  }
-  if (occurrences[1] != 1) return false;  // the header; in a stream, the part of the reply
+  const bool whole = VisitFields(message, [&](const Field& field) {
+    if (field.number >= occurrences.size()) return;
+    ++occurrences[field.number];
+    varints[field.number] = field.varint;
+  });
+  // The header; in a stream, the part of the reply.
+  if (!whole || occurrences[1] != 1) return false;
   switch (expected.kind) {
     case Expectation::kStreamedReply:
     case Expectation::kPutReply:
@@ -190,15 +185,12 @@ bool ReplyMatches(const Expectation& expected, std::string_view message) {
 }
 
 std::optional<int64_t> HeaderRevision(std::string_view message) {
-  auto header = FindContent(message, 1);
-  if (!header.has_value()) return std::nullopt;
+  const auto header = FindContent(message, 1);
   int64_t revision = 0;
-  while (!header->empty()) {
-    const auto field = TakeField(&*header);
-    if (!field.has_value()) return std::nullopt;
-    if (field->number == 3) revision = static_cast<int64_t>(field->varint);
-  }
-  return revision;
+  const bool whole = header.has_value() && VisitFields(*header, [&revision](const Field& field) {
+    if (field.number == 3) revision = static_cast<int64_t>(field.varint);
+  });
+  return whole ? std::optional(revision) : std::nullopt;
 }
 
 bool ParseWatchReply(std::string_view message, WatchReply* reply) {
@@ -206,28 +198,14 @@ bool ParseWatchReply(std::string_view message, WatchReply* reply) {
   reply->created = false;
   reply->canceled = false;
   reply->events.clear();
-  while (!message.empty()) {
-    const auto field = TakeField(&message);
-    if (!field.has_value()) return false;
-    switch (field->number) {
-      case 2:
-        reply->watch_id = static_cast<int64_t>(field->varint);
-        break;
-      case 3:
-        reply->created = field->varint != 0;
-        break;
-      case 4:
-        reply->canceled = field->varint != 0;
-        break;
-      case 11:
-        reply->events.emplace_back();
-        if (!ParseEvent(field->content, &reply->events.back())) return false;
-        break;
-      default:
-        break;
-    }
-  }
-  return true;
+  bool events_ok = true;
+  const bool whole = VisitFields(message, [&](const Field& field) {
+    if (field.number == 2) reply->watch_id = static_cast<int64_t>(field.varint);
+    if (field.number == 3) reply->created = field.varint != 0;
+    if (field.number == 4) reply->canceled = field.varint != 0;
+    if (field.number == 11) events_ok &= ParseEvent(field.content, &reply->events.emplace_back());
+  });
+  return whole && events_ok;
 }
 
 }  // namespace etcdd::bench

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "cmd/etcdd-bench/client.h"
 #include "cmd/etcdd-bench/journal.h"
 #include "cmd/etcdd-bench/keepalive_load.h"
@@ -139,11 +140,7 @@ absl::StatusOr<Report> RunWatch(const Options& options) {
   return report;
 }
 
-uint64_t EpochNow() {
-  timespec time;
-  clock_gettime(CLOCK_REALTIME, &time);
-  return static_cast<uint64_t>(time.tv_sec) * kSecond + static_cast<uint64_t>(time.tv_nsec);
-}
+uint64_t EpochNow() { return static_cast<uint64_t>(absl::GetCurrentTimeNanos()); }
 
 // The store's revision by a linearizable get.
 absl::StatusOr<int64_t> CurrentRevision(Client& client, const Options& options, double timeout_s) {

@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/strings/str_join.h"
 #include "absl/time/time.h"
 #include "server/base/clock.h"
 
@@ -25,6 +26,12 @@ std::string ForTerminal(std::string_view text);
 std::string JsonText(std::string_view text);
 // In quotes, as base64: how etcdctl writes keys and values.
 std::string JsonBytes(std::string_view bytes);
+// An array of what `to_json` makes of each item.
+template <typename Items, typename ToJson>
+std::string JsonList(const Items& items, ToJson to_json) {
+  const auto append = [&](std::string* out, const auto& item) { out->append(to_json(item)); };
+  return "[" + absl::StrJoin(items, ",", append) + "]";
+}
 
 // "1,234,567".
 std::string GroupedNumber(uint64_t number);

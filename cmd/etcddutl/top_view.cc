@@ -137,36 +137,27 @@ std::string CallerFields(const v1::TopCaller& caller) {
                          Quoted(caller.address()), Quoted(caller.user_agent()));
 }
 
-// `fields` makes those of one object.
-template <typename Items, typename Fields>
-std::string ObjectList(const Items& items, const Fields& fields) {
-  const auto append = [&fields](std::string* out, const auto& item) {
-    absl::StrAppend(out, "{", fields(item), "}");
-  };
-  return absl::StrCat("[", absl::StrJoin(items, ",", append), "]");
-}
-
-std::string RowFields(const NamedTopTable& named, const v1::TopRow& row) {
+std::string RowJson(const NamedTopTable& named, const v1::TopRow& row) {
   const std::string name =
       named.json_key == nullptr
           ? CallerFields(row.caller())
           : absl::StrFormat(R"("%s":%s,"range":%s,"cut":%s)", named.json_key, Quoted(row.key()),
                             JsonTruth(row.is_range()), JsonTruth(row.is_cut()));
-  return absl::StrFormat(R"(%s,%s,"error":{%s})", name, AmountFields(row.amount()),
+  return absl::StrFormat(R"({%s,%s,"error":{%s}})", name, AmountFields(row.amount()),
                          AmountFields(row.error()));
 }
 
-std::string WatcherFields(const v1::TopWatcher& watcher) {
+std::string WatcherJson(const v1::TopWatcher& watcher) {
   return absl::StrFormat(
-      R"("member":"%s",%s,"watch_id":%d,"key":%s,"range_end":%s,"revisions_behind":%d,)"
-      R"("seconds_ago":%d,"blocked":%s)",
+      R"({"member":"%s",%s,"watch_id":%d,"key":%s,"range_end":%s,"revisions_behind":%d,)"
+      R"("seconds_ago":%d,"blocked":%s})",
       base::LogId(watcher.member_id()), CallerFields(watcher.caller()), watcher.watch_id(),
       Quoted(watcher.key()), Quoted(watcher.range_end()), watcher.revisions_behind(),
       watcher.seconds_ago(), JsonTruth(watcher.is_blocked()));
 }
 
-std::string MemberFields(const v1::TopMember& member) {
-  return absl::StrFormat(R"("id":"%s","name":%s,"error":%s,"window_seconds":%d,"total":{%s})",
+std::string MemberJson(const v1::TopMember& member) {
+  return absl::StrFormat(R"({"id":"%s","name":%s,"error":%s,"window_seconds":%d,"total":{%s}})",
                          base::LogId(member.id()), Quoted(member.name()), Quoted(member.error()),
                          member.seconds(), AmountFields(member.total()));
 }
@@ -189,15 +180,15 @@ std::string TopAsJson(const v1::TopResponse& top) {
                       JsonTruth(top.is_sampled()), AmountFields(top.total()));
   std::vector<std::string> unlisted;
   for (const NamedTopTable& named : TablesOf(top)) {
-    const auto fields = [&named](const v1::TopRow& row) { return RowFields(named, row); };
+    const auto row_json = [&named](const v1::TopRow& row) { return RowJson(named, row); };
     absl::StrAppendFormat(&json, R"(,"%s":%s)", named.json_name,
-                          ObjectList(named.table.rows(), fields));
+                          JsonList(named.table.rows(), row_json));
     unlisted.push_back(
         absl::StrFormat(R"("%s":{%s})", named.json_name, AmountFields(named.table.unlisted_max())));
   }
   absl::StrAppendFormat(&json, R"(,"unlisted_max":{%s},"watchers":%s,"members":%s})",
-                        absl::StrJoin(unlisted, ","), ObjectList(top.watchers(), WatcherFields),
-                        ObjectList(top.members(), MemberFields));
+                        absl::StrJoin(unlisted, ","), JsonList(top.watchers(), WatcherJson),
+                        JsonList(top.members(), MemberJson));
   return json + "\n";
 }
 

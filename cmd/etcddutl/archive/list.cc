@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/output.h"
 #include "cmd/etcddutl/terminal.h"
@@ -57,12 +56,6 @@ std::string TimelineText(const archive::Timeline& timeline) {
   return text;
 }
 
-template <typename Items, typename ToJson>
-std::string JsonOfEach(const Items& items, ToJson to_json) {
-  const auto append = [&](std::string* out, const auto& item) { out->append(to_json(item)); };
-  return absl::StrCat("[", absl::StrJoin(items, ",", append), "]");
-}
-
 std::string ProofJson(const std::optional<archive::File>& proof) {
   if (!proof.has_value()) return "null";
   return absl::StrCat(R"({"time":")", TimeText(proof->proved), R"(","upTo":)",
@@ -90,9 +83,9 @@ std::string TimelineJson(const archive::Timeline* timeline) {
                       JsonText(base::LogId(timeline->id.cluster_id)), R"(,"cause":)",
                       JsonText(archive::CauseName(timeline->cause)), R"(,"files":)",
                       timeline->files, R"(,"bytes":)", timeline->stored_bytes, R"(,"restorable":)",
-                      JsonOfEach(timeline->spans, span_json), R"(,"gaps":)",
-                      JsonOfEach(timeline->gaps, gap_json), R"(,"bases":)",
-                      JsonOfEach(timeline->chains, base_json), R"(,"lastProof":)",
+                      JsonList(timeline->spans, span_json), R"(,"gaps":)",
+                      JsonList(timeline->gaps, gap_json), R"(,"bases":)",
+                      JsonList(timeline->chains, base_json), R"(,"lastProof":)",
                       ProofJson(timeline->last_proof), "}");
 }
 
@@ -108,8 +101,8 @@ absl::Status BackupList(const BackupFlags& flags, const std::string& form) {
   if (is_json) {
     const auto name_json = [](const objects::ObjectInfo& file) { return JsonText(file.name); };
     text = absl::StrCat(R"({"url":)", JsonText(url), R"(,"timelines":)",
-                        JsonOfEach(opened.timelines, TimelineJson), R"(,"foreignFiles":)",
-                        JsonOfEach(opened.catalog.foreign, name_json), "}\n");
+                        JsonList(opened.timelines, TimelineJson), R"(,"foreignFiles":)",
+                        JsonList(opened.catalog.foreign, name_json), "}\n");
   } else {
     if (opened.timelines.empty() && status.ok()) {
       text = absl::StrCat(ForTerminal(url), " holds no archive\n");

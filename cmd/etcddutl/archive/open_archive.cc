@@ -231,9 +231,4 @@ std::string PositionJson(const archive::Position& position) {
                       replay::TimeText(position.time), R"(","logIndex":)", position.index, "}");
 }
 
-std::string JsonTexts(const std::vector<std::string>& texts) {
-  const auto quote = [](std::string* out, const std::string& text) { out->append(JsonText(text)); };
-  return absl::StrCat("[", absl::StrJoin(texts, ",", quote), "]");
-}
-
 }  // namespace etcdd::utl

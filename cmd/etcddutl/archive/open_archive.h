@@ -62,7 +62,5 @@ std::string TimelineNames(const std::vector<const archive::Timeline*>& timelines
 absl::StatusOr<bool> IsJson(const std::string& form);
 // {"revision":12,"time":"...","logIndex":17}
 std::string PositionJson(const archive::Position& position);
-// An array of strings.
-std::string JsonTexts(const std::vector<std::string>& texts);
 
 }  // namespace etcdd::utl

@@ -218,7 +218,7 @@ std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& reb
                       rebuilt.end.index - rebuilt.base.end.index, R"(,"hashComparedAt":)",
                       rebuilt.compared_at.has_value() ? PositionJson(*rebuilt.compared_at) : "null",
                       R"(,"flagsForOtherMembers":)", JsonText(PinningFlags(request, rebuilt.end)),
-                      R"(,"warnings":)", JsonTexts(warnings), "}\n");
+                      R"(,"warnings":)", JsonList(warnings, JsonText), "}\n");
 }
 
 }  // namespace

@@ -116,8 +116,8 @@ std::string FindingsJson(const archive::Timeline& timeline, const Findings& find
   };
   return absl::StrCat(R"({"name":)", JsonText(timeline.id.Name()), R"(,"files":)", timeline.files,
                       R"(,"restored":[)", absl::StrJoin(findings.restored, ",", append_chain),
-                      R"(],"notes":)", JsonTexts(findings.notes), R"(,"problems":)",
-                      JsonTexts(findings.problems), "}");
+                      R"(],"notes":)", JsonList(findings.notes, JsonText), R"(,"problems":)",
+                      JsonList(findings.problems, JsonText), "}");
 }
 
 }  // namespace
@@ -144,7 +144,7 @@ absl::Status BackupVerify(const BackupFlags& flags, const std::string& form) {
     std::printf(R"({"whole":%s,"timelines":[%s],"foreignFiles":%s})"
                 "\n",
                 problems == 0 ? "true" : "false", absl::StrJoin(as_json, ",").c_str(),
-                JsonTexts(foreign).c_str());
+                JsonList(foreign, JsonText).c_str());
   } else if (problems == 0) {
     std::puts("the archive is whole");
   }

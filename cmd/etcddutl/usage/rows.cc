@@ -21,11 +21,8 @@ std::string PrefixFields(std::string_view prefix) {
 }
 
 void PrintJsonList(const std::vector<std::string>& objects) {
-  std::fputs("[", stdout);
-  for (size_t i = 0; i < objects.size(); ++i) {
-    std::printf("%s{%s}", i == 0 ? "" : ",", objects[i].c_str());
-  }
-  std::fputs("]\n", stdout);
+  std::puts(
+      JsonList(objects, [](const std::string& fields) { return "{" + fields + "}"; }).c_str());
 }
 
 std::string PrefixCell(std::string_view prefix) {

@@ -1,7 +1,6 @@
 #include "cmd/etcddutl/output.h"
 
 #include <algorithm>
-#include <cmath>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -67,17 +66,6 @@ absl::StatusOr<std::string> Format(const std::vector<Fact>& facts, std::string_v
   if (form == "table") return Table(facts);
   return absl::UnimplementedError(form == "protobuf" ? "protobuf not supported as output format"
                                                      : "unsupported output format");
-}
-
-std::string ShortSize(uint64_t bytes) {
-  if (bytes < 10) return absl::StrCat(bytes, " B");
-  constexpr const char* kUnits[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
-  size_t unit = 0;
-  auto size = static_cast<double>(bytes);
-  for (; size >= 1000 && unit + 1 < std::size(kUnits); ++unit) size /= 1000;
-  size = std::floor(size * 10 + 0.5) / 10;
-  return size < 10 ? absl::StrFormat("%.1f %s", size, kUnits[unit])
-                   : absl::StrFormat("%.0f %s", size, kUnits[unit]);
 }
 
 }  // namespace etcdd::utl

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "server/base/log.h"
 
 namespace etcdd::utl {
 
@@ -27,7 +28,6 @@ Fact NumberFact(std::string field, std::string json, std::string column, int64_t
 // Unimplemented: there is no such form.
 absl::StatusOr<std::string> Format(const std::vector<Fact>& facts, std::string_view form);
 
-// Bytes as etcd's tools write them: "512 B", "2.1 MB", "20 kB".
-std::string ShortSize(uint64_t bytes);
+using base::ShortSize;
 
 }  // namespace etcdd::utl

@@ -80,6 +80,7 @@ etcdd_library(
     absl::span
     absl::status
     absl::statusor
+    absl::str_format
     absl::strings
     absl::synchronization
     absl::time

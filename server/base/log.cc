@@ -14,6 +14,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
 #include "server/base/log/journal.h"
 #include "server/base/log/log_queue.h"
@@ -365,6 +366,15 @@ std::string LogDuration(absl::Duration duration) {
     text.push_back('s');
   }
   return text;
+}
+
+std::string ShortSize(uint64_t bytes) {
+  constexpr const char* kUnits[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
+  size_t unit = 0;
+  auto size = static_cast<double>(bytes);
+  for (; size >= 1000; ++unit) size /= 1000;
+  size = std::floor(size * 10 + 0.5) / 10;
+  return absl::StrFormat("%.*f %s", unit > 0 && size < 10 ? 1 : 0, size, kUnits[unit]);
 }
 
 std::string LogId(uint64_t id) { return absl::StrCat(absl::Hex(id)); }

@@ -71,6 +71,8 @@ void Log(LogLevel level, std::string_view logger, const char* file, int line, st
 std::string LogDuration(absl::Duration duration);
 // Lower-case hex without padding, etcd's text form of member, cluster and lease ids.
 std::string LogId(uint64_t id);
+// Bytes as etcd and its tools write them: "512 B", "2.1 MB", "20 kB".
+std::string ShortSize(uint64_t bytes);
 
 }  // namespace etcdd::base
 

@@ -219,16 +219,23 @@ absl::StatusOr<std::vector<InitialMember>> ParseInitialCluster(const std::string
   return members;
 }
 
+std::string InitialClusterText(const std::vector<InitialMember>& members) {
+  std::vector<std::string> pairs;
+  for (const InitialMember& member : members) {
+    for (const Url& url : member.peer_urls) {
+      pairs.push_back(absl::StrCat(member.name, "=", url.ToString()));
+    }
+  }
+  return absl::StrJoin(pairs, ",");
+}
+
 absl::Status CheckInitialCluster(const Config& config) {
   std::map<std::string, int> uses;
-  std::string listed;
+  const std::string listed = InitialClusterText(config.initial_cluster);
   const InitialMember* own = nullptr;
   for (const InitialMember& member : config.initial_cluster) {
     if (member.name == config.name) own = &member;
-    for (const Url& url : member.peer_urls) {
-      ++uses[url.ToString()];
-      absl::StrAppend(&listed, listed.empty() ? "" : ",", member.name, "=", url.ToString());
-    }
+    for (const Url& url : member.peer_urls) ++uses[url.ToString()];
   }
   if (own == nullptr) {
     return Invalid("couldn't find local name \"", config.name,

@@ -243,6 +243,7 @@ inline constexpr uint64_t kElectionTimeoutMaxMs = 50000;
 
 // "name=url,name=url": members sorted by name, URLs of one name collected.
 absl::StatusOr<std::vector<InitialMember>> ParseInitialCluster(const std::string& text);
+std::string InitialClusterText(const std::vector<InitialMember>& members);
 
 // The rules for a member that starts without a WAL, on top of Validate: it is listed under its own
 // name, with exactly the peer URLs it advertises, and no URL is listed twice. A restart must not

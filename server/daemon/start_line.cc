@@ -1,13 +1,11 @@
 #include "server/daemon/start_line.h"
 
 #include <algorithm>
-#include <cmath>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "server/backup/objects/object_store.h"
 #include "server/base/log.h"
@@ -15,16 +13,6 @@
 
 namespace etcdd::server {
 namespace {
-
-std::string ClusterText(const std::vector<InitialMember>& members) {
-  std::vector<std::string> pairs;
-  for (const InitialMember& member : members) {
-    for (const Url& url : member.peer_urls) {
-      pairs.push_back(absl::StrCat(member.name, "=", url.ToString()));
-    }
-  }
-  return absl::StrJoin(pairs, ",");
-}
 
 std::vector<std::string> OrAll(std::vector<std::string> names) {
   if (names.empty()) return {"*"};
@@ -38,16 +26,6 @@ std::string CompactionRetention(const Config& config) {
   return base::LogDuration(config.auto_compaction_mode == CompactionMode::kRevision
                                ? absl::Nanoseconds(config.auto_compaction_revisions)
                                : config.auto_compaction_period);
-}
-
-// Decimal units, one digit behind the point below ten: "8.6 GB".
-std::string SizeText(int64_t bytes) {
-  double size = static_cast<double>(bytes);
-  size_t unit = 0;
-  constexpr std::string_view kUnits[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
-  for (; size >= 1000; ++unit) size /= 1000;
-  size = std::floor(size * 10 + 0.5) / 10;
-  return absl::StrFormat("%.*f %s", unit > 0 && size < 10 ? 1 : 0, size, kUnits[unit]);
 }
 
 }  // namespace
@@ -79,7 +57,7 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"local-address", config.PeerLocalAddress()},
        {"cors", OrAll(config.cors_origins)},
        {"host-whitelist", OrAll(config.host_whitelist)},
-       {"initial-cluster", ClusterText(config.initial_cluster)},
+       {"initial-cluster", InitialClusterText(config.initial_cluster)},
        {"initial-cluster-state", config.initial_cluster_state},
        {"initial-cluster-token", config.initial_cluster_token},
        {"quota-backend-bytes",
@@ -130,14 +108,16 @@ void LogQuota(int64_t configured_bytes) {
     ETCDD_LOG(kWarn, "quota exceeds the maximum value",
               {name,
                {"quota-size-bytes", bytes},
-               {"quota-size", SizeText(bytes)},
+               {"quota-size", base::ShortSize(static_cast<uint64_t>(bytes))},
                {"quota-maximum-size-bytes", kSuggestedQuotaBytesMax},
-               {"quota-maximum-size", SizeText(kSuggestedQuotaBytesMax)}});
+               {"quota-maximum-size", base::ShortSize(kSuggestedQuotaBytesMax)}});
   }
   ETCDD_LOG(
       kInfo,
       configured_bytes == 0 ? "enabled backend quota with default value" : "enabled backend quota",
-      {name, {"quota-size-bytes", bytes}, {"quota-size", SizeText(bytes)}});
+      {name,
+       {"quota-size-bytes", bytes},
+       {"quota-size", base::ShortSize(static_cast<uint64_t>(bytes))}});
 }
 
 }  // namespace etcdd::server

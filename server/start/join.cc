@@ -34,16 +34,6 @@ struct RemoteCluster {
   }
 };
 
-std::string ListedText(const std::vector<InitialMember>& listed) {
-  std::vector<std::string> items;
-  for (const InitialMember& member : listed) {
-    for (const Url& url : member.peer_urls) {
-      items.push_back(absl::StrCat(member.name, "=", url.ToString()));
-    }
-  }
-  return absl::StrJoin(items, ",");
-}
-
 // Every peer URL but this member's own, sorted: they are asked in this order.
 std::vector<std::string> OtherPeerUrls(const Config& config) {
   std::vector<std::string> urls;
@@ -112,7 +102,7 @@ absl::StatusOr<RemoteCluster> FetchPresentCluster(const std::vector<std::string>
 absl::StatusOr<uint64_t> MatchMembers(const Config& config, const RemoteCluster& cluster,
                                       SameUrls same) {
   const std::string prefix =
-      absl::StrCat("error validating peerURLs ", ListedText(config.initial_cluster), ": ");
+      absl::StrCat("error validating peerURLs ", InitialClusterText(config.initial_cluster), ": ");
   if (cluster.members.size() != config.initial_cluster.size()) {
     return absl::InvalidArgumentError(prefix + "member count is unequal");
   }

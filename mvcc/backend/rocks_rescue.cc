@@ -43,14 +43,12 @@ std::optional<uint64_t> NumberIn(std::string_view name, std::string_view suffix)
   return number;
 }
 
-}  // namespace
-
-class Rescue::Tables {
+class RescuedTables final : public Rescue {
  public:
-  explicit Tables(std::string directory)
+  explicit RescuedTables(std::string directory)
       : directory_(std::move(directory)), env_(SealedEnv(directory_, {})) {}
 
-  absl::Status Open() {
+  absl::Status Read() {
     ETCDD_RETURN_IF_ERROR(ListFiles());
     ReadManifest();
     for (const auto& [number, wanted] : wanted_blobs_) CheckBlob(number, wanted);
@@ -71,8 +69,19 @@ class Rescue::Tables {
     return absl::OkStatus();
   }
 
-  absl::Status Scan(Bucket bucket, std::string_view begin, std::string_view end,
-                    absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) {
+  absl::StatusOr<std::string> Get(Bucket bucket, std::string_view key) const override {
+    absl::StatusOr<std::string> found = absl::NotFoundError("no such record");
+    ETCDD_RETURN_IF_ERROR(
+        Scan(bucket, key, {}, [&](std::string_view first, std::string_view value) {
+          if (first == key) found = std::string(value);
+          return false;
+        }));
+    return found;
+  }
+
+  absl::Status Scan(
+      Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
     const bool keys = bucket == Bucket::kKey;
     const std::string prefix = keys ? std::string() : std::string(1, static_cast<char>(bucket));
     std::string to = absl::StrCat(prefix, std::string(end));
@@ -103,8 +112,8 @@ class Rescue::Tables {
     }
   }
 
-  const std::vector<Damage>& damages() const { return damages_; }
-  uint64_t bytes() const { return bytes_; }
+  const std::vector<Damage>& damages() const override { return damages_; }
+  uint64_t bytes() const override { return bytes_; }
 
  private:
   // A file that belongs to the store.
@@ -257,7 +266,7 @@ class Rescue::Tables {
     return absl::OkStatus();
   }
 
-  void AddHole(bool keys, const Hole& hole) {
+  void AddHole(bool keys, const Hole& hole) const {
     if (!seen_.emplace(keys, hole.after, hole.what).second) return;
     damages_.push_back({.what = hole.what,
                         .hides = keys ? Hides::kKeys : Hides::kOthers,
@@ -275,36 +284,17 @@ class Rescue::Tables {
   std::vector<std::pair<TableFile, bool>> tables_;  // and whether damaged
   std::vector<BlobFile> blobs_;
   std::vector<std::pair<uint32_t, std::unique_ptr<Part>>> parts_;  // by family
-  std::vector<Damage> damages_;
-  std::set<std::tuple<bool, std::string, std::string>> seen_;
+  mutable std::vector<Damage> damages_;
+  mutable std::set<std::tuple<bool, std::string, std::string>> seen_;
   uint64_t bytes_ = 0;
 };
 
-Rescue::Rescue(std::unique_ptr<Tables> tables) : tables_(std::move(tables)) {}
-Rescue::~Rescue() = default;
+}  // namespace
 
 absl::StatusOr<std::unique_ptr<Rescue>> Rescue::Open(const std::string& directory) {
-  auto tables = std::make_unique<Tables>(directory);
-  ETCDD_RETURN_IF_ERROR(tables->Open());
-  return std::unique_ptr<Rescue>(new Rescue(std::move(tables)));
+  auto tables = std::make_unique<RescuedTables>(directory);
+  ETCDD_RETURN_IF_ERROR(tables->Read());
+  return tables;
 }
-
-absl::StatusOr<std::string> Rescue::Get(Bucket bucket, std::string_view key) const {
-  absl::StatusOr<std::string> found = absl::NotFoundError("no such record");
-  ETCDD_RETURN_IF_ERROR(Scan(bucket, key, {}, [&](std::string_view first, std::string_view value) {
-    if (first == key) found = std::string(value);
-    return false;
-  }));
-  return found;
-}
-
-absl::Status Rescue::Scan(
-    Bucket bucket, std::string_view begin, std::string_view end,
-    absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const {
-  return tables_->Scan(bucket, begin, end, visit);
-}
-
-const std::vector<Damage>& Rescue::damages() const { return tables_->damages(); }
-uint64_t Rescue::bytes() const { return tables_->bytes(); }
 
 }  // namespace etcdd::mvcc

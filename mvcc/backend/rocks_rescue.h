@@ -34,28 +34,16 @@ struct Damage {
   std::string before = {};
 };
 
-class Rescue final : public View {
+// A view of the records that are whole, without those of Bucket::kIndex. What a Scan comes across
+// and cannot read is added to damages(), once.
+class Rescue : public View {
  public:
   // NotFound: nothing of a store is in the directory. Reads every table once.
   static absl::StatusOr<std::unique_ptr<Rescue>> Open(const std::string& directory);
-  ~Rescue() override;
 
-  // Records that are whole, without those of Bucket::kIndex. What a Scan comes across and cannot
-  // read is added to damages(), once.
-  absl::StatusOr<std::string> Get(Bucket bucket, std::string_view key) const override;
-  absl::Status Scan(
-      Bucket bucket, std::string_view begin, std::string_view end,
-      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override;
-
-  const std::vector<Damage>& damages() const;
+  virtual const std::vector<Damage>& damages() const = 0;
   // Of the files that are read.
-  uint64_t bytes() const;
-
- private:
-  class Tables;
-  explicit Rescue(std::unique_ptr<Tables> tables);
-
-  const std::unique_ptr<Tables> tables_;
+  virtual uint64_t bytes() const = 0;
 };
 
 }  // namespace etcdd::mvcc

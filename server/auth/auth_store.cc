@@ -426,9 +426,7 @@ void AuthStore::WriteRole(std::string_view name, mvcc::Batch& batch) const {
 
 void AuthStore::NextRevision(mvcc::Batch& batch) {
   ++revision_;
-  std::string encoded;
-  base::AppendBigEndian64(revision_, &encoded);
-  batch.Put(Bucket::kAuth, kRevisionKey, encoded);
+  batch.Put(Bucket::kAuth, kRevisionKey, base::BigEndian64(revision_));
 }
 
 }  // namespace etcdd::auth

@@ -30,12 +30,6 @@ using mvcc::Bucket;
 
 constexpr uint64_t kFirstTerm = 1;
 
-std::string BigEndian(uint64_t value) {
-  std::string bytes;
-  base::AppendBigEndian64(value, &bytes);
-  return bytes;
-}
-
 server::BootstrapOptions NewCluster(const RestoreOptions& options, mvcc::FeatureLevel level,
                                     const std::string& wal_dir, const base::Clock& clock) {
   server::BootstrapOptions bootstrap;
@@ -57,9 +51,9 @@ absl::Status RewriteBackend(const RestoreOptions& options, const std::vector<Mem
   const std::unique_ptr<mvcc::View> view = backend.NewView();
   const std::unique_ptr<mvcc::Batch> batch = backend.NewBatch();
   ETCDD_RETURN_IF_ERROR(ReplaceMembers(*view, members, *batch));
-  batch->Put(Bucket::kMeta, server::kConsistentIndexKey, BigEndian(members.size()));
+  batch->Put(Bucket::kMeta, server::kConsistentIndexKey, base::BigEndian64(members.size()));
   server::DropAppliedRevision(batch.get());
-  batch->Put(Bucket::kMeta, server::kTermKey, BigEndian(kFirstTerm));
+  batch->Put(Bucket::kMeta, server::kTermKey, base::BigEndian64(kFirstTerm));
   if (options.bump_revisions > 0) {
     ETCDD_RETURN_IF_ERROR(BumpRevision(*view, options.bump_revisions, *batch));
   }

@@ -39,12 +39,6 @@ using server::DataDir;
 // Of a member whose records and log no longer say who it was.
 constexpr char kUnknownUrl[] = "http://localhost:2380";
 
-std::string IndexBytes(uint64_t value) {
-  std::string bytes;
-  base::AppendBigEndian64(value, &bytes);
-  return bytes;
-}
-
 class Salvager {
  public:
   Salvager(const Offline& offline, const DataDir& from, const DataDir& to)
@@ -182,8 +176,8 @@ class Salvager {
 
   void Amend(mvcc::Batch& batch) {
     server::DropAppliedRevision(&batch);
-    batch.Put(Bucket::kMeta, server::kConsistentIndexKey, IndexBytes(index_));
-    batch.Put(Bucket::kMeta, server::kTermKey, IndexBytes(Term()));
+    batch.Put(Bucket::kMeta, server::kConsistentIndexKey, base::BigEndian64(index_));
+    batch.Put(Bucket::kMeta, server::kTermKey, base::BigEndian64(Term()));
     if (facts_.compact_revision < 0 || rescue_->damages().empty()) return;
     // Damage may have brought back what was compacted: the first start removes it again.
     batch.Put(Bucket::kMeta, "scheduledCompactRev",

@@ -14,6 +14,11 @@ inline void AppendBigEndian64(uint64_t value, std::string* out) {
   value = __builtin_bswap64(value);
   out->append(reinterpret_cast<const char*>(&value), sizeof value);
 }
+inline std::string BigEndian64(uint64_t value) {
+  std::string bytes;
+  AppendBigEndian64(value, &bytes);
+  return bytes;
+}
 // Requires: 8 readable bytes.
 inline uint64_t ReadBigEndian64(const char* in) {
   uint64_t value;

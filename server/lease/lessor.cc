@@ -28,11 +28,7 @@ uint64_t CopyBytes(std::string_view key) {
 
 }  // namespace
 
-std::string LeaseRecordKey(int64_t id) {
-  std::string key;
-  base::AppendBigEndian64(static_cast<uint64_t>(id), &key);
-  return key;
-}
+std::string LeaseRecordKey(int64_t id) { return base::BigEndian64(static_cast<uint64_t>(id)); }
 
 Lessor::Lessor(const base::Clock& clock, LessorOptions options)
     : clock_(clock), options_(options) {}

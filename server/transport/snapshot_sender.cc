@@ -52,10 +52,8 @@ bool SnapshotSender::Start() {
   request.headers.emplace_back("Content-Type", "application/octet-stream");
   request.streamed = true;
   Ask(std::move(request));
-  std::string length;
-  base::AppendBigEndian64(message_.size(), &length);
   net::OutputBuffer head;
-  head.Append(length);
+  head.Append(base::BigEndian64(message_.size()));
   head.Append(std::exchange(message_, {}));
   bytes_ += head.size();
   client_->WriteBody(&head);

@@ -44,12 +44,6 @@ server::EtcdServerParts PartsWith(const base::Clock* clock) {
   return parts;
 }
 
-void PutNumber(std::string_view key, uint64_t number, mvcc::Batch& batch) {
-  std::string bytes;
-  base::AppendBigEndian64(number, &bytes);
-  batch.Put(mvcc::Bucket::kMeta, key, bytes);
-}
-
 }  // namespace
 
 MemoryShares::MemoryShares(uint64_t memory_bytes)
@@ -125,8 +119,8 @@ absl::Status Replayer::ApplyRequest(const archive::ArchivedEntry& archived) {
 }
 
 absl::Status Replayer::WriteBatch() {
-  PutNumber(server::kConsistentIndexKey, index_, *batch_);
-  PutNumber(server::kTermKey, term_, *batch_);
+  batch_->Put(mvcc::Bucket::kMeta, server::kConsistentIndexKey, base::BigEndian64(index_));
+  batch_->Put(mvcc::Bucket::kMeta, server::kTermKey, base::BigEndian64(term_));
   server::PutAppliedRevision(index_, store(), batch_.get());
   ETCDD_RETURN_IF_ERROR(state_.backend()->Write(*batch_));
   store().FinishBatch();

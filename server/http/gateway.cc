@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/strings/match.h"
-#include "absl/strings/str_cat.h"
 #include "server/http/gateway_answer.h"
 #include "server/http/gateway_routes.h"
 
@@ -62,12 +61,8 @@ void Gateway::Serve(std::string_view path, std::shared_ptr<net::Http1Exchange> e
 
 void Gateway::ServeUnary(const GatewayRoute& route, GatewayRequest request,
                          std::shared_ptr<net::Http1Exchange> exchange) const {
-  absl::StatusOr<std::string> message = WireFromJson(exchange->request().body, *route.request);
-  if (message.ok() && message->size() > limits_.message_bytes_max) {
-    message = absl::ResourceExhaustedError(
-        absl::StrCat("grpc: received message larger than max (", message->size(), " vs. ",
-                     limits_.message_bytes_max, ")"));
-  }
+  absl::StatusOr<std::string> message =
+      WireFromJson(exchange->request().body, limits_.message_bytes_max, *route.request);
   if (message.ok() && request.timeout < absl::ZeroDuration()) {
     message = absl::DeadlineExceededError("context deadline exceeded");
   }

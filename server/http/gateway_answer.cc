@@ -79,11 +79,14 @@ net::Http1Response OkAnswer(std::string body) {
   return response;
 }
 
-absl::StatusOr<std::string> WireFromJson(std::string_view json,
+absl::StatusOr<std::string> WireFromJson(std::string_view json, size_t bytes_max,
                                          const google::protobuf::Message& prototype) {
   const std::unique_ptr<google::protobuf::Message> message(prototype.New());
   ETCDD_RETURN_IF_ERROR(MessageFromJson(json, message.get()));
-  return message->SerializeAsString();
+  std::string wire = message->SerializeAsString();
+  if (wire.size() <= bytes_max) return wire;
+  return absl::ResourceExhaustedError(absl::StrCat("grpc: received message larger than max (",
+                                                   wire.size(), " vs. ", bytes_max, ")"));
 }
 
 absl::Status AppendJsonOfWire(std::string_view wire, const google::protobuf::Message& prototype,

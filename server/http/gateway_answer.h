@@ -29,8 +29,9 @@ net::Http1Response StreamErrorAnswer(const absl::Status& status);
 // 200, with the headers that both kinds of answers have.
 net::Http1Response OkAnswer(std::string body);
 
-// The JSON text of a request as serialized message. Errors: MessageFromJson's.
-absl::StatusOr<std::string> WireFromJson(std::string_view json,
+// The JSON text of a request as serialized message. Errors: MessageFromJson's, and
+// ResourceExhausted for a message of more than `bytes_max`.
+absl::StatusOr<std::string> WireFromJson(std::string_view json, size_t bytes_max,
                                          const google::protobuf::Message& prototype);
 // Appends the JSON text of a serialized message. Internal when `wire` is none.
 absl::Status AppendJsonOfWire(std::string_view wire, const google::protobuf::Message& prototype,

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "server/base/status_macros.h"
 #include "server/http/gateway_answer.h"
 
@@ -89,12 +88,7 @@ void GatewayStream::DeliverMessages() {
 }
 
 bool GatewayStream::DeliverMessage(std::string_view json) {
-  absl::StatusOr<std::string> wire = WireFromJson(json, *route_.request);
-  if (wire.ok() && wire->size() > limits_.message_bytes_max) {
-    wire = absl::ResourceExhaustedError(
-        absl::StrCat("grpc: received message larger than max (", wire->size(), " vs. ",
-                     limits_.message_bytes_max, ")"));
-  }
+  absl::StatusOr<std::string> wire = WireFromJson(json, limits_.message_bytes_max, *route_.request);
   if (!wire.ok()) {
     Finish(wire.status());
     return false;

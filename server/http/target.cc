@@ -36,12 +36,7 @@ bool IsPathByte(char c) {
 
 }  // namespace
 
-bool Target::Has(std::string_view name) const {
-  for (const auto& [key, value] : parameters) {
-    if (key == name) return true;
-  }
-  return false;
-}
+bool Target::Has(std::string_view name) const { return !Values(name).empty(); }
 
 std::vector<std::string> Target::Values(std::string_view name) const {
   std::vector<std::string> values;

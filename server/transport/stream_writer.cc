@@ -23,13 +23,7 @@ StreamWriter::StreamWriter(Context* context, PeerHost* host, StreamKind kind)
 StreamWriter::~StreamWriter() { Detach(); }
 
 void StreamWriter::Attach(std::shared_ptr<net::Http1Exchange> exchange) {
-  if (attached()) {
-    ETCDD_LOG(kWarn, "closed TCP streaming connection with remote peer",
-              {{"stream-writer-type", StreamTypeName(kind_)},
-               {"local-member-id", base::LogId(context_->self.id)},
-               {"remote-peer-id", base::LogId(host_->id())}});
-    Detach();
-  }
+  Stop();
   exchange_ = std::move(exchange);
   encoder_ = NewStreamEncoder(kind_);
   exchange_->OnCancel([this] { Lose("connection closed by the remote peer"); });

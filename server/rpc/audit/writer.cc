@@ -7,6 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
+#include "server/base/disk/files.h"
 #include "server/base/log/log_rotation.h"
 #include "server/base/status_macros.h"
 
@@ -59,13 +60,8 @@ bool MayBeOurs(const FileEnd& end) {
   return end.whole_bytes == 0 && kLineBegin.starts_with(torn.substr(0, kLineBegin.size()));
 }
 
-std::string DirectoryOfLog(const std::string& path) {
-  const size_t slash = path.rfind('/');
-  return slash == std::string::npos ? "." : path.substr(0, std::max<size_t>(slash, 1));
-}
-
 absl::Status CreateDurably(base::FileSystem& fs, const std::string& directory) {
-  const std::string parent = DirectoryOfLog(directory);
+  const std::string parent = base::ParentOf(directory);
   if (parent == directory || fs.Exists(directory)) return absl::OkStatus();
   ETCDD_RETURN_IF_ERROR(CreateDurably(fs, parent));
   ETCDD_RETURN_IF_ERROR(fs.CreateDirs(directory));
@@ -82,7 +78,7 @@ absl::StatusOr<std::unique_ptr<Writer>> Writer::Open(base::FileSystem* fs, const
                                                      FileOptions options, std::string member,
                                                      int64_t revision) {
   std::unique_ptr<Writer> writer(new Writer(fs, clock, std::move(options), std::move(member)));
-  ETCDD_RETURN_IF_ERROR(CreateDurably(*fs, DirectoryOfLog(writer->options_.path)));
+  ETCDD_RETURN_IF_ERROR(CreateDurably(*fs, base::ParentOf(writer->options_.path)));
   ETCDD_RETURN_IF_ERROR(writer->OpenFile());
   // A pipe or a device opens, and would then fail each write.
   if (const absl::Status synced = writer->file_->Sync(); !synced.ok()) {
@@ -170,7 +166,7 @@ absl::Status Writer::WritePart(Part& part, bool sync) {
     return absl::OkStatus();
   }
   ETCDD_RETURN_IF_ERROR(file_->Sync());
-  if (!has_durable_name_) ETCDD_RETURN_IF_ERROR(fs_->SyncDir(DirectoryOfLog(options_.path)));
+  if (!has_durable_name_) ETCDD_RETURN_IF_ERROR(fs_->SyncDir(base::ParentOf(options_.path)));
   has_durable_name_ = true;
   part.offset += part.text.size();
   part.text.clear();

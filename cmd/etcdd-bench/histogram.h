@@ -11,7 +11,6 @@ namespace etcdd::bench {
 class Histogram {
  public:
   void Record(uint64_t value);
-  void Clear() { *this = Histogram(); }
 
   uint64_t count() const { return count_; }
   uint64_t max() const { return max_; }

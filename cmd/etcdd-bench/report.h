@@ -46,7 +46,6 @@ class Meter {
   // Counts an operation that failed, at any time; keeps the first reason.
   void RecordError(std::string_view reason);
 
-  uint64_t operations() const { return latency_.count(); }
   uint64_t errors() const { return errors_; }
   const std::string& first_error() const { return first_error_; }
 

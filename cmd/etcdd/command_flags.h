@@ -43,7 +43,6 @@ class CommandFlags {
   bool Bool(std::string_view name) const;
   int64_t Int(std::string_view name) const;  // also of unsigned ones
   absl::Duration Duration(std::string_view name) const;
-  bool Given(std::string_view name) const { return given_.contains(name); }
 
   // A line for each flag, in the order of their names.
   std::string Help() const;

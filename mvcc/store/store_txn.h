@@ -129,8 +129,6 @@ class WriteTxn : public ReadTxn {
   // writes and CanSweepKeys, and the keys are alive, at least one.
   void SweepKeys(absl::btree_set<std::string> keys);
 
-  bool changed() const { return changes_ > 0; }
-
   // The state as it is between two changes, to be read after this batch was finished: on any
   // thread, whatever has changed by then. Compactions wait until all copies are gone. Reads fail
   // with kCompacted only when the store's content was replaced meanwhile (Store::Restore).

@@ -16,7 +16,6 @@ class TxnRequest;
 namespace etcdd::apply {
 
 inline constexpr int64_t kQuotaBytesDefault = int64_t{2} << 30;
-inline constexpr int64_t kQuotaBytesWarning = int64_t{8} << 30;
 
 inline constexpr int64_t kPutCostBytes = 256;
 inline constexpr int64_t kLeaseGrantCostBytes = 64;

@@ -41,7 +41,6 @@ class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
   GrpcLink* link() const { return link_ != nullptr && link_->ready() ? link_.get() : nullptr; }
   // Connects no more; gone() once its requests have ended.
   void Retire() {
-    retired_ = true;
     attempt_ = nullptr;
     retry_timer_.Cancel();
     if (link_ == nullptr) return;
@@ -118,7 +117,6 @@ class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
   absl::Duration delay_ = kReconnectDelayMin;
   absl::Duration ready_since_ = -absl::InfiniteDuration();
   bool reported_ = false;  // that it cannot be reached
-  bool retired_ = false;
   net::Timer retry_timer_;
 };
 

@@ -40,7 +40,6 @@ TEST(CommandFlags, ValuesAndDefaults) {
   EXPECT_EQ(flags.Int("ttl"), -3);
   EXPECT_EQ(flags.Int("count"), 4294967295);
   EXPECT_EQ(flags.Text("none"), "");
-  EXPECT_FALSE(flags.Given("count"));
 }
 
 TEST(CommandFlags, MistakesHaveTheTextsOfGosLibrary) {

@@ -187,7 +187,7 @@ TEST_F(StoreTest, Kv031Kv032PutErrorsUseNoRevision) {
     // The lease comes first.
     EXPECT_TRUE(
         IsApiError(txn.Put("a", "", {.lease = 9, .ignore_value = true}), ErrorId::kLeaseNotFound));
-    EXPECT_FALSE(txn.changed());
+    EXPECT_EQ(txn.revision(), 1);
   });
   EXPECT_EQ(store_->revision(), 1);
 }

@@ -10,6 +10,7 @@
 #include "mvcc/index/huge_pages.h"
 #include "mvcc/index/index_changes.h"
 #include "mvcc/index/index_records.h"
+#include "mvcc/index/inventory.h"
 #include "mvcc/record.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -199,22 +200,14 @@ class IndexLoader {
     const int64_t known = revision_;
     // A change that the journal has must be there, or the key bucket is of another time.
     bool agrees = state->journal.empty();
-    absl::Status status;
-    ETCDD_RETURN_IF_ERROR(view_.Scan(Bucket::kKey, EncodeRevision({known, 0}), {},
-                                     [&](std::string_view name, std::string_view value) {
-                                       const auto decoded = DecodeRevision(name);
-                                       if (!decoded) {
-                                         status = absl::DataLossError(
-                                             "mvcc: a record's key is no revision");
-                                         return false;
-                                       }
-                                       agrees = agrees || decoded->revision.main == known;
-                                       if (!agrees) return false;
-                                       if (decoded->revision.main > known)
-                                         status = AddStored(*decoded, value, state);
-                                       return status.ok();
-                                     }));
-    ETCDD_RETURN_IF_ERROR(status);
+    const auto add = [&](const DecodedRevision& decoded, std::string_view,
+                         std::string_view value) -> absl::StatusOr<bool> {
+      agrees = agrees || decoded.revision.main == known;
+      if (!agrees) return false;
+      if (decoded.revision.main > known) ETCDD_RETURN_IF_ERROR(AddStored(decoded, value, state));
+      return true;
+    };
+    ETCDD_RETURN_IF_ERROR(ScanRevisions(view_, EncodeRevision({known, 0}), {}, add));
     if (!agrees) {
       return absl::FailedPreconditionError(
           absl::StrCat("mvcc: the stored index has revision ", known, ", which the data lacks"));

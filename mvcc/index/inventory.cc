@@ -13,13 +13,6 @@ namespace {
 constexpr size_t kProgressBytes = 40;
 constexpr std::string_view kConsistentIndexKey = "consistent_index";
 
-// Empty when absent.
-absl::StatusOr<std::string> ReadMeta(const View& view, std::string_view key) {
-  absl::StatusOr<std::string> value = view.Get(Bucket::kMeta, key);
-  if (absl::IsNotFound(value.status())) return std::string();
-  return value;
-}
-
 // -1 when absent or unreadable.
 absl::StatusOr<int64_t> ReadRevision(const View& view, std::string_view key) {
   ETCDD_ASSIGN_OR_RETURN(const std::string value, ReadMeta(view, key));
@@ -78,6 +71,25 @@ class CountingView final : public View {
 };
 
 }  // namespace
+
+absl::StatusOr<std::string> ReadMeta(const View& view, std::string_view key) {
+  absl::StatusOr<std::string> value = view.Get(Bucket::kMeta, key);
+  if (absl::IsNotFound(value.status())) return std::string();
+  return value;
+}
+
+absl::Status ScanRevisions(const View& view, std::string_view begin, std::string_view end,
+                           VisitRevision visit) {
+  absl::StatusOr<bool> goes_on = true;
+  ETCDD_RETURN_IF_ERROR(
+      view.Scan(Bucket::kKey, begin, end, [&](std::string_view key, std::string_view value) {
+        const auto decoded = DecodeRevision(key);
+        goes_on = decoded ? visit(*decoded, key, value)
+                          : absl::DataLossError("mvcc: a record's key is no revision");
+        return goes_on.value_or(false);
+      }));
+  return goes_on.status();
+}
 
 std::string Progress::Encode() const {
   std::string value;

@@ -81,4 +81,13 @@ absl::Status CompareInventory(const Inventory& found, const Inventory& stored);
 enum class LogOfReader { kSame, kAnother };
 std::unique_ptr<const View> CheckedView(std::unique_ptr<const View> view, LogOfReader log);
 
+// A record of the meta bucket; empty when absent.
+absl::StatusOr<std::string> ReadMeta(const View& view, std::string_view key);
+
+// View::Scan of the key bucket. An error of `visit` ends it, and so does a key that is no revision.
+using VisitRevision = absl::FunctionRef<absl::StatusOr<bool>(
+    const DecodedRevision& decoded, std::string_view key, std::string_view value)>;
+absl::Status ScanRevisions(const View& view, std::string_view begin, std::string_view end,
+                           VisitRevision visit);
+
 }  // namespace etcdd::mvcc

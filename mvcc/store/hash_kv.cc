@@ -165,21 +165,14 @@ absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
     ETCDD_RETURN_IF_ERROR(kept.Fill());
     hasher.set_skip(kept.any());
   }
-  absl::Status status;
   const std::string end = rev < 0 ? std::string(1, '\0') : EncodeRevision({rev + 1, 0});
-  ETCDD_RETURN_IF_ERROR(
-      view->Scan(Bucket::kKey, {}, end, [&](std::string_view key, std::string_view value) {
-        const auto decoded = DecodeRevision(key);
-        if (!decoded) {
-          status = absl::DataLossError("mvcc: a record's key is no revision");
-          return false;
-        }
-        const absl::StatusOr<bool> is_kept = kept.Contains(decoded->revision);
-        status = is_kept.status();
-        if (status.ok()) hasher.Add(*decoded, *is_kept, key, value);
-        return status.ok();
-      }));
-  if (!status.ok()) return status;
+  const auto add = [&](const DecodedRevision& decoded, std::string_view key,
+                       std::string_view value) -> absl::StatusOr<bool> {
+    ETCDD_ASSIGN_OR_RETURN(const bool is_kept, kept.Contains(decoded.revision));
+    hasher.Add(decoded, is_kept, key, value);
+    return true;
+  };
+  ETCDD_RETURN_IF_ERROR(ScanRevisions(*view, {}, end, add));
   result.hash = hasher.hash();
   return result;
 }

@@ -5,6 +5,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/str_cat.h"
+#include "mvcc/index/inventory.h"
 #include "mvcc/record.h"
 #include "mvcc/revision.h"
 #include "server/base/api_error.h"
@@ -32,19 +33,11 @@ absl::Status VisitRecords(
     const View& view, int64_t revision,
     absl::FunctionRef<void(const DecodedRevision& decoded, std::string_view key,
                            std::string_view value)> visit) {
-  absl::Status status;
-  ETCDD_RETURN_IF_ERROR(view.Scan(
-      Bucket::kKey, {}, {}, [&](std::string_view key, std::string_view value) {
-        const auto decoded = DecodeRevision(key);
-        if (!decoded) {
-          status = absl::DataLossError("mvcc: a record's key is no revision");
-          return false;
-        }
-        if (decoded->revision.main > revision) return false;
-        visit(*decoded, key, value);
-        return true;
-      }));
-  return status;
+  return ScanRevisions(view, {}, {}, [&](const auto& decoded, auto key, auto value) {
+    if (decoded.revision.main > revision) return false;
+    visit(decoded, key, value);
+    return true;
+  });
 }
 
 absl::StatusOr<Newest> NewestRevisions(const View& view, int64_t revision) {

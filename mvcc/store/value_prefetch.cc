@@ -4,6 +4,7 @@
 #include <string>
 
 #include "absl/types/span.h"
+#include "mvcc/index/inventory.h"
 #include "mvcc/store/store_state.h"
 #include "server/base/status_macros.h"
 
@@ -28,30 +29,20 @@ absl::StatusOr<bool> ValuePrefetch::Step() {
   size_t bytes = 0;
   size_t seen = 0;
   bool more = false;
-  absl::Status status;
-  ETCDD_RETURN_IF_ERROR(backend_->NewView()->Scan(
-      Bucket::kKey, EncodeRevision(next_), {}, [&](std::string_view name, std::string_view value) {
-        const auto decoded = DecodeRevision(name);
-        if (!decoded) {
-          status = absl::DataLossError("mvcc: a record's key is no revision");
-          return false;
-        }
-        if (bytes >= kStepBytes || seen++ == kStepRecordsMax) {
-          next_ = decoded->revision;
-          more = true;
-          return false;
-        }
-        bytes += value.size();
-        if (decoded->tombstone || value.empty()) return true;
-        auto record = NormalRecord(value, decoded->revision);
-        if (!record.ok()) {
-          status = record.status();
-          return false;
-        }
-        records.emplace_back(decoded->revision, *std::move(record));
-        return true;
-      }));
-  ETCDD_RETURN_IF_ERROR(status);
+  const auto read = [&](const DecodedRevision& decoded, std::string_view,
+                        std::string_view value) -> absl::StatusOr<bool> {
+    if (bytes >= kStepBytes || seen++ == kStepRecordsMax) {
+      next_ = decoded.revision;
+      more = true;
+      return false;
+    }
+    bytes += value.size();
+    if (decoded.tombstone || value.empty()) return true;
+    ETCDD_ASSIGN_OR_RETURN(base::Bytes record, NormalRecord(value, decoded.revision));
+    records.emplace_back(decoded.revision, std::move(record));
+    return true;
+  };
+  ETCDD_RETURN_IF_ERROR(ScanRevisions(*backend_->NewView(), EncodeRevision(next_), {}, read));
   return Admit(records) && more;
 }
 

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/buckets.h"
+#include "mvcc/index/inventory.h"
 #include "mvcc/record.h"
 #include "mvcc/revision.h"
 #include "server/base/coding.h"
@@ -45,14 +46,8 @@ std::string LostOthers(const mvcc::Damage& damage) {
   return absl::StrCat("records of ", buckets, ", or their newest state");
 }
 
-absl::StatusOr<std::string> ReadMeta(const mvcc::View& view, std::string_view key) {
-  absl::StatusOr<std::string> value = view.Get(Bucket::kMeta, key);
-  if (absl::IsNotFound(value.status())) return std::string();
-  return value;
-}
-
 absl::StatusOr<uint64_t> ReadNumber(const mvcc::View& view, std::string_view key) {
-  ETCDD_ASSIGN_OR_RETURN(const std::string value, ReadMeta(view, key));
+  ETCDD_ASSIGN_OR_RETURN(const std::string value, mvcc::ReadMeta(view, key));
   return value.size() == sizeof(uint64_t) ? base::ReadBigEndian64(value.data()) : 0;
 }
 
@@ -87,7 +82,7 @@ absl::StatusOr<StoreFacts> ReadFacts(const mvcc::View& view) {
   ETCDD_ASSIGN_OR_RETURN(facts.index, ReadNumber(view, server::kConsistentIndexKey));
   ETCDD_ASSIGN_OR_RETURN(facts.term, ReadNumber(view, server::kTermKey));
   for (const char* const name : {"finishedCompactRev", "scheduledCompactRev"}) {
-    ETCDD_ASSIGN_OR_RETURN(const std::string value, ReadMeta(view, name));
+    ETCDD_ASSIGN_OR_RETURN(const std::string value, mvcc::ReadMeta(view, name));
     const auto decoded = mvcc::DecodeRevision(value);
     if (decoded) facts.compact_revision = std::max(facts.compact_revision, decoded->revision.main);
   }

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "server/base/check.h"
-#include "server/base/file_system.h"
 #include "server/base/status_macros.h"
 #include "server/net/tls/tls_context.h"
 #include "server/net/tls/tls_verify.h"
@@ -92,28 +91,6 @@ class TlsStream final : public ByteStream {
   char chunk_[16 << 10];
 };
 
-class FileTlsClient final : public TlsClient {
- public:
-  absl::Status Open(net::TlsConfig config) {
-    ETCDD_ASSIGN_OR_RETURN(context_,
-                           net::TlsClientContext::Create(files_.get(), std::move(config)));
-    return absl::OkStatus();
-  }
-
-  absl::StatusOr<std::unique_ptr<ByteStream>> Handshake(std::unique_ptr<ByteStream> below,
-                                                        const std::string& host,
-                                                        absl::Duration deadline) override {
-    auto stream = std::make_unique<TlsStream>(*context_->Current(), &context_->config(), host,
-                                              std::move(below));
-    ETCDD_RETURN_IF_ERROR(stream->Connect(deadline));
-    return stream;
-  }
-
- private:
-  const std::unique_ptr<base::FileSystem> files_ = base::NewPosixFileSystem();
-  std::unique_ptr<net::TlsClientContext> context_;
-};
-
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<TlsClient>> TlsClient::Make(const TlsOptions& options) {
@@ -123,9 +100,19 @@ absl::StatusOr<std::unique_ptr<TlsClient>> TlsClient::Make(const TlsOptions& opt
   config.trusted_ca_file = options.ca_file;
   config.skip_server_verification = options.skip_verify;
   config.alpn_protocols = {"h2"};
-  auto client = std::make_unique<FileTlsClient>();
-  ETCDD_RETURN_IF_ERROR(client->Open(std::move(config)));
+  auto client = std::make_unique<TlsClient>();
+  ETCDD_ASSIGN_OR_RETURN(client->context_,
+                         net::TlsClientContext::Create(client->files_.get(), std::move(config)));
   return client;
+}
+
+absl::StatusOr<std::unique_ptr<ByteStream>> TlsClient::Handshake(std::unique_ptr<ByteStream> below,
+                                                                 const std::string& host,
+                                                                 absl::Duration deadline) {
+  auto stream = std::make_unique<TlsStream>(*context_->Current(), &context_->config(), host,
+                                            std::move(below));
+  ETCDD_RETURN_IF_ERROR(stream->Connect(deadline));
+  return stream;
 }
 
 }  // namespace etcdd::client

@@ -10,7 +10,12 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "server/base/file_system.h"
 #include "server/client/byte_stream.h"
+
+namespace etcdd::net {
+class TlsClientContext;
+}
 
 namespace etcdd::client {
 
@@ -25,13 +30,16 @@ class TlsClient {
  public:
   // Reads the files. InvalidArgument with the file's name when one cannot be used.
   static absl::StatusOr<std::unique_ptr<TlsClient>> Make(const TlsOptions& options);
-  virtual ~TlsClient() = default;
 
   // The handshake over `below`, with ALPN "h2". `host` is a name or an IP address. Unavailable when
   // the two sides do not come to terms. The stream may outlive this object.
-  virtual absl::StatusOr<std::unique_ptr<ByteStream>> Handshake(std::unique_ptr<ByteStream> below,
+  absl::StatusOr<std::unique_ptr<ByteStream>> Handshake(std::unique_ptr<ByteStream> below,
                                                                 const std::string& host,
-                                                                absl::Duration deadline) = 0;
+                                                                absl::Duration deadline);
+
+ private:
+  const std::unique_ptr<base::FileSystem> files_ = base::NewPosixFileSystem();
+  std::shared_ptr<net::TlsClientContext> context_;
 };
 
 }  // namespace etcdd::client

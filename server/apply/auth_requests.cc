@@ -63,43 +63,6 @@ absl::Status ChangePassword(const etcdserverpb::AuthUserChangePasswordRequest& r
   return store.UserChangePassword(request.name(), hash.value_or(""), batch);
 }
 
-absl::Status ApplyToUser(AuthRequestKind kind, const ParsedRequest& read, AuthPosition position,
-                         auth::AuthStore& store, mvcc::Batch& batch) {
-  if (kind == AuthRequestKind::kUserAdd) {
-    return UserAdd(read.as<etcdserverpb::AuthUserAddRequest>(), position, store, batch);
-  }
-  if (kind == AuthRequestKind::kUserChangePassword) {
-    return ChangePassword(read.as<etcdserverpb::AuthUserChangePasswordRequest>(), position, store,
-                          batch);
-  }
-  if (kind == AuthRequestKind::kUserDelete) {
-    return store.UserDelete(read.as<etcdserverpb::AuthUserDeleteRequest>().name(), batch);
-  }
-  if (kind == AuthRequestKind::kUserGrantRole) {
-    const auto& request = read.as<etcdserverpb::AuthUserGrantRoleRequest>();
-    return store.UserGrantRole(request.user(), request.role(), batch);
-  }
-  const auto& request = read.as<etcdserverpb::AuthUserRevokeRoleRequest>();
-  return store.UserRevokeRole(request.name(), request.role(), batch);
-}
-
-absl::Status ApplyToRole(AuthRequestKind kind, const ParsedRequest& read, AuthPosition position,
-                         auth::AuthStore& store, mvcc::Batch& batch) {
-  if (kind == AuthRequestKind::kRoleAdd) {
-    return store.RoleAdd(read.as<etcdserverpb::AuthRoleAddRequest>().name(), batch);
-  }
-  if (kind == AuthRequestKind::kRoleDelete) {
-    return store.RoleDelete(read.as<etcdserverpb::AuthRoleDeleteRequest>().role(), batch);
-  }
-  if (kind == AuthRequestKind::kRoleGrantPermission) {
-    const auto& request = read.as<etcdserverpb::AuthRoleGrantPermissionRequest>();
-    return store.RoleGrantPermission(request.name(), request.has_perm() ? &request.perm() : nullptr,
-                                     batch, position.as_etcd);
-  }
-  const auto& request = read.as<etcdserverpb::AuthRoleRevokePermissionRequest>();
-  return store.RoleRevokePermission(request.role(), {request.key(), request.range_end()}, batch);
-}
-
 }  // namespace
 
 std::string EncodePasswordHash(std::string_view hash) {
@@ -132,16 +95,33 @@ absl::Status ApplyAuthRequest(const InternalRequest& request, const ParsedReques
       store.Disable(batch);
       return absl::OkStatus();
     case AuthRequestKind::kUserAdd:
+      return UserAdd(read.as<etcdserverpb::AuthUserAddRequest>(), position, store, batch);
     case AuthRequestKind::kUserDelete:
+      return store.UserDelete(read.as<etcdserverpb::AuthUserDeleteRequest>().name(), batch);
     case AuthRequestKind::kUserChangePassword:
-    case AuthRequestKind::kUserGrantRole:
-    case AuthRequestKind::kUserRevokeRole:
-      return ApplyToUser(kind, read, position, store, batch);
+      return ChangePassword(read.as<etcdserverpb::AuthUserChangePasswordRequest>(), position, store,
+                            batch);
+    case AuthRequestKind::kUserGrantRole: {
+      const auto& grant = read.as<etcdserverpb::AuthUserGrantRoleRequest>();
+      return store.UserGrantRole(grant.user(), grant.role(), batch);
+    }
+    case AuthRequestKind::kUserRevokeRole: {
+      const auto& revoke = read.as<etcdserverpb::AuthUserRevokeRoleRequest>();
+      return store.UserRevokeRole(revoke.name(), revoke.role(), batch);
+    }
     case AuthRequestKind::kRoleAdd:
+      return store.RoleAdd(read.as<etcdserverpb::AuthRoleAddRequest>().name(), batch);
     case AuthRequestKind::kRoleDelete:
-    case AuthRequestKind::kRoleGrantPermission:
-    case AuthRequestKind::kRoleRevokePermission:
-      return ApplyToRole(kind, read, position, store, batch);
+      return store.RoleDelete(read.as<etcdserverpb::AuthRoleDeleteRequest>().role(), batch);
+    case AuthRequestKind::kRoleGrantPermission: {
+      const auto& grant = read.as<etcdserverpb::AuthRoleGrantPermissionRequest>();
+      return store.RoleGrantPermission(grant.name(), grant.has_perm() ? &grant.perm() : nullptr,
+                                       batch, position.as_etcd);
+    }
+    case AuthRequestKind::kRoleRevokePermission: {
+      const auto& revoke = read.as<etcdserverpb::AuthRoleRevokePermissionRequest>();
+      return store.RoleRevokePermission(revoke.role(), {revoke.key(), revoke.range_end()}, batch);
+    }
     case AuthRequestKind::kAuthenticate:
       break;
   }

@@ -42,6 +42,12 @@ ApplyResult Long() {
   return result;
 }
 
+ApplyResult OutOfSpace() {
+  ApplyResult result = Refuse(ApiError(ErrorId::kNoSpace));
+  result.raise_no_space = true;
+  return result;
+}
+
 // The pairs of a put or a deletion with prev_kv.
 struct OldPairs {
   base::Reply read;
@@ -188,12 +194,8 @@ ApplyResult Applier::ApplyPut(const InternalRequest& request, const PutView& put
   if (!status.ok()) return Refuse(std::move(status));
   parts_.metrics->puts.Add();
   parts_.metrics->put_bytes.Add(put.key.size() + put.value.size());
+  if (!fits) return OutOfSpace();
   ApplyResult applied;
-  if (!fits) {
-    applied.status = ApiError(ErrorId::kNoSpace);
-    applied.raise_no_space = true;
-    return applied;
-  }
   AppendReplyHeader(position.term, &applied.reply);
   if (put.prev_kv) old.AppendTo(&applied);
   return applied;
@@ -290,12 +292,8 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   parts_.metrics->deletes.Add(counts.deletes);
   parts_.metrics->ranges.Add(counts.ranges);
   if (counts.puts + counts.deletes + counts.ranges > 1) parts_.metrics->txns.Add();
+  if (!fits) return OutOfSpace();
   ApplyResult applied;
-  if (!fits) {
-    applied.status = ApiError(ErrorId::kNoSpace);
-    applied.raise_no_space = true;
-    return applied;
-  }
   if (!position.awaited) return applied;
   if (hides_ranges) {
     applied.status = base::RequestError(
@@ -363,12 +361,8 @@ ApplyResult Applier::ApplyLeaseGrant(const InternalRequest& internal, const Pars
   if (!ttl.ok()) return Refuse(ttl.status());
   parts_.metrics->leases_granted.Add();
   parts_.metrics->lease_ttl_seconds.Observe(static_cast<double>(*ttl));
+  if (!fits) return OutOfSpace();
   ApplyResult applied;
-  if (!fits) {
-    applied.status = ApiError(ErrorId::kNoSpace);
-    applied.raise_no_space = true;
-    return applied;
-  }
   AppendReplyHeader(position.term, &applied.reply);
   base::AppendVarintField(2, static_cast<uint64_t>(request.id()), &applied.reply.text());
   base::AppendVarintField(3, static_cast<uint64_t>(*ttl), &applied.reply.text());

@@ -5,18 +5,15 @@
 #include <utility>
 
 #include "proto/rpc.pb.h"
+#include "server/apply/txn_ops.h"
 
 namespace etcdd::apply {
 
 bool PutsAny(const etcdserverpb::TxnRequest& request,
              absl::FunctionRef<bool(std::string_view key)> wanted) {
-  for (const auto* ops : {&request.success(), &request.failure()}) {
-    for (const etcdserverpb::RequestOp& op : *ops) {
-      if (op.has_request_put() && wanted(op.request_put().key())) return true;
-      if (op.has_request_txn() && PutsAny(op.request_txn(), wanted)) return true;
-    }
-  }
-  return false;
+  return AnyOp(request, [wanted](const etcdserverpb::RequestOp& op) {
+    return op.has_request_put() && wanted(op.request_put().key());
+  });
 }
 
 NetChange::NetChange(const mvcc::Store& store, const PutView& put) : store_(store) {

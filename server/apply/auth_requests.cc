@@ -1,9 +1,7 @@
 #include "server/apply/auth_requests.h"
 
-#include <algorithm>
 #include <optional>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "proto/raft_internal.pb.h"
 #include "server/apply/request_reader.h"
@@ -11,6 +9,7 @@
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/pem.h"
 
 namespace etcdd::apply {
 namespace {
@@ -69,14 +68,8 @@ std::string EncodePasswordHash(std::string_view hash) {
   return absl::Base64Escape(absl::string_view(hash.data(), hash.size()));
 }
 
-std::optional<std::string> DecodePasswordHash(std::string text) {
-  std::erase_if(text, [](char c) { return c == '\r' || c == '\n'; });
-  const bool is_foreign = std::ranges::any_of(text, [](char c) {
-    return !absl::ascii_isalnum(static_cast<unsigned char>(c)) && c != '+' && c != '/' && c != '=';
-  });
-  std::string hash;
-  if (is_foreign || text.size() % 4 != 0 || !absl::Base64Unescape(text, &hash)) return std::nullopt;
-  return hash;
+std::optional<std::string> DecodePasswordHash(std::string_view text) {
+  return base::DecodePaddedBase64(text, "\r\n");
 }
 
 absl::Status ApplyAuthRequest(const InternalRequest& request, const ParsedRequest& read,

@@ -45,7 +45,7 @@ inline constexpr bool IsAuthRequest(RequestKind kind) {
 // Bcrypt hashes travel in entries as standard base64 (peer-protocol.md section 8).
 std::string EncodePasswordHash(std::string_view hash);
 // As Go does it: with padding, and only line ends are passed over. nullopt: it is no base64.
-std::optional<std::string> DecodePasswordHash(std::string text);
+std::optional<std::string> DecodePasswordHash(std::string_view text);
 
 // Where the request stands, in which log.
 struct AuthPosition {

@@ -1,7 +1,6 @@
 #include "server/base/text/pem.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -28,20 +27,6 @@ std::string_view LineAt(std::string_view text, size_t from) {
   return line.substr(0, line.find_last_not_of(" \t") + 1);
 }
 
-std::optional<std::string> DecodeBody(std::string_view body) {
-  std::string digits;
-  digits.reserve(body.size());
-  for (const char c : body) {
-    if (c == ' ' || c == '\t' || c == '\r' || c == '\n') continue;
-    const bool known = absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '+' || c == '/';
-    if (!known && c != '=') return std::nullopt;
-    digits.push_back(c);
-  }
-  std::string bytes;
-  if (digits.size() % 4 != 0 || !absl::Base64Unescape(digits, &bytes)) return std::nullopt;
-  return bytes;
-}
-
 // The block between the BEGIN at `begin` and the END at `end`, which are places in `text`.
 std::optional<PemBlock> BlockAt(std::string_view text, size_t begin, size_t end) {
   std::string_view label = LineAt(text, begin + kBegin.size());
@@ -53,12 +38,27 @@ std::optional<PemBlock> BlockAt(std::string_view text, size_t begin, size_t end)
   size_t body = headers;
   while (body <= end && LineAt(text, body).find(':') != text.npos) body = NextLine(text, body);
   if (body > end && body != headers) return std::nullopt;
-  std::optional<std::string> bytes = DecodeBody(text.substr(body, std::max(body, end) - body));
+  std::optional<std::string> bytes =
+      DecodePaddedBase64(text.substr(body, std::max(body, end) - body), " \t\r\n");
   if (!bytes.has_value()) return std::nullopt;
   return PemBlock{std::string(label), *std::move(bytes)};
 }
 
 }  // namespace
+
+std::optional<std::string> DecodePaddedBase64(std::string_view text, std::string_view skipped) {
+  std::string digits;
+  digits.reserve(text.size());
+  for (const char c : text) {
+    if (skipped.find(c) != skipped.npos) continue;
+    const bool known = absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '+' || c == '/';
+    if (!known && c != '=') return std::nullopt;
+    digits.push_back(c);
+  }
+  std::string bytes;
+  if (digits.size() % 4 != 0 || !absl::Base64Unescape(digits, &bytes)) return std::nullopt;
+  return bytes;
+}
 
 std::vector<PemBlock> DecodePem(std::string_view text) {
   std::vector<PemBlock> blocks;

@@ -9,6 +9,7 @@
 //
 // Thread-safe: no state.
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,5 +22,8 @@ struct PemBlock {
 };
 
 std::vector<PemBlock> DecodePem(std::string_view text);
+
+// Standard base64 with padding, in which only the characters `skipped` are passed over.
+std::optional<std::string> DecodePaddedBase64(std::string_view text, std::string_view skipped);
 
 }  // namespace etcdd::base

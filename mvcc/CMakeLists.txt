@@ -24,11 +24,11 @@ etcdd_library(NAME etcdd_mvcc
 
 # The watch hub.
 etcdd_library(NAME etcdd_watch
-  SOURCES watch/backend_history.cc watch/catch_up.cc watch/event_bodies.cc watch/event_ring.cc
+  SOURCES watch/catch_up.cc watch/event_bodies.cc watch/event_ring.cc
           watch/history_chunk.cc watch/history_pins.cc
           watch/store_history.cc watch/watch_codec.cc watch/watch_hub.cc
           watch/watch_state.cc watch/watch_stream.cc
-  HEADERS watch/backend_history.h watch/catch_up.h watch/event_bodies.h watch/event_matcher.h
+  HEADERS watch/catch_up.h watch/event_bodies.h watch/event_matcher.h
           watch/event_ring.h watch/history_chunk.h watch/history_pins.h
           watch/history_reader.h watch/interval_tree.h
           watch/store_history.h watch/watch_codec.h watch/watch_hub.h watch/watch_state.h

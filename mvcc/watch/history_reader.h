@@ -1,6 +1,6 @@
 #pragma once
 
-// What the watch hub asks of the store: records of the past. BackendHistory (backend_history.h)
+// What the watch hub asks of the store: records of the past. StoreHistory (store_history.h)
 // reads them from the key bucket.
 
 #include <cstdint>
@@ -18,6 +18,8 @@ namespace etcdd::mvcc {
 // Thread-safe: all methods.
 class HistoryReader {
  public:
+  using Visit = absl::FunctionRef<bool(Revision revision, bool is_delete, std::string_view record)>;
+
   virtual ~HistoryReader() = default;
 
   // Below it history is gone; -1 when never compacted. Only grows.
@@ -27,10 +29,7 @@ class HistoryReader {
   // KeyValue (of a deletion only the key). Stops early when `visit` says false. Never leaves a
   // change out: kCompacted when from.main < CompactRevision(), before anything was visited. Other
   // errors mean the store is broken. Blocks on the disk.
-  virtual absl::Status Scan(
-      Revision from, int64_t to,
-      absl::FunctionRef<bool(Revision revision, bool is_delete, std::string_view record)> visit)
-      const = 0;
+  virtual absl::Status Scan(Revision from, int64_t to, Visit visit) const = 0;
 
   // The stored KeyValue of `key` as of `revision`; empty when it did not exist then or when that
   // revision is compacted. May block on the disk.

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "mvcc/watch/backend_history.h"
+#include "mvcc/watch/store_history.h"
 #include "mvcc/watch/watch_hub.h"
 #include "server/apply/quota.h"
 #include "server/consensus/raft_loop.h"
@@ -60,7 +60,7 @@ struct Components {
   std::unique_ptr<MemberEvents> events;
   std::unique_ptr<MemoryAccounting> memory;
   std::unique_ptr<ReplicatedState> state;
-  std::unique_ptr<mvcc::BackendHistory> history;
+  std::unique_ptr<mvcc::StoreHistory> history;
   std::unique_ptr<mvcc::WatchHub> watch_hub;
   Network network;
   std::vector<membership::Member> remotes;  // known before the log names them

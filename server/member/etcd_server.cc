@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "mvcc/watch/backend_history.h"
 #include "mvcc/watch/store_history.h"
 #include "mvcc/watch/watch_hub.h"
 #include "server/apply/quota.h"
@@ -182,7 +181,7 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
 }
 
 void EtcdServer::MakeWatchHub() {
-  own_.history = std::make_unique<mvcc::BackendHistory>(mvcc::HistoryOf(store()));
+  own_.history = std::make_unique<mvcc::StoreHistory>(&store());
   mvcc::WatchWorld world;
   world.apply = parts_.strand;
   world.worker = parts_.history;

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "benchmark/benchmark.h"
 #include "mvcc/record.h"
-#include "mvcc/watch/backend_history.h"
+#include "mvcc/watch/store_history.h"
 #include "mvcc/watch/watch_hub.h"
 #include "server/base/random.h"
 #include "tests/mvcc/mem_backend.h"
@@ -41,19 +41,14 @@ class CountingSink : public WatchSink {
   std::vector<base::Bytes> held_;
 };
 
-class Bench {
+class Bench : private HistoryReader {
  public:
   Bench() {
-    BackendHistorySources sources;
-    sources.backend = [this] { return backend_; };
-    sources.compact_revision = [] { return int64_t{-1}; };
-    sources.pair_at = [](std::string_view, int64_t) { return base::Bytes(); };
-    history_ = std::make_unique<BackendHistory>(std::move(sources));
     WatchWorld world;
     world.apply = &strand_;
     world.worker = &strand_;
     world.random = random_.get();
-    world.history = history_.get();
+    world.history = this;
     // A header of the usual size.
     world.header = [](int64_t revision) { return std::string(24, 'h') + std::to_string(revision); };
     world.on_failure = [](absl::Status) {};
@@ -113,11 +108,19 @@ class Bench {
   WatchHub& hub() { return *hub_; }
 
  private:
+  int64_t CompactRevision() const override { return -1; }
+  absl::Status Scan(Revision from, int64_t to, Visit visit) const override {
+    return ScanHistory(*this, *backend_, from, to, visit);
+  }
+  absl::StatusOr<base::Bytes> PairAt(std::string_view, int64_t) const override {
+    return base::Bytes();
+  }
+  std::shared_ptr<const HistoryReader> Pin(int64_t) const override { return nullptr; }
+
   testing::FakeClock clock_;
   testing::FakeStrand strand_{&clock_};
   std::unique_ptr<base::Random> random_ = base::NewSeededRandom(1);
   std::shared_ptr<Backend> backend_ = std::make_shared<MemBackend>();
-  std::unique_ptr<BackendHistory> history_;
   std::unique_ptr<WatchHub> hub_;
   std::vector<std::unique_ptr<CountingSink>> sinks_;
   std::vector<std::unique_ptr<WatchStream>> streams_;

@@ -17,7 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "mvcc/record.h"
-#include "mvcc/watch/backend_history.h"
+#include "mvcc/watch/store_history.h"
 #include "mvcc/watch/watch_hub.h"
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
@@ -39,7 +39,7 @@ struct Change {
 
 // Every version of every key in a map, and the records in a backend. Any revision can be asked for
 // what changed in it, compacted or not: the model remembers all.
-class ModelStore {
+class ModelStore : public HistoryReader {
  public:
   struct Op {
     std::string key;
@@ -129,20 +129,16 @@ class ModelStore {
     ETCDD_CHECK(backend_->Write(*batch).ok());
   }
 
-  BackendHistorySources Sources() {
-    BackendHistorySources sources;
-    sources.backend = [this] {
-      ++scans_;
-      return backend_;
-    };
-    sources.compact_revision = [this] { return compact_revision_; };
-    sources.pair_at = [this](std::string_view key,
-                             int64_t revision) -> absl::StatusOr<base::Bytes> {
-      if (revision < compact_revision_) return base::ApiError(base::ErrorId::kCompacted);
-      return base::Bytes::Copy(PairBefore(std::string(key), revision + 1));
-    };
-    return sources;
+  int64_t CompactRevision() const override { return compact_revision_; }
+  absl::Status Scan(Revision from, int64_t to, Visit visit) const override {
+    ++scans_;
+    return ScanHistory(*this, *backend_, from, to, visit);
   }
+  absl::StatusOr<base::Bytes> PairAt(std::string_view key, int64_t revision) const override {
+    if (revision < compact_revision_) return base::Bytes();
+    return base::Bytes::Copy(PairBefore(std::string(key), revision + 1));
+  }
+  std::shared_ptr<const HistoryReader> Pin(int64_t) const override { return nullptr; }
 
  private:
   struct Version {
@@ -168,7 +164,7 @@ class ModelStore {
   std::map<std::string, std::vector<Version>> keys_;
   std::vector<std::vector<Change>> changes_;  // by revision
   int64_t compact_revision_ = -1;
-  int scans_ = 0;
+  mutable int scans_ = 0;
 };
 
 // A client on one stream. It has room for `room` responses; beyond it Send says false, and when
@@ -221,7 +217,7 @@ class WatchFixture {
     world.apply = &apply;
     world.worker = &worker;
     world.random = random.get();
-    world.history = &history;
+    world.history = &store;
     world.header = [](int64_t revision) {
       etcdserverpb::ResponseHeader header;
       header.set_cluster_id(5);
@@ -259,7 +255,6 @@ class WatchFixture {
   testing::FakeStrand worker{&clock};
   std::unique_ptr<base::Random> random = base::NewSeededRandom(1);
   ModelStore store;
-  BackendHistory history{store.Sources()};
   bool has_room = true;  // for responses of the past
   absl::Status failure;
   std::unique_ptr<WatchHub> hub;

@@ -238,7 +238,7 @@ TEST_F(WatchMemoryTest, PreviousPairsCountInAChunk) {
   request.revisions_max = 1000;
   request.bytes_max = request.first_revision_bytes_max = kPartBytes;
   request.queries.push_back({{"k", "l", false}, {.prev_kv = true}});
-  const HistoryChunk chunk = ReadHistory(history, request);
+  const HistoryChunk chunk = ReadHistory(store, request);
   EXPECT_EQ(chunk.revisions.size(), kPartBytes / kValueBytes);
   EXPECT_EQ(chunk.next.main, chunk.revisions.back().revision + 1);
   EXPECT_FALSE(chunk.cut());

@@ -32,7 +32,7 @@ class WatchStoreTest : public ::testing::Test {
     StoreOptions options;
     options.resident_bytes_max = 400;  // so that values are evicted in the tests as well
     store_ = *Store::Open(backend_, nullptr, options);
-    history_ = std::make_unique<BackendHistory>(HistoryOf(*store_));
+    history_ = std::make_unique<StoreHistory>(store_.get());
     WatchWorld world;
     world.apply = &strand_;
     world.worker = &strand_;
@@ -148,7 +148,7 @@ class WatchStoreTest : public ::testing::Test {
   std::unique_ptr<base::Random> random_ = base::NewSeededRandom(1);
   std::shared_ptr<MemBackend> backend_ = std::make_shared<MemBackend>();
   std::unique_ptr<Store> store_;
-  std::unique_ptr<BackendHistory> history_;
+  std::unique_ptr<StoreHistory> history_;
   std::unique_ptr<WatchHub> hub_;
 };
 

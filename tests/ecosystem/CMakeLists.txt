@@ -29,6 +29,8 @@ ecosystem_test(NAME go_test FOR client TIMEOUT 1200)
 ecosystem_test(NAME go_test FOR kubernetes TIMEOUT 1200 IN_CI)
 ecosystem_test(NAME kubeadm_test TIMEOUT 300 IN_CI)
 ecosystem_test(NAME patroni_test TIMEOUT 900 IN_CI)
+# It waits for minutes, so it starts first and not at the end of a run.
+set_tests_properties(ecosystem_patroni_test PROPERTIES COST 1000)
 ecosystem_test(NAME prometheus_test TIMEOUT 300)
 ecosystem_test(NAME python_etcd3_test TIMEOUT 300)
 ecosystem_test(NAME python_etcd3gw_test TIMEOUT 300)

@@ -70,6 +70,7 @@ class PatroniTest(ProcessesTest):
 
     def switch(self, primary, other):
         """An orderly change of roles."""
+        self.wait_for(other, "replica")  # PostgreSQL answers before Patroni knows that it runs
         primary.control("switchover", "--leader", primary.name, "--candidate", other.name,
                         "--force")
         self.wait_for(other, "master")

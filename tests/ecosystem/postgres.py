@@ -75,6 +75,7 @@ class Node:
             "postgresql": {
                 "listen": address, "connect_address": address, "bin_dir": bin_dir(),
                 "data_dir": os.path.join(self.scratch, "data"),
+                "basebackup": {"checkpoint": "fast"},
                 "pgpass": os.path.join(self.scratch, "pgpass"),
                 "pg_hba": ["local all all trust", "host all all 127.0.0.1/32 trust",
                            "host replication all 127.0.0.1/32 trust"],

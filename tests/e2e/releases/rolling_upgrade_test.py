@@ -7,7 +7,9 @@ import member
 from chaos_case import SLOW, ChaosCase
 from released import COMMITS, program as released_program
 
-FLAGS = ("--snapshot-count", "300", "--snapshot-catchup-entries", "50")
+FLAGS = ("--snapshot-count", "100", "--snapshot-catchup-entries", "50")
+# After these writes the log no longer has what a stopped member lacks.
+_WRITES_TO_LAG = 250
 
 
 class RollingUpgradeTest(ChaosCase):
@@ -31,7 +33,7 @@ class RollingUpgradeTest(ChaosCase):
                 if m is not victim:
                     self.change(m, others, load)
             victim.kill()
-            load.progress(600)
+            load.progress(_WRITES_TO_LAG)
             victim.program = behind
             self.restart(victim)
             self.until("a snapshot", lambda victim=victim: "applied snapshot" in victim.messages())

@@ -19,7 +19,7 @@ import grpc
 import api
 import logins
 import mixed_case
-from chaos_case import SLOW, STEADY_TICKS
+from chaos_case import SLOW
 from mixed_case import ETCD_FLAGS, MixedCase, kind_of
 from steady_load import SteadyLoad
 
@@ -27,7 +27,7 @@ _ROUNDS = mixed_case.option("--rounds", 1)
 # One of twenty is a Txn.
 _WRITES_PER_SECOND = 1100 if SLOW else 220
 # The long form has etcd's defaults, so that the pauses are those that users see.
-_TIMES = ("--heartbeat-interval", "100", "--election-timeout", "1000") if SLOW else STEADY_TICKS
+_TIMES = ("--heartbeat-interval", "100", "--election-timeout", "1000" if SLOW else "2000")
 
 
 class LiveChangeTest(MixedCase):

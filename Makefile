@@ -4,8 +4,7 @@ PACKAGES := $(shell packaging/packages.sh packages.txt)
 TEST_PACKAGES := $(shell packaging/packages.sh packages-test.txt)
 # The same package for every processor.
 HEADER_PACKAGES := libcli11-dev nlohmann-json3-dev
-NOT_FOR_ARM64 := $(HEADER_PACKAGES) libipsec-mb-dev
-ARM64_PACKAGES := $(patsubst %-dev,%-dev:arm64,$(filter-out $(NOT_FOR_ARM64),$(PACKAGES))) \
+ARM64_PACKAGES := $(patsubst %-dev,%-dev:arm64,$(filter-out $(HEADER_PACKAGES),$(PACKAGES))) \
                   $(HEADER_PACKAGES) dpkg-dev file g++-aarch64-linux-gnu qemu-user
 SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 JOBS ?= $(shell nproc)

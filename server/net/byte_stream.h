@@ -67,6 +67,8 @@ class ByteStream {
   virtual bool holds_output() const { return false; }
   // The memory of these bytes.
   virtual size_t output_bytes() const { return 0; }
+  // The memory for input that the last Read left in the stream, such as a part of a record.
+  virtual size_t input_bytes() const { return 0; }
   // False until the handshake is over. Once a handshake has failed, Read still takes and drops
   // what comes, so that the owner can linger until the other side has read why.
   virtual bool ready() const { return true; }

@@ -93,6 +93,7 @@ void Connection::ReadInput() {
   const IoResult result =
       stream_->ReadView(shared_->receive_buffer.data(), kReceiveBufferBytes, &bytes);
   if (shaking_hands_ && stream_->ready()) OnHandshakeDone();
+  input_in_stream_.Set(stream_->input_bytes());
   switch (result) {
     case IoResult::kOk: break;
     case IoResult::kWouldBlock: return;
@@ -317,6 +318,7 @@ void Connection::Close() {
   CountUnsent(-1);
   unsent_.reset();
   unsent_in_stream_.Set(0);
+  input_in_stream_.Set(0);
   own_bytes_.Set(0);
   owner_->OnConnectionClosed(this);
 }

@@ -139,6 +139,7 @@ class Connection final : private SessionHost,
   Owner* const owner_;
   ConnectionMemory memory_;
   base::Reservation own_bytes_{&memory_};
+  base::Reservation input_in_stream_{&memory_};
   base::Reservation unsent_in_stream_;
   std::unique_ptr<ByteStream> stream_;  // nullptr once closed
   std::shared_ptr<const RemotePeer> peer_;  // replaced once, when a handshake told the name

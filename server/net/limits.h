@@ -57,8 +57,12 @@ inline constexpr absl::Duration kTlsHandshakeMax = absl::Seconds(10);
 inline constexpr int kTlsHandshakeStepsPerTurnMax = 8;
 // Certificates tried as signers for one handshake (as in Go): each costs a signature's check.
 inline constexpr int kSignersTriedMax = 100;
-// Plaintext that becomes records before they are handed to the kernel together.
+// Plaintext that becomes records before they are handed to the kernel together. One Read takes no
+// more than this from the socket.
 inline constexpr size_t kTlsBatchBytes = 256 << 10;
+// Key updates, tickets and requests to renegotiate in one Read, or while the other side does not
+// take our output. Each may add an answer to that output, so more break the connection.
+inline constexpr int kTlsControlMessagesMax = 64;
 // Longest file of certificates, keys or revoked serials.
 inline constexpr size_t kTlsFileBytesMax = 32 << 20;
 // Time a closing connection waits for the client to read the last bytes and close.
@@ -69,6 +73,7 @@ inline constexpr absl::Duration kLingerMax = absl::Milliseconds(500);
 // keeps for a socket.
 inline constexpr size_t kPlainConnectionBytes = 8 << 10;
 inline constexpr size_t kTlsConnectionBytes = 32 << 10;
+inline constexpr size_t kTlsRecordBufferBytes = 17 << 10;  // more, while a record is incomplete
 inline constexpr size_t kTlsHandshakeBytes = 80 << 10;
 inline constexpr size_t kWebSocketBytes = 12 << 10;
 inline constexpr size_t kCallBytes = 1 << 10;

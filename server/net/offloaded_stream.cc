@@ -178,6 +178,7 @@ size_t OffloadedStream::ReadSome(Update* update) {
   const size_t capacity = crowded ? kThreadedShortPieceBytes : kReceiveBufferBytes;
   size_t count = 0;
   const IoResult result = stream_->Read(buffer, capacity, &count);
+  counts_.input_bytes.store(stream_->input_bytes());
   if (result == IoResult::kWouldBlock) return 0;
   readable_ = count == capacity || hung_up_ || stream_->has_pending();
   if (result != IoResult::kOk) {

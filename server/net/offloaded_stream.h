@@ -53,8 +53,9 @@ class OffloadedStream final : public std::enable_shared_from_this<OffloadedStrea
   // reads the count again. The other thread changes the count and then clears the flag. This order
   // prevents lost wake-ups.
   struct Counts {
-    std::atomic<size_t> unread{0};     // sum of ChargeOf over input the owner has not read
-    std::atomic<size_t> unwritten{0};  // output bytes that the kernel has not accepted
+    std::atomic<size_t> unread{0};       // sum of ChargeOf over input the owner has not read
+    std::atomic<size_t> unwritten{0};    // output bytes that the kernel has not accepted
+    std::atomic<size_t> input_bytes{0};  // ByteStream::input_bytes after the last read
     std::atomic<bool> socket_full{false};
     std::atomic<bool> reader_waits{false};
     std::atomic<bool> writer_waits{false};

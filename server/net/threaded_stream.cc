@@ -115,6 +115,9 @@ class ThreadedStream final : public ByteStream, private OffloadedStream::Owner {
   size_t output_bytes() const override {
     return at_home() ? own().output_bytes() : counts().unwritten.load();
   }
+  size_t input_bytes() const override {
+    return at_home() ? own().input_bytes() : counts().input_bytes.load();
+  }
   bool ready() const override { return ready_ || (at_home() && own().ready()); }
   bool encrypted() const override { return at_home() ? own().encrypted() : outcome_.encrypted; }
   std::string_view peer_common_name() const override {

@@ -14,17 +14,16 @@
 #include <chrono>
 #include <cstring>
 #include <ctime>
+#include <memory>
 #include <string>
 
 #include "server/base/check.h"
 #include "server/base/crc32c.h"
-#include "server/net/tls/aead.h"
+#include "server/net/tls/openssl.h"
 #include "tests/support/temp_dir.h"
 
 namespace etcdd {
 namespace {
-
-using net::Aead;
 
 constexpr size_t kRecordBytes = 16 << 10;
 constexpr int64_t kInCache = 256 << 10;
@@ -47,15 +46,18 @@ void Measure(benchmark::State& state, int64_t source_bytes, size_t piece_bytes, 
   state.counters["s/GB"] = (CpuSeconds() - began) / bytes * 1e9;
 }
 
-void Seal(benchmark::State& state, decltype(net::NewAead) make, Aead::Cipher cipher) {
-  const std::array<uint8_t, 32> key{};
-  const std::unique_ptr<Aead> aead = make(cipher, Aead::Use::kSeal, key.data());
-  if (aead == nullptr) return state.SkipWithError("the processor has no VAES");
-  std::string out(kRecordBytes + Aead::kTagBytes, '\0');
+void Seal(benchmark::State& state, const EVP_CIPHER* cipher) {
+  const std::array<uint8_t, 32> key{};  // and nonce
+  const std::unique_ptr<EVP_CIPHER_CTX, net::OpensslFree<EVP_CIPHER_CTX_free>> context(
+      EVP_CIPHER_CTX_new());
+  ETCDD_CHECK(EVP_EncryptInit_ex(context.get(), cipher, nullptr, key.data(), nullptr) == 1);
+  std::array<uint8_t, kRecordBytes> out;
   Measure(state, state.range(0), kRecordBytes, [&](std::string_view piece) {
-    aead->Begin({}, "12345");
-    aead->Add(piece, out.data());
-    aead->WriteTag(&out[kRecordBytes]);
+    const auto* in = reinterpret_cast<const uint8_t*>(piece.data());
+    int size = 0;
+    ETCDD_CHECK(EVP_EncryptInit_ex(context.get(), nullptr, nullptr, nullptr, key.data()) == 1);
+    ETCDD_CHECK(EVP_EncryptUpdate(context.get(), out.data(), &size, in, kRecordBytes) == 1);
+    ETCDD_CHECK(EVP_EncryptFinal_ex(context.get(), out.data(), &size) == 1);
   });
 }
 
@@ -123,17 +125,9 @@ void WriteAndSync(benchmark::State& state) {
   ::close(fd);
 }
 
-BENCHMARK_CAPTURE(Seal, openssl_aes128, net::NewOpensslAead, Aead::Cipher::kAes128Gcm)
-    ->Arg(kInCache)
-    ->Arg(kInMemory);
-BENCHMARK_CAPTURE(Seal, openssl_aes256, net::NewOpensslAead, Aead::Cipher::kAes256Gcm)
-    ->Arg(kInCache);
-BENCHMARK_CAPTURE(Seal, openssl_chacha20, net::NewOpensslAead, Aead::Cipher::kChaCha20Poly1305)
-    ->Arg(kInCache);
-BENCHMARK_CAPTURE(Seal, vaes_aes128, net::NewVaesAead, Aead::Cipher::kAes128Gcm)
-    ->Arg(kInCache)
-    ->Arg(kInMemory);
-BENCHMARK_CAPTURE(Seal, vaes_aes256, net::NewVaesAead, Aead::Cipher::kAes256Gcm)->Arg(kInCache);
+BENCHMARK_CAPTURE(Seal, aes128, EVP_aes_128_gcm())->Arg(kInCache)->Arg(kInMemory);
+BENCHMARK_CAPTURE(Seal, aes256, EVP_aes_256_gcm())->Arg(kInCache);
+BENCHMARK_CAPTURE(Seal, chacha20, EVP_chacha20_poly1305())->Arg(kInCache);
 BENCHMARK(Checksum)->Arg(kInCache)->Arg(kInMemory);
 BENCHMARK(Copy)->Arg(kInCache)->Arg(kInMemory);
 BENCHMARK(Loopback)->Arg(10 << 10)->Arg(64 << 10)->Arg(128 << 10)->Arg(256 << 10)->Arg(512 << 10);

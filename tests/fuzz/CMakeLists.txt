@@ -27,7 +27,7 @@ etcdd_binary(
     etcdd_apply_wire etcdd_auth etcdd_bench_client etcdd_bolt_fixture etcdd_flags etcdd_json
     etcdd_membership etcdd_mvcc etcdd_proto etcdd_snap etcdd_transport etcdd_wal net_test_support
     etcdd_archive etcdd_objects etcdd_span resolv)
-target_sources(fuzzer PRIVATE audit_fuzz.cc tls_records_fuzz.cc)
+target_sources(fuzzer PRIVATE audit_fuzz.cc)
 target_link_libraries(fuzzer PRIVATE etcdd_audit_file etcdd_request_keys etcdd_top)
 
 if(ETCDD_SANITIZE MATCHES "fuzzer")

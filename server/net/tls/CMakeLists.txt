@@ -1,7 +1,6 @@
 etcdd_library(
   NAME etcdd_tls
   SOURCES
-    aead.cc
     caller_names.cc
     certificate.cc
     certificate_chain.cc
@@ -12,21 +11,16 @@ etcdd_library(
     name_constraints.cc
     name_syntax.cc
     openssl.cc
-    openssl_records.cc
     policies.cc
     self_signed.cc
     signature.cc
-    tls13_records.cc
     tls_config.cc
     tls_context.cc
     tls_files.cc
     tls_socket.cc
     tls_stream.cc
     tls_verify.cc
-    traffic_key.cc
-    vaes_aead.cc
   HEADERS
-    aead.h
     caller_names.h
     certificate.h
     certificate_chain.h
@@ -38,7 +32,6 @@ etcdd_library(
     name_syntax.h
     openssl.h
     policies.h
-    record_layer.h
     self_signed.h
     signature.h
     tls_config.h
@@ -47,11 +40,6 @@ etcdd_library(
     tls_socket.h
     tls_stream.h
     tls_verify.h
-    traffic_key.h
   DEPENDS
     OpenSSL::SSL
     etcdd_event_loop)
-if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
-  find_library(IPSEC_MB_LIBRARY IPSec_MB REQUIRED)  # ADR 0021
-  target_link_libraries(etcdd_tls PRIVATE ${IPSEC_MB_LIBRARY})
-endif()

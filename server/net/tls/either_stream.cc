@@ -49,6 +49,7 @@ class EitherStream final : public ByteStream {
   bool has_pending() const override { return inner_ != nullptr && inner_->has_pending(); }
   bool holds_output() const override { return inner_ != nullptr && inner_->holds_output(); }
   size_t output_bytes() const override { return inner_ != nullptr ? inner_->output_bytes() : 0; }
+  size_t input_bytes() const override { return inner_ != nullptr ? inner_->input_bytes() : 0; }
   bool ready() const override { return inner_ != nullptr && inner_->ready(); }
   bool encrypted() const override { return inner_ != nullptr && inner_->encrypted(); }
   std::string_view peer_common_name() const override {

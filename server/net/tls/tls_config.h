@@ -41,6 +41,8 @@ struct TlsConfig {
   TlsVersion max_version = TlsVersion::kDefault;
   // By preference. A client that names protocols but none of these is refused.
   std::vector<std::string> alpn_protocols;
+  // TLS 1.3 changes its key after so many records. RFC 8446, 5.5, allows AES-GCM 2^24.5.
+  int records_per_key_max = 1 << 24;
 
   bool for_peers = false;  // the wording of log lines
 

@@ -9,7 +9,6 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/net/tls/tls_verify.h"
-#include "server/net/tls/traffic_key.h"
 
 namespace etcdd::net {
 namespace {
@@ -235,7 +234,6 @@ absl::Status TlsContext::Files::Build(base::FileSystem& fs) {
   SSL_CTX_set_options(raw, kNoCertificateCompression);
   SSL_CTX_set_session_cache_mode(raw, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(raw, 0);
-  OfferTrafficSecrets(raw);
   // Idle connections keep no buffers; busy ones read several records with one system call.
   SSL_CTX_set_mode(raw, SSL_MODE_RELEASE_BUFFERS);
   SSL_CTX_set_read_ahead(raw, 1);

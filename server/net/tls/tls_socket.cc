@@ -3,6 +3,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "server/base/check.h"
@@ -73,8 +74,11 @@ IoResult TlsSocket::Flush() {
 
 int TlsSocket::OnBioRead(BIO* bio, char* into, int capacity) {
   BIO_clear_retry_flags(bio);
+  TlsSocket* const self = SocketOf(bio);
+  const size_t wanted = std::min(static_cast<size_t>(capacity), self->bio_input_left_);
   size_t count = 0;
-  const IoResult result = SocketOf(bio)->Receive(into, static_cast<size_t>(capacity), &count);
+  const IoResult result = wanted == 0 ? IoResult::kWouldBlock : self->Receive(into, wanted, &count);
+  self->bio_input_left_ -= count;
   if (result == IoResult::kWouldBlock) BIO_set_retry_read(bio);
   return result == IoResult::kOk || result == IoResult::kClosed ? static_cast<int>(count) : -1;
 }

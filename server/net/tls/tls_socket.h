@@ -6,6 +6,7 @@
 // One thread at a time.
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -26,6 +27,12 @@ class TlsSocket {
   BIO* NewBio();
   // The BIO appends to `batch` instead, until this is called with null.
   void CollectIn(std::string* batch) { batch_ = batch; }
+  // The BIO reads at most `bytes` more, and then asks to retry. Forgets drained().
+  void LimitBioInput(size_t bytes) {
+    bio_input_left_ = bytes;
+    drained_ = false;
+  }
+  bool bio_input_at_limit() const { return bio_input_left_ == 0; }
 
   // As ByteStream::Read.
   IoResult Receive(char* into, size_t capacity, size_t* count);
@@ -53,6 +60,7 @@ class TlsSocket {
   std::string waiting_;  // records; the first sent_ bytes are with the kernel
   size_t sent_ = 0;
   std::string* batch_ = nullptr;
+  size_t bio_input_left_ = SIZE_MAX;
   bool drained_ = false;
   bool ended_ = false;
   int broken_ = 0;

@@ -4,39 +4,29 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
+#include <algorithm>
+#include <array>
 #include <cstring>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
-#include "absl/strings/strip.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
+#include "server/net/limits.h"
 #include "server/net/tls/certificate_names.h"
-#include "server/net/tls/record_layer.h"
+#include "server/net/tls/tls_socket.h"
 #include "server/net/tls/tls_verify.h"
 
 namespace etcdd::net {
 namespace {
 
-// What `ssl` has agreed on in a handshake of TLS 1.3.
-Tls13Session SessionOf(const SSL* ssl, const TrafficSecrets& secrets) {
-  Tls13Session session{.secrets = secrets, .is_server = SSL_is_server(ssl) == 1};
-  switch (SSL_CIPHER_get_id(SSL_get_current_cipher(ssl))) {
-    case TLS1_3_CK_AES_128_GCM_SHA256: session.cipher = Aead::Cipher::kAes128Gcm; break;
-    case TLS1_3_CK_AES_256_GCM_SHA384: session.cipher = Aead::Cipher::kAes256Gcm; break;
-    case TLS1_3_CK_CHACHA20_POLY1305_SHA256:
-      session.cipher = Aead::Cipher::kChaCha20Poly1305;
-      break;
-    default: ETCDD_CHECK_MSG(false, "a cipher suite that no context offers");
-  }
-  const int fragment = SSL_SESSION_get_max_fragment_length(SSL_get_session(ssl));
-  if (fragment >= TLSEXT_max_fragment_length_512 && fragment <= TLSEXT_max_fragment_length_4096) {
-    session.content_bytes_max = size_t{256} << fragment;
-  }
-  // A ticket would have used the first numbers of the server's key.
-  ETCDD_CHECK(SSL_get_num_tickets(ssl) == 0);
-  return session;
+constexpr size_t kRecordContentBytes = SSL3_RT_MAX_PLAIN_LENGTH;
+
+// Others may have left errors in the thread's queue. To look costs less than to clear.
+void ClearErrors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
 }
 
 class TlsStream final : public ByteStream {
@@ -61,9 +51,10 @@ class TlsStream final : public ByteStream {
   bool has_pending() const override { return end_ == IoResult::kOk ? more_input_ : !refused_; }
   bool holds_output() const override { return socket_.holds_output(); }
   size_t output_bytes() const override { return socket_.output_bytes(); }
+  size_t input_bytes() const override { return input_bytes_; }
   bool ready() const override { return ready_; }
   std::string_view peer_common_name() const override { return common_name_; }
-  std::string error_text() const override { return ready_ ? records_->error_text() : error_; }
+  std::string error_text() const override { return error_; }
   void OnHandshakeProgress(absl::AnyInvocable<void()> callback) override {
     on_progress_ = std::move(callback);
   }
@@ -85,6 +76,20 @@ class TlsStream final : public ByteStream {
   IoResult After(int outcome);
   IoResult SendOutput();
 
+  // These are for the time after the handshake.
+  static void CountControlMessage(int sending, int, int type, const void*, size_t, SSL*,
+                                  void* self);
+  // The same as After. It also ends the stream at a failure, or at the other side's close_notify.
+  IoResult AfterRecord(int outcome);
+  // `*count` is valid with every result. kOk: there may be more.
+  IoResult Decrypt(char* into, size_t capacity, size_t* count);
+  // Frees OpenSSL's buffers if they are empty. Returns the memory of those that stay.
+  size_t ReleaseBuffers();
+  // Consumes up to kTlsBatchBytes of `output`, and sends their records with one system call.
+  IoResult WriteBatch(OutputBuffer* output);
+  bool Encrypt(OutputBuffer* output);
+  bool EncryptRecord(const char* bytes, size_t count);
+
   TlsContext* const context_;
   const std::string remote_;
   const absl::Duration began_;
@@ -93,10 +98,11 @@ class TlsStream final : public ByteStream {
   TlsSocket socket_;
   std::shared_ptr<const TlsState> state_;  // until the handshake is over
   TlsHandshakeFacts facts_;
-  TrafficSecrets secrets_;  // until the handshake is over
-  SslPtr ssl_;              // from when the context's files have been looked at until then
-  std::unique_ptr<RecordLayer> records_;  // from then on
-  bool more_input_ = false;               // the last Read may have left some
+  SslPtr ssl_;                // from when the context's files have been looked at
+  int control_messages_ = 0;  // received since the kernel last had all of our output
+  int records_of_key_ = 0;    // sent since we last changed the key by ourselves
+  size_t input_bytes_ = 0;
+  bool more_input_ = false;  // the last Read may have left some
   bool ready_ = false;
   bool refused_ = false;            // the handshake has failed
   bool close_after_output_ = false;  // ShutdownWrite waits for what the kernel did not take
@@ -129,8 +135,8 @@ void TlsStream::Begin(std::shared_ptr<const TlsState> state) {
   ETCDD_CHECK(ssl_ != nullptr);
   BIO* bio = socket_.NewBio();
   SSL_set_bio(ssl_.get(), bio, bio);
-  SSL_set_read_ahead(ssl_.get(), 0);  // what follows the handshake is for records_
-  CollectTrafficSecrets(ssl_.get(), &secrets_);
+  // A Write may end the handshake. What follows stays in the socket, so that an event tells of it.
+  SSL_set_read_ahead(ssl_.get(), 0);
   facts_.config = &context_->config();
   facts_.revoked = state_->revoked;
   SetHandshakeFacts(ssl_.get(), &facts_);
@@ -183,13 +189,11 @@ IoResult TlsStream::OnShaken() {
   facts_.revoked.reset();
   if (certificate != nullptr) common_name_ = certificate->common_name;
   facts_.verified.reset();
-  if (SSL_version(ssl_.get()) == TLS1_3_VERSION) {
-    records_ = NewTls13Records(&socket_, SessionOf(ssl_.get(), secrets_));
-    ssl_.reset();
-  } else {
-    records_ = NewOpensslRecords(&socket_, std::move(ssl_));
-  }
-  secrets_ = {};
+  // OpenSSL would keep these certificates as long as the connection: some KiB for each.
+  while (X509* each = sk_X509_pop(SSL_get_peer_cert_chain(ssl_.get()))) X509_free(each);
+  SSL_set_read_ahead(ssl_.get(), 1);
+  SSL_set_msg_callback(ssl_.get(), CountControlMessage);
+  SSL_set_msg_callback_arg(ssl_.get(), this);
   return IoResult::kOk;
 }
 
@@ -259,25 +263,69 @@ IoResult TlsStream::Read(char* into, size_t capacity, size_t* count) {
     const IoResult shaken = Handshake();
     if (shaken != IoResult::kOk) return shaken;
   }
-  size_t done = 0;
-  const IoResult result = records_->Read(into, capacity, &done);
+  const IoResult result = Decrypt(into, capacity, count);
   more_input_ = result == IoResult::kOk;
-  if (result == IoResult::kClosed || result == IoResult::kFailed) end_ = result;
-  // Reading can make records of its own: alerts.
-  if (socket_.holds_output() && SendOutput() == IoResult::kFailed && done == 0) {
+  input_bytes_ = ReleaseBuffers();
+  // Reading can make records of its own: alerts, and answers to key updates.
+  if (SendOutput() == IoResult::kFailed && *count == 0) return end_ = IoResult::kFailed;
+  return *count > 0 ? IoResult::kOk : result;
+}
+
+IoResult TlsStream::Decrypt(char* into, size_t capacity, size_t* count) {
+  ClearErrors();
+  // OpenSSL would read records without data for as long as they come.
+  socket_.LimitBioInput(kTlsBatchBytes);
+  IoResult result = IoResult::kOk;
+  while (result == IoResult::kOk && *count < capacity) {
+    size_t got = 0;
+    const int outcome = SSL_read_ex(ssl_.get(), into + *count, capacity - *count, &got);
+    if (outcome != 1) {
+      result = AfterRecord(outcome);
+      break;
+    }
+    *count += got;
+    // This saves the recv that would say so.
+    if (socket_.drained() && SSL_has_pending(ssl_.get()) == 0) result = IoResult::kWouldBlock;
+  }
+  const bool at_limit = result == IoResult::kWouldBlock && socket_.bio_input_at_limit();
+  if (control_messages_ > kTlsControlMessagesMax || (at_limit && *count == 0)) {
+    error_ = "tls: too many records without data";
     return end_ = IoResult::kFailed;
   }
-  if (done == 0) return result;
-  *count = done;
-  return IoResult::kOk;
+  return at_limit ? IoResult::kOk : result;
+}
+
+void TlsStream::CountControlMessage(int sending, int, int type, const void*, size_t, SSL*,
+                                    void* self) {
+  auto* const stream = static_cast<TlsStream*>(self);
+  if (sending != 0 || type != SSL3_RT_HANDSHAKE) return;
+  if (++stream->control_messages_ > kTlsControlMessagesMax) stream->socket_.LimitBioInput(0);
+}
+
+IoResult TlsStream::AfterRecord(int outcome) {
+  const IoResult result = After(outcome);
+  if (result != IoResult::kWouldBlock) end_ = result;
+  if (result == IoResult::kFailed && socket_.broken() == 0) error_ = HandshakeErrorText({});
+  return result;
+}
+
+size_t TlsStream::ReleaseBuffers() {
+  SSL* const ssl = ssl_.get();
+  if (SSL_in_init(ssl) == 1) return kTlsHandshakeBytes;  // a control message is incomplete
+  // "RB": a record's header is there, and its body is not. Before OpenSSL 3.0.14, SSL_free_buffers
+  // does not check all of this (CVE-2024-4741).
+  if (SSL_has_pending(ssl) == 1 || std::strcmp(SSL_rstate_string(ssl), "RB") == 0) {
+    return kTlsRecordBufferBytes;
+  }
+  SSL_free_buffers(ssl);  // SSL_MODE_RELEASE_BUFFERS leaves the write buffer of a control message
+  return 0;
 }
 
 IoResult TlsStream::SendOutput() {
   const IoResult result = socket_.Flush();
-  if (result == IoResult::kOk && close_after_output_) {
-    close_after_output_ = false;
-    ::shutdown(socket_.fd(), SHUT_WR);
-  }
+  if (result != IoResult::kOk) return result;
+  control_messages_ = 0;
+  if (std::exchange(close_after_output_, false)) ::shutdown(socket_.fd(), SHUT_WR);
   return result;
 }
 
@@ -288,13 +336,80 @@ IoResult TlsStream::Write(OutputBuffer* output) {
   }
   IoResult result = SendOutput();
   while (result == IoResult::kOk && !output->empty()) {
-    result = end_ == IoResult::kFailed ? end_ : records_->WriteBatch(output);
+    result = end_ == IoResult::kFailed ? end_ : WriteBatch(output);
   }
   return result;
 }
 
+IoResult TlsStream::WriteBatch(OutputBuffer* output) {
+  SSL* const ssl = ssl_.get();
+  if (records_of_key_ >= context_->config().records_per_key_max &&
+      (SSL_version(ssl) != TLS1_3_VERSION || SSL_key_update(ssl, SSL_KEY_UPDATE_NOT_REQUESTED))) {
+    records_of_key_ = 0;
+  }
+  ClearErrors();
+  if (SSL_in_init(ssl) == 1) {
+    // OpenSSL writes no data inside a control message: ours, or one that has arrived in part.
+    socket_.LimitBioInput(kTlsBatchBytes);
+    SSL_set_read_ahead(ssl, 0);
+    const int outcome = SSL_do_handshake(ssl);
+    SSL_set_read_ahead(ssl, 1);
+    if (outcome != 1) {
+      return AfterRecord(outcome) == IoResult::kWouldBlock ? IoResult::kWouldBlock
+                                                           : IoResult::kFailed;
+    }
+  }
+  thread_local std::string batch;  // all streams of a thread share it, so it stays in the cache
+  batch.clear();
+  socket_.CollectIn(&batch);
+  const bool encrypted = Encrypt(output);
+  socket_.CollectIn(nullptr);
+  if (encrypted) return socket_.Send(batch, !output->empty());
+  error_ = HandshakeErrorText({});
+  return IoResult::kFailed;
+}
+
+bool TlsStream::Encrypt(OutputBuffer* output) {
+  // Enough for a batch in which short and shared pieces alternate.
+  std::array<iovec, 2 * kTlsBatchBytes / kSharedPieceBytesMin> vectors;
+  const int count = output->Vectors(vectors.data(), vectors.size());
+  // Short pieces are put together: a record costs as much for 20 bytes as for some thousand.
+  std::array<char, kRecordContentBytes> joined;
+  size_t joined_bytes = 0;
+  size_t taken = 0;
+  for (const iovec& vector : std::span(vectors).first(static_cast<size_t>(count))) {
+    const char* piece = static_cast<const char*>(vector.iov_base);
+    size_t left = std::min(vector.iov_len, kTlsBatchBytes - taken);
+    taken += left;
+    while (left > 0) {
+      const size_t part = std::min(left, joined.size() - joined_bytes);
+      if (part == joined.size()) {
+        if (!EncryptRecord(piece, part)) return false;
+      } else {
+        std::memcpy(joined.data() + joined_bytes, piece, part);
+        joined_bytes = (joined_bytes + part) % joined.size();
+        if (joined_bytes == 0 && !EncryptRecord(joined.data(), joined.size())) return false;
+      }
+      piece += part;
+      left -= part;
+    }
+  }
+  if (joined_bytes > 0 && !EncryptRecord(joined.data(), joined_bytes)) return false;
+  output->Consume(taken);
+  return true;
+}
+
+bool TlsStream::EncryptRecord(const char* bytes, size_t count) {
+  ++records_of_key_;
+  size_t written = 0;  // all or nothing: the BIO never asks to wait
+  return SSL_write_ex(ssl_.get(), bytes, count, &written) == 1;
+}
+
 void TlsStream::ShutdownWrite() {
-  if (ready_ && end_ != IoResult::kFailed) records_->Close();
+  if (ready_ && end_ != IoResult::kFailed) {
+    SSL_shutdown(ssl_.get());  // does not wait for the other side's close_notify
+    ERR_clear_error();
+  }
   close_after_output_ = true;
   SendOutput();
 }

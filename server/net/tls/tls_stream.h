@@ -1,6 +1,6 @@
 #pragma once
 
-// TLS over a socket as a ByteStream. OpenSSL shakes hands; then a RecordLayer carries the bytes.
+// TLS over a socket as a ByteStream. OpenSSL handles the handshake and the records (ADR 0021).
 //
 // Confined to one loop until it is ready(); then any thread may read and write, one at a time.
 

@@ -138,6 +138,15 @@ void WatchHandshake(int sending, int, int content_type, const void* bytes, size_
   if (message[0] == SSL3_MT_FINISHED) SSL_set_msg_callback(ssl, nullptr);
 }
 
+// An alert of the other side, in Go's words.
+std::string RemoteAlertText(int alert) {
+  // Not in OpenSSL's list of texts.
+  if (alert == SSL_AD_CERTIFICATE_REQUIRED) return "remote error: tls: certificate required";
+  if (alert == SSL_AD_UNKNOWN_CA) return "remote error: tls: unknown certificate authority";
+  return absl::StrCat("remote error: tls: ",
+                      absl::AsciiStrToLower(SSL_alert_desc_string_long(alert)));
+}
+
 }  // namespace
 
 void SetHandshakeFacts(SSL* ssl, TlsHandshakeFacts* facts) {
@@ -189,14 +198,6 @@ std::string AddressRefusal(const Certificate& certificate, const std::string& ad
   if (fault.empty() || names.empty()) return fault;
   return absl::StrCat("tls: \"", address, "\" does not match any of DNSNames [\"",
                       absl::StrJoin(names, "\" \""), "\"]");
-}
-
-std::string RemoteAlertText(int alert) {
-  // Not in OpenSSL's list of texts.
-  if (alert == SSL_AD_CERTIFICATE_REQUIRED) return "remote error: tls: certificate required";
-  if (alert == SSL_AD_UNKNOWN_CA) return "remote error: tls: unknown certificate authority";
-  return absl::StrCat("remote error: tls: ",
-                      absl::AsciiStrToLower(SSL_alert_desc_string_long(alert)));
 }
 
 std::string HandshakeErrorText(const std::string& verify_refusal) {

@@ -43,8 +43,6 @@ std::string AddressOf(const std::string& remote);
 // address, or hold neither addresses nor names. If it has names, they may still lead to the address
 // (caller_names.h).
 std::string AddressRefusal(const Certificate& certificate, const std::string& address);
-// An alert of the other side, in Go's words.
-std::string RemoteAlertText(int alert);
 // The error of a failed handshake in Go's words, as far as they are known: logs, alerts and people
 // look for those. `verify_refusal` may be empty. Empties the error queue.
 std::string HandshakeErrorText(const std::string& verify_refusal);

@@ -1,5 +1,6 @@
 """Connections to every port, and their headers, stay within the memory limit together."""
 
+import os
 import ssl
 import tempfile
 import unittest
@@ -156,6 +157,29 @@ class OtherPortsTest(CrowdTest):
             client.sendall(HELLO + wide + request[len(HELLO):])
         self.until("the replies count", lambda: self.part_bytes("replies") > LIMIT / 24)
         self.until("the first are let go", lambda: self.part_bytes("connections") < 25 * 32 * 1024)
+
+    def check_incomplete_records(self, *flags):
+        port, context = self.start_with_tls(*flags)
+        clients = [context.wrap_socket(self.connection(port), server_hostname="127.0.0.1")
+                   for _ in range(100)]
+        for client in clients:
+            self.addCleanup(client.close)
+            client.sendall(GET + b"\r\n")
+            self.assertIn(b"200 OK", read_until(client, b"}"))
+        counted = len(clients) * (32 + 17) * 1024
+        self.assertLess(self.part_bytes("connections"), counted)
+        for client in clients:
+            os.write(client.fileno(), bytes.fromhex("1703034000") + bytes(1000))
+        self.until("the buffers count", lambda: self.part_bytes("connections") >= counted)
+        for client in clients:
+            client.close()
+        self.until("the memory is free", lambda: self.part_bytes("connections") < 100_000)
+
+    def test_records_that_do_not_end(self):
+        self.check_incomplete_records("--io-threads", "0")
+
+    def test_records_that_do_not_end_on_other_threads(self):
+        self.check_incomplete_records("--io-threads", "1")
 
     def check_handshakes(self, *flags):
         port, context = self.start_with_tls(*flags)

@@ -14,7 +14,7 @@ import image
 import member
 
 # Of docker/Dockerfile; what a registry would store is less.
-_MAX_BYTES = 143_000_000
+_MAX_BYTES = 130_000_000
 
 
 class ImageTest(backup_case.BackupTest):

@@ -14,7 +14,6 @@ etcdd_library(
     echo_service.h
     http1_fixture.h
     http2_fixture.h
-    record_forger.h
     test_certificates.h
     tls_fixture.h
   DEPENDS

@@ -1,13 +1,8 @@
-// Records after the handshake: against OpenSSL's own, and against a side that breaks the rules.
+// A TLS stream after its handshake, against a plain SSL object.
 
 #include <openssl/err.h>
 #include <sys/socket.h>
 
-#ifdef __x86_64__
-#include <cpuid.h>
-#endif
-
-#include <array>
 #include <random>
 #include <string>
 #include <thread>
@@ -15,9 +10,10 @@
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "server/net/limits.h"
+#include "server/net/tls/tls_socket.h"
 #include "server/net/tls/tls_stream.h"
 #include "server/net/tls/tls_verify.h"
-#include "tests/server/net/record_forger.h"
 #include "tests/server/net/tls_fixture.h"
 
 namespace etcdd::net {
@@ -38,62 +34,14 @@ size_t RandomSize(std::mt19937& random, unsigned bits) {
   return 1 + random() % limit;
 }
 
-TEST(AeadTest, TheProcessorChoosesTheLibrary) {
-  bool has_vaes = false;
-#ifdef __x86_64__
-  std::array<unsigned, 4> r{};
-  __get_cpuid_count(7, 0, &r[0], &r[1], &r[2], &r[3]);
-  has_vaes = (r[2] & bit_VAES) != 0 && (r[2] & bit_VPCLMULQDQ) != 0;
-  // The kernel may have turned the registers off.
-  has_vaes = has_vaes && __builtin_cpu_supports("avx2") &&
-             ((r[1] & bit_AVX512F) == 0 || __builtin_cpu_supports("avx512f"));
-#endif
-  const std::array<uint8_t, 32> key{};
-  const auto aead = NewVaesAead(Aead::Cipher::kAes128Gcm, Aead::Use::kSeal, key.data());
-  EXPECT_EQ(aead != nullptr, has_vaes);
-}
-
-TEST(AeadTest, TheChosenLibraryGivesTheBytesOfOpenssl) {
-  std::mt19937 random(1);
-  for (int round = 0; round < 400; ++round) {
-    const auto cipher = round % 2 == 0 ? Aead::Cipher::kAes128Gcm : Aead::Cipher::kAes256Gcm;
-    const std::string key_text = RandomBytes(random, 32);
-    const auto* key = reinterpret_cast<const uint8_t*>(key_text.data());
-    const std::string plain = RandomBytes(random, RandomSize(random, 14));
-    const auto pass = [&](Aead& aead, std::string_view in) {
-      std::string out(in.size(), '\0');
-      aead.Begin({1, 2, 3, static_cast<uint8_t>(round)}, "header");
-      for (size_t at = 0; at < in.size();) {
-        const std::string_view piece = in.substr(at, RandomSize(random, 13) - 1);
-        aead.Add(piece, &out[at]);
-        at += piece.size();
-      }
-      return out;
-    };
-    std::vector<std::string> sealed;
-    for (const auto make : {NewOpensslAead, NewAead}) {
-      const auto sealer = make(cipher, Aead::Use::kSeal, key);
-      const std::string text = pass(*sealer, plain);
-      std::string tag(Aead::kTagBytes, '\0');
-      sealer->WriteTag(tag.data());
-      sealed.push_back(text + tag);
-      const auto opener = make(cipher, Aead::Use::kOpen, key);
-      ASSERT_TRUE(pass(*opener, text) == plain);
-      ASSERT_TRUE(opener->CheckTag(tag.data()));
-      tag[random() % tag.size()] ^= 1;
-      pass(*opener, text);
-      ASSERT_FALSE(opener->CheckTag(tag.data()));
-    }
-    ASSERT_TRUE(sealed[0] == sealed[1]);
-  }
-}
-
 // Our stream and an SSL object, with a wire between them that cuts bytes anywhere. The parameters
 // are the suite, and whether ours is the server.
 class AgainstOpensslTest : public TlsTest,
                            public ::testing::WithParamInterface<std::tuple<const char*, bool>> {
  protected:
-  AgainstOpensslTest() : context_(SSL_CTX_new(TLS_method())) {
+  explicit AgainstOpensslTest(int records_per_key_max = TlsConfig().records_per_key_max)
+      : context_(SSL_CTX_new(TLS_method())) {
+    server_config_.records_per_key_max = client_config_.records_per_key_max = records_per_key_max;
     MakeContexts();
     SSL_CTX* const context = context_.get();
     if (tls13()) {
@@ -139,6 +87,18 @@ class AgainstOpensslTest : public TlsTest,
 
   void OpensslSays(const std::string& text) {
     ASSERT_GT(SSL_write(ssl_.get(), text.data(), static_cast<int>(text.size())), 0);
+  }
+
+  void OpensslAsksForKeyUpdate() {
+    ASSERT_EQ(SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_REQUESTED), 1);
+    ASSERT_EQ(SSL_do_handshake(ssl_.get()), 1);
+  }
+
+  // Sends so much of what OpenSSL has written. OpenSSL reads nothing.
+  void Deliver(size_t bytes = 1 << 18) {
+    size_t count = 0;
+    ASSERT_EQ(BIO_read_ex(SSL_get_wbio(ssl_.get()), buffer_.data(), bytes, &count), 1);
+    ASSERT_EQ(wire_->Send({buffer_.data(), count}), IoResult::kOk);
   }
 
   // Until nothing moves any more.
@@ -275,6 +235,31 @@ TEST_P(AgainstOpensslTest, EachCallMayComeFromAnotherThread) {
   EXPECT_TRUE(at_openssl_ == text);
 }
 
+TEST_P(AgainstOpensslTest, AnIncompleteRecordCountsAsMemory) {
+  ShakeHands();
+  EXPECT_EQ(ours_->input_bytes(), 0U);
+  OpensslSays("in four parts");
+  for (const size_t part : {2U, 3U, 4U}) {  // the second ends the header
+    Deliver(part);
+    StepOurs();
+    EXPECT_EQ(ours_->input_bytes(), kTlsRecordBufferBytes) << part;
+  }
+  Exchange();
+  EXPECT_EQ(at_ours_, "in four parts");
+  EXPECT_EQ(ours_->input_bytes(), 0U);
+}
+
+// The end is there with the last bytes, so no readiness event will tell of it.
+TEST_P(AgainstOpensslTest, ACutRecordIsAFailure) {
+  ShakeHands();
+  OpensslSays("cut");
+  Deliver(20);
+  ::shutdown(wire_->fd(), SHUT_WR);
+  StepOurs();
+  EXPECT_EQ(our_end_, IoResult::kFailed);
+  EXPECT_EQ(ours_->error_text(), "tls: unexpected eof while reading");
+}
+
 class AgainstOpenssl13Test : public AgainstOpensslTest {};
 
 TEST_P(AgainstOpenssl13Test, PaddingIsRemoved) {
@@ -295,150 +280,89 @@ TEST_P(AgainstOpenssl13Test, KeysAreUpdatedAndTicketsSkipped) {
   EXPECT_EQ(tickets_, we_serve() ? 0 : 22);
 }
 
+// Each round ends with an empty socket, so the limit is never reached.
+TEST_P(AgainstOpenssl13Test, KeyUpdatesGoOnWhileTheOtherSideReads) {
+  ShakeHands();
+  for (int i = 0; i < 3 * kTlsControlMessagesMax; ++i) {
+    OpensslAsksForKeyUpdate();
+    Exchange();
+  }
+  EXPECT_EQ(our_end_, IoResult::kOk) << ours_->error_text();
+}
+
+TEST_P(AgainstOpenssl13Test, AnswersToKeyUpdatesDoNotPileUpBehindAFullSocket) {
+  ShakeHands();
+  output_.Append(std::string(4 << 20, 'a'));
+  ASSERT_EQ(ours_->Write(&output_), IoResult::kWouldBlock);
+  for (int i = 0; i <= kTlsControlMessagesMax; ++i) {
+    ASSERT_EQ(our_end_, IoResult::kOk) << i;
+    OpensslAsksForKeyUpdate();
+    OpensslSays("a");
+    Deliver();
+    StepOurs();
+  }
+  EXPECT_EQ(our_end_, IoResult::kFailed);
+  EXPECT_EQ(ours_->error_text(), "tls: too many records without data");
+}
+
+TEST_P(AgainstOpenssl13Test, AFloodOfKeyUpdatesIsNotReadToItsEnd) {
+  ShakeHands();
+  for (int i = 0; i < 2000; ++i) OpensslAsksForKeyUpdate();
+  Deliver();
+  StepOurs();
+  EXPECT_EQ(our_end_, IoResult::kFailed);
+  EXPECT_EQ(ours_->error_text(), "tls: too many records without data");
+  EXPECT_EQ(::recv(ours_->fd(), buffer_.data(), 1, 0), 1);
+}
+
+class KeyLimitTest : public AgainstOpensslTest {
+ protected:
+  KeyLimitTest() : AgainstOpensslTest(3) {}
+};
+
+TEST_P(KeyLimitTest, Tls13ChangesItsKey) {
+  ShakeHands();
+  for (int sent = 0; sent < 10; ++sent) {
+    output_.Append("a");
+    Exchange();
+    EXPECT_EQ(our_key_updates_, tls13() ? sent / 3 : 0) << sent;
+  }
+  EXPECT_EQ(at_openssl_, std::string(10, 'a'));
+}
+
+class TicketTest : public AgainstOpensslTest {};
+
+TEST_P(TicketTest, OutputWaitsForTheRestOfAMessage) {
+  SSL_set_max_send_fragment(ssl_.get(), 512);
+  ShakeHands();
+  const std::string filler(2000, 'f');
+  SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl_.get()), filler.data(), filler.size());
+  SSL_new_session_ticket(ssl_.get());
+  OpensslSays("behind the ticket");
+  Deliver(1000);
+  StepOurs();
+  EXPECT_EQ(ours_->input_bytes(), kTlsHandshakeBytes);
+  output_.Append("meanwhile");
+  EXPECT_EQ(ours_->Write(&output_), IoResult::kWouldBlock);
+  Deliver();
+  EXPECT_EQ(ours_->Write(&output_), IoResult::kOk);
+  // The data is still in the socket, so a readiness event tells of it.
+  EXPECT_EQ(::recv(ours_->fd(), buffer_.data(), 1, MSG_PEEK), 1);
+  Exchange();
+  EXPECT_EQ(at_ours_, "behind the ticket");
+  EXPECT_EQ(at_openssl_, "meanwhile");
+  EXPECT_EQ(ours_->input_bytes(), 0U);
+}
+
 const auto kSuites13 = ::testing::Values("TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384",
                                          "TLS_CHACHA20_POLY1305_SHA256");
 const auto kSuites12 = ::testing::Values("ECDHE-ECDSA-AES128-GCM-SHA256", "ECDHE-ECDSA-AES128-SHA");
 INSTANTIATE_TEST_SUITE_P(Tls13, AgainstOpensslTest, Combine(kSuites13, ::testing::Bool()));
 INSTANTIATE_TEST_SUITE_P(Tls12, AgainstOpensslTest, Combine(kSuites12, ::testing::Bool()));
 INSTANTIATE_TEST_SUITE_P(Tls13, AgainstOpenssl13Test, Combine(kSuites13, ::testing::Bool()));
-
-// Inner plaintexts: the content, then its type.
-std::string Data(const std::string& content) { return content + '\x17'; }
-std::string Message(std::initializer_list<char> content) { return std::string(content) + '\x16'; }
-std::string Alert(std::initializer_list<char> content) { return std::string(content) + '\x15'; }
-
-// The alert that a client's layer has sent, as a server's layer reads it.
-std::string AlertOf(RecordForger& client) {
-  const auto server = NewTls13Records(&client.other_socket(), RecordForger::Session(true));
-  char byte = 0;
-  size_t count = 0;
-  server->Read(&byte, 1, &count);
-  return server->error_text();
-}
-
-TEST(Tls13RecordsTest, WhatBreaksTheRulesGetsItsAlert) {
-  constexpr int kUnexpected = SSL_AD_UNEXPECTED_MESSAGE;
-  const std::vector<std::pair<std::vector<std::string>, int>> cases = {
-      {{""}, SSL_AD_BAD_RECORD_MAC},
-      {{std::string(9, '\0')}, kUnexpected},
-      {{"\x01\x14"}, kUnexpected},  // change_cipher_spec
-      {{Data(std::string(16385, 'a'))}, SSL_AD_RECORD_OVERFLOW},
-      {{Data("a") + std::string(16384, '\0')}, SSL_AD_RECORD_OVERFLOW},
-      {{Alert({})}, kUnexpected},
-      {{Alert({1})}, SSL_AD_DECODE_ERROR},
-      {{Alert({1, 0, 1, 0})}, SSL_AD_DECODE_ERROR},
-      {{Message({})}, kUnexpected},
-      {{Message({13, 0, 0, 0})}, kUnexpected},  // CertificateRequest
-      {{Message({24, 0, 0, 2, 0, 0})}, SSL_AD_DECODE_ERROR},
-      {{Message({24, 0, 0, 1, 2})}, SSL_AD_ILLEGAL_PARAMETER},
-      {{Message({24, 0, 0, 1, 0, 4})}, kUnexpected},
-      {{Message({24, 0}), Data("a")}, kUnexpected},
-      {{Message({4, 0, 0, 2, 0}), Alert({1, 0})}, kUnexpected},
-      {std::vector(kTlsControlRecordsPerReadMax + 1, Data("")), kUnexpected},
-      {std::vector(kTlsControlRecordsPerReadMax + 1, Alert({1, 90})), kUnexpected},
-  };
-  for (size_t i = 0; i < cases.size(); ++i) {
-    SCOPED_TRACE(i);
-    RecordForger forger(RecordForger::Session(false));
-    std::string bytes;
-    for (const std::string& inner : cases[i].first) bytes += forger.Seal(inner);
-    EXPECT_EQ(forger.Deliver(bytes + forger.Seal(Data("behind"))), IoResult::kFailed);
-    EXPECT_EQ(forger.received(), "");
-    EXPECT_EQ(AlertOf(forger), RemoteAlertText(cases[i].second));
-  }
-}
-
-TEST(Tls13RecordsTest, NoChangedRecordIsRead) {
-  for (size_t bit = 0; bit < size_t{8} * (22 + 6); ++bit) {
-    RecordForger forger(RecordForger::Session(true));
-    const std::string first = forger.Seal(Data("first"));
-    std::string second = forger.Seal(Data("second"));
-    second[bit / 8] = static_cast<char>(second[bit / 8] ^ 1 << bit % 8);
-    EXPECT_EQ(forger.Deliver(first + second + std::string(20'000, 'x')), IoResult::kFailed) << bit;
-    EXPECT_EQ(forger.received(), "first");
-  }
-}
-
-TEST(Tls13RecordsTest, ForgedPlaintextDoesNotStayInTheBuffer) {
-  RecordForger forger(RecordForger::Session(true));
-  std::string record = forger.Seal(Data("forged"));
-  record.back() ^= 1;
-  forger.other_socket().Send(record);
-  std::string buffer(100, '\0');
-  size_t count = 0;
-  EXPECT_EQ(forger.records().Read(buffer.data(), buffer.size(), &count), IoResult::kFailed);
-  EXPECT_EQ(buffer, std::string(100, '\0'));
-}
-
-TEST(Tls13RecordsTest, ARecordCountsOnce) {
-  RecordForger forger(RecordForger::Session(true));
-  const std::string record = forger.Seal(Data("once"));
-  EXPECT_EQ(forger.Deliver(record + record), IoResult::kFailed);
-  EXPECT_EQ(forger.received(), "once");
-}
-
-// The end is there with the last bytes, so no readiness event will tell of it.
-TEST(Tls13RecordsTest, ACutRecordIsAFailure) {
-  RecordForger forger(RecordForger::Session(true));
-  forger.other_socket().Send(forger.Seal(Data("cut")).substr(0, 20));
-  ::shutdown(forger.other_socket().fd(), SHUT_WR);
-  EXPECT_EQ(forger.Deliver(""), IoResult::kFailed);
-  EXPECT_EQ(forger.records().error_text(), "tls: unexpected eof while reading");
-}
-
-TEST(Tls13RecordsTest, MessagesMaySpanAndShareRecords) {
-  RecordForger forger(RecordForger::Session(false));
-  forger.Deliver(forger.Seal(Message({4, 0, 0, 1, 9, 4, 0})));
-  forger.Deliver(forger.Seal(Message({0, 2, 9})));
-  forger.Deliver(forger.Seal(Message({9, 24, 0, 0, 1})));
-  forger.Deliver(forger.Seal(Message({0})));
-  forger.UpdateKey();
-  for (const std::string& inner : {Data(""), Data("a"), Alert({1, 90})}) {
-    EXPECT_EQ(forger.Deliver(forger.Seal(inner)), IoResult::kWouldBlock);
-  }
-  EXPECT_EQ(forger.Deliver(forger.Seal(Alert({1, 0})) + "ignored"), IoResult::kClosed);
-  EXPECT_EQ(forger.received(), "a");
-}
-
-TEST(Tls13RecordsTest, AServerTakesNoTicketAndNoLongFragment) {
-  Tls13Session session = RecordForger::Session(true);
-  session.content_bytes_max = 512;
-  for (const std::string& inner : {Message({4, 0, 0, 1, 9}), Data(std::string(513, 'a'))}) {
-    RecordForger forger(session);
-    EXPECT_EQ(forger.Deliver(forger.Seal(inner)), IoResult::kFailed);
-  }
-}
-
-TEST(Tls13RecordsTest, DataDoesNotExcuseAFloodOfKeyUpdates) {
-  RecordForger forger(RecordForger::Session(true));
-  std::string bytes;
-  for (int i = 0; i <= kTlsControlRecordsPerReadMax; ++i) {
-    bytes += forger.Seal(Data("a"));
-    bytes += forger.Seal(Message({24, 0, 0, 1, 1}));
-    forger.UpdateKey();
-  }
-  EXPECT_EQ(forger.Deliver(bytes), IoResult::kFailed);
-  EXPECT_EQ(forger.records().error_text(), "tls: too many records without data");
-}
-
-TEST(Tls13RecordsTest, AKeyIsChangedAtItsLimit) {
-  Tls13Session session = RecordForger::Session(false);
-  session.bytes_per_key_max = 2500;
-  RecordForger client(session);
-  RecordForger server(RecordForger::Session(true));
-  std::string bytes(10'000, '\0');
-  for (int i = 1; i <= 10; ++i) {
-    OutputBuffer output;
-    output.Append(std::string(1000, 'a'));
-    ASSERT_EQ(client.records().WriteBatch(&output), IoResult::kOk);
-    size_t count = 0;
-    client.other_socket().Receive(bytes.data(), bytes.size(), &count);
-    const bool updates = i == 4 || i == 7 || i == 10;
-    EXPECT_EQ(count, 1022U + (updates ? 27U : 0U)) << i;
-    server.Deliver(bytes.substr(0, count));
-  }
-  EXPECT_EQ(server.received(), std::string(10'000, 'a'));
-}
+INSTANTIATE_TEST_SUITE_P(Tls13, KeyLimitTest, Combine(kSuites13, ::testing::Bool()));
+INSTANTIATE_TEST_SUITE_P(Tls12, KeyLimitTest, Combine(kSuites12, ::testing::Bool()));
+INSTANTIATE_TEST_SUITE_P(Tls13, TicketTest, Combine(kSuites13, ::testing::Values(false)));
 
 }  // namespace
 }  // namespace etcdd::net

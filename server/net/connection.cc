@@ -168,9 +168,8 @@ bool Connection::ChooseProtocol() {
   }
   SessionHost* const host = this;
   if (http2 && services_->http2 != nullptr) {
-    session_ = std::make_unique<Http2Session>(services_->http2, host, &shared_->calls,
-                                              &shared_->outputs, &shared_->feed,
-                                              services_->http1);
+    session_ = std::make_unique<Http2Session>(services_->http2, host, &shared_->outputs,
+                                              &shared_->feed, services_->http1);
   } else if (!http2 && services_->http1 != nullptr) {
     session_ = std::make_unique<Http1Session>(services_->http1, host);
   } else {

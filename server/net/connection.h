@@ -16,7 +16,6 @@
 #include "server/net/event_loop.h"
 #include "server/net/http1/http1_session.h"
 #include "server/net/http2/http2_session.h"
-#include "server/net/http2/unary_call.h"
 #include "server/net/input_throttle.h"
 #include "server/net/limits.h"
 #include "server/net/protocol_session.h"
@@ -46,7 +45,6 @@ struct LoopShared {
   // Steps of TLS handshakes taken in the turn that began at handshake_turn.
   absl::Duration handshake_turn = -absl::InfiniteDuration();
   int handshake_steps = 0;
-  CallPool calls;
   OutputPool outputs;
   PushQueue pushes;
   InputThrottle input_throttle;

@@ -162,9 +162,8 @@ inline constexpr absl::Duration kHttp1RequestWaitMax = absl::Minutes(5);
 inline constexpr size_t kHttp1QueueBytesHigh = 1 << 20;
 
 // --- memory kept for reuse ---
-// A pooled call keeps string capacity up to this.
+// A buffer that is used again keeps its capacity up to this. Longer requests count as long.
 inline constexpr size_t kPooledStringBytesMax = 4 << 10;
-inline constexpr size_t kPooledCallsMax = 4096;
 // Output buffers kept per loop, and what is copied rather than exchanged into the one that is
 // written.
 inline constexpr size_t kSpareOutputsMax = 128;

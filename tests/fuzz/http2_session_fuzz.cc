@@ -16,14 +16,13 @@ namespace {
 bool FuzzHttp2Session(std::string_view input) {
   static SessionHost host;
   static net::OutputPool outputs;
-  static net::CallPool calls;
   static net::RequestFeed feed(&host.loop(), &host.client_memory());
   static net::Http2Options options;
   options.dispatcher = &host.services;
   options.message_bytes_max = 4096;
   if (input.size() < 2) return false;
   auto session = std::make_unique<net::Http2Session>(
-      &options, static_cast<net::SessionHost*>(&host), &calls, &outputs, &feed, &host.http);
+      &options, static_cast<net::SessionHost*>(&host), &outputs, &feed, &host.http);
   if (input[1] == '\0') session->Receive(net::kPreface);
   return host.Run(std::move(session), input);
 }

@@ -127,19 +127,6 @@ void GrpcStream::Open(Http2Session* session, int32_t id, std::shared_ptr<const R
   deadline_timer_.Schedule(&session->loop().timers(), deadline_);
 }
 
-void GrpcStream::Recycle() {
-  ETCDD_CHECK(closed() && !deadline_timer_.scheduled());
-  id_ = 0;
-  head_ = nullptr;
-  wire_ = StreamWire();
-  reader_.Reset(0, MessageEncoding::kIdentity, {});  // frees what has arrived of a message
-  queue_.Clear();
-  deadline_ = absl::InfiniteDuration();
-  status_ = absl::OkStatus();
-  input_ended_ = finish_set_ = cancelled_ = false;
-  unary_ = true;  // MakeEndless may have changed it
-}
-
 void GrpcStream::SetFinish(const absl::Status& status) {
   if (finish_set_) return;
   finish_set_ = true;

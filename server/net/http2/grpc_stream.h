@@ -69,7 +69,7 @@ class SendQueue {
     size_t record_taken = 0;  // bytes of the next one
   };
   base::ClientMemory* memory_ = nullptr;
-  // Most replies are one item or two; the vector keeps its memory from call to call.
+  // Most replies are one item or two.
   std::vector<Item> items_;
   size_t first_ = 0;
   size_t size_ = 0;
@@ -156,8 +156,6 @@ class GrpcStream {
  protected:
   explicit GrpcStream(bool unary, bool page = false);
 
-  // Forgets the last request, keeps memory (pooled calls).
-  void Recycle();
   bool closed() const { return session_ == nullptr; }
   // Sets the final status once; the trailers follow what is queued.
   void SetFinish(const absl::Status& status);

@@ -9,14 +9,14 @@
 #include "server/base/log.h"
 #include "server/net/http2/grpc_codec.h"
 #include "server/net/http2/http_stream.h"
+#include "server/net/http2/unary_call.h"
 
 namespace etcdd::net {
 
-Http2Session::Http2Session(const Http2Options* options, SessionHost* host, CallPool* calls,
-                           OutputPool* outputs, RequestFeed* feed, const Http1Options* http)
+Http2Session::Http2Session(const Http2Options* options, SessionHost* host, OutputPool* outputs,
+                           RequestFeed* feed, const Http1Options* http)
     : options_(options),
       host_(host),
-      calls_(calls),
       outputs_(outputs),
       http_(http),
       memory_(&host->client_memory()),
@@ -118,7 +118,7 @@ void Http2Session::OnRequest(int32_t id, bool end_stream,
   if (page) {
     stream = std::make_shared<HttpStream>(http_);
   } else if (unary) {
-    stream = calls_->Acquire();
+    stream = std::make_shared<UnaryCall>();
   } else {
     stream = std::make_shared<StreamCall>();
   }

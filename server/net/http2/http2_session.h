@@ -30,7 +30,6 @@
 #include "server/net/http2/header_codec.h"
 #include "server/net/http2/http2_frame.h"
 #include "server/net/http2/output_pool.h"
-#include "server/net/http2/unary_call.h"
 #include "server/net/limits.h"
 #include "server/net/protocol_session.h"
 #include "server/net/request_feed.h"
@@ -59,8 +58,8 @@ struct Http2Options {
 class Http2Session final : public ProtocolSession {
  public:
   // All must outlive the session. `http` serves requests that are not gRPC; null: they are refused.
-  Http2Session(const Http2Options* options, SessionHost* host, CallPool* calls,
-               OutputPool* outputs, RequestFeed* feed, const Http1Options* http = nullptr);
+  Http2Session(const Http2Options* options, SessionHost* host, OutputPool* outputs,
+               RequestFeed* feed, const Http1Options* http = nullptr);
   ~Http2Session() override;
 
   void Receive(std::string_view bytes) override;
@@ -257,7 +256,6 @@ class Http2Session final : public ProtocolSession {
 
   const Http2Options* const options_;
   SessionHost* const host_;
-  CallPool* const calls_;
   OutputPool* const outputs_;
   const Http1Options* const http_;
   base::ClientMemory* const memory_;  // what is counted below, of all clients

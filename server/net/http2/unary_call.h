@@ -1,15 +1,12 @@
 #pragma once
 
-// A unary request and the pool such requests come from: under load a call costs no allocation of
-// its own.
+// A unary request: one message in, one message or an error out.
 //
-// Confined to the loop; calls may outlive the pool's owner.
+// Confined to the loop.
 
 #include <cstddef>
-#include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "server/net/http2/grpc_stream.h"
 
@@ -40,9 +37,6 @@ class UnaryCall final : public GrpcStream, public rpc::Call {
   void OnEndOfInput() override;
   void Take(size_t count, OutputBuffer* out) override;
 
-  // Makes the object ready for the next request.
-  void Reuse();
-
  private:
   bool OnMessage(std::string_view message) override;
   void TellHandler() override;
@@ -57,24 +51,6 @@ class UnaryCall final : public GrpcStream, public rpc::Call {
   size_t held_reply_bytes_ = 0;    // of a short reply, until the stream closes
   size_t long_reply_bytes_ = 0;    // of a long one, those that are not taken
   absl::AnyInvocable<void()> on_cancel_;
-};
-
-class CallPool {
- public:
-  CallPool();
-  ~CallPool();
-  CallPool(const CallPool&) = delete;
-  CallPool& operator=(const CallPool&) = delete;
-
-  std::shared_ptr<UnaryCall> Acquire();
-
- private:
-  struct Core;
-  struct Return;
-  template <typename T>
-  struct Blocks;
-
-  Core* core_;  // dies with the pool and its last call
 };
 
 }  // namespace etcdd::net

@@ -205,8 +205,8 @@ TestServer::TestServer(Http2Options options, const Http1Options* http,
       peer_(std::make_shared<const RemotePeer>(RemotePeer{"192.0.2.1:1234", "client name", tls})),
       options_(std::move(options)) {
   if (options_.dispatcher == nullptr && http == nullptr) options_.dispatcher = &echo;
-  session_ = std::make_unique<Http2Session>(&options_, static_cast<SessionHost*>(this), &calls_,
-                                            &outputs_, &feed_, http);
+  session_ = std::make_unique<Http2Session>(&options_, static_cast<SessionHost*>(this), &outputs_,
+                                            &feed_, http);
 }
 
 TestServer::~TestServer() {

@@ -164,7 +164,6 @@ class TestServer final : private SessionHost {
   ConnectionMemory open_memory_{&memory, &reserve_};
   RequestFeed feed_{&loop_, &memory};
   OutputPool outputs_;
-  CallPool calls_;
   Http2Options options_;
   Hook hook_{this};
   std::unique_ptr<Http2Session> session_;

@@ -1,13 +1,11 @@
 #pragma once
 
-// Timers that cost nothing to set and to take back: one per request with a deadline. A binary heap
-// of borrowed Timer objects; each knows its place, so Cancel needs no search. Deadlines mostly
-// grow, so an insert is an append.
+// The timers of an event loop, in the order of their times. Their owners keep the Timer objects.
 //
 // Confined to the event loop that owns the queue.
 
 #include <cstddef>
-#include <vector>
+#include <map>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/time/time.h"
@@ -36,8 +34,7 @@ class Timer {
 
   absl::AnyInvocable<void()> callback_;
   TimerQueue* queue_ = nullptr;
-  absl::Duration when_;
-  size_t index_ = 0;
+  std::multimap<absl::Duration, Timer*>::iterator place_;  // valid while it is scheduled
 };
 
 class TimerQueue {
@@ -47,18 +44,12 @@ class TimerQueue {
   void Fire(absl::Duration now);
   // Earliest scheduled time; InfiniteDuration when empty.
   absl::Duration next() const;
-  size_t size() const { return heap_.size(); }
+  size_t size() const { return timers_.size(); }
 
  private:
   friend class Timer;
 
-  void Insert(Timer* timer);
-  void Remove(Timer* timer);
-  void Place(Timer* timer, size_t index);
-  void SiftUp(Timer* timer, size_t index);
-  void SiftDown(Timer* timer, size_t index);
-
-  std::vector<Timer*> heap_;  // heap_[i]->index_ == i; parent <= child
+  std::multimap<absl::Duration, Timer*> timers_;
 };
 
 }  // namespace etcdd::net

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proto/parse.h"
+#include "server/apply/auth_requests.h"
 #include "server/apply/disputed.h"
 #include "server/apply/etcd_log.h"
 #include "server/apply/quota.h"

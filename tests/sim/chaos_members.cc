@@ -59,7 +59,7 @@ void Chaos::Join(SimMember* machine, uint64_t id) {
 bool Chaos::IsRemoved(SimMember* machine) {
   const auto id = added_as_.find(machine->index());
   SimMember* const best = cluster_->MostAdvanced();
-  return id != added_as_.end() && best != nullptr && best->server().IsRemoved(id->second);
+  return id != added_as_.end() && best != nullptr && best->server().cluster().IsRemoved(id->second);
 }
 
 void Chaos::PromoteLearner() {

@@ -325,7 +325,7 @@ TEST_F(RepairScenario, RepairGoesOnWhenItsHelperDiesBetweenTheTwoChanges) {
   SimMember* first = nullptr;
   ASSERT_TRUE(RunUntil(absl::Seconds(30), [&] {
     first = sim_->cluster().MostAdvanced();
-    return first->server().IsRemoved(id);
+    return first->server().cluster().IsRemoved(id);
   }));
   Crash(damaged);
   for (SimMember* const one : sim_->cluster().Active()) Cut(one, true);

@@ -235,7 +235,9 @@ void SimMember::Serve(Run& run) {
   if (settings_.attach) attachment_ = settings_.attach(this);
   strand_->Post([this, &run] {
     run.host.Receive(&server_->events());
-    run.host.Serve(&run.pages.emplace(server_));
+    run.host.Serve(&run.pages.emplace(http::PeerPages::Parts{
+        server_, &server_->members(), &server_->versions(), &server_->leases(),
+        &server_->maintenance(), &server_->images(), &server_->overview(), &server_->top()}));
     run.run.Start([this] { ready_ = true; });
   });
   world_.on_running(this);

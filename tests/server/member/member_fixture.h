@@ -27,6 +27,7 @@
 #include "server/member/cluster/members.h"
 #include "server/member/cluster/versions.h"
 #include "server/member/etcd_server.h"
+#include "server/member/etcd_server_limits.h"
 #include "server/member/leases/leases.h"
 #include "server/member/memory_accounting.h"
 #include "server/member/proposals.h"

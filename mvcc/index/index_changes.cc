@@ -48,16 +48,4 @@ size_t IndexChanges::From(std::string_view key) const {
   return static_cast<size_t>(found - sorted_.begin());
 }
 
-size_t IndexChanges::After(std::string_view key) const {
-  const auto found =
-      std::upper_bound(sorted_.begin(), sorted_.end(), key,
-                       [this](std::string_view k, const Place& place) { return k < KeyOf(place); });
-  return static_cast<size_t>(found - sorted_.begin());
-}
-
-size_t IndexChanges::NextKey(size_t i) const {
-  while (i > 0 && i < sorted_.size() && KeyOf(sorted_[i]) == KeyOf(sorted_[i - 1])) ++i;
-  return i;
-}
-
 }  // namespace etcdd::mvcc

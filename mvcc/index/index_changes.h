@@ -28,11 +28,8 @@ class IndexChanges {
   // The rest requires Sort. By key, then by age.
   size_t size() const { return sorted_.size(); }
   IndexedChange At(size_t i) const { return At(sorted_[i]); }
-  // The first one of a key that is not before `key`, and of one that is after it.
+  // The first one of a key that is not before `key`.
   size_t From(std::string_view key) const;
-  size_t After(std::string_view key) const;
-  // The first one from `i` on that begins a key.
-  size_t NextKey(size_t i) const;
 
  private:
   struct Place {

@@ -239,49 +239,23 @@ class IndexLoader {
     return absl::OkStatus();
   }
 
-  // Where the second of two equal parts begins: with a record of the base, and among the changes.
+  // Where the second part begins: with the middle record of the base, and among the changes.
   struct Division {
     uint64_t record = 0;
     size_t change = 0;
   };
 
   absl::StatusOr<Division> Divide(const IndexHead& head) const {
-    Division division;
-    if (head.base_records < kPartRecordsMin) return division;
-    const uint64_t half = (head.base_keys + changes_.size()) / 2;
-    uint64_t low = 0;
-    uint64_t high = head.base_records;
-    while (low < high) {
-      const uint64_t middle = (low + high) / 2;
-      ETCDD_ASSIGN_OR_RETURN(const std::string key, KeyInBase(head, middle, /*last=*/false));
-      const size_t change = changes_.From(key);
-      if (head.base_keys * middle / head.base_records + change < half) {
-        low = middle + 1;
-      } else {
-        high = middle;
-        division = {middle, change};
-      }
-    }
-    if (low < head.base_records) return division;
-    // Most changes are of keys behind all of the base, as when keys are made in order.
-    ETCDD_ASSIGN_OR_RETURN(const std::string key, KeyInBase(head, low - 1, /*last=*/true));
-    const size_t behind = changes_.After(key);
-    const size_t wanted = half > head.base_keys ? static_cast<size_t>(half - head.base_keys) : 0;
-    return Division{low, wanted <= behind ? behind : changes_.NextKey(wanted)};
-  }
-
-  // The first or the last key in a record of the base.
-  absl::StatusOr<std::string> KeyInBase(const IndexHead& head, uint64_t number, bool last) const {
+    if (head.base_records < kPartRecordsMin) return Division();
+    const uint64_t middle = head.base_records / 2;
     ETCDD_ASSIGN_OR_RETURN(const std::string record,
-                           view_.Get(Bucket::kIndex, IndexBaseName(head.base_revision, number)));
+                           view_.Get(Bucket::kIndex, IndexBaseName(head.base_revision, middle)));
     auto content = OpenIndexRecord(record);
-    IndexedKey key;
-    do {
-      if (!content || !TakeKey(&*content, head.has_sizes, &key)) {
-        return DamagedIndex("a record is malformed");
-      }
-    } while (last && !content->empty());
-    return std::string(RecordKey(key.stub));
+    IndexedKey first;
+    if (!content || !TakeKey(&*content, head.has_sizes, &first)) {
+      return DamagedIndex("a record is malformed");
+    }
+    return Division{middle, changes_.From(RecordKey(first.stub))};
   }
 
   absl::StatusOr<LoadedIndex> Build(const IndexHead& head) {

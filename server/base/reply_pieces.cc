@@ -1,8 +1,5 @@
 #include "server/base/reply_pieces.h"
 
-#include <sys/mman.h>
-#include <unistd.h>
-
 #include <cstring>
 #include <utility>
 
@@ -10,18 +7,6 @@
 
 namespace etcdd::base {
 namespace {
-
-// Has the kernel provide all pages of new memory together. One by one, as they are touched, they
-// cost up to ten times as much: each is a trap, and those are expensive in virtual machines.
-void Provide(char* begin, size_t size) {
-#ifdef MADV_POPULATE_WRITE
-  static const auto page = static_cast<size_t>(getpagesize());
-  const size_t skipped = -reinterpret_cast<uintptr_t>(begin) % page;
-  if (size < skipped + page) return;
-  // Kernels before 5.14 refuse it, and nothing is lost.
-  (void)madvise(begin + skipped, (size - skipped) / page * page, MADV_POPULATE_WRITE);
-#endif
-}
 
 size_t FieldSize(uint32_t field, std::string_view content) {
   return VarintSize(BytesTag(field)) + VarintSize(content.size()) + content.size();
@@ -56,7 +41,6 @@ void AppendRecords(uint32_t field, absl::Span<const ReplyRecord> records, Reply*
       continue;
     }
     reply->AppendPiece(Bytes::Build(size, [&](char* out) {
-      Provide(out, size);
       for (const ReplyRecord& each : together) out = WriteField(field, each.wanted, out);
     }));
   }

@@ -47,8 +47,8 @@ absl::StatusOr<std::unique_ptr<mvcc::Backend>> MemberStorage::OpenBackend(
 
 absl::Status MemberStorage::RepairVersionFile() const {
   const absl::StatusOr<DataDirFindings> findings = InspectDataDir(fs_, dir_);
-  const bool lost = findings.ok() ? findings->kind == DataDirKind::kUnknown
-                                  : absl::IsDataLoss(findings.status());
+  const bool lost =
+      findings.ok() ? findings->kind == DataDirKind::kUnknown : absl::IsDataLoss(findings.status());
   if (!lost) return absl::OkStatus();
   ETCDD_ASSIGN_OR_RETURN(const BackendDir current, CurrentBackendDir(fs_, dir_.SnapDir()));
   // A backend opens only if its own record names this format.
@@ -79,18 +79,17 @@ absl::Status MemberStorage::Open() {
             {{"path", backend_path_}, {"took", base::LogDuration(clock_.Monotonic() - begin)}});
   if (config_.bootstrap_defrag_threshold_megabytes > 0) {
     // There is never anything to gain. Scripts wait for etcd's line.
-    ETCDD_LOG(kInfo, "Skipping defragmentation",
-              {{"current-db-size-bytes", backend_->SizeBytes()},
-               {"current-db-size-in-use-bytes", backend_->SizeInUseBytes()},
-               {"bootstrap-defrag-threshold-bytes",
-                config_.bootstrap_defrag_threshold_megabytes << 20}});
+    ETCDD_LOG(
+        kInfo, "Skipping defragmentation",
+        {{"current-db-size-bytes", backend_->SizeBytes()},
+         {"current-db-size-in-use-bytes", backend_->SizeInUseBytes()},
+         {"bootstrap-defrag-threshold-bytes", config_.bootstrap_defrag_threshold_megabytes << 20}});
   }
   if (!wal::Wal::Exists(fs_, dir_.WalDir())) return absl::OkStatus();
   const auto snapshot = wal::NewestSnapshotRecord(fs_, dir_.WalDir());
   if (!snapshot.ok()) {
-    return absl::IsDataLoss(snapshot.status())
-               ? DamageOf(DamagedPart::kLog, snapshot.status())
-               : snapshot.status();
+    return absl::IsDataLoss(snapshot.status()) ? DamageOf(DamagedPart::kLog, snapshot.status())
+                                               : snapshot.status();
   }
   auto recovered = RecoverSnapshotBackend(Installing(), snapshot->index, backend_, backend_path_,
                                           backend_existed_);
@@ -125,10 +124,10 @@ InstallOptions MemberStorage::Installing() const {
 }
 
 snap::Snapshotter MemberStorage::NewSnapshotter() const {
-  return snap::Snapshotter(fs_, clock_, dir_.SnapDir(),
-                           {ObserveIn(metrics_.snap_encode_seconds),
-                            ObserveIn(metrics_.snap_sync_seconds),
-                            ObserveIn(metrics_.snap_save_seconds)});
+  return snap::Snapshotter(
+      fs_, clock_, dir_.SnapDir(),
+      {ObserveIn(metrics_.snap_encode_seconds), ObserveIn(metrics_.snap_sync_seconds),
+       ObserveIn(metrics_.snap_save_seconds)});
 }
 
 absl::Status MemberStorage::SaveSnapshot(const SnapshotPoint& point) const {

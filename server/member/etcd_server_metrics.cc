@@ -73,8 +73,10 @@ void EtcdServer::AddGauges() {
                                 return static_cast<double>(own_.watch_hub->stats().events_sent);
                               });
 
-  registry.AddGauge("etcd_server_version", "1 for the version of etcd that is spoken.",
-                    {{"server_version", std::string(kEtcdVersion)}}).Set(1);
+  registry
+      .AddGauge("etcd_server_version", "1 for the version of etcd that is spoken.",
+                {{"server_version", std::string(kEtcdVersion)}})
+      .Set(1);
   registry
       .AddGauge("etcd_server_id", "1 for the id of this member.",
                 {{"server_id", base::LogId(own_.identity.member_id)}})

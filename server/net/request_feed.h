@@ -37,7 +37,7 @@ class RequestFeed {
 
    private:
     RequestFeed* const feed_;
-    base::MemoryQueue::Place place_;               // until it is fed
+    base::MemoryQueue::Place place_;                   // until it is fed
     std::optional<base::MemoryQueue::Permit> permit_;  // for what is missing
     Timer silence_{[this] {
       permit_->reserved.Set(0);

@@ -108,8 +108,7 @@ void UnaryCall::Take(size_t count, OutputBuffer* out) {
 
 void UnaryCall::SetLongReply(size_t bytes) {
   if (closed() || bytes == long_reply_bytes_) return;
-  session_->CountLongReplies(static_cast<int64_t>(bytes) -
-                             static_cast<int64_t>(long_reply_bytes_));
+  session_->CountLongReplies(static_cast<int64_t>(bytes) - static_cast<int64_t>(long_reply_bytes_));
   long_reply_bytes_ = bytes;
 }
 

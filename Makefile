@@ -8,8 +8,6 @@ ARM64_PACKAGES := $(patsubst %-dev,%-dev:arm64,$(filter-out $(HEADER_PACKAGES),$
                   $(HEADER_PACKAGES) dpkg-dev file g++-aarch64-linux-gnu qemu-user
 SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 JOBS ?= $(shell nproc)
-# Tests of whole processes wait for most of their time.
-PROCESS_JOBS ?= $(shell echo $$(($(JOBS) * 3 / 2)))
 # ON: a compiler warning fails the build.
 WERROR ?= OFF
 # Where `make run` and `make cluster` keep their data.
@@ -134,7 +132,7 @@ compose-down:
 # Tests of processes run after the others: the simulator would take their processors.
 test: build
 	@$(REPORT) release "-j $(JOBS) -LE '$(NOT_SHORT)|e2e|conformance'" \
-	  "-j $(PROCESS_JOBS) -L 'e2e|conformance' -LE '$(NOT_SHORT)'"
+	  "-j $(JOBS) -L 'e2e|conformance' -LE '$(NOT_SHORT)'"
 
 deps-go:
 	@command -v go >/dev/null || [ -x /usr/local/go/bin/go ] || \
@@ -143,7 +141,7 @@ deps-go:
 # What takes minutes, Docker, or programs that must be built first: etcd and earlier releases.
 test-long: build deps-go
 	tests/e2e/prepare.sh
-	@$(REPORT) release "-j $(PROCESS_JOBS) -L 'long|docker'"
+	@$(REPORT) release "-j $(JOBS) -L 'long|docker'"
 
 # clang-format, clang-tidy, shellcheck, flake8, tsc and eslint on files that are new since 7bcdc80.
 lint: build

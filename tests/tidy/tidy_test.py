@@ -1,6 +1,9 @@
 """Each rule flags its bad snippets and passes the good ones."""
 
+import subprocess
+import sys
 import unittest
+from pathlib import Path
 
 import exemptions
 import graph
@@ -320,6 +323,15 @@ class ExemptionTest(unittest.TestCase):
         for rule, _, reason in exemptions.EXEMPTIONS:
             self.assertIn(rule, names)
             self.assertTrue(reason)
+
+
+class LintTest(unittest.TestCase):
+    def test_fails_in_a_clone_without_the_base_commit(self):
+        lint = Path(__file__).with_name("lint.py")
+        done = subprocess.run([sys.executable, "-B", lint, "--base", "0" * 40],
+                              capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("git fetch --unshallow", done.stderr)
 
 
 if __name__ == "__main__":

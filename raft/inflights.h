@@ -1,11 +1,10 @@
 #pragma once
 
 // The sliding window of append messages in flight to one follower: for each, the index of its last
-// entry and its payload bytes, in order. A ring that grows on demand up to the message limit.
+// entry and its payload bytes, in order.
 
-#include <cstddef>
 #include <cstdint>
-#include <vector>
+#include <deque>
 
 namespace etcdd::raft {
 
@@ -22,9 +21,9 @@ class Inflights {
   void Reset();
 
   bool Full() const {
-    return count_ == messages_max_ || (bytes_max_ != 0 && bytes_ >= bytes_max_);
+    return count() == messages_max_ || (bytes_max_ != 0 && bytes_ >= bytes_max_);
   }
-  uint64_t count() const { return count_; }
+  uint64_t count() const { return messages_.size(); }
   uint64_t bytes() const { return bytes_; }
 
  private:
@@ -33,14 +32,10 @@ class Inflights {
     uint64_t bytes;
   };
 
-  void Grow();
-
   uint64_t messages_max_;
   uint64_t bytes_max_;
-  std::vector<Message> ring_;  // size is a power of two, or 0
-  size_t start_ = 0;           // position of the oldest message
-  uint64_t count_ = 0;         // <= messages_max_
-  uint64_t bytes_ = 0;         // sum over the window
+  std::deque<Message> messages_;  // oldest first, at most messages_max_
+  uint64_t bytes_ = 0;            // sum over the window
 };
 
 }  // namespace etcdd::raft

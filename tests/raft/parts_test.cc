@@ -61,7 +61,7 @@ TEST(InflightsTest, AWindowThatGrowsKeepsItsOrder) {
   Inflights window(20, 0);
   for (uint64_t i = 1; i <= 8; ++i) window.Add(i, i);
   window.FreeUpTo(3);
-  for (uint64_t i = 9; i <= 16; ++i) window.Add(i, i);  // around the ring's end, and more
+  for (uint64_t i = 9; i <= 16; ++i) window.Add(i, i);
   for (uint64_t i = 4; i <= 16; ++i) {
     window.FreeUpTo(i);
     EXPECT_EQ(window.count(), 16 - i);

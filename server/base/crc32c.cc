@@ -1,7 +1,6 @@
 #include "server/base/crc32c.h"
 
 #include <array>
-#include <bit>
 #include <cstddef>
 #include <cstring>
 
@@ -18,35 +17,16 @@ namespace {
 // The Castagnoli polynomial, bits reversed.
 constexpr uint32_t kPolynomial = 0x82f63b78;
 
-using Table = std::array<uint32_t, 256>;
-
-// kTables[k][b]: the checksum register after byte b and then k zero bytes.
-constexpr std::array<Table, 8> MakeTables() {
-  std::array<Table, 8> tables{};
-  for (uint32_t byte = 0; byte < 256; ++byte) {
+// The checksum register after each byte.
+constexpr auto kTable = [] {
+  std::array<uint32_t, 256> table{};
+  for (uint32_t byte = 0; byte < table.size(); ++byte) {
     uint32_t crc = byte;
     for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ ((crc & 1) != 0 ? kPolynomial : 0);
-    tables[0][byte] = crc;
+    table[byte] = crc;
   }
-  for (size_t k = 1; k < 8; ++k) {
-    for (size_t byte = 0; byte < 256; ++byte) {
-      const uint32_t before = tables[k - 1][byte];
-      tables[k][byte] = (before >> 8) ^ tables[0][before & 0xff];
-    }
-  }
-  return tables;
-}
-constexpr std::array<Table, 8> kTables = MakeTables();
-
-uint64_t Load64(const char* in) {
-  uint64_t value;
-  std::memcpy(&value, in, sizeof value);
-  return value;
-}
-
-uint32_t Byte(uint32_t crc, char byte) {
-  return (crc >> 8) ^ kTables[0][(crc ^ static_cast<uint8_t>(byte)) & 0xff];
-}
+  return table;
+}();
 
 #if defined(__SSE4_2__)
 
@@ -76,7 +56,10 @@ uint32_t Crc32cHardware(uint32_t seed, std::string_view input) {
   const char* data = input.data();
   size_t size = input.size();
   uint64_t crc = ~seed;
-  for (; size >= 8; data += 8, size -= 8) crc = SumWord(crc, Load64(data));
+  for (uint64_t word = 0; size >= sizeof word; data += sizeof word, size -= sizeof word) {
+    std::memcpy(&word, data, sizeof word);
+    crc = SumWord(crc, word);
+  }
   for (; size > 0; ++data, --size) crc = SumByte(crc, static_cast<uint8_t>(*data));
   return ~static_cast<uint32_t>(crc);
 }
@@ -101,15 +84,7 @@ uint32_t Crc32c(uint32_t seed, std::string_view data) {
 
 uint32_t Crc32cPortable(uint32_t seed, std::string_view data) {
   uint32_t crc = ~seed;
-  while (data.size() >= 8) {
-    uint64_t word = Load64(data.data());
-    if constexpr (std::endian::native == std::endian::big) word = __builtin_bswap64(word);
-    word ^= crc;
-    crc = 0;
-    for (size_t i = 0; i < 8; ++i) crc ^= kTables[7 - i][(word >> (8 * i)) & 0xff];
-    data.remove_prefix(8);
-  }
-  for (const char byte : data) crc = Byte(crc, byte);
+  for (const char c : data) crc = (crc >> 8) ^ kTable[(crc ^ static_cast<uint8_t>(c)) & 0xff];
   return ~crc;
 }
 

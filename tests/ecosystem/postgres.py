@@ -133,9 +133,10 @@ class Node:
             return log.read()
 
     def faults(self):
-        """Lines of Patroni's log that tell of trouble, without its time."""
+        """Patroni's own errors. PostgreSQL writes to the same file, with its process id before the
+        level: a replica reports errors there until Patroni has made its replication slot."""
         return [line for line in self.log().splitlines()
-                if re.search(r" (ERROR|CRITICAL): |Traceback|^\w*Error", line)]
+                if re.search(r",\d{3} (ERROR|CRITICAL): |Traceback|^\w*Error", line)]
 
     def cycles_as_leader(self):
         """How often Patroni has renewed its lock and found nothing else to do."""

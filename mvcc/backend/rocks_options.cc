@@ -63,12 +63,9 @@ class MembersLog final : public rocksdb::Logger {
 // machine, and then writes stall.
 class LowPriorityListener final : public rocksdb::EventListener {
  public:
-  // Each is called on the thread that does the work.
+  // Called on the thread that does the work.
   void OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& /*job*/) override {
     base::LowerThreadPriority(kCompactionNice);
-  }
-  void OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*job*/) override {
-    base::LowerThreadPriority(0);
   }
 };
 

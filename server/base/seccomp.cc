@@ -33,8 +33,6 @@ constexpr auto kOptionalCalls = std::to_array<OptionalCall>({
     {SYS_getrusage, "getrusage"},
     {SYS_linkat, "linkat"},
     {SYS_readahead, "readahead"},
-    {SYS_sched_getattr, "sched_getattr"},
-    {SYS_sched_setattr, "sched_setattr"},
     {SYS_setpriority, "setpriority"},
     {SYS_signalfd4, "signalfd4"},
     {SYS_statfs, "statfs"},
@@ -52,9 +50,7 @@ bool ChildSurvives(std::span<const OptionalCall> calls) {
   int status = 0;
   if (child > 0 && Retry([&] { return waitpid(child, &status, 0); }) == child) return status == 0;
   // Without a probe, leave out only what common filters kill for (systemd's @resources).
-  return std::ranges::none_of(calls, [](const OptionalCall& call) {
-    return call.number == SYS_setpriority || call.number == SYS_sched_setattr;
-  });
+  return std::ranges::find(calls, SYS_setpriority, &OptionalCall::number) == calls.end();
 }
 
 std::span<const OptionalCall> ProbedCalls() {

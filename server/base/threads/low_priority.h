@@ -7,8 +7,7 @@
 namespace etcdd::base {
 
 // Sets the calling thread's nice value to that of the process plus `nice`, which gives it a smaller
-// share of a busy CPU. Since Linux 6.12, a thread that wakes up also preempts it at once, and not
-// at the end of its time slice.
+// share of a busy CPU.
 void LowerThreadPriority(int nice);
 
 }  // namespace etcdd::base

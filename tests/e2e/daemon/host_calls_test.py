@@ -22,7 +22,7 @@ from case import ProcessesTest
 
 PATIENCE = member.PATIENCE_SECONDS
 PROBED = """capget fadvise64 fallocate fchmod fchown fstatfs getpriority getrusage linkat readahead
-    sched_getattr sched_setattr setpriority signalfd4 statfs sync_file_range""".split()
+    setpriority signalfd4 statfs sync_file_range""".split()
 FORBIDDEN = "a seccomp filter forbids optional system calls; running without them"
 OFD_LOCK = f"fcntl:1={fcntl.F_OFD_SETLK}"
 THREAD_NAME = "prctl:0=15"
@@ -72,12 +72,12 @@ class SystemCallsTest(ProcessesTest):
         self.assertNotIn(FORBIDDEN, m.messages())
 
     def test_only_forbidden_calls_are_left_out(self):
-        m = self.member(prefix=syscall_filter.prefix("kill", "sched_setattr")).start()
-        self.assertEqual(m.wait_for_log(FORBIDDEN)["calls"], ["sched_setattr"])
+        m = self.member(prefix=syscall_filter.prefix("kill", "readahead")).start()
+        self.assertEqual(m.wait_for_log(FORBIDDEN)["calls"], ["readahead"])
 
     def test_a_probe_without_a_result_leaves_out_only_the_priorities(self):
         m = self.member(prefix=syscall_filter.prefix("EPERM", "wait4")).start()
-        self.assertEqual(m.wait_for_log(FORBIDDEN)["calls"], ["sched_setattr", "setpriority"])
+        self.assertEqual(m.wait_for_log(FORBIDDEN)["calls"], ["setpriority"])
 
     def test_the_directory_is_locked_without_ofd_locks(self):
         prefix = syscall_filter.prefix("EINVAL", OFD_LOCK)

@@ -77,6 +77,7 @@ int OutputBuffer::Vectors(iovec* out, int max) const {
 void OutputBuffer::Consume(size_t count) {
   ETCDD_CHECK(count <= size_);
   size_ -= count;
+  written_ += count;
   while (count > 0) {
     Segment& segment = segments_[first_];
     if (count < segment.size) {
@@ -92,13 +93,20 @@ void OutputBuffer::Consume(size_t count) {
     segment.owner = PieceOwner();
     ++first_;
   }
-  if (size_ == 0) Clear();
+  if (size_ == 0) return Clear();
+  // A buffer that is filled while it drains is never empty. The copy is shorter than what was
+  // written since the last one.
+  if (written_ <= std::max(size_, kWriteBytesMax)) return;
+  OutputBuffer unwritten;
+  unwritten.AppendAll(this);
+  *this = std::move(unwritten);
 }
 
 void OutputBuffer::Clear() {
   segments_.clear();
   first_ = 0;
   size_ = 0;
+  written_ = 0;
   block_.clear();
   if (block_.capacity() > kKeptBlockBytesMax) block_.shrink_to_fit();
 }

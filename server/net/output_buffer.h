@@ -69,6 +69,7 @@ class OutputBuffer {
   std::vector<Segment> segments_;  // [first_, end) are unwritten
   size_t first_ = 0;
   size_t size_ = 0;
+  size_t written_ = 0;  // bytes whose place in block_ and segments_ is not freed yet
 };
 
 }  // namespace etcdd::net

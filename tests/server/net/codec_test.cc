@@ -160,6 +160,21 @@ TEST(OutputBufferTest, RefersToAShortPartOfALongRecord) {
   EXPECT_EQ(vector.iov_base, owner.bytes.view().data() + 9'000);
 }
 
+TEST(OutputBufferTest, FreesWhatIsWrittenThoughItIsNeverEmpty) {
+  const PieceOwner owner{{}, std::make_shared<const std::string>(kSharedPieceBytesMin, 's')};
+  const std::string copied(3000, 'c');
+  OutputBuffer buffer;
+  buffer.Append(copied);
+  const size_t before = AllocatedBytes();
+  for (int i = 0; i < 20'000; ++i) {
+    buffer.AppendShared(*owner.text, owner);
+    buffer.Append(copied);
+    buffer.Consume(copied.size() + owner.text->size());
+  }
+  EXPECT_LT(AllocatedBytes(), before + 2 * kWriteBytesMax);
+  EXPECT_EQ(buffer.ToString(), copied);
+}
+
 TEST(OutputBufferTest, KeepsOrderThroughPartialWrites) {
   std::mt19937 random(9);  // NOLINT: one seed, one trace
   for (int round = 0; round < 100; ++round) {

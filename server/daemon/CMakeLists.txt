@@ -8,7 +8,6 @@ etcdd_library(
     disk_space.cc
     host.cc
     memory.cc
-    peers.cc
     start_line.cc
     take_over.cc
     threads.cc
@@ -25,7 +24,6 @@ etcdd_library(
     disk_space.h
     host.h
     memory.h
-    peers.h
     start_line.h
     take_over.h
     threads.h

@@ -1,24 +1,41 @@
 #pragma once
 
 // The real machine under a start or a repair: the loop, the peers' sockets and the stop signals.
+// It stays the side towards other members while the server runs: the listeners of
+// --listen-peer-urls, the transport, and questions over HTTP.
 //
 // Confined to the loop, or to its thread before Run.
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "server/base/file_system.h"
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
-#include "server/daemon/peers.h"
+#include "server/config/config.h"
 #include "server/daemon/threads.h"
+#include "server/http/peer_pages.h"
+#include "server/membership/peer_client.h"
+#include "server/net/dialer.h"
 #include "server/net/event_loop.h"
+#include "server/net/front_door.h"
+#include "server/net/tls/caller_names.h"
+#include "server/net/tls/tls_context.h"
 #include "server/os/detached.h"
 #include "server/start/host.h"
+#include "server/transport/http_peer_client.h"
+#include "server/transport/peer_http.h"
+#include "server/transport/transport.h"
 
 namespace etcdd::server {
+
+class EtcdServer;
 
 class DaemonHost final : public Host {
  public:
@@ -31,21 +48,24 @@ class DaemonHost final : public Host {
     int* stop_signal = nullptr;            // the one that asked the process to stop; 0: none has
     net::IoThreads* io_threads = nullptr;  // may be null
   };
-  explicit DaemonHost(const Parts& parts) : parts_(parts) {}
+  explicit DaemonHost(const Parts& parts);
 
   base::FileSystem& fs() override { return *parts_.fs; }
   Location Locate(const std::string& path) override;
   const base::Clock& clock() override { return *parts_.clock; }
   bool Wait(absl::Duration duration) override;
+  // Also reads what peer URLs need of TLS.
   absl::Status Listen(const Config& config) override;
-  void RefuseWith(std::string_view text) override { peers_.RefuseWith(text); }
+  // Others hear `text` until Connect, whatever they ask.
+  void RefuseWith(std::string_view text) override { starting_text_ = text; }
   absl::StatusOr<PeerReply> Ask(std::vector<std::string> urls, PeerRequest request,
                                 absl::Duration timeout) override;
   bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) override;
   void Connect(Identity self) override;
-  consensus::Transport* transport() override { return peers_.transport(); }
-  PeerClient* peer_client() override { return peers_.client(); }
-  void Receive(consensus::TransportEvents* events) override { peers_.Start(events); }
+  consensus::Transport* transport() override { return &*transport_; }
+  PeerClient* peer_client() override { return &client_; }
+  void Receive(consensus::TransportEvents* events) override { transport_->Start(events); }
+  // Requires: the loop has ended.
   void Disconnect() override;
 
   // Makes a call that may hang, such as a look-up, while the loop turns. The call owns all that it
@@ -58,15 +78,31 @@ class DaemonHost final : public Host {
   }
 
   // Serves the others from now on, in place of Receive. `server` lives until Disconnect.
-  void Serve(EtcdServer* server) { peers_.Start(server); }
+  void Serve(EtcdServer* server);
   // The first half of Disconnect.
   void JoinThreads();
 
  private:
+  void ServePages(std::shared_ptr<net::Http1Exchange> exchange);
+
   const Parts parts_;
   // Images on their way to and from peers.
   std::unique_ptr<base::Strand> images_ = NewPatientStrand("etcdd-images");
-  DaemonPeers peers_{{parts_.loop, images_.get(), parts_.metrics, parts_.io_threads}};
+  net::CallerNames caller_names_;
+  transport::StreamTimeouts timeouts_;
+  std::string starting_text_ = "this member is starting";
+  std::unique_ptr<net::TlsServerContext> listen_tls_;  // null: plain
+  std::unique_ptr<net::TlsClientContext> dial_tls_;
+  net::Dialer dialer_;
+  transport::HttpPeerClient client_;
+  std::optional<transport::Transport> transport_;
+  std::optional<transport::PeerHttp> raft_pages_;
+  std::optional<http::PeerPages> pages_;
+  net::Http1Handler pages_handler_ = [this](auto exchange) { ServePages(std::move(exchange)); };
+  net::Http1Handler handler_;
+  net::Http1BodyPolicy body_policy_;
+  base::ClientMemory door_memory_;  // apart: clients cannot take it
+  std::optional<net::FrontDoor> door_;
 };
 
 }  // namespace etcdd::server

@@ -84,7 +84,7 @@ OURS = {
 # Only code that builds a member or wires it to services may include the whole server.
 _WHOLE_SERVER = "server/member/etcd_server.h"
 _WIRING = ("server/member/etcd_server", "server/lifecycle/member_run.", "server/rpc/services.cc",
-           "server/daemon/daemon.cc", "server/daemon/clients.cc", "server/daemon/peers.cc",
+           "server/daemon/daemon.cc", "server/daemon/clients.cc", "server/daemon/host.cc",
            "tests/")
 
 _RIM = ["server/net/", "server/http/", "server/transport/", "server/client/", "server/process/",

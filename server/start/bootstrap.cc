@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "proto/raft.pb.h"
 #include "proto/wal_metadata.pb.h"
 #include "raft/conf_change.h"
 #include "server/base/check.h"
@@ -19,17 +18,6 @@
 
 namespace etcdd::server {
 namespace {
-
-absl::StatusOr<raft::ConfState> ParseConfState(const std::string& bytes) {
-  raftpb::ConfState parsed;
-  if (!parsed.ParseFromString(bytes)) {
-    return absl::DataLossError("a snapshot record of the WAL holds no readable conf state");
-  }
-  raft::ConfState state;
-  state.voters.assign(parsed.voters().begin(), parsed.voters().end());
-  state.learners.assign(parsed.learners().begin(), parsed.learners().end());
-  return state;
-}
 
 uint64_t ClusterIdOf(absl::Span<const membership::Member> members) {
   std::vector<uint64_t> ids;
@@ -253,8 +241,6 @@ absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOpti
   if (result.applied > 0) {
     // Changes up to the consistent index are in the backend already and are not replayed.
     ETCDD_ASSIGN_OR_RETURN(conf_state, AppliedConfState(backend, cluster));
-  } else if (start.index > 0) {
-    ETCDD_ASSIGN_OR_RETURN(conf_state, ParseConfState(start.conf_state));
   }
   found.storage->SetConfState(conf_state);
   // A commit-only change of the hard state need not be on disk, so what the backend has applied

@@ -39,7 +39,6 @@ inline constexpr size_t kPipelineQueueMax = 64;  // messages (etcd)
 inline constexpr size_t kPostedMessageBytesMax = 64 << 20;
 
 // --- snapshots ---
-inline constexpr size_t kSnapshotsOutPerPeerMax = 1;
 // Images arriving at the same time, of all senders (etcd).
 inline constexpr size_t kSnapshotsInMax = 16;
 // Bytes of one arriving image that wait for the disk: above the first its sender is not read, until

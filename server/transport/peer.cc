@@ -1,6 +1,5 @@
 #include "server/transport/peer.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "raft/describe.h"
@@ -48,9 +47,8 @@ void Peer::Stop() {
   msgapp_reader_.Stop();
   pipeline_.Stop();
   prober_.Stop();
-  const bool sending = !snapshots_.empty();
-  snapshots_.clear();
-  if (sending) {
+  if (snapshot_ != nullptr) {
+    snapshot_.reset();
     // Raft waits for the fate of each snapshot.
     context_->Post([context = context_, id = id_] { context->events->OnSnapshotSent(id, false); });
   }
@@ -125,30 +123,21 @@ bool Peer::Route(raft::Message message) {
 }
 
 void Peer::SendSnapshot(raft::Message message, std::unique_ptr<consensus::ImageSource> image) {
-  if (stopped_ || snapshots_.size() >= kSnapshotsOutPerPeerMax) {
+  if (stopped_ || snapshot_ != nullptr) {
     context_->blocking->Post([owned = std::move(image)]() mutable { owned.reset(); });
     context_->Post([context = context_, id = id_] { context->events->OnSnapshotSent(id, false); });
     return;
   }
-  const size_t slot = snapshots_.size();
-  snapshots_.emplace_back();
   PeerHost* const host = this;
-  auto self = std::make_shared<SnapshotSender*>(nullptr);
-  snapshots_[slot] = std::make_unique<SnapshotSender>(
-      context_, host, std::move(message), std::move(image),
-      [this, self](bool ok) { OnSnapshotDone(*self, ok); });
-  *self = snapshots_[slot].get();
+  snapshot_ = std::make_unique<SnapshotSender>(context_, host, std::move(message), std::move(image),
+                                               [this](bool ok) { OnSnapshotDone(ok); });
 }
 
-void Peer::OnSnapshotDone(SnapshotSender* sender, bool ok) {
+void Peer::OnSnapshotDone(bool ok) {
   // Posted: the sender must not be destroyed while it tells.
-  context_->Post(lifetime_.Guard([this, sender, ok] {
+  context_->Post(lifetime_.Guard([this, ok] {
     if (stopped_) return;
-    const auto found =
-        std::find_if(snapshots_.begin(), snapshots_.end(),
-                     [sender](const auto& owned) { return owned.get() == sender; });
-    if (found == snapshots_.end()) return;
-    snapshots_.erase(found);
+    snapshot_.reset();
     context_->events->OnSnapshotSent(id_, ok);
   }));
 }

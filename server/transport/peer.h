@@ -71,7 +71,7 @@ class Peer final : private PeerHost {
   }
   // Hands the message to the channel it belongs to; false: dropped.
   bool Route(raft::Message message);
-  void OnSnapshotDone(SnapshotSender* sender, bool ok);
+  void OnSnapshotDone(bool ok);
 
   Context* const context_;
   const raft::NodeId id_;
@@ -90,7 +90,7 @@ class Peer final : private PeerHost {
   StreamReader msgapp_reader_;
   Pipeline pipeline_;
   Prober prober_;
-  std::vector<std::unique_ptr<SnapshotSender>> snapshots_;
+  std::unique_ptr<SnapshotSender> snapshot_;  // at most one is under way
   base::Lifetime lifetime_;
 };
 

@@ -11,11 +11,6 @@
 
 namespace etcdd::transport {
 
-// Used on the blocking strand only, and destroyed there.
-struct SnapshotSender::Source {
-  std::unique_ptr<consensus::ImageSource> image;
-};
-
 SnapshotSender::SnapshotSender(Context* context, PeerHost* host, raft::Message message,
                                std::unique_ptr<consensus::ImageSource> image,
                                absl::AnyInvocable<void(bool)> done)
@@ -23,9 +18,8 @@ SnapshotSender::SnapshotSender(Context* context, PeerHost* host, raft::Message m
       index_(message.snapshot == nullptr ? 0 : message.snapshot->index),
       started_(context->loop->now()),
       done_(std::move(done)),
-      source_(std::make_shared<Source>()) {
+      source_(std::move(image)) {
   url_ = host->PickUrl();
-  source_->image = std::move(image);
   host_->metrics().snapshots_sending->Add(1);
   ETCDD_LOG(kInfo, "sending database snapshot",
             {{"snapshot-index", index_}, {"remote-peer-id", base::LogId(host_->id())}});
@@ -36,7 +30,7 @@ SnapshotSender::SnapshotSender(Context* context, PeerHost* host, raft::Message m
 SnapshotSender::~SnapshotSender() {
   lifetime_.End();
   if (done_) host_->metrics().snapshots_sending->Add(-1);
-  context_->blocking->Post([source = std::move(source_)] { source->image.reset(); });
+  context_->blocking->Post([source = std::move(source_)]() mutable { source.reset(); });
 }
 
 // Not before there is a piece to follow: an etcd that hears nothing for five seconds hangs up.
@@ -64,7 +58,7 @@ void SnapshotSender::Pull() {
   pulling_ = true;
   context_->blocking->Post(
       [this, source = source_, loop = context_->loop, alive = lifetime_.token()]() mutable {
-        auto piece = source->image->Next();
+        auto piece = source->Next();
         loop->Post([this, alive, piece = std::move(piece)]() mutable {
           if (alive) OnPiece(std::move(piece));
         });
@@ -86,12 +80,10 @@ void SnapshotSender::OnPiece(absl::StatusOr<std::string> piece) {
   net::OutputBuffer chunk;
   chunk.AppendShared(*owner.text, owner);
   bytes_ += chunk.size();
-  writable_ = client_->WriteBody(&chunk);
-  if (writable_) Pull();
+  if (client_->WriteBody(&chunk)) Pull();
 }
 
 void SnapshotSender::OnWritable() {
-  writable_ = true;
   if (done_ && !pulling_) Pull();
 }
 

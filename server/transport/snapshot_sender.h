@@ -33,8 +33,6 @@ class SnapshotSender final : private PeerCaller {
   SnapshotSender& operator=(const SnapshotSender&) = delete;
 
  private:
-  struct Source;
-
   // False: it has finished already.
   bool Start();
   void Pull();
@@ -48,9 +46,9 @@ class SnapshotSender final : private PeerCaller {
   const absl::Duration started_;
   std::string message_;  // encoded; until it is sent
   absl::AnyInvocable<void(bool)> done_;  // null once told
-  std::shared_ptr<Source> source_;       // shared with the strand that pulls
+  // Used on the blocking strand only, and destroyed there.
+  std::shared_ptr<consensus::ImageSource> source_;
   bool pulling_ = false;
-  bool writable_ = true;
   uint64_t bytes_ = 0;
   base::Lifetime lifetime_;
 };

@@ -134,7 +134,16 @@ class Daemon {
         audit_log_.Open(config_.audit_log, fs_.get(), server_, dispatcher_.get()));
     // BOOT-060: nobody is served before.
     const bool check = run_->restarted() && config_.features.initial_corrupt_check;
-    return check ? upkeep_->CheckAtStart() : absl::OkStatus();
+    return check ? CheckAtStart() : absl::OkStatus();
+  }
+
+  // Turns the loop until the others' hashes are there. An error: this member must not serve.
+  absl::Status CheckAtStart() {
+    constexpr absl::Duration kCheckTurnMax = absl::Milliseconds(100);
+    std::optional<absl::Status> checked;
+    corruption_checker_->CheckAtStart([&checked](absl::Status status) { checked = status; });
+    while (!checked.has_value()) loop_.RunTurn(kCheckTurnMax);
+    return *checked;
   }
 
   MemberRun::Parts RunParts() {
@@ -213,9 +222,9 @@ class Daemon {
     AddFeatureGauges(config_.features, &metrics_);
     os::AddProcessMetrics(&metrics_);
     memory_.AddMetrics(&metrics_);
-    upkeep_.emplace(
-        DaemonUpkeep::Parts{&loop_, &clock_, host_.peer_client(), server_, &server_->maintenance()},
-        config_);
+    Maintenance* const maintenance = &server_->maintenance();
+    auto_compactor_ = NewAutoCompactor(config_, server_, maintenance);
+    corruption_checker_ = NewCorruptionChecker(config_, server_, maintenance, host_.peer_client());
   }
 
   void AddVitals(v1::Vitals* vitals) const {
@@ -236,7 +245,8 @@ class Daemon {
       if (stop_signal_ != 0) return;  // asked to stop before it was ready
       ETCDD_LOG(kInfo, "ready to serve client requests");
       WarnIfAlone();
-      upkeep_->Start();
+      auto_compactor_->Start();
+      corruption_checker_->Start();
       clients_.Serve();
       TellReady();
     });
@@ -273,7 +283,8 @@ class Daemon {
   void BeginStop(int signal_number) {
     if (std::exchange(stop_signal_, signal_number) != 0) return;
     NotifyServiceManager("STOPPING=1", [](const absl::Status&) {});
-    upkeep_->Stop();
+    auto_compactor_->Stop();
+    corruption_checker_->Stop();
     clients_.Drain(server_->options().RequestTimeout(), [this] {
       server_->leadership().HandOver([this] { backup_.Finish([this] { End(); }); });
     });
@@ -331,7 +342,8 @@ class Daemon {
   EtcdServer* server_ = nullptr;  // the run's, until Close
   std::unique_ptr<rpc::ServiceDispatcher> dispatcher_;
   DaemonClients clients_{&loop_, &clock_, readers_->json(), io_threads_.get()};
-  std::optional<DaemonUpkeep> upkeep_;
+  std::unique_ptr<AutoCompactor> auto_compactor_;
+  std::unique_ptr<CorruptionChecker> corruption_checker_;
   DaemonBackup backup_{{&config_, &loop_, background_.get(), &clock_, random_.get(), fs_.get(),
                         &metrics_, &memory_}};
   DaemonAuditLog audit_log_;

@@ -1,7 +1,6 @@
 #include "server/daemon/upkeep.h"
 
 #include <algorithm>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,28 +11,6 @@
 
 namespace etcdd::server {
 namespace {
-
-// How long one turn of the loop waits while the check at the start runs.
-constexpr absl::Duration kCheckTurnMax = absl::Milliseconds(100);
-
-AutoCompactor::Parts CompactorParts(const DaemonUpkeep::Parts& given) {
-  LocalMember* const server = given.server;
-  AutoCompactor::Parts parts;
-  parts.strand = given.loop;
-  parts.clock = given.clock;
-  parts.revision = [server] { return server->store().revision(); };
-  parts.is_leader = [server] { return server->is_leader(); };
-  parts.compact = [maintenance = given.maintenance](int64_t revision,
-                                                    absl::AnyInvocable<void(absl::Status)> done) {
-    std::string request;
-    base::AppendVarintField(1, static_cast<uint64_t>(revision), &request);
-    maintenance->Compact(request,
-                         [done = std::move(done)](absl::Status status, std::string) mutable {
-                           done(std::move(status));
-                         });
-  };
-  return parts;
-}
 
 void RaiseCorrupt(LocalMember* server, Maintenance* maintenance, uint64_t member_id) {
   const std::vector<apply::Alarm> active = server->alarms().List(apply::kAlarmCorrupt);
@@ -48,12 +25,35 @@ void RaiseCorrupt(LocalMember* server, Maintenance* maintenance, uint64_t member
   maintenance->Alarm(request, [](absl::Status, std::string) {});
 }
 
-CorruptionChecker::Parts CheckerParts(const DaemonUpkeep::Parts& given) {
-  LocalMember* const server = given.server;
+}  // namespace
+
+std::unique_ptr<AutoCompactor> NewAutoCompactor(const Config& config, LocalMember* server,
+                                                Maintenance* maintenance) {
+  AutoCompactor::Parts parts;
+  parts.strand = &server->strand();
+  parts.clock = &server->clock();
+  parts.revision = [server] { return server->store().revision(); };
+  parts.is_leader = [server] { return server->is_leader(); };
+  parts.compact = [maintenance](int64_t revision, absl::AnyInvocable<void(absl::Status)> done) {
+    std::string request;
+    base::AppendVarintField(1, static_cast<uint64_t>(revision), &request);
+    maintenance->Compact(request,
+                         [done = std::move(done)](absl::Status status, std::string) mutable {
+                           done(std::move(status));
+                         });
+  };
+  const AutoCompactionOptions options{config.auto_compaction_mode, config.auto_compaction_period,
+                                      config.auto_compaction_revisions};
+  return std::make_unique<AutoCompactor>(std::move(parts), options);
+}
+
+std::unique_ptr<CorruptionChecker> NewCorruptionChecker(const Config& config, LocalMember* server,
+                                                        Maintenance* maintenance,
+                                                        PeerClient* peers) {
   CorruptionChecker::Parts parts;
-  parts.strand = given.loop;
-  parts.clock = given.clock;
-  parts.peers = given.peers;
+  parts.strand = &server->strand();
+  parts.clock = &server->clock();
+  parts.peers = peers;
   parts.cluster_id = server->identity().cluster_id;
   parts.member_id = server->identity().member_id;
   parts.is_leader = [server] { return server->is_leader(); };
@@ -64,8 +64,7 @@ CorruptionChecker::Parts CheckerParts(const DaemonUpkeep::Parts& given) {
     });
     return others;
   };
-  parts.hash_kv = [maintenance = given.maintenance](int64_t revision,
-                                                    CorruptionChecker::HashDone done) {
+  parts.hash_kv = [maintenance](int64_t revision, CorruptionChecker::HashDone done) {
     maintenance->HashKv(revision, std::move(done));
   };
   parts.compaction_hashes = [server] { return server->store().compaction_hashes(); };
@@ -73,46 +72,15 @@ CorruptionChecker::Parts CheckerParts(const DaemonUpkeep::Parts& given) {
   parts.linearizable_read = [server](absl::AnyInvocable<void(absl::Status)> done) {
     server->LinearizableRead(std::move(done));
   };
-  parts.raise_alarm = [server, maintenance = given.maintenance](uint64_t member_id) {
+  parts.raise_alarm = [server, maintenance](uint64_t member_id) {
     RaiseCorrupt(server, maintenance, member_id);
   };
-  return parts;
-}
-
-CorruptionCheckOptions CheckOptions(const Config& config, const LocalMember& server) {
   CorruptionCheckOptions options;
   options.interval = config.corrupt_check_interval;
   options.compact_hashes = config.features.compact_hash_check;
   options.compact_hash_interval = config.compact_hash_check_interval;
-  options.answer_timeout = server.options().RequestTimeout();
-  return options;
-}
-
-}  // namespace
-
-DaemonUpkeep::DaemonUpkeep(const Parts& parts, const Config& config)
-    : parts_(parts),
-      auto_compactor_(
-          CompactorParts(parts),
-          AutoCompactionOptions{config.auto_compaction_mode, config.auto_compaction_period,
-                                config.auto_compaction_revisions}),
-      corruption_checker_(CheckerParts(parts), CheckOptions(config, *parts.server)) {}
-
-absl::Status DaemonUpkeep::CheckAtStart() {
-  std::optional<absl::Status> checked;
-  corruption_checker_.CheckAtStart([&checked](absl::Status status) { checked = status; });
-  while (!checked.has_value()) parts_.loop->RunTurn(kCheckTurnMax);
-  return *checked;
-}
-
-void DaemonUpkeep::Start() {
-  auto_compactor_.Start();
-  corruption_checker_.Start();
-}
-
-void DaemonUpkeep::Stop() {
-  auto_compactor_.Stop();
-  corruption_checker_.Stop();
+  options.answer_timeout = server->options().RequestTimeout();
+  return std::make_unique<CorruptionChecker>(std::move(parts), options);
 }
 
 }  // namespace etcdd::server

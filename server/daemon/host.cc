@@ -141,7 +141,11 @@ void DaemonHost::Serve(EtcdServer* server) {
   transport_->Start(&server->events());
 }
 
-void DaemonHost::JoinThreads() { images_.reset(); }
+void DaemonHost::JoinThreads() {
+  // First, because the transport destroys unfinished snapshots on that thread.
+  if (transport_.has_value()) transport_->Stop();
+  images_.reset();
+}
 
 void DaemonHost::Disconnect() {
   JoinThreads();

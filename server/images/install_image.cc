@@ -16,47 +16,6 @@ namespace {
 
 constexpr absl::Duration kProgressInterval = absl::Seconds(5);
 
-// Passes an image on, and says every few seconds how far it is.
-class ProgressReader {
- public:
-  ProgressReader(const InstallOptions& options, std::string path, snap::DbFileReader reader)
-      : options_(options),
-        path_(std::move(path)),
-        reader_(std::move(reader)),
-        begin_(options.clock->Monotonic()),
-        told_(begin_) {}
-
-  absl::StatusOr<std::string> Next() {
-    if (options_.cancelled && options_.cancelled()) {
-      return absl::CancelledError("installing a snapshot was given up");
-    }
-    const absl::Duration now = options_.clock->Monotonic();
-    if (now - told_ >= kProgressInterval) {
-      told_ = now;
-      Tell("loading database snapshot");
-    }
-    ETCDD_ASSIGN_OR_RETURN(std::string piece, reader_.Next());
-    bytes_ += piece.size();
-    return piece;
-  }
-
-  void Tell(std::string_view message) const {
-    ETCDD_LOG(kInfo, message,
-              {{"path", path_},
-               {"bytes", bytes_},
-               {"total-bytes", reader_.bytes()},
-               {"took", base::LogDuration(options_.clock->Monotonic() - begin_)}});
-  }
-
- private:
-  const InstallOptions& options_;
-  const std::string path_;
-  snap::DbFileReader reader_;
-  const absl::Duration begin_;
-  absl::Duration told_;
-  uint64_t bytes_ = 0;
-};
-
 absl::Status CheckIndex(const mvcc::Backend& backend, const std::string& path, uint64_t index) {
   ETCDD_ASSIGN_OR_RETURN(const uint64_t contained, ReadConsistentIndex(backend));
   if (contained == index) return absl::OkStatus();
@@ -69,16 +28,40 @@ absl::Status CheckIndex(const mvcc::Backend& backend, const std::string& path, u
 absl::Status LoadDraft(const InstallOptions& options, uint64_t index, const std::string& draft) {
   const snap::DbFiles files(*options.fs, options.snap_dir);
   ETCDD_ASSIGN_OR_RETURN(snap::DbFileReader reader, files.Open(index));
-  ProgressReader progress(options, files.PathOf(index), std::move(reader));
+  const absl::Duration begin = options.clock->Monotonic();
+  absl::Duration told = begin;
+  uint64_t bytes = 0;
+  const auto tell = [&](std::string_view message) {
+    ETCDD_LOG(kInfo, message,
+              {{"path", files.PathOf(index)},
+               {"bytes", bytes},
+               {"total-bytes", reader.bytes()},
+               {"took", base::LogDuration(options.clock->Monotonic() - begin)}});
+  };
+  // Passes the image on, and says every few seconds how far it is.
+  const auto next = [&]() -> absl::StatusOr<std::string> {
+    if (options.cancelled && options.cancelled()) {
+      return absl::CancelledError("installing a snapshot was given up");
+    }
+    const absl::Duration now = options.clock->Monotonic();
+    if (now - told >= kProgressInterval) {
+      told = now;
+      tell("loading database snapshot");
+    }
+    ETCDD_ASSIGN_OR_RETURN(std::string piece, reader.Next());
+    bytes += piece.size();
+    return piece;
+  };
+
   ETCDD_RETURN_IF_ERROR(options.fs->RemoveTree(draft));
   {
     ETCDD_ASSIGN_OR_RETURN(const std::unique_ptr<mvcc::Backend> backend,
                            options.open_backend(draft));
-    ETCDD_RETURN_IF_ERROR(mvcc::LoadImage([&progress] { return progress.Next(); }, *backend));
+    ETCDD_RETURN_IF_ERROR(mvcc::LoadImage(next, *backend));
     ETCDD_RETURN_IF_ERROR(CheckIndex(*backend, files.PathOf(index), index));
     ETCDD_RETURN_IF_ERROR(backend->Flush());
   }
-  progress.Tell("loaded database snapshot");
+  tell("loaded database snapshot");
   return options.fs->SyncDir(draft);
 }
 

@@ -1,6 +1,5 @@
 #include "snap/db_file.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -120,26 +119,17 @@ std::string DbFiles::PathOf(uint64_t index) const {
   return base::JoinPath(dir_, FormatDbName(index));
 }
 
-absl::StatusOr<std::vector<uint64_t>> DbFiles::List() const {
-  ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs_.List(dir_));
-  std::vector<uint64_t> indexes;
-  for (const std::string& name : names) {
-    if (const std::optional<uint64_t> index = ParseDbName(name)) indexes.push_back(*index);
-  }
-  std::sort(indexes.begin(), indexes.end());
-  return indexes;
-}
-
 absl::StatusOr<std::vector<std::string>> DbFiles::RemoveUpTo(uint64_t last) {
-  ETCDD_ASSIGN_OR_RETURN(const std::vector<uint64_t> indexes, List());
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs_.List(dir_));
   std::vector<std::string> removed;
-  for (const uint64_t index : indexes) {
-    if (index > last) break;
-    const absl::Status status = fs_.RemoveFile(PathOf(index));
+  for (const std::string& name : names) {
+    const std::optional<uint64_t> index = ParseDbName(name);
+    if (!index || *index > last) continue;
+    const absl::Status status = fs_.RemoveFile(PathOf(*index));
     if (absl::IsNotFound(status)) continue;  // another thread was faster
     ETCDD_RETURN_IF_ERROR(status);
-    ETCDD_LOG(kInfo, "purged", {{"path", PathOf(index)}});
-    removed.push_back(FormatDbName(index));
+    ETCDD_LOG(kInfo, "purged", {{"path", PathOf(*index)}});
+    removed.push_back(name);
   }
   return removed;
 }

@@ -99,8 +99,6 @@ class DbFiles {
   // NotFound when there is none of this index.
   absl::StatusOr<DbFileReader> Open(uint64_t index) const;
   std::string PathOf(uint64_t index) const;
-  // Indexes of the images, ascending.
-  absl::StatusOr<std::vector<uint64_t>> List() const;
 
   // Deletes images of this index and below: the backend contains them. Returns the deleted names.
   absl::StatusOr<std::vector<std::string>> RemoveUpTo(uint64_t last);

@@ -1,6 +1,5 @@
 #include "snap/snapshotter.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -48,26 +47,17 @@ absl::Status Snapshotter::WriteFile(const Snapshot& snapshot) {
   return writer.Commit();
 }
 
-absl::StatusOr<std::vector<SnapshotId>> Snapshotter::ListSnapshots() {
-  ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs_.List(dir_));
-  std::vector<SnapshotId> ids;
-  for (const std::string& name : names) {
-    if (const std::optional<SnapshotId> id = ParseSnapshotName(name)) ids.push_back(*id);
-  }
-  std::sort(ids.begin(), ids.end());
-  return ids;
-}
-
 absl::StatusOr<std::vector<std::string>> Snapshotter::Purge(size_t max_snapshots) {
   std::vector<std::string> purged;
   if (max_snapshots == 0) return purged;
-  ETCDD_ASSIGN_OR_RETURN(const std::vector<SnapshotId> ids, ListSnapshots());
-  for (size_t i = 0; i + max_snapshots < ids.size(); ++i) {
-    const std::string name = FormatSnapshotName(ids[i]);
-    const std::string path = base::JoinPath(dir_, name);
+  // The names are sorted, and so the oldest snapshot comes first.
+  ETCDD_ASSIGN_OR_RETURN(std::vector<std::string> names, fs_.List(dir_));
+  std::erase_if(names, [](const std::string& name) { return !ParseSnapshotName(name); });
+  for (size_t i = 0; i + max_snapshots < names.size(); ++i) {
+    const std::string path = base::JoinPath(dir_, names[i]);
     ETCDD_RETURN_IF_ERROR(fs_.RemoveFile(path));
     ETCDD_LOG(kInfo, "purged", {{"path", path}});
-    purged.push_back(name);
+    purged.push_back(names[i]);
   }
   return purged;
 }

@@ -49,8 +49,6 @@ class Snapshotter {
 
  private:
   absl::Status WriteFile(const Snapshot& snapshot);
-  // The snapshots' ids, oldest first.
-  absl::StatusOr<std::vector<SnapshotId>> ListSnapshots();
 
   base::FileSystem& fs_;
   const base::Clock& clock_;

@@ -193,7 +193,7 @@ TEST_F(DbFileTest, ThoseTheBackendContainsAreRemoved) {
   EXPECT_THAT(*files_.RemoveUpTo(7), IsEmpty());
   EXPECT_THAT(*files_.RemoveUpTo(9),
               ElementsAre("0000000000000008.snap.db", "0000000000000009.snap.db"));
-  EXPECT_THAT(*files_.List(), ElementsAre(10, 200));
+  EXPECT_THAT(Names(), ElementsAre("000000000000000a.snap.db", "00000000000000c8.snap.db"));
 }
 
 TEST_F(DbFileTest, RemovalKeepsNewerImagesAndEverythingElse) {

@@ -21,7 +21,6 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
-using ::testing::IsEmpty;
 using mvcc::Backend;
 using mvcc::Bucket;
 
@@ -143,7 +142,7 @@ TEST_F(InstallImageTest, OneBehindTheBackendIsRefused) {
 
 TEST_F(InstallImageTest, AnImageOfAnotherIndexIsRefusedOnArrivalAndOnInstallation) {
   EXPECT_TRUE(absl::IsDataLoss(Transfer(leader_, 11, files_)));
-  EXPECT_THAT(*files_.List(), IsEmpty());
+  EXPECT_FALSE(fs_.Exists(files_.PathOf(11)));
   Receive();
   ASSERT_EQ(fs_.Rename(files_.PathOf(10), files_.PathOf(11)), absl::OkStatus());
   const absl::Status status = InstallImage(options_, 11).status();

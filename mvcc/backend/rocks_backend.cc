@@ -90,8 +90,9 @@ class RocksBatch : public Batch {
   size_t bytes_ = 0;
 };
 
-// Remembers the first failure, which every later call returns. Thread-safe.
-class Health {
+// Remembers the first failure, which every later call returns. Hears of background failures, and
+// outlives the database that calls it. Thread-safe.
+class Health : public rocksdb::EventListener {
  public:
   absl::Status Get() const {
     if (!failed_.load(std::memory_order_acquire)) return absl::OkStatus();
@@ -105,6 +106,13 @@ class Health {
     failed_.store(true, std::memory_order_release);
     return status_;
   }
+  void OnBackgroundError(rocksdb::BackgroundErrorReason /*reason*/,
+                         rocksdb::Status* status) override {
+    // The thread that read what is damaged calls this.
+    const absl::Status failure = Fail(ReadStatus("backend background work failed", *status));
+    ETCDD_LOG(kError, "storage background work failed",
+              {{"error", std::string(failure.message())}});
+  }
 
  private:
   std::atomic<bool> failed_ = false;
@@ -112,35 +120,18 @@ class Health {
   absl::Status status_ ABSL_GUARDED_BY(mu_);
 };
 
-// Hears of background failures; outlives the database that calls it.
-class FailureListener : public rocksdb::EventListener {
- public:
-  void OnBackgroundError(rocksdb::BackgroundErrorReason /*reason*/,
-                         rocksdb::Status* status) override {
-    // The thread that read what is damaged calls this.
-    const absl::Status failure =
-        health_.Fail(ReadStatus("backend background work failed", *status));
-    ETCDD_LOG(kError, "storage background work failed",
-              {{"error", std::string(failure.message())}});
-  }
-  Health& health() { return health_; }
-
- private:
-  Health health_;
-};
-
 class RocksBackend : public Backend {
  public:
   RocksBackend(std::unique_ptr<RocksDisk> disk, std::unique_ptr<rocksdb::DB> db, Families families,
                std::shared_ptr<rocksdb::WriteBufferManager> memtables,
-               std::shared_ptr<rocksdb::Cache> cache, std::shared_ptr<FailureListener> listener,
+               std::shared_ptr<rocksdb::Cache> cache, std::shared_ptr<Health> health,
                bool keeps_tables)
       : disk_(std::move(disk)),
         db_(std::move(db)),
         families_(families),
         memtables_(std::move(memtables)),
         cache_(std::move(cache)),
-        listener_(std::move(listener)),
+        health_(std::move(health)),
         keeps_tables_(keeps_tables),
         hints_(std::make_unique<RocksHints>(db_.get(),
                                             std::bind_front(&RocksBackend::RunCompaction, this))) {
@@ -152,7 +143,7 @@ class RocksBackend : public Backend {
     hints_.reset();
     const KeptTables kept(db_->GetEnv(), db_->GetName(), /*torn=*/false);
     // When broken or deleted, closing must not try to write once more.
-    if (!listener_->health().Get().ok() ||
+    if (!health_->Get().ok() ||
         !db_->GetEnv()->FileExists(db_->GetName() + "/CURRENT").ok()) {
       (void)db_->SetDBOptions({{"avoid_flush_during_shutdown", "true"}});
     }
@@ -167,12 +158,12 @@ class RocksBackend : public Backend {
   std::unique_ptr<Batch> NewBatch() override { return std::make_unique<RocksBatch>(families_.key); }
 
   absl::Status Write(Batch& batch) override {
-    ETCDD_RETURN_IF_ERROR(listener_->health().Get());
+    ETCDD_RETURN_IF_ERROR(health_->Get());
     rocksdb::WriteOptions options;
     options.disableWAL = true;
     const rocksdb::Status status = db_->Write(options, static_cast<RocksBatch&>(batch).native());
     if (!status.ok()) {
-      return listener_->health().Fail(ToStatus("backend write failed", status));
+      return health_->Fail(ToStatus("backend write failed", status));
     }
     const uint64_t bytes = batch.bytes() + batch.count() * kRecordOverheadBytes;
     if (unmeasured_bytes_.fetch_add(bytes) + bytes >= kSizeRefreshBytes) {
@@ -185,7 +176,7 @@ class RocksBackend : public Backend {
   // A broken backend has room: the next Write tells of the failure.
   bool HasRoom() override {
     if (full_.load()) full_.store(IsFull());
-    return !full_.load() || !listener_->health().Get().ok();
+    return !full_.load() || !health_->Get().ok();
   }
   absl::Duration DiskWait() const override { return disk_->Wait(); }
 
@@ -212,14 +203,14 @@ class RocksBackend : public Backend {
   std::unique_ptr<View> NewView() const override { return NewRocksView(db_.get(), families_); }
 
   absl::Status Flush() override {
-    ETCDD_RETURN_IF_ERROR(listener_->health().Get());
+    ETCDD_RETURN_IF_ERROR(health_->Get());
     const rocksdb::Status status =
         db_->Flush(rocksdb::FlushOptions(), {families_.other, families_.key});
     if (!status.ok()) {
-      return listener_->health().Fail(ToStatus("backend flush failed", status));
+      return health_->Fail(ToStatus("backend flush failed", status));
     }
     if (keeps_tables_.exchange(false)) KeptTables::GiveUp(db_->GetEnv(), db_->GetName());
-    return listener_->health().Get();
+    return health_->Get();
   }
 
   void CompactHint(std::string_view key_bucket_end) override { hints_->Add(key_bucket_end); }
@@ -288,7 +279,7 @@ class RocksBackend : public Backend {
 
   // On the thread of `hints_`.
   void RunCompaction(std::string_view end, bool thorough, bool again) {
-    if (stop_compaction_.load() || !listener_->health().Get().ok()) return;
+    if (stop_compaction_.load() || !health_->Get().ok()) return;
     const rocksdb::Status status =
         CompactKeys(db_.get(), families_, end, thorough, again, &stop_compaction_);
     if (!status.ok()) {
@@ -311,7 +302,7 @@ class RocksBackend : public Backend {
   const Families families_;
   const std::shared_ptr<rocksdb::WriteBufferManager> memtables_;
   const std::shared_ptr<rocksdb::Cache> cache_;
-  const std::shared_ptr<FailureListener> listener_;
+  const std::shared_ptr<Health> health_;
   std::atomic<bool> keeps_tables_;
 
   // What RocksDB said when last asked, what was written since, and the largest sum seen since the
@@ -344,8 +335,8 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
   ETCDD_ASSIGN_OR_RETURN(const bool exists, LookAtDirectory(env, directory));
   ETCDD_RETURN_IF_ERROR(CheckSpaceToOpen(env, exists ? directory : ParentOf(directory)));
   TakeFromOthers(*held, directory);
-  auto listener = std::make_shared<FailureListener>();
-  rocksdb::DBOptions db_options = MakeDbOptions(memory, listener);
+  auto health = std::make_shared<Health>();
+  rocksdb::DBOptions db_options = MakeDbOptions(memory, health);
   db_options.env = env;
   db_options.create_if_missing = !exists;
   bool torn = false;
@@ -373,7 +364,7 @@ absl::StatusOr<std::unique_ptr<Backend>> OpenRocksBackend(
   const Families families{handles[0], handles[1]};
   auto backend = std::make_unique<RocksBackend>(
       std::move(disk), std::unique_ptr<rocksdb::DB>(db), families, db_options.write_buffer_manager,
-      family_options.cache, std::move(listener), keeps_tables);
+      family_options.cache, std::move(health), keeps_tables);
   ETCDD_RETURN_IF_ERROR(CheckBlobFiles(db, families));
   ETCDD_RETURN_IF_ERROR(CheckFormat(db, families, directory));
   if (!exists) ETCDD_RETURN_IF_ERROR(SyncParent(env, directory));

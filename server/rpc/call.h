@@ -37,8 +37,7 @@ class CallObserver {
  public:
   virtual ~CallObserver() = default;
   // `reply`: of a unary request that was answered.
-  virtual void OnEnd(CallContext& call, absl::StatusCode code, int64_t took_ns,
-                     const base::Reply& reply) = 0;
+  virtual void OnEnd(CallContext& call, int64_t took_ns, const base::Reply& reply) = 0;
 };
 
 // Where the loop alone counts the requests of one method. Made once; outlives its requests.
@@ -113,7 +112,7 @@ class CallContext {
     const int64_t took_ns = std::max<int64_t>(now_ns - started_ns_, 0);
     if (counters.seconds != nullptr) counters.seconds->Observe(static_cast<double>(took_ns) * 1e-9);
     if (admission_.trace != nullptr) std::exchange(admission_.trace, nullptr)->OnEnd(code, reply);
-    counters.observer->OnEnd(*this, code, took_ns, reply);
+    counters.observer->OnEnd(*this, took_ns, reply);
   }
   // The end of a request that nobody waits for any more.
   void CountAbandoned(absl::StatusCode code) {

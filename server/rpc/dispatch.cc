@@ -179,24 +179,11 @@ void ServiceDispatcher::Dispatch(std::shared_ptr<Stream> stream) {
   entry.stream(std::move(stream));
 }
 
-void ServiceDispatcher::OnEnd(CallContext& call, absl::StatusCode code, int64_t took_ns,
-                              const base::Reply& reply) {
-  const Admission& admission = call.admission();
-  const Route& route = *admission.route;
-  if (took_ns > slow_ns_ && !route.is_stream) {
-    slow_log_->Log(static_cast<const Call&>(call), absl::Nanoseconds(took_ns), reply);
-  }
-  if (!route.is_stream) {
-    Call& unary = static_cast<Call&>(call);
-    authorizer_.load().CountCall(unary, unary.request(), reply.size(), took_ns);
-  }
-  if (observers_.empty()) return;
-  // A call that was refused for what it says has not been asked who sends it.
-  if (admission.who.username.empty()) authorizer_.CheckToken(call).IgnoreError();
-  const std::string_view user = (admission.login ? *admission.login : admission.who).username;
-  for (const auto& observer : observers_) {
-    observer({*route.method, call, route.is_stream, user, code, absl::Nanoseconds(took_ns), reply});
-  }
+void ServiceDispatcher::OnEnd(CallContext& call, int64_t took_ns, const base::Reply& reply) {
+  if (call.admission().route->is_stream) return;
+  Call& unary = static_cast<Call&>(call);
+  if (took_ns > slow_ns_) slow_log_->Log(unary, absl::Nanoseconds(took_ns), reply);
+  authorizer_.load().CountCall(unary, unary.request(), reply.size(), took_ns);
 }
 
 void ServiceDispatcher::WatchForLeader(std::shared_ptr<Stream> stream) {

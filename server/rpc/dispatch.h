@@ -27,18 +27,6 @@ namespace etcdd::rpc {
 using UnaryHandler = std::function<void(std::shared_ptr<Call>)>;
 using StreamHandler = std::function<void(std::shared_ptr<Stream>)>;
 
-// A unary call or a stream that has ended: answered, refused, or given up by its client. Valid
-// while an observer runs.
-struct FinishedCall {
-  const Method& method;
-  const CallContext& call;  // a Call unless `is_stream`
-  bool is_stream;
-  std::string_view user;  // empty: authentication is off, or the caller has proved no name
-  absl::StatusCode code;
-  absl::Duration took;
-  const base::Reply& reply;  // of a unary call that succeeded
-};
-
 class ServiceDispatcher final : public Dispatcher, private CallObserver {
  public:
   // Knows all methods of the API from the start, and ends the process if one of them has no row in
@@ -66,10 +54,6 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   // are served.
   QuorumWait& quorum_wait() { return authorizer_.quorum_wait(); }
   Authorizer& authorizer() { return authorizer_; }
-  // `observer` sees every call that was dispatched, once, at its end.
-  void Observe(std::function<void(const FinishedCall&)> observer) {
-    observers_.push_back(std::move(observer));
-  }
   // `begin` gives each call its trace, or null.
   using BeginTrace = std::function<std::shared_ptr<CallTrace>(const CallContext&)>;
   void Trace(BeginTrace begin) { begin_trace_ = std::move(begin); }
@@ -99,8 +83,7 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   Entry& EntryOf(std::string_view method, bool is_stream);
   // Counts the request, and checks what needs no caller.
   absl::Status Begin(const Entry& entry, CallContext& context);
-  void OnEnd(CallContext& call, absl::StatusCode code, int64_t took_ns,
-             const base::Reply& reply) override;
+  void OnEnd(CallContext& call, int64_t took_ns, const base::Reply& reply) override;
   // SRV-041: streams that asked for a leader end when there has been none for a while.
   void WatchForLeader(std::shared_ptr<Stream> stream);
   void CheckLeader();
@@ -113,7 +96,6 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   ClientVersions client_versions_;
   int64_t slow_ns_ = INT64_MAX;
   std::optional<RequestStats> slow_log_;
-  std::vector<std::function<void(const FinishedCall&)>> observers_;
   BeginTrace begin_trace_;  // null: tracing is off
   std::unordered_map<std::string, Entry, Hash, std::equal_to<>> entries_;
   std::unordered_set<std::string, Hash, std::equal_to<>> services_;

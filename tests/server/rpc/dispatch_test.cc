@@ -1,4 +1,4 @@
-// What the dispatcher does for every method: the table, the judging, and the observer.
+// What the dispatcher does for every method: the table, the judging, and the counting.
 
 #include "server/rpc/dispatch.h"
 
@@ -15,18 +15,18 @@ namespace etcdd::server {
 namespace {
 
 using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 
 class DispatchTest : public AuthServiceTest {
  protected:
-  void Observe() {
-    dispatcher_->Observe([this](const rpc::FinishedCall& call) {
-      const std::string_view path = call.method.path;
-      seen_.push_back(absl::StrCat(std::string(path.substr(path.rfind('/') + 1)), " by '",
-                                   std::string(call.user),
-                                   "': ", absl::StatusCodeToString(call.code)));
-    });
+  std::string Page() const { return member_.server->metrics().registry.TextPage(); }
+  // Requests of this method that have ended with this code.
+  int Ended(const char* method, const char* code) const {
+    const std::string page = Page();
+    const size_t line = page.find(absl::StrCat("grpc_server_handled_total{grpc_code=\"", code,
+                                               "\",grpc_method=\"", method, "\""));
+    return line == std::string::npos ? -1 : std::stoi(page.substr(page.find("} ", line) + 2));
   }
-  std::vector<std::string> seen_;
 };
 
 TEST(MethodsTest, PathsAndRoutesAreUnique) {
@@ -111,11 +111,10 @@ TEST_F(DispatchTest, AHandlerCannotAnswerWithoutAJudgement) {
   EXPECT_DEATH(dispatcher_->Handle("/etcdserverpb.KV/Range", rpc::UnaryHandler()), "");
 }
 
-TEST_F(DispatchTest, TheObserverSeesCallsAndStreamsWhateverTheirEnd) {
+TEST_F(DispatchTest, CallsAndStreamsAreCountedWhateverTheirEnd) {
   AddUser("alice", {{"r", authpb::Permission::READ, "a"}});
   EnableAuth();
   const rpc::FakeHeaders alice = As("alice");
-  Observe();
   Get("alice", "a").IgnoreError();
   Put("alice", "a").IgnoreError();
   Put("alice", "").IgnoreError();
@@ -126,24 +125,26 @@ TEST_F(DispatchTest, TheObserverSeesCallsAndStreamsWhateverTheirEnd) {
   member_.Run();
   Open("Maintenance/Snapshot", alice)->Receive("");
   Open("Watch/Watch", alice)->Close();
-  EXPECT_THAT(seen_,
-              ElementsAre("Range by 'alice': OK", "Put by 'alice': PERMISSION_DENIED",
-                          "Put by 'alice': INVALID_ARGUMENT", "Range by '': INVALID_ARGUMENT",
-                          "Range by 'alice': CANCELLED", "Snapshot by 'alice': PERMISSION_DENIED",
-                          "Watch by 'alice': CANCELLED"));
+  EXPECT_EQ(Ended("Range", "OK"), 1);
+  EXPECT_EQ(Ended("Put", "PermissionDenied"), 1);
+  EXPECT_EQ(Ended("Put", "InvalidArgument"), 1);
+  EXPECT_EQ(Ended("Range", "InvalidArgument"), 1);
+  EXPECT_EQ(Ended("Range", "Canceled"), 1);
+  EXPECT_EQ(Ended("Snapshot", "PermissionDenied"), 1);
+  EXPECT_EQ(Ended("Watch", "Canceled"), 1);
 }
 
 TEST_F(DispatchTest, EveryCallIsTimed) {
   const base::RecentClock clock(&member_.clock);
-  dispatcher_->TimeCalls(&clock, absl::Hours(1), /*histograms=*/false);
-  std::vector<absl::Duration> took;
-  dispatcher_->Observe([&took](const rpc::FinishedCall& call) { took.push_back(call.took); });
+  dispatcher_->TimeCalls(&clock, absl::Hours(1), /*histograms=*/true);
   clock.Monotonic();
   const auto stream = Open("Watch/Watch", {});
   member_.clock.AdvanceBy(absl::Milliseconds(700));
   clock.Monotonic();
   stream->Close();
-  EXPECT_THAT(took, ElementsAre(absl::Milliseconds(700)));
+  EXPECT_THAT(Page(), HasSubstr(R"(grpc_server_handling_seconds_sum{grpc_method="Watch",)"
+                                R"(grpc_service="etcdserverpb.Watch",grpc_type="bidi_stream"})"
+                                " 0.7"));
 }
 
 TEST_F(DispatchTest, PushesStayPushesAndCostAsMuchMemory) {

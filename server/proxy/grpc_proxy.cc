@@ -6,16 +6,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "proto/overview.pb.h"
 #include "proto/parse.h"
 #include "proto/rpc.pb.h"
-#include "proto/top.pb.h"
-#include "proto/usage.pb.h"
-#include "proto/v3election.pb.h"
-#include "proto/v3lock.pb.h"
 #include "server/base/log.h"
 #include "server/base/strict_fields.h"
 #include "server/proxy/caller.h"
+#include "server/rpc/api_services.h"
 #include "server/rpc/methods.h"
 
 namespace etcdd::proxy {
@@ -142,21 +138,11 @@ GrpcProxy::GrpcProxy(Upstream* upstream, const KeySpace* space, MemberNames* nam
   metrics->AddGaugeFunction("etcd_grpc_proxy_cache_keys_total",
                             "Total number of keys/ranges cached", {},
                             [this] { return static_cast<double>(cache_.size()); });
-  for (const auto* file :
-       {etcdserverpb::PutRequest::descriptor()->file(), v3lockpb::LockRequest::descriptor()->file(),
-        v1::UsageEntry::descriptor()->file(), v1::TopRequest::descriptor()->file(),
-        v1::OverviewRequest::descriptor()->file(),
-        v3electionpb::CampaignRequest::descriptor()->file()}) {
-    for (int i = 0; i < file->service_count(); ++i) {
-      const auto& service = *file->service(i);
-      for (int j = 0; j < service.method_count(); ++j) {
-        const auto& method = *service.method(j);
-        const bool streams = method.client_streaming() || method.server_streaming();
-        const std::string path = absl::StrCat("/", service.full_name(), "/", method.name());
-        if (rpc::MethodAt(path).proxy == rpc::Proxy::kNever) continue;
-        methods_.emplace(path, streams ? MethodKind::kStream : MethodKind::kUnary);
-      }
-    }
+  for (const rpc::Method& method : rpc::Methods()) {
+    if (method.proxy == rpc::Proxy::kNever) continue;
+    const google::protobuf::MethodDescriptor& described = rpc::DescriptorOf(method);
+    const bool streams = described.client_streaming() || described.server_streaming();
+    methods_.emplace(method.path, streams ? MethodKind::kStream : MethodKind::kUnary);
   }
 }
 

@@ -5,10 +5,10 @@ etcdd_library(NAME etcdd_rpc_call
 
 # The table of methods, which the gateway and the proxy read too.
 etcdd_library(NAME etcdd_rpc_methods
-  SOURCES methods.cc
-  HEADERS methods.h
-  DEPENDS absl::span
-  PRIVATE_DEPENDS absl::strings etcdd_base)
+  SOURCES api_services.cc methods.cc
+  HEADERS api_services.h methods.h
+  DEPENDS absl::span protobuf::libprotobuf
+  PRIVATE_DEPENDS absl::strings etcdd_base etcdd_proto)
 
 etcdd_library(NAME etcdd_request_keys
   SOURCES request_keys.cc
@@ -18,7 +18,6 @@ etcdd_library(NAME etcdd_request_keys
 
 etcdd_library(NAME etcdd_rpc
   SOURCES
-    api_services.cc
     auth_service.cc
     cluster_service.cc
     dispatch.cc
@@ -46,7 +45,6 @@ etcdd_library(NAME etcdd_rpc
     top_service.cc
     overview_service.cc
   HEADERS
-    api_services.h
     auditor.h
     call_load.h
     caller.h

@@ -1,5 +1,8 @@
 #include "server/rpc/api_services.h"
 
+#include <algorithm>
+#include <string>
+
 #include "proto/health.pb.h"
 #include "proto/overview.pb.h"
 #include "proto/reflection.pb.h"
@@ -9,6 +12,7 @@
 #include "proto/usage.pb.h"
 #include "proto/v3election.pb.h"
 #include "proto/v3lock.pb.h"
+#include "server/base/check.h"
 
 namespace etcdd::rpc {
 
@@ -24,6 +28,15 @@ std::vector<const google::protobuf::ServiceDescriptor*> ApiServices() {
     for (int i = 0; i < file->service_count(); ++i) services.push_back(file->service(i));
   }
   return services;
+}
+
+// The pool has all files that ApiServices names, since that links them in.
+const google::protobuf::MethodDescriptor& DescriptorOf(const Method& method) {
+  std::string name(method.path.substr(1));
+  std::replace(name.begin(), name.end(), '/', '.');
+  const auto* found = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(name);
+  ETCDD_CHECK(found != nullptr);
+  return *found;
 }
 
 }  // namespace etcdd::rpc

@@ -10,6 +10,7 @@
 #include "proto/raft_internal.pb.h"
 #include "proto/usage.pb.h"
 #include "server/base/log.h"
+#include "server/rpc/api_services.h"
 #include "server/rpc/request_keys.h"
 
 namespace etcdd::audit {
@@ -80,10 +81,7 @@ const FieldDescriptor* FieldOf(apply::RequestKind kind) {
 }  // namespace
 
 void AddDetails(const rpc::Method& method, std::string_view request, Event* event) {
-  std::string name(method.path.substr(1));
-  std::replace(name.begin(), name.end(), '/', '.');
-  const auto* found = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(name);
-  if (found != nullptr) AddFields(*found->input_type(), request, event);
+  AddFields(*rpc::DescriptorOf(method).input_type(), request, event);
 }
 
 void AddDetails(apply::RequestKind kind, std::string_view request, Event* event) {

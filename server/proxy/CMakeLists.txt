@@ -55,6 +55,7 @@ etcdd_library(
     etcdd_grpc_link
     etcdd_json
     etcdd_net
+    etcdd_request_keys
     etcdd_rpc_methods
     etcdd_proto)
 

@@ -6,55 +6,28 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "proto/parse.h"
 #include "proto/rpc.pb.h"
 #include "server/base/log.h"
 #include "server/base/strict_fields.h"
 #include "server/proxy/caller.h"
 #include "server/rpc/api_services.h"
 #include "server/rpc/methods.h"
+#include "server/rpc/request_keys.h"
 
 namespace etcdd::proxy {
 namespace {
 
 using MethodKind = rpc::Dispatcher::MethodKind;
 
-// The ranges that a transaction may write, whichever way its compares turn out.
-void AddWrites(const google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>& ops,
-               std::vector<KeyRange>* writes) {
-  for (const etcdserverpb::RequestOp& op : ops) {
-    if (op.has_request_put()) writes->push_back({op.request_put().key(), {}});
-    if (op.has_request_delete_range()) {
-      writes->push_back({op.request_delete_range().key(), op.request_delete_range().range_end()});
-    }
-    if (op.has_request_txn()) {
-      AddWrites(op.request_txn().success(), writes);
-      AddWrites(op.request_txn().failure(), writes);
-    }
-  }
-}
-
-template <typename Request>
-Request Parse(const std::string& body) {
-  Request request;
-  proto::Parse(body, &request);  // what is no such message writes nothing
-  return request;
-}
-
+// The ranges that a request may write; for a transaction, whichever way its compares turn out.
 std::vector<KeyRange> WritesOf(const rpc::Method& method, const std::string& body) {
+  if (method.proxy == rpc::Proxy::kOnceAndDrop) return {{"", std::string(kToTheEnd)}};
   std::vector<KeyRange> writes;
-  if (method.keys == rpc::Keys::kPut) {
-    writes.push_back({Parse<etcdserverpb::PutRequest>(body).key(), {}});
-  } else if (method.keys == rpc::Keys::kDeleteRange) {
-    const auto request = Parse<etcdserverpb::DeleteRangeRequest>(body);
-    writes.push_back({request.key(), request.range_end()});
-  } else if (method.keys == rpc::Keys::kTxn) {
-    const auto request = Parse<etcdserverpb::TxnRequest>(body);
-    AddWrites(request.success(), &writes);
-    AddWrites(request.failure(), &writes);
-  } else if (method.proxy == rpc::Proxy::kOnceAndDrop) {
-    writes.push_back({"", std::string(kToTheEnd)});
-  }
+  // What is no such message writes nothing.
+  rpc::ForEachKey(method.keys, body, [&writes](const rpc::KeyUse& use) {
+    if (use.act != rpc::KeyAct::kPut && use.act != rpc::KeyAct::kDelete) return;
+    writes.push_back({std::string(use.key), std::string(use.range_end)});
+  });
   return writes;
 }
 

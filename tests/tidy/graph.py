@@ -72,7 +72,7 @@ OURS = {
     "server/proxy/": [
         "proto/", "server/base/", "server/discovery/", "server/http/health_text.h", "server/net/",
         "server/client/", "server/os/", "server/process/", "server/rpc/call.h",
-        "server/rpc/api_services.h", "server/rpc/methods.h"],
+        "server/rpc/api_services.h", "server/rpc/methods.h", "server/rpc/request_keys.h"],
     "cmd/etcdd/": ["server/"],
     "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/"],
     "cmd/etcddutl/usage/": ["cmd/etcddutl/", "server/base/", "server/client/", "proto/", "mvcc/"],

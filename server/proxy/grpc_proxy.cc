@@ -194,7 +194,7 @@ void GrpcProxy::Ask(const std::shared_ptr<rpc::Call>& call, std::string body,
                     Upstream::Answer answer) {
   const std::string method(call->method());
   RequestStart start{method, MetadataOf(*call), call->deadline()};
-  const auto asked = upstream_->Ask(
+  Upstream::Cancel cancel = upstream_->Ask(
       std::move(start), std::move(body), rpc::MethodAt(method).proxy == rpc::Proxy::kRepeat,
       [this, method, began = upstream_->loop().now(), answer = std::move(answer)](
           absl::Status status, std::string reply) mutable {
@@ -212,7 +212,7 @@ void GrpcProxy::Ask(const std::shared_ptr<rpc::Call>& call, std::string body,
         }
         answer(std::move(status), std::move(reply));
       });
-  call->OnCancel([asked] { asked->Cancel(); });
+  call->OnCancel(std::move(cancel));
 }
 
 void GrpcProxy::NoteHeader(const etcdserverpb::ResponseHeader& header) {

@@ -121,7 +121,7 @@ class Upstream::Member final : private GrpcLink::Owner, private net::TurnHook {
 };
 
 // A unary request through all its tries.
-class Upstream::Unary final : public PendingRequest, private AnswerHandler {
+class Upstream::Unary final : private AnswerHandler {
  public:
   Unary(Upstream* upstream, RequestStart start, std::string message, bool repeatable, Answer answer)
       : upstream_(upstream),
@@ -141,11 +141,9 @@ class Upstream::Unary final : public PendingRequest, private AnswerHandler {
     Try();
   }
 
-  void Cancel() override {
-    const std::shared_ptr<Unary> self = std::move(self_);
+  void Cancel() {
     answer_ = nullptr;
-    request_ = nullptr;
-    deadline_timer_.Cancel();
+    End(absl::CancelledError());
   }
 
  private:
@@ -280,12 +278,12 @@ std::unique_ptr<Upstream::Request> Upstream::Start(RequestStart start, AnswerHan
   return request;
 }
 
-std::shared_ptr<Upstream::PendingRequest> Upstream::Ask(RequestStart start, std::string message,
-                                                        bool repeatable, Answer answer) {
+Upstream::Cancel Upstream::Ask(RequestStart start, std::string message, bool repeatable,
+                               Answer answer) {
   auto asked = std::make_shared<Unary>(this, std::move(start), std::move(message), repeatable,
                                        std::move(answer));
   asked->Begin(asked);
-  return asked;
+  return [asked] { asked->Cancel(); };
 }
 
 void Upstream::OnReady() {

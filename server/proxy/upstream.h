@@ -80,19 +80,13 @@ class Upstream {
   // Start, and may destroy the request.
   std::unique_ptr<Request> Start(RequestStart start, AnswerHandler* handler);
 
-  // A unary request in flight. It keeps itself alive; others hold it in order to cancel it.
-  class PendingRequest {
-   public:
-    virtual ~PendingRequest() = default;
-    // Nobody waits for the answer any more.
-    virtual void Cancel() = 0;
-  };
+  // A unary request keeps itself alive. This tells it that nobody waits for the answer any more.
+  using Cancel = absl::AnyInvocable<void()>;
   using Answer = absl::AnyInvocable<void(absl::Status status, std::string reply)>;
   // Asks once, and another endpoint where that can do no harm: when the first has not looked at the
   // request, or when it is `repeatable` and its connection was lost. `answer` is not called from
   // within Ask.
-  std::shared_ptr<PendingRequest> Ask(RequestStart start, std::string message, bool repeatable,
-                                      Answer answer);
+  Cancel Ask(RequestStart start, std::string message, bool repeatable, Answer answer);
 
   // The cluster's endpoints have changed. Requests at former ones go on to their end. Requires: not
   // empty.

@@ -1,7 +1,6 @@
 #include "server/http/gateway_request.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -16,18 +15,6 @@ namespace etcdd::http {
 namespace {
 
 constexpr char kMetadataPrefix[] = "grpc-metadata-";
-
-// Headers that the gateway hands on under its own prefix: the permanent ones of HTTP.
-bool IsPermanentHeader(std::string_view lower_name) {
-  static constexpr std::string_view kNames[] = {
-      "accept",       "accept-charset", "accept-language",   "accept-ranges",
-      "authorization", "cache-control", "content-type",      "cookie",
-      "date",         "expect",         "from",              "host",
-      "if-match",     "if-modified-since", "if-none-match",  "if-schedule-tag-match",
-      "if-unmodified-since", "max-forwards", "origin",       "pragma",
-      "referer",      "user-agent",     "via",               "warning"};
-  return std::find(std::begin(kNames), std::end(kNames), lower_name) != std::end(kNames);
-}
 
 // "3S": a number and one unit of H M S m u n.
 absl::StatusOr<absl::Duration> ReadTimeout(std::string_view text) {
@@ -57,20 +44,6 @@ void AddText(std::string name, const std::string& value, GatewayRequest* out) {
   if (printable) out->metadata.emplace_back(std::move(name), value);
 }
 
-void AddForwarded(const net::Http1Request& request, GatewayRequest* out) {
-  if (const auto host = request.header("x-forwarded-host"); !host.empty()) {
-    out->metadata.emplace_back("x-forwarded-host", host);
-  } else if (const auto own = request.header("host"); !own.empty()) {
-    out->metadata.emplace_back("x-forwarded-host", own);
-  }
-  std::string address = request.remote.substr(0, request.remote.rfind(':'));
-  std::erase_if(address, [](char c) { return c == '[' || c == ']'; });
-  const auto before = request.header("x-forwarded-for");
-  out->metadata.emplace_back("x-forwarded-for", before.empty()
-                                                    ? address
-                                                    : absl::StrCat(Abseil(before), ", ", address));
-}
-
 }  // namespace
 
 std::optional<std::string_view> GatewayRequest::Find(std::string_view name) const {
@@ -91,7 +64,7 @@ absl::StatusOr<GatewayRequest> ReadGatewayHeaders(const net::Http1Request& reque
   for (const auto& [name, value] : request.headers) {
     std::string lower = absl::AsciiStrToLower(name);
     if (lower == "authorization") out.metadata.emplace_back(lower, value);
-    if (IsPermanentHeader(lower)) {
+    if (lower == "accept" || lower == "user-agent") {
       AddText("grpcgateway-" + lower, value, &out);
     } else if (absl::StartsWith(lower, kMetadataPrefix)) {
       lower.erase(0, sizeof kMetadataPrefix - 1);
@@ -105,7 +78,6 @@ absl::StatusOr<GatewayRequest> ReadGatewayHeaders(const net::Http1Request& reque
       }
     }
   }
-  AddForwarded(request, &out);
   return out;
 }
 

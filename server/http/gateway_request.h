@@ -26,8 +26,8 @@ struct GatewayRequest {
 };
 
 // Headers become metadata: Grpc-Metadata-X is `x` (of "-bin" ones the base64 is undone),
-// Authorization is `authorization`, standard headers are `grpcgateway-...`, and the client is added
-// to x-forwarded-for. Errors: InvalidArgument for a Grpc-Timeout that is none.
+// Authorization is `authorization`, and Accept and User-Agent are `grpcgateway-...`. etcd's gateway
+// hands on more, which no handler reads. Errors: InvalidArgument for a Grpc-Timeout that is none.
 absl::StatusOr<GatewayRequest> ReadGatewayHeaders(const net::Http1Request& request);
 
 }  // namespace etcdd::http

@@ -278,19 +278,17 @@ TEST_F(GatewayTest, HeadersBecomeMetadata) {
   request.remote = "192.0.2.1:99";
   request.headers = {{"Host", "h:1"},           {"Authorization", "Bearer t"},
                      {"Accept", "*/*"},         {"Grpc-Metadata-HasLeader", "true"},
-                     {"X-Forwarded-For", "a"},  {"Grpc-Metadata-X-Bin", "Zm9v"},
+                     {"User-Agent", "curl"},    {"Grpc-Metadata-X-Bin", "Zm9v"},
                      {"X-Other", "dropped"},    {"Grpc-Timeout", "3S"}};
   const auto read = ReadGatewayHeaders(request);
   ASSERT_TRUE(read.ok());
   EXPECT_EQ(read->timeout, absl::Seconds(3));
   EXPECT_EQ(read->peer, "192.0.2.1:99");
   EXPECT_EQ(read->Find("authorization"), "Bearer t");
-  EXPECT_EQ(read->Find("grpcgateway-authorization"), "Bearer t");
+  EXPECT_EQ(read->Find("grpcgateway-user-agent"), "curl");
   EXPECT_EQ(read->Find("grpcgateway-accept"), "*/*");
   EXPECT_EQ(read->Find("hasleader"), "true");
   EXPECT_EQ(read->Find("x-bin"), "foo");
-  EXPECT_EQ(read->Find("x-forwarded-for"), "a, 192.0.2.1");
-  EXPECT_EQ(read->Find("x-forwarded-host"), "h:1");
   EXPECT_EQ(read->Find("x-other"), std::nullopt);
   ExpectAnswer(Post("/v3/kv/put", R"({"key":"Zm9v"})", {{"grpc-timeout", "1x"}}), 400,
                R"({"code":3,"message":"invalid grpc-timeout: 1x"})");

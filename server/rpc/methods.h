@@ -47,9 +47,6 @@ enum class Proxy {
 // kUsage: as usage.proto says for each method.
 enum class Keys { kNone, kRange, kRangeStream, kPut, kDeleteRange, kTxn, kLeaseTimeToLive, kUsage };
 
-// What a log line may say of a request. Values, passwords and tokens are in none.
-enum class Logged { kSizes, kKeys };
-
 // No column has a default, so the compiler asks for each.
 struct Method {
   std::string_view path;  // "/etcdserverpb.KV/Put"
@@ -57,7 +54,6 @@ struct Method {
   Learners learners;
   Proxy proxy;
   Keys keys;
-  Logged logged;
   std::array<std::string_view, 2> gateway_paths;  // "/v3/kv/put"; empty: none
 
   // Locks and elections give all errors of the store the code Unknown (LOCK-007).
@@ -65,9 +61,6 @@ struct Method {
 };
 
 absl::Span<const Method> Methods();
-
-// Null when there is no such row.
-const Method* FindMethod(std::string_view path);
 
 // Ends the process when there is no such row.
 const Method& MethodAt(std::string_view path);

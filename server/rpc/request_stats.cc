@@ -14,12 +14,6 @@
 namespace etcdd::rpc {
 namespace {
 
-// What the table lets a line say of the method's keys.
-Keys LoggedKeys(std::string_view path) {
-  const Method& method = MethodAt(path);
-  return method.logged == Logged::kKeys ? method.keys : Keys::kNone;
-}
-
 // Of longer requests (without their values) only the length is told.
 constexpr size_t kContentBytesMax = 16 << 10;
 
@@ -71,7 +65,7 @@ int64_t NumberIn(const base::Reply& reply, uint32_t wanted) {
 }  // namespace
 
 std::string LoggableRequest(std::string_view method, std::string_view request) {
-  const Keys keys = LoggedKeys(method);
+  const Keys keys = MethodAt(method).keys;
   if (keys == Keys::kRange) return Text(Parsed<etcdserverpb::RangeRequest>(request));
   if (keys == Keys::kDeleteRange) return Text(Parsed<etcdserverpb::DeleteRangeRequest>(request));
   if (keys == Keys::kPut) {
@@ -94,7 +88,7 @@ std::string LoggableRequest(std::string_view method, std::string_view request) {
 
 RequestCounts CountRequest(std::string_view method, std::string_view request,
                            const base::Reply& reply) {
-  const Keys keys = LoggedKeys(method);
+  const Keys keys = MethodAt(method).keys;
   if (keys == Keys::kRange) {
     return {0, NumberIn(reply, etcdserverpb::RangeResponse::kCountFieldNumber)};
   }

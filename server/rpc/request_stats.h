@@ -37,7 +37,8 @@ class RequestStats {
   int lines_ = 0;  // in that second
 };
 
-// What the line says of the request: its keys where methods.h allows that, else nothing.
+// What the line says of the request: the keys of a Range, Put, DeleteRange or Txn. Values,
+// passwords and tokens are in no line.
 std::string LoggableRequest(std::string_view method, std::string_view request);
 
 // Operations asked for and keys answered, as etcd counts them; -1: not counted for this method.

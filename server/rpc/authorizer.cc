@@ -25,14 +25,12 @@ std::string_view TokenOf(const CallContext& context) {
 }
 
 Authorizer::Authorizer(server::LocalMember* server) : server_(server), auth_(&server->auth()) {
-  server->apply_loop().OnAuthChanged([weak = std::weak_ptr<OpenRequests>(open_)] {
-    const auto open = weak.lock();
-    if (open == nullptr) return;
+  server->apply_loop().OnAuthChanged(lifetime_.Guard([this] {
     // A copy: a request that ends may start another.
-    for (const auto& each : std::vector(open->all)) {
+    for (const auto& each : std::vector(open_)) {
       if (const auto request = each.lock()) request->OnAuthChanged();
     }
-  });
+  }));
 }
 
 absl::StatusOr<auth::AuthInfo> Authorizer::Identify(CallContext& call) const {
@@ -94,16 +92,14 @@ bool Authorizer::IsSignedLater(const CallContext& call) const {
 }
 
 void Authorizer::AwaitToken(const CallContext& call, absl::AnyInvocable<void()> then) {
-  if (*tokens_awaited_ >= kTokensAwaitedMax) return then();
-  ++*tokens_awaited_;
+  if (tokens_awaited_ >= kTokensAwaitedMax) return then();
+  ++tokens_awaited_;
+  auto applied = [this, then = std::move(then)](const absl::Status&) mutable {
+    --tokens_awaited_;
+    then();
+  };
   server_->WhenApplied(auth_->tokens().IndexToWaitFor(TokenOf(call)),
-                       [weak = std::weak_ptr<size_t>(tokens_awaited_),
-                        then = std::move(then)](const absl::Status&) mutable {
-                         const auto awaited = weak.lock();
-                         if (awaited == nullptr) return;
-                         --*awaited;
-                         then();
-                       });
+                       lifetime_.Guard(std::move(applied)));
 }
 
 // A member that applies its log again may be alone only in the past.
@@ -118,11 +114,11 @@ void Authorizer::CatchUp(absl::AnyInvocable<void(absl::Status)> done) {
 }
 
 void Authorizer::Add(std::weak_ptr<OpenRequest> request) {
-  if (open_->all.size() >= open_->purge_at) {
-    std::erase_if(open_->all, [](const auto& each) { return each.expired(); });
-    open_->purge_at = 2 * open_->all.size() + 1;
+  if (open_.size() >= purge_at_) {
+    std::erase_if(open_, [](const auto& each) { return each.expired(); });
+    purge_at_ = 2 * open_.size() + 1;
   }
-  open_->all.push_back(std::move(request));
+  open_.push_back(std::move(request));
 }
 
 }  // namespace etcdd::rpc

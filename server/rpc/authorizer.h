@@ -17,6 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "server/auth/auth_info.h"
+#include "server/base/lifetime.h"
 #include "server/member/local_member.h"
 #include "server/rpc/auditor.h"
 #include "server/rpc/call.h"
@@ -107,19 +108,16 @@ class Authorizer {
   void Add(std::weak_ptr<OpenRequest> request);
 
  private:
-  struct OpenRequests {
-    std::vector<std::weak_ptr<OpenRequest>> all;  // in order of arrival
-    size_t purge_at = 0;                          // the size at which expired ones are removed
-  };
   absl::Status Record(CallContext& call, absl::StatusOr<auth::AuthInfo> who) const;
 
   server::LocalMember* const server_;
   auth::AuthStore* const auth_;
   QuorumWait quorum_wait_{server_};
   CallLoad load_{this};
-  // Shared with the server's callbacks, which may outlive this object.
-  const std::shared_ptr<OpenRequests> open_ = std::make_shared<OpenRequests>();
-  const std::shared_ptr<size_t> tokens_awaited_ = std::make_shared<size_t>(0);
+  std::vector<std::weak_ptr<OpenRequest>> open_;  // in order of arrival
+  size_t purge_at_ = 0;                           // the size at which expired ones are removed
+  size_t tokens_awaited_ = 0;
+  base::Lifetime lifetime_;  // the server's callbacks may outlive this object
 };
 
 }  // namespace etcdd::rpc

@@ -7,8 +7,12 @@
 
 namespace etcdd::concurrency {
 
-Observer::Observer(const Parts& parts, std::string name, Client client)
-    : parts_(parts), name_(std::move(name)), client_(std::move(client)) {}
+Observer::Observer(const Parts& parts, Client client) : parts_(parts), client_(std::move(client)) {}
+
+void Observer::Start(std::string name) {
+  name_ = std::move(name);
+  Look();
+}
 
 void Observer::OnWritable() {
   writable_ = true;

@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "proto/v3election.pb.h"
 #include "server/concurrency/hub_watch.h"
+#include "server/concurrency/store_calls.h"
 #include "server/member/local_member.h"
 
 namespace etcdd::concurrency {
@@ -26,9 +27,9 @@ class Observer : public std::enable_shared_from_this<Observer> {
     std::function<void(const absl::Status&)> end;
   };
   // what `parts` points to must outlive the observer.
-  Observer(const Parts& parts, std::string name, Client client);
+  Observer(const Parts& parts, Client client);
 
-  void Start() { Look(); }
+  void Start(std::string name);
   void OnWritable();
   // The client has gone.
   void Stop();
@@ -44,7 +45,7 @@ class Observer : public std::enable_shared_from_this<Observer> {
   void Send(const etcdserverpb::ResponseHeader& header, const mvccpb::KeyValue& kv);
 
   const Parts parts_;
-  const std::string name_;
+  std::string name_;
   const Client client_;
   std::unique_ptr<HubWatch> watch_;
   bool stopped_ = false;

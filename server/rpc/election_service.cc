@@ -82,46 +82,27 @@ void Leader(const RequestTo<concurrency::Parts>& request) {
   concurrency::Leader(*parts, question.name(), FinishWith<v3electionpb::LeaderResponse>(request));
 }
 
-// One Observe stream. Owned by the events set on the stream.
-class ObserveSession : public std::enable_shared_from_this<ObserveSession> {
- public:
-  ObserveSession(const concurrency::Parts& parts, std::shared_ptr<AuthorizedStream> stream)
-      : parts_(parts), stream_(std::move(stream)) {}
-
-  void Start() {
-    auto self = shared_from_this();
-    Stream::Events events;
-    events.on_message = [self](std::string_view message) { self->OnMessage(message); };
-    events.on_half_close = [] {};
-    events.on_writable = [self] {
-      if (self->observer_ != nullptr) self->observer_->OnWritable();
-    };
-    events.on_done = [self] {
-      if (self->observer_ != nullptr) self->observer_->Stop();
-    };
-    stream_->SetEvents(std::move(events));
-  }
-
- private:
-  void OnMessage(std::string_view message) {
-    v3electionpb::LeaderRequest request;
-    if (observer_ != nullptr) {
-      return stream_->Finish(absl::InternalError("a second request on Observe"));
+// The events of the stream own its observer.
+void Observe(const concurrency::Parts& parts, const std::shared_ptr<AuthorizedStream>& stream) {
+  Observer::Client client;
+  client.send = [stream](const v3electionpb::LeaderResponse& response) {
+    return stream->Send(response.SerializeAsString());
+  };
+  client.end = [stream](const absl::Status& status) { stream->Finish(status); };
+  const auto observer = std::make_shared<Observer>(parts, std::move(client));
+  Stream::Events events;
+  events.on_message = [stream, observer, started = false](std::string_view message) mutable {
+    if (std::exchange(started, true)) {
+      return stream->Finish(absl::InternalError("a second request on Observe"));
     }
-    if (!proto::Parse(message, &request)) return stream_->Finish(MalformedRequest());
-    Observer::Client client;
-    client.send = [stream = stream_](const v3electionpb::LeaderResponse& response) {
-      return stream->Send(response.SerializeAsString());
-    };
-    client.end = [stream = stream_](const absl::Status& status) { stream->Finish(status); };
-    observer_ = std::make_shared<Observer>(parts_, request.name(), std::move(client));
-    observer_->Start();
-  }
-
-  const concurrency::Parts parts_;
-  const std::shared_ptr<AuthorizedStream> stream_;
-  std::shared_ptr<Observer> observer_;
-};
+    v3electionpb::LeaderRequest request;
+    if (!proto::Parse(message, &request)) return stream->Finish(MalformedRequest());
+    observer->Start(request.name());
+  };
+  events.on_writable = [observer] { observer->OnWritable(); };
+  events.on_done = [observer] { observer->Stop(); };
+  stream->SetEvents(std::move(events));
+}
 
 }  // namespace
 
@@ -133,9 +114,8 @@ void RegisterElection(const concurrency::Parts& parts, const std::shared_ptr<Cla
   dispatcher->Serve("/v3electionpb.Election/Proclaim", parts, Proclaim);
   dispatcher->Serve("/v3electionpb.Election/Resign", parts, Resign);
   dispatcher->Serve("/v3electionpb.Election/Leader", parts, Leader);
-  dispatcher->ServeStream("/v3electionpb.Election/Observe", [parts](auto stream) {
-    std::make_shared<ObserveSession>(parts, std::move(stream))->Start();
-  });
+  dispatcher->ServeStream("/v3electionpb.Election/Observe",
+                          [parts](const auto& stream) { Observe(parts, stream); });
 }
 
 }  // namespace etcdd::rpc

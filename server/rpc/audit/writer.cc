@@ -7,6 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
+#include "server/base/disk/directories.h"
 #include "server/base/disk/files.h"
 #include "server/base/log/log_rotation.h"
 #include "server/base/status_macros.h"
@@ -60,14 +61,6 @@ bool MayBeOurs(const FileEnd& end) {
   return end.whole_bytes == 0 && kLineBegin.starts_with(torn.substr(0, kLineBegin.size()));
 }
 
-absl::Status CreateDurably(base::FileSystem& fs, const std::string& directory) {
-  const std::string parent = base::ParentOf(directory);
-  if (parent == directory || fs.Exists(directory)) return absl::OkStatus();
-  ETCDD_RETURN_IF_ERROR(CreateDurably(fs, parent));
-  ETCDD_RETURN_IF_ERROR(fs.CreateDirs(directory));
-  return fs.SyncDir(parent);
-}
-
 }  // namespace
 
 Writer::Writer(base::FileSystem* fs, const base::Clock* clock, FileOptions options,
@@ -78,7 +71,8 @@ absl::StatusOr<std::unique_ptr<Writer>> Writer::Open(base::FileSystem* fs, const
                                                      FileOptions options, std::string member,
                                                      int64_t revision) {
   std::unique_ptr<Writer> writer(new Writer(fs, clock, std::move(options), std::move(member)));
-  ETCDD_RETURN_IF_ERROR(CreateDurably(*fs, base::ParentOf(writer->options_.path)));
+  const std::string directory = base::ParentOf(writer->options_.path);
+  if (!fs->Exists(directory)) ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(*fs, directory));
   ETCDD_RETURN_IF_ERROR(writer->OpenFile());
   // A pipe or a device opens, and would then fail each write.
   if (const absl::Status synced = writer->file_->Sync(); !synced.ok()) {

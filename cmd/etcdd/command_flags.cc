@@ -1,7 +1,6 @@
 #include "cmd/etcdd/command_flags.h"
 
 #include <algorithm>
-#include <limits>
 #include <optional>
 #include <utility>
 
@@ -16,69 +15,67 @@
 namespace etcdd::cmd {
 namespace {
 
-using Type = CommandFlag::Type;
+using TextList = std::vector<std::string>;
 
-absl::Status CheckCommandText(Type type, const std::string& text) {
-  absl::Status status;
-  int64_t number = 0;
-  switch (type) {
-    case Type::kString:
-    case Type::kStrings:
-      return absl::OkStatus();
-    case Type::kBool:
-      status = ParseBool(text).status();
-      return status.ok() ? status : NumberError("ParseBool", text, status);
-    case Type::kDuration:
-      status = ParseDuration(text).status();
-      if (status.ok()) return status;
-      return Invalid(absl::StrCat(absl::SimpleAtoi(text, &number)
-                                      ? "time: missing unit in duration \""
-                                      : "time: invalid duration \"",
-                                  text, "\""));
-    case Type::kInt:
-      status = ParseInt(text).status();
-      return status.ok() ? status : NumberError("ParseInt", text, status);
-    case Type::kUint32:
-    case Type::kUint: {
-      const uint64_t max = type == Type::kUint32
-                               ? std::numeric_limits<uint32_t>::max()
-                               : static_cast<uint64_t>(std::numeric_limits<int64_t>::max());
-      status = ParseUint(text, max).status();
-      return status.ok() ? status : NumberError("ParseUint", text, status);
-    }
-  }
-  return absl::InternalError("unknown type of flag");
+// In the order of the types of CommandFlag::place.
+constexpr const char* kPlaceTypeNames[] = {" string", " strings", "",     " duration",
+                                           " int",    " uint32",  " uint"};
+
+template <typename T>
+bool HasType(const CommandFlag& flag) {
+  return std::holds_alternative<T*>(flag.place);
 }
 
-std::string TypeName(Type type) {
-  switch (type) {
-    case Type::kString:
-      return " string";
-    case Type::kStrings:
-      return " strings";
-    case Type::kBool:
-      return "";
-    case Type::kDuration:
-      return " duration";
-    case Type::kInt:
-      return " int";
-    case Type::kUint32:
-      return " uint32";
-    case Type::kUint:
-      return " uint";
+template <typename T>
+T& PlaceOf(const CommandFlag& flag) {
+  return *std::get<T*>(flag.place);
+}
+
+absl::Status StoreValue(const CommandFlag& flag, const std::string& text) {
+  const auto store = [&text]<typename T>(const char* parser, const auto& parsed, T& place) {
+    if (!parsed.ok()) return NumberError(parser, text, parsed.status());
+    place = static_cast<T>(*parsed);
+    return absl::OkStatus();
+  };
+  if (HasType<bool>(flag)) return store("ParseBool", ParseBool(text), PlaceOf<bool>(flag));
+  if (HasType<int64_t>(flag)) return store("ParseInt", ParseInt(text), PlaceOf<int64_t>(flag));
+  if (HasType<uint32_t>(flag)) {
+    return store("ParseUint", ParseUint(text, UINT32_MAX), PlaceOf<uint32_t>(flag));
   }
-  return "";
+  if (HasType<uint64_t>(flag)) {
+    return store("ParseUint", ParseUint(text, INT64_MAX), PlaceOf<uint64_t>(flag));
+  }
+  if (HasType<std::string>(flag)) {
+    PlaceOf<std::string>(flag) = text;
+  } else if (HasType<TextList>(flag)) {
+    PlaceOf<TextList>(flag) = absl::StrSplit(text, ',', absl::SkipEmpty());
+  } else if (const auto duration = ParseDuration(text); duration.ok()) {
+    PlaceOf<absl::Duration>(flag) = *duration;
+  } else {
+    int64_t number = 0;
+    return Invalid(absl::StrCat(absl::SimpleAtoi(text, &number)
+                                    ? "time: missing unit in duration \""
+                                    : "time: invalid duration \"",
+                                text, "\""));
+  }
+  return absl::OkStatus();
 }
 
 std::string DefaultHelp(const CommandFlag& flag) {
   const std::string text(flag.default_text);
   if (text.empty() || text == "0" || text == "0s" || text == "false") return "";
-  if (flag.type == Type::kString) return absl::StrCat(" (default \"", text, "\")");
-  if (flag.type == Type::kStrings) return absl::StrCat(" (default [", text, "])");
+  if (HasType<std::string>(flag)) return absl::StrCat(" (default \"", text, "\")");
+  if (HasType<TextList>(flag)) return absl::StrCat(" (default [", text, "])");
   return absl::StrCat(" (default ", text, ")");
 }
 
 }  // namespace
+
+CommandFlags::CommandFlags(std::vector<CommandFlag> flags) : flags_(std::move(flags)) {
+  for (const CommandFlag& flag : flags_) {
+    ETCDD_CHECK_MSG(StoreValue(flag, std::string(flag.default_text)).ok(), flag.name);
+  }
+}
 
 const CommandFlag* CommandFlags::Find(std::string_view name) const {
   const auto found = std::find_if(flags_.begin(), flags_.end(),
@@ -88,16 +85,14 @@ const CommandFlag* CommandFlags::Find(std::string_view name) const {
 
 absl::Status CommandFlags::Set(const CommandFlag& flag, const std::string& text) {
   const std::string name(flag.name);
-  if (const absl::Status status = CheckCommandText(flag.type, text); !status.ok()) {
-    return Invalid(absl::StrCat("invalid argument \"", text, "\" for \"--", name,
-                                "\" flag: ", status.message(),
-                                UnitAdvice("\n", name, flag.type == Type::kDuration, text)));
-  }
-  const auto [entry, first] = given_.try_emplace(name, text);
-  if (first) return absl::OkStatus();
+  std::string& given = given_[name];
   // Lists grow, all others take the last word.
-  entry->second = flag.type == Type::kStrings ? absl::StrCat(entry->second, ",", text) : text;
-  return absl::OkStatus();
+  given = HasType<TextList>(flag) ? absl::StrCat(given, ",", text) : text;
+  absl::Status status = StoreValue(flag, given);
+  if (status.ok()) return status;
+  return Invalid(absl::StrCat("invalid argument \"", text, "\" for \"--", name,
+                              "\" flag: ", status.message(),
+                              UnitAdvice("\n", name, HasType<absl::Duration>(flag), text)));
 }
 
 absl::Status CommandFlags::Parse(absl::Span<const std::string> arguments) {
@@ -127,7 +122,7 @@ absl::Status CommandFlags::Parse(absl::Span<const std::string> arguments) {
     }
     const CommandFlag* const flag = Find(name);
     if (flag == nullptr) return Invalid(absl::StrCat("unknown flag: --", name));
-    if (!text.has_value() && flag->type == Type::kBool) text = "true";
+    if (!text.has_value() && HasType<bool>(*flag)) text = "true";
     if (!text.has_value()) {
       if (++i == arguments.size()) {
         return Invalid(absl::StrCat("flag needs an argument: --", name));
@@ -139,28 +134,11 @@ absl::Status CommandFlags::Parse(absl::Span<const std::string> arguments) {
   return absl::OkStatus();
 }
 
-std::string CommandFlags::Text(std::string_view name) const {
-  const auto found = given_.find(name);
-  if (found != given_.end()) return found->second;
-  const CommandFlag* const flag = Find(name);
-  ETCDD_CHECK_MSG(flag != nullptr, name);
-  return std::string(flag->default_text);
-}
-
-std::vector<std::string> CommandFlags::Texts(std::string_view name) const {
-  return absl::StrSplit(Text(name), ',', absl::SkipEmpty());
-}
-
-bool CommandFlags::Bool(std::string_view name) const { return *ParseBool(Text(name)); }
-int64_t CommandFlags::Int(std::string_view name) const { return *ParseInt(Text(name)); }
-absl::Duration CommandFlags::Duration(std::string_view name) const {
-  return *ParseDuration(Text(name));
-}
-
 std::string CommandFlags::Help() const {
   std::vector<std::pair<std::string, std::string>> lines = {{"  -h, --help", "help for start"}};
   for (const CommandFlag& flag : flags_) {
-    lines.emplace_back(absl::StrCat("      --", std::string(flag.name), TypeName(flag.type)),
+    const char* const type = kPlaceTypeNames[flag.place.index()];
+    lines.emplace_back(absl::StrCat("      --", std::string(flag.name), type),
                        absl::StrCat(std::string(flag.help), DefaultHelp(flag)));
   }
   std::sort(lines.begin(), lines.end(),

@@ -10,36 +10,49 @@
 namespace etcdd::cmd {
 namespace {
 
-using Type = CommandFlag::Type;
-
-constexpr CommandFlag kFlags[] = {
-    {"words", Type::kStrings, "a,b", "some words"},
-    {"name", Type::kString, "x", "a name"},
-    {"none", Type::kString, "", "no name"},
-    {"on", Type::kBool, "false", "a switch"},
-    {"wait", Type::kDuration, "1m0s", "a time"},
-    {"count", Type::kUint32, "4294967295", "a number"},
-    {"ttl", Type::kInt, "0", "seconds"},
+struct CommandValues {
+  std::vector<std::string> words;
+  std::string name;
+  std::string none;
+  bool on = false;
+  absl::Duration wait;
+  uint32_t count = 0;
+  int64_t ttl = 0;
 };
 
+CommandFlags FlagsInto(CommandValues& to) {
+  return CommandFlags({
+      {"words", &to.words, "a,b", "some words"},
+      {"name", &to.name, "x", "a name"},
+      {"none", &to.none, "", "no name"},
+      {"on", &to.on, "false", "a switch"},
+      {"wait", &to.wait, "1m0s", "a time"},
+      {"count", &to.count, "4294967295", "a number"},
+      {"ttl", &to.ttl, "0", "seconds"},
+  });
+}
+
 std::string Mistake(const std::vector<std::string>& arguments) {
-  CommandFlags flags(kFlags);
+  CommandValues values;
+  CommandFlags flags = FlagsInto(values);
   return std::string(flags.Parse(arguments).message());
 }
 
 TEST(CommandFlags, ValuesAndDefaults) {
-  CommandFlags flags(kFlags);
+  CommandValues values;
+  CommandFlags flags = FlagsInto(values);
+  EXPECT_EQ(values.words, (std::vector<std::string>{"a", "b"}));
   ASSERT_TRUE(flags
                   .Parse({"--name=y", "word", "--wait", "5s", "--on", "--words=c,d", "--words", "e",
                           "--ttl", "-3"})
                   .ok());
-  EXPECT_EQ(flags.Text("name"), "y");
-  EXPECT_EQ(flags.Duration("wait"), absl::Seconds(5));
-  EXPECT_TRUE(flags.Bool("on"));
-  EXPECT_EQ(flags.Texts("words"), (std::vector<std::string>{"c", "d", "e"}));
-  EXPECT_EQ(flags.Int("ttl"), -3);
-  EXPECT_EQ(flags.Int("count"), 4294967295);
-  EXPECT_EQ(flags.Text("none"), "");
+  EXPECT_EQ(values.name, "y");
+  EXPECT_EQ(values.wait, absl::Seconds(5));
+  EXPECT_TRUE(values.on);
+  EXPECT_EQ(values.words, (std::vector<std::string>{"c", "d", "e"}));
+  EXPECT_EQ(values.ttl, -3);
+  EXPECT_EQ(values.count, 4294967295u);
+  EXPECT_EQ(values.none, "");
 }
 
 TEST(CommandFlags, MistakesHaveTheTextsOfGosLibrary) {
@@ -57,7 +70,8 @@ TEST(CommandFlags, MistakesHaveTheTextsOfGosLibrary) {
 }
 
 TEST(CommandFlags, Help) {
-  CommandFlags flags(kFlags);
+  CommandValues values;
+  CommandFlags flags = FlagsInto(values);
   ASSERT_TRUE(flags.Parse({"--help", "--foo"}).ok());
   EXPECT_TRUE(flags.help_wanted());
   EXPECT_EQ(flags.Help(),

@@ -53,23 +53,25 @@ bool FuzzConfigFile(std::string_view input) {
   return file.ok() && CheckFlagRules(file->values).ok() && MakeConfig(file->values).ok();
 }
 
-// What the parser of subcommands takes, its getters can read.
+// The parser of subcommands takes or refuses any line, with flags of each type.
 void CheckCommandFlags(const std::vector<std::string>& arguments) {
-  using Type = CommandFlag::Type;
-  static constexpr CommandFlag kFlags[] = {
-      {"s", Type::kString, "", ""},    {"list", Type::kStrings, "", ""},
-      {"b", Type::kBool, "false", ""}, {"d", Type::kDuration, "1s", ""},
-      {"i", Type::kInt, "0", ""},      {"u32", Type::kUint32, "0", ""},
-      {"u", Type::kUint, "0", ""}};
-  CommandFlags flags(kFlags);
-  if (!flags.Parse(arguments).ok()) return;
-  flags.Text("s");
-  flags.Texts("list");
-  flags.Bool("b");
-  flags.Duration("d");
-  flags.Int("i");
-  flags.Int("u");
-  ETCDD_CHECK(flags.Int("u32") >= 0 && flags.Int("u32") <= UINT32_MAX);
+  std::string text;
+  std::vector<std::string> list;
+  bool on = false;
+  absl::Duration duration;
+  int64_t number = 0;
+  uint32_t narrow = 0;
+  uint64_t wide = 0;
+  CommandFlags flags({{"s", &text, "", ""},
+                      {"list", &list, "", ""},
+                      {"b", &on, "false", ""},
+                      {"d", &duration, "1s", ""},
+                      {"i", &number, "0", ""},
+                      {"u32", &narrow, "0", ""},
+                      {"u", &wide, "0", ""}});
+  const absl::Status status = flags.Parse(arguments);
+  ETCDD_CHECK(status.ok() || absl::IsInvalidArgument(status));
+  ETCDD_CHECK(wide <= uint64_t{INT64_MAX});
 }
 
 // A line is an argument or a variable. A member starts, or the operator is told why not.

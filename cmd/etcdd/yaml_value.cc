@@ -48,30 +48,6 @@ std::string BoolOf(const std::string& text) {
   return "";
 }
 
-// Takes one of `any` off the front, if it is there.
-bool TakeOne(std::string_view any, std::string_view* text) {
-  if (text->empty() || any.find(text->front()) == any.npos) return false;
-  text->remove_prefix(1);
-  return true;
-}
-
-bool TakeDigits(std::string_view* text) {
-  const size_t count = std::min(text->find_first_not_of("0123456789"), text->size());
-  text->remove_prefix(count);
-  return count > 0;
-}
-
-// "1", "-1.", ".5", "+1.5e-3".
-bool IsFloat(std::string_view text) {
-  TakeOne("+-", &text);
-  const bool whole = TakeDigits(&text);
-  const bool fraction = TakeOne(".", &text) && TakeDigits(&text);
-  if (!whole && !fraction) return false;
-  if (!TakeOne("eE", &text)) return text.empty();
-  TakeOne("+-", &text);
-  return TakeDigits(&text) && text.empty();
-}
-
 // Whether it is a number, and then its whole value.
 bool ReadNumber(const std::string& text, std::string* whole) {
   const std::string digits = absl::StrReplaceAll(text, {{"_", ""}});
@@ -83,11 +59,12 @@ bool ReadNumber(const std::string& text, std::string* whole) {
     *whole = absl::StrCat(*number);
     return true;
   }
-  if (!IsFloat(digits)) return false;
-  constexpr double kWholeMax = 1e21;  // above, Go writes numbers with an exponent
+  // "1", "-1.", ".5", "+1.5e-3". Abseil would also take blanks, hex digits, "inf" and "nan".
+  if (digits.find_first_not_of("0123456789.eE+-") != digits.npos) return false;
   double number = 0;
-  if (absl::SimpleAtod(digits, &number) && std::trunc(number) == number &&
-      std::abs(number) < kWholeMax) {
+  if (!absl::SimpleAtod(digits, &number)) return false;
+  constexpr double kWholeMax = 1e21;  // above, Go writes numbers with an exponent
+  if (std::trunc(number) == number && std::abs(number) < kWholeMax) {
     *whole = absl::StrFormat("%.0f", number == 0 ? 0 : number);
   }
   return true;

@@ -90,22 +90,9 @@ class Client {
     return CallAsUser({run, options_.request_timeout, &may_have_run});
   }
 
-  // A call with a stream of replies, such as RangeStream. `take(Response&)` gets each reply and
-  // returns whether it wants more; false ends the call with OK. `timeout` is for the whole stream
-  // and may be infinite. After the first reply the call is not repeated.
-  template <typename Stub, typename Request, typename Response, typename Take>
-  absl::Status Stream(std::unique_ptr<grpc::ClientReader<Response>> (Stub::*method)(
-                          grpc::ClientContext*, const Request&),
-                      const Request& request, absl::Duration timeout, Take take) {
-    bool answered = false;
-    const auto run = [&](const Channel& channel, grpc::ClientContext* context) {
-      Stub stub(channel.grpc());
-      return ReadAll<Response>(*(stub.*method)(context, request), context, take, answered);
-    };
-    return CallAsUser({run, timeout, &answered});
-  }
-
-  // The same for a stream in both directions, such as Watch. `request` is its only message.
+  // A stream in both directions, such as Watch. `request` is its only message. `take(Response&)`
+  // gets each reply and returns whether it wants more; false ends the call with OK. `timeout` is
+  // for the whole stream and may be infinite. After the first reply the call is not repeated.
   template <typename Stub, typename Request, typename Response, typename Take>
   absl::Status Stream(std::unique_ptr<grpc::ClientReaderWriter<Request, Response>> (Stub::*method)(
                           grpc::ClientContext*),
@@ -115,7 +102,18 @@ class Client {
       Stub stub(channel.grpc());
       const auto stream = (stub.*method)(context);
       stream->Write(request);  // a failure shows at the end of the stream
-      return ReadAll<Response>(*stream, context, take, answered);
+      Response response;
+      bool wanted = true;
+      while (wanted && stream->Read(&response)) {
+        answered = true;
+        wanted = take(response);
+      }
+      if (wanted) return stream->Finish();
+      context->TryCancel();
+      while (stream->Read(&response)) {
+      }
+      stream->Finish();
+      return grpc::Status();
     };
     return CallAsUser({run, timeout, &answered});
   }
@@ -132,23 +130,6 @@ class Client {
 
     bool MayRepeat() const { return is_final == nullptr || !*is_final; }
   };
-
-  template <typename Response, typename Reader, typename Take>
-  static grpc::Status ReadAll(Reader& reader, grpc::ClientContext* context, Take& take,
-                              bool& answered) {
-    Response response;
-    bool wanted = true;
-    while (wanted && reader.Read(&response)) {
-      answered = true;
-      wanted = take(response);
-    }
-    if (wanted) return reader.Finish();
-    context->TryCancel();
-    while (reader.Read(&response)) {
-    }
-    reader.Finish();
-    return {};
-  }
 
   struct Endpoint {
     std::string text;  // as given

@@ -16,17 +16,6 @@ namespace {
 
 using mvccpb::KeyValue;
 
-// Stands before key and value in the file, which only this process reads.
-struct RecordHead {
-  int64_t action;
-  int64_t lease;
-  int64_t gone_lease;
-  int64_t mod_revision;
-  uint64_t bytes_now;
-  uint64_t key_bytes;
-  uint64_t value_bytes;
-};
-
 // Walks over the pairs of all pages.
 class PairCursor {
  public:
@@ -114,18 +103,15 @@ absl::Status Plan::FileError() const {
 }
 
 absl::Status Plan::Add(const Difference& difference) {
-  const RecordHead head{static_cast<int64_t>(difference.action),
-                        difference.lease,
-                        difference.gone_lease,
-                        difference.mod_revision,
-                        difference.bytes_now,
-                        difference.key.size(),
-                        difference.value.size()};
+  const DifferenceHead& head = difference;
   const auto write = [this](const void* bytes, size_t size) {
     return std::fwrite(bytes, 1, size, file_.get()) == size;
   };
-  if (!write(&head, sizeof head) || !write(difference.key.data(), head.key_bytes) ||
-      !write(difference.value.data(), head.value_bytes)) {
+  const auto write_text = [&write](const std::string& text) {
+    const size_t size = text.size();
+    return write(&size, sizeof size) && write(text.data(), size);
+  };
+  if (!write(&head, sizeof head) || !write_text(difference.key) || !write_text(difference.value)) {
     return FileError();
   }
   ++counts_[static_cast<size_t>(difference.action)];
@@ -137,19 +123,17 @@ absl::Status Plan::ForEach(absl::FunctionRef<absl::Status(Difference&)> visit) {
   const auto read = [this](void* bytes, size_t size) {
     return std::fread(bytes, 1, size, file_.get()) == size;
   };
+  const auto read_text = [&read](std::string& text) {
+    size_t size = 0;
+    if (!read(&size, sizeof size)) return false;
+    text.resize(size);
+    return read(text.data(), size);
+  };
   for (uint64_t left = writes() + count(Action::kKeep) + count(Action::kLeaseGone); left > 0;
        --left) {
-    RecordHead head{};
-    if (!read(&head, sizeof head)) return FileError();
-    Difference difference{static_cast<Action>(head.action),
-                          std::string(head.key_bytes, '\0'),
-                          std::string(head.value_bytes, '\0'),
-                          head.lease,
-                          head.gone_lease,
-                          head.mod_revision,
-                          head.bytes_now};
-    if (!read(difference.key.data(), head.key_bytes) ||
-        !read(difference.value.data(), head.value_bytes)) {
+    Difference difference;
+    DifferenceHead& head = difference;
+    if (!read(&head, sizeof head) || !read_text(difference.key) || !read_text(difference.value)) {
       return FileError();
     }
     ETCDD_RETURN_IF_ERROR(visit(difference));

@@ -19,7 +19,8 @@
 
 namespace etcdd::undo {
 
-enum class Action : uint8_t {
+// As wide as the fields beside it, so that DifferenceHead has no padding.
+enum class Action : uint64_t {
   kRestore,    // the key was deleted since
   kRevert,     // it has another value or lease
   kDelete,     // it did not exist then
@@ -28,14 +29,18 @@ enum class Action : uint8_t {
 };
 inline constexpr size_t kActionCount = 5;
 
-struct Difference {
+// Goes into the plan's file as it is, which only this process reads.
+struct DifferenceHead {
   Action action = Action::kRestore;
-  std::string key;
-  std::string value;         // then; empty unless it is to be put
   int64_t lease = 0;         // then, or 0 if it is gone
   int64_t gone_lease = 0;    // the lease of then, if it is gone
   int64_t mod_revision = 0;  // now; 0: the key is absent
   uint64_t bytes_now = 0;    // of its value
+};
+
+struct Difference : DifferenceHead {
+  std::string key;
+  std::string value;  // then; empty unless it is to be put
 
   bool is_write() const { return action <= Action::kDelete; }
 };

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
+#include "server/base/disk/descriptor.h"
 
 namespace etcdd::bench {
 
@@ -19,23 +20,16 @@ absl::StatusOr<std::unique_ptr<Journal>> Journal::Open(const std::string& path, 
   const auto failed = [&path](absl::string_view what) {
     return absl::UnavailableError(absl::StrCat(what, " ", path, ": ", strerror(errno)));
   };
-  const int fd = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
-  if (fd < 0) return failed("cannot open");
+  const base::Descriptor fd(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644));
+  if (fd.get() < 0) return failed("cannot open");
   struct stat file {};
-  absl::Status status;
-  void* map = MAP_FAILED;
-  if (fstat(fd, &file) != 0) {
-    status = failed("cannot look at");
-  } else if (file.st_size != 0 && static_cast<size_t>(file.st_size) != bytes) {
-    status = absl::InvalidArgumentError(absl::StrCat(path, " is of a run with other --keys"));
-  } else if (ftruncate(fd, static_cast<off_t>(bytes)) != 0) {
-    status = failed("cannot size");
-  } else {
-    map = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    if (map == MAP_FAILED) status = failed("cannot map");
+  if (fstat(fd.get(), &file) != 0) return failed("cannot look at");
+  if (file.st_size != 0 && static_cast<size_t>(file.st_size) != bytes) {
+    return absl::InvalidArgumentError(absl::StrCat(path, " is of a run with other --keys"));
   }
-  close(fd);
-  if (!status.ok()) return status;
+  if (ftruncate(fd.get(), static_cast<off_t>(bytes)) != 0) return failed("cannot size");
+  void* const map = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd.get(), 0);
+  if (map == MAP_FAILED) return failed("cannot map");
   return std::unique_ptr<Journal>(new Journal(static_cast<int64_t*>(map), keys));
 }
 

@@ -25,12 +25,6 @@ namespace {
 constexpr absl::Duration kDrawInterval = absl::Milliseconds(200);
 constexpr size_t kBarColumns = 20;
 
-bool SteersTerminal(uint32_t code_point) {
-  return code_point < 0x20 || (code_point >= 0x7f && code_point < 0xa0) || code_point == 0x200e ||
-         code_point == 0x200f || (code_point >= 0x2028 && code_point <= 0x202e) ||
-         (code_point >= 0x2066 && code_point <= 0x2069);
-}
-
 size_t ColumnsOfStderr() {
   winsize size{};
   return ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : 80;
@@ -44,7 +38,7 @@ std::string ForTerminal(std::string_view text) {
     uint32_t code_point = 0;
     const size_t length = base::Utf8Length(text, &code_point);
     const std::string_view character = text.substr(0, std::max<size_t>(length, 1));
-    if (length == 0 || SteersTerminal(code_point)) {
+    if (length == 0 || base::UpsetsTerminals(code_point)) {
       for (const char byte : character) {
         absl::StrAppendFormat(&safe, "\\x%02x", static_cast<uint8_t>(byte));
       }
@@ -64,7 +58,7 @@ std::string JsonText(std::string_view text) {
   for (std::string_view rest = json; !rest.empty();) {
     uint32_t code_point = 0;
     const size_t length = base::Utf8Length(rest, &code_point);
-    if (SteersTerminal(code_point)) {
+    if (base::UpsetsTerminals(code_point)) {
       absl::StrAppendFormat(&safe, "\\u%04x", code_point);
     } else {
       safe.append(rest.substr(0, length));

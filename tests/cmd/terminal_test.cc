@@ -9,6 +9,7 @@ TEST(Terminal, NoTextSteersATerminal) {
   EXPECT_EQ(ForTerminal("a/ü b"), "a/ü b");
   EXPECT_EQ(ForTerminal("\x1b[2J\n\x7f"), R"(\x1b[2J\x0a\x7f)");
   EXPECT_EQ(ForTerminal("\xc2\x9b|\xe2\x80\xae|\xff"), R"(\xc2\x9b|\xe2\x80\xae|\xff)");
+  EXPECT_EQ(ForTerminal("\xd8\x9c"), R"(\xd8\x9c)");  // the Arabic letter mark
   EXPECT_EQ(ForTerminal(R"(\x1b)"), R"(\\x1b)");
 }
 

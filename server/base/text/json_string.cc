@@ -9,12 +9,6 @@
 namespace etcdd::base {
 namespace {
 
-// Controls, separators of lines, and marks that turn the direction of text.
-bool UpsetsTerminals(uint32_t c) {
-  return c < 0x20 || (c >= 0x7f && c < 0xa0) || c == 0x61c || c == 0x200e || c == 0x200f ||
-         (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
-}
-
 bool IsPlainInJson(char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }
 
 }  // namespace

@@ -18,6 +18,8 @@ from xml.etree import ElementTree
 HERE = Path(__file__).resolve().parent
 # ctest keeps only the beginning of a test's output unless it is told otherwise.
 OUTPUT_BYTES_MAX = str(64 << 20)
+# A long log is often cut in the middle, so the end of each failed test is printed again.
+REPEATED_LINES = 60
 
 
 @dataclass
@@ -25,6 +27,7 @@ class Tally:
     passed: int = 0
     failed: list[str] = field(default_factory=list)
     skipped: list[tuple[str, str]] = field(default_factory=list)  # test and reason
+    ends_of_failed: list[str] = field(default_factory=list)
 
     def add_run(self, junit: str) -> None:
         for test in ElementTree.fromstring(junit).iter("testcase"):
@@ -41,6 +44,8 @@ class Tally:
             else:
                 self.passed += passed or 0
                 self.failed.append(name)
+                end = [line[:300] for line in output.splitlines()[-REPEATED_LINES:]]
+                self.ends_of_failed += ["", f"--- the end of {name}", *end]
 
 
 def passed_cases(output: str) -> int | None:
@@ -101,7 +106,7 @@ def main() -> int:
         run_ctest(sys.argv[1], options, tally)
     allowed = allowed_skips((HERE / "allowed_skips.tsv").read_text("utf-8"))
     lines, green = summary(tally, allowed if os.environ.get("CI") == "true" else None)
-    print("", *lines, sep="\n")
+    print(*tally.ends_of_failed, "", *lines, sep="\n")
     return 0 if green else 1
 
 

@@ -43,6 +43,7 @@ class ReportTest(unittest.TestCase):
             done = subprocess.run([sys.executable, HERE / "report.py", "p", ""], cwd=scratch,
                                   env={**os.environ, "CI": "true" if ci else ""},
                                   capture_output=True, text=True, check=False)
+        self.output = done.stdout
         return done.returncode, done.stdout.rsplit("\n\n", 1)[-1].strip().splitlines()
 
     SKIPPING = {"python": f'"{RUN}" some_test.py', "gtest": 'sh gtest.sh A.B "no disk"',
@@ -61,6 +62,11 @@ class ReportTest(unittest.TestCase):
         for reason, code in ("this machine has no IPv6 loopback", 0), ("another", 1):
             tests = {"net_test": f'sh gtest.sh A.B "{reason}"'}
             self.assertEqual(self.report(tests, ci=True)[0], code)
+
+    def test_the_end_of_a_failed_test_is_repeated(self):
+        self.report({"fails": 'sh -c "seq 100 && false"', "plain": "echo fine"})
+        repeated = self.output.split("--- the end of ", 1)[1].split("\n\n")[0]
+        self.assertEqual(repeated.split(), ["fails", *map(str, range(41, 101))])
 
     def test_what_checked_nothing_fails(self):
         tests = {"fails": "false", "missing": "./nothing", "empty": f'"{RUN}" empty_test.py',

@@ -141,7 +141,10 @@ class MixedRequestsTest(MixedCase):
         first = self.rng.choice(able)
         if request.name == "MoveLeader":
             first = self.leader()
-        for _ in range(2):  # the second time it knows all that others have acknowledged
+        leases = set()
+        for again in False, True:
+            if again:  # so that the member knows all that others have acknowledged
+                leases = self.leases(first)
             answer = self.settled(first, request.name, request.body, self.login(request.who))
             self.note(f"{first.name}: {request}{answer.code} {answer.text}")
             if answer.ok:
@@ -156,9 +159,14 @@ class MixedRequestsTest(MixedCase):
                 return
             if "revoke the permission, then grant it" in answer.text:
                 return  # only etcdd refuses it (docs/compatibility.md)
-            self.barrier()
         if request.name != "MoveLeader" and not any(word in answer.text for word in _LOCAL):
-            self.ask_all(request, able, too_early="future revision" in answer.text)
+            self.ask_all(request, able, leases)
+
+    def leases(self, m):
+        self.all_have_all = False
+        self.barrier()
+        answer = self.settled(m, "LeaseLeases", rpc.LeaseLeasesRequest(), self.login(ROOT))
+        return {lease.ID for lease in answer.reply.leases} if answer.ok else set()
 
     def leader(self):
         for m in self.all:
@@ -192,10 +200,10 @@ class MixedRequestsTest(MixedCase):
 
     # --- comparing
 
-    def ask_all(self, request, members, too_early=False):
+    def ask_all(self, request, members, leases=frozenset()):
         """The same answer from each. One that differs counts once it stays: leases end meanwhile,
-        and a member may be a moment behind. `too_early`: it was refused for its revision, which the
-        end of a lease can bring about."""
+        and a member may be a moment behind. `leases`: those that existed when one member refused
+        this write. If one has ended since, the write may succeed."""
         for pause in 0, 0.1, 0.5, 1, 2:
             if pause:
                 time.sleep(pause)
@@ -209,17 +217,16 @@ class MixedRequestsTest(MixedCase):
                 answers = [call.answer() for call in calls]
             if any(word in answer.text for answer in answers for word in _PASSING):
                 continue
-            if too_early and any(answer.ok for answer in answers):
-                for answer in answers:
-                    if answer.ok:
-                        self.source.learn(request, answer.reply)
-                return answers[0]
+            granted = [] if request.reads_only() else [a.reply for a in answers if a.ok]
+            for reply in granted:
+                self.source.learn(request, reply)
             difference = self.difference(request, dict(zip(members, answers)))
             if difference is None:
                 return answers[0]
-            if not request.reads_only() and any(answer.ok for answer in answers):
-                if any("lease" in answer.text for answer in answers):
-                    return answers[0]  # one has ended just now
+            if granted:
+                # A lease that has just ended may have been granted again by this request.
+                if any("lease" in a.text for a in answers) or leases - self.leases(members[0]):
+                    return answers[0]
                 break
         self.fail(f"{request}{difference}")
 
@@ -268,7 +275,8 @@ class MixedRequestsTest(MixedCase):
 
     def hashes(self, revision):
         found = [self.hash_at(m, revision) for m in self.all]
-        return None not in found and found
+        # Once a compaction has ended, a member gives for its revision the hash from before it.
+        return None not in found and len({compacted for _, compacted in found}) == 1 and found
 
     def same_everything(self):
         if any(kind == rpc.CORRUPT for _, kind in self.source.alarms):

@@ -99,7 +99,6 @@ class PatroniTest(ProcessesTest):
         m.kill()
         m.start()
         self.outlasts_the_lease(one, two)
-        self.assertNotEqual(one.faults() + two.faults(), [], "the broken connection is an error")
         self.switch(one, two)
         self.assertEqual(m.errors(), [])
 

@@ -67,7 +67,6 @@ class Node:
         address = f"127.0.0.1:{self.port}"
         return {
             "scope": scope, "name": self.name, "etcd3": store,
-            "log": {"format": "%(asctime)s %(levelname)s %(name)s: %(message)s"},
             "restapi": {"listen": rest, "connect_address": rest},
             "bootstrap": {
                 "dcs": {**timing, "postgresql": {"use_pg_rewind": True,
@@ -134,9 +133,10 @@ class Node:
             return log.read()
 
     def faults(self):
-        """The errors of Patroni's client for etcd and of its main loop. PostgreSQL and the other
-        parts of Patroni report errors of their own while a replica starts."""
-        return re.findall(r"(?:ERROR|CRITICAL) patroni\.(?:dcs|ha)\b.*", self.log())
+        """Patroni's own errors. PostgreSQL writes to the same file, with its process id before the
+        level: a replica reports errors there until Patroni has made its replication slot."""
+        return [line for line in self.log().splitlines()
+                if re.search(r",\d{3} (ERROR|CRITICAL): |Traceback|^\w*Error", line)]
 
     def cycles_as_leader(self):
         """How often Patroni has renewed its lock and found nothing else to do."""

@@ -1,7 +1,7 @@
 #pragma once
 
-// What the audit log (server/rpc/audit) hears of requests. Unlike an observer of the dispatcher it
-// hears a handler's answer also when the client has gone.
+// What the audit log (server/rpc/audit) hears of requests. It hears a handler's answer also when
+// the client has gone.
 //
 // Confined to the loop.
 

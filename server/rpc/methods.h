@@ -1,7 +1,8 @@
 #pragma once
 
-// The one table of methods: what each needs of its caller, and how learners, the JSON gateway, the
-// proxy and the log treat it. A program that knows a method without a row does not start.
+// The one table of methods: what each needs of its caller, where its keys are, and how learners,
+// the JSON gateway and the proxy treat it. A program that knows a method without a row does not
+// start.
 //
 // Constant data; thread-safe.
 

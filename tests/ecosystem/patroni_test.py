@@ -99,6 +99,8 @@ class PatroniTest(ProcessesTest):
         m.kill()
         m.start()
         self.outlasts_the_lease(one, two)
+        self.assertTrue([line for line in one.faults() + two.faults() if " ERROR: " in line],
+                        "faults() must see the error of the broken connection")
         self.switch(one, two)
         self.assertEqual(m.errors(), [])
 

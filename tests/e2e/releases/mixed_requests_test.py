@@ -141,7 +141,7 @@ class MixedRequestsTest(MixedCase):
         first = self.rng.choice(able)
         if request.name == "MoveLeader":
             first = self.leader()
-        leases = set()
+        leases = None
         for again in False, True:
             if again:  # so that the member knows all that others have acknowledged
                 leases = self.leases(first)
@@ -163,10 +163,17 @@ class MixedRequestsTest(MixedCase):
             self.ask_all(request, able, leases)
 
     def leases(self, m):
+        """None if the member does not tell them."""
         self.all_have_all = False
         self.barrier()
         answer = self.settled(m, "LeaseLeases", rpc.LeaseLeasesRequest(), self.login(ROOT))
-        return {lease.ID for lease in answer.reply.leases} if answer.ok else set()
+        return {lease.ID for lease in answer.reply.leases} if answer.ok else None
+
+    def has_lease_expired(self, before, request):
+        """Whether one of these leases is gone, and not because of the request."""
+        left = self.leases(self.all[0])
+        revoked = {request.body.ID} if request.name == "LeaseRevoke" else set()
+        return None not in (before, left) and bool(before - left - revoked)
 
     def leader(self):
         for m in self.all:
@@ -200,7 +207,7 @@ class MixedRequestsTest(MixedCase):
 
     # --- comparing
 
-    def ask_all(self, request, members, leases=frozenset()):
+    def ask_all(self, request, members, leases=None):
         """The same answer from each. One that differs counts once it stays: leases end meanwhile,
         and a member may be a moment behind. `leases`: those that existed when one member refused
         this write. If one has ended since, the write may succeed."""
@@ -225,7 +232,8 @@ class MixedRequestsTest(MixedCase):
                 return answers[0]
             if granted:
                 # A lease that has just ended may have been granted again by this request.
-                if any("lease" in a.text for a in answers) or leases - self.leases(members[0]):
+                if (any("lease" in answer.text for answer in answers) or
+                        self.has_lease_expired(leases, request)):
                     return answers[0]
                 break
         self.fail(f"{request}{difference}")

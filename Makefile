@@ -38,7 +38,7 @@ define install_missing
 endef
 
 .PHONY: help run cluster compose compose-down test test-slow mutation bench sanitize format clean
-.PHONY: lint test-long test-ecosystem deps deps-test install-test-packages build release image
+.PHONY: lint test-long test-ecosystem deps deps-test build release image
 .PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz
 .PHONY: sanitize-build deps-go test-outside-ci test-in-arm64
 
@@ -48,6 +48,7 @@ help:
 	@echo 'make compose   the same in Docker; make compose-down removes all of it, data too'
 	@echo 'make install   PREFIX=$(PREFIX): programs, service, manual pages (docs/install.md)'
 	@echo 'make package   Debian packages of the same, in build/packages'
+	@echo 'make build     the programs and all tests, into build/release'
 	@echo 'make test      build, and run the short tests'
 	@echo 'make test-long the long ones: Docker, beside etcd and earlier releases, many faults'
 	@echo 'make image     the container image etcdd:$(VERSION)'
@@ -63,14 +64,12 @@ deps:
 
 # These packages start services, the first on etcdd's own ports; the tests need only the programs.
 WITH_SERVICES = etcd-server patroni postgresql prometheus
+NEW_SERVICES = $(shell for p in $(WITH_SERVICES); do $(IS_INSTALLED) || echo $${p%-server}; done)
+# make expands all lines of a recipe before it runs the first.
 deps-test: deps
-	@fresh=$$(for p in $(WITH_SERVICES); do $(IS_INSTALLED) || echo $${p%-server}; done); \
-	$(MAKE) --no-print-directory install-test-packages; \
-	if [ -n "$$fresh" ] && [ -d /run/systemd/system ]; then \
-	  $(SUDO) systemctl disable --now $$fresh; fi
-
-install-test-packages:
 	$(call install_missing,$(TEST_PACKAGES))
+	@$(if $(NEW_SERVICES),[ ! -d /run/systemd/system ] || \
+	  $(SUDO) systemctl disable --now $(NEW_SERVICES))
 
 release: deps
 	@$(call configure,release)
@@ -134,9 +133,9 @@ test: build
 	@$(REPORT) release "-j $(JOBS) -LE '$(NOT_SHORT)|e2e|conformance'" \
 	  "-j $(JOBS) -L 'e2e|conformance' -LE '$(NOT_SHORT)'"
 
+FOUND_GO = $(shell command -v go || ls /usr/local/go/bin/go 2>/dev/null)
 deps-go:
-	@command -v go >/dev/null || [ -x /usr/local/go/bin/go ] || \
-	  $(MAKE) --no-print-directory install-test-packages TEST_PACKAGES=golang-go
+	$(call install_missing,$(if $(FOUND_GO),,golang-go))
 
 # What takes minutes, Docker, or programs that must be built first: etcd and earlier releases.
 test-long: build deps-go
@@ -165,7 +164,7 @@ mutation: deps-test
 	cmake --build --preset release --target raft_test -j $(JOBS)
 	@$(REPORT) release '--verbose -L mutation'
 
-test-in-arm64:
+test-in-arm64: deps-test
 	packaging/in_debian.sh bookworm test-arm64
 
 bench: release deps-test

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
-#include <iostream>
 #include <ostream>
 #include <string>
 #include <utility>
@@ -67,9 +66,8 @@ TEST(ConformanceFolder, HoldsScriptsOfEachKind) {
     EXPECT_FALSE(FilesIn(OwnFolder() / kind, "").empty()) << kind;
   }
   if (std::getenv("ETCDD_RAFT_CONFORMANCE") == nullptr && !fs::exists(Folder())) {
-    std::cout << "no raft conformance files at " << Folder()
-              << ": skipped; set ETCDD_RAFT_CONFORMANCE to run them\n";
-    return;
+    GTEST_SKIP() << "no raft conformance files at " << Folder()
+                 << "; set ETCDD_RAFT_CONFORMANCE to run them";
   }
   size_t files = 0;
   for (const char* kind : {"interaction", "quorum", "confchange"}) {

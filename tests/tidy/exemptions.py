@@ -19,6 +19,8 @@ EXEMPTIONS = [
      "nanosleep: a signal handler waits for the last lines, and may not take a lock"),
     ("banned_calls", "tests/server/net/front_door_test.cc",
      "real sockets and real time; skips, with a message, what a machine may lack: IPv6, clients"),
+    ("banned_calls", "tests/raft/conformance_test.cc",
+     "skips, with a message, when etcd's conformance files are not beside the checkout"),
     ("banned_calls", "tests/server/base/pausable_work_test.cc",
      "libraries throw and catch on the work's own stack"),
     ("columns", "docker/monitoring/alerts_test.yaml", "promtool's series are one line each"),

@@ -101,6 +101,18 @@ void AppendTopTable(const NamedTopTable& named, uint64_t total, TopOrder order, 
                   "\n");
 }
 
+void AppendTopHolders(const v1::TopResponse& top, std::string* out) {
+  static constexpr char kRow[] = "%12s %9s  %s\n";
+  if (top.holders().empty()) return;
+  out->push_back('\n');
+  absl::StrAppendFormat(out, kRow, "MEMORY", "OF USER", "HOLDER");
+  for (const v1::TopHolder& holder : top.holders()) {
+    absl::StrAppendFormat(
+        out, kRow, ShortSize(holder.bytes()), ShortSize(holder.user_bytes()),
+        absl::StrCat(CallerText(holder.caller()), "on ", MemberText(top, holder.member_id())));
+  }
+}
+
 void AppendTopWatchers(const v1::TopResponse& top, std::string* out) {
   static constexpr char kRow[] = "%12s %9s  %-11s  %s\n";
   if (top.watchers().empty()) return absl::StrAppend(out, "\nNo watcher is behind.\n");
@@ -156,6 +168,12 @@ std::string WatcherJson(const v1::TopWatcher& watcher) {
       watcher.seconds_ago(), JsonTruth(watcher.is_blocked()));
 }
 
+std::string HolderJson(const v1::TopHolder& holder) {
+  return absl::StrFormat(R"({"member":"%s",%s,"bytes":%d,"user_bytes":%d})",
+                         base::LogId(holder.member_id()), CallerFields(holder.caller()),
+                         holder.bytes(), holder.user_bytes());
+}
+
 std::string MemberJson(const v1::TopMember& member) {
   return absl::StrFormat(R"({"id":"%s","name":%s,"error":%s,"window_seconds":%d,"total":{%s}})",
                          base::LogId(member.id()), Quoted(member.name()), Quoted(member.error()),
@@ -170,6 +188,7 @@ std::string TopAsText(const v1::TopResponse& top, TopOrder order) {
   for (const NamedTopTable& named : TablesOf(top)) {
     AppendTopTable(named, MeasureOf(top.total(), order), order, &text);
   }
+  AppendTopHolders(top, &text);
   AppendTopWatchers(top, &text);
   return text;
 }
@@ -186,9 +205,9 @@ std::string TopAsJson(const v1::TopResponse& top) {
     unlisted.push_back(
         absl::StrFormat(R"("%s":{%s})", named.json_name, AmountFields(named.table.unlisted_max())));
   }
-  absl::StrAppendFormat(&json, R"(,"unlisted_max":{%s},"watchers":%s,"members":%s})",
+  absl::StrAppendFormat(&json, R"(,"unlisted_max":{%s},"watchers":%s,"holders":%s,"members":%s})",
                         absl::StrJoin(unlisted, ","), JsonList(top.watchers(), WatcherJson),
-                        JsonList(top.members(), MemberJson));
+                        JsonList(top.holders(), HolderJson), JsonList(top.members(), MemberJson));
   return json + "\n";
 }
 

@@ -54,12 +54,13 @@ absl::StatusOr<std::unique_ptr<Store>> Store::Open(std::shared_ptr<Backend> back
 void Store::SetObserver(EventObserver* observer) { state_->observer_ = observer; }
 
 absl::StatusOr<std::shared_ptr<StoreContent>> Store::ReadContent(
-    std::shared_ptr<Backend> backend) const {
+    std::shared_ptr<Backend> backend, uint64_t room_bytes) const {
   // The present content keeps its memory until Restore.
   const uint64_t resident_max = state_->resident_bytes_max_;
   const uint64_t resident = stats().resident_bytes;
+  const uint64_t for_values = resident_max > resident ? resident_max - resident : 0;
   return StoreContent::Read(std::move(backend), state_->options_.full_scan_bytes_max,
-                            resident_max > resident ? resident_max - resident : 0);
+                            std::min(for_values, room_bytes / 4), room_bytes);
 }
 
 void Store::Restore(const std::shared_ptr<StoreContent>& content) {

@@ -32,6 +32,7 @@
 // reads share it, compactions and eviction take it alone. The observer and the lease attacher are
 // called on the loop with no lock held. Another thread may write a long batch (HideWrites).
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -99,6 +100,13 @@ struct StoreStats {
   uint64_t key_bytes = 0;
   uint64_t resident_bytes = 0;  // whole records in memory, their keys included
   uint64_t evicted_values = 0;  // current pairs whose value is only in the backend
+
+  // resident_bytes without the keys, which key_bytes counts too.
+  uint64_t value_bytes() const {
+    const uint64_t resident = keys - std::min(keys, evicted_values);
+    const uint64_t of_key = index_keys == 0 ? 0 : (key_bytes - index_bytes) / index_keys;
+    return resident_bytes - std::min(resident_bytes, of_key * resident);
+  }
 };
 
 class Store {
@@ -197,8 +205,9 @@ class Store {
   // ---- Any thread ----
 
   // Reads what `backend` holds, for Restore. Takes about a second per million keys. DataLoss when a
-  // record cannot be read.
-  absl::StatusOr<std::shared_ptr<StoreContent>> ReadContent(std::shared_ptr<Backend> backend) const;
+  // record cannot be read; ResourceExhausted when reading all records would take over `room_bytes`.
+  absl::StatusOr<std::shared_ptr<StoreContent>> ReadContent(std::shared_ptr<Backend> backend,
+                                                            uint64_t room_bytes = UINT64_MAX) const;
 
   // Newest visible revision; 1 for a fresh store.
   int64_t revision() const;

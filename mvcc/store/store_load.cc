@@ -39,6 +39,8 @@ struct Loaded {
   uint32_t value_bytes = 0;
 };
 
+// What loading takes for each record, beside its bytes. Measured.
+constexpr uint64_t kBytesPerLoaded = 100;
 constexpr size_t kFarAhead = 16;
 constexpr size_t kNearAhead = 8;
 
@@ -57,8 +59,9 @@ struct NewestOfKey {
 
 class ContentLoader {
  public:
-  explicit ContentLoader(uint64_t resident_bytes_max)
+  explicit ContentLoader(uint64_t resident_bytes_max, uint64_t room_bytes = UINT64_MAX)
       : resident_bytes_max_(resident_bytes_max),
+        room_bytes_(room_bytes),
         newest_(0, HashOfKey(), SameKey{&loaded_}) {}
 
   absl::Status Scan(const View& view) {
@@ -157,7 +160,8 @@ class ContentLoader {
     const auto hash = static_cast<uint32_t>(absl::HashOf(added));
     const auto [newest, is_first] = newest_.insert({hash, 0, loaded_.size() - 1});
     if (!is_first) Supersede(*newest, loaded_.size() - 1);
-    return absl::OkStatus();
+    if (loaded_bytes_ + kBytesPerLoaded * loaded_.size() <= room_bytes_) return absl::OkStatus();
+    return absl::ResourceExhaustedError("mvcc: no memory to load the keys");
   }
 
   // Of a record that is not the last one of its key only key and revision are needed. A store with
@@ -207,6 +211,7 @@ class ContentLoader {
   }
 
   const uint64_t resident_bytes_max_;
+  const uint64_t room_bytes_;
   std::vector<Loaded> loaded_;
   absl::flat_hash_set<NewestOfKey, HashOfKey, SameKey> newest_;
   std::vector<KeyRevision> orphans_;
@@ -224,7 +229,8 @@ class ContentLoader {
 
 absl::StatusOr<std::unique_ptr<StoreContent>> StoreContent::Read(std::shared_ptr<Backend> backend,
                                                                  uint64_t full_scan_bytes_max,
-                                                                 uint64_t resident_bytes_max) {
+                                                                 uint64_t resident_bytes_max,
+                                                                 uint64_t room_bytes) {
   const std::unique_ptr<View> view = backend->NewView();
   auto content = std::make_unique<StoreContent>();
   ETCDD_ASSIGN_OR_RETURN(content->finished_compact,
@@ -243,7 +249,7 @@ absl::StatusOr<std::unique_ptr<StoreContent>> StoreContent::Read(std::shared_ptr
       ETCDD_LOG(kWarn, "the stored index cannot be used; reading all data instead",
                 {base::LogField(status)});
     }
-    ETCDD_RETURN_IF_ERROR(content->ReadKeyBucket(*view, resident_bytes_max));
+    ETCDD_RETURN_IF_ERROR(content->ReadKeyBucket(*view, resident_bytes_max, room_bytes));
   }
   content->backend = std::make_shared<VisibleBackend>(std::move(backend));
   return content;
@@ -267,8 +273,9 @@ absl::Status StoreContent::ReadIndex(const View& view) {
   return absl::OkStatus();
 }
 
-absl::Status StoreContent::ReadKeyBucket(const View& view, uint64_t resident_bytes_max) {
-  ContentLoader loader(resident_bytes_max);
+absl::Status StoreContent::ReadKeyBucket(const View& view, uint64_t resident_bytes_max,
+                                         uint64_t room_bytes) {
+  ContentLoader loader(resident_bytes_max, room_bytes);
   ETCDD_RETURN_IF_ERROR(loader.Scan(view));
   index->BuildSorted(loader.Build([&](int64_t lease, const Bytes& record) {
     leased.emplace_back(lease, record);

@@ -76,7 +76,8 @@ class StoreContent {
   // On any thread. Keeps up to `resident_bytes_max` of values, if it has to read them.
   static absl::StatusOr<std::unique_ptr<StoreContent>> Read(std::shared_ptr<Backend> backend,
                                                             uint64_t full_scan_bytes_max,
-                                                            uint64_t resident_bytes_max);
+                                                            uint64_t resident_bytes_max,
+                                                            uint64_t room_bytes = UINT64_MAX);
 
   std::shared_ptr<VisibleBackend> backend;
   std::unique_ptr<TreeIndex> index;
@@ -93,7 +94,7 @@ class StoreContent {
 
  private:
   absl::Status ReadIndex(const View& view);
-  absl::Status ReadKeyBucket(const View& view, uint64_t resident_bytes_max);
+  absl::Status ReadKeyBucket(const View& view, uint64_t resident_bytes_max, uint64_t room_bytes);
 };
 
 class StoreState {

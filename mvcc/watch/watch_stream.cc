@@ -43,7 +43,7 @@ bool IsEmpty(const KeyRange& range) {
 
 // Measured with a short key. The watcher has one copy of its range, and its group has another.
 size_t BytesOf(const Watcher& watcher) {
-  constexpr size_t kBytesPerWatcher = 256;
+  constexpr size_t kBytesPerWatcher = 224;
   const KeyRange& range = watcher.range;
   return kBytesPerWatcher + 2 * (HeapBytes(range.key.size()) + HeapBytes(range.end.size()));
 }
@@ -60,7 +60,7 @@ WatchStream::~WatchStream() {
   if (progress_timer_ != 0) state_->world.apply->Cancel(progress_timer_);
   for (const auto& [id, watcher] : watchers_) {
     Stop(watcher.get());
-    state_->watcher_bytes -= BytesOf(*watcher);
+    Count(*watcher, -1);
   }
   state_->streams.erase(number_);
 }
@@ -94,12 +94,18 @@ std::optional<int64_t> WatchStream::Create(const WatchCreate& create) {
   head.created = true;
   Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
   Watcher* const started = watcher.get();
-  state_->watcher_bytes += BytesOf(*started);
+  Count(*started, +1);
   watchers_.emplace(started->id, std::move(watcher));
   const int64_t id = started->id;
   Start(started);
   if (create.progress_notify) ArmProgressTimer();
   return id;
+}
+
+void WatchStream::Count(const Watcher& watcher, int change) {
+  const int64_t bytes = change * static_cast<int64_t>(BytesOf(watcher));
+  state_->watcher_bytes += static_cast<size_t>(bytes);
+  sink_->CountWatches(bytes);
 }
 
 void WatchStream::Start(Watcher* watcher) {
@@ -150,7 +156,7 @@ void WatchStream::Cancel(int64_t watch_id, std::string_view reason) {
   const bool was_in_parts = IsInParts(*it->second);
   if (was_in_parts) in_parts_ = nullptr;
   Stop(it->second.get());
-  state_->watcher_bytes -= BytesOf(*it->second);
+  Count(*it->second, -1);
   watchers_.erase(it);
   WatchHead head;
   head.watch_id = watch_id;

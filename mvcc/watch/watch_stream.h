@@ -41,6 +41,8 @@ class WatchSink {
   virtual bool SendReply(base::Reply response) { return Send(std::move(response), {}); }
   // How many times the length of a response it takes to send one.
   virtual size_t copies() const { return 1; }
+  // The memory of the stream's watches has changed by so many bytes.
+  virtual void CountWatches(int64_t /*change*/) {}
   // Who the client is, for reports; empty for a watch of the member itself.
   virtual std::string CallerName() const { return {}; }
 };
@@ -109,6 +111,8 @@ class WatchStream {
 
  private:
   int64_t TakeAutomaticId();
+  // The watcher is made (+1) or destroyed (-1).
+  void Count(const Watcher& watcher, int change);
   void Start(Watcher* watcher);
   void Stop(Watcher* watcher);
   void SendFragments(Watcher* watcher, std::string_view header_field, const OutgoingEvents& events);

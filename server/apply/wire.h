@@ -15,6 +15,10 @@
 
 #include "server/base/bytes.h"
 
+namespace etcdd::base {
+struct MemoryOwner;
+}
+
 namespace etcdd::apply {
 
 struct PutView {
@@ -42,6 +46,8 @@ struct RangeView {
   int64_t max_create_revision = 0;
   // Not of the message: true once nobody waits for the answer, from any thread. Null: never.
   const std::atomic<bool>* cancelled = nullptr;
+  // Nor is this: who holds the memory of the reply. Null: the member itself.
+  base::MemoryOwner* owner = nullptr;
 
   bool has_filters() const {
     return min_mod_revision != 0 || max_mod_revision != 0 || min_create_revision != 0 ||

@@ -17,7 +17,7 @@ etcdd_library(
     log/journal.cc
     log/log_queue.cc
     log/log_rotation.cc
-    memory_pool.cc
+    memory_account.cc
     metrics.cc
     random.cc
     reply_pieces.cc
@@ -54,7 +54,7 @@ etcdd_library(
     log/log_time.h
     log/quiet_thread.h
     log/repeated_lines.h
-    memory_pool.h
+    memory_account.h
     metrics.h
     random.h
     recent_clock.h

@@ -97,6 +97,7 @@ absl::Status DaemonClients::ListenForMonitoring() {
   monitoring_memory_.open_bytes_max = 0;
   monitoring_memory_.newcomer_bytes_max = kMonitoringConnectionsBytesMax;
   monitoring_memory_.requests_bytes_max = kMonitoringRequestsBytesMax;
+  monitoring_memory_.reserve_bytes = 4 * kMonitoringRequestsBytesMax;
   options.client_memory = &monitoring_memory_;
   options.http1.handler = &monitoring_handler_;
   monitoring_door_.emplace(loop_, options);

@@ -39,6 +39,7 @@
 #include "server/daemon/upkeep.h"
 #include "server/daemon/vitals.h"
 #include "server/discovery/discovery.h"
+#include "server/images/snapshot_installer.h"
 #include "server/lifecycle/member_run.h"
 #include "server/lifecycle/options.h"
 #include "server/lifecycle/repair/repair.h"
@@ -110,8 +111,9 @@ class Daemon {
     // The watch may not have seen a loss yet. Close writes, and a failure would lead to a repair.
     StopIfLost(held_->Check(), &stop_signal_);
     Close();
-    return failed_ ? 1 : 0;
+    return failure_.ok() || restarts() ? 0 : 1;
   }
+  bool restarts() const { return RestartsToLoad(failure_); }
   // Why this member ended, if its files were found damaged.
   std::optional<repair::Damage> damage() const {
     return run_.has_value() && !access_refused_ ? run_->damage() : std::nullopt;
@@ -201,8 +203,8 @@ class Daemon {
     parts.clients = &memory_.clients();
     parts.process_bytes = [this] { return AnonymousBytes(*fs_); };
     parts.disk_free_bytes = [this] { return disk_space_.free_bytes(); };
-    parts.on_fatal = [this](const absl::Status&) {
-      failed_ = true;
+    parts.on_fatal = [this](const absl::Status& status) {
+      failure_ = status;
       loop_.Stop();
     };
     parts.on_removed = [this] { loop_.Stop(); };
@@ -221,7 +223,7 @@ class Daemon {
                                  [this](v1::Vitals* vitals) { AddVitals(vitals); }});
     AddFeatureGauges(config_.features, &metrics_);
     os::AddProcessMetrics(&metrics_);
-    memory_.AddMetrics(&metrics_);
+    memory_.AddMetrics(server_, &metrics_);
     Maintenance* const maintenance = &server_->maintenance();
     auto_compactor_ = NewAutoCompactor(config_, server_, maintenance);
     corruption_checker_ = NewCorruptionChecker(config_, server_, maintenance, host_.peer_client());
@@ -349,7 +351,7 @@ class Daemon {
   DaemonAuditLog audit_log_;
   bool access_refused_ = false;
   bool serving_ = false;
-  bool failed_ = false;
+  absl::Status failure_;
 };
 
 absl::StatusOr<DamagedPart> RepairFiles(const Config& config, const repair::Damage& damage,
@@ -387,17 +389,21 @@ int RunDaemon(const Config& config) {
   const auto held = HoldDataDir(DataDir(config.data_dir, config.wal_dir));
   int stop_signal = 0;
   int code = 0;
+  Config next_config = config;
   const absl::Status repaired = RunAndRepair(
       *clock,
       [&](const RepairCounts& repairs) -> std::optional<repair::Damage> {
         code = 0;
-        if (stop_signal != 0) return std::nullopt;  // in the last moment of a repair
-        Daemon daemon(config, held, repairs, &stop_signal);
-        code = daemon.Run();
-        return stop_signal == 0 ? daemon.damage() : std::nullopt;
+        while (stop_signal == 0) {  // it may have come in the last moment of a repair
+          Daemon daemon(next_config, held, repairs, &stop_signal);
+          code = daemon.Run();
+          if (!daemon.restarts()) return stop_signal == 0 ? daemon.damage() : std::nullopt;
+          next_config.force_new_cluster = false;  // the operator has asked for that once
+        }
+        return std::nullopt;
       },
       [&](const repair::Damage& damage) {
-        return RepairFiles(config, damage, held, *clock, &stop_signal);
+        return RepairFiles(next_config, damage, held, *clock, &stop_signal);
       });
   if (!repaired.ok()) StopIfLost(held->Check(), &stop_signal);
   if (stop_signal == kDirectoryLost) return kDirectoryLostExitCode;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/numbers.h"
@@ -25,12 +26,27 @@ constexpr char kPurgeAll[] = "arena.4096.purge";
 
 // Keys that are passed in one step of giving back values.
 constexpr uint64_t kKeysPerStep = 4096;
+constexpr int kRoundsPerSecond = 10;
+constexpr uint64_t kWorthReturningBytes = uint64_t{4} << 20;
 
 void ReturnFreedMemory() {
   if (mallctl == nullptr) return;
   if (mallctl(kPurgeAll, nullptr, nullptr, nullptr, 0) != 0) {
     ETCDD_LOG(kDebug, "failed to give freed memory back");
   }
+}
+
+// The pages that hold live allocations, and the allocator's own. Some may never have been touched.
+uint64_t HeapBytes() {
+  uint64_t epoch = 1;  // writing it refreshes the statistics
+  size_t active = 0;
+  size_t metadata = 0;
+  size_t size = sizeof(size_t);
+  const bool is_known = mallctl != nullptr &&
+                        mallctl("epoch", nullptr, nullptr, &epoch, sizeof(epoch)) == 0 &&
+                        mallctl("stats.active", &active, &size, nullptr, 0) == 0 &&
+                        mallctl("stats.metadata", &metadata, &size, nullptr, 0) == 0;
+  return is_known ? active + metadata : UINT64_MAX;
 }
 
 // For a host that hides /proc/meminfo, as systemd's ProcSubset=pid does. Only for the start: a
@@ -63,7 +79,7 @@ DaemonMemory::DaemonMemory(base::FileSystem& fs, const Config& config)
       told_bytes_(config.memory_limit_bytes),
       found_(OrPartOfMachine(Find())),
       budget_(Divide(found_.bytes)) {
-  LimitClients(budget_);
+  ReturnFreedMemory();  // of an earlier run in this process
 }
 
 MemoryLimit DaemonMemory::Find() const {
@@ -84,15 +100,11 @@ MemoryBudget DaemonMemory::budget() const {
   return budget_;
 }
 
-void DaemonMemory::LimitClients(const MemoryBudget& budget) {
-  clients_.requests_bytes_max = static_cast<int64_t>(budget.requests_bytes_max);
-  clients_.replies_bytes_max = static_cast<int64_t>(budget.replies_bytes_max);
-}
-
 void DaemonMemory::LimitPeers(base::ClientMemory* peers) const {
   const auto requests = static_cast<int64_t>(budget().requests_bytes_max);
   // The longest entry still fits into what may be unfinished.
   peers->requests_bytes_max = requests / 2;
+  peers->reserve_bytes = 2 * requests;
   peers->open_bytes_max = std::clamp<int64_t>(requests / 2, 4 << 20, 64 << 20);
   peers->newcomer_bytes_max = peers->open_bytes_max;
 }
@@ -101,6 +113,7 @@ void DaemonMemory::LogDivision(const MemoryBudget& budget, const std::string& so
   ETCDD_LOG(kInfo, "memory that this member may use",
             {{"limit-bytes", budget.limit_bytes},
              {"source", source},
+             {"pool-bytes", budget.pool_bytes},
              {"values-bytes-max", budget.values_bytes_max},
              {"index-bytes-max", budget.index_bytes_max},
              {"raft-entries-bytes-max", budget.raft_entries_bytes_max},
@@ -141,24 +154,19 @@ void DaemonMemory::LimitRequests(Config* config) const {
   config->request_bytes_max = memory.request_bytes_max;
 }
 
-MemoryBudget DaemonMemory::Renew(LocalMember* server, base::Strand* loop) {
+void DaemonMemory::Renew(LocalMember* server, base::Strand* loop) {
   const MemoryLimit limit = Find();
-  const MemoryBudget former = budget();
-  if (limit.bytes == 0 || limit.bytes == former.limit_bytes) return former;
+  if (limit.bytes == 0 || limit.bytes == budget().limit_bytes) return;
   const MemoryBudget now = Divide(limit.bytes);
   {
     const absl::MutexLock lock(&mu_);
     budget_ = now;
   }
   LogDivision(now, limit.source);
-  loop->Post([this, server, now] {
-    LimitClients(now);
-    server->memory().SetBudget(now);
-  });
-  return now;
+  loop->Post([server, now] { server->memory().SetBudget(now); });
 }
 
-void DaemonMemory::AddMetrics(base::Metrics* metrics) const {
+void DaemonMemory::AddMetrics(const LocalMember* server, base::Metrics* metrics) const {
   metrics->AddGaugeFunction("etcdd_memory_limit_bytes",
                             "Memory that the process may use; 0: not known.", {},
                             [this] { return static_cast<double>(budget().limit_bytes); });
@@ -166,6 +174,14 @@ void DaemonMemory::AddMetrics(base::Metrics* metrics) const {
                             "Memory of the process that no file backs, which the kernel cannot "
                             "take away.",
                             {}, [fs = &fs_] { return static_cast<double>(AnonymousBytes(*fs)); });
+  metrics->AddGaugeFunction(
+      "etcdd_memory_unaccounted_bytes",
+      "Memory that the process has in use, less what its parts hold.", {}, [this, server] {
+        const uint64_t booked =
+            server->memory().BookedBytes() + server->store().backend()->MemoryBytes();
+        return static_cast<double>(std::min(AnonymousBytes(fs_), HeapBytes())) -
+               static_cast<double>(booked);
+      });
   metrics->AddCounterFunction("etcdd_memory_refusals_total",
                               "Connections, streams, headers and watches of clients that were "
                               "refused for lack of memory.",
@@ -174,25 +190,38 @@ void DaemonMemory::AddMetrics(base::Metrics* metrics) const {
 
 void DaemonMemory::Govern(LocalMember* server, base::Strand* loop) {
   if (found_.bytes == 0) return;
-  mvcc::Store* const store = &server->store();
-  MemoryGovernor::Hooks hooks;
-  hooks.budget = [this, server, loop] { return Renew(server, loop); };
-  hooks.process_bytes = [fs = &fs_] { return AnonymousBytes(*fs); };
-  hooks.store_use = [server, store] {
-    const mvcc::StoreStats stats = store->stats();
-    return MemoryGovernor::StoreUse{stats.key_bytes + server->memory().bytes_beside_index(),
-                                    stats.resident_bytes};
-  };
-  hooks.set_values_bytes_max = [store](uint64_t bytes) { store->SetResidentBytesMax(bytes); };
-  hooks.drop_values = [store] { return store->GiveBack(kKeysPerStep); };
-  hooks.return_freed = ReturnFreedMemory;
   strand_ = base::NewThreadStrand("etcdd-memory");
-  governor_.emplace(strand_.get(), std::move(hooks));
-  governor_->Start();
+  strand_->Post([=, this, strand = strand_.get()] { ShrinkCaches(server, loop, strand, 0); });
+}
+
+void DaemonMemory::ShrinkCaches(LocalMember* server, base::Strand* loop, base::Strand* strand,
+                                uint64_t round) {
+  if (round % kRoundsPerSecond == 0) Renew(server, loop);
+  const MemoryBudget now = budget();
+  const uint64_t usable = UsableBytes(now.sized_for_bytes());
+  uint64_t process = AnonymousBytes(fs_);
+  const uint64_t others = server->memory().Reconcile(process, HeapBytes);
+  const bool has_grown = others > std::exchange(other_bytes_, others) + now.replies_bytes_max / 2;
+  // The allocator gives memory back only while it is used, and clients that have left use none.
+  other_bytes_peak_ = std::max(other_bytes_peak_, others);
+  if (other_bytes_peak_ - others > std::max(kWorthReturningBytes, other_bytes_peak_ / 4) ||
+      process > usable / 8 * 7) {
+    other_bytes_peak_ = others;
+    ReturnFreedMemory();
+    process = AnonymousBytes(fs_);
+  }
+  mvcc::Store& store = server->store();
+  store.SetResidentBytesMax(ValuesBytesMax(now, others, store.stats().resident_bytes, process));
+  bool has_evicted = false;
+  while (!stopped_ && store.GiveBack(kKeysPerStep)) has_evicted = true;
+  // Whoever the values have made way for waits until the process is smaller.
+  if (has_evicted && (has_grown || process > usable)) ReturnFreedMemory();
+  strand->PostAfter(absl::Seconds(1) / kRoundsPerSecond,
+                    [=, this] { ShrinkCaches(server, loop, strand, round + 1); });
 }
 
 void DaemonMemory::Stop() {
-  if (governor_.has_value()) governor_->Stop();
+  stopped_ = true;
   strand_.reset();
 }
 

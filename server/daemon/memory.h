@@ -10,9 +10,9 @@
 //
 // Not thread-safe, but for budget().
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 
 #include "absl/base/thread_annotations.h"
@@ -23,7 +23,6 @@
 #include "server/base/strand.h"
 #include "server/config/config.h"
 #include "server/os/memory/memory_budget.h"
-#include "server/os/memory/memory_governor.h"
 #include "server/os/memory/memory_limit.h"
 
 namespace etcdd::server {
@@ -44,22 +43,22 @@ class DaemonMemory {
   void LimitPeers(base::ClientMemory* peers) const;
   // What is in force. From any thread.
   MemoryBudget budget() const;
-  // Where the front door counts.
+  // Where the front door counts. The server sets its limits.
   base::ClientMemory& clients() { return clients_; }
-  void AddMetrics(base::Metrics* metrics) const;
+  void AddMetrics(const LocalMember* server, base::Metrics* metrics) const;
 
-  // `loop` is the server's, and that of the front door.
+  // Starts the thread that shrinks the caches. `loop` is the server's, and that of the front door.
   void Govern(LocalMember* server, base::Strand* loop);
-  // Joins the governor's thread.
+  // Joins that thread.
   void Stop();
 
  private:
   MemoryLimit Find() const;
   MemoryBudget Divide(uint64_t limit_bytes) const;
   static void LogDivision(const MemoryBudget& budget, const std::string& source);
-  void LimitClients(const MemoryBudget& budget);
-  // Reads the limit again. On the governor's strand.
-  MemoryBudget Renew(LocalMember* server, base::Strand* loop);
+  // These two run on `strand_`, which a busy loop does not hold up. Renew reads the limit again.
+  void Renew(LocalMember* server, base::Strand* loop);
+  void ShrinkCaches(LocalMember* server, base::Strand* loop, base::Strand* strand, uint64_t round);
 
   base::FileSystem& fs_;
   const uint64_t told_bytes_;  // by the operator; 0: nothing
@@ -67,7 +66,9 @@ class DaemonMemory {
   mutable absl::Mutex mu_;
   MemoryBudget budget_ ABSL_GUARDED_BY(mu_);
   base::ClientMemory clients_;
-  std::optional<MemoryGovernor> governor_;
+  uint64_t other_bytes_ = 0;       // of the pool, beside values, in the last round
+  uint64_t other_bytes_peak_ = 0;  // since freed memory was given back
+  std::atomic<bool> stopped_ = false;
   std::unique_ptr<base::Strand> strand_;
 };
 

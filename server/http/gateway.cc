@@ -52,7 +52,7 @@ void Gateway::Serve(std::string_view path, std::shared_ptr<net::Http1Exchange> e
   if (!request.ok()) return exchange->Respond(ErrorAnswer(request.status()));
   if (!route->streaming()) return ServeUnary(*route, *std::move(request), std::move(exchange));
   const bool renews = std::string_view(route->method).ends_with("/LeaseKeepAlive");
-  if (parts_.clients != nullptr && !parts_.clients->HasRoom(0) && !renews) {
+  if (!parts_.clients->HasRoom(request->owner.get(), 0) && !renews) {
     return exchange->Respond(StreamErrorAnswer(parts_.clients->Refuse()));
   }
   std::make_shared<GatewayStream>(parts_, *route, *std::move(request), limits_,

@@ -49,6 +49,7 @@ class GatewayCall final : public rpc::Call, public std::enable_shared_from_this<
     return request_.Find(name);
   }
   std::string_view peer() const override { return request_.peer; }
+  base::MemoryOwner* memory_owner() const override { return request_.owner.get(); }
   absl::Duration deadline() const override { return deadline_; }
   std::string_view request() const override { return message_; }
   bool cancelled() const override { return cancelled_; }

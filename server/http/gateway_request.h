@@ -4,6 +4,7 @@
 //
 // Values and free functions; confined to their user.
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,6 +21,7 @@ struct GatewayRequest {
   std::vector<std::pair<std::string, std::string>> metadata;  // names in lower case
   absl::Duration timeout = absl::InfiniteDuration();
   std::string peer;
+  std::shared_ptr<base::MemoryOwner> owner;
 
   // First value, if any.
   std::optional<std::string_view> Find(std::string_view name) const;

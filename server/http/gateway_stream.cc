@@ -78,7 +78,7 @@ void GatewayStream::DeliverMessages() {
     }
   }
   if (exchange_ == nullptr) return;
-  if (arriving_.Set(splitter_.Shrink()) && parts_.clients->HasTooManyUnfinished()) {
+  if (arriving_.Set(splitter_.Shrink()) && parts_.clients->HasTooManyUnfinished(memory_owner())) {
     return Finish(base::TooManyUnfinishedError());
   }
   if (!body_ended_) exchange_->HoldBody(send_blocked_);

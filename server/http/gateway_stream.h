@@ -40,6 +40,7 @@ class GatewayStream final : public rpc::Stream,
     return request_.Find(name);
   }
   std::string_view peer() const override { return request_.peer; }
+  base::MemoryOwner* memory_owner() const override { return request_.owner.get(); }
   absl::Duration deadline() const override { return deadline_; }
   void SetEvents(Events events) override { events_ = std::move(events); }
   using rpc::Stream::Send;
@@ -76,10 +77,11 @@ class GatewayStream final : public rpc::Stream,
   base::TimerId timer_ = 0;
   Events events_;
   MessageSplitter splitter_;
-  base::Reservation arriving_{&parts_.clients->arriving};  // in it
+  base::MemoryAccount arriving_{&parts_.clients->arriving, request_.owner.get()};  // in it
   std::list<std::string> queued_;  // messages behind the one that the encoder has
   bool encoding_ = false;
-  base::Reservation queued_bytes_{&parts_.clients->unread_text};  // since the encoder was last idle
+  // Since the encoder was last idle.
+  base::MemoryAccount queued_bytes_{&parts_.clients->unread_text, request_.owner.get()};
   std::optional<absl::Status> end_;  // what follows the queued messages
   bool started_ = false;       // status and header of the answer are sent
   bool send_blocked_ = false;  // Send said false, on_writable is owed

@@ -19,7 +19,8 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
       : parts_(parts),
         reply_(std::move(reply)),
         steps_(reply_, prototype),
-        exchange_(std::move(exchange)) {}
+        exchange_(std::move(exchange)),
+        held_(nullptr, exchange_->request().owner.get()) {}
 
   void Start() {
     CountReply(+1);
@@ -31,7 +32,8 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   }
 
  private:
-  void CountReply(int change) const {
+  void CountReply(int change) {
+    held_.Add(change * static_cast<int64_t>(reply_.size()));
     parts_.clients->CountUnread(reply_.text().size(), reply_.records(), change);
   }
 
@@ -68,6 +70,7 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   const base::Reply reply_;
   JsonSteps steps_;                               // the encoder's, while it makes a piece
   std::shared_ptr<net::Http1Exchange> exchange_;  // null once answered or gone
+  base::MemoryAccount held_;
   bool started_ = false;
   bool blocked_ = false;  // until the client has read
 };

@@ -5,6 +5,15 @@
 #include "server/base/status_macros.h"
 
 namespace etcdd::server {
+namespace {
+
+constexpr char kRestartText[] =
+    "no memory to load the leader's snapshot beside the present keys; this member closes its "
+    "connections and starts again from the snapshot";
+
+}  // namespace
+
+bool RestartsToLoad(const absl::Status& status) { return status.message() == kRestartText; }
 
 SnapshotInstaller::Sink SnapshotInstaller::Receive(const raft::Message& message) const {
   if (!lifetime_.token() || message.snapshot == nullptr || parts_.save == nullptr) {
@@ -16,23 +25,27 @@ SnapshotInstaller::Sink SnapshotInstaller::Receive(const raft::Message& message)
 void SnapshotInstaller::Install(uint64_t index, Done done) {
   ETCDD_CHECK(!installing_);
   installing_ = true;
+  const uint64_t room_bytes = parts_.room_bytes();
   // A flush or a step of a compaction that is under way there ends first.
-  parts_.background->Post(
-      [this, alive = lifetime_.token(), index, done = std::move(done)]() mutable {
-        parts_.strand->Post([this, alive, image = Load(index), done = std::move(done)]() mutable {
+  parts_.background->Post([=, this, alive = lifetime_.token(), done = std::move(done)]() mutable {
+    parts_.strand->Post(
+        [this, alive, image = Load(index, room_bytes), done = std::move(done)]() mutable {
           if (!alive) return;
           installing_ = false;
           done(std::move(image));
         });
-      });
+  });
 }
 
-absl::StatusOr<InstalledSnapshot> SnapshotInstaller::Load(uint64_t index) const {
+absl::StatusOr<InstalledSnapshot> SnapshotInstaller::Load(uint64_t index,
+                                                          uint64_t room_bytes) const {
   InstalledSnapshot image;
   ETCDD_FAILPOINT(applyBeforeOpenSnapshot);
   ETCDD_ASSIGN_OR_RETURN(image.backend, parts_.install(index));
   ETCDD_FAILPOINT(applyAfterOpenSnapshot);
-  ETCDD_ASSIGN_OR_RETURN(image.content, parts_.store->ReadContent(image.backend));
+  auto content = parts_.store->ReadContent(image.backend, room_bytes);
+  if (absl::IsResourceExhausted(content.status())) return absl::AbortedError(kRestartText);
+  ETCDD_ASSIGN_OR_RETURN(image.content, std::move(content));
   return image;
 }
 

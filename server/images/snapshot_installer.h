@@ -2,6 +2,8 @@
 
 // Receives the database snapshot that a leader sends, and prepares it as this member's state
 // (BOOT-054). The slow part runs in the background, while reads still use the previous state.
+// If the keys of both states do not fit into memory together, the member restarts within its
+// process instead: the snapshot is its backend by then.
 //
 // Confined to the loop.
 
@@ -28,6 +30,9 @@ struct InstalledSnapshot {
   std::shared_ptr<mvcc::StoreContent> content;
 };
 
+// Whether a member that has stopped with `status` is to run again, to load a snapshot.
+bool RestartsToLoad(const absl::Status& status);
+
 class SnapshotInstaller {
  public:
   using Sink = absl::StatusOr<std::unique_ptr<consensus::ImageSink>>;
@@ -41,6 +46,8 @@ class SnapshotInstaller {
     std::function<Sink(const raft::Snapshot&)> save;
     // Turns a saved snapshot into the backend (install_image.h). Runs on `background`.
     std::function<absl::StatusOr<std::shared_ptr<mvcc::Backend>>(uint64_t index)> install;
+    // The memory that loading a snapshot may take beside the present keys.
+    std::function<uint64_t()> room_bytes = [] { return UINT64_MAX; };
   };
   explicit SnapshotInstaller(Parts parts) : parts_(std::move(parts)) {}
   ~SnapshotInstaller() { Stop(); }
@@ -56,7 +63,7 @@ class SnapshotInstaller {
   void Stop() { lifetime_.End(); }
 
  private:
-  absl::StatusOr<InstalledSnapshot> Load(uint64_t index) const;
+  absl::StatusOr<InstalledSnapshot> Load(uint64_t index, uint64_t room_bytes) const;
 
   const Parts parts_;
   bool installing_ = false;

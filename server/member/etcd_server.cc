@@ -85,9 +85,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   own_.users = std::make_unique<Users>(
       Users::Parts{parts_.strand, parts_.passwords, parts_.random, &auth(), this},
       options_.bcrypt_cost);
-  own_.read_admission = std::make_unique<ReadAdmission>(
-      parts_.strand, parts_.clients,
-      ReadAdmission::Limits{options_.memory.replies_bytes_max, options_.memory.reply_bytes_max});
+  own_.read_admission =
+      std::make_unique<ReadAdmission>(parts_.strand, parts_.clients, &own_.budget);
   own_.leases = std::make_unique<Leases>(
       Leases::Parts{
           parts_.strand, parts_.clock, parts_.random, own_.metrics, &own_.state->lessor(), &auth(),
@@ -190,7 +189,7 @@ void EtcdServer::MakeWatchHub() {
   world.header = [this](int64_t revision) {
     return apply::EncodeHeader(own_.identity, revision, applied_term());
   };
-  world.has_room = [this] { return own_.read_admission->RoomForEvents() > 0; };
+  world.has_room = [this] { return parts_.clients->RoomForEvents() > 0; };
   world.removal_is_awaited = [this] { return own_.compactions->awaited(); };
   world.on_failure = [this](absl::Status status) { Fail(status); };
   mvcc::WatchHubOptions options;
@@ -208,8 +207,15 @@ void EtcdServer::MakeWatchHub() {
 }
 
 void EtcdServer::MakeApplyLoop(uint64_t index, uint64_t log_term) {
-  own_.installer = std::make_unique<SnapshotInstaller>(SnapshotInstaller::Parts{
-      parts_.strand, parts_.background, &store(), parts_.save_image, parts_.install_image});
+  const auto room_bytes = [this] {
+    const uint64_t held =
+        own_.memory->index_guard().bytes() + Positive(parts_.clients->lasting.bytes());
+    // A restart is not worth it if it frees little.
+    return held < own_.budget.pool_bytes / 16 ? UINT64_MAX : Less(own_.budget.pool_bytes, held);
+  };
+  own_.installer = std::make_unique<SnapshotInstaller>(
+      SnapshotInstaller::Parts{parts_.strand, parts_.background, &store(), parts_.save_image,
+                               parts_.install_image, room_bytes});
   apply::ApplierParts applier = ApplierPartsOf(*own_.state);
   applier.quota = own_.quota.get();
   applier.metrics = own_.metrics;
@@ -241,7 +247,7 @@ void EtcdServer::MakeRequestPath() {
   own_.writes = std::make_unique<Writes>(
       Writes::Parts{&store(), &auth(), &own_.state->lessor(), &own_.memory->index_guard(),
                     &own_.budget, own_.reads.get(), own_.versions.get(), this, parts_.process_bytes,
-                    parts_.strand, parts_.reader, &prefix_quotas()},
+                    parts_.strand, parts_.reader, &prefix_quotas(), &own_.memory->deletions()},
       Writes::Options{options_.changes_at_once_max, options_.request_bytes_max});
   own_.maintenance = std::make_unique<Maintenance>(Maintenance::Parts{
       parts_.strand, parts_.hasher, parts_.clock, own_.metrics, &store(), &own_.state->backend(),
@@ -256,7 +262,7 @@ void EtcdServer::MakeRequestPath() {
                           this, &own_.metrics->registry});
   own_.overview = std::make_unique<Overview>(this, &own_.network);
   own_.top = std::make_unique<Top>(
-      Top::Parts{parts_.clock, &cluster(), &own_.network, own_.watch_hub.get()},
+      Top::Parts{parts_.clock, &cluster(), &own_.network, own_.watch_hub.get(), parts_.clients},
       Top::Options{own_.identity.cluster_id, own_.identity.member_id,
                    options_.timeouts().Question()});
 }
@@ -385,7 +391,7 @@ void EtcdServer::CheckInvariants() const {
 }
 
 void EtcdServer::BecomeReady() {
-  own_.memory->MeasureIndex();
+  own_.memory->Measure();
   own_.versions->Ask();
   if (own_.on_ready) std::exchange(own_.on_ready, nullptr)();
 }
@@ -408,7 +414,11 @@ void EtcdServer::StopAsRemoved() {
 
 void EtcdServer::Fail(const absl::Status& status) {
   if (own_.stopped) return;
-  ETCDD_LOG(kFatal, "this member cannot go on and stops", {base::LogField(status)});
+  if (RestartsToLoad(status)) {
+    ETCDD_LOG(kWarn, "this member restarts", {base::LogField(status)});
+  } else {
+    ETCDD_LOG(kFatal, "this member cannot go on and stops", {base::LogField(status)});
+  }
   // With a damaged log it must not say anything more.
   if (PartDamagedBy(status) == DamagedPart::kStorage && is_leader()) {
     EndService(ApiError(ErrorId::kStopped));
@@ -432,7 +442,7 @@ void EtcdServer::Housekeeping() {
     own_.members->NoteEtcd(own_.versions->beside_etcd());
     own_.compactions->Kick();  // a read may have held one up
     own_.defragmenter->OnTick();
-    own_.memory->WatchIndex();
+    own_.memory->OnTick();
     own_.no_space->OnTick();
     own_.quota_changes->OnTick();
     own_.overview->OnTick();

@@ -119,7 +119,8 @@ void MemberEvents::OnSelfRemoved() {
 
 // Late replies that wait for admission hold what they have read so far, and it is not counted.
 uint64_t MemberEvents::RoomForResults() const {
-  return own_.read_admission->has_waiting() ? 0 : own_.read_admission->RoomForEvents();
+  if (own_.read_admission->has_waiting()) return 0;
+  return std::min(own_.read_admission->Room(nullptr), own_.budget.replies_bytes_max);
 }
 
 SnapshotPoint MemberEvents::PresentState() const {

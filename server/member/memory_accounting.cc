@@ -5,60 +5,16 @@
 #include <utility>
 
 #include "mvcc/watch/watch_hub.h"
-#include "server/base/log.h"
-#include "server/base/status_macros.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/admission/read_admission.h"
 #include "server/member/etcd_server_limits.h"
 #include "server/member/proposals.h"
 
 namespace etcdd::server {
-namespace {
-
-// Of a new watch's keys, with the one in its request.
-constexpr uint64_t kWatchKeyCopies = 3;
-// Some dozen TLS handshakes at a time.
-constexpr int64_t kNewcomerBytesMin = 6 << 20;
-
-// Clients get three quarters of what the keys leave free, so that there is room for new keys. A
-// third of all that they get is for reserves and newcomers (net/connection_memory.h).
-void ShareWithClients(uint64_t own_bytes, uint64_t left_by_keys, base::ClientMemory* clients) {
-  const uint64_t all = own_bytes + left_by_keys / 4 * 3;
-  clients->open_bytes_max =
-      static_cast<int64_t>(std::min<uint64_t>(all / 3 * 2, base::ClientMemory::kPlentyBytes));
-  clients->newcomer_bytes_max = std::max(clients->open_bytes_max / 4, kNewcomerBytesMin);
-  clients->NoteRoom();
-}
-
-// A start is refused only if the end of a lease cannot fit. This tells that it may not.
-void WarnOfLeaseEnd(const IndexGuard& guard, const lease::Lessor& lessor,
-                    const MemoryBudget& memory) {
-  const auto fits = [&](uint64_t limit) {
-    return guard.bytes() + EmptyMemberBytes(DivideMemory(limit)) < limit;
-  };
-  uint64_t enough = std::max(memory.limit_bytes, kMemoryLimitBytesMin);
-  if (memory.limit_bytes == 0 || lessor.LargeLeases().empty() || fits(enough)) return;
-  while (!fits(enough)) enough += kMemoryLimitBytesMin;
-  ETCDD_LOG(kWarn,
-            "too little memory for a lease; when the largest one ends, the member may pass its "
-            "limit",
-            {{"limit-bytes", memory.limit_bytes}, {"needed-bytes", enough}});
-}
-
-// Without the keys, which are part of the records as well as of the index.
-uint64_t ValueBytes(const mvcc::StoreStats& store) {
-  const uint64_t resident = store.keys - std::min(store.keys, store.evicted_values);
-  const uint64_t key_bytes =
-      store.index_keys == 0 ? 0 : (store.key_bytes - store.index_bytes) / store.index_keys;
-  return store.resident_bytes - std::min(store.resident_bytes, key_bytes * resident);
-}
-
-}  // namespace
 
 void MemoryAccounting::SetBudget(const MemoryBudget& memory) {
   own_.budget = memory;
   index_guard_.set_bytes_max(memory.index_bytes_max);
-  own_.read_admission->SetLimits({memory.replies_bytes_max, memory.reply_bytes_max});
   own_.watch_hub->SetRingBytesMax(memory.watch_ring_bytes_max);
   own_.watch_hub->SetResponseBytesMax(WatchResponseBytesMax(memory));
   own_.raft->SetLogLimits(
@@ -66,84 +22,124 @@ void MemoryAccounting::SetBudget(const MemoryBudget& memory) {
   own_.state->backend()->SetMemory({memory.block_cache_bytes, memory.write_buffer_bytes});
   if (own_.stopped) return;
   const IndexGuard::State before = index_guard_.state();
-  WatchIndex();
-  // MeasureIndex has looked if the state has changed.
-  if (index_guard_.state() == before)
-    WarnOfLeaseEnd(index_guard_, own_.state->lessor(), own_.budget);
+  OnTick();
+  // Measure has looked if the state has changed.
+  if (index_guard_.state() == before) index_guard_.WarnOfLeaseEnd(memory);
 }
 
-uint64_t MemoryAccounting::WatchBytes() const { return own_.watch_hub->stats().watcher_bytes; }
-
-// Watches with long keys arrive faster than the guard is updated.
-absl::Status MemoryAccounting::CheckRoomForWatch(size_t key_bytes) const {
-  ETCDD_RETURN_IF_ERROR(index_guard_.CheckLease());
-  base::ClientMemory* const clients = own_.host.clients;
-  clients->watches.Set(WatchBytes());
-  if (clients->HasRoom(kWatchKeyCopies * key_bytes)) return absl::OkStatus();
-  clients->Refuse().IgnoreError();  // watches have a text of their own
-  return absl::ResourceExhaustedError(
-      "etcdserver: no memory for new leases and watches on this member; cancel some watches, use "
-      "another member, or raise this member's memory limit");
+uint64_t MemoryAccounting::BookedBytes() const {
+  const mvcc::StoreStats store = member_.store().stats();
+  const base::ClientMemory& clients = *own_.host.clients;
+  return store.key_bytes + store.value_bytes() + booked_beside_store_ +
+         Positive(clients.held() - clients.sockets.bytes() + deletions_.bytes());
 }
 
-void MemoryAccounting::MeasureIndex() {
+uint64_t MemoryAccounting::Reconcile(uint64_t process_bytes, absl::FunctionRef<uint64_t()> heap) {
+  const uint64_t before = BookedBytes() + outside_reserve_;
+  const uint64_t used = process_bytes > before ? std::min(process_bytes, heap()) : 0;
+  // The loop allocates and frees meanwhile.
+  unaccounted_ = Less(used, std::max(before, BookedBytes() + outside_reserve_));
+  return member_.store().stats().key_bytes + taken_beside_keys_ + unaccounted_ +
+         Positive(own_.host.clients->held() + deletions_.bytes());
+}
+
+// Clients keep a little whatever else grows, or nobody could compact or delete.
+uint64_t MemoryAccounting::OpenBytesMax(uint64_t taken_bytes) const {
+  const uint64_t reserve = own_.budget.transient_bytes_min;
+  return std::max(Less(own_.budget.pool_bytes, taken_bytes + reserve), reserve / 2);
+}
+
+void MemoryAccounting::LimitClients(uint64_t taken_bytes) {
+  const MemoryBudget& budget = own_.budget;
+  outside_reserve_ = kProgramBytes + StorageBytesMax(budget);
+  if (budget.limit_bytes == 0) return;
+  base::ClientMemory& clients = *own_.host.clients;
+  clients.open_bytes_max = static_cast<int64_t>(OpenBytesMax(taken_bytes));
+  clients.reserve_bytes = static_cast<int64_t>(budget.transient_bytes_min);
+  clients.newcomer_bytes_max = static_cast<int64_t>(budget.newcomer_bytes);
+  clients.requests_bytes_max = static_cast<int64_t>(budget.requests_bytes_max);
+  clients.replies_bytes_max = static_cast<int64_t>(budget.replies_bytes_max);
+}
+
+void MemoryAccounting::Measure() {
+  const MemoryBudget& budget = own_.budget;
   const mvcc::StoreStats store = own_.state->store().stats();
+  const mvcc::WatchStats watches = own_.watch_hub->stats();
+  const lease::Lessor& lessor = own_.state->lessor();
+  base::ClientMemory& clients = *own_.host.clients;
+  const uint64_t unaccounted = unaccounted_;
+  booked_beside_store_ = lessor.bytes() + watches.ring_bytes + own_.raft->MemoryBytes();
+
   index_guard_.Settle([this](uint64_t id) { return own_.proposals->waiter().Contains(id); });
-  base::ClientMemory* const clients = own_.host.clients;
-  clients->watches.Set(WatchBytes());
-  const auto open = static_cast<uint64_t>(clients->watches.bytes() + clients->open.bytes() +
-                                          clients->newcomers.bytes());
-  const uint64_t own = std::min(open, own_.budget.open_bytes_min);
+  const bool is_exhausted =
+      store.key_bytes + booked_beside_store_ + outside_reserve_ + unaccounted >
+      UsableBytes(budget.sized_for_bytes());
   const IndexGuard::State before = index_guard_.state();
-  index_guard_.Update(store, own_.state->lessor(), own_.watch_hub->stats().watchers, open - own);
-  if (index_guard_.state() != before)
-    WarnOfLeaseEnd(index_guard_, own_.state->lessor(), own_.budget);
+  index_guard_.Update(
+      store, lessor,
+      {watches.watchers, Positive(clients.lasting.bytes()), is_exhausted ? unaccounted : 0});
+  if (index_guard_.state() != before) index_guard_.WarnOfLeaseEnd(budget);
   bytes_unseen_by_guard_ = 0;
-  bytes_beside_index_ = index_guard_.bytes() - store.key_bytes + own;
-  ShareWithClients(own_.budget.open_bytes_min, index_guard_.bytes_left_by_keys(), clients);
+
+  // The ring counts as full, so that it does not take memory back from those who watch.
+  member_bytes_ = index_guard_.bytes() + (watches.watchers > 0 ? budget.watch_ring_bytes_max : 0);
+  const uint64_t borrowed = Less(own_.raft->MemoryBytes(), budget.raft_entries_bytes_max);
+  taken_beside_keys_ =
+      member_bytes_ - store.key_bytes + borrowed + own_.read_admission->wanted_bytes();
+  LimitClients(member_bytes_ + borrowed + unaccounted + Positive(deletions_.bytes()));
+  clients.NoteRoom();
   if (member_.ready() || own_.stopped) return;
   // A lease may come with the log or an image, after the storage was opened.
-  absl::Status fits = CheckLeaseEndFits(store, own_.state->lessor(), own_.budget);
+  absl::Status fits = CheckLeaseEndFits(store, lessor, budget);
   if (fits.ok()) return;
   own_.host.strand->Post(lifetime_.Guard([this, fits = std::move(fits)] { member_.Fail(fits); }));
 }
 
 void MemoryAccounting::OnWritten(uint64_t bytes) {
   bytes_unseen_by_guard_ += bytes;
-  if (bytes_unseen_by_guard_ > own_.budget.index_bytes_max / kIndexPartUnseenMax) MeasureIndex();
+  if (bytes_unseen_by_guard_ > own_.budget.index_bytes_max / kIndexPartUnseenMax) Measure();
 }
 
-// A member with less memory than others must not be sent what it cannot hold.
-void MemoryAccounting::WatchIndex() {
-  MeasureIndex();
-  own_.read_admission->TakeAway(index_guard_.bytes_over());
+void MemoryAccounting::OnTick() {
+  Measure();
+  base::ClientMemory& clients = *own_.host.clients;
+  clients.watches_wait = own_.watch_hub->stats().waits_for_memory;
+  // A member with less memory than others must not be sent what it cannot hold.
   if (index_guard_.state() == IndexGuard::State::kFull) own_.no_space->Raise(/*cost=*/0, [] {});
-  own_.host.clients->watches_wait = own_.watch_hub->stats().waits_for_memory;
+  if (own_.budget.limit_bytes == 0) return;
+  clients.DisconnectLargest(static_cast<int64_t>(OpenBytesMax(member_bytes_)));
+  if (own_.host.process_bytes == nullptr) return;
+  const uint64_t room = Less(UsableBytes(own_.budget.sized_for_bytes()),
+                             own_.host.process_bytes() + own_.read_admission->running_bytes());
+  // Always some, so that clients go on if the caches have nothing to give.
+  clients.resident_bytes_max =
+      clients.held() + std::max(static_cast<int64_t>(room), clients.reserve_bytes / 4);
 }
 
 std::vector<MemoryPart> MemoryAccounting::Parts() const {
   const mvcc::StoreStats store = own_.state->store().stats();
+  const mvcc::WatchStats watches = own_.watch_hub->stats();
   const MemoryBudget& most = own_.budget;
   const base::ClientMemory& clients = *own_.host.clients;
-  const auto unsign = [](int64_t bytes) {
-    return static_cast<uint64_t>(std::max<int64_t>(bytes, 0));
-  };
-  const uint64_t open_max = unsign(clients.open_bytes_max);
+  const uint64_t open_max = Positive(clients.open_bytes_max);
+  const uint64_t transient_max = Positive(clients.free() + clients.transient.bytes());
   return {
-      {"values", ValueBytes(store), most.values_bytes_max},
+      {"values", store.value_bytes(), most.values_bytes_max},
       {"index", store.key_bytes, most.index_bytes_max},
       {"leases", own_.state->lessor().bytes(), most.index_bytes_max},
-      {"watches", WatchBytes(), open_max},
-      {"connections", unsign(clients.open.bytes() + clients.newcomers.bytes()), open_max},
+      {"watches", watches.watcher_bytes, open_max},
+      {"connections",
+       Positive(clients.open.bytes() + clients.newcomers.bytes() + clients.in_reserve.bytes()),
+       open_max},
       {"storage", own_.state->backend()->MemoryBytes(), StorageBytesMax(most)},
       {"raft_entries", own_.raft->MemoryBytes(), most.raft_entries_bytes_max},
-      {"requests", unsign(clients.requests()), most.requests_bytes_max},
-      {"replies", unsign(clients.unread_text.bytes()) + own_.read_admission->running_bytes(),
-       most.replies_bytes_max},
-      {"replied_values", unsign(clients.unread_records.bytes()),
-       most.reply_bytes_max - most.replies_bytes_max},
+      {"requests", Positive(clients.requests() + clients.keepalives.bytes()), transient_max},
+      {"replies", Positive(clients.unread_text.bytes()) + own_.read_admission->running_bytes(),
+       transient_max},
+      {"replied_values", Positive(clients.unread_records.bytes()), transient_max},
       {"backups", own_.read_admission->backups().bytes(), own_.read_admission->backups_bytes_max()},
-      {"watch_ring", own_.watch_hub->stats().ring_bytes, most.watch_ring_bytes_max}};
+      {"deletions", Positive(deletions_.bytes()), most.pool_bytes},
+      {"watch_ring", watches.ring_bytes, most.watch_ring_bytes_max}};
 }
 
 void MemoryAccounting::AddGauges() {

@@ -1,14 +1,16 @@
 #pragma once
 
-// How much memory the components of a member take, and how much they may take.
+// The member's memory budget (os/memory/memory_budget.h) at work: it adds up what the components
+// hold, compares that with the process, and lends the rest of the pool to clients.
 //
-// Confined to the loop.
+// Confined to the loop unless said otherwise.
 
 #include <atomic>
 #include <cstdint>
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "server/base/lifetime.h"
 #include "server/member/admission/index_guard.h"
 #include "server/member/local_member.h"
@@ -23,32 +25,49 @@ struct MemoryPart {
 
 class MemoryAccounting {
  public:
-  MemoryAccounting(LocalMember* member, Components* own) : member_(*member), own_(*own) {}
+  MemoryAccounting(LocalMember* member, Components* own) : member_(*member), own_(*own) {
+    LimitClients(/*taken_bytes=*/0);
+  }
 
-  // Replaces EtcdServerOptions::memory. The store limits its values itself (memory_governor.h).
+  // Replaces EtcdServerOptions::memory. Another thread limits the values (daemon/memory.h).
   void SetBudget(const MemoryBudget& memory);
   const MemoryBudget& budget() const { return own_.budget; }
   std::vector<MemoryPart> Parts() const;
-  // What leases and watches take, or keep free. Values must give way to it. From any thread.
-  uint64_t bytes_beside_index() const { return bytes_beside_index_; }
-  // OK unless there is no memory for another watch, whose key and range end are so long.
-  absl::Status CheckRoomForWatch(size_t key_bytes = 0) const;
   IndexGuard& index_guard() { return index_guard_; }
+  // Set aside for deletions that are not answered yet.
+  base::MemoryAccount& deletions() { return deletions_; }
+
+  // The following two may be called from any thread.
+  // What the accounts hold in the process, without the storage: RocksDB tells that under a lock.
+  uint64_t BookedBytes() const;
+  // Compares the accounts with the process. `heap` leaves out freed memory, and costs more.
+  // Returns what all but the values take of the pool, or wait for.
+  uint64_t Reconcile(uint64_t process_bytes, absl::FunctionRef<uint64_t()> heap);
 
   void AddGauges();
   void OnWritten(uint64_t bytes);
-  void MeasureIndex();
-  // Measures the index, and raises NOSPACE if it is full.
-  void WatchIndex();
+  // Measures the components, and sets the limits of the clients.
+  void Measure();
+  // The same. It also disconnects clients if keys need their memory, and raises NOSPACE if keys
+  // have filled theirs.
+  void OnTick();
 
  private:
-  uint64_t WatchBytes() const;
+  // `taken_bytes`: of the pool, by the member itself.
+  uint64_t OpenBytesMax(uint64_t taken_bytes) const;
+  void LimitClients(uint64_t taken_bytes);
 
   LocalMember& member_;
   Components& own_;
   IndexGuard index_guard_{own_.budget.index_bytes_max};
+  base::MemoryAccount deletions_;
   uint64_t bytes_unseen_by_guard_ = 0;  // of batches
-  std::atomic<uint64_t> bytes_beside_index_ = 0;
+  uint64_t member_bytes_ = 0;           // of the pool: keys, leases, recent revisions
+  // For other threads, as of the last Measure.
+  std::atomic<uint64_t> booked_beside_store_ = 0;
+  std::atomic<uint64_t> taken_beside_keys_ = 0;
+  std::atomic<uint64_t> outside_reserve_ = 0;  // for the program and the storage
+  std::atomic<uint64_t> unaccounted_ = 0;      // beyond that reserve, as of the last Reconcile
   base::Lifetime lifetime_;
 };
 

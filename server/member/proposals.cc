@@ -198,7 +198,7 @@ void Proposals::Finish(uint64_t id, apply::ApplyResult result, absl::Duration no
                            done(std::move(status), {});
                          });
   } else if (result.read_reply) {
-    ReadLateReply(id, std::move(result.read_reply), std::move(done));
+    ReadLateReply(id, waiter->owner, std::move(result.read_reply), std::move(done));
   } else if (result.wait_for_compaction > 0) {
     const int64_t revision = result.wait_for_compaction;
     own_.compactions->WhenFinished(revision,
@@ -210,7 +210,8 @@ void Proposals::Finish(uint64_t id, apply::ApplyResult result, absl::Duration no
   }
 }
 
-void Proposals::ReadLateReply(ProposalId id, Reads::Attempt attempt, Done done) {
+void Proposals::ReadLateReply(ProposalId id, base::MemoryOwner* owner, Reads::Attempt attempt,
+                              Done done) {
   const auto cancelled = std::make_shared<std::atomic<bool>>(false);
   late_replies_[id] = {std::move(done), cancelled};
   auto finish = [this, id, cancelled](absl::Status status, base::Reply reply) {
@@ -229,7 +230,7 @@ void Proposals::ReadLateReply(ProposalId id, Reads::Attempt attempt, Done done) 
     }
     late.mapped().done(std::move(status), std::move(reply));
   };
-  own_.reads->ReadLateReply(std::move(attempt), cancelled.get(),
+  own_.reads->ReadLateReply(std::move(attempt), {cancelled.get(), owner},
                             lifetime_.Guard(std::move(finish)));
 }
 

@@ -34,6 +34,8 @@ class Proposals {
   void Withdraw(ProposalId id);
   // The same, but the write is answered as usual: it is only not sent to another leader.
   void DoNotRepeat(ProposalId id) { waiter_.MarkUnwanted(id); }
+  // Who holds the memory of a long reply. It must live until the write is answered.
+  void SetOwner(ProposalId id, base::MemoryOwner* owner) { waiter_.SetOwner(id, owner); }
 
   void Finish(uint64_t id, apply::ApplyResult result, absl::Duration now);
   void OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss);
@@ -47,7 +49,7 @@ class Proposals {
   const RequestWaiter& waiter() const { return waiter_; }
 
  private:
-  void ReadLateReply(ProposalId id, Reads::Attempt attempt, Done done);
+  void ReadLateReply(ProposalId id, base::MemoryOwner* owner, Reads::Attempt attempt, Done done);
 
   LocalMember& member_;
   Components& own_;

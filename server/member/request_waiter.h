@@ -22,6 +22,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "server/base/check.h"
+#include "server/base/memory_account.h"
 #include "server/base/reply.h"
 
 namespace etcdd::server {
@@ -38,6 +39,7 @@ class RequestWaiter {
     Done done;
     absl::Duration started;
     int kind = 0;
+    base::MemoryOwner* owner = nullptr;  // lives as long as `done`
   };
 
   // `bytes`: what the request holds in memory while it waits; `kind` is the caller's and comes back
@@ -62,6 +64,9 @@ class RequestWaiter {
   // Its client has given up. It waits on, since its entry still takes memory.
   void MarkUnwanted(uint64_t id) {
     if (const size_t position = Find(id); position < queue_.size()) queue_[position].wanted = false;
+  }
+  void SetOwner(uint64_t id, base::MemoryOwner* owner) {
+    if (const size_t at = Find(id); at < queue_.size()) queue_[at].waiter.owner = owner;
   }
   bool IsWanted(uint64_t id) const {
     const size_t position = Find(id);

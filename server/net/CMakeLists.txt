@@ -26,7 +26,6 @@ etcdd_library(
     io_threads.cc
     offloaded_stream.cc
     push_queue.cc
-    request_feed.cc
     resolver.cc
     socket_address.cc
     socket_stream.cc
@@ -45,7 +44,6 @@ etcdd_library(
     push_queue.h
     receive_buffer.h
     remote_peer.h
-    request_feed.h
     resolver.h
     socket_address.h
     standby_thread.h

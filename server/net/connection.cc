@@ -28,15 +28,20 @@ Connection::Connection(LoopShared* shared, const Services* services, Owner* owne
     : shared_(shared),
       services_(services),
       owner_(owner),
-      memory_(shared->memory, &shared->reserve),
-      unsent_in_stream_(&shared->memory->unread_text),
+      memory_(shared->memory),
+      unsent_in_stream_(&shared->memory->unread_text, memory_.owner()),
       stream_(std::move(stream)),
-      peer_(std::make_shared<const RemotePeer>(RemotePeer{std::move(peer), {}})),
+      peer_(std::make_shared<const RemotePeer>(
+          RemotePeer{std::move(peer), {}, false, memory_.owner()->shared_from_this()})),
       shaking_hands_(!stream_->ready()),
       flush_hook_(this, &Connection::Flush),
       read_hook_(this, &Connection::ReadInput),
       timer_([this] { OnTimeout(); }),
       stall_timer_([this] { OnStalled(); }) {
+  memory_.owner()->name = peer_->address;
+  memory_.owner()->disconnect = [this] { MakeWay(/*for_memory=*/true); };
+  shared->memory->connections.insert(memory_.owner());
+  shared->memory->sockets.Add(kSocketBytes);
   CountItself();
   stream_->Watch(&loop(), this);
   if (shaking_hands_) {
@@ -128,7 +133,9 @@ bool Connection::MayShakeHands() {
 void Connection::OnHandshakeDone() {
   shaking_hands_ = false;
   peer_ = std::make_shared<const RemotePeer>(
-      RemotePeer{peer_->address, std::string(stream_->peer_common_name()), stream_->encrypted()});
+      RemotePeer{peer_->address, std::string(stream_->peer_common_name()), stream_->encrypted(),
+                 peer_->owner});
+  shared_->memory->SetUser(memory_.owner(), peer_->certificate_common_name);
   timer_.Cancel();
   CountItself();
   owner_->OnNewcomerHeard(this);
@@ -169,7 +176,7 @@ bool Connection::ChooseProtocol() {
   SessionHost* const host = this;
   if (http2 && services_->http2 != nullptr) {
     session_ = std::make_unique<Http2Session>(services_->http2, host, &shared_->outputs,
-                                              &shared_->feed, services_->http1);
+                                              &shared_->input_throttle, services_->http1);
   } else if (!http2 && services_->http1 != nullptr) {
     session_ = std::make_unique<Http1Session>(services_->http1, host);
   } else {
@@ -206,12 +213,13 @@ void Connection::CountOutputOfStream() {
 
 void Connection::OnStalled() {
   // A session that knows of blocked output decides for itself.
-  if (unsent_ == nullptr && shared_->memory->NeedsReplies()) return Close();
+  if (unsent_ == nullptr && shared_->memory->NeedsReplies(memory_.owner())) return Close();
   stall_timer_.Schedule(&loop().timers(), loop().now() + kAbandonedReplyTime / 10);
 }
 
 void Connection::CountUnsent(int change) {
   if (unsent_ == nullptr) return;
+  memory_.owner()->Add(base::kTransient, change * static_cast<int64_t>(unsent_->size()));
   unsent_->ForEachPiece([&](size_t size, const PieceOwner& owner) {
     if (owner.bytes.empty()) return shared_->memory->CountUnread(size, {}, change);
     shared_->memory->CountUnread(owner.bytes, change);
@@ -288,6 +296,7 @@ bool Connection::ClientHasSpoken() const {
 }
 
 void Connection::MakeWay(bool for_memory) {
+  if (stream_ == nullptr) return;
   const absl::Status why =
       for_memory ? shared_->memory->Refuse()
                  : absl::ResourceExhaustedError("too many connections to this address; try again");
@@ -319,6 +328,8 @@ void Connection::Close() {
   unsent_in_stream_.Set(0);
   input_in_stream_.Set(0);
   own_bytes_.Set(0);
+  shared_->memory->sockets.Add(-kSocketBytes);
+  shared_->memory->connections.erase(memory_.owner());
   owner_->OnConnectionClosed(this);
 }
 

@@ -21,7 +21,6 @@
 #include "server/net/protocol_session.h"
 #include "server/net/push_queue.h"
 #include "server/net/receive_buffer.h"
-#include "server/net/request_feed.h"
 #include "server/net/timer_queue.h"
 
 namespace etcdd::net {
@@ -33,13 +32,11 @@ struct LoopShared {
       : loop(l),
         memory(m != nullptr ? m : &own_memory),
         pushes(l),
-        input_throttle(l, memory),
-        feed(l, memory) {}
+        input_throttle(l, memory) {}
 
   EventLoop* const loop;
   base::ClientMemory own_memory;
   base::ClientMemory* const memory;
-  ReserveUse reserve;
   ReceiveBuffer receive_buffer;
   OutputBuffer output;  // empty between flushes
   // Steps of TLS handshakes taken in the turn that began at handshake_turn.
@@ -48,7 +45,6 @@ struct LoopShared {
   OutputPool outputs;
   PushQueue pushes;
   InputThrottle input_throttle;
-  RequestFeed feed;
 };
 
 // What a listener serves; a null pointer means that the protocol is refused there.
@@ -136,9 +132,9 @@ class Connection final : private SessionHost,
   const Services* const services_;
   Owner* const owner_;
   ConnectionMemory memory_;
-  base::Reservation own_bytes_{&memory_};
-  base::Reservation input_in_stream_{&memory_};
-  base::Reservation unsent_in_stream_;
+  base::MemoryAccount own_bytes_{&memory_};
+  base::MemoryAccount input_in_stream_{&memory_};
+  base::MemoryAccount unsent_in_stream_;
   std::unique_ptr<ByteStream> stream_;  // nullptr once closed
   std::shared_ptr<const RemotePeer> peer_;  // replaced once, when a handshake told the name
   std::unique_ptr<ProtocolSession> session_;

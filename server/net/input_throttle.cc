@@ -13,14 +13,55 @@ constexpr int64_t kTurnsMax = 64;
 
 }  // namespace
 
-InputThrottle::InputThrottle(EventLoop* loop, const base::ClientMemory* memory)
-    : loop_(loop), memory_(memory), timer_([this] { Look(); }) {}
+InputThrottle::LongRequest::LongRequest(InputThrottle* throttle, base::MemoryOwner* owner,
+                                        size_t missing, absl::AnyInvocable<void(size_t)> on_fed)
+    : throttle_(throttle) {
+  auto turn = [this, tell = std::move(on_fed)](auto permit) mutable {
+    const auto bytes = static_cast<size_t>(permit_.emplace(*std::move(permit)).reserved.bytes());
+    SetMissing(bytes);
+    tell(bytes);
+  };
+  place_ =
+      throttle->long_requests_.Add({missing, std::move(turn), base::MemoryOwner::Share(owner)});
+  // Other sessions hear of their turn from the timer, and never while this one reads.
+  if (throttle->long_requests_.waiting() == 1) throttle->Feed();
+}
+
+InputThrottle::LongRequest::~LongRequest() {
+  if (!fed()) throttle_->long_requests_.Remove(place_);
+  throttle_->LookAfter(absl::ZeroDuration());
+}
+
+void InputThrottle::LongRequest::SetMissing(size_t missing) {
+  if (!fed()) {
+    place_->bytes = missing;
+    return;
+  }
+  permit_->reserved.Set(missing);
+  silence_.Schedule(&throttle_->loop_->timers(), throttle_->loop_->now() + kLongRequestSilence);
+}
+
+void InputThrottle::Feed() {
+  long_requests_.LetIn([this](const base::MemoryQueue::Waiter& next) {
+    const int64_t most = memory_->RequestWindow();
+    const uint64_t fed = long_requests_.bytes();
+    // One that is longer than all may be together has its turn as well.
+    const bool fits = fed == 0 ? memory_->unanswered.bytes() < most
+                               : std::cmp_less_equal(fed + next.bytes, most - memory_->requests());
+    return fits ? base::MemoryQueue::Turn::kGrant : base::MemoryQueue::Turn::kAllWait;
+  });
+  if (!timer_.scheduled()) LookAfter(kInputThrottleInterval);
+}
+
+void InputThrottle::LookAfter(absl::Duration delay) {
+  if (waiting() > 0) timer_.Schedule(&loop_->timers(), loop_->now() + delay);
+}
 
 void InputThrottle::Wait(Client* client) {
   if (std::exchange(client->waits_, true)) return;
   waiting_.push_back(client);
   client->waits_since_ = std::min(client->waits_since_, loop_->now());
-  if (!timer_.scheduled()) timer_.Schedule(&loop_->timers(), loop_->now() + kInputThrottleInterval);
+  if (!timer_.scheduled()) LookAfter(kInputThrottleInterval);
 }
 
 void InputThrottle::Remove(Client* client) {
@@ -30,7 +71,7 @@ void InputThrottle::Remove(Client* client) {
 }
 
 bool InputThrottle::HasTurn(Requests requests, Client* client) {
-  if (memory_->unanswered.bytes() >= memory_->requests_bytes_max / 4) return false;
+  if (memory_->unanswered.bytes() >= memory_->RequestWindow() / 4) return false;
   if (!client->has_turn_ && !BeginTurn(requests, client)) return false;
   client->turn_ends_ = loop_->now() + kInputThrottleIdleMax;
   client->arrivals_ = memory_->arrivals;
@@ -42,7 +83,7 @@ bool InputThrottle::BeginTurn(Requests requests, Client* client) {
   // The others come when those with half a request do not use their turns: their clients may have
   // stopped sending.
   if (requests != Requests::kArriving && now < last_turn_ + kInputThrottleIdleMax) return false;
-  const int64_t room = memory_->requests_bytes_max / 16 / int64_t{kReceiveBufferBytes};
+  const int64_t room = memory_->RequestWindow() / 16 / int64_t{kReceiveBufferBytes};
   if (turns_.size() >= static_cast<size_t>(std::clamp<int64_t>(room, 1, kTurnsMax))) {
     const auto over = std::find_if(turns_.begin(), turns_.end(), [now](const Client* other) {
       return now >= std::min(other->turn_ends_, other->turn_began_ + kInputThrottleSlice);
@@ -60,11 +101,12 @@ bool InputThrottle::BeginTurn(Requests requests, Client* client) {
 void InputThrottle::EndTurn(Client* client) {
   client->has_turn_ = false;
   turns_.erase(std::find(turns_.begin(), turns_.end(), client));
-  if (!waiting_.empty()) timer_.Schedule(&loop_->timers(), loop_->now());
+  LookAfter(absl::ZeroDuration());
 }
 
 // Those who are not let in this time line up again, in the same order.
 void InputThrottle::Look() {
+  Feed();
   for (Client* client : std::exchange(waiting_, {})) {
     client->waits_ = false;
     client->may_read_ = loop_->now() - client->waits_since_ >= kInputThrottleWaitMax;

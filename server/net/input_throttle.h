@@ -4,15 +4,21 @@
 // unanswered requests exceed their memory limit, the server stops reading from client sockets, and
 // TCP flow control makes the clients wait.
 //
-// A partly received request frees its memory only if the server reads the rest. So when such
-// requests take most of the memory, a few of their connections are read at a time. Each gets a time
-// slice (a "turn") that ends when one of its requests is complete. A connection without pending
-// requests is read up to twice the limit, so that small health checks get through.
+// A partly received request frees its memory only if the server reads the rest. So long requests
+// must not all send on at once: a part of each would fill the memory.
+// - A long gRPC request gets window for its rest only when that fits. Connections take turns.
+// - When partial requests take most of the memory, a few of their connections are read at a time.
+//   Each gets a time slice (a "turn") that ends when one of its requests is complete.
+//
+// A connection with few pending requests is read up to twice the limit, so that a modest client
+// does not wait for a greedy one.
 //
 // Confined to the loop.
 
+#include <optional>
 #include <vector>
 
+#include "absl/functional/any_invocable.h"
 #include "absl/time/time.h"
 #include "server/base/client_memory.h"
 #include "server/net/event_loop.h"
@@ -28,6 +34,8 @@ inline constexpr absl::Duration kInputThrottleWaitMax = absl::Seconds(5);
 // While others wait: the length of a time slice, and how long its client may send nothing.
 inline constexpr absl::Duration kInputThrottleSlice = absl::Milliseconds(100);
 inline constexpr absl::Duration kInputThrottleIdleMax = absl::Milliseconds(5);
+// A long request that may send, and is silent for so long, no longer holds up the next.
+inline constexpr absl::Duration kLongRequestSilence = absl::Milliseconds(200);
 
 class InputThrottle {
  public:
@@ -50,18 +58,42 @@ class InputThrottle {
     uint64_t arrivals_ = 0;     // ClientMemory::arrivals before its last read
   };
 
-  // `loop` and `memory` must outlive this object.
-  InputThrottle(EventLoop* loop, const base::ClientMemory* memory);
+  // A request that is longer than its first window, until it is complete or given up.
+  class LongRequest {
+   public:
+    // `on_fed` runs once, now or later: all that is missing may come.
+    LongRequest(InputThrottle* throttle, base::MemoryOwner* owner, size_t missing,
+                absl::AnyInvocable<void(size_t missing)> on_fed);
+    ~LongRequest();
+
+    // A piece has come.
+    void SetMissing(size_t missing);
+    bool fed() const { return permit_.has_value(); }
+
+   private:
+    InputThrottle* const throttle_;
+    base::MemoryQueue::Place place_;                   // until it is fed
+    std::optional<base::MemoryQueue::Permit> permit_;  // for what is missing
+    Timer silence_{[this] {
+      permit_->reserved.Set(0);
+      throttle_->Feed();
+    }};
+  };
+
+  // `loop` and `memory` must outlive this object, and this its long requests.
+  InputThrottle(EventLoop* loop, const base::ClientMemory* memory) : loop_(loop), memory_(memory) {}
 
   enum class Requests {
-    kNone,
+    kFew,       // they take less than kFewRequestsBytes
     kComplete,  // some are being handled; none is partly received
     kArriving,
   };
   // Returns whether a connection with such requests may be read now. If not, the client gets an
   // OnInputThrottle call later.
   bool MayRead(Requests requests, Client* client) {
-    if (IsClosed(requests) && !client->may_read_ && !HasTurn(requests, client)) {
+    const bool caches_shrink = memory_->held() > memory_->resident_bytes_max;
+    if (!client->may_read_ &&
+        (caches_shrink || (IsClosed(requests) && !HasTurn(requests, client)))) {
       Wait(client);
       return false;
     }
@@ -75,12 +107,15 @@ class InputThrottle {
   }
   // Must be called before a client is destroyed.
   void Remove(Client* client);
-  size_t waiting() const { return waiting_.size(); }
+  size_t waiting() const { return waiting_.size() + long_requests_.waiting(); }
 
  private:
   bool IsClosed(Requests requests) const {
-    const int64_t most = memory_->requests_bytes_max;
-    return memory_->requests() >= (requests == Requests::kNone ? 2 * most : most);
+    const int64_t most = memory_->RequestWindow();
+    if (requests != Requests::kFew) return memory_->requests() >= most;
+    // Requests that others have left unfinished count only when the pool is nearly full.
+    const bool is_short = memory_->free() < memory_->reserve_bytes / 2;
+    return (is_short ? memory_->requests() : memory_->unanswered.bytes()) >= 2 * most;
   }
   // Whether the client has or gets a time slice. There are slices only while complete requests hold
   // less than a quarter of the limit: answering them would free too little.
@@ -88,14 +123,17 @@ class InputThrottle {
   bool BeginTurn(Requests requests, Client* client);
   void EndTurn(Client* client);
   void Wait(Client* client);
+  void Feed();
   void Look();
+  void LookAfter(absl::Duration delay);
 
   EventLoop* const loop_;
   const base::ClientMemory* const memory_;
   std::vector<Client*> waiting_;
   std::vector<Client*> turns_;
   absl::Duration last_turn_ = -absl::InfiniteDuration();  // last slice for a partial request
-  Timer timer_;
+  base::MemoryQueue long_requests_;
+  Timer timer_{[this] { Look(); }};
 };
 
 }  // namespace etcdd::net

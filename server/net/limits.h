@@ -70,19 +70,23 @@ inline constexpr absl::Duration kLingerMax = absl::Milliseconds(500);
 
 // --- what is open (connection_memory.h) ---
 // What each takes before it holds headers or messages: with its handler, and with what the kernel
-// keeps for a socket.
-inline constexpr size_t kPlainConnectionBytes = 8 << 10;
-inline constexpr size_t kTlsConnectionBytes = 32 << 10;
+// keeps for a socket. They are measured, and rather low: the member's budget counts what is missing
+// as unaccounted, but would refuse clients for bytes that nobody holds.
+inline constexpr int64_t kSocketBytes = 4 << 10;
+inline constexpr size_t kPlainConnectionBytes = 7 << 10;
+inline constexpr size_t kTlsConnectionBytes = 28 << 10;
 inline constexpr size_t kTlsRecordBufferBytes = 17 << 10;  // more, while a record is incomplete
 inline constexpr size_t kTlsHandshakeBytes = 80 << 10;
-inline constexpr size_t kWebSocketBytes = 12 << 10;
+inline constexpr size_t kWebSocketBytes = 6 << 10;
 inline constexpr size_t kCallBytes = 1 << 10;
 inline constexpr size_t kStreamBytes = 2 << 10;
-inline constexpr size_t kPageBytes = 4 << 10;
+inline constexpr size_t kPageBytes = 2 << 10;
 // The header of a page exists as it was read, for its handler, and as metadata of the gateway.
 inline constexpr size_t kPageHeadCopies = 3;
 // Memory of a header that needs no room: enough for a signed token.
 inline constexpr size_t kShortHeadBytesMax = 12 << 10;
+// A connection whose pending requests take less is read before the others (input_throttle.h).
+inline constexpr int64_t kFewRequestsBytes = 32 << 10;
 // Of one connection, in the reserve: unary calls, and renewals and pages. The first of each is
 // always taken.
 inline constexpr size_t kReserveCallsMax = 128;

@@ -36,6 +36,7 @@ class SessionHost {
   // Where the session counts what its client makes it hold.
   virtual ConnectionMemory& open_memory() = 0;
   base::ClientMemory& client_memory() { return open_memory().all(); }
+  base::MemoryOwner* memory_owner() { return open_memory().owner(); }
 
  protected:
   ~SessionHost() = default;

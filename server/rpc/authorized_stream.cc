@@ -20,8 +20,8 @@ AuthorizedStream::AuthorizedStream(Authorizer* authorizer, const Method* method,
       method_(method),
       inner_(std::move(inner)),
       memory_(authorizer->server()->client_memory()),
-      last_message_bytes_(&memory_->open),
-      held_bytes_(&memory_->arriving) {}
+      last_message_bytes_(&memory_->open, inner_->memory_owner()),
+      held_bytes_(&memory_->arriving, inner_->memory_owner()) {}
 
 // Held by the events of the stream below, which go once none of them can run any more; and with
 // them the handler's, which own the handler and so this stream.
@@ -101,7 +101,8 @@ void AuthorizedStream::OnMessage(std::string_view message) {
     if (held >= kHeldBytesMax) {
       return Finish(base::ApiError(base::ErrorId::kTooManyRequests));
     }
-    if (memory_->HasTooManyUnfinished() && held + message.size() > kOrdinaryMessageBytesMax) {
+    if (memory_->HasTooManyUnfinished(held_bytes_.owner()) &&
+        held + message.size() > kOrdinaryMessageBytesMax) {
       return Finish(base::TooManyUnfinishedError());
     }
     held_bytes_.Set(held + kBytesPerHeldMessage + message.size());
@@ -142,7 +143,7 @@ bool AuthorizedStream::Remember(std::string_view message) {
   if (message.size() > kOrdinaryMessageBytesMax) {
     const size_t bytes = kLastMessageCopies * message.size();
     last_message_bytes_.Set(0);
-    if (!memory_->HasRoom(bytes)) {
+    if (!memory_->HasRoom(last_message_bytes_.owner(), bytes)) {
       Finish(memory_->Refuse());
       return false;
     }

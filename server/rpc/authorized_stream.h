@@ -117,9 +117,9 @@ class AuthorizedStream final : public OpenRequest,
   OnVerdict on_verdict_;
   std::optional<Parts> parts_;
   std::optional<std::string> last_message_;  // unused with on_verdict_ or parts_
-  base::Reservation last_message_bytes_;
+  base::MemoryAccount last_message_bytes_;
   std::list<std::string> held_;
-  base::Reservation held_bytes_;
+  base::MemoryAccount held_bytes_;
   size_t caught_up_for_ = 0;  // this many next messages need no further catch-up
   bool paused_ = false;
   bool delivering_ = false;

@@ -49,6 +49,7 @@ absl::Status Authorizer::Record(CallContext& call, absl::StatusOr<auth::AuthInfo
   if (!who.ok()) return who.status();
   Admission& admission = call.admission();
   admission.who = *std::move(who);
+  server_->client_memory()->SetUser(call.memory_owner(), admission.who.username);
   if (admission.repeats == kRepeatsMax && admission.who.revision == auth_->revision()) {
     admission.who.revision = auth::kAnyRevision;
   }

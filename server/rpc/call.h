@@ -22,6 +22,7 @@
 #include "absl/time/time.h"
 #include "server/auth/auth_info.h"
 #include "server/base/bytes.h"
+#include "server/base/memory_account.h"
 #include "server/base/metrics.h"
 #include "server/base/recent_clock.h"
 #include "server/base/reply.h"
@@ -131,6 +132,8 @@ class CallContext {
   virtual std::string_view peer() const = 0;
   // Common name of the client's verified TLS certificate; empty without one.
   virtual std::string_view certificate_common_name() const { return {}; }
+  // Who holds the memory of this request; valid while it lives. Null: the member itself.
+  virtual base::MemoryOwner* memory_owner() const { return nullptr; }
   // Point on Clock::Monotonic() after which the client no longer waits; InfiniteDuration if none.
   virtual absl::Duration deadline() const = 0;
 

@@ -34,8 +34,9 @@ inline void Contend(const RequestTo<concurrency::Parts>& request,
   if (parts == nullptr) return;
   base::ClientMemory* const memory = parts->member->client_memory();
   const size_t bytes = kContenderBytes + kContenderCopies * request.body().size();
-  if (!memory->HasRoom(bytes)) return request.Finish(memory->Refuse());
-  const auto counted = std::make_shared<base::Reservation>(&memory->open, bytes);
+  if (!memory->HasRoom(request.memory_owner(), bytes)) return request.Finish(memory->Refuse());
+  const auto counted = std::make_shared<base::MemoryAccount>(&memory->open, request.memory_owner());
+  counted->Set(bytes);
   options.who = request.who();
   // Holds the request until the contender ends, so that its connection counts it after a cancel.
   options.on_proposed = [request, tell = request.Proposals()](server::ProposalId id) { tell(id); };

@@ -27,7 +27,7 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
         authorizer_(stream_->authorizer()),
         server_(authorizer_.server()),
         leases_(leases),
-        bytes_(&server_->client_memory()->arriving) {}
+        bytes_(&server_->client_memory()->keepalives, stream_->context().memory_owner()) {}
 
   void OnMessage(std::string_view message, const absl::Status& verdict) {
     etcdserverpb::LeaseKeepAliveRequest request;
@@ -87,8 +87,9 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
   bool HasRoom() const {
     if (open_.empty()) return true;
     const base::ClientMemory& memory = *server_->client_memory();
-    if (memory.arriving.bytes() >= memory.requests_bytes_max) return false;
-    const bool is_short = memory.arriving.bytes() >= memory.requests_bytes_max / 2;
+    // Keepalives have a window of their own, so that other requests cannot hold them up.
+    if (memory.keepalives.bytes() >= memory.RequestWindow()) return false;
+    const bool is_short = memory.keepalives.bytes() >= memory.RequestWindow() / 2;
     return bytes_.bytes() < (is_short ? kKeepAliveStreamBytesMin : kKeepAliveStreamBytesMax);
   }
 
@@ -182,7 +183,7 @@ class KeepAliveStream : public std::enable_shared_from_this<KeepAliveStream> {
   const std::string_view token_ = TokenOf(stream_->context());
 
   std::list<Open> open_;  // oldest first
-  base::Reservation bytes_;
+  base::MemoryAccount bytes_;
   std::shared_ptr<const server::LeaseCaller> caller_;  // of the last keepalive
   bool half_closed_ = false;
   bool failed_ = false;  // a keepalive has: the stream ends after the answers before it

@@ -17,7 +17,7 @@ namespace etcdd::rpc {
 
 // The memory of one stream's unanswered keepalives. Further ones wait in the AuthorizedStream.
 inline constexpr int64_t kKeepAliveStreamBytesMax = 16 << 20;
-// The same while the member is short of memory for requests.
+// The same while all keepalives together take much.
 inline constexpr int64_t kKeepAliveStreamBytesMin = 32 << 10;
 
 void ServeKeepAlives(server::Leases* leases, const std::shared_ptr<AuthorizedStream>& stream);

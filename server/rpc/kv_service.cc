@@ -34,6 +34,7 @@ void Range(RequestTo<KvParts> request) {
   }
   const KvParts* const parts = request.Admit(ReadEffect(range->serializable));
   if (parts == nullptr) return;
+  range->owner = request.memory_owner();
   if (range->range_end.empty()) return parts->reads->Range(*range, std::move(request).Answer());
   auto cancelled = CancelFlag(request);
   range->cancelled = cancelled.get();
@@ -87,7 +88,7 @@ void Txn(RequestTo<KvParts> request) {
   const KvParts* const parts = request.Admit(ReadEffect(serializable));
   if (parts == nullptr) return;
   auto cancelled = CancelFlag(request);
-  const server::TxnToRead read{txn.get(), serializable, cancelled.get()};
+  const server::TxnToRead read{txn.get(), serializable, cancelled.get(), request.memory_owner()};
   parts->reads->ReadOnlyTxn(
       read, [request = std::move(request), txn = std::move(txn), cancelled = std::move(cancelled)](
                 absl::Status answer, base::Reply reply) {

@@ -58,8 +58,7 @@ void TimeToLive(RequestTo<LeaseParts> request) {
   const LeaseParts* const parts = request.Admit(Effect::kRead);
   if (parts == nullptr) return;
   const auth::AuthInfo authorized = AuthorizedCaller(*parts->member, request.who());
-  auto answer = [parts, id = question.id(),
-                 request = std::move(request)](absl::StatusOr<server::LeaseInfo> lease) {
+  auto answer = [parts, id = question.id(), request](absl::StatusOr<server::LeaseInfo> lease) {
     if (!lease.ok()) return request.Finish(lease.status());
     absl::Status may = MayRead(*parts->member, request.who(), *lease);
     if (!may.ok()) return request.Finish(std::move(may));
@@ -68,20 +67,22 @@ void TimeToLive(RequestTo<LeaseParts> request) {
     request.Finish(absl::OkStatus(),
                    server::LeaseInfoResponse(std::move(header), id, *std::move(lease)));
   };
-  parts->leases->TimeToLive(question.id(), question.keys(), std::move(answer), authorized);
+  parts->leases->TimeToLive(question.id(), question.keys(), std::move(answer), authorized,
+                            request.memory_owner());
 }
 
 void List(RequestTo<LeaseParts> request) {
   const LeaseParts* const parts = request.Admit(Effect::kLocalRead);
   if (parts == nullptr) return;
   parts->leases->ListForReply(
-      [parts, request = std::move(request)](absl::Status status, base::Reply leases) {
+      [parts, request](absl::Status status, base::Reply leases) {
         if (!status.ok()) return request.Finish(std::move(status));
         base::Reply reply;
         parts->member->AppendHeader(&reply.text());
         reply.Append(std::move(leases));
         request.Finish(absl::OkStatus(), std::move(reply));
-      });
+      },
+      request.memory_owner());
 }
 
 }  // namespace

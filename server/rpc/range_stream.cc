@@ -45,6 +45,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     const auto range = apply::ParseRange(request_);
     if (!range) return Finish(MalformedRequest());
     range_ = *range;
+    range_.owner = stream_->context().memory_owner();
     absl::Status status = CheckRangeStream(range_);
     if (!status.ok()) return Finish(std::move(status));
     if (range_.serializable) return Begin(absl::OkStatus());
@@ -114,7 +115,7 @@ class RangeStreamSession : public std::enable_shared_from_this<RangeStreamSessio
     options.page_bytes = kChunkBytesMaxShares * server_->options().request_bytes_max;
     reading_ = true;
     reads_->ReadPage(
-        options, &cancelled_, next_bytes_,
+        options, {&cancelled_, range_.owner}, next_bytes_,
         [self = shared_from_this()](absl::StatusOr<mvcc::RangeResult> result, base::Reply kvs) {
           self->reading_ = false;
           if (self->done_) return;

@@ -74,6 +74,7 @@ class Request {
 
   // As of the last Admit; for the request's entries.
   const auth::AuthInfo& who() const { return call_->admission().who; }
+  base::MemoryOwner* memory_owner() const { return call_->memory_owner(); }
   std::string_view token() const { return TokenOf(*call_); }
 
   // Requires: the request was admitted, or `status` is an error.
@@ -96,6 +97,7 @@ class Request {
     const server::ProposalId id = propose(std::move(*this).Answer());
     if (auditor != nullptr) auditor->OnProposed(std::move(audited), id);
     if (id == 0) return;
+    server->proposals().SetOwner(id, waiting->memory_owner());
     if (long_answer || !server->has_leader()) {
       waiting->OnCancel([server, id] { server->proposals().Withdraw(id); });
     } else {

@@ -1,6 +1,5 @@
 #include "server/rpc/snapshot_stream.h"
 
-#include <algorithm>
 #include <atomic>
 #include <deque>
 #include <optional>
@@ -78,8 +77,9 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
     if (begun_) return Finish(absl::InternalError("a second request on Snapshot"));
     begun_ = true;
     auto turn = [self = shared_from_this()](auto pass) { self->OnTurn(std::move(pass)); };
-    place_ = admission_.backups().Add({server::kBackupBytes, std::move(turn)});
-    admission_.LetInBackups();
+    auto owner = base::MemoryOwner::Share(stream_->context().memory_owner());
+    place_ = admission_.backups().Add({server::kBackupBytes, std::move(turn), std::move(owner)});
+    admission_.LetIn();
   }
 
   void OnTurn(absl::StatusOr<server::ReadAdmission::Permit> turn) {
@@ -87,16 +87,6 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
     if (!turn.ok()) return Finish(turn.status());
     turn_.emplace(*std::move(turn));
     WatchClient();
-    // What an ended backup has sent stays in memory until its client reads it or is disconnected.
-    // The gate knows of that, so the next one asks there first.
-    admission_.Ask(std::min(server::kReplyBytesMin, admission_.limits().reply_bytes_max),
-                   [weak = weak_from_this()](const auto& permit) {
-                     if (const auto self = weak.lock()) self->OnMemory(permit.status());
-                   });
-  }
-
-  void OnMemory(const absl::Status& status) {
-    if (done_ || !status.ok()) return Finish(status);
     server_->apply_loop().WhenStored([weak = weak_from_this()](const absl::Status& stored) {
       if (const auto self = weak.lock()) self->OnStored(stored);
     });
@@ -119,7 +109,7 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
 
   void EndIfStalled() {
     stalled_seconds_ = waiting_.empty() ? 0 : stalled_seconds_ + 1;
-    if (stalled_seconds_ <= kBackupStallSecondsMax || admission_.backups().waiting().empty()) {
+    if (stalled_seconds_ <= kBackupStallSecondsMax || admission_.backups().waiting() == 0) {
       WatchClient();
     } else {
       Finish(absl::ResourceExhaustedError(absl::StrCat(
@@ -128,7 +118,7 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
           admission_.backups_bytes_max() / server::kBackupBytes, " at a time")));
     }
     // At once, so that one who waits ends one backup only. The limit may have grown, too.
-    admission_.LetInBackups();
+    admission_.LetIn();
   }
 
   // The source moves to the reader's thread and back, so only one of the two ever has it.
@@ -202,8 +192,6 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
     DropSource();
     turn_.reset();
     if (place_) admission_.backups().Remove(*std::exchange(place_, std::nullopt));
-    // The caller may be a connection that is closing, with more backups on it.
-    if (!admission_.backups().waiting().empty()) admission_.LetInBackupsSoon();
   }
 
   // Its end may close a backend that was replaced meanwhile, which takes long. Once the server has

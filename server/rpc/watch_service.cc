@@ -7,13 +7,15 @@
 #include "mvcc/watch/watch_state.h"
 #include "proto/rpc.pb.h"
 #include "server/base/failpoint.h"
-#include "server/member/memory_accounting.h"
 #include "server/metrics/top/names.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {
 namespace {
+
+// Of a new watch's keys, with the one in its request.
+constexpr size_t kWatchKeyCopies = 3;
 
 // A status as etcd's watches tell it (WATCH-006).
 std::string CancelReason(const absl::Status& status) {
@@ -31,7 +33,10 @@ class WatchSession final : public mvcc::WatchSink,
  public:
   WatchSession(server::LocalMember* server, mvcc::WatchHub* hub,
                std::shared_ptr<AuthorizedStream> stream)
-      : server_(server), stream_(std::move(stream)), watches_(hub->NewStream(this)) {}
+      : server_(server),
+        stream_(std::move(stream)),
+        bytes_(&server->client_memory()->watches, stream_->context().memory_owner()),
+        watches_(hub->NewStream(this)) {}
 
   void Start() {
     auto self = shared_from_this();
@@ -57,6 +62,7 @@ class WatchSession final : public mvcc::WatchSink,
     ETCDD_FAILPOINT(beforeSendWatchResponse);
     return stream_->PushReply(std::move(response));
   }
+  void CountWatches(int64_t change) override { bytes_.Add(change); }
   size_t copies() const override { return stream_->copies(); }
   std::string CallerName() const override {
     const CallerFacts caller = FactsOf(stream_->context());
@@ -85,10 +91,15 @@ class WatchSession final : public mvcc::WatchSink,
 
   void Create(etcdserverpb::WatchCreateRequest& request) {
     const size_t key_bytes = request.key().size() + request.range_end().size();
-    if (const absl::Status room = server_->memory().CheckRoomForWatch(key_bytes); !room.ok()) {
-      return watches_->RejectCreate(CancelReason(room));
+    base::ClientMemory& memory = *server_->client_memory();
+    if (memory.HasRoom(bytes_.owner(), kWatchKeyCopies * key_bytes)) {
+      watches_->Create(ToCreate(request));
+      return;
     }
-    watches_->Create(ToCreate(request));
+    memory.Refuse().IgnoreError();  // watches have a text of their own
+    watches_->RejectCreate(CancelReason(absl::ResourceExhaustedError(
+        "etcdserver: no memory for new leases and watches on this member; cancel some watches, use "
+        "another member, or raise this member's memory limit")));
   }
 
   void EndForbiddenWatches(const absl::StatusOr<auth::AuthInfo>& who) {
@@ -124,6 +135,7 @@ class WatchSession final : public mvcc::WatchSink,
 
   server::LocalMember* const server_;
   const std::shared_ptr<AuthorizedStream> stream_;
+  base::MemoryAccount bytes_;
   std::unique_ptr<mvcc::WatchStream> watches_;
 };
 

@@ -108,6 +108,10 @@ etcdd_e2e_test(NAME s3_faults_test TIMEOUT 300)
 etcdd_e2e_test(NAME s3_server_test TIMEOUT 1800 LABELS long)
 
 # memory/
+etcdd_e2e_test(NAME memory_books_test TIMEOUT 400)
+etcdd_e2e_test(NAME memory_capacity_test TIMEOUT 400)
+etcdd_e2e_test(NAME memory_fill_test TIMEOUT 400 LABELS long)
+etcdd_e2e_test(NAME memory_owners_test TIMEOUT 400)
 etcdd_e2e_test(NAME memory_reads_test TIMEOUT 400)
 etcdd_e2e_test(NAME memory_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME memory_watch_test TIMEOUT 400)
@@ -186,6 +190,9 @@ etcdd_e2e_test(NAME package_test TIMEOUT 1200 LABELS docker)
 # The long forms; an hour together.
 etcdd_e2e_test(NAME chaos_test AS chaos_slow WITH --slow TIMEOUT 3600 LABELS slow)
 etcdd_e2e_test(NAME live_change_test AS live_change_slow WITH --slow TIMEOUT 900 LABELS slow)
+etcdd_e2e_test(NAME memory_capacity_test AS memory_capacity_slow WITH 512 2048 TIMEOUT 1800
+               LABELS slow)
+etcdd_e2e_test(NAME memory_fill_test AS memory_fill_slow WITH 1024 TIMEOUT 1800 LABELS slow)
 etcdd_e2e_test(NAME mixed_chaos_test AS mixed_chaos_slow TIMEOUT 900 LABELS slow)
 etcdd_e2e_test(NAME partition_test AS partition_slow WITH --slow TIMEOUT 3600 LABELS slow)
 etcdd_e2e_test(NAME shipping_chaos_test AS shipping_chaos_slow TIMEOUT 3600 LABELS slow

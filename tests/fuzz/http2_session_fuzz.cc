@@ -16,7 +16,7 @@ namespace {
 bool FuzzHttp2Session(std::string_view input) {
   static SessionHost host;
   static net::OutputPool outputs;
-  static net::RequestFeed feed(&host.loop(), &host.client_memory());
+  static net::InputThrottle feed(&host.loop(), &host.client_memory());
   static net::Http2Options options;
   options.dispatcher = &host.services;
   options.message_bytes_max = 4096;

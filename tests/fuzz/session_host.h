@@ -128,8 +128,7 @@ class SessionHost final : public net::SessionHost {
   }
 
   base::ClientMemory memory_;
-  net::ReserveUse reserve_;
-  net::ConnectionMemory open_memory_{&memory_, &reserve_};
+  net::ConnectionMemory open_memory_{&memory_};
   net::ManualClock clock_;
   net::EventLoop loop_{&clock_};
   const std::shared_ptr<const net::RemotePeer> peer_ =

@@ -115,6 +115,7 @@ etcdd_test(NAME sim_scenarios_test
     lease_scenarios_test.cc
     majority_scenarios_test.cc
     membership_scenarios_test.cc
+    memory_scenarios_test.cc
     repair_scenarios_test.cc
     request_scenarios_test.cc
     restart_scenarios_test.cc

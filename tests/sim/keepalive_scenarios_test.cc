@@ -237,13 +237,13 @@ TEST_F(KeepAliveScenario, LeaderWithoutQuorumAcknowledgesNoneAndBoundsItsMemory)
   const KeepAliveClient& client =
       clients_.emplace_back(sim_.get(), old, leases, absl::Milliseconds(400), Caller{});
   RunFor(absl::Milliseconds(300));
-  const base::MemoryPool& arriving = old->server().client_memory()->arriving;
-  EXPECT_GT(arriving.bytes(), rpc::kKeepAliveStreamBytesMax);
-  EXPECT_LT(arriving.bytes(), rpc::kKeepAliveStreamBytesMax * 5 / 4);
+  const base::MemoryAccount& held = old->server().client_memory()->transient;
+  EXPECT_GT(held.bytes(), rpc::kKeepAliveStreamBytesMax);
+  EXPECT_LT(held.bytes(), rpc::kKeepAliveStreamBytesMax * 5 / 4);
   RunFor(2 * kTtl);
   EXPECT_EQ(client.renewed(), 0);
   EXPECT_THAT(client.errors(), ::testing::ElementsAre("etcdserver: no leader"));
-  EXPECT_EQ(arriving.bytes(), 0);
+  EXPECT_EQ(held.bytes(), 0);
   Finish();
 }
 

@@ -9,6 +9,7 @@
 #include "server/base/metrics.h"
 #include "server/http/peer_pages.h"
 #include "server/images/image_transfer.h"
+#include "server/images/snapshot_installer.h"
 #include "server/lifecycle/member_run.h"
 #include "server/lifecycle/repair/repair.h"
 #include "server/lifecycle/restart_loop.h"
@@ -81,6 +82,7 @@ struct SimMember::Run {
       options->short_range_keys_max = settings.short_range_keys_max;
       options->changes_at_once_max = settings.changes_at_once_max;
       options->compaction_pause_max = settings.compaction_pause_max;
+      options->memory.pool_bytes = settings.pool_bytes;
     };
     return parts;
   }
@@ -193,7 +195,9 @@ absl::Status SimMember::Main() {
       clock_,
       [&](const server::RepairCounts&) {
         std::optional<repair::Damage> damage;
-        if (!killed_) end = RunOnce(&damage);
+        for (bool again = true; again && !killed_; again = server::RestartsToLoad(end)) {
+          end = RunOnce(&damage);
+        }
         return killed_ ? std::nullopt : damage;
       },
       [this](const repair::Damage& damage) { return Repair(damage); });

@@ -60,6 +60,7 @@ struct MemberSettings {
   int64_t short_range_keys_max = server::EtcdServerOptions().short_range_keys_max;
   int64_t changes_at_once_max = server::EtcdServerOptions().changes_at_once_max;
   absl::Duration compaction_pause_max = server::EtcdServerOptions().compaction_pause_max;
+  uint64_t pool_bytes = server::MemoryBudget().pool_bytes;
   int64_t drift_ppm = 0;
   std::function<std::unique_ptr<Attachment>(SimMember*)> attach;  // may be empty
 };

@@ -24,6 +24,7 @@ class MemberEnd : public SimRequest, public Context {
   }
   std::string_view peer() const override { return "client:1"; }
   std::string_view certificate_common_name() const override { return options_.certificate_name; }
+  base::MemoryOwner* memory_owner() const override { return options_.owner.get(); }
   absl::Duration deadline() const override { return deadline_at_member(); }
 
  protected:

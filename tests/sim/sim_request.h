@@ -26,6 +26,7 @@ struct RequestOptions {
   bool has_more = false;  // false: the client closes its side behind the first message
   std::string token;
   std::string certificate_name;
+  std::shared_ptr<base::MemoryOwner> owner;           // its connection; may be null
   absl::Duration timeout = absl::InfiniteDuration();  // told to the member
   absl::Duration delay_max = absl::Milliseconds(5);   // of one message, either way
   size_t window_messages = 64;                        // in flight before a stream has to wait

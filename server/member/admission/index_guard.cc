@@ -1,6 +1,7 @@
 #include "server/member/admission/index_guard.h"
 
 #include <algorithm>
+#include <array>
 #include <string>
 #include <utility>
 
@@ -43,6 +44,12 @@ Deletion LargestLease(const lease::Lessor& lessor) {
   return largest;
 }
 
+// The least limit, in steps of the smallest one, at which a busy member can hold so many bytes.
+uint64_t LimitToHold(uint64_t bytes, uint64_t limit = kMemoryLimitBytesMin) {
+  while (bytes + EmptyMemberBytes(DivideMemory(limit)) >= limit) limit += kMemoryLimitBytesMin;
+  return limit;
+}
+
 }  // namespace
 
 absl::Status CheckIndexFits(const mvcc::IndexSize& index, const MemoryBudget& budget) {
@@ -59,14 +66,10 @@ absl::Status CheckLeaseEndFits(const mvcc::StoreStats& stats, const lease::Lesso
   const Deletion end = LargestLease(lessor);
   const uint64_t held = stats.key_bytes + lessor.bytes();
   const uint64_t least = held + LeastBytes(end) + kIdleMemberBytes;
-  if (budget.limit_bytes == 0 || end.keys == 0 ||
-      least < std::max(budget.limit_bytes, kMemoryLimitBytesMin)) {
+  if (budget.limit_bytes == 0 || end.keys == 0 || least < budget.sized_for_bytes()) {
     return absl::OkStatus();
   }
-  uint64_t enough = kMemoryLimitBytesMin;
-  while (held + end.bytes() + EmptyMemberBytes(DivideMemory(enough)) >= enough) {
-    enough += kMemoryLimitBytesMin;
-  }
+  const uint64_t enough = LimitToHold(held + end.bytes());
   return absl::FailedPreconditionError(absl::StrCat(
       "the end of the largest lease deletes ", end.keys, " keys at once and takes about ",
       LeastBytes(end), " bytes of memory; keys and leases take ", held, ", the rest ",
@@ -74,9 +77,15 @@ absl::Status CheckLeaseEndFits(const mvcc::StoreStats& stats, const lease::Lesso
       " or more (the container's limit, or --memory-limit-bytes) until that lease has ended"));
 }
 
-uint64_t IndexGuard::bytes_left_by_keys() const {
-  const uint64_t most = kRefusing * (bytes_max_ / kWhole);
-  return most - std::min(most, bytes_ - open_bytes_);
+void IndexGuard::WarnOfLeaseEnd(const MemoryBudget& budget) const {
+  const uint64_t enough = LimitToHold(bytes_, budget.sized_for_bytes());
+  if (budget.limit_bytes == 0 || largest_lease_.keys == 0 || enough == budget.sized_for_bytes()) {
+    return;
+  }
+  ETCDD_LOG(kWarn,
+            "too little memory for a lease; when the largest one ends, the member may pass its "
+            "limit",
+            {{"limit-bytes", budget.limit_bytes}, {"needed-bytes", enough}});
 }
 
 IndexGuard::State IndexGuard::StateAt(uint64_t bytes) const {
@@ -87,41 +96,32 @@ IndexGuard::State IndexGuard::StateAt(uint64_t bytes) const {
 }
 
 void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor,
-                        uint64_t watches, uint64_t open_bytes) {
+                        const Others& others) {
   largest_lease_ = LargestLease(lessor);
-  const uint64_t open_before = std::exchange(open_bytes_, 0);
   bytes_ = stats.key_bytes + lessor.bytes() + largest_lease_.bytes();
-  // Clients may overdraw their share for a while. That must not stop the writes of a cluster.
-  open_bytes_ = std::min(open_bytes, std::max(open_before, bytes_left_by_keys() / 4 * 3));
-  bytes_ += open_bytes_;
   keys_ = stats.index_keys;
   leases_ = lessor.size();
-  watches_ = watches;
+  others_ = others;
   State now = StateAt(bytes_);
   if (now < state_) now = std::min(state_, StateAt(bytes_ + bytes_max_ / kWhole));
+  if (others.unaccounted_bytes > 0) now = std::max(now, State::kRefusing);
   const State before = std::exchange(state_, now);
   if (now == before) return;
-  if (now == State::kRoom) {
-    ETCDD_LOG(kInfo, "the key index has room again",
-              {{"keys", keys_},
-               {"leases", leases_},
-               {"watches", watches_},
-               {"index-bytes", bytes_},
-               {"index-bytes-max", bytes_max_}});
-  } else {
-    const char* const text =
-        now == State::kFilling    ? "the key index has nearly filled the memory it may take"
-        : now == State::kRefusing ? "no memory for new keys; requests that add keys are refused"
-                                  : "no memory for new keys; this member raises the NOSPACE alarm";
-    ETCDD_LOG(kWarn, text,
-              {{"keys", keys_},
-               {"leases", leases_},
-               {"watches", watches_},
-               {"index-bytes", bytes_},
-               {"index-bytes-max", bytes_max_},
-               {"connections-and-watches-bytes", open_bytes_},
-               {"largest-lease-keys", largest_lease_.keys}});
-  }
+  constexpr std::array kTexts = {"the key index has room again",
+                                 "the key index has nearly filled the memory it may take",
+                                 "no memory for new keys; requests that add keys are refused",
+                                 "no memory for new keys; this member raises the NOSPACE alarm"};
+  const auto level = now == State::kRoom ? base::LogLevel::kInfo : base::LogLevel::kWarn;
+  if (!base::LogEnabled(level)) return;
+  base::Log(level, "", __FILE__, __LINE__, kTexts.at(static_cast<size_t>(now)),
+            {{"keys", keys_},
+             {"leases", leases_},
+             {"watches", others_.watches},
+             {"index-bytes", bytes_},
+             {"index-bytes-max", bytes_max_},
+             {"connections-and-watches-bytes", others_.open_bytes},
+             {"excess-unaccounted-bytes", others_.unaccounted_bytes},
+             {"largest-lease-keys", largest_lease_.keys}});
 }
 
 uint64_t IndexGuard::AttachedBytes(std::string_view key, int64_t lease) {
@@ -152,11 +152,14 @@ bool IndexGuard::HasRoom(uint64_t attached) const {
 
 absl::Status IndexGuard::NoRoom(uint64_t attached) const {
   std::string text = absl::StrCat("etcdserver: no memory for new keys: ", keys_, " keys, ", leases_,
-                                  " leases and ", watches_, " watches take ", bytes_, " of ",
+                                  " leases and ", others_.watches, " watches take ", bytes_, " of ",
                                   bytes_max_, " bytes on this member");
   if (largest_lease_.keys > 0) {
     absl::StrAppend(&text, "; ", largest_lease_.bytes(), " of them are kept to delete the ",
                     largest_lease_.keys, " keys of the largest lease");
+  }
+  if (others_.unaccounted_bytes > 0) {
+    absl::StrAppend(&text, "; ", others_.unaccounted_bytes, " more bytes are unaccounted");
   }
   if (state_ < State::kRefusing) {
     absl::StrAppend(&text, "; keys on their way to leases need ", BytesWith(attached) - bytes_,

@@ -1,7 +1,7 @@
 #pragma once
 
-// Keys and their revisions must fit in memory, unlike values, and so must leases and what clients
-// have open. This says in time when they will not: first in the log, then new ones are refused, and
+// Keys and their revisions must fit in memory, unlike values, and so must leases.
+// This says in time when they will not: first in the log, then new ones are refused, and
 // at last the member raises the NOSPACE alarm, which keeps other members from writing what this one
 // cannot hold.
 //
@@ -49,10 +49,16 @@ class IndexGuard {
 
   explicit IndexGuard(uint64_t bytes_max) : bytes_max_(bytes_max) {}
 
-  // What there is now. Logs what has changed. `open_bytes`: what connections and watches take
-  // beyond their own share.
-  void Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor, uint64_t watches,
-              uint64_t open_bytes);
+  struct Others {
+    uint64_t watches = 0;     // for the log
+    uint64_t open_bytes = 0;  // likewise
+    // Unaccounted memory, if it leaves no room for new keys. It raises no alarm: it may soon pass.
+    uint64_t unaccounted_bytes = 0;
+  };
+  // What there is now. Logs what has changed.
+  void Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor, const Others& others);
+  // A start is refused only if the end of a lease cannot fit. This tells that it may not.
+  void WarnOfLeaseEnd(const MemoryBudget& budget) const;
 
   // What keys take once a put, or the puts of a Txn, have attached them to a lease.
   static uint64_t AttachedBytes(std::string_view key, int64_t lease);
@@ -64,17 +70,10 @@ class IndexGuard {
 
   State state() const { return state_; }
   uint64_t bytes() const { return bytes_; }
-  uint64_t bytes_max() const { return bytes_max_; }
   // Counts from the next Update on.
   void set_bytes_max(uint64_t bytes) { bytes_max_ = bytes; }
 
-  // How much more there is than may be.
-  uint64_t bytes_over() const { return bytes_ - std::min(bytes_, bytes_max_); }
-
-  // How much keys and leases alone may grow before new ones are refused.
-  uint64_t bytes_left_by_keys() const;
-
-  // OK unless there is no room for another lease or watch. Says nothing of what the member holds:
+  // OK unless there is no room for another lease. Says nothing of what the member holds:
   // any client may ask for one.
   absl::Status CheckLease() const;
   // OK unless the put would make a key, or attach one to `lease`, and there is no room for that.
@@ -103,8 +102,7 @@ class IndexGuard {
   uint64_t bytes_ = 0;
   uint64_t keys_ = 0;
   uint64_t leases_ = 0;
-  uint64_t watches_ = 0;
-  uint64_t open_bytes_ = 0;
+  Others others_;
   Deletion largest_lease_;
   Expected older_;
   Expected newer_;

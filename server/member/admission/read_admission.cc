@@ -9,183 +9,127 @@
 namespace etcdd::server {
 namespace {
 
-// The longest read of each short lane: so many bytes, and at most this part of the share.
-struct LaneLength {
-  uint64_t bytes;
-  uint64_t part;
-};
-constexpr std::array<LaneLength, 4> kLaneLengths = {
-    {{4 << 10, 1024}, {kSmallReadBytes, 64}, {512 << 10, 8}, {2 << 20, 4}}};
-// Parts of the share: what a short lane may hold beyond the next longer one, and what its running
-// reads may take.
-constexpr uint64_t kReservePart = 4;
-constexpr uint64_t kRunningPart = 2;
-// Watches get more of the past until clients have left so many shares unread; then those who take
-// nothing are let go (net/limits.h).
-constexpr uint64_t kUnreadEventShares = 3;
+using Turn = base::MemoryQueue::Turn;
+
+// The reads of each size are up to eight times as long as those of the size before.
+constexpr size_t kSizes = 5;
+constexpr uint64_t kSpareBytesMax = 2 << 20;
 // One slow client does not hold up the next backup. One thread reads for all, so more gain nothing.
 constexpr uint64_t kBackupsMin = 2;
 constexpr uint64_t kBackupsMax = 8;
-// Stands for no limit, and can be added to.
-constexpr uint64_t kPlentyBytes = uint64_t{1} << 60;
-
-uint64_t Less(uint64_t bytes, uint64_t taken) { return bytes - std::min(bytes, taken); }
 
 }  // namespace
 
+ReadAdmission::ReadAdmission(base::Strand* strand, base::ClientMemory* clients,
+                             const MemoryBudget* budget)
+    : strand_(strand), clients_(clients), budget_(budget) {
+  while (lanes_.size() < 2 * kSizes) lanes_.emplace_back(&running_);
+}
+
+// Three quarters, so that it also fits while other clients go on working.
+uint64_t ReadAdmission::reply_bytes_max() const {
+  const int64_t when_idle =
+      clients_->TransientRoom(nullptr) + clients_->transient.bytes() - clients_->arriving.bytes();
+  return std::min(budget_->reply_bytes_max, std::max(Positive(when_idle) / 4 * 3, kSmallReadBytes));
+}
+
 absl::Status ReadAdmission::TooLong(uint64_t bytes) const {
-  const uint64_t most = limits_.reply_bytes_max;
+  const uint64_t most = reply_bytes_max();
   return base::RequestError(absl::StatusCode::kResourceExhausted,
                             absl::StrCat("grpc: trying to send message larger than max (",
                                          std::max(bytes, most + 1), " vs. ", most, ")"));
 }
 
-void ReadAdmission::TakeAway(uint64_t bytes) {
-  const uint64_t most = full_.reply_bytes_max;
-  limits_.reply_bytes_max = std::max(Less(most, bytes), std::min(most, kReplyBytesMin));
-}
-
-uint64_t ReadAdmission::Share() const { return std::min(limits_.bytes_max, kPlentyBytes); }
-
-uint64_t ReadAdmission::Longest() const {
-  return std::clamp(limits_.reply_bytes_max, Share(), kPlentyBytes);
-}
-
-// Other values give way to the records of a reply of `longest` bytes, and to those of several as
-// well. So these are free, as far as such a reply exceeds the share.
-uint64_t ReadAdmission::Unread(uint64_t longest) const {
-  const auto records = static_cast<uint64_t>(clients_->unread_records.bytes());
-  return Less(static_cast<uint64_t>(clients_->unread()), std::min(records, Less(longest, Share())));
-}
-
-uint64_t ReadAdmission::running_bytes() const {
-  uint64_t bytes = 0;
-  for (const base::MemoryQueue& lane : lanes_) bytes += lane.bytes();
-  return bytes;
-}
-
 bool ReadAdmission::has_waiting() const {
-  return std::any_of(lanes_.begin(), lanes_.end(),
-                     [](const base::MemoryQueue& lane) { return !lane.waiting().empty(); });
+  return std::ranges::any_of(lanes_, [](const auto& lane) { return lane.waiting() > 0; });
 }
 
-uint64_t ReadAdmission::LaneBytesMax(size_t lane) const {
-  return std::min(kLaneLengths[lane].bytes, Share() / kLaneLengths[lane].part);
+// Each read leaves a quarter of its size, so that many equal reads leave room for shorter ones.
+uint64_t ReadAdmission::RoomInPool(const base::MemoryOwner* owner) const {
+  const int64_t weight = base::MemoryOwner::Weight(owner, base::kTransient);
+  const int64_t left_for_claim = std::min(static_cast<int64_t>(claimed_), 16 * weight);
+  return std::max(Positive(clients_->TransientRoom(owner) - left_for_claim) / 5 * 4,
+                  kTinyReadBytes);
 }
 
-size_t ReadAdmission::LaneOf(uint64_t bytes) const {
-  size_t lane = kTiny;
-  while (lane < kLong && bytes > LaneBytesMax(lane)) ++lane;
-  return lane;
+// The pool lends what caches hold, and what the allocator has not returned yet. Only the reserve is
+// always there, so beyond it the kernel's figure decides.
+uint64_t ReadAdmission::RoomBesideCaches() const {
+  return std::max({Positive(clients_->resident_bytes_max - clients_->held()),
+                   Positive(clients_->reserve_bytes - clients_->transient.bytes()),
+                   kSmallReadBytes});
 }
 
-// Short reads that run do not count here: on a busy member there are always some.
-uint64_t ReadAdmission::LongRoom() const {
-  const uint64_t running = lanes_[kLong].bytes();
-  const uint64_t held = running + Unread(Longest());
-  if (running > 0 || held > Share()) return Less(Share(), held);
-  // One at a time has its turn all the same: clients that do not read must not hold up all others,
-  // and a reply longer than all may be together has to be made at some time.
-  return Less(Longest(), Less(Unread(0), Share()));
-}
-
-bool ReadAdmission::HasMemory(size_t lane, uint64_t bytes) const {
-  if (lane == kTiny) return true;
-  if (lane == kLong) return std::min(bytes, Longest()) <= LongRoom();
-  if (lane > kSmall && Pauses()) return false;
-  const uint64_t reserve = (kLong - lane) * (Share() / kReservePart);
-  return running_bytes() + Unread(0) + bytes <= Share() + Longest() + reserve;
-}
-
-uint64_t ReadAdmission::Room() const {
-  // The whole length of a lane must fit, or this would take the room of those who wait in it.
-  size_t lane = kLong - 1;
-  while (!HasMemory(lane, LaneBytesMax(lane))) --lane;
-  const uint64_t long_room = LongOneWaits() ? 0 : LongRoom();
-  return std::min(std::max(LaneBytesMax(lane), long_room), limits_.reply_bytes_max);
-}
-
-void ReadAdmission::Passed(uint64_t bytes) {
-  if (LongOneWaits() && bytes > LaneBytesMax(kSmall)) overtaken_bytes_ += bytes;
+uint64_t ReadAdmission::Room(const base::MemoryOwner* owner) const {
+  return std::min({RoomInPool(owner), RoomBesideCaches(), reply_bytes_max()});
 }
 
 uint64_t ReadAdmission::Spare() const {
   if (has_waiting()) return 0;
-  const uint64_t unused = Less(Share() / kRunningPart, running_bytes());
-  return std::min({unused / 4, LaneBytesMax(kLong - 1), Room()});
-}
-
-uint64_t ReadAdmission::RoomForEvents() const {
-  const uint64_t most = std::min(full_.reply_bytes_max, kUnreadEventShares * Share());
-  return Less(most, Unread(full_.reply_bytes_max));
+  const uint64_t half = running_bytes_max() / 2;
+  return std::min((half - std::min(half, running_bytes())) / 4, kSpareBytesMax);
 }
 
 uint64_t ReadAdmission::backups_bytes_max() const {
-  return std::clamp(Share() / 2 / kBackupBytes, kBackupsMin, kBackupsMax) * kBackupBytes;
+  return std::clamp(running_bytes_max() / 2 / kBackupBytes, kBackupsMin, kBackupsMax) *
+         kBackupBytes;
 }
 
-void ReadAdmission::LetInBackups() {
-  backups_.LetIn([this](uint64_t) { return backups_.bytes() < backups_bytes_max(); });
-}
-
-void ReadAdmission::Ask(uint64_t bytes, base::MemoryQueue::OnPermit on_permit, Length length) {
+void ReadAdmission::Ask(base::MemoryOwner* owner, uint64_t bytes,
+                        base::MemoryQueue::OnPermit on_permit, Length length) {
   if (!stopped_.ok()) return on_permit(stopped_);
-  if (bytes > limits_.reply_bytes_max) return on_permit(TooLong(bytes));
-  Enqueue({bytes, std::move(on_permit), length == Length::kGuessed});
+  if (bytes > reply_bytes_max()) return on_permit(TooLong(bytes));
+  size_t size = 0;
+  while (size + 1 < kSizes && bytes > kSmallReadBytes << (3 * size)) ++size;
+  lanes_[2 * size + (length == Length::kGuessed ? 1 : 0)].Add(
+      {bytes, std::move(on_permit), base::MemoryOwner::Share(owner)});
   LetIn();
 }
 
-void ReadAdmission::Enqueue(base::MemoryQueue::Waiter read) {
-  while (read.is_guess && lacks_memory_[LaneOf(read.bytes)]) {
-    read.bytes = LaneBytesMax(LaneOf(read.bytes) > kSmall ? kSmall : kTiny);
+Turn ReadAdmission::Decide(size_t lane, base::MemoryQueue::Waiter& read) {
+  read.bytes = std::min(read.bytes, reply_bytes_max());
+  // The readers serve first come, first served. So only a few reads of a lane wait there.
+  const uint64_t running = lanes_[lane].bytes();
+  if (running > 0 && running + read.bytes > running_bytes_max()) return Turn::kAllWait;
+  const uint64_t room = RoomInPool(read.owner.get());
+  if (lane % 2 == 1) {
+    // Long guesses that do not fit would take all the room for nothing.
+    if (read.bytes > Room(read.owner.get())) read.bytes = std::min(room, kSmallReadBytes);
+    return Turn::kGrant;
   }
-  base::MemoryQueue& lane = lanes_[LaneOf(read.bytes)];
-  lane.Add(std::move(read));
+  if (read.bytes > room) {
+    const int64_t own = read.owner != nullptr ? read.owner->bytes[base::kTransient] : 0;
+    clients_->reads_wait |= Positive(own) < read.bytes / 4;
+    const int64_t weight = base::MemoryOwner::Weight(read.owner.get(), base::kTransient);
+    if (Positive(weight) >= read.bytes / 4) return Turn::kSkipOwner;
+    claimed_ = std::max(claimed_, read.bytes);
+    return Turn::kAllWait;
+  }
+  if (read.bytes <= RoomBesideCaches()) return Turn::kGrant;
+  wanted_ = std::max(wanted_, read.bytes);
+  return Turn::kAllWait;
 }
 
 void ReadAdmission::LetIn() {
-  // Downwards, as the guesses move.
-  for (size_t lane = lanes_.size(); lane-- > 0;) {
-    const bool lacked = lacks_memory_[lane];
-    Serve(lane);
-    if (lacked || !lacks_memory_[lane]) continue;
-    for (auto& guess : lanes_[lane].TakeGuesses()) Enqueue(std::move(guess));
-    Serve(lane);
+  // A read that asks from a callback is served by the next check.
+  if (!std::exchange(letting_in_, true)) {
+    claimed_ = wanted_ = 0;
+    clients_->reads_wait = false;
+    for (size_t lane = lanes_.size(); lane-- > 0;) {
+      lanes_[lane].LetIn([&](base::MemoryQueue::Waiter& read) { return Decide(lane, read); });
+    }
+    // What an ended backup has sent stays until its client reads it, so the next one needs room.
+    backups_.LetIn([this](const base::MemoryQueue::Waiter& next) {
+      if (backups_.bytes() >= backups_bytes_max()) return Turn::kAllWait;
+      return RoomInPool(next.owner.get()) >= kBackupBytes ? Turn::kGrant : Turn::kSkipOwner;
+    });
+    letting_in_ = false;
   }
-  clients_->reads_wait = lacks_memory_.any();
-  if (!has_waiting() || std::exchange(look_posted_, true)) return;
+  if ((!has_waiting() && backups_.waiting() == 0) || std::exchange(look_posted_, true)) return;
   strand_->PostAfter(kReadAdmissionInterval, lifetime_.Guard([this] {
     look_posted_ = false;
-    WatchPause();
     LetIn();
   }));
-}
-
-void ReadAdmission::Serve(size_t lane) {
-  base::MemoryQueue& own = lanes_[lane];
-  own.LetIn([&](uint64_t bytes) {
-    if (!HasMemory(lane, bytes)) return false;
-    if (lane == kLong) {
-      overtaken_bytes_ = 0;
-      return true;
-    }
-    if (own.bytes() > 0 && own.bytes() + bytes > Share() / kRunningPart) return false;
-    Passed(bytes);
-    return true;
-  });
-  lacks_memory_[lane] = !own.waiting().empty() && !HasMemory(lane, own.waiting().front().bytes);
-}
-
-// A pause helps only while clients take their replies.
-void ReadAdmission::WatchPause() {
-  const uint64_t unread = Unread(0);
-  if (Pauses() && unread < least_unread_) {
-    least_unread_ = unread;
-    idle_looks_ = 0;
-  } else if (!Pauses() || ++idle_looks_ >= kIdleLooksMax) {
-    if (Pauses()) overtaken_bytes_ = 0;
-    least_unread_ = UINT64_MAX;
-  }
 }
 
 void ReadAdmission::Stop(const absl::Status& status) {

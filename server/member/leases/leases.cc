@@ -100,11 +100,12 @@ ProposalId Leases::Revoke(int64_t id, Done done, const auth::AuthInfo& who) {
 
 // --- Long replies --------------------------------------------------------------------------------
 
-void Leases::ListForReply(Done done) {
+void Leases::ListForReply(Done done, base::MemoryOwner* owner) {
   const uint64_t bytes = parts_.lessor->size() * kListedLeaseBytes;
   if (bytes <= kSmallReadBytes) return done(absl::OkStatus(), ListFields(parts_.lessor->Ends()));
   parts_.admission->Ask(
-      bytes, [this, done = std::move(done)](absl::StatusOr<ReadAdmission::Permit> permit) mutable {
+      owner, bytes,
+      [this, done = std::move(done)](absl::StatusOr<ReadAdmission::Permit> permit) mutable {
         if (!permit.ok()) return done(permit.status(), {});
         std::vector<lease::Lessor::End> ends = parts_.lessor->Ends();
         base::Executor* const sorter =
@@ -119,16 +120,18 @@ void Leases::ListForReply(Done done) {
 }
 
 // A follower goes by its own copy of the lease.
-void Leases::WhenInfoFits(int64_t id, bool with_keys, InfoDone done,
+void Leases::WhenInfoFits(int64_t id, bool with_keys, base::MemoryOwner* owner, InfoDone done,
                           absl::AnyInvocable<void(InfoDone)> ask) {
   const uint64_t bytes = with_keys ? KeyFieldsBytes(*parts_.lessor, id) : 0;
   if (bytes <= kSmallReadBytes) return ask(std::move(done));
-  parts_.admission->Ask(bytes, [done = std::move(done), ask = std::move(ask)](
-                                   absl::StatusOr<ReadAdmission::Permit> permit) mutable {
-    if (!permit.ok()) return done(permit.status());
-    ask([done = std::move(done), permit = *std::move(permit)](
-            absl::StatusOr<LeaseInfo> info) mutable { done(std::move(info)); });
-  });
+  parts_.admission->Ask(
+      owner, bytes,
+      [done = std::move(done),
+       ask = std::move(ask)](absl::StatusOr<ReadAdmission::Permit> permit) mutable {
+        if (!permit.ok()) return done(permit.status());
+        ask([done = std::move(done), permit = *std::move(permit)](
+                absl::StatusOr<LeaseInfo> info) mutable { done(std::move(info)); });
+      });
 }
 
 // --- Changes of leader ---------------------------------------------------------------------------
@@ -348,7 +351,7 @@ void Leases::AnswerRenewal(int64_t id, const lease::Renewal& renewal, RenewDone 
 void Leases::TimeToLiveHere(int64_t id, bool with_keys, InfoDone done,
                             const auth::AuthInfo& authorized) {
   const LeaseInfoQuestion question{id, with_keys, authorized.revision};
-  WhenInfoFits(id, with_keys, std::move(done),
+  WhenInfoFits(id, with_keys, /*owner=*/nullptr, std::move(done),
                [this, question](InfoDone then) { InfoAsLeader(question, std::move(then)); });
 }
 
@@ -384,10 +387,10 @@ void Leases::Renew(int64_t id, RenewDone done, const std::shared_ptr<const Lease
   });
 }
 
-void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done,
-                        const auth::AuthInfo& authorized) {
+void Leases::TimeToLive(int64_t id, bool with_keys, InfoDone done, const auth::AuthInfo& authorized,
+                        base::MemoryOwner* owner) {
   const LeaseInfoQuestion question{id, with_keys, authorized.revision};
-  WhenInfoFits(id, with_keys, std::move(done),
+  WhenInfoFits(id, with_keys, owner, std::move(done),
                [this, question](InfoDone then) { AskForInfo(question, std::move(then)); });
 }
 

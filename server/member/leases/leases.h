@@ -57,7 +57,7 @@ class Leases {
   ProposalId Revoke(int64_t id, Done done, const auth::AuthInfo& who = auth::kNobody);
   std::vector<int64_t> List() const { return parts_.lessor->List(); }
   // Answers with LeaseLeasesResponse.leases. A long list waits for memory, and a reader sorts it.
-  void ListForReply(Done done);
+  void ListForReply(Done done, base::MemoryOwner* owner = nullptr);
 
   // The leader extends the lease when the keepalive arrives, and answers once a quorum has
   // confirmed its leadership. `done(status, ttl)`: ttl 0 = the lease is gone (LEASE-007).
@@ -70,7 +70,8 @@ class Leases {
   // leader knows a later one.
   // With many keys it waits for memory, as a long read does (read_admission.h).
   void TimeToLive(int64_t id, bool with_keys, InfoDone done,
-                  const auth::AuthInfo& authorized = kUncheckedCaller);
+                  const auth::AuthInfo& authorized = kUncheckedCaller,
+                  base::MemoryOwner* owner = nullptr);
   // The same two for another member that asks this one as the leader: not passed on.
   void RenewHere(KeepAlive keepalive, RenewDone done);
   void TimeToLiveHere(int64_t id, bool with_keys, InfoDone done,
@@ -103,7 +104,7 @@ class Leases {
   void RenewAsLeader(int64_t id, RenewDone done);
   void AnswerRenewal(int64_t id, const lease::Renewal& renewal, RenewDone done);
   // Calls `ask(done)` once there is memory for the answer, or `done` with the refusal.
-  void WhenInfoFits(int64_t id, bool with_keys, InfoDone done,
+  void WhenInfoFits(int64_t id, bool with_keys, base::MemoryOwner* owner, InfoDone done,
                     absl::AnyInvocable<void(InfoDone)> ask);
   void AskForInfo(const LeaseInfoQuestion& question, InfoDone done);
   void InfoAsLeader(const LeaseInfoQuestion& question, InfoDone done);

@@ -72,31 +72,31 @@ uint64_t Reads::GuessBytes(const Request& request) const {
 template <typename Read, typename FirstPass>
 void Reads::Run(const Plan& plan, const Read& read, const FirstPass& first_pass, Done done) {
   base::Executor* readers = plan.readers;
+  const auto owner = [&plan] { return base::MemoryOwner::Share(plan.client.owner); };
   if (!plan.is_long) {
-    mvcc::ReadBudget::Limits limits = LimitsOf(plan.bytes_on_loop, plan.cancelled);
+    mvcc::ReadBudget::Limits limits = LimitsOf(plan.bytes_on_loop, plan.client.cancelled);
     limits.nanoseconds = strand_time_left_;
     mvcc::ReadBudget budget(limits);
     absl::StatusOr<base::Reply> reply = read(&budget, *parts_.applied_term);
     SpendStrandTime(budget.spent());
-    if (budget.lack() == Lack::kNothing) {
-      if (reply.ok() && reply->size() > kSmallReadBytes) parts_.admission->Passed(reply->size());
-      return Answer(std::move(reply), std::move(done));
-    }
+    if (budget.lack() == Lack::kNothing) return Answer(std::move(reply), std::move(done));
     if (budget.lack() != Lack::kTime) readers = parts_.process->cold_reader;
     if (budget.lack() == Lack::kBytes) {
-      return AwaitMore({read, readers, plan.cancelled, std::move(done)}, budget);
+      return AwaitMore({read, readers, plan.client.cancelled, std::move(done), owner()}, budget);
     }
   }
-  Await({read, readers, plan.cancelled, std::move(done)}, first_pass(), plan.length);
+  Await({read, readers, plan.client.cancelled, std::move(done), owner()}, first_pass(),
+        plan.length);
 }
 
 void Reads::Await(Job job, uint64_t bytes, ReadAdmission::Length length) {
+  base::MemoryOwner* const owner = job.owner.get();
   auto turn = [this, job = std::move(job)](absl::StatusOr<ReadAdmission::Permit> permit) mutable {
     if (!permit.ok()) return job.done(permit.status(), {});
     PostToReader(std::move(job), *std::move(permit));
   };
   // An estimate is no reason to refuse: a reply that is too long ends when it has become so.
-  parts_.admission->Ask(std::min(bytes, reply_bytes_max()), std::move(turn), length);
+  parts_.admission->Ask(owner, std::min(bytes, reply_bytes_max()), std::move(turn), length);
 }
 
 void Reads::PostToReader(Job job, ReadAdmission::Permit permit) {
@@ -129,10 +129,27 @@ void Reads::PostToReader(Job job, ReadAdmission::Permit permit) {
   base::Offload(lent->readers, std::move(read), parts_.process->strand, std::move(finish));
 }
 
+bool Reads::MakeRoom(const base::MemoryOwner* owner, const mvcc::ReadBudget& outgrown) {
+  const uint64_t bytes = outgrown.bytes_needed() + kFrameBytes;
+  if (owner == nullptr || bytes > parts_.admission->budget().reply_bytes_max) return false;
+  while (bytes > reply_bytes_max()) {
+    if (!parts_.process->clients->DisconnectLarger(owner, bytes)) return false;
+  }
+  return reply_bytes_max() > outgrown.limits().bytes;
+}
+
 void Reads::AwaitMore(Job job, const mvcc::ReadBudget& outgrown) {
   if (!outgrown.limits().may_grow) {
-    job.read = nullptr;
-    return job.done(parts_.admission->TooLong(outgrown.bytes_needed()), {});
+    // Posted, because it may close connections.
+    auto give_up = [this, alive = lifetime_.token(), job = std::move(job), outgrown]() mutable {
+      if (!alive) return job.done(ApiError(ErrorId::kStopped), {});
+      if (MakeRoom(job.owner.get(), outgrown)) {
+        return Await(std::move(job), reply_bytes_max(), ReadAdmission::Length::kKnown);
+      }
+      job.read = nullptr;
+      job.done(parts_.admission->TooLong(outgrown.bytes_needed()), {});
+    };
+    return parts_.process->strand->Post(std::move(give_up));
   }
   // A permit at least doubles, so that all attempts together read little more than the last one.
   const uint64_t bytes = std::max(WithMargin(outgrown.bytes_needed()), 2 * outgrown.limits().bytes);
@@ -180,11 +197,11 @@ void Reads::DoRange(const apply::RangeView& range, Done done) {
   }
   parts_.metrics->ranges.Add();
   const mvcc::RangeOptions options = apply::ToRangeOptions(range);
-  Plan plan{parts_.process->reader, false, reply_bytes_max(), range.cancelled};
+  Plan plan{parts_.process->reader, false, reply_bytes_max(), {range.cancelled, range.owner}};
   if (!range.range_end.empty()) {
     plan.is_long = apply::IsLongRead(options, parts_.options->short_range_keys_max,
                                      parts_.store->NewReadTxn());
-    plan.bytes_on_loop = parts_.admission->Room();
+    plan.bytes_on_loop = parts_.admission->Room(range.owner);
   }
   const auto read = [this, options](mvcc::ReadBudget* budget, uint64_t raft_term) {
     if (!budget->may_wait()) return ReadRange(options, budget, raft_term);
@@ -198,9 +215,9 @@ void Reads::DoRange(const apply::RangeView& range, Done done) {
       plan, read, [&] { return GuessBytes(options); }, std::move(done));
 }
 
-void Reads::ReadPage(mvcc::RangeOptions options, const std::atomic<bool>* cancelled,
-                     uint64_t bytes_expected, PageDone done) {
-  const uint64_t share = std::min(parts_.admission->limits().bytes_max, reply_bytes_max());
+void Reads::ReadPage(mvcc::RangeOptions options, Client client, uint64_t bytes_expected,
+                     PageDone done) {
+  const uint64_t share = std::min(parts_.admission->running_bytes_max(), reply_bytes_max());
   options.page_bytes = std::max<uint64_t>(1, std::min(share / kPagePart, options.page_bytes));
   const auto result = std::make_shared<mvcc::RangeResult>();
   const auto read = [this, options, result](mvcc::ReadBudget* budget,
@@ -209,7 +226,7 @@ void Reads::ReadPage(mvcc::RangeOptions options, const std::atomic<bool>* cancel
     ETCDD_ASSIGN_OR_RETURN(*result, parts_.store->Range(options, &kvs, budget));
     return kvs;
   };
-  Plan plan{parts_.process->reader, false, parts_.admission->Room(), cancelled};
+  Plan plan{parts_.process->reader, false, parts_.admission->Room(client.owner), client};
   uint64_t bytes = 2 * options.page_bytes;  // a page ends behind its bytes, with one more value
   if (bytes_expected > 0) {
     plan.length = ReadAdmission::Length::kKnown;
@@ -223,12 +240,13 @@ void Reads::ReadPage(mvcc::RangeOptions options, const std::atomic<bool>* cancel
       });
 }
 
-void Reads::ReadLateReply(Attempt attempt, const std::atomic<bool>* cancelled, Done done) {
+void Reads::ReadLateReply(Attempt attempt, Client client, Done done) {
   auto read = [attempt = std::move(attempt)](mvcc::ReadBudget* budget, uint64_t) mutable {
     return attempt(budget);
   };
-  Await({std::move(read), parts_.process->txn_reader, cancelled, std::move(done)},
-        parts_.admission->limits().bytes_max / 4, ReadAdmission::Length::kGuessed);
+  Await({std::move(read), parts_.process->txn_reader, client.cancelled, std::move(done),
+         base::MemoryOwner::Share(client.owner)},
+        parts_.admission->running_bytes_max() / 4, ReadAdmission::Length::kGuessed);
 }
 
 void Reads::ReadOnlyTxn(const TxnToRead& txn, Done done) {
@@ -278,8 +296,11 @@ void Reads::DoReadOnlyTxn(const TxnToRead& txn, Done done) {
     return ReadTxn(*request, budget, raft_term);
   };
   Run(
-      {parts_.process->txn_reader, is_long, parts_.admission->Room(), txn.cancelled}, read,
-      [&] { return GuessBytes(*request); }, std::move(done));
+      {parts_.process->txn_reader,
+       is_long,
+       parts_.admission->Room(txn.owner),
+       {txn.cancelled, txn.owner}},
+      read, [&] { return GuessBytes(*request); }, std::move(done));
 }
 
 void Reads::LogSlowRange(const mvcc::RangeOptions& range, absl::Duration took) const {

@@ -15,6 +15,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -39,6 +40,7 @@ struct TxnToRead {
   const etcdserverpb::TxnRequest* request = nullptr;
   bool serializable = false;
   const std::atomic<bool>* cancelled = nullptr;  // true: its client has given up
+  base::MemoryOwner* owner = nullptr;            // of the reply's memory
 };
 
 class Reads {
@@ -56,27 +58,32 @@ class Reads {
   };
   Reads(const Parts& parts, const apply::Identity& identity) : parts_(parts), identity_(identity) {}
 
+  // As in TxnToRead.
+  struct Client {
+    const std::atomic<bool>* cancelled = nullptr;
+    base::MemoryOwner* owner = nullptr;
+  };
+
   // Views must stay valid until `done` runs.
   void Range(const apply::RangeView& range, Done done);
   void ReadOnlyTxn(const TxnToRead& txn, Done done);
 
   // One page of `options`, which ends by page_bytes, or sooner where memory is short. Does not wait
   // for consensus. `done` runs at once when all values are in memory and admission has room. What
-  // `options` and `cancelled` point to must stay valid until then. `bytes_expected`: as the page
+  // `options` and `client` point to must stay valid until then. `bytes_expected`: as the page
   // before suggests, or 0.
   using PageDone =
       absl::AnyInvocable<void(absl::StatusOr<mvcc::RangeResult> result, base::Reply kvs)>;
-  void ReadPage(mvcc::RangeOptions options, const std::atomic<bool>* cancelled,
-                uint64_t bytes_expected, PageDone done);
+  void ReadPage(mvcc::RangeOptions options, Client client, uint64_t bytes_expected, PageDone done);
 
   // One attempt at a read. It may run on any thread, and again after an error.
   using Attempt = absl::AnyInvocable<absl::StatusOr<base::Reply>(mvcc::ReadBudget* budget)>;
-  // Has a reader make the reply of a change that is applied already. `cancelled` must stay valid
+  // Has a reader make the reply of a change that is applied already. `client` must stay valid
   // until `done` runs. ResourceExhausted: no permit is large enough.
-  void ReadLateReply(Attempt attempt, const std::atomic<bool>* cancelled, Done done);
+  void ReadLateReply(Attempt attempt, Client client, Done done);
 
   // A longer reply is refused.
-  uint64_t reply_bytes_max() const { return parts_.admission->limits().reply_bytes_max; }
+  uint64_t reply_bytes_max() const { return parts_.admission->reply_bytes_max(); }
 
  private:
   // How a read begins.
@@ -84,7 +91,7 @@ class Reads {
     base::Executor* readers = nullptr;  // if it takes long
     bool is_long = false;               // the loop does not try it
     uint64_t bytes_on_loop = 0;
-    const std::atomic<bool>* cancelled = nullptr;
+    Client client;
     ReadAdmission::Length length = ReadAdmission::Length::kGuessed;  // of its first permit
   };
   // A read that the loop has not answered.
@@ -93,6 +100,7 @@ class Reads {
     base::Executor* readers = nullptr;
     const std::atomic<bool>* cancelled = nullptr;
     Done done;
+    std::shared_ptr<base::MemoryOwner> owner;
   };
 
   void DoRange(const apply::RangeView& range, Done done);
@@ -110,6 +118,8 @@ class Reads {
   // The steps of a job: it waits for a permit, a reader makes an attempt, and it may wait again.
   void Await(Job job, uint64_t bytes, ReadAdmission::Length length);
   void PostToReader(Job job, ReadAdmission::Permit permit);
+  // For a reply that is too long beside what others hold open. True if a longer one fits now.
+  bool MakeRoom(const base::MemoryOwner* owner, const mvcc::ReadBudget& outgrown);
   void AwaitMore(Job job, const mvcc::ReadBudget& outgrown);
   mvcc::ReadBudget::Limits LimitsOf(uint64_t bytes, const std::atomic<bool>* cancelled) const;
   template <typename Request>

@@ -17,6 +17,9 @@ namespace {
 // Deletions are applied in turn. Each leaves this part of its memory behind for the next one: its
 // history, and a memtable that is not written yet.
 constexpr uint64_t kPartLeftByDeletion = 2;
+// How long a deletion waits for values to be evicted.
+constexpr absl::Duration kEvictionLookInterval = absl::Milliseconds(20);
+constexpr int kEvictionLooksMax = 100;
 constexpr uint64_t kAlwaysFits = UINT64_MAX;
 
 ProposalId Refuse(absl::Status status, Done done) {
@@ -107,10 +110,12 @@ ProposalId Writes::CheckReply(const Change& change, Done done) {
 ProposalId Writes::SizeDeletion(const Change& change, Done done) {
   if (!knows_memory()) return Propose(change, {}, std::move(done));
   const auto [least, most] = GlanceAtDeletion(change.txn, *parts_.store);
-  if (least.bytes() == most.bytes() || most.bytes() <= RoomFor(most)) {
-    return Propose(change, most, std::move(done));
+  if (least.bytes() == most.bytes() || most.bytes() <= RoomFor(most, /*after_eviction=*/false)) {
+    return AwaitEviction(change, most, std::move(done));
   }
-  if (least.bytes() > RoomFor(least)) return Propose(change, least, std::move(done));
+  if (least.bytes() > RoomFor(least, /*after_eviction=*/true)) {
+    return Propose(change, least, std::move(done));
+  }
   auto held = std::make_unique<HeldChange>(change, std::move(done));
   const auto measure = [txn = &held->txn, store = parts_.store] {
     return MeasureDeletion(*txn, *store);
@@ -119,9 +124,34 @@ ProposalId Writes::SizeDeletion(const Change& change, Done done) {
       parts_.reader, measure, parts_.strand,
       [this, alive = lifetime_.token(), held = std::move(held)](const Deletion& deletion) {
         if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
-        Propose(held->change(), deletion, std::move(held->done));
+        AwaitEviction(held->change(), deletion, std::move(held->done));
       });
   return 0;
+}
+
+ProposalId Writes::AwaitEviction(const Change& change, const Deletion& deletion, Done done) {
+  if (deletion.bytes() <= RoomFor(deletion, /*after_eviction=*/false) ||
+      deletion.bytes() > RoomFor(deletion, /*after_eviction=*/true)) {
+    return Propose(change, deletion, std::move(done));
+  }
+  ProposeWhenEvicted(std::make_unique<HeldChange>(change, std::move(done)), deletion,
+                     kEvictionLooksMax);
+  return 0;
+}
+
+void Writes::ProposeWhenEvicted(std::unique_ptr<HeldChange> held, const Deletion& deletion,
+                                int looks) {
+  const auto bytes = static_cast<int64_t>(deletion.bytes());
+  parts_.deletions->Add(bytes);  // values are evicted for it
+  auto look = [=, this, alive = lifetime_.token(), held = std::move(held)]() mutable {
+    if (!alive) return held->done(base::ApiError(base::ErrorId::kStopped), {});
+    parts_.deletions->Add(-bytes);
+    if (looks > 0 && deletion.bytes() > RoomFor(deletion, /*after_eviction=*/false)) {
+      return ProposeWhenEvicted(std::move(held), deletion, looks - 1);
+    }
+    Propose(held->change(), deletion, std::move(held->done));
+  };
+  parts_.strand->PostAfter(kEvictionLookInterval, std::move(look));
 }
 
 ProposalId Writes::Propose(const Change& change, const Deletion& deletion, Done done) {
@@ -155,24 +185,26 @@ ProposalId Writes::Expect(ProposalId id, uint64_t attached_bytes) {
   return id;
 }
 
-uint64_t Writes::RoomFor(const Deletion& deletion) const {
+uint64_t Writes::RoomFor(const Deletion& deletion, bool after_eviction) const {
   const bool few = static_cast<int64_t>(deletion.keys) <= options_.small_deletion_keys;
   if (few && deletion.bytes() <= parts_.memory->apply_bytes_max) return kAlwaysFits;
-  const uint64_t usable = UsableBytes(parts_.memory->limit_bytes);
-  return usable -
-         std::min(usable, parts_.process_bytes() + static_cast<uint64_t>(deleting_.bytes()));
+  // It may take the reserves too: Deletion::bytes allows for them.
+  uint64_t room = UsableBytes(parts_.memory->limit_bytes);
+  if (after_eviction) room += parts_.store->stats().value_bytes();
+  const auto set_aside = static_cast<uint64_t>(parts_.deletions->bytes());
+  return room - std::min(room, parts_.process_bytes() + set_aside);
 }
 
 absl::Status Writes::AdmitDeletion(const Deletion& deletion, Done* done) {
-  const uint64_t free_bytes = RoomFor(deletion);
+  const uint64_t free_bytes = RoomFor(deletion, /*after_eviction=*/false);
   if (free_bytes == kAlwaysFits) return absl::OkStatus();
   absl::Status room = IndexGuard::CheckDeletion(deletion, free_bytes);
   if (!room.ok()) return room;
   const auto bytes = static_cast<int64_t>(deletion.bytes() / kPartLeftByDeletion);
-  // No Reservation: raft may hold a reply back until after this object is gone.
-  deleting_.Add(bytes);
+  // No account of its own: raft may hold a reply back until after this object is gone.
+  parts_.deletions->Add(bytes);
   *done = [this, bytes, then = std::move(*done)](absl::Status status, base::Reply reply) mutable {
-    deleting_.Add(-bytes);
+    parts_.deletions->Add(-bytes);
     then(std::move(status), std::move(reply));
   };
   return absl::OkStatus();

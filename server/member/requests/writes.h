@@ -41,6 +41,7 @@ class Writes {
     base::Strand* strand = nullptr;
     base::Executor* reader = nullptr;             // for a look at many keys
     const apply::PrefixQuotas* quotas = nullptr;  // null: only apply asks them
+    base::MemoryAccount* deletions = nullptr;     // set aside until they are answered
   };
   struct Options {
     int64_t small_deletion_keys = 0;  // a deletion of so many keys always fits, if they are short
@@ -76,13 +77,15 @@ class Writes {
 
   ProposalId ProposePut(const apply::PutView& put, std::string_view body, Done done,
                         const auth::AuthInfo& who);
-  // The steps of a change, in order. The first two may wait.
+  // The steps of a change, in order. The first three may wait.
   ProposalId CheckReply(const Change& change, Done done);
   ProposalId SizeDeletion(const Change& change, Done done);
+  ProposalId AwaitEviction(const Change& change, const Deletion& deletion, Done done);
   ProposalId Propose(const Change& change, const Deletion& deletion, Done done);
 
-  // What is free for this deletion.
-  uint64_t RoomFor(const Deletion& deletion) const;
+  void ProposeWhenEvicted(std::unique_ptr<HeldChange> held, const Deletion& deletion, int looks);
+  // What is free for this deletion: at once, or after cached values are evicted.
+  uint64_t RoomFor(const Deletion& deletion, bool after_eviction) const;
   // Sets memory aside for the deletion until `*done` has run, or refuses it.
   absl::Status AdmitDeletion(const Deletion& deletion, Done* done);
   absl::Status CheckKeptValues(const etcdserverpb::TxnRequest& request, uint64_t body_bytes) const;
@@ -94,7 +97,6 @@ class Writes {
 
   const Parts parts_;
   const Options options_;
-  base::MemoryPool deleting_;  // set aside for deletions that are not answered yet
   base::Lifetime lifetime_;
 };
 

@@ -74,6 +74,15 @@ top::Summary& Top::Present() {
 top::Summary Top::Last(uint32_t seconds) const {
   top::Summary summary = history_.Last(seconds, parts_.clock->Monotonic());
   summary.AddWatchers(WatchersBehind());
+  for (const base::MemoryOwner* connection : parts_.clients->Largest(top::kHoldersMax)) {
+    const base::MemoryOwner* const user = connection->user.get();
+    v1::TopHolder& made = summary.holders.emplace_back();
+    made.set_member_id(options_.member_id);
+    *made.mutable_caller() =
+        top::CallerOfName(top::CallerName(user != nullptr ? user->name : "", connection->name, ""));
+    made.set_bytes(connection->total());
+    made.set_user_bytes((user != nullptr ? user : connection)->total());
+  }
   return summary;
 }
 

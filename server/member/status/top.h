@@ -15,6 +15,7 @@
 #include "absl/time/time.h"
 #include "mvcc/watch/watch_hub.h"
 #include "proto/top.pb.h"
+#include "server/base/client_memory.h"
 #include "server/base/clock.h"
 #include "server/base/lifetime.h"
 #include "server/member/network.h"
@@ -38,6 +39,7 @@ class Top {
     const membership::Cluster* cluster = nullptr;
     const Network* network = nullptr;
     const mvcc::WatchHub* watch_hub = nullptr;
+    const base::ClientMemory* clients = nullptr;
   };
   struct Options {
     uint64_t cluster_id = 0;

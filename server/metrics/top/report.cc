@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <vector>
 
 #include "server/metrics/top/names.h"
@@ -82,6 +83,12 @@ void Report(const Summary& summary, const v1::TopRequest& request, v1::TopRespon
   for (size_t i = 0; i < std::min(rows, summary.watchers.size()); ++i) {
     *response->add_watchers() = summary.watchers[i];
   }
+  std::vector<v1::TopHolder> holders = summary.holders;
+  std::ranges::stable_sort(holders, std::greater(), [](const v1::TopHolder& holder) {
+    return holder.bytes() + holder.user_bytes();
+  });
+  holders.resize(std::min(rows, holders.size()));
+  response->mutable_holders()->Add(holders.begin(), holders.end());
 }
 
 }  // namespace etcdd::top

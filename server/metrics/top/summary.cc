@@ -75,6 +75,7 @@ void Summary::Merge(const Summary& other) {
   is_sampled |= other.is_sampled;
   for (size_t table = 0; table < kTables; ++table) tables[table].Merge(other.tables[table]);
   AddWatchers(other.watchers);
+  holders.insert(holders.end(), other.holders.begin(), other.holders.end());
 }
 
 std::string EncodeSummary(uint64_t member_id, const Summary& summary) {
@@ -97,6 +98,7 @@ std::string EncodeSummary(uint64_t member_id, const Summary& summary) {
               [](const auto* a, const auto* b) { return a->name() < b->name(); });
   }
   message.mutable_watchers()->Add(summary.watchers.begin(), summary.watchers.end());
+  message.mutable_holders()->Add(summary.holders.begin(), summary.holders.end());
   return message.SerializeAsString();
 }
 
@@ -107,6 +109,7 @@ std::optional<Summary> ParseSummary(uint64_t member_id, std::string_view bytes) 
   if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) ||
       message.member_id() != member_id || message.sketches_size() < static_cast<int>(kTables) ||
       message.watchers_size() > static_cast<int>(kWatchersMax) ||
+      message.holders_size() > static_cast<int>(kHoldersMax) ||
       !Get(message.total(), &summary.total)) {
     return std::nullopt;
   }
@@ -118,6 +121,7 @@ std::optional<Summary> ParseSummary(uint64_t member_id, std::string_view bytes) 
   summary.seconds = message.seconds();
   summary.is_sampled = message.is_sampled();
   summary.AddWatchers({message.watchers().begin(), message.watchers().end()});
+  summary.holders.assign(message.holders().begin(), message.holders().end());
   return summary;
 }
 

@@ -21,6 +21,7 @@ namespace etcdd::top {
 enum Table : size_t { kCallers, kConnections, kPrefixes, kGroups, kKeys, kTables };
 
 inline constexpr size_t kWatchersMax = 64;
+inline constexpr size_t kHoldersMax = 64;
 
 struct Summary {
   // Keeps the kWatchersMax that are furthest behind, in that order, and each of them once.
@@ -32,6 +33,7 @@ struct Summary {
   bool is_sampled = false;
   std::array<Sketch, kTables> tables;
   std::vector<v1::TopWatcher> watchers;
+  std::vector<v1::TopHolder> holders;  // of the present moment, in no order
 };
 
 std::string EncodeSummary(uint64_t member_id, const Summary& summary);

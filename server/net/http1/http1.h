@@ -16,6 +16,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/time/time.h"
+#include "server/base/memory_account.h"
 #include "server/net/output_buffer.h"
 
 namespace etcdd::net {
@@ -30,6 +31,7 @@ struct Http1Request {
   std::string remote;    // address of the client
   std::string certificate_common_name;  // of its verified certificate; empty without one
   bool tls = false;                     // it came over TLS
+  std::shared_ptr<base::MemoryOwner> owner = nullptr;  // its connection
 
   // First value of the field (any case), empty if none.
   std::string_view header(std::string_view name) const;

@@ -184,9 +184,9 @@ Http1Session::Http1Session(const Http1Options* options, SessionHost* host)
       request_timer_([this] { OnTimeout(); }),
       stall_timer_([this] { OnStalled(); }),
       head_bytes_(&host->open_memory()),
-      arriving_(&host->client_memory().arriving),
-      unanswered_(&host->client_memory().unanswered),
-      unread_(&host->client_memory().unread_text) {
+      arriving_(&host->client_memory().arriving, host->memory_owner()),
+      unanswered_(&host->client_memory().unanswered, host->memory_owner()),
+      unread_(&host->client_memory().unread_text, host->memory_owner()) {
   NextRequest();
 }
 
@@ -221,7 +221,7 @@ void Http1Session::SetOutputBlocked(bool blocked) {
 }
 
 void Http1Session::OnStalled() {
-  failed_ = host_->client_memory().NeedsReplies();
+  failed_ = host_->client_memory().NeedsReplies(host_->memory_owner());
   if (failed_) return host_->WantFlush();
   stall_timer_.Schedule(&host_->loop().timers(), host_->loop().now() + kAbandonedReplyTime / 10);
 }
@@ -241,7 +241,7 @@ void Http1Session::Receive(std::string_view bytes) {
   input_.append(bytes);
   Advance();
   if (std::cmp_greater(arriving_.bytes(), kPooledStringBytesMax) && !in_pieces_ && !closing_ &&
-      host_->client_memory().HasTooManyUnfinished()) {
+      host_->client_memory().HasTooManyUnfinished(host_->memory_owner())) {
     OnMalformed(503, std::string(base::TooManyUnfinishedError().message()));
     CountMemory();
   }
@@ -428,6 +428,7 @@ Http1Request Http1Session::Head() const {
   request.remote = host_->peer()->address;
   request.certificate_common_name = host_->peer()->certificate_common_name;
   request.tls = host_->peer()->tls;
+  request.owner = host_->peer()->owner;
   return request;
 }
 

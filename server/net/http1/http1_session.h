@@ -56,7 +56,7 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   bool wants_input() const override;
   InputThrottle::Requests requests() const override {
     if (exchange_ != nullptr && !in_pieces_) return InputThrottle::Requests::kComplete;
-    return arriving_.bytes() == 0 ? InputThrottle::Requests::kNone
+    return arriving_.bytes() == 0 ? InputThrottle::Requests::kFew
                                   : InputThrottle::Requests::kArriving;
   }
   bool finished() const override;
@@ -134,10 +134,10 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   bool failed_ = false;
   Timer request_timer_;
   Timer stall_timer_;
-  base::Reservation head_bytes_;
-  base::Reservation arriving_;
-  base::Reservation unanswered_;
-  base::Reservation unread_;
+  base::MemoryAccount head_bytes_;
+  base::MemoryAccount arriving_;
+  base::MemoryAccount unanswered_;
+  base::MemoryAccount unread_;
 };
 
 }  // namespace etcdd::net

@@ -136,6 +136,7 @@ Http1Request RequestBehind(const Http1Request& upgrade) {
   request.remote = upgrade.remote;
   request.certificate_common_name = upgrade.certificate_common_name;
   request.tls = upgrade.tls;
+  request.owner = upgrade.owner;
   for (const char* name : {"Host", "Origin", "Referer"}) {
     const std::string_view value = upgrade.header(name);
     if (!value.empty()) request.headers.emplace_back(name, value);
@@ -183,9 +184,9 @@ class Conversation final : public Http1Exchange, public std::enable_shared_from_
         socket_(std::make_unique<Socket>(completions_->context())),
         close_timer_([this] { Over(); }),
         open_(std::in_place, &host->open_memory()),
-        arriving_(&host->client_memory().arriving),
-        unanswered_(&host->client_memory().unanswered),
-        unread_(&host->client_memory().unread_text) {}
+        arriving_(&host->client_memory().arriving, host->memory_owner()),
+        unanswered_(&host->client_memory().unanswered, host->memory_owner()),
+        unread_(&host->client_memory().unread_text, host->memory_owner()) {}
 
   void Start(const Http1Request& upgrade);
 
@@ -270,10 +271,10 @@ class Conversation final : public Http1Exchange, public std::enable_shared_from_
   absl::AnyInvocable<void()> on_cancel_;
   BodySink sink_;
   Timer close_timer_;
-  std::optional<base::Reservation> open_;  // while there is a connection
-  base::Reservation arriving_;
-  base::Reservation unanswered_;
-  base::Reservation unread_;
+  std::optional<base::MemoryAccount> open_;  // while there is a connection
+  base::MemoryAccount arriving_;
+  base::MemoryAccount unanswered_;
+  base::MemoryAccount unread_;
 };
 
 void Conversation::Run() {
@@ -453,7 +454,7 @@ void Conversation::Receive(std::string_view bytes) {
   socket_->next_layer().Receive(bytes);
   Run();
   if (host_ == nullptr || std::cmp_less_equal(arriving_.bytes(), kPooledStringBytesMax) ||
-      !host_->client_memory().HasTooManyUnfinished()) {
+      !host_->client_memory().HasTooManyUnfinished(host_->memory_owner())) {
     return;
   }
   Close({websocket::close_code::try_again_later,
@@ -502,7 +503,7 @@ class WebSocketSession final : public ProtocolSession {
   void Produce(OutputBuffer* out) override { conversation_->Produce(out); }
   void SetOutputBlocked(bool) override {}
   bool wants_input() const override { return conversation_->wants_input(); }
-  InputThrottle::Requests requests() const override { return InputThrottle::Requests::kNone; }
+  InputThrottle::Requests requests() const override { return InputThrottle::Requests::kFew; }
   bool finished() const override { return conversation_->finished(); }
   void OnConnectionLost() override {
     if (conversation_ != nullptr) std::exchange(conversation_, nullptr)->Lose();

@@ -22,9 +22,9 @@
 #include "server/base/reply.h"
 #include "server/net/http2/message_reader.h"
 #include "server/net/http2/request_head.h"
+#include "server/net/input_throttle.h"
 #include "server/net/output_buffer.h"
 #include "server/net/remote_peer.h"
-#include "server/net/request_feed.h"
 #include "server/net/timer_queue.h"
 #include "server/rpc/call.h"
 
@@ -98,9 +98,9 @@ struct StreamWire {
   int64_t body_left = -1;     // by its content-length; -1: any number of bytes
   uint32_t open_bytes = 0;    // what it counts for in its connection's memory
   bool in_reserve = false;    // it is one of kReserveStreamsMax
-  bool uses_reserve = false;  // it counts in ReserveUse::requests
+  bool uses_reserve = false;  // it counts in ClientMemory::in_reserve instead
   bool headers_sent = false;
-  std::unique_ptr<RequestFeed::Request> feed;  // while its first window was not enough
+  std::unique_ptr<InputThrottle::LongRequest> feed;  // while its first window was not enough
   std::shared_ptr<void> cancel_token;  // from the client's reset until the handler lets go
   StreamList* list = nullptr;
   GrpcStream* previous = nullptr;
@@ -210,6 +210,7 @@ class StreamCall final : public GrpcStream, public rpc::Stream {
   std::string_view certificate_common_name() const override {
     return peer_->certificate_common_name;
   }
+  base::MemoryOwner* memory_owner() const override { return peer_->owner.get(); }
   absl::Duration deadline() const override { return deadline_; }
   void SetEvents(Events events) override;
   bool Send(std::string head, const base::Bytes& tail) override;

@@ -121,7 +121,7 @@ void Http2Session::OnData(const FrameHeader& frame, std::string_view payload) {
   if (!ends) stream->OnInputGoesOn();
   if (assembling_.bytes() > kAssemblingBytesMax) {
     stream->Abort(absl::ResourceExhaustedError("too many unfinished requests on this connection"));
-  } else if (memory_->HasTooManyUnfinished() && stream->has_unfinished_input()) {
+  } else if (memory_->HasTooManyUnfinished(owner()) && stream->has_unfinished_input()) {
     stream->Abort(base::TooManyUnfinishedError());
     stream->DropInput();
   }
@@ -138,12 +138,12 @@ void Http2Session::ConsumeStream(GrpcStream* stream, size_t bytes) {
 
 void Http2Session::Feed(GrpcStream* stream, size_t missing) {
   if (missing == 0) return StopFeeding(stream);
-  std::unique_ptr<RequestFeed::Request>& feed = stream->wire().feed;
+  std::unique_ptr<InputThrottle::LongRequest>& feed = stream->wire().feed;
   if (feed != nullptr) return feed->SetMissing(missing);
   if (GrantedWindow(stream) >= static_cast<int64_t>(missing)) return;
   ++unfed_requests_;
-  feed = std::make_unique<RequestFeed::Request>(
-      feed_, missing, [this, stream](size_t still_missing) { OnFed(stream, still_missing); });
+  feed = std::make_unique<InputThrottle::LongRequest>(
+      throttle_, owner(), missing, [this, stream](size_t left) { OnFed(stream, left); });
 }
 
 void Http2Session::OnFed(GrpcStream* stream, size_t missing) {

@@ -48,7 +48,7 @@ void Http2Session::RefuseRequest(int32_t id, bool end_stream, RequestKind kind) 
   const absl::Status why = memory_->Refuse();
   // Refusals take memory, too.
   refusals_ = output_blocked_ ? refusals_ + 1 : 0;
-  if (refusals_ > kUnreadRefusalsMax && memory_->NeedsReplies()) return Fail();
+  if (refusals_ > kUnreadRefusalsMax && memory_->NeedsReplies(owner())) return Fail();
   if (kind != RequestKind::kPage) return WriteTrailersOnly(id, end_stream, "200", why, false);
   header_block_.clear();
   encoder_.AppendPage("503", {{"content-type", "text/plain; charset=utf-8"}}, &header_block_);
@@ -63,7 +63,6 @@ void Http2Session::RefuseRequest(int32_t id, bool end_stream, RequestKind kind) 
 
 bool Http2Session::CountBlockedOutput() {
   const size_t bytes = output_blocked_ && pending_ != nullptr ? pending_->size() : 0;
-  output_in_reserve_.Set(bytes);
   return !blocked_output_.Set(bytes) || open_memory_->MayKeepOutput(bytes);
 }
 
@@ -71,7 +70,7 @@ void Http2Session::CountBuffers() {
   kept_input_bytes_.Set(kept_input_.size());
   const size_t head = block_.size() + reader_.partial_bytes();
   // Tables close no connection: HPACK bounds the one, and the other grows with admitted streams.
-  if (!memory_->HasRoom(0)) decoder_.ForgetBlocks();
+  if (!memory_->HasRoom(owner(), 0)) decoder_.ForgetBlocks();
   tables_.Set(decoder_.memory_bytes() + streams_.capacity() * kBytesPerStreamSlot);
   const bool head_fits = !arriving_head_.Set(head) || open_memory_->MayKeepHead(head);
   const bool output_fits = CountBlockedOutput();

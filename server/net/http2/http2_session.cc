@@ -14,7 +14,7 @@
 namespace etcdd::net {
 
 Http2Session::Http2Session(const Http2Options* options, SessionHost* host, OutputPool* outputs,
-                           RequestFeed* feed, const Http1Options* http)
+                           InputThrottle* throttle, const Http1Options* http)
     : options_(options),
       host_(host),
       outputs_(outputs),
@@ -23,7 +23,7 @@ Http2Session::Http2Session(const Http2Options* options, SessionHost* host, Outpu
       open_memory_(&host->open_memory()),
       stream_window_bytes_(static_cast<uint32_t>(std::clamp<int64_t>(
           memory_->requests_bytes_max / 1024, kStreamWindowBytesMin, kStreamWindowBytes))),
-      feed_(feed),
+      throttle_(throttle),
       input_timer_([this] { ReadKeptInput(); }),
       drain_timer_([this] { SendFinalGoaway(); }),
       resets_counted_at_(host->loop().now()),
@@ -122,12 +122,11 @@ void Http2Session::OnRequest(int32_t id, bool end_stream,
   } else {
     stream = std::make_shared<StreamCall>();
   }
-  open_memory_->Add(static_cast<int64_t>(bytes));
+  stream->wire().uses_reserve = !has_room && !open_memory_->is_newcomer();
+  (stream->wire().uses_reserve ? in_reserve_ : *open_memory_).Add(static_cast<int64_t>(bytes));
   stream->wire().open_bytes = static_cast<uint32_t>(bytes);
   stream->wire().in_reserve = !has_room && what != RequestKind::kCall;
   if (stream->wire().in_reserve) ++reserve_streams_;
-  stream->wire().uses_reserve = !has_room && !open_memory_->is_newcomer();
-  if (stream->wire().uses_reserve) open_memory_->reserve().requests.Add(stream->wire().open_bytes);
   streams_.emplace(id, stream.get());
   newest_ = stream.get();
   if (stream->unary()) ++unary_open_;
@@ -195,10 +194,8 @@ std::vector<std::shared_ptr<GrpcStream>> Http2Session::OpenStreams() const {
 void Http2Session::CloseStream(GrpcStream* stream, bool by_client) {
   if (stream->unary()) --unary_open_;
   if (stream->wire().in_reserve) --reserve_streams_;
-  if (stream->wire().uses_reserve) {
-    open_memory_->reserve().requests.Add(-int64_t{stream->wire().open_bytes});
-  }
-  open_memory_->Add(-int64_t{stream->wire().open_bytes});
+  (stream->wire().uses_reserve ? in_reserve_ : *open_memory_)
+      .Add(-int64_t{stream->wire().open_bytes});
   if (newest_ == stream) newest_ = nullptr;
   if (StreamList* const list = stream->wire().list) list->Remove(stream);
   const int32_t id = stream->id();
@@ -231,6 +228,7 @@ bool Http2Session::AllowReset() {
 
 void Http2Session::CountHeld(int64_t requests_change, int64_t replies_change) {
   held_requests_.Add(requests_change);
+  if (replies_change != 0) replies_.Add(replies_change);
   const int64_t change = requests_change + replies_change;
   held_bytes_ = static_cast<size_t>(static_cast<int64_t>(held_bytes_) + change);
   WatchReplies();
@@ -241,12 +239,12 @@ void Http2Session::CountHeld(int64_t requests_change, int64_t replies_change) {
 }
 
 void Http2Session::CountLongReplies(int64_t change) {
-  long_replies_bytes_ += change;
+  replies_.Add(change);
   WatchReplies();
 }
 
 void Http2Session::CountStreamQueue(int64_t change) {
-  stream_queue_bytes_ += change;
+  stream_queues_.Add(change);
   WatchReplies();
 }
 
@@ -262,9 +260,8 @@ void Http2Session::SetOutputBlocked(bool blocked) {
 
 bool Http2Session::HoldsReplies() const {
   if (output_blocked_) return true;  // the connection holds what the socket did not take
-  if (finite_open_ > 0 && stream_queue_bytes_ > 0) return true;
-  const int64_t held = static_cast<int64_t>(held_bytes_) - held_requests_.bytes() +
-                       long_replies_bytes_ + stream_queue_bytes_;
+  if (finite_open_ > 0 && stream_queues_.bytes() > 0) return true;
+  const int64_t held = replies_.bytes() + stream_queues_.bytes();
   return held > std::min(kAbandonedReplyBytesMin, memory_->replies_bytes_max / 512);
 }
 
@@ -277,7 +274,7 @@ void Http2Session::WatchReplies() {
 size_t Http2Session::StreamQueueBytesHigh() const {
   // Thousands of streams may each have a queue.
   if (memory_->HasTooMuchUnread()) return 0;
-  const bool crowded = stream_queue_bytes_ > static_cast<int64_t>(kConnectionQueueBytesHigh) ||
+  const bool crowded = stream_queues_.bytes() > static_cast<int64_t>(kConnectionQueueBytesHigh) ||
                        memory_->unread() > memory_->replies_bytes_max / 2;
   return crowded ? kStreamQueueBytesHighCrowded : kStreamQueueBytesHigh;
 }
@@ -299,7 +296,7 @@ void Http2Session::OnRepliesTimer() {
   if (!HoldsReplies()) return;
   const absl::Duration now = loop().now();
   const absl::Duration due = last_reply_bytes_ + kAbandonedReplyTime;
-  if (now >= due && memory_->NeedsReplies()) return Fail();
+  if (now >= due && memory_->NeedsReplies(owner())) return Fail();
   replies_timer_.Schedule(&loop().timers(), std::max(due, now + kAbandonedReplyTime / 10));
 }
 

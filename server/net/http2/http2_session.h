@@ -30,9 +30,9 @@
 #include "server/net/http2/header_codec.h"
 #include "server/net/http2/http2_frame.h"
 #include "server/net/http2/output_pool.h"
+#include "server/net/input_throttle.h"
 #include "server/net/limits.h"
 #include "server/net/protocol_session.h"
-#include "server/net/request_feed.h"
 #include "server/net/timer_queue.h"
 #include "server/rpc/call.h"
 
@@ -59,7 +59,7 @@ class Http2Session final : public ProtocolSession {
  public:
   // All must outlive the session. `http` serves requests that are not gRPC; null: they are refused.
   Http2Session(const Http2Options* options, SessionHost* host, OutputPool* outputs,
-               RequestFeed* feed, const Http1Options* http = nullptr);
+               InputThrottle* throttle, const Http1Options* http = nullptr);
   ~Http2Session() override;
 
   void Receive(std::string_view bytes) override;
@@ -70,8 +70,8 @@ class Http2Session final : public ProtocolSession {
     // What waits for its window comes no further by reading.
     const bool arriving = fed_requests_ > 0 || (assembling_.bytes() > 0 && unfed_requests_ == 0);
     if (arriving) return InputThrottle::Requests::kArriving;
-    const bool none = held_requests_.bytes() == 0 && assembling_.bytes() == 0;
-    return none ? InputThrottle::Requests::kNone : InputThrottle::Requests::kComplete;
+    const bool few = held_requests_.bytes() + assembling_.bytes() < kFewRequestsBytes;
+    return few ? InputThrottle::Requests::kFew : InputThrottle::Requests::kComplete;
   }
   bool finished() const override;
   bool failed() const override { return failed_; }
@@ -112,6 +112,7 @@ class Http2Session final : public ProtocolSession {
   void Feed(GrpcStream* stream, size_t missing);
   // Where queues count what they hold; the following decide how this connection goes on.
   base::ClientMemory& memory() { return *memory_; }
+  base::MemoryOwner* owner() const { return open_memory_->owner(); }
   // Bytes of unanswered unary requests, and of unsent unary replies up to kShortReplyBytesMax.
   void CountHeld(int64_t requests_change, int64_t replies_change);
   // Of longer ones. They hold up no other request of this client: whoever makes them looks at
@@ -273,16 +274,16 @@ class Http2Session final : public ProtocolSession {
   bool block_ends_stream_ = false;
   int block_pieces_ = 0;
   std::string block_;
-  base::Reservation arriving_head_{open_memory_};  // block_, and a frame in pieces
-  base::Reservation tables_{open_memory_};
-  base::Reservation blocked_output_{open_memory_};
-  base::Reservation output_in_reserve_{&open_memory_->reserve().output};  // the same bytes
+  base::MemoryAccount arriving_head_{open_memory_};  // block_, and a frame in pieces
+  base::MemoryAccount tables_{open_memory_};
+  base::MemoryAccount blocked_output_{&memory_->unread_text, owner()};
+  base::MemoryAccount in_reserve_{&memory_->in_reserve, owner()};
   int64_t receive_window_ = kConnectionWindowBytes;
-  RequestFeed* const feed_;
+  InputThrottle* const throttle_;
   size_t unfed_requests_ = 0;  // wait for their window
   size_t fed_requests_ = 0;    // have got it, and are not whole
   std::string kept_input_;  // received, and left for a later turn
-  base::Reservation kept_input_bytes_{&memory_->arriving};
+  base::MemoryAccount kept_input_bytes_{&memory_->arriving, owner()};
   Timer input_timer_;       // that turn
   size_t owed_window_ = 0;            // dealt with and not yet given back
   size_t withheld_window_bytes_ = 0;  // not given back while too much is held
@@ -313,11 +314,11 @@ class Http2Session final : public ProtocolSession {
   StreamList stream_stalled_;      // their own is
   std::vector<std::shared_ptr<GrpcStream>> shrunk_;
   size_t held_bytes_ = 0;             // requests and short replies
-  int64_t long_replies_bytes_ = 0;
-  base::Reservation held_requests_{&memory_->unanswered};  // the former alone
+  base::MemoryAccount held_requests_{&memory_->unanswered, owner()};  // the former alone
+  base::MemoryAccount replies_{nullptr, owner()};  // of any length; SendQueue counts them for all
   int64_t open_heads_bytes_ = 0;
-  base::Reservation assembling_{&memory_->arriving};
-  int64_t stream_queue_bytes_ = 0;
+  base::MemoryAccount assembling_{&memory_->arriving, owner()};
+  base::MemoryAccount stream_queues_{&memory_->streamed, owner()};
 
   // The connection.
   bool failed_ = false;       // close at once

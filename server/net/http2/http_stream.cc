@@ -34,6 +34,7 @@ Http1Request AsHttp1(const RequestHead& head, const RemotePeer& peer) {
   request.remote = peer.address;
   request.certificate_common_name = peer.certificate_common_name;
   request.tls = peer.tls;
+  request.owner = peer.owner;
   return request;
 }
 
@@ -78,7 +79,8 @@ void HttpStream::OnData(std::string_view piece) {
   }
   request_.body.append(piece);
   CountAssembling(request_.body.size());
-  if (request_.body.size() > kPooledStringBytesMax && session_->memory().HasTooManyUnfinished()) {
+  if (request_.body.size() > kPooledStringBytesMax &&
+      session_->memory().HasTooManyUnfinished(session_->owner())) {
     Refuse(503, std::string(base::TooManyUnfinishedError().message()));
   }
 }

@@ -6,13 +6,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "server/net/limits.h"
 
 namespace etcdd::net {
 namespace {
 
-// Reserved for a message in pieces once a page of it is there; the rest follows when so much has
-// really arrived, so that a client cannot make us allocate with prefixes alone.
+// The whole length of a message is allocated once this much, or a quarter of it, has arrived. So
+// requests that wait for their turn take little more than they have sent.
 constexpr size_t kFirstReserveBytes = 128 << 10;
 
 void FreeText(std::string* text) {
@@ -60,10 +59,9 @@ MessageReader::Outcome MessageReader::Next(std::string_view* input, std::string_
     return Deliver(raw, message, error);
   }
   const size_t count = std::min(input->size(), missing);
-  if (buffer_.size() + count > kPooledStringBytesMax) {
-    buffer_.reserve(std::min<size_t>(prefix_.size, kFirstReserveBytes));
+  if (buffer_.size() + count > std::min<size_t>(prefix_.size / 4, kFirstReserveBytes)) {
+    buffer_.reserve(prefix_.size);
   }
-  if (buffer_.size() + count > kFirstReserveBytes) buffer_.reserve(prefix_.size);
   buffer_.append(input->substr(0, count));
   input->remove_prefix(count);
   if (count < missing) return Outcome::kNeedMore;

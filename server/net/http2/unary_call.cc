@@ -80,8 +80,7 @@ void UnaryCall::OnEndOfInput() {
   // One read may bring many long requests if they are compressed.
   const base::ClientMemory& memory = session_->memory();
   const bool overruns = request_.size() > kPooledStringBytesMax &&
-                        memory.unanswered.bytes() >
-                            base::ClientMemory::kArrivingSharesMax * memory.requests_bytes_max;
+                        memory.unanswered.bytes() > 4 * memory.RequestWindow();
   if (overruns || session_->held_bytes() > kHeldBytesMax) {
     return Abort(base::ApiError(base::ErrorId::kTooManyRequests));
   }

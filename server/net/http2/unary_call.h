@@ -24,6 +24,7 @@ class UnaryCall final : public GrpcStream, public rpc::Call {
   std::string_view certificate_common_name() const override {
     return peer_->certificate_common_name;
   }
+  base::MemoryOwner* memory_owner() const override { return peer_->owner.get(); }
   absl::Duration deadline() const override { return deadline_; }
   std::string_view request() const override { return request_; }
   bool cancelled() const override { return cancelled_; }

@@ -4,13 +4,11 @@ etcdd_library(
     control_groups.cc
     cpu_quota.cc
     memory_budget.cc
-    memory_governor.cc
     memory_limit.cc
   HEADERS
     control_groups.h
     cpu_quota.h
     memory_budget.h
-    memory_governor.h
     memory_limit.h
   DEPENDS
     absl::status

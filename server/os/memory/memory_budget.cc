@@ -8,16 +8,17 @@ namespace {
 constexpr uint64_t kMiB = uint64_t{1} << 20;
 constexpr uint64_t kGiB = uint64_t{1} << 30;
 
-// Code, stacks, threads' heaps, connections: what a member has before it holds anything.
-constexpr uint64_t kProcessBytes = 40 * kMiB;
-constexpr uint64_t kConnectionsBytes = 9 * kMiB;  // their part of it
-constexpr uint64_t kWriteBuffers = 4;             // of RocksDB
-// A request as it arrived, and as an entry of the log.
-constexpr uint64_t kRequestCopies = 2;
-// A reply grows as it is made, and grows by copying.
-constexpr uint64_t kReplyCopies = 2;
+// kProgramBytes, with the buffers of a member at work and some connections.
+constexpr uint64_t kBusyProgramBytes = 40 * kMiB;
+constexpr uint64_t kWriteBuffers = 4;  // of RocksDB
 // What is applied is in the batch for the backend and in new records.
 constexpr uint64_t kApplyCopies = 2;
+
+// What values leave free of the pool, so that usual requests and replies do not wait for eviction.
+// Both exist twice for a moment.
+uint64_t HeadroomBytes(const MemoryBudget& budget) {
+  return 2 * (budget.requests_bytes_max + budget.replies_bytes_max);
+}
 
 }  // namespace
 
@@ -30,13 +31,15 @@ uint64_t StorageBytesMax(const MemoryBudget& budget) {
 }
 
 uint64_t EmptyMemberBytes(const MemoryBudget& budget) {
-  return kProcessBytes + StorageBytesMax(budget);
+  return kBusyProgramBytes + StorageBytesMax(budget);
 }
 
-uint64_t WorkingBytesMax(const MemoryBudget& budget) {
-  return EmptyMemberBytes(budget) + budget.raft_entries_bytes_max +
-         kApplyCopies * budget.apply_bytes_max + kRequestCopies * budget.requests_bytes_max +
-         kReplyCopies * budget.replies_bytes_max + budget.watch_ring_bytes_max;
+uint64_t ValuesBytesMax(const MemoryBudget& budget, uint64_t other_bytes, uint64_t value_bytes,
+                        uint64_t process_bytes) {
+  const uint64_t bytes =
+      std::min(Less(budget.pool_bytes, other_bytes + HeadroomBytes(budget)),
+               Less(UsableBytes(budget.sized_for_bytes()) + value_bytes, process_bytes));
+  return std::clamp(bytes, budget.values_bytes_min, budget.values_bytes_max);
 }
 
 MemoryBudget DivideMemory(uint64_t limit_bytes, uint64_t values_bytes_max) {
@@ -55,13 +58,17 @@ MemoryBudget DivideMemory(uint64_t limit_bytes, uint64_t values_bytes_max) {
   budget.request_bytes_max = limit / LimitForRequest(1);
   budget.replies_bytes_max = share(24, 4 * kMiB, plenty.replies_bytes_max);
   budget.watch_ring_bytes_max = share(64, 2 * kMiB, plenty.watch_ring_bytes_max);
-  const uint64_t left = UsableBytes(limit) - WorkingBytesMax(budget);
-  // Values give way to it. Most of a long reply is records, which it refers to.
-  budget.reply_bytes_max = budget.replies_bytes_max + left / 4;
-  budget.values_bytes_max = std::min(left, values_bytes_max);
-  budget.values_bytes_min = std::min(left / 16, budget.values_bytes_max);
-  budget.open_bytes_min = kConnectionsBytes + left / 16;
-  budget.index_bytes_max = left - left / 16 - budget.values_bytes_min;
+  budget.newcomer_bytes = share(32, 6 * kMiB, plenty.newcomer_bytes);
+  const uint64_t pool = UsableBytes(limit) - kProgramBytes - StorageBytesMax(budget) -
+                        budget.raft_entries_bytes_max - kApplyCopies * budget.apply_bytes_max -
+                        budget.newcomer_bytes;
+  budget.pool_bytes = pool;
+  budget.transient_bytes_min = std::min(pool / 8, kGiB);
+  budget.reply_bytes_max = pool / 5 * 2;
+  budget.values_bytes_max = std::min(pool - HeadroomBytes(budget), values_bytes_max);
+  budget.values_bytes_min = std::min(pool / 32, budget.values_bytes_max);
+  // Keys fill half of the limit before they are refused, and leave room for large writes.
+  budget.index_bytes_max = pool - std::clamp(pool / 4, 24 * kMiB, 3 * kGiB);
   return budget;
 }
 

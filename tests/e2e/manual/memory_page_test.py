@@ -19,10 +19,6 @@ class MemoryPageTest(reader.PageTest):
         m.do("etcdctl put k v")
         self.follow(self.below("See what takes the memory"), m)
         self.follow(self.below("Change the limit of a running member")[1], m)
-        m.do("exec 7<>/dev/tcp/127.0.0.1/2379")
-        count, = self.below("While connections and streams are refused")
-        self.follow(count, m)
-        self.assertRegex(m.do(count.text), r"\d 127\.0\.0\.1\n")
         self.follow(self.below("Make room for keys"), m)
         self.assertIn("has been compacted", m.run("etcdctl get k --rev 1")[1])
 

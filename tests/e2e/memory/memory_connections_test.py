@@ -33,7 +33,7 @@ class ClientPortTest(CrowdTest):
         self.start()
 
     def test_idle_connections(self):
-        self.check(4000, HELLO, NO_ROOM)
+        self.check(10_000, HELLO, NO_ROOM)
 
     def test_headers_that_do_not_end(self):
         self.check(250, LONG_HEADER, b"431 Request Header Fields Too Large")
@@ -45,7 +45,7 @@ class ClientPortTest(CrowdTest):
         self.check(20, GET + b"a:\n" * 340_000 + b"\r\n", NO_ROOM)
 
     def test_short_headers_that_do_not_end(self):
-        self.check(3000, GET + b"Note: " + b"x" * 11_000, NO_ROOM)
+        self.check(5000, GET + b"Note: " + b"x" * 11_000, NO_ROOM)
 
     def test_bodies_that_do_not_end(self):
         self.check(120, unfinished_post(b"/v3/kv/put"), UNFINISHED)
@@ -54,7 +54,7 @@ class ClientPortTest(CrowdTest):
         self.check(120, unfinished_post(b"/v3/watch", b'{"a":"'), UNFINISHED)
 
     def test_websockets(self):
-        self.check(1500, UPGRADE % b"/v3/watch", b"503 Service Unavailable")
+        self.check(5500, UPGRADE % b"/v3/watch", b"503 Service Unavailable")
 
     def test_messages_of_websockets_that_do_not_end(self):
         begin = b"\x82\xff" + (2_000_000).to_bytes(8, "big") + bytes(4)
@@ -68,7 +68,7 @@ class ClientPortTest(CrowdTest):
                    + frame(CONTINUATION, 0, 1, bytes(65000))[:-1], NO_ROOM)
 
     def test_full_header_tables(self):
-        self.check(2000, HELLO + headers(1, WATCH + b"\x40\1n\1v" * 130), NO_ROOM)
+        self.check(6000, HELLO + headers(1, WATCH + b"\x40\1n\1v" * 130), NO_ROOM)
 
 
 class OtherPortsTest(CrowdTest):
@@ -150,13 +150,13 @@ class OtherPortsTest(CrowdTest):
         wide = frame(4, 0, 0, b"\0\4" + (1 << 30).to_bytes(4, "big"))
         from_k_to_l = b"\0\0\0\0\6\n\1k\x12\1l"
         request = streams(1, block(b"/etcdserverpb.KV/Range"), from_k_to_l, end=True)
-        for _ in range(30):
+        for _ in range(90):
             client = context.wrap_socket(self.connection(port, narrow=True),
                                          server_hostname="127.0.0.1")
             self.addCleanup(client.close)
             client.sendall(HELLO + wide + request[len(HELLO):])
-        self.until("the replies count", lambda: self.part_bytes("replies") > LIMIT / 24)
-        self.until("the first are let go", lambda: self.part_bytes("connections") < 25 * 32 * 1024)
+        self.until("the replies count", lambda: self.part_bytes("replies") > LIMIT / 4)
+        self.until("the first are let go", lambda: self.part_bytes("connections") < 85 * 28 * 1024)
 
     def check_incomplete_records(self, *flags):
         port, context = self.start_with_tls(*flags)
@@ -166,7 +166,7 @@ class OtherPortsTest(CrowdTest):
             self.addCleanup(client.close)
             client.sendall(GET + b"\r\n")
             self.assertIn(b"200 OK", read_until(client, b"}"))
-        counted = len(clients) * (32 + 17) * 1024
+        counted = len(clients) * (28 + 17) * 1024
         self.assertLess(self.part_bytes("connections"), counted)
         for client in clients:
             os.write(client.fileno(), bytes.fromhex("1703034000") + bytes(1000))
@@ -184,7 +184,7 @@ class OtherPortsTest(CrowdTest):
     def check_handshakes(self, *flags):
         port, context = self.start_with_tls(*flags)
         # The first bytes of a ClientHello of 128 KiB, for which OpenSSL makes room at once.
-        self.crowd(250, bytes.fromhex("1603010006 0101ffff 0303"), port=port)
+        self.crowd(700, bytes.fromhex("1603010006 0101ffff 0303"), port=port)
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
                                              urllib.request.HTTPSHandler(context=context))
         with opener.open(f"https://127.0.0.1:{port}/health", timeout=60) as answer:

@@ -29,7 +29,7 @@ class StreamsTest(CrowdTest):
         pid = self.running.process.pid
         before = anonymous_bytes(pid)
         self.check(20, streams(4000, WATCH, CREATE), NO_ROOM)
-        self.until("the kernel has it back", lambda: anonymous_bytes(pid) < before + 8 * MIB)
+        self.until("the kernel has it back", lambda: anonymous_bytes(pid) < before + 16 * MIB)
         self.assertIn("no memory for more connections, streams", self.running.log_text())
         again = api.Stream(self.early.Watch)
         self.addCleanup(again.cancel)
@@ -42,8 +42,8 @@ class StreamsTest(CrowdTest):
     def test_keys_that_take_the_room_leave_old_connections_their_calls(self):
         old = self.connection(self.running.port)
         old.sendall(streams(500, WATCH, CREATE))
-        self.until("its watches", lambda: self.part_bytes("watches") > 500 * 256)
-        crowd = self.crowd(5, streams(1000, WATCH, CREATE))
+        self.until("its watches", lambda: self.part_bytes("watches") > 500 * 224)
+        crowd = self.crowd(30, streams(1000, WATCH, CREATE))
         self.until("a refusal", lambda: crowd.has_heard(b"no memory"))
         for first in range(0, 9000, 100):
             self.early.txn([{"request_put": {"key": b"%01000d" % number}}
@@ -106,7 +106,7 @@ class OrdinaryLoadTest(CrowdTest):
     def test_tens_of_thousands_of_watches_are_not_refused(self):
         self.start(limit=512 * MIB)
         self.crowd(30, streams(1000, WATCH, CREATE * 2))
-        self.until("all watches", lambda: self.part_bytes("watches") >= 60_000 * 256)
+        self.until("all watches", lambda: self.part_bytes("watches") >= 60_000 * 224)
         self.assertNotIn("no memory", self.running.log_text())
         self.assert_serves()
 

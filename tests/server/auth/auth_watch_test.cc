@@ -167,10 +167,7 @@ TEST_F(AuthWatchTest, AStreamThatEndedIsNotAskedAgain) {
 
 class FullMemberWatchTest : public AuthWatchTest {
  protected:
-  FullMemberWatchTest() {
-    member_.options.memory.index_bytes_max = 40'000;
-    member_.options.memory.open_bytes_min = 0;  // watches have no share of their own
-  }
+  FullMemberWatchTest() { member_.clients.open_bytes_max = 40'000; }
 };
 
 TEST_F(FullMemberWatchTest, WatchesAreRefusedForWantOfMemory) {

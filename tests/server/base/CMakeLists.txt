@@ -18,7 +18,8 @@ etcdd_test(
     log_rotation_test.cc
     log_test.cc
     memory_file_test.cc
-    memory_pool_test.cc
+    client_memory_test.cc
+    memory_account_test.cc
     metrics_test.cc
     mutex_test.cc
     low_priority_test.cc

@@ -87,7 +87,6 @@ TEST_F(IndexGuardTest, LeasesTakeTheSameMemory) {
   EXPECT_EQ(refused.message(),
             "etcdserver: no memory for new leases and watches on this member; its log has the "
             "numbers");
-  EXPECT_EQ(member_.server->memory().CheckRoomForWatch(), refused);
   const absl::Status put = member_.Put("key", "v").status;
   EXPECT_TRUE(absl::StrContains(put.message(), absl::StrCat(leases, " leases"))) << put;
 }
@@ -108,7 +107,7 @@ TEST_F(IndexGuardTest, ALimitThatChangesCountsAtOnce) {
     EXPECT_LT(part.bytes_max, kMemoryLimitBytesMin) << part.name;
   }
   member_.server->memory().SetBudget(plenty);
-  EXPECT_TRUE(member_.server->memory().CheckRoomForWatch().ok());
+  EXPECT_TRUE(member_.Put("new", "v").ok());
 }
 
 // An error after the change would read as if nothing had happened.
@@ -139,18 +138,50 @@ TEST_F(IndexGuardTest, WithoutALimitNothingIsRefused) {
   for (int i = 0; i < 1000; ++i) ASSERT_TRUE(member_.Put(absl::StrCat("key", i), "v").ok());
 }
 
-TEST(IndexGuardAloneTest, ClientsThatOverdrawTheirShareStopNoWrites) {
-  const MemberFixture member;
-  const lease::Lessor lessor(member.clock, {});
-  IndexGuard guard(64'000);
-  mvcc::StoreStats stats;
-  stats.key_bytes = 30'000;
-  guard.Update(stats, lessor, 0, 1'000'000);
-  EXPECT_LT(guard.state(), IndexGuard::State::kRefusing);
-  // What they may keep is not there for keys.
-  stats.key_bytes = 40'000;
-  guard.Update(stats, lessor, 0, 1'000'000);
-  EXPECT_EQ(guard.state(), IndexGuard::State::kRefusing);
+TEST_F(IndexGuardTest, UnaccountedMemoryTakesFromClientsThenFromKeysAndRaisesNoAlarm) {
+  constexpr uint64_t kLimit = uint64_t{256} << 20;
+  member_.options.memory = DivideMemory(kLimit);
+  ASSERT_TRUE(member_.Start().ok());
+  const auto use = [this](uint64_t process_bytes, uint64_t heap_bytes) {
+    member_.server->memory().Reconcile(process_bytes, [heap_bytes] { return heap_bytes; });
+    member_.clock.AdvanceBy(2 * kHousekeepingInterval);
+    return member_.clients.open_bytes_max;
+  };
+  const int64_t idle = use(kProgramBytes, kProgramBytes);
+  EXPECT_GT(idle, kLimit / 2);
+  EXPECT_EQ(use(kLimit, kProgramBytes), idle) << "freed memory is no pressure";
+  EXPECT_LT(use(kLimit / 2, kLimit / 2), idle / 2);
+  EXPECT_TRUE(member_.Put("key", "v").ok());
+  EXPECT_GT(use(kLimit, kLimit), 0);
+  const absl::Status refused = member_.Put("new", "v").status;
+  EXPECT_TRUE(absl::StrContains(refused.message(), "more bytes are unaccounted")) << refused;
+  EXPECT_TRUE(member_.server->alarms().List(apply::kAlarmNone).empty());
+  use(kProgramBytes, kProgramBytes);
+  EXPECT_TRUE(member_.Put("new", "v").ok());
+}
+
+TEST_F(IndexGuardTest, ADeletionWaitsUntilValuesAreEvicted) {
+  member_.options.memory = DivideMemory(uint64_t{200} << 20);
+  member_.options.changes_at_once_max = 5;
+  uint64_t used = uint64_t{175} << 20;
+  member_.process_bytes = [&] { return used; };
+  ASSERT_TRUE(member_.Start().ok());
+  for (int i = 0; i < 10; ++i) {
+    ASSERT_TRUE(member_.Put(absl::StrCat("key", i), std::string(1000, 'v')).ok());
+  }
+  TxnRequest txn;
+  auto* range = txn.add_success()->mutable_request_delete_range();
+  range->set_key("key");
+  range->set_range_end("kez");
+  const OutcomePointer deletion = member_.TxnLater(txn);
+  member_.clock.AdvanceBy(kHousekeepingInterval);
+  EXPECT_FALSE(deletion->done);
+  EXPECT_EQ(member_.server->memory().deletions().bytes(), 3000);
+  used -= 3000;
+  member_.clock.AdvanceBy(kHousekeepingInterval);
+  member_.Run();
+  EXPECT_TRUE(deletion->ok()) << deletion->status;
+  EXPECT_EQ(member_.server->memory().deletions().bytes(), 0);
 }
 
 TEST(CheckIndexFitsTest, MoreKeysThanMemoryAreToldWithTheNumbers) {
@@ -174,7 +205,9 @@ TEST_F(IndexGuardTest, DeletionsThatWouldNotFitAreRefused) {
   range->set_key("key");
   range->set_range_end("kez");
   used = (uint64_t{175} << 20) - 2000;
-  const absl::Status refused = member_.Txn(txn).status;
+  const OutcomePointer deletion = member_.TxnLater(txn);
+  member_.clock.AdvanceBy(absl::Seconds(3));  // no eviction makes room
+  const absl::Status refused = deletion->status;
   EXPECT_EQ(refused.code(), absl::StatusCode::kResourceExhausted);
   EXPECT_TRUE(absl::StrContains(refused.message(), "delete 10 keys at once")) << refused;
   EXPECT_TRUE(absl::StrContains(refused.message(), "for about 6;")) << refused;

@@ -94,7 +94,8 @@ class LeasesTest : public PartTest {
   auth::NoTokens tokens_;
   auth::AuthStore auth_{&tokens_};
   base::ClientMemory clients_;
-  ReadAdmission admission_{&strand_, &clients_, {}};
+  MemoryBudget budget_;
+  ReadAdmission admission_{&strand_, &clients_, &budget_};
   testing::FakeStrand readers_{&clock_};
   FakePeers peers_{&strand_};
   bool lacks_majority_ = false;
@@ -377,7 +378,7 @@ TEST_F(LeasesTest, TimesThatComeAfterTheTermArePassedOn) {
 
 TEST_F(LeasesTest, KeysThatCannotFitAreRefusedAndTheTimeIsTold) {
   AttachKeys();
-  admission_.SetLimits({70'000, 70'000});
+  budget_.reply_bytes_max = 70'000;
   TimeToLive(/*with_keys=*/true);
   EXPECT_EQ(info_.status().code(), absl::StatusCode::kResourceExhausted);
   TimeToLive(/*with_keys=*/false);
@@ -389,7 +390,7 @@ TEST_F(LeasesTest, KeysThatCannotFitAreRefusedAndTheTimeIsTold) {
 TEST_F(LeasesTest, LongAnswersWaitUntilClientsHaveRead) {
   AttachKeys();
   for (int64_t id = 100; id < 10'000; ++id) ASSERT_TRUE(lessor_.Grant(id, 100, *batch_).ok());
-  admission_.SetLimits({400'000, 400'000});
+  clients_.open_bytes_max = clients_.reserve_bytes = 330'000;
   clients_.unread_text.Set(600'000);
   TimeToLive(/*with_keys=*/true);
   bool listed = false;

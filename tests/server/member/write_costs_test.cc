@@ -167,7 +167,8 @@ TEST_F(WriteCostsTest, ALeaseCountsWithItsCopiesOfKeys) {
   member_.clock.AdvanceBy(kHousekeepingInterval);
   EXPECT_GT(Part("leases"), 400'000U);
   EXPECT_LT(Part("leases"), 600'000U);
-  EXPECT_GT(member_.server->memory().bytes_beside_index(), Part("leases") + 400'000);
+  EXPECT_GT(member_.server->memory().Reconcile(0, [] { return 0; }),
+            Part("index") + Part("leases") + 400'000);
 }
 
 TEST_F(WriteCostsTest, ADeletionCountsWithTheLengthOfItsKeys) {

@@ -17,13 +17,11 @@ namespace {
 constexpr int kResourceExhausted = 8;
 
 TEST(ConnectionMemoryTest, ANewcomerGetsItsPlaceWhenThereIsRoom) {
-  base::ClientMemory all;
-  all.open_bytes_max = 800;
+  base::ClientMemory all({.open_bytes_max = 825, .reserve_bytes = 160'000});
   all.watches.Set(500);
-  ReserveUse reserve;
-  ConnectionMemory connection(&all, &reserve);
+  ConnectionMemory connection(&all);
   {
-    base::Reservation part(&connection);
+    base::MemoryAccount part(&connection);
     part.Set(400);
     EXPECT_FALSE(connection.HasRoom(1));
     EXPECT_EQ(all.newcomers.bytes(), 400);
@@ -31,16 +29,15 @@ TEST(ConnectionMemoryTest, ANewcomerGetsItsPlaceWhenThereIsRoom) {
     EXPECT_TRUE(connection.HasRoom(100));
     EXPECT_EQ(all.newcomers.bytes(), 0);
     EXPECT_EQ(all.open.bytes(), 400);
+    EXPECT_EQ(connection.owner()->total(), 400);
     EXPECT_FALSE(connection.HasRoom(101));
-    EXPECT_TRUE(connection.HasReserve(200));
-    EXPECT_FALSE(connection.HasReserve(201));
     // A room that shrinks below what is open leaves the reserve.
     all.open_bytes_max = 80;
-    reserve.requests.Set(4);
-    EXPECT_TRUE(connection.HasReserve(6));
-    EXPECT_FALSE(connection.HasReserve(7));
+    all.in_reserve.Set(4000);
+    EXPECT_TRUE(connection.HasReserve(16'000));
+    EXPECT_FALSE(connection.HasReserve(16'001));
     EXPECT_TRUE(connection.MayKeepOutput(kShortHeadBytesMax + 1));
-    reserve.output.Set(11);
+    all.unread_text.Set(150'000);
     EXPECT_FALSE(connection.MayKeepOutput(kShortHeadBytesMax + 1));
   }
   EXPECT_EQ(all.open.bytes(), 0);
@@ -60,7 +57,7 @@ TEST(ConnectionMemoryTest, StreamsAreRefusedWhileCallsPass) {
   EXPECT_EQ(pair.server.session()->open_streams() + memory.refusals, ids.size());
 
   // Also when nothing is left of the reserve.
-  memory.open_bytes_max = 0;
+  memory.open_bytes_max = memory.reserve_bytes = 0;
   const int32_t call = pair.client.Call("/test.Echo/Unary", "small");
   pair.Exchange();
   EXPECT_EQ(pair.client.stream(call).grpc_status(), 0);
@@ -69,7 +66,7 @@ TEST(ConnectionMemoryTest, StreamsAreRefusedWhileCallsPass) {
   pair.Exchange();
   EXPECT_EQ(pair.client.stream(second).grpc_status(), kResourceExhausted);
   pair.server.LoseConnection();
-  EXPECT_EQ(memory.open.bytes() + memory.newcomers.bytes(), 0);
+  EXPECT_EQ(memory.held(), 0);
 }
 
 TEST(ConnectionMemoryTest, HandshakesBorrowHalfOfTheFreeRoom) {

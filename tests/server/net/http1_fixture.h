@@ -74,8 +74,7 @@ class Http1SessionTest : public ::testing::Test, private SessionHost {
     return rule;
   };
   base::ClientMemory memory_;
-  ReserveUse reserve_;
-  ConnectionMemory open_memory_{&memory_, &reserve_};
+  ConnectionMemory open_memory_{&memory_};
   std::unique_ptr<Http1Session> session_;
   OutputBuffer produced_;
   std::string output_;

@@ -200,7 +200,7 @@ bool TestClient::Feed(std::string_view bytes) {
 }
 
 TestServer::TestServer(Http2Options options, const Http1Options* http,
-                       const base::ClientMemory& clients, bool tls)
+                       const base::ClientLimits& clients, bool tls)
     : memory(clients),
       peer_(std::make_shared<const RemotePeer>(RemotePeer{"192.0.2.1:1234", "client name", tls})),
       options_(std::move(options)) {

@@ -17,7 +17,7 @@
 #include "server/base/clock.h"
 #include "server/net/event_loop.h"
 #include "server/net/http2/http2_session.h"
-#include "server/net/request_feed.h"
+#include "server/net/input_throttle.h"
 #include "tests/server/net/echo_service.h"
 
 namespace etcdd::net {
@@ -118,7 +118,7 @@ class TestServer final : private SessionHost {
   // Requests that are not gRPC are refused without `http`; with it, gRPC is served only when
   // `options` has a dispatcher.
   explicit TestServer(Http2Options options = {}, const Http1Options* http = nullptr,
-                      const base::ClientMemory& clients = {}, bool tls = false);
+                      const base::ClientLimits& clients = {}, bool tls = false);
   ~TestServer();
 
   // Bytes of the client, then the end of the turn (timers, output).
@@ -160,9 +160,8 @@ class TestServer final : private SessionHost {
   ManualClock clock_;
   EventLoop loop_{&clock_};
   const std::shared_ptr<const RemotePeer> peer_;
-  ReserveUse reserve_;
-  ConnectionMemory open_memory_{&memory, &reserve_};
-  RequestFeed feed_{&loop_, &memory};
+  ConnectionMemory open_memory_{&memory};
+  InputThrottle feed_{&loop_, &memory};
   OutputPool outputs_;
   Http2Options options_;
   Hook hook_{this};
@@ -175,7 +174,7 @@ class TestServer final : private SessionHost {
 // A client and a server; Exchange moves bytes both ways until neither has more.
 struct Http2Pair {
   explicit Http2Pair(Http2Options options = {}, uint32_t client_window = 65535,
-                     const Http1Options* http = nullptr, const base::ClientMemory& clients = {},
+                     const Http1Options* http = nullptr, const base::ClientLimits& clients = {},
                      bool tls = false)
       : client(client_window), server(std::move(options), http, clients, tls) {}
   void Exchange();

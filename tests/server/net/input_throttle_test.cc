@@ -59,12 +59,31 @@ TEST_F(InputThrottleTest, ClientsWaitUntilRequestsAreAnswered) {
 
 TEST_F(InputThrottleTest, FirstRequestsComeThrough) {
   memory_.unanswered.Set(1999);
-  Client idle(this, InputThrottle::Requests::kNone);
+  Client idle(this, InputThrottle::Requests::kFew);
   idle.Read();
   EXPECT_EQ(idle.reads, 1);
   memory_.unanswered.Set(2000);
   idle.Read();
   EXPECT_EQ(idle.reads, 1);
+}
+
+TEST_F(InputThrottleTest, UnfinishedRequestsOfOthersDoNotHoldUpAModestClient) {
+  memory_.arriving.Set(5000);
+  memory_.unanswered.Set(1000);
+  Client modest(this, InputThrottle::Requests::kFew);
+  modest.Read();
+  EXPECT_EQ(modest.reads, 1);
+}
+
+TEST_F(InputThrottleTest, AllWaitWhileCachesShrink) {
+  memory_.watches.Set(5000);
+  memory_.resident_bytes_max = 4000;
+  Client client(this, InputThrottle::Requests::kFew);
+  client.Read();
+  EXPECT_EQ(client.reads, 0);
+  memory_.resident_bytes_max = 6000;
+  Pass(kInputThrottleInterval);
+  EXPECT_EQ(client.reads, 1);
 }
 
 TEST_F(InputThrottleTest, RequestsThatAreHalfThereAreReadOn) {
@@ -136,7 +155,7 @@ TEST(ClientMemoryTest, SessionsCountRequestsAndReplies) {
   pair.client.Reset(arriving);
   pair.Exchange();
   EXPECT_EQ(memory.arriving.bytes(), 0);
-  EXPECT_EQ(pair.server.session()->requests(), InputThrottle::Requests::kNone);
+  EXPECT_EQ(pair.server.session()->requests(), InputThrottle::Requests::kFew);
 
   const int32_t held = pair.client.Call("/test.Echo/Hold", std::string(500, 'r'));
   pair.Exchange();
@@ -155,7 +174,7 @@ TEST(ClientMemoryTest, SessionsCountRequestsAndReplies) {
 
 // As clients of the gRPC libraries send them: a piece of each, in turns.
 TEST(ClientMemoryTest, ManyLongRequestsAtOnceAreFinishedOneByOne) {
-  base::ClientMemory clients;
+  base::ClientLimits clients;
   clients.requests_bytes_max = 4'000'000;
   Http2Pair pair({}, 1'000'000, nullptr, clients);
   pair.Exchange();
@@ -186,8 +205,10 @@ TEST(ClientMemoryTest, ManyLongRequestsAtOnceAreFinishedOneByOne) {
 }
 
 TEST(ClientMemoryTest, WhoLeavesRepliesUnreadIsLetGoWhenOthersNeedTheMemory) {
-  base::ClientMemory clients;
+  base::ClientLimits clients;
   clients.replies_bytes_max = 5'000'000;
+  clients.open_bytes_max = 6'000'000;
+  clients.reserve_bytes = 800'000;
   Http2Pair pair({}, 1000, nullptr, clients);
   pair.Exchange();
   const int32_t id = pair.client.Call("/test.Echo/Big", "4000000");
@@ -233,15 +254,17 @@ TEST(ClientMemoryTest, QueuesCountARecordOnceAndForgetWhatWasTaken) {
 }
 
 TEST(ClientMemoryTest, WhoLeavesEventsUnreadIsLetGoWhenOthersNeedTheMemory) {
-  base::ClientMemory clients;
+  base::ClientLimits clients;
   clients.replies_bytes_max = 5'000'000;
+  clients.open_bytes_max = 6'000'000;
+  clients.reserve_bytes = 800'000;
   Http2Pair pair({}, 1000, nullptr, clients);
   pair.client.Request(TestClient::GrpcHeaders("/test.Echo/Flood"), Framed("100"), false);
   pair.Exchange();
   EXPECT_GT(pair.server.memory.unread_text.bytes(), 90'000);
   pair.server.Advance(kAbandonedReplyTime);
   EXPECT_FALSE(pair.server.finished());
-  pair.server.memory.unread_text.Add(5'000'000);
+  pair.server.memory.unread_text.Add(6'500'000);
   pair.server.Advance(kAbandonedReplyTime);
   EXPECT_TRUE(pair.server.finished());
 }
@@ -261,7 +284,8 @@ TEST(ClientMemoryTest, WhoseSocketTakesNothingIsLetGoWhenOthersNeedTheMemory) {
 
 TEST(ClientMemoryTest, WhereMemoryWouldEndUnfinishedRequestsAreRefused) {
   Http2Pair pair;
-  pair.server.memory.requests_bytes_max = 100'000;
+  pair.server.memory.open_bytes_max = 700'000;
+  pair.server.memory.reserve_bytes = 100'000;
   const std::string most = Framed(std::string(50'000, 'm')).substr(0, 50'004);
   int opened = 0;
   int32_t last = 0;
@@ -270,8 +294,8 @@ TEST(ClientMemoryTest, WhereMemoryWouldEndUnfinishedRequestsAreRefused) {
     pair.Exchange();
     ++opened;
   }
-  EXPECT_EQ(opened, base::ClientMemory::kArrivingSharesMax * 2 + 1);
-  EXPECT_LE(pair.server.memory.arriving.bytes(), base::ClientMemory::kArrivingSharesMax * 100'000);
+  EXPECT_EQ(opened, 9);  // a little more than half of the pool
+  EXPECT_GT(pair.server.memory.TransientRoom(nullptr), 350'000);
 }
 
 }  // namespace

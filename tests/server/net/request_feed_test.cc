@@ -1,6 +1,6 @@
 // Long requests that have begun get the rest of their window as far as there is memory.
 
-#include "server/net/request_feed.h"
+#include "server/net/input_throttle.h"
 
 #include <cstdint>
 #include <list>
@@ -21,9 +21,10 @@ class RequestFeedTest : public ::testing::Test {
  protected:
   RequestFeedTest() { memory_.requests_bytes_max = 1000; }
   // It lasts until the pointer is reset, or the test ends.
-  std::unique_ptr<RequestFeed::Request>& Add(int32_t stream, size_t missing) {
-    return requests_.emplace_back(std::make_unique<RequestFeed::Request>(
-        &feed_, missing, [this, stream](size_t) { fed_.push_back(stream); }));
+  std::unique_ptr<InputThrottle::LongRequest>& Add(int32_t stream, size_t missing,
+                                                   base::MemoryOwner* owner = nullptr) {
+    return requests_.emplace_back(std::make_unique<InputThrottle::LongRequest>(
+        &feed_, owner, missing, [this, stream](size_t) { fed_.push_back(stream); }));
   }
   void Permit(absl::Duration time) {
     clock_.Advance(time);
@@ -33,9 +34,9 @@ class RequestFeedTest : public ::testing::Test {
   ManualClock clock_;
   EventLoop loop_{&clock_};
   base::ClientMemory memory_;
-  RequestFeed feed_{&loop_, &memory_};
+  InputThrottle feed_{&loop_, &memory_};
   std::vector<int32_t> fed_;
-  std::list<std::unique_ptr<RequestFeed::Request>> requests_;
+  std::list<std::unique_ptr<InputThrottle::LongRequest>> requests_;
 };
 
 TEST_F(RequestFeedTest, RequestsComeInOrderAsFarAsTheyFit) {
@@ -49,7 +50,7 @@ TEST_F(RequestFeedTest, RequestsComeInOrderAsFarAsTheyFit) {
   // What has arrived takes as much as what was missing.
   first->SetMissing(100);
   memory_.arriving.Set(400);
-  Permit(kRequestFeedInterval);
+  Permit(kInputThrottleInterval);
   EXPECT_THAT(fed_, ElementsAre(1, 2));
   first.reset();
   memory_.arriving.Set(50);
@@ -57,21 +58,30 @@ TEST_F(RequestFeedTest, RequestsComeInOrderAsFarAsTheyFit) {
   EXPECT_THAT(fed_, ElementsAre(1, 2, 3, 4));
 }
 
+TEST_F(RequestFeedTest, ConnectionsTakeTurns) {
+  const auto greedy = std::make_shared<base::MemoryOwner>();
+  const auto modest = std::make_shared<base::MemoryOwner>();
+  for (int stream = 1; stream < 10; ++stream) Add(stream, 900, greedy.get());
+  Add(10, 900, modest.get());
+  for (int i = 0; i < 3; ++i) Permit(kLongRequestSilence);
+  EXPECT_THAT(fed_, ElementsAre(1, 2, 10, 3));
+}
+
 TEST_F(RequestFeedTest, AnswersMakeRoom) {
   memory_.unanswered.Set(1000);
   Add(1, 10);
   EXPECT_THAT(fed_, IsEmpty());
   memory_.unanswered.Set(0);
-  Permit(kRequestFeedInterval);
+  Permit(kInputThrottleInterval);
   EXPECT_THAT(fed_, ElementsAre(1));
 }
 
 TEST_F(RequestFeedTest, WhoSendsNothingHoldsUpNobody) {
   Add(1, 900);
   Add(2, 900);
-  Permit(kRequestFeedSilence / 2);
+  Permit(kLongRequestSilence / 2);
   EXPECT_THAT(fed_, ElementsAre(1));
-  Permit(kRequestFeedSilence / 2);
+  Permit(kLongRequestSilence / 2);
   EXPECT_THAT(fed_, ElementsAre(1, 2));
 }
 
@@ -94,7 +104,7 @@ TEST_F(RequestFeedTest, WhoGivesUpLeavesItsPlace) {
   second.reset();
   EXPECT_EQ(feed_.waiting(), 0u);
   first.reset();
-  Permit(kRequestFeedInterval);
+  Permit(kInputThrottleInterval);
   EXPECT_THAT(fed_, ElementsAre(1));
 }
 

@@ -24,6 +24,8 @@ class BoundedReadTest : public AuthServiceTest {
     member_.options.store.resident_bytes_max = 0;
     member_.options.memory.replies_bytes_max = 8 << 20;
     member_.options.memory.reply_bytes_max = 24 << 20;
+    member_.clients.open_bytes_max = 32 << 20;
+    member_.clients.reserve_bytes = 4 << 20;
     AuthServiceTest::SetUp();
     PutAll("large", kLargeKeys, kLargeBytes);
     PutAll("tiny", 5000, 1);

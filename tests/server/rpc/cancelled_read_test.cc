@@ -18,6 +18,7 @@ class CancelledReadTest : public AuthServiceTest {
   void SetUp() override {
     member_.backend = backend_;
     member_.options.txn_ops_max = 1 << 20;
+    member_.clients.open_bytes_max = int64_t{1} << 50;  // no reply is read on trial
     AuthServiceTest::SetUp();
     etcdserverpb::TxnRequest request;
     for (int i = 0; i <= member_.options.short_range_keys_max; ++i) {
@@ -64,6 +65,7 @@ TEST_F(CancelledReadTest, AnswerOfATxnThatWrites) {
   auto* before = txn.add_success()->mutable_request_range();
   *before = all_;
   before->set_revision(member_.server->store().revision());
+  before->set_limit(1 << 20);
   const auto call = Begin("KV/Txn", txn, {});
   backend_->on_get = [&] { call->Cancel(); };  // the value that k0 had
   member_.Run();

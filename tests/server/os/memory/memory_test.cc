@@ -12,7 +12,6 @@
 #include "server/os/memory/control_groups.h"
 #include "server/os/memory/cpu_quota.h"
 #include "server/os/memory/memory_budget.h"
-#include "server/os/memory/memory_governor.h"
 #include "server/os/memory/memory_limit.h"
 #include "tests/support/fault_file_system.h"
 
@@ -173,12 +172,32 @@ TEST(MemoryBudgetTest, AllPartsFitWhateverTheLimit) {
     EXPECT_LT(usable, limit);
     EXPECT_GT(budget.values_bytes_min, 0);
     EXPECT_LE(budget.values_bytes_min, budget.values_bytes_max);
-    EXPECT_LE(WorkingBytesMax(budget) + budget.values_bytes_max, usable);
-    EXPECT_LE(WorkingBytesMax(budget) + budget.index_bytes_max + budget.values_bytes_min, usable);
+    EXPECT_LT(budget.pool_bytes + StorageBytesMax(budget) + budget.raft_entries_bytes_max, usable);
+    EXPECT_LE(budget.requests_bytes_max + budget.replies_bytes_max + budget.values_bytes_max,
+              budget.pool_bytes);
+    EXPECT_LE(budget.index_bytes_max + 2 * budget.transient_bytes_min, budget.pool_bytes);
     EXPECT_GE(budget.requests_bytes_max, 4 * kMiB);
     EXPECT_GE(budget.reply_bytes_max, budget.replies_bytes_max);
     EXPECT_GE(budget.request_bytes_max, 4 * kMiB);
     EXPECT_LE(6 * budget.request_bytes_max + EmptyMemberBytes(budget), usable);
+  }
+}
+
+// What 6f185a9 gave to keys, leases and watches, and to one reply. d82ae20 gave no more.
+TEST(MemoryBudgetTest, NoLimitHoldsLessThanInAnEarlierRelease) {
+  for (uint64_t limit = kMemoryLimitBytesMin; limit <= 512 * kGiB; limit += limit / 23) {
+    SCOPED_TRACE(limit);
+    const auto share = [limit](uint64_t part, uint64_t least, uint64_t most) {
+      return std::clamp(limit / part, least * kMiB, most * kMiB);
+    };
+    const uint64_t left = UsableBytes(limit) - 40 * kMiB - 4 * share(64, 2, 32) - share(32, 4, 32) -
+                          share(24, 4, 64) - 2 * share(64, 2, 64) - 4 * share(24, 4, 512) -
+                          share(64, 2, 8);
+    const uint64_t reply = share(24, 4, 512) + left / 4;
+    const MemoryBudget budget = DivideMemory(limit);
+    EXPECT_GE(budget.index_bytes_max, left - left / 8);
+    EXPECT_GE(budget.reply_bytes_max, reply);
+    EXPECT_GE(WatchResponseBytesMax(budget), reply / 2);
   }
 }
 
@@ -204,156 +223,24 @@ TEST(MemoryBudgetTest, LessThanTheLeastIsDividedAsTheLeast) {
 
 // --- The governor --------------------------------------------------------------------------------
 
-// A process whose memory is the values, the index and something else.
-class MemoryGovernorTest : public ::testing::Test {
- protected:
-  class NoStrand final : public base::Strand {
-   public:
-    void Post(base::Task task) override { tasks.push_back(std::move(task)); }
-    base::TimerId PostAfter(absl::Duration delay, base::Task task) override {
-      delays.push_back(delay);
-      Post(std::move(task));
-      return 1;
-    }
-    void Cancel(base::TimerId) override {}
-    std::vector<base::Task> tasks;
-    std::vector<absl::Duration> delays;
-  };
-
-  MemoryGovernor::Hooks Hooks() {
-    MemoryGovernor::Hooks hooks;
-    hooks.budget = [this] { return budget_; };
-    hooks.process_bytes = [this] { return values_ + index_ + other_ + freed_; };
-    hooks.store_use = [this] { return MemoryGovernor::StoreUse{index_, values_}; };
-    hooks.set_values_bytes_max = [this](uint64_t bytes) { values_max_ = bytes; };
-    hooks.drop_values = [this] {
-      if (values_ <= values_max_) return false;
-      const uint64_t step = std::min(values_ - values_max_, 10 * kMiB);
-      values_ -= step;
-      freed_ += step;
-      return values_ > values_max_;
-    };
-    hooks.return_freed = [this] { freed_ = 0; };
-    return hooks;
-  }
-
-  void RunLast() {
-    base::Task task = std::move(strand_.tasks.back());
-    strand_.tasks.pop_back();
-    task();
-  }
-
-  NoStrand strand_;
-  MemoryBudget budget_ = DivideMemory(512 * kMiB);
-  const uint64_t usable_ = UsableBytes(512 * kMiB);
-  uint64_t values_ = 0;
-  uint64_t values_max_ = 0;
-  uint64_t index_ = 0;
-  uint64_t other_ = 40 * kMiB;
-  uint64_t freed_ = 0;
-};
-
-TEST_F(MemoryGovernorTest, ValuesLeaveRoomForAllOtherShares) {
-  MemoryGovernor governor(&strand_, Hooks());
-  EXPECT_EQ(governor.Look(), kGovernorInterval);
-  EXPECT_GT(values_max_, 150 * kMiB);
-  EXPECT_LE(values_max_ + WorkingBytesMax(budget_), usable_);
+TEST(ValuesBytesMaxTest, ValuesGetWhatOthersLeaveOfThePool) {
+  const MemoryBudget budget = DivideMemory(512 * kMiB);
+  const uint64_t alone = ValuesBytesMax(budget, 0, 0, 40 * kMiB);
+  EXPECT_GT(alone, 240 * kMiB);
+  EXPECT_LT(alone + budget.requests_bytes_max + budget.replies_bytes_max, budget.pool_bytes);
+  EXPECT_EQ(ValuesBytesMax(budget, 80 * kMiB, alone, alone + 120 * kMiB), alone - 80 * kMiB);
+  EXPECT_EQ(ValuesBytesMax(budget, budget.pool_bytes, 0, 0), budget.values_bytes_min);
 }
 
-TEST_F(MemoryGovernorTest, AGrowingIndexTakesFromTheValues) {
-  MemoryGovernor governor(&strand_, Hooks());
-  governor.Look();
-  const uint64_t before = values_max_;
-  values_ = before;
-  index_ = 80 * kMiB;
-  governor.Look();
-  EXPECT_LE(values_max_, before - 70 * kMiB);
-  EXPECT_EQ(values_, values_max_);  // dropped without waiting for a write
-  index_ = budget_.index_bytes_max + budget_.open_bytes_min;
-  governor.Look();
-  EXPECT_EQ(values_max_, budget_.values_bytes_min);
+TEST(ValuesBytesMaxTest, WhatOnlyTheKernelCountsTakesFromTheValues) {
+  const MemoryBudget budget = DivideMemory(512 * kMiB);
+  const uint64_t usable = UsableBytes(512 * kMiB);
+  EXPECT_EQ(ValuesBytesMax(budget, 0, 200 * kMiB, usable + 50 * kMiB), 150 * kMiB);
+  EXPECT_EQ(ValuesBytesMax(budget, 0, 150 * kMiB, usable), 150 * kMiB);
 }
 
-TEST_F(MemoryGovernorTest, WhateverElseGrowsTakesFromTheValues) {
-  MemoryGovernor governor(&strand_, Hooks());
-  governor.Look();
-  values_ = values_max_;
-  other_ = usable_ - values_ + 50 * kMiB;  // above all that was foreseen
-  EXPECT_EQ(governor.Look(), kGovernorIntervalNearLimit);
-  EXPECT_LE(values_ + index_ + other_ + freed_, usable_);
-  // It stays so while nothing changes, and the values come back when there is room.
-  const uint64_t held = values_;
-  governor.Look();
-  EXPECT_EQ(values_max_, held);
-  other_ = 40 * kMiB;
-  governor.Look();
-  EXPECT_GT(values_max_, held + 40 * kMiB);
-}
-
-TEST_F(MemoryGovernorTest, FreedMemoryGoesBackBeforeValuesDo) {
-  MemoryGovernor governor(&strand_, Hooks());
-  governor.Look();
-  values_ = values_max_;
-  const uint64_t before = values_max_;
-  freed_ = usable_ - values_;
-  governor.Look();
-  EXPECT_EQ(freed_, 0);
-  EXPECT_EQ(values_max_, before);
-}
-
-TEST_F(MemoryGovernorTest, MemoryGoesBackWhenClientsLeave) {
-  MemoryGovernor governor(&strand_, Hooks());
-  index_ = 50 * kMiB;
-  freed_ = kMiB;
-  governor.Look();
-  EXPECT_EQ(freed_, kMiB);
-  index_ -= 40 * kMiB;
-  freed_ += 40 * kMiB;
-  governor.Look();
-  EXPECT_EQ(freed_, 0);
-}
-
-TEST_F(MemoryGovernorTest, WithPlentyNothingMoves) {
-  budget_ = DivideMemory(24 * kGiB);
-  MemoryGovernor governor(&strand_, Hooks());
-  index_ = 2 * kGiB;
-  values_ = 4 * kGiB;
-  freed_ = kGiB;
-  governor.Look();
-  EXPECT_EQ(values_max_, 4 * kGiB);
-  EXPECT_EQ(freed_, kGiB);
-}
-
-TEST_F(MemoryGovernorTest, ALowerLimitTakesFromTheValues) {
-  MemoryGovernor governor(&strand_, Hooks());
-  governor.Look();
-  values_ = values_max_;
-  budget_ = DivideMemory(200 * kMiB);
-  EXPECT_EQ(governor.Look(), kGovernorIntervalNearLimit);
-  EXPECT_LE(WorkingBytesMax(budget_) + values_, UsableBytes(200 * kMiB));
-  // It is asked for once a second, however often the governor looks.
-  budget_ = DivideMemory(512 * kMiB);
-  governor.Look();
-  EXPECT_LT(values_max_, 150 * kMiB);
-  for (absl::Duration passed; passed < kBudgetInterval;) passed += governor.Look();
-  governor.Look();
-  EXPECT_GT(values_max_, 150 * kMiB);
-}
-
-TEST_F(MemoryGovernorTest, ASmallLimitIsNearLongBeforeThreeQuarters) {
-  other_ = 60 * kMiB;
-  budget_ = DivideMemory(192 * kMiB);
-  EXPECT_EQ(MemoryGovernor(&strand_, Hooks()).Look(), kGovernorIntervalNearLimit);
-}
-
-TEST_F(MemoryGovernorTest, LooksUntilItIsStopped) {
-  auto governor = std::make_unique<MemoryGovernor>(&strand_, Hooks());
-  governor->Start();
-  for (int i = 0; i < 3; ++i) RunLast();
-  EXPECT_EQ(strand_.delays, std::vector<absl::Duration>(3, kGovernorInterval));
-  governor.reset();
-  RunLast();
-  EXPECT_TRUE(strand_.tasks.empty());
+TEST(ValuesBytesMaxTest, WithPlentyNothingMoves) {
+  EXPECT_EQ(ValuesBytesMax(DivideMemory(24 * kGiB), 2 * kGiB, 4 * kGiB, 7 * kGiB), 4 * kGiB);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
-#include "server/base/memory_pool.h"
+#include "server/base/memory_account.h"
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -10,33 +11,43 @@
 namespace etcdd::base {
 namespace {
 
-TEST(Reservation, CountsInAllPoolsAboveItUntilItEnds) {
-  MemoryPool newcomers, open;
-  Reservation connection(&newcomers, 100);
+using Turn = MemoryQueue::Turn;
+
+TEST(MemoryAccount, CountsAboveItAndForItsOwnerUntilItEnds) {
+  MemoryAccount newcomers(kLasting);
+  MemoryAccount open(kLasting);
+  const auto owner = std::make_shared<MemoryOwner>();
+  MemoryAccount connection(&newcomers, owner.get());
+  connection.Set(100);
   {
-    Reservation header(&connection);
+    MemoryAccount header(&connection);
     EXPECT_TRUE(header.Set(30));
     EXPECT_FALSE(header.Set(20));
     EXPECT_EQ(newcomers.bytes(), 120);
     connection.MoveTo(&open);
     EXPECT_EQ(newcomers.bytes(), 0);
-    const Reservation moved = std::move(header);
+    const MemoryAccount moved = std::move(header);
     EXPECT_EQ(open.bytes(), 120);
+    EXPECT_EQ(owner->bytes[kLasting], 120);
   }
   EXPECT_EQ(open.bytes(), 100);
+  EXPECT_EQ(owner->total(), 100);
 }
 
 class MemoryQueueTest : public ::testing::Test {
  protected:
-  MemoryQueue::Place Ask(char name, uint64_t bytes, bool is_guess = false) {
+  MemoryQueue::Place Ask(char name, uint64_t bytes, std::shared_ptr<MemoryOwner> owner = {}) {
     const auto on_permit = [this, name](absl::StatusOr<MemoryQueue::Permit> permit) {
       (permit.ok() ? admitted_ : refused_).push_back(name);
       if (permit.ok()) permits_.push_back(*std::move(permit));
     };
-    return queue_->Add({bytes, on_permit, is_guess});
+    return queue_->Add({bytes, on_permit, std::move(owner)});
   }
   void LetIn() {
-    queue_->LetIn([this](uint64_t bytes) { return queue_->bytes() + bytes <= 100; });
+    queue_->LetIn([this](const MemoryQueue::Waiter& next) {
+      if (MemoryOwner::Weight(next.owner.get(), kTransient) >= 30) return Turn::kSkipOwner;
+      return queue_->bytes() + next.bytes <= 100 ? Turn::kGrant : Turn::kAllWait;
+    });
   }
 
   std::vector<MemoryQueue::Permit> permits_;  // they outlive the queue
@@ -57,13 +68,22 @@ TEST_F(MemoryQueueTest, NobodyOvertakes) {
   EXPECT_EQ(queue_->bytes(), 70u);
 }
 
+TEST_F(MemoryQueueTest, OwnersTakeTurnsAndOneThatHoldsMuchIsSkipped) {
+  const auto greedy = std::make_shared<MemoryOwner>();
+  const auto modest = std::make_shared<MemoryOwner>();
+  for (const char name : {'a', 'b', 'c', 'd'}) Ask(name, 15, greedy);
+  for (const char name : {'w', 'x', 'y', 'z'}) Ask(name, 1, modest);
+  LetIn();
+  EXPECT_EQ(admitted_, "awbxyz");
+  EXPECT_EQ(greedy->total(), 30);
+  EXPECT_EQ(queue_->waiting(), 2u);
+}
+
 TEST_F(MemoryQueueTest, WaitersLeaveWithoutATurn) {
   const MemoryQueue::Place gives_up = Ask('a', 200);
-  Ask('b', 200, /*is_guess=*/true);
   Ask('c', 10);
   Ask('d', 200);
   queue_->Remove(gives_up);
-  EXPECT_EQ(queue_->TakeGuesses().size(), 1u);
   LetIn();
   queue_->RefuseAll(absl::UnavailableError("stopped"));
   EXPECT_EQ(admitted_, "c");
@@ -71,11 +91,13 @@ TEST_F(MemoryQueueTest, WaitersLeaveWithoutATurn) {
 }
 
 TEST_F(MemoryQueueTest, ATurnThatAsksAgainEndsBeforeTheNextBegins) {
-  queue_->Add({10, [this](const auto&) {
+  queue_->Add({10,
+               [this](const auto&) {
                  Ask('b', 10);
                  LetIn();
                  admitted_.push_back('a');
-               }});
+               },
+               nullptr});
   LetIn();
   EXPECT_EQ(admitted_, "ab");
 }

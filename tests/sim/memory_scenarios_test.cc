@@ -1,0 +1,79 @@
+// A client that holds a member's memory waits; the others go on, also while the leader changes.
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "proto/rpc.pb.h"
+#include "tests/sim/scenario.h"
+
+namespace etcdd::sim {
+namespace {
+
+class MemoryScenario : public Scenario {
+ protected:
+  // Counts the lists of 400 KB that are answered.
+  static void List(SimMember* member, std::shared_ptr<base::MemoryOwner> owner, int* answered) {
+    etcdserverpb::RangeRequest range;
+    range.set_key("k");
+    range.set_range_end("l");
+    RequestOptions options;
+    options.method = "/etcdserverpb.KV/Range";
+    options.message = range.SerializeAsString();
+    options.owner = std::move(owner);
+    options.on_end = [answered](const absl::Status& status, const Position&) {
+      EXPECT_TRUE(status.ok()) << status;
+      ++*answered;
+    };
+    member->requests().Start(std::move(options));
+  }
+};
+
+TEST_F(MemoryScenario, ListsOfTheLargestHolderWaitAndOthersPass) {
+  Start(3);
+  for (int i = 0; i < 4; ++i) Put(Leader(), "k" + std::to_string(i), std::string(100'000, 'v'));
+  SimMember* const member = Follower();
+  base::ClientMemory& memory = *member->server().client_memory();
+  memory.open_bytes_max = 7'000'000;
+  memory.reserve_bytes = 1'000'000;
+  const auto greedy = std::make_shared<base::MemoryOwner>();
+  base::MemoryAccount unread(&memory.unread_text, greedy.get());
+  unread.Set(6'800'000);
+  int of_greedy = 0;
+  int of_modest = 0;
+  for (int i = 0; i < 20; ++i) List(member, greedy, &of_greedy);
+  RunFor(absl::Seconds(1));
+
+  SimMember* const old = Leader();
+  Crash(old);
+  Put(Leader(old), "k0", std::string(100'000, 'w'));
+  for (int i = 0; i < 5; ++i) List(member, std::make_shared<base::MemoryOwner>(), &of_modest);
+  EXPECT_TRUE(RunUntil(absl::Seconds(5), [&] { return of_modest == 5; }));
+  EXPECT_EQ(of_greedy, 0);
+
+  unread.Set(0);
+  EXPECT_TRUE(RunUntil(absl::Seconds(5), [&] { return of_greedy == 20; }));
+  EXPECT_EQ(greedy->total(), 0);
+  Finish();
+}
+
+TEST_F(MemoryScenario, MemberWithoutMemoryForTwoStatesRestartsFromTheSnapshot) {
+  Start(3, [](MemberSettings* settings) {
+    SmallLogs(settings);
+    settings->pool_bytes = 1000;
+  });
+  PutMany(Leader(), 30);
+  SimMember* const lagging = Follower();
+  RunFor(absl::Seconds(1));
+  const uint64_t life = lagging->life();
+  Cut(lagging, true);
+  PutMany(Leader(), 120);
+  StartClients();
+  Cut(lagging, false);
+  EXPECT_TRUE(RunUntil(absl::Seconds(20), [&] { return lagging->life() > life; }));
+  Finish();
+  EXPECT_GT(probe("image received"), 0);
+}
+
+}  // namespace
+}  // namespace etcdd::sim

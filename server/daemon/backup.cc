@@ -12,14 +12,13 @@
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
 #include "server/daemon/threads.h"
+#include "server/lifecycle/member_run.h"
 #include "server/member/local_member.h"
 #include "server/process/system.h"
 
 namespace etcdd::server {
 namespace {
 
-// About a second of heavy writing.
-constexpr uint64_t kEntriesBeforeSnapshotBytes = 32 << 20;
 // A proof leaves the member this much of the disk.
 constexpr uint64_t kDiskReserveBytes = 256 << 20;
 constexpr uint64_t kProofMemoryBytesMin = 32 << 20;
@@ -53,25 +52,24 @@ absl::Status DaemonBackup::Open() {
   return absl::OkStatus();
 }
 
-void DaemonBackup::Start(LocalMember* server) {
+void DaemonBackup::Start(MemberRun* run) {
   if (store_ == nullptr) return;
   const Config& config = *parts_.config;
   const DataDir dir(config.data_dir, config.wal_dir);
-  server_ = server;
+  server_ = run->server();
   // Members may share --backup-scratch-dir, and the proof removes its own directory whole.
   scratch_dir_ = config.backup.scratch_dir.empty()
                      ? base::JoinPath(dir.root(), kBackupScratchName)
                      : base::JoinPath(config.backup.scratch_dir,
                                       absl::StrCat(kBackupScratchName, "-",
-                                                   base::LogId(server->identity().member_id)));
+                                                   base::LogId(server_->identity().member_id)));
   // Not patient: its delay is what a disaster loses.
   shipping_ = base::NewThreadStrand("etcdd-ship");
   chores_ = NewPatientStrand("etcdd-archive");
   bulk_ = NewPatientStrand("etcdd-proof", kMostPatientNice);
   bulk_->Post([this] { scratch_fs_->RemoveTree(scratch_dir_).IgnoreError(); });
-  const uint64_t bytes =
-      std::min(kEntriesBeforeSnapshotBytes, parts_.memory->budget().raft_entries_bytes_max);
-  source_.emplace(server, archive::ReadEntriesBeforeSnapshot(*parts_.fs, dir.WalDir(), bytes));
+  source_.emplace(server_, archive::WalFiles{parts_.fs, dir.WalDir(), shipping_.get()},
+                  absl::bind_front(&MemberRun::KeepWalFrom, run));
   archiver_.emplace(archive::Context{MakeOptions(), parts_.loop, shipping_.get(), chores_.get(),
                                      bulk_.get(), parts_.background, parts_.clock, parts_.random,
                                      store_.get(), &*source_,

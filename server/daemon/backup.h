@@ -4,7 +4,7 @@
 // does nothing and starts no thread.
 //
 //   backup.Open();                 // before the member opens its files
-//   backup.Start(server);          // before the member starts
+//   backup.Start(&run);            // before the member starts
 //   backup.Finish([] { ... });     // an orderly stop
 //   backup.Close();                // before the member's threads end
 //
@@ -31,6 +31,7 @@
 namespace etcdd::server {
 
 class LocalMember;
+class MemberRun;
 
 class DaemonBackup {
  public:
@@ -50,7 +51,7 @@ class DaemonBackup {
 
   // InvalidArgument: the URL or the key file is bad. It does not wait for the store.
   absl::Status Open();
-  void Start(LocalMember* server);
+  void Start(MemberRun* run);
   // As Archiver::Finish.
   void Finish(base::Task done);
   // Does not wait for the store. Idempotent.

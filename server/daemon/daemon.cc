@@ -238,7 +238,7 @@ class Daemon {
   void Serve() {
     SignalWatcher signals(&loop_, [this](int number) { BeginStop(number); });
     disk_space_.Start();
-    backup_.Start(server_);
+    backup_.Start(&*run_);
     host_.Serve(server_);
     for (const Url& url : config_.listen_peer_urls) {
       ETCDD_LOG(kInfo, "serving peer traffic", {{"address", url.ToString()}});

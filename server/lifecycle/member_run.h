@@ -75,6 +75,9 @@ class MemberRun {
   // Destroys the server. Requires: its strands are joined, and the host is disconnected.
   void Close() { server_.reset(); }
 
+  // As MemberStorage::KeepWalFrom.
+  void KeepWalFrom(uint64_t index) { storage_.KeepWalFrom(index); }
+
   // Null before Open has made it, and after Close.
   EtcdServer* server() const { return server_.get(); }
   // The member had a log when it started.

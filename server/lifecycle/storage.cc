@@ -1,5 +1,6 @@
 #include "server/lifecycle/storage.h"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 #include <vector>
@@ -110,7 +111,9 @@ void MemberStorage::AddTo(EtcdServerParts* parts) {
     return parts_.receive_state(images_, snapshot);
   };
   parts->install_image = [this](uint64_t index) { return InstallImage(index); };
-  parts->purge_files = [this] { PurgeFiles(); };
+  parts->purge_files = [this, free_bytes = parts->disk_free_bytes] {
+    PurgeFiles(free_bytes ? free_bytes() : UINT64_MAX);
+  };
 }
 
 InstallOptions MemberStorage::Installing() const {
@@ -148,7 +151,26 @@ absl::StatusOr<std::shared_ptr<mvcc::Backend>> MemberStorage::InstallImage(uint6
   return backend;
 }
 
-void MemberStorage::PurgeFiles() {
+size_t MemberStorage::WalFilesToKeep(uint64_t disk_free_bytes) const {
+  const uint64_t first = wal_kept_from_;
+  if (first == UINT64_MAX || config_.wal_files_max == 0) return config_.wal_files_max;
+  const auto names = wal::ListSegments(fs_, dir_.WalDir());
+  if (!names.ok()) return config_.wal_files_max;
+  const uint64_t bytes_max = std::min(config_.backup.backlog_bytes_max, disk_free_bytes);
+  uint64_t bytes = 0;
+  size_t count = 0;
+  for (auto name = names->rbegin(); name != names->rend() && bytes <= bytes_max; ++name) {
+    const auto file = fs_.Open(base::JoinPath(dir_.WalDir(), wal::FormatSegmentName(*name)),
+                               base::OpenMode::kRead);
+    // The size of the newest file is what was reserved for it.
+    if (count++ > 0 && file.ok()) bytes += (*file)->Size().value_or(0);
+    if (name->index <= first) break;
+  }
+  // The WAL may begin another file before the purge lists them.
+  return std::max<size_t>(config_.wal_files_max, count + 1);
+}
+
+void MemberStorage::PurgeFiles(uint64_t disk_free_bytes) {
   std::vector<std::string> all;
   const auto take = [&all](absl::StatusOr<std::vector<std::string>> names) {
     if (!names.ok()) {
@@ -157,7 +179,7 @@ void MemberStorage::PurgeFiles() {
     }
     all.insert(all.end(), names->begin(), names->end());
   };
-  take(wal::PurgeSegments(fs_, dir_.WalDir(), config_.wal_files_max));
+  take(wal::PurgeSegments(fs_, dir_.WalDir(), WalFilesToKeep(disk_free_bytes)));
   take(NewSnapshotter().Purge(config_.snapshot_files_max));
   for (const std::string& name : all) ETCDD_LOG(kInfo, "purged", {{"path", name}});
 }

@@ -63,13 +63,18 @@ class MemberStorage {
   void Close() { backend_.reset(); }
   // An image that is being installed is given up; the next start goes on with it. From any thread.
   void GiveUpInstalling() { giving_up_ = true; }
+  // The purge spares the WAL from this entry on, which the backup lacks: its newest part, up to
+  // --backup-backlog-bytes and to as much as the disk has free. From any thread.
+  void KeepWalFrom(uint64_t index) { wal_kept_from_ = index; }
 
  private:
   absl::Status SaveSnapshot(const SnapshotPoint& point) const;
   absl::StatusOr<std::shared_ptr<mvcc::Backend>> InstallImage(uint64_t index);
   // Deletes segments of the WAL, snapshots and images beyond what is to be kept. Failures are
   // logged.
-  void PurgeFiles();
+  void PurgeFiles(uint64_t disk_free_bytes);
+  // 0: all.
+  size_t WalFilesToKeep(uint64_t disk_free_bytes) const;
   absl::StatusOr<std::unique_ptr<mvcc::Backend>> OpenBackend(const std::string& path) const;
   InstallOptions Installing() const;
   snap::Snapshotter NewSnapshotter() const;
@@ -85,6 +90,7 @@ class MemberStorage {
   bool backend_existed_ = false;
   std::string backend_path_;
   std::atomic<bool> giving_up_ = false;
+  std::atomic<uint64_t> wal_kept_from_ = UINT64_MAX;
 };
 
 }  // namespace etcdd::server

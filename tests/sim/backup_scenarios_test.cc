@@ -57,8 +57,8 @@ class SimBackup final : public Attachment {
         threads_{{world->scheduler, &member->clock()},
                  {world->scheduler, &member->clock()},
                  {world->scheduler, &member->clock()}},
-        source_(&server_, archive::ReadEntriesBeforeSnapshot(
-                              member->disk(), server::DataDir(kDataDir).WalDir(), 1 << 20)) {
+        source_(&server_, {&member->disk(), server::DataDir(kDataDir).WalDir(), &threads_[0]},
+                [member](uint64_t index) { member->KeepWalFrom(index); }) {
     for (SimStrand& thread : threads_) thread.set_work_max(absl::Milliseconds(100));
     reader_.emplace(&server_.apply_loop(), "checker", source_.index() + 1, [this] { Record(); });
     archive::Options options = world->options;

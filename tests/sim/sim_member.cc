@@ -168,6 +168,8 @@ void SimMember::Crash(CrashKind kind) {
   }
 }
 
+void SimMember::KeepWalFrom(uint64_t index) { run_->run.KeepWalFrom(index); }
+
 void SimMember::SetPaused(bool paused) {
   ETCDD_CHECK(running());
   paused_ = paused;

@@ -127,6 +127,7 @@ class SimMember {
   uint64_t life() const { return life_; }
   // Requires: running().
   server::EtcdServer& server() { return *server_; }
+  void KeepWalFrom(uint64_t index);  // as MemberRun's
   SimStrand& strand() { return *strand_; }
   SimDisk& disk() { return disk_; }
   SimClock& clock() { return clock_; }

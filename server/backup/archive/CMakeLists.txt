@@ -11,8 +11,9 @@ etcdd_library(NAME etcdd_shipping
   SOURCES shipping/archiver.cc shipping/base_upload.cc shipping/backup_scheduler.cc
     shipping/marks.cc shipping/merger.cc shipping/restore_test_run.cc shipping/retention.cc
     shipping/wal_archiver.cc shipping/member_source.cc shipping/resume_point_finder.cc
+    shipping/earlier_log.cc
   HEADERS shipping/archiver.h shipping/base_upload.h shipping/context.h
-    shipping/backup_scheduler.h
+    shipping/backup_scheduler.h shipping/earlier_log.h
     shipping/marks.h shipping/member_source.h shipping/merger.h shipping/restore_test_run.h
     shipping/retention.h shipping/wal_archiver.h shipping/source.h shipping/resume_point_finder.h
   DEPENDS etcdd_archive etcdd_backup_stream etcdd_member

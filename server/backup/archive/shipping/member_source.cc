@@ -1,74 +1,36 @@
 #include "server/backup/archive/shipping/member_source.h"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "server/base/check.h"
 #include "server/member/local_member.h"
-#include "wal/wal.h"
 
 namespace etcdd::archive {
 namespace {
 
 // As much as raft reads from the WAL's files at a time.
 constexpr uint64_t kReadPieceBytes = 1 << 20;
-// What an entry takes in memory beside its data.
-constexpr uint64_t kEntryOverheadBytes = 64;
 constexpr absl::Duration kContactInterval = absl::Milliseconds(500);
 // Longer than an election.
 constexpr absl::Duration kOutOfTouchAfter = absl::Seconds(3);
 
-// Nothing unless they are this member's history. An image from the leader leaves a hole in the WAL,
-// or entries that were never committed: then a snapshot has another term than its entry.
-std::deque<raft::Entry> ReadBetweenSnapshots(base::FileSystem& fs, const std::string& wal_dir,
-                                             absl::Span<const wal::SnapshotRecord> snapshots,
-                                             uint64_t bytes_max) {
-  const uint64_t last = snapshots.back().index;
-  std::map<uint64_t, uint64_t> terms;  // of the entries at the snapshots
-  for (const wal::SnapshotRecord& snapshot : snapshots.subspan(1)) terms[snapshot.index] = 0;
-  std::deque<raft::Entry> entries;
-  uint64_t bytes = 0;
-  const auto size = [](const raft::Entry& one) { return one.data.size() + kEntryOverheadBytes; };
-  const auto visit = [&](const wal::EntryView& entry, const wal::Place&) {
-    if (entry.index > last) return;
-    for (; !entries.empty() && entries.back().index >= entry.index; entries.pop_back()) {
-      bytes -= size(entries.back());
-    }
-    if (const auto at = terms.find(entry.index); at != terms.end()) at->second = entry.term;
-    entries.push_back({static_cast<raft::EntryType>(entry.type), entry.term, entry.index,
-                       base::Bytes::Copy(entry.data)});
-    for (bytes += size(entries.back()); bytes > bytes_max; entries.pop_front()) {
-      bytes -= size(entries.front());
-    }
-  };
-  if (!wal::ReadLog(fs, wal_dir, snapshots.front(), visit).ok()) return {};
-  for (const wal::SnapshotRecord& snapshot : snapshots.subspan(1)) {
-    if (terms[snapshot.index] != snapshot.term) return {};
-  }
-  return entries;
-}
-
 }  // namespace
 
-std::deque<raft::Entry> ReadEntriesBeforeSnapshot(base::FileSystem& fs, const std::string& wal_dir,
-                                                  uint64_t bytes_max) {
-  const auto snapshots = wal::RecentSnapshotRecords(fs, wal_dir, 2);
-  if (!snapshots.ok() || snapshots->size() < 2) return {};
-  const absl::Span<const wal::SnapshotRecord> all = *snapshots;
-  std::deque<raft::Entry> entries = ReadBetweenSnapshots(fs, wal_dir, all, bytes_max);
-  if (!entries.empty() || all.size() == 2) return entries;
-  return ReadBetweenSnapshots(fs, wal_dir, all.last(2), bytes_max);
-}
-
-MemberSource::MemberSource(server::LocalMember* server, std::deque<raft::Entry> earlier)
+MemberSource::MemberSource(server::LocalMember* server, WalFiles wal,
+                           std::function<void(uint64_t)> keep_wal)
     : server_(*server),
-      earlier_(std::move(earlier)),
-      hold_(&server->apply_loop(), "backup", 1,
+      earlier_(std::move(wal), &server->strand(), server->applied_index(), server->applied_term()),
+      keep_wal_(std::move(keep_wal)),
+      hold_(&server->apply_loop(), "backup", server->applied_index() + 1,
             [this] {
               if (on_applied_) on_applied_();
             }),
       in_touch_at_(server->clock().Monotonic()) {
+  const uint64_t unapplied_bytes = hold_.held_bytes();
+  hold_.MoveTo(1);
+  shared_bytes_ = hold_.held_bytes() - unapplied_bytes;
+  keep_wal_(1);
   NoteContact();
 }
 
@@ -120,8 +82,13 @@ int MemberSource::rank() const {
 int MemberSource::members() const { return static_cast<int>(server_.cluster().members().size()); }
 
 void MemberSource::Hold(uint64_t first) {
-  while (!earlier_.empty() && earlier_.front().index < first) earlier_.pop_front();
+  earlier_.Hold(first);
   hold_.MoveTo(first);
+  keep_wal_(first);
+}
+
+uint64_t MemberSource::held_bytes() const {
+  return hold_.held_bytes() + std::max(earlier_.held_bytes(), shared_bytes_) - shared_bytes_;
 }
 
 void MemberSource::Reading::Add(raft::Entry entry) {
@@ -133,11 +100,6 @@ void MemberSource::Reading::Add(raft::Entry entry) {
 void MemberSource::Read(uint64_t first, uint64_t last, uint64_t bytes_max, ReadDone done) {
   ETCDD_CHECK(reading_.done == nullptr && 0 < first && first <= last && last <= index());
   reading_ = {first, last, bytes_max, {}, std::move(done)};
-  while (reading_.WantsMore() && !earlier_.empty() && earlier_.front().index <= reading_.next &&
-         reading_.next <= earlier_.back().index) {
-    reading_.Add(earlier_[reading_.next - earlier_.front().index]);
-  }
-  if (!reading_.WantsMore()) return EndReading(absl::OkStatus());
   reader_.emplace(&server_.apply_loop(), "backup-read", reading_.next,
                   [this] { ContinueReading(); });
   ContinueReading();
@@ -159,8 +121,9 @@ void MemberSource::EndReading(const absl::Status& status) {
   reader_.reset();
   server_.strand().Post(lifetime_.Guard([this, status] {
     Reading reading = std::exchange(reading_, {});
-    if (reading.entries.empty()) return reading.done(status);
-    reading.done(std::move(reading.entries));
+    if (!reading.entries.empty()) return reading.done(std::move(reading.entries));
+    if (!earlier_.MayHave(reading.next)) return reading.done(status);
+    earlier_.Read(reading.next, reading.last, reading.bytes_left, std::move(reading.done));
   }));
 }
 

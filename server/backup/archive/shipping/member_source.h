@@ -5,15 +5,13 @@
 // Confined to the loop. Must not outlive the server.
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
-#include <string>
 #include <vector>
 
+#include "server/backup/archive/shipping/earlier_log.h"
 #include "server/backup/archive/shipping/source.h"
-#include "server/base/file_system.h"
 #include "server/base/lifetime.h"
 #include "server/member/state/applied_stream.h"
 
@@ -23,16 +21,11 @@ class LocalMember;
 
 namespace etcdd::archive {
 
-// A start loads the log only from the newest snapshot on, and the archive may end a moment before
-// that. These are the last entries up to the snapshot, as far as the WAL has them and they fit into
-// `bytes_max`. Blocks; nobody may write the WAL meanwhile.
-std::deque<raft::Entry> ReadEntriesBeforeSnapshot(base::FileSystem& fs, const std::string& wal_dir,
-                                                  uint64_t bytes_max);
-
 class MemberSource final : public Source {
  public:
-  // Before the server starts. `earlier` is of ReadEntriesBeforeSnapshot.
-  MemberSource(server::LocalMember* server, std::deque<raft::Entry> earlier);
+  // Before the server starts. `keep_wal` hears of the first entry whose WAL file must not be
+  // purged, so that the next start finds it.
+  MemberSource(server::LocalMember* server, WalFiles wal, std::function<void(uint64_t)> keep_wal);
   ~MemberSource() override;
 
   // The last entry in the log, committed or not.
@@ -51,7 +44,7 @@ class MemberSource final : public Source {
 
   void OnApplied(std::function<void()> tell) override { on_applied_ = std::move(tell); }
   void Hold(uint64_t first) override;
-  uint64_t held_bytes() const override { return hold_.held_bytes(); }
+  uint64_t held_bytes() const override;
   void Read(uint64_t first, uint64_t last, uint64_t bytes_max, ReadDone done) override;
   void CatchUp(absl::AnyInvocable<void(absl::Status)> done) override;
   bool is_stored() const override;
@@ -74,9 +67,11 @@ class MemberSource final : public Source {
   void EndReading(const absl::Status& status);
 
   server::LocalMember& server_;
-  std::deque<raft::Entry> earlier_;
+  EarlierLog earlier_;
+  const std::function<void(uint64_t)> keep_wal_;
   std::function<void()> on_applied_;
   server::AppliedStream hold_;  // is never read
+  uint64_t shared_bytes_ = 0;   // of the entries that both earlier_ and raft's log have
   Reading reading_;
   std::optional<server::AppliedStream> reader_;
   absl::Duration in_touch_at_;  // with its cluster, by the monotonic clock

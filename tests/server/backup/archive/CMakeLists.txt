@@ -3,6 +3,7 @@ etcdd_test(
   NAME archive_test
   SOURCES
     catalog_test.cc
+    earlier_log_test.cc
     format_test.cc
     retention_test.cc
     shipping_test.cc
@@ -13,4 +14,5 @@ etcdd_test(
     etcdd_replay
     etcdd_shipping
     etcdd_test_support
+    etcdd_whole_log
     PkgConfig::libzstd)

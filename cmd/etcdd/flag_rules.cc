@@ -144,6 +144,7 @@ absl::Status FillBackup(const FlagValues& values, server::BackupConfig* backup) 
   backup->retention = values.Duration("backup-retention");
   backup->base_interval = values.Duration("backup-base-interval");
   backup->proof_interval = values.Duration("backup-proof-interval");
+  backup->upload_interval = values.Duration("backup-upload-interval");
   backup->backlog_bytes_max = values.Uint("backup-backlog-bytes");
   if (backup->base_interval == absl::ZeroDuration()) {
     backup->base_interval = std::clamp(backup->retention / 4, absl::Seconds(1), absl::Hours(24));
@@ -154,6 +155,10 @@ absl::Status FillBackup(const FlagValues& values, server::BackupConfig* backup) 
     if (time < absl::Seconds(1)) {
       return Invalid(absl::StrCat("--backup-", name, " must be at least 1s"));
     }
+  }
+  if (backup->upload_interval < absl::Milliseconds(100) ||
+      backup->upload_interval > absl::Minutes(10)) {
+    return Invalid("--backup-upload-interval must be between 100ms and 10m");
   }
   if (backup->backlog_bytes_max < (1 << 20)) {
     return Invalid("--backup-backlog-bytes must be at least 1048576");

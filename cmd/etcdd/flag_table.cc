@@ -263,6 +263,9 @@ constexpr FlagRow kFlags[] = {
      "time between two full copies in the backup; 0: a quarter of the retention, at most 1d"},
     {"backup-proof-interval", T::kDuration, "6h", "", G::kOwn, S::kWorks,
      "time between two trial restores of the backup; one also follows each full copy"},
+    {"backup-upload-interval", T::kDuration, "500ms", "", G::kOwn, S::kWorks,
+     "time between two uploads of new writes, 100ms to 10m; the loss of all members loses about "
+     "this much"},
     {"backup-scratch-dir", T::kString, "", "", G::kOwn, S::kWorks,
      "directory for trial restores, with room for twice the database; empty: the data directory"},
     {"backup-backlog-bytes", T::kUint, "1073741824", "", G::kOwn, S::kWorks,

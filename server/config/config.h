@@ -29,6 +29,7 @@ struct BackupConfig {
   absl::Duration retention = absl::Hours(7 * 24);
   absl::Duration base_interval = absl::Hours(24);
   absl::Duration proof_interval = absl::Hours(6);
+  absl::Duration upload_interval = absl::Milliseconds(500);
   uint64_t backlog_bytes_max = uint64_t{1} << 30;
 };
 

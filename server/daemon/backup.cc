@@ -102,6 +102,7 @@ archive::Options DaemonBackup::MakeOptions() const {
   options.retention = config.retention;
   options.base_interval = config.base_interval;
   options.proof_interval = config.proof_interval;
+  options.ship_interval = config.upload_interval;
   options.backlog_bytes_max = config.backlog_bytes_max;
   options.chores_interval = std::min(options.chores_interval, config.base_interval);
   options.forced_new_cluster = parts_.config->force_new_cluster;

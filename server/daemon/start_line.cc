@@ -88,6 +88,7 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"memory-limit-bytes", config.memory_limit_bytes},
        {"backup-url", config.backup.url.empty() ? "" : objects::RedactUrl(config.backup.url)},
        {"backup-retention", base::LogDuration(config.backup.retention)},
+       {"backup-upload-interval", base::LogDuration(config.backup.upload_interval)},
        {"enable-console", config.console},
        {"console-allow-changes", config.console_allows_changes},
        {"audit-log-path", config.audit_log.path},

@@ -224,6 +224,10 @@ const std::vector<Refusal>& Refusals() {
       // etcd's own refusal comes before ours.
       {{"--memory-limit-bytes=512"}, {}, 1,
        "--memory-limit-bytes must be 0 or at least 134217728 (set to 512)"},
+      {{"--backup-upload-interval=99ms"}, {}, 1,
+       "--backup-upload-interval must be between 100ms and 10m"},
+      {{"--backup-upload-interval=601s"}, {}, 1,
+       "--backup-upload-interval must be between 100ms and 10m"},
       {{"--audit-log-max-files=0"}, {}, 1, "--audit-log-max-files must be at least 1"},
       {{"--audit-log-max-bytes=100"}, {}, 1,
        "--audit-log-max-bytes must be at least 4096 (set to 100)"},

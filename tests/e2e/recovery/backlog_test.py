@@ -1,6 +1,7 @@
 """The log that the archive lacks outlasts restarts of the member, up to --backup-backlog-bytes."""
 
 import os
+import time
 import unittest
 from unittest import mock
 
@@ -68,6 +69,14 @@ class BacklogTest(ArchiveTest):
         self.fail_store(False)
         self.await_backup(self.one, last)
         self.assertEqual(backup_metric(self.one, "gaps_total"), 1)
+
+    def test_writes_wait_for_the_upload_interval_or_a_stop(self):
+        self.backed_up("--backup-upload-interval", "10m")
+        live = self.kv.hash_kv(self.write(0))
+        time.sleep(1.5)  # three times the default
+        self.assertLess(backup_metric(self.one, "revision"), live.hash_revision)
+        self.one.terminate()
+        self.assertEqual(self.hash_of(self.restore_file()), (live.hash, live.hash_revision))
 
 
 if __name__ == "__main__":

@@ -47,7 +47,7 @@ class ChainReplay {
     const archive::File& base = chain_.base;
     ETCDD_ASSIGN_OR_RETURN(auto backend, LoadBase(place_, base, options_.backend_dir,
                                                   [this](uint64_t done) { return Tell(done); }));
-    auto state = Replayer::Open(place_, std::move(backend), base.end.index);
+    auto state = Replayer::Open(place_, std::move(backend), base);
     if (absl::IsDataLoss(state.status())) {
       return archive::Damaged(base, std::string(state.status().message()));
     }

@@ -57,21 +57,22 @@ MemoryShares::MemoryShares(uint64_t memory_bytes)
   load_bytes = std::max(memory_bytes - std::min(memory_bytes, at_load), key_bytes);
 }
 
-Replayer::Replayer(const ReplayOptions& place, uint64_t index)
+Replayer::Replayer(const ReplayOptions& place, const archive::File& base)
     : cancelled_(place.cancelled),
+      identity_{.cluster_id = base.generation.timeline.cluster_id},
       memory_(place.memory_bytes),
       options_(OptionsWith(memory_)),
-      state_(PartsWith(place.clock), options_, &metrics_, {}),
-      index_(index) {}
+      state_(PartsWith(place.clock), options_, &metrics_, identity_),
+      index_(base.end.index) {}
 
 absl::StatusOr<std::unique_ptr<Replayer>> Replayer::Open(const ReplayOptions& place,
                                                          std::shared_ptr<mvcc::Backend> backend,
-                                                         uint64_t index) {
+                                                         const archive::File& base) {
   const base::QuietThread quiet;
-  std::unique_ptr<Replayer> replayer(new Replayer(place, index));
+  std::unique_ptr<Replayer> replayer(new Replayer(place, base));
   server::ReplicatedState& state = replayer->state_;
   ETCDD_RETURN_IF_ERROR(
-      state.Restore({Cancellable(std::move(backend), place.cancelled), index, nullptr}));
+      state.Restore({Cancellable(std::move(backend), place.cancelled), base.end.index, nullptr}));
   replayer->quota_.emplace(*state.backend(), /*limit_bytes=*/-1);  // it only changes replies
   replayer->batch_ = state.backend()->NewBatch();
   return replayer;
@@ -108,6 +109,7 @@ absl::Status Replayer::ApplyRequest(const archive::ArchivedEntry& archived) {
     apply::ApplierParts parts = server::ApplierPartsOf(state_);
     parts.metrics = &metrics_;
     parts.quota = &*quota_;
+    parts.identity = identity_;
     parts.joined_release = rules_.joined_release;
     applier_.emplace(parts);
   }

@@ -35,10 +35,10 @@ struct MemoryShares {
 
 class Replayer {
  public:
-  // `backend` holds the log up to `index`.
+  // `backend` was loaded from `base`.
   static absl::StatusOr<std::unique_ptr<Replayer>> Open(const ReplayOptions& place,
                                                         std::shared_ptr<mvcc::Backend> backend,
-                                                        uint64_t index);
+                                                        const archive::File& base);
 
   // Requires: the entry follows index().
   absl::Status Apply(const archive::ArchivedEntry& archived);
@@ -51,7 +51,7 @@ class Replayer {
   mvcc::Store& store() { return state_.store(); }
 
  private:
-  Replayer(const ReplayOptions& place, uint64_t index);
+  Replayer(const ReplayOptions& place, const archive::File& base);
 
   absl::Status ApplyRequest(const archive::ArchivedEntry& archived);
   absl::Status WriteBatch();
@@ -59,6 +59,8 @@ class Replayer {
   absl::Status RemoveCompacted();
 
   const std::atomic<bool>* const cancelled_;
+  // The cluster id salts the hashes of passwords that etcd 3.4 has put into the log.
+  const apply::Identity identity_;
   const MemoryShares memory_;
   const server::EtcdServerOptions options_;
   base::Metrics registry_;  // nobody reads it

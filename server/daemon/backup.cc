@@ -7,6 +7,7 @@
 
 #include "absl/functional/bind_front.h"
 #include "absl/strings/str_cat.h"
+#include "server/backup/replay/read_chain.h"
 #include "server/backup/replay/verify.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -21,7 +22,6 @@ namespace {
 
 // A proof leaves the member this much of the disk.
 constexpr uint64_t kDiskReserveBytes = 256 << 20;
-constexpr uint64_t kProofMemoryBytesMin = 32 << 20;
 
 absl::Time ModificationTime(const std::string& path) {
   struct stat info {};
@@ -35,6 +35,13 @@ absl::Status CheckScratchSpace(const std::string& dir, uint64_t bytes) {
   return absl::ResourceExhaustedError(
       absl::StrCat(dir, " has ", free_bytes, " bytes free, and a proof needs ",
                    bytes + kDiskReserveBytes, "; make room, or set --backup-scratch-dir"));
+}
+
+void LogBypassed(const std::vector<absl::Status>& bypassed) {
+  for (const absl::Status& damage : bypassed) {
+    ETCDD_LOG(kWarn, "a file of the backup is damaged; another one has its entries",
+              {base::LogField(damage)});
+  }
 }
 
 }  // namespace
@@ -117,36 +124,57 @@ archive::Options DaemonBackup::MakeOptions() const {
 absl::Status DaemonBackup::Prove(const archive::Timeline& timeline, const archive::Chain& chain,
                                  const std::atomic<bool>& cancelled) const {
   const std::string parent = ParentOf(scratch_dir_);
+  ETCDD_RETURN_IF_ERROR(scratch_fs_->CreateDirs(parent));
   ETCDD_RETURN_IF_ERROR(CheckScratchSpace(parent, chain.base.bytes));
   replay::ReplayOptions place;
   place.store = store_.get();
   place.fs = scratch_fs_.get();
   place.clock = parts_.clock;
-  place.memory_bytes = MemoryForProof();
-  place.cancelled = &cancelled;
-  place.progress = [&](uint64_t, uint64_t) { return CheckScratchSpace(parent, 0); };
-  ETCDD_ASSIGN_OR_RETURN(const replay::Verified verified,
-                         replay::Verify(place, timeline, chain, scratch_dir_));
-  for (const absl::Status& damage : verified.bypassed) {
-    ETCDD_LOG(kWarn, "a file of the backup is damaged; another one has its entries",
-              {base::LogField(damage)});
+  place.memory_bytes = FreeMemory();
+  if (const uint64_t limit = parts_.memory->budget().limit_bytes; limit > 0) {
+    place.memory_bytes = std::min(place.memory_bytes, limit / 2);
   }
-  if (verified.compared_at.has_value() && verified.compared_at->index == chain.end.index) {
+  place.cancelled = &cancelled;
+  place.check_memory = absl::bind_front(&DaemonBackup::CheckMemory, this);
+  place.progress = [&](uint64_t, uint64_t) {
+    ETCDD_RETURN_IF_ERROR(CheckMemory(0));
+    return CheckScratchSpace(parent, 0);
+  };
+  const absl::Status fits = CheckMemory(server_->store().stats().key_bytes);
+  const absl::StatusOr<replay::Verified> verified =
+      fits.ok() ? replay::Verify(place, timeline, chain, scratch_dir_) : fits;
+  if (replay::IsOutOfMemory(verified.status())) {
+    ETCDD_ASSIGN_OR_RETURN(const auto bypassed,
+                           replay::ReadChain(place, timeline, chain, scratch_dir_ + ".base"));
+    LogBypassed(bypassed);
+    ETCDD_LOG(kWarn,
+              "too little memory for a full restore test: the files of the backup are intact and "
+              "complete, but were not replayed or compared with the cluster's hash. Run `etcddutl "
+              "backup verify` on another machine, or give this member more memory",
+              {{"base", chain.base.Name()}, base::LogField(verified.status())});
+    return absl::OkStatus();
+  }
+  ETCDD_RETURN_IF_ERROR(verified.status());
+  LogBypassed(verified->bypassed);
+  if (verified->compared_at.has_value() && verified->compared_at->index == chain.end.index) {
     return absl::OkStatus();
   }
   return absl::DataLossError(absl::StrCat("the hash of entry ", chain.end.index, " is missing"));
 }
 
-// Values in memory give way to it, and keys do not.
-uint64_t DaemonBackup::MemoryForProof() const {
-  const uint64_t limit = parts_.memory->budget().limit_bytes;
-  if (limit == 0) return UINT64_MAX / 4;
-  const mvcc::StoreStats store = server_->store().stats();
-  const uint64_t used = AnonymousBytes(*scratch_fs_);
-  const uint64_t values = store.index_bytes + store.resident_bytes -
-                          std::min(store.key_bytes, store.index_bytes + store.resident_bytes);
-  const uint64_t fixed = std::min(used - std::min(used, values), UsableBytes(limit));
-  return std::max(std::min(UsableBytes(limit) - fixed, limit / 2), kProofMemoryBytesMin);
+// Values in memory give way to a replay. Keys and the reserve for clients do not.
+uint64_t DaemonBackup::FreeMemory() const {
+  const MemoryBudget budget = parts_.memory->budget();
+  if (budget.limit_bytes == 0) return UINT64_MAX / 4;
+  const uint64_t fixed = Less(AnonymousBytes(*scratch_fs_), server_->store().stats().value_bytes());
+  return Less(UsableBytes(budget.sized_for_bytes()), fixed + budget.transient_bytes_min);
+}
+
+absl::Status DaemonBackup::CheckMemory(uint64_t bytes) const {
+  const uint64_t free_bytes = FreeMemory();
+  if (bytes < free_bytes) return absl::OkStatus();
+  return replay::OutOfMemory(absl::StrCat("the replay needs more than the ", free_bytes,
+                                          " bytes of memory that this member has free"));
 }
 
 }  // namespace etcdd::server

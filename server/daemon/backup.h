@@ -65,7 +65,8 @@ class DaemonBackup {
   // These run on the thread for proofs.
   absl::Status Prove(const archive::Timeline& timeline, const archive::Chain& chain,
                      const std::atomic<bool>& cancelled) const;
-  uint64_t MemoryForProof() const;
+  uint64_t FreeMemory() const;
+  absl::Status CheckMemory(uint64_t bytes) const;
 
   const Parts parts_;
   absl::Time log_written_ = absl::InfiniteFuture();  // last, before this run

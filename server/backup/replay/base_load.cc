@@ -21,6 +21,9 @@ namespace {
 constexpr uint64_t kLoadBytesPerRecord = 72;
 constexpr uint64_t kLoadBytesPerKey = 32;
 constexpr size_t kStubBytesBesideKey = 16;
+// What server/lease/lessor.cc takes for a lease, and for a key of it beside the key's copy.
+constexpr uint64_t kBytesPerLease = 256;
+constexpr uint64_t kBytesPerLeasedKey = 48;
 
 // Opening a store takes memory for each record, and cannot be bounded. So the records are counted
 // while they are copied, and the scan fails if the store would not fit.
@@ -32,28 +35,44 @@ class MeasuredBase final : public bolt::FileView {
   absl::Status Scan(
       mvcc::Bucket bucket, std::string_view begin, std::string_view end,
       absl::FunctionRef<bool(std::string_view, std::string_view)> visit) const override {
-    if (bucket != mvcc::Bucket::kKey) return FileView::Scan(bucket, begin, end, visit);
-    absl::flat_hash_map<uint32_t, uint8_t> copies;  // of a key, by its hash
-    uint64_t bytes = 0;
-    const auto measure = [&](std::string_view revision, std::string_view record) {
-      const std::string_view key = mvcc::DecodeRecord(record).value_or(mvcc::RecordFields()).key;
-      bytes += kLoadBytesPerRecord;
-      // One for the newest record, and one for all older ones.
-      if (uint8_t& count = copies[static_cast<uint32_t>(absl::HashOf(key))]; count < 2) {
-        bytes += ++count == 1 ? kLoadBytesPerKey + mvcc::HeapBytes(key.size() + kStubBytesBesideKey)
-                              : mvcc::HeapBytes(key.size());
+    absl::flat_hash_map<uint32_t, Copies> copies;  // of a key, by its hash
+    const auto measure = [&](std::string_view name, std::string_view record) {
+      if (bucket == mvcc::Bucket::kLease) bytes_ += kBytesPerLease;
+      if (bucket == mvcc::Bucket::kKey) {
+        const auto pair = mvcc::DecodeRecord(record).value_or(mvcc::RecordFields());
+        bytes_ += copies[static_cast<uint32_t>(absl::HashOf(pair.key))].Add(pair);
       }
-      return bytes <= bytes_max_ && visit(revision, record);
+      return bytes_ <= bytes_max_ && visit(name, record);
     };
     ETCDD_RETURN_IF_ERROR(FileView::Scan(bucket, begin, end, measure));
-    if (bytes <= bytes_max_) return absl::OkStatus();
-    return absl::ResourceExhaustedError(
+    if (bytes_ <= bytes_max_) return absl::OkStatus();
+    return OutOfMemory(
         absl::StrCat("the keys of the base and their history take more than the ", bytes_max_,
                      " bytes of memory that the replay has for them: give it more memory"));
   }
 
  private:
+  struct Copies {
+    // Returns the memory that one more record of the key takes.
+    uint64_t Add(const mvcc::RecordFields& pair) {
+      const uint64_t copy = mvcc::HeapBytes(pair.key.size());
+      uint64_t bytes = kLoadBytesPerRecord;
+      if (!std::exchange(of_newest, true)) {
+        bytes += kLoadBytesPerKey + mvcc::HeapBytes(pair.key.size() + kStubBytesBesideKey);
+      } else if (!std::exchange(of_older, true)) {
+        bytes += copy;
+      }
+      if (pair.lease != 0 && !std::exchange(of_lease, true)) bytes += kBytesPerLeasedKey + copy;
+      return bytes;
+    }
+
+    bool of_newest = false;
+    bool of_older = false;  // all older records share it
+    bool of_lease = false;
+  };
+
   const uint64_t bytes_max_;
+  mutable uint64_t bytes_ = 0;
 };
 
 }  // namespace
@@ -78,13 +97,12 @@ absl::Status ReadBase(objects::ObjectStore& store, const archive::File& base,
   return archive::Damaged(base, "the backup in it has a wrong checksum");
 }
 
-absl::StatusOr<std::shared_ptr<mvcc::Backend>> LoadBase(
+absl::StatusOr<std::unique_ptr<bolt::FileReader>> UnpackBase(
     const ReplayOptions& place, const archive::File& base, const std::string& path,
     absl::FunctionRef<absl::Status(uint64_t done_bytes)> progress) {
-  const std::string unpacked_path = path + ".base";
-  ETCDD_ASSIGN_OR_RETURN(auto unpacked, place.fs->Open(unpacked_path, base::OpenMode::kTruncate));
+  ETCDD_ASSIGN_OR_RETURN(auto unpacked, place.fs->Open(path, base::OpenMode::kTruncate));
   // The open file keeps its bytes, and no crash leaves them behind.
-  ETCDD_RETURN_IF_ERROR(place.fs->RemoveFile(unpacked_path));
+  ETCDD_RETURN_IF_ERROR(place.fs->RemoveFile(path));
   uint64_t written = 0;
   const auto write = [&](std::string_view piece) {
     ETCDD_RETURN_IF_ERROR(unpacked->WriteAt(written, piece));
@@ -92,7 +110,14 @@ absl::StatusOr<std::shared_ptr<mvcc::Backend>> LoadBase(
     return progress(written);
   };
   ETCDD_RETURN_IF_ERROR(ReadBase(*place.store, base, write));
-  ETCDD_ASSIGN_OR_RETURN(auto reader, bolt::FileReader::Open(std::move(unpacked), base.Name()));
+  return bolt::FileReader::Open(std::move(unpacked), base.Name());
+}
+
+absl::StatusOr<std::shared_ptr<mvcc::Backend>> LoadBase(
+    const ReplayOptions& place, const archive::File& base, const std::string& path,
+    absl::FunctionRef<absl::Status(uint64_t done_bytes)> progress) {
+  ETCDD_ASSIGN_OR_RETURN(auto reader, UnpackBase(place, base, path + ".base", progress));
+  const uint64_t written = reader->file_bytes();
   const MemoryShares shares(place.memory_bytes);
   const MeasuredBase view(std::move(reader), shares.load_bytes);
   const mvcc::BackendMemory& memory = shares.backend;

@@ -9,6 +9,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "mvcc/bolt/file_reader.h"
 #include "server/backup/archive/names.h"
 #include "server/backup/replay/replay_options.h"
 
@@ -19,9 +20,14 @@ namespace etcdd::replay {
 absl::Status ReadBase(objects::ObjectStore& store, const archive::File& base,
                       absl::FunctionRef<absl::Status(std::string_view piece)> take);
 
+// Writes that database to a file at `path`, which is gone with the result. Fails as ReadBase does.
+absl::StatusOr<std::unique_ptr<bolt::FileReader>> UnpackBase(
+    const ReplayOptions& place, const archive::File& base, const std::string& path,
+    absl::FunctionRef<absl::Status(uint64_t done_bytes)> progress);
+
 // Makes a backend in the new directory `path`. For a while the unpacked base lies beside it.
 // `progress` hears of the bytes so far, which end at about twice the base's.
-// ResourceExhausted: a store could not be opened on it within ReplayOptions::memory_bytes.
+// OutOfMemory: a store could not be opened on it within ReplayOptions::memory_bytes.
 absl::StatusOr<std::shared_ptr<mvcc::Backend>> LoadBase(
     const ReplayOptions& place, const archive::File& base, const std::string& path,
     absl::FunctionRef<absl::Status(uint64_t done_bytes)> progress);

@@ -9,12 +9,24 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/cord.h"
 #include "mvcc/backend/backend.h"
 #include "server/backup/objects/object_store.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
 
 namespace etcdd::replay {
+
+// ResourceExhausted, but told apart from a full disk or store.
+inline constexpr char kOutOfMemory[] = "etcdd/replay-out-of-memory";
+inline absl::Status OutOfMemory(const std::string& message) {
+  absl::Status status = absl::ResourceExhaustedError(message);
+  status.SetPayload(kOutOfMemory, absl::Cord());
+  return status;
+}
+inline bool IsOutOfMemory(const absl::Status& status) {
+  return status.GetPayload(kOutOfMemory).has_value();
+}
 
 // The pointers are borrowed, and must outlive the replay and its result.
 struct ReplayOptions {
@@ -26,8 +38,11 @@ struct ReplayOptions {
                                                                const mvcc::BackendMemory& memory)>
       open_backend;
   // The total memory limit. Buffers take about a quarter, at most 160 MiB. The keys take as much as
-  // in the live member; if they outgrow the rest, the replay fails with ResourceExhausted.
+  // in the live member; if they outgrow the rest, the replay fails with OutOfMemory.
   uint64_t memory_bytes = uint64_t{512} << 20;
+  // For a replay that shares its memory. Called after each batch, and before a deletion that takes
+  // `more_bytes` for a moment. An error from it ends the replay. May be null.
+  std::function<absl::Status(uint64_t more_bytes)> check_memory;
   // Any thread may set this flag; the replay then fails soon with Cancelled. May be null.
   const std::atomic<bool>* cancelled = nullptr;
   // Called about once per MiB, on the calling thread. An error from it ends the replay. May be

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "proto/rpc.pb.h"
 #include "server/apply/request_reader.h"
 #include "server/backup/replay/cancellable_backend.h"
 #include "server/base/api_error.h"
@@ -12,6 +13,7 @@
 #include "server/base/coding.h"
 #include "server/base/log/quiet_thread.h"
 #include "server/base/status_macros.h"
+#include "server/member/admission/write_costs.h"
 #include "server/member/state/applier_parts.h"
 #include "server/membership/cluster_version.h"
 #include "server/start/applied_revision.h"
@@ -59,6 +61,7 @@ MemoryShares::MemoryShares(uint64_t memory_bytes)
 
 Replayer::Replayer(const ReplayOptions& place, const archive::File& base)
     : cancelled_(place.cancelled),
+      check_memory_(place.check_memory),
       identity_{.cluster_id = base.generation.timeline.cluster_id},
       memory_(place.memory_bytes),
       options_(OptionsWith(memory_)),
@@ -113,11 +116,31 @@ absl::Status Replayer::ApplyRequest(const archive::ArchivedEntry& archived) {
     parts.joined_release = rules_.joined_release;
     applier_.emplace(parts);
   }
+  if (const uint64_t bytes = check_memory_ ? DeletionBytes(*request) : 0; bytes > kBatchBytesMax) {
+    ETCDD_RETURN_IF_ERROR(check_memory_(bytes));
+  }
   absl::Status status = applier_->Apply(*request, {entry.index, entry.term}, *batch_).status;
   if (!status.ok() && !base::IsRequestError(status)) return status;
   const bool sets_version = request->kind == apply::RequestKind::kClusterVersionSet ||
                             request->kind == apply::RequestKind::kV2;
   return sets_version ? membership::CheckServerVersion(state_.cluster()) : absl::OkStatus();
+}
+
+// The Applier reports a request that cannot be parsed.
+uint64_t Replayer::DeletionBytes(const apply::InternalRequest& request) {
+  const auto parse = [&](google::protobuf::Message* message) {
+    return message->ParseFromArray(request.body.data(), static_cast<int>(request.body.size()));
+  };
+  if (etcdserverpb::LeaseRevokeRequest revoke;
+      request.kind == apply::RequestKind::kLeaseRevoke && parse(&revoke)) {
+    const lease::LeaseSize size = state_.lessor().SizeOf(revoke.id());
+    return server::Deletion{size.keys, size.key_bytes}.bytes();
+  }
+  etcdserverpb::TxnRequest txn;
+  const bool may_delete = request.kind == apply::RequestKind::kDeleteRange
+                              ? parse(txn.add_success()->mutable_request_delete_range())
+                              : request.kind == apply::RequestKind::kTxn && parse(&txn);
+  return may_delete ? server::MeasureDeletion(txn, store()).bytes() : 0;
 }
 
 absl::Status Replayer::WriteBatch() {
@@ -131,10 +154,10 @@ absl::Status Replayer::WriteBatch() {
   batch_->Clear();
   if (store().stats().key_bytes > memory_.key_bytes) ETCDD_RETURN_IF_ERROR(RemoveCompacted());
   const uint64_t key_bytes = store().stats().key_bytes;
-  if (key_bytes <= memory_.key_bytes) return absl::OkStatus();
-  return absl::ResourceExhaustedError(
-      absl::StrCat("the keys take ", key_bytes, " bytes of memory at entry ", index_,
-                   ", and the replay has ", memory_.key_bytes, " for them: give it more memory"));
+  if (key_bytes <= memory_.key_bytes) return check_memory_ ? check_memory_(0) : absl::OkStatus();
+  return OutOfMemory(absl::StrCat("the keys take ", key_bytes, " bytes of memory at entry ", index_,
+                                  ", and the replay has ", memory_.key_bytes,
+                                  " for them: give it more memory"));
 }
 
 bool Replayer::IsRemovalDue() {

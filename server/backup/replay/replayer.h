@@ -8,6 +8,7 @@
 // Confined to one thread at a time; blocks on the disk. After an error it is of no more use.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 
@@ -54,11 +55,13 @@ class Replayer {
   Replayer(const ReplayOptions& place, const archive::File& base);
 
   absl::Status ApplyRequest(const archive::ArchivedEntry& archived);
+  uint64_t DeletionBytes(const apply::InternalRequest& request);
   absl::Status WriteBatch();
   bool IsRemovalDue();
   absl::Status RemoveCompacted();
 
   const std::atomic<bool>* const cancelled_;
+  const std::function<absl::Status(uint64_t)> check_memory_;
   // The cluster id salts the hashes of passwords that etcd 3.4 has put into the log.
   const apply::Identity identity_;
   const MemoryShares memory_;

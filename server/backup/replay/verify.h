@@ -30,7 +30,7 @@ struct Verified {
 // Replays `chain` up to `chain.end`, which a caller may lower to the position of a hash.
 // `scratch_dir` is removed first and last; it needs room for twice the unpacked base.
 //   DataLoss           a file is damaged or missing, and is named; or the hashes differ
-//   ResourceExhausted  the keys do not fit into ReplayOptions::memory_bytes
+//   OutOfMemory        the keys do not fit into ReplayOptions::memory_bytes
 //   Cancelled          ReplayOptions::cancelled
 // Others are the store's or the disk's.
 absl::StatusOr<Verified> Verify(const ReplayOptions& place, const archive::Timeline& timeline,

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "server/backup/replay/check_files.h"
+#include "server/backup/replay/read_chain.h"
 #include "server/backup/replay/verify.h"
 #include "tests/server/backup/replay/archived_member.h"
 
@@ -242,7 +243,7 @@ TEST_F(ReplayTest, KeysBeyondItsMemoryEndItButCompactedOnesDoNot) {
   EXPECT_TRUE(VerifyNewest().ok());
   for (int i = 0; i < 40; ++i) Write(long_key(i));
   ShipLog();
-  EXPECT_TRUE(absl::IsResourceExhausted(VerifyNewest().status()));
+  EXPECT_TRUE(IsOutOfMemory(VerifyNewest().status()));
 }
 
 TEST_F(ReplayTest, ABaseWhoseKeysExceedTheMemoryIsNotOpenedButALongHistoryIs) {
@@ -253,7 +254,68 @@ TEST_F(ReplayTest, ABaseWhoseKeysExceedTheMemoryIsNotOpenedButALongHistoryIs) {
   EXPECT_EQ(ContentsAt(RecoveryTarget()), Contents(live()));
   for (int i = 0; i < 60; ++i) Write(absl::StrCat(i, long_key));
   ShipBase();
-  EXPECT_TRUE(absl::IsResourceExhausted(RebuildAt(RecoveryTarget()).status()));
+  EXPECT_TRUE(IsOutOfMemory(RebuildAt(RecoveryTarget()).status()));
+}
+
+TEST_F(ReplayTest, TheCopiesOfKeysInLeasesCountForTheMemoryOfABase) {
+  place_.memory_bytes = 8 << 20;
+  ASSERT_TRUE(member_.LeaseGrant(1, 1000).ok());
+  for (const int64_t lease : {0, 1}) {
+    for (int i = 0; i < 20; ++i) {
+      ASSERT_TRUE(member_.Put(absl::StrCat(i, std::string(100'000, 'k')), "", lease).ok());
+    }
+    ShipBase();
+    EXPECT_EQ(IsOutOfMemory(VerifyNewest().status()), lease != 0);
+  }
+}
+
+TEST_F(ReplayTest, EachKindOfLargeDeletionAsksForMemoryFirst) {
+  place_.check_memory = [](uint64_t bytes) {
+    return bytes > 0 ? OutOfMemory("none") : absl::OkStatus();
+  };
+  etcdserverpb::TxnRequest txn;
+  etcdserverpb::DeleteRangeRequest& range = *txn.add_success()->mutable_request_delete_range();
+  range.set_key("0");
+  range.set_range_end("9");
+  const std::vector<std::function<bool()>> deletions = {
+      [&] { return member_.Txn(txn).ok(); },
+      [&] { return CallAs("", "KV/DeleteRange", range).ok(); },
+      [&] { return member_.LeaseRevoke(1).ok(); }};
+  ASSERT_TRUE(member_.LeaseGrant(1, 1000).ok());
+  for (const auto& deletion : deletions) {
+    for (int i = 0; i < 4; ++i) {
+      ASSERT_TRUE(member_.Put(absl::StrCat(i, std::string(100'000, 'k')), "", 1).ok());
+    }
+    ShipBase();
+    EXPECT_TRUE(VerifyNewest().ok());
+    ASSERT_TRUE(deletion());
+    ShipLog();
+    EXPECT_TRUE(IsOutOfMemory(VerifyNewest().status()));
+  }
+}
+
+TEST_F(ReplayTest, ReadingAChainFindsEachDamagedOrMissingFileAndAnotherLog) {
+  Write("k");
+  const std::string base = ShipBase();
+  Write("k");
+  const std::string log = ShipLog();
+  Write("k");
+  ShipLog();
+  const archive::Timeline timeline = Timeline();
+  archive::Chain chain = timeline.chains.back();
+  const auto read = [&] { return ReadChain(place_, timeline, chain, scratch_.Path("b")).status(); };
+  for (const std::string& name : {base, log}) {
+    const std::string intact = bucket_.Objects().at(name);
+    Flip(name);
+    EXPECT_THAT(read().ToString(), AllOf(HasSubstr("DATA_LOSS"), HasSubstr(name)));
+    bucket_.Erase(name);
+    EXPECT_TRUE(absl::IsDataLoss(read()));
+    bucket_.Set(name, intact);
+    EXPECT_EQ(read(), absl::OkStatus());
+  }
+  ++chain.end.digest;
+  EXPECT_TRUE(absl::IsDataLoss(read()));
+  EXPECT_FALSE(fs_->Exists(scratch_.Path("b")));
 }
 
 }  // namespace

@@ -186,15 +186,47 @@ groups:
             replace it. Then `etcdctl alarm disarm`.
 
       # The continuous backup. Members without --backup-url have none of these metrics.
+      # A member that is cut off has no lag, and one that cannot reach the store has much. So the
+      # revisions decide whether the cluster's writes arrive.
       - alert: etcdBackupLagging
-        expr: min by (job) (etcdd_backup_lag_seconds{job=~".*etcd.*"}) > 30
+        expr: |
+          min by (job) (etcdd_backup_lag_seconds{job=~".*etcd.*"}) > 30
+          or
+          (max by (job) (etcdd_backup_lag_seconds{job=~".*etcd.*"}) > 30
+            and max by (job) (etcdd_backup_revision{job=~".*etcd.*"})
+              < max by (job) (etcd_debugging_mvcc_current_revision{job=~".*etcd.*"} offset 30s))
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: >-
             {{ $labels.job }}: the writes of the last {{ $value | humanizeDuration }} are not
             backed up.
-          description: The members' logs say what is wrong with the store of --backup-url.
+          description: >-
+            The members' logs say what is wrong with the store of --backup-url. Raise the limits
+            of this rule if --backup-upload-interval is above 10s.
+
+      - alert: etcdBackupMemberCannotUpload
+        expr: etcdd_backup_lag_seconds{job=~".*etcd.*"} > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.instance }} could not take over the backup."
+          description: Its log names the cause, such as a missing key or wrong credentials.
+
+      - alert: etcdBackupStoreFails
+        expr: sum by (job) (increase(etcdd_backup_failures_total{job=~".*etcd.*"}[10m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: requests to the store of the backup keep failing."
+          description: The members' logs say which. Old files may not be deleted meanwhile.
+
+      - alert: etcdBackupFileDamaged
+        expr: max by (job) (etcdd_backup_damaged_files{job=~".*etcd.*"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} files of the backup are damaged."
+          description: "`etcddutl backup verify` names them. Put them back from a copy."
 
       - alert: etcdBackupNotRestorable
         expr: max by (job) (etcdd_backup_restorable_from_timestamp_seconds{job=~".*etcd.*"}) == 0
@@ -219,6 +251,14 @@ groups:
           summary: "{{ $labels.job }}: the last trial restore of the backup has failed."
           description: >-
             Nothing is deleted meanwhile. See the leader's log, or run `etcddutl backup verify`.
+
+      - alert: etcdBackupProofPartial
+        expr: max by (job) (etcdd_backup_proof_partial{job=~".*etcd.*"}) == 1
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: the members have too little memory for a trial restore."
+          description: Run `etcddutl backup verify` on another machine, or give them more memory.
 
       - alert: etcdBackupNotProved
         expr: |

@@ -142,7 +142,19 @@ tests:
       - {series: 'etcdd_backup_proof_failed{job="etcd-good", instance="a"}', values: '0x400'}
       - {series: 'etcdd_backup_last_proof_timestamp_seconds{job="etcd-good", instance="a"}', values: '0+300x400'}
       - {series: 'etcdd_backup_last_proof_timestamp_seconds{job="etcd-good", instance="b"}', values: '0x400'}
+      - {series: 'etcdd_backup_revision{job="etcd-good", instance="a"}', values: '0+10x400'}
+      - {series: 'etcd_debugging_mvcc_current_revision{job="etcd-good", instance="a"}', values: '1+10x400'}
+      - {series: 'etcdd_backup_failures_total{job="etcd-good", instance="a"}', values: '3x400'}
+      - {series: 'etcdd_backup_damaged_files{job="etcd-good", instance="a"}', values: '0x400'}
+      - {series: 'etcdd_backup_proof_partial{job="etcd-good", instance="a"}', values: '0x400'}
+      - {series: 'etcdd_backup_proof_partial{job="etcd-bad", instance="a"}', values: '1x400'}
+      # The member b is cut off, and has nothing to upload.
+      - {series: 'etcdd_backup_lag_seconds{job="etcd-bad", instance="b"}', values: '0x400'}
       - {series: 'etcdd_backup_lag_seconds{job="etcd-bad", instance="a"}', values: '0+300x400'}
+      - {series: 'etcdd_backup_revision{job="etcd-bad", instance="a"}', values: '1x400'}
+      - {series: 'etcd_debugging_mvcc_current_revision{job="etcd-bad", instance="a"}', values: '1+10x400'}
+      - {series: 'etcdd_backup_failures_total{job="etcd-bad", instance="a"}', values: '0+10x400'}
+      - {series: 'etcdd_backup_damaged_files{job="etcd-bad", instance="a"}', values: '1x400'}
       - {series: 'etcdd_backup_restorable_from_timestamp_seconds{job="etcd-bad", instance="a"}', values: '0x400'}
       - {series: 'etcdd_backup_gaps_total{job="etcd-bad", instance="a"}', values: '0x315 1x85'}
       - {series: 'etcdd_backup_proof_failed{job="etcd-bad", instance="a"}', values: '1x400'}
@@ -153,8 +165,12 @@ tests:
         exp_samples:
           - {labels: '{alertname="etcdBackupLagging", job="etcd-bad"}', value: 1}
           - {labels: '{alertname="etcdBackupNotRestorable", job="etcd-bad"}', value: 1}
+          - {labels: '{alertname="etcdBackupMemberCannotUpload", job="etcd-bad"}', value: 1}
+          - {labels: '{alertname="etcdBackupStoreFails", job="etcd-bad"}', value: 1}
+          - {labels: '{alertname="etcdBackupFileDamaged", job="etcd-bad"}', value: 1}
           - {labels: '{alertname="etcdBackupGap", job="etcd-bad"}', value: 1}
           - {labels: '{alertname="etcdBackupProofFailed", job="etcd-bad"}', value: 1}
+          - {labels: '{alertname="etcdBackupProofPartial", job="etcd-bad"}', value: 1}
           - {labels: '{alertname="etcdBackupNotProved", job="etcd-bad"}', value: 1}
 
   - name: a prefix comes near its quota and is refused

@@ -63,6 +63,9 @@ void DaemonBackup::Start(MemberRun* run) {
   if (store_ == nullptr) return;
   const Config& config = *parts_.config;
   const DataDir dir(config.data_dir, config.wal_dir);
+  archive::Directory directory{
+      parts_.fs, dir, archive::DirectoryFingerprint(*scratch_fs_, dir.SnapDir(), config.name),
+      archive::ReadLocalRecord(*parts_.fs, dir.SnapDir())};
   server_ = run->server();
   // Members may share --backup-scratch-dir, and the proof removes its own directory whole.
   scratch_dir_ = config.backup.scratch_dir.empty()
@@ -77,10 +80,10 @@ void DaemonBackup::Start(MemberRun* run) {
   bulk_->Post([this] { scratch_fs_->RemoveTree(scratch_dir_).IgnoreError(); });
   source_.emplace(server_, archive::WalFiles{parts_.fs, dir.WalDir(), shipping_.get()},
                   absl::bind_front(&MemberRun::KeepWalFrom, run));
-  archiver_.emplace(archive::Context{MakeOptions(), parts_.loop, shipping_.get(), chores_.get(),
-                                     bulk_.get(), parts_.background, parts_.clock, parts_.random,
-                                     store_.get(), &*source_,
-                                     absl::bind_front(&DaemonBackup::Prove, this)});
+  archiver_.emplace(
+      archive::Context{MakeOptions(), parts_.loop, shipping_.get(), chores_.get(), bulk_.get(),
+                       parts_.background, parts_.clock, parts_.random, store_.get(), &*source_,
+                       absl::bind_front(&DaemonBackup::Prove, this), std::move(directory)});
   archive::AddMetrics([this] { return status().value_or(archive::Status()); }, parts_.metrics);
 }
 
@@ -111,7 +114,6 @@ archive::Options DaemonBackup::MakeOptions() const {
   options.proof_interval = config.proof_interval;
   options.ship_interval = config.upload_interval;
   options.backlog_bytes_max = config.backlog_bytes_max;
-  options.chores_interval = std::min(options.chores_interval, config.base_interval);
   options.forced_new_cluster = parts_.config->force_new_cluster;
   options.earlier_run = {source_->last_log_index(), server_->Status().raft_term, log_written_};
   // A file exists about three times while it is shipped or merged, and both happen at once.
@@ -121,8 +123,9 @@ archive::Options DaemonBackup::MakeOptions() const {
   return options;
 }
 
-absl::Status DaemonBackup::Prove(const archive::Timeline& timeline, const archive::Chain& chain,
-                                 const std::atomic<bool>& cancelled) const {
+absl::StatusOr<archive::Tested> DaemonBackup::Prove(const archive::Timeline& timeline,
+                                                    const archive::Chain& chain,
+                                                    const std::atomic<bool>& cancelled) const {
   const std::string parent = ParentOf(scratch_dir_);
   ETCDD_RETURN_IF_ERROR(scratch_fs_->CreateDirs(parent));
   ETCDD_RETURN_IF_ERROR(CheckScratchSpace(parent, chain.base.bytes));
@@ -152,12 +155,12 @@ absl::Status DaemonBackup::Prove(const archive::Timeline& timeline, const archiv
               "complete, but were not replayed or compared with the cluster's hash. Run `etcddutl "
               "backup verify` on another machine, or give this member more memory",
               {{"base", chain.base.Name()}, base::LogField(verified.status())});
-    return absl::OkStatus();
+    return archive::Tested::kRead;
   }
   ETCDD_RETURN_IF_ERROR(verified.status());
   LogBypassed(verified->bypassed);
   if (verified->compared_at.has_value() && verified->compared_at->index == chain.end.index) {
-    return absl::OkStatus();
+    return archive::Tested::kReplayed;
   }
   return absl::DataLossError(absl::StrCat("the hash of entry ", chain.end.index, " is missing"));
 }

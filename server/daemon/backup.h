@@ -63,8 +63,9 @@ class DaemonBackup {
  private:
   archive::Options MakeOptions() const;
   // These run on the thread for proofs.
-  absl::Status Prove(const archive::Timeline& timeline, const archive::Chain& chain,
-                     const std::atomic<bool>& cancelled) const;
+  absl::StatusOr<archive::Tested> Prove(const archive::Timeline& timeline,
+                                        const archive::Chain& chain,
+                                        const std::atomic<bool>& cancelled) const;
   uint64_t FreeMemory() const;
   absl::Status CheckMemory(uint64_t bytes) const;
 

@@ -39,6 +39,12 @@ std::string BootstrapIdPath(const DataDir& dir) {
   return base::JoinPath(dir.SnapDir(), "etcdd.bootstrap");
 }
 
+BootstrapId StoredBootstrapId(base::FileSystem& fs, const DataDir& dir) {
+  const std::string content = base::ReadFile(fs, BootstrapIdPath(dir)).value_or("");
+  const auto stored = membership::ParsePeerIdentity(base::WithoutChecksum(content).value_or(""));
+  return stored.has_value() ? stored->bootstrap : BootstrapId();
+}
+
 absl::Status NoteLostBootstrapId(base::FileSystem& fs, const DataDir& dir) {
   if (fs.Exists(BootstrapIdPath(dir)) || !wal::Wal::Exists(fs, dir.WalDir()))
     return absl::OkStatus();

@@ -27,6 +27,9 @@ inline constexpr uint64_t kFoundingTerm = 1;
 
 std::string BootstrapIdPath(const DataDir& dir);
 
+// What the file says of the id; State::kUntold if it cannot be read.
+membership::BootstrapId StoredBootstrapId(base::FileSystem& fs, const DataDir& dir);
+
 // Data without the file is that of an older release. This records that the file was lost instead,
 // if the database was lost with it. Call it before a new database is made.
 absl::Status NoteLostBootstrapId(base::FileSystem& fs, const DataDir& dir);

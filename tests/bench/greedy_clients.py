@@ -30,7 +30,9 @@ def measure(args, binary, limit_mib, kinds):
         modest = greedy.Modest(server.endpoint, timeout_seconds=10)
         with contextlib.ExitStack() as clients:
             for kind in kinds:
-                clients.enter_context(greedy.Greedy(kind, server, args.bench)).saturated.wait(60)
+                with contextlib.suppress(ConnectionError):  # the server was killed
+                    client = clients.enter_context(greedy.Greedy(kind, server, args.bench))
+                    client.saturated.wait(60)
             end = time.monotonic() + args.seconds
             while time.monotonic() < end and server.alive():
                 modest.round()

@@ -20,9 +20,9 @@ bool FuzzArchiveListing(std::string_view input) {
   std::vector<objects::ObjectInfo> listing;
   for (size_t i = 0; i < parts.size(); ++i) listing.push_back({std::string(parts[i]), 1});
   const Catalog catalog = MakeCatalog(listing);
-  uint64_t files = catalog.foreign.size();
+  uint64_t files = catalog.foreign.size() + catalog.origins.size();
   for (const Timeline& timeline : catalog.timelines) {
-    files += timeline.files;
+    files += timeline.files - timeline.origins.size();
     for (const Span& span : timeline.spans) ETCDD_CHECK(span.first.index <= span.last.index);
   }
   ETCDD_CHECK(files == listing.size());

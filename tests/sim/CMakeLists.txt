@@ -124,10 +124,7 @@ etcdd_test(NAME sim_scenarios_test
     simulation_test.cc
     identity_scenarios_test.cc
   DEPENDS etcdd_audit etcdd_sim_cluster)
-# Apart, since a replay links RocksDB and a store links libcurl.
-etcdd_test(NAME sim_backup_test
-  SOURCES backup_scenarios_test.cc scenario.cc
-  DEPENDS etcdd_memory_store etcdd_replay etcdd_shipping etcdd_sim_cluster)
+add_subdirectory(backup)
 
 # Each seed is 45 simulated seconds.
 set(seeds --seeds=1000 --check-probes)

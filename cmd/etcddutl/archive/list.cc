@@ -8,6 +8,7 @@
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/output.h"
 #include "cmd/etcddutl/terminal.h"
+#include "server/base/abseil.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 
@@ -24,7 +25,7 @@ const char* WhyBegun(archive::Cause cause) {
     case archive::Cause::kGap:
       return "after a gap";
     case archive::Cause::kFork:
-      return "from a restored or copied directory";
+      return "beside a timeline with another history";
     case archive::Cause::kForced:
       return "by --force-new-cluster";
     case archive::Cause::kClock:
@@ -33,11 +34,44 @@ const char* WhyBegun(archive::Cause cause) {
   return "";
 }
 
-std::string TimelineText(const archive::Timeline& timeline) {
-  std::string text = absl::StrCat(
-      "timeline ", timeline.id.Name(), "\n  cluster     ", base::LogId(timeline.id.cluster_id),
-      ", begun ", WhyBegun(timeline.cause), "\n  size        ", ShortSize(timeline.stored_bytes),
-      " in ", GroupedNumber(timeline.files), " files\n");
+const char* WhyBegun(const archive::Timeline& timeline) {
+  using Reason = archive::Origin::Reason;
+  switch (timeline.origins.empty() ? Reason::kFirst : timeline.origins.front().reason) {
+    case Reason::kRestore:
+      return "by a restore";
+    case Reason::kCopy:
+      return "from a copied or moved directory";
+    default:
+      return WhyBegun(timeline.cause);
+  }
+}
+
+std::string ProofText(const std::optional<archive::File>& proof) {
+  if (!proof.has_value()) return "not proved yet";
+  return (proof->IsOnlyRead() ? "read but not replayed at " : "proved at ") +
+         TimeText(proof->proved);
+}
+
+std::string TimelineText(const archive::Catalog& catalog, const archive::Timeline& timeline) {
+  std::string text =
+      absl::StrCat("timeline ", timeline.id.Name(), "\n  cluster     ",
+                   base::LogId(timeline.id.cluster_id), ", begun ", WhyBegun(timeline), "\n");
+  if (timeline.BootstrapId() != 0) {
+    absl::StrAppend(&text, "  bootstrap   ", base::LogId(timeline.BootstrapId()), "\n");
+  }
+  for (const archive::Origin& origin : timeline.origins) {
+    if (!origin.parent.has_value()) continue;
+    absl::StrAppend(&text, "  parent      ", origin.parent->Name(), " up to revision ",
+                    origin.branch_revision, " (", Abseil(ReasonName(origin.reason)), ")\n");
+  }
+  absl::StrAppend(&text, "  last seen   ", TimeText(timeline.last_seen),
+                  catalog.IsSuperseded(timeline) ? "; a later timeline has taken its place" : "",
+                  "\n  size        ", ShortSize(timeline.stored_bytes), " in ",
+                  GroupedNumber(timeline.files), " files\n");
+  for (const archive::File& step : timeline.clock_steps) {
+    absl::StrAppend(&text, "  clock       went back from ", TimeText(step.end.time), " to ",
+                    TimeText(step.stepped_to), "\n");
+  }
   if (timeline.spans.empty()) absl::StrAppend(&text, "  restorable  nothing: there is no base\n");
   for (const archive::Span& span : timeline.spans) {
     absl::StrAppend(&text, "  restorable  from ", PositionText(span.first), " to ",
@@ -47,11 +81,8 @@ std::string TimelineText(const archive::Timeline& timeline) {
     absl::StrAppend(&text, "  gap         ", replay::GapText(timeline, gap), "\n");
   }
   for (const archive::Chain& chain : timeline.chains) {
-    absl::StrAppend(
-        &text, "  base        ", PositionText(chain.base.end), ", ",
-        ShortSize(chain.base.stored_bytes), ", ",
-        chain.proof.has_value() ? "proved at " + TimeText(chain.proof->proved) : "not proved yet",
-        "\n");
+    absl::StrAppend(&text, "  base        ", PositionText(chain.base.end), ", ",
+                    ShortSize(chain.base.stored_bytes), ", ", ProofText(chain.proof), "\n");
   }
   return text;
 }
@@ -59,7 +90,15 @@ std::string TimelineText(const archive::Timeline& timeline) {
 std::string ProofJson(const std::optional<archive::File>& proof) {
   if (!proof.has_value()) return "null";
   return absl::StrCat(R"({"time":")", TimeText(proof->proved), R"(","upTo":)",
-                      PositionJson(proof->end), "}");
+                      PositionJson(proof->end), R"(,"replayed":)",
+                      proof->IsOnlyRead() ? "false" : "true", "}");
+}
+
+std::string OriginJson(const archive::Origin& origin) {
+  return absl::StrCat(R"({"reason":)", JsonText(ReasonName(origin.reason)), R"(,"parent":)",
+                      origin.parent.has_value() ? JsonText(origin.parent->Name()) : "null",
+                      R"(,"branchRevision":)", origin.branch_revision, R"(,"branchLogIndex":)",
+                      origin.branch_index, "}");
 }
 
 std::string TimelineJson(const archive::Timeline* timeline) {
@@ -79,14 +118,17 @@ std::string TimelineJson(const archive::Timeline* timeline) {
                         R"(,"unpackedBytes":)", chain.base.bytes, R"(,"proof":)",
                         ProofJson(chain.proof), "}");
   };
-  return absl::StrCat(R"({"name":)", JsonText(timeline->id.Name()), R"(,"clusterId":)",
-                      JsonText(base::LogId(timeline->id.cluster_id)), R"(,"cause":)",
-                      JsonText(archive::CauseName(timeline->cause)), R"(,"files":)",
-                      timeline->files, R"(,"bytes":)", timeline->stored_bytes, R"(,"restorable":)",
-                      JsonList(timeline->spans, span_json), R"(,"gaps":)",
-                      JsonList(timeline->gaps, gap_json), R"(,"bases":)",
-                      JsonList(timeline->chains, base_json), R"(,"lastProof":)",
-                      ProofJson(timeline->last_proof), "}");
+  return absl::StrCat(
+      R"({"name":)", JsonText(timeline->id.Name()), R"(,"clusterId":)",
+      JsonText(base::LogId(timeline->id.cluster_id)), R"(,"cause":)",
+      JsonText(archive::CauseName(timeline->cause)), R"(,"files":)", timeline->files,
+      R"(,"bytes":)", timeline->stored_bytes, R"(,"restorable":)",
+      JsonList(timeline->spans, span_json), R"(,"gaps":)", JsonList(timeline->gaps, gap_json),
+      R"(,"bases":)", JsonList(timeline->chains, base_json), R"(,"lastProof":)",
+      ProofJson(timeline->last_proof), R"(,"bootstrapId":)",
+      timeline->BootstrapId() == 0 ? "null" : JsonText(base::LogId(timeline->BootstrapId())),
+      R"(,"origins":)", JsonList(timeline->origins, OriginJson), R"(,"lastSeen":)",
+      JsonText(TimeText(timeline->last_seen)), "}");
 }
 
 }  // namespace
@@ -107,7 +149,9 @@ absl::Status BackupList(const BackupFlags& flags, const std::string& form) {
     if (opened.timelines.empty() && status.ok()) {
       text = absl::StrCat(ForTerminal(url), " holds no archive\n");
     }
-    for (const archive::Timeline* timeline : opened.timelines) text += TimelineText(*timeline);
+    for (const archive::Timeline* timeline : opened.timelines) {
+      text += TimelineText(opened.catalog, *timeline);
+    }
     text += ForeignFilesText(opened);
   }
   std::fputs(text.c_str(), stdout);

@@ -12,6 +12,7 @@
 #include "server/backup/archive/catalog.h"
 #include "server/backup/objects/object_store.h"
 #include "server/backup/replay/recovery_target.h"
+#include "server/backup/replay/timeline_choice.h"
 
 namespace etcdd::utl {
 
@@ -28,7 +29,7 @@ struct ArchiveFlags {
 struct OpenedArchive {
   std::unique_ptr<objects::ObjectStore> store;
   archive::Catalog catalog;
-  // Of the catalog, the newest last: the one that --timeline names, or else all.
+  // In the catalog's order: the one that --timeline names, or else all.
   std::vector<const archive::Timeline*> timelines;
 };
 
@@ -42,18 +43,19 @@ std::string ForeignFilesText(const OpenedArchive& archive);
 // At most one is set.
 struct RecoveryTargetFlags {
   std::optional<int64_t> revision;
-  std::optional<std::string> time;  // RFC 3339, or a negative duration from now
+  std::optional<std::string> time;  // a time with its zone, or a negative duration from now
   std::optional<uint64_t> log_index;
 };
 absl::StatusOr<replay::RecoveryTarget> RecoveryTargetOf(const RecoveryTargetFlags& flags,
                                                         absl::Time now);
 
-// The one among `timelines` that has the moment. A timeline gives way to one that began after its
-// end. Errors: OutOfRange names the nearest moments; FailedPrecondition: several clusters have it.
-// Requires: there are timelines, the newest last.
-absl::StatusOr<const archive::Timeline*> ChooseTimeline(
-    const std::vector<const archive::Timeline*>& timelines, const replay::RecoveryTarget& target,
-    absl::Time now);
+using replay::ChooseTimeline;
+// The same. If several timelines may be meant, the error has their TimelineLines.
+absl::StatusOr<const archive::Timeline*> ChooseTimeline(const OpenedArchive& opened,
+                                                        const replay::RecoveryTarget& target,
+                                                        absl::Time now);
+// A new line for each, with its name, keys and times. Reads one file of each.
+std::string TimelineLines(objects::ObjectStore& store, const replay::Timelines& timelines);
 
 // "A, B"
 std::string TimelineNames(const std::vector<const archive::Timeline*>& timelines);

@@ -57,7 +57,9 @@ void Advance(Position& position, const Position& to) {
 }
 
 Chain MakeChain(const Generation& generation, const File& base) {
-  Chain chain{.base = base, .end = base.end, .proof = std::nullopt};
+  Chain chain;
+  chain.base = base;
+  chain.end = base.end;
   for (const File& log : generation.logs) {
     if (log.end.index <= chain.end.index) continue;
     if (log.previous_index > chain.end.index) break;
@@ -65,6 +67,7 @@ Chain MakeChain(const Generation& generation, const File& base) {
     Advance(chain.end, log.end);
     chain.log_bytes += log.bytes;
   }
+  chain.restores_until = generation.LastSeenAt(chain.end);
   for (const File& proof : generation.proofs) {
     if (proof.previous_index != base.end.index || proof.base_tag != base.tag) continue;
     if (!chain.proof.has_value() || chain.proof->proved < proof.proved) chain.proof = proof;
@@ -80,7 +83,9 @@ void FindSpans(Timeline& timeline, const GenerationId& newest_generation) {
          next == *generation ? Gap::Kind::kFilesMissing : Gap::Kind::kNotShipped});
   };
   for (Chain& chain : timeline.chains) {
-    chain.reaches_newest = chain.end.index == timeline.newest.index;
+    if (chain.end.index == timeline.newest.index) {
+      chain.restores_until += timeline.origins.empty() ? absl::InfiniteDuration() : kSilenceMax;
+    }
     if (timeline.spans.empty() || chain.base.end.index > timeline.spans.back().last.index) {
       if (!timeline.spans.empty()) add_gap(chain.base.end, chain.base.generation);
       timeline.spans.push_back({chain.base.end, chain.end});
@@ -95,18 +100,39 @@ void FindSpans(Timeline& timeline, const GenerationId& newest_generation) {
   }
 }
 
-Timeline MakeTimeline(std::map<std::string, Generation> generations) {
+// In the order of FileKind.
+std::array<std::vector<File>*, 6> ListsByKind(Generation& one) {
+  return {&one.bases, &one.logs, &one.hashes, &one.proofs, &one.heartbeats, &one.clock_steps};
+}
+
+Timeline MakeTimeline(std::map<std::string, Generation> generations,
+                      const std::vector<Origin>& origins) {
   Timeline timeline;
+  timeline.id = generations.begin()->second.id.timeline;
+  timeline.cause = generations.begin()->second.id.cause;
+  for (const Origin& origin : origins) {
+    if (origin.timeline != timeline.id) continue;
+    const bool tells_beginning = origin.reason != Origin::Reason::kMerge;
+    timeline.origins.insert(tells_beginning ? timeline.origins.begin() : timeline.origins.end(),
+                            origin);
+  }
+  timeline.files = timeline.origins.size();
   GenerationId newest_generation;
   for (auto& [prefix, generation] : generations) {
-    for (auto* files :
-         {&generation.bases, &generation.logs, &generation.hashes, &generation.proofs}) {
+    for (std::vector<File>* files : ListsByKind(generation)) {
       std::sort(files->begin(), files->end(), EndsBefore);
       for (const File& file : *files) {
-        if (file.end.index >= timeline.newest.index) newest_generation = generation.id;
-        Advance(timeline.newest, file.end);
         ++timeline.files;
         timeline.stored_bytes += file.stored_bytes;
+        timeline.last_seen = std::max(timeline.last_seen, file.end.time);
+        if (file.kind == FileKind::kClockStep) {
+          timeline.clock_steps.push_back(file);  // it is written before its entries
+          continue;
+        }
+        if (file.end.index >= timeline.newest.index) newest_generation = generation.id;
+        Position end = file.end;
+        if (file.kind == FileKind::kHeartbeat) end.time = absl::UnixEpoch();
+        Advance(timeline.newest, end);
       }
     }
     ChooseLogs(generation);
@@ -118,8 +144,6 @@ Timeline MakeTimeline(std::map<std::string, Generation> generations) {
     }
     timeline.generations.push_back(std::move(generation));
   }
-  timeline.id = timeline.generations.front().id.timeline;
-  timeline.cause = timeline.generations.front().id.cause;
   std::stable_sort(
       timeline.chains.begin(), timeline.chains.end(),
       [](const Chain& a, const Chain& b) { return a.base.end.index < b.base.end.index; });
@@ -127,27 +151,39 @@ Timeline MakeTimeline(std::map<std::string, Generation> generations) {
   return timeline;
 }
 
-// A timeline that began behind a gap follows the last one that its cluster had by then.
-void AddGapsBetween(std::vector<Timeline>& timelines) {
-  for (Timeline& timeline : timelines) {
-    if (timeline.cause != Cause::kGap || timeline.spans.empty()) continue;
-    const Position& first = timeline.spans.front().first;
-    Timeline* before = nullptr;
-    for (Timeline& other : timelines) {
-      if (other.id.cluster_id == timeline.id.cluster_id && other.id.began < timeline.id.began &&
-          other.newest.index < first.index && other.newest.time <= first.time) {
-        before = &other;
-      }
-    }
-    if (before == nullptr) continue;
-    timeline.gaps.insert(timeline.gaps.begin(), {before->newest, first, Gap::Kind::kNotShipped});
-    // Its cluster went on, so a later moment is not its last state.
-    for (Span& span : before->spans) span.is_open = false;
-    for (Chain& chain : before->chains) chain.reaches_newest = false;
+// What the beginning of `child` says about the end of its parent.
+void Relate(Timeline& parent, Timeline& child, const Origin& origin) {
+  if (!parent.IsSupersededBy(origin)) return;
+  // A clock that contradicts the whole parent says nothing about single entries of it.
+  if (origin.reason == Origin::Reason::kClock && parent.id.began < child.id.began) {
+    File& step = parent.clock_steps.emplace_back();
+    step.kind = FileKind::kClockStep;
+    step.end = parent.newest;
+    step.stepped_to = child.id.began;
+  }
+  if (origin.reason != Origin::Reason::kGap) return;
+  if (!child.spans.empty()) {
+    child.gaps.insert(child.gaps.begin(),
+                      {parent.newest, child.spans.front().first, Gap::Kind::kNotShipped});
+  }
+  for (Span& span : parent.spans) span.is_open = false;
+  for (Chain& chain : parent.chains) {
+    chain.restores_until = parent.GenerationOf(chain.base).LastSeenAt(chain.end);
   }
 }
 
 }  // namespace
+
+absl::Time Generation::LastSeenAt(const Position& position) const {
+  absl::Time time = position.time;
+  auto one = std::partition_point(heartbeats.begin(), heartbeats.end(), [&](const File& file) {
+    return file.end.index < position.index;
+  });
+  for (; one != heartbeats.end() && one->end.index == position.index; ++one) {
+    if (one->end.digest == position.digest) time = std::max(time, one->end.time);
+  }
+  return time;
+}
 
 const Generation& Timeline::GenerationOf(const File& file) const {
   const auto found = std::find_if(generations.begin(), generations.end(),
@@ -165,13 +201,37 @@ std::vector<File> Timeline::HashesOf(const Chain& chain) const {
   return hashes;
 }
 
+uint64_t Timeline::BootstrapId() const {
+  const auto known = std::find_if(origins.begin(), origins.end(),
+                                  [](const Origin& one) { return one.bootstrap_id != 0; });
+  return known == origins.end() ? 0 : known->bootstrap_id;
+}
+
+bool Timeline::IsSupersededBy(const Origin& child) const {
+  return child.parent == id && !child.IsBesideParent() && newest.index <= child.parent_end_index &&
+         last_seen <= child.parent_end_time;
+}
+
+const Timeline* Catalog::Find(const TimelineId& id) const {
+  const auto found = std::find_if(timelines.begin(), timelines.end(),
+                                  [&](const Timeline& one) { return one.id == id; });
+  return found == timelines.end() ? nullptr : &*found;
+}
+
+bool Catalog::IsSuperseded(const Timeline& timeline) const {
+  return std::any_of(origins.begin(), origins.end(), [&](const Origin& child) {
+    return timeline.IsSupersededBy(child) && Find(child.timeline) != nullptr;
+  });
+}
+
 Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing) {
   Catalog catalog;
   std::map<std::string, std::map<std::string, Generation>> folders;
   for (const objects::ObjectInfo& object : listing) {
     std::optional<File> file = ParseName(object.name);
     if (!file.has_value()) {
-      catalog.foreign.push_back(object);
+      const std::optional<Origin> origin = ParseOriginName(object.name);
+      origin.has_value() ? catalog.origins.push_back(*origin) : catalog.foreign.push_back(object);
       continue;
     }
     file->stored_bytes = object.size;
@@ -179,17 +239,23 @@ Catalog MakeCatalog(const std::vector<objects::ObjectInfo>& listing) {
     Generation& generation = folders[object.name.substr(0, slash)]
                                     [object.name.substr(0, object.name.find('/', slash + 1))];
     generation.id = file->generation;
-    std::vector<File>* const by_kind[] = {&generation.bases, &generation.logs, &generation.hashes,
-                                          &generation.proofs};
-    by_kind[static_cast<size_t>(file->kind)]->push_back(*file);
+    ListsByKind(generation)[static_cast<size_t>(file->kind)]->push_back(*file);
   }
+  std::vector<Timeline>& timelines = catalog.timelines;
   for (auto& [name, generations] : folders) {
-    catalog.timelines.push_back(MakeTimeline(std::move(generations)));
+    timelines.push_back(MakeTimeline(std::move(generations), catalog.origins));
   }
-  std::stable_sort(
-      catalog.timelines.begin(), catalog.timelines.end(),
-      [](const Timeline& a, const Timeline& b) { return a.newest.time < b.newest.time; });
-  AddGapsBetween(catalog.timelines);
+  for (Timeline& child : timelines) {
+    if (child.origins.empty()) continue;
+    for (Timeline& parent : timelines) Relate(parent, child, child.origins.front());
+  }
+  std::map<std::string, std::pair<bool, absl::Time>> order;
+  for (const Timeline& one : timelines) {
+    order[one.id.Name()] = {!catalog.IsSuperseded(one), one.newest.time};
+  }
+  std::stable_sort(timelines.begin(), timelines.end(), [&](const Timeline& a, const Timeline& b) {
+    return order[a.id.Name()] < order[b.id.Name()];
+  });
   return catalog;
 }
 

@@ -49,8 +49,7 @@ absl::StatusOr<std::string_view> TakeSkippableFrame(const File& file, std::strin
 
 }  // namespace
 
-std::string EncodeHeader(const File& file, const std::vector<uint64_t>& numbers) {
-  const std::string name = file.Name();
+std::string EncodeHeader(std::string_view name, const std::vector<uint64_t>& numbers) {
   std::string content(kSignature);
   base::AppendVarint(kFormatVersion, &content);
   base::AppendVarint(name.size(), &content);

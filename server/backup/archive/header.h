@@ -23,7 +23,10 @@ namespace etcdd::archive {
 inline constexpr uint64_t kFormatVersion = 1;
 inline constexpr size_t kHeaderBytesMax = 1024;
 
-std::string EncodeHeader(const File& file, const std::vector<uint64_t>& numbers);
+std::string EncodeHeader(std::string_view name, const std::vector<uint64_t>& numbers);
+inline std::string EncodeHeader(const File& file, const std::vector<uint64_t>& numbers) {
+  return EncodeHeader(file.Name(), numbers);
+}
 
 // Takes the header off the front of `bytes`, and returns its numbers, `count` at least.
 // DataLoss: it is damaged, or that of another file. FailedPrecondition: a newer etcdd wrote it.

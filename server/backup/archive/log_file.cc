@@ -168,7 +168,9 @@ PackedLog PackLog(const Tail& previous, absl::Span<ArchivedEntry> entries, const
   file.level = label.level;
   file.tag = label.tag;
   const UniqueEntry& unique_entry = packed.tail.unique_entry;
-  packed.bytes.insert(0, EncodeHeader(file, {unique_entry.index, unique_entry.digest_before}));
+  std::vector<uint64_t> numbers = {unique_entry.index, unique_entry.digest_before};
+  if (previous.keys.has_value()) numbers.push_back(*previous.keys);
+  packed.bytes.insert(0, EncodeHeader(file, numbers));
   file.stored_bytes = packed.bytes.size();
   return packed;
 }
@@ -203,7 +205,9 @@ absl::StatusOr<std::vector<ArchivedEntry>> ReadLog(objects::ObjectStore& store, 
 absl::StatusOr<Tail> ReadTail(objects::ObjectStore& store, const File& file) {
   ETCDD_ASSIGN_OR_RETURN(const OpenedFile opened, OpenFile(store, file, kUniqueEntryNumbers));
   if (opened.numbers[0] > file.end.index) return Damaged(file, "its header is malformed");
-  return Tail{file.generation, file.end, {opened.numbers[0], opened.numbers[1]}};
+  Tail tail{file.generation, file.end, {opened.numbers[0], opened.numbers[1]}};
+  if (opened.numbers.size() > kUniqueEntryNumbers) tail.keys = opened.numbers[kUniqueEntryNumbers];
+  return tail;
 }
 
 }  // namespace etcdd::archive

@@ -61,6 +61,8 @@ struct Tail {
   GenerationId generation;
   Position position;
   UniqueEntry unique_entry;
+  // How many keys the cluster had when it uploaded the file. Earlier releases do not record it.
+  std::optional<uint64_t> keys = std::nullopt;
 
   friend bool operator==(const Tail&, const Tail&) = default;
 };

@@ -1,63 +1,21 @@
 #include "server/backup/archive/names.h"
 
 #include <algorithm>
-#include <charconv>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
+#include "server/backup/archive/name_fields.h"
 #include "server/base/abseil.h"
 
 namespace etcdd::archive {
 namespace {
 
 constexpr std::string_view kCauseNames[] = {"first", "gap", "fork", "forced", "clock"};
-constexpr std::string_view kKindFolders[] = {"base", "log", "hash", "proof"};
-constexpr std::string_view kKindEndings[] = {".db.zst", ".log.zst", ".hash", ".proof"};
-constexpr char kTimelineTime[] = "%E4Y%m%dT%H%M%E6SZ";
-
-// The fields of one part of a name. What is missing or no number reads as 0: ParseName compares
-// the whole name at the end.
-class NameFields {
- public:
-  explicit NameFields(std::string_view part) : fields_(absl::StrSplit(Abseil(part), '-')) {}
-
-  std::string_view Text() { return next_ < fields_.size() ? fields_[next_++] : std::string_view(); }
-  template <typename Number>
-  Number Take(int base) {
-    const std::string_view text = Text();
-    Number number = 0;
-    std::from_chars(text.data(), text.data() + text.size(), number, base);
-    return number;
-  }
-  absl::Time Time() { return absl::FromUnixMicros(Take<int64_t>(10)); }
-
- private:
-  const std::vector<std::string> fields_;
-  size_t next_ = 0;
-};
-
-template <typename Enum, size_t kCount>
-Enum EnumNamed(const std::string_view (&names)[kCount], std::string_view name) {
-  const auto found = std::find(names, names + kCount, name);
-  return static_cast<Enum>(found == names + kCount ? 0 : found - names);
-}
-
-GenerationId ParseGeneration(std::string_view timeline_part, std::string_view generation_part) {
-  GenerationId id;
-  NameFields timeline(timeline_part);
-  absl::Time began;
-  if (absl::ParseTime(kTimelineTime, Abseil(timeline.Text()), &began, nullptr)) {
-    id.timeline.began = WholeMicroseconds(began);
-  }
-  id.timeline.cluster_id = timeline.Take<uint64_t>(16);
-  id.timeline.tag = timeline.Take<uint32_t>(16);
-  NameFields generation(generation_part);
-  id.first_index = generation.Take<uint64_t>(10);
-  id.cause = EnumNamed<Cause>(kCauseNames, generation.Text());
-  return id;
-}
+constexpr std::string_view kKindFolders[] = {"base", "log", "hash", "proof", "heartbeat", "clock"};
+constexpr std::string_view kKindEndings[] = {".db.zst", ".log.zst",   ".hash",
+                                             ".proof",  ".heartbeat", ".clock"};
 
 bool IsPossible(const File& file) {
   const uint64_t first = file.generation.first_index;
@@ -94,6 +52,7 @@ std::string File::Name() const {
   if (kind == FileKind::kProof) {
     absl::StrAppendFormat(&name, "-%08x-%d", base_tag, absl::ToUnixMicros(proved));
   }
+  if (kind == FileKind::kClockStep) absl::StrAppend(&name, "-", absl::ToUnixMicros(stepped_to));
   absl::StrAppendFormat(&name, "-%08x%s", tag, kKindEndings[kind_number]);
   return name;
 }
@@ -102,8 +61,10 @@ std::optional<File> ParseName(std::string_view name) {
   const std::vector<std::string> parts = absl::StrSplit(Abseil(name), '/');
   if (parts.size() != 4) return std::nullopt;
   File file;
-  file.generation = ParseGeneration(parts[0], parts[1]);
-  file.kind = EnumNamed<FileKind>(kKindFolders, parts[2]);
+  NameFields generation(parts[1]);
+  file.generation = {NameFields(parts[0]).Timeline(), generation.Take<uint64_t>(10),
+                     generation.Named<Cause>(kCauseNames)};
+  file.kind = NameFields(parts[2]).Named<FileKind>(kKindFolders);
   NameFields fields(parts[3]);
   file.end.index = fields.Take<uint64_t>(10);
   file.end.digest = fields.Take<uint64_t>(16);
@@ -121,6 +82,7 @@ std::optional<File> ParseName(std::string_view name) {
     file.base_tag = fields.Take<uint32_t>(16);
     file.proved = fields.Time();
   }
+  if (file.kind == FileKind::kClockStep) file.stepped_to = fields.Time();
   file.tag = fields.Take<uint32_t>(16);
   if (!IsPossible(file) || file.Name() != name) return std::nullopt;
   return file;

@@ -2,11 +2,11 @@
 
 // The files of an archive and their names (docs/reference/archive-format.md):
 //
-//   TIMELINE/GENERATION/{base,log,hash,proof}/FILE
+//   TIMELINE/GENERATION/{base,log,hash,proof,heartbeat,clock}/FILE
 //
 // A timeline is one history of one cluster. A generation is a part of it that was shipped without a
 // gap. A name says all that a catalog needs, so one listing shows what can be restored. Each file
-// repeats its name in its header.
+// repeats its name in its header. origin.h has the records that relate timelines to each other.
 //
 // Values; free functions are thread-safe.
 
@@ -69,6 +69,11 @@ enum class FileKind : uint8_t {
   kLog,    // the entries behind `previous_index`, up to `end`
   kHash,   // hashes of the live cluster at `end`
   kProof,  // a base and the log up to `end` were restored, and had those hashes
+  // At `end.time` the cluster had committed nothing behind `end.index`.
+  kHeartbeat,
+  // The entry `end.index` has `end.time`, and a later one was applied at the earlier time
+  // `stepped_to`: a clock was set back, or the clocks of two members differ.
+  kClockStep,
 };
 
 struct File {
@@ -83,10 +88,13 @@ struct File {
   uint32_t level = 0;
   uint32_t base_tag = 0;                  // proof: the tag of the base
   absl::Time proved = absl::UnixEpoch();  // proof: when, in whole microseconds
-  uint32_t tag = 0;                       // random, so that no writer replaces another's file
+  absl::Time stepped_to = absl::UnixEpoch();
+  uint32_t tag = 0;  // random, so that no writer replaces another's file
   // In the store. From the listing; not part of the name.
   uint64_t stored_bytes = 0;
 
+  // Of a proof: the files were read, and not replayed.
+  bool IsOnlyRead() const { return tag == 0; }
   // Names of one kind and generation sort by `end.index`.
   std::string Name() const;
   friend bool operator==(const File&, const File&) = default;

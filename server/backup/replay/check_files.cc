@@ -28,6 +28,8 @@ absl::Status CheckFile(objects::ObjectStore& store, const archive::File& file,
     case archive::FileKind::kHash:
       return archive::ReadHashFile(store, file).status();
     case archive::FileKind::kProof:
+    case archive::FileKind::kHeartbeat:
+    case archive::FileKind::kClockStep:
       return archive::OpenFile(store, file, 0).status();
   }
   return absl::OkStatus();
@@ -40,7 +42,7 @@ absl::StatusOr<std::vector<absl::Status>> CheckFiles(const ReplayOptions& place,
   std::vector<const archive::File*> files;
   uint64_t total = 0;
   for (const archive::Generation& one : timeline.generations) {
-    for (const auto* list : {&one.bases, &one.logs, &one.spare_logs, &one.hashes, &one.proofs}) {
+    for (const auto* list : one.Lists()) {
       for (const archive::File& file : *list) {
         files.push_back(&file);
         total += file.bytes;

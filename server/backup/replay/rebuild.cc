@@ -9,6 +9,7 @@
 #include "server/backup/archive/state_hash.h"
 #include "server/backup/replay/base_load.h"
 #include "server/backup/replay/cancellable_backend.h"
+#include "server/backup/replay/time_target.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 
@@ -31,7 +32,8 @@ class ChainReplay {
         timeline_(*timeline),
         chain_(*chain),
         options_(*options),
-        target_(options->target) {
+        target_(options->target),
+        time_(timeline, &timeline->GenerationOf(chain->base), target_.time) {
     result_.base = chain_.base;
     result_.end = chain_.base.end;
     for (const archive::File& log : timeline_.GenerationOf(chain_.base).logs) {
@@ -73,6 +75,9 @@ class ChainReplay {
       return WithNearest(absl::DataLossError(
           absl::StrCat("the entries behind ", chain_.base.Name(), " do not lead to revision ",
                        target_.revision, ", although the names of their files say so")));
+    }
+    if (target_.kind == RecoveryTarget::Kind::kTime) {
+      ETCDD_RETURN_IF_ERROR(time_.CheckEnd(result_.end));
     }
     ETCDD_RETURN_IF_ERROR(result_.state->Settle());
     result_.bypassed.insert(result_.bypassed.end(), reader.bypassed().begin(),
@@ -123,9 +128,10 @@ class ChainReplay {
   // True: the next entries are wanted, too.
   absl::StatusOr<bool> ApplyWanted(const std::vector<ArchivedEntry>& entries) {
     for (const ArchivedEntry& next : entries) {
-      if (target_.kind == RecoveryTarget::Kind::kTime && next.time > target_.time) {
-        if (next.time_is_late && target_.time > result_.end.time) return UnknownTime(next);
-        return false;
+      if (target_.kind == RecoveryTarget::Kind::kTime) {
+        ETCDD_ASSIGN_OR_RETURN(const TimeTarget::Step step, time_.StepFor(next, result_.end));
+        if (step == TimeTarget::Step::kStop) return false;
+        if (step == TimeTarget::Step::kSkip) continue;
       }
       ETCDD_RETURN_IF_ERROR(result_.state->Apply(next));
       result_.end = {next.entry.index, next.digest, result_.state->revision(), next.time};
@@ -133,13 +139,6 @@ class ChainReplay {
       if (HasArrived()) return false;
     }
     return !entries.empty();
-  }
-
-  absl::Status UnknownTime(const ArchivedEntry& next) const {
-    return absl::OutOfRangeError(absl::StrCat(
-        target_.ToString(), " cannot be restored: the member that shipped entry ", next.entry.index,
-        " did not see when it was committed. The nearest moments that can be restored are ",
-        PositionText(result_.end), " and ", TimeText(next.time)));
   }
 
   absl::Status WithNearest(const absl::Status& damage) const {
@@ -169,6 +168,7 @@ class ChainReplay {
   const archive::Chain& chain_;
   const RebuildOptions& options_;
   const RecoveryTarget& target_;
+  const TimeTarget time_;
   // Of the log files up to the moment, for the progress.
   uint64_t log_bytes_ = 0;
   uint64_t last_index_ = 0;
@@ -192,8 +192,15 @@ absl::StatusOr<Rebuilt> Rebuild(const ReplayOptions& place, const archive::Timel
       continue;
     }
     ETCDD_RETURN_IF_ERROR(loaded);
-    ETCDD_ASSIGN_OR_RETURN(Rebuilt rebuilt, std::move(replay).Replay());
-    rebuilt.bypassed.insert(rebuilt.bypassed.begin(), bad_bases.begin(), bad_bases.end());
+    absl::StatusOr<Rebuilt> rebuilt = std::move(replay).Replay();
+    // A later base with the target's very revision needs none of this log.
+    if (absl::IsDataLoss(rebuilt.status()) &&
+        chains.back()->base.end.index > chain->base.end.index) {
+      bad_bases.push_back(rebuilt.status());
+      continue;
+    }
+    ETCDD_RETURN_IF_ERROR(rebuilt.status());
+    rebuilt->bypassed.insert(rebuilt->bypassed.begin(), bad_bases.begin(), bad_bases.end());
     return rebuilt;
   }
   std::string text;

@@ -18,7 +18,7 @@ bool Reaches(const Timeline& timeline, const Chain& chain, const RecoveryTarget&
     case RecoveryTarget::Kind::kRevision:
       return target.revision <= chain.end.revision;
     case RecoveryTarget::Kind::kTime:
-      return target.time <= chain.end.time || chain.reaches_newest;
+      return target.time <= chain.restores_until;
     case RecoveryTarget::Kind::kIndex:
       return target.index <= chain.end.index;
   }
@@ -69,6 +69,13 @@ std::vector<const Chain*> ChainsTo(const Timeline& timeline, const RecoveryTarge
   return chains;
 }
 
+bool MayLackWrites(const Timeline& timeline, const Position& end, const RecoveryTarget& target) {
+  return target.kind == RecoveryTarget::Kind::kTime && end.index == timeline.newest.index &&
+         std::ranges::all_of(timeline.generations, [&](const archive::Generation& one) {
+           return one.LastSeenAt(end) < target.time;
+         });
+}
+
 absl::Status Refusal(const Timeline& timeline, const RecoveryTarget& target) {
   const Position* before = nullptr;
   const Position* after = nullptr;
@@ -82,6 +89,11 @@ absl::Status Refusal(const Timeline& timeline, const RecoveryTarget& target) {
   std::string cause = "the timeline has no base";
   if (before != nullptr || after != nullptr) {
     cause = before == nullptr ? "it is before the oldest base" : "the timeline ends before it";
+  }
+  if (before != nullptr && after == nullptr && target.kind == RecoveryTarget::Kind::kTime) {
+    cause = absl::StrCat("the archive has heard nothing of the cluster since ",
+                         TimeText(timeline.last_seen), ", so later writes may be missing. ",
+                         "Without --time you get the newest state");
   }
   for (const archive::Gap& gap : timeline.gaps) {
     if (before != nullptr && gap.after.index == before->index) cause = GapText(timeline, gap);

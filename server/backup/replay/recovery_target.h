@@ -43,6 +43,11 @@ struct RecoveryTarget {
 std::vector<const archive::Chain*> ChainsTo(const archive::Timeline& timeline,
                                             const RecoveryTarget& target);
 
+// Whether a replay that has ended at `end` may lack writes from before the target: the timeline has
+// no later entry, and no heartbeat shows that the cluster was idle until then.
+bool MayLackWrites(const archive::Timeline& timeline, const archive::Position& end,
+                   const RecoveryTarget& target);
+
 // Returns OutOfRange, with the cause and the nearest targets that can be restored.
 // Requires: no chain reaches `target`.
 absl::Status Refusal(const archive::Timeline& timeline, const RecoveryTarget& target);

@@ -149,35 +149,14 @@ class MomentsTest(RestoreCase):
             self.shipped(self.client(source))
             source.terminate()
         old, new = (one["name"] for one in self.timelines())
-        self.assertIn("key", self.refused())
-        said = self.restore("new", *self.reading)
-        self.assertIn(f"of timeline {new}", said)
-        self.assertIn(old, said)
+        self.assertIn("missing key", self.refused("--timeline", new))
+        self.assertIn(f"Choose with --timeline among {old}, {new}", self.refused(*self.reading))
         restored = self.restored("old", "--timeline", old, *self.reading)
         self.assertEqual(self.client(restored).value(b"k"), b"old")
         self.assertIn(new, self.refused("--timeline", "none", *self.reading))
 
 
 class TimelinesTest(RestoreCase):
-    def name_only(self, began, cause, index, ended):
-        """A timeline whose only file is an empty base; times are in hours from now."""
-        def at(hours):
-            return datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=hours)
-        name = f"{at(began):%Y%m%dT%H%M%S.%fZ}-{1:016x}-{index:08x}"
-        os.makedirs(folder := f"{self.archive}/{name}/{1:020}-{cause}/base")
-        position = f"{index:020}-{0:016x}-{index}-{int(at(ended).timestamp())}000000"
-        with open(f"{folder}/{position}-100-0-{0:08x}.db.zst", "wb"):
-            return name
-
-    def test_a_timeline_that_ended_in_the_future_gives_way_to_its_successor(self):
-        for began in (-9, 8):
-            with self.subTest(began=began):
-                shutil.rmtree(self.archive, ignore_errors=True)
-                self.name_only(began, "first", 10, ended=9)
-                successor = self.name_only(-2, "clock", 20, ended=-1)
-                for moment in ([], ["--time", "-1m"]):
-                    self.assertRegex(self.refused(*moment), f"{successor}/.* is damaged")
-
     def test_a_revision_that_a_newer_history_may_have_had_must_be_chosen(self):
         client = self.client(source := self.archiving())
         revision = client.put(b"k", b"abandoned").header.revision
@@ -187,6 +166,7 @@ class TimelinesTest(RestoreCase):
         self.restore("raised")
         self.archiving(data_dir=self.path("raised")).terminate()
         self.assertIn(old, self.restore("skipped", "--revision", revision))
+        self.tool("backup", "prune", self.url, "--timeline", self.timelines()[-1]["name"])
         client = self.client(kept := self.member(data_dir=self.path("kept")).start())
         for _ in range(2):
             client.put(b"k", b"kept")

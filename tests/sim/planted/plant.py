@@ -14,7 +14,9 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
-SIMULATOR = "tests/sim/etcdd_sim"
+# By the folder of the patch.
+SIMULATORS = {"tests/sim/planted": "tests/sim/etcdd_sim",
+              "tests/sim/backup/planted": "tests/sim/backup/etcdd_backup_sim"}
 
 
 def field(pattern: str, patch: Path) -> str:
@@ -46,11 +48,12 @@ def build_simulator(build: Path, patch: Path, scratch: Path) -> Path:
     subprocess.run([compiler, f"-iquote{scratch}", *options, "-w", "-c", unit, "-o", "planted.o"],
                    cwd=scratch, check=True)
     # The new object comes before the libraries, so the linker leaves out the one that it replaces.
-    link = subprocess.check_output(["ninja", "-t", "commands", "-s", SIMULATOR], cwd=build,
+    simulator = SIMULATORS[str(patch.parent.relative_to(ROOT))]
+    link = subprocess.check_output(["ninja", "-t", "commands", "-s", simulator], cwd=build,
                                    text=True)
     program = scratch / "etcdd_sim"
     output = shlex.join([str(scratch / "planted.o"), "-o", str(program)])
-    subprocess.run(link.replace(f"-o {SIMULATOR} ", output + " "), shell=True, cwd=build,
+    subprocess.run(link.replace(f"-o {simulator} ", output + " "), shell=True, cwd=build,
                    check=True)
     return program
 

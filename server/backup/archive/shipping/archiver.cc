@@ -9,6 +9,11 @@ namespace {
 
 constexpr absl::Duration kFinishPoll = absl::Milliseconds(5);
 
+Context WithScaledIntervals(Context context) {
+  context.options = context.options.WithScaledIntervals();
+  return context;
+}
+
 double UnixSeconds(const std::optional<absl::Time>& time) {
   return time.has_value() ? absl::ToDoubleSeconds(*time - absl::UnixEpoch()) : 0;
 }
@@ -16,7 +21,7 @@ double UnixSeconds(const std::optional<absl::Time>& time) {
 }  // namespace
 
 Archiver::Archiver(Context context)
-    : context_(std::move(context)),
+    : context_(WithScaledIntervals(std::move(context))),
       wal_archiver_(&context_, [this] { scheduler_.OnProgress(); }),
       scheduler_(&context_, &wal_archiver_) {}
 
@@ -61,14 +66,16 @@ Status Archiver::status() const {
       status.restorable = Span{timeline->spans.back().first, status.archived, /*is_open=*/true};
     }
     status.stored_bytes = timeline->stored_bytes;
+    status.damaged_files = scheduler_.damaged_files();
     status.base_failure = scheduler_.base_failure();
     status.proof_failure = scheduler_.proof_failure();
+    status.proof_is_partial = scheduler_.proof_is_partial();
   }
   status.last_proof = scheduler_.last_proof();
   status.store_failure = wal_archiver_.failure();
   status.shipped_bytes = wal_archiver_.shipped_bytes();
   status.failures = wal_archiver_.failures() + scheduler_.failures();
-  status.gaps = wal_archiver_.gaps() + scheduler_.broken_chains();
+  status.gaps = wal_archiver_.gaps() + scheduler_.losses();
   return status;
 }
 
@@ -102,6 +109,12 @@ void AddMetrics(const std::function<Status()>& status, base::Metrics* metrics) {
         [](S s) { return UnixSeconds(s.last_proof); });
   gauge("etcdd_backup_proof_failed", "1 while the last proof of the shipping member has failed.",
         [](S s) { return !s.proof_failure.ok(); });
+  gauge("etcdd_backup_proof_partial",
+        "1 if the last proof has read the files, and lacked the memory to replay them.",
+        [](S s) { return s.proof_is_partial; });
+  gauge("etcdd_backup_damaged_files",
+        "Files of the timeline that were found damaged; 0 if another member ships.",
+        [](S s) { return s.damaged_files; });
   gauge("etcdd_backup_stored_bytes",
         "Size of the timeline in the store; 0 if another member ships.",
         [](S s) { return s.stored_bytes; });

@@ -38,8 +38,10 @@ struct Status {
   std::optional<Span> restorable;  // the newest; nothing: the newest entries have no base
   std::optional<absl::Time> last_base;
   uint64_t stored_bytes = 0;  // of the timeline
+  uint64_t damaged_files = 0;
   absl::Status base_failure;
   absl::Status proof_failure;
+  bool proof_is_partial = false;
 
   std::optional<absl::Time> last_proof;
   absl::Status store_failure;  // of the last attempt to ship or to look

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/backup/archive/expiry.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 
@@ -19,11 +20,19 @@ constexpr int kListingTimePart = 20;
 constexpr absl::Duration kAbandonedAfter = absl::Hours(24);
 constexpr absl::Duration kSweepInterval = absl::Hours(1);
 
-absl::Status DeleteFiles(objects::ObjectStore& store, const std::vector<File>& files) {
-  for (const File& file : files) ETCDD_RETURN_IF_ERROR(store.Delete(file.Name()));
+absl::Status DeleteFiles(objects::ObjectStore& store, const std::vector<std::string>& names) {
+  for (const std::string& name : names) ETCDD_RETURN_IF_ERROR(store.Delete(name));
   ETCDD_LOG(kInfo, "deleted backups that are older than --backup-retention",
-            {{"files", uint64_t{files.size()}}});
+            {{"files", uint64_t{names.size()}}});
   return absl::OkStatus();
+}
+
+// An empty timeline if the catalog lacks it.
+std::shared_ptr<const Timeline> TimelineIn(const std::shared_ptr<const Catalog>& catalog,
+                                           const TimelineId& id) {
+  const Timeline* found = catalog->Find(id);
+  return found == nullptr ? std::make_shared<const Timeline>()
+                          : std::shared_ptr<const Timeline>(catalog, found);
 }
 
 }  // namespace
@@ -40,9 +49,13 @@ BackupScheduler::BackupScheduler(const Context* context, WalArchiver* wal_archiv
       retention_(context->clock, options_.retention, options_.base_interval),
       merger_(std::make_shared<Merger>(
           context->store,
-          Merger::Limits{options_.merge_files, options_.file_bytes, options_.merge_grace})) {}
+          Merger::Limits{options_.merge_files, options_.file_bytes, options_.merge_grace})),
+      checker_(std::make_shared<FileChecker>(context->store)) {}
 
-BackupScheduler::~BackupScheduler() { context_.loop->Cancel(timer_); }
+BackupScheduler::~BackupScheduler() {
+  context_.loop->Cancel(timer_);
+  *stops_check_ = true;
+}
 
 void BackupScheduler::OnProgress() {
   is_stale_ = true;
@@ -50,12 +63,16 @@ void BackupScheduler::OnProgress() {
   if (begins) {
     timer_ = context_.loop->PostAfter(kSchedulerTick, [this] { Tick(); });
     listed_tail_.reset();
+    // Other members have written and deleted meanwhile.
+    restorable_from_.reset();
+    must_check_ = true;
   }
   if (!listed_tail_ || listed_tail_->generation != wal_archiver_.tail()->generation) List();
 }
 
 void BackupScheduler::Finish() {
   is_finishing_ = true;
+  *stops_check_ = true;
   if (restore_test_ != nullptr) restore_test_->Cancel();
 }
 
@@ -75,8 +92,7 @@ void BackupScheduler::Tick() {
   timer_ = 0;
   if (!wal_archiver_.ships()) return;
   timer_ = context_.loop->PostAfter(kSchedulerTick, [this] { Tick(); });
-  const bool bulk_is_due =
-      base_ == nullptr && restore_test_ == nullptr && (BaseIsDue() || RestoreTestIsDue());
+  const bool bulk_is_due = !IsBusy() && (BaseIsDue() || FileCheckIsDue() || RestoreTestIsDue());
   const bool may_list = context_.now() - listed_at_ >= list_pause_;
   if (bulk_is_due || (may_list && (is_stale_ || !Expired().empty()))) List();
 }
@@ -115,9 +131,16 @@ bool BackupScheduler::RestoreTestIsDue() const {
          absl::AbsDuration(context_.clock->Wall() - *last_proof()) >= options_.proof_interval;
 }
 
-std::vector<File> BackupScheduler::Expired() {
-  if (NewestChain() == nullptr || suspects_damage_ || !proof_failure_.ok()) return {};
-  return retention_.Expired(*timeline_);
+bool BackupScheduler::FileCheckIsDue() const {
+  if (timeline_ == nullptr || is_finishing_ || context_.now() < proof_backoff_.until) return false;
+  return must_check_ || (!is_checked_ && RestoreTestIsDue());
+}
+
+// A store that is full fails uploads and restore tests, and only deletions make room.
+std::vector<std::string> BackupScheduler::Expired() {
+  if (timeline_ == nullptr || suspects_damage_) return {};
+  if (!proof_failure_.ok() && !absl::IsUnavailable(proof_failure_)) return {};
+  return retention_.Expired(*catalog_, *timeline_, files_.whole_bases);
 }
 
 // --- A round -------------------------------------------------------------------------------------
@@ -128,33 +151,61 @@ void BackupScheduler::List() {
   is_stale_ = false;
   listed_at_ = context_.now();
   const Tail tail = *wal_archiver_.tail();
+  const TimelineId& id = tail.generation.timeline;
+  // The other timelines matter only for the deletion of ancestors. After each base backup and each
+  // restore test it looks for them again.
+  const bool is_alone = listed_tail_.has_value() && timeline_->id == id &&
+                        jobs_listed_ == bulk_jobs_ &&
+                        SupersededAncestors(*catalog_, *timeline_).empty();
   context_.Run(
       context_.chores, lifetime_,
-      [store = context_.store, prefix = tail.generation.timeline.Name() + "/"] {
-        return ReadCatalog(*store, prefix);
+      [store = context_.store, prefix = is_alone ? id.Name() + "/" : "",
+       damaged = files_.damaged]() -> absl::StatusOr<Listing> {
+        ETCDD_ASSIGN_OR_RETURN(std::vector<objects::ObjectInfo> names, store->List(prefix));
+        Listing listing{MakeCatalog(names), {}, {}};
+        std::erase_if(names, [&](const objects::ObjectInfo& one) {
+          return damaged.contains(one.name) && listing.damaged.insert(one.name).second;
+        });
+        if (!listing.damaged.empty()) listing.usable = MakeCatalog(names);
+        return listing;
       },
-      [this, tail, jobs = bulk_jobs_](absl::StatusOr<Catalog> catalog) {
-        OnListed(tail, jobs, std::move(catalog));
+      [this, tail, jobs = bulk_jobs_](absl::StatusOr<Listing> listing) {
+        OnListed(tail, jobs, std::move(listing));
       });
 }
 
 void BackupScheduler::OnListed(const Tail& tail, uint64_t bulk_jobs,
-                               absl::StatusOr<Catalog> catalog) {
+                               absl::StatusOr<Listing> listing) {
   is_listing_ = false;
   list_pause_ =
       std::max(options_.chores_interval, kListingTimePart * (context_.now() - listed_at_));
-  if (!catalog.ok()) {
+  if (!listing.ok()) {
     is_stale_ = true;
-    return Report("failed to list the backup; nothing is merged or deleted", catalog.status());
+    return Report("failed to list the backup; nothing is merged or deleted", listing.status());
   }
   if (!wal_archiver_.ships()) return;
   if (bulk_jobs != bulk_jobs_ || tail.generation != wal_archiver_.tail()->generation) return List();
-  Timeline timeline = catalog->timelines.empty() ? Timeline() : std::move(catalog->timelines[0]);
-  for (Chain& chain : timeline.chains) {
-    if (broken_bases_.contains(chain.base.Name())) chain.proof.reset();
+  for (Timeline& timeline : listing->catalog.timelines) {
+    for (Chain& chain : timeline.chains) {
+      if (broken_bases_.contains(chain.base.Name())) chain.proof.reset();
+    }
   }
-  timeline_ = std::make_shared<const Timeline>(std::move(timeline));
+  const TimelineId& id = tail.generation.timeline;
+  if (timeline_ != nullptr && timeline_->id != id && !listing->catalog.timelines.empty()) {
+    restorable_from_.reset();
+  }
+  catalog_ = std::make_shared<const Catalog>(std::move(listing->catalog));
+  timeline_ = TimelineIn(catalog_, id);
+  std::erase_if(files_.damaged,
+                [&](const auto& one) { return !listing->damaged.contains(one.first); });
+  const std::shared_ptr<const Timeline> usable =
+      files_.damaged.empty()
+          ? timeline_
+          : TimelineIn(std::make_shared<const Catalog>(std::move(listing->usable)), id);
+  ReportLosses(*usable);
+  usable_ = usable;
   listed_tail_ = tail;
+  jobs_listed_ = bulk_jobs;
   if (base_failure_.ok() && NewestChain() != nullptr) base_backoff_ = {};
   BeginBulkWork();
   if (is_finishing_) return;
@@ -162,15 +213,36 @@ void BackupScheduler::OnListed(const Tail& tail, uint64_t bulk_jobs,
   SweepUploads();
 }
 
+void BackupScheduler::ReportLosses(const Timeline& usable) {
+  // An empty listing may be a wrong answer. BeginBase reports the loss of the newest files.
+  if (usable.spans.empty()) return;
+  const Position& from = usable.spans.back().first;
+  const std::optional<Position> before = std::exchange(restorable_from_, from);
+  const bool is_expired = context_.clock->Wall() - from.time >= options_.retention;
+  const bool is_new = before.has_value() ? from.index > before->index : !usable.gaps.empty();
+  // The WalArchiver reports entries that never arrived.
+  const bool lacks_files =
+      usable.gaps.empty() || usable.gaps.back().kind == Gap::Kind::kFilesMissing;
+  if (!is_new || is_expired || !lacks_files) return;
+  ++losses_;
+  ETCDD_LOG(kError, "the backup cannot restore every moment of --backup-retention",
+            {{"restorable-from-revision", from.revision},
+             {"remedy", "run `etcddutl backup verify`, and put the files back from a copy"}});
+}
+
 void BackupScheduler::BeginBulkWork() {
   if (restore_test_ != nullptr && NewestChain() == nullptr) restore_test_->Cancel();
-  if (base_ != nullptr || restore_test_ != nullptr || !context_.source->is_stored()) return;
+  if (is_checking_ && NewestChain() == nullptr && BaseIsDue()) *stops_check_ = true;
+  if (IsBusy() || !context_.source->is_stored()) return;
   if (BaseIsDue()) {
     BeginBase();
+  } else if (FileCheckIsDue()) {
+    CheckFiles();
   } else if (RestoreTestIsDue()) {
     proved_base_ = NewestChain()->base.Name();
     restore_test_ = std::make_unique<RestoreTestRun>(
-        &context_, &wal_archiver_, [this](const absl::Status& status) { OnRestoreTest(status); });
+        &context_, &wal_archiver_,
+        [this](const absl::StatusOr<Tested>& tested) { OnRestoreTest(tested); });
   }
 }
 
@@ -181,12 +253,54 @@ void BackupScheduler::BeginBase() {
     if (last.base.end.index == context_.source->index()) level = last.base.level + 1;
     if (NewestChain() == nullptr && last.base.generation == listed_tail_->generation &&
         broken_bases_.insert(last.base.Name()).second) {
+      ++losses_;
       ETCDD_LOG(kError, "files of the backup are missing; a new base follows",
                 {{"base", last.base.Name()}, {"first-missing-index", last.end.index + 1}});
     }
   }
   base_ = std::make_unique<BaseUpload>(&context_, &wal_archiver_, level,
                                        [this](const absl::StatusOr<File>& base) { OnBase(base); });
+}
+
+void BackupScheduler::CheckFiles() {
+  is_checking_ = true;
+  *stops_check_ = false;
+  // Each file is read about twice more before it expires.
+  const double part = 2 * absl::FDivDuration(options_.proof_interval, options_.retention);
+  const auto bytes =
+      static_cast<uint64_t>(std::min(part, 1.0) * static_cast<double>(timeline_->stored_bytes));
+  context_.Run(
+      context_.bulk, lifetime_,
+      [checker = checker_, timeline = timeline_, stops = stops_check_,
+       bytes = std::max(bytes, options_.read_again_bytes)] {
+        return checker->Round(*timeline, bytes, *stops);
+      },
+      [this](absl::StatusOr<FileChecker::Findings> found) { OnFilesChecked(std::move(found)); });
+}
+
+void BackupScheduler::OnFilesChecked(absl::StatusOr<FileChecker::Findings> findings) {
+  ++bulk_jobs_;
+  is_checking_ = false;
+  if (findings.ok()) {
+    must_check_ = false;
+    is_checked_ = true;
+    const Chain* newest = NewestChain();
+    for (const auto& [name, damage] : findings->damaged) {
+      if (files_.damaged.contains(name)) continue;
+      ++failures_;
+      ETCDD_LOG(kError, "a file of the backup is damaged", {base::LogField(damage)});
+      const File file = ParseName(name).value_or(File());
+      if (newest != nullptr &&
+          (file.kind == FileKind::kLog ? file.end.index > newest->base.end.index
+                                       : name == newest->base.Name())) {
+        OnBrokenChain(newest->base.Name(), damage);
+      }
+    }
+    files_ = *std::move(findings);
+  } else if (!absl::IsCancelled(findings.status())) {
+    OnUntested(findings.status());
+  }
+  List();
 }
 
 void BackupScheduler::Tidy() {
@@ -196,8 +310,14 @@ void BackupScheduler::Tidy() {
       context_.chores, lifetime_,
       [store = context_.store, merger = merger_, timeline = timeline_, expired = Expired(),
        now = context_.now(), tag = context_.NewTag()] {
-        if (expired.empty()) return merger->Round(*timeline, now, tag);
-        return Merger::Outcome{DeleteFiles(*store, expired), {}, /*has_more=*/true};
+        if (!expired.empty()) {
+          return Merger::Outcome{DeleteFiles(*store, expired), {}, /*has_more=*/true};
+        }
+        // A store that refuses this keeps them until they expire.
+        for (const File& heartbeat : ReplacedHeartbeats(*timeline)) {
+          if (!store->Delete(heartbeat.Name()).ok()) break;
+        }
+        return merger->Round(*timeline, now, tag);
       },
       [this](const Merger::Outcome& outcome) {
         is_tidying_ = false;
@@ -231,6 +351,7 @@ void BackupScheduler::OnBase(const absl::StatusOr<File>& base) {
     // Until a listing shows it: a store that loses files must not get one base after the other.
     base_backoff_.Fail(context_.now(), kBulkPauseMax);
     proof_backoff_ = {};
+    is_checked_ = false;
   } else if (absl::IsAborted(base_failure_)) {
     base_backoff_.until = context_.now() + kBulkPauseMin;
   } else {
@@ -242,30 +363,44 @@ void BackupScheduler::OnBase(const absl::StatusOr<File>& base) {
   List();
 }
 
-void BackupScheduler::OnRestoreTest(const absl::Status& status) {
+void BackupScheduler::OnRestoreTest(const absl::StatusOr<Tested>& tested) {
+  const absl::Status& status = tested.status();
   ++bulk_jobs_;
   const absl::Duration now = context_.now();
   if (status.ok()) {
-    ETCDD_LOG(kInfo, "proved that the backup restores");
+    proof_is_partial_ = *tested == Tested::kRead;
+    if (!proof_is_partial_) ETCDD_LOG(kInfo, "proved that the backup restores");
     proved_at_ = context_.clock->Wall();
     next_proof_at_ = now + options_.proof_interval;
     proof_failure_ = absl::OkStatus();
     proof_backoff_ = repair_backoff_ = {};
-    suspects_damage_ = false;
+    suspects_damage_ = is_checked_ = false;
   } else if (absl::IsAborted(status) || absl::IsCancelled(status)) {
     proof_backoff_.until = now + kBulkPauseMin;
   } else if (absl::IsDataLoss(status)) {
-    proof_failure_ = status;
-    broken_bases_.insert(proved_base_);
-    repair_backoff_.Fail(now, options_.base_interval);
-    Report("the backup does not restore; a new base follows, and nothing is deleted", status);
+    OnBrokenChain(proved_base_, status);
   } else {
-    proof_failure_ = status;
-    proof_backoff_.Fail(now, options_.proof_interval);
-    Report("failed to prove that the backup restores; nothing is deleted", status);
+    OnUntested(status);
   }
   restore_test_.reset();
   List();
+}
+
+void BackupScheduler::OnBrokenChain(const std::string& base, const absl::Status& status) {
+  if (!broken_bases_.insert(base).second) return;
+  ++losses_;
+  proof_failure_ = status;
+  repair_backoff_.Fail(context_.now(), options_.base_interval);
+  Report("the backup does not restore; a new base follows, and nothing is deleted", status);
+}
+
+void BackupScheduler::OnUntested(const absl::Status& status) {
+  proof_failure_ = status;
+  proof_backoff_.Fail(context_.now(), options_.proof_interval);
+  Report(absl::IsUnavailable(status)
+             ? "failed to prove that the backup restores"
+             : "failed to prove that the backup restores; nothing is deleted",
+         status);
 }
 
 void BackupScheduler::Report(std::string_view what, const absl::Status& status) {

@@ -5,11 +5,12 @@
 // listing alone. So another member can take over without any transfer of state, and a failed
 // listing starts nothing.
 //
-// One base backup or restore test at a time runs concurrently with the rounds. Neither delays WAL
-// archiving.
+// One base backup, check of the files or restore test at a time runs concurrently with the rounds.
+// None delays WAL archiving. A check of the files precedes each restore test.
 //
 // Confined to the loop.
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -22,6 +23,7 @@
 #include "server/backup/archive/catalog.h"
 #include "server/backup/archive/shipping/base_upload.h"
 #include "server/backup/archive/shipping/context.h"
+#include "server/backup/archive/shipping/file_checker.h"
 #include "server/backup/archive/shipping/merger.h"
 #include "server/backup/archive/shipping/restore_test_run.h"
 #include "server/backup/archive/shipping/retention.h"
@@ -45,15 +47,20 @@ class BackupScheduler {
   void Finish();
   bool finished() const;
 
-  // The timeline as last listed. Null before the first listing, and while another member uploads.
-  const Timeline* timeline() const { return wal_archiver_.ships() ? timeline_.get() : nullptr; }
+  // The timeline as last listed, without its damaged files. Null before the first listing, and
+  // while another member uploads.
+  const Timeline* timeline() const { return wal_archiver_.ships() ? usable_.get() : nullptr; }
+  uint64_t damaged_files() const { return files_.damaged.size(); }
   // The time of the last successful restore test, by this member or, as listed, by another one.
   std::optional<absl::Time> last_proof() const;
+  // Whether this member's last restore test could only read the files.
+  bool proof_is_partial() const { return proof_is_partial_; }
   // The errors of this member's last attempts, or OK.
   const absl::Status& proof_failure() const { return proof_failure_; }
   const absl::Status& base_failure() const { return base_failure_; }
   uint64_t failures() const { return failures_; }
-  uint64_t broken_chains() const { return broken_bases_.size(); }
+  // How often it has found that moments can no longer be restored.
+  uint64_t losses() const { return losses_; }
 
  private:
   // Exponential backoff after failures.
@@ -63,53 +70,80 @@ class BackupScheduler {
     void Fail(absl::Duration now, absl::Duration max);
   };
 
+  struct Listing {
+    Catalog catalog;
+    std::set<std::string> damaged;  // of the files known to be, those that it still has
+    Catalog usable;                 // without them; empty if there are none
+  };
+
   void Tick();
   // The chain that reaches the entries uploaded before the last listing; null if there is none.
   const Chain* NewestChain() const;
   bool BaseIsDue() const;
   bool RestoreTestIsDue() const;
-  std::vector<File> Expired();
+  bool FileCheckIsDue() const;
+  bool IsBusy() const { return base_ != nullptr || restore_test_ != nullptr || is_checking_; }
+  std::vector<std::string> Expired();
 
   void List();
-  void OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Catalog> catalog);
+  void OnListed(const Tail& tail, uint64_t bulk_jobs, absl::StatusOr<Listing> listing);
+  // Reports it when the moments that can be restored without a gap no longer fill the retention.
+  void ReportLosses(const Timeline& usable);
   void BeginBulkWork();
   void BeginBase();
+  void CheckFiles();
+  void OnFilesChecked(absl::StatusOr<FileChecker::Findings> findings);
+  void OnBrokenChain(const std::string& base, const absl::Status& status);
+  void OnUntested(const absl::Status& status);
   void Tidy();
   void SweepUploads();
   void OnBase(const absl::StatusOr<File>& base);
-  void OnRestoreTest(const absl::Status& status);
+  void OnRestoreTest(const absl::StatusOr<Tested>& tested);
   void Report(std::string_view what, const absl::Status& status);
 
   const Context& context_;
   const Options& options_;
   WalArchiver& wal_archiver_;
   Retention retention_;
-  const std::shared_ptr<Merger> merger_;  // shared with the task on the chores' thread
+  const std::shared_ptr<Merger> merger_;        // shared with the task on the chores' thread
+  const std::shared_ptr<FileChecker> checker_;  // shared with the task on the bulk thread
+  const std::shared_ptr<std::atomic<bool>> stops_check_ = std::make_shared<std::atomic<bool>>();
 
+  // Of the last listing. The two timelines share in owning it.
+  std::shared_ptr<const Catalog> catalog_;
   std::shared_ptr<const Timeline> timeline_;
+  std::shared_ptr<const Timeline> usable_;
   std::optional<Tail> listed_tail_;  // the WalArchiver's tail before that listing
   bool is_stale_ = true;             // the archive has changed since that listing
   bool is_listing_ = false;
   bool is_tidying_ = false;
   bool is_finishing_ = false;
   uint64_t bulk_jobs_ = 0;  // finished bases and restore tests; each outdates running listings
+  uint64_t jobs_listed_ = 0;
+  std::optional<Position> restorable_from_;
   absl::Duration listed_at_ = -absl::InfiniteDuration();
   absl::Duration list_pause_;
   absl::Duration swept_at_ = -absl::InfiniteDuration();
 
   std::unique_ptr<BaseUpload> base_;
   std::unique_ptr<RestoreTestRun> restore_test_;
+  FileChecker::Findings files_;
+  bool is_checking_ = false;
+  bool is_checked_ = false;  // since the last base backup or restore test
+  bool must_check_ = true;   // whether or not a restore test is due
   Backoff base_backoff_;
   Backoff proof_backoff_;
   Backoff repair_backoff_;              // for bases that replace a chain which does not restore
   std::string proved_base_;             // the base of the running restore test
   std::set<std::string> broken_bases_;  // their chains do not restore, despite older tests
   bool suspects_damage_ = false;
+  bool proof_is_partial_ = false;
   std::optional<absl::Time> proved_at_;
   absl::Duration next_proof_at_ = -absl::InfiniteDuration();  // the earliest scheduled test
   absl::Status proof_failure_;
   absl::Status base_failure_;
   uint64_t failures_ = 0;
+  uint64_t losses_ = 0;
 
   base::RepeatedLines lines_;
   base::TimerId timer_ = 0;

@@ -2,21 +2,26 @@
 
 // What the parts of shipping share: options, threads, the store and the member.
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <utility>
 
-#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "server/backup/archive/catalog.h"
+#include "server/backup/archive/local_record.h"
 #include "server/backup/archive/log_file.h"
 #include "server/backup/archive/shipping/source.h"
 #include "server/backup/objects/object_store.h"
 #include "server/base/clock.h"
+#include "server/base/file_system.h"
 #include "server/base/lifetime.h"
 #include "server/base/random.h"
 #include "server/base/strand.h"
+#include "server/config/data_dir.h"
 
 namespace etcdd::archive {
 
@@ -40,8 +45,9 @@ struct Options {
   };
   EarlierRun earlier_run;
 
-  // Only tests change the rest.
   absl::Duration ship_interval = absl::Milliseconds(500);
+
+  // Only tests change the rest.
   uint64_t file_bytes = kLogFileBytes;
   // How often the shipper and the others list the end of the archive while entries come.
   absl::Duration shipper_look_interval = absl::Seconds(10);
@@ -54,12 +60,43 @@ struct Options {
   absl::Duration merge_grace = absl::Seconds(30);
   // A stop waits this long for the rest.
   absl::Duration finish_timeout = absl::Seconds(3);
+  // Each restore test reads at least this much of the files that were read before.
+  uint64_t read_again_bytes = uint64_t{1} << 30;
+
+  // Often enough that a whole retention without a heartbeat means a cluster that does not run.
+  absl::Duration HeartbeatInterval() const {
+    return std::clamp(retention / 4, absl::Seconds(1), kHeartbeatInterval);
+  }
+  // With fewer uploads there are fewer listings, and followers wait longer for the leader.
+  Options WithScaledIntervals() const {
+    const absl::Duration more =
+        std::max(ship_interval - Options().ship_interval, absl::ZeroDuration());
+    Options scaled = *this;
+    scaled.follower_look_interval += 2 * more;
+    scaled.shipper_look_interval += 4 * more;
+    scaled.stall_timeout += 4 * more;
+    scaled.chores_interval = std::min(chores_interval + 4 * more, base_interval);
+    return scaled;
+  }
+};
+
+// The member's data directory.
+struct Directory {
+  base::FileSystem* fs = nullptr;
+  server::DataDir paths{""};
+  uint64_t fingerprint = 0;           // DirectoryFingerprint
+  std::optional<LocalRecord> record;  // as the start found it
+};
+
+enum class Tested : uint8_t {
+  kReplayed,
+  kRead,  // the files are whole and complete; the member has too little memory for a replay
 };
 
 // Restores `chain` and compares the result with its newest hash. Blocks, and returns soon once
 // `cancelled` is set. DataLoss means that the chain does not restore, or restores to another hash.
-using RestoreTester = std::function<absl::Status(const Timeline& timeline, const Chain& chain,
-                                                 const std::atomic<bool>& cancelled)>;
+using RestoreTester = std::function<absl::StatusOr<Tested>(
+    const Timeline& timeline, const Chain& chain, const std::atomic<bool>& cancelled)>;
 
 // Pointers are borrowed. The threads are joined before the store and the member go.
 struct Context {
@@ -74,6 +111,7 @@ struct Context {
   objects::ObjectStore* store = nullptr;
   Source* source = nullptr;
   RestoreTester prove;
+  Directory directory;
 
   absl::Duration now() const { return clock->Monotonic(); }
   uint32_t NewTag() const { return static_cast<uint32_t>(random->Next()); }

@@ -66,7 +66,8 @@ absl::Status Merger::Merge(absl::Span<const File> files, uint32_t tag) {
   if (!tail.ok()) return SetAside(files.back(), tail.status());
   const Tail previous{first.generation,
                       {.index = first.previous_index, .digest = first.previous_digest},
-                      tail->unique_entry};
+                      tail->unique_entry,
+                      tail->keys};
   std::vector<ArchivedEntry> merged;
   for (const File& file : files) {
     absl::StatusOr<std::vector<ArchivedEntry>> entries = ReadLog(store_, file);

@@ -41,7 +41,7 @@ absl::StatusOr<Timeline> RecordHash(const RestoreTestTask& task, const StateHash
   return std::move(timeline);
 }
 
-absl::Status RunRestoreTest(const RestoreTestTask& task, const StateHash& hash) {
+absl::StatusOr<Tested> RunRestoreTest(const RestoreTestTask& task, const StateHash& hash) {
   ETCDD_ASSIGN_OR_RETURN(const Timeline timeline, RecordHash(task, hash));
   const Position& end = task.hash_file.end;
   const auto found =
@@ -54,15 +54,20 @@ absl::Status RunRestoreTest(const RestoreTestTask& task, const StateHash& hash) 
   }
   Chain chain = *found;
   chain.end = end;
-  ETCDD_RETURN_IF_ERROR(task.prove(timeline, chain, *task.cancelled));
-  if (chain.proof.has_value() && chain.proof->end.index == end.index) return absl::OkStatus();
+  ETCDD_ASSIGN_OR_RETURN(const Tested tested, task.prove(timeline, chain, *task.cancelled));
+  if (chain.proof.has_value() && chain.proof->end.index == end.index &&
+      (tested == Tested::kRead || !chain.proof->IsOnlyRead())) {
+    return tested;
+  }
   File proof = task.hash_file;
+  proof.tag = tested == Tested::kRead ? 0 : proof.tag | 1;
   proof.kind = FileKind::kProof;
   proof.previous_index = chain.base.end.index;
   proof.previous_digest = chain.base.end.digest;
   proof.base_tag = chain.base.tag;
   proof.proved = WholeMicroseconds(task.clock->Wall());
-  return task.store->Put(proof.Name(), EncodeHeader(proof, {}));
+  ETCDD_RETURN_IF_ERROR(task.store->Put(proof.Name(), EncodeHeader(proof, {})));
+  return tested;
 }
 
 }  // namespace
@@ -90,13 +95,14 @@ void RestoreTestRun::Prove(const Tail& tail) {
   task.hash_file.tag = context_.NewTag();
   context_.Run(
       context_.bulk, lifetime_,
-      [task = std::move(task), hasher = std::exchange(hasher_, nullptr)]() mutable -> absl::Status {
+      [task = std::move(task),
+       hasher = std::exchange(hasher_, nullptr)]() mutable -> absl::StatusOr<Tested> {
         const absl::StatusOr<StateHash> hash = std::exchange(hasher, nullptr)();
         // What is wrong with the member's own storage says nothing about the archive.
         if (!hash.ok()) return absl::AbortedError(hash.status().message());
         return RunRestoreTest(task, *hash);
       },
-      [this](const absl::Status& status) { std::exchange(done_, nullptr)(status); });
+      [this](const absl::StatusOr<Tested>& tested) { std::exchange(done_, nullptr)(tested); });
 }
 
 void RestoreTestRun::DropView() {

@@ -22,7 +22,7 @@ class RestoreTestRun {
   // `done` may destroy this object. DataLoss means that the chain does not restore. Aborted and
   // Cancelled mean that the test has no result. Other errors come from the object store, or report
   // too little memory or disk space.
-  using Done = absl::AnyInvocable<void(absl::Status)>;
+  using Done = absl::AnyInvocable<void(absl::StatusOr<Tested>)>;
   RestoreTestRun(const Context* context, WalArchiver* wal_archiver, Done done);
   ~RestoreTestRun();
 

@@ -1,8 +1,10 @@
 #include "server/backup/archive/shipping/retention.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
+#include "server/backup/archive/expiry.h"
 #include "server/base/log.h"
 
 namespace etcdd::archive {
@@ -23,32 +25,33 @@ Retention::Retention(const base::Clock* clock, absl::Duration retention,
       monotonic_zero_(clock->Wall() - clock->Monotonic()),
       steady_since_(clock->Wall()) {}
 
-std::vector<File> Retention::Expired(const Timeline& timeline) {
+const Chain* Retention::Kept(const Timeline& timeline, const std::set<std::string>& whole_bases) {
   WatchClock();
   absl::Time later = clock_.Wall();
-  if (has_jumped_ && later - steady_since_ < retention_) return {};
+  if (has_jumped_ && later - steady_since_ < retention_) return nullptr;
   absl::Duration age;
   const auto kept =
       std::find_if(timeline.chains.rbegin(), timeline.chains.rend(), [&](const Chain& one) {
         age += TrustedTime(one.base.end.time, later);
         later = std::min(later, one.base.end.time);
-        return age >= retention_ && one.proof.has_value();
+        return age >= retention_ && one.proof.has_value() && whole_bases.contains(one.base.Name());
       });
-  if (kept == timeline.chains.rend()) return {};
-  const uint64_t first = kept->base.end.index;
-  std::vector<File> expired;
-  using List = std::vector<File> Generation::*;
-  for (const List list : {&Generation::bases, &Generation::proofs, &Generation::hashes,
-                          &Generation::spare_logs, &Generation::logs}) {
-    for (const Generation& generation : timeline.generations) {
-      for (const File& file : generation.*list) {
-        // The log file that ends at the base stays: it may be the one that a shipper continues.
-        const bool is_proof = file.kind == FileKind::kProof;
-        if ((is_proof ? file.previous_index : file.end.index) < first) expired.push_back(file);
-      }
-    }
+  return kept == timeline.chains.rend() ? nullptr : &*kept;
+}
+
+std::vector<std::string> Retention::Expired(const Catalog& catalog, const Timeline& timeline,
+                                            const std::set<std::string>& whole_bases) {
+  std::vector<std::string> names;
+  const Chain* kept = Kept(timeline, whole_bases);
+  if (kept == nullptr) return names;
+  // A test system with a short retention may have been restored from the live cluster's timeline.
+  const absl::Duration age = std::max(retention_, TrustedTime(timeline.id.began, clock_.Wall()));
+  for (const Timeline* ancestor : SupersededAncestors(catalog, timeline)) {
+    if (RecordedRetention(*ancestor) > age) break;  // its successors hold the link to it
+    std::ranges::move(NamesOf(*ancestor), std::back_inserter(names));
   }
-  return expired;
+  for (const File& file : FilesBefore(timeline, *kept)) names.push_back(file.Name());
+  return names;
 }
 
 void Retention::WatchClock() {

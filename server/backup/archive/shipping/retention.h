@@ -1,7 +1,8 @@
 #pragma once
 
-// Which files of a timeline are no longer needed: all before the newest base that is older than the
-// retention and was proved.
+// Which files are no longer needed: all before the newest base that is older than the retention,
+// has passed a restore test and was read whole by this process; and the timelines whose place this
+// one has taken, once their own recorded retention has passed, too.
 //
 // Age is counted so that a wrong clock makes files stay longer. While the member runs, a jump of
 // its clock stops deletions for one whole retention. A jump while it did not run looks like a long
@@ -9,7 +10,8 @@
 //
 // Confined to the loop.
 
-#include <optional>
+#include <set>
+#include <string>
 #include <vector>
 
 #include "absl/time/time.h"
@@ -23,8 +25,11 @@ class Retention {
   // The clock outlives this object.
   Retention(const base::Clock* clock, absl::Duration retention, absl::Duration base_interval);
 
-  // In the order in which to delete them: a crash between two leaves no chain with a hole.
-  std::vector<File> Expired(const Timeline& timeline);
+  // The oldest chain that must stay; null: all stay.
+  const Chain* Kept(const Timeline& timeline, const std::set<std::string>& whole_bases);
+  // The names of the files to delete, in that order. Requires: `timeline` is of `catalog`.
+  std::vector<std::string> Expired(const Catalog& catalog, const Timeline& timeline,
+                                   const std::set<std::string>& whole_bases);
 
  private:
   void WatchClock();

@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/backup/archive/header.h"
+#include "server/backup/archive/shipping/encryption_check.h"
 #include "server/base/log.h"
-#include "server/base/status_macros.h"
 
 namespace etcdd::archive {
 namespace {
@@ -18,26 +19,18 @@ constexpr absl::Duration kSlowStoreCall = absl::Seconds(10);
 constexpr uint64_t kEntriesPerFileMax = 1 << 16;
 // Only new leaders write entries without a request id, one each.
 constexpr uint64_t kEntriesForUniqueEntry = 16;
+// One wrong answer of the store must not begin a generation.
+constexpr int kLooksBeforeGeneration = 2;
+// About three seconds. A new cluster has its bootstrap id sooner.
+constexpr int kLooksForBootstrapId = 7;
 
-std::vector<ArchivedEntry> WithTimes(std::vector<raft::Entry> entries,
-                                     const std::vector<Mark>& marks, const Rules& rules,
-                                     const Options::EarlierRun& earlier) {
-  std::vector<ArchivedEntry> timed;
-  timed.reserve(entries.size());
-  auto mark = marks.begin();
-  for (raft::Entry& entry : entries) {
-    while (mark->index < entry.index) ++mark;
-    const bool is_old = entry.index <= earlier.last_index && entry.term <= earlier.term;
-    const absl::Time time = is_old ? std::min(mark->time, earlier.ended) : mark->time;
-    timed.push_back({std::move(entry), time, mark->is_late, rules});
-  }
-  return timed;
-}
-
-int64_t RevisionAtLeast(const std::vector<Mark>& marks, uint64_t index) {
-  const auto known = std::find_if(marks.rbegin(), marks.rend(),
-                                  [&](const Mark& mark) { return mark.index <= index; });
-  return known == marks.rend() ? 0 : known->revision;
+Ancestry AncestryAtStart(const Context& context) {
+  const std::optional<LocalRecord>& record = context.directory.record;
+  return {.record = record,
+          .is_copy = record.has_value() && record->restored_before == 0 &&
+                     record->fingerprint != context.directory.fingerprint,
+          .is_forced = context.options.forced_new_cluster,
+          .start_index = std::max(context.options.earlier_run.last_index, context.source->index())};
 }
 
 }  // namespace
@@ -49,15 +42,19 @@ WalArchiver::WalArchiver(const Context* context, std::function<void()> on_progre
       on_progress_(std::move(on_progress)),
       tag_(context->NewTag()),
       resume_point_finder_(context, tag_),
-      must_fork_(options_.forced_new_cluster),
+      ancestry_(AncestryAtStart(context_)),
       retry_pause_(kRetryPauseMin) {
   source_.OnApplied(lifetime_.Guard([this] { OnApplied(); }));
   marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), /*is_late=*/true});
+  ScheduleHeartbeat();
   Wake();
   Step();
 }
 
-WalArchiver::~WalArchiver() { context_.loop->Cancel(timer_); }
+WalArchiver::~WalArchiver() {
+  context_.loop->Cancel(timer_);
+  context_.loop->Cancel(heartbeat_timer_);
+}
 
 void WalArchiver::WhenShipped(Shipped done) {
   waiter_ = Waiter{source_.index(), source_.revision(), std::move(done)};
@@ -116,7 +113,8 @@ void WalArchiver::Wake() {
 
 void WalArchiver::Tick() {
   timer_ = 0;
-  if (HasBacklog() || busy_since_.has_value() || (source_.leads() && !ships_)) {
+  if (HasBacklog() || busy_since_.has_value() || !store_checked_ || !origins_.empty() ||
+      (ships_ ? heartbeat_is_due_ : source_.leads())) {
     timer_ = context_.loop->PostAfter(kWalArchiverTick, [this] { Tick(); });
   }
   const absl::Duration now = context_.now();
@@ -142,18 +140,22 @@ void WalArchiver::LimitBacklog() {
 
 void WalArchiver::Step() {
   if (busy_since_.has_value() || context_.now() < retry_at_) return;
-  if (!store_checked_) return CheckStore();
+  // A store that takes no files is still listed: old files may have to go, to make room.
+  if (!store_checked_ && !std::exchange(looks_before_check_, false)) return CheckStore();
   if (!source_.ready()) {
     still_since_ = context_.now();
     return;
   }
   if (finish_at_.has_value() && finished()) return;
   if (!finish_at_.has_value() && term_ != source_.term()) SetShips(false);
-  if (!HasBacklog() && (ships_ || !source_.leads())) return;
-  ships_ ? StepAsShipper() : StepAsFollower();
+  if (store_checked_ && !origins_.empty() && !must_look_at_all_) return UploadOrigin();
+  if (ships_) return StepAsShipper();
+  if (HasBacklog() || source_.leads() || !origins_.empty()) StepAsFollower();
 }
 
 void WalArchiver::StepAsShipper() {
+  if (!store_checked_) return CheckStore();
+  if (!HasBacklog() && !heartbeat_is_due_ && origins_.empty()) return;
   const absl::Duration now = context_.now();
   const bool has_file = tail_->position.index >= tail_->generation.first_index;
   if (must_look_at_all_) return Look(/*at_all=*/true);
@@ -161,6 +163,7 @@ void WalArchiver::StepAsShipper() {
     // Whoever a follower stands in for may have begun another generation.
     return Look(/*at_all=*/!source_.leads() && !finish_at_.has_value());
   }
+  if (!HasBacklog()) return UploadHeartbeat();
   if (now - shipped_at_ >= options_.ship_interval || waiter_ || finish_at_ ||
       tail_->position.index < due_index_ || source_.held_bytes() >= options_.file_bytes) {
     Ship();
@@ -171,7 +174,7 @@ void WalArchiver::StepAsFollower() {
   if (finish_at_.has_value()) return Look(/*at_all=*/!tail_.has_value());
   if (source_.leads()) return Look(/*at_all=*/true);
   if (context_.now() - looked_at_ < options_.follower_look_interval) return;
-  Look(/*at_all=*/!tail_.has_value() || IsItsTurn());
+  Look(/*at_all=*/must_look_at_all_ || IsItsTurn());
 }
 
 // --- Finding the tail ----------------------------------------------------------------------------
@@ -183,6 +186,7 @@ void WalArchiver::CheckStore() {
       [store = context_.store] { return store->Check(objects::Access::kWrite); },
       [this](const absl::Status& status) {
         store_checked_ = status.ok();
+        looks_before_check_ = !status.ok();
         EndWork(status);
       });
 }
@@ -190,14 +194,14 @@ void WalArchiver::CheckStore() {
 void WalArchiver::Look(bool at_all) {
   BeginWork();
   if (at_all) term_ = source_.term();
-  auto done = [this, at_all](absl::StatusOr<ResumePointFinder::Result> result) {
+  auto done = [this, at_all](absl::StatusOr<ResumePoint> result) {
     OnLooked(at_all, std::move(result));
   };
-  if (at_all) return resume_point_finder_.LookAtAll(tail_, must_fork_, done);
+  if (at_all) return resume_point_finder_.LookAtAll(tail_, ancestry_, done);
   resume_point_finder_.LookBehind(*tail_, done);
 }
 
-void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePointFinder::Result> result) {
+void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePoint> result) {
   looked_at_ = context_.now();
   // A shipper that cannot list goes on: what it writes can do no harm.
   if (!result.ok()) return EndWork(result.status());
@@ -205,6 +209,7 @@ void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePointFinder::Result
     const Tail& found = *result->tail;
     const bool is_behind = tail_ && found.position.index < tail_->position.index;
     const bool other_ships = result->by_other && !is_behind;
+    if (at_all) origins_ = std::move(result->origins);
     SetTail(found);
     must_look_at_all_ = false;
     if (finish_at_.has_value() || source_.leads()) {
@@ -214,8 +219,9 @@ void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePointFinder::Result
     }
     return EndWork(absl::OkStatus());
   }
-  if (at_all && (ships_ || IsItsTurn())) {
-    if (result->cause == Cause::kGap && OthersMayFillGap()) {
+  if (at_all && (ships_ || IsItsTurn()) && (store_checked_ || result->before_gap.has_value())) {
+    must_look_at_all_ = true;
+    if ((result->cause == Cause::kGap && OthersMayFillGap()) || !IsConfirmed(*result)) {
       return EndWork(absl::AbortedError(result->reason));
     }
     return BeginGeneration(*std::move(result), kEntriesForUniqueEntry);
@@ -225,7 +231,13 @@ void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePointFinder::Result
   EndWork(absl::OkStatus());
 }
 
-void WalArchiver::BeginGeneration(ResumePointFinder::Result result, uint64_t entries) {
+bool WalArchiver::IsConfirmed(const ResumePoint& result) {
+  if (std::exchange(unconfirmed_, result.reason) != result.reason) unconfirmed_looks_ = 0;
+  return ++unconfirmed_looks_ >=
+         (result.awaits_bootstrap_id ? kLooksForBootstrapId : kLooksBeforeGeneration);
+}
+
+void WalArchiver::BeginGeneration(ResumePoint result, uint64_t entries) {
   const uint64_t last = source_.index();
   const uint64_t after = result.before_gap ? result.before_gap->position.index : 0;
   const uint64_t first = std::min(last, std::max(last - std::min(last, entries), after) + 1);
@@ -239,13 +251,18 @@ void WalArchiver::BeginGeneration(ResumePointFinder::Result result, uint64_t ent
     Tail start = StartOf({before ? before->generation.timeline : fresh, first, result.cause});
     if (before.has_value()) start.position.time = before->position.time;
     const bool is_gap = result.cause == Cause::kGap;
-    gaps_ += is_gap ? 1 : 0;
+    // The writes between the last file and the next base cannot be restored one by one.
+    const bool leaves_own_timeline =
+        result.cause == Cause::kClock ||
+        (!result.origins.empty() && result.origins.front().reason == Origin::Reason::kFork);
+    gaps_ += is_gap || leaves_own_timeline ? 1 : 0;
     base::Log(result.cause == Cause::kFirst ? base::LogLevel::kInfo : base::LogLevel::kWarn, "",
               __FILE__, __LINE__,
               is_gap ? "the backup has a gap; a new base follows" : "the backup begins a timeline",
               {{"timeline", start.generation.timeline.Name()},
                {"first-index", first},
                {"reason", result.reason}});
+    origins_ = result.origins;
     SetTail(start);
     must_look_at_all_ = false;
     SetShips(true);
@@ -255,6 +272,22 @@ void WalArchiver::BeginGeneration(ResumePointFinder::Result result, uint64_t ent
 }
 
 // --- Shipping ------------------------------------------------------------------------------------
+
+void WalArchiver::UploadOrigin() {
+  BeginWork();
+  Origin origin = origins_.back();
+  origin.timeline = tail_->generation.timeline;
+  origin.retention = absl::Trunc(options_.retention, absl::Microseconds(1));
+  origin.tag = context_.NewTag();
+  context_.Run(
+      context_.shipping, lifetime_,
+      [store = context_.store, origin] { return WriteOrigin(*store, origin); },
+      [this](const absl::Status& status) {
+        if (status.ok()) origins_.pop_back();
+        must_look_at_all_ |= absl::IsFailedPrecondition(status);
+        EndWork(status);
+      });
+}
 
 void WalArchiver::Ship() {
   BeginWork();
@@ -281,24 +314,26 @@ void WalArchiver::Upload(std::vector<raft::Entry> entries) {
   }
   // After the clock was set back, an old mark would carry the future into the next timeline.
   const absl::Time now = context_.clock->Wall();
-  for (Mark& mark : marks) mark.time = std::min(mark.time, now);
-  const LogLabel label{.revision = RevisionAtLeast(marks, entries.back().index), .tag = tag_};
+  for (Mark& mark : marks) {
+    mark.is_late |= mark.time - now > kClockSkewMax;
+    mark.time = std::min(mark.time, now);
+  }
+  LogUpload upload{
+      *tail_, std::move(entries), std::move(marks), source_.rules(), options_.earlier_run,
+      tag_,   context_.NewTag(),  last_step_};
+  upload.previous.keys = source_.keys();
   context_.Run(
       context_.shipping, lifetime_,
-      [store = context_.store, previous = *tail_, entries = std::move(entries),
-       marks = std::move(marks), label, rules = source_.rules(),
-       earlier = options_.earlier_run]() mutable -> absl::StatusOr<PackedLog> {
-        std::vector<ArchivedEntry> timed = WithTimes(std::move(entries), marks, rules, earlier);
-        PackedLog packed = PackLog(previous, absl::MakeSpan(timed), label);
-        ETCDD_RETURN_IF_ERROR(store->Put(packed.file.Name(), std::exchange(packed.bytes, {})));
-        return packed;
+      [store = context_.store, upload = std::move(upload)]() mutable {
+        return UploadLog(*store, std::move(upload));
       },
-      [this](absl::StatusOr<PackedLog> shipped) { OnShipped(std::move(shipped)); });
+      [this](absl::StatusOr<UploadedLog> shipped) { OnShipped(std::move(shipped)); });
 }
 
-void WalArchiver::OnShipped(absl::StatusOr<PackedLog> shipped) {
+void WalArchiver::OnShipped(absl::StatusOr<UploadedLog> shipped) {
   if (!shipped.ok()) return EndWork(shipped.status());
-  must_fork_ = false;
+  heartbeat_is_due_ = false;
+  last_step_ = shipped->last_step;
   shipped_bytes_ += shipped->file.stored_bytes;
   // Another member may have begun a generation while this one's first file was on its way.
   if (shipped->file.previous_index < tail_->generation.first_index && !source_.leads()) {
@@ -309,6 +344,39 @@ void WalArchiver::OnShipped(absl::StatusOr<PackedLog> shipped) {
   EndWork(absl::OkStatus());
 }
 
+void WalArchiver::ScheduleHeartbeat() {
+  const absl::Duration interval = options_.HeartbeatInterval();
+  heartbeat_timer_ = context_.loop->PostAfter(interval, [this, interval] {
+    ScheduleHeartbeat();
+    if (!ships_ || finish_at_.has_value() || context_.now() - shipped_at_ < interval / 2) return;
+    heartbeat_is_due_ = true;
+    Wake();
+  });
+}
+
+void WalArchiver::UploadHeartbeat() {
+  BeginWork();
+  File file;
+  file.kind = FileKind::kHeartbeat;
+  file.generation = tail_->generation;
+  file.end = tail_->position;
+  file.end.time = WholeMicroseconds(context_.clock->Wall());
+  file.tag = context_.NewTag();
+  // Only a quorum knows that nothing else was committed by that time.
+  source_.CatchUp(lifetime_.Guard([this, file](const absl::Status& caught_up) {
+    if (!caught_up.ok()) return EndWork(absl::AbortedError(caught_up.message()));
+    if (HasBacklog()) return EndWork(absl::OkStatus());
+    context_.Run(
+        context_.shipping, lifetime_,
+        [store = context_.store, file] { return store->Put(file.Name(), EncodeHeader(file, {})); },
+        [this](const absl::Status& status) {
+          heartbeat_is_due_ = !status.ok();
+          if (status.ok()) on_progress_();
+          EndWork(status);
+        });
+  }));
+}
+
 // --- State ---------------------------------------------------------------------------------------
 
 void WalArchiver::SetTail(const Tail& tail) {
@@ -317,9 +385,30 @@ void WalArchiver::SetTail(const Tail& tail) {
   }
   tail_ = tail;
   gap_since_.reset();
+  unconfirmed_looks_ = 0;
+  if (tail.position.index >= tail.generation.first_index) UpdateLocalRecord();
   source_.Hold(tail.unique_entry.index != 0 ? tail.unique_entry.index : tail.position.index + 1);
   marks_.DropBefore(tail.position.index + 1);
   AnswerWaiter();
+}
+
+void WalArchiver::UpdateLocalRecord() {
+  const LocalRecord record{tail_->generation.timeline, tail_->position.index,
+                           tail_->position.revision, context_.directory.fingerprint};
+  const std::optional<LocalRecord> old = std::exchange(ancestry_, Ancestry{record}).record;
+  const bool is_recent = context_.now() - recorded_at_ < kHeartbeatInterval;
+  if (old.has_value() && old->timeline == record.timeline && is_recent) return;
+  recorded_at_ = context_.now();
+  context_.Run(
+      context_.shipping, lifetime_,
+      [dir = context_.directory, record] {
+        return WriteLocalRecord(*dir.fs, dir.paths.SnapDir(), record);
+      },
+      [](const absl::Status& status) {
+        if (status.ok()) return;
+        ETCDD_LOG(kWarn, "failed to save the backup's timeline in the data directory",
+                  {base::LogField(status)});
+      });
 }
 
 void WalArchiver::SetShips(bool ships) {
@@ -367,7 +456,8 @@ void WalArchiver::EndWork(const absl::Status& status) {
   const absl::Duration now = context_.now();
   if (status.ok()) {
     // A store that lists and takes no files has not recovered.
-    if (!failure_.ok() && (!ships_ || !HasBacklog() || shipped_at_ >= retry_at_)) {
+    const bool must_write = ships_ && (HasBacklog() || heartbeat_is_due_);
+    if (!failure_.ok() && store_checked_ && (!must_write || shipped_at_ >= retry_at_)) {
       ETCDD_LOG(kInfo, "the backup store works again");
       failure_ = absl::OkStatus();
     }

@@ -8,19 +8,22 @@
 // member: the leader may run etcd, lack --backup-url, or be unable to reach the object store.
 // Members do not coordinate. Two that upload at once write the same entries under different names.
 //
-// While the archive has all applied entries, no timer runs and the object store gets no requests.
+// While the archive has all applied entries, the uploading member writes a heartbeat each minute.
+// So a restore can tell an idle cluster from one whose writes did not arrive.
 //
 // Confined to the loop.
 
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "server/backup/archive/log_file.h"
 #include "server/backup/archive/shipping/context.h"
+#include "server/backup/archive/shipping/log_upload.h"
 #include "server/backup/archive/shipping/marks.h"
 #include "server/backup/archive/shipping/resume_point_finder.h"
 #include "server/base/lifetime.h"
@@ -78,15 +81,21 @@ class WalArchiver {
 
   void CheckStore();
   void Look(bool at_all);
-  void OnLooked(bool at_all, absl::StatusOr<ResumePointFinder::Result> result);
+  void OnLooked(bool at_all, absl::StatusOr<ResumePoint> result);
+  // Whether enough listings in a row have led to this new generation.
+  bool IsConfirmed(const ResumePoint& result);
   // Tries to start `entries` entries before the last applied one, so that the generation contains a
   // UniqueEntry (log_file.h).
-  void BeginGeneration(ResumePointFinder::Result result, uint64_t entries);
+  void BeginGeneration(ResumePoint result, uint64_t entries);
+  void UploadOrigin();
   void Ship();
   void Upload(std::vector<raft::Entry> entries);
-  void OnShipped(absl::StatusOr<PackedLog> shipped);
+  void OnShipped(absl::StatusOr<UploadedLog> shipped);
+  void ScheduleHeartbeat();
+  void UploadHeartbeat();
 
   void SetTail(const Tail& tail);
+  void UpdateLocalRecord();
   void SetShips(bool ships);
   void AnswerWaiter();
   void BeginWork();
@@ -104,7 +113,13 @@ class WalArchiver {
   std::optional<Tail> tail_;
   bool ships_ = false;
   bool store_checked_ = false;
-  bool must_fork_;                // until the first file of a forced cluster is written
+  bool looks_before_check_ = false;
+  Ancestry ancestry_;
+  std::vector<Origin> origins_;  // the tail's timeline lacks them
+  std::optional<File> last_step_;
+  std::string unconfirmed_;  // ResumePoint::reason of the last listings, if they found no tail
+  int unconfirmed_looks_ = 0;
+  bool heartbeat_is_due_ = false;
   bool must_look_at_all_ = true;  // the tail may be wrong
   uint64_t term_ = 0;             // the raft term of the last full listing
   uint64_t due_index_ = 0;        // up to here, files are uploaded without a pause
@@ -116,6 +131,7 @@ class WalArchiver {
   std::optional<absl::Duration> busy_since_;
   absl::Duration looked_at_ = -absl::InfiniteDuration();
   absl::Duration shipped_at_ = -absl::InfiniteDuration();
+  absl::Duration recorded_at_ = -absl::InfiniteDuration();  // the LocalRecord was written
   absl::Duration retry_at_ = -absl::InfiniteDuration();
   std::optional<absl::Duration> gap_since_;  // when this member found that it lacks entries
   absl::Duration still_since_;               // since when entries wait and the tail is unchanged
@@ -127,6 +143,7 @@ class WalArchiver {
   uint64_t gaps_ = 0;
   base::RepeatedLines lines_;
   base::TimerId timer_ = 0;
+  base::TimerId heartbeat_timer_ = 0;
   base::Lifetime lifetime_;
 };
 

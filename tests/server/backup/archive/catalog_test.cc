@@ -5,6 +5,7 @@
 
 #include "server/backup/archive/shipping/merger.h"
 #include "server/backup/replay/recovery_target.h"
+#include "server/backup/replay/timeline_choice.h"
 #include "server/base/random.h"
 #include "tests/server/backup/archive/history.h"
 
@@ -12,6 +13,7 @@ namespace etcdd::archive {
 namespace {
 
 using replay::RecoveryTarget;
+using ::testing::HasSubstr;
 using Indexes = std::vector<uint64_t>;
 
 // The bases that a restore of the moment tries, in their order.
@@ -86,11 +88,86 @@ TEST_F(Listing, TimelineBehindAGapClosesTheOneBefore) {
   History next(&bucket_, 50, Cause::kGap, /*timeline=*/2);
   next.Log(50, 60);
   next.Base(50);
+  next.Record(Origin::Reason::kGap, &history_);
   const Catalog catalog = CatalogOf(bucket_);
   ASSERT_EQ(catalog.timelines.size(), 2u);
   EXPECT_EQ(BasesFor(catalog.timelines[0], RecoveryTarget::OfTime(Second(20))), Indexes());
   ASSERT_EQ(catalog.timelines[1].gaps.size(), 1u);
   EXPECT_EQ(catalog.timelines[1].gaps[0].after.index, 10u);
+}
+
+TEST_F(Listing, ATimeLongAfterTheLastHeartbeatIsNotKnown) {
+  history_.Log(1, 10);
+  history_.Base(1);
+  history_.Record(Origin::Reason::kFirst, nullptr);
+  const RecoveryTarget target = RecoveryTarget::OfTime(Second(500));
+  EXPECT_THAT(replay::Refusal(Newest(), target),
+              FailsWith(absl::StatusCode::kOutOfRange, "later writes may be missing"));
+  EXPECT_EQ(BasesFor(Newest(), target), Indexes());
+  history_.Heartbeat(10, Second(450));
+  EXPECT_EQ(BasesFor(Newest(), target), Indexes{1});
+  EXPECT_TRUE(MayLackWrites(Newest(), history_.At(10), target));
+  history_.Heartbeat(10, Second(510));
+  EXPECT_FALSE(MayLackWrites(Newest(), history_.At(10), target));
+}
+
+// The first timeline has the revisions 1 to 10. The second began at second 45, and has 50 to 60.
+class Choice : public Listing {
+ protected:
+  Choice() {
+    history_.Log(1, 10);
+    history_.Base(1);
+    second_.Log(50, 60);
+    second_.Base(50);
+  }
+  // The second in which the timeline began, or the error.
+  std::string Chosen(const RecoveryTarget& target) {
+    const Catalog catalog = CatalogOf(bucket_);
+    replay::Timelines all;
+    for (const Timeline& one : catalog.timelines) all.push_back(&one);
+    const auto chosen = replay::ChooseTimeline(all, target, Second(100));
+    return chosen.ok() ? absl::StrCat((*chosen)->id.tag) : std::string(chosen.status().message());
+  }
+
+  History second_{&bucket_, 50, Cause::kFork, /*timeline=*/45};
+};
+
+TEST_F(Choice, UnrelatedTimelinesMustBeChosenWhereBothExisted) {
+  EXPECT_THAT(Chosen({}), HasSubstr("Choose with --timeline"));
+  EXPECT_THAT(Chosen(RecoveryTarget::OfTime(Second(55))), HasSubstr("Choose with --timeline"));
+  EXPECT_THAT(Chosen(RecoveryTarget::OfRevision(5)), HasSubstr("Choose with --timeline"));
+  EXPECT_EQ(Chosen(RecoveryTarget::OfTime(Second(5))), "1");
+  EXPECT_EQ(Chosen(RecoveryTarget::OfRevision(55)), "45");
+}
+
+TEST_F(Choice, ARestoreTakesThePlaceOfItsParentUnlessThatGoesOn) {
+  second_.Record(Origin::Reason::kRestore, &history_, absl::Hours(1), /*revision=*/5);
+  EXPECT_EQ(Chosen({}), "45");
+  EXPECT_EQ(Chosen(RecoveryTarget::OfTime(Second(8))), "1");
+  EXPECT_EQ(Chosen(RecoveryTarget::OfRevision(5)), "1");
+  EXPECT_THAT(Chosen(RecoveryTarget::OfRevision(6)), HasSubstr("perhaps with other data"));
+  history_.Heartbeat(10, Second(70));
+  EXPECT_THAT(Chosen({}), HasSubstr("Choose with --timeline"));
+}
+
+TEST_F(Choice, ACopyNeverTakesThePlaceOfItsParent) {
+  second_.Record(Origin::Reason::kCopy, &history_, absl::Hours(1), /*revision=*/10);
+  EXPECT_THAT(Chosen({}), HasSubstr("Choose with --timeline"));
+  EXPECT_EQ(Chosen(RecoveryTarget::OfRevision(10)), "1");
+}
+
+TEST_F(Choice, ATimelineThatEndedInTheFutureGivesWayToItsChild) {
+  history_.Heartbeat(10, Second(99'999));
+  second_.Record(Origin::Reason::kClock, &history_);
+  EXPECT_EQ(Chosen({}), "45");
+  EXPECT_EQ(Chosen(RecoveryTarget::OfTime(Second(55))), "45");
+}
+
+TEST_F(Choice, TimelinesThatNameEachOtherEndTheSearch) {
+  second_.Record(Origin::Reason::kMerge, &history_);
+  history_.Record(Origin::Reason::kMerge, &second_);
+  EXPECT_THAT(Chosen({}), HasSubstr("Choose with --timeline"));
+  EXPECT_THAT(Chosen(RecoveryTarget::OfTime(Second(0))), HasSubstr("before the oldest base"));
 }
 
 TEST_F(Listing, FilesOfACopyThatRanBesideItsOriginalAreLeftAside) {

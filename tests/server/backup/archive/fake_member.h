@@ -12,6 +12,7 @@
 #include "tests/mvcc/mem_backend.h"
 #include "tests/server/backup/archive/history.h"
 #include "tests/support/fake_clock.h"
+#include "tests/support/fault_file_system.h"
 
 namespace etcdd::archive {
 
@@ -41,12 +42,18 @@ class FakeMember final : public Source {
 
   void Start(const Options& options = {}) {
     archiver.reset();
+    Directory directory{&disk, server::DataDir("/data"), fingerprint, {}};
+    disk.CreateDirs(directory.paths.SnapDir()).IgnoreError();
+    directory.record = ReadLocalRecord(disk, directory.paths.SnapDir());
     archiver = std::make_unique<Archiver>(Context{
         options, &loop_, &shipping, &loop_, &bulk, &loop_, clock_, random_.get(), store_.get(),
-        this, [this](const Timeline&, const Chain&, const std::atomic<bool>&) {
+        this,
+        [this](const Timeline&, const Chain&, const std::atomic<bool>&) -> absl::StatusOr<Tested> {
           ++proofs;
-          return proof_result;
-        }});
+          if (!proof_result.ok()) return proof_result;
+          return Tested::kReplayed;
+        },
+        directory});
   }
   void Apply(const raft::Entry& entry) {
     log.push_back(entry);
@@ -58,6 +65,7 @@ class FakeMember final : public Source {
   Rules rules() const override { return {}; }
   uint64_t index() const override { return log.size(); }
   int64_t revision() const override { return static_cast<int64_t>(log.size()); }
+  uint64_t keys() const override { return log.size(); }
   bool ready() const override { return true; }
   bool keeps_up() const override { return true; }
   bool leads() const override { return is_leader; }
@@ -98,6 +106,8 @@ class FakeMember final : public Source {
   std::vector<raft::Entry> log = {RequestEntry(1)};
   uint64_t log_first = 1;  // entries before it are lost
   uint64_t held_from = 1;
+  testing::FaultFileSystem disk;
+  uint64_t fingerprint = 1;
   uint64_t cluster = 0xc1;
   bool is_leader = false;
   bool has_majority = true;

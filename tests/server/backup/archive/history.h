@@ -77,6 +77,32 @@ class History {
     if (proved) bucket_->Set(proof.Name(), "");
     return file;
   }
+  void Heartbeat(uint64_t index, absl::Time time) {
+    File file;
+    file.kind = FileKind::kHeartbeat;
+    file.generation = generation_;
+    file.end = At(index);
+    file.end.time = time;
+    bucket_->Set(file.Name(), "");
+  }
+  // The timeline has left `parent` at its present end, and shares `revision` with it.
+  Origin Record(Origin::Reason reason, const History* parent,
+                absl::Duration retention = absl::Hours(1), int64_t revision = 0) {
+    Origin origin;
+    origin.timeline = generation_.timeline;
+    origin.reason = reason;
+    origin.retention = retention;
+    if (parent != nullptr) {
+      const Catalog catalog = ReadCatalog(*bucket_->Open()).value();
+      origin.parent = parent->generation_.timeline;
+      origin.branch_revision = revision;
+      origin.first_own_revision = revision + 1;
+      origin.parent_end_index = catalog.Find(*origin.parent)->newest.index;
+      origin.parent_end_time = catalog.Find(*origin.parent)->last_seen;
+    }
+    bucket_->Set(origin.Name(), "");
+    return origin;
+  }
 
  private:
   objects::MemoryBucket* bucket_;

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include "server/backup/archive/expiry.h"
 #include "tests/server/backup/archive/history.h"
 #include "tests/support/fake_clock.h"
 
@@ -23,9 +24,14 @@ class Expiry : public ::testing::Test {
   }
   Retention Start() { return Retention(&clock_, absl::Seconds(1000), absl::Seconds(250)); }
   std::string SpansAfter(Retention& retention) {
-    for (const File& file : retention.Expired(CatalogOf(bucket_).timelines.back())) {
-      bucket_.Erase(file.Name());
-      EXPECT_TRUE(CatalogOf(bucket_).timelines.back().gaps.empty()) << file.Name();
+    const Catalog catalog = CatalogOf(bucket_);
+    std::set<std::string> whole;
+    for (const Chain& chain : catalog.timelines.back().chains) {
+      if (chain.base.end.index != unread_) whole.insert(chain.base.Name());
+    }
+    for (const std::string& name : retention.Expired(catalog, catalog.timelines.back(), whole)) {
+      bucket_.Erase(name);
+      EXPECT_TRUE(CatalogOf(bucket_).timelines.back().gaps.empty()) << name;
     }
     return SpansOf(CatalogOf(bucket_).timelines.back());
   }
@@ -33,6 +39,7 @@ class Expiry : public ::testing::Test {
   testing::FakeClock clock_;
   objects::MemoryBucket bucket_;
   History history_{&bucket_};
+  uint64_t unread_ = 0;  // the index of a base
 };
 
 TEST_F(Expiry, TheBaseBeforeTheWindowStays) {
@@ -49,6 +56,35 @@ TEST_F(Expiry, ABaseWithoutAProofReplacesNone) {
   Write(/*second_is_proved=*/false);
   Retention retention = Start();
   EXPECT_EQ(SpansAfter(retention), "1-1251+");
+}
+
+TEST_F(Expiry, ABaseThatWasNotReadReplacesNone) {
+  Write();
+  unread_ = 251;
+  Retention retention = Start();
+  EXPECT_EQ(SpansAfter(retention), "1-1251+");
+}
+
+TEST_F(Expiry, AParentGoesOnlyIfItHasEndedAndItsOwnRetentionHasPassed) {
+  Write();
+  History parent(&bucket_, 1, Cause::kFirst, /*timeline=*/0);
+  const auto stays = [&](Origin::Reason reason, int retention_seconds, uint64_t last_index) {
+    parent.Log(1, 10);
+    parent.Record(Origin::Reason::kFirst, nullptr, absl::Seconds(retention_seconds));
+    const Origin origin = history_.Record(reason, &parent);
+    parent.Log(1, last_index);
+    Retention retention = Start();
+    const Catalog catalog = CatalogOf(bucket_);
+    const Timeline& own = *catalog.Find(origin.timeline);
+    const auto expired = retention.Expired(catalog, own, {own.chains[1].base.Name()});
+    bucket_.Erase(origin.Name());
+    for (const std::string& name : NamesOf(*catalog.Find(*origin.parent))) bucket_.Erase(name);
+    return !expired.at(0).starts_with(origin.parent->Name());
+  };
+  EXPECT_FALSE(stays(Origin::Reason::kRestore, 1000, 10));
+  EXPECT_TRUE(stays(Origin::Reason::kRestore, 5000, 10));
+  EXPECT_TRUE(stays(Origin::Reason::kRestore, 1000, 11));
+  EXPECT_TRUE(stays(Origin::Reason::kCopy, 1000, 10));
 }
 
 TEST_F(Expiry, AJumpOfTheClockStopsItForOneRetention) {

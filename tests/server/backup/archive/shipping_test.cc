@@ -85,7 +85,7 @@ class Shipping : public ::testing::Test {
   FakeMember copy_{&clock_, &bucket_, 3};
 };
 
-TEST_F(Shipping, AWriteIsThereWithinASecondAndThenTheStoreHearsNothing) {
+TEST_F(Shipping, AWriteIsThereWithinASecondAndThenOnlyHeartbeatsFollow) {
   Start();
   Write(20);
   Wait(0.6);
@@ -93,15 +93,96 @@ TEST_F(Shipping, AWriteIsThereWithinASecondAndThenTheStoreHearsNothing) {
   EXPECT_TRUE(Only().last_proof.has_value());
   Wait(20);
   EXPECT_EQ(b_.held_from, 24u);
-  int calls = 0;
-  Fail([&](Operation) { return ++calls < 0; });
+  const uint64_t uploads = bucket_.Count(Operation::kCommit);
   Wait(3600);
-  EXPECT_EQ(calls, 0);
+  EXPECT_NEAR(static_cast<double>(bucket_.Count(Operation::kCommit) - uploads), 60, 1);
+  EXPECT_GE(Only().last_seen, clock_.Wall() - kHeartbeatInterval);
   const auto before = bucket_.Objects();
   Wait(6 * 3600);
   Wait(7 * 3600);
   EXPECT_EQ(a_.proofs, 3);
   EXPECT_EQ(bucket_.Objects().size(), before.size() + 2);  // one hash, one proof
+}
+
+TEST_F(Shipping, ALeaderWithoutAQuorumWritesNoHeartbeat) {
+  Start();
+  a_.has_majority = false;
+  Wait(600);
+  EXPECT_TRUE(Only().generations.at(0).heartbeats.empty());
+}
+
+TEST_F(Shipping, AStepOfTheClockIsRecordedOnce) {
+  Start();
+  const Position before = Only().newest;
+  clock_.JumpWall(-absl::Minutes(5));
+  Write(20, 1);
+  const std::vector<File> steps = Only().clock_steps;
+  ASSERT_EQ(steps.size(), 1u);
+  EXPECT_EQ(steps[0].end.index, before.index);
+  EXPECT_EQ(steps[0].end.time, before.time);
+}
+
+TEST_F(Shipping, OneWrongAnswerOfTheStoreBeginsNoGeneration) {
+  Start();
+  for (const Fault lie : {Fault::kNotFound, Fault::kDataLoss, Fault::kEmptyListing}) {
+    for (int nth = 1; nth <= 4; ++nth) {
+      bucket_.SetFaults([lie, left = nth](Operation operation, std::string_view) mutable {
+        const Operation asked = lie == Fault::kEmptyListing ? Operation::kList : Operation::kOpen;
+        return operation == asked && --left == 0 ? lie : Fault::kNone;
+      });
+      a_.Start();
+      Write(1, 5);
+      ASSERT_EQ(Only().generations.size(), 1u);
+      EXPECT_EQ(Only().newest.index, a_.index());
+    }
+  }
+}
+
+TEST_F(Shipping, ADamagedLastFileStopsAMemberThatHasNoRecordOfItsTimeline) {
+  Start();
+  a_.archiver.reset();
+  b_.archiver.reset();
+  bucket_.Set(Only().generations.at(0).logs.back().Name(), "rot");
+  StartCopy(4, 1);
+  EXPECT_THAT(copy_.status().store_failure, FailsWith(absl::StatusCode::kDataLoss, "delete it"));
+  copy_.archiver.reset();
+  a_.Start();
+  Write(1, 30);
+  EXPECT_EQ(Only().generations.back().id.cause, Cause::kGap);
+}
+
+TEST_F(Shipping, AMovedDirectoryContinuesTheTimelineOfItsRunningCluster) {
+  Start();
+  b_.fingerprint = 2;
+  b_.Start();
+  Write(1, 5);
+  ElectB();
+  Write(1, 5);
+  EXPECT_EQ(Only().newest.index, b_.index());
+}
+
+TEST_F(Shipping, ACopiedDirectoryLeavesTheTimelineOfItsIdleOriginal) {
+  Start();
+  const TimelineId original = Only().id;
+  b_.fingerprint = 2;
+  b_.Start();
+  b_.is_leader = true;
+  b_.Apply(RequestEntry(5, 1, 1));
+  Wait(5);
+  const Catalog catalog = CatalogOf(bucket_);
+  const Origin origin = TimelineNamed(catalog, b_.status().timeline).origins.at(0);
+  EXPECT_EQ(origin.reason, Origin::Reason::kCopy);
+  EXPECT_EQ(origin.parent, original);
+  EXPECT_EQ(origin.branch_index, 4u);
+  EXPECT_FALSE(catalog.IsSuperseded(*catalog.Find(original)));
+}
+
+TEST_F(Shipping, AnIdleOriginalNoticesACopyThatHasItsFingerprint) {
+  Start();
+  StartCopy(4, 3);
+  Wait(90);
+  EXPECT_NE(a_.status().timeline, copy_.status().timeline);
+  EXPECT_GT(a_.status().gaps, 0u);
 }
 
 TEST_F(Shipping, ASuccessorShipsWhatWasLeftWithTheTimesThatItSaw) {
@@ -301,14 +382,16 @@ TEST_F(Shipping, UnfinishedUploadsAreRemovedAlthoughNothingExpires) {
   Start();
   Write(5, 20);
   EXPECT_EQ(bucket_.Count(Operation::kRemoveAbandoned), 1u);
-  Wait(7 * 3600);
+  Wait(3600);
   EXPECT_EQ(bucket_.Count(Operation::kRemoveAbandoned), 2u);
 }
 
 TEST_F(Shipping, AProofInTheFutureCausesOneMore) {
-  Start();
-  clock_.JumpWall(-absl::Hours(100));
-  Wait(7 * 3600);
+  Options options;
+  options.proof_interval = absl::Minutes(3);
+  Start(options);
+  clock_.JumpWall(-absl::Minutes(9));
+  Wait(4 * 60);
   EXPECT_EQ(a_.proofs, 2);
 }
 

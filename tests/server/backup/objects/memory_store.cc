@@ -135,9 +135,12 @@ class MemoryBucket::Store final : public ObjectStore {
   absl::Status Try(Operation operation, std::string_view name, absl::FunctionRef<void()> effect) {
     const Fault fault = AwaitVerdict(operation, name);
     if (fault == Fault::kNone || fault == Fault::kLoseAnswer) effect();
-    if (fault == Fault::kNone) return absl::OkStatus();
+    if (fault == Fault::kNone || fault == Fault::kEmptyListing) return absl::OkStatus();
     if (fault == Fault::kHang) return CancelledCall();
     const std::string text = absl::StrCat("injected fault at \"", Printable(name), "\"");
+    if (fault == Fault::kNotFound) return absl::NotFoundError(text);
+    if (fault == Fault::kDataLoss) return absl::DataLossError(text);
+    if (fault == Fault::kFailedPrecondition) return absl::FailedPreconditionError(text);
     return fault == Fault::kDenied ? absl::PermissionDeniedError(text)
                                    : absl::UnavailableError(text);
   }

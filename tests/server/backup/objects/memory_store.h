@@ -31,6 +31,11 @@ enum class Fault {
   kDenied,       // no effect
   kLoseAnswer,   // takes effect, and returns Unavailable
   kHang,         // blocks until Cancel(), or until SetFaults() brings another verdict
+  // Wrong answers, without effect.
+  kNotFound,
+  kDataLoss,
+  kFailedPrecondition,
+  kEmptyListing,  // only for kList
 };
 
 class MemoryBucket {

@@ -9,14 +9,9 @@
 #include "absl/strings/str_join.h"
 #include "gtest/gtest.h"
 #include "server/backup/archive/chain_reader.h"
-#include "server/backup/archive/shipping/archiver.h"
-#include "server/backup/archive/shipping/member_source.h"
-#include "server/backup/replay/verify.h"
-#include "server/config/data_dir.h"
-#include "tests/mvcc/mem_backend.h"
 #include "tests/server/backup/objects/memory_store.h"
+#include "tests/sim/backup/sim_archiver.h"
 #include "tests/sim/scenario.h"
-#include "tests/support/fault_file_system.h"
 
 namespace etcdd::sim {
 namespace {
@@ -31,58 +26,31 @@ struct BackupWorld {
   int proofs = 0;
 };
 
-absl::Status Replay(BackupWorld& world, objects::ObjectStore& store, const base::Clock& clock,
-                    const archive::Timeline& timeline, const archive::Chain& chain) {
-  testing::FaultFileSystem fs;
-  replay::ReplayOptions place;
-  place.store = &store;
-  place.fs = &fs;
-  place.clock = &clock;
-  place.open_backend = [](const std::string&, const mvcc::BackendMemory&) {
-    return std::make_unique<mvcc::MemBackend>();
+SimArchiver::Setup SetupOf(BackupWorld* world) {
+  const auto on_test = [world](const absl::StatusOr<replay::Verified>& verified) {
+    EXPECT_FALSE(absl::IsDataLoss(verified.status())) << verified.status();
+    world->proofs += verified.ok() && verified->compared_at.has_value() ? 1 : 0;
   };
-  const auto verified = replay::Verify(place, timeline, chain, "/scratch");
-  world.proofs += verified.ok() && verified->compared_at.has_value() ? 1 : 0;
-  return verified.status();
+  return {world->options, world->bucket.Open(), /*fingerprint=*/1, on_test};
 }
 
-// What the daemon has for backups, and a reader of the log for the checks.
-class SimBackup final : public Attachment {
+// Also reads the log, for the checks.
+class SimBackup final : public SimArchiver {
  public:
   SimBackup(BackupWorld* world, SimMember* member)
-      : world_(*world),
-        server_(member->server()),
-        random_(base::NewSeededRandom(world->scheduler->random().Next())),
-        store_(world->bucket.Open()),
-        threads_{{world->scheduler, &member->clock()},
-                 {world->scheduler, &member->clock()},
-                 {world->scheduler, &member->clock()}},
-        source_(&server_, {&member->disk(), server::DataDir(kDataDir).WalDir(), &threads_[0]},
-                [member](uint64_t index) { member->KeepWalFrom(index); }) {
-    for (SimStrand& thread : threads_) thread.set_work_max(absl::Milliseconds(100));
-    reader_.emplace(&server_.apply_loop(), "checker", source_.index() + 1, [this] { Record(); });
-    archive::Options options = world->options;
-    options.forced_new_cluster = member->settings().flags.force_new_cluster;
-    const auto prove = [this, member](const auto& timeline, const auto& chain, const auto&) {
-      absl::Status status = Replay(world_, *store_, member->clock(), timeline, chain);
-      EXPECT_FALSE(absl::IsDataLoss(status)) << status;
-      return status;
-    };
-    archiver_.emplace(archive::Context{options, &member->strand(), &threads_[0], &threads_[1],
-                                       &threads_[2], &threads_[1], &member->clock(), random_.get(),
-                                       store_.get(), &source_, prove});
-  }
-
-  void SetPaused(bool paused) override {
-    for (SimStrand& thread : threads_) thread.SetPaused(paused);
+      : SimArchiver(world->scheduler, member, SetupOf(world)),
+        world_(*world),
+        server_(member->server()) {
+    reader_.emplace(&server_.apply_loop(), "checker", server_.applied_index() + 1,
+                    [this] { Record(); });
   }
 
  private:
   void Record() {
-    world_.revisions[source_.index()] = source_.revision();
+    world_.revisions[server_.applied_index()] = server_.store().revision();
     while (true) {
       const auto entries = reader_->Next(1 << 20);
-      if (!entries.ok()) return reader_->MoveTo(source_.index() + 1);
+      if (!entries.ok()) return reader_->MoveTo(server_.applied_index() + 1);
       if (entries->empty()) return;
       for (const raft::Entry& entry : *entries) world_.committed[entry.index] = entry;
     }
@@ -90,12 +58,7 @@ class SimBackup final : public Attachment {
 
   BackupWorld& world_;
   server::EtcdServer& server_;
-  const std::unique_ptr<base::Random> random_;
-  const std::unique_ptr<objects::ObjectStore> store_;
-  SimStrand threads_[3];
-  archive::MemberSource source_;
   std::optional<server::AppliedStream> reader_;
-  std::optional<archive::Archiver> archiver_;
 };
 
 class Backups : public Scenario {

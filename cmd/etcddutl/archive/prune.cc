@@ -1,0 +1,135 @@
+// etcddutl backup prune: deletes what no member deletes by itself.
+
+#include <algorithm>
+#include <cstdio>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/archive/commands.h"
+#include "cmd/etcddutl/output.h"
+#include "cmd/etcddutl/source.h"
+#include "cmd/etcddutl/terminal.h"
+#include "server/backup/archive/expiry.h"
+#include "server/backup/replay/base_load.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::utl {
+namespace {
+
+using archive::Timeline;
+
+// What is deleted of one timeline.
+struct Deletion {
+  const Timeline* timeline = nullptr;
+  const archive::Chain* kept = nullptr;  // null: the whole timeline goes
+  std::vector<std::string> names;
+  uint64_t bytes = 0;
+};
+
+Deletion WholeTimeline(const Timeline& timeline) {
+  return {&timeline, nullptr, archive::NamesOf(timeline), timeline.stored_bytes};
+}
+
+// The newest base from before `limit` that has passed a restore test and is still whole, or null.
+absl::StatusOr<const archive::Chain*> KeptChain(objects::ObjectStore& store,
+                                                const Timeline& timeline, absl::Time limit) {
+  for (auto chain = timeline.chains.rbegin(); chain != timeline.chains.rend(); ++chain) {
+    if (!chain->proof.has_value() || chain->base.end.time > limit) continue;
+    const absl::Status read =
+        replay::ReadBase(store, chain->base, [](std::string_view) { return absl::OkStatus(); });
+    if (read.ok()) return &*chain;
+    if (!absl::IsDataLoss(read) && !absl::IsNotFound(read)) return read;
+  }
+  return nullptr;
+}
+
+absl::StatusOr<std::vector<Deletion>> PlanExpired(const BackupFlags& flags,
+                                                  const OpenedArchive& opened) {
+  const absl::Time now = ThisMachine({}).clock->Wall();
+  std::vector<Deletion> plan;
+  for (const Timeline* timeline : opened.timelines) {
+    if (opened.catalog.IsSuperseded(*timeline)) continue;
+    const absl::Time limit = now - flags.retention.value_or(archive::RecordedRetention(*timeline));
+    ETCDD_ASSIGN_OR_RETURN(const archive::Chain* kept, KeptChain(*opened.store, *timeline, limit));
+    if (kept == nullptr) continue;
+    for (const Timeline* ancestor : archive::SupersededAncestors(opened.catalog, *timeline)) {
+      const absl::Duration retention = archive::RecordedRetention(*ancestor);
+      if (!flags.retention.has_value() && timeline->id.began > now - retention) break;
+      if (std::ranges::find(plan, ancestor, &Deletion::timeline) != plan.end()) continue;
+      plan.push_back(WholeTimeline(*ancestor));
+    }
+    Deletion deletion{timeline, kept, {}, 0};
+    for (const archive::File& file : archive::FilesBefore(*timeline, *kept)) {
+      deletion.names.push_back(file.Name());
+      deletion.bytes += file.stored_bytes;
+    }
+    if (!deletion.names.empty()) plan.push_back(std::move(deletion));
+  }
+  return plan;
+}
+
+absl::StatusOr<std::vector<Deletion>> Plan(const BackupFlags& flags, const OpenedArchive& opened) {
+  if (flags.archive.timeline.empty() || flags.retention.has_value()) {
+    return PlanExpired(flags, opened);
+  }
+  const Timeline& named = *opened.timelines.front();
+  if (std::ranges::none_of(opened.catalog.timelines, [&](const Timeline& other) {
+        return &other != &named && !other.chains.empty();
+      })) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("no other timeline of the archive can be restored, so ", named.id.Name(),
+                     " stays. Add --retention to delete only its old files"));
+  }
+  return std::vector<Deletion>{WholeTimeline(named)};
+}
+
+std::string DeletionText(const Deletion& deletion, bool is_dry_run) {
+  return absl::StrCat(
+      is_dry_run ? "would delete " : "deleted ", GroupedNumber(deletion.names.size()), " files, ",
+      ShortSize(deletion.bytes), ": ", deletion.kept == nullptr ? "all of" : "old files of",
+      " timeline ", deletion.timeline->id.Name(),
+      deletion.kept == nullptr
+          ? ""
+          : "; it stays restorable from " + replay::PositionText(deletion.kept->base.end),
+      "\n");
+}
+
+std::string DeletionJson(const Deletion& deletion) {
+  return absl::StrCat(R"({"timeline":)", JsonText(deletion.timeline->id.Name()), R"(,"files":)",
+                      deletion.names.size(), R"(,"bytes":)", deletion.bytes, R"(,"keptFrom":)",
+                      deletion.kept == nullptr ? "null" : PositionJson(deletion.kept->base.end),
+                      "}");
+}
+
+// No member deletes these, so the operator must know them.
+std::string OtherHistoriesText(const OpenedArchive& opened) {
+  const replay::Timelines last = replay::TimelinesMeant(opened.timelines, {});
+  if (last.size() < 2) return "";
+  return absl::StrCat("these timelines are of different clusters; --timeline NAME deletes one:",
+                      TimelineLines(*opened.store, last), "\n");
+}
+
+}  // namespace
+
+absl::Status BackupPrune(const BackupFlags& flags, const std::string& form) {
+  ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
+  ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
+  ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<Deletion> plan, Plan(flags, opened));
+  for (const Deletion& deletion : plan) {
+    for (const std::string& name : deletion.names) {
+      if (!flags.dry_run) ETCDD_RETURN_IF_ERROR(opened.store->Delete(name));
+    }
+    if (!is_json) std::fputs(DeletionText(deletion, flags.dry_run).c_str(), stdout);
+  }
+  const std::string text =
+      is_json
+          ? absl::StrCat(R"({"dryRun":)", flags.dry_run ? "true" : "false", R"(,"deletions":)",
+                         JsonList(plan, DeletionJson), "}\n")
+          : absl::StrCat(plan.empty() ? "nothing has expired\n" : "", OtherHistoriesText(opened));
+  std::fputs(text.c_str(), stdout);
+  return absl::OkStatus();
+}
+
+}  // namespace etcdd::utl

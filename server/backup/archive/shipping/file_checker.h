@@ -1,0 +1,45 @@
+#pragma once
+
+// Reads the bases and log files of a timeline to their ends. A restore test replays only the newest
+// chain; this finds damage in the files that earlier moments need.
+//
+// A round reads every file that this process has not read yet, and reads others again within a
+// budget, those first that were read longest ago.
+//
+// Used by one thread at a time; blocks on the store.
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "server/backup/archive/catalog.h"
+#include "server/backup/objects/object_store.h"
+
+namespace etcdd::archive {
+
+class FileChecker {
+ public:
+  struct Findings {
+    std::map<std::string, absl::Status> damaged;  // by name
+    std::set<std::string> whole_bases;
+  };
+
+  // The store outlives this object.
+  explicit FileChecker(objects::ObjectStore* store) : store_(*store) {}
+
+  // `again_bytes` counts stored bytes. Errors: the store's, and Cancelled; what was read counts.
+  absl::StatusOr<Findings> Round(const Timeline& timeline, uint64_t again_bytes,
+                                 const std::atomic<bool>& cancelled);
+
+ private:
+  absl::Status Read(const File& file, const std::atomic<bool>& cancelled);
+
+  objects::ObjectStore& store_;
+  uint64_t round_ = 0;
+  std::map<std::string, uint64_t> whole_;  // by name: the round that read it last
+};
+
+}  // namespace etcdd::archive

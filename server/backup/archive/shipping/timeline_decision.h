@@ -1,0 +1,68 @@
+#pragma once
+
+// Decides which timeline a member continues, or how it begins a new one. ResumePointFinder collects
+// the evidence.
+//
+// Pure functions.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "server/backup/archive/catalog.h"
+#include "server/backup/archive/local_record.h"
+#include "server/backup/archive/log_file.h"
+
+namespace etcdd::archive {
+
+// The newest log file of a timeline with the member's cluster id.
+struct Candidate {
+  // Whether the member's log has the same entries. kUnknown: they could not be compared.
+  enum class Finding : uint8_t { kOwn, kOther, kUnknown };
+
+  Tail tail;
+  bool by_other = false;  // another member has uploaded it
+  absl::Status damage;    // DataLoss, or OK
+  Finding finding = Finding::kUnknown;
+};
+
+// What the member's data directory says about its history.
+struct Ancestry {
+  std::optional<LocalRecord> record;
+  bool is_copy = false;    // the record was written in another directory
+  bool is_forced = false;  // --force-new-cluster
+  // The last entry of the log at the start. A copy or a forced cluster shares the entries up to
+  // here with another cluster, so it continues only a timeline that has a later request of its own.
+  uint64_t start_index = 0;
+};
+
+struct Evidence {
+  Catalog catalog;                    // its timelines need no generations and chains
+  std::vector<Candidate> candidates;  // the newest first
+  Ancestry ancestry;
+  uint64_t bootstrap_id = 0;  // 0: the member has none
+  bool awaits_bootstrap_id = false;
+  int64_t revision = 0;
+  absl::Time now;
+};
+
+struct ResumePoint {
+  // The end of this member's history in the archive; nullopt if it was not found.
+  std::optional<Tail> tail;
+  bool by_other = false;
+  // Records that the timeline lacks. Their `timeline`, `retention` and `tag` are not set.
+  std::vector<Origin> origins;
+
+  // Without a tail, these describe the generation to start.
+  Cause cause = Cause::kFirst;
+  std::optional<Tail> before_gap;  // the end of its timeline; nullopt: a new timeline
+  std::string reason;              // for the server log
+  bool awaits_bootstrap_id = false;
+};
+
+// DataLoss: a timeline that may be the member's cannot be read.
+absl::StatusOr<ResumePoint> DecideResumePoint(const Evidence& evidence);
+
+}  // namespace etcdd::archive

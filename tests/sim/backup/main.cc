@@ -1,0 +1,42 @@
+// etcdd_backup_sim: plays accidents around an archive, one run for each seed. See README.md.
+
+#include <CLI/CLI.hpp>
+#include <cstdint>
+#include <cstdio>
+#include <map>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "server/base/log.h"
+#include "tests/sim/backup/accidents.h"
+
+int main(int argc, char** argv) {
+  uint64_t first = 1;
+  uint64_t seeds = 1;
+  bool events = false;
+  bool stop_at_failure = false;
+  CLI::App app("Plays accidents around the archive of a backup");
+  app.add_option("--seed", first, "The first seed");
+  app.add_option("--seeds", seeds, "How many seeds");
+  app.add_flag("--events", events, "Print what happens, and the members' warnings");
+  app.add_flag("--stop-at-failure", stop_at_failure, "End with the first seed that fails");
+  CLI11_PARSE(app, argc, argv);
+  etcdd::base::SetLogLevel(events ? etcdd::base::LogLevel::kWarn : etcdd::base::LogLevel::kPanic);
+  std::setvbuf(stdout, nullptr, _IOLBF, 0);
+
+  std::map<std::string, int64_t> counts;
+  bool good = true;
+  for (uint64_t seed = first; seed < first + seeds && (good || !stop_at_failure); ++seed) {
+    etcdd::sim::Site site(seed, events);
+    etcdd::sim::PlayAccidents(site);
+    for (const auto& [name, count] : site.trace().probes()) counts[name] += count;
+    for (const std::string& text : site.failures()) {
+      std::puts(absl::StrCat("seed ", seed, " FAILED: ", text).c_str());
+    }
+    good &= site.failures().empty();
+  }
+  for (const auto& [name, count] : counts) {
+    if (name.starts_with("backup: ")) std::puts(absl::StrCat(count, " ", name).c_str());
+  }
+  return good && counts["backup: restore is compared"] > 0 ? 0 : 1;
+}

@@ -97,4 +97,8 @@ function(etcdd_test)
     math(EXPR ARG_TIMEOUT "4 * ${ARG_TIMEOUT}")
   endif()
   set_tests_properties(${ARG_NAME} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${ARG_TIMEOUT})
+  # No test may ask the machine's metadata service or its container's agent.
+  set_property(TEST ${ARG_NAME} PROPERTY ENVIRONMENT_MODIFICATION
+               AWS_EC2_METADATA_DISABLED=set:true AWS_CONTAINER_CREDENTIALS_FULL_URI=unset:
+               AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=unset:)
 endfunction()

@@ -53,6 +53,9 @@ def main():
     os.environ.setdefault("FAULTY_DISK_LIBRARY", str(BUILD / "tests/faulty_disk/libfaulty_disk.so"))
     os.environ.setdefault("STORE_TOOL_BINARY",
                           str(BUILD / "tests/server/backup/objects/store_tool"))
+    # No program under test may ask the machine's metadata service or its container's agent.
+    os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONTAINER_CREDENTIALS_FULL_URI="",
+                      AWS_CONTAINER_CREDENTIALS_RELATIVE_URI="")
     sys.path[:1] = [str(script.resolve().parent), str(HERE / "harness")]
     sys.argv = sys.argv[1:]
     unittest.TextTestRunner.resultclass = Result

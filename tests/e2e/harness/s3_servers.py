@@ -37,7 +37,13 @@ class S3Server:
                 "AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY,
                 "AWS_SESSION_TOKEN": "", "AWS_DEFAULT_REGION": "", "AWS_CA_BUNDLE": "",
                 "AWS_WEB_IDENTITY_TOKEN_FILE": "", "AWS_ROLE_ARN": "", "AWS_ROLE_SESSION_NAME": "",
-                "AWS_PROFILE": "", "AWS_SHARED_CREDENTIALS_FILE": os.devnull, **changes}
+                "AWS_PROFILE": "", "AWS_DEFAULT_PROFILE": "",
+                "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
+                "AWS_CONTAINER_CREDENTIALS_FULL_URI": "", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "",
+                "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "",
+                "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": "",
+                "AWS_EC2_METADATA_DISABLED": "true", "AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE": "",
+                "AWS_EC2_METADATA_SERVICE_ENDPOINT": self.endpoint, **changes}
 
 
 class Versity(S3Server):

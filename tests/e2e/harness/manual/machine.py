@@ -84,7 +84,8 @@ class Machine:
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
             pass_fds=[self._terminal],
             env={"PATH": "/usr/local/bin:/usr/sbin:/usr/bin", "HOME": str(self.home),
-                 "MACHINES": str(scratch()), "PYTHONDONTWRITEBYTECODE": "1"})
+                 "MACHINES": str(scratch()), "PYTHONDONTWRITEBYTECODE": "1",
+                 "AWS_EC2_METADATA_DISABLED": "true"})
         self.do(f"hostname {name} && ip link set lo up")
         self._network = os.readlink(f"/proc/{self._shell.pid}/ns/net")
         (scratch() / f"{name}.pid").write_text(str(self._shell.pid))

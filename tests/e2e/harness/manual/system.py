@@ -41,6 +41,7 @@ class Service:
         for file in map(pathlib.Path, self._setting("EnvironmentFile")):
             lines += file.read_text("utf-8").splitlines() if file.exists() else []
         variables = dict(line.split("=", 1) for line in lines)
+        variables.setdefault("AWS_EC2_METADATA_DISABLED", "true")
         user, = self._setting("User")
         if not os.path.exists(variables["ETCD_DATA_DIR"]):
             os.mkdir(variables["ETCD_DATA_DIR"], 0o700)

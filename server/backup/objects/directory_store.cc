@@ -2,14 +2,18 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
+#include <system_error>
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
 #include "server/backup/objects/messages.h"
 #include "server/base/disk/files.h"
+#include "server/base/log.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::objects {
@@ -18,6 +22,7 @@ namespace {
 constexpr size_t kFilePieceBytes = size_t{1} << 20;
 // Ends a listing that follows a circle of symbolic links.
 constexpr int kFolderDepthMax = 16;
+constexpr int kCannotSyncErrors[] = {EINVAL, EBADF, ENOSYS, EOPNOTSUPP};
 
 class DirectoryStore final : public ObjectStore {
  public:
@@ -78,7 +83,7 @@ class DirectoryStore final : public ObjectStore {
     const std::string path = base::JoinPath(root_, name);
     absl::Status status = fs_->RemoveFile(path);
     // Also when it is absent: an earlier call may have failed before its sync.
-    if (status.ok() || absl::IsNotFound(status)) status = fs_->SyncDir(base::ParentOf(path));
+    if (status.ok() || absl::IsNotFound(status)) status = SyncFolder(base::ParentOf(path));
     return absl::IsNotFound(status) ? CheckPresent() : Explain(status);
   }
 
@@ -175,7 +180,7 @@ class DirectoryStore final : public ObjectStore {
       // All folders: another writer may have created one, and died before its sync.
       for (std::string path = path_; path != store_->root_;) {
         path = base::ParentOf(path);
-        ETCDD_RETURN_IF_ERROR(fs.SyncDir(path));
+        ETCDD_RETURN_IF_ERROR(store_->SyncFolder(path));
       }
       return absl::OkStatus();
     }
@@ -199,6 +204,23 @@ class DirectoryStore final : public ObjectStore {
           absl::StrCat(text, "; the user of this process needs access to ", Printable(root_)));
     }
     return absl::IsDataLoss(status) ? absl::DataLossError(text) : absl::UnavailableError(text);
+  }
+
+  // Some network shares cannot sync a directory. Their server decides when a name is durable.
+  absl::Status SyncFolder(const std::string& path) {
+    absl::Status status = fs_->SyncDir(path);
+    // The file system gives these no code of their own, only the system's text.
+    const auto is_cause = [&status](int error) {
+      return absl::EndsWith(status.message(), ": " + std::system_category().message(error));
+    };
+    if (status.ok() || !std::ranges::any_of(kCannotSyncErrors, is_cause)) return status;
+    if (!warned_of_sync_.exchange(true)) {
+      ETCDD_LOG(kWarn,
+                "the backup's file system cannot sync directories; if its server loses power, the "
+                "newest files may be lost",
+                {base::LogField(status)});
+    }
+    return absl::OkStatus();
   }
 
   absl::Status CheckPresent() {
@@ -229,7 +251,7 @@ class DirectoryStore final : public ObjectStore {
     ETCDD_RETURN_IF_ERROR(Explain(fs_->CreateDirs(unfinished_)));
     for (std::string path = unfinished_; path != existing;) {
       path = base::ParentOf(path);
-      ETCDD_RETURN_IF_ERROR(Explain(fs_->SyncDir(path)));
+      ETCDD_RETURN_IF_ERROR(Explain(SyncFolder(path)));
     }
     return CheckPresent();
   }
@@ -276,6 +298,7 @@ class DirectoryStore final : public ObjectStore {
   const std::shared_ptr<base::FileSystem> fs_;
   const std::shared_ptr<const base::Clock> clock_;
   std::atomic<bool> marked_ = false;  // the folder `unfinished_` was seen
+  std::atomic<bool> warned_of_sync_ = false;
   std::atomic<bool> cancelled_ = false;
   absl::Mutex mu_;
   const std::unique_ptr<base::Random> random_ ABSL_PT_GUARDED_BY(mu_);

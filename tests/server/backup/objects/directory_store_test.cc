@@ -64,6 +64,17 @@ TEST_F(DirectoryStoreTest, AFailedWriteLeavesNothingEvenIfTheCallerGoesOn) {
   EXPECT_THAT(store->Check(Access::kWrite), FailsWith(StatusCode::kUnavailable, "No space"));
 }
 
+TEST_F(DirectoryStoreTest, ListsAndDeletesOnAFullVolumeAndThenWritesAgain) {
+  ASSERT_THAT(Open()->Put("a/old", Pattern(2000)), Succeeds());
+  fs_->SetCapacity(fs_->used_bytes());
+  const auto store = Open();
+  EXPECT_THAT(store->Put("a/new", "1"), FailsWith(StatusCode::kUnavailable, "No space"));
+  EXPECT_EQ(store->List("").value().size(), 1U);
+  EXPECT_THAT(store->RemoveAbandoned(absl::ZeroDuration()), Succeeds());
+  EXPECT_THAT(store->Delete("a/old"), Succeeds());
+  EXPECT_THAT(store->Put("a/new", "1"), Succeeds());
+}
+
 TEST_F(DirectoryStoreTest, AnUnmountedDirectoryIsAnErrorAndIsNotWrittenTo) {
   const auto store = Open();
   ASSERT_THAT(store->Put("a", "1"), Succeeds());
@@ -94,6 +105,30 @@ TEST_F(DirectoryStoreTest, ReadsACopyWithoutTheMarkAndDoesNotChangeIt) {
   EXPECT_THAT(Open()->Check(Access::kRead), Succeeds());
   EXPECT_EQ(Open()->Get("a", kAnySize).value(), "1");
   EXPECT_EQ(fs_->changes(), changes);
+}
+
+TEST_F(DirectoryStoreTest, WorksWhereFoldersCannotBeSyncedButNotWhereASyncFails) {
+  for (const char* cause : {"Invalid argument", "Operation not supported"}) {
+    fs_ = std::make_shared<testing::FaultFileSystem>();
+    fs_->Inject({.op = FileOp::kSyncDir,
+                 .for_ever = true,
+                 .error = absl::InternalError(std::string("fsync /mnt: ") + cause)});
+    const auto store = Open();
+    EXPECT_THAT(store->Check(Access::kWrite), Succeeds());
+    EXPECT_THAT(store->Put("a/b", "1"), Succeeds());
+    EXPECT_THAT(store->Delete("a/b"), Succeeds());
+  }
+  fs_->ClearFaults();
+  fs_->Inject({.op = FileOp::kSyncDir});
+  EXPECT_THAT(Open()->Put("a/b", "1"), FailsWith(StatusCode::kUnavailable, "Input/output error"));
+}
+
+// The real file system's text for EINVAL, which the store relies on. /proc cannot be synced.
+TEST_F(DirectoryStoreTest, KnowsTheErrorOfARealFolderThatCannotBeSynced) {
+  const absl::Status real = base::NewPosixFileSystem()->SyncDir("/proc");
+  ASSERT_FALSE(real.ok());
+  fs_->Inject({.op = FileOp::kSyncDir, .for_ever = true, .error = real});
+  EXPECT_THAT(Open()->Put("a", "1"), Succeeds());
 }
 
 TEST_F(DirectoryStoreTest, AFolderThatCannotBeReadFailsTheListing) {

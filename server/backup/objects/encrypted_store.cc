@@ -6,12 +6,16 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "server/backup/objects/digests.h"
 #include "server/backup/objects/messages.h"
+#include "server/backup/objects/typed_text.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 
@@ -287,9 +291,14 @@ class EncryptedStore final : public ObjectStore {
     std::string header;
     ETCDD_RETURN_IF_ERROR(reader.Read(kHeaderBytes, &header));
     if (key_.has_value()) {
-      ETCDD_RETURN_IF_ERROR(CheckHeader(header, *key_, name));
-      return std::make_unique<OpeningReader>(
-          std::move(reader), PieceCipher(*key_, header, name, /*seals=*/false), name);
+      const EncryptionKey untrimmed{key_->untrimmed_secret};
+      const bool is_untrimmed =
+          !untrimmed.secret.empty() && CheckHeader(header, untrimmed, name).ok();
+      if (is_untrimmed) writes_untrimmed_ = true;
+      const EncryptionKey& key = is_untrimmed ? untrimmed : *key_;
+      ETCDD_RETURN_IF_ERROR(CheckHeader(header, key, name));
+      return std::make_unique<OpeningReader>(std::move(reader),
+                                             PieceCipher(key, header, name, /*seals=*/false), name);
     }
     if (header.starts_with(kMagic)) {
       return absl::FailedPreconditionError(
@@ -302,10 +311,11 @@ class EncryptedStore final : public ObjectStore {
   absl::StatusOr<std::unique_ptr<ObjectWriter>> NewWriter(std::string_view name) override {
     ETCDD_ASSIGN_OR_RETURN(auto writer, store_->NewWriter(name));
     if (!key_.has_value()) return writer;
-    const std::string header = NewHeader(*key_);
+    const EncryptionKey key{writes_untrimmed_ ? key_->untrimmed_secret : key_->secret};
+    const std::string header = NewHeader(key);
     ETCDD_RETURN_IF_ERROR(writer->Append(header));
     return std::make_unique<SealingWriter>(std::move(writer),
-                                           PieceCipher(*key_, header, name, /*seals=*/true));
+                                           PieceCipher(key, header, name, /*seals=*/true));
   }
 
   absl::Status Check(Access access) override { return store_->Check(access); }
@@ -317,7 +327,21 @@ class EncryptedStore final : public ObjectStore {
  private:
   const std::unique_ptr<ObjectStore> store_;
   const std::optional<EncryptionKey> key_;
+  std::atomic<bool> writes_untrimmed_ = false;
 };
+
+// The lines of a key of text, without what an editor or a paste adds. In a key of raw bytes every
+// byte counts, so that gives nothing.
+std::string TrimmedKey(std::string_view text) {
+  const std::string plain = WithoutByteOrderMark(text);
+  std::string key;
+  for (absl::string_view line : absl::StrSplit(plain, '\n', absl::SkipWhitespace())) {
+    line = absl::StripAsciiWhitespace(line);
+    if (!std::all_of(line.begin(), line.end(), absl::ascii_isprint)) return "";
+    absl::StrAppend(&key, key.empty() ? "" : "\n", line);
+  }
+  return key;
+}
 
 }  // namespace
 
@@ -334,11 +358,13 @@ absl::StatusOr<EncryptionKey> ReadKeyFile(base::FileSystem& fs, const std::strin
                                                    kKeyFileBytesMin, " to ", kKeyFileBytesMax,
                                                    " bytes; make one with: openssl rand -hex 32"));
   }
+  const std::string trimmed = TrimmedKey(text);
   // An editor or a secret store may add or drop the end of the line.
   while (text.size() > kKeyFileBytesMin && (text.back() == '\n' || text.back() == '\r')) {
     text.pop_back();
   }
-  return EncryptionKey{Sha256(text)};
+  if (trimmed.size() < kKeyFileBytesMin || trimmed == text) return EncryptionKey{Sha256(text)};
+  return EncryptionKey{Sha256(trimmed), Sha256(text)};
 }
 
 std::unique_ptr<ObjectStore> NewEncryptedStore(std::unique_ptr<ObjectStore> store,

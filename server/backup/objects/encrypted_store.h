@@ -19,8 +19,12 @@ namespace etcdd::objects {
 
 struct EncryptionKey {
   std::string secret;  // 32 bytes
+  // The secret that earlier releases made of the same file, with its blanks; empty if it is the
+  // same. It opens their objects, and a store that has met one goes on writing with it.
+  std::string untrimmed_secret = {};
 };
 
+// Blanks, line ends and a byte order mark around a key of text do not count.
 // InvalidArgument when the file cannot be read, or has too few or too many bytes.
 absl::StatusOr<EncryptionKey> ReadKeyFile(base::FileSystem& fs, const std::string& path);
 

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "server/backup/objects/digests.h"
 #include "tests/server/backup/objects/matchers.h"
 #include "tests/server/backup/objects/memory_store.h"
 #include "tests/support/fault_file_system.h"
@@ -89,6 +90,37 @@ TEST_F(EncryptedStoreTest, AFailingStoreIsNoDamage) {
     return ++reads == 20 ? Fault::kUnavailable : Fault::kNone;
   });
   EXPECT_THAT(store_->Get("a", kAnySize).status(), FailsWith(StatusCode::kUnavailable, ""));
+}
+
+EncryptionKey KeyOfFile(const std::string& text) {
+  testing::FaultFileSystem fs;
+  EXPECT_THAT(fs.Open("/key", base::OpenMode::kTruncate).value()->WriteAt(0, text), Succeeds());
+  return ReadKeyFile(fs, "/key").value();
+}
+
+TEST_F(EncryptedStoreTest, AKeyThatWasPastedOrSavedElsewhereIsTheSameKey) {
+  const std::string key(64, 'f');
+  std::string utf16 = "\xff\xfe";
+  for (const char c : key + "\r\n") utf16 += {c, '\0'};
+  for (const std::string& text :
+       {key + " \n", "\n\t " + key, key + "\r\n \r\n", "\xef\xbb\xbf" + key + "\r\n", utf16}) {
+    EXPECT_THAT(NewEncryptedStore(bucket_.Open(), KeyOfFile(text))->Put("a", text), Succeeds());
+    const auto plain = NewEncryptedStore(bucket_.Open(), EncryptionKey{Sha256(key)});
+    EXPECT_EQ(plain->Get("a", kAnySize).value_or(""), text);
+  }
+  EXPECT_EQ(KeyOfFile(key + "\r\nf=\r\n").secret, Sha256(key + "\nf="));
+  const std::string raw = " \x80" + key + " ";
+  EXPECT_EQ(KeyOfFile(raw).secret, Sha256(raw));
+}
+
+TEST_F(EncryptedStoreTest, AnArchiveWhoseKeyIncludesBlanksIsReadAndContinuedWithThem) {
+  const std::string text = std::string(64, 'f') + " ";
+  const auto earlier = NewEncryptedStore(bucket_.Open(), EncryptionKey{Sha256(text)});
+  ASSERT_THAT(earlier->Put("a", "1"), Succeeds());
+  const auto store = NewEncryptedStore(bucket_.Open(), KeyOfFile(text + "\n"));
+  EXPECT_EQ(store->Get("a", kAnySize).value_or(""), "1");
+  ASSERT_THAT(store->Put("b", "2"), Succeeds());
+  EXPECT_EQ(earlier->Get("b", kAnySize).value_or(""), "2");
 }
 
 TEST(KeyFile, NeedsEnoughBytesAndIgnoresTheEndOfTheLine) {

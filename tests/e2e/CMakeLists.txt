@@ -108,7 +108,9 @@ etcdd_e2e_test(NAME repair_members_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME repair_mixed_test TIMEOUT 1800 LABELS long)
 
 # stores/
+etcdd_e2e_test(NAME s3_credentials_test TIMEOUT 300)
 etcdd_e2e_test(NAME s3_faults_test TIMEOUT 300)
+etcdd_e2e_test(NAME s3_programs_test TIMEOUT 300)
 etcdd_e2e_test(NAME s3_server_test TIMEOUT 1800 LABELS long)
 
 # memory/

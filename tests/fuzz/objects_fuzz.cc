@@ -27,7 +27,8 @@ bool FuzzStoreUrl(std::string_view input) {
 bool FuzzS3Documents(std::string_view input) {
   return ParseServiceError(input).has_value() || ParseObjectPage(input).ok() ||
          ParseUploadPage(input).ok() || ParseUploadId(input).ok() || CheckCompletion(input).ok() ||
-         ParseAssumedRole(input).ok() || !ParseSharedFile(input, "default").access_key.empty();
+         ParseAssumedRole(input).ok() || ParseRoleJson(input).ok() ||
+         !ParseSharedFile(input, "default").access_key.empty();
 }
 
 // The input as a stored object, as the bytes of one, and as a change to that one.

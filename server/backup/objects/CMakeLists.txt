@@ -18,6 +18,7 @@ etcdd_library(
     s3/documents.cc
     s3/http_client.cc
     s3/refusal.cc
+    s3/role_service.cc
     s3/s3_store.cc
     s3/settings.cc
     s3/signature.cc
@@ -34,11 +35,13 @@ etcdd_library(
     s3/documents.h
     s3/http_client.h
     s3/refusal.h
+    s3/role_service.h
     s3/s3_store.h
     s3/settings.h
     s3/signature.h
     s3/transfers.h
     store_url.h
+    typed_text.h
   DEPENDS
     etcdd_base
   PRIVATE_DEPENDS

@@ -47,7 +47,7 @@ class ObjectReader {
   virtual absl::StatusOr<std::string_view> Next() = 0;
 };
 
-// Holds one part of an upload in memory: 8 MiB, more only in objects above 15 GiB.
+// Holds one part of an upload in memory: StoreOptions::part_bytes.
 // A writer that is destroyed without Commit leaves no object.
 class ObjectWriter {
  public:
@@ -62,7 +62,7 @@ class ObjectWriter {
 
 enum class Access {
   kRead,   // list and read
-  kWrite,  // write and delete, too
+  kWrite,  // write new objects, too
 };
 
 class ObjectStore {
@@ -70,7 +70,8 @@ class ObjectStore {
   virtual ~ObjectStore() = default;
 
   // Tries what `access` needs, and says what is missing. With kWrite it creates the directory of
-  // a new store, so it must succeed once before the first write.
+  // a new store, so it must succeed once before the first write. A store that refuses to delete or
+  // to overwrite passes.
   virtual absl::Status Check(Access access) = 0;
 
   // All objects whose names begin with `prefix` and are greater than `after`, in the order of
@@ -112,6 +113,11 @@ struct StoreOptions {
   int attempts_max = 5;
   // A request to S3 fails when no byte moves for this long.
   absl::Duration stall_timeout = absl::Seconds(30);
+  // Beyond `attempts_max`, a request is repeated for this long while S3 is overloaded or cannot be
+  // reached, and the log says so. An endpoint that has never answered gets no such time.
+  absl::Duration retry_time = absl::Minutes(5);
+  // The size of each part of an upload to S3 but the last. An object has at most 10,000 parts.
+  size_t part_bytes = size_t{8} << 20;
 };
 
 // Opens file:///PATH or s3://BUCKET/PREFIX; see docs/reference/backup-stores.md. It reads the

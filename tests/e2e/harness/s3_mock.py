@@ -1,10 +1,12 @@
-"""S3 and STS in this process, on loopback, with faults. It checks signatures and checksums.
+"""S3 and the services that give a role's credentials, in this process, on loopback, with faults. It
+checks signatures and checksums.
 
     mock = S3Mock()
     mock.fail("put", error(503, "SlowDown"), times=2)
     mock.choose = lambda request: random.choice([None, None, DROP, LOSE_ANSWER])
 
-A request's kind is list, get, put, delete, begin, part, complete, abort, uploads or sts.
+A request's kind is list, get, put, delete, begin, part, complete, abort, uploads, sts, agent (of a
+container, at AGENT_PATH) or metadata (of an instance).
 """
 
 import base64
@@ -13,6 +15,7 @@ import dataclasses
 import hashlib
 import hmac
 import http.server
+import json
 import re
 import ssl
 import sys
@@ -25,6 +28,8 @@ from xml.etree import ElementTree
 from xml.sax.saxutils import escape
 
 from s3_servers import ACCESS_KEY, BUCKET, SECRET_KEY, S3Server
+
+AGENT_PATH = "/v1/credentials"
 
 
 @dataclasses.dataclass
@@ -82,7 +87,15 @@ def _moment(seconds: float) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(seconds))
 
 
-def _kind(method: str, key: str, query: dict[str, str]) -> str:
+def _metadata_of(request: Request) -> dict[str, str]:
+    return {n: v for n, v in request.headers.items() if n.startswith("x-amz-meta-")}
+
+
+def _kind(method: str, path: str, key: str, query: dict[str, str]) -> str:
+    if path == AGENT_PATH:
+        return "agent"
+    if path.startswith("/latest/"):
+        return "metadata"
     if "uploads" in query:
         return "begin" if method == "POST" else "uploads"
     if "uploadId" in query:
@@ -106,7 +119,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         if not is_virtual:
             bucket, _, key = key.partition("/")
         body = self.rfile.read(int(headers.get("content-length", 0)))
-        return Request(_kind(self.command, key, query), bucket, key, query, headers, body)
+        return Request(_kind(self.command, path, key, query), bucket, key, query, headers, body)
 
     def _serve(self) -> None:
         mock = self.server.mock
@@ -155,7 +168,11 @@ class S3Mock(S3Server):
         self.keys = {ACCESS_KEY: (SECRET_KEY, "")}  # with their secret key and session token
         self.web_token = "web.identity+token"
         self.role_seconds = 3600
+        self.instance_role = "backup+role@etcd"  # empty: the instance has none
+        self.part_bytes_min = 5 << 20
+        self.versioned = False  # whether answers name a version, as with Object Lock
         self.healed = threading.Event()
+        self._sessions: set[str] = set()  # of the metadata service
         self._metadata: dict[str, dict[str, str]] = {}
         self._planned: dict[str, list[Fault]] = collections.defaultdict(list)
         self._lock = threading.RLock()
@@ -198,6 +215,11 @@ class S3Mock(S3Server):
         with self._lock:
             if request.kind == "sts":
                 return self._sts(request)
+            if request.kind == "agent":
+                known = request.headers.get("authorization") == self.web_token
+                return self._role_as_json() if known else Answer(400, str(request.headers).encode())
+            if request.kind == "metadata":
+                return self._instance(method, target, request)
             if refusal := self._check(method, target, request):
                 return refusal
             if request.bucket != BUCKET:
@@ -233,15 +255,36 @@ class S3Mock(S3Server):
             return error(400, "BadDigest")
         return None
 
+    def _new_role(self, token_field: str) -> dict[str, str]:
+        key, secret, token = (uuid.uuid4().hex for _ in range(3))
+        self.keys[key] = (secret, token)
+        return {"AccessKeyId": key, "SecretAccessKey": secret, token_field: token,
+                "Expiration": _moment(time.time() + self.role_seconds)}
+
+    def _role_as_json(self) -> Answer:
+        return Answer(body=json.dumps(self._new_role("Token"), indent=2).encode())
+
+    def _instance(self, method: str, target: str, request: Request) -> Answer:
+        """Version 2 alone: each GET needs the token of a session."""
+        if (method, target) == ("PUT", "/latest/api/token"):
+            seconds = int(request.headers.get("x-aws-ec2-metadata-token-ttl-seconds", 0))
+            if not 0 < seconds <= 21600:
+                return Answer(400)
+            self._sessions.add(session := uuid.uuid4().hex + "==")
+            return Answer(body=session.encode())
+        if method != "GET" or request.headers.get("x-aws-ec2-metadata-token") not in self._sessions:
+            return Answer(401)
+        role = target.removeprefix("/latest/meta-data/iam/security-credentials/")
+        if not self.instance_role or role not in ("", self.instance_role):
+            return Answer(404)
+        return self._role_as_json() if role else Answer(body=self.instance_role.encode())
+
     def _sts(self, request: Request) -> Answer:
         form = dict(urllib.parse.parse_qsl(request.body.decode()))
         if form["WebIdentityToken"] != self.web_token:
             return _document(_xml("ErrorResponse", _xml(
                 "Error", Code="InvalidIdentityToken", Message=form["WebIdentityToken"])), 400)
-        key, secret, token = (uuid.uuid4().hex for _ in range(3))
-        self.keys[key] = (secret, token)
-        given = _xml("Credentials", AccessKeyId=key, SecretAccessKey=secret, SessionToken=token,
-                     Expiration=_moment(time.time() + self.role_seconds))
+        given = _xml("Credentials", **self._new_role("SessionToken"))
         return _document(_xml(form["Action"] + "Response", _xml(form["Action"] + "Result", given)))
 
     def _list(self, request: Request) -> Answer:
@@ -266,11 +309,12 @@ class S3Mock(S3Server):
         piece = data[first:last + 1]
         return Answer(206, piece, {
             "ETag": f'"{hash(data)}"', **self._metadata.get(request.key, {}),
+            **({"x-amz-version-id": "1"} if self.versioned else {}),
             "Content-Range": f"bytes {first}-{first + len(piece) - 1}/{len(data)}"})
 
     def _put(self, request: Request) -> Answer:
         self.objects[request.key] = request.body
-        self._metadata.pop(request.key, None)
+        self._metadata[request.key] = _metadata_of(request)
         return Answer(headers={"ETag": _etag(request.body)})
 
     def _delete(self, request: Request) -> Answer:
@@ -279,8 +323,7 @@ class S3Mock(S3Server):
 
     def _begin(self, request: Request) -> Answer:
         name = "+" + uuid.uuid4().hex
-        metadata = {n: v for n, v in request.headers.items() if n.startswith("x-amz-meta-")}
-        self.uploads[name] = Upload(request.key, metadata, time.time(), {})
+        self.uploads[name] = Upload(request.key, _metadata_of(request), time.time(), {})
         return _document(_xml("InitiateMultipartUploadResult", UploadId=name))
 
     def _part(self, request: Request) -> Answer:
@@ -295,8 +338,10 @@ class S3Mock(S3Server):
         if listed != [(number, _etag(data)) for number, data in sorted(upload.parts.items())]:
             return error(400, "InvalidPart")
         parts = [upload.parts[number] for number, _ in listed]
-        if any(len(part) < 5 << 20 for part in parts[:-1]):
+        if any(len(part) < self.part_bytes_min for part in parts[:-1]):
             return error(400, "EntityTooSmall")
+        if len(set(map(len, parts[:-1]))) > 1 or len(parts[-1]) > len(parts[0]):  # as R2 does
+            return error(400, "InvalidPart", "All non-trailing parts must have the same length.")
         self.objects[upload.key] = b"".join(parts)
         self._metadata[upload.key] = upload.metadata
         del self.uploads[request.query["uploadId"]]

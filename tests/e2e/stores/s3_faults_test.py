@@ -1,17 +1,16 @@
-"""The store against a server of S3 that fails, and its credentials."""
+"""The store against a server of S3 that fails or is locked."""
 
 import os
+import time
 import unittest
 from pathlib import Path
 
 import certificates
 import s3_mock
-import s3_servers
 import store_case
 from s3_mock import CUT, DROP, HALF, HANG, LOSE_ANSWER, Answer, error
 
 LONG = os.urandom(store_case.PART_BYTES + 5)
-NO_KEYS = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
 
 
 class MockTest(store_case.StoreTest):
@@ -40,6 +39,13 @@ class SoundServerTest(store_case.OnEveryServer, MockTest):
         self.assert_ok(store.write("a", LONG * 10))
         self.assert_reads(store, "a", LONG * 10)
         self.assertLess(peak_bytes() - before, 5 * len(LONG))
+
+    def test_thousands_of_parts_have_one_size(self):
+        self.server.part_bytes_min = 16
+        store, data = self.store(part_bytes=16), LONG[:16 * 2010 + 1]
+        self.assert_ok(store.write("a", data))
+        self.assertEqual(self.server.counts["part"], 2011)
+        self.assert_reads(store, "a", data)
 
     def test_tls_needs_a_trusted_certificate_with_the_right_name(self):
         authority = certificates.Authority(self.scratch)
@@ -129,7 +135,7 @@ class FaultsTest(MockTest):
     def test_the_check_names_what_is_missing(self):
         store = self.store()
         for kind, action in (("list", "s3:ListBucket"), ("put", "s3:PutObject"),
-                             ("get", "s3:GetObject"), ("delete", "s3:DeleteObject")):
+                             ("get", "s3:GetObject")):
             self.server.fail(kind, error(403, "AccessDenied"))
             self.assert_error(store.call("check", "write"), "PERMISSION_DENIED", action)
         moved = error(301, "PermanentRedirect")
@@ -152,52 +158,75 @@ class FaultsTest(MockTest):
         self.assertEqual(store.process.returncode, 0)
 
 
-class CredentialsTest(MockTest):
-    def web_identity(self):
-        self.token = self.scratch / "token"
-        self.token.write_text(self.server.web_token + "\n")
-        return self.store(variables={**NO_KEYS, "AWS_WEB_IDENTITY_TOKEN_FILE": str(self.token),
-                                     "AWS_ROLE_ARN": "arn:aws:iam::1:role/backup"})
+class LongOutageTest(MockTest):
+    def test_a_download_outlasts_more_failures_than_attempts_and_keeps_its_pieces(self):
+        self.server.objects["etcd/a"] = LONG
+        for fault in None, error(503, "SlowDown"), Answer(500), CUT, DROP, CUT:
+            self.server.fail("get", fault)
+        self.assert_reads(self.store(retry_seconds=300), "a", LONG)
+        self.assertEqual(self.server.counts["get"], 3 + 5)
 
-    def test_the_shared_file_can_change_while_the_store_runs(self):
-        file = self.scratch / "credentials"
-        store = self.store(variables={**NO_KEYS, "AWS_SHARED_CREDENTIALS_FILE": str(file),
-                                      "AWS_PROFILE": "backup"})
-        self.assert_error(store.call("check", "read"), "PERMISSION_DENIED", "no credentials")
-        self.assertEqual(self.server.counts, {})
-        file.write_text(f"[backup]\r\naws_access_key_id = {s3_servers.ACCESS_KEY}\r\n"
-                        f"aws_secret_access_key={s3_servers.SECRET_KEY}\r\n"
-                        "[default]\naws_access_key_id = other\n")
-        self.assert_ok(store.call("check", "write"))
+    def test_the_wait_ends(self):
+        self.server.choose = lambda _: error(503, "SlowDown")
+        begun = time.monotonic()
+        self.assert_error(self.store(retry_seconds=2).read("a"), "UNAVAILABLE", "SlowDown")
+        self.assertGreaterEqual(time.monotonic() - begun, 2)
 
-    def test_a_session_token_is_sent_and_not_shown(self):
-        store = self.store(variables={"AWS_SESSION_TOKEN": "hush+hush"})
-        result = store.call("check", "read")
-        self.assert_error(result, "PERMISSION_DENIED", "not valid: ***")
-        self.server.keys[s3_servers.ACCESS_KEY] = (s3_servers.SECRET_KEY, "hush+hush")
-        self.assert_ok(store.call("check", "write"))
-
-    def test_a_web_identity_is_kept_until_it_is_called_expired(self):
-        store = self.web_identity()
-        self.server.fail("sts", Answer(503))
-        self.assert_ok(store.call("check", "write"))
-        self.assertEqual(self.server.counts["sts"], 2)
-        self.server.web_token = "the next token"
-        self.server.fail("list", error(400, "ExpiredToken"))
-        self.assert_error(store.call("check", "read"), "PERMISSION_DENIED", "IdentityToken: ***")
-        self.token.write_text(self.server.web_token)
+    def test_a_mistake_is_not_waited_for(self):
+        store = self.store(retry_seconds=3600)
+        for fault in DROP, Answer(200, b"<html>Welcome</html>"):  # the endpoint is no S3
+            self.server.choose = lambda _, fault=fault: fault
+            self.assert_error(store.call("check", "read"), "UNAVAILABLE")
+        self.server.heal()
         self.assert_ok(store.call("check", "read"))
+        for fault, attempts in ((error(403, "InvalidAccessKeyId"), 1),
+                                (error(404, "NoSuchBucket"), 1), (HALF, 5)):
+            self.server.counts.clear()
+            self.server.choose = lambda _, fault=fault: fault
+            self.assertNotEqual(store.call("check", "read"), ["OK"])
+            self.assertEqual(self.server.counts["list"], attempts)
 
-    def test_a_web_identity_is_renewed_by_its_time(self):
-        self.server.role_seconds = 2
-        store = self.web_identity()
 
-        def key_in_use():
-            self.assert_ok(store.call("check", "read"))
-            return self.server.last.headers["x-amz-security-token"]
+class LockedBucketTest(MockTest):
+    def lock(self, refusal):
+        self.server.choose = lambda request: (
+            refusal if request.kind == "delete"
+            or request.kind == "put" and request.key in self.server.objects else None)
 
-        first = key_in_use()
-        self.until("new credentials", lambda: key_in_use() != first)
+    def test_every_check_passes_and_one_object_stays(self):
+        for refusal in error(403, "AccessDenied"), error(409, "ObjectLockedByBucketPolicy"):
+            self.server.objects.clear()
+            self.lock(refusal)
+            for _ in range(3):
+                self.assert_ok(self.store().call("check", "write"))
+            self.assertEqual(list(self.server.objects), ["etcd/.probe"])
+            self.assert_error(self.store().call("delete", "a"), "PERMISSION_DENIED")
+        self.server.heal()
+        self.assert_ok(self.store().call("check", "write"))
+        self.assertEqual(self.server.objects, {})
+
+    def test_checks_leave_one_version_and_no_delete_marker(self):
+        self.server.versioned = True
+        for _ in range(3):
+            self.assert_ok(self.store().call("check", "write"))
+        self.assertEqual((self.server.counts["put"], self.server.counts["delete"]), (1, 0))
+
+    def test_the_check_passes_when_another_member_is_quicker(self):
+        def other_member(request):
+            if request.kind != "put":
+                return None
+            self.server.objects[request.key] = b"probe"
+            return error(403, "AccessDenied")
+
+        self.server.choose = other_member
+        self.assert_ok(self.store().call("check", "write"))
+
+    def test_a_write_whose_answer_is_lost_counts_and_an_overwrite_does_not(self):
+        self.lock(error(403, "AccessDenied"))
+        self.server.fail("put", LOSE_ANSWER)
+        store = self.store()
+        self.assert_ok(store.write("a", b"1"))
+        self.assert_error(store.write("a", b"2"), "PERMISSION_DENIED")
 
 
 if __name__ == "__main__":

@@ -8,15 +8,18 @@ from pathlib import Path
 import case
 
 PART_BYTES = 8 << 20
+NO_KEYS = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
 
 
 class Store:
     """store_tool.cc has the commands."""
 
-    def __init__(self, url, environment, scratch, key_file="", stall_seconds=60):
+    def __init__(self, url, environment, scratch, key_file="", stall_seconds=60, retry_seconds=0,
+                 part_bytes=PART_BYTES):
         self.file = Path(scratch, "object")
+        options = key_file, stall_seconds, retry_seconds, part_bytes
         self.process = subprocess.Popen(
-            [os.environ["STORE_TOOL_BINARY"], url, str(key_file), str(stall_seconds)],
+            [os.environ["STORE_TOOL_BINARY"], url, *map(str, options)],
             env={**os.environ, **environment}, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             encoding="utf-8")
 

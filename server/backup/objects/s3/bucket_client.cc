@@ -9,6 +9,7 @@
 #include "server/backup/objects/messages.h"
 #include "server/backup/objects/s3/documents.h"
 #include "server/backup/objects/s3/refusal.h"
+#include "server/base/log.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::objects {
@@ -17,6 +18,9 @@ namespace {
 // The pause before another attempt is random below a bound, which doubles between these.
 constexpr uint64_t kPauseBoundMillisecondsMin = 100;
 constexpr uint64_t kPauseBoundMillisecondsMax = 5000;
+// When the log first says that a request waits, and how often after that.
+constexpr absl::Duration kFirstNoticeAfter = absl::Seconds(1);
+constexpr absl::Duration kNoticeInterval = absl::Seconds(30);
 
 HttpRequest Address(const Endpoint& bucket, const BucketRequest& request) {
   HttpRequest http{.method = request.method,
@@ -40,23 +44,39 @@ HttpRequest Address(const Endpoint& bucket, const BucketRequest& request) {
 
 BucketClient::BucketClient(S3Settings settings, const StoreOptions& options)
     : settings_(std::move(settings)),
-      attempts_max_(options.attempts_max),
+      options_(options),
       http_(clock_.get(), settings_.ca_file, options.stall_timeout),
       credentials_(settings_.credentials, fs_.get(), clock_.get(), &http_) {}
 
 absl::Status BucketClient::Call(const BucketRequest& request,
                                 absl::FunctionRef<absl::Status(HttpAnswer&)> accept) {
+  const absl::Duration begun = clock_->Monotonic();
+  absl::Duration notice_after = kFirstNoticeAfter;
   uint64_t bound = kPauseBoundMillisecondsMin;
+  int other_failures = 0;  // those that are no outage
   for (int attempt = 1;; ++attempt) {
     bool expired = false;
     absl::StatusOr<HttpAnswer> answer = Attempt(request, &expired);
-    const absl::Status status = answer.ok() ? accept(*answer) : answer.status();
-    if (status.ok()) return absl::OkStatus();
-    const bool may_pass = absl::IsUnavailable(status) || (expired && credentials_.Expire());
-    if (!may_pass || attempt >= attempts_max_) {
-      const std::string name =
-          request.key.empty() ? "" : "/" + Printable(request.key.substr(settings_.prefix.size()));
-      return Within(absl::StrCat(request.action, " on ", settings_.description, name), status);
+    absl::Status status = answer.ok() ? accept(*answer) : answer.status();
+    if (status.ok()) {
+      answered_ = true;
+      return status;
+    }
+    const std::string name =
+        request.key.empty() ? "" : "/" + Printable(request.key.substr(settings_.prefix.size()));
+    status = Within(absl::StrCat(request.action, " on ", settings_.description, name), status);
+    if (!absl::IsUnavailable(status) && !(expired && credentials_.Expire())) return status;
+
+    const absl::Duration waited = clock_->Monotonic() - begun;
+    const bool is_outage = answered_ && absl::IsUnavailable(answer.status());
+    if (!is_outage && ++other_failures >= options_.attempts_max) return status;
+    if (waited >= options_.retry_time) {
+      if (attempt >= options_.attempts_max) return status;
+    } else if (is_outage && waited >= notice_after) {
+      notice_after = waited + kNoticeInterval;
+      const absl::Duration left = absl::Ceil(options_.retry_time - waited, absl::Seconds(1));
+      ETCDD_LOG(kWarn, "the store is unavailable; waiting and trying again",
+                {{"giving-up-in", base::LogDuration(left)}, base::LogField(status)});
     }
     ETCDD_RETURN_IF_ERROR(http_.Pause(absl::Milliseconds(NextRandom() % bound)));
     bound = std::min(2 * bound, kPauseBoundMillisecondsMax);
@@ -78,6 +98,7 @@ absl::StatusOr<HttpAnswer> BucketClient::Attempt(const BucketRequest& request, b
   if (request.headers.contains("range") && (succeeded || answer.status == 416)) return answer;
   const std::optional<ServiceError> error = ParseServiceError(answer.body);
   if (succeeded && !error.has_value()) return answer;
+  if (error.has_value() || answer.status >= 500 || answer.status == 429) answered_ = true;
   *expired = error.has_value() && error->code == "ExpiredToken";
   return ExplainRefusal(
       answer, error.value_or(ServiceError{}),

@@ -2,6 +2,7 @@
 
 // Requests to one bucket: signed, checked, and repeated while the failure may pass. Thread-safe.
 
+#include <atomic>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -34,13 +35,15 @@ class BucketClient {
   BucketClient(S3Settings settings, const StoreOptions& options);
 
   // `accept` gets each answer that is not an error, and may take its body. If it returns
-  // Unavailable, the request is repeated. NotFound: no such key, or no such upload.
+  // Unavailable, the request is repeated, but not for StoreOptions::retry_time. NotFound: no such
+  // key, or no such upload.
   absl::Status Call(const BucketRequest& request,
                     absl::FunctionRef<absl::Status(HttpAnswer&)> accept);
 
   void Cancel() { http_.Cancel(); }
 
   const S3Settings& settings() const { return settings_; }
+  const StoreOptions& options() const { return options_; }
   const base::Clock& clock() const { return *clock_; }
   uint64_t NextRandom();
 
@@ -48,7 +51,9 @@ class BucketClient {
   absl::StatusOr<HttpAnswer> Attempt(const BucketRequest& request, bool* expired);
 
   const S3Settings settings_;
-  const int attempts_max_;
+  const StoreOptions options_;
+  // The endpoint has answered as a store does, so it is not mistyped.
+  std::atomic<bool> answered_ = false;
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
   const std::unique_ptr<base::FileSystem> fs_ = base::NewPosixFileSystem();
   HttpClient http_;

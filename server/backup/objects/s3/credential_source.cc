@@ -6,21 +6,13 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "server/backup/objects/messages.h"
-#include "server/backup/objects/s3/refusal.h"
+#include "server/backup/objects/s3/role_service.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::objects {
 namespace {
 
 constexpr absl::Duration kRenewalLeadMax = absl::Minutes(15);
-constexpr size_t kCredentialFileBytesMax = size_t{256} << 10;
-
-absl::StatusOr<std::string> ReadCredentialFile(base::FileSystem& fs, const std::string& path) {
-  ETCDD_ASSIGN_OR_RETURN(const auto file, fs.Open(path, base::OpenMode::kRead));
-  std::string text;
-  ETCDD_RETURN_IF_ERROR(file->ReadAt(0, kCredentialFileBytesMax, &text));
-  return text;
-}
 
 }  // namespace
 
@@ -30,8 +22,9 @@ CredentialSource::CredentialSource(CredentialSettings settings, base::FileSystem
 
 absl::StatusOr<Credentials> CredentialSource::Get() {
   absl::StatusOr<Credentials> found = settings_.fixed;
-  if (!settings_.token_file.empty()) found = GetOfRole();
-  if (!settings_.shared_file.empty()) found = ReadSharedFile();
+  if (settings_.fixed.access_key.empty()) {
+    found = settings_.shared_file.empty() ? GetOfRole() : GetOfSharedFileOrRole();
+  }
   ETCDD_RETURN_IF_ERROR(found.status());
   // These two go into headers.
   const std::string sent = found->access_key + found->session_token;
@@ -45,56 +38,45 @@ absl::StatusOr<Credentials> CredentialSource::Get() {
 bool CredentialSource::Expire() {
   const absl::MutexLock lock(&mu_);
   role_.reset();
-  return !settings_.token_file.empty();
+  return had_role_;
 }
 
-absl::StatusOr<Credentials> CredentialSource::ReadSharedFile() const {
+absl::StatusOr<Credentials> CredentialSource::GetOfSharedFileOrRole() {
   const absl::StatusOr<std::string> text = ReadCredentialFile(*fs_, settings_.shared_file);
-  Credentials found = ParseSharedFile(text.value_or(""), settings_.profile);
-  if (!found.access_key.empty() && !found.secret_key.empty()) return found;
+  Credentials keys = ParseSharedFile(text.value_or(""), settings_.profile);
+  if (!keys.access_key.empty() && !keys.secret_key.empty()) return keys;
+  absl::StatusOr<Credentials> role = absl::PermissionDeniedError("one of its two keys is missing");
+  if (keys.access_key.empty() && keys.secret_key.empty()) role = GetOfRole();
+  if (!absl::IsPermissionDenied(role.status())) return role;
   return absl::PermissionDeniedError(absl::StrCat(
       "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or "
       "AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN, or put keys into the shared file (",
       text.ok() ? absl::StrCat(settings_.shared_file, " has none for the profile ",
                                Printable(settings_.profile))
                 : std::string(text.status().message()),
-      ")"));
+      "); ", role.status().message()));
 }
 
 absl::StatusOr<Credentials> CredentialSource::GetOfRole() {
+  if (!settings_.service.ok()) {
+    return absl::PermissionDeniedError(settings_.service.status().message());
+  }
   const absl::MutexLock lock(&mu_);
   if (role_.has_value() && clock_->Wall() < renew_at_) return role_->credentials;
-  absl::StatusOr<TemporaryCredentials> renewed = AssumeRole();
+  absl::StatusOr<TemporaryCredentials> renewed = AskForRole(*settings_.service, *fs_, *http_);
   const absl::Time now = clock_->Wall();
   if (renewed.ok()) {
     role_ = *std::move(renewed);
+    had_role_ = true;
   } else if (!role_.has_value() || now >= role_->end) {
-    return Within("web identity", renewed.status());
+    if (!absl::IsNotFound(renewed.status())) return renewed.status();
+    // A service that has answered before exists, and may answer again.
+    return had_role_ ? absl::UnavailableError(renewed.status().message())
+                     : absl::PermissionDeniedError(renewed.status().message());
   }
   // After a failure the old ones serve on, and the next attempt comes when half their time is over.
   renew_at_ = role_->end - std::min(kRenewalLeadMax, (role_->end - now) / 2);
   return role_->credentials;
-}
-
-absl::StatusOr<TemporaryCredentials> CredentialSource::AssumeRole() const {
-  const absl::StatusOr<std::string> text = ReadCredentialFile(*fs_, settings_.token_file);
-  if (!text.ok()) return absl::PermissionDeniedError(text.status().message());
-  const std::string token(absl::StripAsciiWhitespace(*text));
-  const std::string form = EncodeQuery({{"Action", "AssumeRoleWithWebIdentity"},
-                                        {"Version", "2011-06-15"},
-                                        {"RoleArn", settings_.role},
-                                        {"RoleSessionName", settings_.session_name},
-                                        {"WebIdentityToken", token}});
-  const HttpRequest request{.method = "POST",
-                            .endpoint = settings_.sts,
-                            .target = "/",
-                            .headers = {{"content-type", "application/x-www-form-urlencoded"}},
-                            .body = form};
-  ETCDD_ASSIGN_OR_RETURN(const HttpAnswer answer, http_->Send(request));
-  const std::optional<ServiceError> error = ParseServiceError(answer.body);
-  if (answer.status == 200 && !error.has_value()) return ParseAssumedRole(answer.body);
-  const absl::Status refused = ExplainRefusal(answer, error.value_or(ServiceError{}), {token});
-  return absl::IsUnavailable(refused) ? refused : absl::PermissionDeniedError(refused.message());
 }
 
 }  // namespace etcdd::objects

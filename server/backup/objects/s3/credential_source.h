@@ -22,25 +22,26 @@ class CredentialSource {
   CredentialSource(CredentialSettings settings, base::FileSystem* fs, const base::Clock* clock,
                    HttpClient* http);
 
-  // May ask STS. Unavailable: STS did not answer. PermissionDenied: there are no credentials.
+  // May ask the service of a role. Unavailable: that did not answer. PermissionDenied: there are no
+  // credentials.
   absl::StatusOr<Credentials> Get();
 
   // S3 has called the credentials expired. Whether Get() will ask for new ones.
   bool Expire();
 
  private:
-  absl::StatusOr<Credentials> ReadSharedFile() const;
+  absl::StatusOr<Credentials> GetOfSharedFileOrRole();
   absl::StatusOr<Credentials> GetOfRole();
-  absl::StatusOr<TemporaryCredentials> AssumeRole() const;
 
   const CredentialSettings settings_;
   base::FileSystem* const fs_;
   const base::Clock* const clock_;
   HttpClient* const http_;
 
-  absl::Mutex mu_;  // held while STS is asked, so that it is asked once
+  absl::Mutex mu_;  // held while the service is asked, so that it is asked once
   std::optional<TemporaryCredentials> role_ ABSL_GUARDED_BY(mu_);
   absl::Time renew_at_ ABSL_GUARDED_BY(mu_);
+  bool had_role_ ABSL_GUARDED_BY(mu_) = false;  // the service has given credentials at least once
 };
 
 }  // namespace etcdd::objects

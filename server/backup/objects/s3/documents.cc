@@ -1,5 +1,6 @@
 #include "server/backup/objects/s3/documents.h"
 
+#include <nlohmann/json.hpp>
 #include <pugixml.hpp>
 #include <sstream>
 
@@ -7,6 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "server/backup/objects/typed_text.h"
 #include "server/base/abseil.h"
 
 namespace etcdd::objects {
@@ -32,6 +34,17 @@ std::optional<bool> IsTruncated(pugi::xml_node page) {
   bool truncated = false;
   if (!absl::SimpleAtob(page.child_value("IsTruncated"), &truncated)) return std::nullopt;
   return truncated;
+}
+
+// What follows the sign in a line of the shared file. A key may hold "#" or ";", so a comment
+// begins only after a blank.
+std::string SharedFileValue(absl::string_view text) {
+  text = absl::StripAsciiWhitespace(text);
+  for (const char* comment : {" #", " ;", "\t#", "\t;"}) text = text.substr(0, text.find(comment));
+  text = absl::StripAsciiWhitespace(text);
+  const bool quoted =
+      text.size() >= 2 && text.front() == text.back() && (text[0] == '"' || text[0] == '\'');
+  return std::string(quoted ? text.substr(1, text.size() - 2) : text);
 }
 
 }  // namespace
@@ -133,22 +146,42 @@ absl::StatusOr<TemporaryCredentials> ParseAssumedRole(std::string_view xml) {
   return role;
 }
 
+absl::StatusOr<TemporaryCredentials> ParseRoleJson(std::string_view json) {
+  const auto object = nlohmann::json::parse(json, nullptr, /*allow_exceptions=*/false);
+  const auto field = [&object](const char* name) {
+    const auto found = object.find(name);
+    return found != object.end() && found->is_string() ? found->get<std::string>() : "";
+  };
+  if (field("Code") == "AssumeRoleUnauthorizedAccess") {
+    return absl::PermissionDeniedError("EC2 may not assume the role; check its trust policy");
+  }
+  TemporaryCredentials role;
+  role.credentials = {field("AccessKeyId"), field("SecretAccessKey"), field("Token")};
+  if (role.credentials.access_key.empty() || role.credentials.secret_key.empty() ||
+      !ReadTime(field("Expiration").c_str(), &role.end)) {
+    return BrokenDocument("set of credentials");
+  }
+  return role;
+}
+
 Credentials ParseSharedFile(std::string_view text, std::string_view profile) {
   Credentials credentials;
   bool inside = false;
-  for (absl::string_view line : absl::StrSplit(Abseil(text), '\n')) {
+  const std::string plain = WithoutByteOrderMark(text);
+  for (absl::string_view line : absl::StrSplit(plain, '\n')) {
     line = absl::StripAsciiWhitespace(line);
     if (!line.empty() && line[0] == '[') {
       inside = absl::StripAsciiWhitespace(line.substr(1, line.find(']') - 1)) == Abseil(profile);
     }
-    const size_t sign = line.find('=');
+    const size_t sign = line.find_first_of("=:");
     if (!inside || sign == line.npos) continue;
     const std::string name =
         absl::AsciiStrToLower(absl::StripAsciiWhitespace(line.substr(0, sign)));
-    const std::string value(absl::StripAsciiWhitespace(line.substr(sign + 1)));
+    const std::string value = SharedFileValue(line.substr(sign + 1));
     if (name == "aws_access_key_id") credentials.access_key = value;
     if (name == "aws_secret_access_key") credentials.secret_key = value;
-    if (name == "aws_session_token") credentials.session_token = value;
+    const bool is_older_name = name == "aws_security_token" && credentials.session_token.empty();
+    if (name == "aws_session_token" || is_older_name) credentials.session_token = value;
   }
   return credentials;
 }

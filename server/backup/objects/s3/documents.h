@@ -1,6 +1,6 @@
 #pragma once
 
-// The documents of S3 and STS, which are XML, and the shared file of credentials.
+// The documents of S3 and STS, which are XML; a role's credentials as JSON; the shared file.
 //
 // A document that is cut or is not the expected one gives Unavailable, since a server may break off
 // an answer after its status 200. No error quotes a document. Thread-safe.
@@ -53,8 +53,11 @@ struct TemporaryCredentials {
   absl::Time end;
 };
 absl::StatusOr<TemporaryCredentials> ParseAssumedRole(std::string_view xml);
+// The answer of a container's agent or of the metadata service.
+absl::StatusOr<TemporaryCredentials> ParseRoleJson(std::string_view json);
 
-// The keys of `profile` in a file like ~/.aws/credentials; empty where it has none.
+// The keys of `profile` in a file like ~/.aws/credentials; empty where it has none. It takes the
+// forms that AWS's libraries for Go or Python take: ":" for "=", quotes, comments after a value.
 Credentials ParseSharedFile(std::string_view text, std::string_view profile);
 
 }  // namespace etcdd::objects

@@ -38,8 +38,6 @@ struct Curl {
 namespace {
 
 constexpr size_t kAnswerBytesMax = size_t{16} << 20;
-// Also for a server that sends a byte now and then.
-constexpr absl::Duration kRequestTimeMax = absl::Minutes(15);
 constexpr int kCancelPollMilliseconds = 50;
 
 absl::StatusOr<Curl> LoadCurl() {
@@ -130,7 +128,7 @@ class HttpClient::Connection {
     };
     Configure(request, headers, &answer);
     if (curl_.multi_add_handle(multi_, easy_) != CURLM_OK) return Explain(CURLE_FAILED_INIT);
-    ETCDD_RETURN_IF_ERROR(AwaitEnd(answer));
+    ETCDD_RETURN_IF_ERROR(AwaitEnd(answer, request.time_max));
     answer.status = static_cast<int>(Info<long>(CURLINFO_RESPONSE_CODE));
     return answer;
   }
@@ -167,14 +165,14 @@ class HttpClient::Connection {
     Set(CURLOPT_PATH_AS_IS, 1L);
     Set(CURLOPT_NOSIGNAL, 1L);
     // As in Go, whose tools share HTTPS_PROXY with this one.
-    if (IsLoopback(request.endpoint.host)) Set(CURLOPT_PROXY, "");
+    if (!request.may_use_proxy || IsLoopback(request.endpoint.host)) Set(CURLOPT_PROXY, "");
     if (!client_->ca_file_.empty()) {
       Set(CURLOPT_CAINFO, client_->ca_file_.c_str());
       Set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
     }
   }
 
-  absl::Status AwaitEnd(const HttpAnswer& answer) {
+  absl::Status AwaitEnd(const HttpAnswer& answer, absl::Duration time_max) {
     const absl::Duration begun = client_->clock_->Monotonic();
     absl::Duration moved_at = begun;
     size_t moved = 0;
@@ -188,7 +186,7 @@ class HttpClient::Connection {
       const size_t bytes =
           answer.body.size() + static_cast<size_t>(Info<curl_off_t>(CURLINFO_SIZE_UPLOAD_T));
       if (std::exchange(moved, bytes) != bytes) moved_at = now;
-      if (now - moved_at > client_->stall_timeout_ || now - begun > kRequestTimeMax) {
+      if (now - moved_at > client_->stall_timeout_ || now - begun > time_max) {
         return absl::UnavailableError(
             absl::StrCat("no complete answer after ", absl::ToInt64Seconds(now - begun), " s"));
       }

@@ -32,6 +32,9 @@ struct HttpRequest {
   std::string target;  // below the endpoint's path: encoded, with the query
   HttpHeaders headers;
   std::string_view body;
+  bool may_use_proxy = true;
+  // Also for a server that sends a byte now and then.
+  absl::Duration time_max = absl::Minutes(15);
 };
 
 struct HttpAnswer {

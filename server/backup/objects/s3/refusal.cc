@@ -31,6 +31,7 @@ constexpr KnownRefusal kKnownRefusals[] = {
     {"ExpiredTokenException", Code::kPermissionDenied, "; renew the token"},
     {"InvalidToken", Code::kPermissionDenied, "; check the session token"},
     {"InvalidIdentityToken", Code::kPermissionDenied, "; check the token and the role"},
+    {"ObjectLockedByBucketPolicy", Code::kPermissionDenied, "; wait until the lock ends"},  // of R2
     // These come with a status that would not ask for another attempt.
     {"BadDigest", Code::kUnavailable, ""},
     {"IDPCommunicationError", Code::kUnavailable, ""},

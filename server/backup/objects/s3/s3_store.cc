@@ -7,6 +7,7 @@
 #include "server/backup/objects/s3/bucket_client.h"
 #include "server/backup/objects/s3/documents.h"
 #include "server/backup/objects/s3/transfers.h"
+#include "server/base/log.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::objects {
@@ -24,12 +25,17 @@ class S3Store final : public ObjectStore {
     // No object can have this name, and no listing shows it. Other members use it too, so it may
     // be gone at any time.
     const std::string probe = KeyOf(".probe");
-    ETCDD_RETURN_IF_ERROR(ListKeys(probe, "", [](ObjectPage&) {}));
+    ETCDD_ASSIGN_OR_RETURN(const bool exists, HasKey(probe));
     if (access == Access::kRead) return absl::OkStatus();
-    ETCDD_RETURN_IF_ERROR(NewUpload(&client_, probe)->Commit());
-    const absl::Status read = NewDownload(&client_, probe).status();
-    if (!absl::IsNotFound(read)) ETCDD_RETURN_IF_ERROR(read);
-    return DeleteKey(probe);
+    // A locked bucket refuses to overwrite it, also where another member was a moment quicker.
+    if (!exists) {
+      const auto upload = NewUpload(&client_, probe);
+      ETCDD_RETURN_IF_ERROR(upload->Append("probe"));
+      absl::Status written = upload->Commit();
+      if (absl::IsUnavailable(written)) return written;
+      if (!written.ok() && !HasKey(probe).value_or(false)) return written;
+    }
+    return ReadAndRemoveProbe(probe);
   }
 
   absl::StatusOr<std::vector<ObjectInfo>> ListAfter(std::string_view prefix,
@@ -122,6 +128,35 @@ class S3Store final : public ObjectStore {
     Query query = {{"list-type", "2"}, {"prefix", prefix}};
     if (!after.empty()) query["start-after"] = after;
     return ForEachPage<ObjectPage>("s3:ListBucket", query, ParseObjectPage, take);
+  }
+
+  absl::StatusOr<bool> HasKey(const std::string& key) {
+    bool found = false;
+    ETCDD_RETURN_IF_ERROR(ListKeys(key, "", [&](ObjectPage& page) {
+      for (const ObjectInfo& object : page.objects) found = found || object.name == key;
+    }));
+    return found;
+  }
+
+  absl::Status ReadAndRemoveProbe(const std::string& key) {
+    bool has_versions = false;
+    const absl::Status read = client_.Call({.action = "s3:GetObject",
+                                            .method = "GET",
+                                            .key = key,
+                                            .headers = {{"range", "bytes=0-0"}}},
+                                           [&has_versions](HttpAnswer& answer) {
+                                             has_versions =
+                                                 answer.headers.contains("x-amz-version-id");
+                                             return absl::OkStatus();
+                                           });
+    if (!read.ok()) return absl::IsNotFound(read) ? absl::OkStatus() : read;
+    // Each check would leave a version and a delete marker, which Object Lock keeps.
+    if (has_versions) return absl::OkStatus();
+    absl::Status deleted = DeleteKey(key);
+    if (deleted.ok() || absl::IsCancelled(deleted)) return deleted;
+    ETCDD_LOG(kWarn, "the store did not delete a test object; old backups may not be removed",
+              {base::LogField(deleted)});
+    return absl::OkStatus();
   }
 
   absl::Status DeleteKey(const std::string& key) {

@@ -1,6 +1,9 @@
 #include "server/backup/objects/s3/settings.h"
 
+#include <utility>
+
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "server/backup/objects/messages.h"
 #include "server/base/status_macros.h"
@@ -33,6 +36,54 @@ absl::StatusOr<Endpoint> EndpointOf(const Setting& given, const char* service,
   return endpoint;
 }
 
+// As in AWS's libraries, a token travels without TLS only to this machine or to AWS's agents.
+bool MayGetToken(const Endpoint& endpoint) {
+  const std::string& host = endpoint.host;
+  const std::string name = host.substr(0, host.ends_with(']') ? host.npos : host.rfind(':'));
+  return endpoint.scheme == "https" || name == "localhost" || name == "[::1]" ||
+         (name.starts_with("127.") && name.find_first_not_of("0123456789.") == name.npos) ||
+         name == "169.254.170.2" || name == "169.254.170.23" || name == "[fd00:ec2::23]";
+}
+
+absl::StatusOr<RoleService> ContainerService(const std::string& url, const Environment& get) {
+  RoleService service;
+  service.kind = RoleService::Kind::kContainer;
+  const size_t path = url.find('/', std::string_view("https://").size());
+  ETCDD_ASSIGN_OR_RETURN(service.endpoint, ParseEndpoint(url.substr(0, path)));
+  service.target = path == url.npos ? "/" : url.substr(path);
+  if (!MayGetToken(service.endpoint)) {
+    return absl::InvalidArgumentError(
+        "it must use https, or name loopback or the agent of ECS or EKS");
+  }
+  service.token_file = get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
+  service.token = get("AWS_CONTAINER_AUTHORIZATION_TOKEN");
+  return service;
+}
+
+// The container's agent if one is named, or else the instance's metadata service.
+absl::StatusOr<RoleService> MachineService(const Environment& get) {
+  Setting url = FirstSet({}, {"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"}, get);
+  if (!url.value.empty()) url.value.insert(0, "http://169.254.170.2");
+  url = FirstSet(url, {"AWS_CONTAINER_CREDENTIALS_FULL_URI"}, get);
+  if (!url.value.empty()) {
+    absl::StatusOr<RoleService> service = ContainerService(url.value, get);
+    if (!service.ok()) return Within(url.source, service.status());
+    return service;
+  }
+  if (absl::EqualsIgnoreCase(get("AWS_EC2_METADATA_DISABLED"), "true")) {
+    return absl::NotFoundError("AWS_EC2_METADATA_DISABLED rules out an instance profile");
+  }
+  url = FirstSet({}, {"AWS_EC2_METADATA_SERVICE_ENDPOINT"}, get);
+  if (url.value.empty()) {
+    const bool ipv6 = absl::EqualsIgnoreCase(get("AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE"), "ipv6");
+    url.value = ipv6 ? "http://[fd00:ec2::254]" : "http://169.254.169.254";
+  }
+  RoleService service;
+  service.kind = RoleService::Kind::kInstance;
+  ETCDD_ASSIGN_OR_RETURN(service.endpoint, EndpointOf(url, "", ""));
+  return service;
+}
+
 absl::StatusOr<CredentialSettings> ResolveCredentials(const Environment& environment,
                                                       const std::string& region) {
   const auto get = [&environment](const char* name, const std::string& otherwise = "") {
@@ -49,20 +100,27 @@ absl::StatusOr<CredentialSettings> ResolveCredentials(const Environment& environ
   }
   if (!settings.fixed.access_key.empty()) return settings;
 
-  settings.token_file = get("AWS_WEB_IDENTITY_TOKEN_FILE");
-  if (!settings.token_file.empty()) {
-    settings.role = get("AWS_ROLE_ARN");
-    if (settings.role.empty()) {
+  RoleService web;
+  web.token_file = get("AWS_WEB_IDENTITY_TOKEN_FILE");
+  if (!web.token_file.empty()) {
+    web.role = get("AWS_ROLE_ARN");
+    if (web.role.empty()) {
       return absl::InvalidArgumentError("AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
     }
-    settings.session_name = get("AWS_ROLE_SESSION_NAME", "etcdd");
+    web.session_name = get("AWS_ROLE_SESSION_NAME", "etcdd");
     const Setting sts = FirstSet({}, {"AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"}, environment);
-    ETCDD_ASSIGN_OR_RETURN(settings.sts, EndpointOf(sts, "sts", region));
+    ETCDD_ASSIGN_OR_RETURN(web.endpoint, EndpointOf(sts, "sts", region));
+    settings.service = std::move(web);
     return settings;
   }
 
-  settings.shared_file = get("AWS_SHARED_CREDENTIALS_FILE", get("HOME") + "/.aws/credentials");
+  settings.shared_file = get("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials");
+  if (settings.shared_file.starts_with("~/")) settings.shared_file.replace(0, 1, get("HOME"));
   settings.profile = get("AWS_PROFILE", "default");
+  // A mistyped profile must not lead to the machine's role, which is somebody else.
+  settings.service = settings.profile == "default"
+                         ? MachineService(get)
+                         : absl::NotFoundError("unset AWS_PROFILE to use the machine's role");
   return settings;
 }
 

@@ -15,17 +15,30 @@ namespace etcdd::objects {
 // The value of a variable; empty when it is not set.
 using Environment = std::function<std::string(const char* name)>;
 
-// The first of these that is set is used.
+// Who gives the temporary credentials of a role.
+struct RoleService {
+  enum class Kind { kWebIdentity, kContainer, kInstance };
+
+  Kind kind = Kind::kWebIdentity;
+  Endpoint endpoint;
+  std::string token_file;
+  // Of a container. The token counts where there is no file.
+  std::string target;
+  std::string token;
+  // Of a web identity.
+  std::string role;
+  std::string session_name;
+};
+
+// The first of these that has credentials is used.
 struct CredentialSettings {
   Credentials fixed;
 
-  std::string token_file;
-  std::string role;
-  std::string session_name;
-  Endpoint sts;
-
-  std::string shared_file;
+  std::string shared_file;  // empty with a web identity
   std::string profile;
+
+  // The error says why no service is asked. It counts only if the shared file has no keys.
+  absl::StatusOr<RoleService> service;
 };
 
 struct S3Settings {

@@ -14,9 +14,6 @@ namespace etcdd::objects {
 namespace {
 
 constexpr uint64_t kRangeBytes = uint64_t{4} << 20;
-// S3 takes 10,000 parts. Doubling their size every 2,000 makes room for 484 GiB.
-constexpr size_t kFirstPartBytes = size_t{8} << 20;
-constexpr size_t kPartsPerSize = 2000;
 constexpr size_t kPartsMax = 10000;
 // Tells which upload made an object.
 constexpr const char* kUploadMarkHeader = "x-amz-meta-upload";
@@ -98,8 +95,9 @@ class Upload final : public ObjectWriter {
   }
 
   absl::Status Append(std::string_view bytes) override {
+    // R2 refuses an upload whose parts differ in size.
+    const size_t part_bytes = client_->options().part_bytes;
     while (status_.ok() && !bytes.empty()) {
-      const size_t part_bytes = kFirstPartBytes << (etags_.size() / kPartsPerSize);
       if (part_.size() == part_bytes) {
         status_ = SendPart();
         continue;
@@ -114,21 +112,34 @@ class Upload final : public ObjectWriter {
   }
 
   absl::Status Commit() override {
-    if (status_.ok()) status_ = id_.empty() ? Put({}).status() : Complete();
+    if (status_.ok()) status_ = id_.empty() ? PutWhole() : Complete();
     return std::exchange(status_, absl::FailedPreconditionError("the writer has ended"));
   }
 
  private:
   // The ETag. A server that gives none has not stored the bytes, whatever its status says.
-  absl::StatusOr<std::string> Put(const Query& query) {
+  absl::StatusOr<std::string> Put(const Query& query, const HttpHeaders& headers = {}) {
     std::string etag;
-    ETCDD_RETURN_IF_ERROR(Call(
-        {.action = "s3:PutObject", .method = "PUT", .key = key_, .query = query, .body = part_},
-        [&etag](HttpAnswer& answer) {
-          etag = answer.Header("etag");
-          return etag.empty() ? absl::UnavailableError("the answer has no ETag") : absl::OkStatus();
-        }));
+    ETCDD_RETURN_IF_ERROR(Call({.action = "s3:PutObject",
+                                .method = "PUT",
+                                .key = key_,
+                                .query = query,
+                                .headers = headers,
+                                .body = part_},
+                               [&etag](HttpAnswer& answer) {
+                                 etag = answer.Header("etag");
+                                 return etag.empty()
+                                            ? absl::UnavailableError("the answer has no ETag")
+                                            : absl::OkStatus();
+                               }));
     return etag;
+  }
+
+  absl::Status PutWhole() {
+    const absl::Status status = Put({}, {{kUploadMarkHeader, mark_}}).status();
+    // If only the answer was lost, a bucket that forbids overwriting has refused the next attempt.
+    return !status.ok() && !absl::IsUnavailable(status) && IsPublished() ? absl::OkStatus()
+                                                                         : status;
   }
 
   // An upload that somebody has aborted is no missing object: the caller can write it again.
@@ -139,7 +150,6 @@ class Upload final : public ObjectWriter {
   }
 
   absl::Status Begin() {
-    mark_ = absl::StrCat(absl::Hex(client_->NextRandom()));
     return Call({.action = "s3:PutObject",
                  .method = "POST",
                  .key = key_,
@@ -153,7 +163,9 @@ class Upload final : public ObjectWriter {
 
   absl::Status SendPart() {
     if (etags_.size() == kPartsMax) {
-      return absl::FailedPreconditionError("the object is too large for an upload to S3");
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the object is too large for an upload to S3: it has more than ", kPartsMax, " parts of ",
+          client_->options().part_bytes, " bytes; back up to a directory"));
     }
     if (id_.empty()) ETCDD_RETURN_IF_ERROR(Begin());
     const Query query = {{"partNumber", absl::StrCat(etags_.size() + 1)}, {"uploadId", id_}};
@@ -191,7 +203,7 @@ class Upload final : public ObjectWriter {
   BucketClient* const client_;
   const std::string key_;
   std::string id_;  // of the multipart upload, while there is one
-  std::string mark_;
+  const std::string mark_ = absl::StrCat(absl::Hex(client_->NextRandom()));
   std::vector<std::string> etags_;
   std::string part_;
   absl::Status status_;

@@ -11,6 +11,7 @@ namespace etcdd::objects {
 namespace {
 
 using absl::StatusCode;
+using ::testing::AllOf;
 using ::testing::EndsWith;
 using ::testing::HasSubstr;
 using ::testing::Not;
@@ -80,6 +81,75 @@ TEST(S3Credentials, ThatAreHalfGivenAreRefused) {
               FailsWith(StatusCode::kInvalidArgument, "AWS_SECRET_ACCESS_KEY"));
   EXPECT_THAT(Resolve("s3://b", {{"AWS_WEB_IDENTITY_TOKEN_FILE", "/t"}}),
               FailsWith(StatusCode::kInvalidArgument, "AWS_ROLE_ARN"));
+}
+
+// The URL that would be asked, or why none is.
+std::string RoleServiceOf(const Variables& variables) {
+  const auto service = Resolve("s3://b", variables).value().credentials.service;
+  return service.ok() ? service->endpoint.ToString() + service->target
+                      : std::string(service.status().message());
+}
+
+TEST(S3Credentials, OfAnInstanceComeFromTheAddressesOfAws) {
+  EXPECT_EQ(RoleServiceOf({}), "http://169.254.169.254");
+  EXPECT_EQ(RoleServiceOf({{"AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE", "IPv6"}}),
+            "http://[fd00:ec2::254]");
+  EXPECT_EQ(RoleServiceOf({{"AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE", "IPv6"},
+                           {"AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://127.0.0.1:1/"}}),
+            "http://127.0.0.1:1");
+  for (const char* yes : {"true", "True"}) {
+    EXPECT_THAT(RoleServiceOf({{"AWS_EC2_METADATA_DISABLED", yes}}), HasSubstr("rules out"));
+  }
+}
+
+TEST(S3Credentials, OfAContainerComeWithoutTlsOnlyFromLoopbackOrTheAgentsOfAws) {
+  constexpr const char* kFull = "AWS_CONTAINER_CREDENTIALS_FULL_URI";
+  for (const char* url : {"http://169.254.170.23/v1/credentials",
+                          "http://[fd00:ec2::23]/v1/credentials", "http://127.0.0.2:1/a/?b=c",
+                          "http://localhost:1/", "http://[::1]:1/", "https://a.test/b"}) {
+    EXPECT_EQ(RoleServiceOf({{kFull, url}}), url);
+  }
+  for (const char* url : {"http://hush.test/", "http://127.0.0.1.hush.test/", "hush",
+                          "http://127.0.0.1:1@hush.test/", "http://169.254.170.230/hush"}) {
+    EXPECT_THAT(RoleServiceOf({{kFull, url}}), AllOf(HasSubstr(kFull), Not(HasSubstr("hush"))));
+  }
+  EXPECT_EQ(RoleServiceOf(
+                {{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "/v2/id"}, {kFull, "https://a.test/"}}),
+            "http://169.254.170.2/v2/id");
+}
+
+TEST(S3Credentials, AreReadFromEachFormOfTheSharedFile) {
+  const auto read = [](const std::string& text) {
+    const Credentials found = ParseSharedFile(text, "p");
+    return found.access_key + " " + found.secret_key + " " + found.session_token;
+  };
+  for (const char* text : {
+           "[p]\naws_access_key_id=A\naws_secret_access_key=s=#:;\naws_session_token=t==",
+           "[p]\naws_access_key_id: A\naws_secret_access_key : s=#:;\naws_security_token:t==",
+           "[p] # x\naws_access_key_id = A  # x\naws_secret_access_key = s=#:;\t; x\n"
+           "aws_session_token = t== ;x\n# aws_access_key_id = old\naws_security_token = old",
+           "[p]\naws_access_key_id = \"A\" # x\naws_secret_access_key = 's=#:;'\n"
+           "aws_session_token=\"t==\"\n[other]\naws_access_key_id = other",
+           "\xef\xbb\xbf[ p ]\r\n AWS_ACCESS_KEY_ID = A\r\n AWS_SECRET_ACCESS_KEY = s=#:;\r\n"
+           " AWS_SESSION_TOKEN = t==\r\n",
+       }) {
+    EXPECT_EQ(read(text), "A s=#:; t==") << text;
+  }
+  const auto settings = Resolve("s3://b", {{"HOME", "/h"}, {"AWS_SHARED_CREDENTIALS_FILE", "~/k"}});
+  EXPECT_EQ(settings.value().credentials.shared_file, "/h/k");
+}
+
+TEST(S3Documents, TheCredentialsOfARoleAreWholeOrAnError) {
+  const std::string json = R"({"Code": "Success", "AccessKeyId": "A", "SecretAccessKey": "s\/",
+                               "Token": "t", "Expiration": "1970-01-01T00:01:00Z"})";
+  EXPECT_EQ(ParseRoleJson(json).value().credentials.secret_key, "s/");
+  EXPECT_EQ(ParseRoleJson(json).value().end, absl::FromUnixSeconds(60));
+  for (const std::string& broken : {json.substr(0, json.size() - 1), std::string("[1]"),
+                                    std::string(R"({"AccessKeyId": 1})")}) {
+    EXPECT_THAT(ParseRoleJson(broken), FailsWith(StatusCode::kUnavailable, "no complete"));
+  }
+  EXPECT_THAT(ParseRoleJson(R"({"Code": "AssumeRoleUnauthorizedAccess"})"),
+              FailsWith(StatusCode::kPermissionDenied, "trust policy"));
 }
 
 // The examples of AWS's page "Signature Calculations for the Authorization Header".

@@ -1,5 +1,6 @@
-// store_tool URL KEY_FILE STALL_SECONDS: a store for scripts. Each line of the input is a command,
-// with tabs between its words. It is answered by a line with the code and the message or listing.
+// store_tool URL KEY_FILE STALL_SECONDS RETRY_SECONDS PART_BYTES: a store for scripts. Each line of
+// the input is a command, with tabs between its words. It is answered by a line with the code and
+// the message or listing.
 //
 //   check read|write    list PREFIX AFTER    delete NAME    remove-abandoned SECONDS
 //   get NAME FILE       put NAME FILE        begin NAME FILE, then commit
@@ -97,8 +98,10 @@ int Serve(const char* url, const StoreOptions& options) {
 }  // namespace etcdd::objects
 
 int main(int count, char** arguments) {
-  if (count != 4) return 2;
-  return etcdd::objects::Serve(
-      arguments[1],
-      {.key_file = arguments[2], .stall_timeout = absl::Seconds(std::stoi(arguments[3]))});
+  if (count != 6) return 2;
+  return etcdd::objects::Serve(arguments[1],
+                               {.key_file = arguments[2],
+                                .stall_timeout = absl::Seconds(std::stoi(arguments[3])),
+                                .retry_time = absl::Seconds(std::stoi(arguments[4])),
+                                .part_bytes = std::stoul(arguments[5])});
 }

@@ -49,7 +49,8 @@ void LogBypassed(const std::vector<absl::Status>& bypassed) {
 absl::Status DaemonBackup::Open() {
   const Config& config = *parts_.config;
   if (config.backup.url.empty()) return absl::OkStatus();
-  auto store = objects::OpenObjectStore(config.backup.url, {.key_file = config.backup.key_file});
+  auto store = objects::OpenObjectStore(
+      config.backup.url, {.key_file = config.backup.key_file, .retry_time = absl::ZeroDuration()});
   if (!store.ok()) {
     return absl::InvalidArgumentError(
         absl::StrCat("cannot use --backup-url: ", store.status().message()));

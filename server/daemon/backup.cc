@@ -20,6 +20,7 @@
 namespace etcdd::server {
 namespace {
 
+constexpr uint64_t kPartBytesWithoutQuota = 64 << 20;
 // A proof leaves the member this much of the disk.
 constexpr uint64_t kDiskReserveBytes = 256 << 20;
 
@@ -49,8 +50,16 @@ void LogBypassed(const std::vector<absl::Status>& bypassed) {
 absl::Status DaemonBackup::Open() {
   const Config& config = *parts_.config;
   if (config.backup.url.empty()) return absl::OkStatus();
-  auto store = objects::OpenObjectStore(
-      config.backup.url, {.key_file = config.backup.key_file, .retry_time = absl::ZeroDuration()});
+  objects::StoreOptions options{.key_file = config.backup.key_file,
+                                .retry_time = absl::ZeroDuration()};
+  // A base has at most 10,000 parts, and one of them is in memory.
+  const uint64_t wanted = config.quota_backend_bytes < 0
+                              ? kPartBytesWithoutQuota
+                              : static_cast<uint64_t>(config.quota_backend_bytes) / 8000;
+  const uint64_t limit = parts_.memory->budget().limit_bytes;
+  options.part_bytes =
+      std::max<uint64_t>(options.part_bytes, limit == 0 ? wanted : std::min(wanted, limit / 64));
+  auto store = objects::OpenObjectStore(config.backup.url, options);
   if (!store.ok()) {
     return absl::InvalidArgumentError(
         absl::StrCat("cannot use --backup-url: ", store.status().message()));

@@ -1,9 +1,9 @@
 # Targets of server/backup/archive/; see README.md there.
 etcdd_library(NAME etcdd_archive
-  SOURCES base_file.cc catalog.cc chain_reader.cc expiry.cc header.cc local_record.cc log_file.cc names.cc
-    origin.cc state_hash.cc zstd_stream.cc
-  HEADERS base_file.h catalog.h chain_reader.h expiry.h header.h local_record.h log_file.h name_fields.h
-    names.h origin.h state_hash.h zstd_stream.h
+  SOURCES base_file.cc catalog.cc chain_reader.cc expiry.cc header.cc local_record.cc
+    log_file.cc names.cc origin.cc state_hash.cc zstd_stream.cc
+  HEADERS base_file.h catalog.h chain_reader.h expiry.h header.h local_record.h log_file.h
+    name_fields.h names.h origin.h state_hash.h zstd_stream.h
   DEPENDS etcdd_base etcdd_membership etcdd_mvcc etcdd_objects etcdd_raft
   PRIVATE_DEPENDS etcdd_apply_wire PkgConfig::libzstd)
 

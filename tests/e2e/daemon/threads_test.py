@@ -194,7 +194,7 @@ class ThreadsTest(ProcessesTest):
         return self.enterContext(Client(*args, **options))
 
     def test_one_member_that_evicts_values_and_waits_for_its_disk(self):
-        keys = 1500
+        keys = 3200
         m = self.member(*LITTLE_MEMORY, *NO_ELECTIONS, "--io-threads", "0", "--bcrypt-cost", "4",
                         "--snapshot-count", "50")
         failpoints = Failpoints(m)

@@ -54,7 +54,8 @@ class AccidentsTest(restore_case.RestoreTest):
             for data_dir in one.data_dir, self.path(f"empty{len(flags)}"):
                 wrong = self.member("--backup-url", self.url, *flags, data_dir=data_dir).start()
                 self.client(wrong).put(b"secret", b"hush")
-                self.assertIn("This member uploads nothing", wrong.wait_for_log(STORE_FAILS)["error"])
+                line = wrong.wait_for_log(STORE_FAILS)
+                self.assertIn("This member uploads nothing", line["error"])
                 self.assertGreater(backup_metric(wrong, "lag_seconds"), 0)
                 wrong.terminate()
                 self.assertEqual(self.files(), before)

@@ -21,8 +21,8 @@ from http_pages import fetch
 SNAPSHOT_COUNT = 500          # entries; a few rounds' worth
 ROUND_SECONDS = (0.02, 0.25)  # the kill comes this long after the load began
 LEAN_PART = 0.2               # of the rounds have little memory
-LEAN_LIMIT_BYTES = 128 << 20  # leaves less than 20 MiB for values
-BALLAST_VALUES = 300
+LEAN_LIMIT_BYTES = 128 << 20  # leaves less than 45 MiB for values
+BALLAST_VALUES = 600
 BALLAST_BYTES = 100_000
 BALLAST_END = b"c"            # the keys of the slots come behind it
 

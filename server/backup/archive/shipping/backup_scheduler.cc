@@ -64,6 +64,7 @@ void BackupScheduler::OnProgress() {
     timer_ = context_.loop->PostAfter(kSchedulerTick, [this] { Tick(); });
     listed_tail_.reset();
     // Other members have written and deleted meanwhile.
+    retention_.OnTakeover(wal_archiver_.tail()->position.time);
     restorable_from_.reset();
     must_check_ = true;
   }

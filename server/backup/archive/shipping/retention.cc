@@ -25,6 +25,11 @@ Retention::Retention(const base::Clock* clock, absl::Duration retention,
       monotonic_zero_(clock->Wall() - clock->Monotonic()),
       steady_since_(clock->Wall()) {}
 
+void Retention::OnTakeover(absl::Time last_entry) {
+  last_entry_ = last_entry;
+  takeover_ = clock_.Wall();
+}
+
 const Chain* Retention::Kept(const Timeline& timeline, const std::set<std::string>& whole_bases) {
   WatchClock();
   absl::Time later = clock_.Wall();
@@ -67,7 +72,8 @@ void Retention::WatchClock() {
 
 absl::Duration Retention::TrustedTime(absl::Time from, absl::Time to) const {
   if (to - from > pause_max_) from = std::max(from, steady_since_);
-  return std::max(to - from, absl::ZeroDuration());
+  const absl::Duration skipped = std::min(to, takeover_) - std::max(from, last_entry_);
+  return std::max(to - from - std::max(skipped, absl::ZeroDuration()), absl::ZeroDuration());
 }
 
 }  // namespace etcdd::archive

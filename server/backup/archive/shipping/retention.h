@@ -7,6 +7,7 @@
 // Age is counted so that a wrong clock makes files stay longer. While the member runs, a jump of
 // its clock stops deletions for one whole retention. A jump while it did not run looks like a long
 // pause between two bases, and such a pause counts only as far as the member has seen it pass.
+// The time from the archive's last entry to a takeover does not count: the two clocks may differ.
 //
 // Confined to the loop.
 
@@ -25,6 +26,9 @@ class Retention {
   // The clock outlives this object.
   Retention(const base::Clock* clock, absl::Duration retention, absl::Duration base_interval);
 
+  // This member begins to upload, behind an entry with this time.
+  void OnTakeover(absl::Time last_entry);
+
   // The oldest chain that must stay; null: all stay.
   const Chain* Kept(const Timeline& timeline, const std::set<std::string>& whole_bases);
   // The names of the files to delete, in that order. Requires: `timeline` is of `catalog`.
@@ -41,6 +45,8 @@ class Retention {
   absl::Time monotonic_zero_;       // by the wall clock, at the last look
   absl::Time steady_since_;         // the start, or the last jump
   bool has_jumped_ = false;
+  absl::Time last_entry_;
+  absl::Time takeover_;
 };
 
 }  // namespace etcdd::archive

@@ -98,6 +98,17 @@ TEST_F(Expiry, AJumpOfTheClockStopsItForOneRetention) {
   EXPECT_EQ(SpansAfter(retention), "1001-1251+");
 }
 
+TEST_F(Expiry, ASuccessorWhoseClockIsAheadDeletesNoSooner) {
+  Write();
+  clock_.JumpWall(absl::Seconds(-100));
+  Retention retention = Start();
+  retention.OnTakeover(Second(1100));
+  clock_.AdvanceBy(absl::Seconds(100));
+  EXPECT_EQ(SpansAfter(retention), "1-1251+");
+  clock_.AdvanceBy(absl::Seconds(51));
+  EXPECT_EQ(SpansAfter(retention), "251-1251+");
+}
+
 TEST_F(Expiry, AJumpBeforeTheStartDoesNotCount) {
   Write();
   clock_.JumpWall(absl::Hours(1000));

@@ -1,10 +1,11 @@
 # Targets of cmd/etcddutl/.
 etcdd_library(
   NAME etcdd_utl
-  SOURCES advice.cc lowered_view.cc migrate/migration_plan.cc migrate/migration_run.cc output.cc
-    read_commands.cc source.cc terminal.cc write_commands.cc
-  HEADERS commands.h lowered_view.h migrate/migration_plan.h migrate/migration_run.h output.h
-    source.h terminal.h
+  SOURCES advice.cc environment_file.cc lowered_view.cc migrate/migration_plan.cc
+    migrate/migration_run.cc output.cc read_commands.cc restore_target.cc source.cc terminal.cc
+    write_commands.cc
+  HEADERS commands.h environment_file.h lowered_view.h migrate/migration_plan.h
+    migrate/migration_run.h output.h restore_target.h source.h terminal.h
   DEPENDS etcdd_backup etcdd_base absl::status absl::statusor absl::strings
   PRIVATE_DEPENDS etcdd_config etcdd_membership etcdd_mvcc etcdd_proto etcdd_raft
     etcdd_rocks_backend etcdd_member etcdd_wal)
@@ -21,10 +22,10 @@ etcdd_library(
 
 etcdd_binary(NAME etcddutl
   SOURCES archive/archive_commands.cc audit_command.cc command_line.cc completion.cc connection.cc
-    console/console_command.cc console/relay.cc foreign_commands.cc main.cc
+    console/console_command.cc console/relay.cc foreign_commands.cc main.cc member_settings.cc
     migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc number_flags.cc
     rescue_commands.cc top_command.cc top_view.cc undo/undo_command.cc usage/du.cc usage/levels.cc
     usage/quota.cc usage/rows.cc
   DEPENDS etcdd_audit_file etcdd_client etcdd_config etcdd_console etcdd_discovery etcdd_repair
     etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport etcdd_utl
-    etcdd_utl_archive CLI11::CLI11 OpenSSL::Crypto)
+    etcdd_flags etcdd_utl_archive CLI11::CLI11 OpenSSL::Crypto)

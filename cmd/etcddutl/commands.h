@@ -28,6 +28,8 @@ struct RestoreFlags {
   bool skip_hash_check = false;
   uint64_t bump_revision = 0;
   bool mark_compacted = false;
+  bool set_aside_old_data = false;
+  bool is_for_service = false;  // the files go to the service's user
 
   std::string DataDirOrDefault() const { return data_dir.empty() ? name + ".etcd" : data_dir; }
 };

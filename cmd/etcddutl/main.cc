@@ -19,6 +19,7 @@
 #include "cmd/etcddutl/console/console_command.h"
 #include "cmd/etcddutl/foreign_commands.h"
 #include "cmd/etcddutl/member_flags.h"
+#include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/migrate/migrate_cluster.h"
 #include "cmd/etcddutl/rescue_commands.h"
 #include "cmd/etcddutl/top_command.h"
@@ -26,6 +27,7 @@
 #include "cmd/etcddutl/usage/commands.h"
 #include "server/base/log.h"
 #include "server/base/log/journal.h"
+#include "server/base/status_macros.h"
 #include "server/config/version.h"
 #include "server/os/stacks.h"
 #include "server/os/uncaught.h"
@@ -81,6 +83,7 @@ void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
       *snapshot.add_subcommand("restore", "Restore a backup as the data directory of a new member");
   RestoreFlags& to = flags.restore;
   restore.add_option("FILE", flags.paths, "Backup of etcd or etcdd")->option_text(" ");
+  AddSettingsFlags(restore);
   AddMemberFlags(restore, to);
   restore.add_flag("--skip-hash-check", to.skip_hash_check,
                    "Do not check the file's checksum; a copied database has none");
@@ -92,6 +95,8 @@ void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
                      "No effect: files are not mapped into memory");
   restore.callback([&] {
     run = WithOneFile(flags, "restore", [&](const std::string& path) {
+      ETCDD_RETURN_IF_ERROR(ApplySettings(restore));
+      flags.restore.is_for_service = HasSettings(restore);
       flags.restore.path = path;
       return SnapshotRestore(flags.restore);
     });

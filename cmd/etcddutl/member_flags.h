@@ -21,6 +21,8 @@ inline void AddMemberFlags(CLI::App& command, RestoreFlags& to) {
       ->capture_default_str();
   command.add_option("--initial-advertise-peer-urls", to.peer_urls, "Peer URLs of this member")
       ->capture_default_str();
+  command.add_flag("--set-aside-old-data", to.set_aside_old_data,
+                   "Replace a stopped member once the restore has succeeded, and keep its files");
 }
 
 }  // namespace etcdd::utl

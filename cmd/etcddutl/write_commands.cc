@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/lowered_view.h"
+#include "cmd/etcddutl/restore_target.h"
 #include "cmd/etcddutl/source.h"
 #include "server/backup/backup_file.h"
 #include "server/backup/interop/import_etcd.h"
@@ -64,10 +65,12 @@ absl::Status SnapshotRestore(const RestoreFlags& flags) {
   ETCDD_LOG(kInfo, "restoring snapshot",
             {{"path", flags.path}, {"wal-dir", target.WalDir()}, {"data-dir", data_dir}});
   backup::Offline offline = Telling("restoring snapshot");
-  const auto fs = base::NewPosixFileSystem(server::HoldDataDir(target));
-  offline.fs = fs.get();
-  ETCDD_RETURN_IF_ERROR(backup::Restore(offline, options, target));
-  server::WarnIfOwnedByRoot(target);
+  const auto make = [&](base::FileSystem& fs, const server::DataDir& dir) {
+    offline.fs = &fs;
+    return backup::Restore(offline, options, dir);
+  };
+  ETCDD_ASSIGN_OR_RETURN(const std::string aside, RestoreInto(flags, make));
+  if (!aside.empty()) ETCDD_LOG(kInfo, "the old data is set aside", {{"path", aside}});
   ETCDD_LOG(kInfo, "restored snapshot",
             {{"path", flags.path}, {"wal-dir", target.WalDir()}, {"data-dir", data_dir}});
   return absl::OkStatus();

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "server/backup/replace_member.h"
 #include "server/base/disk/directories.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
@@ -22,10 +23,11 @@ bool HasUsualWalDir(const server::DataDir& dir) {
 }
 
 // An operator may have put a member's files beside the mark. Only a member that has served has an
-// owner file.
+// owner file. Old files that are being set aside lie beside the mark too.
 bool IsUnfinished(base::FileSystem& fs, const server::DataDir& dir) {
   return fs.Exists(server::UnfinishedMarkPath(dir)) &&
-         !fs.Exists(base::JoinPath(dir.SnapDir(), "etcdd.owner"));
+         !fs.Exists(base::JoinPath(dir.SnapDir(), "etcdd.owner")) &&
+         !fs.Exists(server::AsideDir(fs, dir, kReplacedDraftName));
 }
 
 // The error says what is in the way in `dir`, which is part of `target`.
@@ -41,7 +43,7 @@ absl::Status CheckEmpty(base::FileSystem& fs, const server::DataDir& target,
     const std::string path = base::JoinPath(dir, name);
     if (name == base::kLostAndFound || name == server::kRemovedMemberName) continue;
     if (path == base::JoinPath(target.root(), kDraftName) || path == target.LockFile()) continue;
-    if (name == server::kKeptMemberName) continue;
+    if (name == server::kKeptMemberName || name.starts_with(kReplacedMemberPrefix)) continue;
     if (path == target.MemberDir() && IsUnfinished(fs, target)) continue;
     const bool of_layout = path == target.MemberDir() || path == target.SnapDir() ||
                            (target.WalDir() + "/").starts_with(path + "/") ||
@@ -74,6 +76,7 @@ absl::StatusOr<DataDirDraft> DataDirDraft::Begin(base::FileSystem& fs,
         absl::StrCat("another process uses ", target.root(), ": stop it first"));
   }
   if (prepared) {
+    draft.was_marked_ = fs.Exists(server::UnfinishedMarkPath(dir));
     ETCDD_RETURN_IF_ERROR(
         fs.Open(server::UnfinishedMarkPath(dir), base::OpenMode::kCreate).status());
     ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir.SnapDir()));
@@ -109,7 +112,9 @@ absl::Status DataDirDraft::Clear() {
 
 void DataDirDraft::Abandon() {
   absl::Status removed = Clear();
-  if (removed.ok()) removed = base::RemoveDurably(*fs_, server::UnfinishedMarkPath(dir_));
+  if (removed.ok() && !was_marked_) {
+    removed = base::RemoveDurably(*fs_, server::UnfinishedMarkPath(dir_));
+  }
   if (!removed.ok()) {
     ETCDD_LOG(kWarn, "failed to remove unfinished work",
               {{"path", dir_.root()}, base::LogField(removed)});

@@ -40,6 +40,8 @@ class DataDirDraft {
   server::DataDir target_;
   server::DataDir dir_;
   std::unique_ptr<base::File> lock_;
+  // An earlier try may have set a member aside, so its mark stays until a try succeeds.
+  bool was_marked_ = false;
 };
 
 // FailedPrecondition if `target` holds more than a member's empty directories, lost+found and an

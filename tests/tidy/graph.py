@@ -74,7 +74,7 @@ OURS = {
         "server/client/", "server/os/", "server/process/", "server/rpc/call.h",
         "server/rpc/api_services.h", "server/rpc/methods.h", "server/rpc/request_keys.h"],
     "cmd/etcdd/": ["server/"],
-    "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/"],
+    "cmd/etcddutl/": ["server/", "proto/", "raft/", "wal/", "snap/", "mvcc/", "cmd/etcdd/flags.h"],
     "cmd/etcddutl/usage/": ["cmd/etcddutl/", "server/base/", "server/client/", "proto/", "mvcc/"],
     "cmd/etcdd-bench/": ["server/base/", "server/net/", "server/os/", "proto/"],
     "tests/": [""],

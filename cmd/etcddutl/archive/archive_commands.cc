@@ -5,7 +5,9 @@
 
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/member_flags.h"
+#include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/number_flags.h"
+#include "server/base/status_macros.h"
 
 namespace etcdd::utl {
 namespace {
@@ -35,7 +37,8 @@ void AddArchiveRestoreFlags(CLI::App& command, BackupFlags& flags) {
       .add_option("--to-file", flags.to_file, "Write a backup file of etcd, not a data directory")
       ->check([](const std::string& text) { return text.empty() ? "the name is empty" : ""; })
       ->excludes("--data-dir", "--wal-dir", "--name", "--initial-cluster",
-                 "--initial-cluster-token", "--initial-advertise-peer-urls");
+                 "--initial-cluster-token", "--initial-advertise-peer-urls",
+                 "--set-aside-old-data");
   command
       .add_option("--target-version", flags.target_version,
                   "Version of the etcd that will read the file, such as 3.5")
@@ -75,10 +78,17 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
   const auto add = [&](const char* name, const char* help,
                        absl::Status (*work)(const BackupFlags&, const std::string&)) -> CLI::App& {
     CLI::App& command = *backup.add_subcommand(name, help);
-    command.add_option("URL", flags->archive.url, "file:///PATH or s3://BUCKET/PREFIX")->required();
+    command.add_option("URL", flags->archive.url, "file:///PATH or s3://BUCKET/PREFIX");
+    AddSettingsFlags(command);
     AddArchiveFlags(command, flags->archive);
-    command.callback(
-        [flags, work, &form, &run] { run = [flags, work, &form] { return work(*flags, form); }; });
+    const auto with_settings = [flags, work, &form, &command] {
+      ETCDD_RETURN_IF_ERROR(ApplySettings(command));
+      flags->member.is_for_service = HasSettings(command);
+      if (!flags->archive.url.empty()) return work(*flags, form);
+      return absl::FailedPreconditionError(
+          "URL is required: give it, or an --env-file or --config-file that sets the backup URL");
+    };
+    command.callback([with_settings, &run] { run = with_settings; });
     return command;
   };
   add("list", "Print what can be restored, from when to when", BackupList);

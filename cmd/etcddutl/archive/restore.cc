@@ -2,8 +2,6 @@
 
 #include "server/backup/restore.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <cstdio>
 #include <limits>
@@ -16,12 +14,12 @@
 #include "cmd/etcddutl/archive/commands.h"
 #include "cmd/etcddutl/archive/work.h"
 #include "cmd/etcddutl/lowered_view.h"
+#include "cmd/etcddutl/restore_target.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/backup_file.h"
 #include "server/backup/replay/rebuild.h"
 #include "server/base/status_macros.h"
-#include "server/config/own_dir.h"
 #include "server/start/applied_revision.h"
 
 namespace etcdd::utl {
@@ -90,16 +88,13 @@ absl::Status CheckClusterIsNamed(const RestoreFlags& member) {
       ForTerminal(member.name + "=" + member.peer_urls)));
 }
 
+// `aside` gets the path of the old data, if there was any.
 absl::StatusOr<replay::Rebuilt> MakeDataDir(const RestoreRequest& request,
-                                            const replay::ReplayOptions& place) {
+                                            const replay::ReplayOptions& place,
+                                            std::string* aside) {
   ETCDD_RETURN_IF_ERROR(CheckClusterIsNamed(request.flags->member));
   ETCDD_ASSIGN_OR_RETURN(backup::RestoreOptions options, OptionsOf(request.flags->member));
-  const server::DataDir target(request.flags->member.DataDirOrDefault(),
-                               request.flags->member.wal_dir);
-  const bool existed = place.fs->Exists(target.root());
   backup::Offline offline = ThisMachine({});
-  const auto fs = base::NewPosixFileSystem(server::HoldDataDir(target));
-  offline.fs = fs.get();
   absl::StatusOr<replay::Rebuilt> rebuilt;
   const auto make_backend = [&](const std::string& path, backup::MakeMember make_member) {
     const auto finish = [&](const std::shared_ptr<mvcc::Backend>& backend,
@@ -113,13 +108,13 @@ absl::StatusOr<replay::Rebuilt> MakeDataDir(const RestoreRequest& request,
       return backend->Flush();
     };
     rebuilt = RebuildIn(request, place, path, finish);
-    return rebuilt.ok() ? fs->SyncDir(path) : rebuilt.status();
+    return rebuilt.ok() ? offline.fs->SyncDir(path) : rebuilt.status();
   };
-  if (const absl::Status made = backup::RestoreWith(offline, target, make_backend); !made.ok()) {
-    if (!existed) rmdir(target.root().c_str());
-    return made;
-  }
-  server::WarnIfOwnedByRoot(target);
+  const auto make = [&](base::FileSystem& fs, const server::DataDir& dir) {
+    offline.fs = &fs;
+    return backup::RestoreWith(offline, dir, make_backend);
+  };
+  ETCDD_ASSIGN_OR_RETURN(*aside, RestoreInto(request.flags->member, make));
   return rebuilt;
 }
 
@@ -182,7 +177,8 @@ std::vector<std::string> WarningsOf(const RestoreRequest& request, const OpenedA
   return warnings;
 }
 
-std::string ResultText(const RestoreRequest& request, const replay::Rebuilt& rebuilt) {
+std::string ResultText(const RestoreRequest& request, const replay::Rebuilt& rebuilt,
+                       const std::string& aside) {
   const BackupFlags& flags = *request.flags;
   std::string text = absl::StrCat(
       "restored ", replay::PositionText(rebuilt.end), " of timeline ", request.timeline->id.Name(),
@@ -196,6 +192,10 @@ std::string ResultText(const RestoreRequest& request, const replay::Rebuilt& reb
     absl::StrAppend(&text, "the revision is raised to ", request.raise_to,
                     " and marked compacted\n");
   }
+  if (!aside.empty()) absl::StrAppend(&text, "the old data is in ", ForTerminal(aside), "\n");
+  if (flags.to_file.empty() && flags.member.is_for_service) {
+    absl::StrAppend(&text, "the members are ", ForTerminal(flags.member.initial_cluster), "\n");
+  }
   if (flags.to_file.empty()) {
     absl::StrAppend(&text, "restore the other members with: ", PinningFlags(request, rebuilt.end),
                     "\n");
@@ -204,7 +204,7 @@ std::string ResultText(const RestoreRequest& request, const replay::Rebuilt& reb
 }
 
 std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& rebuilt,
-                       const std::vector<std::string>& warnings) {
+                       const std::string& aside, const std::vector<std::string>& warnings) {
   const BackupFlags& flags = *request.flags;
   const bool is_file = !flags.to_file.empty();
   return absl::StrCat(R"({"timeline":)", JsonText(request.timeline->id.Name()), R"(,"revision":)",
@@ -218,7 +218,8 @@ std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& reb
                       rebuilt.end.index - rebuilt.base.end.index, R"(,"hashComparedAt":)",
                       rebuilt.compared_at.has_value() ? PositionJson(*rebuilt.compared_at) : "null",
                       R"(,"flagsForOtherMembers":)", JsonText(PinningFlags(request, rebuilt.end)),
-                      R"(,"warnings":)", JsonList(warnings, JsonText), "}\n");
+                      aside.empty() ? "" : R"(,"oldData":)" + JsonText(aside), R"(,"warnings":)",
+                      JsonList(warnings, JsonText), "}\n");
 }
 
 }  // namespace
@@ -234,17 +235,19 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
                          ChooseTimeline(opened.timelines, request.target, clock.Wall()));
   ETCDD_ASSIGN_OR_RETURN(request.raise_to, RaisedRevision(flags, opened.catalog));
   Work work(opened.store.get(), "restoring");
+  std::string aside;
   ETCDD_ASSIGN_OR_RETURN(const replay::Rebuilt rebuilt,
-                         flags.to_file.empty() ? MakeDataDir(request, work.place())
+                         flags.to_file.empty() ? MakeDataDir(request, work.place(), &aside)
                                                : MakeBackupFile(request, work.place()));
   work.WipeBar();
   const std::vector<std::string> warnings = WarningsOf(request, opened, rebuilt);
   for (const std::string& warning : warnings) {
     std::fprintf(stderr, "Warning: %s\n", ForTerminal(warning).c_str());
   }
-  std::fputs(
-      (is_json ? ResultJson(request, rebuilt, warnings) : ResultText(request, rebuilt)).c_str(),
-      stdout);
+  std::fputs((is_json ? ResultJson(request, rebuilt, aside, warnings)
+                      : ResultText(request, rebuilt, aside))
+                 .c_str(),
+             stdout);
   return absl::OkStatus();
 }
 

@@ -8,9 +8,9 @@ import threading
 class Relay:
     """A port whose new connections lead to the port `to`, as a name leads to an address."""
 
-    def __init__(self, port, to):
+    def __init__(self, port, to, host="127.0.0.1"):
         self.to = to
-        self._listener = socket.create_server(("127.0.0.1", port))
+        self._listener = socket.create_server((host, port))
         threading.Thread(target=self._accept, daemon=True).start()
 
     def close(self):

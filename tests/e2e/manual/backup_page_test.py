@@ -3,11 +3,20 @@
 
 import json
 import os
+import re
+import subprocess
 import tempfile
 
+import relay
+import s3_mock
+import s3_servers
 from manual import machine, reader
 
 URL = "file:///mnt/backups/etcd"
+DATA = "/var/lib/etcdd"
+SETTINGS = "--env-file /etc/default/etcdd"
+KEY_FILE = "/etc/etcdd/backup.key"
+KEY = os.urandom(32).hex()
 
 
 class BackupPageTest(reader.PageTest):
@@ -24,9 +33,9 @@ class BackupPageTest(reader.PageTest):
         for m in machines:
             m.do(f"mount -n --bind {shared} /mnt")
 
-    def await_archive(self, m, revision):
+    def await_archive(self, m, revision, archive=URL):
         def has_it():
-            code, output = m.run(f"etcddutl backup list {URL} -w json")
+            code, output = m.run(f"etcddutl backup list {archive} -w json")
             return code == 0 and any(span["to"]["revision"] >= revision
                                      for one in json.loads(output)["timelines"]
                                      for span in one["restorable"])
@@ -46,16 +55,64 @@ class BackupPageTest(reader.PageTest):
         self.assert_value(m, "/registry/secrets/a", "hush", "127.0.0.1:12379")
         self.assertIn("revision 4", m.do("etcddutl check moment.db"))
 
+    def s3_settings(self):
+        """Starts S3 on the machines' bridge; returns the lines for /etc/default/etcdd."""
+        subprocess.run("ip link set lo up && ip address add 10.0.0.200/24 dev hub", shell=True,
+                       check=True)
+        s3 = s3_mock.S3Mock()
+        self.addCleanup(s3.stop)
+        self.addCleanup(relay.Relay(9000, s3.port, host="10.0.0.200").close)
+        return (f"ETCD_BACKUP_URL={s3.url()}?endpoint=http://10.0.0.200:9000&style=path\n"
+                f"ETCD_BACKUP_KEY_FILE={KEY_FILE}\nAWS_EC2_METADATA_DISABLED=true\n"
+                f"AWS_ACCESS_KEY_ID={s3_servers.ACCESS_KEY}\n"
+                f"AWS_SECRET_ACCESS_KEY={s3_servers.SECRET_KEY}\n")
+
+    def replace(self, m):
+        """A new machine with the settings of a lost one, and nothing else."""
+        settings = m.path("/etc/default/etcdd").read_text("utf-8")
+        self._machines.remove(m)
+        m.switch_off()
+        new = self.machine(m.name)
+        new.write("/etc/default/etcdd", settings, 0o600)
+        return new
+
+    def assert_fails_and_starts_nothing(self, command, m, reason):
+        code, output = m.run(command.text)
+        self.assertNotEqual(code, 0)
+        self.assertIn(reason, output)
+        self.assertEqual(m.servers(), [])
+
     def test_a_cluster_from_its_archive(self):
         machines = self.three()
-        self.share_mount(*machines)
-        self.start_services(machines, more=f"ETCD_BACKUP_URL={URL}\n")
-        self.await_archive(machines[0], 2)
-        self.follow(self.below("Restore a cluster from the archive"), *machines)
         for m in machines:
-            m.do("systemctl start etcdd")
+            m.write(KEY_FILE, KEY)
+        self.start_services(machines, more=self.s3_settings())
+        self.await_archive(machines[0], 2, SETTINGS)
+        stop, first, others = self.below("Restore a cluster from the archive")
+        self.follow(stop, *machines)
+        machines = [self.replace(machines[0]), machines[1], self.replace(machines[2])]
+        machines[0].do(f"mkdir -p {DATA} disk/lost+found && mount -n --bind disk {DATA}")
+        machines[1].do(f"mount -n --bind {DATA} {DATA} && mkdir disk && mv {DATA}/member/wal/* disk"
+                       f" && mount -n --bind disk {DATA}/member/wal")
+        for m in machines:
+            m.write(KEY_FILE, KEY[::-1])
+            self.assert_fails_and_starts_nothing(first, m, "wrong key")
+            m.write(KEY_FILE, KEY)
+
+        code, output = machines[0].run(first.text)
+        self.assertIsNone(first.fault(code, output), output)
+        first.used = True
+        pinned = re.search("other members with: (.*)", output)[1]
+        others.text = re.sub("--timeline .* REVISION", pinned, others.text)
+        self.follow(others, machines[1])
+        # The last machine comes when the archive has a newer timeline.
+        self.await_archive(machines[0], 2_000_000_000, SETTINGS)
+        self.follow(others, machines[2])
+        for m in machines:
             self.assert_value(m, "greeting", "hello", f"{m.ip}:2379")
-        self.await_archive(machines[0], 2_000_000_000)
+            self.assertEqual(m.do(f"find {DATA} ! -user etcdd ! -name lost+found"), "")
+        machines[1].do(f"test -d {DATA}/member.replaced.1/wal")
+        self.follow(self.below("What a restore takes from the member's settings"), machines[2])
 
     def test_one_member(self):
         m = self.machine("m1")
@@ -77,7 +134,12 @@ class BackupPageTest(reader.PageTest):
         first = machines[0]
         first.do("etcdctl --endpoints m1:2379 snapshot save backup.db && scp backup.db m2: && "
                  "scp backup.db m3: && etcdctl --endpoints m1:2379 put greeting later")
-        self.follow(self.below("Restore a cluster"), *machines)
+        stop, restore, health = self.below("Restore a cluster")
+        self.follow(stop, *machines)
+        first.do("mv backup.db whole.db && head -c 9000 whole.db >backup.db")
+        self.assert_fails_and_starts_nothing(restore, first, "backup.db")
+        first.do("mv whole.db backup.db")
+        self.follow([restore, health], *machines)
         for m in machines:
             self.assert_restored(first, f"{m.ip}:2379")
 

@@ -114,6 +114,25 @@ class VolumesTest(backup_case.BackupTest, RepairCase):
                     self.assert_serves(m.start())
                     m.kill()
 
+    def test_a_restore_sets_old_data_aside(self):
+        _, backup = self.source()
+        for layout in (*LAYOUTS, ("layer", [""]), "migrated"):
+            with self.subTest(layout):
+                m = self.member(*TICKS, data_dir=self.etcd_dir(backup) if layout == "migrated"
+                                else None).start()
+                self.client(m).put(b"k", b"old")
+                m.kill()
+                before = digest(m.backend_dir())
+                self.lay_out(m.data_dir, *(LAYOUTS[2] if layout == "migrated" else layout))
+                self.utl("snapshot", "restore", backup, "--data-dir", m.data_dir,
+                         "--set-aside-old-data")
+                self.assert_restarts(m)
+                [aside] = glob.glob(m.data_dir + "/**/member.replaced.1", recursive=True)
+                self.assertEqual(digest(aside + "/snap/etcdd.db"), before)
+                copy = self.new_dir()
+                os.symlink(aside, copy + "/member")
+                self.assertIn("whole", self.utl("check", copy))
+
     def test_a_stale_mark_lets_no_restore_erase_a_member(self):
         m, backup = self.source()
         mark = m.data_dir + "/member/snap/member.unfinished"

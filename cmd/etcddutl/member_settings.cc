@@ -1,0 +1,132 @@
+#include "cmd/etcddutl/member_settings.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <climits>
+#include <cstdio>
+#include <cstdlib>
+#include <filesystem>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/etcdd/flags.h"
+#include "cmd/etcddutl/environment_file.h"
+#include "cmd/etcddutl/terminal.h"
+#include "server/base/file_system.h"
+#include "server/base/status_macros.h"
+
+namespace etcdd::utl {
+namespace {
+
+absl::Status Mistake(const std::string& path, absl::string_view text) {
+  return absl::FailedPreconditionError(ForTerminal(absl::StrCat(path, ": ", text)));
+}
+
+// The variables that etcdd.service gives the member, as NAME=value.
+absl::StatusOr<std::vector<std::string>> LoadEnvironment(const std::string& path) {
+  // ReadFile would take a pipe for an empty file.
+  if (std::error_code error; !std::filesystem::is_regular_file(path, error)) {
+    return Mistake(path, error ? error.message() : "--env-file must name a regular file");
+  }
+  ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(*base::NewPosixFileSystem(), path));
+  auto variables = ParseEnvironmentFile(text);
+  if (!variables.ok()) return Mistake(path, variables.status().message());
+  std::array<char, HOST_NAME_MAX + 1> host{};
+  if (gethostname(host.data(), HOST_NAME_MAX) == 0) variables->emplace("ETCD_NAME", host.data());
+  variables->emplace("ETCD_DATA_DIR", "/var/lib/etcdd");
+  // The caller's token does not fit the member's keys.
+  if (variables->contains("AWS_ACCESS_KEY_ID")) variables->emplace("AWS_SESSION_TOKEN", "");
+  std::vector<std::string> environment;
+  for (const auto& [name, value] : *variables) {
+    if (!std::ranges::all_of(name, [](char c) { return absl::ascii_isalnum(c) || c == '_'; })) {
+      std::fprintf(stderr, "Warning: %s: \"%s\" is no variable's name, so systemd ignores it\n",
+                   ForTerminal(path).c_str(), absl::CHexEscape(name).c_str());
+    } else if (name.starts_with("AWS_") || absl::EndsWithIgnoreCase(name, "_proxy")) {
+      setenv(name.c_str(), value.c_str(), 1);
+    }
+    environment.push_back(absl::StrCat(name, "=", value));
+  }
+  return environment;
+}
+
+absl::StatusOr<server::Config> ReadConfig(const std::string& env_file, const std::string& yaml) {
+  std::vector<std::string> environment;
+  if (!env_file.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(environment, LoadEnvironment(env_file));
+  }
+  cmd::ParsedFlags parsed = cmd::ParseFlags({"etcdd", "--config-file=" + yaml}, environment);
+  if (parsed.run) return std::move(parsed.config);
+  std::string reason = "etcdd would not start with these settings";
+  for (const cmd::Notice& notice : parsed.notices) {
+    if (notice.fields.empty() || notice.fields[0].key != "error") continue;
+    absl::StrAppend(&reason, ": ", std::get<std::string>(notice.fields[0].value));
+  }
+  return Mistake(yaml.empty() ? env_file : yaml, reason);
+}
+
+}  // namespace
+
+void AddSettingsFlags(CLI::App& command) {
+  const auto is_named = [](const std::string& text) { return text.empty() ? "name a file" : ""; };
+  command
+      .add_option("--env-file",
+                  "Take settings and S3 credentials from the service's environment file, such as "
+                  "/etc/default/etcdd. Other flags win")
+      ->type_name("FILE")
+      ->check(is_named);
+  command.add_option("--config-file", "Take settings from the member's YAML file. Other flags win")
+      ->type_name("FILE")
+      ->check(is_named);
+}
+
+bool HasSettings(const CLI::App& command) {
+  return command.count("--env-file") + command.count("--config-file") > 0;
+}
+
+absl::Status ApplySettings(CLI::App& command) {
+  if (!HasSettings(command)) return absl::OkStatus();
+  ETCDD_ASSIGN_OR_RETURN(const server::Config config,
+                         ReadConfig(command["--env-file"]->as<std::string>(),
+                                    command["--config-file"]->as<std::string>()));
+  const auto given = [&](const char* flag) {
+    const CLI::Option* const option = command.get_option_no_throw(flag);
+    return option != nullptr && option->count() > 0;
+  };
+  // The third column says why the value cannot be used for a member.
+  const auto if_relative = [](const std::string& path) {
+    return path.empty() || path[0] == '/' ? "" : "depend on the member's working directory";
+  };
+  const bool discovers = config.discovery.UsesRegistry() || config.discovery.UsesDns();
+  const std::vector<std::array<std::string, 3>> rows = {
+      {"URL", config.backup.url},
+      {"--key-file", config.backup.key_file},
+      {"--name", config.name},
+      {"--data-dir", config.data_dir, if_relative(config.data_dir)},
+      {"--wal-dir", config.wal_dir, if_relative(config.wal_dir)},
+      {"--initial-advertise-peer-urls",
+       absl::StrJoin(server::UrlTexts(config.initial_advertise_peer_urls), ",")},
+      {"--initial-cluster", server::InitialClusterText(config.initial_cluster),
+       discovers ? "find the other members by discovery" : ""},
+      {"--initial-cluster-token", config.initial_cluster_token}};
+  for (const auto& [flag, value, obstacle] : rows) {
+    CLI::Option* const option = command.get_option_no_throw(flag);
+    if (option == nullptr || option->count() > 0) continue;
+    if (!obstacle.empty() && !given("--to-file")) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("the member's settings ", obstacle, ". Give ", flag));
+    }
+    option->add_result(value)->run_callback();
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace etcdd::utl

@@ -1,0 +1,30 @@
+#pragma once
+
+// Puts a new member in the place of a stopped one, whose files are set aside (docs/volumes.md).
+//
+// The new member is complete before an old file moves. While files move, the mark of
+// unfinished_mark.h lets no member start. After a crash or an error, call ReplaceMember again.
+//
+// Blocks.
+
+#include <string>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/statusor.h"
+#include "server/base/file_system.h"
+#include "server/config/data_dir.h"
+
+namespace etcdd::backup {
+
+// With a number behind it, the directory that holds a replaced member.
+inline constexpr char kReplacedMemberPrefix[] = "member.replaced.";
+// That directory while old files still move into it.
+inline constexpr char kReplacedDraftName[] = "member.replacing";
+
+// `make` makes a durable member in the new data directory that it is given. Returns where the old
+// files are; empty if there were none. FailedPrecondition: a member runs on `target`.
+absl::StatusOr<std::string> ReplaceMember(
+    base::FileSystem& fs, const server::DataDir& target,
+    absl::FunctionRef<absl::Status(const server::DataDir&)> make);
+
+}  // namespace etcdd::backup

@@ -15,9 +15,12 @@ etcdd_library(
   NAME etcdd_utl_archive
   SOURCES archive/list.cc archive/open_archive.cc archive/restore.cc archive/verify.cc
     archive/work.cc undo/cluster.cc undo/plan.cc undo/put_back.cc undo/report.cc undo/then.cc
-    undo/undo.cc
+    undo/undo.cc undo/kubernetes/deletion.cc undo/kubernetes/object.cc
+    undo/kubernetes/object_graph.cc undo/kubernetes/selection.cc
   HEADERS archive/commands.h archive/open_archive.h archive/work.h undo/cluster.h undo/plan.h
     undo/put_back.h undo/report.h undo/then.h undo/undo.h
+    undo/kubernetes/deletion.h undo/kubernetes/object.h undo/kubernetes/object_graph.h
+    undo/kubernetes/selection.h
   DEPENDS etcdd_client etcdd_replay etcdd_utl)
 
 etcdd_binary(NAME etcddutl

@@ -97,17 +97,17 @@ absl::StatusOr<bool> Cluster::HasLease(int64_t id) {
   return leases_[id] = status.ok() && response.ttl() >= 0;
 }
 
-PageReader Cluster::Pages(std::string range_end, int64_t revision) {
+PageReader Pages(RangeReader read, std::string range_end, int64_t revision) {
   etcdserverpb::RangeRequest request;
   request.set_range_end(std::move(range_end));
   request.set_revision(revision);
   request.set_limit(kFirstPageKeys);
-  return [this, request](const std::string& first_key) mutable {
+  return [read = std::move(read), request](const std::string& first_key) mutable {
     request.set_key(first_key);
-    absl::StatusOr<etcdserverpb::RangeResponse> page = Range(request);
+    absl::StatusOr<etcdserverpb::RangeResponse> page = read(request);
     while (absl::IsResourceExhausted(page.status()) && request.limit() > 1) {
       request.set_limit(request.limit() / 2);
-      page = Range(request);
+      page = read(request);
     }
     if (page.ok() && page->kvs_size() > 0) {
       const int64_t pair_bytes = static_cast<int64_t>(page->ByteSizeLong()) / page->kvs_size() + 1;

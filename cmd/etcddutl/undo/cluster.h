@@ -16,9 +16,21 @@
 
 namespace etcdd::undo {
 
-// Reads the next keys under the prefix, from `first_key` on, in order.
+using RangeReader =
+    std::function<absl::StatusOr<etcdserverpb::RangeResponse>(const etcdserverpb::RangeRequest&)>;
+
+// An earlier state: a revision of the cluster's history, or of a replay of its archive.
+struct Past {
+  RangeReader read;
+  int64_t revision = 0;
+};
+
+// Reads the next keys of a range, from `first_key` on, in order.
 using PageReader =
     std::function<absl::StatusOr<etcdserverpb::RangeResponse>(const std::string& first_key)>;
+// Pages of a few MiB. Revision 0: each page is read at the newest revision, so no compaction ends
+// the reading.
+PageReader Pages(RangeReader read, std::string range_end, int64_t revision);
 
 struct KeyRange {
   std::string key;
@@ -40,9 +52,10 @@ class Cluster {
   // Remembers its answers.
   absl::StatusOr<bool> HasLease(int64_t id);
 
-  // Pages of a few MiB. Revision 0: each page is read at the newest revision, so no compaction
-  // ends the reading. This object must outlive the reader.
-  PageReader Pages(std::string range_end, int64_t revision);
+  // This object must outlive it.
+  RangeReader Reader() {
+    return [this](const etcdserverpb::RangeRequest& request) { return Range(request); };
+  }
 
  private:
   absl::Status Repeat(absl::FunctionRef<absl::Status()> call);

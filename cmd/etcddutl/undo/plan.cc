@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/etcddutl/undo/kubernetes/selection.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::undo {
@@ -53,6 +54,8 @@ absl::StatusOr<std::optional<Difference>> Compare(const KeyValue* then, const Ke
     return now != nullptr && now->value() == then->value() && now->lease() == lease;
   };
   if (then != nullptr && is_now(then->lease())) return std::nullopt;
+  const bool is_of_namespace = !options.namespace_name.empty();
+  if (is_of_namespace && !WasOfNamespace(options.namespace_name, then)) return std::nullopt;
   if (now != nullptr && now->mod_revision() <= options.same_history_up_to) {
     return absl::FailedPreconditionError(absl::StrCat(
         "the archive is of another history than this cluster: it lacks the write of revision ",
@@ -63,6 +66,11 @@ absl::StatusOr<std::optional<Difference>> Compare(const KeyValue* then, const Ke
   if (now != nullptr) {
     difference.mod_revision = now->mod_revision();
     difference.bytes_now = now->value().size();
+  }
+  difference.why_skipped = WhyLeftOut(then, now, is_of_namespace);
+  if (difference.why_skipped != nullptr) {
+    difference.action = Action::kSkip;
+    return difference;
   }
   const bool is_new =
       then == nullptr || (now != nullptr && now->create_revision() != then->create_revision());
@@ -75,11 +83,13 @@ absl::StatusOr<std::optional<Difference>> Compare(const KeyValue* then, const Ke
     (exists ? difference.lease : difference.gone_lease) = then->lease();
   }
   if (difference.gone_lease != 0 && !options.without_lease) {
-    difference.action = Action::kLeaseGone;
+    difference.action = Action::kSkip;
+    difference.why_skipped = kLeaseIsGone;
     return difference;
   }
   if (is_now(difference.lease)) return std::nullopt;
   difference.action = now == nullptr ? Action::kRestore : Action::kRevert;
+  difference.is_gone = now == nullptr || is_new ? 1 : 0;
   difference.value = then->value();
   return difference;
 }
@@ -115,11 +125,11 @@ absl::Status Plan::Add(const Difference& difference) {
     return FileError();
   }
   ++counts_[static_cast<size_t>(difference.action)];
+  if (difference.why_skipped == kLeaseIsGone) ++gone_leases_;
   return absl::OkStatus();
 }
 
-absl::Status Plan::ForEach(absl::FunctionRef<absl::Status(Difference&)> visit) {
-  if (std::fseek(file_.get(), 0, SEEK_SET) != 0) return FileError();
+absl::StatusOr<Difference> Plan::ReadNext() {
   const auto read = [this](void* bytes, size_t size) {
     return std::fread(bytes, 1, size, file_.get()) == size;
   };
@@ -129,39 +139,52 @@ absl::Status Plan::ForEach(absl::FunctionRef<absl::Status(Difference&)> visit) {
     text.resize(size);
     return read(text.data(), size);
   };
-  for (uint64_t left = writes() + count(Action::kKeep) + count(Action::kLeaseGone); left > 0;
-       --left) {
-    Difference difference;
-    DifferenceHead& head = difference;
-    if (!read(&head, sizeof head) || !read_text(difference.key) || !read_text(difference.value)) {
-      return FileError();
-    }
+  Difference difference;
+  difference.offset = std::ftell(file_.get());
+  DifferenceHead& head = difference;
+  if (!read(&head, sizeof head) || !read_text(difference.key) || !read_text(difference.value)) {
+    return FileError();
+  }
+  return difference;
+}
+
+absl::StatusOr<Difference> Plan::At(int64_t offset) {
+  if (std::fseek(file_.get(), offset, SEEK_SET) != 0) return FileError();
+  return ReadNext();
+}
+
+absl::Status Plan::ForEach(absl::FunctionRef<absl::Status(Difference&)> visit) {
+  if (std::fseek(file_.get(), 0, SEEK_SET) != 0) return FileError();
+  for (uint64_t left = writes() + count(Action::kKeep) + count(Action::kSkip); left > 0; --left) {
+    ETCDD_ASSIGN_OR_RETURN(Difference difference, ReadNext());
     ETCDD_RETURN_IF_ERROR(visit(difference));
   }
   return absl::OkStatus();
 }
 
-absl::StatusOr<Plan> MakePlan(const PlanOptions& options, const PageReader& then, Cluster& cluster,
+absl::StatusOr<Plan> MakePlan(const PlanOptions& options, const Past& then, Cluster& cluster,
                               absl::FunctionRef<absl::Status(uint64_t keys)> progress) {
   ETCDD_ASSIGN_OR_RETURN(Plan plan, Plan::Begin(options.scratch_dir));
-  PairCursor old_pairs(then, options.range.key);
-  PairCursor new_pairs(cluster.Pages(options.range.end, 0), options.range.key);
-  for (uint64_t keys = 1;; ++keys) {
-    ETCDD_ASSIGN_OR_RETURN(const KeyValue* old_pair, old_pairs.Peek());
-    ETCDD_ASSIGN_OR_RETURN(const KeyValue* new_pair, new_pairs.Peek());
-    if (old_pair == nullptr && new_pair == nullptr) {
-      plan.set_range_empty(keys == 1);
-      return plan;
+  uint64_t keys = 0;
+  for (const KeyRange& range : options.ranges) {
+    PairCursor old_pairs(Pages(then.read, range.end, then.revision), range.key);
+    PairCursor new_pairs(Pages(cluster.Reader(), range.end, 0), range.key);
+    while (true) {
+      ETCDD_ASSIGN_OR_RETURN(const KeyValue* old_pair, old_pairs.Peek());
+      ETCDD_ASSIGN_OR_RETURN(const KeyValue* new_pair, new_pairs.Peek());
+      if (old_pair == nullptr && new_pair == nullptr) break;
+      if (old_pair != nullptr && new_pair != nullptr && old_pair->key() != new_pair->key()) {
+        (old_pair->key() < new_pair->key() ? new_pair : old_pair) = nullptr;
+      }
+      ETCDD_ASSIGN_OR_RETURN(const auto difference, Compare(old_pair, new_pair, options, cluster));
+      if (difference.has_value()) ETCDD_RETURN_IF_ERROR(plan.Add(*difference));
+      if (old_pair != nullptr) old_pairs.Advance();
+      if (new_pair != nullptr) new_pairs.Advance();
+      ETCDD_RETURN_IF_ERROR(progress(++keys));
     }
-    if (old_pair != nullptr && new_pair != nullptr && old_pair->key() != new_pair->key()) {
-      (old_pair->key() < new_pair->key() ? new_pair : old_pair) = nullptr;
-    }
-    ETCDD_ASSIGN_OR_RETURN(const auto difference, Compare(old_pair, new_pair, options, cluster));
-    if (difference.has_value()) ETCDD_RETURN_IF_ERROR(plan.Add(*difference));
-    if (old_pair != nullptr) old_pairs.Advance();
-    if (new_pair != nullptr) new_pairs.Advance();
-    ETCDD_RETURN_IF_ERROR(progress(keys));
   }
+  plan.set_range_empty(keys == 0);
+  return plan;
 }
 
 }  // namespace etcdd::undo

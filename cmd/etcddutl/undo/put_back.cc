@@ -6,6 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/types/span.h"
+#include "cmd/etcddutl/undo/kubernetes/selection.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::undo {
@@ -47,12 +48,14 @@ class TxnWriter {
       : cluster_(*cluster), tell_(std::move(tell)) {}
 
   absl::Status Add(Difference write) {
-    if (waiting_.size() >= writes_max_ || waiting_bytes_ + BytesInTxn(write) > bytes_max_) {
+    const bool is_alone = write.is_of_kubernetes();
+    if (is_alone || waiting_.size() >= writes_max_ ||
+        waiting_bytes_ + BytesInTxn(write) > bytes_max_) {
       ETCDD_RETURN_IF_ERROR(Flush());
     }
     waiting_bytes_ += BytesInTxn(write);
     waiting_.push_back(std::move(write));
-    return absl::OkStatus();
+    return is_alone ? Flush() : absl::OkStatus();
   }
 
   absl::Status Flush() {
@@ -90,6 +93,9 @@ class TxnWriter {
     }
     if (outcome == Outcome::kChanged) {
       ETCDD_ASSIGN_OR_RETURN(const bool is_done, IsDone(writes.front()));
+      if (writes.front().action == Action::kRestore && IsInEveryNamespace(writes.front().key)) {
+        outcome = Outcome::kMadeAnew;
+      }
       if (is_done) outcome = Outcome::kWritten;
     }
     tell_(writes.front(), outcome);
@@ -127,12 +133,21 @@ class TxnWriter {
 
 }  // namespace
 
-absl::Status PutBack(Plan& plan, Cluster& cluster,
+absl::Status PutBack(Plan& plan, const std::vector<int64_t>& object_order, Cluster& cluster,
                      std::function<void(const Difference&, Outcome)> tell) {
   TxnWriter writer(&cluster, std::move(tell));
-  ETCDD_RETURN_IF_ERROR(plan.ForEach([&](Difference& difference) {
-    return difference.is_write() ? writer.Add(std::move(difference)) : absl::OkStatus();
-  }));
+  const auto write_others = [&](bool grows) {
+    return plan.ForEach([&](Difference& one) {
+      const bool is_due = one.is_write() && !one.puts_object() && one.grows() == grows;
+      return is_due ? writer.Add(std::move(one)) : absl::OkStatus();
+    });
+  };
+  ETCDD_RETURN_IF_ERROR(write_others(/*grows=*/false));
+  for (const int64_t offset : object_order) {
+    ETCDD_ASSIGN_OR_RETURN(Difference object, plan.At(offset));
+    ETCDD_RETURN_IF_ERROR(writer.Add(std::move(object)));
+  }
+  ETCDD_RETURN_IF_ERROR(write_others(/*grows=*/true));
   return writer.Flush();
 }
 

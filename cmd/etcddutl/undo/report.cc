@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
 #include "cmd/etcddutl/output.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/text/utf8.h"
@@ -14,9 +15,9 @@ namespace {
 
 // By Action, and by Outcome.
 constexpr const char* kActionNames[kActionCount] = {"restore", "revert", "delete", "keep", "skip"};
-constexpr const char* kOutcomeTexts[] = {"", "it was changed after it was shown",
-                                         "its lease ended after it was shown",
-                                         "with its compare it is too large for the server"};
+constexpr const char* kOutcomeTexts[] = {
+    "", "it was changed after it was shown", "its lease ended after it was shown",
+    "with its compare it is too large for the server", "a controller has made it anew"};
 
 void Put(const std::string& text) { std::fputs(text.c_str(), stdout); }
 
@@ -41,10 +42,10 @@ std::string Reason(const Difference& one) {
     case Action::kDelete:
     case Action::kKeep:
       return absl::StrCat("created since; ", utl::ShortSize(one.bytes_now));
-    case Action::kLeaseGone:
+    case Action::kSkip:
       break;
   }
-  return gone;
+  return one.gone_lease != 0 ? gone : one.why_skipped;
 }
 
 std::string DifferenceJson(const Difference& one) {
@@ -52,6 +53,7 @@ std::string DifferenceJson(const Difference& one) {
                                   "\",", KeyJson(one.key), R"(,"modRevision":)", one.mod_revision);
   if (one.gone_lease != 0)
     absl::StrAppend(&json, R"(,"goneLease":")", LeaseText(one.gone_lease), "\"");
+  if (one.why_skipped != nullptr) json += R"(,"reason":)" + utl::JsonText(one.why_skipped);
   return json + "}";
 }
 
@@ -65,8 +67,8 @@ std::string SummaryText(const Comparison& comparison) {
       count(Action::kDelete), " to delete, ", count(Action::kKeep), " to keep\n");
   if (plan.count(Action::kDelete) > 0)
     text += "--keep-new keeps the keys that were created since\n";
-  if (plan.count(Action::kLeaseGone) > 0) {
-    absl::StrAppend(&text, KeyCount(plan.count(Action::kLeaseGone)), " skipped because the lease ",
+  if (plan.gone_leases() > 0) {
+    absl::StrAppend(&text, KeyCount(plan.gone_leases()), " skipped because the lease ",
                     "is gone; --without-lease puts such keys back, and they never expire\n");
   }
   if (plan.is_range_empty())
@@ -77,11 +79,15 @@ std::string SummaryText(const Comparison& comparison) {
 
 }  // namespace
 
-absl::Status Report::ShowPlan(const std::string& prefix, Comparison& comparison) {
+absl::Status Report::ShowPlan(const Flags& flags, Comparison& comparison,
+                              const std::vector<std::string>& warnings) {
   if (is_json_) {
+    const std::string& name = flags.namespace_name;
     const bool is_history = comparison.timeline.empty();
-    Put(absl::StrCat(R"({"prefix":)", utl::JsonText(prefix), R"(,"revision":)", comparison.revision,
-                     R"(,"source":)", is_history ? R"("history")" : R"("archive")",
+    Put(absl::StrCat(R"({"prefix":)", utl::JsonText(flags.prefix),
+                     name.empty() ? "" : R"(,"namespace":)" + utl::JsonText(name),
+                     R"(,"revision":)", comparison.revision, R"(,"source":)",
+                     is_history ? R"("history")" : R"("archive")",
                      is_history ? "" : R"(,"timeline":)" + utl::JsonText(comparison.timeline),
                      R"(,"differences":[)"));
   }
@@ -98,9 +104,11 @@ absl::Status Report::ShowPlan(const std::string& prefix, Comparison& comparison)
       Put(absl::StrCat(i == 0 ? "\"" : ",\"", kActionNames[i],
                        "\":", comparison.plan.count(static_cast<Action>(i))));
     }
-    Put(R"(},"failed":[)");
+    const auto quote = [](std::string* out, const std::string& one) { *out += utl::JsonText(one); };
+    Put(absl::StrCat(R"(},"warnings":[)", absl::StrJoin(warnings, ",", quote), R"(],"failed":[)"));
   } else {
     Put(SummaryText(comparison));
+    for (const std::string& warning : warnings) Put("Warning: " + utl::ForTerminal(warning) + "\n");
   }
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
     status.Update(absl::InternalError("cannot print the differences, so nothing was changed"));
@@ -114,6 +122,10 @@ void Report::Tell(const Difference& write, Outcome outcome) {
     return;
   }
   const char* const why = kOutcomeTexts[static_cast<size_t>(outcome)];
+  if (outcome == Outcome::kMadeAnew) {
+    if (!is_json_) Put(absl::StrCat("kept: ", utl::ForTerminal(write.key), "  (", why, ")\n"));
+    return;
+  }
   Put(is_json_ ? absl::StrCat(failed_ == 0 ? "{" : ",{", KeyJson(write.key), R"(,"reason":")", why,
                               "\"}")
                : absl::StrCat("not put back: ", utl::ForTerminal(write.key), "  (", why, ")\n"));

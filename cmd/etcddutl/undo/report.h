@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "cmd/etcddutl/undo/put_back.h"
@@ -19,7 +20,8 @@ class Report {
   explicit Report(bool is_json) : is_json_(is_json) {}
 
   // Once, first. An error: not all of it has reached stdout.
-  absl::Status ShowPlan(const std::string& prefix, Comparison& comparison);
+  absl::Status ShowPlan(const Flags& flags, Comparison& comparison,
+                        const std::vector<std::string>& warnings);
   void Tell(const Difference& write, Outcome outcome);
   // Once, last. `is_applied`: the writes were begun.
   void End(bool is_applied) const;

@@ -11,6 +11,8 @@
 #include "cmd/etcddutl/archive/work.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
+#include "cmd/etcddutl/undo/kubernetes/deletion.h"
+#include "cmd/etcddutl/undo/kubernetes/selection.h"
 #include "server/backup/replay/cancellable_backend.h"
 #include "server/backup/replay/rebuild.h"
 #include "server/base/log.h"
@@ -18,6 +20,8 @@
 
 namespace etcdd::undo {
 namespace {
+
+using Kind = replay::RecoveryTarget::Kind;
 
 constexpr uint64_t kStorePageBytes = 1 << 20;
 // A write is in the archive within about a second.
@@ -29,11 +33,14 @@ struct ChosenArchive {
   const archive::Timeline* timeline = nullptr;
 };
 
-absl::StatusOr<Plan> PlanFrom(const PageReader& then, int64_t same_history_up_to,
-                              const Flags& flags, Cluster& cluster,
-                              const std::atomic<bool>* cancelled) {
-  const PlanOptions options{RangeOfPrefix(flags.prefix), flags.keep_new, flags.without_lease,
-                            same_history_up_to, utl::ScratchParent(flags.scratch_dir)};
+absl::StatusOr<Plan> PlanFrom(const Past& then, int64_t same_history_up_to, const Flags& flags,
+                              Cluster& cluster, const std::atomic<bool>* cancelled) {
+  PlanOptions options{
+      {RangeOfPrefix(flags.prefix)}, flags.namespace_name, flags.keep_new,
+      flags.without_lease,           same_history_up_to,   utl::ScratchParent(flags.scratch_dir)};
+  if (!flags.namespace_name.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(options.ranges, RangesOfNamespace(flags.namespace_name, then));
+  }
   utl::ProgressBar bar("comparing keys", utl::ProgressBar::Unit::kItems);
   return MakePlan(options, then, cluster, [&](uint64_t keys) {
     bar.Show(keys, 0);
@@ -42,10 +49,14 @@ absl::StatusOr<Plan> PlanFrom(const PageReader& then, int64_t same_history_up_to
 }
 
 // `store` must outlive the reader.
-PageReader PagesOfStore(const mvcc::Store& store, std::string range_end) {
-  return [&store, range_end = std::move(range_end)](
-             const std::string& first_key) -> absl::StatusOr<etcdserverpb::RangeResponse> {
-    mvcc::RangeOptions options{.key = first_key, .range_end = range_end, .skip_count = true};
+RangeReader ReaderOf(const mvcc::Store& store) {
+  return [&store](const etcdserverpb::RangeRequest& request)
+             -> absl::StatusOr<etcdserverpb::RangeResponse> {
+    mvcc::RangeOptions options{.key = request.key(),
+                               .range_end = request.range_end(),
+                               .revision = request.revision(),
+                               .limit = request.limit(),
+                               .skip_count = true};
     options.page_bytes = kStorePageBytes;
     base::Reply pairs;
     ETCDD_ASSIGN_OR_RETURN(const mvcc::RangeResult result, store.Range(options, &pairs));
@@ -116,7 +127,7 @@ absl::StatusOr<ChosenArchive> ChooseArchive(const Flags& flags,
     }
     ETCDD_RETURN_IF_ERROR(CheckHasTarget(chosen, target, clock.Wall()));
     const archive::Position& end = chosen.timeline->newest;
-    if (target.kind != replay::RecoveryTarget::Kind::kTime || target.time < end.time ||
+    if (target.kind != Kind::kTime || target.time < end.time ||
         written.value_or(0) <= end.revision) {
       return chosen;
     }
@@ -128,36 +139,70 @@ absl::StatusOr<ChosenArchive> ChooseArchive(const Flags& flags,
   }
 }
 
-absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags,
-                                              const replay::RecoveryTarget& target,
-                                              const base::Clock& clock, Cluster& cluster) {
-  ETCDD_ASSIGN_OR_RETURN(const ChosenArchive chosen, ChooseArchive(flags, target, clock, cluster));
-  const archive::Timeline* timeline = chosen.timeline;
-  const bool is_named = !flags.archive.timeline.empty();
-  utl::Work work(chosen.opened.store.get(), "replaying the archive");
-  ETCDD_ASSIGN_OR_RETURN(const auto scratch,
-                         utl::ScratchDir::Make(utl::ScratchParent(flags.scratch_dir)));
+// For a namespace, moves `then` to before its deletion began.
+absl::Status StepBack(const Flags& flags, Past& then) {
+  if (flags.namespace_name.empty()) return absl::OkStatus();
+  return StepBackToActive(flags.namespace_name, flags.target.revision || flags.target.time, then);
+}
+
+absl::StatusOr<replay::Rebuilt> Replay(const ChosenArchive& chosen,
+                                       const replay::RecoveryTarget& target,
+                                       const std::string& directory, utl::Work& work,
+                                       absl::Time now) {
+  ETCDD_RETURN_IF_ERROR(CheckHasTarget(chosen, target, now));
   ETCDD_ASSIGN_OR_RETURN(
-      const replay::Rebuilt then,
-      replay::Rebuild(work.place(), *timeline, replay::ChainsTo(*timeline, target),
-                      {target, scratch->PathOf("db")}));
+      replay::Rebuilt rebuilt,
+      replay::Rebuild(work.place(), *chosen.timeline, replay::ChainsTo(*chosen.timeline, target),
+                      {target, directory}));
   work.WipeBar();
-  for (const absl::Status& status : then.bypassed) {
+  for (const absl::Status& status : rebuilt.bypassed) {
     std::fprintf(stderr, "Warning: %s. The undo does without this file\n",
                  utl::ForTerminal(std::string(status.message())).c_str());
   }
+  return rebuilt;
+}
+
+// `is_search`: the namespace was deleted at `target` or before, and the log tells where.
+absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags, replay::RecoveryTarget target,
+                                              bool is_search, const base::Clock& clock,
+                                              Cluster& cluster) {
+  ETCDD_ASSIGN_OR_RETURN(const ChosenArchive chosen, ChooseArchive(flags, target, clock, cluster));
+  const archive::Timeline& timeline = *chosen.timeline;
+  const bool is_named = !flags.archive.timeline.empty();
   // The cluster cannot tell what a named timeline lacks.
-  if (is_named && target.kind == replay::RecoveryTarget::Kind::kTime &&
-      target.time > timeline->newest.time) {
+  if (is_named && target.kind == Kind::kTime && target.time > timeline.newest.time) {
     std::fprintf(stderr,
                  "Warning: the timeline ends at %s. If its cluster wrote between then and --time, "
                  "the undo takes those writes back, too\n",
-                 replay::PositionText(timeline->newest).c_str());
+                 replay::PositionText(timeline.newest).c_str());
   }
-  const PageReader pages = PagesOfStore(then.state->store(), RangeOfPrefix(flags.prefix).end);
-  ETCDD_ASSIGN_OR_RETURN(Plan plan, PlanFrom(pages, is_named ? 0 : then.end.revision, flags,
-                                             cluster, work.place().cancelled));
-  return Comparison{std::move(plan), then.end.revision, timeline->id.Name()};
+  utl::Work work(chosen.opened.store.get(), "replaying the archive");
+  ETCDD_ASSIGN_OR_RETURN(const auto scratch,
+                         utl::ScratchDir::Make(utl::ScratchParent(flags.scratch_dir)));
+  // Each round goes further back. Only a namespace can need more than one.
+  for (uint64_t last_index = timeline.newest.index;;) {
+    if (is_search) {
+      ETCDD_ASSIGN_OR_RETURN(
+          const uint64_t deletion,
+          FindDeletionInLog(flags.namespace_name, last_index, timeline, work.place()));
+      last_index = deletion - 1;
+      target = replay::RecoveryTarget::OfIndex(last_index);
+    }
+    ETCDD_ASSIGN_OR_RETURN(const replay::Rebuilt rebuilt,
+                           Replay(chosen, target, scratch->PathOf("db"), work, clock.Wall()));
+    Past then{ReaderOf(rebuilt.state->store()), rebuilt.end.revision};
+    const absl::Status status = StepBack(flags, then);
+    if (absl::IsNotFound(status) && is_search) continue;  // that request deleted nothing
+    if (IsCompacted(status)) {
+      target = replay::RecoveryTarget::OfRevision(then.revision);
+      is_search = false;
+      continue;
+    }
+    ETCDD_RETURN_IF_ERROR(status);
+    ETCDD_ASSIGN_OR_RETURN(Plan plan, PlanFrom(then, is_named ? 0 : then.revision, flags, cluster,
+                                               work.place().cancelled));
+    return Comparison{std::move(plan), then.revision, timeline.id.Name()};
+  }
 }
 
 }  // namespace
@@ -167,30 +212,48 @@ absl::StatusOr<Comparison> CompareWithThen(const Flags& flags, Cluster& cluster)
   ETCDD_ASSIGN_OR_RETURN(const replay::RecoveryTarget target,
                          utl::RecoveryTargetOf(flags.target, clock.Wall()));
   const bool has_archive = !flags.archive.url.empty();
-  if (target.kind == replay::RecoveryTarget::Kind::kNewest) {
+  bool is_search = target.kind == Kind::kNewest;
+  if (is_search && flags.namespace_name.empty()) {
     return absl::InvalidArgumentError("undo needs the moment to go back to: --revision or --time");
   }
-  if (target.kind == replay::RecoveryTarget::Kind::kTime && !has_archive) {
+  if (target.kind == Kind::kTime && !has_archive) {
     return absl::InvalidArgumentError(
         "--time needs --from with the URL of the archive, since a cluster's history has no times. "
         "Without an archive use --revision");
   }
-  // A revision of a named timeline may be another state than the cluster's of that number.
-  if (target.kind == replay::RecoveryTarget::Kind::kTime || !flags.archive.timeline.empty()) {
-    return CompareWithArchive(flags, target, clock, cluster);
+  Past then{cluster.Reader(), target.revision};
+  if (!flags.namespace_name.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(const int64_t gone, LastRevisionWithout(flags.namespace_name, cluster));
+    if (is_search) then.revision = gone;
   }
-  const PageReader history = cluster.Pages(RangeOfPrefix(flags.prefix).end, target.revision);
-  absl::StatusOr<Plan> plan = PlanFrom(history, 0, flags, cluster, nullptr);
-  if (plan.ok()) return Comparison{*std::move(plan), target.revision, ""};
-  if (absl::StrContains(plan.status().message(), "is a future revision")) {
+  // A revision of a named timeline may be another state than the cluster's of that number.
+  if (target.kind == Kind::kTime || !flags.archive.timeline.empty()) {
+    return CompareWithArchive(flags, target, is_search, clock, cluster);
+  }
+  absl::Status status;
+  if (is_search) status = StepBackToNamespace(flags.namespace_name, cluster, then);
+  if (status.ok()) {
+    is_search = false;
+    status = StepBack(flags, then);
+  }
+  if (status.ok()) {
+    absl::StatusOr<Plan> plan = PlanFrom(then, 0, flags, cluster, nullptr);
+    if (plan.ok()) return Comparison{*std::move(plan), then.revision, ""};
+    status = plan.status();
+  }
+  if (absl::StrContains(status.message(), "is a future revision")) {
     return absl::OutOfRangeError(
         absl::StrCat("revision ", target.revision, " is in the future of this cluster"));
   }
-  if (!IsCompacted(plan.status())) return plan.status();
-  if (has_archive) return CompareWithArchive(flags, target, clock, cluster);
-  return absl::OutOfRangeError(absl::StrCat("revision ", target.revision,
-                                            " has been compacted. Give the URL of the ",
-                                            "cluster's archive (--backup-url) with --from"));
+  if (!IsCompacted(status)) return status;
+  if (has_archive) {
+    return CompareWithArchive(flags, replay::RecoveryTarget::OfRevision(then.revision), is_search,
+                              clock, cluster);
+  }
+  return absl::OutOfRangeError(absl::StrCat(
+      is_search ? "the namespace's deletion is not in the history: " : "", "revision ",
+      then.revision,
+      " has been compacted. Give the URL of the cluster's archive (--backup-url) with --from"));
 }
 
 }  // namespace etcdd::undo

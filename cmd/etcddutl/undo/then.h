@@ -19,6 +19,7 @@ struct Comparison {
   std::string timeline;  // in which that was read; empty: the history
 };
 
+// For a namespace the moment is the last one before its deletion began.
 // Without --timeline, it takes only the timeline that the cluster is writing.
 absl::StatusOr<Comparison> CompareWithThen(const Flags& flags, Cluster& cluster);
 

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/terminal.h"
+#include "cmd/etcddutl/undo/kubernetes/object_graph.h"
 #include "cmd/etcddutl/undo/put_back.h"
 #include "cmd/etcddutl/undo/report.h"
 #include "cmd/etcddutl/undo/then.h"
@@ -23,14 +24,16 @@ absl::Status Confirm(const Plan& plan) {
   return absl::CancelledError("nothing was changed");
 }
 
-absl::Status Write(Comparison& comparison, Cluster& cluster, Report& report) {
+absl::Status Write(Comparison& comparison, const ObjectGraph& objects, Cluster& cluster,
+                   Report& report) {
   Plan& plan = comparison.plan;
   utl::ProgressBar bar("putting back", utl::ProgressBar::Unit::kItems);
-  const absl::Status status = PutBack(plan, cluster, [&](const Difference& write, Outcome outcome) {
+  const auto tell = [&](const Difference& write, Outcome outcome) {
     if (outcome != Outcome::kWritten) bar.Wipe();
     report.Tell(write, outcome);
     bar.Show(report.written() + report.failed(), plan.writes());
-  });
+  };
+  const absl::Status status = PutBack(plan, objects.WriteOrder(), cluster, tell);
   // A time ago would be another moment by then.
   const std::string again = absl::StrCat("Run undo again with --revision ", comparison.revision);
   if (!status.ok()) {
@@ -47,12 +50,14 @@ absl::Status Undo(const Flags& flags, client::Client& client, const std::string&
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, utl::IsJson(form));
   Cluster cluster(&client);
   ETCDD_ASSIGN_OR_RETURN(Comparison comparison, CompareWithThen(flags, cluster));
+  ETCDD_ASSIGN_OR_RETURN(const ObjectGraph objects, ObjectGraph::Of(comparison.plan));
+  ETCDD_ASSIGN_OR_RETURN(const auto warnings, objects.Warnings(cluster));
   Report report(is_json);
-  absl::Status status = report.ShowPlan(flags.prefix, comparison);
+  absl::Status status = report.ShowPlan(flags, comparison, warnings);
   const bool is_wanted = !flags.dry_run && comparison.plan.writes() > 0;
   if (status.ok() && is_wanted && !flags.yes) status = Confirm(comparison.plan);
   const bool is_applied = status.ok() && is_wanted;
-  if (is_applied) status = Write(comparison, cluster, report);
+  if (is_applied) status = Write(comparison, objects, cluster, report);
   report.End(is_applied);
   return status;
 }

@@ -1,6 +1,7 @@
 #pragma once
 
-// Shows what differs under a prefix between a moment and now, and puts it back. Blocks.
+// Shows what differs under a prefix, or in a Kubernetes namespace, between a moment and now, and
+// puts it back. Blocks.
 
 #include <string>
 
@@ -12,6 +13,7 @@ namespace etcdd::undo {
 
 struct Flags {
   std::string prefix;
+  std::string namespace_name;  // requires: `prefix` is /registry/, and `keep_new` is set
   utl::RecoveryTargetFlags target;
   utl::ArchiveFlags archive;  // without a URL only the history is read
   bool dry_run = false;

@@ -177,6 +177,38 @@ class HistoryTest(UndoCase):
         self.assertIn("--revision or --time", self.undo(server, "--yes", code=128))
 
 
+class QuotaTest(UndoCase):
+    def test_a_state_that_fits_the_quota_comes_back(self):
+        client = self.client(server := self.member().start())
+        for prefix in b"/s/", b"/registry/secrets/shop/":
+            for name, size in (b"a-grows", 900), (b"b-deleted", 100), (b"y-shrinks", 100):
+                revision = client.put(prefix + name, b"v" * size).header.revision
+            then = pairs(client, prefix)
+            client.delete(prefix + b"b-deleted")
+            for name, size in (b"a-grows", 100), (b"y-shrinks", 900), (b"z-created", 100):
+                client.put(prefix + name, b"w" * size)
+            at = ["--endpoints", server.endpoint]
+            self.tool("quota", "set", prefix.decode(), "--keys", 3, "--bytes", 1300, *at)
+            self.tool("undo", "--prefix", prefix.decode(), "--revision", revision, "--yes", *at)
+            self.assertEqual(pairs(client, prefix), then)
+
+    def test_renamed_keys_of_many_txns(self):
+        client = self.client(server := self.member().start())
+        revision = fill(client, 300)
+        then = pairs(client)
+        wipe(client)
+        for number in range(300):
+            client.put(b"/s/new%d" % number, b"v")
+        quota = ["quota", "set", "/s/", "--endpoints", server.endpoint, "--keys"]
+        self.tool(*quota, 200)
+        said = self.undo(server, "--revision", revision, "--yes", code=1)
+        self.assertRegex(said, f"quota of prefix .* again with --revision {revision}")
+        self.assertEqual(pairs(client, b"/s/new"), {})
+        self.tool(*quota, 300)
+        self.undo(server, "--revision", revision, "--yes")
+        self.assertEqual(pairs(client), then)
+
+
 class EtcdHistoryTest(HistoryTest):
     def server(self, *args):
         made = member.StockEtcd(*args)

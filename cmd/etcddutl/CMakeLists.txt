@@ -13,9 +13,9 @@ etcdd_library(
 # The commands for archives, and undo.
 etcdd_library(
   NAME etcdd_utl_archive
-  SOURCES archive/list.cc archive/open_archive.cc archive/restore.cc archive/verify.cc
-    archive/work.cc undo/cluster.cc undo/plan.cc undo/put_back.cc undo/report.cc undo/then.cc
-    undo/undo.cc undo/kubernetes/deletion.cc undo/kubernetes/object.cc
+  SOURCES archive/list.cc archive/open_archive.cc archive/prune.cc archive/restore.cc
+    archive/verify.cc archive/work.cc undo/cluster.cc undo/plan.cc undo/put_back.cc undo/report.cc
+    undo/then.cc undo/undo.cc undo/kubernetes/deletion.cc undo/kubernetes/object.cc
     undo/kubernetes/object_graph.cc undo/kubernetes/selection.cc
   HEADERS archive/commands.h archive/open_archive.h archive/work.h undo/cluster.h undo/plan.h
     undo/put_back.h undo/report.h undo/then.h undo/undo.h

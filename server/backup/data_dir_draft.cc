@@ -43,7 +43,8 @@ absl::Status CheckEmpty(base::FileSystem& fs, const server::DataDir& target,
     const std::string path = base::JoinPath(dir, name);
     if (name == base::kLostAndFound || name == server::kRemovedMemberName) continue;
     if (path == base::JoinPath(target.root(), kDraftName) || path == target.LockFile()) continue;
-    if (name == server::kKeptMemberName || name.starts_with(kReplacedMemberPrefix)) continue;
+    if (name == server::kKeptMemberName) continue;
+    if (name.starts_with(server::kReplacedMemberPrefix)) continue;
     if (path == target.MemberDir() && IsUnfinished(fs, target)) continue;
     const bool of_layout = path == target.MemberDir() || path == target.SnapDir() ||
                            (target.WalDir() + "/").starts_with(path + "/") ||

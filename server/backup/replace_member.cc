@@ -67,7 +67,7 @@ absl::StatusOr<std::string> SetAside(base::FileSystem& fs, const DataDir& dir) {
   ETCDD_ASSIGN_OR_RETURN(const auto moved, fs.List(draft));
   std::string aside;
   for (int number = 1; !moved.empty() && (aside.empty() || fs.Exists(aside)); ++number) {
-    aside = JoinPath(base::ParentOf(draft), absl::StrCat(kReplacedMemberPrefix, number));
+    aside = JoinPath(base::ParentOf(draft), absl::StrCat(server::kReplacedMemberPrefix, number));
   }
   ETCDD_RETURN_IF_ERROR(moved.empty() ? fs.RemoveTree(draft) : fs.Rename(draft, aside));
   ETCDD_RETURN_IF_ERROR(fs.SyncDir(base::ParentOf(draft)));

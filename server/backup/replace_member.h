@@ -16,9 +16,7 @@
 
 namespace etcdd::backup {
 
-// With a number behind it, the directory that holds a replaced member.
-inline constexpr char kReplacedMemberPrefix[] = "member.replaced.";
-// That directory while old files still move into it.
+// The directory of a replaced member, while old files still move into it.
 inline constexpr char kReplacedDraftName[] = "member.replacing";
 
 // `make` makes a durable member in the new data directory that it is given. Returns where the old

@@ -14,6 +14,8 @@ namespace etcdd::server {
 
 // Holds the data from before the member was removed and added again.
 inline constexpr char kRemovedMemberName[] = "member.removed";
+// With a number behind it, the directory that holds a replaced member.
+inline constexpr char kReplacedMemberPrefix[] = "member.replaced.";
 
 // The path of the directory `name`, which begins with "member.". A new one belongs on the backend's
 // volume, because the volumes above may be small, read-only or gone after a restart.

@@ -124,6 +124,7 @@ absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataD
   for (const std::string& name : names) {
     if (name == "member" || name == "proxy" || name == kKeptMemberName) continue;
     if (name == kBackupScratchName || name == kRemovedMemberName) continue;
+    if (name.starts_with(kReplacedMemberPrefix)) continue;
     findings.unknown_names.push_back(name);
   }
   const bool member = Contains(names, "member");

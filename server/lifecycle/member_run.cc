@@ -83,6 +83,8 @@ MemberRun::MemberRun(Config* config, Parts parts)
 absl::Status MemberRun::Open() {
   ETCDD_RETURN_IF_ERROR(OpenDataDir());
   ETCDD_RETURN_IF_ERROR(LockDataDir());
+  // A restore may have held the lock, and ended before it was complete.
+  ETCDD_RETURN_IF_ERROR(InspectDataDir(fs_, dir_).status());
   ETCDD_ASSIGN_OR_RETURN(owner_, repair::FindOwner(fs_, dir_));
   ETCDD_RETURN_IF_ERROR(ReadDamageNote());
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));

@@ -73,7 +73,7 @@ void AddRecoveryTargetFlags(CLI::App& command, RecoveryTargetFlags& flags) {
 void AddArchiveCommands(CLI::App& app, const std::string& form,
                         std::function<absl::Status()>& run) {
   CLI::App& backup =
-      *app.add_subcommand("backup", "List, verify and restore the archive of --backup-url");
+      *app.add_subcommand("backup", "List, verify, restore and prune the archive of --backup-url");
   const auto flags = std::make_shared<BackupFlags>();
   const auto add = [&](const char* name, const char* help,
                        absl::Status (*work)(const BackupFlags&, const std::string&)) -> CLI::App& {
@@ -98,6 +98,16 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
   verify.add_flag("--all-chains", flags->all_chains, "Restore the older chains, too");
   verify.add_option("--scratch-dir", flags->scratch_dir,
                     "Where to restore; $TMPDIR or /var/tmp when not given");
+
+  CLI::App& prune = add("prune", "Delete expired files, or all of the --timeline", BackupPrune);
+  prune.add_flag("--dry-run", flags->dry_run, "Print what would be deleted");
+  prune
+      .add_option_function<std::string>(
+          "--retention", [flags](const std::string& text) { flags->retention = ParseAge(text); },
+          "Keep this much time restorable; by default what the timeline's members began with")
+      ->check([](const std::string& text) {
+        return ParseAge(text).has_value() ? "" : "give a time with its unit, such as 7d or 12h";
+      });
 
   AddArchiveRestoreFlags(
       add("restore", "Restore a moment, by default the newest, as the directory of a new member",

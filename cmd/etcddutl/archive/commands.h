@@ -17,6 +17,10 @@ struct BackupFlags {
   std::string scratch_dir;
   bool all_chains = false;  // of verify
 
+  // Of prune.
+  bool dry_run = false;
+  std::optional<absl::Duration> retention;
+
   // Of restore.
   RecoveryTargetFlags target;
   RestoreFlags member;
@@ -30,5 +34,6 @@ absl::Status BackupList(const BackupFlags& flags, const std::string& form);
 // DataLoss when it has printed a problem.
 absl::Status BackupVerify(const BackupFlags& flags, const std::string& form);
 absl::Status BackupRestore(const BackupFlags& flags, const std::string& form);
+absl::Status BackupPrune(const BackupFlags& flags, const std::string& form);
 
 }  // namespace etcdd::utl

@@ -17,21 +17,6 @@ using archive::Timeline;
 using replay::RecoveryTarget;
 using replay::Timelines;
 
-// "-10m", "-1d", "-1d12h"
-bool ParseTimeAgo(const std::string& text, absl::Duration* offset) {
-  if (!text.starts_with("-")) return false;
-  const size_t unit = text.find_first_not_of("0123456789.", 1);
-  if (unit == std::string::npos || text[unit] != 'd') return absl::ParseDuration(text, offset);
-  const std::string rest = text.substr(unit + 1);
-  absl::Duration hours;
-  if (!absl::ParseDuration(text.substr(0, unit) + "h", &hours) ||
-      !absl::ParseDuration(rest.empty() ? "0" : "-" + rest, offset)) {
-    return false;
-  }
-  *offset += 24 * hours;
-  return true;
-}
-
 // RFC 3339, and what `date`, Python, Go and systemd print, if it names the zone as a number or UTC.
 bool ParseTimeWithZone(const std::string& text, absl::Time* time) {
   for (const char* day : {"%Y-%m-%d%ET", "%Y-%m-%d ", "%a %Y-%m-%d "}) {
@@ -46,10 +31,9 @@ bool ParseTimeWithZone(const std::string& text, absl::Time* time) {
 }
 
 absl::StatusOr<absl::Time> ParseTargetTime(const std::string& text, absl::Time now) {
-  absl::Duration offset;
   absl::Time time = absl::InfinitePast();
-  if (ParseTimeAgo(text, &offset)) {
-    time = now + offset;
+  if (const auto age = text.starts_with("-") ? ParseAge(text.substr(1)) : std::nullopt) {
+    time = now - *age;
   } else if (!ParseTimeWithZone(text, &time)) {
     time = absl::InfinitePast();
   }
@@ -69,6 +53,18 @@ std::string KeysText(objects::ObjectStore& store, const Timeline& timeline) {
 }
 
 }  // namespace
+
+std::optional<absl::Duration> ParseAge(const std::string& text) {
+  const size_t unit = text.find_first_not_of("0123456789.");
+  const bool has_days = unit != std::string::npos && text[unit] == 'd';
+  const std::string rest = has_days ? text.substr(unit + 1) : text;
+  absl::Duration days;
+  absl::Duration age;
+  if (has_days && !absl::ParseDuration(text.substr(0, unit) + "h", &days)) return std::nullopt;
+  if (rest.find_first_of("+-") != std::string::npos) return std::nullopt;
+  if (!(has_days && rest.empty()) && !absl::ParseDuration(rest, &age)) return std::nullopt;
+  return 24 * days + age;
+}
 
 absl::StatusOr<OpenedArchive> OpenArchive(const ArchiveFlags& flags) {
   OpenedArchive opened;

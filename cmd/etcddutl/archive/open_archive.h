@@ -40,6 +40,9 @@ absl::Status CheckNotEmpty(const OpenedArchive& archive);
 // Lines that name the first few foreign files, and count the others.
 std::string ForeignFilesText(const OpenedArchive& archive);
 
+// "10m", "1d", "1d12h"; nullopt for anything else, and for a negative time.
+std::optional<absl::Duration> ParseAge(const std::string& text);
+
 // At most one is set.
 struct RecoveryTargetFlags {
   std::optional<int64_t> revision;

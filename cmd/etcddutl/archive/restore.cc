@@ -17,6 +17,7 @@
 #include "cmd/etcddutl/restore_target.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
+#include "server/backup/archive/local_record.h"
 #include "server/backup/backup_file.h"
 #include "server/backup/replay/rebuild.h"
 #include "server/base/status_macros.h"
@@ -24,9 +25,6 @@
 
 namespace etcdd::utl {
 namespace {
-
-// The archive has a write within about a second. If it is silent for longer, the user is told.
-constexpr absl::Duration kSilenceUnremarked = absl::Minutes(1);
 
 struct RestoreRequest {
   const BackupFlags* flags;
@@ -103,6 +101,9 @@ absl::StatusOr<replay::Rebuilt> MakeDataDir(const RestoreRequest& request,
       // Members that were restored to different states get different ids, and never form a cluster.
       absl::StrAppend(&options.cluster_token, "/", request.timeline->id.Name(), "/", end.index, "/",
                       request.raise_to);
+      ETCDD_RETURN_IF_ERROR(
+          archive::WriteLocalRecord(*offline.fs, base::ParentOf(path),
+                                    archive::RestoredFrom(request.timeline->id, end, raise_by)));
       ETCDD_RETURN_IF_ERROR(backup::ForgetMigration(*backend));
       ETCDD_RETURN_IF_ERROR(make_member(options, *backend));
       return backend->Flush();
@@ -160,10 +161,9 @@ std::vector<std::string> WarningsOf(const RestoreRequest& request, const OpenedA
   for (const absl::Status& status : rebuilt.bypassed) {
     warnings.push_back(absl::StrCat(status.message(), ". The restore did without this file"));
   }
-  if (request.target.kind == replay::RecoveryTarget::Kind::kTime &&
-      request.target.time - request.timeline->newest.time > kSilenceUnremarked) {
+  if (replay::MayLackWrites(*request.timeline, rebuilt.end, request.target)) {
     warnings.push_back(absl::StrCat(
-        "the timeline ends at ", replay::TimeText(request.timeline->newest.time),
+        "the timeline ends at ", replay::TimeText(request.timeline->last_seen),
         ". The cluster was idle from then on, or its writes did not reach the archive"));
   }
   if (opened.timelines.size() > 1) {
@@ -231,8 +231,7 @@ absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(request.target, RecoveryTargetOf(flags.target, clock.Wall()));
   ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
-  ETCDD_ASSIGN_OR_RETURN(request.timeline,
-                         ChooseTimeline(opened.timelines, request.target, clock.Wall()));
+  ETCDD_ASSIGN_OR_RETURN(request.timeline, ChooseTimeline(opened, request.target, clock.Wall()));
   ETCDD_ASSIGN_OR_RETURN(request.raise_to, RaisedRevision(flags, opened.catalog));
   Work work(opened.store.get(), "restoring");
   std::string aside;

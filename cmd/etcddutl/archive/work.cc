@@ -45,9 +45,16 @@ Work::Work(objects::ObjectStore* store, const std::string& label)
   action.sa_flags = static_cast<int>(SA_RESETHAND | SA_RESTART);
   sigaction(SIGINT, &action, &former_interrupt_);
   sigaction(SIGTERM, &action, &former_terminate_);
+  canceller_ = std::thread([this, store] {
+    while (!ended_.WaitForNotificationWithTimeout(absl::Milliseconds(100))) {
+      if (is_interrupted) store->Cancel();
+    }
+  });
 }
 
 Work::~Work() {
+  ended_.Notify();
+  canceller_.join();
   sigaction(SIGINT, &former_interrupt_, nullptr);
   sigaction(SIGTERM, &former_terminate_, nullptr);
 }

@@ -5,9 +5,11 @@
 #include <csignal>
 #include <memory>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "absl/synchronization/notification.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/backup/objects/object_store.h"
 #include "server/backup/replay/replay_options.h"
@@ -33,6 +35,8 @@ class Work {
   replay::ReplayOptions place_;
   struct sigaction former_interrupt_ {};
   struct sigaction former_terminate_ {};
+  absl::Notification ended_;
+  std::thread canceller_;  // a signal handler may not call the store, which may wait for minutes
 };
 
 // A new directory that only this user can read. The destructor removes it.

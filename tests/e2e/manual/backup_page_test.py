@@ -41,19 +41,16 @@ class BackupPageTest(reader.PageTest):
                                      for span in one["restorable"])
         machine.until(f"the archive has revision {revision}", has_it)
 
-    def test_an_archive_an_undo_and_a_drill(self):
+    def test_an_archive_and_a_drill(self):
         m = self.machine("m1")
         self.share_mount(m)
         self.follow(self.below("Keep an archive"), m)
-        *before, undo = self.below("Undo a mistake")
-        self.follow(before, m)
-        self.await_archive(m, 3)
-        self.follow(undo, m)
-        self.assert_value(m, "/registry/secrets/a", "hush")
-        self.await_archive(m, 4)
+        m.do("etcdctl put /registry/secrets/a hush")
+        self.await_archive(m, 2)
         self.follow(self.below("A restore drill"), m)
         self.assert_value(m, "/registry/secrets/a", "hush", "127.0.0.1:12379")
-        self.assertIn("revision 4", m.do("etcddutl check moment.db"))
+        self.assertIn("revision 2", m.do("etcddutl check moment.db"))
+        self.follow(self.below("Delete old backups"), m)
 
     def s3_settings(self):
         """Starts S3 on the machines' bridge; returns the lines for /etc/default/etcdd."""

@@ -119,7 +119,7 @@ class AccidentsTest(restore_case.RestoreTest):
         forced = self.member("--backup-url", self.url, *SHORT, "--force-new-cluster",
                              data_dir=one.data_dir).start()
         self.write_until(forced, "the old timeline is gone",
-                         lambda: not glob.glob(f"{self.archive}/{old['name']}/*/*"))
+                         lambda: not self.files(timeline=old["name"]))
         [new] = self.timelines()
         self.assertEqual(new["origins"][0]["parent"], old["name"])
 

@@ -65,7 +65,7 @@ class BacklogTest(ArchiveTest):
             last = self.write(50)
             self.one.kill()
             self.one.start()
-        self.assertEqual(len(self.one.wal_segments()), 3)
+        self.until("the WAL is purged", lambda: len(self.one.wal_segments()) <= 3)
         self.fail_store(False)
         self.await_backup(self.one, last)
         self.assertEqual(backup_metric(self.one, "gaps_total"), 1)

@@ -165,6 +165,21 @@ TEST_F(Backups, KillOfTheOnlyMemberBehindASnapshotMakesNoGap) {
   ExpectOneWholeTimeline();
 }
 
+TEST_F(Backups, RestartsAndPurgesDuringAnOutageMakeNoGap) {
+  StartWithSmallLogs(1);
+  RunFor(absl::Seconds(3));
+  world_.bucket.SetFaults([](auto, auto) { return objects::Fault::kUnavailable; });
+  for (int round = 0; round < 3; ++round) {
+    PutMany(Leader(), 2000);
+    Crash(&member(0));
+    Restart(&member(0));
+    RunFor(absl::Seconds(3));
+  }
+  EXPECT_GT(member(0).disk().List(server::DataDir(kDataDir).WalDir())->size(), 5u);
+  world_.bucket.SetFaults(nullptr);
+  ExpectOneWholeTimeline();
+}
+
 // --gtest_repeat with --gtest_shuffle runs other seeds.
 class BackupSeeds : public Backups, public ::testing::WithParamInterface<uint64_t> {};
 

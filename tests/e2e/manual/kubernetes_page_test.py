@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
 """The commands of docs/kubernetes.md take the static pods of kubeadm to etcdd and back."""
 
+import datetime
 import json
 import shutil
 import string
+import tempfile
 
 import yaml
 
 import certificates
 import member
+import registry
 from manual import machine, page, reader
 
 ETCD_IMAGE = "registry.k8s.io/etcd:3.6.4-0"
@@ -91,6 +94,60 @@ class KubernetesPageTest(reader.PageTest):
         for node in self.nodes:
             self.follow([check, *replace[:3], as_etcd, *replace[3:]], node)
         self.await_all("later", "etcd")
+
+    def await_archive(self):
+        first = self.nodes[0]
+        revision = json.loads(first.do(f"etcdctl get {KEY} -w json"))["header"]["revision"]
+
+        def has_it():
+            code, output = first.run("in_image etcddutl backup list file://$archive -w json")
+            return code == 0 and any(span["to"]["revision"] >= revision
+                                     for one in json.loads(output)["timelines"]
+                                     for span in one["restorable"])
+        machine.until(f"the archive has revision {revision}", has_it)
+        return revision
+
+    def test_an_archive_an_undo_and_a_point_in_time(self):
+        first = self.nodes[0]
+        self.change_to_etcdd()
+        *edit, listing = self.below("Keep an archive")
+        shared = tempfile.mkdtemp(dir=machine.scratch())
+        for node in self.nodes:
+            node.do(f"mkdir $archive && mount -n --bind {shared} $archive")
+            node.do("old=$(crictl ps -q --name etcd)")
+            self.follow(edit, node)
+            node.do("while [ -e /proc/$old ]; do sleep 0.1; done")
+            self.await_all("first")
+        pod = yaml.safe_load(first.do("cat manifests/etcd.yaml"))["spec"]
+        mount, volume = pod["containers"][0]["volumeMounts"][0], pod["volumes"][0]
+        self.assertEqual((mount["name"], mount["mountPath"]),
+                         (volume["name"], volume["hostPath"]["path"]))
+        self.assertIn(f"--backup-url=file://{mount['mountPath']}", pod["containers"][0]["command"])
+        self.await_archive()
+        self.follow(listing, first)
+
+        shop = registry.Object("namespaces/shop", form="json")
+        # Not from the image: the stand-in of ctr takes a key with slashes for a file.
+        ctl = "command etcdctl --cacert $pki/ca.crt --cert $pki/peer.crt --key $pki/peer.key"
+        for terminating in False, True:
+            first.insist(f"{ctl} put {shop.key.decode()} '{shop.value(terminating).decode()}'")
+        first.insist(f"{ctl} del {shop.key.decode()}")
+        first.insist(f"etcdctl compact {self.await_archive()}")
+        steps = self.below("Undo the deletion of a namespace")
+        self.follow(steps[:2], *self.nodes)
+        self.follow(steps[2:-1], first)
+        self.follow(steps[-1], *self.nodes)
+        self.assertIn(shop.value().decode(), first.do(f"{ctl} get {shop.key.decode()}"))
+
+        self.await_archive()
+        time = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        first.insist(f"etcdctl put {KEY} later")
+        self.await_archive()
+        for node in self.nodes:
+            node.do(f"time={time}")
+        restore = self.below("Restore")
+        self.follow([*restore[:3], *self.below("To a point in time"), *restore[5:]], *self.nodes)
+        self.await_all("first", "etcdd")
 
     def test_final_change_restore_and_back_by_a_backup(self):
         first = self.nodes[0]

@@ -22,6 +22,7 @@ endfunction()
 
 ecosystem_test(NAME boltcheck_test TIMEOUT 300)
 ecosystem_test(NAME browser_test TIMEOUT 600)
+ecosystem_test(NAME control_plane_test TIMEOUT 2400)
 ecosystem_test(NAME etcd_tools_test TIMEOUT 300)
 ecosystem_test(NAME backup_check_test TIMEOUT 300)
 ecosystem_test(NAME etcdutl_test TIMEOUT 300)

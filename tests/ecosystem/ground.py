@@ -56,25 +56,25 @@ def need_packages(*packages):
                                capture_output=True, check=False)
 
 
-def _go(name, *command):
+def _go(name, *command, module="go", package=None):
     """Builds go/NAME with this command of Go and returns the path of the program.
 
     The module proxy is asked once; then all is in Go's caches.
     """
     def go(*arguments):
         return subprocess.run([os.path.join(_HERE, "..", "go.sh"), *arguments],
-                              cwd=os.path.join(_HERE, "go"), text=True,
+                              cwd=os.path.join(_HERE, module), text=True,
                               capture_output=True, check=False)
     path = os.path.join(_HERE, "..", "..", "build", "ecosystem", name)
-    built = go(*command, "-o", path, "./" + name)
+    built = go(*command, "-o", path, package or "./" + name)
     if built.returncode != 0:
         raise RuntimeError(built.stderr)
     return path
 
 
-def go_program(name):
-    """The program in go/NAME."""
-    return _go(name, "build")
+def go_program(name, **place):
+    """The program in go/NAME, or in the `package` of another `module` of this folder."""
+    return _go(name, "build", **place)
 
 
 def go_test_program(name):

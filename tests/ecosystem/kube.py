@@ -1,0 +1,114 @@
+"""A real kube-apiserver and kube-controller-manager on loopback, without nodes."""
+
+import base64
+import functools
+import http.client
+import json
+import os
+import ssl
+import subprocess
+
+import ground
+
+import certificates
+import member
+
+_TOKEN = "admin-token"
+_CONTROLLERS = ("namespace,garbagecollector,deployment,replicaset,serviceaccount,"
+                "root-ca-cert-publisher,endpoint,endpointslice,persistentvolume-binder,"
+                "pvc-protection,pv-protection")
+
+
+@functools.cache
+def program(name):
+    package = "./informer" if name == "informer" else f"k8s.io/kubernetes/cmd/{name}"
+    return ground.go_program(name, module="control_plane", package=package)
+
+
+class ControlPlane:
+    """Its files go into `folder`. Secrets are encrypted."""
+
+    def __init__(self, folder, etcd_endpoint):
+        self._folder = folder
+        self._etcd = f"http://{etcd_endpoint}"
+        self._port = member.free_port()
+        self._processes = {}
+        authority = certificates.Authority(folder)
+        self._ca = authority.ca
+        self._cert, self._key = authority.issue("server")
+        self._connection = http.client.HTTPSConnection(
+            "127.0.0.1", self._port, timeout=60,
+            context=ssl.create_default_context(cafile=self._ca))
+        self.kubeconfig = self._write("kubeconfig", json.dumps({
+            "apiVersion": "v1", "kind": "Config", "current-context": "it",
+            "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
+            "users": [{"name": "it", "user": {"token": _TOKEN}}],
+            "clusters": [{"name": "it", "cluster": {"server": f"https://127.0.0.1:{self._port}",
+                                                    "certificate-authority": self._ca}}]}))
+
+    def _write(self, name, text):
+        path = os.path.join(self._folder, name)
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(text)
+        return path
+
+    def _launch(self, name, *flags):
+        with open(os.path.join(self._folder, f"{name}.log"), "ab") as log:
+            self._processes[name] = subprocess.Popen([program(name), *flags], stdout=log,
+                                                     stderr=log)
+
+    def _log(self, name):
+        with open(os.path.join(self._folder, f"{name}.log"), encoding="utf-8") as log:
+            return log.read()
+
+    def launch_api_server(self):
+        keys = [{"name": "key", "secret": base64.b64encode(os.urandom(32)).decode()}]
+        encryption = self._write("encryption", json.dumps({
+            "apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
+            "resources": [{"resources": ["secrets"], "providers": [{"aesgcm": {"keys": keys}}]}]}))
+        tokens = self._write("tokens", f"{_TOKEN},admin,admin,system:masters\n")
+        self._launch(
+            "kube-apiserver", f"--etcd-servers={self._etcd}", f"--secure-port={self._port}",
+            "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
+            "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.96.0.0/24",
+            f"--tls-cert-file={self._cert}", f"--tls-private-key-file={self._key}",
+            f"--token-auth-file={tokens}", "--authorization-mode=RBAC",
+            "--service-account-issuer=test", f"--service-account-key-file={self._cert}",
+            f"--service-account-signing-key-file={self._key}",
+            f"--encryption-provider-config={encryption}")
+
+    def launch_controllers(self):
+        self._launch("kube-controller-manager", f"--kubeconfig={self.kubeconfig}",
+                     "--secure-port=0", "--leader-elect=false", f"--root-ca-file={self._ca}",
+                     f"--controllers={_CONTROLLERS}", "--kube-api-qps=500", "--kube-api-burst=500")
+
+    def stop_controllers(self):
+        self._end("kube-controller-manager")
+
+    def _end(self, name):
+        process = self._processes.pop(name)
+        process.kill()
+        process.wait()
+
+    def stop(self):
+        self._connection.close()
+        for name in list(self._processes):
+            self._end(name)
+
+    def request(self, method, path, body=None):
+        """(status, text); the status is 0 if the API server does not answer."""
+        for name, process in self._processes.items():
+            assert process.poll() is None, f"{name} has ended:\n{self._log(name)[-3000:]}"
+        try:
+            self._connection.request(method, path, body and json.dumps(body), {
+                "Authorization": f"Bearer {_TOKEN}", "Content-Type": "application/json"})
+            reply = self._connection.getresponse()
+            return reply.status, reply.read().decode()
+        except OSError as error:
+            self._connection.close()
+            return 0, str(error)
+
+    def call(self, method, path, body=None):
+        status, text = self.request(method, path, body)
+        assert 200 <= status < 300, f"{method} {path}: {status} {text}"
+        return json.loads(text)

@@ -21,6 +21,7 @@
 #include "cmd/etcdd/flags.h"
 #include "cmd/etcddutl/environment_file.h"
 #include "cmd/etcddutl/terminal.h"
+#include "server/base/disk/files.h"
 #include "server/base/file_system.h"
 #include "server/base/status_macros.h"
 
@@ -40,6 +41,18 @@ absl::StatusOr<std::vector<std::string>> LoadEnvironment(const std::string& path
   ETCDD_ASSIGN_OR_RETURN(const std::string text, base::ReadFile(*base::NewPosixFileSystem(), path));
   auto variables = ParseEnvironmentFile(text);
   if (!variables.ok()) return Mistake(path, variables.status().message());
+  const auto has = [&](const char* prefix) {
+    return std::ranges::any_of(*variables,
+                               [&](const auto& one) { return one.first.starts_with(prefix); });
+  };
+  if (!has("ETCD_") && !has("AWS_") && absl::StrContains(text, "data-dir:")) {
+    return Mistake(path, "it sets no variable of etcdd. Give YAML with --config-file");
+  }
+  // The caller's keys would win over the member's other sources of credentials.
+  if (has("AWS_SHARED_CREDENTIALS_FILE") || has("AWS_PROFILE") || has("AWS_WEB_IDENTITY_")) {
+    unsetenv("AWS_ACCESS_KEY_ID");
+    unsetenv("AWS_SECRET_ACCESS_KEY");
+  }
   std::array<char, HOST_NAME_MAX + 1> host{};
   if (gethostname(host.data(), HOST_NAME_MAX) == 0) variables->emplace("ETCD_NAME", host.data());
   variables->emplace("ETCD_DATA_DIR", "/var/lib/etcdd");
@@ -106,12 +119,16 @@ absl::Status ApplySettings(CLI::App& command) {
     return path.empty() || path[0] == '/' ? "" : "depend on the member's working directory";
   };
   const bool discovers = config.discovery.UsesRegistry() || config.discovery.UsesDns();
+  const bool is_elsewhere = !config.wal_dir.empty() && given("--data-dir") &&
+                            base::WithoutLastSlashes(command["--data-dir"]->as<std::string>()) !=
+                                base::WithoutLastSlashes(config.data_dir);
   const std::vector<std::array<std::string, 3>> rows = {
       {"URL", config.backup.url},
       {"--key-file", config.backup.key_file},
       {"--name", config.name},
       {"--data-dir", config.data_dir, if_relative(config.data_dir)},
-      {"--wal-dir", config.wal_dir, if_relative(config.wal_dir)},
+      {"--wal-dir", config.wal_dir,
+       is_elsewhere ? "name the WAL of another data directory" : if_relative(config.wal_dir)},
       {"--initial-advertise-peer-urls",
        absl::StrJoin(server::UrlTexts(config.initial_advertise_peer_urls), ",")},
       {"--initial-cluster", server::InitialClusterText(config.initial_cluster),
@@ -125,6 +142,12 @@ absl::Status ApplySettings(CLI::App& command) {
           absl::StrCat("the member's settings ", obstacle, ". Give ", flag));
     }
     option->add_result(value)->run_callback();
+    if (flag == "--initial-cluster" && config.initial_cluster.size() == 1 && !given("--to-file")) {
+      std::fputs(
+          "Warning: the settings list no other member, so this one becomes a cluster of one. "
+          "For a larger cluster, give --initial-cluster\n",
+          stderr);
+    }
   }
   return absl::OkStatus();
 }

@@ -124,6 +124,7 @@ archive::Options DaemonBackup::MakeOptions() const {
   options.proof_interval = config.proof_interval;
   options.ship_interval = config.upload_interval;
   options.backlog_bytes_max = config.backlog_bytes_max;
+  options.is_encrypted = !config.key_file.empty();
   options.forced_new_cluster = parts_.config->force_new_cluster;
   options.earlier_run = {source_->last_log_index(), server_->Status().raft_term, log_written_};
   // A file exists about three times while it is shipped or merged, and both happen at once.

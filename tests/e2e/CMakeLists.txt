@@ -145,6 +145,7 @@ etcdd_e2e_test(NAME tracing_test AS tracing_long WITH RealCollectorTest TroubleT
 etcdd_e2e_test(NAME etcd_cluster_test TIMEOUT 200)
 etcdd_e2e_test(NAME feature_level_etcd_test TIMEOUT 1800 LABELS long)
 etcdd_e2e_test(NAME feature_level_test TIMEOUT 1800 LABELS long)
+etcdd_e2e_test(NAME old_archive_test TIMEOUT 300 LABELS long)
 etcdd_e2e_test(NAME live_change_test TIMEOUT 900 LABELS long)
 etcdd_e2e_test(NAME migrate_cluster_test TIMEOUT 120)
 etcdd_e2e_test(NAME mixed_chaos_test TIMEOUT 900 LABELS long

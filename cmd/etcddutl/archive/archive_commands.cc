@@ -101,10 +101,12 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
 
   CLI::App& prune = add("prune", "Delete expired files, or all of the --timeline", BackupPrune);
   prune.add_flag("--dry-run", flags->dry_run, "Print what would be deleted");
+  prune.add_flag("--yes", flags->yes, "Confirm that all of the --timeline is deleted");
   prune
       .add_option_function<std::string>(
           "--retention", [flags](const std::string& text) { flags->retention = ParseAge(text); },
-          "Keep this much time restorable; by default what the timeline's members began with")
+          "Keep this much time restorable; by default the longest --backup-retention that it has "
+          "had")
       ->check([](const std::string& text) {
         return ParseAge(text).has_value() ? "" : "give a time with its unit, such as 7d or 12h";
       });

@@ -19,6 +19,7 @@ struct BackupFlags {
 
   // Of prune.
   bool dry_run = false;
+  bool yes = false;
   std::optional<absl::Duration> retention;
 
   // Of restore.

@@ -52,7 +52,7 @@ std::string ProofText(const std::optional<archive::File>& proof) {
          TimeText(proof->proved);
 }
 
-std::string TimelineText(const archive::Catalog& catalog, const archive::Timeline& timeline) {
+std::string TimelineText(const OpenedArchive& opened, const archive::Timeline& timeline) {
   std::string text =
       absl::StrCat("timeline ", timeline.id.Name(), "\n  cluster     ",
                    base::LogId(timeline.id.cluster_id), ", begun ", WhyBegun(timeline), "\n");
@@ -64,10 +64,11 @@ std::string TimelineText(const archive::Catalog& catalog, const archive::Timelin
     absl::StrAppend(&text, "  parent      ", origin.parent->Name(), " up to revision ",
                     origin.branch_revision, " (", Abseil(ReasonName(origin.reason)), ")\n");
   }
-  absl::StrAppend(&text, "  last seen   ", TimeText(timeline.last_seen),
-                  catalog.IsSuperseded(timeline) ? "; a later timeline has taken its place" : "",
-                  "\n  size        ", ShortSize(timeline.stored_bytes), " in ",
-                  GroupedNumber(timeline.files), " files\n");
+  absl::StrAppend(
+      &text, "  last seen   ", TimeText(timeline.last_seen),
+      opened.catalog.IsSuperseded(timeline) ? "; a later timeline has taken its place" : "",
+      "\n  holds       ", KeysText(*opened.store, timeline), "\n  size        ",
+      ShortSize(timeline.stored_bytes), " in ", GroupedNumber(timeline.files), " files\n");
   for (const archive::File& step : timeline.clock_steps) {
     absl::StrAppend(&text, "  clock       went back from ", TimeText(step.end.time), " to ",
                     TimeText(step.stepped_to), "\n");
@@ -150,7 +151,7 @@ absl::Status BackupList(const BackupFlags& flags, const std::string& form) {
       text = absl::StrCat(ForTerminal(url), " holds no archive\n");
     }
     for (const archive::Timeline* timeline : opened.timelines) {
-      text += TimelineText(opened.catalog, *timeline);
+      text += TimelineText(opened, *timeline);
     }
     text += ForeignFilesText(opened);
   }

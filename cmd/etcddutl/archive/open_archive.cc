@@ -43,15 +43,6 @@ absl::StatusOr<absl::Time> ParseTargetTime(const std::string& text, absl::Time n
                    "as 2026-12-26T10:15:00Z, or a time ago, such as -10m, -1h30m or -2d"));
 }
 
-std::string KeysText(objects::ObjectStore& store, const Timeline& timeline) {
-  const std::vector<archive::File>& logs = timeline.generations.back().logs;
-  if (logs.empty()) return "keys not recorded";
-  const absl::StatusOr<archive::Tail> tail = archive::ReadTail(store, logs.back());
-  if (!tail.ok()) return "keys not known: " + ForTerminal(std::string(tail.status().message()));
-  if (!tail->keys.has_value()) return "keys not recorded";
-  return absl::StrCat(*tail->keys, *tail->keys == 1 ? " key" : " keys");
-}
-
 }  // namespace
 
 std::optional<absl::Duration> ParseAge(const std::string& text) {
@@ -122,12 +113,22 @@ absl::StatusOr<const Timeline*> ChooseTimeline(const OpenedArchive& opened,
                    TimelineLines(*opened.store, replay::TimelinesMeant(opened.timelines, target))));
 }
 
+std::string KeysText(objects::ObjectStore& store, const Timeline& timeline) {
+  const std::vector<archive::File>& logs = timeline.generations.back().logs;
+  if (logs.empty()) return "keys not recorded";
+  const absl::StatusOr<archive::Tail> tail = archive::ReadTail(store, logs.back());
+  if (!tail.ok()) return "keys not known: " + ForTerminal(std::string(tail.status().message()));
+  if (!tail->keys.has_value()) return "keys not recorded";
+  return absl::StrCat(*tail->keys, *tail->keys == 1 ? " key" : " keys");
+}
+
 std::string TimelineLines(objects::ObjectStore& store, const Timelines& timelines) {
   std::string text;
   for (const Timeline* one : timelines) {
     absl::StrAppend(&text, "\n  ", one->id.Name(), ": ", KeysText(store, *one), " at revision ",
-                    one->newest.revision, "; written from ", replay::TimeText(one->id.began),
-                    " to ", replay::TimeText(one->last_seen));
+                    one->newest.revision, "; written from ",
+                    replay::TimeText(std::min(one->id.began, one->last_seen)), " to ",
+                    replay::TimeText(one->last_seen));
   }
   return text;
 }

@@ -57,6 +57,8 @@ using replay::ChooseTimeline;
 absl::StatusOr<const archive::Timeline*> ChooseTimeline(const OpenedArchive& opened,
                                                         const replay::RecoveryTarget& target,
                                                         absl::Time now);
+// "12 keys", or why that is not known, such as a wrong key file. Reads one file.
+std::string KeysText(objects::ObjectStore& store, const archive::Timeline& timeline);
 // A new line for each, with its name, keys and times. Reads one file of each.
 std::string TimelineLines(objects::ObjectStore& store, const replay::Timelines& timelines);
 

@@ -49,13 +49,14 @@ absl::StatusOr<std::vector<Deletion>> PlanExpired(const BackupFlags& flags,
   const absl::Time now = ThisMachine({}).clock->Wall();
   std::vector<Deletion> plan;
   for (const Timeline* timeline : opened.timelines) {
-    if (opened.catalog.IsSuperseded(*timeline)) continue;
+    const bool is_named = !flags.archive.timeline.empty();
+    if (!is_named && opened.catalog.IsSuperseded(*timeline)) continue;
     const absl::Time limit = now - flags.retention.value_or(archive::RecordedRetention(*timeline));
     ETCDD_ASSIGN_OR_RETURN(const archive::Chain* kept, KeptChain(*opened.store, *timeline, limit));
     if (kept == nullptr) continue;
     for (const Timeline* ancestor : archive::SupersededAncestors(opened.catalog, *timeline)) {
       const absl::Duration retention = archive::RecordedRetention(*ancestor);
-      if (!flags.retention.has_value() && timeline->id.began > now - retention) break;
+      if (is_named || timeline->id.began > now - retention) break;
       if (std::ranges::find(plan, ancestor, &Deletion::timeline) != plan.end()) continue;
       plan.push_back(WholeTimeline(*ancestor));
     }
@@ -80,6 +81,12 @@ absl::StatusOr<std::vector<Deletion>> Plan(const BackupFlags& flags, const Opene
     return absl::FailedPreconditionError(
         absl::StrCat("no other timeline of the archive can be restored, so ", named.id.Name(),
                      " stays. Add --retention to delete only its old files"));
+  }
+  if (!flags.dry_run && !flags.yes) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "this deletes a whole timeline. Make sure that its cluster is stopped, and that you need "
+        "none of its keys; then add --yes:",
+        TimelineLines(*opened.store, {&named})));
   }
   return std::vector<Deletion>{WholeTimeline(named)};
 }

@@ -27,6 +27,10 @@ struct LocalRecord {
   uint64_t fingerprint = 0;
   // Not 0: a restore wrote the record, and the new cluster's own revisions begin with this one.
   int64_t restored_before = 0;
+  // A hash of the archive's URL, and whether it is encrypted. The archive cannot say so while its
+  // volume is not mounted.
+  uint32_t url_hash = 0;
+  bool is_encrypted = false;
 };
 
 // For a directory that is restored to `end`, and whose revision is then raised by `raise_by`.

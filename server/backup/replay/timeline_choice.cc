@@ -117,7 +117,9 @@ absl::StatusOr<const Timeline*> ChooseTimeline(const Timelines& timelines,
         "several clusters have written to this archive. Choose with --timeline among " + text);
   }
   if (!meant.empty() && Restores(*meant.front(), target)) return meant.front();
-  text = std::string(Refusal(meant.empty() ? newest : *meant.front(), target).message());
+  // A time that no history had is before all of them, and a revision is after all.
+  const Timeline& unmeant = target.kind == Kind::kTime ? *timelines.front() : newest;
+  text = std::string(Refusal(meant.empty() ? unmeant : *meant.front(), target).message());
   for (const Timeline* other : timelines) {
     if (!Restores(*other, target)) continue;
     absl::StrAppend(&text, ". Another timeline has it, perhaps with other data; to take it, give ",

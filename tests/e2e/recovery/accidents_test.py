@@ -11,6 +11,7 @@ import signal
 import unittest
 
 import restore_case
+import s3_mock
 import small_disk
 from archive_case import backup_metric
 from restore_case import pairs
@@ -59,8 +60,18 @@ class AccidentsTest(restore_case.RestoreTest):
                 self.assertGreater(backup_metric(wrong, "lag_seconds"), 0)
                 wrong.terminate()
                 self.assertEqual(self.files(), before)
+        self.assertIn("missing key", self.tool("backup", "list", self.url))
         self.put(one.start(), b"after")
         self.assertEqual(self.restored_pairs(*self.reading), {b"secret": b"hush", b"after": b"v"})
+
+    def test_damage_in_the_timeline_before_a_forced_cluster_is_found(self):
+        one = self.archiving()
+        self.put(one, b"k")
+        one.terminate()
+        victim = pathlib.Path(self.files("log")[0])
+        os.truncate(victim, victim.stat().st_size - 3)
+        forced = self.archiving("--force-new-cluster", data_dir=one.data_dir)
+        self.assertIn(victim.name, forced.wait_for_log("a file of the backup is damaged")["error"])
 
     def test_an_empty_restart_hides_no_backup(self):
         one = self.archiving()
@@ -84,8 +95,10 @@ class AccidentsTest(restore_case.RestoreTest):
         before = self.files()
         self.assertIn(f"{empty['name']}: 0 keys", self.tool(*prune))
         self.assertIn("would delete", self.tool(*prune, "--timeline", empty["name"], "--dry-run"))
+        said = self.tool(*prune, "--timeline", lost["name"], code=1)
+        self.assertRegex(said, "add --yes:\n.*: 2 keys")
         self.assertEqual(self.files(), before)
-        self.tool(*prune, "--timeline", empty["name"])
+        self.tool(*prune, "--timeline", empty["name"], "--yes")
         self.assertIn("stays", self.tool(*prune, "--timeline", lost["name"], code=1))
         self.assertEqual(len(self.restored_pairs()), 2)
 
@@ -180,6 +193,22 @@ class AccidentsTest(restore_case.RestoreTest):
         one.kill()
         self.assertNotIn("Warning", self.restore("--time", idle.isoformat()))
         self.assertIn("did not reach the archive", self.restore("--time", "-1ms"))
+
+    def test_a_restore_that_waits_for_the_store_can_be_interrupted(self):
+        store = s3_mock.S3Mock()
+        self.addCleanup(store.stop)
+        one = self.member("--backup-url", store.url())
+        one.environment.update(store.environment())
+        self.put(one.start(), b"k")
+        one.terminate()
+        store.fail("get", s3_mock.error(503, "SlowDown"), times=10_000)
+        reads = store.counts["get"]
+        restore = self.launch("backup", "restore", store.url(), "--data-dir", self.path("new"),
+                              variables=store.environment())
+        self.until("it tries again", lambda: store.counts["get"] > reads + 1)
+        restore.send_signal(signal.SIGINT)
+        self.assertEqual(restore.wait(timeout=60), 1)
+        self.assertFalse(os.path.exists(self.path("new")))
 
     def test_times_as_programs_print_them(self):
         self.archiving().kill()

@@ -94,6 +94,16 @@ class RestoreSettingsTest(restore_case.RestoreTest):
         self.restore("--env-file", self.env_file("ETCD_DATA_DIR=relative"), "--to-file",
                      self.path("file"))
 
+    def test_settings_do_not_lead_a_restore_astray(self):
+        self.archived().terminate()
+        with_wal = self.env_file(f"ETCD_WAL_DIR={self.path('wal')}\n")
+        self.assertIn("Give --wal-dir", self.restore(
+            "--env-file", with_wal, "--data-dir", self.path("drill"), code=1))
+        yaml = self.write("yaml", f"data-dir: {self.data}\n")
+        self.assertIn("with --config-file", self.restore(self.url, "--env-file", yaml, code=1))
+        self.assertIn("becomes a cluster of one",
+                      self.restore("--env-file", self.env_file(), "--data-dir", self.path("one")))
+
     def test_old_data_moves_only_on_request_and_after_success(self):
         wal = self.path("wal")
         m = self.archived("--wal-dir", wal)

@@ -166,7 +166,7 @@ class TimelinesTest(RestoreCase):
         self.restore("raised")
         self.archiving(data_dir=self.path("raised")).terminate()
         self.assertIn(old, self.restore("skipped", "--revision", revision))
-        self.tool("backup", "prune", self.url, "--timeline", self.timelines()[-1]["name"])
+        self.tool("backup", "prune", self.url, "--timeline", self.timelines()[-1]["name"], "--yes")
         client = self.client(kept := self.member(data_dir=self.path("kept")).start())
         for _ in range(2):
             client.put(b"k", b"kept")

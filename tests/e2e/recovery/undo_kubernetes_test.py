@@ -318,6 +318,17 @@ class ArchiveTest(RegistryCase):
         self.assertIn("found no deletion of namespace sho in the archive",
                       self.undo("--namespace", "sho", "--from", self.url, code=1))
 
+    def test_a_deletion_of_a_range_is_found_in_the_log(self):
+        everything = {"request_delete_range": {"key": b"\0", "range_end": b"\0"}}
+        create(self.kv, self.shop)
+        delete_namespace(self.kv, self.shop)
+        for delete in (lambda: self.kv.delete(b"/registry/", range_end=b"/registry0"),
+                       lambda: self.kv.txn([{"request_txn": {"success": [everything]}}])):
+            before = create(self.kv, self.shop, self.secret)
+            delete()
+            self.compact()
+            self.assert_back_from_the_archive(before)
+
     def test_compactions_during_the_deletion(self):
         for is_compacted_afterwards in False, True:
             before = create(self.kv, self.shop, self.secret)

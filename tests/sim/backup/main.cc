@@ -10,6 +10,7 @@
 #include "server/base/log.h"
 #include "tests/sim/backup/accidents.h"
 
+// NOLINTNEXTLINE(bugprone-exception-escape): CLI11 throws only for a mistake in these options.
 int main(int argc, char** argv) {
   uint64_t first = 1;
   uint64_t seeds = 1;

@@ -171,10 +171,12 @@ void CheckNothingIsLost(Site& site, const Deployment& deployment) {
     return site.Fail(cluster + " has begun a timeline without a cause");
   }
   const archive::Span restorable = *ShipperOf(deployment)->restorable;
+  const absl::Time retained_from =
+      site.Now() - deployment.options.retention + deployment.unnoticed_step;
   std::vector<int64_t> promised;
   for (const auto& [revision, write] : deployment.history) {
     if (revision > restorable.last.revision) break;
-    if (site.TimesOf(write.value).from < site.Now() - deployment.options.retention) continue;
+    if (site.TimesOf(write.value).from < retained_from) continue;
     if (revision >= restorable.first.revision ||
         (revision >= *deployment.green_from && !deployment.has_reported_loss)) {
       promised.push_back(revision);

@@ -87,6 +87,7 @@ Deployment* Site::NewDeployment(int members) {
     settings->flags.pre_vote = true;
     settings->attach = [this, made](SimMember* member) {
       const auto index = static_cast<size_t>(member->index());
+      made->options.is_encrypted = made->keys[index].has_value();
       return std::make_unique<Attached>(
           this, made, member,
           SimArchiver::Setup{made->options, NewEncryptedStore(bucket_.Open(), made->keys[index]),
@@ -122,6 +123,9 @@ void Site::MoveClock(Deployment* deployment, int member, absl::Duration offset,
   SimClock& clock = deployment->cluster->member(member).clock();
   clock.JumpWall(offset);
   deployment->has_wrong_times = true;
+  if (absl::AbsDuration(offset) <= absl::Minutes(1)) {
+    deployment->unnoticed_step = std::max(deployment->unnoticed_step, absl::AbsDuration(offset));
+  }
   wrong_clocks_.push_back({{Now(), Now() + length}, offset});
   world_.PostAfter(length, [&clock, offset] { clock.JumpWall(-offset); });
 }

@@ -50,6 +50,8 @@ struct Deployment {
   bool has_reported_loss = false;
   bool may_have_loss = false;  // an accident has damaged files, or has moved a clock far
   bool has_wrong_times = false;
+  // A member does not notice a step of its clock up to a minute, and deletes that much sooner.
+  absl::Duration unnoticed_step;
   int timelines_max = 1;
 
   // The pairs at this revision.

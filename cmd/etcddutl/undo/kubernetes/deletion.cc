@@ -29,16 +29,27 @@ absl::Status NoDeletion(const std::string& name, const std::string& where) {
                                           ". Check the name, or give --revision or --time"));
 }
 
+bool MayDelete(const etcdserverpb::DeleteRangeRequest& range, const std::string& key) {
+  const std::string& end = range.range_end();
+  if (end.empty()) return range.key() == key;
+  return range.key() <= key && (key < end || end == std::string(1, '\0'));
+}
+
+bool MayDelete(const etcdserverpb::TxnRequest& txn, const std::string& key) {
+  const auto may_delete = [&](const etcdserverpb::RequestOp& op) {
+    return op.has_request_txn() ? MayDelete(op.request_txn(), key)
+                                : MayDelete(op.request_delete_range(), key);
+  };
+  return std::ranges::any_of(txn.success(), may_delete) ||
+         std::ranges::any_of(txn.failure(), may_delete);
+}
+
 bool Deletes(const raft::Entry& entry, const std::string& key) {
   const std::string_view data = entry.data.view();
   etcdserverpb::InternalRaftRequest request;
-  if (entry.type != raft::EntryType::kNormal || data.find(key) == std::string_view::npos ||
-      !request.ParseFromArray(data.data(), static_cast<int>(data.size()))) {
-    return false;
-  }
-  const auto is_deletion = [&](const auto& op) { return op.request_delete_range().key() == key; };
-  const auto& ops = request.txn().success();
-  return request.delete_range().key() == key || std::any_of(ops.begin(), ops.end(), is_deletion);
+  return entry.type == raft::EntryType::kNormal &&
+         request.ParseFromArray(data.data(), static_cast<int>(data.size())) &&
+         (MayDelete(request.delete_range(), key) || MayDelete(request.txn(), key));
 }
 
 }  // namespace

@@ -220,7 +220,11 @@ void BackupScheduler::ReportLosses(const Timeline& usable) {
   const Position& from = usable.spans.back().first;
   const std::optional<Position> before = std::exchange(restorable_from_, from);
   const bool is_expired = context_.clock->Wall() - from.time >= options_.retention;
-  const bool is_new = before.has_value() ? from.index > before->index : !usable.gaps.empty();
+  // A proof outlives a base that somebody has deleted while no member looked.
+  const std::vector<File>& proofs = usable.generations.front().proofs;
+  const bool had_older =
+      !usable.gaps.empty() || (!proofs.empty() && proofs.front().previous_index < from.index);
+  const bool is_new = before.has_value() ? from.index > before->index : had_older;
   // The WalArchiver reports entries that never arrived.
   const bool lacks_files =
       usable.gaps.empty() || usable.gaps.back().kind == Gap::Kind::kFilesMissing;
@@ -272,9 +276,11 @@ void BackupScheduler::CheckFiles() {
       static_cast<uint64_t>(std::min(part, 1.0) * static_cast<double>(timeline_->stored_bytes));
   context_.Run(
       context_.bulk, lifetime_,
-      [checker = checker_, timeline = timeline_, stops = stops_check_,
+      [checker = checker_, catalog = catalog_, timeline = timeline_, stops = stops_check_,
        bytes = std::max(bytes, options_.read_again_bytes)] {
-        return checker->Round(*timeline, bytes, *stops);
+        std::vector<const Timeline*> timelines = SupersededAncestors(*catalog, *timeline);
+        timelines.push_back(timeline.get());
+        return checker->Round(timelines, bytes, *stops);
       },
       [this](absl::StatusOr<FileChecker::Findings> found) { OnFilesChecked(std::move(found)); });
 }
@@ -291,7 +297,7 @@ void BackupScheduler::OnFilesChecked(absl::StatusOr<FileChecker::Findings> findi
       ++failures_;
       ETCDD_LOG(kError, "a file of the backup is damaged", {base::LogField(damage)});
       const File file = ParseName(name).value_or(File());
-      if (newest != nullptr &&
+      if (newest != nullptr && file.generation == newest->base.generation &&
           (file.kind == FileKind::kLog ? file.end.index > newest->base.end.index
                                        : name == newest->base.Name())) {
         OnBrokenChain(newest->base.Name(), damage);

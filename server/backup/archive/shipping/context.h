@@ -17,6 +17,7 @@
 #include "server/backup/archive/shipping/source.h"
 #include "server/backup/objects/object_store.h"
 #include "server/base/clock.h"
+#include "server/base/crc32c.h"
 #include "server/base/file_system.h"
 #include "server/base/lifetime.h"
 #include "server/base/random.h"
@@ -36,6 +37,7 @@ struct Options {
   uint64_t backlog_bytes_max = uint64_t{1} << 30;
   // No timeline in the archive is continued.
   bool forced_new_cluster = false;
+  bool is_encrypted = false;  // the store has a key
 
   // The log as the member found it at its start, and when it was last written.
   struct EarlierRun {
@@ -113,6 +115,7 @@ struct Context {
   RestoreTester prove;
   Directory directory;
 
+  uint32_t UrlHash() const { return base::Crc32c(0, store->Description()); }
   absl::Duration now() const { return clock->Monotonic(); }
   uint32_t NewTag() const { return static_cast<uint32_t>(random->Next()); }
 

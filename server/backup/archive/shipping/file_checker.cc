@@ -10,19 +10,23 @@
 
 namespace etcdd::archive {
 
-absl::StatusOr<FileChecker::Findings> FileChecker::Round(const Timeline& timeline,
-                                                         uint64_t again_bytes,
-                                                         const std::atomic<bool>& cancelled) {
+absl::StatusOr<FileChecker::Findings> FileChecker::Round(
+    const std::vector<const Timeline*>& timelines, uint64_t again_bytes,
+    const std::atomic<bool>& cancelled) {
   ++round_;
   std::vector<std::pair<uint64_t, const File*>> files;  // with the round of the last read, or 0
   std::map<std::string, uint64_t> known = std::exchange(whole_, {});
-  for (const Generation& generation : timeline.generations) {
-    for (const std::vector<File>* list : {&generation.bases, &generation.logs}) {
-      for (const File& file : *list) {
-        auto read = known.extract(file.Name());
-        files.emplace_back(read.empty() ? 0 : read.mapped(), &file);
-        whole_.insert(std::move(read));
-      }
+  const auto add = [&](const std::vector<File>& list) {
+    for (const File& file : list) {
+      auto read = known.extract(file.Name());
+      files.emplace_back(read.empty() ? 0 : read.mapped(), &file);
+      whole_.insert(std::move(read));
+    }
+  };
+  for (const Timeline* timeline : timelines) {
+    for (const Generation& generation : timeline->generations) {
+      add(generation.bases);
+      add(generation.logs);
     }
   }
   std::ranges::stable_sort(files, {}, [](const auto& one) { return one.first; });
@@ -42,8 +46,9 @@ absl::StatusOr<FileChecker::Findings> FileChecker::Round(const Timeline& timelin
     // A file that is gone was merged or has expired. If not, the next listing shows a gap.
     if (absl::IsDataLoss(status)) findings.damaged.emplace(file->Name(), std::move(status));
   }
-  for (const Chain& chain : timeline.chains) {
-    if (whole_.contains(chain.base.Name())) findings.whole_bases.insert(chain.base.Name());
+  for (const auto& [round, file] : files) {
+    if (file->kind != FileKind::kBase || !whole_.contains(file->Name())) continue;
+    findings.whole_bases.insert(file->Name());
   }
   return findings;
 }

@@ -1,6 +1,6 @@
 #pragma once
 
-// Reads the bases and log files of a timeline to their ends. A restore test replays only the newest
+// Reads the bases and log files of timelines to their ends. A restore test replays only the newest
 // chain; this finds damage in the files that earlier moments need.
 //
 // A round reads every file that this process has not read yet, and reads others again within a
@@ -13,6 +13,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "server/backup/archive/catalog.h"
@@ -31,8 +32,8 @@ class FileChecker {
   explicit FileChecker(objects::ObjectStore* store) : store_(*store) {}
 
   // `again_bytes` counts stored bytes. Errors: the store's, and Cancelled; what was read counts.
-  absl::StatusOr<Findings> Round(const Timeline& timeline, uint64_t again_bytes,
-                                 const std::atomic<bool>& cancelled);
+  absl::StatusOr<Findings> Round(const std::vector<const Timeline*>& timelines,
+                                 uint64_t again_bytes, const std::atomic<bool>& cancelled);
 
  private:
   absl::Status Read(const File& file, const std::atomic<bool>& cancelled);

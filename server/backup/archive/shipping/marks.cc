@@ -21,7 +21,8 @@ void Marks::Add(const Mark& mark) {
 }
 
 void Marks::DropBefore(uint64_t index) {
-  while (marks_.size() > 1 && marks_.front().index < index) marks_.pop_front();
+  while (marks_.size() > 1 && marks_[1].index < index) marks_.pop_front();
+  marks_.front().is_late |= marks_.front().index < index;
 }
 
 std::vector<Mark> Marks::Between(uint64_t first, uint64_t last) const {

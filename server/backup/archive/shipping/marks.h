@@ -28,7 +28,7 @@ class Marks {
 
   // Requires: its index is not below the last one's.
   void Add(const Mark& mark);
-  // Forgets those before `index`, but never the last one.
+  // Those before `index` become one late mark: the archive may lose entries that it had.
   void DropBefore(uint64_t index);
 
   // The mark of the batch that has this entry. Requires: a mark is at or behind `index`.

@@ -50,6 +50,8 @@ absl::StatusOr<Evidence> ReadCandidates(objects::ObjectStore& store, Evidence ev
       candidate.tail = *tail;
     } else if (absl::IsDataLoss(tail.status())) {
       candidate.damage = tail.status();
+    } else if (absl::IsFailedPrecondition(tail.status()) && timeline->origins.empty()) {
+      evidence.candidates.pop_back();  // an earlier release has written it with another key
     } else {
       return tail.status();
     }
@@ -134,6 +136,9 @@ void ResumePointFinder::Examine(size_t number) {
   }
   evidence_.revision = context_.source->revision();
   evidence_.now = context_.clock->Wall();
+  evidence_.retention = absl::Trunc(context_.options.retention, absl::Microseconds(1));
+  evidence_.url_hash = context_.UrlHash();
+  evidence_.is_encrypted = context_.options.is_encrypted;
   Finish(DecideResumePoint(evidence_));
 }
 

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "absl/strings/str_cat.h"
+#include "server/backup/archive/expiry.h"
 #include "server/membership/peer_identity.h"
 
 namespace etcdd::archive {
@@ -47,10 +48,16 @@ bool IsOfAnotherCluster(const Evidence& evidence, const Candidate& candidate) {
          ((recorded ^ evidence.bootstrap_id) & membership::kBootstrapLineageMask) != 0;
 }
 
+bool HasOwnLineage(const Evidence& evidence, const Candidate& candidate) {
+  return evidence.bootstrap_id != 0 && evidence.catalog.Find(IdOf(candidate))->BootstrapId() != 0 &&
+         !IsOfAnotherCluster(evidence, candidate);
+}
+
 bool MayContinue(const Evidence& evidence, const Candidate& candidate) {
   const Ancestry& own = evidence.ancestry;
   if (candidate.finding != Finding::kOwn || IsInTheFuture(evidence, candidate)) return false;
-  if ((own.is_copy || own.is_forced) && candidate.tail.unique_entry.index <= own.start_index) {
+  if ((own.is_copy || own.is_forced) && (candidate.tail.unique_entry.index <= own.start_index ||
+                                         candidate.tail.position.index < own.ready_index)) {
     return false;
   }
   if (own.record && Descends(evidence.catalog, own.record->timeline, IdOf(candidate))) return false;
@@ -72,7 +79,7 @@ Origin NewOrigin(const Evidence& evidence, Reason reason, const Candidate* paren
   } else {
     return origin;
   }
-  if (parent != nullptr && parent->finding == Finding::kOwn) {
+  if (parent != nullptr && (parent->finding == Finding::kOwn || reason == Reason::kGap)) {
     origin.branch_index = parent->tail.position.index;
     origin.branch_revision = parent->tail.position.revision;
   } else if (record.has_value() && record->timeline == origin.parent) {
@@ -93,8 +100,11 @@ ResumePoint Continue(const Evidence& evidence, const Candidate& own) {
   ResumePoint point;
   point.tail = own.tail;
   point.by_other = own.by_other;
-  if (catalog.Find(IdOf(own))->origins.empty()) {
+  const Timeline& timeline = *catalog.Find(IdOf(own));
+  if (timeline.origins.empty()) {
     point.origins.push_back(NewOrigin(evidence, Reason::kFirst, nullptr));
+  } else if (evidence.retention > RecordedRetention(timeline)) {
+    point.origins.push_back(timeline.origins.front());  // others delete by the recorded retention
   }
   // Otherwise a restore would take the two timelines of this cluster for two clusters.
   for (const Candidate& other : evidence.candidates) {
@@ -126,8 +136,8 @@ const Candidate* Related(const Evidence& evidence) {
   for (const Candidate& one : evidence.candidates) {
     if (one.finding == Finding::kOwn) return &one;
     const Timeline& timeline = *evidence.catalog.Find(IdOf(one));
-    if (evidence.bootstrap_id == 0 || timeline.BootstrapId() != evidence.bootstrap_id) continue;
-    if (evidence.catalog.IsSuperseded(timeline)) continue;
+    if (!HasOwnLineage(evidence, one) || evidence.catalog.IsSuperseded(timeline)) continue;
+    if (!evidence.ancestry.is_forced && timeline.BootstrapId() != evidence.bootstrap_id) continue;
     related = &one;
     ++count;
   }
@@ -168,6 +178,13 @@ Beginning WhyBegin(const Evidence& evidence, const Candidate* parent) {
 }
 
 absl::StatusOr<ResumePoint> Begin(const Evidence& evidence) {
+  const std::optional<LocalRecord>& record = evidence.ancestry.record;
+  const bool has_written_here = record.has_value() && record->url_hash == evidence.url_hash;
+  if (has_written_here && record->is_encrypted && !evidence.is_encrypted) {
+    return absl::FailedPreconditionError(
+        "missing key: this member's archive is encrypted. This member uploads nothing. Give it the "
+        "archive's --backup-key-file, or a new --backup-url");
+  }
   const Candidate* const recorded = Recorded(evidence);
   for (const Candidate& one : evidence.candidates) {
     if (recorded != nullptr || one.damage.ok() || IsOfAnotherCluster(evidence, one)) continue;
@@ -181,10 +198,22 @@ absl::StatusOr<ResumePoint> Begin(const Evidence& evidence) {
   point.cause = beginning.cause;
   point.reason = std::move(beginning.text);
   point.awaits_bootstrap_id = evidence.awaits_bootstrap_id;
-  if (beginning.reason == Reason::kGap && recorded != nullptr) {
+  const Reason reason = beginning.reason;
+  point.others_may_continue =
+      reason != Reason::kClock && reason != Reason::kFork && reason != Reason::kForced &&
+      (parent != nullptr || std::ranges::any_of(evidence.candidates, [&](const Candidate& one) {
+         return HasOwnLineage(evidence, one);
+       }));
+  point.is_loss = reason == Reason::kGap || reason == Reason::kClock || reason == Reason::kFork;
+  if (reason == Reason::kFirst && has_written_here && !evidence.ancestry.is_copy) {
+    point.is_loss = true;
+    point.reason = absl::StrCat("the log of timeline ", record->timeline.Name(),
+                                " is gone from the archive; check that its volume is mounted");
+  }
+  if (reason == Reason::kGap && recorded != nullptr) {
     point.before_gap = recorded->tail;
   } else {
-    point.origins.push_back(NewOrigin(evidence, beginning.reason, parent));
+    point.origins.push_back(NewOrigin(evidence, reason, parent));
   }
   return point;
 }

@@ -36,6 +36,8 @@ struct Ancestry {
   // The last entry of the log at the start. A copy or a forced cluster shares the entries up to
   // here with another cluster, so it continues only a timeline that has a later request of its own.
   uint64_t start_index = 0;
+  // By this entry it had published itself. A member that lagged shares more entries than it had.
+  uint64_t ready_index = 0;
 };
 
 struct Evidence {
@@ -46,6 +48,9 @@ struct Evidence {
   bool awaits_bootstrap_id = false;
   int64_t revision = 0;
   absl::Time now;
+  absl::Duration retention;
+  uint32_t url_hash = 0;
+  bool is_encrypted = false;
 };
 
 struct ResumePoint {
@@ -60,9 +65,12 @@ struct ResumePoint {
   std::optional<Tail> before_gap;  // the end of its timeline; nullopt: a new timeline
   std::string reason;              // for the server log
   bool awaits_bootstrap_id = false;
+  bool others_may_continue = false;  // another member may have what this one lacks for it
+  bool is_loss = false;              // the cluster's writes before it cannot all be restored
 };
 
-// DataLoss: a timeline that may be the member's cannot be read.
+// DataLoss: a timeline that may be the member's cannot be read. FailedPrecondition: the member has
+// no key, and its record says that this archive is encrypted.
 absl::StatusOr<ResumePoint> DecideResumePoint(const Evidence& evidence);
 
 }  // namespace etcdd::archive

@@ -146,6 +146,7 @@ void WalArchiver::Step() {
     still_since_ = context_.now();
     return;
   }
+  if (ancestry_.ready_index == 0) ancestry_.ready_index = source_.index();
   if (finish_at_.has_value() && finished()) return;
   if (!finish_at_.has_value() && term_ != source_.term()) SetShips(false);
   if (store_checked_ && !origins_.empty() && !must_look_at_all_) return UploadOrigin();
@@ -221,7 +222,7 @@ void WalArchiver::OnLooked(bool at_all, absl::StatusOr<ResumePoint> result) {
   }
   if (at_all && (ships_ || IsItsTurn()) && (store_checked_ || result->before_gap.has_value())) {
     must_look_at_all_ = true;
-    if ((result->cause == Cause::kGap && OthersMayFillGap()) || !IsConfirmed(*result)) {
+    if ((result->others_may_continue && OthersMayFillGap()) || !IsConfirmed(*result)) {
       return EndWork(absl::AbortedError(result->reason));
     }
     return BeginGeneration(*std::move(result), kEntriesForUniqueEntry);
@@ -251,13 +252,9 @@ void WalArchiver::BeginGeneration(ResumePoint result, uint64_t entries) {
     Tail start = StartOf({before ? before->generation.timeline : fresh, first, result.cause});
     if (before.has_value()) start.position.time = before->position.time;
     const bool is_gap = result.cause == Cause::kGap;
-    // The writes between the last file and the next base cannot be restored one by one.
-    const bool leaves_own_timeline =
-        result.cause == Cause::kClock ||
-        (!result.origins.empty() && result.origins.front().reason == Origin::Reason::kFork);
-    gaps_ += is_gap || leaves_own_timeline ? 1 : 0;
-    base::Log(result.cause == Cause::kFirst ? base::LogLevel::kInfo : base::LogLevel::kWarn, "",
-              __FILE__, __LINE__,
+    gaps_ += result.is_loss ? 1 : 0;
+    const bool is_usual = result.cause == Cause::kFirst && !result.is_loss;
+    base::Log(is_usual ? base::LogLevel::kInfo : base::LogLevel::kWarn, "", __FILE__, __LINE__,
               is_gap ? "the backup has a gap; a new base follows" : "the backup begins a timeline",
               {{"timeline", start.generation.timeline.Name()},
                {"first-index", first},
@@ -394,7 +391,9 @@ void WalArchiver::SetTail(const Tail& tail) {
 
 void WalArchiver::UpdateLocalRecord() {
   const LocalRecord record{tail_->generation.timeline, tail_->position.index,
-                           tail_->position.revision, context_.directory.fingerprint};
+                           tail_->position.revision,   context_.directory.fingerprint,
+                           /*restored_before=*/0,      context_.UrlHash(),
+                           options_.is_encrypted};
   const std::optional<LocalRecord> old = std::exchange(ancestry_, Ancestry{record}).record;
   const bool is_recent = context_.now() - recorded_at_ < kHeartbeatInterval;
   if (old.has_value() && old->timeline == record.timeline && is_recent) return;

@@ -114,15 +114,15 @@ class WalArchiver {
   bool ships_ = false;
   bool store_checked_ = false;
   bool looks_before_check_ = false;
+  bool heartbeat_is_due_ = false;
+  bool must_look_at_all_ = true;  // the tail may be wrong
   Ancestry ancestry_;
   std::vector<Origin> origins_;  // the tail's timeline lacks them
   std::optional<File> last_step_;
   std::string unconfirmed_;  // ResumePoint::reason of the last listings, if they found no tail
   int unconfirmed_looks_ = 0;
-  bool heartbeat_is_due_ = false;
-  bool must_look_at_all_ = true;  // the tail may be wrong
-  uint64_t term_ = 0;             // the raft term of the last full listing
-  uint64_t due_index_ = 0;        // up to here, files are uploaded without a pause
+  uint64_t term_ = 0;       // the raft term of the last full listing
+  uint64_t due_index_ = 0;  // up to here, files are uploaded without a pause
   std::optional<Waiter> waiter_;
   std::optional<uint64_t> finish_at_;  // the last index that shutdown waits for
   bool finish_failed_ = false;

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "server/backup/archive/expiry.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
 #include "tests/server/backup/archive/fake_member.h"
@@ -111,6 +112,66 @@ TEST_F(Shipping, ALeaderWithoutAQuorumWritesNoHeartbeat) {
   EXPECT_TRUE(Only().generations.at(0).heartbeats.empty());
 }
 
+TEST_F(Shipping, EntriesThatAreUploadedAgainGetNoFalseTime) {
+  Start();
+  const auto before = bucket_.Objects();
+  Write(2, 30);
+  for (const auto& [name, bytes] : bucket_.Objects()) {
+    if (!before.contains(name) && name.ends_with(".log.zst")) bucket_.Erase(name);
+  }
+  Write(1, 5);
+  const Timeline timeline = Only();
+  const auto store = bucket_.Open();
+  ChainReader reader(store.get(), timeline, timeline.chains.at(0));
+  const auto entries = ReadRest(reader).value();
+  ASSERT_EQ(entries.back().entry.index, 7u);
+  EXPECT_FALSE(entries.back().time_is_late);
+  EXPECT_TRUE(entries.rbegin()[2].time_is_late);
+}
+
+TEST_F(Shipping, ALongerRetentionIsRecorded) {
+  Start();
+  Options longer;
+  longer.retention *= 2;
+  a_.Start(longer);
+  Wait(5);
+  EXPECT_EQ(RecordedRetention(Only()), longer.retention);
+}
+
+TEST_F(Shipping, AnArchiveThatIsGoneIsReportedAndStaysEncrypted) {
+  Options encrypted;
+  encrypted.is_encrypted = true;
+  Start(encrypted);
+  b_.archiver.reset();
+  for (const auto& [name, bytes] : bucket_.Objects()) bucket_.Erase(name);
+  a_.Start();
+  Wait(30);
+  EXPECT_THAT(a_.status().store_failure,
+              FailsWith(absl::StatusCode::kFailedPrecondition, "missing key"));
+  EXPECT_TRUE(bucket_.Objects().empty());
+  a_.Start(encrypted);
+  Wait(5);
+  EXPECT_EQ(a_.status().gaps, 1u);
+}
+
+TEST_F(Shipping, ABaseThatWasLostWhileNoMemberRanIsReported) {
+  Start();
+  bucket_.Erase(Only().chains.at(0).base.Name());
+  a_.Start();
+  Write(1, 15);
+  EXPECT_EQ(a_.status().gaps, 1u);
+}
+
+TEST_F(Shipping, AMovedMemberThatLeadsAtOnceWaitsForAnotherToUpload) {
+  Start();
+  b_.fingerprint = 2;
+  b_.Start();
+  ElectB();
+  Write(20, 1);
+  Wait(5);
+  EXPECT_EQ(Only().newest.index, b_.index());
+}
+
 TEST_F(Shipping, AStepOfTheClockIsRecordedOnce) {
   Start();
   const Position before = Only().newest;
@@ -168,7 +229,7 @@ TEST_F(Shipping, ACopiedDirectoryLeavesTheTimelineOfItsIdleOriginal) {
   b_.Start();
   b_.is_leader = true;
   b_.Apply(RequestEntry(5, 1, 1));
-  Wait(5);
+  Wait(20);
   const Catalog catalog = CatalogOf(bucket_);
   const Origin origin = TimelineNamed(catalog, b_.status().timeline).origins.at(0);
   EXPECT_EQ(origin.reason, Origin::Reason::kCopy);

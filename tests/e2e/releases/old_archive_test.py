@@ -1,0 +1,39 @@
+"""The archive across an upgrade from d82ae20, a rollback and a second upgrade."""
+
+import os
+import pathlib
+import unittest
+
+import released
+from archive_case import ArchiveTest
+
+
+class OldArchiveTest(ArchiveTest):
+    def run_and_put(self, one, program, key):
+        one.program = program
+        revision = self.client(one.start()).put(key, b"").header.revision
+        self.await_upload(revision)
+        self.assertEqual((one.terminate(), one.errors()), (0, []))
+
+    def await_upload(self, revision):
+        self.until("the upload", lambda: any(
+            span["to"]["revision"] >= revision
+            for timeline in self.timelines() for span in timeline["restorable"]))
+
+    def test_the_newest_timeline_goes_on_beside_one_without_a_key(self):
+        one = self.member("--backup-url", self.url)
+        new, old = one.program, released.program("d82ae20")
+        key = pathlib.Path(self.path("key"))
+        key.write_text(os.urandom(32).hex(), "ascii")
+        self.folder.joinpath(".unfinished").mkdir(parents=True)
+        self.run_and_put(one, old, b"plain")
+        one.args += ["--backup-key-file", str(key)]
+        for number, program in enumerate([old, new, old, new]):
+            self.run_and_put(one, program, b"%d" % number)
+        _, encrypted = self.timelines()
+        path = self.restore_file("--key-file", str(key), "--timeline", encrypted["name"])
+        self.assertEqual(self.hash_of(path)[1], 6)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -14,7 +14,7 @@ namespace etcdd::server {
 
 // Holds the data from before the member was removed and added again.
 inline constexpr char kRemovedMemberName[] = "member.removed";
-// With a number behind it, the directory that holds a replaced member.
+// With a number after it, the directory that holds a replaced member.
 inline constexpr char kReplacedMemberPrefix[] = "member.replaced.";
 
 // The path of the directory `name`, which begins with "member.". A new one belongs on the backend's

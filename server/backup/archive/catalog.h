@@ -49,7 +49,7 @@ struct Generation {
   std::array<const std::vector<File>*, 7> Lists() const {
     return {&bases, &proofs, &hashes, &spare_logs, &logs, &heartbeats, &clock_steps};
   }
-  // The last time at which the cluster had nothing behind `position`, as far as it is recorded.
+  // The last time at which the cluster had nothing after `position`, as far as it is recorded.
   absl::Time LastSeenAt(const Position& position) const;
 };
 

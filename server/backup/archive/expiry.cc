@@ -11,7 +11,7 @@ std::vector<File> FilesBefore(const Timeline& timeline, const Chain& kept) {
       for (const File& file : *generation.Lists()[list]) {
         // The log file that ends at the base stays: it may be the one that a shipper continues.
         const uint64_t index = file.kind == FileKind::kProof ? file.previous_index : file.end.index;
-        // A clock step also concerns the entries behind it that have its time.
+        // A clock step also concerns the entries after it that have its time.
         if (file.kind == FileKind::kClockStep && file.end.time >= kept.base.end.time) continue;
         if (index < kept.base.end.index) files.push_back(file);
       }

@@ -69,7 +69,7 @@ enum class FileKind : uint8_t {
   kLog,    // the entries behind `previous_index`, up to `end`
   kHash,   // hashes of the live cluster at `end`
   kProof,  // a base and the log up to `end` were restored, and had those hashes
-  // At `end.time` the cluster had committed nothing behind `end.index`.
+  // At `end.time` the cluster had committed nothing after `end.index`.
   kHeartbeat,
   // The entry `end.index` has `end.time`, and a later one was applied at the earlier time
   // `stepped_to`: a clock was set back, or the clocks of two members differ.

@@ -40,7 +40,7 @@ absl::StatusOr<TimeTarget::Step> TimeTarget::StepFor(const archive::ArchivedEntr
                    "restored are ", PositionText(reached), " and ", TimeText(next.time)));
 }
 
-// Entries behind a step have its time until the clock has caught up. If that clock is the wrong
+// Entries after a step have its time until the clock has caught up. If that clock is the wrong
 // one, they were written up to the length of the step later.
 absl::Status TimeTarget::CheckEnd(const archive::Position& reached) const {
   for (const archive::File& step : timeline_.clock_steps) {
@@ -64,7 +64,7 @@ absl::Status TimeTarget::CheckEnd(const archive::Position& reached) const {
 
 absl::Status TimeTarget::ClockError(const archive::File& step) const {
   return absl::OutOfRangeError(absl::StrCat(
-      RecoveryTarget::OfTime(time_).ToString(), " is not known: behind entry ", step.end.index,
+      RecoveryTarget::OfTime(time_).ToString(), " is not known: after entry ", step.end.index,
       " the members' clock went back from ", TimeText(step.end.time), " to ",
       TimeText(step.stepped_to), ". Give --revision, or a time further from those"));
 }

@@ -17,7 +17,7 @@ class TimeTarget {
  public:
   enum class Step : uint8_t {
     kApply,
-    kSkip,  // the entry is behind the time, and the next one must be looked at too
+    kSkip,  // the entry is after the time, and the next one must be looked at too
     kStop,
   };
 
@@ -26,7 +26,7 @@ class TimeTarget {
              absl::Time time)
       : timeline_(*timeline), generation_(*generation), time_(time) {}
 
-  // `reached` is behind the last applied entry. OutOfRange: `next` may be from before the time.
+  // `reached` is the last applied entry. OutOfRange: `next` may be from before the time.
   absl::StatusOr<Step> StepFor(const archive::ArchivedEntry& next,
                                const archive::Position& reached) const;
   // OutOfRange: the last applied entries may be from after the time.

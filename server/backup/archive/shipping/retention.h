@@ -26,7 +26,7 @@ class Retention {
   // The clock outlives this object.
   Retention(const base::Clock* clock, absl::Duration retention, absl::Duration base_interval);
 
-  // This member begins to upload, behind an entry with this time.
+  // This member begins to upload, after an entry with this time.
   void OnTakeover(absl::Time last_entry);
 
   // The oldest chain that must stay; null: all stay.

@@ -36,7 +36,7 @@ class MonitoringTest(ProcessesTest):
         return said.stdout
 
     def test_alerts(self):
-        self.assertIn("25 rules found", self.promtool("check", "rules", path_of("alerts.yaml")))
+        self.assertIn("29 rules found", self.promtool("check", "rules", path_of("alerts.yaml")))
         self.promtool("check", "config", path_of("prometheus.yaml"))
         self.promtool("test", "rules", path_of("alerts_test.yaml"))
 
@@ -56,7 +56,7 @@ class MonitoringTest(ProcessesTest):
         self.assertEqual(len(expressions), 37)
         with open(path_of("alerts.yaml"), encoding="utf-8") as file:
             alerts = re.findall(r"expr: (?:\|\n((?: {10}.*\n)+)|(.*)\n)", file.read())
-        self.assertEqual(len(alerts), 25)
+        self.assertEqual(len(alerts), 29)
         expressions += [block or line for block, line in alerts]
         for expression in expressions:
             names = names_in(expression)

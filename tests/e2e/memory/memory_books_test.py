@@ -11,6 +11,7 @@ import ssl
 import sys
 import tempfile
 import threading
+import time
 import unittest
 
 import api
@@ -24,6 +25,8 @@ from http_pages import fetch, metric
 from process_memory import MIB
 
 GROWTH_MAX = 4 * MIB
+# Buffers of a fixed size may take 7 MiB more while they fill. A leak grows in every series.
+SERIES_MAX = 3
 RANGE = b'{"key":"aw==","serializable":true}'
 UPGRADE = (b"GET /v3/lease/keepalive HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: "
            b"websocket\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n"
@@ -65,12 +68,19 @@ class BooksTest(ProcessesTest):
 
         with self.subTest(name):
             run(1)
-            before = self.unaccounted()
-            run(10)
-            # Flushes and backups hold buffers for a moment.
-            self.until(f"unaccounted memory near {before}",
-                       lambda: self.unaccounted() < before + GROWTH_MAX, seconds=30)
-            print(f"{name}: {(self.unaccounted() - before) / MIB:+.1f} MiB", file=sys.stderr)
+            grown = []
+            while not grown or grown[-1] >= GROWTH_MAX:
+                self.assertLess(len(grown), SERIES_MAX, f"it grows by {grown} bytes")
+                before = self.unaccounted()
+                run(10)
+                grown.append(self.growth_since(before))
+            print(f"{name}:", *(f"{one / MIB:+.1f} MiB" for one in grown), file=sys.stderr)
+
+    def growth_since(self, before):
+        over = member.deadline(5)  # flushes and backups hold buffers for a moment
+        while (growth := self.unaccounted() - before) >= GROWTH_MAX and not over():
+            time.sleep(0.2)
+        return growth
 
     def connect(self, port=None):
         return self.enterContext(

@@ -38,6 +38,9 @@ void ReturnFreedMemory() {
 
 // The pages that hold live allocations, and the allocator's own. Some may never have been touched.
 uint64_t HeapBytes() {
+#if defined(ABSL_HAVE_ADDRESS_SANITIZER) || defined(ABSL_HAVE_THREAD_SANITIZER)
+  return 0;  // a sanitizer's own memory is several times the heap, and must not count as pressure
+#endif
   uint64_t epoch = 1;  // writing it refreshes the statistics
   size_t active = 0;
   size_t metadata = 0;

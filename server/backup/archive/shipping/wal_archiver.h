@@ -107,6 +107,7 @@ class WalArchiver {
   Source& source_;
   const std::function<void()> on_progress_;
   const uint32_t tag_;
+  int unconfirmed_looks_ = 0;  // how many listings in a row have led to unconfirmed_
   ResumePointFinder resume_point_finder_;
   Marks marks_;
 
@@ -115,17 +116,16 @@ class WalArchiver {
   bool store_checked_ = false;
   bool looks_before_check_ = false;
   bool heartbeat_is_due_ = false;
+  bool finish_failed_ = false;
   bool must_look_at_all_ = true;  // the tail may be wrong
   Ancestry ancestry_;
   std::vector<Origin> origins_;  // the tail's timeline lacks them
   std::optional<File> last_step_;
   std::string unconfirmed_;  // ResumePoint::reason of the last listings, if they found no tail
-  int unconfirmed_looks_ = 0;
-  uint64_t term_ = 0;       // the raft term of the last full listing
-  uint64_t due_index_ = 0;  // up to here, files are uploaded without a pause
+  uint64_t term_ = 0;        // the raft term of the last full listing
+  uint64_t due_index_ = 0;   // up to here, files are uploaded without a pause
   std::optional<Waiter> waiter_;
   std::optional<uint64_t> finish_at_;  // the last index that shutdown waits for
-  bool finish_failed_ = false;
 
   // Readings of the monotonic clock.
   std::optional<absl::Duration> busy_since_;

@@ -24,7 +24,7 @@
 
 namespace etcdd::archive {
 
-// An idle cluster writes a heartbeat at least this often.
+// An idle cluster writes a heartbeat this often; the first may take half as long again.
 inline constexpr absl::Duration kHeartbeatInterval = absl::Minutes(1);
 // So a time this soon after the end of a timeline may only lack its heartbeat.
 inline constexpr absl::Duration kSilenceMax = absl::Minutes(2);

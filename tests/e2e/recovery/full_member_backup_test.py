@@ -20,6 +20,8 @@ class FullMemberBackupTest(ArchiveTest):
         client = self.client(one)
         self.await_backup(one, client.put(b"key", b"").header.revision)
         self.assertNotIn(WEAKER, one.log_text())
+        self.assertEqual(backup_metric(one, "proof_partial"), 0)
+        self.assertTrue(self.timelines()[0]["lastProof"]["replayed"])
         with contextlib.closing(fill.Filler(one.port)) as filler:
             filler.fill(kind, **how)
         full = client.put(b"key", b"").header.revision
@@ -31,6 +33,8 @@ class FullMemberBackupTest(ArchiveTest):
             return any(int(base[2]) >= full and int(base[0]) in tested for base in bases)
         self.until("a restore test of the full store", base_is_tested, seconds=60)
         self.assertIn(WEAKER, one.log_text())
+        self.until("the metric tells", lambda: backup_metric(one, "proof_partial") == 1)
+        self.assertIn("read but not replayed", self.utl("backup", "list", self.url))
         self.assertEqual(backup_metric(one, "failures_total"), 0)
         # It counts the pages of the program as well, which the kernel can take away.
         pid = one.process.pid

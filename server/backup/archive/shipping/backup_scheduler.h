@@ -118,7 +118,7 @@ class BackupScheduler {
   bool is_listing_ = false;
   bool is_tidying_ = false;
   bool is_finishing_ = false;
-  uint64_t bulk_jobs_ = 0;  // finished bases and restore tests; each outdates running listings
+  uint64_t bulk_jobs_ = 0;  // finished bases, checks and tests; each outdates running listings
   uint64_t jobs_listed_ = 0;
   std::optional<Position> restorable_from_;
   absl::Duration listed_at_ = -absl::InfiniteDuration();

@@ -38,6 +38,7 @@ etcdd_library(
     client_memory.h
     clock.h
     coding.h
+    condition.h
     crc32c.h
     disk/descriptor.h
     disk/directories.h

@@ -21,6 +21,9 @@ class DaemonAuditLog {
   // Does nothing without a path. Before the server starts; all three live until Close.
   absl::Status Open(const AuditLogConfig& config, base::FileSystem* fs, LocalMember* server,
                     rpc::ServiceDispatcher* dispatcher);
+  void Report(base::Conditions* conditions) const {
+    if (queue_.has_value()) queue_->Report(conditions);
+  }
   // Writes the last lines, however long the disk takes. Requires: the server has stopped.
   void Close();
 

@@ -27,7 +27,8 @@ Queue::Queue(Parts parts, const Options& options, std::unique_ptr<Writer> writer
 void Queue::Push(Event& event) {
   if (batch_.bytes() >= options_.bytes_max && !(options_.delays && event.facts.changed)) {
     counters_.dropped.AddAsOnlyWriter();
-    if (++dropped_ == 1 && warnings_.Note("drop", parts_.clock->Monotonic()) > 0) {
+    dropped_at_ = parts_.clock->Monotonic();
+    if (++dropped_ == 1 && warnings_.Note("drop", dropped_at_) > 0) {
       ETCDD_LOG(kWarn, "the audit log does not keep up and drops lines");
     }
     return;
@@ -35,7 +36,7 @@ void Queue::Push(Event& event) {
   event.facts.unix_micros = absl::ToUnixMicros(parts_.clock->Wall());
   batch_.Add(event);
   counters_.lines.AddAsOnlyWriter();
-  if (is_writing_ || has_failed_) return;
+  if (is_writing_ || !failure_.ok()) return;
   if (batch_.bytes() >= kBatchBytes) return Send(/*sync=*/false);
   if (batch_.events() == 1) SetTimer(kBatchDelay, [this] { Send(/*sync=*/false); });
 }
@@ -73,7 +74,7 @@ void Queue::Send(bool sync) {
   });
   // A writer that fails gets no more, so that its memory is bounded.
   parts_.thread->Post([writer = writer_.get(), loop = parts_.loop, sync,
-                       batch = has_failed_ ? Batch() : TakeBatch(),
+                       batch = failure_.ok() ? TakeBatch() : Batch(),
                        done = lifetime_.Guard([this, sync](const absl::Status& status) {
                          OnWritten(status, sync);
                        })]() mutable {
@@ -85,8 +86,8 @@ void Queue::Send(bool sync) {
 void Queue::OnWritten(const absl::Status& status, bool synced) {
   is_writing_ = false;
   is_behind_ = !status.ok();
-  const bool had_failed = std::exchange(has_failed_, !status.ok());
-  if (has_failed_) {
+  const bool had_failed = !std::exchange(failure_, status).ok();
+  if (!status.ok()) {
     counters_.failures.AddAsOnlyWriter();
     if (warnings_.Note("failure", parts_.clock->Monotonic()) > 0) {
       ETCDD_LOG(kError, "failed to write the audit log; trying again",
@@ -105,6 +106,16 @@ void Queue::OnWritten(const absl::Status& status, bool synced) {
     parts_.loop->Cancel(std::exchange(timer_, 0));
   }
   if (options_.delays) parts_.on_room();
+}
+
+void Queue::Report(base::Conditions* conditions) const {
+  const std::string cause = absl::StrCat(
+      "The audit log ", writer_->path(),
+      failure_.ok() ? " is written too slowly" : " cannot be written: ", failure_.message(), ".");
+  if (!HasRoom()) conditions->push_back({base::ConditionKind::kAuditLogRefusesRequests, cause});
+  if (!failure_.ok() || dropped_ > 0 || parts_.clock->Monotonic() - dropped_at_ < 2 * kSyncDelay) {
+    conditions->push_back({base::ConditionKind::kAuditLogLosesLines, cause});
+  }
 }
 
 void Queue::Close() {

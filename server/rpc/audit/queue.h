@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "server/base/clock.h"
+#include "server/base/condition.h"
 #include "server/base/lifetime.h"
 #include "server/base/log/repeated_lines.h"
 #include "server/base/metrics.h"
@@ -64,6 +65,7 @@ class Queue {
   bool HasRoom() const {
     return !options_.delays || (!is_behind_ && batch_.bytes() < options_.bytes_max / 2);
   }
+  void Report(base::Conditions* conditions) const;
   // Writes and syncs all that is left, on the calling thread. Requires: the loop has ended.
   void Close();
 
@@ -82,8 +84,9 @@ class Queue {
   Batch batch_;
   uint64_t dropped_ = 0;  // since the last batch left
   bool is_writing_ = false;
-  bool has_failed_ = false;  // the writer has lines that it could not write
-  bool is_behind_ = false;   // it has failed, or takes long
+  absl::Status failure_;    // not OK: the writer has lines that it could not write
+  bool is_behind_ = false;  // it has failed, or takes long
+  absl::Duration dropped_at_ = -absl::InfiniteDuration();
   absl::Duration synced_at_ = -absl::InfiniteDuration();
   base::TimerId timer_ = 0;
   base::RepeatedLines warnings_;

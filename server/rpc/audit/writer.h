@@ -43,6 +43,9 @@ class Writer {
   // Of the last change that the log had when it was opened. Nothing: that is not known.
   std::optional<int64_t> found_revision() const { return found_revision_; }
 
+  // May be called from any thread.
+  const std::string& path() const { return options_.path; }
+
   // Makes lines of the events. Only memory is touched.
   void Add(const Batch& batch);
   // Writes all lines. After an error the next call tries again.

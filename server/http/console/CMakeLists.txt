@@ -1,8 +1,8 @@
 set(page_files
     api.js bytes.js changes.js decode.js diff.js dom.js format.js health.js icon.svg index.html
-    main.js path.js plot.js protobuf.js style.css tasks.js treemap.js value.js views/history.js
-    views/key.js views/keys.js views/leases.js views/live.js views/load.js views/login.js
-    views/overview.js views/quotas.js)
+    kubernetes.js main.js path.js plot.js protobuf.js style.css tasks.js treemap.js value.js
+    views/history.js views/key.js views/keys.js views/leases.js views/live.js views/load.js
+    views/login.js views/overview.js views/quotas.js)
 find_file(CHART_JS NAMES chart.min.js chart.umd.js PATHS /usr/share/javascript/chart.js REQUIRED
           NO_CMAKE_FIND_ROOT_PATH)
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Every view of the console, in a real browser, against a cluster of three."""
 
+import gzip
 import unittest
 
 from selenium.webdriver.common.keys import Keys
@@ -12,6 +13,28 @@ from console_case import ConsoleCase, console_url, field, kubernetes_object
 FLAGS = ("--enable-console", "--console-allow-changes", "--bcrypt-cost", "4")
 MARKUP = b"<script>document.title='ran'</script><img src=x onerror=alert(1)>\"'&amp;"
 VIEWS = ("", "keys", "key?key=/a/k", "history?key=/a/k", "live", "load", "leases", "quotas")
+POD_FIELDS = """metadata:
+  name: web-1
+  namespace: shop
+  creationTimestamp: 2026-01-01T00:00:00Z
+  labels:
+    app: web
+spec:
+  volumes:
+  - name: tmp
+    emptyDir: {}
+  containers:
+  - name: web
+    args:
+    - -a
+    - -b
+    resources:
+      limits:
+        cpu: 100m
+  terminationGracePeriodSeconds: 9223372036854775807
+  nodeName: node-7
+  hostNetwork: true
+  999: "new\""""
 
 
 class BrowserTest(ConsoleCase):
@@ -69,8 +92,7 @@ class BrowserTest(ConsoleCase):
         client.put(b"/odd/large", b"x" * 1_499_997 + b"end")
         client.put(b"/odd/json", b'{"id":9007199254740993,"a":["<b>"]}')
         page.click("Keys", "nav")
-        page.click("/")
-        page.click("odd/")
+        page.click("/odd/")
         page.sees("1.43 MiB", "live data")
         for name, shown in ((MARKUP.replace(b"/", b"|").decode(), MARKUP.decode()),
                             (r"\xff\x00\\\xe2\x80\xaeé?a=b#c%", "ff fe 00"),
@@ -97,22 +119,92 @@ class BrowserTest(ConsoleCase):
     def test_objects_of_kubernetes_and_secrets(self):
         client = self.open(1)
         page = self.browser
+        volume = field(1, b"tmp") + field(2, field(2, field(1, b"")))
+        limits = field(1, field(1, b"cpu") + field(2, field(1, b"100m")))
+        container = field(1, b"web") + field(4, b"-a") + field(4, b"-b") + field(8, limits)
         client.put(b"/r/pod", kubernetes_object(b"Pod", b"shop", b"web-1", field(
-            2, field(10, b"node-7") + field(4, 2**63 - 1)), [(b"app", b"web")]))
+            2, field(1, volume) + field(2, container) + field(4, 2**63 - 1) + field(6, b"") +
+            field(10, b"node-7") + field(11, 1) + field(999, b"new")), [(b"app", b"web")]))
+        client.put(b"/r/map", kubernetes_object(b"ConfigMap", b"shop", b"web", field(
+            2, field(1, b"a.conf") + field(2, b"\n\tone\ntwo\n!!"))))
+        client.put(b"/r/rare", kubernetes_object(b"Rare", b"shop", b"r", field(2, field(7, 5))))
         for password in (b"hunter2", b"hunter3"):
             client.put(b"/r/db", kubernetes_object(b"Secret", b"shop", b"db", field(2, password)))
         client.put(b"/r/sealed", b"k8s:enc:aescbc:v1:key1:\x01\x02")
         page.go("key?key=/r/pod")
-        page.sees("Pod (v1)", "web-1", "app=web", "2026-01-01T00:00:00Z", '10: "node-7"',
-                  "9223372036854775807")
+        page.sees("Pod (v1)", "app=web", POD_FIELDS)
+        page.click("All fields")
+        page.sees('dnsPolicy: ""')
+        page.go("key?key=/r/map")
+        page.sees("data:\n  a.conf: |\n    \n    \tone\n    two\n    !!")
+        page.go("key?key=/r/rare")
+        page.sees("  name: r\n", "2:\n  7: 5")
         page.go("key?key=/r/sealed")
-        page.sees("encrypted by Kubernetes (aescbc)")
+        page.sees("encrypted by Kubernetes (aescbc)", "Encrypted with\nkey1")
         for view in ("key", "history"):
             page.go(f"{view}?key=/r/db")
             page.sees("This may be a secret")
             self.assertNotIn("hunter", page.driver.page_source)
             page.click("Show the secret")
             page.sees("hunter3")
+
+    def test_only_text_that_the_editor_keeps_can_be_edited(self):
+        client = self.open(1)
+        page = self.browser
+        for i, value in enumerate((
+                kubernetes_object(b"Pod", b"shop", b"web"), b"k8s\0cut", field(1, b"p" * 40),
+                b"k8s:enc:kms:v2:name:printable", gzip.compress(b"text"), b"\xd9\xd9\xf7\xa0",
+                b"caf\xe9", b"a\0b", b"a\r\nb", b"a\rb")):
+            client.put(b"%d" % i, value)
+            page.go(f"key?key={i}")
+            page.sees(f"Changed at revision\n{i + 2}\n", "Delete")
+            self.assertRegex(page.text(), "Use (kubectl edit|etcdctl put)", value)
+            self.assertNotIn("Edit", [button.text for button in page.all("button")], value)
+        text = "\ufeff\n\t\\x41 e\u0301\u2028\u0085\U0001f600 \n".encode()
+        client.put(b"text", text)
+        page.go("key?key=text")
+        page.click("Edit")
+        page.one("textarea").send_keys("!")
+        page.click("Review")
+        page.click("Save")
+        self.until("the edit", lambda: client.value(b"text") == text + b"!")
+
+    def test_an_edit_that_breaks_json_is_pointed_out(self):
+        client = self.open(1)
+        page = self.browser
+        client.put(b"plain", b'{"a":1}')
+        client.put(b"custom", b'{"apiVersion":"a/v1","kind":"A"}')
+        for key, shown in (("plain", "is not valid JSON"), ("custom", "Kubernetes cannot read")):
+            page.go(f"key?key={key}")
+            page.click("Edit")
+            page.one("textarea").send_keys("}")
+            page.click("Review")
+            page.sees(shown)
+        self.assertEqual(page.all("dialog"), [])
+        page.one("textarea").send_keys(Keys.BACKSPACE + " ")
+        page.click("Review")
+        page.sees("This bypasses kube-apiserver")
+
+    def test_keys_opens_with_the_largest_prefixes(self):
+        client = self.open(1)
+        page = self.browser
+        keys = [b"compact_rev_key", *(b"/registry/kind%02d/k" % i for i in range(60)),
+                *(b"/registry/pods/%d" % i for i in range(20400))]
+        for i in range(0, len(keys), 128):
+            client.txn([{"request_put": {"key": key}} for key in keys[i:i + 128]])
+        for prefix in ("", "/", "/registry/"):
+            page.open(page.url, f"keys?prefix={prefix}")
+            page.sees("Not on this page: 11 keys, 198 B (< 1 %).")
+            self.assertEqual(page.one("td .name").text, "/registry/pods/"[len(prefix):])
+        page.open(page.url, "keys")
+        page.sees("compact_rev_key", "kind48/")
+        page.click("Next")
+        page.sees("kind49/", "kind59/", "Not on this page: 20,449 keys")
+        page.one("h1 a").send_keys(Keys.ENTER)
+        page.sees("All keys")
+        view = page.driver.switch_to.active_element
+        self.assertEqual((view.tag_name, view.value_of_css_property("outline-style")),
+                         ("main", "none"))
 
     def test_pages_of_a_level_have_each_key_once(self):
         client = self.open(1)

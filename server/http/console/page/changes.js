@@ -1,7 +1,8 @@
 // Changes of the cluster. Each shows what it will do, and needs the key to be still as shown.
 
 import {change} from './api.js';
-import {escaped, fromBase64, fromText, toBase64, toReadableText, unescaped} from './bytes.js';
+import {fromBase64, fromText, toBase64} from './bytes.js';
+import {decode} from './decode.js';
 import {button, failure, fill, h, name, note} from './dom.js';
 import {hexId} from './format.js';
 import {diffPanel} from './value.js';
@@ -53,6 +54,16 @@ async function changeIfUnchanged(key, shown, request) {
     'Reload to see its present value.');
 }
 
+/** @param {string} key @param {string} before @param {string | null} after null: deleted */
+function hazards(key, before, after) {
+  const [a, b] = [decode(key, before), decode(key, after || '')];
+  return [
+    after !== null && a.isJson && !b.isJson &&
+      failure('The present value is JSON, and the new one is not valid JSON.'),
+    (a.isKubernetes || b.isKubernetes) && h('p', {class: 'failure warn'},
+      'This bypasses kube-apiserver, with its validation and finalizers. Prefer kubectl.')];
+}
+
 /**
  * @param {string} action
  * @param {string} key
@@ -61,10 +72,11 @@ async function changeIfUnchanged(key, shown, request) {
  */
 export function confirmPut(action, key, shown, value) {
   const lease = shown && shown.lease;
+  const before = fromBase64(shown && shown.value);
   confirm(action, [
     h('p', {}, shown ? 'This changes the value of ' : 'This creates ', name(key),
       lease ? `, which keeps its lease ${hexId(lease)}.` : '. It has no lease.'),
-    diffPanel(key, fromBase64(shown && shown.value), value),
+    ...hazards(key, before, value), diffPanel(key, before, value),
   ], () => changeIfUnchanged(key, shown,
     {request_put: {key: toBase64(key), value: toBase64(value), lease}}));
 }
@@ -72,20 +84,39 @@ export function confirmPut(action, key, shown, value) {
 /** @param {string} key @param {Message} shown */
 export function confirmDelete(key, shown) {
   confirm('Delete', [h('p', {}, 'This deletes the one key ', name(key), '.'),
-    diffPanel(key, fromBase64(shown.value), '')],
+    ...hazards(key, fromBase64(shown.value), null), diffPanel(key, fromBase64(shown.value), '')],
   () => changeIfUnchanged(key, shown, {request_delete_range: {key: toBase64(key)}}));
 }
 
-/** @param {string} key @param {Message} shown @param {() => void} cancel */
-export function editor(key, shown, cancel) {
-  const value = fromBase64(shown.value);
-  // A text area would change carriage returns.
-  const text = value.includes('\r') ? null : toReadableText(value);
-  const area = h('textarea', {rows: '16', spellcheck: 'false', 'aria-label': 'Value'});
-  area.value = text === null ? escaped(value) : text;
-  const review = () => confirmPut('Save', key, shown,
-    text === null ? unescaped(area.value) : fromText(area.value));
-  return h('div', {class: 'stack'},
-    text === null && note('The value is no plain text: \\xNN is a byte, and \\\\ a backslash.'),
-    area, h('div', {class: 'line'}, button('Review', review, 'primary'), button('Cancel', cancel)));
+/**
+ * The button that opens the editor, or the reason why there is none.
+ * @param {string} key
+ * @param {Message} shown
+ * @param {HTMLElement} place of the editor
+ * @param {() => void} cancel
+ */
+export function editButton(key, shown, place, cancel) {
+  const {text, isKubernetes} = decode(key, fromBase64(shown.value));
+  if (text === null) {
+    return note('The console does not edit binary values. ',
+      isKubernetes ? 'Use kubectl edit.' : 'Use etcdctl put.');
+  }
+  if (text.includes('\r')) {
+    return note('An editor in a browser would drop the carriage returns. Use etcdctl put.');
+  }
+  return button('Edit', () => {
+    const area = h('textarea', {rows: '16', spellcheck: 'false', 'aria-label': 'Value'});
+    area.value = text;
+    const problem = h('div');
+    const review = () => {
+      const value = fromText(area.value);
+      // One object that it cannot decode makes kube-apiserver fail each list of its kind.
+      const isBroken = isKubernetes && !decode(key, value).isKubernetes;
+      fill(problem, isBroken && failure('Kubernetes cannot read this. ' +
+        'The value must stay valid JSON, with apiVersion and kind.'));
+      if (!isBroken) confirmPut('Save', key, shown, value);
+    };
+    fill(place, area, problem,
+      h('div', {class: 'line'}, button('Review', review, 'primary'), button('Cancel', cancel)));
+  });
 }

@@ -1,19 +1,24 @@
 // What a value is, and the forms in which it can be shown.
 
 import {escaped, fromText, hexDump, toReadableText} from './bytes.js';
-import {moment} from './format.js';
-import {fieldsOf, linesOf, valuesOf} from './protobuf.js';
+import {schemaOfKind} from './kubernetes.js';
+import {fieldsOf, first, linesOf, timeOf, valuesOf} from './protobuf.js';
 
 /**
  * @typedef {object} Decoded
  * @property {string} kind
  * @property {[string, string][]} facts Kubernetes' metadata, which is no secret
  * @property {boolean} isSecret
+ * @property {boolean} isKubernetes
+ * @property {boolean} isJson
+ * @property {string | null} text null: the value is binary
  * @property {[string, () => string][]} forms by name, the best first
  */
 
 const KUBERNETES = 'k8s\0';
 const ENCRYPTED = 'k8s:enc:';
+const BINARY_KINDS = [['\x1f\x8b', 'gzip'], ['\xd9\xd9\xf7', 'CBOR'],
+  [KUBERNETES, 'Kubernetes protobuf that cannot be decoded']];
 const SECRET_NAME = /secret|passw(or)?d|credential|private.?key|token/i;
 const INDENT_MAX = 40;
 
@@ -44,67 +49,71 @@ function parsedJson(text) {
   }
 }
 
-/** @param {string} message @param {number} number */
-function first(message, number) {
-  return valuesOf(message, number)[0] || '';
-}
-
 /** @param {string} metadata @returns {[string, string][]} */
 function factsOfProtobuf(metadata) {
-  const time = (/** @type {number} */ number) => {
-    const [seconds] = fieldsOf(first(metadata, number)) || [];
-    return seconds && typeof seconds.value === 'bigint' ? moment(seconds.value) : '';
-  };
   const labels = valuesOf(metadata, 11).map((pair) => `${first(pair, 1)}=${first(pair, 2)}`);
   const owners = valuesOf(metadata, 13).map((owner) => `${first(owner, 1)} ${first(owner, 3)}`);
   return [['Name', first(metadata, 1)], ['Namespace', first(metadata, 3)],
-    ['UID', first(metadata, 5)], ['Created', time(8)], ['Deleted', time(9)],
+    ['UID', first(metadata, 5)], ['Created', timeOf(first(metadata, 8))],
+    ['Deletion timestamp', timeOf(first(metadata, 9))],
     ['Labels', labels.join(', ')], ['Owners', owners.join(', ')],
     ['Finalizers', valuesOf(metadata, 14).join(', ')]];
 }
 
-/** @param {Record<string, unknown>} metadata @returns {[string, string][]} */
+/** @param {Record<string, any>} metadata @returns {[string, string][]} */
 function factsOfJson(metadata) {
   const text = (/** @type {unknown} */ value) => typeof value === 'string' ? fromText(value) : '';
   const labels = Object.entries(metadata.labels || {}).map(([a, b]) => `${text(a)}=${text(b)}`);
+  const owners = [metadata.ownerReferences].flat().filter(Boolean).map(
+    (owner) => `${text(owner.kind)} ${text(owner.name)}`);
   return [['Name', text(metadata.name)], ['Namespace', text(metadata.namespace)],
     ['UID', text(metadata.uid)], ['Created', text(metadata.creationTimestamp)],
-    ['Labels', labels.join(', ')]];
+    ['Deletion timestamp', text(metadata.deletionTimestamp)],
+    ['Labels', labels.join(', ')], ['Owners', owners.join(', ')],
+    ['Finalizers', [metadata.finalizers].flat().map(text).join(', ')]];
 }
 
 /** @param {string} key @param {string} value @returns {Decoded} */
 export function decode(key, value) {
   /** @type {Decoded} */
   const decoded = {kind: 'binary', facts: [], isSecret: SECRET_NAME.test(key),
-    forms: [['Hex', () => hexDump(value)]]};
+    isKubernetes: false, isJson: false, text: null, forms: [['Hex', () => hexDump(value)]]};
   /** @param {string} version @param {string} kind @param {[string, string][]} facts */
   const setObject = (version, kind, facts) => {
     decoded.kind = escaped(`${kind} (${version})`);
     decoded.facts = facts.map(([term, bytes]) => [term, escaped(bytes)]);
     decoded.isSecret = decoded.isSecret || kind === 'Secret';
+    decoded.isKubernetes = true;
   };
   if (value.startsWith(ENCRYPTED)) {
-    const provider = escaped(value.slice(ENCRYPTED.length, 40).split(':')[0]);
-    return {...decoded, kind: `encrypted by Kubernetes (${provider})`, isSecret: false};
+    const [provider, , keyName = ''] = value.slice(ENCRYPTED.length, 120).split(':').map(escaped);
+    return {...decoded, kind: `encrypted by Kubernetes (${provider})`, isSecret: false,
+      isKubernetes: true, facts: [['Encrypted with', keyName]]};
   }
   const envelope = value.startsWith(KUBERNETES) ? value.slice(KUBERNETES.length) : '';
   const fields = fieldsOf(first(envelope, 2));
   if (fields && fields.length > 0) {
-    const type = first(envelope, 1);
-    setObject(first(type, 1), first(type, 2), factsOfProtobuf(first(first(envelope, 2), 1)));
-    decoded.forms.unshift(['Fields', () => linesOf(fields).join('\n')]);
+    const [version, kind] = [1, 2].map((number) => first(first(envelope, 1), number));
+    setObject(version, kind, factsOfProtobuf(first(first(envelope, 2), 1)));
+    const form = (/** @type {boolean} */ isBrief) =>
+      () => linesOf(fields, schemaOfKind(version, kind), isBrief).join('\n');
+    decoded.forms.unshift(['Fields', form(true)], ['All fields', form(false)]);
     return decoded;
   }
-  const text = toReadableText(value);
+  // A protobuf message can consist of printable bytes. The tag of its first field is a line feed.
+  const text = value.startsWith('\n') && fieldsOf(value) ? null : toReadableText(value);
   if (text === null) {
+    decoded.kind = (BINARY_KINDS.find(([start]) => value.startsWith(start)) || ['', 'binary'])[1];
     decoded.forms.push(['Text', () => escaped(value)]);
     return decoded;
   }
   decoded.kind = 'text';
+  decoded.text = text;
   decoded.forms.unshift(['Text', () => text]);
   const json = parsedJson(text);
   if (json === null) return decoded;
   decoded.kind = 'JSON';
+  decoded.isJson = true;
   decoded.forms.unshift(['JSON', () => indented(text)]);
   if (typeof json.apiVersion === 'string' && typeof json.kind === 'string') {
     setObject(fromText(json.apiVersion), fromText(json.kind), factsOfJson(json.metadata || {}));

@@ -32,6 +32,11 @@ export function rounded(value) {
   return value >= 100 ? count(Math.round(value)) : String(Number(value.toPrecision(3)));
 }
 
+/** @param {number} share from 0 to 1 */
+export function percent(share) {
+  return share > 0 && share < 0.01 ? '< 1 %' : `${Math.round(100 * share)} %`;
+}
+
 /** @param {Amount} bytes */
 export function size(bytes) {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];

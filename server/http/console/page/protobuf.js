@@ -1,8 +1,11 @@
-// Protobuf messages without their definitions: fields by number.
+// Protobuf messages as text: fields by name where a schema has them, else by number.
 
 import {escaped, toReadableText} from './bytes.js';
+import {moment} from './format.js';
 
 /** @typedef {{number: number, value: bigint | string}} Field a string holds bytes */
+/** @typedef {{name: string, shape: string, type: string, schema: Schema}} Definition */
+/** @typedef {Map<number, Definition>} Schema by number; kubernetes.js explains the parts */
 
 const DEPTH_MAX = 20;
 const FIELD_NUMBER_MAX = 100000n;
@@ -49,23 +52,85 @@ export function valuesOf(message, number) {
     .map((field) => field.value));
 }
 
+/** @param {string} message @param {number} number */
+export function first(message, number) {
+  return valuesOf(message, number)[0] || '';
+}
+
+/** @param {string} message @param {number} number */
+function integer(message, number) {
+  const found = (fieldsOf(message) || []).find((field) => field.number === number);
+  return found && typeof found.value === 'bigint' ? BigInt.asIntN(64, found.value) : 0n;
+}
+
+/** @param {string} message a Time of Kubernetes */
+export function timeOf(message) {
+  return message && moment(integer(message, 1));
+}
+
+/** @type {Record<string, (message: string) => string>} messages that stand for one value */
+const FORMATS = {
+  time: timeOf,
+  boxed: (message) => first(message, 1),
+  intOrString: (message) => integer(message, 1) ? first(message, 3) : String(integer(message, 2)),
+};
+
+/** @type {Definition} */
+const UNKNOWN = {name: '', shape: '', type: '', schema: new Map()};
+
 /**
- * A line for each field. Bytes are taken for text if they read as text, else for a message.
- * @param {Field[]} fields
- * @param {number} [depth]
- * @param {string[]} [lines] it appends to these
+ * What follows the name of a field: the rest of its line, then the lines below it.
+ * @param {Field['value']} value
+ * @param {Definition} definition
+ * @param {boolean} isBrief
+ * @param {number} depth
+ * @returns {string[]}
  */
-export function linesOf(fields, depth = 0, lines = []) {
-  for (const {number, value} of fields) {
-    const start = `${'  '.repeat(depth)}${number}:`;
-    if (typeof value === 'bigint') {
-      lines.push(`${start} ${BigInt.asIntN(64, value)}`);
-      continue;
-    }
-    const isText = !value.startsWith('\n') && toReadableText(value) !== null;
-    const inner = isText || depth === DEPTH_MAX ? null : fieldsOf(value);
-    lines.push(inner ? start : `${start} "${escaped(value)}"`);
-    if (inner) linesOf(inner, depth + 1, lines);
+function linesOfValue(value, {name, type, schema}, isBrief, depth) {
+  if (typeof value === 'bigint') {
+    return [String(type === 'bool' ? value !== 0n : BigInt.asIntN(64, value))];
   }
+  // Without a definition, bytes are taken for text if they read as text.
+  const isMessage = name ? type : value.startsWith('\n') || toReadableText(value) === null;
+  const fields = isMessage && depth < DEPTH_MAX ? fieldsOf(value) : null;
+  if (fields && !FORMATS[type]) {
+    const lines = linesOf(fields, schema, isBrief, depth + 1);
+    return lines.length > 0 ? [''].concat(lines) : ['{}'];
+  }
+  const text = fields ? FORMATS[type](value) : value;
+  const block = text.includes('\n') && toReadableText(text);
+  if (block) return ['|'].concat(block.replace(/\n$/, '').split('\n'));
+  return [name && /^[^ ](.*[^ ])?$/.test(text) ? escaped(text) : `"${escaped(text)}"`];
+}
+
+/**
+ * The fields in the style of YAML.
+ * @param {Field[]} fields
+ * @param {Schema} schema
+ * @param {boolean} isBrief leaves out empty strings and managedFields, as kubectl does
+ * @param {number} [depth]
+ */
+export function linesOf(fields, schema, isBrief, depth = 0) {
+  /** @type {string[]} */
+  const lines = [];
+  /** @param {string} start @param {string[]} value @param {string} [indent] */
+  const add = (start, [rest, ...below], indent = '  ') => {
+    if (start) lines.push(`${start} ${rest}`.trimEnd());
+    for (const line of below) lines.push(indent + line);
+  };
+  fields.forEach(({number, value}, i) => {
+    const definition = schema.get(number) || UNKNOWN;
+    const {name, shape} = definition;
+    if (isBrief && name === 'managedFields') return;
+    if (shape && (i === 0 || fields[i - 1].number !== number)) lines.push(`${name}:`);
+    if (shape === '{}' && typeof value === 'string' && fieldsOf(value)) {
+      return add(`  ${escaped(first(value, 1))}:`,
+        linesOfValue(first(value, 2), definition, isBrief, depth), '    ');
+    }
+    const shown = linesOfValue(value, definition, isBrief, depth);
+    if (shape) add('-', shown[0] ? shown : shown.slice(1));
+    else if (name === '-' && ['', '{}'].includes(shown[0])) add('', shown, '');
+    else if (!isBrief || shown[0] !== '""') add(`${name || number}:`, shown);
+  });
   return lines;
 }

@@ -2,7 +2,7 @@
 
 import {read, settings} from '../api.js';
 import {escaped, fromBase64, toBase64, unescaped} from '../bytes.js';
-import {confirmDelete, editor} from '../changes.js';
+import {confirmDelete, editButton} from '../changes.js';
 import {address, button, buttonLink, card, facts, fill, h, note} from '../dom.js';
 import {count, hexId, size} from '../format.js';
 import {breadcrumbs} from '../path.js';
@@ -28,7 +28,7 @@ export function showKey(query, signal) {
     const value = fromBase64(kv.value);
     const panel = h('div', {class: 'stack'});
     const view = () => fill(panel, valuePanel(key, value), settings.changes &&
-      h('div', {class: 'line'}, button('Edit', () => fill(panel, editor(key, kv, view))),
+      h('div', {class: 'line'}, editButton(key, kv, panel, view),
         button('Delete', () => confirmDelete(key, kv), 'danger')));
     view();
     const lease = kv.lease && h('a', {href: address('leases', {id: kv.lease})}, hexId(kv.lease));

@@ -4,7 +4,7 @@ import {read} from '../api.js';
 import {escaped, fromBase64, toBase64, unescaped} from '../bytes.js';
 import {address, badge, bar, button, buttonLink, card, choice, facts, failure, fill, h, keyLink,
   lineForm, note, prefixLink, table} from '../dom.js';
-import {big, count, counted, size} from '../format.js';
+import {big, count, counted, percent, size} from '../format.js';
 import {breadcrumbs} from '../path.js';
 import {loaded} from '../tasks.js';
 import {treemap} from '../treemap.js';
@@ -13,8 +13,7 @@ import {treemap} from '../treemap.js';
 
 const ENTRIES_PER_PAGE = 50;
 const MATCHES_AT_ONCE = 100;
-// To sort a level the member visits all of it. Above so many keys, names come first.
-const SORTED_KEYS_MAX = 20000n;
+const OPENED_LEVELS_MAX = 4;
 
 /** @param {Message} entry */
 function historyOf(entry) {
@@ -26,19 +25,20 @@ function bytesOf(entry) {
   return Number(entry.bytes || 0) + historyOf(entry);
 }
 
-/** @param {string} prefix @param {Message[]} entries @param {Message} total */
-function mapOf(prefix, entries, total) {
+/** @param {string} inner what labels leave out @param {Message[]} entries @param {Message} total */
+function mapOf(inner, entries, total) {
   /** @type {import('../treemap.js').Tile[]} */
   const tiles = entries.map((entry) => {
     const name = fromBase64(entry.name);
     const href = entry.is_key ? address('key', {key: escaped(name)}) :
       address('keys', {prefix: escaped(name)});
-    return {label: escaped(name.slice(prefix.length, prefix.length + 100)), href,
+    const label = name.startsWith(inner) ? name.slice(inner.length) : name;
+    return {label: escaped(label.slice(0, 100)), href,
       detail: size(bytesOf(entry)), size: bytesOf(entry), history: historyOf(entry)};
   });
   const rest = tiles.reduce((left, tile) => left - tile.size, bytesOf(total));
   const history = tiles.reduce((left, tile) => left - tile.history, historyOf(total));
-  tiles.push({label: 'the rest', detail: size(Math.max(rest, 0)), size: rest, history});
+  tiles.push({label: 'other pages', detail: size(Math.max(rest, 0)), size: rest, history});
   return [treemap(tiles.filter((tile) => tile.size > 0)), h('div', {class: 'line note'},
     h('span', {class: 'swatch'}, 'live data'), h('span', {class: 'swatch history'}, 'history'))];
 }
@@ -47,11 +47,12 @@ function mapOf(prefix, entries, total) {
 function rowOf(prefix, entry, totalBytes) {
   const name = fromBase64(entry.name);
   const link = (entry.is_key ? keyLink : prefixLink)(name, name.slice(prefix.length) || name);
-  const row = [entry.keys ? link : [link, ' ', badge('deleted')],
+  const remark = !entry.keys ? 'deleted' : name === '/registry/minions/' && 'Nodes';
+  const row = [remark ? [link, ' ', badge(remark)] : link,
     entry.is_key ? '' : count(entry.keys), size(entry.bytes), size(entry.history_bytes)];
   if (!totalBytes) return row;
   const share = bytesOf(entry) / totalBytes;
-  return [...row, [`${Math.round(100 * share)} %`, bar(share, false)]];
+  return [...row, [percent(share), bar(share, false)]];
 }
 
 /** @param {Message} answer */
@@ -67,22 +68,52 @@ function list(prefix, options) {
     limit: ENTRIES_PER_PAGE, serializable: true, ...options});
 }
 
+/**
+ * The first page by size. A prefix that is the only one of its level says nothing, so the prefixes
+ * in it take its place: the root shows /registry/pods/, not /.
+ * @param {string} prefix
+ * @param {Message} page
+ * @returns {Promise<{inner: string, page: Message, entries: Message[]}>} the innermost level
+ */
+async function opened(prefix, page) {
+  let inner = prefix;
+  /** @type {Message[]} */
+  let entries = [...page.entries || []];
+  for (let depth = 0; depth < OPENED_LEVELS_MAX && !page.more; ++depth) {
+    const [only, another] = entries.filter((entry) => !entry.is_key);
+    if (!only || another) break;
+    const below = await list(fromBase64(only.name), {largest_first: true});
+    if (!below.entries || below.entries[0].is_key) break;
+    [inner, page] = [fromBase64(only.name), below];
+    entries = entries.filter((entry) => entry !== only).concat(below.entries);
+  }
+  return {inner, page, entries: entries.sort((a, b) => bytesOf(b) - bytesOf(a))};
+}
+
+/** @param {Message} page @param {Message} total of the view */
+function leftOut(page, total) {
+  /** @param {(entry: Message) => number} amount */
+  const rest = (amount) => Math.max(0, /** @type {Message[]} */ (page.entries || [])
+    .reduce((left, entry) => left - amount(entry), amount(page.total)));
+  return note(`Not on this page: ${counted(rest((entry) => Number(entry.keys || 0)), 'key')}, ` +
+    `${size(rest(bytesOf))} (${percent(rest(bytesOf) / (bytesOf(total) || 1))}).`);
+}
+
 /** @param {string} prefix @param {URLSearchParams} query */
 async function level(prefix, query) {
   const after = query.get('after');
-  let order = query.get('order');
-  let page = await list(prefix, {largest_first: order === 'size',
+  const order = query.get('order') === 'name' ? 'name' : 'size';
+  const outer = await list(prefix, {largest_first: order === 'size',
     after: after ? {name: toBase64(unescaped(after)), is_key: query.has('key'),
       bytes: query.get('bytes') || 0} : undefined});
-  if (!order) {
-    order = !page.more || big(page.total.keys) <= SORTED_KEYS_MAX ? 'size' : 'name';
-    if (order === 'size') page = await list(prefix, {largest_first: true});
-  }
-  const [total, entries] = [page.total || {}, page.entries || []];
-  const last = entries[entries.length - 1];
+  const total = outer.total || {};
+  const {inner, page, entries} = order === 'size' && !after ? await opened(prefix, outer) :
+    {inner: prefix, page: outer, entries: outer.entries || []};
+  const last = page.more && page.entries[page.entries.length - 1];
   const here = {prefix: escaped(prefix), order};
-  const next = page.more && address('keys', {...here, after: escaped(fromBase64(last.name)),
-    key: last.is_key ? '1' : '', bytes: String(big(last.bytes) + big(last.history_bytes))});
+  const next = last && address('keys', {prefix: escaped(inner), order,
+    after: escaped(fromBase64(last.name)), key: last.is_key ? '1' : '',
+    bytes: String(big(last.bytes) + big(last.history_bytes))});
   const hasMap = !after && entries.length > 0 && (order === 'size' || !page.more);
   const rows = entries.map((/** @type {Message} */ each) => rowOf(prefix, each, bytesOf(total)));
   return [
@@ -90,9 +121,11 @@ async function level(prefix, query) {
       facts([['Keys', count(total.keys)], ['Live data', size(total.bytes)],
         ['History', size(total.history_bytes)]]),
       buttonLink('Watch changes', address('live', {prefix: here.prefix}))),
-    ...caveats(page), ...hasMap ? mapOf(prefix, entries, total) : []),
-    card('', h('div', {}, choice('Order', [['size', 'Largest first'], ['name', 'By name']], order,
-      (value) => address('keys', {...here, order: value}))),
+    ...caveats(outer), ...hasMap ? mapOf(inner, entries, total) : []),
+    card('', h('div', {class: 'title'},
+      choice('Order', [['size', 'Largest first'], ['name', 'By name']], order,
+        (value) => address('keys', {...here, order: value})),
+      (after || next) && leftOut(page, total)),
     table(['Name', '#Keys', '#Live data', '#History', '#Share'], rows, 'There is no key here.'),
     h('div', {class: 'line'}, after && buttonLink('First', address('keys', here)),
       next && buttonLink('Next', next)))];

@@ -35,6 +35,7 @@ async function list(page) {
     buttonLink(text, address('leases', {page: String(to)}));
   return [card(counted(all.length, 'lease'),
     table(['Lease', '#Time left', '#Granted'], rows, 'There is none.'),
+    note('The Lease objects of Kubernetes are not here: they are keys under /registry/leases/.'),
     h('div', {class: 'line'}, page > 0 && link('Previous', page - 1),
       first + LEASES_PER_PAGE < all.length && link('Next', page + 1)))];
 }

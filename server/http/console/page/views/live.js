@@ -49,7 +49,7 @@ function changes(prefix, signal) {
     second.events += events.length;
     for (const {kv} of events) second.bytes += (kv.value || '').length;
     if (second.events > EVENTS_PER_SECOND_MAX || second.bytes > BYTES_PER_SECOND_MAX) {
-      stop('Paused: too much changes here. Choose a longer prefix.');
+      stop('Paused: too many changes. Choose a longer prefix.');
     }
   };
   const start = () => {

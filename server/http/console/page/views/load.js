@@ -4,17 +4,18 @@ import {read} from '../api.js';
 import {escaped, fromBase64} from '../bytes.js';
 import {address, badge, bar, card, choice, facts, h, keyLink, name, note, prefixLink, table}
   from '../dom.js';
-import {count, duration, hexId, rounded, size} from '../format.js';
+import {count, duration, hexId, percent, rounded, size} from '../format.js';
 import {loaded} from '../tasks.js';
 
 /** @typedef {import('../api.js').Message} Message */
+/** @typedef {{field: string, column: string, format: (amount: number) => string}} Order */
 
 const REFRESH_MS = 5000;
-/** @type {Map<string, {field: string, format: (amount: number) => string}>} */
+/** @type {Map<string, Order>} */
 const orders = new Map([
-  ['REQUESTS', {field: 'requests', format: count}],
-  ['BYTES', {field: 'bytes', format: size}],
-  ['TIME', {field: 'microseconds', format: (amount) => duration(Number(amount) / 1e6)}],
+  ['REQUESTS', {field: 'requests', column: '#Requests', format: count}],
+  ['BYTES', {field: 'bytes', column: '#Bytes', format: size}],
+  ['TIME', {field: 'microseconds', column: '#Time', format: (n) => duration(Number(n) / 1e6)}],
 ]);
 
 /** @param {Message} caller */
@@ -45,8 +46,8 @@ function watchers(top) {
   return card('Slow watchers', table(headings, rows, 'No watcher has been behind.'));
 }
 
-/** @param {Message} top @param {{field: string, format: (amount: number) => string}} order */
-function tables(top, {field, format}) {
+/** @param {Message} top @param {Order} order */
+function tables(top, {field, column, format}) {
   const amountOf = (/** @type {Message} */ amount) => Number((amount || {})[field] || 0);
   /**
    * @param {string} title
@@ -54,12 +55,12 @@ function tables(top, {field, format}) {
    * @param {Message | undefined} list
    * @param {(row: Message) => import('../dom.js').Child | import('../dom.js').Child[]} cell
    */
-  const ranking = (title, heading, list, cell) => card(title, table([heading, '#Amount', '#Share'],
+  const ranking = (title, heading, list, cell) => card(title, table([heading, column, '#Share'],
     ((list || {}).rows || []).map((/** @type {Message} */ row) => {
       const share = amountOf(row.amount) / (amountOf(top.total) || 1);
       const error = amountOf(row.error) > 0 && h('small', {}, `± ${format(amountOf(row.error))}`);
       return [cell(row), [format(amountOf(row.amount)), error],
-        [`${Math.round(100 * share)} %`, bar(share, false)]];
+        [percent(share), bar(share, false)]];
     }), 'No requests in this time.'));
   return [
     h('div', {class: 'columns wide'},

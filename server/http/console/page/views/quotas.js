@@ -90,7 +90,7 @@ function rowOf(quota) {
 /** @param {URLSearchParams} _ @param {AbortSignal} signal */
 export function showQuotas(_, signal) {
   const setQuota = settings.changes && form();
-  const headings = ['Prefix', ...LIMITS.map(([, title]) => title), 'Above it', ''];
+  const headings = ['Prefix', ...LIMITS.map(([, title]) => title), 'When exceeded', ''];
   return [h('h1', {}, 'Quotas'), loaded(signal, async () => {
     const {quotas = []} = await read('/etcdd/v1/quota/list');
     return [card('', table(headings, quotas.map(rowOf), 'No prefix has a quota.'))];

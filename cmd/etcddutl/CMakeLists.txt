@@ -25,10 +25,11 @@ etcdd_library(
 
 etcdd_binary(NAME etcddutl
   SOURCES archive/archive_commands.cc audit_command.cc command_line.cc completion.cc connection.cc
-    console/console_command.cc console/relay.cc foreign_commands.cc main.cc member_settings.cc
+    console/console_command.cc console/relay.cc doctor/doctor_command.cc doctor/examine.cc
+    foreign_commands.cc main.cc member_settings.cc
     migrate/migrate_cluster.cc migrate/migration_facts.cc migrate/tls_advice.cc number_flags.cc
     rescue_commands.cc top_command.cc top_view.cc undo/undo_command.cc usage/du.cc usage/levels.cc
     usage/quota.cc usage/rows.cc
   DEPENDS etcdd_audit_file etcdd_client etcdd_config etcdd_console etcdd_discovery etcdd_repair
-    etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport etcdd_utl
-    etcdd_flags etcdd_utl_archive CLI11::CLI11 OpenSSL::Crypto)
+    etcdd_member etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport
+    etcdd_utl etcdd_flags etcdd_utl_archive CLI11::CLI11 OpenSSL::Crypto)

@@ -17,6 +17,7 @@
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/completion.h"
 #include "cmd/etcddutl/console/console_command.h"
+#include "cmd/etcddutl/doctor/doctor_command.h"
 #include "cmd/etcddutl/foreign_commands.h"
 #include "cmd/etcddutl/member_flags.h"
 #include "cmd/etcddutl/member_settings.h"
@@ -182,6 +183,7 @@ int Main(int argc, char** argv) {
   base::SetLogFormat(base::LogFormat::kConsole);
   Flags flags;
   Command run;
+  int verdict = 0;  // the exit code of a command that has done its work
   const std::string name = CalledAs(argv[0]);
   CLI::App app("Work on backups and data directories of etcdd and etcd.", name);
   app.fallthrough();
@@ -197,6 +199,7 @@ int Main(int argc, char** argv) {
   AddDuCommand(app, run);
   AddQuotaCommands(app, run);
   AddMigrateCluster(app, run);
+  AddDoctorCommand(app, run, verdict);
   AddTopCommand(app, run);
   AddConsoleCommand(app, run);
   AddAuditCommand(app, flags.form, run);
@@ -223,7 +226,8 @@ int Main(int argc, char** argv) {
     std::fputs(app.help().c_str(), stdout);  // of the command that lacks another one
     return 0;
   }
-  return Exit(run());
+  const absl::Status status = run();
+  return status.ok() ? verdict : Exit(status);
 }
 
 }  // namespace

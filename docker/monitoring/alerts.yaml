@@ -5,6 +5,16 @@
 groups:
   - name: etcd
     rules:
+      # Not one of etcd's: what `etcddutl doctor` shows. The severity is that of the condition.
+      - alert: etcdCondition
+        expr: |
+          min by (job, condition, member, severity) (
+            etcdd_condition_since_timestamp_seconds{job=~".*etcd.*"})
+        for: 2m
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.condition }} {{ $labels.member }}"
+          description: "`etcddutl doctor` prints the cause and the remedy."
+
       - alert: etcdInsufficientMembers
         expr: |
           sum by (job) (up{job=~".*etcd.*"})

@@ -206,3 +206,15 @@ tests:
         exp_samples:
           - {labels: '{alertname="etcdAuditLogFails", instance="a"}', value: 1}
           - {labels: '{alertname="etcdAuditLogDropsLines", instance="a"}', value: 1}
+
+  - name: two members show one condition, and one shows another for a moment
+    interval: 1m
+    input_series:
+      - {series: 'etcdd_condition_since_timestamp_seconds{job="etcd", instance="a", condition="disk_stalled", member="c", severity="critical"}', values: '5x9'}
+      - {series: 'etcdd_condition_since_timestamp_seconds{job="etcd", instance="b", condition="disk_stalled", member="c", severity="critical"}', values: '5x9'}
+      - {series: 'etcdd_condition_since_timestamp_seconds{job="etcd", instance="b", condition="no_leader", member="b", severity="critical"}', values: '_ _ 9 stale'}
+    promql_expr_test:
+      - expr: count by (alertname, condition, severity) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="etcdCondition", condition="disk_stalled", severity="critical"}', value: 1}

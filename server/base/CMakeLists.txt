@@ -6,6 +6,7 @@ etcdd_library(
     check.cc
     client_memory.cc
     clock.cc
+    condition.cc
     crc32c.cc
     disk/directories.cc
     disk/files.cc

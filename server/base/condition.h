@@ -6,15 +6,45 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
+
+#include "absl/types/span.h"
 
 namespace etcdd::base {
 
-// Within a severity, causes come before their effects.
+// Causes come before their effects, and both before what does no harm yet.
 enum class ConditionKind : uint8_t {
+  kCorruptionAlarm,
+  kCertificateExpired,
+  kDiskStalled,
   kAuditLogRefusesRequests,
-  kAuditLogLosesLines,
+  kKeyMemoryFull,
+  kNoSpaceAlarm,
+  kMemberUnreachable,
+  kPeerLinkDown,
+  kNoQuorum,
+  kNoLeader,
   kQuotaExceeded,
+  kClientMemoryFull,
+  kDiskSlow,
+  kMemberBehind,
+  kRequestsTimeOut,
+  kAuditLogLosesLines,
+  kBackupFails,
+  kBackupDamaged,
+  kBackupBehind,
+  kBackupNotTested,
+  kDiskAlmostFull,
+  kKeyMemoryAlmostFull,
+  kNoCompaction,
+  kDatabaseAlmostFull,
+  kCertificateUnreadable,
+  kCertificateExpiresSoon,
+  kClockSkew,
+  kSettingsDiffer,
+  kMemberUnknown,
+  kNoAnswer,
 };
 
 struct Condition {
@@ -24,5 +54,19 @@ struct Condition {
 };
 
 using Conditions = std::vector<Condition>;
+
+// What the operator is told about a kind.
+struct ConditionText {
+  // The numbers are those of proto/overview.proto.
+  enum class Severity : uint8_t { kUnknown, kWarning, kCritical };
+
+  std::string_view name;
+  Severity severity;
+  std::string_view cause;
+  std::string_view remedy;
+};
+
+// In the order of the kinds.
+absl::Span<const ConditionText> ConditionTexts();
 
 }  // namespace etcdd::base

@@ -53,18 +53,15 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Make(const ClientOptions& option
   if (!IsPrintable(options.token)) {
     return absl::InvalidArgumentError("the token has characters that are not printable");
   }
-  const TlsOptions& tls = options.tls;
-  const bool secure_by_default = !options.insecure_transport || !tls.cert_file.empty() ||
-                                 !tls.key_file.empty() || !tls.ca_file.empty();
   std::unique_ptr<Client> client(new Client(options, clock));
   bool secure = false;
   for (const std::string& text : options.endpoints) {
-    ETCDD_ASSIGN_OR_RETURN(Endpoint endpoint, ParseEndpoint(text, secure_by_default));
+    ETCDD_ASSIGN_OR_RETURN(Endpoint endpoint, ParseEndpoint(text, options.IsSecureByDefault()));
     secure = secure || endpoint.secure;
     client->endpoints_.push_back(std::move(endpoint));
   }
   if (secure) {
-    ETCDD_ASSIGN_OR_RETURN(client->tls_, TlsClient::Make(tls));
+    ETCDD_ASSIGN_OR_RETURN(client->tls_, TlsClient::Make(options.tls));
   }
   return client;
 }

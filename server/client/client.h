@@ -40,6 +40,11 @@ struct ClientOptions {
   // If nobody answers, the error is that of the endpoint that came nearest to it: a member's own,
   // such as "no leader", before a timeout, and that before a failure to connect.
   bool prefer_nearest_error = false;
+
+  bool IsSecureByDefault() const {
+    return !insecure_transport || !tls.cert_file.empty() || !tls.key_file.empty() ||
+           !tls.ca_file.empty();
+  }
 };
 
 class Client {

@@ -14,6 +14,7 @@ etcdd_library(
     tls.cc
     tracing.cc
     upkeep.cc
+    vitals.cc
     audit_log.cc
   HEADERS
     backup.h

@@ -55,6 +55,9 @@ class DaemonClients {
   // No new connections; running requests get `wait_max` to end. Then calls `done`.
   void Drain(absl::Duration wait_max, absl::AnyInvocable<void()> done);
   void Close();
+  void Report(base::Conditions* out) {
+    if (tls_ != nullptr) tls_->Report(clock_->Wall(), out);
+  }
 
  private:
   absl::Status ListenOn(const Url& url, const net::ListenOptions& options);

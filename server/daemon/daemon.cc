@@ -202,7 +202,7 @@ class Daemon {
     parts.progress = tracing_.observer();
     parts.clients = &memory_.clients();
     parts.process_bytes = [this] { return AnonymousBytes(*fs_); };
-    parts.disk_free_bytes = [this] { return disk_space_.free_bytes(); };
+    parts.disk_free_bytes = [this] { return wal_space_.free_bytes(); };
     parts.on_fatal = [this](const absl::Status& status) {
       failure_ = status;
       loop_.Stop();
@@ -220,7 +220,10 @@ class Daemon {
                            config_.metrics_extensive);
     clients_.Open(server_, dispatcher_.get());
     server_->overview().SetHost({[this] { return dispatcher_->calls(); },
-                                 [this](v1::Vitals* vitals) { AddVitals(vitals); }});
+                                 [this](v1::Vitals* vitals) { AddVitals(vitals); },
+                                 [this](base::Conditions* out) { Report(out); },
+                                 config_.auto_compaction_period > absl::ZeroDuration() ||
+                                     config_.auto_compaction_revisions > 0});
     AddFeatureGauges(config_.features, &metrics_);
     os::AddProcessMetrics(&metrics_);
     memory_.AddMetrics(server_, &metrics_);
@@ -232,12 +235,24 @@ class Daemon {
   void AddVitals(v1::Vitals* vitals) const {
     vitals->set_memory_bytes(AnonymousBytes(*fs_));
     vitals->set_memory_limit_bytes(memory_.budget().limit_bytes);
-    if (const auto backup = backup_.status()) *vitals->mutable_backup() = VitalsOf(*backup);
+    if (const auto backup = backup_.status()) AddBackupVitals(*backup, vitals->mutable_backup());
+    AddSettings(config_, vitals);
+  }
+
+  void Report(base::Conditions* out) {
+    wal_space_.Report(/*spare_bytes=*/0, out);
+    // An image from the leader arrives beside the old storage.
+    data_space_.Report(server_->Status().db_size_bytes, out);
+    host_.Report(out);
+    clients_.Report(out);
+    audit_log_.Report(out);
+    if (const auto backup = backup_.status()) ReportBackup(*backup, config_.backup, out);
   }
 
   void Serve() {
     SignalWatcher signals(&loop_, [this](int number) { BeginStop(number); });
-    disk_space_.Start();
+    wal_space_.Start();
+    data_space_.Start();
     backup_.Start(&*run_);
     host_.Serve(server_);
     for (const Url& url : config_.listen_peer_urls) {
@@ -337,7 +352,8 @@ class Daemon {
   const std::unique_ptr<net::IoThreads> io_threads_ =
       StartIoThreads(config_.io_threads, &loop_, &metrics_);
   DaemonHost host_{{fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_, io_threads_.get()}};
-  DiskSpace disk_space_{&loop_, dir_.WalDir()};
+  DiskSpace wal_space_{&loop_, dir_.WalDir()};
+  DiskSpace data_space_{&loop_, dir_.SnapDir()};
   DirectoryWatch directory_watch_{&loop_, held_, [this] { OnDirectoryLost(); }};
   size_t connections_max_ = 0;
   std::optional<MemberRun> run_;

@@ -3,22 +3,32 @@
 #include <utility>
 
 #include "absl/time/time.h"
+#include "server/base/log.h"
 #include "server/process/system.h"
 
 namespace etcdd::server {
 namespace {
 
 constexpr absl::Duration kDiskSpaceInterval = absl::Seconds(1);
+constexpr uint64_t kFreeBytesMin = 256 << 20;
 
 }  // namespace
 
 DiskSpace::DiskSpace(base::Strand* loop, std::string path)
     : loop_(loop),
+      path_(path),
       reading_([bytes = free_bytes_, path = std::move(path)] { *bytes = DiskFreeBytes(path); }) {}
 
 void DiskSpace::Start() {
   reading_.Start();
   timer_ = loop_->PostAfter(kDiskSpaceInterval, [this] { Start(); });
+}
+
+void DiskSpace::Report(uint64_t spare_bytes, base::Conditions* out) const {
+  const uint64_t free = free_bytes();
+  if (free >= kFreeBytesMin + spare_bytes) return;
+  out->push_back(
+      {base::ConditionKind::kDiskAlmostFull, base::ShortSize(free) + " are free for " + path_});
 }
 
 }  // namespace etcdd::server

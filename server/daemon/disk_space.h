@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 
+#include "server/base/condition.h"
 #include "server/base/strand.h"
 #include "server/os/fresh_reading.h"
 
@@ -24,9 +25,12 @@ class DiskSpace {
   void Start();
   // As last measured; UINT64_MAX: not known.
   uint64_t free_bytes() const { return *free_bytes_; }
+  // The disk is almost full unless it has `spare_bytes` and room for a few segments of the WAL.
+  void Report(uint64_t spare_bytes, base::Conditions* out) const;
 
  private:
   base::Strand* const loop_;
+  const std::string path_;
   // Shared with a reading that hangs.
   const std::shared_ptr<std::atomic<uint64_t>> free_bytes_ =
       std::make_shared<std::atomic<uint64_t>>(UINT64_MAX);

@@ -141,6 +141,11 @@ void DaemonHost::Serve(EtcdServer* server) {
   transport_->Start(&server->events());
 }
 
+void DaemonHost::Report(base::Conditions* out) {
+  if (listen_tls_ != nullptr) listen_tls_->Report(clock().Wall(), out);
+  dial_tls_->Report(clock().Wall(), out);
+}
+
 void DaemonHost::JoinThreads() {
   // First, because the transport destroys unfinished snapshots on that thread.
   if (transport_.has_value()) transport_->Stop();

@@ -79,6 +79,8 @@ class DaemonHost final : public Host {
 
   // Serves the others from now on, in place of Receive. `server` lives until Disconnect.
   void Serve(EtcdServer* server);
+  // The conditions of the peers' certificates. Requires: Listen has succeeded.
+  void Report(base::Conditions* out);
   // The first half of Disconnect.
   void JoinThreads();
 

@@ -1,25 +1,17 @@
 #pragma once
 
-// The continuous backup, as a member's overview shows it.
+// What a member's overview shows of the process: its backup, and the settings that all members
+// should have alike.
 
-#include "absl/time/time.h"
 #include "proto/overview.pb.h"
 #include "server/backup/archive/shipping/archiver.h"
+#include "server/base/condition.h"
+#include "server/config/config.h"
 
 namespace etcdd::server {
 
-inline v1::BackupVitals VitalsOf(const archive::Status& status) {
-  v1::BackupVitals vitals;
-  vitals.set_is_shipping(status.ships);
-  if (status.restorable.has_value()) {
-    vitals.set_oldest_time(absl::ToUnixSeconds(status.restorable->first.time));
-    vitals.set_newest_time(absl::ToUnixSeconds(status.restorable->last.time));
-  }
-  vitals.set_lag_seconds(static_cast<float>(absl::ToDoubleSeconds(status.lag)));
-  vitals.set_proof_time(absl::ToUnixSeconds(status.last_proof.value_or(absl::UnixEpoch())));
-  vitals.set_proof_has_failed(!status.proof_failure.ok());
-  vitals.set_store_has_failed(!status.store_failure.ok() || !status.base_failure.ok());
-  return vitals;
-}
+void AddBackupVitals(const archive::Status& status, v1::BackupVitals* vitals);
+void ReportBackup(const archive::Status& status, const BackupConfig& config, base::Conditions* out);
+void AddSettings(const Config& config, v1::Vitals* vitals);
 
 }  // namespace etcdd::server

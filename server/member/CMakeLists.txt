@@ -37,8 +37,10 @@ etcdd_library(
     state/apply_loop.cc
     state/apply_loop_held.cc
     state/replicated_state.cc
+    status/diagnosis.cc
     status/disk_watch.cc
     status/overview.cc
+    status/own_conditions.cc
     status/top.cc
   HEADERS
     bcrypt_queue.h
@@ -86,8 +88,10 @@ etcdd_library(
     state/applier_parts.h
     state/apply_loop.h
     state/replicated_state.h
+    status/diagnosis.h
     status/disk_watch.h
     status/overview.h
+    status/own_conditions.h
     status/recent_quantile.h
     status/top.h
   DEPENDS

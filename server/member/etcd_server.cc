@@ -260,7 +260,7 @@ void EtcdServer::MakeRequestPath() {
   own_.quota_changes = std::make_unique<QuotaChanges>(
       QuotaChanges::Parts{parts_.clock, &prefix_quotas(), &store(), &cluster(), own_.versions.get(),
                           this, &own_.metrics->registry});
-  own_.overview = std::make_unique<Overview>(this, &own_.network);
+  own_.overview = std::make_unique<Overview>(this, &own_);
   own_.top = std::make_unique<Top>(
       Top::Parts{parts_.clock, &cluster(), &own_.network, own_.watch_hub.get(), parts_.clients},
       Top::Options{own_.identity.cluster_id, own_.identity.member_id,

@@ -1,3 +1,4 @@
+#include <string>
 #include <utility>
 
 #include "proto/overview.pb.h"
@@ -5,14 +6,39 @@
 #include "server/rpc/services.h"
 
 namespace etcdd::rpc {
+namespace {
+
+// Details name prefixes, clients and files, so only root gets them.
+void TrimForClient(bool is_root, v1::OverviewResponse* overview) {
+  for (v1::MemberOverview& member : *overview->mutable_members()) {
+    if (!is_root) member.clear_error();
+    if (!member.has_vitals()) continue;
+    member.mutable_vitals()->clear_conditions();
+    member.mutable_vitals()->clear_links();
+    member.mutable_vitals()->clear_settings();
+  }
+  if (is_root) return;
+  for (v1::Condition& condition : *overview->mutable_conditions()) condition.clear_detail();
+}
+
+void ServeOverview(const RequestTo<OverviewParts>& request) {
+  v1::OverviewRequest asked;
+  if (!request.Parse(&asked)) return;
+  const OverviewParts* const parts = request.Admit(Effect::kLocalRead);
+  if (parts == nullptr) return;
+  parts->overview->Ask(asked, [parts, request](absl::Status status, v1::OverviewResponse overview) {
+    TrimForClient(parts->member->auth().CheckAdmin(request.who()).ok(), &overview);
+    std::string reply;
+    parts->member->AppendHeader(&reply);
+    overview.AppendToString(&reply);
+    request.Finish(std::move(status), std::move(reply));
+  });
+}
+
+}  // namespace
 
 void RegisterOverview(const OverviewParts& parts, ServiceDispatcher* dispatcher) {
-  dispatcher->Serve("/etcdd.v1.Overview/Get", parts, [](RequestTo<OverviewParts> request) {
-    v1::OverviewRequest asked;
-    if (!request.Parse(&asked)) return;
-    const OverviewParts* const admitted = request.Admit(Effect::kLocalRead);
-    if (admitted != nullptr) admitted->overview->Ask(asked, std::move(request).Answer());
-  });
+  dispatcher->Serve("/etcdd.v1.Overview/Get", parts, ServeOverview);
 }
 
 }  // namespace etcdd::rpc

@@ -20,7 +20,7 @@ std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts) {
   RegisterAuth({server, &server->users()}, services.get());
   RegisterUsage({server, &server->key_usage(), &server->quota_changes()}, services.get());
   RegisterTop({server, &server->top()}, services.get());
-  RegisterOverview({&server->overview()}, services.get());
+  RegisterOverview({server, &server->overview()}, services.get());
   const concurrency::Parts recipes{server, &server->leases(), &server->reads(), &server->writes(),
                                    &server->watch_hub()};
   const auto claims = std::make_shared<concurrency::Claims>();

@@ -81,6 +81,7 @@ struct TopParts {
 void RegisterTop(const TopParts& parts, ServiceDispatcher* dispatcher);
 
 struct OverviewParts {
+  server::LocalMember* member;
   server::Overview* overview;
 };
 void RegisterOverview(const OverviewParts& parts, ServiceDispatcher* dispatcher);

@@ -13,6 +13,7 @@ function(etcdd_e2e_test)
   set(environment ETCDD_BINARY=$<TARGET_FILE:etcdd> ETCDDUTL_BINARY=$<TARGET_FILE:etcddutl>
                   ETCDD_FAILPOINTS_BINARY=$<TARGET_FILE:etcdd_with_failpoints>
                   FAULTY_DISK_LIBRARY=$<TARGET_FILE:faulty_disk>
+                  SLOW_CLOCK_LIBRARY=$<TARGET_FILE:slow_clock>
                   STORE_TOOL_BINARY=$<TARGET_FILE:store_tool>)
   set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment}" LABELS "e2e;${ARG_LABELS}"
                                           TIMEOUT ${ARG_TIMEOUT} SKIP_RETURN_CODE 77)
@@ -128,6 +129,10 @@ etcdd_e2e_test(NAME memory_streams_test TIMEOUT 400)
 etcdd_e2e_test(NAME memory_connections_test TIMEOUT 400 LABELS long)
 etcdd_e2e_test(NAME memory_process_test TIMEOUT 400 LABELS long)
 
+# doctor/
+etcdd_e2e_test(NAME doctor_faults_test TIMEOUT 600 LABELS long)
+etcdd_e2e_test(NAME doctor_test TIMEOUT 300 LABELS long)
+
 # daemon/
 etcdd_e2e_test(NAME host_calls_test TIMEOUT 300)
 etcdd_e2e_test(NAME host_namespace_test TIMEOUT 300)
@@ -200,6 +205,7 @@ etcdd_e2e_test(NAME package_test TIMEOUT 1200 LABELS docker)
 
 # The long forms; an hour together.
 etcdd_e2e_test(NAME chaos_test AS chaos_slow WITH --slow TIMEOUT 3600 LABELS slow)
+etcdd_e2e_test(NAME doctor_faults_test AS doctor_faults_slow WITH --slow TIMEOUT 1800 LABELS slow)
 etcdd_e2e_test(NAME live_change_test AS live_change_slow WITH --slow TIMEOUT 900 LABELS slow)
 etcdd_e2e_test(NAME memory_capacity_test AS memory_capacity_slow WITH 512 2048 TIMEOUT 1800
                LABELS slow)

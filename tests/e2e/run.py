@@ -51,6 +51,7 @@ def main():
     os.environ.setdefault("ETCDDUTL_BINARY", str(BUILD / "cmd/etcddutl/etcddutl"))
     os.environ.setdefault("ETCDD_FAILPOINTS_BINARY", str(BUILD / "tests/failpoints/etcdd"))
     os.environ.setdefault("FAULTY_DISK_LIBRARY", str(BUILD / "tests/faulty_disk/libfaulty_disk.so"))
+    os.environ.setdefault("SLOW_CLOCK_LIBRARY", str(BUILD / "tests/slow_clock/libslow_clock.so"))
     os.environ.setdefault("STORE_TOOL_BINARY",
                           str(BUILD / "tests/server/backup/objects/store_tool"))
     # No program under test may ask the machine's metadata service or its container's agent.

@@ -13,6 +13,7 @@ etcdd_library(
     client.cc
     client_requests.cc
     convergence.cc
+    diagnosis_checker.cc
     health_log.cc
     history.cc
     keepalive_client.cc
@@ -52,6 +53,7 @@ etcdd_library(
     chaos.h
     client.h
     convergence.h
+    diagnosis_checker.h
     health_log.h
     history.h
     keepalive_client.h
@@ -107,6 +109,7 @@ etcdd_test(NAME sim_checkers_test
 etcdd_test(NAME sim_scenarios_test
   SOURCES
     audit_scenarios_test.cc
+    diagnosis_scenarios_test.cc
     disk_scenarios_test.cc
     far_scenarios_test.cc
     feature_level_scenarios_test.cc

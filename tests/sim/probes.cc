@@ -8,6 +8,7 @@ constexpr const char* kExpected[] = {
     "alarm disarmed",
     "bad weather",
     "calendar jumps",
+    "diagnosis judged while requests fail",
     "entry applied beside several learners",
     "full disk",
     "image broken off",

@@ -6,11 +6,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "server/auth/password_hash.h"
 #include "server/rpc/range_stream.h"
 #include "tests/sim/access_checker.h"
 #include "tests/sim/chaos.h"
 #include "tests/sim/convergence.h"
+#include "tests/sim/diagnosis_checker.h"
 #include "tests/sim/health_log.h"
 #include "tests/sim/kv_checker.h"
 #include "tests/sim/lease_checker.h"
@@ -239,6 +241,8 @@ void Simulation::JudgeProgress() {
   health_ =
       std::make_unique<HealthLog>(scheduler_.get(), world_.get(), cluster_.get(), network_.get());
   health_->Start(distance_.election_timeout / 4);
+  diagnosis_ = std::make_unique<DiagnosisChecker>(scheduler_.get(), world_.get(), cluster_.get());
+  diagnosis_->Start(distance_.election_timeout);
 }
 
 void Simulation::RunFor(absl::Duration duration) {
@@ -271,6 +275,7 @@ void Simulation::Run() {
   }
   if (failures_.empty()) Heal();
   if (failures_.empty()) Settle();
+  if (failures_.empty()) WaitForHealth();
   if (failures_.empty()) Check();
   trace_.Add(scheduler_->Now(),
              absl::StrCat("end: ", scheduler_->tasks_run(), " tasks, ",
@@ -350,6 +355,19 @@ void Simulation::WaitForLeases() {
   }
 }
 
+void Simulation::WaitForHealth() {
+  std::vector<std::string> left;
+  const bool is_well = RunUntil(kSettleMax * pace(), [&] {
+    return std::ranges::all_of(cluster_->Active(), [&left](SimMember* member) {
+      if (member->running()) left = ConditionsOfFaults(*member);
+      return member->running() && left.empty();
+    });
+  });
+  if (!is_well && failures_.empty()) {
+    Fail("conditions stay after everything was repaired: " + absl::StrJoin(left, ", "));
+  }
+}
+
 void Simulation::CheckFinalReads() {
   for (SimMember* const member : cluster_->Active()) {
     const bool serializable = member->server().is_learner();  // CLUS-031
@@ -407,6 +425,9 @@ void Simulation::Check() {
     Fail(std::move(text));
   }
   for (const auto& [probe, count] : progress) trace_.Count(probe, count);
+  int64_t judged = 0;
+  for (std::string& text : diagnosis_->Check(history_, &judged)) Fail(std::move(text));
+  if (judged > 0) trace_.Count("diagnosis judged while requests fail", judged);
 }
 
 void Simulation::CountFacts(const KvFacts& kv, const LeaseFacts& leases, const LockFacts& locks) {

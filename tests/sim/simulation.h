@@ -33,6 +33,7 @@
 namespace etcdd::sim {
 
 class Chaos;
+class DiagnosisChecker;
 class HealthLog;
 class QuotaOperator;
 struct KvFacts;
@@ -123,6 +124,7 @@ class Simulation {
   void WaitForWrites();
   void WaitForEqualState();
   void WaitForLeases();
+  void WaitForHealth();
   void CheckFinalReads();
   void CountFacts(const KvFacts& kv, const LeaseFacts& leases, const LockFacts& locks);
 
@@ -151,6 +153,7 @@ class Simulation {
   std::unique_ptr<Chaos> chaos_;
   std::unique_ptr<QuotaOperator> quota_operator_;  // null in most seeds
   std::unique_ptr<HealthLog> health_;  // null: progress is not judged
+  std::unique_ptr<DiagnosisChecker> diagnosis_;  // likewise
   uint64_t probe_values_ = 0;
 };
 

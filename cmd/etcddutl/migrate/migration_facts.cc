@@ -174,12 +174,12 @@ absl::StatusOr<PeerReply> MemberClient::AskPeer(const std::vector<std::string>& 
   return reply;
 }
 
-absl::StatusOr<PeerReply> MemberClient::GetPage(const membership::Member& member,
-                                                std::string path) {
+absl::StatusOr<PeerReply> MemberClient::GetPage(const membership::Member& member, std::string path,
+                                                absl::Duration timeout) {
   const auto named = health_urls_.find(member.name);
   return Ask(client_tls_.get(),
              named == health_urls_.end() ? member.client_urls : std::vector{named->second},
-             Get(std::move(path)), kAnswerTimeout);
+             Get(std::move(path)), timeout);
 }
 
 void MemberClient::Pause(absl::Duration length) {

@@ -24,6 +24,9 @@
 
 namespace etcdd::utl {
 
+// Enough for a new connection with TLS and a linearizable read, at round trips of two seconds.
+inline constexpr absl::Duration kAnswerTimeout = absl::Seconds(20);
+
 // A blocking HTTP client for members. It sends one request at a time.
 class MemberClient {
  public:
@@ -40,7 +43,8 @@ class MemberClient {
   absl::StatusOr<server::PeerReply> AskPeer(const std::vector<std::string>& urls,
                                             server::PeerRequest request, absl::Duration timeout);
   // Gets an HTTP endpoint for clients. Every HTTP status counts as a reply.
-  absl::StatusOr<server::PeerReply> GetPage(const membership::Member& member, std::string path);
+  absl::StatusOr<server::PeerReply> GetPage(const membership::Member& member, std::string path,
+                                            absl::Duration timeout = kAnswerTimeout);
 
   void Pause(absl::Duration length);
   absl::Duration now() const { return loop_.now(); }
@@ -61,9 +65,6 @@ class MemberClient {
   net::Dialer dialer_;
   transport::HttpPeerClient client_{&dialer_};
 };
-
-// Enough for a new connection with TLS and a linearizable read, at round trips of two seconds.
-inline constexpr absl::Duration kAnswerTimeout = absl::Seconds(20);
 
 // `changed` is the id of a member that is expected to run etcdd, or 0.
 absl::StatusOr<ClusterFacts> LookAt(MemberClient& ask, const std::vector<std::string>& urls,

@@ -2,12 +2,14 @@
 
 #include <openssl/err.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/net/tls/certificate.h"
 #include "server/net/tls/tls_verify.h"
 
 namespace etcdd::net {
@@ -27,6 +29,10 @@ constexpr char kTls13Suites[] =
 // reads only plain Certificate messages. The library at run time may be newer than the headers, and
 // before OpenSSL 3.2 these bits have neither a name nor an effect.
 constexpr uint64_t kNoCertificateCompression = SSL_OP_BIT(32) | SSL_OP_BIT(33);
+
+// A certificate expires soon in this last part of its life. Tools for renewal act earlier.
+constexpr int kExpiryWarningPart = 10;
+constexpr absl::Duration kExpiryWarningMax = absl::Hours(30 * 24);
 
 absl::Status OpensslFailure(const char* what) {
   return absl::InvalidArgumentError(absl::StrCat("tls: ", what, ": ", TakeOpensslError()));
@@ -78,8 +84,17 @@ class TlsContext::Files {
     const absl::MutexLock lock(&state_mu_);
     return state_;
   }
+  // Likewise.
+  void Report(absl::Time now, base::Conditions* out);
 
  private:
+  // Of a certificate in `path`.
+  struct Validity {
+    std::string path;
+    absl::Time begin;
+    absl::Time end;
+  };
+
   // The name of a file, and what it looked like when it was last seen.
   struct Watched {
     std::string path;
@@ -94,6 +109,7 @@ class TlsContext::Files {
   absl::Status ReadCrl(base::FileSystem& fs);
   // Makes a new state of what was read.
   absl::Status Build(base::FileSystem& fs);
+  std::vector<Validity> Validities() const;
   absl::Status UseKey(SSL_CTX* context) const;
   absl::Status UseCa(base::FileSystem& fs, SSL_CTX* context);
   absl::Status UseVersions(SSL_CTX* context) const;
@@ -120,6 +136,8 @@ class TlsContext::Files {
 
   absl::Mutex state_mu_;
   std::shared_ptr<const TlsState> state_ ABSL_GUARDED_BY(state_mu_);
+  std::vector<Validity> validities_ ABSL_GUARDED_BY(state_mu_);  // of that state
+  absl::Status failure_ ABSL_GUARDED_BY(state_mu_);              // of the last Refresh
 };
 
 bool TlsContext::Files::Watched::TakeChange() {
@@ -182,6 +200,40 @@ void TlsContext::Files::Refresh() {
               {{"crl-file", crl_.path}, base::LogField(crl_status_)});
   }
   if (fails_anew(&Files::Build, rebuild, &build_status_)) LogKeyError(build_status_);
+  const absl::MutexLock state_lock(&state_mu_);
+  failure_ = key_status_;
+  for (const absl::Status& each : {ca_status_, crl_status_, build_status_}) failure_.Update(each);
+}
+
+// Each certificate that is shown, and the last authority to expire: a bundle may keep old ones.
+std::vector<TlsContext::Files::Validity> TlsContext::Files::Validities() const {
+  std::vector<Validity> all;
+  const auto add = [&all](const std::string& path, const X509Ptr& certificate) {
+    const auto parsed = ParseCertificate(certificate.get());
+    if (parsed.ok()) all.push_back({path, (*parsed)->not_before, (*parsed)->not_after});
+  };
+  for (const X509Ptr& each : authorities_) add(ca_.path, each);
+  if (!all.empty()) all = {std::ranges::max(all, {}, &Validity::end)};
+  if (own_.leaf != nullptr) add(cert_.path, own_.leaf);
+  for (const X509Ptr& each : own_.intermediates) add(cert_.path, each);
+  return all;
+}
+
+void TlsContext::Files::Report(absl::Time now, base::Conditions* out) {
+  using enum base::ConditionKind;
+  const absl::MutexLock lock(&state_mu_);
+  if (!failure_.ok()) out->push_back({kCertificateUnreadable, std::string(failure_.message())});
+  for (const auto& [path, begin, end] : validities_) {
+    const auto tell = [&file = path](const char* what, absl::Time time) {
+      return file + what + absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", time, absl::UTCTimeZone());
+    };
+    if (now < begin) {
+      out->push_back({kCertificateExpired, tell(" is valid from ", begin)});
+    } else if (end - now < std::min(kExpiryWarningMax, (end - begin) / kExpiryWarningPart)) {
+      out->push_back({now > end ? kCertificateExpired : kCertificateExpiresSoon,
+                      tell(" is valid until ", end)});
+    }
+  }
 }
 
 // etcd's two texts: "peer" for what is shown when accepting, "client" when dialing.
@@ -258,7 +310,9 @@ absl::Status TlsContext::Files::Build(base::FileSystem& fs) {
   auto state = std::make_shared<TlsState>();
   state->context = std::move(context);
   state->revoked = revoked_;
+  std::vector<Validity> validities = Validities();
   const absl::MutexLock lock(&state_mu_);
+  validities_ = std::move(validities);
   state_ = std::move(state);
   return absl::OkStatus();
 }
@@ -333,6 +387,12 @@ std::shared_ptr<const TlsState> TlsContext::Current() {
 
 std::shared_ptr<void> TlsContext::AwaitCurrent(base::Strand* loop, StateDone done) {
   return reading_.Await(loop, [this, done = std::move(done)]() mutable { done(files_->state()); });
+}
+
+void TlsContext::Report(absl::Time now, base::Conditions* out) {
+  const size_t before = out->size();
+  files_->Report(now, out);
+  if (out->size() > before) reading_.Start();  // the file may have been replaced
 }
 
 uint64_t TlsContext::TimesToLog(std::string_view caller_and_reason, absl::Duration now) {

@@ -25,6 +25,7 @@
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
+#include "server/base/condition.h"
 #include "server/base/file_system.h"
 #include "server/base/log/repeated_lines.h"
 #include "server/net/tls/caller_names.h"
@@ -53,6 +54,8 @@ class TlsContext {
   // The same for a loop, as os::FreshReading::Await. The context outlives the result.
   using StateDone = absl::AnyInvocable<void(std::shared_ptr<const TlsState>)>;
   [[nodiscard]] std::shared_ptr<void> AwaitCurrent(base::Strand* loop, StateDone done);
+  // Adds certificates that expire and files that cannot be used. It does not wait for a file.
+  void Report(absl::Time now, base::Conditions* out);
   const TlsConfig& config() const { return config_; }
   // A caller was refused, and will come back: how often since the last line about it, when it is
   // time for one; else 0. From any thread.

@@ -36,7 +36,7 @@ class MonitoringTest(ProcessesTest):
         return said.stdout
 
     def test_alerts(self):
-        self.assertIn("29 rules found", self.promtool("check", "rules", path_of("alerts.yaml")))
+        self.assertIn("30 rules found", self.promtool("check", "rules", path_of("alerts.yaml")))
         self.promtool("check", "config", path_of("prometheus.yaml"))
         self.promtool("test", "rules", path_of("alerts_test.yaml"))
 
@@ -45,6 +45,8 @@ class MonitoringTest(ProcessesTest):
         cluster = self.started(2, "--metrics=extensive", f"--backup-url=file://{backups}")
         client = self.clients[cluster.members[0]]
         client.alarm(1, 5, 1)  # shown once there is one
+        self.until("a condition", lambda: "etcdd_condition_since_timestamp_seconds{" in fetch(
+            cluster.members[0].port, "/metrics")[2])
         self.until("a quota", lambda: call(client, "Quota/Set", limits={"keys": 1}))
         pages = [fetch(m.port, "/metrics")[2] for m in cluster.members]
         exported = {line.split("{")[0].split(" ")[0] for page in pages
@@ -56,7 +58,7 @@ class MonitoringTest(ProcessesTest):
         self.assertEqual(len(expressions), 37)
         with open(path_of("alerts.yaml"), encoding="utf-8") as file:
             alerts = re.findall(r"expr: (?:\|\n((?: {10}.*\n)+)|(.*)\n)", file.read())
-        self.assertEqual(len(alerts), 29)
+        self.assertEqual(len(alerts), 30)
         expressions += [block or line for block, line in alerts]
         for expression in expressions:
             names = names_in(expression)

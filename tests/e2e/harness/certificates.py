@@ -5,8 +5,9 @@ import subprocess
 import tempfile
 
 
-def _openssl(*arguments):
-    subprocess.run(["openssl", *arguments], check=True, capture_output=True)
+def _openssl(*arguments, hours_ago=0):
+    past = ["faketime", "-f", f"-{hours_ago}h"] if hours_ago else []
+    subprocess.run([*past, "openssl", *arguments], check=True, capture_output=True)
 
 
 class Authority:
@@ -21,7 +22,7 @@ class Authority:
                  "-addext", "keyUsage=critical,keyCertSign,cRLSign",
                  "-days", "2", "-subj", f"/CN={name}", "-keyout", self._key, "-out", self.ca)
 
-    def issue(self, name, names="DNS:localhost,IP:127.0.0.1"):
+    def issue(self, name, names="DNS:localhost,IP:127.0.0.1", hours_ago=0):
         """A certificate for both ends of a connection; returns the paths (certificate, key)."""
         path = os.path.join(self.folder, name)
         _openssl("req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
@@ -29,7 +30,8 @@ class Authority:
         with open(path + ".ext", "w", encoding="utf-8") as extensions:
             extensions.write(f"subjectAltName={names}\nextendedKeyUsage=serverAuth,clientAuth\n")
         _openssl("x509", "-req", "-in", path + ".csr", "-CA", self.ca, "-CAkey", self._key,
-                 "-CAcreateserial", "-days", "2", "-extfile", path + ".ext", "-out", path + ".crt")
+                 "-CAcreateserial", "-days", "2", "-extfile", path + ".ext", "-out", path + ".crt",
+                 hours_ago=hours_ago)
         return path + ".crt", path + ".key"
 
     def revoke(self, path, *certificates):

@@ -1,0 +1,91 @@
+#include "server/base/condition.h"
+
+#include <array>
+#include <cstddef>
+
+namespace etcdd::base {
+
+absl::Span<const ConditionText> ConditionTexts() {
+  using enum ConditionText::Severity;
+  // Scripts and alerts use the names, so they never change.
+  static constexpr auto kTexts = std::to_array<ConditionText>({
+      {"corruption_alarm", kCritical,
+       "The member holds other data than the rest, so the cluster refuses reads and writes.",
+       "Replace the member (docs/damage.md), then run `etcdctl alarm disarm`."},
+      {"certificate_expired", kCritical,
+       "A certificate is not valid at this time, so new TLS connections fail.",
+       "Replace the file; the member needs no restart (docs/security.md, \"Renewal\")."},
+      {"disk_stalled", kCritical, "The disk does not answer, so requests through this member fail.",
+       "Mend the disk, or stop the member (docs/operations.md, \"A slow disk\")."},
+      {"audit_log_refuses_requests", kCritical,
+       "The audit log cannot be written, so changes through this member wait and fail.",
+       "Make room for --audit-log-path, or mend its disk (docs/audit.md)."},
+      {"key_memory_full", kCritical,
+       "Keys and leases fill the member's memory, so it refuses new ones.",
+       "Delete keys and compact, or raise the memory limit (docs/memory.md)."},
+      {"nospace_alarm", kCritical,
+       "The alarm NOSPACE is in force, so the cluster refuses new data.",
+       "Delete keys and compact, or raise --quota-backend-bytes. Run `etcdctl alarm disarm` if "
+       "the alarm stays (docs/operations.md, \"A full database\")."},
+      {"member_unreachable", kWarning, "The member does not answer.",
+       "Start it, or check its network. If its data is lost, replace it (docs/membership.md)."},
+      {"peer_link_down", kWarning, "The member cannot reach another one that runs.",
+       "Check the network, names and peer certificates between the two."},
+      {"no_quorum", kCritical,
+       "Too few voters answer: the cluster is down, or this member is cut off.",
+       "Bring the others back (docs/membership.md, \"When the majority is lost\")."},
+      {"no_leader", kCritical,
+       "The member has no leader, so its writes and linearizable reads fail.",
+       "Wait for the election. If it lasts, check the links and disks of the voters."},
+      {"quota_exceeded", kWarning, "A prefix has reached its quota.",
+       "Delete keys there and compact, or raise it with `etcddutl quota set` (docs/usage.md)."},
+      {"client_memory_full", kWarning,
+       "The member refuses connections, streams or watches for lack of memory.",
+       "Stop the client that holds most, or raise the memory limit (docs/memory.md)."},
+      {"disk_slow", kWarning, "The disk takes long to sync the WAL.",
+       "Give --wal-dir a faster disk of its own (docs/operations.md, \"A slow disk\")."},
+      {"member_behind", kWarning, "The member has not applied what was committed seconds ago.",
+       "After a start it catches up by itself. If not, check its disk and its network."},
+      {"requests_time_out", kWarning, "Requests through this member time out.",
+       "Look for lost packets, and for a client that overloads it with `etcddutl top`."},
+      {"audit_log_loses_lines", kWarning, "The audit log cannot be written, or drops lines.",
+       "Make room for --audit-log-path, or mend its disk (docs/audit.md)."},
+      {"backup_fails", kWarning, "The member cannot write to the backup.",
+       "Mend the store of --backup-url, or its credentials (docs/backup.md)."},
+      {"backup_damaged", kWarning,
+       "The backup has damaged files, or its last restore test has failed.",
+       "Take a backup with `etcdctl snapshot save`, then run `etcddutl backup verify`."},
+      {"backup_behind", kWarning, "Recent writes are not in the backup.",
+       "Check the store of --backup-url, and that all members have the flag."},
+      {"backup_not_tested", kUnknown,
+       "The member has too little memory for a restore test of the backup.",
+       "Run `etcddutl backup verify` on another machine, or raise the memory limit."},
+      {"disk_almost_full", kWarning, "The disk is almost full. The member stops when it is full.",
+       "Make room on it, or enlarge it."},
+      {"key_memory_almost_full", kWarning, "Keys and leases almost fill the member's memory.",
+       "Delete keys and compact, or raise the memory limit (docs/memory.md)."},
+      {"no_compaction", kWarning, "Nobody compacts the history, and it fills the database.",
+       "Run `etcdctl compact`, and give all members --auto-compaction-retention."},
+      {"database_almost_full", kWarning, "The database is near its quota.",
+       "See what fills it with `etcddutl du`. Delete keys and compact, or raise "
+       "--quota-backend-bytes."},
+      {"certificate_unreadable", kWarning,
+       "A TLS file has changed and cannot be used. The member uses the old one until it "
+       "restarts.",
+       "Replace the file (docs/security.md, \"Renewal\")."},
+      {"certificate_expires_soon", kWarning, "A certificate expires soon.",
+       "Replace the file; the member needs no restart (docs/security.md, \"Renewal\")."},
+      {"clock_skew", kWarning, "The member's clock differs from the others by more than a second.",
+       "Run a time service on all machines."},
+      {"settings_differ", kWarning, "Members run with different settings.",
+       "Give all members the same, and restart them one at a time."},
+      {"member_unknown", kUnknown, "The member runs, but does not report its conditions.",
+       "Ask that member directly. If it runs etcd or an earlier release, finish the upgrade."},
+      {"no_answer", kUnknown, "No endpoint has told its conditions.",
+       "Check that the members run, and --endpoints, the certificates and --user."},
+  });
+  static_assert(kTexts.size() == static_cast<size_t>(ConditionKind::kNoAnswer) + 1);
+  return kTexts;
+}
+
+}  // namespace etcdd::base

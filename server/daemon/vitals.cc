@@ -1,0 +1,71 @@
+#include "server/daemon/vitals.h"
+
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "server/config/version.h"
+
+namespace etcdd::server {
+namespace {
+
+// On top of two intervals between uploads. A follower hears of an upload some seconds later.
+constexpr absl::Duration kBackupLagMax = absl::Seconds(30);
+
+}  // namespace
+
+void AddBackupVitals(const archive::Status& status, v1::BackupVitals* vitals) {
+  vitals->set_is_shipping(status.ships);
+  if (status.restorable.has_value()) {
+    vitals->set_oldest_time(absl::ToUnixSeconds(status.restorable->first.time));
+    vitals->set_newest_time(absl::ToUnixSeconds(status.restorable->last.time));
+  }
+  vitals->set_lag_seconds(static_cast<float>(absl::ToDoubleSeconds(status.lag)));
+  vitals->set_proof_time(absl::ToUnixSeconds(status.last_proof.value_or(absl::UnixEpoch())));
+  vitals->set_proof_has_failed(!status.proof_failure.ok());
+  vitals->set_store_has_failed(!status.store_failure.ok() || !status.base_failure.ok());
+}
+
+void ReportBackup(const archive::Status& status, const BackupConfig& config,
+                  base::Conditions* out) {
+  using enum base::ConditionKind;
+  const auto add_failure = [out](base::ConditionKind kind, const absl::Status& failure) {
+    if (!failure.ok()) out->push_back({kind, std::string(failure.message())});
+  };
+  add_failure(kBackupFails, status.store_failure);
+  add_failure(kBackupFails, status.base_failure);
+  add_failure(kBackupDamaged, status.proof_failure);
+  if (status.damaged_files > 0) {
+    out->push_back({kBackupDamaged, absl::StrCat("damaged files: ", status.damaged_files)});
+  }
+  if (status.lag > kBackupLagMax + 2 * config.upload_interval) {
+    const absl::Duration lag = absl::Trunc(status.lag, absl::Seconds(1));
+    out->push_back({kBackupBehind, "those of the last " + absl::FormatDuration(lag)});
+  }
+  if (status.proof_is_partial) out->push_back({kBackupNotTested, ""});
+}
+
+// Where these differ, a client's answer or the cluster's safety depends on who is asked or leads.
+void AddSettings(const Config& config, v1::Vitals* vitals) {
+  const auto add = [vitals](const char* name, const auto& value) {
+    v1::Setting& setting = *vitals->add_settings();
+    setting.set_name(name);
+    setting.set_value(absl::StrCat(value));
+  };
+  const auto is_set = [](bool set) { return set ? "set" : "not set"; };
+  add("the version", std::string(kEtcddVersion));
+  add("--heartbeat-interval", config.heartbeat_interval_ms);
+  add("--election-timeout", config.election_timeout_ms);
+  add("--quota-backend-bytes", vitals->quota_bytes());
+  add("--max-request-bytes", config.request_bytes_max);
+  add("--max-txn-ops", config.txn_ops_max);
+  add("--auto-compaction-retention", config.auto_compaction_mode == CompactionMode::kPeriodic
+                                         ? absl::FormatDuration(config.auto_compaction_period)
+                                         : absl::StrCat(config.auto_compaction_revisions));
+  add("--auth-token", config.auth_token.starts_with("jwt") ? "jwt" : "simple");
+  add("--client-cert-auth", is_set(config.client_tls.client_cert_auth));
+  add("--backup-url", is_set(!config.backup.url.empty()));
+  add("--audit-log-path", is_set(!config.audit_log.path.empty()));
+}
+
+}  // namespace etcdd::server

@@ -1,0 +1,36 @@
+#pragma once
+
+// From what the members say of themselves to the one list of the cluster's conditions, which the
+// console, the metrics and `etcddutl doctor` show.
+//
+// Pure functions.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "proto/overview.pb.h"
+#include "server/base/condition.h"
+
+namespace etcdd::server {
+
+using ConditionList = google::protobuf::RepeatedPtrField<v1::Condition>;
+
+// A list has one condition for each kind and member. A second one adds its detail to the first.
+void AddCondition(base::ConditionKind kind, uint64_t member_id, std::string_view detail,
+                  ConditionList* list);
+
+// Text from outside as a string of protobuf, which must be UTF-8. Long text is cut.
+std::string AsDetail(std::string_view text);
+
+// Fills in the conditions, `failures_tolerated` and the summary from the members and the alarms.
+// A member that has not applied the entry `due_index` is behind.
+void Diagnose(uint64_t due_index, v1::OverviewResponse* overview);
+
+// Sorts the conditions, and writes the summary from them and `failures_tolerated`.
+void Summarize(v1::OverviewResponse* overview);
+
+// The member's name, or else its id.
+std::string NameIn(const v1::OverviewResponse& overview, uint64_t member_id);
+
+}  // namespace etcdd::server

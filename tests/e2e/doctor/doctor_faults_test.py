@@ -1,0 +1,383 @@
+"""Real faults: `etcddutl doctor` names each one first, and is silent after the remedy it prints."""
+
+import os
+import random
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import time
+import unittest
+
+import grpc
+
+import damage
+import fill
+import logins
+import member
+import small_disk
+from certificates import Authority
+from doctor_case import DoctorCase, SideBySide, names, utl
+from faulty_disk import FaultyDisk
+from relay import Relay
+from steady_load import SteadyLoad
+
+SLOW = "--slow" in sys.argv
+SMALL_MEMORY = ("--memory-limit-bytes", str(128 << 20))
+SMALL_QUOTA = ("--quota-backend-bytes", str(16 << 20))
+MEGABYTE = random.Random(1).randbytes(1 << 20)
+DISARM = 2
+
+
+def is_refused(call, *arguments, **options):
+    try:
+        call(*arguments, **options)
+        return False
+    except grpc.RpcError:
+        return True
+
+
+class Firewall(Relay):
+    """Before a peer port. It drops the connections whose first request has the text `blocked`."""
+
+    blocked = None
+
+    def block(self, text):
+        self.blocked = text
+        for connection, head in self._open:
+            if text in head:
+                connection.shutdown(socket.SHUT_RDWR)
+
+    def __init__(self, port, to):
+        self._open = []
+        super().__init__(port, to)
+
+    def _serve(self, near):
+        entry = (near, near.recv(1 << 16, socket.MSG_PEEK).lower())
+        if self.blocked and self.blocked in entry[1]:
+            near.close()
+            return
+        self._open = [*self._open, entry]
+        super()._serve(near)
+        self._open = [other for other in self._open if other is not entry]
+
+
+class FaultsTest(DoctorCase):
+
+    def names_first(self, name, remedy, at, *flags, of=None, meanwhile=lambda: None):
+        """Call it when the fault has begun. `remedy`: words for what the test does next."""
+        began = time.monotonic()
+
+        def is_first(report):
+            meanwhile()
+            return names(report)[:1] == [name] and (
+                of is None or report["conditions"][0]["member"] == of.name)
+        report = self.report_where(is_first, at, *flags)
+        took = time.monotonic() - began
+        print(f"\n{self.id().split('.')[-1]}: {name} after {took:.1f} s", flush=True)
+        if SLOW:
+            self.assertLess(took, 10)
+        self.assertIn(remedy, report["conditions"][0]["remedy"])
+        return report
+
+    def three(self, *flags):
+        """The leader first."""
+        cluster = self.started(3, *flags)
+        leader = self.leader_of(cluster)
+        self.assertEqual(self.is_silent(leader)["failures_tolerated"], 1)
+        return sorted(cluster.members, key=lambda m: m is not leader)
+
+    def one(self, *flags):
+        m = self.member(*flags).start()
+        self.is_silent(m)
+        return m, self.client(m)
+
+    @staticmethod
+    def restart(m, *flags):
+        m.terminate()
+        m.args += flags
+        m.start()
+
+    @staticmethod
+    def clear(client):
+        client.compact(client.delete(b"\0", range_end=b"\0").header.revision)
+
+    # --- members and links
+
+    def test_a_killed_leader(self):
+        leader, follower, _ = self.three()
+        leader.kill()
+        report = self.names_first("member_unreachable", "Start it", follower, of=leader)
+        self.assertEqual(report["failures_tolerated"], 0)
+        leader.start()
+        self.is_silent(follower)
+
+    def test_a_paused_follower(self):
+        leader, follower, _ = self.three()
+        follower.signal(signal.SIGSTOP)
+        self.names_first("member_unreachable", "Start it", leader, of=follower)
+        follower.signal(signal.SIGCONT)
+        self.is_silent(leader)
+
+    def test_a_lost_quorum(self):
+        left, *others = self.three()
+        for m in others:
+            m.kill()
+        report = self.names_first("member_unreachable", "Start it", left)
+        self.assertEqual((report["status"], names(report)[2]), ("critical", "no_quorum"))
+        for m in others:
+            m.launch()
+        self.is_silent(left)
+
+    def test_a_cut_between_the_leader_and_one_follower(self):
+        cluster = self.cluster(3)
+        walls = {}
+        for m in cluster.members:
+            public, m.peer_port = m.peer_port, member.free_port()
+            walls[m] = Firewall(public, m.peer_port)
+            self.addCleanup(walls[m].close)
+        self.clients = {m: self.client(m) for m in cluster.start().members}
+        leader = self.leader_of(cluster)
+        lost, third = (m for m in cluster.members if m is not leader)
+        self.is_silent(third)
+        for sender, to in ((leader, lost), (lost, leader)):
+            walls[to].block(b"x-server-from: %x" % self.clients[sender].status().header.member_id)
+        report = self.names_first("peer_link_down", "Check the network", third)
+        self.assertEqual(report["failures_tolerated"], 0)
+        self.report_where(lambda report: report["status"] == "critical", third)
+        for wall in walls.values():
+            wall.blocked = None
+        self.is_silent(third)
+
+    def test_a_wrong_clock(self):
+        leader, odd, _ = self.three()
+        odd.environment = {"LD_PRELOAD": os.environ["SLOW_CLOCK_LIBRARY"]}
+        self.restart(odd)
+        for asked in (leader, odd):
+            report = self.names_first("clock_skew", "time service", asked, of=odd)
+            self.assertRegex(report["conditions"][0]["detail"], r"^it is (8\d|90) s slow$")
+        odd.environment = {}
+        self.restart(odd)
+        self.is_silent(leader)
+
+    def test_a_flag_that_differs(self):
+        leader, odd, _ = self.three()
+        self.restart(odd, "--max-txn-ops", "64")
+        report = self.names_first("settings_differ", "Give all members the same", leader)
+        self.assertRegex(report["conditions"][0]["detail"],
+                         f"^--max-txn-ops is 128 on m., m. and 64 on {odd.name}$")
+        self.restart(odd, "--max-txn-ops", "128")
+        self.is_silent(leader)
+
+    def test_corrupt_data(self):
+        leader, follower, _ = members = self.three("--corrupt-check-time", "1s")
+        self.clients[leader].put(b"key", b"value")
+        self.same_hashes(members)
+        member_id = self.clients[follower].status().header.member_id
+        follower.terminate()
+        self.assertEqual(damage.change_value(follower.backend_dir(), b"value", b"other"), 1)
+        follower.start()
+        self.names_first("corruption_alarm", "alarm disarm", leader, of=follower)
+        self.until("its removal", lambda: subprocess.run(
+            ["etcdctl", "--endpoints", leader.endpoint, "member", "remove", f"{member_id:x}"],
+            capture_output=True, check=False).returncode == 0)
+        self.clients[leader].alarm(DISARM, member_id, 2)
+        self.is_silent(leader)
+
+    # --- disks
+
+    def test_a_stalled_disk(self):
+        cluster = self.cluster(3)
+        healthy, _, stalled = cluster.members
+        disk = FaultyDisk(stalled)
+        disk.launch(None)
+        for m in cluster.members[:2]:
+            m.launch()
+        self.is_silent(healthy)
+        with disk.stall("sync *.wal"):
+            client = self.client(healthy)
+            self.names_first("disk_stalled", "Mend the disk", healthy, of=stalled,
+                             meanwhile=lambda: is_refused(client.put, b"k", b"v", timeout=1))
+        self.is_silent(healthy)
+
+    def test_a_slow_disk(self):
+        m = self.member(prefix=["strace", "-Dfo", os.devnull, "--seccomp-bpf", "-e", "fdatasync",
+                                "-e", "inject=fdatasync:delay_exit=300000"]).start()
+        client = self.client(m)
+        self.names_first("disk_slow", "faster disk", m, meanwhile=lambda: client.put(b"k", b"v"))
+        m.prefix = []
+        self.restart(m)
+        client.put(b"k", b"v")
+        self.is_silent(m)
+
+    def test_a_disk_that_fills_up(self):
+        m = self.member()
+        disk = os.path.join(m.scratch, "disk")
+        if not small_disk.mount(disk, 400):
+            self.skipTest("cannot mount a file system")
+        self.addCleanup(subprocess.run, ["umount", "--lazy", disk], check=True)
+        m.data_dir = os.path.join(disk, "data")
+        self.is_silent(m.start())
+        ballast = small_disk.fill(disk, 200 << 10)
+        self.names_first("disk_almost_full", "Make room", m)
+        os.remove(ballast)
+        self.is_silent(m)
+
+    # --- space and memory
+
+    def test_a_full_database(self):
+        m, client = self.one(*SMALL_QUOTA)
+        self.assertTrue(any(is_refused(client.put, b"%d" % i, MEGABYTE) for i in range(99)))
+        self.names_first("nospace_alarm", "Delete keys and compact", m)
+        self.clear(client)
+        self.is_silent(m)
+
+    def test_a_database_near_its_quota(self):
+        m, client = self.one(*SMALL_QUOTA)
+        while client.status().dbSize < 13.5 * len(MEGABYTE):
+            client.put(random.randbytes(8), MEGABYTE[:50_000])
+        self.names_first("database_almost_full", "Delete keys and compact", m)
+        self.clear(client)
+        self.is_silent(m)
+
+    def test_a_history_that_nobody_compacts(self):
+        m, client = self.one(*SMALL_QUOTA)
+        revisions = [client.put(b"key", MEGABYTE).header.revision for _ in range(6)]
+        self.names_first("no_compaction", "etcdctl compact", m)
+        client.compact(revisions[-1])
+        self.is_silent(m)
+
+    def test_a_prefix_at_its_quota(self):
+        m, client = self.one()
+
+        def set_quota(keys):
+            return utl("quota", "set", "/app/", "--keys", keys, "--endpoints", m.endpoint)
+        client.put(b"/app/1", b"v")
+        self.until("a quota", lambda: set_quota("1").returncode == 0)
+        self.assertTrue(is_refused(client.put, b"/app/2", b"v"))
+        report = self.names_first("quota_exceeded", "etcddutl quota set", m)
+        self.assertIn("/app/", report["conditions"][0]["detail"])
+        self.assertEqual(set_quota("9").returncode, 0)
+        self.is_silent(m)
+
+    def test_keys_that_fill_the_memory(self):
+        m, _ = self.one(*SMALL_MEMORY)
+        filler = fill.Filler(m.port)
+        self.addCleanup(filler.close)
+        filler.fill("keys", key_bytes=4000, txns=2)
+        self.names_first("key_memory_full", "raise the memory limit", m)
+        self.restart(m, "--memory-limit-bytes", str(512 << 20))
+        self.is_silent(m)
+
+    def test_watches_that_fill_the_memory(self):
+        m, _ = self.one(*SMALL_MEMORY)
+        filler = fill.Filler(m.port)
+        filler.fill("watches")
+        report = self.names_first("client_memory_full", "Stop the client", m,
+                                  meanwhile=lambda: filler.watches(10))
+        self.assertIn("the client at 127.0.0.1:", report["conditions"][0]["detail"])
+        filler.close()
+        self.is_silent(m)
+
+    # --- audit log and backup
+
+    def lose_audit_volume(self, mode, name):
+        m = self.member("--audit-log-when-slow", mode)
+        folder = os.path.join(m.scratch, "audit")
+        os.mkdir(folder)
+        m.args += ["--audit-log-path", folder + "/audit.log", "--audit-log-max-bytes", "65536"]
+        client = self.client(m.start())
+        self.is_silent(m)
+        shutil.rmtree(folder)
+        os.symlink("/nonexistent", folder)
+        any(is_refused(client.put, b"k" * 1000, b"", timeout=1) for _ in range(100))
+        self.names_first(name, "mend its disk", m)
+        os.remove(folder)
+        os.mkdir(folder)
+        self.is_silent(m)
+
+    def test_an_audit_log_that_delays_requests(self):
+        self.lose_audit_volume("delay", "audit_log_refuses_requests")
+
+    def test_an_audit_log_that_drops_lines(self):
+        self.lose_audit_volume("drop", "audit_log_loses_lines")
+
+    def test_a_backup_whose_volume_is_gone(self):
+        m = self.member()
+        store = os.path.join(m.scratch, "store")
+        os.mkdir(store)
+        m.args += ["--backup-url", f"file://{store}"]
+        client = self.client(m.start())
+        self.until("a base", lambda: utl("backup", "verify", f"file://{store}").returncode == 0)
+        self.is_silent(m)
+        os.rename(store, store + ".away")
+        os.symlink("/dev/null", store)
+        client.put(b"k", b"v")
+        self.names_first("backup_fails", "Mend the store", m)
+        os.remove(store)
+        os.rename(store + ".away", store)
+        self.is_silent(m)
+
+    # --- certificates
+
+    def spoil_certificate(self, name, spoil):
+        """That of the peer port, so that clients get in. A handshake makes the member read it."""
+        m = self.member()
+        authority = Authority(m.scratch)
+        certificate, key = authority.issue("peer")
+        m.peer_scheme = "https"
+        m.args += ["--peer-cert-file", certificate, "--peer-key-file", key]
+        self.is_silent(m.start())
+        spoil(authority, certificate)
+        subprocess.run(["curl", "-ks", "--noproxy", "*", f"https://127.0.0.1:{m.peer_port}"],
+                       capture_output=True, check=False)
+        report = self.names_first(name, "Replace the file", m)
+        self.assertIn(certificate, report["conditions"][0]["detail"])
+        authority.issue("peer")
+        self.is_silent(m)
+
+    def test_a_certificate_that_has_expired(self):
+        self.spoil_certificate("certificate_expired", lambda ca, _: ca.issue("peer", hours_ago=49))
+
+    def test_a_certificate_that_expires_in_an_hour(self):
+        self.spoil_certificate("certificate_expires_soon",
+                               lambda ca, _: ca.issue("peer", hours_ago=47))
+
+    def test_a_certificate_that_was_cut_short(self):
+        self.spoil_certificate("certificate_unreadable", lambda _, path: os.truncate(path, 100))
+
+
+class HealthyLoadTest(DoctorCase):
+
+    def test_ten_minutes(self):
+        cluster = self.cluster(3)
+        store = os.path.join(cluster.members[0].scratch, "store")
+        os.mkdir(store)
+        for m in cluster.members:
+            m.args += ["--backup-url", f"file://{store}", "--audit-log-path", m.scratch + "/audit"]
+        client = self.client(cluster.start().members[0])
+        logins.turn_on(client, "alice")
+        load = SteadyLoad(cluster.members, logins.log_in(client, "root"),
+                          logins.log_in(client, "alice"), per_second=1000)
+        self.addCleanup(load.stop)
+        root = ("--user", f"root:{logins.PASSWORD}")
+        self.is_silent(cluster.members[0], *root)
+        over, asked = member.deadline(600), 0
+        while not over():
+            asked += 1
+            self.assertEqual(self.doctor(cluster.members[asked % 3], *root)["conditions"], [])
+            time.sleep(1)
+        load.check(self.until)
+        print(f"\nno condition in {asked} reports, at {load.per_second():.0f} writes a second")
+
+
+def load_tests(loader, _tests, _pattern):
+    faults = loader.loadTestsFromTestCase(FaultsTest)
+    if SLOW:
+        return unittest.TestSuite([faults, loader.loadTestsFromTestCase(HealthyLoadTest)])
+    return SideBySide([faults])
+
+
+if __name__ == "__main__":
+    unittest.main(argv=[word for word in sys.argv if word != "--slow"])

@@ -1,0 +1,53 @@
+"""What the tests of `etcddutl doctor` share."""
+
+import concurrent.futures
+import json
+import os
+import subprocess
+import time
+import unittest
+
+import member
+from case import ProcessesTest
+
+EXIT_CODES = {"ok": 0, "warning": 1, "critical": 2, "unknown": 3}
+
+
+def utl(*arguments):
+    return subprocess.run([os.environ["ETCDDUTL_BINARY"], *arguments], capture_output=True,
+                          stdin=subprocess.DEVNULL, encoding="utf-8", check=False)
+
+
+def names(report):
+    return [condition["name"] for condition in report["conditions"]]
+
+
+class SideBySide(unittest.TestSuite):
+    """For tests that mostly wait."""
+
+    def run(self, result, debug=False):
+        with concurrent.futures.ThreadPoolExecutor(5) as threads:
+            list(threads.map(lambda test: test(result), [test for suite in self for test in suite]))
+        return result
+
+
+class DoctorCase(ProcessesTest):
+
+    def doctor(self, at, *flags):
+        done = utl("doctor", "-w", "json", "--endpoints", f"{at.client_scheme}://{at.endpoint}",
+                   *flags)
+        report = json.loads(done.stdout)
+        self.assertEqual(done.returncode, EXIT_CODES[report["status"]], done)
+        return report
+
+    def report_where(self, holds, at, *flags):
+        """Asks until `holds(report)`, and returns that report."""
+        over = member.deadline()
+        while not holds(report := self.doctor(at, *flags)):
+            if over():
+                self.fail(f"doctor keeps saying {json.dumps(report, indent=1)}")
+            time.sleep(0.3)
+        return report
+
+    def is_silent(self, at, *flags):
+        return self.report_where(lambda report: report["status"] == "ok", at, *flags)

@@ -9,6 +9,7 @@ EXEMPTIONS = [
     ("banned_calls", "server/net/standby_thread.cc", "std::mutex: as in thread_strand.cc"),
     ("banned_calls", "tests/server/net/standby_thread_test.cc", "the thread follows real time"),
     ("banned_calls", "tests/faulty_disk/calls.cc", "a stalled call sleeps, as on a real disk"),
+    ("banned_calls", "tests/slow_clock/slow_clock.cc", "it replaces clock_gettime"),
     ("banned_calls", "cmd/etcddutl/undo/cluster.cc",
      "a blocking command pauses before it repeats a request; it has no strand and no event"),
     ("banned_calls", "cmd/etcddutl/undo/then.cc",

@@ -21,7 +21,7 @@ namespace etcdd::mvcc {
 
 using FeatureLevel = uint32_t;
 // The highest that this program understands (docs/reference/feature-levels.md).
-inline constexpr FeatureLevel kFeatureLevelMax = 2;
+inline constexpr FeatureLevel kFeatureLevelMax = 3;
 
 // FailedPrecondition, with a text for the operator: `level` is above kFeatureLevelMax.
 absl::Status CheckFeatureLevel(FeatureLevel level);

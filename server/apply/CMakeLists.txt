@@ -9,7 +9,7 @@ etcdd_library(NAME etcdd_apply
     applier_quotas.cc net_change.cc prefix_quotas.cc
   HEADERS disputed.h etcd_log.h access.h alarm_store.h applier.h
     auth_requests.h compares.h quota.h read_costs.h request_reader.h txn.h txn_ops.h txn_path.h
-    net_change.h prefix_quotas.h quota_messages.h
+    net_change.h prefix_quotas.h quota_record.h
   DEPENDS etcdd_apply_wire etcdd_auth etcdd_base etcdd_lease etcdd_membership etcdd_mvcc
           etcdd_proto absl::status absl::strings
   PRIVATE_DEPENDS etcdd_server_metrics)

@@ -11,7 +11,7 @@
 #include "server/apply/auth_requests.h"
 #include "server/apply/etcd_log.h"
 #include "server/apply/net_change.h"
-#include "server/apply/prefix_quotas.h"
+#include "server/apply/quota_record.h"
 #include "server/apply/read_costs.h"
 #include "server/apply/request_reader.h"
 #include "server/apply/txn.h"
@@ -176,7 +176,10 @@ ApplyResult Applier::ApplyPut(const InternalRequest& request, const PutView& put
   if (parts_.alarms->Active(kAlarmCorrupt)) return Refuse(ApiError(ErrorId::kCorrupt));
   if (parts_.alarms->Active(kAlarmNoSpace)) return Refuse(ApiError(ErrorId::kNoSpace));
   absl::Status may = MaySender(request, [&](const Access& access) { return access.Put(put); });
-  if (may.ok() && HasQuota(put.key)) may = JudgeByQuotas(NetChange(*parts_.store, put), position);
+  if (may.ok() && HasQuota(put.key)) {
+    const auth::AuthInfo who{std::string(request.username), request.auth_revision};
+    may = parts_.prefix_quotas->Check({*parts_.store, put}, position.awaited ? &who : nullptr);
+  }
   if (!may.ok()) return Refuse(std::move(may));
   if (put.ignore_value) {
     if (auto ended = FetchValues({put.key}, position.work)) return *std::move(ended);
@@ -266,8 +269,11 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
   std::optional<absl::StatusOr<TxnPath>> path = FindPath(request, position.work);
   if (!path) return Long();
   if (!path->ok()) return Refuse(path->status());
+  PrefixQuotas::NewReserves reserves;
   if (PutsAny(request, [this](std::string_view key) { return HasQuota(key); })) {
-    absl::Status within = JudgeByQuotas(NetChange(*parts_.store, request, **path), position);
+    const auth::AuthInfo who{std::string(internal.username), internal.auth_revision};
+    absl::Status within = parts_.prefix_quotas->Check({*parts_.store, request, **path},
+                                                      position.awaited ? &who : nullptr, &reserves);
     if (!within.ok()) return Refuse(std::move(within));
   }
   if (position.txn_path != nullptr) *position.txn_path = **path;
@@ -287,6 +293,7 @@ ApplyResult Applier::ApplyTxn(const InternalRequest& internal, ParsedRequest rea
                                position.awaited ? &answer : nullptr, &counts);
   txn.End();
   if (!status.ok()) return Refuse(std::move(status));
+  if (!reserves.empty()) parts_.prefix_quotas->Begin(reserves);
   parts_.metrics->puts.Add(counts.puts);
   parts_.metrics->put_bytes.Add(counts.put_bytes);
   parts_.metrics->deletes.Add(counts.deletes);

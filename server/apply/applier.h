@@ -42,7 +42,6 @@ struct ServerMetrics;
 
 namespace etcdd::apply {
 
-class NetChange;
 class PrefixQuotas;
 struct ParsedRequest;
 
@@ -156,7 +155,6 @@ class Applier {
   // Has the worker measure the values whose sizes the store lacks. A result ends this attempt.
   std::optional<ApplyResult> AwaitSizes(base::PausableWork* work) const;
   bool HasQuota(std::string_view key) const;
-  absl::Status JudgeByQuotas(const NetChange& change, const LogPosition& position) const;
 
   // Whether `check(access)` lets the sender of `request` do it (AUTH-036).
   template <typename Check>

@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "proto/usage.pb.h"
 #include "server/apply/applier.h"
 #include "server/apply/prefix_quotas.h"
-#include "server/apply/quota_messages.h"
 #include "server/apply/request_reader.h"
 #include "server/auth/auth_store.h"
 #include "server/base/api_error.h"
@@ -42,7 +42,7 @@ ApplyResult Applier::Apply(const InternalRequest& request, LogPosition position,
     if (auto ended = AwaitSizes(position.work)) return *std::move(ended);
   }
   ApplyResult result = ApplyRequest(request, position, batch);
-  parts_.prefix_quotas->SaveLedgers(batch);
+  parts_.prefix_quotas->SaveRecords(batch);
   return result;
 }
 
@@ -67,11 +67,6 @@ bool Applier::HasQuota(std::string_view key) const {
   return parts_.prefix_quotas != nullptr && parts_.prefix_quotas->Limits(key);
 }
 
-absl::Status Applier::JudgeByQuotas(const NetChange& change, const LogPosition& position) const {
-  using Count = PrefixQuotas::Count;
-  return parts_.prefix_quotas->Check(change, position.awaited ? Count::kRefusal : Count::kNothing);
-}
-
 absl::Status Applier::ChangeQuota(const InternalRequest& request, const ParsedRequest& read,
                                   mvcc::Batch& batch) {
   const auto& change = read.as<v1::QuotaChange>();
@@ -89,14 +84,14 @@ absl::Status Applier::ChangeQuota(const InternalRequest& request, const ParsedRe
     ETCDD_LOG(kInfo, "removed a quota", {{"prefix", PrefixText(change.prefix())}});
     return absl::OkStatus();
   }
-  const QuotaLimits limits = FromMessage(change.limits());
-  ETCDD_RETURN_IF_ERROR(parts_.prefix_quotas->Set(change.prefix(), limits, batch));
+  const v1::QuotaLimits& limits = change.limits();
+  ETCDD_RETURN_IF_ERROR(parts_.prefix_quotas->Set(change.prefix(), limits));
   ETCDD_LOG(kInfo, "set a quota",
             {{"prefix", PrefixText(change.prefix())},
-             {"bytes", limits.bytes},
-             {"keys", limits.keys},
-             {"history-bytes", limits.history_bytes},
-             {"warn-only", limits.warn_only}});
+             {"bytes", limits.bytes()},
+             {"keys", limits.keys()},
+             {"history-bytes", limits.history_bytes()},
+             {"warn-only", limits.warn_only()}});
   return absl::OkStatus();
 }
 

@@ -26,6 +26,13 @@ NetChange::NetChange(const mvcc::Store& store, const etcdserverpb::TxnRequest& r
   size_t position = 0;
   Add(request, path, &position);
   JoinDeleted();
+  const auto guards = [this](const etcdserverpb::Compare& compare) {
+    return compare.target() == etcdserverpb::Compare::MOD && compare.mod_revision() > 0 &&
+           compare.result() == etcdserverpb::Compare::EQUAL && compare.range_end().empty() &&
+           puts_.contains(compare.key());
+  };
+  const bool is_update = path[0] && puts_.size() == 1 && deleted_.empty();
+  if (!is_update || std::ranges::none_of(request.compare(), guards)) update_ = nullptr;
 }
 
 Growth NetChange::GrowthOf(const mvcc::KeySpan& span) const {
@@ -53,6 +60,7 @@ void NetChange::Add(const etcdserverpb::TxnRequest& request, const TxnPath& path
       Add(op.request_txn(), path, position);
     } else if (op.has_request_put()) {
       Put(op.request_put().key(), op.request_put().value().size(), op.request_put().ignore_value());
+      if (!op.request_put().ignore_value()) update_ = &op.request_put();
     } else if (op.has_request_delete_range()) {
       Delete(op.request_delete_range().key(), op.request_delete_range().range_end());
     }

@@ -19,6 +19,10 @@
 #include "server/apply/txn_path.h"
 #include "server/apply/wire.h"
 
+namespace etcdserverpb {
+class PutRequest;
+}
+
 namespace etcdd::apply {
 
 struct Growth {
@@ -41,6 +45,9 @@ class NetChange {
 
   Growth GrowthOf(const mvcc::KeySpan& span) const;
 
+  // Its put, if a Txn changes only one live key and compares its mod revision, as Kubernetes does.
+  const etcdserverpb::PutRequest* update() const { return update_; }
+
  private:
   void Add(const etcdserverpb::TxnRequest& request, const TxnPath& path, size_t* position);
   void Put(std::string_view key, uint64_t value_bytes, bool keeps_value);
@@ -50,6 +57,7 @@ class NetChange {
 
   const mvcc::Store& store_;
   Puts puts_;
+  const etcdserverpb::PutRequest* update_ = nullptr;
   std::vector<mvcc::KeySpan> deleted_;  // after construction: ascending, without overlaps
 };
 

@@ -344,4 +344,11 @@ void AppendRevisionHeader(int64_t revision, std::string* out) {
   out->append(buffer, static_cast<size_t>(end - buffer));
 }
 
+std::string_view BytesField(std::string_view message, uint32_t number) {
+  for (FieldReader reader(message); reader.Next();) {
+    if (reader.field() == number && reader.is_bytes()) return reader.bytes();
+  }
+  return {};
+}
+
 }  // namespace etcdd::apply

@@ -127,6 +127,9 @@ std::optional<V2RequestView> ParseV2Request(std::string_view bytes);
 // The entry data of one that sets `path`.
 base::Bytes EncodeV2Put(uint64_t id, std::string_view path, std::string_view value);
 
+// The first bytes field with this number in any message; empty if there is none.
+std::string_view BytesField(std::string_view message, uint32_t number);
+
 // What every reply header says about this member.
 struct Identity {
   uint64_t cluster_id = 0;

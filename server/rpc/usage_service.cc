@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "mvcc/index/key_levels.h"
 #include "proto/usage.pb.h"
-#include "server/apply/quota_messages.h"
+#include "server/apply/quota_record.h"
 #include "server/member/requests/key_usage.h"
 #include "server/member/requests/quota_changes.h"
 #include "server/rpc/services.h"
@@ -164,13 +164,12 @@ void SearchUsage(const RequestTo<UsageParts>& request) {
 void SetQuota(RequestTo<UsageParts> request) {
   v1::QuotaSetRequest set;
   if (!request.Parse(&set)) return;
-  const apply::QuotaLimits limits = apply::FromMessage(set.limits());
-  absl::Status status = apply::CheckQuota(set.prefix(), limits);
+  absl::Status status = apply::CheckQuota(set.prefix(), set.limits());
   if (!status.ok()) return request.Finish(std::move(status));
   const UsageParts* const parts = request.Admit(Effect::kChange);
   if (parts == nullptr) return;
   const auth::AuthInfo who = request.who();
-  parts->quota_changes->Set(set.prefix(), limits, std::move(request).Answer(), who);
+  parts->quota_changes->Set(set, std::move(request).Answer(), who);
 }
 
 void RemoveQuota(RequestTo<UsageParts> request) {
@@ -187,14 +186,15 @@ void ListQuotas(const RequestTo<UsageParts>& request) {
   if (!request.Parse(&list)) return;
   WhenReadable(request, Effect::kRead, [request](const UsageParts* parts) {
     v1::QuotaListResponse response;
+    response.set_feature_level(parts->member->cluster().feature_level());
     for (const apply::PrefixQuota& quota : parts->member->prefix_quotas().all()) {
-      const mvcc::Usage use = parts->member->prefix_quotas().UseOf(quota);
+      const auto [history, keys, bytes] = parts->member->prefix_quotas().UseOf(quota);
       v1::QuotaStatus* status = response.add_quotas();
       status->set_prefix(quota.prefix);
-      *status->mutable_limits() = apply::ToMessage(quota.limits);
-      status->set_keys(use.keys);
-      status->set_bytes(use.bytes);
-      status->set_history_bytes(use.history_bytes);
+      *status->mutable_limits() = quota.record.limits();
+      status->set_keys(keys.use);
+      status->set_bytes(bytes.use);
+      status->set_history_bytes(history.use);
     }
     FinishWithHeader(*parts->member, request, response);
   });

@@ -48,7 +48,7 @@ Operation AsRoot(Operation operation) {
 const char* RareAnswer(const Operation& operation) {
   if (operation.error == "context deadline exceeded") return "deadline passed at the member";
   if (operation.error.ends_with("or raise the quota")) {
-    const bool for_history = operation.error.find("its history") != std::string::npos;
+    const bool for_history = operation.error.find("the history") != std::string::npos;
     return for_history ? "write refused for its prefix's history" : "write refused for its prefix";
   }
   if (operation.result != Result::kOk) return nullptr;

@@ -1,3 +1,5 @@
+#include <unistd.h>
+
 #include <cstdio>
 #include <memory>
 #include <string>
@@ -20,6 +22,8 @@ namespace {
 
 // The first quota waits for an answer of every member, or for its timeout.
 constexpr absl::Duration kQuotaTimeout = absl::Seconds(30);
+// The feature level of quotas that have no reserve for deletions.
+constexpr uint32_t kFirstQuotaLevel = 2;
 
 struct QuotaFlags {
   std::string prefix;
@@ -27,6 +31,7 @@ struct QuotaFlags {
   int64_t keys = 0;
   int64_t history_bytes = 0;
   bool warn_only = false;
+  bool yes = false;
 };
 
 template <typename Request, typename Response>
@@ -41,6 +46,10 @@ absl::StatusOr<Response> CallQuota(const Connection& connection, client::Client&
   ETCDD_RETURN_IF_ERROR(ExplainMissingService(client.Call(method, request, &response, timeout),
                                               "for quotas all members must run this release"));
   return response;
+}
+
+auto ListQuotas(const Connection& connection, client::Client& client) {
+  return CallQuota(connection, client, &v1::Quota::Stub::List, v1::QuotaListRequest());
 }
 
 std::string LimitFields(const v1::QuotaLimits& limits) {
@@ -88,6 +97,32 @@ void WarnIfExceeded(const v1::QuotaStatus& quota) {
   warn("--history-bytes", quota.history_bytes(), limits.history_bytes(), BytesCell);
 }
 
+void WarnIfNoReserves(const v1::QuotaListResponse& list) {
+  if (list.quotas().empty() || list.feature_level() > kFirstQuotaLevel) return;
+  std::fputs(
+      "Warning: at feature level 2 Kubernetes cannot finish a deletion at a limit. When all "
+      "members are upgraded and running, set any quota again to raise the level\n",
+      stderr);
+}
+
+// Announces a rise of the feature level, and asks on a terminal. Cancelled: the answer is no, and
+// no quota can be set without the rise.
+absl::StatusOr<bool> AgreeToRise(const v1::QuotaListResponse& list, bool yes) {
+  const bool is_first = list.feature_level() < kFirstQuotaLevel && list.quotas().empty();
+  if (!is_first && list.feature_level() != kFirstQuotaLevel) return false;
+  const std::string warning = absl::StrCat(
+      "Warning: this raises the cluster's feature level",
+      is_first ? "" : " from 2 to 3, if all members support it",
+      ". That cannot be undone: ", "etcd and older releases of etcdd can no longer be members");
+  if (yes || isatty(STDIN_FILENO) == 0) {
+    std::fprintf(stderr, "%s\n", warning.c_str());
+    return true;
+  }
+  if (!is_first) return AskForYes(warning + ". Answer no to set the quota at level 2", stderr);
+  if (AskForYes(warning, stderr)) return true;
+  return absl::CancelledError("nothing was changed");
+}
+
 absl::Status QuotaSet(const QuotaFlags& flags, const Connection& connection) {
   ETCDD_ASSIGN_OR_RETURN(const bool json, WantsJson(connection.Form()));
   if (flags.bytes == 0 && flags.keys == 0 && flags.history_bytes == 0) {
@@ -101,6 +136,9 @@ absl::Status QuotaSet(const QuotaFlags& flags, const Connection& connection) {
   limits.set_history_bytes(static_cast<uint64_t>(flags.history_bytes));
   limits.set_warn_only(flags.warn_only);
   ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
+  ETCDD_ASSIGN_OR_RETURN(const v1::QuotaListResponse before, ListQuotas(connection, *client));
+  ETCDD_ASSIGN_OR_RETURN(const bool rises, AgreeToRise(before, flags.yes));
+  request.set_raise_feature_level(rises);
   ETCDD_RETURN_IF_ERROR(CallQuota(connection, *client, &v1::Quota::Stub::Set, request).status());
   if (json) {
     std::printf("{%s,%s}\n", PrefixFields(flags.prefix).c_str(), LimitFields(limits).c_str());
@@ -108,12 +146,17 @@ absl::Status QuotaSet(const QuotaFlags& flags, const Connection& connection) {
     std::printf("Quota of %s set\n", PrefixCell(flags.prefix).c_str());
   }
   std::fflush(stdout);
+  if (flags.history_bytes == 0 && !flags.warn_only) {
+    std::fputs("Warning: its history has no limit and can fill the store; add --history-bytes\n",
+               stderr);
+  }
   v1::QuotaListResponse list;
   // The quota is set, whatever becomes of this.
   client->Call(&v1::Quota::Stub::List, v1::QuotaListRequest(), &list).IgnoreError();
   for (const v1::QuotaStatus& quota : list.quotas()) {
     if (quota.prefix() == flags.prefix) WarnIfExceeded(quota);
   }
+  WarnIfNoReserves(list);
   return absl::OkStatus();
 }
 
@@ -134,9 +177,7 @@ absl::Status QuotaRemove(const QuotaFlags& flags, const Connection& connection) 
 absl::Status QuotaList(const Connection& connection) {
   ETCDD_ASSIGN_OR_RETURN(const bool json, WantsJson(connection.Form()));
   ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
-  ETCDD_ASSIGN_OR_RETURN(
-      const v1::QuotaListResponse list,
-      CallQuota(connection, *client, &v1::Quota::Stub::List, v1::QuotaListRequest()));
+  ETCDD_ASSIGN_OR_RETURN(const v1::QuotaListResponse list, ListQuotas(connection, *client));
   std::vector<std::string> objects;
   std::vector<std::vector<std::string>> cells = {{"KEYS", "BYTES", "HISTORY", "MODE", "PREFIX"}};
   for (const v1::QuotaStatus& quota : list.quotas()) {
@@ -151,6 +192,7 @@ absl::Status QuotaList(const Connection& connection) {
          limits.warn_only() ? "warn" : "refuse", PrefixCell(quota.prefix())});
   }
   json ? PrintJsonList(objects) : PrintColumns(cells);
+  WarnIfNoReserves(list);
   return absl::OkStatus();
 }
 
@@ -178,6 +220,7 @@ void AddQuotaCommands(CLI::App& app, std::function<absl::Status()>& run) {
       ->check(positive)
       ->type_name("SIZE");
   set.add_flag("--warn-only", flags->warn_only, "Refuse nothing; tell in the log and in metrics");
+  set.add_flag("--yes", flags->yes, "Do not ask before the feature level rises");
   set.callback([=, &run] { run = [=] { return QuotaSet(*flags, connection); }; });
 
   quota.add_subcommand("list", "Print the quotas and their use")->callback([=, &run] {

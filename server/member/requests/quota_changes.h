@@ -5,12 +5,14 @@
 //
 // Confined to the loop.
 
-#include <set>
+#include <deque>
+#include <map>
 #include <string>
 
 #include "absl/time/time.h"
-#include "server/apply/prefix_quotas.h"
+#include "server/apply/quota_record.h"
 #include "server/base/clock.h"
+#include "server/base/condition.h"
 #include "server/base/lifetime.h"
 #include "server/base/metrics.h"
 #include "server/member/cluster/versions.h"
@@ -32,22 +34,25 @@ class QuotaChanges {
   };
   explicit QuotaChanges(const Parts& parts);
 
-  // Raises the feature level first; errors as Versions::Require and PrefixQuotas::Set.
+  // Raises the feature level first, as far as all members support it; from kQuotaFeatureLevel on
+  // only if the request asks for that. Errors as Versions::Require and PrefixQuotas::Set.
   // FailedPrecondition also while this member measures its values. Requires: CheckQuota has passed.
-  void Set(const std::string& prefix, const apply::QuotaLimits& limits, Done done,
-           const auth::AuthInfo& who);
+  void Set(const v1::QuotaSetRequest& request, Done done, const auth::AuthInfo& who);
   // Requires: the member has caught up.
   void Remove(const std::string& prefix, Done done, const auth::AuthInfo& who);
 
-  // Logs the prefixes that have reached a limit, or have left it, every few seconds.
+  // Logs the prefixes that have reached a limit, or have left it.
   void OnTick();
+  // A few of the quotas that are at a limit, or have just refused a write, as OnTick last saw them.
+  void Report(base::Conditions* conditions) const;
 
  private:
   void AddMetrics();
 
   const Parts parts_;
   absl::Duration next_look_;
-  std::set<std::string> at_limit_;  // as last logged
+  std::map<std::string, absl::Duration> at_limit_;  // as logged, and when each was last seen so
+  std::deque<std::string> details_;                 // those that refuse come first
   base::Lifetime lifetime_;
 };
 

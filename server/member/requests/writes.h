@@ -71,9 +71,9 @@ class Writes {
 
   // OK also where it cannot be told cheaply.
   bool CanJudgeByQuotas() const;
-  absl::Status JudgeByQuotas(const apply::PutView& put, apply::PrefixQuotas::Count count) const;
+  absl::Status JudgeByQuotas(const apply::PutView& put, const auth::AuthInfo* caller) const;
   absl::Status JudgeByQuotas(const etcdserverpb::TxnRequest& request,
-                             apply::PrefixQuotas::Count count) const;
+                             const auth::AuthInfo* caller) const;
 
   ProposalId ProposePut(const apply::PutView& put, std::string_view body, Done done,
                         const auth::AuthInfo& who);

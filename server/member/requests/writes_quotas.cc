@@ -17,8 +17,6 @@
 namespace etcdd::server {
 namespace {
 
-using Count = apply::PrefixQuotas::Count;
-
 // Compares over more keys are left to apply.
 constexpr int64_t kComparedKeysForQuotaMax = 256;
 
@@ -26,13 +24,13 @@ constexpr int64_t kComparedKeysForQuotaMax = 256;
 
 ProposalId Writes::Put(const apply::PutView& put, std::string_view body, Done done,
                        const auth::AuthInfo& who) {
-  if (JudgeByQuotas(put, Count::kNothing).ok()) return ProposePut(put, body, std::move(done), who);
+  if (JudgeByQuotas(put, nullptr).ok()) return ProposePut(put, body, std::move(done), who);
   parts_.member->LinearizableRead([this, body = std::string(body), who,
                                    done = std::move(done)](absl::Status status) mutable {
     if (!status.ok()) return done(std::move(status), {});
     const apply::PutView held = apply::ParsePut(body).value_or(apply::PutView());
     status = DenialOr(absl::OkStatus(), who, [&](const auto& access) { return access.Put(held); });
-    if (status.ok()) status = JudgeByQuotas(held, Count::kRefusal);
+    if (status.ok()) status = JudgeByQuotas(held, &who);
     if (!status.ok()) return done(std::move(status), {});
     ProposePut(held, body, std::move(done), who);
   });
@@ -41,14 +39,14 @@ ProposalId Writes::Put(const apply::PutView& put, std::string_view body, Done do
 
 ProposalId Writes::Txn(const etcdserverpb::TxnRequest& request, std::string_view body, Done done,
                        const auth::AuthInfo& who) {
-  if (JudgeByQuotas(request, Count::kNothing).ok()) {
+  if (JudgeByQuotas(request, nullptr).ok()) {
     return CheckReply({request, apply::RequestKind::kTxn, body, who}, std::move(done));
   }
   parts_.member->LinearizableRead([this, held = request, body = std::string(body), who,
                                    done = std::move(done)](absl::Status status) mutable {
     if (!status.ok()) return done(std::move(status), {});
     status = DenialOr(absl::OkStatus(), who, [&](const auto& access) { return access.Txn(held); });
-    if (status.ok()) status = JudgeByQuotas(held, Count::kRefusal);
+    if (status.ok()) status = JudgeByQuotas(held, &who);
     if (!status.ok()) return done(std::move(status), {});
     CheckReply({held, apply::RequestKind::kTxn, body, who}, std::move(done));
   });
@@ -60,12 +58,13 @@ bool Writes::CanJudgeByQuotas() const {
          parts_.store->knows_sizes();
 }
 
-absl::Status Writes::JudgeByQuotas(const apply::PutView& put, Count count) const {
+absl::Status Writes::JudgeByQuotas(const apply::PutView& put, const auth::AuthInfo* caller) const {
   if (!CanJudgeByQuotas() || !parts_.quotas->Limits(put.key)) return absl::OkStatus();
-  return parts_.quotas->Check(apply::NetChange(*parts_.store, put), count);
+  return parts_.quotas->Check(apply::NetChange(*parts_.store, put), caller);
 }
 
-absl::Status Writes::JudgeByQuotas(const etcdserverpb::TxnRequest& request, Count count) const {
+absl::Status Writes::JudgeByQuotas(const etcdserverpb::TxnRequest& request,
+                                   const auth::AuthInfo* caller) const {
   const auto is_limited = [this](std::string_view key) { return parts_.quotas->Limits(key); };
   if (!CanJudgeByQuotas() || !apply::PutsAny(request, is_limited)) return absl::OkStatus();
   const mvcc::ReadTxn txn = parts_.store->NewReadTxn();
@@ -73,7 +72,7 @@ absl::Status Writes::JudgeByQuotas(const etcdserverpb::TxnRequest& request, Coun
   mvcc::ReadBudget budget = mvcc::ReadBudget::OfOneTurn();
   const absl::StatusOr<apply::TxnPath> path = apply::DecidePath(request, txn.Within(&budget));
   if (!path.ok() || budget.lack() != mvcc::ReadBudget::Lack::kNothing) return absl::OkStatus();
-  return parts_.quotas->Check(apply::NetChange(*parts_.store, request, *path), count);
+  return parts_.quotas->Check(apply::NetChange(*parts_.store, request, *path), caller);
 }
 
 }  // namespace etcdd::server

@@ -80,7 +80,7 @@ class ReplicatedState {
   apply::AlarmStore alarms_;
   lease::Lessor lessor_;
   auth::AuthStore auth_;
-  apply::PrefixQuotas prefix_quotas_;
+  apply::PrefixQuotas prefix_quotas_{&cluster_, &auth_};
   std::unique_ptr<mvcc::Store> store_;
 };
 

@@ -61,7 +61,7 @@ class BackupTest(case.ClusterTest):
         """Runs etcddutl; returns what it printed, with what it said on stderr behind it."""
         ended = subprocess.run([utl_binary(), *arguments], stdout=subprocess.PIPE,
                                stderr=subprocess.PIPE, encoding="utf-8", check=False,
-                               timeout=member.PATIENCE_SECONDS)
+                               stdin=subprocess.DEVNULL, timeout=member.PATIENCE_SECONDS)
         self.assertEqual(ended.returncode, code, f"{arguments}\n{ended.stdout}{ended.stderr}")
         return ended.stdout + (ended.stderr if code else "")
 

@@ -11,7 +11,7 @@ from backup_case import BackupTest, utl_binary
 from member import PATIENCE_SECONDS
 from mixed_case import MixedCase
 
-LEVEL_2 = "1000.2.0+etcdd-feature-level"
+LEVEL_3 = "1000.3.0+etcdd-feature-level"
 SHORT_LOG = ("--snapshot-count", "20", "--snapshot-catchup-entries", "5")
 ANY_CHANGE = "--strict-reconfig-check=false"
 
@@ -23,11 +23,11 @@ def peer_url(m):
 class FeatureLevelCase(MixedCase, BackupTest):
 
     def require(self, through):
-        """Sets a quota, which needs level 2. Returns the refusal, or the empty text."""
+        """Sets a quota, which raises the level to 3. Returns the refusal, or the empty text."""
         ended = subprocess.run(
             [utl_binary(), "quota", "set", "/limited/", "--keys", "1", "--endpoints",
              through.endpoint], capture_output=True, text=True, timeout=PATIENCE_SECONDS,
-            check=False)
+            stdin=subprocess.DEVNULL, check=False)
         return f"exit {ended.returncode}: {ended.stderr}" if ended.returncode else ""
 
     def rise(self, through):
@@ -40,7 +40,7 @@ class FeatureLevelCase(MixedCase, BackupTest):
 
     def has_risen(self, m):
         with urllib.request.urlopen(f"{peer_url(m)}/version", timeout=20) as reply:
-            return json.load(reply)["etcdcluster"] == LEVEL_2
+            return json.load(reply)["etcdcluster"] == LEVEL_3
 
     def assert_refused(self, m, sentence):
         self.assertNotEqual(m.run_to_end(), 0)

@@ -2,10 +2,14 @@
 
 import collections
 import json
+import os
+import pty
+import subprocess
 
 import api
-from backup_case import BackupTest
+from backup_case import BackupTest, utl_binary
 from case import ProcessesTest
+from member import PATIENCE_SECONDS
 
 v1 = api.package("etcdd.v1")
 
@@ -18,6 +22,13 @@ def call(client, method, **fields):
         response_deserializer=getattr(v1, name + "Response").FromString)
     return stub(getattr(v1, name + "Request")(**fields), timeout=client.timeout_seconds,
                 metadata=client.metadata)
+
+
+def update(client, key, value):
+    """As Kubernetes creates and updates an object."""
+    revision = sum(kv.mod_revision for kv in client.get(key).kvs)
+    return client.txn([{"request_put": {"key": key, "value": value}}],
+                      compare=[{"key": key, "target": "MOD", "mod_revision": revision}])
 
 
 def counted(client, prefix, compacted=0):
@@ -41,6 +52,22 @@ class UsageCase(BackupTest, ProcessesTest):
 
     def ask(self, of, *arguments, code=0):
         return self.utl(*arguments, "--endpoints", of.endpoint, code=code)
+
+    def set_quota(self, of, *arguments, answer=None, code=0):
+        """What `quota set` says on stderr. With an `answer` it runs on a terminal."""
+        keyboard, terminal = pty.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        os.write(keyboard, f"{answer}\n".encode())
+        ended = subprocess.run(
+            [utl_binary(), "quota", "set", *arguments, "--endpoints", of.endpoint],
+            stdin=subprocess.DEVNULL if answer is None else terminal, capture_output=True,
+            text=True, timeout=PATIENCE_SECONDS, check=False)
+        self.assertEqual(ended.returncode, code, ended.stderr)
+        return ended.stderr
+
+    def level(self, of):
+        return call(self.client(of), "Quota/List").feature_level
 
     def du(self, of, *arguments):
         return json.loads(self.ask(of, "du", "-w", "json", *arguments))

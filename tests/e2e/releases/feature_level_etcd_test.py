@@ -13,7 +13,7 @@ class EtcdTest(FeatureLevelCase):
         self.etcd = kind_of(self.release, verifies=False)
 
     def lagging_member(self, *flags):
-        """A leader at level 2, and a member of etcd that has missed the rise."""
+        """A leader at level 3, and a member of etcd that has missed the rise."""
         cluster = self.started(1, ANY_CHANGE, *flags)
         leader = cluster.members[0]
         behind = self.stopped_learner(cluster, self.etcd)
@@ -26,13 +26,13 @@ class EtcdTest(FeatureLevelCase):
     def test_a_lagging_member_stops_at_the_entry(self):
         _, behind = self.lagging_member()
         self.assert_refused(behind, "server version is lower than determined cluster version")
-        self.assertIn("1000.2", behind.log_text())
+        self.assertIn("1000.3", behind.log_text())
 
     def test_a_lagging_member_gets_no_database(self):
         leader, behind = self.lagging_member(*SHORT_LOG)
         self.cut_log(leader)
         behind.launch()
-        self.until_logged(leader, "the cluster uses feature level 2, and the member runs etcd")
+        self.until_logged(leader, "the cluster uses feature level 3, and the member runs etcd")
         self.assertNotIn("applied snapshot", behind.messages())
 
     def test_it_cannot_join(self):

@@ -7,9 +7,9 @@ import member
 import released
 from feature_level_case import ANY_CHANGE, SHORT_LOG, FeatureLevelCase
 
-AT_THE_ENTRY = "cluster 1000.2.0+etcdd-feature-level); run a newer etcdd"
-AT_THE_STORAGE = 'has the format \\"etcdd-backend-3\\", which this version does not know'
-AT_THE_IMAGE = "the backend image has format version 3, this version of etcdd knows 1"
+AT_THE_ENTRY = "cluster 1000.3.0+etcdd-feature-level); run a newer etcdd"
+AT_THE_STORAGE = 'has the format \\"etcdd-backend-4\\", which this version does not know'
+AT_THE_IMAGE = "the backend image has format version 4, this version of etcdd knows 1"
 
 
 class OlderEtcddTest(FeatureLevelCase):
@@ -61,7 +61,7 @@ class OlderEtcddTest(FeatureLevelCase):
         self.assertTrue(self.has_risen(joiner.start()))
 
     def lagging_member(self, *flags):
-        """A leader at level 2, and a member that has missed the rise and has the old program."""
+        """A leader at level 3, and a member that has missed the rise and has the old program."""
         cluster = self.started(1, ANY_CHANGE, *flags)
         leader = cluster.members[0]
         behind = self.stopped_learner(cluster, self.old_kind)

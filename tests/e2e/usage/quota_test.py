@@ -1,13 +1,11 @@
 """`etcddutl quota`, and what clients notice of it (docs/usage.md)."""
 
-import subprocess
 import unittest
 
 import grpc
 
 import api
 import logins
-from backup_case import utl_binary
 from http_pages import fetch
 from usage_case import UsageCase, call
 
@@ -65,13 +63,51 @@ class QuotaTest(UsageCase):
             self.ask(m, "quota", "set", "/a/", "--bytes", size)
             self.assertIn(f"0 B of {size} ", self.ask(m, "quota", "list"))
         self.client(m).put(b"/a/1", b"123456")
+        limited = "/a/", "--history-bytes", "1MB", "--bytes"
+        self.assertEqual(self.set_quota(m, *limited, "10"), "")
+        self.assertIn("/a/ is above --bytes already: 10 B of 9 B", self.set_quota(m, *limited, "9"))
+        for flag in "--bytes", "--keys":
+            self.assertIn("history has no limit", self.set_quota(m, "/a/", flag, "10"))
 
-        def warnings(size):
-            return subprocess.run(
-                [utl_binary(), "quota", "set", "/a/", "--bytes", size, "--endpoints", m.endpoint],
-                capture_output=True, text=True, check=True).stderr
-        self.assertEqual(warnings("10"), "")
-        self.assertIn("/a/ is above --bytes already: 10 B of 9 B", warnings("9"))
+    def test_a_rise_of_the_feature_level_is_announced_and_asked_for_on_a_terminal(self):
+        trial = "/a/", "--keys", "1", "--warn-only"
+        for flags, answer in ((), None), ((), "yes"), (("--yes",), "no"):
+            m = self.member().start()
+            self.assertIn("nothing was changed", self.set_quota(m, *trial, answer="no", code=1))
+            self.assertEqual((self.level(m), self.quotas(m)), (0, []))
+            self.assertIn("raises the cluster's feature level",
+                          self.set_quota(m, *trial, *flags, answer=answer))
+            self.assertEqual(self.level(m), 3)
+        self.ask(m, "quota", "remove", "/a/")
+        self.assertEqual(self.set_quota(m, *trial, answer="no"), "")
+
+    def test_a_refusal_below_the_limit_is_logged(self):
+        m = self.member().start()
+        self.set_quota(m, "/a/", "--bytes", "100")
+        self.assert_code(EXHAUSTED, "quota", self.client(m).put, b"/a/1", b"v" * 100)
+        m.wait_for_log("a prefix has reached its quota")
+
+    def test_an_error_shows_sizes_only_to_who_may_read_the_whole_prefix(self):
+        m = self.member("--bcrypt-cost", "4").start()
+        client = self.client(m)
+        self.set_quota(m, "al", "--history-bytes", "99999")
+        for _ in range(2):
+            client.put(b"alfred", b"v" * 777)
+        logins.turn_on(client, "alice")
+        alice = self.client(m, metadata=logins.log_in(client, "alice"))
+        root = "--user", "root:" + logins.PASSWORD
+        writes = (lambda: alice.put(b"alice", b""),
+                  lambda: alice.txn([{"request_put": {"key": b"alice"}}]),
+                  lambda: alice.Lock(api.LockRequest(name=b"alice"), timeout=20,
+                                     metadata=alice.metadata))
+        for flag in "--history-bytes", "--keys", "--bytes":
+            self.set_quota(m, "al", flag, "1", *root)
+            for write in writes:
+                with self.assertRaises(grpc.RpcError) as refused:
+                    write()
+                self.assertRegex(refused.exception.details(), r'^\D*"al" exceeded\D*$')
+        self.set_quota(m, "alice", "--bytes", "1", *root)
+        self.assert_code(EXHAUSTED, "holds 0 bytes, the request adds 5", writes[0])
 
     def test_mistakes(self):
         self.assertIn("needs --bytes", self.utl("quota", "set", "/a/", code=128))

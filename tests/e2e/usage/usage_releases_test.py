@@ -3,9 +3,12 @@
 import os
 import unittest
 
+import grpc
+
+import api
 import member
 import released
-from usage_case import UsageCase
+from usage_case import UsageCase, call, update
 
 # With so little memory a small store has a stored index already.
 SMALL = ("--memory-limit-bytes", str(256 << 20))
@@ -67,7 +70,7 @@ class UsageReleasesTest(UsageCase):
         self.assertEqual(old.terminate(), 0)
         old.program = self.old
         self.assertNotEqual(old.run_to_end(), 0)
-        self.assertIn("etcdd-backend-3", old.log_text())
+        self.assertIn("etcdd-backend-4", old.log_text())
 
     def test_no_quota_beside_etcd(self):
         cluster = self.started(1, "--strict-reconfig-check=false", kind=member.StockEtcd)
@@ -81,6 +84,68 @@ class UsageReleasesTest(UsageCase):
                       self.ask(ours, "quota", "set", "/a/", "--keys", "1", code=1))
         self.put_somewhere([etcd], b"/a/1", b"")
         self.assertEqual(self.du(ours, "/a/")[0]["keys"], 1)
+
+
+class ReserveUpgradeTest(UsageCase):
+    """d82ae20 has quotas, but no reserves for deletions."""
+
+    def restart(self, cluster, m, program):
+        """After a kill it applies its log again."""
+        m.kill()
+        m.program = program
+        m.start()
+        self.clients[m].reconnect()
+        self.put_somewhere([m], b"other", b"")
+        self.leader_of(cluster)
+
+    def assert_alike(self, cluster):
+        self.same_hashes(cluster.members)
+        # This hash covers the records of quotas.
+        self.until("the same state", lambda: len({
+            self.clients[m].Hash(api.message("HashRequest")(), timeout=20).hash
+            for m in cluster.members}) == 1)
+
+    def assert_old_rules(self, cluster):
+        for m in cluster.members:
+            client = self.clients[m]
+            self.assert_code(grpc.StatusCode.RESOURCE_EXHAUSTED, "quota",
+                             update, client, b"/a/k", b"v" * 180)
+            for size in range(40):
+                revision = update(client, b"/h/k", b"v" * 10 * size).header.revision
+            client.compact(revision - 15)
+        self.assertEqual(len({self.quotas(m)[1]["history_bytes"] for m in cluster.members}), 1)
+        self.assert_alike(cluster)
+
+    def test_the_old_rules_hold_until_a_quota_is_set_after_the_upgrade(self):
+        old, new = released.program("d82ae20"), member.etcdd_binary()
+        cluster = self.started(3, places=[{}, {"program": old}, {"program": old}])
+        first, second, third = cluster.members
+        self.put_somewhere([first], b"/a/k", b"v" * 100)
+        full = "/a/", "--bytes", "50"
+        self.assertIn("at feature level 2", self.set_quota(first, *full))
+        self.assertNotIn("raises", self.set_quota(second, "/h/", "--history-bytes", "50kB"))
+        self.assertIn("at feature level 2", self.set_quota(first, *full))
+        self.assert_old_rules(cluster)
+
+        for m in second, third:
+            self.restart(cluster, m, new)
+        self.assertIn("Answer no", self.set_quota(first, *full, answer="no"))
+        call(self.clients[first], "Quota/Set", prefix=b"/a/", limits={"bytes": 50})
+        self.assert_old_rules(cluster)
+        self.restart(cluster, third, old)
+        self.assert_old_rules(cluster)
+
+        self.restart(cluster, third, new)
+        self.until("the rise", lambda: "from 2 to 3" in self.set_quota(
+            second, "/z/", "--keys", "1") and self.level(second) == 3)
+        for size, m in enumerate(cluster.members, 180):
+            self.assertTrue(update(self.clients[m], b"/a/k", b"v" * size).succeeded)
+        self.restart(cluster, first, new)
+        self.assert_alike(cluster)
+        third.kill()
+        third.program = old
+        self.assertNotEqual(third.run_to_end(), 0)
+        self.assertRegex(third.log_text(), r"etcdd-backend-4|1000\.3\.0\+.*run a newer etcdd")
 
 
 if __name__ == "__main__":

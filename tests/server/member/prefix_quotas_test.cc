@@ -4,11 +4,14 @@
 #include <deque>
 #include <map>
 #include <string>
+#include <tuple>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "server/base/coding.h"
 #include "server/base/threads/pausable_work.h"
 #include "server/member/requests/key_usage.h"
 #include "server/member/requests/quota_changes.h"
@@ -20,7 +23,9 @@ namespace {
 
 using apply::RequestKind;
 using etcdserverpb::TxnRequest;
+using ::testing::ElementsAre;
 using ::testing::HasSubstr;
+using ::testing::IsEmpty;
 using ::testing::Not;
 
 void AddPut(TxnRequest* txn, const std::string& key, size_t bytes, bool keeps_value = false) {
@@ -34,6 +39,32 @@ void AddDelete(TxnRequest* txn, const std::string& key, const std::string& end =
   auto* range = txn->add_success()->mutable_request_delete_range();
   range->set_key(key);
   range->set_range_end(end);
+}
+
+struct Limits {
+  uint64_t bytes = 0;
+  uint64_t keys = 0;
+  uint64_t history_bytes = 0;
+  bool warn_only = false;
+};
+
+// Values as Kubernetes stores them, with so many bytes of content.
+std::string Live(size_t bytes) { return R"({"spec":")" + std::string(bytes, 'x') + R"("})"; }
+std::string Terminating(size_t bytes) {
+  return R"({"metadata":{"deletionTimestamp":"2026-01-01T00:00:00Z"},)" + Live(bytes).substr(1);
+}
+std::string Encrypted(size_t bytes) { return "k8s:enc:aescbc:v1:k:" + std::string(bytes, 'x'); }
+std::string Protobuf(size_t bytes, uint32_t time_field) {
+  std::string metadata;
+  base::AppendVarintField(7, 1, &metadata);
+  base::AppendBytesField(time_field, "\x08\x01", &metadata);
+  std::string object;
+  base::AppendBytesField(1, metadata, &object);
+  base::AppendBytesField(2, std::string(bytes, 'x'), &object);
+  std::string value("k8s\0", 4);
+  base::AppendBytesField(1, "\n\x02v1", &value);
+  base::AppendBytesField(2, object, &value);
+  return value;
 }
 
 class PrefixQuotasTest : public ::testing::Test {
@@ -50,10 +81,53 @@ class PrefixQuotasTest : public ::testing::Test {
     member_.Run();
     return answer;
   }
-  absl::Status Set(const std::string& prefix, const apply::QuotaLimits& limits) {
+  absl::Status Set(const std::string& prefix, const Limits& limits, bool raises = false) {
+    v1::QuotaSetRequest set;
+    set.set_prefix(prefix);
+    set.mutable_limits()->set_bytes(limits.bytes);
+    set.mutable_limits()->set_keys(limits.keys);
+    set.mutable_limits()->set_history_bytes(limits.history_bytes);
+    set.mutable_limits()->set_warn_only(limits.warn_only);
+    set.set_raise_feature_level(raises);
     return Answer([&](Done done) {
-      member_.server->quota_changes().Set(prefix, limits, std::move(done), auth::kNobody);
+      member_.server->quota_changes().Set(set, std::move(done), auth::kNobody);
     });
+  }
+  TxnRequest UpdateOf(const std::string& key, const std::string& value) {
+    TxnRequest txn;
+    AddPut(&txn, key, 0);
+    txn.mutable_success(0)->mutable_request_put()->set_value(value);
+    etcdserverpb::Compare& compare = *txn.add_compare();
+    compare.set_key(key);
+    compare.set_target(etcdserverpb::Compare::MOD);
+    compare.set_mod_revision(mod_revisions_[key]);
+    return txn;
+  }
+  // As Kubernetes creates and updates. False: a quota refuses it.
+  bool Write(const std::string& key, const std::string& value) {
+    const int64_t before = revision();
+    const absl::Status status = member_.Txn(UpdateOf(key, value)).status;
+    EXPECT_EQ(revision(), apply::IsOverQuota(status) ? before : before + 1) << status;
+    if (status.ok()) mod_revisions_[key] = revision();
+    return status.ok();
+  }
+  // How many of the keys /a/0, /a/1 ... take the value.
+  int WriteAll(int keys, const std::string& value) {
+    int written = 0;
+    for (int i = 0; i < keys; ++i) written += Write(absl::StrCat("/a/", i), value) ? 1 : 0;
+    return written;
+  }
+  uint64_t Ledger() const {
+    const apply::PrefixQuotas& quotas = member_.server->prefix_quotas();
+    return quotas.UseOf(quotas.all()[0])[apply::QuotaUse::kHistoryBytes].use;
+  }
+  std::vector<std::string> ReportAfter(absl::Duration wait) {
+    member_.clock.Advance(wait);
+    base::Conditions conditions;
+    member_.server->quota_changes().Report(&conditions);
+    std::vector<std::string> details;
+    for (const base::Condition& condition : conditions) details.push_back(condition.detail);
+    return details;
   }
   absl::Status Remove(const std::string& prefix) {
     return Answer([&](Done done) {
@@ -80,13 +154,14 @@ class PrefixQuotasTest : public ::testing::Test {
   }
 
   MemberFixture member_;
+  std::map<std::string, int64_t> mod_revisions_;
 };
 
 TEST_F(PrefixQuotasTest, OnlyTheFirstQuotaRaisesTheLevel) {
   EXPECT_TRUE(absl::IsNotFound(Remove("/a/")));
   EXPECT_EQ(member_.server->cluster().feature_level(), 0U);
   EXPECT_TRUE(Set("/a/", {.keys = 1}).ok());
-  EXPECT_EQ(member_.server->cluster().feature_level(), apply::kQuotaFeatureLevel);
+  EXPECT_EQ(member_.server->cluster().feature_level(), apply::kReserveFeatureLevel);
   EXPECT_TRUE(absl::IsNotFound(Remove("/a")));
   EXPECT_TRUE(Remove("/a/").ok());
   EXPECT_THAT(member_.registry->TextPage(), Not(HasSubstr("/a/")));
@@ -148,7 +223,7 @@ TEST_F(PrefixQuotasTest, WritesBehindASweepAreJudgedAsIfItHadEnded) {
   }
   member_.Run();
   EXPECT_EQ(refused, (std::vector{true, false, false, true}));
-  EXPECT_EQ(member_.server->prefix_quotas().all()[1].history.at(0).bytes, 100u);
+  EXPECT_EQ(member_.server->prefix_quotas().all()[1].record.history(0).bytes(), 100u);
 }
 
 TEST_F(PrefixQuotasTest, OnlyTheBranchThatIsTakenCounts) {
@@ -166,7 +241,7 @@ TEST_F(PrefixQuotasTest, OnlyTheBranchThatIsTakenCounts) {
 TEST_F(PrefixQuotasTest, ATxnIsRefusedExactlyIfItsEndGrowsBeyondALimit) {
   struct Limited {
     std::string prefix;
-    apply::QuotaLimits limits;
+    Limits limits;
   };
   const std::vector<Limited> quotas = {{"", {.keys = 9}},
                                        {"a", {.bytes = 60}},
@@ -243,6 +318,166 @@ TEST_F(PrefixQuotasTest, DeletionsAndEndsOfLeasesMakeHistoryToo) {
   EXPECT_TRUE(apply::IsOverQuota(Put("/a/3", 0)));
   ASSERT_TRUE(member_.Compact(revision()).ok());
   EXPECT_TRUE(Put("/a/3", 0).ok());
+}
+
+TEST_F(PrefixQuotasTest, AllObjectsCanBeDeletedFarAboveAllLimits) {
+  const std::vector<std::vector<std::string>> kinds = {
+      {Live(1000), Terminating(1000), Terminating(1700), Terminating(1700), Terminating(1680)},
+      {Protobuf(1000, 8), Protobuf(1010, 9), Protobuf(1700, 9), Protobuf(1700, 9)},
+      {Encrypted(1000), Encrypted(1000), Encrypted(1400), Encrypted(1380)}};
+  for (const std::vector<std::string>& steps : kinds) {
+    ASSERT_TRUE(Set("/a/", {.history_bytes = 1 << 30}).ok());
+    ASSERT_EQ(WriteAll(300, steps[0]) + WriteAll(300, steps[0]), 600);
+    ASSERT_TRUE(Set("/a/", {.bytes = 10, .keys = 1, .history_bytes = 10}).ok());
+    ASSERT_TRUE(Set("/", {.bytes = 20}).ok());
+    for (size_t step = 1; step < steps.size(); ++step) EXPECT_EQ(WriteAll(300, steps[step]), 300);
+    EXPECT_FALSE(Write("/a/new", steps[1]));
+    TxnRequest deletion;
+    AddDelete(&deletion, "/a/", "/a0");
+    ASSERT_TRUE(member_.Txn(deletion).ok() && Remove("/").ok());
+    mod_revisions_.clear();
+  }
+}
+
+TEST_F(PrefixQuotasTest, AKeyGrowsOnlyByWhatItsKindAllowsAndLeavesTheRestToOthers) {
+  ASSERT_EQ(WriteAll(3, Live(0)), 3);
+  ASSERT_TRUE(Set("/a/", {.bytes = 1}).ok());
+  EXPECT_TRUE(Write("/a/0", Live(500)));
+  Restart();
+  EXPECT_TRUE(Write("/a/0", Live(512)));
+  EXPECT_FALSE(Write("/a/0", Live(513)));
+  EXPECT_FALSE(Write("/a/0", Protobuf(600, 8)));
+  EXPECT_TRUE(Write("/a/0", Protobuf(8000, 9)));
+  EXPECT_FALSE(Write("/a/0", Terminating(8200)));
+  EXPECT_TRUE(Write("/a/1", Encrypted(2000)));
+  EXPECT_FALSE(Write("/a/1", Encrypted(2100)));
+  EXPECT_TRUE(Write("/a/2", Live(512)));
+}
+
+TEST_F(PrefixQuotasTest, OnlyAGuardedUpdateOfOneKeyUsesTheReserve) {
+  ASSERT_EQ(WriteAll(2, Live(0)), 2);
+  ASSERT_TRUE(Set("/a/", {.bytes = 1}).ok());
+  EXPECT_TRUE(apply::IsOverQuota(member_.Put("/a/0", Terminating(0)).status));
+  std::vector<TxnRequest> others(5, UpdateOf("/a/0", Terminating(0)));
+  AddPut(&others[0], "/a/new", 1);
+  others[1].mutable_success(0)->mutable_request_put()->set_key("/a/1");
+  others[2].mutable_compare(0)->set_result(etcdserverpb::Compare::GREATER);
+  others[2].mutable_compare(0)->set_mod_revision(1);
+  others[3].mutable_compare(0)->set_mod_revision(99);
+  others[3].mutable_failure()->Swap(others[3].mutable_success());
+  AddDelete(&others[4], "/a/1");
+  for (const TxnRequest& txn : others) EXPECT_TRUE(apply::IsOverQuota(Apply(txn)));
+  EXPECT_TRUE(Apply(UpdateOf("/a/0", Terminating(0))).ok());
+}
+
+TEST_F(PrefixQuotasTest, AllKeysTogetherGrowByAStatedAmountAcrossCompactionsAndRestarts) {
+  ASSERT_EQ(WriteAll(100, Live(1000)), 100);
+  const uint64_t held = Use("/a/").bytes;
+  ASSERT_TRUE(Set("/a/", {.bytes = held}).ok());
+  size_t bytes = 1000;
+  for (const auto& [value, shares] : {std::pair{&Live, 1U}, {&Encrypted, 2U}, {&Terminating, 4U}}) {
+    for (int round = 0; round < 4; ++round) {
+      WriteAll(100, value(bytes + 300 * static_cast<size_t>(round + 1)));
+      member_.Compact(revision());
+      Restart();
+    }
+    const uint64_t most = held + shares * (held / 4 + (16 << 10));
+    EXPECT_LE(Use("/a/").bytes, most);
+    EXPECT_GT(Use("/a/").bytes, most - 1000);
+    bytes += 500;
+  }
+}
+
+TEST_F(PrefixQuotasTest, TheKeyThatHasFilledTheHistoryCanBeDeleted) {
+  for (const auto& [busy, marked, more] :
+       {std::tuple{Live(100), Terminating(100), 4}, {Encrypted(100), Encrypted(116), 8}}) {
+    ASSERT_TRUE(Set("/a/", {.history_bytes = 10'000}).ok());
+    while (Ledger() < 10'000) ASSERT_TRUE(Write("/a/0", busy));
+    int passed = 0;
+    while (passed < 100 && Write("/a/0", busy)) ++passed;
+    EXPECT_EQ(passed, more);
+    Restart();
+    EXPECT_FALSE(Write("/a/0", busy));
+    EXPECT_TRUE(Write("/a/0", marked) && Write("/a/0", marked + "status"));
+    ASSERT_TRUE(member_.Compact(revision()).ok());  // the next round gets a new reserve
+  }
+}
+
+TEST_F(PrefixQuotasTest, AllKeysTogetherAddAStatedAmountOfHistory) {
+  ASSERT_TRUE(Set("/a/", {.history_bytes = 1}).ok());
+  ASSERT_EQ(WriteAll(20, Live(50'000)) + WriteAll(1, Live(50'000)), 21);
+  const uint64_t most = Ledger() + 2 * Use("/a/").bytes + (128 << 10);
+  for (size_t round = 1; round < 8; ++round) WriteAll(20, Live(50'000 - round));
+  EXPECT_LE(Ledger(), most);
+  EXPECT_GT(Ledger(), most - 51'000);
+  EXPECT_EQ(WriteAll(20, Terminating(50'000)), 20);
+}
+
+TEST_F(PrefixQuotasTest, AtLevel2TheOldRulesHoldUntilARequestAsksForTheRise) {
+  ASSERT_TRUE(
+      Answer([&](Done done) { member_.server->versions().Require(2, std::move(done)); }).ok());
+  ASSERT_TRUE(Set("/a/", {.history_bytes = 1 << 20}).ok());
+  for (int i = 0; i < 10; ++i) ASSERT_TRUE(Write("/a/0", Live(100)));
+  EXPECT_EQ(member_.server->prefix_quotas().all()[0].record.history_size(), 1);
+  ASSERT_TRUE(Set("/a/", {.bytes = 1}).ok());
+  EXPECT_TRUE(apply::IsOverQuota(Apply(UpdateOf("/a/0", Terminating(100)))));
+  ASSERT_TRUE(Set("/b/", {.keys = 1}, /*raises=*/true).ok());
+  EXPECT_TRUE(Write("/a/0", Terminating(101)));
+  const int64_t last = revision();
+  Restart();
+  EXPECT_EQ(revision(), last);
+}
+
+TEST_F(PrefixQuotasTest, TheLedgerCountsAtMostASixteenthTooMuchWhateverTheLimit) {
+  for (const uint64_t limit : {uint64_t{1} << 40, uint64_t{1}}) {
+    for (int i = 0; i < 1500; ++i) {
+      ASSERT_TRUE(
+          Put(absl::StrCat("/a/", i), member_.random->Uniform(i % 100 == 0 ? 9000 : 90)).ok());
+    }
+    ASSERT_TRUE(Set("/a/", {.history_bytes = limit}).ok());
+    for (int i = 0; i < 1500; ++i) ASSERT_TRUE(member_.Delete(absl::StrCat("/a/", i)).ok());
+    EXPECT_LT(member_.server->prefix_quotas().all()[0].record.history_size(), 200);
+    for (int64_t kept = 1400; kept > 0; kept = kept * 3 / 4) {
+      ASSERT_TRUE(member_.Compact(revision() - kept, /*physical=*/true).ok());
+      const uint64_t exact = Use("/a/").history_bytes;
+      EXPECT_GE(Ledger(), exact);
+      EXPECT_LE(Ledger(), exact + exact / 16);
+    }
+    ASSERT_TRUE(member_.Compact(revision(), /*physical=*/true).ok() && Remove("/a/").ok());
+  }
+}
+
+TEST_F(PrefixQuotasTest, ARefusalBelowTheLimitIsReportedUntilItsCauseIsGone) {
+  const absl::Duration soon = absl::Milliseconds(1200);
+  ASSERT_TRUE(Set("/a/", {.bytes = 100}).ok());
+  ASSERT_TRUE(Put("/a/1", 46).ok() && Put("/a/2", 6).ok());
+  EXPECT_THAT(ReportAfter(soon), IsEmpty());
+  const auto refuse = [&] {
+    EXPECT_FALSE(Put("/a/3", 900).ok());
+    return ReportAfter(2 * soon);
+  };
+  EXPECT_THAT(refuse(),
+              ElementsAre("The quota of prefix \"/a/\" refuses writes: it uses 60 of 100 bytes."));
+  EXPECT_THAT(ReportAfter(absl::Seconds(4)), IsEmpty());
+  EXPECT_THAT(refuse(), Not(IsEmpty()));
+  ASSERT_TRUE(member_.Delete("/a/2").ok());
+  EXPECT_THAT(ReportAfter(soon), IsEmpty());
+  EXPECT_THAT(refuse(), Not(IsEmpty()));
+  ASSERT_TRUE(Set("/a/", {.bytes = 200}).ok());
+  EXPECT_THAT(ReportAfter(soon), IsEmpty());
+}
+
+TEST_F(PrefixQuotasTest, OfManyFullQuotasAFewAreReportedAndThoseThatRefuseFirst) {
+  ASSERT_TRUE(Put("abcde", 0).ok());
+  for (const char* prefix : {"", "a", "ab", "abcd"}) {
+    ASSERT_TRUE(Set(prefix, {.keys = 1, .warn_only = true}).ok());
+  }
+  ASSERT_TRUE(Set("abc", {.keys = 1}).ok());
+  EXPECT_THAT(ReportAfter(absl::Seconds(1)),
+              ElementsAre(HasSubstr("\"abc\" refuses"), HasSubstr("would refuse"),
+                          HasSubstr("1 of 1 keys. In all, 5 are at a limit.")));
+  ASSERT_TRUE(member_.Delete("abcde").ok());
+  EXPECT_THAT(ReportAfter(absl::Seconds(1)), IsEmpty());
 }
 
 TEST_F(PrefixQuotasTest, ThereIsALimitToQuotas) {

@@ -98,8 +98,7 @@ class QuotaTest(UsageCase):
         root = "--user", "root:" + logins.PASSWORD
         writes = (lambda: alice.put(b"alice", b""),
                   lambda: alice.txn([{"request_put": {"key": b"alice"}}]),
-                  lambda: alice.Lock(api.LockRequest(name=b"alice"), timeout=20,
-                                     metadata=alice.metadata))
+                  lambda: alice.Lock(api.LockRequest(name=b"alice"), timeout=20))
         for flag in "--history-bytes", "--keys", "--bytes":
             self.set_quota(m, "al", flag, "1", *root)
             for write in writes:

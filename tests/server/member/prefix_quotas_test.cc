@@ -122,7 +122,7 @@ class PrefixQuotasTest : public ::testing::Test {
     return quotas.UseOf(quotas.all()[0])[apply::QuotaUse::kHistoryBytes].use;
   }
   std::vector<std::string> ReportAfter(absl::Duration wait) {
-    member_.clock.Advance(wait);
+    member_.clock.AdvanceBy(wait);
     base::Conditions conditions;
     member_.server->quota_changes().Report(&conditions);
     std::vector<std::string> details;

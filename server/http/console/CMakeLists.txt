@@ -1,5 +1,5 @@
 set(page_files
-    api.js bytes.js changes.js decode.js diff.js dom.js format.js health.js icon.svg index.html
+    api.js bytes.js changes.js decode.js diff.js dom.js format.js icon.svg index.html
     kubernetes.js main.js path.js plot.js protobuf.js style.css tasks.js treemap.js value.js
     views/history.js views/key.js views/keys.js views/leases.js views/live.js views/load.js
     views/login.js views/overview.js views/quotas.js)

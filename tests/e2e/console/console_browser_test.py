@@ -71,18 +71,48 @@ class BrowserTest(ConsoleCase):
         client.put(b"k", b"v")
         page.until("plot", lambda: " m0 " in page.one("canvas").get_attribute("aria-label"))
         client.alarm(action=1, member=client.status().header.member_id, alarm=1)
-        page.sees(f"Alarm NOSPACE from {self.served_by.name}", "etcdctl alarm disarm")
+        page.sees("Requests fail", "The alarm NOSPACE is in force", "etcdctl alarm disarm")
         client.alarm(action=2, member=client.status().header.member_id, alarm=1)
         self.leader.kill()
-        page.sees("needs attention; no member may fail", f"{self.leader.name} does not answer")
+        page.sees("needs attention; no member may fail",
+                  f"{self.leader.name}: The member does not answer")
         self.assertEqual(page.errors(), [])
         self.served_by.kill()
-        page.sees("The member is away", "Members")
+        page.sees("The member is away", "Members", "Health is unknown")
         self.served_by.launch()
         page.until("the member", lambda: "The member is away" not in page.text())
         self.leader.start()
         page.sees("All is well")
         self.assertEqual([e for e in page.errors() if "net::ERR_" not in e], [])
+
+    def test_the_overview_shows_what_the_member_says_or_that_health_is_unknown(self):
+        self.open(1)
+        page = self.browser
+        base = {"time": "1767225900", "members": [{"id": "7", "name": "bTE="}]}
+        healthy = {**base, "summary": "Fine."}
+        unsure = {"name": "c", "member_id": "255", "cause": "Unsure.", "remedy": "Look."}
+        ill = {**base, "summary": "Ill.", "conditions": [
+            {"name": "y", "severity": "WARNING", "cause": "Slow.", "remedy": "Wait."},
+            {"name": "z", "severity": "CRITICAL", "member_id": "7", "since": "1767225600",
+             "cause": "Full.", "detail": MARKUP.decode(), "remedy": "Run `etcdctl compact`."},
+            unsure]}
+
+        def shows(answer, color, *texts):
+            page.answer_overview(answer)
+            page.until(texts, lambda: any(
+                all(text in verdict.text for text in texts)
+                for verdict in page.all(f".verdict.{color}")))
+        shows(ill, "bad", "Ill.", MARKUP.decode(), "Remedy: Run etcdctl compact.",
+              "z, since 2026-01-01T00:00:00Z (5 min)")
+        page.until("the member's order", lambda: [c.text for c in page.all(".verdict strong")] ==
+                   ["Cluster: Slow.", "m1: Full.", "ff: Unsure."])
+        shows({**base, "summary": "Hard to say.", "conditions": [unsure]}, "unknown", "Hard to say")
+        for answer, why in ((base, "older etcdd"),
+                            ({"error": {"code": 14, "message": "no"}}, "request failed"),
+                            (None, "no recent answer")):
+            shows(healthy, "good", "Fine.")
+            shows(answer, "unknown", "Health is unknown", why)
+            self.assertNotIn("Fine.", page.text())
 
     def test_keys_and_values_stay_text(self):
         client = self.open()
@@ -357,7 +387,7 @@ class BrowserTest(ConsoleCase):
         self.assertEqual(page.text().count("/a/before"), 1)
         self.assertNotIn("elsewhere", page.text())
         page.go("")
-        page.sees(f"{self.leader.name} does not answer")
+        page.sees(f"{self.leader.name}: The member does not answer")
 
 
 if __name__ == "__main__":

@@ -87,6 +87,15 @@ class Browser:
         field.clear()
         field.send_keys(text)
 
+    def answer_overview(self, answer):
+        """Until the page is loaded anew, it gets this overview, or none ever; ten times as fast."""
+        self.driver.execute_script("""
+            const real = window.real ||= {fetch: fetch.bind(window), wait: setTimeout.bind(window)};
+            const body = arguments[0] && JSON.stringify(arguments[0]);
+            window.setTimeout = (act, ms) => real.wait(act, ms / 10);
+            window.fetch = (url, options) => !url.endsWith('/overview') ? real.fetch(url, options) :
+              new Promise((resolve) => body && resolve(new Response(body)));""", answer)
+
     def errors(self):
         """What the browser has logged since the last call, but for information."""
         return [entry["message"] for entry in self.driver.get_log("browser")

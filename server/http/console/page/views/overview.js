@@ -1,9 +1,9 @@
-// Is all well? Members, alarms, the last hour and backups.
+// Conditions, members, the last hour and backups. The member diagnoses; the page only shows it.
 
 import {read} from '../api.js';
-import {badge, bar, card, facts, h, note, table} from '../dom.js';
-import {count, duration, hexId, moment, rounded, size} from '../format.js';
-import {backupOf, judge, lagOf, nameOf} from '../health.js';
+import {escaped, fromBase64} from '../bytes.js';
+import {badge, bar, card, facts, fill, h, note, table} from '../dom.js';
+import {big, count, duration, hexId, moment, rounded, size} from '../format.js';
 import {Plot} from '../plot.js';
 import {loaded} from '../tasks.js';
 
@@ -12,13 +12,56 @@ import {loaded} from '../tasks.js';
 const REFRESH_MS = 3000;
 // The plots get a new point no more often.
 const SAMPLES_REFRESH_MS = 10000;
+// An answer stands for so long. The member takes some of it to wait for peers that do not answer.
+const STALE_MS = 8000;
+/** @type {Record<string, 'bad' | 'warn' | undefined>} the most severe first */
+const COLORS = {CRITICAL: 'bad', WARNING: 'warn'};
+
+/** @param {Message} member */
+function nameOf(member) {
+  return escaped(fromBase64(member.name)) || hexId(member.id);
+}
+
+/** @param {Message} overview @param {Message} condition */
+function conditionItem(overview, {name, severity, member_id: id, since, cause, detail, remedy}) {
+  const member = overview.members.find((/** @type {Message} */ each) => each.id === id) || {id};
+  const age = Math.max(Number(overview.time) - Number(since), 1);
+  return h('li', {}, badge(String(severity || 'unknown').toLowerCase(), COLORS[severity]),
+    h('div', {},
+      h('p', {}, h('strong', {}, `${id ? nameOf(member) : 'Cluster'}: ${cause}`)),
+      detail && h('p', {}, detail),
+      h('p', {}, h('span', {class: 'note'}, 'Remedy: '),
+        ...String(remedy).split('`').map((part, i) => i % 2 ? h('code', {}, part) : part)),
+      h('small', {}, name, since && `, since ${moment(since)} (${duration(age)})`)));
+}
+
+/** @param {string} why */
+function unknown(why) {
+  return h('section', {class: 'verdict unknown'}, h('h1', {}, 'Health is unknown.'), note(why));
+}
 
 /** @param {Message} overview */
 function verdict(overview) {
-  const {level, sentence, warnings} = judge(overview);
-  return h('section', {class: `verdict ${level}`}, h('h1', {}, sentence),
-    warnings.length > 0 && h('ul', {}, ...warnings.map(
-      ({what, remedy}) => h('li', {}, h('strong', {}, what), ' ', remedy))));
+  if (!overview.summary) {
+    return unknown('This member runs an older etcdd, which reports no conditions.');
+  }
+  /** @type {Message[]} */
+  const conditions = overview.conditions || [];
+  const worst = Object.keys(COLORS).find(
+    (severity) => conditions.some((condition) => condition.severity === severity));
+  const color = worst ? COLORS[worst] : conditions.length > 0 ? 'unknown' : 'good';
+  return h('section', {class: `verdict ${color}`}, h('h1', {}, overview.summary),
+    conditions.length > 0 &&
+      h('ul', {}, ...conditions.map((condition) => conditionItem(overview, condition))));
+}
+
+/** @param {Message} overview @param {Message} vitals @returns {bigint} entries not yet applied */
+function lagOf(overview, vitals) {
+  let newest = 0n;
+  for (const {vitals: other} of overview.members) {
+    if (other && big(other.commit_index) > newest) newest = big(other.commit_index);
+  }
+  return newest - big(vitals.applied_index);
 }
 
 /** @param {string | undefined} used @param {string | undefined} limit */
@@ -31,24 +74,32 @@ function use(used, limit) {
 function memberRow(overview, member) {
   const {vitals} = member;
   const name = [h('strong', {}, nameOf(member)), h('small', {}, hexId(member.id))];
-  const role = !member.is_reachable ? badge('away', 'bad') :
+  const alarms = /** @type {Message[]} */ (overview.alarms || [])
+    .filter((alarm) => alarm.memberID === member.id).map(({alarm}) => badge(alarm, 'bad'));
+  const role = [!member.is_reachable ? badge('unreachable', 'bad') :
     member.id === overview.leader ? badge('leader', 'good') :
-      badge(member.is_learner ? 'learner' : 'follower');
+      badge(member.is_learner ? 'learner' : 'follower'), ...alarms];
   if (!vitals) return [name, role, member.is_reachable && 'etcd, or older', '', '', '', ''];
   return [name, role, vitals.version, count(lagOf(overview, vitals)),
-    vitals.sync_seconds ? duration(vitals.sync_seconds) : 'idle',
+    vitals.disk_is_stalled ? badge('stalled', 'bad') :
+      vitals.sync_seconds ? duration(vitals.sync_seconds) : 'idle',
     use(vitals.size_bytes, vitals.quota_bytes),
     use(vitals.memory_bytes, vitals.memory_limit_bytes)];
 }
 
-/** @param {Message | undefined} backup */
-function backups(backup) {
-  if (!backup) return note('Continuous backup is off. Start all members with --backup-url.');
+/** @param {Message[]} members */
+function backups(members) {
+  const all = members.map(({vitals}) => vitals && vitals.backup).filter(Boolean);
+  if (all.length === 0) {
+    return note('Continuous backup is off. Start all members with --backup-url.');
+  }
+  const backup = all.find((each) => each.is_shipping);
+  if (!backup) return note('Unknown: none of the members that answer is writing the backup.');
   return facts([
     ['Restorable from', backup.oldest_time ? moment(backup.oldest_time) : 'nothing yet'],
     ['Restorable to', backup.newest_time && moment(backup.newest_time)],
     ['Lag', backup.lag_seconds ? duration(backup.lag_seconds) : 'none'],
-    ['Last good proof', backup.proof_time ? moment(backup.proof_time) : 'none yet'],
+    ['Last passed restore test', backup.proof_time ? moment(backup.proof_time) : 'none yet'],
   ]);
 }
 
@@ -73,9 +124,19 @@ export function showOverview(_, signal) {
   const plotCards = h('div', {class: 'columns'},
     ...plots.map(([plot]) => card(plot.title, plot.element)));
   let plottedAt = -Infinity;
-  return [loaded(signal, async () => {
+  // It is outside of `loaded`, which keeps old content on the page.
+  const health = h('div');
+  const expire = () => setTimeout(
+    () => fill(health, unknown('The page has no recent answer from the member.')), STALE_MS);
+  let expiry = expire();
+  return [health, loaded(signal, async () => {
     const samples = performance.now() - plottedAt >= SAMPLES_REFRESH_MS;
-    const overview = await read('/etcdd/v1/overview', {samples});
+    const overview = await read('/etcdd/v1/overview', {samples}).catch((error) => {
+      fill(health, unknown('The last request failed.'));
+      throw error;
+    }).finally(() => clearTimeout(expiry));
+    expiry = expire();
+    fill(health, verdict(overview));
     /** @type {Message[]} */ (overview.members).sort(
       (a, b) => nameOf(a).localeCompare(nameOf(b), 'en', {numeric: true}));
     if (samples) {
@@ -86,7 +147,7 @@ export function showOverview(_, signal) {
     }
     const headings = ['Member', 'Role', 'Version', '#Lag', '#Disk sync', 'Size', 'Memory'];
     const rows = overview.members.map((/** @type {Message} */ each) => memberRow(overview, each));
-    return [verdict(overview), card('Members', table(headings, rows, '')), plotCards,
-      card('Backups', backups(backupOf(overview)))];
+    return [card('Members', table(headings, rows, '')), plotCards,
+      card('Backups', backups(overview.members))];
   }, REFRESH_MS)];
 }

@@ -145,7 +145,7 @@ class ReserveUpgradeTest(UsageCase):
         third.kill()
         third.program = old
         self.assertNotEqual(third.run_to_end(), 0)
-        self.assertRegex(third.log_text(), r"etcdd-backend-4|1000\.3\.0\+.*run a newer etcdd")
+        self.assertRegex(third.log_text(), r"etcdd-backend-4|the cluster uses feature level 3")
 
 
 if __name__ == "__main__":

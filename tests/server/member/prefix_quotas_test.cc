@@ -516,7 +516,7 @@ TEST_F(PrefixQuotasTest, ApplyMeasuresWhatTheStoreLacksBeforeItJudges) {
   EXPECT_TRUE(applier.Apply(put, {}, *batch).is_long);
   absl::Status status;
   base::PausableWork work([&](base::PausableWork& self) {
-    status = applier.Apply(put, {.work = &self}, *batch).status;
+    status = applier.Apply(put, {.awaited = true, .work = &self}, *batch).status;
   });
   while (!work.Continue()) work.TakeAwaited()();
   EXPECT_THAT(std::string(status.message()), HasSubstr("it holds 100 bytes"));

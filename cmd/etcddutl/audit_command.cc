@@ -24,23 +24,25 @@ std::string ChainAsText(const audit::Verdict& verdict, size_t files) {
                                      verdict.first_seq, verdict.last.seq, files,
                                      files == 1 ? "file" : "files", verdict.last.hash);
   if (verdict.first_seq > 1) text += "Earlier lines are not in these files.\n";
-  if (verdict.dropped_lines > 0) {
-    absl::StrAppend(&text, "Lines that the member dropped: ", verdict.dropped_lines, ".\n");
-  }
-  if (verdict.crashes > 0) {
-    absl::StrAppend(&text, "Starts after a crash: ", verdict.crashes,
-                    ". The last lines before each may be missing.\n");
-  }
+  const auto tell = [&text](const char* what, uint64_t count, const char* more) {
+    if (count > 0) absl::StrAppend(&text, what, ": ", count, ".", more, "\n");
+  };
+  tell("Lines that the member dropped", verdict.dropped_lines, "");
+  tell("Lines of callers without a login that were only counted", verdict.omitted_lines, "");
+  tell("Starts after a crash", verdict.crashes, " The last lines before each may be missing.");
+  tell("Gaps", verdict.gaps, " Look for their entries in the logs of the other members.");
   if (verdict.has_torn_end) text += "The last line is unfinished, and was not checked.\n";
   return text;
 }
 
 std::string ChainAsJson(const audit::Verdict& verdict, size_t files) {
   return absl::StrFormat(R"({"files":%d,"lines":%d,"first_seq":%d,"last_seq":%d,"last_hash":"%s",)"
-                         R"("dropped_lines":%d,"crashes":%d,"torn_end":%s}%s)",
+                         R"("dropped_lines":%d,"crashes":%d,"torn_end":%s,)"
+                         R"("omitted_lines":%d,"gaps":%d}%s)",
                          files, verdict.lines, verdict.first_seq, verdict.last.seq,
                          verdict.last.hash, verdict.dropped_lines, verdict.crashes,
-                         verdict.has_torn_end ? "true" : "false", "\n");
+                         verdict.has_torn_end ? "true" : "false", verdict.omitted_lines,
+                         verdict.gaps, "\n");
 }
 
 bool IsEachWhole(base::FileSystem& fs, const std::vector<std::string>& paths) {

@@ -3,6 +3,7 @@
 // Who sends a request, as far as permissions go.
 
 #include <cstdint>
+#include <memory>
 #include <string>
 
 namespace etcdd::auth {
@@ -12,8 +13,13 @@ struct AuthInfo {
   uint64_t revision = 0;  // of the auth store, as the asker knows it
   // Of a login: the password that it was made with (AuthStore::PasswordStamp); 0: not known.
   uint32_t password_stamp = 0;
+  // The rpc::Call that asks, if there is an audit log. It ties an entry to that call.
+  std::weak_ptr<void> call = {};
 
-  friend bool operator==(const AuthInfo&, const AuthInfo&) = default;
+  friend bool operator==(const AuthInfo& a, const AuthInfo& b) {
+    return a.username == b.username && a.revision == b.revision &&
+           a.password_stamp == b.password_stamp;
+  }
 };
 
 // What callers are while authentication is off.

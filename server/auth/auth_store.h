@@ -139,7 +139,7 @@ class AuthStore {
   AuthInfo RootInfo() const { return {std::string(kRootUser), revision_}; }
   // Somebody who was admitted and goes on, whatever has changed for others meanwhile.
   AuthInfo AsOfNow(const AuthInfo& who) const {
-    return {who.username, std::max(who.revision, revision_)};
+    return {who.username, std::max(who.revision, revision_), 0, who.call};
   }
 
  private:

@@ -21,7 +21,7 @@ Contender::Contender(const Parts& parts, std::shared_ptr<Claims> claims, Options
       done_(std::move(done)) {}
 
 void Contender::Start() {
-  EnsureLease(parts_, options_.lease, options_.on_proposed,
+  EnsureLease(parts_, options_.lease, options_.who,
               [self = shared_from_this()](absl::StatusOr<int64_t> lease) {
                 self->OnLease(std::move(lease));
               });
@@ -40,7 +40,6 @@ void Contender::OnLease(absl::StatusOr<int64_t> lease) {
 
 void Contender::Enter() {
   RunTxn(parts_, Admitted(), EnterQueue({options_.name, options_.value, place_.lease}),
-         options_.on_proposed,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> entered) {
            self->OnEntered(std::move(entered));
          });
@@ -74,7 +73,7 @@ void Contender::Proclaim() {
   put->set_key(place_.key);
   put->set_value(options_.value);
   put->set_lease(place_.lease);
-  RunTxn(parts_, Admitted(), txn, options_.on_proposed,
+  RunTxn(parts_, Admitted(), txn,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> proclaimed) {
            if (self->over_) return;
            if (!proclaimed.ok()) return self->Fail(proclaimed.status());
@@ -150,7 +149,7 @@ void Contender::OnFirst(int64_t version) {
   put->set_key(place_.key);
   put->set_ignore_value(true);
   put->set_ignore_lease(true);
-  RunTxn(parts_, Admitted(), txn, options_.on_proposed,
+  RunTxn(parts_, Admitted(), txn,
          [self = shared_from_this()](absl::StatusOr<etcdserverpb::TxnResponse> written) {
            if (self->over_) return;
            if (!written.ok()) return self->Fail(written.status());
@@ -206,7 +205,7 @@ void Contender::Withdraw(int tries_left) {
                                                   claim_->IsUnused(place_.create_revision));
   // As root: the client that could put the key may have lost that right since.
   RunTxn(
-      parts_, {std::string(auth::kRootUser), auth::kAnyRevision}, txn, options_.on_proposed,
+      parts_, {std::string(auth::kRootUser), auth::kAnyRevision, 0, options_.who.call}, txn,
       [server = parts_.member, again](const absl::StatusOr<etcdserverpb::TxnResponse>& withdrawn) {
         if (!withdrawn.ok() && !server->stopped()) again();
       });

@@ -33,7 +33,7 @@ class Contender : public std::enable_shared_from_this<Contender> {
     int64_t lease = 0;  // 0: a new one (LOCK-001)
     std::string value;
     auth::AuthInfo who;
-    Proposed on_proposed = [](server::ProposalId) {};
+    std::shared_ptr<void> request;  // is kept as long as the contender lives
   };
   struct Place {
     // Of the request that decided: of entering, or for a lock that waited, of the last look.

@@ -14,19 +14,18 @@ absl::Status CheckLeader(const v3electionpb::LeaderKey* leader) {
 }
 
 void Proclaim(const Parts& parts, const auth::AuthInfo& who,
-              const v3electionpb::ProclaimRequest& request, ProclaimDone done,
-              const Proposed& proposed) {
+              const v3electionpb::ProclaimRequest& request, ProclaimDone done) {
   const v3electionpb::LeaderKey& leader = request.leader();
   etcdserverpb::TxnRequest txn = IfCreatedAt(leader.key(), leader.rev());
   auto* put = txn.add_success()->mutable_request_put();
   put->set_key(leader.key());
   put->set_value(request.value());
-  EnsureLease(parts, leader.lease(), proposed,
-              [parts, who, proposed, txn = std::move(txn),
+  EnsureLease(parts, leader.lease(), who,
+              [parts, who, txn = std::move(txn),
                done = std::move(done)](absl::StatusOr<int64_t> lease) mutable {
                 if (!lease.ok()) return done(lease.status());
                 txn.mutable_success(0)->mutable_request_put()->set_lease(*lease);
-                RunTxn(parts, who, txn, proposed,
+                RunTxn(parts, who, txn,
                        [done = std::move(done)](
                            absl::StatusOr<etcdserverpb::TxnResponse> proclaimed) mutable {
                          if (!proclaimed.ok()) return done(proclaimed.status());
@@ -40,11 +39,11 @@ void Proclaim(const Parts& parts, const auth::AuthInfo& who,
 }
 
 void Resign(const Parts& parts, const auth::AuthInfo& who,
-            const v3electionpb::ResignRequest& request, ResignDone done, const Proposed& proposed) {
+            const v3electionpb::ResignRequest& request, ResignDone done) {
   const v3electionpb::LeaderKey& leader = request.leader();
   etcdserverpb::TxnRequest txn = IfCreatedAt(leader.key(), leader.rev());
   txn.add_success()->mutable_request_delete_range()->set_key(leader.key());
-  RunTxn(parts, who, txn, proposed,
+  RunTxn(parts, who, txn,
          [done = std::move(done)](absl::StatusOr<etcdserverpb::TxnResponse> resigned) mutable {
            if (!resigned.ok()) return done(resigned.status());
            v3electionpb::ResignResponse response;

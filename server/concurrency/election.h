@@ -20,13 +20,12 @@ absl::Status CheckLeader(const v3electionpb::LeaderKey* leader);
 
 using ProclaimDone = absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ProclaimResponse>)>;
 void Proclaim(const Parts& parts, const auth::AuthInfo& who,
-              const v3electionpb::ProclaimRequest& request, ProclaimDone done,
-              const Proposed& proposed);
+              const v3electionpb::ProclaimRequest& request, ProclaimDone done);
 
 // OK also when the leadership has ended before.
 using ResignDone = absl::AnyInvocable<void(absl::StatusOr<v3electionpb::ResignResponse>)>;
 void Resign(const Parts& parts, const auth::AuthInfo& who,
-            const v3electionpb::ResignRequest& request, ResignDone done, const Proposed& proposed);
+            const v3electionpb::ResignRequest& request, ResignDone done);
 
 using LeaderDone = absl::AnyInvocable<void(absl::StatusOr<v3electionpb::LeaderResponse>)>;
 void Leader(const Parts& parts, std::string_view name, LeaderDone done);

@@ -41,22 +41,23 @@ absl::Status AsUnknown(const absl::Status& status) {
   return status.ok() || apply::IsOverQuota(status) ? status : absl::UnknownError(status.message());
 }
 
-void EnsureLease(const Parts& parts, int64_t lease, const Proposed& proposed, LeaseDone done) {
+void EnsureLease(const Parts& parts, int64_t lease, const auth::AuthInfo& who, LeaseDone done) {
   if (lease != 0) return done(lease);
-  proposed(parts.leases->Grant(
+  parts.leases->Grant(
       0, kOwnLeaseTtlSeconds,
       Decoded<etcdserverpb::LeaseGrantResponse>(
           [done =
                std::move(done)](absl::StatusOr<etcdserverpb::LeaseGrantResponse> granted) mutable {
             if (!granted.ok()) return done(granted.status());
             done(granted->id());
-          })));
+          }),
+      who);
 }
 
 void RunTxn(const Parts& parts, const auth::AuthInfo& who, const etcdserverpb::TxnRequest& request,
-            const Proposed& proposed, TxnDone done) {
-  proposed(parts.writes->Txn(request, request.SerializeAsString(),
-                             Decoded<etcdserverpb::TxnResponse>(std::move(done)), who));
+            TxnDone done) {
+  parts.writes->Txn(request, request.SerializeAsString(),
+                    Decoded<etcdserverpb::TxnResponse>(std::move(done)), who);
 }
 
 void ReadRange(const Parts& parts, etcdserverpb::RangeRequest request, RangeDone done) {
@@ -85,12 +86,11 @@ void ReadPatiently(const Parts& parts, etcdserverpb::RangeRequest request, Wante
 }
 
 void DeleteKey(const Parts& parts, const auth::AuthInfo& who, std::string_view key,
-               const Proposed& proposed, DeleteDone done) {
+               DeleteDone done) {
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(std::string(key));
-  proposed(parts.writes->DeleteRange(request.SerializeAsString(),
-                                     Decoded<etcdserverpb::DeleteRangeResponse>(std::move(done)),
-                                     who));
+  parts.writes->DeleteRange(request.SerializeAsString(),
+                            Decoded<etcdserverpb::DeleteRangeResponse>(std::move(done)), who);
 }
 
 }  // namespace etcdd::concurrency

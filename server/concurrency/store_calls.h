@@ -39,17 +39,14 @@ struct Parts {
 // The same text under the code Unknown; OK and a quota's refusal stay as they are.
 absl::Status AsUnknown(const absl::Status& status);
 
-// Hears the id of each entry that is proposed for a request; 0: none was.
-using Proposed = std::function<void(server::ProposalId)>;
-
 // `lease`, or when it is 0 a new one of kOwnLeaseTtlSeconds that nobody renews.
 using LeaseDone = absl::AnyInvocable<void(absl::StatusOr<int64_t> lease)>;
-void EnsureLease(const Parts& parts, int64_t lease, const Proposed& proposed, LeaseDone done);
+void EnsureLease(const Parts& parts, int64_t lease, const auth::AuthInfo& who, LeaseDone done);
 
 // Requires: one of its operations is a write.
 using TxnDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::TxnResponse>)>;
 void RunTxn(const Parts& parts, const auth::AuthInfo& who, const etcdserverpb::TxnRequest& request,
-            const Proposed& proposed, TxnDone done);
+            TxnDone done);
 
 using RangeDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::RangeResponse>)>;
 void ReadRange(const Parts& parts, etcdserverpb::RangeRequest request, RangeDone done);
@@ -62,6 +59,6 @@ void ReadPatiently(const Parts& parts, etcdserverpb::RangeRequest request, Wante
 // Requires: `key` is not empty.
 using DeleteDone = absl::AnyInvocable<void(absl::StatusOr<etcdserverpb::DeleteRangeResponse>)>;
 void DeleteKey(const Parts& parts, const auth::AuthInfo& who, std::string_view key,
-               const Proposed& proposed, DeleteDone done);
+               DeleteDone done);
 
 }  // namespace etcdd::concurrency

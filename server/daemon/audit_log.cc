@@ -24,26 +24,29 @@ absl::Status DaemonAuditLog::Open(const AuditLogConfig& config, base::FileSystem
   if (config.path.empty()) return absl::OkStatus();
   auto writer = audit::Writer::Open(
       fs, &server->clock(), {config.path, config.file_bytes_max, config.old_files_max},
-      base::LogId(server->identity().member_id), server->store().revision());
+      {base::LogId(server->identity().member_id), server->store().revision(),
+       server->RaftStatus().last_index, server->raft_term() <= 1});
   if (!writer.ok()) {
     return absl::FailedPreconditionError(
         absl::StrCat("cannot use --audit-log-path: ", writer.status().message()));
   }
-  audit::Recorder::Options options{config.read_prefixes, (*writer)->found_revision()};
+  const std::optional<uint64_t> logged_index = (*writer)->logged_index();
   thread_ = base::NewThreadStrand("etcdd-audit");
   queue_.emplace(
       audit::Queue::Parts{&server->strand(), thread_.get(), &server->clock(), metrics,
                           [dispatcher] { dispatcher->quorum_wait().Review(); }},
       audit::Queue::Options{AuditQueueBytesMax(server->memory().budget()), config.delays},
       *std::move(writer));
-  recorder_.emplace(server, dispatcher, &*queue_, std::move(options));
+  recorder_.emplace(server, dispatcher, &*queue_, config.read_prefixes, logged_index);
   return absl::OkStatus();
 }
 
 void DaemonAuditLog::Close() {
+  if (!recorder_.has_value()) return;
+  const audit::Event::Facts last = recorder_->Position();
   recorder_.reset();
   thread_.reset();
-  if (queue_.has_value()) queue_->Close();
+  queue_->Close(last);
   queue_.reset();
 }
 

@@ -104,9 +104,10 @@ ProposalId Proposals::Propose(RequestKind kind, std::string_view body, Done done
     return 0;
   }
   const uint64_t id = ids_.Next();
+  const bool is_expiry = proposer == Proposer::kLeaderOnly && kind == RequestKind::kLeaseRevoke;
   const apply::RequestHeader header{id, who.username,
                                     apply::RevisionForLog(kind, who, member_.auth()),
-                                    proposer == Proposer::kMemberItself};
+                                    proposer == Proposer::kMemberItself || is_expiry};
   auto encoded = apply::EncodeForLog(own_.versions->level(), header, kind, body);
   if (!encoded.ok()) {
     done(encoded.status(), {});
@@ -120,6 +121,7 @@ ProposalId Proposals::Propose(RequestKind kind, std::string_view body, Done done
   waiter_.Register(id, own_.host.clock->Monotonic(), own_.request_timeout, data.size(),
                    TimedKind(kind), std::move(done));
   if (own_.host.progress != nullptr) own_.host.progress->OnProposed(id);
+  if (on_proposed_ != nullptr) on_proposed_(who, id);
   if (proposer == Proposer::kLeaderOnly) {
     own_.raft->ProposeAsLeader(id, std::move(data));
   } else {

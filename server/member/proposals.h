@@ -6,9 +6,11 @@
 // Confined to the loop.
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/container/flat_hash_map.h"
 #include "server/base/lifetime.h"
@@ -36,6 +38,9 @@ class Proposals {
   void DoNotRepeat(ProposalId id) { waiter_.MarkUnwanted(id); }
   // Who holds the memory of a long reply. It must live until the write is answered.
   void SetOwner(ProposalId id, base::MemoryOwner* owner) { waiter_.SetOwner(id, owner); }
+  // `tell` hears of each entry that is proposed in somebody's name. It may be null.
+  using Proposed = std::function<void(const auth::AuthInfo&, ProposalId)>;
+  void OnProposed(Proposed tell) { on_proposed_ = std::move(tell); }
 
   void Finish(uint64_t id, apply::ApplyResult result, absl::Duration now);
   void OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss);
@@ -55,6 +60,7 @@ class Proposals {
   Components& own_;
   RequestIdGenerator ids_;
   RequestWaiter waiter_;
+  Proposed on_proposed_;
   // Writes that are applied, while a reader makes their replies.
   struct LateReply {
     Done done;

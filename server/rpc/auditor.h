@@ -5,12 +5,10 @@
 //
 // Confined to the loop.
 
-#include <memory>
 #include <string_view>
 
 #include "absl/status/status.h"
 #include "server/base/reply.h"
-#include "server/member/member_core.h"
 #include "server/rpc/call.h"
 
 namespace etcdd::rpc {
@@ -24,8 +22,6 @@ class Auditor {
   // Whether a request that is let in gets a line. A refused one always does.
   virtual bool Records(const CallContext& call, std::string_view request) const = 0;
 
-  // An entry was proposed for `call`. `id` 0: it will be, unless the call is answered first.
-  virtual void OnProposed(std::shared_ptr<Call> call, server::ProposalId id) = 0;
   virtual void OnAnswer(Call& call, const absl::Status& status, const base::Reply& reply) = 0;
   // A message of a stream was let in, or refused.
   virtual void OnVerdict(CallContext& stream, std::string_view message,

@@ -77,7 +77,6 @@ struct Admission {
   bool has_awaited_token = false;
   bool has_caught_up = false;  // with the cluster, since the request came
   // The auditor's.
-  bool is_answered = false;
   bool has_line = false;  // in the audit log
   uint64_t proposal = 0;  // of its last entry, until that is applied
 };

@@ -39,7 +39,7 @@ inline void Contend(const RequestTo<concurrency::Parts>& request,
   counted->Set(bytes);
   options.who = request.who();
   // Holds the request until the contender ends, so that its connection counts it after a cancel.
-  options.on_proposed = [request, tell = request.Proposals()](server::ProposalId id) { tell(id); };
+  options.request = std::make_shared<Request>(request);
   auto contender =
       std::make_shared<Contender>(*parts, std::move(claims), std::move(options),
                                   [request, counted, make_reply = std::move(make_reply)](

@@ -62,7 +62,7 @@ void Proclaim(const RequestTo<concurrency::Parts>& request) {
   const concurrency::Parts* const parts = request.Admit(EffectWithLease(proclaim.leader().lease()));
   if (parts == nullptr) return;
   concurrency::Proclaim(*parts, request.who(), proclaim,
-                        FinishWith<v3electionpb::ProclaimResponse>(request), request.Proposals());
+                        FinishWith<v3electionpb::ProclaimResponse>(request));
 }
 
 void Resign(const RequestTo<concurrency::Parts>& request) {
@@ -71,7 +71,7 @@ void Resign(const RequestTo<concurrency::Parts>& request) {
   const concurrency::Parts* const parts = request.Admit(Effect::kWrite);
   if (parts == nullptr) return;
   concurrency::Resign(*parts, request.who(), resign,
-                      FinishWith<v3electionpb::ResignResponse>(request), request.Proposals());
+                      FinishWith<v3electionpb::ResignResponse>(request));
 }
 
 void Leader(const RequestTo<concurrency::Parts>& request) {

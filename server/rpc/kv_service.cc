@@ -102,8 +102,9 @@ void Compact(RequestTo<KvParts> request) {
   const KvParts* const parts = request.Admit(Effect::kChange);
   if (parts == nullptr) return;
   const std::string_view body = request.body();
+  const auth::AuthInfo& who = request.who();
   std::move(request).AnswerWrite(
-      [&](server::Done done) { return parts->maintenance->Compact(body, std::move(done)); });
+      [&](server::Done done) { return parts->maintenance->Compact(body, std::move(done), who); });
 }
 
 }  // namespace

@@ -17,8 +17,9 @@ void Grant(RequestTo<LeaseParts> request) {
   if (!request.Parse(&grant)) return;
   const LeaseParts* const parts = request.Admit(Effect::kChange);
   if (parts == nullptr) return;
+  const auth::AuthInfo& who = request.who();
   std::move(request).AnswerWrite([&](server::Done done) {
-    return parts->leases->Grant(grant.id(), grant.ttl(), std::move(done));
+    return parts->leases->Grant(grant.id(), grant.ttl(), std::move(done), who);
   });
 }
 

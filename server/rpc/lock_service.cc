@@ -43,7 +43,7 @@ void Unlock(const RequestTo<concurrency::Parts>& request) {
     *response.mutable_header() = deleted->header();
     request.Finish(absl::OkStatus(), response.SerializeAsString());
   };
-  concurrency::DeleteKey(*parts, request.who(), unlock.key(), request.Proposals(), answer);
+  concurrency::DeleteKey(*parts, request.who(), unlock.key(), answer);
 }
 
 }  // namespace

@@ -58,8 +58,9 @@ void Alarm(RequestTo<MaintenanceParts> request) {
   const MaintenanceParts* const parts = request.Admit(Effect::kChange);
   if (parts == nullptr) return;
   const std::string_view body = request.body();
+  const auth::AuthInfo& who = request.who();
   std::move(request).AnswerWrite(
-      [&](server::Done done) { return parts->maintenance->Alarm(body, std::move(done)); });
+      [&](server::Done done) { return parts->maintenance->Alarm(body, std::move(done), who); });
 }
 
 void Hash(RequestTo<MaintenanceParts> request) {

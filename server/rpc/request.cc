@@ -67,12 +67,14 @@ bool Request::Admit(Effect effect) const {
   admission.auth_changes = authorizer.auth().changes();
   admission.applied_index = authorizer.server()->applied_index();
   admission.effect = effect;
-  if (!authorizer.auth().enabled()) {
-    if (admission.who.revision != 0) admission.who = {};
-    return true;
+  absl::Status may;
+  if (authorizer.auth().enabled()) {
+    may = effect == Effect::kWrite ? authorizer.CheckToken(*call_)
+                                   : authorizer.Check(*call_, method, body());
+  } else if (admission.who.revision != 0) {
+    admission.who = {};
   }
-  absl::Status may = effect == Effect::kWrite ? authorizer.CheckToken(*call_)
-                                              : authorizer.Check(*call_, method, body());
+  if (authorizer.auditor() != nullptr && !IsRead(effect)) admission.who.call = call_;
   if (may.ok()) return true;
 
   admission.effect = Effect::kNone;
@@ -131,13 +133,6 @@ void Request::Finish(absl::Status status, base::Reply reply) const {
   const bool stands = status.ok() && admission.auth_changes == authorizer().auth().changes();
   if (!stands && admission.effect != Effect::kNone && !Review(&status)) return;
   authorizer().Answer(*call_, std::move(status), std::move(reply));
-}
-
-std::function<void(server::ProposalId)> Request::Proposals() const {
-  if (authorizer().auditor() == nullptr) return [](server::ProposalId) {};
-  return [call = call_, &authorizer = authorizer()](server::ProposalId id) {
-    if (authorizer.auditor() != nullptr) authorizer.auditor()->OnProposed(call, id);
-  };
 }
 
 bool Request::Review(absl::Status* status) const {

@@ -92,10 +92,7 @@ class Request {
   void AnswerWrite(const Propose& propose, bool long_answer = false) && {
     server::LocalMember* const server = authorizer().server();
     Call* const waiting = call_.get();  // the callback keeps it
-    Auditor* const auditor = authorizer().auditor();
-    std::shared_ptr<Call> audited = auditor != nullptr ? call_ : nullptr;
     const server::ProposalId id = propose(std::move(*this).Answer());
-    if (auditor != nullptr) auditor->OnProposed(std::move(audited), id);
     if (id == 0) return;
     server->proposals().SetOwner(id, waiting->memory_owner());
     if (long_answer || !server->has_leader()) {
@@ -104,9 +101,6 @@ class Request {
       waiting->OnCancel([server, id] { server->proposals().DoNotRepeat(id); });
     }
   }
-
-  // For a request that proposes entries in another way: to be called with the id of each.
-  std::function<void(server::ProposalId)> Proposals() const;
 
   bool cancelled() const { return call_->cancelled(); }
   void OnCancel(absl::AnyInvocable<void()> callback) const { call_->OnCancel(std::move(callback)); }

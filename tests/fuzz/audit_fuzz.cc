@@ -44,8 +44,10 @@ bool FuzzAuditLine(std::string_view input) {
   event.user = input;
   event.method = "m";
   event.AddKey({{}, input, {}});
+  std::string body;
+  Chain().Format(event, &body);
   std::string text;
-  Chain().Append(event, &text);
+  Chain().Append(body, &text);
   ETCDD_CHECK(base::IsUtf8(text) && text.find('\n') == text.size() - 1);
   text.pop_back();
   const auto made = ParseLine(text);

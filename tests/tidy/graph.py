@@ -50,7 +50,7 @@ OURS = {
     "server/lifecycle/repair/": _MEMBER,
     "server/lifecycle/": _MEMBER + ["server/lifecycle/repair/"],
     "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/", "server/metrics/top/"],
-    "server/rpc/audit/": _MEMBER + ["server/rpc/", "server/concurrency/key_queue.h"],
+    "server/rpc/audit/": _MEMBER + ["server/rpc/"],
     "server/rpc/tracing/": _FLOOR + [
         "raft/types.h", "server/apply/wire.h", "server/consensus/progress_observer.h",
         "server/rpc/"],

@@ -78,7 +78,7 @@ void Leases::Stop() {
   time_transfer_->Stop();
 }
 
-ProposalId Leases::Grant(int64_t id, int64_t ttl_seconds, Done done) {
+ProposalId Leases::Grant(int64_t id, int64_t ttl_seconds, Done done, const auth::AuthInfo& who) {
   while (id == 0) {
     id = static_cast<int64_t>(parts_.random->Next() >> 1);
     if (parts_.lessor->Exists(id)) id = 0;
@@ -88,7 +88,7 @@ ProposalId Leases::Grant(int64_t id, int64_t ttl_seconds, Done done) {
   base::AppendVarintField(1, static_cast<uint64_t>(ttl_seconds), &body);
   base::AppendVarintField(2, static_cast<uint64_t>(id), &body);
   return parts_.member->ProposeWithinQuota(RequestKind::kLeaseGrant, body,
-                                           apply::kLeaseGrantCostBytes, std::move(done));
+                                           apply::kLeaseGrantCostBytes, std::move(done), who);
 }
 
 ProposalId Leases::Revoke(int64_t id, Done done, const auth::AuthInfo& who) {

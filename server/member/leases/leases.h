@@ -53,7 +53,8 @@ class Leases {
   void WhenTimesAreHandedOver(absl::AnyInvocable<void()> done);
 
   // `id` 0 asks for an automatic one (LEASE-001).
-  ProposalId Grant(int64_t id, int64_t ttl_seconds, Done done);
+  ProposalId Grant(int64_t id, int64_t ttl_seconds, Done done,
+                   const auth::AuthInfo& who = auth::kNobody);
   ProposalId Revoke(int64_t id, Done done, const auth::AuthInfo& who = auth::kNobody);
   std::vector<int64_t> List() const { return parts_.lessor->List(); }
   // Answers with LeaseLeasesResponse.leases. A long list waits for memory, and a reader sorts it.

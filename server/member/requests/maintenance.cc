@@ -4,12 +4,14 @@
 
 namespace etcdd::server {
 
-ProposalId Maintenance::Compact(std::string_view body, Done done) {
-  return parts_.member->Propose(apply::RequestKind::kCompaction, body, std::move(done));
+ProposalId Maintenance::Compact(std::string_view body, Done done, const auth::AuthInfo& who) {
+  return parts_.member->Propose(apply::RequestKind::kCompaction, body, std::move(done),
+                                Proposer::kAnyone, who);
 }
 
-ProposalId Maintenance::Alarm(std::string_view body, Done done) {
-  return parts_.member->Propose(apply::RequestKind::kAlarm, body, std::move(done));
+ProposalId Maintenance::Alarm(std::string_view body, Done done, const auth::AuthInfo& who) {
+  return parts_.member->Propose(apply::RequestKind::kAlarm, body, std::move(done),
+                                Proposer::kAnyone, who);
 }
 
 template <typename Work, typename Answer>

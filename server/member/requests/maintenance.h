@@ -37,8 +37,8 @@ class Maintenance {
   explicit Maintenance(Parts parts) : parts_(std::move(parts)) {}
 
   // `body` is the serialized request; it must stay valid until these return.
-  ProposalId Compact(std::string_view body, Done done);
-  ProposalId Alarm(std::string_view body, Done done);
+  ProposalId Compact(std::string_view body, Done done, const auth::AuthInfo& who = auth::kNobody);
+  ProposalId Alarm(std::string_view body, Done done, const auth::AuthInfo& who = auth::kNobody);
 
   using HashDone = absl::AnyInvocable<void(absl::StatusOr<uint32_t>)>;
   void Hash(HashDone done);

@@ -138,7 +138,7 @@ size_t ApplyLoop::Apply(absl::Span<const raft::Entry> entries) {
 }
 
 bool ApplyLoop::BackendHasRoom() {
-  if (parts_.state->backend()->HasRoom()) {
+  if (parts_.state->backend()->HasRoom() && (observer_ == nullptr || observer_->CanFollow())) {
     awaits_room_since_.reset();
     return true;
   }
@@ -318,7 +318,9 @@ apply::ApplyResult ApplyLoop::ApplyObserved(const apply::InternalRequest& reques
   apply::ApplyResult result = applier_.Apply(request, position, *batch_);
   if (stopped() || result.is_long || observer_ == nullptr) return result;
   const int64_t after = store.latest_revision();
-  observer_->OnApplied({request, position.awaited, result.status, after, after != before, path});
+  const bool happened = result.status.ok() || result.raise_no_space || after != before;
+  observer_->OnApplied({request, position.index, position.awaited, result.status, happened, after,
+                        after != before, path});
   return result;
 }
 
@@ -342,6 +344,7 @@ ApplyLoop::Step ApplyLoop::ApplyConfChange(const raft::Entry& entry) {
               {{"shouldApplyV3", true}, base::LogField(status)});
     applied.node_id = raft::kNoNode;  // raft takes the change without effect
   }
+  if (status.ok() && observer_ != nullptr) observer_->OnMembersChanged(entry.index, applied);
   others_know_up_to_ = parts_.raft->node().committed();
   conf_state_ = parts_.raft->ApplyConfChange(entry.index, applied);
   // A new voter displaces a learner at its URL that only this member had.
@@ -541,10 +544,11 @@ absl::Status ApplyLoop::SwitchTo(const raft::Snapshot& snapshot, InstalledSnapsh
   const std::vector<membership::Member> former = state.cluster().members();
   ETCDD_RETURN_IF_ERROR(state.Restore({image.backend, snapshot.index, image.content}));
   batch_ = state.backend()->NewBatch();
-  index_ = snapshot.index;
+  const uint64_t first = std::exchange(index_, snapshot.index) + 1;
   term_ = snapshot.term;
   conf_state_ = snapshot.conf_state;
   Enter(State::kReady);
+  if (observer_ != nullptr) observer_->OnSwitched(first);
   parts_.members->Connect(former);
   ETCDD_LOG(kInfo, "applied snapshot",
             {{"current-snapshot-index", snapshot.index},

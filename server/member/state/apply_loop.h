@@ -89,8 +89,10 @@ class ApplyLoop {
    public:
     struct Applied {
       const apply::InternalRequest& request;
+      uint64_t index;
       bool awaited;
       const absl::Status& status;
+      bool happened;                   // also with an error, if it has used up the space
       int64_t revision;                // of the store, after the request
       bool changed;                    // the request has created that revision
       const apply::TxnPath& txn_path;  // empty unless a Txn got as far as its compares
@@ -99,6 +101,11 @@ class ApplyLoop {
     // Runs more than once for a long entry.
     virtual void BeforeApply(const apply::InternalRequest& request) = 0;
     virtual void OnApplied(const Applied& applied) = 0;
+    virtual void OnMembersChanged(uint64_t index, const raft::ConfChange& change) = 0;
+    // An image has taken the place of the entries from `first` to index().
+    virtual void OnSwitched(uint64_t first) = 0;
+    // False: the next batch waits. That must end within a second or so.
+    virtual bool CanFollow() const = 0;
   };
 
   // Borrowed, outliving this.

@@ -8,4 +8,4 @@ etcdd_library(NAME etcdd_audit
   SOURCES details.cc recorder.cc
   HEADERS details.h recorder.h
   DEPENDS etcdd_audit_file etcdd_rpc
-  PRIVATE_DEPENDS etcdd_concurrency etcdd_proto)
+  PRIVATE_DEPENDS etcdd_proto)

@@ -60,7 +60,9 @@ void AppendOutcome(const Event& event, std::string* out) {
   AppendText(R"(,"outcome":)", kOutcomeNames[static_cast<size_t>(facts.outcome)], out);
   if (!event.error.empty()) AppendText(R"(,"error":)", event.error, out);
   AppendNumber(R"(,"revision":)", facts.revision, out);
+  if (facts.index.has_value()) AppendNumber(R"(,"index":)", *facts.index, out);
   if (facts.changed) out->append(R"(,"changed":true)");
+  if (facts.repeated) out->append(R"(,"repeated":true)");
   if (facts.client_gone) out->append(R"(,"client_gone":true)");
   if (facts.is_cut) out->append(R"(,"cut":true)");
   if (event.details.empty()) return;
@@ -117,9 +119,7 @@ Chain::~Chain() {
   EVP_MD_free(sha256_);
 }
 
-void Chain::Append(const Event& event, std::string* out) {
-  const size_t begin = out->size();
-  AppendNumber(kLineBegin, ++last_.seq, out);
+void Chain::Format(const Event& event, std::string* out) {
   AppendTime(event.facts.unix_micros, out);
   AppendText(R"(,"user":)", event.user, out);
   AppendText(R"(,"address":)", event.address, out);
@@ -127,6 +127,12 @@ void Chain::Append(const Event& event, std::string* out) {
   AppendText(R"(,"method":)", event.method, out);
   AppendKeys(event, out);
   AppendOutcome(event, out);
+}
+
+void Chain::Append(std::string_view body, std::string* out) {
+  const size_t begin = out->size();
+  AppendNumber(kLineBegin, ++last_.seq, out);
+  out->append(body);
   Hash(std::string_view(*out).substr(begin), last_.hash.data());
   out->append(kHashBegin).append(last_.hash).append(kLineEnd).push_back('\n');
 }

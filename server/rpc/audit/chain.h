@@ -29,6 +29,8 @@ inline constexpr std::string_view kLineBegin = R"({"seq":)";
 inline constexpr std::string_view kStartMethod = "audit/start";
 inline constexpr std::string_view kRotationMethod = "audit/rotation";
 inline constexpr std::string_view kDroppedMethod = "audit/dropped";
+inline constexpr std::string_view kOmittedMethod = "audit/omitted";
+inline constexpr std::string_view kGapMethod = "audit/gap";
 inline constexpr std::string_view kStopMethod = "audit/stop";
 
 // A place in the chain: behind the line with this number and hash.
@@ -57,8 +59,10 @@ class Chain {
   Chain(const Chain&) = delete;
   Chain& operator=(const Chain&) = delete;
 
+  // Appends the body of a line: all from the comma after its number up to `,"hash"`.
+  void Format(const Event& event, std::string* out);
   // Appends the next line, with its line end.
-  void Append(const Event& event, std::string* out);
+  void Append(std::string_view body, std::string* out);
   // Whether `line` is the next one. If so, it becomes the last.
   bool Accept(const Line& line);
 

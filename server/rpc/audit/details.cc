@@ -7,9 +7,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "proto/raft_internal.pb.h"
 #include "proto/usage.pb.h"
 #include "server/base/log.h"
+#include "server/membership/member.h"
 #include "server/rpc/api_services.h"
 #include "server/rpc/request_keys.h"
 
@@ -92,6 +94,18 @@ void AddDetails(apply::RequestKind kind, std::string_view request, Event* event)
   if (field != nullptr && field->message_type() != nullptr) {
     AddFields(*field->message_type(), request, event);
   }
+}
+
+void AddDetails(const raft::ConfChange& change, Event* event) {
+  using enum raft::ConfChangeType;
+  const auto context = membership::MemberChangeFromJson(change.context.view());
+  event->method = context.ok() && context->is_promote ? "entry/member_promote" : "entry/member_add";
+  if (change.type == kRemoveNode) event->method = "entry/member_remove";
+  if (change.type == kUpdateNode) event->method = "entry/member_update";
+  event->details.emplace_back("ID", base::LogId(change.node_id));
+  if (change.type == kAddLearnerNode) event->details.emplace_back("isLearner", "true");
+  if (!context.ok() || context->member.peer_urls.empty()) return;
+  event->details.emplace_back("peerURLs", absl::StrJoin(context->member.peer_urls, ","));
 }
 
 std::string NameOf(apply::RequestKind kind) {

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "raft/conf_change.h"
 #include "server/apply/wire.h"
 #include "server/rpc/audit/event.h"
 #include "server/rpc/methods.h"
@@ -18,6 +19,8 @@ namespace etcdd::audit {
 void AddDetails(const rpc::Method& method, std::string_view request, Event* event);
 // For the request in an entry.
 void AddDetails(apply::RequestKind kind, std::string_view request, Event* event);
+// For a change of members. It sets the method, too.
+void AddDetails(const raft::ConfChange& change, Event* event);
 
 // "put", "lease_revoke": as raft_internal.proto names it.
 std::string NameOf(apply::RequestKind kind);

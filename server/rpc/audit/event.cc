@@ -33,6 +33,7 @@ std::string_view TakeText(std::string_view* bytes) {
 
 void Event::Clear() {
   facts = {};
+  is_anonymous = is_copy = false;
   user = address = user_agent = method = error = {};
   keys.clear();
   keys_bytes = 0;
@@ -47,6 +48,26 @@ void Event::AddKey(const Key& key) {
   } else {
     ++facts.unlisted_keys;
   }
+}
+
+size_t Event::Shorten() {
+  size_t bytes = kLineFrameBytes;
+  const auto cut = [&](auto& text) {
+    facts.is_cut |= text.size() > kAnonymousTextBytesMax;
+    text = text.substr(0, kAnonymousTextBytesMax);
+    bytes += sizeof R"("",)";
+    for (const char c : text) bytes += c < ' ' || c > '~' || c == '"' || c == '\\' ? 6 : 1;
+  };
+  for (; keys.size() > kAnonymousKeysMax; keys.pop_back()) ++facts.unlisted_keys;
+  for (auto* text : {&user, &address, &user_agent, &method, &error}) cut(*text);
+  for (Key& key : keys) {
+    for (auto* text : {&key.act, &key.key, &key.range_end}) cut(*text);
+  }
+  for (auto& [name, value] : details) {
+    cut(name);
+    cut(value);
+  }
+  return bytes;
 }
 
 inline void Batch::Put(const void* from, size_t size) {

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -20,6 +21,11 @@ inline constexpr size_t kTextBytesMax = 1024;
 // A line lists so many keys, and so many bytes of them. It counts the others.
 inline constexpr size_t kKeysMax = 1024;
 inline constexpr size_t kKeysBytesMax = 256 << 10;
+// The same limits for a caller without a login.
+inline constexpr size_t kAnonymousTextBytesMax = 256;
+inline constexpr size_t kAnonymousKeysMax = 4;
+// A line takes at most so much beside its texts.
+inline constexpr size_t kLineFrameBytes = 320;
 // Also with every byte escaped, no line is longer.
 inline constexpr size_t kLineBytesMax = 2 << 20;
 
@@ -34,10 +40,12 @@ enum class Outcome : uint8_t {
 struct Event {
   struct Facts {
     int64_t unix_micros = 0;
-    int64_t revision = 0;  // 0: none
+    int64_t revision = 0;           // 0: none
+    std::optional<uint64_t> index;  // of its entry, or of the last one before it
     uint64_t unlisted_keys = 0;
     Outcome outcome = Outcome::kOk;
-    bool changed = false;  // it has made the revision
+    bool changed = false;   // it has made the revision, and no other line says so
+    bool repeated = false;  // an earlier run may have written a line for the entry
     bool client_gone = false;
     bool is_cut = false;  // a text is
   };
@@ -51,8 +59,12 @@ struct Event {
   void Clear();
   // Within the limits above.
   void AddKey(const Key& key);
+  // Applies the limits for a caller without a login. Returns the bytes that the line takes at most.
+  size_t Shorten();
 
   Facts facts;
+  bool is_anonymous = false;  // its caller has no login, though authentication is on
+  bool is_copy = false;       // no waiting request of this member limits the number of such events
   std::string_view user;
   std::string_view address;
   std::string_view user_agent;

@@ -14,7 +14,9 @@ Counters::Counters(base::Metrics* metrics)
       dropped(metrics->AddCounter("etcdd_audit_log_dropped_lines_total",
                                   "Lines of the audit log that were dropped.")),
       failures(metrics->AddCounter("etcdd_audit_log_failures_total",
-                                   "Writes and syncs of the audit log that failed.")) {}
+                                   "Writes and syncs of the audit log that failed.")),
+      omitted(metrics->AddCounter("etcdd_audit_log_omitted_lines_total",
+                                  "Lines of callers without a login that were only counted.")) {}
 
 Queue::Queue(Parts parts, const Options& options, std::unique_ptr<Writer> writer)
     : parts_(std::move(parts)),
@@ -24,8 +26,29 @@ Queue::Queue(Parts parts, const Options& options, std::unique_ptr<Writer> writer
   Send(/*sync=*/true);
 }
 
+bool Queue::MustKeep(const Event& event) const {
+  if (event.method == kGapMethod) return true;
+  return options_.delays && event.facts.index.has_value() && !(event.is_copy && is_behind_);
+}
+
+double Queue::Credit() {
+  const double share = kAnonymousPart * static_cast<double>(writer_->options().file_bytes_max);
+  const absl::Duration now = parts_.clock->Monotonic();
+  const double periods =
+      absl::FDivDuration(now - std::exchange(credited_at_, now), kAnonymousPeriod);
+  credit_ = std::min(share, credit_ + share * periods);
+  return credit_;
+}
+
 void Queue::Push(Event& event) {
-  if (batch_.bytes() >= options_.bytes_max && !(options_.delays && event.facts.changed)) {
+  if (event.is_anonymous) {
+    const auto bytes = static_cast<double>(event.Shorten());
+    if (bytes > Credit() || anonymous_bytes_ >= options_.bytes_max / 4) {
+      ++omitted_;
+      return counters_.omitted.AddAsOnlyWriter();
+    }
+    credit_ -= bytes;
+  } else if (QueuedBytes() >= options_.bytes_max && !MustKeep(event)) {
     counters_.dropped.AddAsOnlyWriter();
     dropped_at_ = parts_.clock->Monotonic();
     if (++dropped_ == 1 && warnings_.Note("drop", dropped_at_) > 0) {
@@ -34,15 +57,18 @@ void Queue::Push(Event& event) {
     return;
   }
   event.facts.unix_micros = absl::ToUnixMicros(parts_.clock->Wall());
+  const size_t before = batch_.bytes();
   batch_.Add(event);
+  if (event.is_anonymous) anonymous_bytes_ += batch_.bytes() - before;
   counters_.lines.AddAsOnlyWriter();
   if (is_writing_ || !failure_.ok()) return;
   if (batch_.bytes() >= kBatchBytes) return Send(/*sync=*/false);
   if (batch_.events() == 1) SetTimer(kBatchDelay, [this] { Send(/*sync=*/false); });
 }
 
-void Queue::Note(std::string_view method, uint64_t lines) {
+void Queue::Note(std::string_view method, uint64_t lines, const Event::Facts& facts) {
   Event event;
+  event.facts = facts;
   event.facts.unix_micros = absl::ToUnixMicros(parts_.clock->Wall());
   event.method = method;
   if (lines > 0) event.details.emplace_back("lines", absl::StrCat(lines));
@@ -51,6 +77,13 @@ void Queue::Note(std::string_view method, uint64_t lines) {
 
 Batch Queue::TakeBatch() {
   if (dropped_ > 0) Note(kDroppedMethod, std::exchange(dropped_, 0));
+  const absl::Duration now = parts_.clock->Monotonic();
+  if (omitted_ > 0 && now - omitted_noted_at_ >= kOmittedInterval && Credit() >= 0) {
+    omitted_noted_at_ = now;
+    credit_ -= kLineFrameBytes;
+    Note(kOmittedMethod, std::exchange(omitted_, 0));
+  }
+  anonymous_bytes_ = 0;
   return std::exchange(batch_, {});
 }
 
@@ -75,15 +108,14 @@ void Queue::Send(bool sync) {
   // A writer that fails gets no more, so that its memory is bounded.
   parts_.thread->Post([writer = writer_.get(), loop = parts_.loop, sync,
                        batch = failure_.ok() ? TakeBatch() : Batch(),
-                       done = lifetime_.Guard([this, sync](const absl::Status& status) {
-                         OnWritten(status, sync);
-                       })]() mutable {
+                       done = lifetime_.Guard(
+                           [this](const absl::Status& status) { OnWritten(status); })]() mutable {
     writer->Add(batch);
     loop->Post([done = std::move(done), status = writer->Write(sync)]() mutable { done(status); });
   });
 }
 
-void Queue::OnWritten(const absl::Status& status, bool synced) {
+void Queue::OnWritten(const absl::Status& status) {
   is_writing_ = false;
   is_behind_ = !status.ok();
   const bool had_failed = !std::exchange(failure_, status).ok();
@@ -100,17 +132,16 @@ void Queue::OnWritten(const absl::Status& status, bool synced) {
     Send(/*sync=*/false);
   } else if (batch_.events() > 0) {
     SetTimer(kBatchDelay, [this] { Send(/*sync=*/false); });
-  } else if (!synced) {
-    SetTimer(kSyncDelay, [this] { Send(/*sync=*/true); });
   } else {
-    parts_.loop->Cancel(std::exchange(timer_, 0));
+    // Also when all is synced: the writer looks whether its file is still there.
+    SetTimer(kSyncDelay, [this] { Send(/*sync=*/true); });
   }
   if (options_.delays) parts_.on_room();
 }
 
 void Queue::Report(base::Conditions* conditions) const {
   const std::string cause = absl::StrCat(
-      "The audit log ", writer_->path(),
+      "The audit log ", writer_->options().path,
       failure_.ok() ? " is written too slowly" : " cannot be written: ", failure_.message(), ".");
   if (!HasRoom()) conditions->push_back({base::ConditionKind::kAuditLogRefusesRequests, cause});
   if (!failure_.ok() || dropped_ > 0 || parts_.clock->Monotonic() - dropped_at_ < 2 * kSyncDelay) {
@@ -118,10 +149,11 @@ void Queue::Report(base::Conditions* conditions) const {
   }
 }
 
-void Queue::Close() {
+void Queue::Close(const Event::Facts& last) {
   lifetime_.End();
+  if (omitted_ > 0) Note(kOmittedMethod, std::exchange(omitted_, 0));
   writer_->Add(TakeBatch());
-  Note(kStopMethod, 0);
+  Note(kStopMethod, 0, last);
   writer_->Add(TakeBatch());
   if (const absl::Status written = writer_->Write(/*sync=*/true); !written.ok()) {
     ETCDD_LOG(kError, "failed to write the last lines of the audit log", {base::LogField(written)});

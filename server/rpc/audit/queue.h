@@ -30,6 +30,11 @@ inline constexpr size_t kBatchBytes = 256 << 10;
 inline constexpr absl::Duration kSyncDelay = absl::Seconds(1);
 // Requests that may be delayed wait once a batch has taken so long.
 inline constexpr absl::Duration kWriteTimeMax = absl::Seconds(1);
+// Callers without a login may write this part of a file's size at once, and as much again in each
+// period. Their other lines are counted, and the count is written at most once in an interval.
+inline constexpr double kAnonymousPart = 1.0 / 8;
+inline constexpr absl::Duration kAnonymousPeriod = absl::Hours(7 * 24);
+inline constexpr absl::Duration kOmittedInterval = absl::Minutes(1);
 
 // They exist also on a member without an audit log, so that alerts find them.
 struct Counters {
@@ -38,6 +43,7 @@ struct Counters {
   base::Counter& lines;
   base::Counter& dropped;
   base::Counter& failures;
+  base::Counter& omitted;
 };
 
 class Queue {
@@ -53,8 +59,9 @@ class Queue {
   struct Options {
     // Further events are dropped.
     size_t bytes_max = 8 << 20;
-    // Requests wait from half of that on, and no change is dropped. The member's own limits bound
-    // those that still come: the writes under way, and the leases that expire.
+    // Requests wait from half of that on, and no change of this member is dropped. Its own limits
+    // bound those that still come: the writes under way, and the leases that expire. Nothing bounds
+    // the changes of other members, so these are dropped while the disk fails or hangs.
     bool delays = false;
   };
   Queue(Parts parts, const Options& options, std::unique_ptr<Writer> writer);
@@ -62,19 +69,26 @@ class Queue {
   // Sets the event's time, and copies it.
   void Push(Event& event);
   // False: no request that gets a line may begin.
-  bool HasRoom() const {
-    return !options_.delays || (!is_behind_ && batch_.bytes() < options_.bytes_max / 2);
-  }
+  bool HasRoom() const { return !options_.delays || (!is_behind_ && !IsHalfFull()); }
+  // False: apply must wait for the present write, but at most for kWriteTimeMax.
+  bool CanFollow() const { return !options_.delays || is_behind_ || !IsHalfFull(); }
   void Report(base::Conditions* conditions) const;
-  // Writes and syncs all that is left, on the calling thread. Requires: the loop has ended.
-  void Close();
+  // Writes and syncs all that is left, on the calling thread. The last line has the index and the
+  // revision of `last`. Requires: the loop has ended.
+  void Close(const Event::Facts& last);
 
  private:
-  void Note(std::string_view method, uint64_t lines);
+  // Callers without a login have room of their own.
+  size_t QueuedBytes() const { return batch_.bytes() - anonymous_bytes_; }
+  bool IsHalfFull() const { return QueuedBytes() >= options_.bytes_max / 2; }
+  bool MustKeep(const Event& event) const;
+  // The bytes that callers without a login may write now. Below zero after a count of their lines.
+  double Credit();
+  void Note(std::string_view method, uint64_t lines, const Event::Facts& facts = {});
   Batch TakeBatch();
   void SetTimer(absl::Duration delay, base::Task task);
   void Send(bool sync);
-  void OnWritten(const absl::Status& status, bool synced);
+  void OnWritten(const absl::Status& status);
 
   const Parts parts_;
   const Options options_;
@@ -82,7 +96,12 @@ class Queue {
   const std::unique_ptr<Writer> writer_;  // the thread's while is_writing_
 
   Batch batch_;
-  uint64_t dropped_ = 0;  // since the last batch left
+  uint64_t dropped_ = 0;        // since the last batch left
+  size_t anonymous_bytes_ = 0;  // in the batch
+  uint64_t omitted_ = 0;        // lines of callers without a login that no line has counted yet
+  absl::Duration omitted_noted_at_ = -absl::InfiniteDuration();
+  double credit_ = 0;
+  absl::Duration credited_at_ = -absl::InfiniteDuration();
   bool is_writing_ = false;
   absl::Status failure_;    // not OK: the writer has lines that it could not write
   bool is_behind_ = false;  // it has failed, or takes long

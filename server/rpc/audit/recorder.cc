@@ -2,14 +2,13 @@
 
 #include <algorithm>
 #include <functional>
-#include <iterator>
 #include <utility>
 
 #include "absl/strings/match.h"
-#include "server/apply/request_reader.h"
+#include "absl/strings/str_cat.h"
+#include "server/apply/auth_requests.h"
 #include "server/base/abseil.h"
 #include "server/base/api_error.h"
-#include "server/concurrency/key_queue.h"
 #include "server/rpc/audit/details.h"
 #include "server/rpc/caller.h"
 
@@ -88,33 +87,33 @@ rpc::Keys KeysOf(RequestKind kind) {
   return kind == RequestKind::kTxn ? rpc::Keys::kTxn : rpc::Keys::kNone;
 }
 
-size_t HashOf(std::string_view content) { return std::hash<std::string_view>()(content); }
-
-// Of the key that a lock or an election puts, and else of the entry's body. Nothing: not known.
-std::optional<size_t> ContentHashOf(const rpc::Call& call) {
-  const rpc::Method& method = MethodOf(call);
-  const std::string_view request = call.request();
-  if (method.permission == rpc::Permission::kReadQueueWriteOwn) {
-    const auto lease = static_cast<int64_t>(FieldIn(request, 2).value);
-    if (lease == 0) return std::nullopt;
-    return HashOf(concurrency::QueueKey(FieldIn(request, 1).bytes, lease));
-  }
-  if (method.path == "/v3electionpb.Election/Proclaim") {
-    return HashOf(FieldIn(FieldIn(request, 1).bytes, 2).bytes);
-  }
-  for (const RequestKind kind : {RequestKind::kPut, RequestKind::kDeleteRange, RequestKind::kTxn}) {
-    if (KeysOf(kind) != method.keys) continue;
-    const absl::StatusOr<apply::LogBody> body = apply::BodyForLog(kind, request);
-    return body.ok() && body->rewritten ? HashOf(*body->rewritten) : HashOf(request);
-  }
-  return std::nullopt;
-}
-
 size_t DoubtBytesOf(const rpc::Call& call) { return kBytesPerDoubt + call.request().size(); }
 
 // A listing of alarms goes through the log, but changes nothing.
 bool IsListing(RequestKind kind, std::string_view body) {
   return kind == RequestKind::kAlarm && FieldIn(body, 1).value == 0;
+}
+
+// Logins, checkpoints of leases, what members say of themselves and etcd's reads do not count.
+bool IsChangeBesideKeys(RequestKind kind) {
+  using enum RequestKind;
+  using enum apply::AuthRequestKind;
+  constexpr RequestKind kOthers[] = {kCompaction, kLeaseGrant,       kLeaseRevoke,
+                                     kAlarm,      kDowngradeInfoSet, kQuotaChange};
+  constexpr apply::AuthRequestKind kOfUsers[] = {kEnable,
+                                                 kDisable,
+                                                 kUserAdd,
+                                                 kUserDelete,
+                                                 kUserChangePassword,
+                                                 kUserGrantRole,
+                                                 kUserRevokeRole,
+                                                 kRoleAdd,
+                                                 kRoleDelete,
+                                                 kRoleGrantPermission,
+                                                 kRoleRevokePermission};
+  return std::ranges::count(kOthers, kind) +
+             std::ranges::count(kOfUsers, kind, apply::ToRequestKind) >
+         0;
 }
 
 void AddUse(rpc::Keys keys, const rpc::KeyUse& use, Event* event) {
@@ -130,27 +129,31 @@ std::string_view MessageOf(const absl::Status& status) {
 }  // namespace
 
 Recorder::Recorder(server::LocalMember* server, rpc::ServiceDispatcher* dispatcher, Queue* queue,
-                   Options options)
+                   std::vector<std::string> read_prefixes, std::optional<uint64_t> logged_index)
     : server_(server),
       authorizer_(&dispatcher->authorizer()),
       queue_(queue),
-      options_(std::move(options)) {
+      read_prefixes_(std::move(read_prefixes)),
+      logged_(logged_index) {
   authorizer_->quorum_wait().SetAuditor(this);
   server_->apply_loop().SetObserver(this);
+  server_->proposals().OnProposed(std::bind_front(&Recorder::OnProposed, this));
+  // The database may have kept entries whose lines a crash has lost.
+  if (logged_.has_value()) RecordGap(*logged_ + 1, "restart");
 }
 
 Recorder::~Recorder() {
   authorizer_->quorum_wait().SetAuditor(nullptr);
   server_->apply_loop().SetObserver(nullptr);
-  for (Proposal& proposal : proposals_) GiveUp(proposal);
-  for (auto& [match_key, proposal] : late_) GiveUp(proposal);
+  server_->proposals().OnProposed(nullptr);
+  for (auto next = proposals_.begin(); next != proposals_.end();) GiveUp((next++)->first);
 }
 
 // --- Calls ---------------------------------------------------------------------------------------
 
 bool Recorder::IsAuditedRead(const rpc::KeyUse& use) const {
   const bool is_open = use.range_end == std::string_view("\0", 1);
-  for (const std::string& prefix : options_.read_prefixes) {
+  for (const std::string& prefix : read_prefixes_) {
     if (use.key.starts_with(prefix)) return true;
     if (use.key < prefix && (is_open || use.range_end > prefix)) return true;
     // A queue is the keys below its name.
@@ -170,7 +173,7 @@ bool Recorder::Records(const rpc::CallContext& call, std::string_view request) c
     const bool may_change =
         method.proxy == rpc::Proxy::kOnce || method.proxy == rpc::Proxy::kOnceAndDrop;
     if (route.is_stream ? method.permission == rpc::Permission::kRoot : may_change) return true;
-    if (options_.read_prefixes.empty()) return false;
+    if (read_prefixes_.empty()) return false;
     // It shows the names below its prefix, as a queue does.
     if (method.permission == rpc::Permission::kReadSomeOfPrefix) {
       return IsAuditedRead({KeyAct::kQueue, FieldIn(request, 1).bytes, {}});
@@ -183,32 +186,16 @@ bool Recorder::Records(const rpc::CallContext& call, std::string_view request) c
   return records || !is_whole;
 }
 
-void Recorder::OnProposed(std::shared_ptr<rpc::Call> call, server::ProposalId id) {
-  rpc::Admission& admission = call->admission();
-  // A refusal has come first: the call is over, or has run again.
-  if (id == 0 && (admission.is_answered || admission.proposal != 0)) return;
-  if (const auto earlier = late_by_call_.find(call.get()); earlier != late_by_call_.end()) {
-    RemoveLate(earlier->second);
-  }
-  if (id == 0) {
-    AddLate(std::move(call));
-  } else {
-    admission.proposal = id;
-    proposals_.push_back({id, std::move(call), UINT64_MAX, {}});
-  }
-  if (!has_timer_) SweepLater();
-}
-
 void Recorder::OnAnswer(rpc::Call& call, const absl::Status& status, const base::Reply& reply) {
   rpc::Admission& admission = call.admission();
-  admission.is_answered = true;
-  if (!late_.empty() && AnswerLate(call, status)) return;
   if (admission.has_line && (status.ok() || !MethodOf(call).is_recipe())) return;
   const bool is_open = admission.proposal != 0 && !status.ok();
   if (is_open && !MethodOf(call).is_recipe()) {
-    Proposal& proposal = *Find(admission.proposal);
-    Doubt(proposal, status);
-    if (doubt_bytes_ > kDoubtBytesMax) GiveUp(proposal);
+    Proposal& proposal = proposals_.at(admission.proposal);
+    proposal.answer = status;
+    proposal.last_sweep = sweeps_ + kDoubtSweeps;
+    doubt_bytes_ += DoubtBytesOf(call);
+    if (doubt_bytes_ > kDoubtBytesMax) GiveUp(admission.proposal);
     return;
   }
   Outcome outcome = OutcomeOf(status, call, authorizer_->auth());
@@ -236,11 +223,18 @@ void Recorder::Begin(const rpc::CallContext& call) {
       !call.admission().route->is_stream && static_cast<const rpc::Call&>(call).cancelled();
 }
 
+// A certificate may name no user.
+bool Recorder::IsAnonymous(std::string_view user) const {
+  return server_->auth().enabled() && !server_->auth().UserGet(user).ok();
+}
+
 void Recorder::RecordRequest(const rpc::CallContext& call, std::string_view request,
                              const absl::Status& status, Outcome outcome, int64_t revision) {
   const rpc::Method& method = MethodOf(call);
   Begin(call);
-  if (method.path == "/etcdserverpb.Auth/Authenticate") event_.user = FieldIn(request, 1).bytes;
+  const bool is_login = method.path == "/etcdserverpb.Auth/Authenticate";
+  event_.is_anonymous = is_login ? !status.ok() : IsAnonymous(event_.user);
+  if (is_login) event_.user = FieldIn(request, 1).bytes;
   event_.facts.is_cut = !rpc::ForEachKey(
       method, request, [&](const rpc::KeyUse& use) { AddUse(method.keys, use, &event_); });
   if (event_.keys.empty()) AddDetails(method, request, &event_);
@@ -252,46 +246,26 @@ void Recorder::RecordRequest(const rpc::CallContext& call, std::string_view requ
 
 // --- Proposals -----------------------------------------------------------------------------------
 
-Recorder::Proposal* Recorder::Find(server::ProposalId id) {
-  if (proposals_.empty()) return nullptr;
-  // Ids may turn over, and nearly always follow each other without a gap.
-  const uint64_t first = proposals_.front().id;
-  if (id - first < proposals_.size() && proposals_[id - first].id == id) {
-    return &proposals_[id - first];
-  }
-  const auto found = std::partition_point(
-      proposals_.begin(), proposals_.end(),
-      [&](const Proposal& proposal) { return proposal.id - first < id - first; });
-  return found != proposals_.end() && found->id == id ? &*found : nullptr;
+void Recorder::OnProposed(const auth::AuthInfo& who, server::ProposalId id) {
+  std::shared_ptr<rpc::Call> call = std::static_pointer_cast<rpc::Call>(who.call.lock());
+  if (call == nullptr) return;
+  call->admission().proposal = id;
+  proposals_.emplace(id, Proposal{std::move(call), UINT64_MAX, {}});
+  if (!has_timer_) SweepLater();
 }
 
-Recorder::Proposal Recorder::Settle(Proposal& proposal) {
-  if (proposal.call == nullptr) return {};
+Recorder::Proposal Recorder::Take(server::ProposalId id) {
+  auto found = proposals_.extract(id);
+  if (found.empty()) return {};
+  Proposal& proposal = found.mapped();
   uint64_t& last = proposal.call->admission().proposal;
-  if (last == proposal.id) last = 0;
+  if (last == id) last = 0;
   if (!proposal.answer.ok()) doubt_bytes_ -= DoubtBytesOf(*proposal.call);
-  return std::exchange(proposal, Proposal{proposal.id, nullptr, 0, {}});
+  return std::move(proposal);
 }
 
-Recorder::Proposal Recorder::Take(const Applied& applied) {
-  const apply::InternalRequest& request = applied.request;
-  if (Proposal* const found = Find(request.id)) {
-    Proposal taken = Settle(*found);
-    while (!proposals_.empty() && proposals_.front().call == nullptr) proposals_.pop_front();
-    return taken;
-  }
-  Proposal late = TakeLate(applied);
-  return Settle(late);
-}
-
-void Recorder::Doubt(Proposal& proposal, const absl::Status& answer) {
-  proposal.answer = answer;
-  proposal.last_sweep = sweeps_ + kDoubtSweeps;
-  doubt_bytes_ += DoubtBytesOf(*proposal.call);
-}
-
-void Recorder::GiveUp(Proposal& proposal) {
-  const Proposal taken = Settle(proposal);
+void Recorder::GiveUp(server::ProposalId id) {
+  const Proposal taken = Take(id);
   if (taken.answer.ok() || !Records(*taken.call, taken.call->request())) return;
   RecordRequest(*taken.call, taken.call->request(), taken.answer, Outcome::kUnknown, 0);
 }
@@ -303,73 +277,14 @@ void Recorder::SweepLater() {
     // The member has stopped waiting for it by then, and nobody may tell the call.
     const auto timeout =
         static_cast<uint64_t>(absl::ToInt64Seconds(server_->options().RequestTimeout()));
-    for (Proposal& proposal : proposals_) {
+    for (auto next = proposals_.begin(); next != proposals_.end();) {
+      auto& [id, proposal] = *next++;
       proposal.last_sweep = std::min(proposal.last_sweep, sweeps_ + 2 * timeout);
-      if (proposal.last_sweep < sweeps_) GiveUp(proposal);
-    }
-    std::erase_if(proposals_, [](const Proposal& proposal) { return proposal.call == nullptr; });
-    for (auto next = late_.begin(); next != late_.end();) {
-      const auto late = next++;
-      uint64_t& last_sweep = late->second.last_sweep;
-      // Any other call is answered in the end, however long it is measured.
-      if (MethodOf(*late->second.call).is_recipe()) {
-        last_sweep = std::min(last_sweep, sweeps_ + 2 * timeout);
-      }
-      if (last_sweep >= sweeps_) continue;
-      Proposal over = RemoveLate(late);
-      GiveUp(over);
+      if (proposal.last_sweep < sweeps_) GiveUp(id);
     }
     has_timer_ = false;
-    if (!proposals_.empty() || !late_.empty()) SweepLater();
+    if (!proposals_.empty()) SweepLater();
   }));
-}
-
-// --- Proposals without an id ---------------------------------------------------------------------
-
-void Recorder::AddLate(std::shared_ptr<rpc::Call> call) {
-  const std::optional<size_t> hash = ContentHashOf(*call);
-  if (!hash) return;
-  const rpc::Call* const key = call.get();
-  late_by_call_[key] = late_.emplace(MatchKey{key->admission().who.username, *hash, false},
-                                     Proposal{0, std::move(call), UINT64_MAX, {}});
-}
-
-Recorder::Proposal Recorder::RemoveLate(LateProposals::iterator late) {
-  late_by_call_.erase(late->second.call.get());
-  return std::move(late_.extract(late).mapped());
-}
-
-Recorder::Proposal Recorder::TakeLate(const Applied& applied) {
-  const apply::InternalRequest& request = applied.request;
-  const rpc::Keys keys = KeysOf(request.kind);
-  if (late_.empty() || keys == rpc::Keys::kNone || !server_->proposals().ids().Gave(request.id)) {
-    return {};
-  }
-  MatchKey match_key{std::string(request.username), HashOf(request.body), !applied.awaited};
-  const auto oldest = late_.lower_bound(match_key);
-  if (oldest != late_.end() && oldest->first == match_key) return RemoveLate(oldest);
-  if (keys != rpc::Keys::kTxn) return {};
-  rpc::ForEachKey(keys, request.body, [&](const rpc::KeyUse& use) {
-    if (use.act == KeyAct::kPut) match_key.content_hash = HashOf(use.key);
-  });
-  // The newest: a lock that was cancelled gets no answer, and stays here for a while.
-  const auto [first, end] = late_.equal_range(match_key);
-  return first == end ? Proposal() : RemoveLate(std::prev(end));
-}
-
-bool Recorder::AnswerLate(const rpc::Call& call, const absl::Status& status) {
-  const auto found = late_by_call_.find(&call);
-  if (found == late_by_call_.end()) return false;
-  if (!LeavesDoubt(call, status) || doubt_bytes_ + DoubtBytesOf(call) > kDoubtBytesMax) {
-    RemoveLate(found->second);
-    return false;
-  }
-  auto late = late_.extract(found->second);
-  late.key().is_answered = true;
-  found->second = late_.insert(std::move(late));
-  if (MethodOf(call).is_recipe()) return false;
-  Doubt(found->second->second, status);
-  return true;
 }
 
 // --- Entries -------------------------------------------------------------------------------------
@@ -380,7 +295,7 @@ void Recorder::BeforeApply(const apply::InternalRequest& request) {
   lease_key_count_ = 0;
   const auto lease = static_cast<int64_t>(FieldIn(request.body, 1).value);
   const lease::Lessor& lessor = server_->lessor();
-  if (!server_->proposals().ids().IsOfMember(request.id) || !lessor.Exists(lease)) return;
+  if (!lessor.Exists(lease)) return;
   lease_key_count_ = lessor.SizeOf(lease).keys;
   lessor.ForEachKey(lease, "", [this](const std::string& key) {
     lease_keys_.push_back(key.substr(0, kTextBytesMax + 1));
@@ -390,57 +305,71 @@ void Recorder::BeforeApply(const apply::InternalRequest& request) {
   if (lease_keys_.size() < kKeysMax) lease_key_count_ = lease_keys_.size();
 }
 
+bool Recorder::MoveTo(uint64_t index) {
+  if (logged_ >= index) return false;
+  if (logged_.has_value()) logged_ = index;
+  return true;
+}
+
 void Recorder::OnApplied(const Applied& applied) {
   const apply::InternalRequest& request = applied.request;
-  if (!server_->proposals().ids().IsOfMember(request.id)) return;
-  const Proposal proposal = Take(applied);
-  if (IsListing(request.kind, request.body)) return;
-  if (proposal.call == nullptr) return RecordOwnEntry(applied);
+  const bool is_of_this_run = server_->proposals().ids().Gave(request.id);
+  const Proposal proposal = is_of_this_run ? Take(request.id) : Proposal();
+  // No earlier run has seen this entry or a later one. Each run proposes one at its start.
+  if (is_of_this_run && !logged_.has_value()) logged_ = applied.index - 1;
+  if (!MoveTo(applied.index) || IsListing(request.kind, request.body)) return;
+  if (proposal.call == nullptr) return RecordWithoutCall(applied);
   // Without an effect the answer tells the outcome: the handler may try again.
   const bool is_step =
       MethodOf(*proposal.call).is_recipe() && KeysOf(request.kind) != rpc::Keys::kNone;
-  const bool has_effect = applied.changed || (applied.status.ok() && !is_step);
+  const bool has_effect = applied.changed || (applied.happened && !is_step);
   if (!has_effect && proposal.answer.ok()) return;
   proposal.call->admission().has_line = true;
   Begin(*proposal.call);
+  event_.facts.changed = applied.changed;
+  event_.is_anonymous = !applied.happened && IsAnonymous(event_.user);
   FinishEntry(applied);
 }
 
-void Recorder::RecordOwnEntry(const Applied& applied) {
+// An id has only 16 bits of its member's id.
+bool Recorder::IsSurelyOwn(server::ProposalId id) const {
+  const server::RequestIdGenerator& ids = server_->proposals().ids();
+  if (ids.Gave(id)) return true;
+  if (!ids.IsOfMember(id) || !logged_.has_value()) return false;
+  std::vector<uint64_t> members = server_->cluster().removed_ids();
+  for (const auto& member : server_->cluster().members()) members.push_back(member.id);
+  return std::ranges::none_of(members, [self = server_->identity().member_id](uint64_t other) {
+    return other != self && static_cast<uint16_t>(other) == static_cast<uint16_t>(self);
+  });
+}
+
+void Recorder::RecordWithoutCall(const Applied& applied) {
   const apply::InternalRequest& request = applied.request;
   const RequestKind kind = request.kind;
-  if (!applied.status.ok() && !applied.changed) return;
-  // A lock with a lease of its own that has waited for a quota is not tied to its call.
-  const bool is_members = applied.awaited && KeysOf(kind) == rpc::Keys::kNone;
-  std::string method = "entry/";
-  if (!server_->proposals().ids().Gave(request.id)) {
-    // Of an earlier run. Only a revision tells whether it has a line.
-    if (!applied.changed || applied.revision <= options_.logged_revision.value_or(INT64_MAX))
-      return;
-  } else if (is_members) {
-    // Whoever waits for any other kind answers a call.
-    if (kind != RequestKind::kLeaseRevoke && kind != RequestKind::kCompaction &&
-        kind != RequestKind::kAlarm) {
-      return;
-    }
-    method = "member/";
-  } else if (kind == RequestKind::kLeaseCheckpoint || kind == RequestKind::kClusterVersionSet ||
-             kind == RequestKind::kClusterMemberAttrSet || kind == RequestKind::kV2 ||
-             (applied.awaited && !applied.changed)) {
-    return;  // no client asks for it, or the answer tells of it
-  }
-  const bool is_expiry = applied.awaited && kind == RequestKind::kLeaseRevoke;
-  method += is_expiry ? "lease_expiry" : NameOf(kind);
+  if (!applied.changed && !(applied.happened && IsChangeBesideKeys(kind))) return;
+  const bool is_revocation = kind == RequestKind::kLeaseRevoke;
+  const bool is_members = server_->proposals().ids().Gave(request.id) &&
+                          (is_revocation ? request.marked
+                                         : applied.awaited && (kind == RequestKind::kCompaction ||
+                                                               kind == RequestKind::kAlarm));
+  method_ = is_members ? "member/" : "entry/";
+  method_ += is_revocation && request.marked ? "lease_expiry" : NameOf(kind);
   event_.Clear();
-  event_.method = method;
-  if (!is_members) event_.user = request.username;
+  event_.method = method_;
+  // Members use root's name for an expiry and to withdraw the key of a lock. In the entries of etcd
+  // and of earlier releases nothing tells those from root's own requests.
+  const bool may_be_borrowed = request.username == auth::kRootUser &&
+                               (is_revocation || request.auth_revision == auth::kAnyRevision);
+  if (!may_be_borrowed) event_.user = request.username;
+  event_.facts.changed = applied.changed && IsSurelyOwn(request.id);
+  event_.is_copy = !event_.facts.changed;
   FinishEntry(applied);
 }
 
 void Recorder::FinishEntry(const Applied& applied) {
   const apply::InternalRequest& request = applied.request;
   const rpc::Keys keys = KeysOf(request.kind);
-  const bool happened = applied.status.ok() || applied.changed;
+  const bool happened = applied.happened;
   const auto add = [&](const rpc::KeyUse& use) {
     if (!happened || IsChange(use) || IsAuditedRead(use)) AddUse(keys, use, &event_);
   };
@@ -454,10 +383,40 @@ void Recorder::FinishEntry(const Applied& applied) {
     event_.details.emplace_back("succeeded", "false");
   }
   event_.facts.outcome = happened ? Outcome::kOk : OutcomeOf(applied.status);
-  event_.facts.revision = happened ? applied.revision : 0;
-  event_.facts.changed = applied.changed;
   event_.error = MessageOf(applied.status);
+  happened ? PushEntry(applied.index, applied.revision) : queue_->Push(event_);
+}
+
+void Recorder::OnMembersChanged(uint64_t index, const raft::ConfChange& change) {
+  const bool is_founding = change.id == 0 && change.type != raft::ConfChangeType::kRemoveNode;
+  if (!MoveTo(index) || is_founding) return;
+  event_.Clear();
+  AddDetails(change, &event_);
+  PushEntry(index, server_->store().latest_revision());
+}
+
+void Recorder::RecordGap(uint64_t first, std::string_view cause) {
+  const uint64_t last = server_->applied_index();
+  if (!MoveTo(last)) return;
+  event_.Clear();
+  event_.method = kGapMethod;
+  event_.details = {
+      {"cause", std::string(cause)}, {"from", absl::StrCat(first)}, {"to", absl::StrCat(last)}};
+  PushEntry(last, server_->store().revision());
+}
+
+void Recorder::PushEntry(uint64_t index, int64_t revision) {
+  event_.facts.index = index;
+  event_.facts.revision = revision;
+  event_.facts.repeated = !logged_.has_value();
   queue_->Push(event_);
+}
+
+Event::Facts Recorder::Position() const {
+  Event::Facts facts;
+  facts.revision = server_->store().revision();
+  if (logged_.has_value()) facts.index = std::max(*logged_, server_->applied_index());
+  return facts;
 }
 
 }  // namespace etcdd::audit

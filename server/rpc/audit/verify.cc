@@ -27,6 +27,9 @@ class Verifier {
     for (uint64_t offset = 0;; offset += piece.size()) {
       ETCDD_RETURN_IF_ERROR(file.ReadAt(offset, kReadBytes, &piece));
       if (piece.empty()) break;
+      if (offset == 0 && piece.starts_with("\x1f\x8b")) {
+        return absl::InvalidArgumentError(path + " is compressed; check a copy made with zcat");
+      }
       rest += piece;
       size_t begin = 0;
       for (size_t end = rest.find('\n'); end != std::string::npos; end = rest.find('\n', begin)) {
@@ -62,6 +65,9 @@ class Verifier {
       chain_.set_last({line->seq - 1, std::string(line->Field("previous"))});
       verdict_.has_wanted_hash = chain_.last().hash == wanted_hash_;
     }
+    if (line->seq == 1 && verdict_.lines > 0 && method == kStartMethod) {
+      return "a new chain begins here: the member found no earlier line at its start";
+    }
     if (line->seq != chain_.last().seq + 1) {
       return absl::StrCat("seq ", line->seq, " follows seq ", chain_.last().seq,
                           ": lines or files were removed, added or moved");
@@ -69,10 +75,12 @@ class Verifier {
     if (!chain_.Accept(*line)) return "its hash is wrong: this line or the one before was changed";
     if (method == kStartMethod && verdict_.lines > 0 && !has_stopped_) ++verdict_.crashes;
     has_stopped_ = method == kStopMethod || (has_stopped_ && method == kRotationMethod);
-    uint64_t dropped = 0;
-    if (method == kDroppedMethod && absl::SimpleAtoi(Abseil(line->Field("lines")), &dropped)) {
-      verdict_.dropped_lines += dropped;
+    uint64_t lines = 0;
+    if ((method == kDroppedMethod || method == kOmittedMethod) &&
+        absl::SimpleAtoi(Abseil(line->Field("lines")), &lines)) {
+      (method == kDroppedMethod ? verdict_.dropped_lines : verdict_.omitted_lines) += lines;
     }
+    if (method == kGapMethod) ++verdict_.gaps;
     if (verdict_.lines++ == 0) verdict_.first_seq = line->seq;
     verdict_.has_wanted_hash |= line->hash == wanted_hash_;
     return {};

@@ -19,6 +19,8 @@ struct Verdict {
   uint64_t first_seq = 0;  // above 1: earlier lines are not in these files
   Link last;
   uint64_t dropped_lines = 0;
+  uint64_t omitted_lines = 0;  // of callers without a login
+  uint64_t gaps = 0;           // runs of entries that the member could not record
   // Starts that follow no orderly stop. The last lines before them may be missing.
   uint64_t crashes = 0;
   // The last file ends within a line: it is being written, or the member has crashed.

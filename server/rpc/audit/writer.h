@@ -8,10 +8,10 @@
 // Calls block. Confined to one thread at a time.
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -31,54 +31,70 @@ struct FileOptions {
   uint64_t old_files_max = 10;
 };
 
+// The member at its start.
+struct MemberFacts {
+  std::string id;
+  int64_t revision = 0;
+  uint64_t last_index = 0;  // of its raft log
+  bool is_new = false;      // it has never had a leader, so it has proposed nothing
+};
+
+// What the lines up to some place say.
+struct LogEnd {
+  // Moves past `lines`, which ends with a line end or is empty.
+  void Follow(std::string_view lines);
+
+  Link last;
+  // No entry up to this one needs a line, and no later one has one. Nothing: that is not known.
+  std::optional<uint64_t> index;
+  int64_t revision = 0;  // of the store at that entry
+};
+
 class Writer {
  public:
-  // Goes on with the chain that is there. Its first line names the member, and `revision` if the
-  // log knows no other. Errors: the file cannot be opened or read, another process has it, or it
-  // is no audit log. `fs` and `clock` must outlive the writer.
+  // Goes on with the chain that is there. Errors: the file cannot be opened or read, another
+  // process has it, or it is no audit log. `fs` and `clock` must outlive the writer.
   static absl::StatusOr<std::unique_ptr<Writer>> Open(base::FileSystem* fs,
                                                       const base::Clock* clock, FileOptions options,
-                                                      std::string member, int64_t revision);
+                                                      const MemberFacts& member);
 
-  // Of the last change that the log had when it was opened. Nothing: that is not known.
-  std::optional<int64_t> found_revision() const { return found_revision_; }
-
+  // LogEnd::index of the synced lines.
+  std::optional<uint64_t> logged_index() const { return synced_.index; }
   // May be called from any thread.
-  const std::string& path() const { return options_.path; }
+  const FileOptions& options() const { return options_; }
 
-  // Makes lines of the events. Only memory is touched.
+  // Formats the events. Only memory is touched.
   void Add(const Batch& batch);
-  // Writes all lines. After an error the next call tries again.
+  // Writes all lines, in a new file if another program has moved or emptied the present one. After
+  // an error the next call tries again.
   absl::Status Write(bool sync);
 
  private:
-  // The lines of one file that are not synced.
-  struct Part {
-    uint64_t offset = 0;
-    std::string text;
-    size_t written = 0;  // of the text
-  };
-
   Writer(base::FileSystem* fs, const base::Clock* clock, FileOptions options, std::string member);
 
-  absl::Status OpenFile();
-  // Returns the torn line at the end, if there is one.
-  absl::StatusOr<std::string> FindEnd();
-  void AddOpening(std::string_view method, std::string torn);
-  absl::Status WritePart(Part& part, bool sync);
+  // Adds the opening line, too. With `member` the chain goes on from the lines on the disk.
+  absl::Status OpenFile(const MemberFacts* member);
+  absl::Status FindEnd(const MemberFacts& member, std::string_view lines);
+  absl::StatusOr<bool> IsAtPath() const;
+  // Lines that have not reached the file wait again.
+  void LeaveFile();
+  absl::Status WriteText(bool sync);
   absl::Status PutFileAside();
 
   base::FileSystem* const fs_;
   const base::Clock* const clock_;
   const FileOptions options_;
   const std::string member_;
-  std::optional<int64_t> found_revision_;
 
   Chain chain_;
-  int64_t revision_ = 0;              // of the last change
-  std::unique_ptr<base::File> file_;  // of the first part; null in the middle of a rotation
+  std::unique_ptr<base::File> file_;  // null in the middle of a rotation
   bool has_durable_name_ = false;
-  std::deque<Part> parts_{1};  // never empty
+  uint64_t offset_ = 0;  // the file is synced up to here
+  LogEnd synced_;        // at that offset
+  std::string text_;     // the lines from that offset on
+  size_t written_ = 0;   // bytes of them that need only a sync
+  size_t reached_ = 0;   // bytes of them that a reader may have seen; at least written_
+  std::string waiting_;  // bodies of later lines, each with a line end
 };
 
 }  // namespace etcdd::audit

@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import random
+import shutil
 import signal
 import subprocess
 import unittest
@@ -20,6 +21,8 @@ import backup_case
 import certificates
 import faulty_disk
 import logins
+import member
+import released
 from case import ProcessesTest
 from etcdctl import Etcdctl
 from http_pages import fetch, metric
@@ -45,6 +48,12 @@ def changes_of(*members):
     """(revision, keys) of all lines that say they made a revision."""
     return sorted((line["revision"], sorted(line["keys"]))
                   for m in members for line in lines_of(m) if line.get("changed"))
+
+
+def entries_of(m):
+    """The lines of changes, by their index."""
+    return {line["index"]: line for line in lines_of(m)
+            if "index" in line and not line["method"].startswith("audit/")}
 
 
 def history_of(client):
@@ -109,10 +118,144 @@ class AuditLogTest(ProcessesTest):
         clients[1].LeaseRevoke(api.LeaseRevokeRequest(ID=1))
         self.until("the logs have the history",
                    lambda: changes_of(*cluster.members) == history_of(clients[0]))
+        history = history_of(clients[0])
         for m in cluster.members:
+            self.until("each log has all of it", lambda m=m: "evoke" in text_of(m))
+            self.assertLessEqual({revision for revision, _ in history},
+                                 {line["revision"] for line in entries_of(m).values()})
             self.assertGreater(self.verdict(m)["files"], 1)
             self.assertNotIn("VALUE", text_of(m))
             self.assertEqual(os.stat(m.audit).st_mode & 0o777, 0o600)
+
+    def test_each_member_records_every_kind_of_change(self):
+        cluster = self.cluster(2, "--bcrypt-cost=4", "--strict-reconfig-check=false")
+        asked, other = (with_log(m) for m in cluster.members)
+        client = self.client(cluster.start().members[0])
+        logins.turn_on(client, "alice")
+        login = logins.log_in(client, "alice")
+        alice = self.client(asked, metadata=login)
+        root = self.client(asked, metadata=logins.log_in(client, "root"))
+        lease = alice.grant(600).ID
+        alice.Lock(api.LockRequest(name=b"alice", lease=lease))
+        rival = client.Lock.future(api.LockRequest(name=b"alice"), metadata=login)
+        self.until("it waits", lambda: alice.get(b"alice", range_end=b"alicf").count == 2)
+        rival.cancel()
+        self.until("it has left", lambda: alice.get(b"alice", range_end=b"alicf").count == 1)
+        alice.LeaseRevoke(api.LeaseRevokeRequest(ID=lease))
+        root.compact(2)
+        root.alarm()
+        for action in 1, 2:
+            root.alarm(action, member=7, alarm=1)
+        self.until("a quota", lambda: usage_call(root, "Quota/Set", prefix=b"q",
+                                                 limits={"keys": 1}))
+        url = f"http://127.0.0.1:{member.free_port()}"
+        added = root.MemberAdd(api.message("MemberAddRequest")(peerURLs=[url], isLearner=True))
+        root.MemberRemove(api.message("MemberRemoveRequest")(ID=added.member.ID))
+        for m in cluster.members:
+            self.until("the last line", lambda m=m: "member_remove" in text_of(m))
+
+        copies = entries_of(other)
+        self.assertEqual(
+            [(line["method"].removeprefix("entry/"), line["user"]) for line in copies.values()],
+            [("auth_user_add", ""), ("auth_user_grant_role", ""), ("auth_user_add", ""),
+             ("auth_role_add", ""), ("auth_role_grant_permission", ""),
+             ("auth_user_grant_role", ""), ("auth_enable", ""), ("lease_grant", "alice"),
+             ("txn", "alice"), ("lease_grant", "alice"), ("txn", "alice"), ("txn", ""),
+             ("lease_revoke", "alice"), ("compaction", "root"), ("alarm", "root"),
+             ("alarm", "root"), ("quota_change", "root"), ("member_add", ""),
+             ("member_remove", "")])
+        self.assertIn({"ID": f"{added.member.ID:x}", "isLearner": "true", "peerURLs": url},
+                      [line.get("details") for line in copies.values()])
+        originals = entries_of(asked)
+        self.assertEqual(list(originals), list(copies))
+        for index, line in list(originals.items())[:-2]:
+            self.assertTrue(line["address"], line)
+            self.assertEqual(line["keys"], copies[index]["keys"])
+        self.assertEqual(changes_of(other), [])
+        for secret in logins.PASSWORD, "$2", "JDJ":
+            self.assertNotIn(secret, text_of(other))
+
+    def test_beside_the_last_release_and_after_its_crash(self):
+        cluster = self.cluster(2, "--bcrypt-cost=4")
+        old, new = (with_log(m) for m in cluster.members)
+        old.program = released.program("d82ae20")
+        self.clients = {m: self.client(m) for m in cluster.start().members}
+        client = self.clients[old]
+        if self.leader_of(cluster) is new:
+            self.clients[new].MoveLeader(api.message("MoveLeaderRequest")(
+                targetID=client.status().header.member_id))
+        self.clients[new].put(b"new", b"")
+        self.until("a put", lambda: client.put(b"old", b"", client.grant(1).ID))
+        self.until("it expires", lambda: all(text_of(m).count('["old"]') == 2 for m in (old, new)))
+        self.assertEqual([(line["method"], line["user"]) for line in lines_of(new)
+                          if line["keys"] == ["old"]],
+                         [("entry/put", ""), ("entry/lease_revoke", "")])
+        for _ in range(2):
+            old.kill()
+            old.program = member.etcdd_binary()
+            old.start()
+        history = history_of(client)
+        old.terminate()
+        self.assertEqual(changes_of(old, new), history)
+        self.assertEqual(self.verdict(old)["first_seq"], 1)
+
+    def test_callers_without_a_login_displace_nothing(self):
+        m = with_log(self.member("--bcrypt-cost=4"), "--audit-log-max-bytes=65536",
+                     "--audit-log-max-files=1").start()
+        client = self.client(m)
+        logins.turn_on(client, "alice")
+        forged = self.client(m, metadata=[("token", "forged.1")])
+        long = "\x01" * 1000
+        for _ in range(100):
+            self.assertRaises(grpc.RpcError, client.txn,
+                              [put_op(b"%d" % n + long.encode()) for n in range(20)])
+            self.assertRaises(grpc.RpcError, forged.get, long.encode())
+            self.assertRaises(grpc.RpcError, logins.log_in, client, long)
+            self.assertRaises(grpc.RpcError, client.Put, b"\xff")
+        alice = self.client(m, metadata=logins.log_in(client, "alice"))
+        self.assertRaises(grpc.RpcError, alice.get, b"foreign")
+        omitted = metric(fetch(m.port, "/metrics")[2], "etcdd_audit_log_omitted_lines_total")
+        m.terminate()
+        verdict = self.verdict(m)
+        self.assertEqual((verdict["first_seq"], verdict["files"]), (1, 1))
+        self.assertEqual(verdict["omitted_lines"], omitted)
+        failed = [line for line in lines_of(m) if line["outcome"] != "ok"]
+        self.assertEqual(failed[-1]["keys"], ["foreign"])
+        self.assertEqual(len(failed) + omitted, 401)
+
+    def test_logrotate(self):
+        m, disk, client = self.on_faulty_disk()
+        old_files = []
+
+        def put(key):
+            client.put(key.encode(), b"")
+            self.until("its line", lambda: os.path.exists(m.audit) and key in text_of(m))
+
+        def put_aside(how):
+            old_files.append(f"{m.audit}.old{len(old_files)}")
+            how(m.audit, old_files[-1])
+
+        for number, (how, then) in enumerate((
+                (os.rename, lambda path: None), (os.rename, lambda path: os.mknod(path, 0o600)),
+                (shutil.copy, os.remove), (shutil.copy, lambda path: os.truncate(path, 0)))):
+            put(f"key{number}")
+            put_aside(how)
+            try:
+                then(m.audit)
+            except FileExistsError:
+                pass  # the member was faster
+        put("key4")
+        with disk.stall("write *audit.log") as hung:
+            client.put(b"during the truncation", b"")
+            self.until("the write hangs", hung)
+            put_aside(shutil.copy)
+            os.truncate(m.audit, 0)
+        put("key5")
+        m.terminate()
+        self.assertIn("Earlier lines are not in these files", verify(m).stdout)
+        said = subprocess.run([backup_case.utl_binary(), "audit", "verify", *old_files, m.audit],
+                              capture_output=True, text=True, check=False)
+        self.assertIn("whole: seq 1 to 14 in 6 files", said.stdout, said.stderr)
 
     def test_elections_expiry_and_the_gateway(self):
         m = with_log(self.member()).start()
@@ -226,7 +369,7 @@ class AuditLogTest(ProcessesTest):
         self.assertEqual(changes_of(*cluster.members), history)
         self.assertCountEqual(
             [(line["method"].split("/")[-1], *line["keys"])
-             for line in lines_of(follower) if line["keys"]],
+             for line in lines_of(follower) if line.get("changed")],
             [write for n in range(2, 5) for write in (("Lock", f"l/{n}"), ("Put", f"p/{n}"))])
 
     def test_a_measured_write_that_happens_just_after_its_timeout(self):
@@ -304,9 +447,8 @@ class AuditLogTest(ProcessesTest):
                  for line in lines_of(leader)]
         self.assertIn(("/etcdd.v1.Quota/Set", "ok", {"prefix": "a", "bytes": "1"}), lines)
         self.assertIn(("/etcdserverpb.KV/Put", "failed", None), lines)
-        self.assertEqual(
-            lines.count(("entry/quota_change", "ok", {"prefix": "late", "keys": "7"})),
-            len(quotas) - 1, lines)
+        late = "ok", {"prefix": "late", "keys": "7"}
+        self.assertEqual([line[1:] for line in lines].count(late), len(quotas) - 1, lines)
 
     def test_a_certificate_that_names_no_user(self):
         m = with_log(self.member())

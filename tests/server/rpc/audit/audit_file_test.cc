@@ -16,32 +16,48 @@
 namespace etcdd::audit {
 namespace {
 
+using ::testing::AllOf;
+using ::testing::ElementsAre;
 using ::testing::HasSubstr;
+using ::testing::IsEmpty;
 
 constexpr char kPath[] = "/log/audit.log";
 
 class AuditFileTest : public ::testing::Test {
  protected:
   void Start(bool delays = false) {
-    auto writer = Writer::Open(&fs_, &clock_, options_, "m", 1);
+    auto writer = Writer::Open(&fs_, &clock_, options_, member_);
     ASSERT_TRUE(writer.ok()) << writer.status();
-    found_revision_ = (*writer)->found_revision();
+    logged_index_ = (*writer)->logged_index();
     queue_.emplace(Queue::Parts{&loop_, &thread_, &clock_, &metrics_, [] {}},
                    Queue::Options{8000, delays}, *std::move(writer));
     clock_.RunReady();
   }
   void Stop() {
     clock_.RunReady();
-    queue_->Close();
+    queue_->Close({});
     queue_.reset();
   }
-  void Push(int count, std::string_view key = "key") {
+  void Push(int count, std::string_view key = "key", bool is_copy = false) {
     for (int i = 0; i < count; ++i) {
       Event event;
       event.method = "put";
       event.facts.revision = ++revision_;
-      event.facts.changed = true;
+      event.facts.index = ++member_.last_index;
+      event.facts.changed = !is_copy;
+      event.is_copy = is_copy;
       event.AddKey({{}, key, {}});
+      queue_->Push(event);
+    }
+  }
+  void Refuse(int count) {
+    const std::string text(1000, '\xfe');
+    for (int i = 0; i < count; ++i) {
+      Event event;
+      event.is_anonymous = true;
+      event.method = "refused";
+      event.user = event.user_agent = text;
+      for (int key = 0; key < 128; ++key) event.AddKey({{}, text, text});
       queue_->Push(event);
     }
   }
@@ -50,7 +66,9 @@ class AuditFileTest : public ::testing::Test {
     clock_.AdvanceBy(absl::Seconds(3));
   }
   std::vector<std::string> Paths() {
-    std::vector<std::string> paths = *base::OldLogPaths(fs_, kPath);
+    std::vector<std::string> paths = rotated_;
+    const std::vector<std::string> old = *base::OldLogPaths(fs_, kPath);
+    paths.insert(paths.end(), old.begin(), old.end());
     paths.emplace_back(kPath);
     return paths;
   }
@@ -73,7 +91,37 @@ class AuditFileTest : public ::testing::Test {
   void Replace(std::string_view text) {
     ASSERT_TRUE((*fs_.Open(kPath, base::OpenMode::kTruncate))->WriteAt(0, text).ok());
   }
+  enum class Rotation { kRename, kRenameAndCreate, kCopyAndRemove, kCopyAndTruncate };
+  // As logrotate does it. `Paths` lists the old file.
+  void Rotate(Rotation how) {
+    const std::string old =
+        rotated_.emplace_back(std::string(kPath) + "." + std::to_string(rotated_.size() + 1));
+    if (how == Rotation::kRename || how == Rotation::kRenameAndCreate) {
+      ASSERT_TRUE(fs_.Rename(kPath, old).ok());
+    } else {
+      const std::string text = *base::ReadFile(fs_, kPath);
+      ASSERT_TRUE((*fs_.Open(old, base::OpenMode::kCreate))->WriteAt(0, text).ok());
+    }
+    if (how == Rotation::kCopyAndRemove) {
+      ASSERT_TRUE(fs_.RemoveFile(kPath).ok());
+    } else if (how != Rotation::kRename) {
+      ASSERT_TRUE(fs_.Open(kPath, base::OpenMode::kTruncate).ok());
+    }
+  }
+  static constexpr Rotation kRotations[] = {Rotation::kRename, Rotation::kRenameAndCreate,
+                                            Rotation::kCopyAndRemove, Rotation::kCopyAndTruncate};
+  std::vector<base::ConditionKind> Reported(const char* detail) {
+    base::Conditions conditions;
+    queue_->Report(&conditions);
+    std::vector<base::ConditionKind> kinds;
+    for (const base::Condition& condition : conditions) {
+      EXPECT_THAT(condition.detail, AllOf(HasSubstr(kPath), HasSubstr(detail)));
+      kinds.push_back(condition.kind);
+    }
+    return kinds;
+  }
 
+  std::vector<std::string> rotated_;
   testing::FakeClock clock_;
   testing::FakeStrand loop_{&clock_};
   testing::FakeStrand thread_{&clock_};
@@ -81,7 +129,8 @@ class AuditFileTest : public ::testing::Test {
   base::Metrics metrics_;
   FileOptions options_{kPath, 4096, 100};
   std::optional<Queue> queue_;
-  std::optional<int64_t> found_revision_;
+  MemberFacts member_{"m", 1, 1, true};
+  std::optional<uint64_t> logged_index_;
   int64_t revision_ = 1;
 };
 
@@ -89,7 +138,7 @@ TEST_F(AuditFileTest, TheChainGoesOnAcrossRotationsRestartsAndAClockThatIsSetBac
   options_.old_files_max = 3;
   for (int run = 0; run < 4; ++run) {
     Start();
-    EXPECT_EQ(found_revision_.value_or(1), revision_);
+    EXPECT_EQ(logged_index_, member_.last_index);
     Write(50);
     Stop();
     clock_.JumpWall(-absl::Hours(1));
@@ -164,8 +213,10 @@ TEST_F(AuditFileTest, WhatAFullDiskDropsIsCountedInTheChain) {
   fs_.SetCapacity(1000);
   for (int i = 0; i < 10; ++i) Write(50);
   EXPECT_TRUE(queue_->HasRoom());
+  EXPECT_THAT(Reported("space"), ElementsAre(base::ConditionKind::kAuditLogLosesLines));
   fs_.SetCapacity(std::nullopt);
   clock_.AdvanceBy(absl::Seconds(3));
+  EXPECT_THAT(Reported(""), IsEmpty());
   const uint64_t dropped = Counters(&metrics_).dropped.value();
   EXPECT_GT(dropped, 0U);
   EXPECT_EQ(Checked().dropped_lines, dropped);
@@ -177,20 +228,141 @@ TEST_F(AuditFileTest, RequestsWaitWhileTheDiskFails) {
   fs_.Inject({.op = testing::FileOp::kSync, .for_ever = true});
   Write(1);
   EXPECT_FALSE(queue_->HasRoom());
+  EXPECT_THAT(Reported("Input/output error"),
+              ElementsAre(base::ConditionKind::kAuditLogRefusesRequests,
+                          base::ConditionKind::kAuditLogLosesLines));
   fs_.ClearFaults();
   clock_.AdvanceBy(absl::Seconds(3));
+  EXPECT_THAT(Reported(""), IsEmpty());
   EXPECT_TRUE(queue_->HasRoom());
   EXPECT_EQ(Puts(), 1);
 }
 
+TEST_F(AuditFileTest, OtherMembersChangesHoldUpApplyUnlessTheDiskFails) {
+  Start(/*delays=*/true);
+  Push(500, "key", /*is_copy=*/true);
+  EXPECT_FALSE(queue_->CanFollow());
+  Write(0);
+  EXPECT_EQ(Puts(), 500);
+
+  fs_.Inject({.op = testing::FileOp::kSync, .for_ever = true});
+  Write(1);
+  Push(500, "key", /*is_copy=*/true);
+  EXPECT_TRUE(queue_->CanFollow());
+  Push(1, "own");
+  fs_.ClearFaults();
+  Write(0);
+  EXPECT_GT(Checked().dropped_lines, 0U);
+  EXPECT_THAT(Text(), HasSubstr(R"(["own"])"));
+}
+
+TEST_F(AuditFileTest, TheChainGoesOnAfterLogrotate) {
+  options_.file_bytes_max = 1 << 20;
+  Start();
+  for (const Rotation how : kRotations) {
+    // Some lines are synced, some only written, and some wait.
+    Write(3);
+    Push(3);
+    clock_.AdvanceBy(2 * kBatchDelay);
+    Push(3);
+    Rotate(how);
+    Write(3);
+    // An idle member follows, too, so that its next start finds the end of the chain.
+    Rotate(how);
+    Write(0);
+    EXPECT_TRUE(Verify(fs_, {kPath}).ok());
+    queue_.reset();
+    Start();
+    EXPECT_EQ(logged_index_, member_.last_index);
+  }
+  EXPECT_EQ(Checked().first_seq, 1U);
+  EXPECT_EQ(Puts(), revision_ - 1);
+  EXPECT_EQ(Counters(&metrics_).failures.value(), 0U);
+}
+
+TEST_F(AuditFileTest, LogrotateAfterAFailedWriteLosesAndDoublesNoLine) {
+  options_.file_bytes_max = 1 << 20;
+  Start();
+  for (const Rotation how : kRotations) {
+    for (const auto op : {testing::FileOp::kWrite, testing::FileOp::kSync}) {
+      // The member can cut a torn line only from a file that it still has.
+      const bool is_renamed = how == Rotation::kRename || how == Rotation::kRenameAndCreate;
+      fs_.Inject({.op = op, .for_ever = true, .written_bytes = is_renamed ? 500U : 0U});
+      Write(5);
+      fs_.ClearFaults();
+      Rotate(how);
+      Write(5);
+    }
+  }
+  EXPECT_EQ(Checked().first_seq, 1U);
+  EXPECT_EQ(Puts(), revision_ - 1);
+}
+
+TEST_F(AuditFileTest, AStartAfterLogrotateKnowsNoIndex) {
+  Start();
+  Write(3);
+  queue_.reset();
+  Rotate(Rotation::kRename);
+  for (int run = 0; run < 2; ++run) {
+    Start();
+    EXPECT_EQ(logged_index_, std::nullopt);
+    Stop();
+  }
+  EXPECT_EQ(Checked().first_seq, 1U);
+
+  // The old files are compressed.
+  Rotate(Rotation::kRename);
+  const std::string first = *base::ReadFile(fs_, rotated_.front());
+  ASSERT_TRUE(fs_.RemoveFile(rotated_.front()).ok());
+  Start();
+  Stop();
+  EXPECT_THAT(Verify(fs_, {rotated_.back(), kPath}).status().ToString(), HasSubstr("a new chain"));
+  Replace("\x1f\x8b" + first);
+  EXPECT_THAT(Verify(fs_, {kPath}).status().ToString(), HasSubstr("is compressed"));
+}
+
+TEST_F(AuditFileTest, AnIndexBeyondTheRaftLogIsOfAnotherHistory) {
+  Start();
+  Write(3);
+  Stop();
+  member_.last_index = 2;
+  Start();
+  EXPECT_EQ(logged_index_, std::nullopt);
+}
+
+TEST_F(AuditFileTest, CallersWithoutALoginDisplaceNothing) {
+  options_ = {kPath, 1 << 20, 1};
+  Start(/*delays=*/true);
+  Write(1);
+  // In memory.
+  fs_.Inject({.op = testing::FileOp::kSync, .for_ever = true});
+  Write(1);
+  Refuse(100);
+  Push(50, "key", /*is_copy=*/true);
+  fs_.ClearFaults();
+  // On the disk, for a day.
+  for (int i = 0; i < 24 * 6; ++i) {
+    clock_.AdvanceBy(absl::Minutes(10));
+    Refuse(10);
+    EXPECT_TRUE(queue_->HasRoom());
+  }
+  Stop();
+  EXPECT_EQ(Puts(), 52);
+  EXPECT_LT(Text().size(), options_.file_bytes_max / 6);
+  const Verdict verdict = Checked();
+  EXPECT_EQ(verdict.dropped_lines, 0U);
+  EXPECT_EQ(verdict.omitted_lines + Counters(&metrics_).lines.value(), 52U + 100 + 1440);
+  EXPECT_THAT(Text(), HasSubstr(R"("unlisted_keys":124,)"));
+}
+
 TEST_F(AuditFileTest, AnotherFileOrMembersFileIsLeftAlone) {
   Start();
-  EXPECT_THAT(Writer::Open(&fs_, &clock_, options_, "n", 1).status().ToString(),
+  EXPECT_THAT(Writer::Open(&fs_, &clock_, options_, member_).status().ToString(),
               HasSubstr("another process"));
   Stop();
   for (const char* text : {"notes", "notes\n", "notes\nmore"}) {
     Replace(text);
-    EXPECT_FALSE(Writer::Open(&fs_, &clock_, options_, "m", 1).ok());
+    EXPECT_FALSE(Writer::Open(&fs_, &clock_, options_, member_).ok());
     EXPECT_EQ(Text(), text);
   }
 }

@@ -34,36 +34,30 @@ struct TopFlags {
   uint32_t limit = 0;
 };
 
-struct ScreenSize {
-  size_t rows = 24;
-  size_t columns = 80;
-};
-
-ScreenSize SizeOfScreen() {
+winsize SizeOfScreen() {
   winsize size{};
-  if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row == 0 || size.ws_col == 0) {
-    return {};
-  }
-  return {size.ws_row, size.ws_col};
+  if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 0 && size.ws_col > 0)
+    return size;
+  return {24, 80, 0, 0};
 }
 
 // So many rows of each table fit beside the headings.
 uint32_t RowsThatFit() {
   constexpr size_t kOtherLines = 21;
-  const size_t rows = std::max(SizeOfScreen().rows, kOtherLines) - kOtherLines;
+  const size_t rows = std::max<size_t>(SizeOfScreen().ws_row, kOtherLines) - kOtherLines;
   return static_cast<uint32_t>(std::clamp<size_t>(rows / (top::kTables + 1), 2, top::kDefaultRows));
 }
 
 // Draws over the last picture. It changes no mode of the terminal, so Ctrl-C leaves it in order.
 std::string AsScreen(const std::string& text) {
-  const ScreenSize size = SizeOfScreen();
+  const winsize size = SizeOfScreen();
   std::vector<std::string> lines = absl::StrSplit(text, '\n');
-  if (lines.size() > size.rows) std::erase(lines, "");
-  lines.resize(std::min(lines.size(), size.rows - 1));
+  if (lines.size() > size.ws_row) std::erase(lines, "");
+  lines.resize(std::min<size_t>(lines.size(), size.ws_row - 1));
   std::string screen = "\x1b[H";
   for (const std::string_view line : lines) {
     size_t end = 0;
-    for (size_t column = 1; column < size.columns && end < line.size(); ++column) {
+    for (size_t column = 1; column < size.ws_col && end < line.size(); ++column) {
       end += std::max<size_t>(base::Utf8Length(line.substr(end)), 1);
     }
     screen.append(line.substr(0, end)).append("\x1b[K\n");

@@ -1,28 +1,19 @@
 #include "server/rpc/tracing/span.h"
 
+#include <algorithm>
+#include <charconv>
+
 #include "absl/strings/str_format.h"
 #include "server/base/text/utf8.h"
 
 namespace etcdd::tracing {
 namespace {
 
-// Takes so many hex digits in lower case from the front.
-bool TakeHex(size_t digits, std::string_view* text, uint64_t* number) {
-  if (text->size() < digits) return false;
-  *number = 0;
-  for (const char c : text->substr(0, digits)) {
-    const bool is_digit = c >= '0' && c <= '9';
-    if (!is_digit && (c < 'a' || c > 'f')) return false;
-    *number = *number << 4 | static_cast<uint64_t>(is_digit ? c - '0' : c - 'a' + 10);
-  }
-  text->remove_prefix(digits);
-  return true;
-}
+// Each x is a hex digit in lower case.
+constexpr std::string_view kParentForm = "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx";
 
-bool TakeDash(std::string_view* text) {
-  if (!text->starts_with('-')) return false;
-  text->remove_prefix(1);
-  return true;
+bool FitsForm(char form, char c) {
+  return form == '-' ? c == '-' : (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
 }
 
 }  // namespace
@@ -45,21 +36,18 @@ std::string AsText(std::string_view bytes) {
 }
 
 std::optional<Parent> ParseTraceParent(std::string_view header) {
-  Parent parent;
-  uint64_t version = 0;
-  uint64_t flags = 0;
-  const bool is_whole = TakeHex(2, &header, &version) && TakeDash(&header) &&
-                        TakeHex(16, &header, &parent.trace.high) &&
-                        TakeHex(16, &header, &parent.trace.low) && TakeDash(&header) &&
-                        TakeHex(16, &header, &parent.span) && TakeDash(&header) &&
-                        TakeHex(2, &header, &flags);
+  const std::string_view known = header.substr(0, kParentForm.size());
+  if (!std::ranges::equal(kParentForm, known, FitsForm)) return std::nullopt;
+  const auto number = [known](size_t at, size_t digits) {
+    uint64_t value = 0;
+    std::from_chars(known.data() + at, known.data() + at + digits, value, 16);
+    return value;
+  };
+  const Parent parent{{number(3, 16), number(19, 16)}, number(36, 16), (number(53, 2) & 1) != 0};
   // Later versions may add fields.
-  const bool ends = header.empty() || (version != 0 && header[0] == '-');
-  if (!is_whole || !ends || version == 0xff || parent.span == 0 ||
-      (parent.trace.high | parent.trace.low) == 0) {
-    return std::nullopt;
-  }
-  parent.sampled = (flags & 1) != 0;
+  const bool ends = header == known || (!known.starts_with("00") && header[known.size()] == '-');
+  const bool has_ids = parent.span != 0 && (parent.trace.high | parent.trace.low) != 0;
+  if (!ends || !has_ids || known.starts_with("ff")) return std::nullopt;
   return parent;
 }
 

@@ -80,13 +80,35 @@ void AuthorizedStream::AwaitLogin() {
   }
 }
 
+void AuthorizedStream::CountReceived(std::string_view message) {
+  authorizer_->load().Count(*inner_, {message.size(), /*is_request=*/true, message});
+  // A watch and an observer wait for other clients, which is no load.
+  if (parts_.has_value() || method_->is_recipe() || awaited_since_ns_ != 0) return;
+  awaited_since_ns_ = authorizer_->load().now_ns();
+}
+
+bool AuthorizedStream::CountSent(CallLoad::Sample sample) {
+  if (over_) return false;
+  CallLoad& load = authorizer_->load();
+  const auto [head, tail] = sample.pieces;
+  sample.bytes = sample.reply != nullptr ? sample.reply->size() : head.size() + tail.size();
+  if (last_message_.has_value()) sample.request = *last_message_;
+  if (awaited_since_ns_ != 0) sample.took_ns = load.now_ns() - awaited_since_ns_;
+  load.Count(*inner_, sample);
+  // A list or a snapshot goes on until its stream ends. A keepalive has one answer.
+  if (awaited_since_ns_ != 0) awaited_since_ns_ = last_message_.has_value() ? load.now_ns() : 0;
+  return true;
+}
+
 void AuthorizedStream::Finish(absl::Status status) {
+  if (awaited_since_ns_ != 0) CountSent({});
   if (std::exchange(over_, true)) return;
   const auto self = shared_from_this();
   inner_->Finish(std::move(status));
 }
 
 void AuthorizedStream::OnDone() {
+  if (awaited_since_ns_ != 0) CountSent({});
   over_ = true;
   held_.clear();
   held_bytes_.Set(0);
@@ -158,7 +180,7 @@ void AuthorizedStream::Deliver(std::string_view message) {
   if (has_caught_up) --caught_up_for_;
   absl::Status may = Check(message);
   if (on_verdict_) {
-    authorizer_->load().CountReceived(*inner_, message);
+    CountReceived(message);
     return RunHandler(message, may);
   }
   if (!may.ok() && !has_caught_up && authorizer_->CanCatchUp()) {
@@ -167,7 +189,7 @@ void AuthorizedStream::Deliver(std::string_view message) {
   if (authorizer_->AwaitsAudit(*inner_, message, !may.ok())) {
     return AwaitAuditAndDeliver(std::string(message));
   }
-  authorizer_->load().CountReceived(*inner_, message);
+  CountReceived(message);
   TellAuditor(message, may);
   if (!may.ok()) {
     may = Authorizer::Refusal(*inner_, *method_, std::move(may));

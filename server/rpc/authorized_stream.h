@@ -42,16 +42,16 @@ class AuthorizedStream final : public OpenRequest,
 
   void SetEvents(Stream::Events events) { events_ = std::move(events); }
   bool Send(std::string head, const base::Bytes& tail = {}) {
-    return Count(head.size() + tail.size()) && inner_->Send(std::move(head), tail);
+    return CountSent({.pieces = {head, tail.view()}}) && inner_->Send(std::move(head), tail);
   }
   bool Push(std::string head, const base::Bytes& tail) {
-    return Count(head.size() + tail.size()) && inner_->Push(std::move(head), tail);
+    return CountSent({.pieces = {head, tail.view()}}) && inner_->Push(std::move(head), tail);
   }
   bool SendReply(base::Reply message) {
-    return Count(message.size()) && inner_->SendReply(std::move(message));
+    return CountSent({.reply = &message}) && inner_->SendReply(std::move(message));
   }
   bool PushReply(base::Reply message) {
-    return Count(message.size()) && inner_->PushReply(std::move(message));
+    return CountSent({.reply = &message}) && inner_->PushReply(std::move(message));
   }
   size_t copies() const { return inner_->copies(); }
   bool writable() const { return inner_->writable(); }
@@ -91,12 +91,8 @@ class AuthorizedStream final : public OpenRequest,
  private:
   struct StreamOwner;
   // Counts a message to the client in the load statistics. Returns false if the stream has ended.
-  bool Count(size_t bytes) {
-    if (over_) return false;
-    authorizer_->load().CountSent(*inner_, last_message_ ? *last_message_ : std::string_view(),
-                                  bytes);
-    return true;
-  }
+  bool CountSent(CallLoad::Sample sample);
+  void CountReceived(std::string_view message);
   void AwaitLogin();
   void OnMessage(std::string_view message);
   void OnDone();
@@ -120,7 +116,8 @@ class AuthorizedStream final : public OpenRequest,
   base::MemoryAccount last_message_bytes_;
   std::list<std::string> held_;
   base::MemoryAccount held_bytes_;
-  size_t caught_up_for_ = 0;  // this many next messages need no further catch-up
+  size_t caught_up_for_ = 0;      // this many next messages need no further catch-up
+  int64_t awaited_since_ns_ = 0;  // the next message to the client; 0: none is due
   bool paused_ = false;
   bool delivering_ = false;
   bool half_close_held_ = false;

@@ -5,6 +5,8 @@
 //
 // Confined to the loop.
 
+#include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
@@ -17,9 +19,6 @@ namespace etcdd::rpc {
 
 class Authorizer;
 
-// A Txn counts for so many of its first keys.
-inline constexpr size_t kCountedKeysMax = 8;
-
 class CallLoad {
  public:
   // `authorizer` must outlive this object.
@@ -27,34 +26,24 @@ class CallLoad {
 
   // The one by which calls are timed. It outlives this object.
   void set_clock(const base::RecentClock* clock) { clock_ = clock; }
+  int64_t now_ns() const { return clock_ == nullptr ? 0 : clock_->recent_ns(); }
 
-  // A unary call has ended.
-  void CountCall(Call& call, std::string_view request, size_t reply_bytes, int64_t took_ns) {
-    const size_t bytes = request.size() + reply_bytes;
-    const double weight = sampler_.Draw(bytes, static_cast<uint64_t>(took_ns));
-    if (weight != 0) Add(call, {request, true, bytes, took_ns, weight});
-  }
-  // A message from the client of a stream counts as a request.
-  void CountReceived(CallContext& stream, std::string_view message) {
-    const double weight = sampler_.Draw(message.size(), 0);
-    if (weight != 0) Add(stream, {message, true, message.size(), 0, weight});
-  }
-  // One to the client counts by its bytes, also for the keys of `request`, which may be empty.
-  void CountSent(CallContext& stream, std::string_view request, size_t bytes) {
-    const double weight = sampler_.Draw(bytes, 0);
-    if (weight != 0) Add(stream, {request, false, bytes, 0, weight});
+  // A unary call, or one message of a stream.
+  struct Sample {
+    size_t bytes = 0;
+    bool is_request = false;
+    std::string_view request = {};  // or the one that a stream answers; may be empty
+    const base::Reply* reply = nullptr;
+    std::array<std::string_view, 2> pieces = {};  // in place of `reply`
+    int64_t took_ns = -1;                         // negative: it is not timed
+  };
+  void Count(CallContext& call, const Sample& sample) {
+    const double weight = sampler_.Draw(sample.bytes, std::max<int64_t>(sample.took_ns, 0));
+    if (weight != 0) Add(call, sample, weight);
   }
 
  private:
-  struct Sample {
-    std::string_view request;
-    bool is_request;
-    size_t bytes;
-    int64_t took_ns;
-    double weight;
-  };
-
-  void Add(CallContext& call, const Sample& sample);
+  void Add(CallContext& call, const Sample& sample, double weight);
   double MicrosecondsOf(int64_t took_ns) const;
   void EndPeriodLater();
 

@@ -183,7 +183,8 @@ void ServiceDispatcher::OnEnd(CallContext& call, int64_t took_ns, const base::Re
   if (call.admission().route->is_stream) return;
   Call& unary = static_cast<Call&>(call);
   if (took_ns > slow_ns_) slow_log_->Log(unary, absl::Nanoseconds(took_ns), reply);
-  authorizer_.load().CountCall(unary, unary.request(), reply.size(), took_ns);
+  const size_t bytes = unary.request().size() + reply.size();
+  authorizer_.load().Count(call, {bytes, true, unary.request(), &reply, {}, took_ns});
 }
 
 void ServiceDispatcher::WatchForLeader(std::shared_ptr<Stream> stream) {

@@ -25,10 +25,12 @@ bool MergeKeys(std::string_view message, KeyUse* use) {
   const uint32_t end_field = use->act == KeyAct::kCompare ? kCompareRangeEndField : kRangeEndField;
   const uint32_t key_field = use->act == KeyAct::kCompare ? 3 : 1;
   const bool has_end = use->act != KeyAct::kPut && use->act != KeyAct::kQueue;
+  use->bytes += message.size();
   for (WireField field; TakeField(&message, &field);) {
     if (!field.has_bytes) continue;
     if (field.number == key_field) use->key = field.bytes;
     if (field.number == end_field && has_end) use->range_end = field.bytes;
+    if (field.number == 2 && use->act == KeyAct::kQueue) use->leader_key = field.bytes;
   }
   return message.empty();
 }

@@ -30,6 +30,8 @@ struct KeyUse {
   KeyAct act = KeyAct::kGet;
   std::string_view key;
   std::string_view range_end;
+  size_t bytes = 0;                  // of the message that names it
+  std::string_view leader_key = {};  // of Proclaim and Resign
 };
 using KeyVisitor = absl::FunctionRef<void(const KeyUse&)>;
 

@@ -43,6 +43,7 @@ etcdd_e2e_test(NAME http_test TIMEOUT 180)
 etcdd_e2e_test(NAME lease_test TIMEOUT 180)
 etcdd_e2e_test(NAME lock_election_test TIMEOUT 180)
 etcdd_e2e_test(NAME long_read_test TIMEOUT 180)
+etcdd_e2e_test(NAME top_model_test TIMEOUT 180)
 etcdd_e2e_test(NAME top_test TIMEOUT 180)
 
 # console/

@@ -29,10 +29,13 @@ std::string_view WithoutPort(std::string_view address) {
   return address.substr(0, address.rfind(':'));
 }
 
-std::string_view PrefixOf(std::string_view key) {
-  // A slash beyond the limit makes a name that is cut.
-  const size_t slash = key.substr(0, 2 * kKeyBytesMax).rfind('/');
-  return slash == std::string_view::npos ? std::string_view() : key.substr(0, slash + 1);
+std::string_view PrefixOf(std::string_view key, std::string_view range_end) {
+  key = key.substr(0, 2 * kKeyBytesMax);  // a slash beyond the limit makes a name that is cut
+  if (range_end > key) {
+    const size_t same = std::ranges::mismatch(key, range_end).in1 - key.begin();
+    key = key.substr(0, range_end.substr(same) == "0" ? same + 1 : same);  // "/a0" ends "/a/"
+  }
+  return key.substr(0, key.rfind('/') + 1);  // npos + 1 is 0
 }
 
 std::string_view GroupOf(std::string_view key) {

@@ -28,11 +28,16 @@ class Sampler {
     state_ = state_ * 6364136223846793005U + 1442695040888963407U;
     if (((state_ >> 32) * interval_) >> 32 >= lots) return 0;
     const double weight = std::max(static_cast<double>(interval_) / static_cast<double>(lots), 1.0);
-    if (--samples_left_ == 0) {
-      interval_ = std::min(2 * interval_, kIntervalMax);
-      samples_left_ = kSamplesPerPeriod / 8;
-    }
+    Spend(1);
     return weight;
+  }
+
+  // Counting has taken the work of so many samples. Fewer are drawn when a period's are used up.
+  void Spend(uint64_t samples) {
+    samples_left_ -= std::min(samples, samples_left_);
+    if (samples_left_ > 0) return;
+    interval_ = std::min(2 * interval_, kIntervalMax);
+    samples_left_ = kSamplesPerPeriod / 8;
   }
 
   // Ends a period, and expects the same load in the next one.

@@ -16,7 +16,7 @@ def _load():
     compiled = subprocess.run(
         ["protoc", "-I", _ROOT, "--include_imports", "--descriptor_set_out=/dev/stdout",
          "proto/rpc.proto", "proto/v3lock.proto", "proto/v3election.proto", "proto/health.proto",
-         "proto/reflection.proto", "proto/usage.proto"],
+         "proto/reflection.proto", "proto/top.proto", "proto/usage.proto"],
         stdout=subprocess.PIPE, check=True).stdout
     return descriptor_pb2.FileDescriptorSet.FromString(compiled).file
 

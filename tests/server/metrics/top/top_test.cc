@@ -136,6 +136,26 @@ TEST(NamesTest, AreBounded) {
   EXPECT_EQ(PrefixOf("colour"), "");
 }
 
+TEST(NamesTest, ARangeHasTheLongestPrefixThatHoldsIt) {
+  EXPECT_EQ(PrefixOf("/pods/a/", "/pods/a0"), "/pods/a/");
+  EXPECT_EQ(PrefixOf("/pods/a/web", "/pods/a0"), "/pods/a/");
+  EXPECT_EQ(PrefixOf("/pods/a/web", "/pods0"), "/pods/");
+  EXPECT_EQ(PrefixOf("/pods/a/web", "/pods/a0b"), "/pods/");
+  EXPECT_EQ(PrefixOf("/pods/a/", "/pods/a/z"), "/pods/a/");
+  EXPECT_EQ(PrefixOf("a/b", "c/d"), "");
+  EXPECT_EQ(PrefixOf("/pods/a", std::string(1, '\0')), "/pods/");
+}
+
+TEST(SamplerTest, DrawsFewerAfterCostlySamples) {
+  Sampler sampler;
+  sampler.Spend(kSamplesPerPeriod - 1);
+  EXPECT_TRUE(sampler.draws_all());
+  sampler.Spend(50);
+  EXPECT_FALSE(sampler.draws_all());
+  sampler.EndPeriod();
+  EXPECT_TRUE(sampler.draws_all());
+}
+
 TEST(SummaryTest, OnlyASoundOneOfThatMemberIsTaken) {
   Summary summary;
   summary.tables[kKeys].Add("k", {1, 2, 3}, 4);

@@ -34,8 +34,7 @@ struct ClientLimits {
   int64_t newcomer_bytes_max = int64_t{1} << 30;
   // What clients may hold until caches have shrunk. Above it they wait; nothing is refused.
   int64_t resident_bytes_max = int64_t{1} << 60;
-  // More requests on their way to the log, or more output queued ahead, would only add latency.
-  // These two refuse nothing either.
+  // Above these two, requests are not read and output is not queued ahead. Nothing is refused.
   int64_t requests_bytes_max = int64_t{512} << 20;
   int64_t replies_bytes_max = int64_t{512} << 20;
 };

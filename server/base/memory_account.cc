@@ -19,8 +19,6 @@ MemoryQueue::Waiter MemoryQueue::Remove(Place place) {
 }
 
 void MemoryQueue::LetIn(absl::FunctionRef<Turn(Waiter& next)> decide) {
-  // A call from a callback leaves the rest to this loop, so that the stack does not grow.
-  if (std::exchange(letting_in_, true)) return;
   for (size_t skipped = 0; skipped < lines_.size();) {
     const auto first = lines_.front().begin();
     const Turn turn = decide(*first);
@@ -33,7 +31,6 @@ void MemoryQueue::LetIn(absl::FunctionRef<Turn(Waiter& next)> decide) {
     permit.reserved.Set(next.bytes);
     next.on_permit(std::move(permit));
   }
-  letting_in_ = false;
 }
 
 void MemoryQueue::RefuseAll(const absl::Status& status) {

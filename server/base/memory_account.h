@@ -49,6 +49,7 @@ struct MemoryOwner : std::enable_shared_from_this<MemoryOwner> {
 
   std::string name;  // the address of a connection
   std::array<int64_t, 2> bytes{};
+  int long_requests = 0;  // of a connection: those that may send their rest, until they end
   std::shared_ptr<MemoryOwner> user;
   absl::AnyInvocable<void()> disconnect;
 };
@@ -124,7 +125,7 @@ class MemoryQueue {
   Place Add(Waiter waiter);
   Waiter Remove(Place place);
   // Asks `decide` about the first waiter of each line in turn, until all wait or were skipped. It
-  // may lower the waiter's bytes. The callbacks of the waiters may use the queue.
+  // may lower the waiter's bytes. The waiters' callbacks may add and remove waiters.
   void LetIn(absl::FunctionRef<Turn(Waiter& next)> decide);
   // Fails all waiters with `status`.
   void RefuseAll(const absl::Status& status);
@@ -140,7 +141,6 @@ class MemoryQueue {
   Lines lines_;  // none is empty
   absl::flat_hash_map<const MemoryOwner*, Lines::iterator> line_of_;
   size_t waiting_ = 0;
-  bool letting_in_ = false;
 };
 
 }  // namespace etcdd::base

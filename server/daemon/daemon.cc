@@ -49,6 +49,7 @@
 #include "server/metrics/server_metrics.h"
 #include "server/net/event_loop.h"
 #include "server/os/process_metrics.h"
+#include "server/process/processors.h"
 #include "server/process/signals.h"
 #include "server/process/system.h"
 #include "server/rpc/services.h"
@@ -195,6 +196,7 @@ class Daemon {
     parts.decider = readers_->decider();
     parts.cold_reader = readers_->cold();
     parts.history = readers_->history();
+    parts.processors = UsableProcessors();
     parts.passwords = passwords_.get();
     parts.clock = &clock_;
     parts.random = random_.get();

@@ -85,8 +85,8 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
   own_.users = std::make_unique<Users>(
       Users::Parts{parts_.strand, parts_.passwords, parts_.random, &auth(), this},
       options_.bcrypt_cost);
-  own_.read_admission =
-      std::make_unique<ReadAdmission>(parts_.strand, parts_.clients, &own_.budget);
+  own_.read_admission = std::make_unique<ReadAdmission>(parts_.strand, parts_.clients, &own_.budget,
+                                                        parts_.processors);
   own_.leases = std::make_unique<Leases>(
       Leases::Parts{
           parts_.strand, parts_.clock, parts_.random, own_.metrics, &own_.state->lessor(), &auth(),

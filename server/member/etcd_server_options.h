@@ -93,6 +93,7 @@ struct EtcdServerParts {
   base::Executor* reader = nullptr;       // long ranges
   base::Executor* txn_reader = nullptr;   // long Txns, which may take a hundred times as long
   base::Executor* hasher = nullptr;       // hashes and backups of the whole store
+  int processors = 2;                     // that the readers may use
   base::Strand* passwords = nullptr;      // bcrypt; null: inline
   const base::Clock* clock = nullptr;
   base::Random* random = nullptr;

@@ -14,17 +14,12 @@ namespace etcdd::server {
 
 void MemoryAccounting::SetBudget(const MemoryBudget& memory) {
   own_.budget = memory;
-  index_guard_.set_bytes_max(memory.index_bytes_max);
   own_.watch_hub->SetRingBytesMax(memory.watch_ring_bytes_max);
   own_.watch_hub->SetResponseBytesMax(WatchResponseBytesMax(memory));
   own_.raft->SetLogLimits(
       consensus::LogLimitsWithin(memory.raft_entries_bytes_max, memory.apply_bytes_max));
   own_.state->backend()->SetMemory({memory.block_cache_bytes, memory.write_buffer_bytes});
-  if (own_.stopped) return;
-  const IndexGuard::State before = index_guard_.state();
-  OnTick();
-  // Measure has looked if the state has changed.
-  if (index_guard_.state() == before) index_guard_.WarnOfLeaseEnd(memory);
+  if (!own_.stopped) OnTick();
 }
 
 uint64_t MemoryAccounting::BookedBytes() const {
@@ -74,11 +69,9 @@ void MemoryAccounting::Measure() {
   const bool is_exhausted =
       store.key_bytes + booked_beside_store_ + outside_reserve_ + unaccounted >
       UsableBytes(budget.sized_for_bytes());
-  const IndexGuard::State before = index_guard_.state();
   index_guard_.Update(
       store, lessor,
       {watches.watchers, Positive(clients.lasting.bytes()), is_exhausted ? unaccounted : 0});
-  if (index_guard_.state() != before) index_guard_.WarnOfLeaseEnd(budget);
   bytes_unseen_by_guard_ = 0;
 
   // The ring counts as full, so that it does not take memory back from those who watch.

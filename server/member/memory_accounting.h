@@ -59,7 +59,7 @@ class MemoryAccounting {
 
   LocalMember& member_;
   Components& own_;
-  IndexGuard index_guard_{own_.budget.index_bytes_max};
+  IndexGuard index_guard_{&own_.budget};
   base::MemoryAccount deletions_;
   uint64_t bytes_unseen_by_guard_ = 0;  // of batches
   uint64_t member_bytes_ = 0;           // of the pool: keys, leases, recent revisions

@@ -8,6 +8,8 @@
 namespace etcdd::net {
 namespace {
 
+using Turn = base::MemoryQueue::Turn;
+
 // More at a time would not make requests whole faster.
 constexpr int64_t kTurnsMax = 64;
 
@@ -44,11 +46,13 @@ void InputThrottle::LongRequest::SetMissing(size_t missing) {
 void InputThrottle::Feed() {
   long_requests_.LetIn([this](const base::MemoryQueue::Waiter& next) {
     const int64_t most = memory_->RequestWindow();
-    const uint64_t fed = long_requests_.bytes();
+    const int64_t unanswered = memory_->unanswered.bytes();
+    const auto fed = static_cast<int64_t>(long_requests_.bytes());
+    const bool has_many = next.owner != nullptr && next.owner->long_requests >= kLongRequestsMin;
+    if (has_many && unanswered + fed >= kBusyRequestBytes) return Turn::kSkipOwner;
     // One that is longer than all may be together has its turn as well.
-    const bool fits = fed == 0 ? memory_->unanswered.bytes() < most
-                               : std::cmp_less_equal(fed + next.bytes, most - memory_->requests());
-    return fits ? base::MemoryQueue::Turn::kGrant : base::MemoryQueue::Turn::kAllWait;
+    const bool fits = std::cmp_less_equal(next.bytes, most - memory_->requests() - fed);
+    return fits || (fed == 0 && unanswered < most) ? Turn::kGrant : Turn::kAllWait;
   });
   if (!timer_.scheduled()) LookAfter(kInputThrottleInterval);
 }
@@ -66,8 +70,7 @@ void InputThrottle::Wait(Client* client) {
 
 void InputThrottle::Remove(Client* client) {
   if (client->has_turn_) EndTurn(client);
-  if (!std::exchange(client->waits_, false)) return;
-  waiting_.erase(std::find(waiting_.begin(), waiting_.end(), client));
+  if (std::exchange(client->waits_, false)) std::erase(waiting_, client);
 }
 
 bool InputThrottle::HasTurn(Requests requests, Client* client) {
@@ -109,7 +112,6 @@ void InputThrottle::Look() {
   Feed();
   for (Client* client : std::exchange(waiting_, {})) {
     client->waits_ = false;
-    client->may_read_ = loop_->now() - client->waits_since_ >= kInputThrottleWaitMax;
     client->OnInputThrottle();
   }
 }

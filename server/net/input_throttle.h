@@ -6,7 +6,8 @@
 //
 // A partly received request frees its memory only if the server reads the rest. So long requests
 // must not all send on at once: a part of each would fill the memory.
-// - A long gRPC request gets window for its rest only when that fits. Connections take turns.
+// - A long gRPC request gets window for its rest only when that fits, in memory and in what keeps
+//   the log busy. Connections take turns.
 // - When partial requests take most of the memory, a few of their connections are read at a time.
 //   Each gets a time slice (a "turn") that ends when one of its requests is complete.
 //
@@ -31,6 +32,10 @@ inline constexpr absl::Duration kInputThrottleInterval = absl::Milliseconds(1);
 // After this wait a connection is read once regardless of memory. Its socket may hold what the
 // others wait for, such as a flow-control update that lets a reply leave.
 inline constexpr absl::Duration kInputThrottleWaitMax = absl::Seconds(5);
+// So many bytes of requests keep the log and the storage busy; more would only delay other writes.
+// Above it, a connection that has kLongRequestsMin long requests under way waits with the next.
+inline constexpr int64_t kBusyRequestBytes = 16 << 20;
+inline constexpr int kLongRequestsMin = 2;
 // While others wait: the length of a time slice, and how long its client may send nothing.
 inline constexpr absl::Duration kInputThrottleSlice = absl::Milliseconds(100);
 inline constexpr absl::Duration kInputThrottleIdleMax = absl::Milliseconds(5);
@@ -50,7 +55,6 @@ class InputThrottle {
    private:
     friend class InputThrottle;
     bool waits_ = false;  // in waiting_
-    bool may_read_ = false;
     absl::Duration waits_since_ = absl::InfiniteDuration();
     bool has_turn_ = false;  // in turns_
     absl::Duration turn_began_;
@@ -92,12 +96,11 @@ class InputThrottle {
   // OnInputThrottle call later.
   bool MayRead(Requests requests, Client* client) {
     const bool caches_shrink = memory_->held() > memory_->resident_bytes_max;
-    if (!client->may_read_ &&
-        (caches_shrink || (IsClosed(requests) && !HasTurn(requests, client)))) {
+    if ((caches_shrink || (IsClosed(requests) && !HasTurn(requests, client))) &&
+        loop_->now() - client->waits_since_ < kInputThrottleWaitMax) {
       Wait(client);
       return false;
     }
-    client->may_read_ = false;
     client->waits_since_ = absl::InfiniteDuration();
     return true;
   }

@@ -95,9 +95,9 @@ inline constexpr size_t kReserveStreamsMax = 8;
 inline constexpr absl::Duration kNewcomerTimeMin = absl::Milliseconds(250);
 
 // --- HTTP/2 ---
-// What a request may send before it is granted more. Where requests may take less than 512 MiB it
+// What a request may send before it is granted more. Where requests may take less than 128 MiB it
 // is a 1024th of that, so that those that are half there still fit when there are many.
-inline constexpr uint32_t kStreamWindowBytes = 512 << 10;
+inline constexpr uint32_t kStreamWindowBytes = 128 << 10;
 inline constexpr uint32_t kStreamWindowBytesMin = 8 << 10;
 inline constexpr int32_t kConnectionWindowBytes = 16 << 20;
 inline constexpr uint32_t kFrameBytesMax = 64 << 10;

@@ -77,15 +77,14 @@ absl::Status CheckLeaseEndFits(const mvcc::StoreStats& stats, const lease::Lesso
       " or more (the container's limit, or --memory-limit-bytes) until that lease has ended"));
 }
 
-void IndexGuard::WarnOfLeaseEnd(const MemoryBudget& budget) const {
-  const uint64_t enough = LimitToHold(bytes_, budget.sized_for_bytes());
-  if (budget.limit_bytes == 0 || largest_lease_.keys == 0 || enough == budget.sized_for_bytes()) {
-    return;
-  }
+void IndexGuard::WarnOfLeaseEnd() const {
+  if (budget_.limit_bytes == 0 || largest_lease_.keys == 0) return;
+  const uint64_t enough = LimitToHold(bytes_, budget_.sized_for_bytes());
+  if (enough == budget_.sized_for_bytes()) return;
   ETCDD_LOG(kWarn,
             "too little memory for a lease; when the largest one ends, the member may pass its "
             "limit",
-            {{"limit-bytes", budget.limit_bytes}, {"needed-bytes", enough}});
+            {{"limit-bytes", budget_.limit_bytes}, {"needed-bytes", enough}});
 }
 
 IndexGuard::State IndexGuard::StateAt(uint64_t bytes) const {
@@ -102,10 +101,12 @@ void IndexGuard::Update(const mvcc::StoreStats& stats, const lease::Lessor& less
   keys_ = stats.index_keys;
   leases_ = lessor.size();
   others_ = others;
+  const uint64_t bytes_max_before = std::exchange(bytes_max_, budget_.index_bytes_max);
   State now = StateAt(bytes_);
   if (now < state_) now = std::min(state_, StateAt(bytes_ + bytes_max_ / kWhole));
   if (others.unaccounted_bytes > 0) now = std::max(now, State::kRefusing);
   const State before = std::exchange(state_, now);
+  if (now != before || bytes_max_ != bytes_max_before) WarnOfLeaseEnd();
   if (now == before) return;
   constexpr std::array kTexts = {"the key index has room again",
                                  "the key index has nearly filled the memory it may take",
@@ -141,13 +142,9 @@ void IndexGuard::Settle(absl::FunctionRef<bool(uint64_t proposal)> waits) {
   if (!waits(older_.last)) older_ = std::exchange(newer_, {});
 }
 
-uint64_t IndexGuard::BytesWith(uint64_t attached) const {
-  return attached == 0 ? bytes_ : bytes_ + older_.bytes + newer_.bytes + attached;
-}
-
 bool IndexGuard::HasRoom(uint64_t attached) const {
   if (state_ >= State::kRefusing) return false;
-  return attached == 0 || StateAt(BytesWith(attached)) < State::kRefusing;
+  return attached == 0 || StateAt(bytes_ + expected_bytes() + attached) < State::kRefusing;
 }
 
 absl::Status IndexGuard::NoRoom(uint64_t attached) const {
@@ -162,7 +159,7 @@ absl::Status IndexGuard::NoRoom(uint64_t attached) const {
     absl::StrAppend(&text, "; ", others_.unaccounted_bytes, " more bytes are unaccounted");
   }
   if (state_ < State::kRefusing) {
-    absl::StrAppend(&text, "; keys on their way to leases need ", BytesWith(attached) - bytes_,
+    absl::StrAppend(&text, "; keys on their way to leases need ", expected_bytes() + attached,
                     " more");
   }
   return absl::ResourceExhaustedError(

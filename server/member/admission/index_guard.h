@@ -47,7 +47,8 @@ class IndexGuard {
     kFull,      // all members are to refuse puts
   };
 
-  explicit IndexGuard(uint64_t bytes_max) : bytes_max_(bytes_max) {}
+  // `budget` outlives it, and may change.
+  explicit IndexGuard(const MemoryBudget* budget) : budget_(*budget) {}
 
   struct Others {
     uint64_t watches = 0;     // for the log
@@ -57,8 +58,6 @@ class IndexGuard {
   };
   // What there is now. Logs what has changed.
   void Update(const mvcc::StoreStats& stats, const lease::Lessor& lessor, const Others& others);
-  // A start is refused only if the end of a lease cannot fit. This tells that it may not.
-  void WarnOfLeaseEnd(const MemoryBudget& budget) const;
 
   // What keys take once a put, or the puts of a Txn, have attached them to a lease.
   static uint64_t AttachedBytes(std::string_view key, int64_t lease);
@@ -70,8 +69,6 @@ class IndexGuard {
 
   State state() const { return state_; }
   uint64_t bytes() const { return bytes_; }
-  // Counts from the next Update on.
-  void set_bytes_max(uint64_t bytes) { bytes_max_ = bytes; }
 
   // OK unless there is no room for another lease. Says nothing of what the member holds:
   // any client may ask for one.
@@ -92,12 +89,15 @@ class IndexGuard {
     uint64_t bytes = 0;
   };
 
-  uint64_t BytesWith(uint64_t attached) const;
+  // A start is refused only if the end of a lease cannot fit. This tells that it may not.
+  void WarnOfLeaseEnd() const;
+  uint64_t expected_bytes() const { return older_.bytes + newer_.bytes; }
   bool HasRoom(uint64_t attached) const;
   absl::Status NoRoom(uint64_t attached) const;
   State StateAt(uint64_t bytes) const;
 
-  uint64_t bytes_max_;
+  const MemoryBudget& budget_;
+  uint64_t bytes_max_ = budget_.index_bytes_max;  // as of the last Update
   State state_ = State::kRoom;
   uint64_t bytes_ = 0;
   uint64_t keys_ = 0;

@@ -13,7 +13,8 @@ using Turn = base::MemoryQueue::Turn;
 
 // The reads of each size are up to eight times as long as those of the size before.
 constexpr size_t kSizes = 5;
-constexpr uint64_t kSpareBytesMax = 2 << 20;
+// Short reads keep the readers busy with so many bytes, and long ones with busy_reads_.
+constexpr uint64_t kBusyBytes = 16 << 20;
 // One slow client does not hold up the next backup. One thread reads for all, so more gain nothing.
 constexpr uint64_t kBackupsMin = 2;
 constexpr uint64_t kBackupsMax = 8;
@@ -21,8 +22,8 @@ constexpr uint64_t kBackupsMax = 8;
 }  // namespace
 
 ReadAdmission::ReadAdmission(base::Strand* strand, base::ClientMemory* clients,
-                             const MemoryBudget* budget)
-    : strand_(strand), clients_(clients), budget_(budget) {
+                             const MemoryBudget* budget, int processors)
+    : strand_(strand), clients_(clients), budget_(budget), busy_reads_(Positive(processors + 2)) {
   while (lanes_.size() < 2 * kSizes) lanes_.emplace_back(&running_);
 }
 
@@ -66,8 +67,7 @@ uint64_t ReadAdmission::Room(const base::MemoryOwner* owner) const {
 
 uint64_t ReadAdmission::Spare() const {
   if (has_waiting()) return 0;
-  const uint64_t half = running_bytes_max() / 2;
-  return std::min((half - std::min(half, running_bytes())) / 4, kSpareBytesMax);
+  return Less(std::min(running_bytes_max(), kBusyBytes) / 2, running_bytes()) / 4;
 }
 
 uint64_t ReadAdmission::backups_bytes_max() const {
@@ -90,7 +90,8 @@ Turn ReadAdmission::Decide(size_t lane, base::MemoryQueue::Waiter& read) {
   read.bytes = std::min(read.bytes, reply_bytes_max());
   // The readers serve first come, first served. So only a few reads of a lane wait there.
   const uint64_t running = lanes_[lane].bytes();
-  if (running > 0 && running + read.bytes > running_bytes_max()) return Turn::kAllWait;
+  const auto most = std::min(running_bytes_max(), std::max(kBusyBytes, busy_reads_ * read.bytes));
+  if (running > 0 && running + read.bytes > most) return Turn::kAllWait;
   const uint64_t room = RoomInPool(read.owner.get());
   if (lane % 2 == 1) {
     // Long guesses that do not fit would take all the room for nothing.

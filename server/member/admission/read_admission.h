@@ -40,8 +40,9 @@ class ReadAdmission {
   // permit instead, and either completes with it or learns its real size.
   enum class Length { kKnown, kGuessed };
 
-  // The pointers must outlive this object.
-  ReadAdmission(base::Strand* strand, base::ClientMemory* clients, const MemoryBudget* budget);
+  // The pointers must outlive this object. `processors`: those that the readers may use.
+  ReadAdmission(base::Strand* strand, base::ClientMemory* clients, const MemoryBudget* budget,
+                int processors = 2);
   ~ReadAdmission() { clients_->reads_wait = false; }
 
   // Calls `on_permit` now or later. It gets an error if `bytes` exceeds reply_bytes_max, or if the
@@ -72,7 +73,7 @@ class ReadAdmission {
   absl::Status TooLong(uint64_t bytes) const;
   // The bytes that the permits of all reads hold.
   uint64_t running_bytes() const { return static_cast<uint64_t>(running_.bytes()); }
-  // Of the reads of one lane, unless one is longer.
+  // Of the reads of one lane, unless one is longer. Fewer run if they keep the readers busy.
   uint64_t running_bytes_max() const { return budget_->replies_bytes_max; }
   // What a read needs that waits only for caches to shrink.
   uint64_t wanted_bytes() const { return wanted_; }
@@ -86,6 +87,7 @@ class ReadAdmission {
   base::Strand* const strand_;
   base::ClientMemory* const clients_;
   const MemoryBudget* const budget_;
+  const uint64_t busy_reads_;  // one for each processor, and two that are ready to follow
   base::MemoryAccount running_{&clients_->transient};
   std::deque<base::MemoryQueue> lanes_;  // short to long; for each size one known and one guessed
   base::MemoryQueue backups_{&clients_->transient};

@@ -39,9 +39,9 @@ struct Keys {
   }
 };
 
-void Add(const Deletion& one, Deletion* sum) {
-  sum->keys += one.keys;
-  sum->key_bytes += one.key_bytes;
+void Add(const DeletionBounds& one, DeletionBounds* sum) {
+  sum->least = {sum->least.keys + one.least.keys, sum->least.key_bytes + one.least.key_bytes};
+  sum->most = {sum->most.keys + one.most.keys, sum->most.key_bytes + one.most.key_bytes};
 }
 
 // The ranges that these operations delete themselves, joined where they overlap.
@@ -84,13 +84,9 @@ DeletionBounds LookAtTxn(const TxnRequest& txn, const mvcc::ReadTxn& now,
   DeletionBounds largest;
   for (const auto* ops : {&txn.success(), &txn.failure()}) {
     DeletionBounds all;
-    const auto add = [&all](const DeletionBounds& one) {
-      Add(one.least, &all.least);
-      Add(one.most, &all.most);
-    };
-    for (const Keys& range : DeletedRanges(*ops)) add(LookAtRange(range, now, store));
+    for (const Keys& range : DeletedRanges(*ops)) Add(LookAtRange(range, now, store), &all);
     for (const RequestOp& op : *ops) {
-      if (op.has_request_txn()) add(LookAtTxn(op.request_txn(), now, store));
+      if (op.has_request_txn()) Add(LookAtTxn(op.request_txn(), now, store), &all);
     }
     if (all.least.bytes() > largest.least.bytes()) largest.least = all.least;
     if (all.most.bytes() > largest.most.bytes()) largest.most = all.most;
@@ -98,7 +94,7 @@ DeletionBounds LookAtTxn(const TxnRequest& txn, const mvcc::ReadTxn& now,
   return largest;
 }
 
-void AddReads(const TxnRequest& txn, const std::vector<Keys>& deleted, TxnRequest* reads);
+TxnRequest ReadsAfter(const std::vector<Keys>& deleted, const TxnRequest& txn);
 
 // `deleted`: by operations before these. A read that lies within one of them finds nothing.
 void AddReads(const Operations& ops, std::vector<Keys> deleted, Operations* reads) {
@@ -114,7 +110,7 @@ void AddReads(const Operations& ops, std::vector<Keys> deleted, Operations* read
   };
   for (const RequestOp& op : ops) {
     if (op.has_request_txn()) {
-      AddReads(op.request_txn(), deleted, reads->Add()->mutable_request_txn());
+      *reads->Add()->mutable_request_txn() = ReadsAfter(deleted, op.request_txn());
     } else if (op.has_request_range()) {
       const auto& range = op.request_range();
       if (range.revision() > 0 || !is_gone({range.key(), range.range_end()})) *reads->Add() = op;
@@ -128,10 +124,12 @@ void AddReads(const Operations& ops, std::vector<Keys> deleted, Operations* read
   }
 }
 
-void AddReads(const TxnRequest& txn, const std::vector<Keys>& deleted, TxnRequest* reads) {
-  *reads->mutable_compare() = txn.compare();
-  AddReads(txn.success(), deleted, reads->mutable_success());
-  AddReads(txn.failure(), deleted, reads->mutable_failure());
+TxnRequest ReadsAfter(const std::vector<Keys>& deleted, const TxnRequest& txn) {
+  TxnRequest reads;
+  *reads.mutable_compare() = txn.compare();
+  AddReads(txn.success(), deleted, reads.mutable_success());
+  AddReads(txn.failure(), deleted, reads.mutable_failure());
+  return reads;
 }
 
 }  // namespace
@@ -155,11 +153,7 @@ Deletion MeasureDeletion(const TxnRequest& txn, const mvcc::Store& store) {
   return LookAtTxn(txn, store.NewReadTxn(), store).most;
 }
 
-TxnRequest ReadsOf(const TxnRequest& txn) {
-  TxnRequest reads;
-  AddReads(txn, {}, &reads);
-  return reads;
-}
+TxnRequest ReadsOf(const TxnRequest& txn) { return ReadsAfter({}, txn); }
 
 uint64_t KeptValueBytes(const TxnRequest& txn, const mvcc::Store& store, uint64_t enough) {
   const mvcc::ReadTxn now = store.NewReadTxn();

@@ -99,6 +99,7 @@ struct StreamWire {
   uint32_t open_bytes = 0;    // what it counts for in its connection's memory
   bool in_reserve = false;    // it is one of kReserveStreamsMax
   bool uses_reserve = false;  // it counts in ClientMemory::in_reserve instead
+  bool was_fed = false;       // it counts in MemoryOwner::long_requests
   bool headers_sent = false;
   std::unique_ptr<InputThrottle::LongRequest> feed;  // while its first window was not enough
   std::shared_ptr<void> cancel_token;  // from the client's reset until the handler lets go

@@ -151,6 +151,7 @@ void Http2Session::OnFed(GrpcStream* stream, size_t missing) {
   ++fed_requests_;
   if (failed_) return;
   StreamWire& wire = stream->wire();
+  if (!std::exchange(wire.was_fed, true)) ++owner()->long_requests;
   // Behind the message as much stays open as before it, for what the client adds by mistake.
   const int64_t bytes = std::min<int64_t>(
       static_cast<int64_t>(missing) + stream_window_bytes_ - GrantedWindow(stream),

@@ -194,6 +194,7 @@ std::vector<std::shared_ptr<GrpcStream>> Http2Session::OpenStreams() const {
 void Http2Session::CloseStream(GrpcStream* stream, bool by_client) {
   if (stream->unary()) --unary_open_;
   if (stream->wire().in_reserve) --reserve_streams_;
+  if (stream->wire().was_fed) --owner()->long_requests;
   (stream->wire().uses_reserve ? in_reserve_ : *open_memory_)
       .Add(-int64_t{stream->wire().open_bytes});
   if (newest_ == stream) newest_ = nullptr;

@@ -90,17 +90,5 @@ TEST_F(MemoryQueueTest, WaitersLeaveWithoutATurn) {
   EXPECT_EQ(refused_, "d");
 }
 
-TEST_F(MemoryQueueTest, ATurnThatAsksAgainEndsBeforeTheNextBegins) {
-  queue_->Add({10,
-               [this](const auto&) {
-                 Ask('b', 10);
-                 LetIn();
-                 admitted_.push_back('a');
-               },
-               nullptr});
-  LetIn();
-  EXPECT_EQ(admitted_, "ab");
-}
-
 }  // namespace
 }  // namespace etcdd::base

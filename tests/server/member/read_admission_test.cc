@@ -83,6 +83,32 @@ TEST_F(ReadAdmissionTest, AFewReadsOfALaneRunAndOwnersTakeTurns) {
   EXPECT_FALSE(c->permit.has_value());
 }
 
+TEST_F(ReadAdmissionTest, WithPlentyOfMemoryOnlyAsManyReadsRunAsKeepTheReadersBusy) {
+  budget_ = {};
+  clients_.open_bytes_max = 4000 * kMB;
+  for (const int processors : {2, 16}) {
+    admission_ = std::make_unique<ReadAdmission>(&strand_, &clients_, &budget_, processors);
+    std::vector<ReadPointer> lists(200);
+    for (ReadPointer& list : lists) list = Ask(greedy_, 5 * kMB);
+    EXPECT_EQ(admission_->running_bytes(), (processors + 2) * 5 * kMB);
+    const ReadPointer other = Ask(modest_, 5 * kMB);
+    lists[0]->permit.reset();
+    lists[1]->permit.reset();
+    Wait();
+    EXPECT_TRUE(other->permit.has_value());
+  }
+}
+
+TEST_F(ReadAdmissionTest, AReadThatAsksAgainEndsBeforeTheNextBegins) {
+  ReadPointer second;
+  admission_->Ask(greedy_.owner.get(), kMB, [&](const auto&) {
+    second = Ask(greedy_, kMB);
+    EXPECT_FALSE(second->permit.has_value());
+  });
+  Wait();
+  EXPECT_TRUE(second->permit.has_value());
+}
+
 TEST_F(ReadAdmissionTest, AClientThatReadsNothingGetsMostOfThePoolAndHoldsUpNobody) {
   const ReadPointer waits = LeaveUnread(greedy_, 5 * kMB);
   EXPECT_GE(greedy_.unread.bytes(), 80 * kMB);

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "gmock/gmock.h"
@@ -65,6 +66,42 @@ TEST_F(RequestFeedTest, ConnectionsTakeTurns) {
   Add(10, 900, modest.get());
   for (int i = 0; i < 3; ++i) Permit(kLongRequestSilence);
   EXPECT_THAT(fed_, ElementsAre(1, 2, 10, 3));
+}
+
+TEST_F(RequestFeedTest, WhileTheLogIsBusyOnlyAConnectionWithFewLongRequestsGoesOn) {
+  memory_.requests_bytes_max = base::ClientLimits().requests_bytes_max;
+  memory_.unanswered.Set(kBusyRequestBytes);
+  const auto greedy = std::make_shared<base::MemoryOwner>();
+  const auto modest = std::make_shared<base::MemoryOwner>();
+  greedy->long_requests = kLongRequestsMin;
+  modest->long_requests = kLongRequestsMin - 1;
+  Add(1, 900, greedy.get());
+  Add(2, 900, modest.get());
+  Permit(kInputThrottleInterval);
+  EXPECT_THAT(fed_, ElementsAre(2));
+  memory_.unanswered.Set(0);
+  Permit(kInputThrottleInterval);
+  EXPECT_THAT(fed_, ElementsAre(2, 1));
+}
+
+TEST(LongRequestsTest, WithPlentyOfMemoryAConnectionSendsOnlyWhatKeepsTheLogBusy) {
+  constexpr int64_t kLength = 1'000'000;
+  Http2Pair pair;
+  pair.Exchange();
+  std::vector<int32_t> ids(60);
+  for (int32_t& id : ids) id = pair.client.Call("/test.Echo/Hold", std::string(kLength, 'm'));
+  for (int i = 0; i < 10; ++i) {
+    pair.Exchange();
+    pair.server.Advance(kInputThrottleInterval);
+  }
+  const base::ClientMemory& memory = pair.server.memory;
+  const base::MemoryOwner& owner = *pair.server.session()->owner();
+  EXPECT_GE(memory.unanswered.bytes(), kBusyRequestBytes - kLength);
+  EXPECT_LT(owner.long_requests * kLength, kBusyRequestBytes * 3 / 2);
+  EXPECT_LT(memory.requests(), 2 * kBusyRequestBytes);
+  for (const int32_t id : ids) pair.client.Reset(id);
+  pair.Exchange();
+  EXPECT_EQ(owner.long_requests, 0);
 }
 
 TEST_F(RequestFeedTest, AnswersMakeRoom) {

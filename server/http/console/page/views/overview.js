@@ -55,6 +55,11 @@ function verdict(overview) {
       h('ul', {}, ...conditions.map((condition) => conditionItem(overview, condition))));
 }
 
+/** @param {Element} shown @returns {string} its text, without the times */
+function wordsOf(shown) {
+  return Array.from(shown.querySelectorAll('h1, p'), (each) => each.textContent).join();
+}
+
 /** @param {Message} overview @param {Message} vitals @returns {bigint} entries not yet applied */
 function lagOf(overview, vitals) {
   let newest = 0n;
@@ -136,7 +141,9 @@ export function showOverview(_, signal) {
       throw error;
     }).finally(() => clearTimeout(expiry));
     expiry = expire();
-    fill(health, verdict(overview));
+    // Drawing anew would end the selection of a user who copies a remedy.
+    const next = verdict(overview);
+    if (!String(getSelection()) || wordsOf(next) !== wordsOf(health)) fill(health, next);
     /** @type {Message[]} */ (overview.members).sort(
       (a, b) => nameOf(a).localeCompare(nameOf(b), 'en', {numeric: true}));
     if (samples) {

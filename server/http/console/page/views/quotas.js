@@ -19,7 +19,7 @@ const LIMITS = [['bytes', 'Live data', size], ['keys', 'Keys', count],
 
 /** @param {string} prefix @param {Message} limits */
 async function confirmSet(prefix, limits) {
-  const [{total}, {quotas}] = await Promise.all([
+  const [{total}, {quotas, feature_level: level = 0}] = await Promise.all([
     read('/etcdd/v1/usage/list', {prefix: toBase64(prefix)}), read('/etcdd/v1/quota/list')]);
   const present = (quotas || []).find(
     (/** @type {Message} */ quota) => fromBase64(quota.prefix) === prefix);
@@ -33,8 +33,10 @@ async function confirmSet(prefix, limits) {
     h('p', {}, 'Writes that take ', prefix ? name(prefix) : 'the store', ' above a limit ',
       limits.warn_only ? 'will be logged.' : 'will be refused. Deletions always pass.'),
     table(['', '#Use', '#Present limit', '#New limit'], rows, ''),
-    !quotas && note('After its first quota, a cluster takes no member of etcd or of an older ' +
-      'etcdd.'),
+    !quotas && level < 2 && h('p', {class: 'failure warn'}, 'The first quota raises the feature ' +
+      'level, also if it only warns. That ends the rollback to etcd and to older releases.'),
+    !limits.warn_only && !big(limits.history_bytes) &&
+      note('Its history has no limit, and can still fill the store.'),
   ], () => change('/etcdd/v1/quota/set', {prefix: toBase64(prefix), limits}));
 }
 
@@ -92,7 +94,9 @@ export function showQuotas(_, signal) {
   const setQuota = settings.changes && form();
   const headings = ['Prefix', ...LIMITS.map(([, title]) => title), 'When exceeded', ''];
   return [h('h1', {}, 'Quotas'), loaded(signal, async () => {
-    const {quotas = []} = await read('/etcdd/v1/quota/list');
-    return [card('', table(headings, quotas.map(rowOf), 'No prefix has a quota.'))];
+    const {quotas = [], feature_level: level = 0} = await read('/etcdd/v1/quota/list');
+    return [card('', table(headings, quotas.map(rowOf), 'No prefix has a quota.'),
+      quotas.length > 0 && level < 3 && note('At feature level 2, Kubernetes cannot finish a ' +
+        'deletion at a limit. Upgrade all members, then run etcddutl quota set again.'))];
   }, REFRESH_MS), setQuota];
 }

@@ -46,7 +46,7 @@ absl::Status DaemonClients::Listen(base::FileSystem* fs, const Config& config,
   ETCDD_LOG(kInfo, "configuring client listeners",
             {{"listen-client-urls", UrlTexts(config_.listen_client_urls)}});
   net::FrontDoorOptions options;
-  options.connections_max = connections_max;
+  options.connections_max = connections_max_ = connections_max;
   options.reuse_port = config_.socket_reuse_port;
   options.client_memory = memory;
   options.io_threads = io_threads_;
@@ -174,6 +174,14 @@ void DaemonClients::Drain(absl::Duration wait_max, absl::AnyInvocable<void()> do
   loop_->Cancel(leader_check_);
   health_.SetServing(false);
   door_->Drain(wait_max, std::move(done));
+}
+
+void DaemonClients::Report(base::Conditions* out) {
+  if (tls_ != nullptr) tls_->Report(clock_->Wall(), out);
+  // Before the limit, since `etcddutl doctor` needs a connection too.
+  if (!door_.has_value() || door_->connections() < connections_max_ / 10 * 9) return;
+  out->push_back({base::ConditionKind::kTooManyConnections,
+                  absl::StrCat(door_->connections(), " connections of ", connections_max_)});
 }
 
 void DaemonClients::Close() {

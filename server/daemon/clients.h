@@ -55,9 +55,8 @@ class DaemonClients {
   // No new connections; running requests get `wait_max` to end. Then calls `done`.
   void Drain(absl::Duration wait_max, absl::AnyInvocable<void()> done);
   void Close();
-  void Report(base::Conditions* out) {
-    if (tls_ != nullptr) tls_->Report(clock_->Wall(), out);
-  }
+  // The conditions of the certificate and of the limit of connections.
+  void Report(base::Conditions* out);
 
  private:
   absl::Status ListenOn(const Url& url, const net::ListenOptions& options);
@@ -74,6 +73,7 @@ class DaemonClients {
   base::Executor* const encoder_;
   net::IoThreads* const io_threads_;
   base::ClientMemory* memory_ = nullptr;
+  size_t connections_max_ = 0;
   os::ProcessSampler process_;
   rpc::ServiceDispatcher* services_ = nullptr;
   base::TimerId leader_check_ = 0;

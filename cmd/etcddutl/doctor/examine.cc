@@ -125,11 +125,12 @@ absl::Status AskOlderMember(const client::ClientOptions& options, const base::Cl
   if (status.leader() == 0) AddCondition(kNoLeader, member->id(), "", vitals.mutable_conditions());
   // Such as "memberID:12 alarm:NOSPACE". The list of alarms would need a quorum.
   for (const std::string& error : status.errors()) {
-    if (!absl::StrContains(error, "alarm:")) continue;
+    etcdserverpb::AlarmType type = etcdserverpb::NONE;
+    if (absl::StrContains(error, "alarm:NOSPACE")) type = etcdserverpb::NOSPACE;
+    if (absl::StrContains(error, "alarm:CORRUPT")) type = etcdserverpb::CORRUPT;
     etcdserverpb::AlarmMember& alarm = *overview->add_alarms();
     alarm.set_memberid(std::strtoull(error.c_str() + error.find(':') + 1, nullptr, /*base=*/10));
-    alarm.set_alarm(absl::StrContains(error, "NOSPACE") ? etcdserverpb::NOSPACE
-                                                        : etcdserverpb::CORRUPT);
+    alarm.set_alarm(type);
   }
 
   ETCDD_ASSIGN_OR_RETURN(const std::string page, GetMetrics(options));

@@ -30,8 +30,8 @@ class Diagnosis {
 
   void Run(uint64_t due_index) {
     for (const etcdserverpb::AlarmMember& alarm : overview_.alarms()) {
-      Add(alarm.alarm() == etcdserverpb::NOSPACE ? kNoSpaceAlarm : kCorruptionAlarm,
-          alarm.memberid(), "");
+      if (alarm.alarm() == etcdserverpb::NOSPACE) Add(kNoSpaceAlarm, alarm.memberid(), "");
+      if (alarm.alarm() == etcdserverpb::CORRUPT) Add(kCorruptionAlarm, alarm.memberid(), "");
     }
     for (const v1::MemberOverview& member : overview_.members()) CheckMember(member, due_index);
     for (const v1::MemberOverview& member : overview_.members()) CheckLinks(member);
@@ -60,7 +60,11 @@ class Diagnosis {
 
   void CheckMember(const v1::MemberOverview& member, uint64_t due_index) {
     const v1::Vitals& vitals = member.vitals();
-    overview_.mutable_conditions()->MergeFrom(vitals.conditions());
+    for (const v1::Condition& each : vitals.conditions()) {
+      // Several members may report one of the whole cluster.
+      if (each.member_id() != 0 || of_cluster_.insert(each.name()).second)
+        *overview_.add_conditions() = each;
+    }
     if (!Runs(member)) return Add(kMemberUnreachable, member.id(), member.error());
     running_.insert(member.id());
     if (!ReportsConditions(member)) {
@@ -139,6 +143,7 @@ class Diagnosis {
   }
 
   v1::OverviewResponse& overview_;
+  std::set<std::string> of_cluster_;
   std::set<uint64_t> running_;
   std::set<uint64_t> working_;  // voters that are known to count towards a quorum
 };

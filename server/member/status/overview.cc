@@ -130,7 +130,10 @@ v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
   if (!host_.compacts_by_itself) own_conditions_.ReportCompaction(&found);
   host_.report(&found);
   for (const base::Condition& each : found) {
-    AddCondition(each.kind, vitals.member_id(), each.detail, vitals.mutable_conditions());
+    const bool is_of_cluster = each.kind == base::ConditionKind::kQuotaExceeded ||
+                               each.kind == base::ConditionKind::kNoCompaction;
+    AddCondition(each.kind, is_of_cluster ? 0 : vitals.member_id(), each.detail,
+                 vitals.mutable_conditions());
   }
   Date(vitals.mutable_conditions(), &own_onsets_);
   AddLinks(&vitals);

@@ -6,15 +6,17 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
+#include "server/base/log/log_queue.h"
 #include "server/config/config.h"
 #include "server/member/local_member.h"
 #include "server/member/memory_accounting.h"
+#include "server/member/requests/quota_changes.h"
 #include "server/member/status/disk_watch.h"
 
 namespace etcdd::server {
 namespace {
 
-// A refusal or a timeout is shown for so long.
+// A refusal, a timeout or a dropped line is shown for so long.
 constexpr absl::Duration kFailureShownFor = absl::Seconds(5);
 // A sync is slow from this part of the election timeout on.
 constexpr int kSlowSyncPart = 5;
@@ -50,9 +52,14 @@ void OwnConditions::Report(base::Conditions* out) {
   if (!member_.expects_leader()) out->push_back({kNoLeader, ""});
   const uint64_t timeouts =
       own_.metrics->proposals_failed.value() + own_.metrics->read_indexes_failed.value();
-  if (timeouts_.AgeAt(member_.clock().Monotonic(), timeouts) < kFailureShownFor) {
+  const absl::Duration now = member_.clock().Monotonic();
+  if (timeouts_.AgeAt(now, timeouts) < kFailureShownFor) {
     out->push_back({kRequestsTimeOut, absl::StrCat(timeouts, " since the member's start")});
   }
+  if (dropped_lines_.AgeAt(now, base::DroppedLogLines()) < kFailureShownFor) {
+    out->push_back({kLogLosesLines, ""});
+  }
+  own_.quota_changes->Report(out);
   ReportMemory(out);
 }
 

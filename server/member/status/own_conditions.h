@@ -45,6 +45,7 @@ class OwnConditions {
   int slow_checks_ = 0;  // in a row
   Change timeouts_;
   Change refusals_;
+  Change dropped_lines_;
   Change compactions_;
 };
 

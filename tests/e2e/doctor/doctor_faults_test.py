@@ -280,6 +280,16 @@ class FaultsTest(DoctorCase):
         filler.close()
         self.is_silent(m)
 
+    def test_connections_near_the_limit_of_open_files(self):
+        m = self.member(prefix=["prlimit", "--nofile=1024"]).start()
+        filler = fill.Filler(m.port)
+        self.addCleanup(filler.close)
+        while self.doctor(m)["status"] == "ok":
+            filler.connections(20)
+        self.names_first("too_many_connections", "Close connections", m)
+        filler.close()
+        self.is_silent(m)
+
     # --- audit log and backup
 
     def lose_audit_volume(self, mode, name):

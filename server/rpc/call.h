@@ -76,6 +76,7 @@ struct Admission {
   uint8_t repeats = 0;  // after a change of users or roles
   bool has_awaited_token = false;
   bool has_caught_up = false;  // with the cluster, since the request came
+  std::optional<std::pair<std::string, std::string>> lease_keys;  // the first and last, for top
   // The auditor's.
   bool has_line = false;  // in the audit log
   uint64_t proposal = 0;  // of its last entry, until that is applied

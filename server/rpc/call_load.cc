@@ -85,13 +85,17 @@ class ReplyReader {
 // Visits each key and range of a sample with the bytes that are its own; some more than once.
 void ForEachCause(const Admission& admission, const CallLoad::Sample& sample, KeyVisitor visit) {
   const Method& method = *admission.route->method;
-  if (method.permission == Permission::kReadWatchedRange && !sample.is_request) {
+  const auto visit_prefix = [visit](std::string_view prefix) { visit({{}, prefix, prefix}); };
+  if (const auto& lease = admission.lease_keys) {
+    visit({{}, lease->first, lease->first == lease->second ? std::string_view() : lease->second});
+  } else if (method.keys == Keys::kUsage) {  // its prefix is field 1, like the key of a put
+    ForEachKey(Keys::kPut, sample.request, [&](const KeyUse& use) { visit_prefix(use.key); });
+  } else if (method.permission == Permission::kReadWatchedRange && !sample.is_request) {
     ReplyReader(sample).ForEachEvent([&](auto key, size_t bytes) { visit({{}, key, {}, bytes}); });
   } else if (method.is_recipe()) {
     ForEachKey(method, sample.request, [&](const KeyUse& use) {
       if (method.permission != Permission::kWrittenKeys) {
-        const std::string prefix = concurrency::QueuePrefix(use.key);
-        return visit({{}, prefix, prefix});
+        return visit_prefix(concurrency::QueuePrefix(use.key));
       }
       visit({{}, use.leader_key.empty() ? use.key : use.leader_key, {}});
     });

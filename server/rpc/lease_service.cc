@@ -34,6 +34,7 @@ void Revoke(RequestTo<LeaseParts> request) {
   absl::Status may = apply::Access(&parts->member->auth(), &parts->member->lessor(), who)
                          .Revoke(revoke.id(), /*as_etcd=*/true);
   if (absl::IsPermissionDenied(may)) return request.Finish(std::move(may));
+  request.ChargeKeysOf(revoke.id());
   std::move(request).AnswerWrite(
       [&](server::Done done) { return parts->leases->Revoke(revoke.id(), std::move(done), who); });
 }
@@ -58,6 +59,7 @@ void TimeToLive(RequestTo<LeaseParts> request) {
   if (!request.Parse(&question)) return;
   const LeaseParts* const parts = request.Admit(Effect::kRead);
   if (parts == nullptr) return;
+  if (question.keys()) request.ChargeKeysOf(question.id());
   const auth::AuthInfo authorized = AuthorizedCaller(*parts->member, request.who());
   auto answer = [parts, id = question.id(), request](absl::StatusOr<server::LeaseInfo> lease) {
     if (!lease.ok()) return request.Finish(lease.status());

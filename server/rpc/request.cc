@@ -2,6 +2,7 @@
 
 #include "server/base/api_error.h"
 #include "server/base/check.h"
+#include "server/metrics/top/names.h"
 
 namespace etcdd::rpc {
 namespace {
@@ -133,6 +134,12 @@ void Request::Finish(absl::Status status, base::Reply reply) const {
   const bool stands = status.ok() && admission.auth_changes == authorizer().auth().changes();
   if (!stands && admission.effect != Effect::kNone && !Review(&status)) return;
   authorizer().Answer(*call_, std::move(status), std::move(reply));
+}
+
+void Request::ChargeKeysOf(int64_t lease) const {
+  const auto keys = authorizer().server()->lessor().KeyBounds(lease);
+  if (!keys.has_value()) return;
+  call_->admission().lease_keys.emplace(top::HeadOf(keys->first), top::HeadOf(keys->second));
 }
 
 bool Request::Review(absl::Status* status) const {

@@ -102,6 +102,9 @@ class Request {
     }
   }
 
+  // Top charges the request to the keys that this lease has now.
+  void ChargeKeysOf(int64_t lease) const;
+
   bool cancelled() const { return call_->cancelled(); }
   void OnCancel(absl::AnyInvocable<void()> callback) const { call_->OnCancel(std::move(callback)); }
   // The answer comes when other clients do something, so the caller is judged after each change of

@@ -30,7 +30,7 @@ std::string_view WithoutPort(std::string_view address) {
 }
 
 std::string_view PrefixOf(std::string_view key, std::string_view range_end) {
-  key = key.substr(0, 2 * kKeyBytesMax);  // a slash beyond the limit makes a name that is cut
+  key = HeadOf(key);
   if (range_end > key) {
     const size_t same = std::ranges::mismatch(key, range_end).in1 - key.begin();
     key = key.substr(0, range_end.substr(same) == "0" ? same + 1 : same);  // "/a0" ends "/a/"

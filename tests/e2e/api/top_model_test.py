@@ -9,6 +9,7 @@ from google.protobuf import json_format
 
 import api
 import case
+import usage_case
 from top_test import Agent, post
 
 PREFIXES = [b"/a/", b"/a/x/", b"/a/x/deep/", b"/b/y/", b"c/"]
@@ -149,6 +150,22 @@ class Workload:
         leader.name = b""
         self._charged("Resign", api.ResignRequest(leader=leader), leader.key)
 
+    def usage(self):
+        prefix = self._random.choice(PREFIXES)
+        request = usage_case.v1.UsageListRequest(prefix=prefix, limit=9)
+        reply = usage_case.call(self._client, "Usage/List", prefix=prefix, limit=9)
+        self._model.charge([(prefix, api.prefix_end(prefix), 1)], [request, reply])
+
+    def lease(self):
+        lease = self._charged("LeaseGrant", api.LeaseGrantRequest(TTL=600)).ID
+        keys = sorted(self._random.sample(KEYS, self._random.choice([1, 2])))
+        for key in keys:
+            self._charged("Put", api.PutRequest(key=key, lease=lease), key)
+        span = keys[0], b"".join(keys[1:])
+        self._charged("LeaseTimeToLive", api.LeaseTimeToLiveRequest(ID=lease))
+        self._charged("LeaseTimeToLive", api.LeaseTimeToLiveRequest(ID=lease, keys=True), *span)
+        self._charged("LeaseRevoke", api.LeaseRevokeRequest(ID=lease), *span)
+
     def run(self, steps):
         """Returns the model after so many steps, all of them seen by a watch."""
         self._charged("LeaseGrant", api.LeaseGrantRequest(ID=LEASE, TTL=600))
@@ -158,7 +175,7 @@ class Workload:
         self._model.charge([(b"/", b"0", 1)], [create], timed=False)
         self._model.charge([], [next(watch)], requests=0)
         kinds = [self.put, self.put, self.txn, self.txn, self.txn, self.get_or_delete,
-                 self.streamed_list, self.lock, self.election]
+                 self.streamed_list, self.lock, self.election, self.usage, self.lease]
         for step in self._random.choices(kinds, k=steps):
             step()
         self._charged("Put", api.PutRequest(key=b"/end"), b"/end")

@@ -343,7 +343,7 @@ class Daemon {
   const std::unique_ptr<base::FileSystem> fs_ = base::NewPosixFileSystem(held_);
   base::Metrics metrics_;
   ServerMetrics counts_{&metrics_};
-  DaemonTracing tracing_{config_.tracing, system_clock_.get(), &metrics_};
+  DaemonTracing tracing_{config_, *fs_, system_clock_.get(), &metrics_};
   DaemonMemory memory_{*fs_, config_};
   net::EventLoop loop_{&clock_};
   std::unique_ptr<base::Strand> wal_strand_ = base::NewThreadStrand("etcdd-wal");

@@ -1,6 +1,7 @@
 #pragma once
 
-// The tracer and its exporter, if the flags ask for them. It must outlive the member and its calls.
+// The tracer and its exporter, if the flags ask for them, set up by the variables OTEL_* that take
+// effect in etcd (docs/tracing.md). It must outlive the member and its calls.
 //
 // Confined to the loop.
 
@@ -8,6 +9,7 @@
 #include <optional>
 
 #include "server/base/clock.h"
+#include "server/base/file_system.h"
 #include "server/base/metrics.h"
 #include "server/config/config.h"
 #include "server/rpc/dispatch.h"
@@ -18,7 +20,8 @@ namespace etcdd::server {
 class DaemonTracing {
  public:
   // `clock` and `metrics` must outlive this.
-  DaemonTracing(const TracingConfig& config, const base::Clock* clock, base::Metrics* metrics);
+  DaemonTracing(const Config& config, base::FileSystem& fs, const base::Clock* clock,
+                base::Metrics* metrics);
 
   // For the member. Null: tracing is off.
   consensus::ProgressObserver* observer() { return tracer_ ? tracer_->observer() : nullptr; }

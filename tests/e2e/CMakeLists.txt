@@ -143,7 +143,7 @@ etcdd_e2e_test(NAME operation_test TIMEOUT 120)
 etcdd_e2e_test(NAME stalled_files_test TIMEOUT 180)
 etcdd_e2e_test(NAME threads_test TIMEOUT 900 LABELS long tsan)
 etcdd_e2e_test(NAME messages_test TIMEOUT 180)
-etcdd_e2e_test(NAME tracing_test TIMEOUT 180 WITH OwnCollectorTest)
+etcdd_e2e_test(NAME tracing_test TIMEOUT 180 WITH OwnCollectorTest VariablesTest)
 etcdd_e2e_test(NAME tracing_test AS tracing_long WITH RealCollectorTest TroubleTest TIMEOUT 1800
                LABELS long)
 

@@ -26,21 +26,12 @@ std::string_view TakeUntil(std::string_view separator, std::string_view* text) {
 }
 
 absl::StatusOr<std::string> PercentDecode(std::string_view text) {
-  std::string plain;
-  while (!text.empty()) {
-    if (const std::optional<char> byte = base::TakePercentEscape(&text)) {
-      plain += *byte;
-    } else if (text.front() == '%') {
-      return BadUrl("% is not followed by two hex digits; write %25 for the sign itself");
-    } else {
-      plain += text.front();
-      text.remove_prefix(1);
-    }
-  }
-  if (std::any_of(plain.begin(), plain.end(), absl::ascii_iscntrl)) {
+  const std::optional<std::string> plain = base::PercentDecode(text);
+  if (!plain) return BadUrl("% is not followed by two hex digits; write %25 for the sign itself");
+  if (std::any_of(plain->begin(), plain->end(), absl::ascii_iscntrl)) {
     return BadUrl("it has a control character");
   }
-  return plain;
+  return *plain;
 }
 
 absl::StatusOr<StoreUrl> ParseDirectoryUrl(std::string_view rest) {

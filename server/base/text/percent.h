@@ -36,4 +36,16 @@ inline std::optional<char> TakePercentEscape(std::string_view* text) {
   return static_cast<char>(byte);
 }
 
+// Nothing if a '%' begins no escape.
+inline std::optional<std::string> PercentDecode(std::string_view text) {
+  std::string plain;
+  while (!text.empty()) {
+    const std::optional<char> escaped = TakePercentEscape(&text);
+    if (!escaped.has_value() && text.front() == '%') return std::nullopt;
+    plain.push_back(escaped.has_value() ? *escaped : text.front());
+    if (!escaped.has_value()) text.remove_prefix(1);
+  }
+  return plain;
+}
+
 }  // namespace etcdd::base

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/status/status.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/synchronization/notification.h"
 #include "grpcpp/create_channel.h"
@@ -20,24 +21,23 @@ namespace {
 
 namespace otlp = opentelemetry::proto::collector::trace::v1;
 
-// A span takes about 300 bytes, and 2 KiB at most. So a batch stays below gRPC's usual 4 MiB.
-constexpr size_t kQueuedSpansMax = 8192;
-constexpr size_t kBatchSpansMax = 1024;
-constexpr absl::Duration kBatchDelay = absl::Seconds(1);
-// This includes the wait for a connection.
-constexpr int kExportTimeoutMilliseconds = 5000;
+constexpr absl::Duration kRepeatDelay = absl::Seconds(1);
+constexpr int kReconnectMillisecondsMax = 2500;
 constexpr int kExportAttemptsMax = 3;
 constexpr absl::Duration kLastExportWait = absl::Seconds(1);
 
-void Encode(const Attribute& attribute, otlp::KeyValue* out) {
+void Encode(const Attribute& attribute, int characters_max, otlp::KeyValue* out) {
   out->set_key(attribute.name);
   otlp::AnyValue& value = *out->mutable_value();
-  if (const auto* text = std::get_if<std::string>(&attribute.value)) value.set_string_value(*text);
+  if (const auto* text = std::get_if<std::string>(&attribute.value)) {
+    const auto is_beyond = [&](char c) { return (c & 0xc0) != 0x80 && characters_max-- == 0; };
+    value.set_string_value(std::string(text->begin(), std::ranges::find_if(*text, is_beyond)));
+  }
   if (const auto* number = std::get_if<int64_t>(&attribute.value)) value.set_int_value(*number);
   if (const auto* truth = std::get_if<bool>(&attribute.value)) value.set_bool_value(*truth);
 }
 
-void Encode(const Span& span, otlp::Span* out) {
+void Encode(const Span& span, const ExporterOptions& options, otlp::Span* out) {
   base::AppendBigEndian64(span.trace.high, out->mutable_trace_id());
   base::AppendBigEndian64(span.trace.low, out->mutable_trace_id());
   base::AppendBigEndian64(span.id, out->mutable_span_id());
@@ -47,7 +47,10 @@ void Encode(const Span& span, otlp::Span* out) {
   out->set_kind(span.is_server ? otlp::Span::SPAN_KIND_SERVER : otlp::Span::SPAN_KIND_INTERNAL);
   out->set_start_time_unix_nano(static_cast<uint64_t>(absl::ToUnixNanos(span.begin)));
   out->set_end_time_unix_nano(static_cast<uint64_t>(absl::ToUnixNanos(span.end)));
-  for (const Attribute& attribute : span.attributes) Encode(attribute, out->add_attributes());
+  for (const Attribute& attribute : span.attributes) {
+    if (out->attributes_size() == options.attributes_max) break;
+    Encode(attribute, options.attribute_characters_max, out->add_attributes());
+  }
   if (span.error.empty()) return;
   out->mutable_status()->set_code(otlp::Status::STATUS_CODE_ERROR);
   out->mutable_status()->set_message(span.error);
@@ -87,9 +90,9 @@ class Exporter final : public SpanSink {
 
   void Add(Span span) override {
     const absl::MutexLock lock(&mu_);
-    if (queue_.size() >= kQueuedSpansMax) return dropped_.Add();
+    if (std::ssize(queue_) >= options_.queued_spans_max) return dropped_.Add();
     queue_.push_back(std::move(span));
-    if (queue_.size() == kBatchSpansMax) wake_.Signal();
+    if (std::ssize(queue_) == options_.batch_spans_max) wake_.Signal();
   }
 
  private:
@@ -101,11 +104,13 @@ class Exporter final : public SpanSink {
   // Empty: the exporter has stopped.
   std::vector<Span> AwaitBatch() {
     const absl::MutexLock lock(&mu_);
-    while (!stopping_ && queue_.size() < kBatchSpansMax) {
-      if (wake_.WaitWithTimeout(&mu_, kBatchDelay) && !queue_.empty()) break;
+    while (!stopping_ && std::ssize(queue_) < options_.batch_spans_max) {
+      const absl::Duration delay = absl::Milliseconds(options_.batch_delay_ms);
+      if (wake_.WaitWithTimeout(&mu_, delay) && !queue_.empty()) break;
     }
     if (given_up_.HasBeenNotified()) return {};
-    const auto end = queue_.begin() + static_cast<int>(std::min(queue_.size(), kBatchSpansMax));
+    const auto end =
+        queue_.begin() + std::min<int64_t>(std::ssize(queue_), options_.batch_spans_max);
     std::vector<Span> batch(std::move_iterator(queue_.begin()), std::move_iterator(end));
     queue_.erase(queue_.begin(), end);
     return batch;
@@ -114,14 +119,12 @@ class Exporter final : public SpanSink {
   otlp::ExportTraceServiceRequest MakeRequest(const std::vector<Span>& batch) const {
     otlp::ExportTraceServiceRequest request;
     otlp::ResourceSpans& all = *request.add_resource_spans();
-    otlp::Resource& resource = *all.mutable_resource();
-    Encode({"service.name", AsText(options_.service_name)}, resource.add_attributes());
-    if (!options_.instance_id.empty()) {
-      Encode({"service.instance.id", AsText(options_.instance_id)}, resource.add_attributes());
+    for (const auto& [name, value] : options_.resource) {
+      Encode({name.c_str(), value}, -1, all.mutable_resource()->add_attributes());
     }
     otlp::ScopeSpans& scope = *all.add_scope_spans();
     scope.mutable_scope()->set_name("etcdd");
-    for (const Span& span : batch) Encode(span, scope.add_spans());
+    for (const Span& span : batch) Encode(span, options_, scope.add_spans());
     return request;
   }
 
@@ -130,7 +133,7 @@ class Exporter final : public SpanSink {
     otlp::ExportTraceServiceResponse response;
     grpc::Status status = Call(request, &response);
     for (int attempt = 1; attempt < kExportAttemptsMax && MayRepeat(status.error_code()) &&
-                          !given_up_.WaitForNotificationWithTimeout(kBatchDelay);
+                          !given_up_.WaitForNotificationWithTimeout(kRepeatDelay);
          ++attempt) {
       status = Call(request, &response);
     }
@@ -146,7 +149,9 @@ class Exporter final : public SpanSink {
     if (stub_ == nullptr) Connect();
     grpc::ClientContext context;
     context.set_wait_for_ready(true);
-    context.set_deadline(gpr_time_from_millis(kExportTimeoutMilliseconds, GPR_TIMESPAN));
+    context.set_deadline(gpr_time_from_millis(options_.timeout_ms, GPR_TIMESPAN));
+    if (options_.gzip) context.set_compression_algorithm(GRPC_COMPRESS_GZIP);
+    for (const auto& [name, value] : options_.headers) context.AddMetadata(name, value);
     if (!SetCall(&context)) return grpc::Status::CANCELLED;
     grpc::Status status = stub_->Export(&context, request, response);
     SetCall(nullptr);
@@ -162,11 +167,15 @@ class Exporter final : public SpanSink {
 
   void Connect() {
     grpc::ChannelArguments arguments;
-    arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kExportTimeoutMilliseconds / 2);
+    arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kReconnectMillisecondsMax);
     arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
     arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
-    stub_ = otlp::TraceService::NewStub(
-        grpc::CreateCustomChannel(options_.address, grpc::InsecureChannelCredentials(), arguments));
+    const grpc::SslCredentialsOptions tls{options_.ca_pem, options_.key_pem,
+                                          options_.certificate_pem};
+    const auto credentials =
+        options_.tls ? SslCredentials(tls) : grpc::InsecureChannelCredentials();
+    stub_ =
+        otlp::TraceService::NewStub(CreateCustomChannel(options_.address, credentials, arguments));
   }
 
   // One line when the failures begin, and one when they end.
@@ -175,8 +184,13 @@ class Exporter final : public SpanSink {
     if (status.ok()) {
       ETCDD_LOG(kInfo, "the tracing collector takes spans again", {{"address", options_.address}});
     } else {
+      // The collector's text may quote a header.
+      const std::string error =
+          options_.headers.empty()
+              ? AsText(status.error_message())
+              : absl::StatusCodeToString(static_cast<absl::StatusCode>(status.error_code()));
       ETCDD_LOG(kWarn, "the tracing collector takes no spans; they are dropped until it does",
-                {{"address", options_.address}, {"error", AsText(status.error_message())}});
+                {{"address", options_.address}, {"error", error}});
     }
   }
 

@@ -22,7 +22,7 @@ struct TraceId {
 };
 
 struct Attribute {
-  const char* name = "";                           // a literal
+  const char* name = "";                           // outlives it
   std::variant<std::string, int64_t, bool> value;  // text is UTF-8
 };
 

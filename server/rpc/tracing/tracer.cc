@@ -40,6 +40,7 @@ class Tracer::Trace final : public rpc::CallTrace {
              .trace_state = std::move(state),
              .begin = Now(),
              .is_server = true};
+    call_.attributes.insert(call_.attributes.end(), tracer->member_.begin(), tracer->member_.end());
   }
 
   void OnMessage(std::string_view message) override {
@@ -129,11 +130,12 @@ class Tracer::Trace final : public rpc::CallTrace {
 };
 
 Tracer::Tracer(const base::Clock* clock, std::unique_ptr<base::Random> random, SpanSink* sink,
-               uint64_t samples_per_million)
+               uint64_t samples_per_million, std::vector<Attribute> member)
     : clock_(clock),
       random_(std::move(random)),
       sink_(sink),
       samples_per_million_(samples_per_million),
+      member_(std::move(member)),
       tracker_(clock) {}
 
 std::shared_ptr<rpc::CallTrace> Tracer::Begin(const rpc::CallContext& call) {

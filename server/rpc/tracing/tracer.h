@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "server/base/clock.h"
 #include "server/base/random.h"
@@ -22,8 +23,9 @@ namespace etcdd::tracing {
 class Tracer {
  public:
   // `clock` and `sink` must outlive the tracer, and the tracer the end of its calls.
+  // `member`: attributes for the span of each call.
   Tracer(const base::Clock* clock, std::unique_ptr<base::Random> random, SpanSink* sink,
-         uint64_t samples_per_million);
+         uint64_t samples_per_million, std::vector<Attribute> member = {});
 
   // The caller's `traceparent` decides; without one, chance does. Null: the call is not traced.
   std::shared_ptr<rpc::CallTrace> Begin(const rpc::CallContext& call);
@@ -41,6 +43,7 @@ class Tracer {
   const std::unique_ptr<base::Random> random_;
   SpanSink* const sink_;
   const uint64_t samples_per_million_;
+  const std::vector<Attribute> member_;
   ProgressTracker tracker_;
 };
 

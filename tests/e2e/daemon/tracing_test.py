@@ -2,15 +2,18 @@
 
 import http.client
 import signal
+import tempfile
 import threading
 import time
 import unittest
 import uuid
+from pathlib import Path
 
 import grpc
 
 import api
 import case
+import certificates
 import collectors
 import http_pages
 import member
@@ -35,8 +38,8 @@ class TracingTest(case.ProcessesTest):
         self.flags = ["--enable-distributed-tracing",
                       f"--distributed-tracing-address=127.0.0.1:{self.port}"]
 
-    def collect(self):
-        self.collector = self.kind(self.port)
+    def collect(self, **options):
+        self.collector = self.kind(self.port, **options)
         self.addCleanup(self.collector.stop)
 
     def traced(self, call, request, **options):
@@ -173,6 +176,103 @@ class OwnCollectorTest(TracingTest):
             self.assert_trace(trace, "KV/Put", "put", {"key": "k"}, WRITE)
             self.assertEqual([span.parent for span in self.collector.spans() if "/" in span.name],
                              [""] * roots + [CALLER])
+
+
+class VariablesTest(TracingTest):
+    def start(self, *flags, **variables):
+        """The names of `variables` lack their OTEL_."""
+        one = self.member(*self.flags, *flags)
+        one.environment = {"OTEL_" + name: str(value)
+                           for name, value in {"BSP_SCHEDULE_DELAY": 10, **variables}.items()}
+        return one.start()
+
+    def put(self, one, key=b"k"):
+        return self.traced(self.client(one).Put, api.PutRequest(key=key))
+
+    def collect_calls(self):
+        """Returns a list that gets the headers and the remaining seconds of each export."""
+        self.collect()
+        calls = []
+        self.collector.before = lambda context: calls.append(
+            (dict(context.invocation_metadata()), context.time_remaining()))
+        return calls
+
+    def bad_variables(self, one):
+        return [line["variable"].removeprefix("OTEL_") for line in one.log()
+                if line["msg"] == "a tracing variable has a bad value"]
+
+    def test_the_collector_gets_headers_the_resource_and_the_member(self):
+        calls = self.collect_calls()
+        one = self.start(
+            "--name=m7", SERVICE_NAME="other", TRACES_SAMPLER="always_off",
+            EXPORTER_OTLP_ENDPOINT=f"https://127.0.0.1:{member.free_port()}",
+            RESOURCE_ATTRIBUTES=" a = x%2Cy+z ,b=1,b=2=3,c=5%,d=%ff,,service.name=other,"
+                                "service.instance.id=i",
+            EXPORTER_OTLP_HEADERS="x-general=1", EXPORTER_OTLP_COMPRESSION="gzip",
+            EXPORTER_OTLP_TRACES_HEADERS="Authorization = Basic%20a+b== ,x-raw-bin=%00%ff,")
+        call = self.whole(self.put(one))[-1]
+        self.assertEqual(call.resource, {"a": "x,y+z", "b": "2=3", "c": "5%", "d": r"\xff",
+                                         "service.name": "etcd", "service.instance.id": "i"})
+        self.assertEqual([call.attributes[name]
+                          for name in ("etcdd.member.name", "server.address", "server.port")],
+                         ["m7", one.host, one.port])
+        headers = {name: value for name, value in calls[0][0].items() if name != "user-agent"}
+        self.assertEqual(headers, {"authorization": "Basic a+b==", "x-raw-bin": b"\0\xff"})
+        self.assertEqual(self.bad_variables(one), [])
+
+    def test_bad_values_are_ignored_and_no_header_is_logged(self):
+        calls = self.collect_calls()
+        bad = ["hush", "=hush", "Bearer hush=", "a=hush%", "a=hush%0ab", "a=hush%ff", "a!=hush",
+               "grpc-timeout=hush", "te=hush", ":path=hush"]
+        one = self.start("--log-level=debug", BSP_MAX_EXPORT_BATCH_SIZE=0, BSP_MAX_QUEUE_SIZE="1k",
+                         EXPORTER_OTLP_HEADERS=",".join([*bad, "good=hush"]))
+        self.whole(self.put(one))
+        self.assertEqual(set(calls[0][0]), {"good", "user-agent"})
+        self.assertCountEqual(self.bad_variables(one), [
+            *["EXPORTER_OTLP_HEADERS"] * len(bad), "BSP_MAX_EXPORT_BATCH_SIZE",
+            "BSP_MAX_QUEUE_SIZE"])
+        self.collector.before = lambda context: context.abort(
+            grpc.StatusCode.UNAUTHENTICATED, "hush is no token")
+        self.put(one)
+        self.until("the warning", lambda: "UNAUTHENTICATED" in one.log_text())
+        self.assertNotIn("hush", one.log_text())
+
+    def test_batches_and_attributes_keep_to_their_limits(self):
+        calls = self.collect_calls()
+        one = self.start(BSP_SCHEDULE_DELAY=3_600_000, BSP_MAX_EXPORT_BATCH_SIZE=3,
+                         EXPORTER_OTLP_TIMEOUT=900_000, BSP_EXPORT_TIMEOUT=600_000,
+                         ATTRIBUTE_COUNT_LIMIT=2, ATTRIBUTE_VALUE_LENGTH_LIMIT=1,
+                         SPAN_ATTRIBUTE_VALUE_LENGTH_LIMIT=3)
+        *_, put, call = self.whole(self.put(one, "/éé/secret".encode()))
+        self.assertEqual((put.attributes, len(call.attributes)), ({"key": "/éé"}, 2))
+        self.assertEqual(len(calls), 2)  # of six spans
+        self.assertAlmostEqual(calls[0][1], 600, delta=100)
+
+    def test_gzip_is_used(self):
+        self.collect(options=[("grpc.compression_enabled_algorithms_bitset", 1)])  # none
+        one = self.start(EXPORTER_OTLP_COMPRESSION="gzip", RESOURCE_ATTRIBUTES="a=" + "a" * 500)
+        self.put(one)
+        self.until("the refusal", lambda: "'gzip' is disabled" in one.log_text())
+
+    def test_certificates_turn_tls_on(self):
+        authority = certificates.Authority(self.enterContext(tempfile.TemporaryDirectory()))
+        certificate, key = authority.issue("both")
+        self.collect(tls=grpc.ssl_server_credentials(
+            [(Path(key).read_bytes(), Path(certificate).read_bytes())],
+            Path(authority.ca).read_bytes(), require_client_auth=True))
+        self.whole(self.put(self.start(
+            EXPORTER_OTLP_CERTIFICATE=authority.ca, EXPORTER_OTLP_CLIENT_KEY=key,
+            EXPORTER_OTLP_TRACES_CLIENT_CERTIFICATE=certificate)))
+
+    def test_a_bad_certificate_sends_nothing_in_the_clear(self):
+        self.collect()
+        for name, path, bad in [("CERTIFICATE", __file__ + ".absent", 1),
+                                ("CERTIFICATE", __file__, 0), ("CLIENT_KEY", __file__, 0)]:
+            one = self.start(EXPORTER_OTLP_TIMEOUT=200, **{"EXPORTER_OTLP_" + name: path})
+            self.put(one)
+            self.until("spans are lost", lambda one=one: self.counter(one, "dropped") > 0)
+            self.assertEqual(len(self.bad_variables(one)), bad)
+        self.assertEqual(self.collector.requests, [])
 
 
 class RealCollectorTest(WithEveryCollector, TracingTest):

@@ -7,7 +7,7 @@ import json
 import subprocess
 import threading
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any, Callable, Sequence
 
 import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
@@ -51,9 +51,10 @@ class Collector:
 
 class OwnCollector(Collector):
     """Decodes with proto/otlp.proto. `before` gets each call's context, and may end the call; it
-    returns how many spans are rejected."""
+    returns how many spans are rejected. `options` are those of gRPC's server."""
 
-    def __init__(self, port: int) -> None:
+    def __init__(self, port: int, tls: grpc.ServerCredentials | None = None,
+                 options: Sequence[tuple[str, Any]] = ()) -> None:
         super().__init__()
         self.before: Callable[[grpc.ServicerContext], int | None] = lambda context: 0
         compiled = subprocess.run(
@@ -73,8 +74,11 @@ class OwnCollector(Collector):
         self._server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [
             grpc.method_handlers_generic_handler(
                 f"{_PACKAGE}.TraceService",
-                {"Export": grpc.unary_unary_rpc_method_handler(export)})])
-        self._server.add_insecure_port(f"127.0.0.1:{port}")
+                {"Export": grpc.unary_unary_rpc_method_handler(export)})], options=options)
+        if tls:
+            self._server.add_secure_port(f"127.0.0.1:{port}", tls)
+        else:
+            self._server.add_insecure_port(f"127.0.0.1:{port}")
         self._server.start()
 
     def stop(self) -> None:

@@ -95,7 +95,7 @@ etcdd_library(
 
 # Lets ThreadSanitizer see the locks of an Abseil that was built without it.
 if(ETCDD_SANITIZE MATCHES "thread")
-  target_sources(etcdd_base PRIVATE threads/tsan_mutex.cc)
+  target_sources(etcdd_base PRIVATE ${PROJECT_SOURCE_DIR}/tests/support/tsan_mutex.cc)
   foreach(name Mutex4LockEv Mutex6UnlockEv Mutex7TryLockEv Mutex10ReaderLockEv
                Mutex12ReaderUnlockEv Mutex8LockWhenERKNS0_9ConditionE
                Mutex5AwaitERKNS0_9ConditionE Mutex16AwaitWithTimeoutERKNS0_9ConditionENS0_8DurationE

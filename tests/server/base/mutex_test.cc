@@ -1,5 +1,5 @@
 // That the locks in use are seen by the sanitizer of the build: under ThreadSanitizer these tests
-// fail when absl::Mutex goes unseen (server/base/threads/tsan_mutex.cc).
+// fail when absl::Mutex goes unseen (tests/support/tsan_mutex.cc).
 
 #include <gtest/gtest.h>
 

@@ -1,8 +1,8 @@
 // Tells ThreadSanitizer about absl::Mutex and Notification; part of thread-sanitizer builds only.
 //
 // The distribution's Abseil is built without the sanitizer, so its locks would go unseen and every
-// field they guard would be reported as a race. The linker's --wrap (see CMakeLists.txt) sends our
-// calls of its locking functions through here.
+// field they guard would be reported as a race. The linker's --wrap sends our calls of its
+// locking functions through here (server/base/CMakeLists.txt).
 
 #include <sanitizer/tsan_interface.h>
 

@@ -16,7 +16,6 @@ etcdd_library(
     raft_conf.cc
     raft_failover.cc
     raft_follower.cc
-    raft_invariants.cc
     raft_leader.cc
     raft_replication.cc
     raw_node.cc

@@ -218,16 +218,6 @@ void Log::Restore(std::shared_ptr<const Snapshot> snapshot) {
   unstable_.Restore(std::move(snapshot));
 }
 
-void Log::CheckInvariants() const {
-  unstable_.CheckInvariants();
-  ETCDD_CHECK(applied_ <= applying_);
-  ETCDD_CHECK(applying_ <= committed_);
-  ETCDD_CHECK(committed_ <= LastIndex());
-  ETCDD_CHECK(FirstIndex() <= LastIndex() + 1);
-  // No hole between the stable and the unstable part.
-  if (!HasUnstableSnapshot()) ETCDD_CHECK(unstable_.offset() <= storage_->LastIndex() + 1);
-}
-
 std::string Describe(const Log& log) {
   return absl::StrFormat(
       "committed=%d, applied=%d, applying=%d, unstable.offset=%d, unstable.offsetInProgress=%d, "

@@ -11,7 +11,6 @@
 //   raft_leader.cc     proposals, commit, transfers, configuration checks
 //   raft_replication.cc  leader: appends and snapshots to one member, and its answers
 //   raft_conf.cc       activating configurations
-//   raft_invariants.cc what must hold between two calls
 //
 // Confined to the loop.
 

@@ -323,8 +323,6 @@ std::string RawNode::DescribeProgress() const {
   return Describe(raft_->tracker().progress());
 }
 
-void RawNode::CheckInvariants() const { raft_->CheckInvariants(); }
-
 void RawNode::SetRandomizedElectionTimeout(int ticks) {
   ETCDD_CHECK(ticks > 0);
   raft_->set_randomized_election_timeout(ticks);

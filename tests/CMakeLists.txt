@@ -6,6 +6,7 @@ if(ETCDD_SANITIZE)
 endif()
 
 add_subdirectory(support)
+add_subdirectory(inspection)
 add_subdirectory(raft)
 add_subdirectory(wal)
 add_subdirectory(snap)

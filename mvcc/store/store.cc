@@ -307,6 +307,4 @@ StoreStats Store::stats() const {
   return stats;
 }
 
-void Store::CheckInvariants() const { state_->CheckInvariants(); }
-
 }  // namespace etcdd::mvcc

@@ -439,23 +439,6 @@ std::vector<LeaseSize> Lessor::LargeLeases() const {
   return sizes;
 }
 
-void Lessor::CheckInvariants() const {
-  for (const auto& [id, lease] : leases_) {
-    ETCDD_CHECK(lease->large() == large_.contains(id));
-    ETCDD_CHECK(id == lease->id);
-    ETCDD_CHECK(id != 0);
-    ETCDD_CHECK(lease->ttl_seconds >= 1);
-    ETCDD_CHECK(primary_ == (lease->expiry != absl::InfiniteDuration()));
-    ETCDD_CHECK(!primary_ || lease->queued_at <= lease->expiry || lease->expiry <= clock_.Now());
-  }
-  if (!hides_changes()) return;
-  for (const auto& [id, keys] : hidden_->keys) {
-    ETCDD_CHECK(Exists(id));
-    ETCDD_CHECK(keys.shown.keys + keys.attached.size() ==
-                Find(id)->keys.size() + keys.detached.size());
-  }
-}
-
 Lessor::Lease* Lessor::Find(int64_t id) const {
   auto found = leases_.find(id);
   return found == leases_.end() ? nullptr : found->second.get();

@@ -380,16 +380,6 @@ void EtcdServer::EndService(const absl::Status& status) {
   own_.leadership->OnStop();
 }
 
-void EtcdServer::CheckInvariants() const {
-  own_.raft->node().CheckInvariants();
-  own_.state->CheckInvariants();
-  own_.apply->CheckInvariants();
-  own_.proposals->waiter().CheckInvariants();
-  own_.reader->CheckInvariants(applied_index());
-  ETCDD_CHECK(own_.snapshots->last_index() <= applied_index());
-  ETCDD_CHECK(!own_.stopped || own_.proposals->waiter().size() == 0);
-}
-
 void EtcdServer::BecomeReady() {
   own_.memory->Measure();
   own_.versions->Ask();

@@ -168,14 +168,6 @@ void LinearizableReader::Stop(const absl::Status& status) {
   }
 }
 
-void LinearizableReader::CheckInvariants(uint64_t applied) const {
-  ETCDD_CHECK(applied_ <= applied);
-  ETCDD_CHECK(std::ranges::is_sorted(confirmed_, {}, &Confirmed::index));
-  ETCDD_CHECK(confirmed_.empty() || confirmed_.front().index > applied_);
-  ETCDD_CHECK(next_.size() + round_.size() <= kWaitingReadsMax);
-  ETCDD_CHECK(stopped_.ok() || (next_.empty() && round_.empty() && confirmed_.empty()));
-}
-
 void LinearizableReader::Finish(std::vector<Waiting> reads, const absl::Status& status) {
   for (size_t i = 0; i < reads.size(); ++i) {
     if (status.ok() && i % kForeseenReadsMax == 0) {

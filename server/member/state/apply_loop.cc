@@ -169,28 +169,6 @@ bool ApplyLoop::IsSoleSourceOfReplies() const {
          index_ >= others_know_up_to_;
 }
 
-void ApplyLoop::CheckInvariants() const {
-  if (stopped()) return;
-  const raft::RawNode& node = parts_.raft->node();
-  ETCDD_CHECK(node.applied() <= index_);
-  ETCDD_CHECK(index_ + (suspended() ? 1 : 0) <= node.committed());
-  ETCDD_CHECK(term_ <= node.term());
-  ETCDD_CHECK(state_ != State::kApplying && state_ != State::kWritten);
-  ETCDD_CHECK((state_ == State::kInstalling) == parts_.installer->installing());
-  const mvcc::Store& store = parts_.state->store();
-  const bool open = state_ == State::kChanging || state_ == State::kWriting;
-  ETCDD_CHECK(store.batch_open() == open);
-  ETCDD_CHECK(held_.has_value() == store.holds_writes());
-  ETCDD_CHECK(!held_ || state_ == State::kReady);
-  ETCDD_CHECK((work_ != nullptr) == (open || state_ == State::kDeciding));
-  ETCDD_CHECK((work_ != nullptr) == parts_.state->lessor().hides_changes());
-  ETCDD_CHECK(store.latest_revision() <= store.revision() + (open ? 1 : 0));
-  ETCDD_CHECK(store.latest_compact_revision() == store.compact_revision());
-  ETCDD_CHECK(open || effects_.results.empty());
-  // These would show before the commit.
-  ETCDD_CHECK(!suspended() || (!effects_.changes_auth && !effects_.sets_version));
-}
-
 void ApplyLoop::Enter(State state) {
   if (!stopped()) state_ = state;
 }

@@ -61,11 +61,6 @@ absl::Status ReplicatedState::Restore(const Source& source) {
   return absl::OkStatus();
 }
 
-void ReplicatedState::CheckInvariants() const {
-  store_->CheckInvariants();
-  lessor_.CheckInvariants();
-}
-
 absl::Status ReplicatedState::RestoreCluster(const Source& source, const mvcc::View& view) {
   const std::string former_version = cluster_.version();
   ETCDD_RETURN_IF_ERROR(cluster_.Restore(view));

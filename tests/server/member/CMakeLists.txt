@@ -2,7 +2,8 @@
 etcdd_library(NAME etcdd_member_fixture
   SOURCES member_fixture.cc
   HEADERS member_fixture.h recording_transport.h
-  DEPENDS etcdd_mem_backend etcdd_member etcdd_backend etcdd_proto etcdd_test_support etcdd_wal)
+  DEPENDS etcdd_mem_backend etcdd_inspect_member etcdd_backend etcdd_proto etcdd_test_support
+          etcdd_wal)
 etcdd_test(NAME server_test
   SOURCES
     apply_loop_test.cc

@@ -17,8 +17,6 @@
 #include <string_view>
 #include <utility>
 
-#include "server/base/check.h"
-
 namespace etcdd::mvcc {
 
 template <typename Value>
@@ -54,9 +52,7 @@ class IntervalTree {
   bool empty() const { return size_ == 0; }
 
   // Aborts when order, heap property or end bounds are broken.
-  void CheckInvariants() const {
-    ETCDD_CHECK(CheckNode(root_.get(), nullptr, nullptr) == size_);
-  }
+  void CheckInvariants() const;
 
  private:
   struct Node {
@@ -165,21 +161,7 @@ class IntervalTree {
     }
   }
 
-  // Returns the number of nodes.
-  static size_t CheckNode(const Node* node, const Node* lower, const Node* upper) {
-    if (node == nullptr) return 0;
-    ETCDD_CHECK(lower == nullptr || Compare(lower->begin, lower->end, *node) < 0);
-    ETCDD_CHECK(upper == nullptr || Compare(upper->begin, upper->end, *node) > 0);
-    bool last_is_below = node->last == node;
-    for (const Node* child : {node->left.get(), node->right.get()}) {
-      if (child == nullptr) continue;
-      ETCDD_CHECK(child->priority <= node->priority);
-      ETCDD_CHECK(!EndLess(node->last->end, child->last->end));
-      last_is_below |= node->last == child->last;
-    }
-    ETCDD_CHECK(last_is_below && !EndLess(node->last->end, node->end));
-    return 1 + CheckNode(node->left.get(), lower, node) + CheckNode(node->right.get(), node, upper);
-  }
+  static size_t CheckNode(const Node* node, const Node* lower, const Node* upper);
 
   Link root_;
   size_t size_ = 0;

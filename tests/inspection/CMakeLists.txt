@@ -1,7 +1,8 @@
 # Methods that only tests call; see README.md.
 etcdd_library(NAME etcdd_inspect_raft SOURCES raft.cc DEPENDS etcdd_raft)
 etcdd_library(NAME etcdd_inspect_store SOURCES store.cc DEPENDS etcdd_mvcc)
-etcdd_library(NAME etcdd_inspect_watch SOURCES watch.cc DEPENDS etcdd_inspect_store etcdd_watch)
+etcdd_library(NAME etcdd_inspect_watch SOURCES watch.cc HEADERS interval_tree.h
+  DEPENDS etcdd_inspect_store etcdd_watch)
 etcdd_library(NAME etcdd_inspect_lease SOURCES lease.cc DEPENDS etcdd_lease)
 etcdd_library(NAME etcdd_inspect_member SOURCES member.cc
   DEPENDS etcdd_inspect_lease etcdd_inspect_raft etcdd_inspect_watch etcdd_member)

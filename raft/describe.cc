@@ -116,12 +116,6 @@ std::string Describe(const ConfChangeV2& change) {
   return out;
 }
 
-std::string Describe(const ProgressMap& progress) {
-  std::string out;
-  for (const auto& [id, one] : progress) absl::StrAppend(&out, id, ": ", Describe(one), "\n");
-  return out;
-}
-
 std::string Quote(std::string_view bytes) {
   std::string out = "\"";
   while (!bytes.empty()) {

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "raft/describe.h"
 #include "raft/raft.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
@@ -60,10 +59,6 @@ absl::Status RawNode::StepRequest(MessageType type, EntryType entry_type, base::
 
 void RawNode::Campaign() { StepLocal(MessageType::kHup); }
 
-absl::Status RawNode::Propose(base::Bytes data) {
-  return StepRequest(MessageType::kProp, EntryType::kNormal, std::move(data));
-}
-
 absl::Status RawNode::Propose(std::vector<base::Bytes> data) {
   ETCDD_CHECK(!data.empty());
   Message m;
@@ -76,18 +71,6 @@ absl::Status RawNode::Propose(std::vector<base::Bytes> data) {
 
 absl::Status RawNode::ProposeConfChange(const ConfChange& change) {
   return StepRequest(MessageType::kProp, EntryType::kConfChange, Encode(change));
-}
-
-absl::Status RawNode::ProposeConfChange(const ConfChangeV2& change) {
-  return StepRequest(MessageType::kProp, EntryType::kConfChangeV2, Encode(change));
-}
-
-ConfState RawNode::ApplyConfChange(const ConfChange& change) {
-  return raft_->ApplyConfChange(AsV2(change));
-}
-
-ConfState RawNode::ApplyConfChange(const ConfChangeV2& change) {
-  return raft_->ApplyConfChange(change);
 }
 
 absl::StatusOr<ConfState> RawNode::ApplyConfChange(const Entry& entry) {
@@ -109,8 +92,6 @@ absl::Status RawNode::ReadIndex(base::Bytes context) {
 }
 
 void RawNode::TransferLeader(NodeId target) { StepLocal(MessageType::kTransferLeader, target); }
-
-void RawNode::ForgetLeader() { StepLocal(MessageType::kForgetLeader); }
 
 void RawNode::ReportLeaderGone(NodeId leader) { raft_->ReportLeaderGone(leader); }
 
@@ -134,12 +115,6 @@ bool RawNode::HasReady() const {
   if (!hard_state.empty() && hard_state != previous_hard_state_) return true;
   if (raft.soft_state() != previous_soft_state_) return true;
   return !raft.read_states().empty() || log.unstable().NextSnapshot() != nullptr;
-}
-
-Ready RawNode::TakeReady() {
-  Ready ready;
-  TakeReady(&ready);
-  return ready;
 }
 
 void RawNode::TakeReady(Ready* ready) {
@@ -276,19 +251,10 @@ uint64_t RawNode::UnstableBytes() const {
   for (const Entry& entry : raft_->log().unstable().entries()) bytes += entry.data.size();
   return bytes;
 }
-absl::StatusOr<uint64_t> RawNode::EntryTerm(uint64_t index) const {
-  return raft_->log().Term(index);
-}
-HardState RawNode::hard_state() const { return raft_->hard_state(); }
-SoftState RawNode::soft_state() const { return raft_->soft_state(); }
 NodeId RawNode::transfer_target() const { return raft_->transfer_target(); }
 bool RawNode::MayHavePendingConfChange() const { return raft_->MayHavePendingConfChange(); }
 bool RawNode::IsLearner() const { return raft_->learner(); }
 bool RawNode::storage_full() const { return raft_->storage_full(); }
-
-bool RawNode::IsVoter() const {
-  return raft_->tracker().configuration().voters.Contains(raft_->id());
-}
 
 ConfState RawNode::conf_state() const { return ToConfState(raft_->tracker().configuration()); }
 
@@ -316,16 +282,6 @@ NodeStatus RawNode::Status() const {
     status.peers.push_back(peer);
   }
   return status;
-}
-
-std::string RawNode::DescribeProgress() const {
-  if (raft_->state() != StateType::kLeader) return {};
-  return Describe(raft_->tracker().progress());
-}
-
-void RawNode::SetRandomizedElectionTimeout(int ticks) {
-  ETCDD_CHECK(ticks > 0);
-  raft_->set_randomized_election_timeout(ticks);
 }
 
 }  // namespace etcdd::raft

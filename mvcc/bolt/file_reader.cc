@@ -132,12 +132,6 @@ absl::Status FileReader::ReadBuckets() {
   return WalkPage(meta_.root, 0, walk);
 }
 
-std::vector<std::string> FileReader::Buckets() const {
-  std::vector<std::string> names;
-  for (const auto& [name, bucket] : buckets_) names.push_back(name);
-  return names;
-}
-
 absl::Status FileReader::Scan(std::string_view bucket, std::string_view begin, Visit visit) {
   const auto found = buckets_.find(bucket);
   if (found == buckets_.end()) return absl::OkStatus();

@@ -358,16 +358,6 @@ TimeToLive Lessor::GetTimeToLive(int64_t id) const {
   return {std::max<int64_t>(remaining, 0), lease->ttl_seconds};
 }
 
-absl::StatusOr<std::vector<std::string>> Lessor::Keys(int64_t id) const {
-  if (!Exists(id)) return base::ApiError(base::ErrorId::kLeaseNotFound);
-  std::vector<std::string> keys;
-  ForEachKey(id, "", [&keys](const std::string& key) {
-    keys.push_back(key);
-    return true;
-  });
-  return keys;
-}
-
 void Lessor::ForEachKey(int64_t id, std::string_view from,
                         absl::FunctionRef<bool(const std::string& key)> visit) const {
   const Lease* lease = Find(id);

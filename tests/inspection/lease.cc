@@ -1,5 +1,9 @@
-// What must hold of all leases.
+// What must hold of all leases, and all keys of one at once.
 
+#include <string>
+#include <vector>
+
+#include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/lease/lessor.h"
 
@@ -20,6 +24,16 @@ void Lessor::CheckInvariants() const {
     ETCDD_CHECK(keys.shown.keys + keys.attached.size() ==
                 Find(id)->keys.size() + keys.detached.size());
   }
+}
+
+absl::StatusOr<std::vector<std::string>> Lessor::Keys(int64_t id) const {
+  if (!Exists(id)) return base::ApiError(base::ErrorId::kLeaseNotFound);
+  std::vector<std::string> keys;
+  ForEachKey(id, "", [&keys](const std::string& key) {
+    keys.push_back(key);
+    return true;
+  });
+  return keys;
 }
 
 }  // namespace etcdd::lease

@@ -16,7 +16,8 @@ etcdd_test(NAME image_test
   DEPENDS etcdd_mem_backend etcdd_backend etcdd_rocks_backend etcdd_test_support absl::strings)
 
 # etcd's database files.
-etcdd_library(NAME etcdd_bolt_fixture HEADERS bolt_fixture.h DEPENDS etcdd_bolt etcdd_backend)
+etcdd_library(NAME etcdd_bolt_fixture HEADERS bolt_fixture.h
+  DEPENDS etcdd_inspect_bolt etcdd_backend)
 etcdd_test(NAME bolt_test
   SOURCES bolt_test.cc
   DEPENDS etcdd_mem_backend etcdd_bolt_fixture etcdd_mvcc absl::str_format absl::strings)

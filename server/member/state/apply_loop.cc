@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "raft/describe.h"
 #include "server/apply/auth_requests.h"
 #include "server/apply/disputed.h"
 #include "server/apply/request_reader.h"
@@ -36,12 +37,6 @@ constexpr uint64_t kBytesPerCommit = 16 << 10;
 constexpr std::string_view kStorageVersionKey = "storageVersion";
 // Of the first etcd that writes it down.
 constexpr membership::Version kFirstStorageVersion{3, 6};
-
-std::string EncodeBigEndian(uint64_t value) {
-  std::string bytes;
-  base::AppendBigEndian64(value, &bytes);
-  return bytes;
-}
 
 // Databases of etcd 3.4 do not hold it.
 uint64_t StoredTermOr(const mvcc::Backend& backend, uint64_t otherwise) {
@@ -82,20 +77,6 @@ void WarnIfDisputed(const apply::InternalRequest& request, auth::AuthStore& auth
   if (agreed.ok()) return;
   ETCDD_LOG(kWarn, "members of etcd may apply a request differently",
             {{"user-name", who.username}, base::LogField(agreed)});
-}
-
-std::string_view ConfChangeName(raft::ConfChangeType type) {
-  switch (type) {
-    case raft::ConfChangeType::kAddNode:
-      return "ConfChangeAddNode";
-    case raft::ConfChangeType::kRemoveNode:
-      return "ConfChangeRemoveNode";
-    case raft::ConfChangeType::kUpdateNode:
-      return "ConfChangeUpdateNode";
-    case raft::ConfChangeType::kAddLearnerNode:
-      return "ConfChangeAddLearnerNode";
-  }
-  return "";
 }
 
 }  // namespace
@@ -338,7 +319,7 @@ ApplyLoop::Step ApplyLoop::ApplyConfChange(const raft::Entry& entry) {
   const uint64_t self = parts_.raft->node().id();
   ETCDD_LOG(kInfo, "applied a configuration change through raft",
             {{"local-member-id", base::LogId(self)},
-             {"raft-conf-change", ConfChangeName(applied.type)},
+             {"raft-conf-change", raft::Name(applied.type)},
              {"raft-conf-change-node-id", base::LogId(applied.node_id)}});
   if (applied.type == raft::ConfChangeType::kRemoveNode && applied.node_id == self) {
     parts_.host->OnSelfRemoved();
@@ -385,10 +366,10 @@ void ApplyLoop::Write(const raft::Entry& last) {
 
 // CONS-011: progress is part of the batch whose data it describes.
 void ApplyLoop::PutProgress(const raft::Entry& last) {
-  batch_->Put(mvcc::Bucket::kMeta, kConsistentIndexKey, EncodeBigEndian(last.index));
+  batch_->Put(mvcc::Bucket::kMeta, kConsistentIndexKey, base::BigEndian64(last.index));
   PutAppliedRevision(last.index, parts_.state->store(), batch_.get());
   if (last.term == term_ && !effects_.sets_version) return;
-  batch_->Put(mvcc::Bucket::kMeta, kTermKey, EncodeBigEndian(last.term));
+  batch_->Put(mvcc::Bucket::kMeta, kTermKey, base::BigEndian64(last.term));
   // A member of etcd that gets this storage does not start on one of a newer version.
   if (parts_.versions->level() < kFirstStorageVersion) {
     batch_->Delete(mvcc::Bucket::kMeta, kStorageVersionKey);

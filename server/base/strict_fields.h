@@ -14,6 +14,27 @@
 
 namespace etcdd::base {
 
+// One field of a message that has only varints and length-delimited fields, for a caller that
+// decides by itself which fields it accepts.
+struct Field {
+  uint64_t tag = 0;
+  uint64_t number = 0;
+  uint64_t varint = 0;
+  std::string_view content;
+};
+
+// Takes the next field off `in`, whatever its number; nullopt at the end, or when it is malformed.
+inline std::optional<Field> TakeField(std::string_view* in) {
+  const std::optional<uint64_t> tag = TakeVarint(in);
+  const std::optional<uint64_t> value = tag ? TakeVarint(in) : std::nullopt;
+  if (!tag || !value) return std::nullopt;
+  if ((*tag & 7) == VarintTag(0)) return Field{*tag, *tag >> 3, *value, {}};
+  if ((*tag & 7) != BytesTag(0) || *value > in->size()) return std::nullopt;
+  const Field field{*tag, *tag >> 3, 0, in->substr(0, *value)};
+  in->remove_prefix(*value);
+  return field;
+}
+
 // Where each field goes. Bytes are borrowed from the message; an absent field changes nothing.
 using FieldPlaces = std::initializer_list<std::variant<uint64_t*, uint32_t*, std::string_view*>>;
 

@@ -9,6 +9,7 @@
 #include "proto/rpc.pb.h"
 #include "server/base/api_error.h"
 #include "server/base/coding.h"
+#include "server/base/strict_fields.h"
 
 namespace etcdd::server {
 namespace {
@@ -36,26 +37,6 @@ enum BatchField : uint32_t {
 constexpr size_t kNumberFieldBytesMax = 11;
 // All that comes before the keys.
 constexpr size_t kFrontBytesMax = 128;
-
-// A varint, or a run of bytes. Messages about leases have no other fields.
-struct Field {
-  uint64_t tag = 0;
-  uint64_t number = 0;
-  std::string_view bytes;
-};
-
-// Takes a field off the front of `rest`; nullopt at the end, or when it is malformed.
-std::optional<Field> TakeField(std::string_view* rest) {
-  const std::optional<uint64_t> tag = base::TakeVarint(rest);
-  const std::optional<uint64_t> number = tag ? base::TakeVarint(rest) : std::nullopt;
-  if (!number) return std::nullopt;
-  const uint64_t wire_type = *tag & 7;
-  if (wire_type == base::VarintTag(0)) return Field{*tag, *number, {}};
-  if (wire_type != base::BytesTag(0) || *number > rest->size()) return std::nullopt;
-  const Field field{*tag, 0, rest->substr(0, *number)};
-  rest->remove_prefix(*number);
-  return field;
-}
 
 PeerRequest Question(const char* path, std::string body) {
   return {"POST", path, "application/protobuf", std::move(body), {}, /*repeatable=*/true};
@@ -98,8 +79,8 @@ void LeaseInfo::AddKey(std::string_view key) {
 absl::Status LeaseInfo::ForEachKey(
     absl::FunctionRef<absl::Status(std::string_view key)> visit) const {
   std::string_view rest = key_fields;
-  while (const std::optional<Field> field = TakeField(&rest)) {
-    if (absl::Status status = visit(field->bytes); !status.ok()) return status;
+  while (const std::optional<base::Field> field = base::TakeField(&rest)) {
+    if (absl::Status status = visit(field->content); !status.ok()) return status;
   }
   return absl::OkStatus();
 }
@@ -167,9 +148,9 @@ std::vector<KeepAlive> ParseKeepAlivesRequest(std::string_view body) {
   std::vector<KeepAlive> keepalives;
   std::shared_ptr<LeaseCaller> caller;
   while (!body.empty()) {
-    const std::optional<Field> field = TakeField(&body);
+    const std::optional<base::Field> field = base::TakeField(&body);
     if (!field) return {};
-    const auto [tag, number, bytes] = *field;
+    const auto [tag, field_number, number, bytes] = *field;
     if (tag == base::BytesTag(kBatchName)) {
       caller = std::make_shared<LeaseCaller>(LeaseCaller{{std::string(bytes)}});
     }
@@ -230,17 +211,17 @@ std::string LeaseInfoReplyBody(std::string header, int64_t id, LeaseInfo info) {
 LeaseInfo ParseLeaseInfoReply(const PeerReply& reply) {
   if (reply.status != kHttpOk) return {};
   std::string_view rest = reply.body;
-  const std::optional<Field> response = TakeField(&rest);
+  const std::optional<base::Field> response = base::TakeField(&rest);
   if (!response || response->tag != base::BytesTag(kResponseField)) return {};
   LeaseInfo info{0, 0, {}};
-  info.Reserve(response->bytes.size());
-  for (rest = response->bytes; !rest.empty();) {
-    const std::optional<Field> field = TakeField(&rest);
+  info.Reserve(response->content.size());
+  for (rest = response->content; !rest.empty();) {
+    const std::optional<base::Field> field = base::TakeField(&rest);
     if (!field) return {};
-    const auto number = static_cast<int64_t>(field->number);
+    const auto number = static_cast<int64_t>(field->varint);
     if (field->tag == base::VarintTag(kTtlField)) info.ttl_seconds = number;
     if (field->tag == base::VarintTag(kGrantedTtlField)) info.granted_ttl_seconds = number;
-    if (field->tag == base::BytesTag(kKeysField)) info.AddKey(field->bytes);
+    if (field->tag == base::BytesTag(kKeysField)) info.AddKey(field->content);
   }
   return info;
 }

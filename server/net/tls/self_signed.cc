@@ -17,6 +17,7 @@
 #include "server/base/status_macros.h"
 #include "server/net/tls/certificate_names.h"
 #include "server/net/tls/openssl.h"
+#include "server/net/tls/tls_verify.h"
 
 namespace etcdd::net {
 namespace {
@@ -28,17 +29,11 @@ absl::Status Failure(const char* what) {
   return absl::InternalError(absl::StrCat("cannot ", what, ": ", TakeOpensslError()));
 }
 
-std::string Host(const std::string& host_and_port) {
-  const size_t colon = host_and_port.rfind(':');
-  return WithoutBrackets(colon == std::string::npos ? host_and_port
-                                                    : host_and_port.substr(0, colon));
-}
-
 // "DNS:localhost,IP:127.0.0.1", in OpenSSL's notation. Hosts that could break it are left out.
 std::string SubjectAltNames(const std::vector<std::string>& hosts) {
   std::set<std::string> names;
   for (const std::string& each : hosts) {
-    const std::string host = Host(each);
+    const std::string host = AddressOf(each);
     if (host.empty() || host.find_first_of(",:\n") != std::string::npos) {
       if (IsIpAddress(host)) names.insert("IP:" + host);
       continue;

@@ -195,13 +195,6 @@ class SrvMembers {
 
 }  // namespace
 
-HostAnswers SrvResolver::LookupHosts(const std::vector<std::string>& hosts,
-                                     absl::FunctionRef<bool(const HostAnswers&)> /*enough*/) {
-  HostAnswers answers;
-  for (const std::string& host : hosts) answers.emplace(host, LookupHost(host));
-  return answers;
-}
-
 absl::StatusOr<std::vector<InitialMember>> MembersFromSrv(SrvResolver& resolver,
                                                           const SrvOptions& options) {
   return SrvMembers(resolver, options).Run();

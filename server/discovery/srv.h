@@ -38,7 +38,7 @@ class SrvResolver {
   // The same for each of `hosts`, side by side if the resolver can. Once the answers are `enough`
   // it does not wait long for the rest, which get DeadlineExceeded.
   virtual HostAnswers LookupHosts(const std::vector<std::string>& hosts,
-                                  absl::FunctionRef<bool(const HostAnswers&)> enough);
+                                  absl::FunctionRef<bool(const HostAnswers&)> enough) = 0;
 };
 
 struct SrvOptions {

@@ -29,6 +29,12 @@ class FakeResolver final : public SrvResolver {
     if (found != hosts.end()) return found->second;
     return absl::UnavailableError(absl::StrCat("lookup ", host, ": try again"));
   }
+  HostAnswers LookupHosts(const std::vector<std::string>& names,
+                          absl::FunctionRef<bool(const HostAnswers&)> /*enough*/) override {
+    HostAnswers answers;
+    for (const std::string& host : names) answers.emplace(host, LookupHost(host));
+    return answers;
+  }
 
   std::map<std::string, absl::StatusOr<std::vector<SrvRecord>>> services;
   std::map<std::string, std::vector<std::string>> hosts;

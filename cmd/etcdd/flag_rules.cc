@@ -292,10 +292,7 @@ server::TracingConfig TracingOf(const FlagValues& values) {
 
 // The password may be part of --discovery-user, behind a colon.
 void FillDiscovery(const FlagValues& values, server::DiscoveryConfig* discovery) {
-  for (const auto& item :
-       absl::StrSplit(values.Text("discovery-endpoints"), ',', absl::SkipWhitespace())) {
-    discovery->endpoints.emplace_back(absl::StripAsciiWhitespace(item));
-  }
+  discovery->endpoints = List(values.Text("discovery-endpoints"));
   discovery->token = values.Text("discovery-token");
   discovery->dial_timeout = values.Duration("discovery-dial-timeout");
   discovery->request_timeout = values.Duration("discovery-request-timeout");

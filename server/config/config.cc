@@ -149,14 +149,7 @@ absl::Status CheckLimits(const Config& config) {
 
 }  // namespace
 
-Url Config::DefaultUrl(uint16_t port) {
-  Url url;
-  url.scheme = "http";
-  url.address = absl::StrCat("localhost:", port);
-  url.host = "localhost";
-  url.port = port;
-  return url;
-}
+Url Config::DefaultUrl(uint16_t port) { return *ParseUrl(absl::StrCat("http://localhost:", port)); }
 
 int Config::ElectionTicks() const {
   return static_cast<int>(election_timeout_ms / heartbeat_interval_ms);

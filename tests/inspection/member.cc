@@ -45,6 +45,21 @@ void LinearizableReader::CheckInvariants(uint64_t applied) const {
   ETCDD_CHECK(stopped_.ok() || (next_.empty() && round_.empty() && confirmed_.empty()));
 }
 
+void RequestWaiter::CheckInvariants() const {
+  size_t count = 0;
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < queue_.size(); ++i) {
+    if (queue_[i].waiter.done == nullptr) continue;
+    ETCDD_CHECK(Find(queue_[i].id) == i);
+    ETCDD_CHECK(queue_.front().deadline <= queue_[i].deadline);
+    ++count;
+    bytes += queue_[i].bytes;
+  }
+  ETCDD_CHECK(count == size_);
+  ETCDD_CHECK(bytes == waiting_bytes_);
+  ETCDD_CHECK(queue_.empty() || queue_.front().waiter.done != nullptr);
+}
+
 void EtcdServer::CheckInvariants() const {
   own_.raft->node().CheckInvariants();
   own_.state->CheckInvariants();

@@ -77,10 +77,6 @@ bool IsCompacted(const absl::Status& status) {
   return status.code() == absl::StatusCode::kOutOfRange;
 }
 
-bool IsEntryUnavailable(const absl::Status& status) {
-  return status.code() == absl::StatusCode::kNotFound;
-}
-
 bool AreEntriesPending(const absl::Status& status) {
   return status.code() == absl::StatusCode::kDeadlineExceeded;
 }

@@ -32,7 +32,6 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "absl/types/span.h"
 #include "raft/types.h"
 
 namespace etcdd::raft {
@@ -51,17 +50,6 @@ struct Ready {
   bool must_sync = false;
   // Not OK: the storage has lost entries that are committed and not applied. This node must stop.
   absl::Status failure;
-
-  // The entries to persist, and those to apply, wherever the mode keeps them.
-  absl::Span<const Entry> EntriesToPersist() const {
-    return storage_append.has_value() ? storage_append->entries : entries;
-  }
-  absl::Span<const Entry> EntriesToApply() const {
-    return storage_apply.has_value() ? storage_apply->entries : committed_entries;
-  }
-  const Snapshot* SnapshotToPersist() const {
-    return storage_append.has_value() ? storage_append->snapshot.get() : snapshot.get();
-  }
 
   // Empties all parts, keeping the vectors' memory for the next TakeReady(Ready*).
   void Clear();

@@ -163,7 +163,7 @@ TEST(MemoryStorageTest, TermsAndBounds) {
   EXPECT_TRUE(IsCompacted(storage.Term(2).status()));
   EXPECT_EQ(*storage.Term(3), 3u);
   EXPECT_EQ(*storage.Term(5), 5u);
-  EXPECT_TRUE(IsEntryUnavailable(storage.Term(6).status()));
+  EXPECT_TRUE(absl::IsNotFound(storage.Term(6).status()));
 }
 
 TEST(MemoryStorageTest, EntriesUnderALimitAlwaysOne) {
@@ -178,7 +178,7 @@ TEST(MemoryStorageTest, EntriesUnderALimitAlwaysOne) {
     EXPECT_THAT(entries, SizeIs(count)) << limit;
   }
   std::vector<Entry> entries;
-  EXPECT_TRUE(IsEntryUnavailable(storage.Entries(1, 5, kNoLimit, &entries)));
+  EXPECT_TRUE(absl::IsNotFound(storage.Entries(1, 5, kNoLimit, &entries)));
   EXPECT_TRUE(IsCompacted(storage.Entries(0, 2, kNoLimit, &entries)));
 }
 
@@ -203,13 +203,13 @@ TEST(MemoryStorageTest, SnapshotsAndCompaction) {
   ASSERT_TRUE(storage.ApplySnapshot(std::make_shared<const Snapshot>(conf_only)).ok());
   EXPECT_THAT(storage.GetInitialState()->conf_state.voters, ElementsAre(1, 2));
   storage.Append(Terms(1, {1, 2, 3}));
-  EXPECT_TRUE(IsEntryUnavailable(storage.CreateSnapshot(4, {}, {}).status()));
+  EXPECT_TRUE(absl::IsNotFound(storage.CreateSnapshot(4, {}, {}).status()));
   ASSERT_TRUE(storage.CreateSnapshot(2, {}, {}).ok());
   EXPECT_EQ((*storage.GetSnapshot())->term, 2u);
   EXPECT_EQ(storage.CreateSnapshot(2, {}, {}).status(), SnapshotOutOfDateError());
   ASSERT_TRUE(storage.Compact(2).ok());
   EXPECT_TRUE(IsCompacted(storage.Compact(2)));
-  EXPECT_TRUE(IsEntryUnavailable(storage.Compact(4)));
+  EXPECT_TRUE(absl::IsNotFound(storage.Compact(4)));
   EXPECT_EQ(storage.FirstIndex(), 3u);
   EXPECT_EQ(storage.ApplySnapshot(SnapshotAt(2, 2)), SnapshotOutOfDateError());
   ASSERT_TRUE(storage.ApplySnapshot(SnapshotAt(9, 4)).ok());

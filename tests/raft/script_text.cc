@@ -123,14 +123,14 @@ std::string Describe(const Ready& ready) {
     absl::StrAppend(&body, "HardState ", Describe(*ready.hard_state), "\n");
   }
   if (!ready.read_states.empty()) AppendReadStates(ready.read_states, &body);
-  if (!ready.EntriesToPersist().empty()) {
-    absl::StrAppend(&body, "Entries:\n", DescribeEntries(ready.EntriesToPersist()));
+  if (!EntriesToPersist(ready).empty()) {
+    absl::StrAppend(&body, "Entries:\n", DescribeEntries(EntriesToPersist(ready)));
   }
-  if (const Snapshot* snapshot = ready.SnapshotToPersist(); snapshot != nullptr) {
+  if (const Snapshot* snapshot = SnapshotToPersist(ready); snapshot != nullptr) {
     absl::StrAppend(&body, "Snapshot ", Describe(*snapshot), "\n");
   }
-  if (!ready.EntriesToApply().empty()) {
-    absl::StrAppend(&body, "CommittedEntries:\n", DescribeEntries(ready.EntriesToApply()));
+  if (!EntriesToApply(ready).empty()) {
+    absl::StrAppend(&body, "CommittedEntries:\n", DescribeEntries(EntriesToApply(ready)));
   }
   if (!ready.messages.empty() || ready.storage_append.has_value() ||
       ready.storage_apply.has_value()) {

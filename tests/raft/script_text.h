@@ -23,4 +23,15 @@ std::string DescribeOperations(absl::Span<const ConfChangeSingle> changes);
 // One line per entry.
 std::string DescribeEntries(absl::Span<const Entry> entries);
 
+// The entries to persist, and those to apply, wherever the mode keeps them.
+inline absl::Span<const Entry> EntriesToPersist(const Ready& ready) {
+  return ready.storage_append.has_value() ? ready.storage_append->entries : ready.entries;
+}
+inline absl::Span<const Entry> EntriesToApply(const Ready& ready) {
+  return ready.storage_apply.has_value() ? ready.storage_apply->entries : ready.committed_entries;
+}
+inline const Snapshot* SnapshotToPersist(const Ready& ready) {
+  return (ready.storage_append.has_value() ? ready.storage_append->snapshot : ready.snapshot).get();
+}
+
 }  // namespace etcdd::raft

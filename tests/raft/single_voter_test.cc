@@ -46,10 +46,10 @@ TEST_P(SingleVoter, ABatchIsOneReady) {
   for (int i = 0; i < 1000; ++i) batch.push_back(base::Bytes::Copy(std::to_string(i)));
   ASSERT_TRUE(node.raft().Propose(std::move(batch)).ok());
   const Ready ready = node.raft().TakeReady();
-  EXPECT_EQ(ready.EntriesToPersist().size(), 1000u);
+  EXPECT_EQ(EntriesToPersist(ready).size(), 1000u);
   EXPECT_TRUE(ready.must_sync);
-  EXPECT_EQ(ready.EntriesToPersist()[999].index, 1011u);
-  EXPECT_EQ(ready.EntriesToApply().size(), 0u) << "nothing is committed before it is durable";
+  EXPECT_EQ(EntriesToPersist(ready)[999].index, 1011u);
+  EXPECT_EQ(EntriesToApply(ready).size(), 0u) << "nothing is committed before it is durable";
 }
 
 TEST_P(SingleVoter, RestartsFromItsLog) {
@@ -81,7 +81,7 @@ TEST_P(SingleVoter, FirstReadyAfterRestartHasCommittedEntriesAndNoHardState) {
   EXPECT_FALSE(ready.hard_state.has_value());
   EXPECT_FALSE(ready.soft_state.has_value());
   EXPECT_FALSE(ready.must_sync);
-  EXPECT_EQ(ready.EntriesToApply().size(), 1u);
+  EXPECT_EQ(EntriesToApply(ready).size(), 1u);
 }
 
 TEST_P(SingleVoter, NothingToDoAfterRestartWithEverythingApplied) {
@@ -176,8 +176,8 @@ TEST(AsyncWrites, ApplyBackPressureHandsOutOneEntryAtATime) {
   for (Message& m : ready.storage_append->responses) ASSERT_TRUE(node.Step(std::move(m)).ok());
   for (uint64_t index = 12; index <= 14; ++index) {
     Ready apply = node.raft().TakeReady();
-    ASSERT_EQ(apply.EntriesToApply().size(), 1u);
-    EXPECT_EQ(apply.EntriesToApply()[0].index, index);
+    ASSERT_EQ(EntriesToApply(apply).size(), 1u);
+    EXPECT_EQ(EntriesToApply(apply)[0].index, index);
     EXPECT_FALSE(node.raft().HasReady()) << "paused until the last one is applied";
     ASSERT_TRUE(node.Step(std::move(apply.storage_apply->responses[0])).ok());
   }

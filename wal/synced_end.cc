@@ -1,7 +1,6 @@
 #include "wal/synced_end.h"
 
 #include <cstddef>
-#include <string_view>
 #include <tuple>
 
 #include "absl/strings/str_cat.h"

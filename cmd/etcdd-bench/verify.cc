@@ -2,8 +2,6 @@
 
 #include <cstring>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcdd-bench/client.h"

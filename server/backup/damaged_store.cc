@@ -1,7 +1,6 @@
 #include "server/backup/damaged_store.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/buckets.h"

@@ -1,7 +1,6 @@
 #include "server/base/reply_pieces.h"
 
 #include <cstring>
-#include <utility>
 
 #include "server/base/coding.h"
 

@@ -1,6 +1,5 @@
 #include "server/images/image_transfer.h"
 
-#include <optional>
 #include <string>
 #include <utility>
 

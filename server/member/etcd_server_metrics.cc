@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "mvcc/watch/watch_hub.h"
 #include "server/apply/quota.h"

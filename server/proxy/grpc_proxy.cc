@@ -1,7 +1,6 @@
 #include "server/proxy/grpc_proxy.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 #include <vector>
 

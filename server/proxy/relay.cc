@@ -1,6 +1,5 @@
 #include "server/proxy/relay.h"
 
-#include <string_view>
 #include <utility>
 
 namespace etcdd::proxy {

@@ -1,7 +1,6 @@
 #include "cmd/etcddutl/archive/open_archive.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"

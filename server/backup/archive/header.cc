@@ -1,7 +1,6 @@
 #include "server/backup/archive/header.h"
 
 #include <optional>
-#include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"

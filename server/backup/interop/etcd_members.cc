@@ -1,13 +1,10 @@
 #include "server/backup/interop/etcd_members.h"
 
 #include <algorithm>
-#include <functional>
 #include <map>
-#include <optional>
 #include <string>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "mvcc/backend/overlay.h"
 #include "proto/membership.pb.h"
 #include "proto/parse.h"

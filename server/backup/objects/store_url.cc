@@ -1,7 +1,6 @@
 #include "server/backup/objects/store_url.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"

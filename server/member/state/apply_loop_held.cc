@@ -1,6 +1,5 @@
 // Apply while the store sweeps large deletions, and holds its writes (ADR 0023).
 
-#include <memory>
 #include <utility>
 
 #include "server/base/api_error.h"

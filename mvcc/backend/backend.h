@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
@@ -148,6 +149,44 @@ class Backend {
   virtual uint64_t MemoryBytes() const { return 0; }
   // From now on. What is not on disk yet goes there soon when it is more.
   virtual void SetMemory(const BackendMemory& /*memory*/) {}
+};
+
+// Passes every call on to another backend. A wrapper overrides the calls that it changes.
+class ForwardingBackend : public Backend {
+ public:
+  explicit ForwardingBackend(std::shared_ptr<Backend> backend) : backend_(std::move(backend)) {}
+
+  std::unique_ptr<Batch> NewBatch() override { return backend_->NewBatch(); }
+  absl::Status Write(Batch& batch) override { return backend_->Write(batch); }
+  bool HasRoom() override { return backend_->HasRoom(); }
+  absl::Duration DiskWait() const override { return backend_->DiskWait(); }
+  std::unique_ptr<Loader> NewLoader() override { return backend_->NewLoader(); }
+  absl::StatusOr<std::string> Get(Bucket bucket, std::string_view key) const override {
+    return backend_->Get(bucket, key);
+  }
+  void GetMany(Bucket bucket, absl::Span<const std::string> keys,
+               absl::FunctionRef<void(size_t place, const absl::StatusOr<std::string_view>& value)>
+                   take) const override {
+    backend_->GetMany(bucket, keys, take);
+  }
+  absl::Status Scan(
+      Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
+    return backend_->Scan(bucket, begin, end, visit);
+  }
+  std::unique_ptr<View> NewView() const override { return backend_->NewView(); }
+  absl::Status Flush() override { return backend_->Flush(); }
+  void CompactHint(std::string_view key_bucket_end) override {
+    backend_->CompactHint(key_bucket_end);
+  }
+  void WhenCompacted(base::Task done) override { backend_->WhenCompacted(std::move(done)); }
+  uint64_t SizeBytes() const override { return backend_->SizeBytes(); }
+  uint64_t SizeInUseBytes() const override { return backend_->SizeInUseBytes(); }
+  uint64_t MemoryBytes() const override { return backend_->MemoryBytes(); }
+  void SetMemory(const BackendMemory& memory) override { backend_->SetMemory(memory); }
+
+ private:
+  const std::shared_ptr<Backend> backend_;
 };
 
 }  // namespace etcdd::mvcc

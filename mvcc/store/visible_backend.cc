@@ -24,7 +24,7 @@ class SharedView final : public View {
 
 void VisibleBackend::HideWrites() {
   const absl::MutexLock lock(&mu_);
-  shown_ = backend_->NewView();
+  shown_ = ForwardingBackend::NewView();
 }
 
 void VisibleBackend::ShowWrites() {
@@ -35,7 +35,7 @@ void VisibleBackend::ShowWrites() {
 std::unique_ptr<View> VisibleBackend::NewView() const {
   // Made under the lock, or a write could be hidden and done between the test and the view.
   const absl::ReaderMutexLock lock(&mu_);
-  if (shown_ == nullptr) return backend_->NewView();
+  if (shown_ == nullptr) return ForwardingBackend::NewView();
   return std::make_unique<SharedView>(shown_);
 }
 

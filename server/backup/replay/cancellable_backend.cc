@@ -33,28 +33,21 @@ class CancellableView final : public mvcc::View {
   const std::atomic<bool>* const cancelled_;
 };
 
-class CancellableBackend final : public mvcc::Backend {
+class CancellableBackend final : public mvcc::ForwardingBackend {
  public:
   CancellableBackend(std::shared_ptr<mvcc::Backend> backend, const std::atomic<bool>* cancelled)
-      : backend_(std::move(backend)), cancelled_(cancelled) {}
+      : ForwardingBackend(std::move(backend)), cancelled_(cancelled) {}
 
   std::unique_ptr<mvcc::View> NewView() const override {
-    return std::make_unique<CancellableView>(backend_->NewView(), cancelled_);
+    return std::make_unique<CancellableView>(ForwardingBackend::NewView(), cancelled_);
   }
-
-  std::unique_ptr<mvcc::Batch> NewBatch() override { return backend_->NewBatch(); }
-  absl::Status Write(mvcc::Batch& batch) override { return backend_->Write(batch); }
-  absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
-    return backend_->Get(bucket, key);
+  absl::Status Scan(
+      mvcc::Bucket bucket, std::string_view begin, std::string_view end,
+      absl::FunctionRef<bool(std::string_view, std::string_view)> visit) const override {
+    return NewView()->Scan(bucket, begin, end, visit);
   }
-  absl::Status Flush() override { return backend_->Flush(); }
-  void CompactHint(std::string_view end) override { backend_->CompactHint(end); }
-  void WhenCompacted(base::Task done) override { backend_->WhenCompacted(std::move(done)); }
-  uint64_t SizeBytes() const override { return backend_->SizeBytes(); }
-  uint64_t SizeInUseBytes() const override { return backend_->SizeInUseBytes(); }
 
  private:
-  const std::shared_ptr<mvcc::Backend> backend_;
   const std::atomic<bool>* const cancelled_;
 };
 

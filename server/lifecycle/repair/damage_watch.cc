@@ -38,49 +38,38 @@ class WatchedView final : public mvcc::View {
   const Tell& tell_;  // the backend's, which outlives its views
 };
 
-class WatchedBackend final : public mvcc::Backend {
+class WatchedBackend final : public mvcc::ForwardingBackend {
  public:
   WatchedBackend(std::unique_ptr<mvcc::Backend> backend, Tell tell)
-      : tell_(std::move(tell)), backend_(std::move(backend)) {}
+      : ForwardingBackend(std::move(backend)), tell_(std::move(tell)) {}
 
-  std::unique_ptr<mvcc::Batch> NewBatch() override { return backend_->NewBatch(); }
-  absl::Status Write(mvcc::Batch& batch) override { return Noted(backend_->Write(batch), tell_); }
-  bool HasRoom() override { return backend_->HasRoom(); }
-  absl::Duration DiskWait() const override { return backend_->DiskWait(); }
-  std::unique_ptr<mvcc::Loader> NewLoader() override { return backend_->NewLoader(); }
+  absl::Status Write(mvcc::Batch& batch) override {
+    return Noted(ForwardingBackend::Write(batch), tell_);
+  }
   absl::StatusOr<std::string> Get(mvcc::Bucket bucket, std::string_view key) const override {
-    return Noted(backend_->Get(bucket, key), tell_);
+    return Noted(ForwardingBackend::Get(bucket, key), tell_);
   }
   void GetMany(mvcc::Bucket bucket, absl::Span<const std::string> keys,
                absl::FunctionRef<void(size_t place, const absl::StatusOr<std::string_view>& value)>
                    take) const override {
-    backend_->GetMany(bucket, keys,
-                      [&](size_t place, const absl::StatusOr<std::string_view>& value) {
-                        if (absl::IsDataLoss(value.status())) tell_(value.status());
-                        take(place, value);
-                      });
+    ForwardingBackend::GetMany(bucket, keys,
+                               [&](size_t place, const absl::StatusOr<std::string_view>& value) {
+                                 if (absl::IsDataLoss(value.status())) tell_(value.status());
+                                 take(place, value);
+                               });
   }
   absl::Status Scan(
       mvcc::Bucket bucket, std::string_view begin, std::string_view end,
       absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const override {
-    return Noted(backend_->Scan(bucket, begin, end, visit), tell_);
+    return Noted(ForwardingBackend::Scan(bucket, begin, end, visit), tell_);
   }
   std::unique_ptr<mvcc::View> NewView() const override {
-    return std::make_unique<WatchedView>(backend_->NewView(), tell_);
+    return std::make_unique<WatchedView>(ForwardingBackend::NewView(), tell_);
   }
-  absl::Status Flush() override { return Noted(backend_->Flush(), tell_); }
-  void CompactHint(std::string_view key_bucket_end) override {
-    backend_->CompactHint(key_bucket_end);
-  }
-  void WhenCompacted(base::Task done) override { backend_->WhenCompacted(std::move(done)); }
-  uint64_t SizeBytes() const override { return backend_->SizeBytes(); }
-  uint64_t SizeInUseBytes() const override { return backend_->SizeInUseBytes(); }
-  uint64_t MemoryBytes() const override { return backend_->MemoryBytes(); }
-  void SetMemory(const mvcc::BackendMemory& memory) override { backend_->SetMemory(memory); }
+  absl::Status Flush() override { return Noted(ForwardingBackend::Flush(), tell_); }
 
  private:
   const Tell tell_;
-  const std::unique_ptr<mvcc::Backend> backend_;
 };
 
 }  // namespace

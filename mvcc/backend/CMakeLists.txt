@@ -1,7 +1,7 @@
 # Targets of mvcc/backend/; see README.md there.
 
 etcdd_library(NAME etcdd_backend
-  SOURCES backend.cc buckets.cc image.cc overlay.cc
+  SOURCES buckets.cc image.cc overlay.cc
   HEADERS backend.h buckets.h image.h overlay.h
   DEPENDS etcdd_base absl::status absl::statusor absl::synchronization absl::function_ref
           absl::strings)

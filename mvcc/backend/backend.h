@@ -109,7 +109,7 @@ class Backend {
 
   // Cheaper than batches for a whole store at once. Requires: the backend is empty, and nobody else
   // writes before the loader is gone; it must not outlive the backend.
-  virtual std::unique_ptr<Loader> NewLoader();
+  virtual std::unique_ptr<Loader> NewLoader() = 0;
 
   // Point read of the newest state. NotFound when absent.
   virtual absl::StatusOr<std::string> Get(Bucket bucket, std::string_view key) const = 0;
@@ -118,14 +118,12 @@ class Backend {
   virtual void GetMany(
       Bucket bucket, absl::Span<const std::string> keys,
       absl::FunctionRef<void(size_t place, const absl::StatusOr<std::string_view>& value)> take)
-      const;
+      const = 0;
   // As View::Scan, of the newest state. Cheaper than a view, whose end makes RocksDB write anew
   // all files that came before it.
   virtual absl::Status Scan(
       Bucket bucket, std::string_view begin, std::string_view end,
-      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const {
-    return NewView()->Scan(bucket, begin, end, visit);
-  }
+      absl::FunctionRef<bool(std::string_view key, std::string_view value)> visit) const = 0;
   virtual std::unique_ptr<View> NewView() const = 0;
 
   // Makes everything written before the call durable. Blocks; call it on a worker strand. Writes

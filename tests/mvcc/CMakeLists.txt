@@ -1,6 +1,7 @@
 # Targets of tests/mvcc/.
 etcdd_library(NAME etcdd_mem_backend
-  SOURCES mem_backend.cc HEADERS mem_backend.h DEPENDS etcdd_backend)
+  SOURCES mem_backend.cc plain_backend.cc HEADERS mem_backend.h plain_backend.h
+  DEPENDS etcdd_backend)
 
 etcdd_test(NAME backend_test
   SOURCES backend_test.cc

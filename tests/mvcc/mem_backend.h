@@ -29,10 +29,11 @@
 #include "absl/status/statusor.h"
 #include "absl/synchronization/mutex.h"
 #include "mvcc/backend/backend.h"
+#include "tests/mvcc/plain_backend.h"
 
 namespace etcdd::mvcc {
 
-class MemBackend : public Backend {
+class MemBackend : public PlainBackend {
  public:
   MemBackend() = default;
   // Requires: no view is alive.

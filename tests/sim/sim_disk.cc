@@ -76,7 +76,7 @@ class OpenedView final : public mvcc::View {
 
 // Passes everything on to one of the disk's backends. A flush takes the disk's time. As in RocksDB,
 // a write blocks while all memtables are full; on a member's loop that fails the run.
-class OpenedBackend final : public mvcc::Backend {
+class OpenedBackend final : public mvcc::PlainBackend {
  public:
   OpenedBackend(Scheduler* scheduler, SimDisk* disk, mvcc::MemBackend* backend)
       : scheduler_(scheduler), disk_(disk), backend_(backend) {}

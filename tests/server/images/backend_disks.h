@@ -46,7 +46,7 @@ class BackendDisks {
 
  private:
   // Passes everything on to a disk, and counts as open. Flushes at the end, as RocksDB does.
-  class Opened : public mvcc::Backend {
+  class Opened : public mvcc::PlainBackend {
    public:
     Opened(BackendDisks& disks, mvcc::MemBackend& disk) : disks_(disks), disk_(disk) {}
     ~Opened() override {

@@ -1,4 +1,4 @@
-#include "mvcc/backend/backend.h"
+#include "tests/mvcc/plain_backend.h"
 
 #include "server/base/status_macros.h"
 
@@ -29,9 +29,9 @@ class BatchLoader final : public Loader {
 
 }  // namespace
 
-std::unique_ptr<Loader> Backend::NewLoader() { return std::make_unique<BatchLoader>(this); }
+std::unique_ptr<Loader> PlainBackend::NewLoader() { return std::make_unique<BatchLoader>(this); }
 
-void Backend::GetMany(
+void PlainBackend::GetMany(
     Bucket bucket, absl::Span<const std::string> keys,
     absl::FunctionRef<void(size_t place, const absl::StatusOr<std::string_view>& value)> take)
     const {

@@ -36,6 +36,16 @@ inline std::optional<char> TakePercentEscape(std::string_view* text) {
   return static_cast<char>(byte);
 }
 
+// Two hexadecimal digits follow each percent sign. `Text` is a string view of either library.
+template <typename Text>
+bool HasWholeEscapes(Text text) {
+  for (size_t at = text.find('%'); at != Text::npos; at = text.find('%', at + 1)) {
+    std::string_view rest(text.data() + at, text.size() - at);
+    if (!TakePercentEscape(&rest).has_value()) return false;
+  }
+  return true;
+}
+
 // Nothing if a '%' begins no escape.
 inline std::optional<std::string> PercentDecode(std::string_view text) {
   std::string plain;

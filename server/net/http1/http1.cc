@@ -7,11 +7,11 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "server/base/text/percent.h"
 
 namespace etcdd::net {
 namespace {
 
-bool IsHexDigit(char c) { return absl::ascii_isxdigit(static_cast<unsigned char>(c)); }
 bool IsControl(char c) { return absl::ascii_iscntrl(static_cast<unsigned char>(c)); }
 bool IsAlphanumeric(char c) { return absl::ascii_isalnum(static_cast<unsigned char>(c)); }
 
@@ -22,15 +22,6 @@ bool BeginsWithScheme(std::string_view target) {
          absl::ascii_isalpha(static_cast<unsigned char>(scheme.front())) &&
          std::all_of(scheme.begin(), scheme.end(),
                      [](char c) { return IsAlphanumeric(c) || c == '+' || c == '-' || c == '.'; });
-}
-
-bool HasBrokenEscape(std::string_view path) {
-  for (size_t at = path.find('%'); at != path.npos; at = path.find('%', at + 1)) {
-    if (at + 2 >= path.size() || !IsHexDigit(path[at + 1]) || !IsHexDigit(path[at + 2])) {
-      return true;
-    }
-  }
-  return false;
 }
 
 bool IsMadeOf(std::string_view text, std::string_view marks) {
@@ -46,7 +37,7 @@ bool IsPort(std::string_view text) {
 
 // "user:password@host:1", as in a URL: in a host only bytes above ASCII are escaped, and '%'.
 bool IsAuthority(std::string_view text) {
-  if (HasBrokenEscape(text)) return false;
+  if (!base::HasWholeEscapes(text)) return false;
   if (const size_t at = text.rfind('@'); at != text.npos) {
     if (!IsMadeOf(text.substr(0, at), "-._:~!$&'()*+,;=%@")) return false;
     text.remove_prefix(at + 1);
@@ -75,11 +66,11 @@ bool IsRequestTarget(std::string_view target) {
   if (std::any_of(target.begin(), target.end(), IsControl)) return false;
   if (target == "*") return true;
   target = target.substr(0, target.find('?'));
-  if (target.starts_with('/')) return !HasBrokenEscape(target);
+  if (target.starts_with('/')) return base::HasWholeEscapes(target);
   if (!BeginsWithScheme(target)) return false;
   target.remove_prefix(target.find("://") + 3);
   const size_t path = std::min(target.find('/'), target.size());
-  return IsAuthority(target.substr(0, path)) && !HasBrokenEscape(target.substr(path));
+  return IsAuthority(target.substr(0, path)) && base::HasWholeEscapes(target.substr(path));
 }
 
 bool IsHostField(std::string_view host) {

@@ -52,17 +52,6 @@ bool TakePlainPart(absl::string_view* text, std::string* local) {
          !absl::StrContains(*local, "..");
 }
 
-// Two hexadecimal digits follow each percent sign.
-bool HasWholeEscapes(absl::string_view text) {
-  for (size_t at = text.find('%'); at != kNowhere; at = text.find('%', at + 1)) {
-    const absl::string_view digits = text.substr(at + 1, 2);
-    if (digits.size() < 2 || !std::all_of(digits.begin(), digits.end(), absl::ascii_isxdigit)) {
-      return false;
-    }
-  }
-  return true;
-}
-
 bool IsOptionalPort(absl::string_view text) {
   return text.empty() ||
          (text[0] == ':' && std::all_of(text.begin() + 1, text.end(), absl::ascii_isdigit));
@@ -70,7 +59,7 @@ bool IsOptionalPort(absl::string_view text) {
 
 // The zone of an IPv6 address may escape any character that a host may hold.
 bool IsZone(absl::string_view text) {
-  if (text.empty() || !HasWholeEscapes(text)) return false;
+  if (text.empty() || !base::HasWholeEscapes(text)) return false;
   for (std::string_view rest(text.data(), text.size()); !rest.empty();) {
     const std::optional<char> escaped = base::TakePercentEscape(&rest);
     const char c = escaped ? *escaped : rest.front();
@@ -98,7 +87,7 @@ std::optional<std::string> BracketedHost(absl::string_view host) {
 std::optional<std::string> HostOfAuthority(absl::string_view scheme, absl::string_view host) {
   if (const size_t at = host.rfind('@'); at != kNowhere) {
     const absl::string_view user = host.substr(0, at);
-    if (!IsAllAlnumOr(kUserMarks, user) || !HasWholeEscapes(user)) return std::nullopt;
+    if (!IsAllAlnumOr(kUserMarks, user) || !base::HasWholeEscapes(user)) return std::nullopt;
     host.remove_prefix(at + 1);
   }
   if (const size_t bracket = host.rfind('['); bracket != kNowhere) {
@@ -165,7 +154,7 @@ std::optional<Mailbox> ParseMailbox(absl::string_view text) {
 
 std::optional<std::string> HostOfUri(absl::string_view uri) {
   if (const size_t fragment = uri.find('#'); fragment != kNowhere) {
-    if (!HasWholeEscapes(uri.substr(fragment))) return std::nullopt;
+    if (!base::HasWholeEscapes(uri.substr(fragment))) return std::nullopt;
     uri = uri.substr(0, fragment);
   }
   if (std::any_of(uri.begin(), uri.end(), absl::ascii_iscntrl)) return std::nullopt;
@@ -179,7 +168,7 @@ std::optional<std::string> HostOfUri(absl::string_view uri) {
     uri.remove_prefix(authority.size());
   }
   std::optional<std::string> host = HostOfAuthority(scheme, authority);
-  if (!host.has_value() || !IsDomain(*host) || !HasWholeEscapes(uri)) return std::nullopt;
+  if (!host.has_value() || !IsDomain(*host) || !base::HasWholeEscapes(uri)) return std::nullopt;
   return host;
 }
 

@@ -78,7 +78,7 @@ bool IsHostField(std::string_view host) {
   return IsMadeOf(host, kMarks);
 }
 
-std::string_view Http1Request::header(std::string_view name) const {
+std::string_view FindHeader(const Http1Headers& headers, std::string_view name) {
   const absl::string_view wanted(name.data(), name.size());
   for (const auto& [field, value] : headers) {
     if (absl::EqualsIgnoreCase(field, wanted)) return value;

@@ -23,6 +23,9 @@ namespace etcdd::net {
 
 using Http1Headers = std::vector<std::pair<std::string, std::string>>;
 
+// First value of the field (any case), empty if none.
+std::string_view FindHeader(const Http1Headers& headers, std::string_view name);
+
 struct Http1Request {
   std::string method;  // "GET"
   std::string target;  // path and query as sent
@@ -33,8 +36,7 @@ struct Http1Request {
   bool tls = false;                     // it came over TLS
   std::shared_ptr<base::MemoryOwner> owner = nullptr;  // its connection
 
-  // First value of the field (any case), empty if none.
-  std::string_view header(std::string_view name) const;
+  std::string_view header(std::string_view name) const { return FindHeader(headers, name); }
 };
 
 // Whether it is the target of a request, by the rules of Go's net/url: a path or a URL, without

@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "boost/asio/buffer.hpp"
 #include "boost/beast/http/basic_parser.hpp"
@@ -34,13 +33,6 @@ bool IsEnoughToParse(const http::basic_parser<false>& parser, uint64_t left_of_c
 }
 
 }  // namespace
-
-std::string_view FindHeader(const Http1Headers& headers, std::string_view name) {
-  for (const auto& [field, value] : headers) {
-    if (absl::EqualsIgnoreCase(field, Abseil(name))) return value;
-  }
-  return {};
-}
 
 // Passes a body's bytes on from where they were received.
 class Http1Client::Parser final : public http::basic_parser<false> {

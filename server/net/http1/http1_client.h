@@ -50,9 +50,6 @@ class Http1AnswerHandler {
   ~Http1AnswerHandler() = default;
 };
 
-// First value of the field (any case), empty if none.
-std::string_view FindHeader(const Http1Headers& headers, std::string_view name);
-
 class Http1Client final : public std::enable_shared_from_this<Http1Client>,
                           private IoHandler {
  public:

@@ -6,11 +6,25 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "proto/raft.pb.h"
 #include "raft/describe.h"
 #include "raft/raft.h"
 #include "server/base/check.h"
 
 namespace etcdd::raft {
+
+base::Bytes Encode(const ConfChangeV2& change) {
+  if (change.LeaveJoint() && change.context.empty()) return base::Bytes();
+  raftpb::ConfChangeV2 message;
+  message.set_transition(static_cast<raftpb::ConfChangeTransition>(change.transition));
+  for (const ConfChangeSingle& single : change.changes) {
+    raftpb::ConfChangeSingle* out = message.add_changes();
+    out->set_type(static_cast<raftpb::ConfChangeType>(single.type));
+    out->set_node_id(single.node_id);
+  }
+  if (!change.context.empty()) message.set_context(std::string(change.context.view()));
+  return base::Bytes::Copy(message.SerializeAsString());
+}
 
 absl::Status RawNode::Propose(base::Bytes data) {
   return StepRequest(MessageType::kProp, EntryType::kNormal, std::move(data));

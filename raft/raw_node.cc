@@ -219,19 +219,6 @@ void RawNode::FillStorageApply(Ready* ready) {
   apply.responses.push_back(std::move(ack));
 }
 
-void RawNode::Advance() {
-  ETCDD_CHECK_MSG(!raft_->config().async_storage_writes,
-                  "Advance must not be called when using AsyncStorageWrites");
-  ETCDD_CHECK_MSG(ready_outstanding_, "Advance without a Ready");
-  ready_outstanding_ = false;
-  // Stepping never adds to the list: that happens when a Ready is taken.
-  for (Message& message : steps_on_advance_) {
-    const absl::Status status = raft_->Step(std::move(message));
-    ETCDD_CHECK_MSG(status.ok(), std::string(status.message()));
-  }
-  steps_on_advance_.clear();
-}
-
 void RawNode::SetCommittedBytesMax(uint64_t bytes) {
   ETCDD_CHECK(bytes > 0);
   raft_->mutable_log().SetApplyingBytesMax(bytes);

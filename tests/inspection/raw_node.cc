@@ -50,6 +50,19 @@ Ready RawNode::TakeReady() {
   return ready;
 }
 
+void RawNode::Advance() {
+  ETCDD_CHECK_MSG(!raft_->config().async_storage_writes,
+                  "Advance must not be called when using AsyncStorageWrites");
+  ETCDD_CHECK_MSG(ready_outstanding_, "Advance without a Ready");
+  ready_outstanding_ = false;
+  // Stepping never adds to the list: that happens when a Ready is taken.
+  for (Message& message : steps_on_advance_) {
+    const absl::Status status = raft_->Step(std::move(message));
+    ETCDD_CHECK_MSG(status.ok(), std::string(status.message()));
+  }
+  steps_on_advance_.clear();
+}
+
 absl::StatusOr<uint64_t> RawNode::EntryTerm(uint64_t index) const {
   return raft_->log().Term(index);
 }

@@ -1,13 +1,9 @@
 #include "raft/errors.h"
 
-#include <string>
-
 #include "absl/strings/cord.h"
 
 namespace etcdd::raft {
 namespace {
-
-constexpr char kReasonUrl[] = "etcdd.raft/drop-reason";
 
 absl::Status Dropped(absl::string_view text, std::string_view reason) {
   absl::Status status = absl::AbortedError(text);
@@ -35,12 +31,6 @@ const absl::Status& EntriesPendingError() {
   return *status;
 }
 
-const absl::Status& SnapshotTemporarilyUnavailableError() {
-  static const auto* const status =
-      new absl::Status(absl::StatusCode::kUnavailable, "snapshot is temporarily unavailable");
-  return *status;
-}
-
 const absl::Status& SnapshotOutOfDateError() {
   static const auto* const status =
       new absl::Status(absl::StatusCode::kFailedPrecondition,
@@ -54,11 +44,6 @@ absl::Status ProposalDroppedError(std::string_view reason) {
 
 absl::Status ReadDroppedError(std::string_view reason) {
   return Dropped("raft read request dropped", reason);
-}
-
-std::string DropReason(const absl::Status& status) {
-  const auto payload = status.GetPayload(kReasonUrl);
-  return payload.has_value() ? std::string(*payload) : std::string();
 }
 
 const absl::Status& StepLocalMessageError() {

@@ -1,7 +1,6 @@
 #include "cmd/etcdd-bench/verify.h"
 
 #include <cstring>
-#include <string>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcdd-bench/client.h"

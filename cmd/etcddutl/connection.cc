@@ -3,7 +3,6 @@
 #include <cstdlib>
 #include <limits>
 #include <map>
-#include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"

@@ -18,7 +18,6 @@
 
 #include "mvcc/backend/backend.h"
 #include "mvcc/index/index_records.h"
-#include "mvcc/revision.h"
 
 namespace etcdd::mvcc {
 

@@ -1,6 +1,5 @@
 #include "mvcc/index/index_load.h"
 
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <string_view>

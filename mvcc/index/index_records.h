@@ -26,7 +26,6 @@
 
 #include "mvcc/index/key_slot.h"
 #include "mvcc/record.h"
-#include "mvcc/revision.h"
 
 namespace etcdd::mvcc {
 

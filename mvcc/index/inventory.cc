@@ -1,6 +1,5 @@
 #include "mvcc/index/inventory.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"

@@ -6,7 +6,6 @@
 
 #include "mvcc/backend/buckets.h"
 #include "mvcc/index/inventory.h"
-#include "mvcc/store/range_reader.h"
 #include "mvcc/store/store.h"
 #include "mvcc/store/store_state.h"
 #include "server/base/api_error.h"

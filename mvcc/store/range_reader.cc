@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
-#include "server/base/coding.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::mvcc {

@@ -36,7 +36,6 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <string>
 #include <string_view>
 #include <vector>
 
@@ -49,7 +48,6 @@
 #include "mvcc/index/inventory.h"
 #include "mvcc/lease_attacher.h"
 #include "mvcc/read_options.h"
-#include "mvcc/revision.h"
 #include "mvcc/store/compaction.h"
 #include "mvcc/store/hash_kv.h"
 #include "mvcc/store/index_writer.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "server/base/api_error.h"
 #include "server/base/check.h"
 
 namespace etcdd::mvcc {

@@ -1,8 +1,5 @@
 #include "mvcc/store/value_prefetch.h"
 
-#include <algorithm>
-#include <string>
-
 #include "absl/types/span.h"
 #include "mvcc/index/inventory.h"
 #include "mvcc/store/store_state.h"

@@ -1,7 +1,6 @@
 #include "mvcc/watch/history_chunk.h"
 
 #include <optional>
-#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"

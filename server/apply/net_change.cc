@@ -1,7 +1,6 @@
 #include "server/apply/net_change.h"
 
 #include <algorithm>
-#include <string>
 #include <utility>
 
 #include "proto/rpc.pb.h"

@@ -20,7 +20,6 @@
 #include "server/base/disk/files.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
-#include "server/consensus/raft_loop.h"
 #include "server/membership/cluster.h"
 #include "server/start/applied_revision.h"
 #include "server/start/bootstrap.h"

@@ -2,10 +2,8 @@
 
 #include <algorithm>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "server/backup/objects/object_store.h"
 #include "server/base/log.h"

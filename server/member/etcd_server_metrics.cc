@@ -1,6 +1,5 @@
 // What EtcdServer shows of itself: gauges, read when a page is made.
 
-#include <algorithm>
 #include <string>
 #include <utility>
 

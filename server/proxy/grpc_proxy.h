@@ -6,7 +6,6 @@
 //
 // Confined to the loop.
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>

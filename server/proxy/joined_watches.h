@@ -18,11 +18,9 @@
 #include <deque>
 #include <map>
 #include <memory>
-#include <string>
 #include <string_view>
 #include <vector>
 
-#include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "proto/rpc.pb.h"

@@ -13,7 +13,6 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "server/net/timer_queue.h"
 #include "server/proxy/caller.h"
 #include "server/proxy/upstream.h"
 #include "server/rpc/call.h"

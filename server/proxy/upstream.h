@@ -9,7 +9,6 @@
 #include <cstddef>
 #include <list>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,7 +19,6 @@
 #include "server/base/lifetime.h"
 #include "server/net/dialer.h"
 #include "server/net/http2/grpc_link.h"
-#include "server/net/timer_queue.h"
 
 namespace etcdd::proxy {
 

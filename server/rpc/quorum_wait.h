@@ -8,7 +8,6 @@
 //
 // Confined to the loop.
 
-#include <memory>
 #include <optional>
 #include <vector>
 

@@ -1,7 +1,5 @@
 #include "server/start/applied_revision.h"
 
-#include <optional>
-
 #include "absl/strings/str_cat.h"
 #include "mvcc/index/inventory.h"
 #include "server/base/status_macros.h"

@@ -1,6 +1,5 @@
 #include "server/start/damage.h"
 
-#include <cerrno>
 #include <system_error>
 #include <utility>
 

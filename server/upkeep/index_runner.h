@@ -7,13 +7,10 @@
 //
 // Confined to the loop.
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 
-#include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "mvcc/store/store.h"
 #include "server/base/clock.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/base/status_macros.h"
 #include "server/net/tls/tls_stream.h"
 
 namespace etcdd::bench::kubernetes {

@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "absl/status/statusor.h"
 #include "cmd/etcdd-bench/client.h"
 
 namespace etcdd::bench::kubernetes {

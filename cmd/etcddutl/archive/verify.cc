@@ -2,7 +2,6 @@
 
 #include "server/backup/replay/verify.h"
 
-#include <algorithm>
 #include <cstdio>
 #include <optional>
 #include <string>

@@ -1,6 +1,5 @@
 #include "cmd/etcddutl/console/relay.h"
 
-#include <algorithm>
 #include <atomic>
 #include <functional>
 #include <map>

@@ -15,7 +15,6 @@
 #include "cmd/etcddutl/migrate/migration_plan.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
-#include "server/base/strand.h"
 #include "server/membership/peer_client.h"
 #include "server/net/dialer.h"
 #include "server/net/event_loop.h"

@@ -1,7 +1,6 @@
 #include "server/backup/archive/chain_reader.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"

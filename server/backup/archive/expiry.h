@@ -6,7 +6,6 @@
 // Each list is in the order of deletion: a crash between two files leaves no chain with a hole.
 // Free functions are thread-safe.
 
-#include <cstdint>
 #include <string>
 #include <vector>
 

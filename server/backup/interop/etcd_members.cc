@@ -1,6 +1,5 @@
 #include "server/backup/interop/etcd_members.h"
 
-#include <algorithm>
 #include <map>
 #include <string>
 #include <utility>

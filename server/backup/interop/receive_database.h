@@ -3,11 +3,9 @@
 // The state that a leader sends with a raft snapshot: an image, or the database file of etcd. That
 // becomes an image, so that everything behind it is the same (server/images/image_transfer.h).
 
-#include <cstdint>
 #include <memory>
 #include <string>
 
-#include "absl/status/statusor.h"
 #include "raft/types.h"
 #include "server/base/file_system.h"
 #include "server/consensus/transport.h"

@@ -6,7 +6,6 @@
 #include "absl/strings/str_split.h"
 #include "server/backup/objects/messages.h"
 #include "server/backup/objects/object_store.h"
-#include "server/base/abseil.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/percent.h"
 

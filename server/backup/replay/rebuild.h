@@ -5,7 +5,6 @@
 //
 // Blocks.
 
-#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>

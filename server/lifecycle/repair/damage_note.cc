@@ -1,7 +1,6 @@
 #include "server/lifecycle/repair/damage_note.h"
 
 #include <nlohmann/json.hpp>
-#include <string_view>
 #include <utility>
 
 #include "server/base/disk/files.h"

@@ -12,7 +12,6 @@
 #include "raft/codec.h"
 #include "raft/conf_change.h"
 #include "server/base/status_macros.h"
-#include "server/consensus/raft_loop.h"
 #include "server/membership/member.h"
 #include "server/start/damage.h"
 #include "snap/membership_json.h"

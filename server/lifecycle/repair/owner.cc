@@ -11,7 +11,6 @@
 #include "server/base/disk/files.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
-#include "server/lifecycle/repair/damage_note.h"
 #include "server/member/replacement.h"
 #include "server/membership/member.h"
 #include "server/start/damage.h"

@@ -13,7 +13,6 @@
 //
 // Confined to the loop.
 
-#include <algorithm>
 #include <cstdint>
 #include <string_view>
 

@@ -7,7 +7,6 @@
 // Confined to the loop unless said otherwise.
 
 #include <cstdint>
-#include <string_view>
 
 #include "mvcc/store/store.h"
 

@@ -15,7 +15,6 @@
 // Confined to the loop.
 
 #include <cstdint>
-#include <memory>
 #include <vector>
 
 #include "absl/status/status.h"

@@ -1,6 +1,5 @@
 #include "server/member/leases/lease_time_transfer.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/types/span.h"

@@ -18,7 +18,6 @@
 
 #include <cstdint>
 #include <deque>
-#include <memory>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"

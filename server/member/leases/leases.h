@@ -13,7 +13,6 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "server/base/lifetime.h"
 #include "server/member/lease_exchange.h"

@@ -9,7 +9,6 @@
 #include <cstddef>
 #include <deque>
 #include <functional>
-#include <memory>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"

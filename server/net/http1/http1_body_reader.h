@@ -7,7 +7,6 @@
 //
 // Confined to its session.
 
-#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>

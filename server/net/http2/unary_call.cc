@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/api_error.h"
-#include "server/base/check.h"
 #include "server/net/http2/http2_session.h"
 #include "server/net/limits.h"
 

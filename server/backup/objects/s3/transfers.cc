@@ -1,6 +1,5 @@
 #include "server/backup/objects/s3/transfers.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>

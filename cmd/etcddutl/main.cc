@@ -214,20 +214,21 @@ int Main(int argc, char** argv) {
   if (const absl::Status foreign = RefuseForeignCommand(words); !foreign.ok()) return Exit(foreign);
   words = WriteOut(app, std::move(words));
   std::reverse(words.begin(), words.end());  // as the parser wants them
+  const auto failed = [&app](int code) { return app.got_subcommand("doctor") ? kHealthUnknown : code; };
   try {
     app.parse(std::move(words));
   } catch (const CLI::ParseError& error) {
     std::ostringstream mistake;
     const int code = app.exit(error, std::cout, mistake);
     base::PrintError(mistake.str());
-    return code == 0 ? 0 : kFailed;
+    return code == 0 ? 0 : failed(kFailed);
   }
   if (!run) {
     std::fputs(app.help().c_str(), stdout);  // of the command that lacks another one
     return 0;
   }
   const absl::Status status = run();
-  return status.ok() ? verdict : Exit(status);
+  return status.ok() ? verdict : failed(Exit(status));
 }
 
 }  // namespace

@@ -8,11 +8,11 @@ groups:
       # Not one of etcd's: what `etcddutl doctor` shows. The severity is that of the condition.
       - alert: etcdCondition
         expr: |
-          min by (job, condition, member, severity) (
+          min by (job, condition, member, name, severity) (
             etcdd_condition_since_timestamp_seconds{job=~".*etcd.*"})
         for: 2m
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.condition }} {{ $labels.member }}"
+          summary: "{{ $labels.job }}: {{ $labels.condition }} {{ $labels.name }}"
           description: "`etcddutl doctor` prints the cause and the remedy."
 
       - alert: etcdInsufficientMembers

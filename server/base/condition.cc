@@ -25,10 +25,11 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Delete keys and compact, or raise the memory limit (docs/memory.md)."},
       {"nospace_alarm", kCritical,
        "The alarm NOSPACE is in force, so the cluster refuses new data.",
-       "Delete keys and compact, or raise --quota-backend-bytes. Run `etcdctl alarm disarm` if "
-       "the alarm stays (docs/operations.md, \"A full database\")."},
+       "Delete keys and compact, or raise --quota-backend-bytes. Then run `etcdctl defrag "
+       "--cluster` and `etcdctl alarm disarm` (docs/operations.md, \"A full database\")."},
       {"member_unreachable", kWarning, "The member does not answer.",
-       "Start it, or check its network. If its data is lost, replace it (docs/membership.md)."},
+       "Start it, or check its network. If its data is lost, replace it; that needs a quorum "
+       "(docs/membership.md)."},
       {"peer_link_down", kWarning, "The member cannot reach another one that runs.",
        "Check the network, names and peer certificates between the two."},
       {"no_quorum", kCritical,
@@ -36,9 +37,10 @@ absl::Span<const ConditionText> ConditionTexts() {
        "Bring the others back (docs/membership.md, \"When the majority is lost\")."},
       {"no_leader", kCritical,
        "The member has no leader, so its writes and linearizable reads fail.",
-       "Wait for the election. If it lasts, check the links and disks of the voters."},
+       "Mend the conditions above. Without any, an election takes a few seconds."},
       {"quota_exceeded", kWarning, "A prefix has reached its quota.",
-       "Delete keys there and compact, or raise it with `etcddutl quota set` (docs/usage.md)."},
+       "Compact or delete keys there, or repeat `etcddutl quota set` with all its limits. That "
+       "also renews the reserve for deletions (docs/usage.md)."},
       {"client_memory_full", kWarning,
        "The member refuses connections, streams or watches for lack of memory.",
        "Stop the client that holds most, or raise the memory limit (docs/memory.md)."},
@@ -71,13 +73,13 @@ absl::Span<const ConditionText> ConditionTexts() {
       {"key_memory_almost_full", kWarning, "Keys and leases almost fill the member's memory.",
        "Delete keys and compact, or raise the memory limit (docs/memory.md)."},
       {"no_compaction", kWarning, "Nobody compacts the history, and it fills the database.",
-       "Run `etcdctl compact`, and give all members --auto-compaction-retention."},
-      {"database_almost_full", kWarning, "The database is near its quota.",
+       "Run `etcdctl compact REVISION` (docs/operations.md, \"A full database\"), and give all "
+       "members --auto-compaction-retention=1h."},
+      {"database_almost_full", kWarning, "The database is near or above its quota.",
        "See what fills it with `etcddutl du`. Delete keys and compact, or raise "
        "--quota-backend-bytes."},
       {"certificate_unreadable", kWarning,
-       "A TLS file has changed and cannot be used. The member uses the old one until it "
-       "restarts.",
+       "A TLS file has changed and cannot be used. The member uses the old one until it restarts.",
        "Replace the file (docs/security.md, \"Renewal\")."},
       {"certificate_expires_soon", kWarning, "A certificate expires soon.",
        "Replace the file; the member needs no restart (docs/security.md, \"Renewal\")."},

@@ -7,7 +7,6 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "cmd/etcddutl/connection.h"
 #include "cmd/etcddutl/doctor/examine.h"
 #include "cmd/etcddutl/terminal.h"
@@ -25,7 +24,7 @@ int ExitCodeOf(const server::ConditionList& conditions) {
   for (const auto severity : {v1::Condition::CRITICAL, v1::Condition::WARNING}) {
     if (std::ranges::count(conditions, severity, &v1::Condition::severity) > 0) return severity;
   }
-  return conditions.empty() ? 0 : 3;
+  return conditions.empty() ? 0 : kHealthUnknown;
 }
 
 std::string SinceOf(const v1::Condition& condition) {
@@ -35,7 +34,8 @@ std::string SinceOf(const v1::Condition& condition) {
 }
 
 std::string FindingsAsText(const Findings& findings) {
-  std::string text = ForTerminal(findings.overview.summary()) + "\n";
+  std::string text = findings.note.empty() ? "" : ForTerminal(findings.note) + "\n";
+  text += ForTerminal(findings.overview.summary()) + "\n";
   const auto add = [&text](const char* before, const std::string& value) {
     if (!value.empty()) absl::StrAppend(&text, before, ForTerminal(value));
   };
@@ -48,10 +48,7 @@ std::string FindingsAsText(const Findings& findings) {
     add("\n  Remedy: ", each.remedy());
     text += "\n";
   }
-  for (const absl::string_view line : absl::StrSplit(findings.note, '\n')) {
-    add("\n", std::string(line));
-  }
-  return findings.note.empty() ? text : text + "\n";
+  return text;
 }
 
 std::string FindingsAsJson(const Findings& findings, int exit_code) {
@@ -79,7 +76,8 @@ absl::Status RunDoctor(const Connection& connection, int* exit_code) {
   if (form != "simple" && form != "table" && form != "json") {
     return absl::InvalidArgumentError("doctor prints simple, table or json");
   }
-  ETCDD_ASSIGN_OR_RETURN(const client::ClientOptions options, connection.Options());
+  ETCDD_ASSIGN_OR_RETURN(client::ClientOptions options, connection.Options());
+  options.prefer_nearest_error = true;
   ETCDD_ASSIGN_OR_RETURN(const Findings findings, Examine(options));
   *exit_code = ExitCodeOf(findings.overview.conditions());
   const std::string text =
@@ -93,7 +91,9 @@ absl::Status RunDoctor(const Connection& connection, int* exit_code) {
 void AddDoctorCommand(CLI::App& app, std::function<absl::Status()>& run, int& exit_code) {
   CLI::App& command =
       *app.add_subcommand("doctor", "Show what is wrong with a cluster, and what to do about it");
-  command.footer("Exit codes: 0 all is well, 1 warning, 2 critical, 3 unknown.");
+  command.footer(
+      "-w json prints JSON. Exit codes: 0 all is well, 1 warning, 2 critical, 3 unknown or an "
+      "error.");
   command.callback([&run, &exit_code, connection = Connection(command)] {
     run = [&exit_code, connection] { return RunDoctor(connection, &exit_code); };
   });

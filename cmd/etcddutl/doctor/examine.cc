@@ -30,7 +30,7 @@ constexpr double kMeanSyncSecondsMax = 0.1;
 
 // A line of a page of metrics.
 struct MetricLine {
-  // For labels whose values have no quotes.
+  // A value with a quote is cut there.
   std::string Label(const std::string& name) const {
     const size_t found = text.find(name + "=\"");
     if (found == std::string::npos) return "";
@@ -92,14 +92,17 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
                                           : static_cast<base::ConditionKind>(text - texts.begin());
     AddCondition(kind, line.Id("member"), text == texts.end() ? name : "", &conditions);
     conditions.rbegin()->set_since(static_cast<int64_t>(line.value));
+    v1::MemberOverview& member = *overview.add_members();
+    member.set_id(line.Id("member"));
+    member.set_name(line.Label("name"));
   }
   if (const auto tolerated = ValueOf(page, "etcdd_failures_tolerated")) {
     overview.set_failures_tolerated(static_cast<uint32_t>(*tolerated));
-    findings.note += "\nThe conditions are those of /metrics, which has no details.";
+    findings.note += ". The conditions are those of /metrics, which has no details.";
   } else if (ValueOf(page, "etcd_server_has_leader") == 0) {
     AddCondition(kNoLeader, 0, "", &conditions);
   } else {
-    AddCondition(kNoAnswer, 0, "", &conditions);
+    AddCondition(kNoAnswer, 0, std::exchange(findings.note, ""), &conditions);
   }
   server::Summarize(&overview);
   return findings;
@@ -155,8 +158,8 @@ absl::Status AskOlderMember(const client::ClientOptions& options, const base::Cl
 Findings FromEachMember(const etcdserverpb::MemberListResponse& listed,
                         client::ClientOptions options, const base::Clock& clock) {
   Findings findings{{},
-                    "This server reports no conditions. Free disk space, memory, certificates, "
-                    "clocks, settings and backups were not checked."};
+                    "The member runs etcd or an earlier etcdd. Free disk space, memory, "
+                    "certificates, clocks, settings and backups were not checked."};
   v1::OverviewResponse& overview = findings.overview;
   uint64_t committed = kUnappliedEntriesMax;
   for (const etcdserverpb::Member& each : listed.members()) {
@@ -166,7 +169,7 @@ Findings FromEachMember(const etcdserverpb::MemberListResponse& listed,
     member.set_is_learner(each.islearner());
     options.endpoints.assign(each.clienturls().begin(), each.clienturls().end());
     const absl::Status asked = options.endpoints.empty()
-                                   ? absl::UnavailableError("it has never started")
+                                   ? absl::UnavailableError("it has no client URL")
                                    : AskOlderMember(options, clock, &member, &overview);
     member.set_error(server::AsDetail(std::string(asked.message())));
     committed = std::max(committed, member.vitals().commit_index());

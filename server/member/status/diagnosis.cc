@@ -65,7 +65,8 @@ class Diagnosis {
       if (each.member_id() != 0 || of_cluster_.insert(each.name()).second)
         *overview_.add_conditions() = each;
     }
-    if (!Runs(member)) return Add(kMemberUnreachable, member.id(), member.error());
+    const char* const never = member.name().empty() ? "it was added and has never started: " : "";
+    if (!Runs(member)) return Add(kMemberUnreachable, member.id(), never + member.error());
     running_.insert(member.id());
     if (!ReportsConditions(member)) {
       if (vitals.disk_is_stalled()) Add(kDiskStalled, member.id(), "");
@@ -88,7 +89,8 @@ class Diagnosis {
     for (const v1::Link& link : member.vitals().links()) {
       if (link.error().empty() || !running_.contains(link.member_id())) continue;
       Add(kPeerLinkDown, member.id(),
-          absl::StrCat("to ", NameIn(overview_, link.member_id()), ": ", link.error()));
+          absl::StrCat("it does not reach ", NameIn(overview_, link.member_id()), ": ",
+                       link.error()));
       // The working voters that remain all reach each other, so any majority of them is a quorum.
       if (working_.contains(link.member_id())) working_.erase(member.id());
     }
@@ -193,12 +195,12 @@ void Summarize(v1::OverviewResponse* overview) {
                                             spare > 1 ? " members" : " member", " may fail.");
   if (has(v1::Condition::CRITICAL)) {
     overview->set_failures_tolerated(0);
-    overview->set_summary("Requests fail; the cluster needs attention.");
+    overview->set_summary("Requests fail on some or all members.");
   } else if (has(v1::Condition::WARNING)) {
     overview->set_summary("The cluster needs attention; " + may_fail);
   } else {
     overview->set_summary(list.empty() ? "All is well; " + may_fail
-                                       : "The health of the cluster is partly unknown.");
+                                       : "It is not known whether all is well.");
   }
 }
 

@@ -69,6 +69,7 @@ void Overview::AddMetrics() {
           samples.push_back(
               {{{"condition", each.name()},
                 {"member", each.member_id() == 0 ? "" : base::LogId(each.member_id())},
+                {"name", each.member_id() == 0 ? "" : AsDetail(NameIn(last_, each.member_id()))},
                 {"severity", absl::AsciiStrToLower(v1::Condition::Severity_Name(each.severity()))}},
                static_cast<double>(each.since())});
         }

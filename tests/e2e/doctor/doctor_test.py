@@ -25,7 +25,7 @@ class DoctorTest(DoctorCase):
         report = self.report_where(lambda report: names(report) == ["member_unreachable"], asked)
         condition = report["conditions"][0]
         line = ('etcdd_condition_since_timestamp_seconds{condition="member_unreachable",'
-                f'member="{condition["member_id"]}",severity="warning"}}')
+                f'member="{condition["member_id"]}",name="m2",severity="warning"}}')
         self.until("the metric", lambda: line in fetch(asked.port, "/metrics")[2])
         self.assertIn("\netcdd_failures_tolerated 0\n", fetch(asked.port, "/metrics")[2])
         done = utl("doctor", "--endpoints", f"{lost.endpoint},{asked.endpoint}")
@@ -37,7 +37,12 @@ class DoctorTest(DoctorCase):
     def test_nobody_answers(self):
         report = self.doctor(self.member())
         self.assertEqual((report["status"], names(report)), ("unknown", ["no_answer"]))
-        self.assertIn("refused", report["note"])
+        self.assertIn("refused", report["conditions"][0]["detail"])
+
+    def test_a_mistake_is_no_warning(self):
+        for flags in (["--bogus"], ["-w", "yaml"], ["--cert", "/missing", "--key", "/missing"]):
+            done = utl("doctor", "--endpoints", self.member().endpoint, *flags)
+            self.assertEqual((done.returncode, done.stdout), (3, ""), flags)
 
     def test_only_root_gets_details_and_no_login_is_needed_without_a_quorum(self):
         asked, second, third = self.started(3, "--bcrypt-cost", "4").members
@@ -51,6 +56,7 @@ class DoctorTest(DoctorCase):
         second.kill()
         report = self.report_where(lambda report: "no_quorum" in names(report), asked, *root)
         self.assertEqual((report["status"], names(report)[0]), ("critical", "member_unreachable"))
+        self.assertEqual({each["member"] for each in report["conditions"][:2]}, {"m1", "m2"})
 
     def check_older_cluster(self, **options):
         cluster = self.started(3, **options)

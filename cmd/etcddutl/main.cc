@@ -214,7 +214,9 @@ int Main(int argc, char** argv) {
   if (const absl::Status foreign = RefuseForeignCommand(words); !foreign.ok()) return Exit(foreign);
   words = WriteOut(app, std::move(words));
   std::reverse(words.begin(), words.end());  // as the parser wants them
-  const auto failed = [&app](int code) { return app.got_subcommand("doctor") ? kHealthUnknown : code; };
+  const auto failed = [&app](int code) {
+    return app.got_subcommand("doctor") ? kHealthUnknown : code;
+  };
   try {
     app.parse(std::move(words));
   } catch (const CLI::ParseError& error) {

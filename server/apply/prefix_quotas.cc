@@ -162,6 +162,10 @@ absl::Status PrefixQuotas::Set(std::string_view prefix, const v1::QuotaLimits& l
   v1::QuotaRecord record;
   *record.mutable_limits() = limits;
   if (limits.history_bytes() != 0) *record.mutable_history() = quotas_[place].record.history();
+  const v1::QuotaRecord& old = quotas_[place].record;
+  if (old.has_bytes_reserve() && old.limits().bytes() == limits.bytes()) {
+    record.mutable_bytes_reserve()->set_live_bytes(old.bytes_reserve().live_bytes());
+  }
   quotas_[place].record = std::move(record);
   unsaved_.insert(place);
   return absl::OkStatus();
@@ -225,7 +229,10 @@ absl::Status PrefixQuotas::CheckOne(size_t place, const NetChange& change,
     if (reserve.revision() == 0 || at.use <= at.limit) {
       reserve.set_revision(store_->latest_revision());
       reserve.set_use(at.use);
-      reserve.set_live_bytes(uses[QuotaUse::kBytes].use);
+      // What one reserve has added must not enlarge the next, or each renewal would double it.
+      const bool renews = !is_history && reserve.live_bytes() != 0;
+      const uint64_t most = renews ? std::max(reserve.live_bytes(), at.limit) : UINT64_MAX;
+      reserve.set_live_bytes(std::min(uses[QuotaUse::kBytes].use, most));
       if (v1::QuotaRecord* const into = begun == nullptr ? nullptr : &(*begun)[place]) {
         *(is_history ? into->mutable_history_reserve() : into->mutable_bytes_reserve()) = reserve;
       }

@@ -172,8 +172,8 @@ void Proposals::Withdraw(ProposalId id) {
 void Proposals::OnLost(uint64_t proposal_id, consensus::ProposalQueue::Loss loss) {
   std::optional<RequestWaiter::Waiter> waiter = waiter_.Take(proposal_id);
   if (!waiter) return;
-  own_.metrics->proposals_failed.Add();
   const bool unknown = loss == consensus::ProposalQueue::Loss::kUnknown;
+  if (unknown) own_.metrics->proposals_failed.Add();  // the others are no client's
   waiter->done(ApiError(unknown ? ErrorId::kTimeoutDueToLeaderFail : ErrorId::kNotLeader), {});
 }
 

@@ -24,6 +24,15 @@ constexpr float kClockSkewSecondsMax = 1;
 // Releases without conditions send no time either.
 bool ReportsConditions(const v1::MemberOverview& member) { return member.vitals().time_ms() != 0; }
 
+void Merge(const v1::Condition& added, ConditionList* list) {
+  for (v1::Condition& earlier : *list) {
+    if (earlier.name() != added.name() || earlier.member_id() != added.member_id()) continue;
+    if (earlier.detail().find(added.detail()) != std::string::npos) return;
+    return earlier.set_detail(AsDetail(earlier.detail() + "; " + added.detail()));
+  }
+  *list->Add() = added;
+}
+
 class Diagnosis {
  public:
   explicit Diagnosis(v1::OverviewResponse* overview) : overview_(*overview) {}
@@ -60,11 +69,8 @@ class Diagnosis {
 
   void CheckMember(const v1::MemberOverview& member, uint64_t due_index) {
     const v1::Vitals& vitals = member.vitals();
-    for (const v1::Condition& each : vitals.conditions()) {
-      // Several members may report one of the whole cluster.
-      if (each.member_id() != 0 || of_cluster_.insert(each.name()).second)
-        *overview_.add_conditions() = each;
-    }
+    for (const v1::Condition& each : vitals.conditions())
+      Merge(each, overview_.mutable_conditions());
     const char* const never = member.name().empty() ? "it was added and has never started: " : "";
     if (!Runs(member)) return Add(kMemberUnreachable, member.id(), never + member.error());
     running_.insert(member.id());
@@ -145,7 +151,6 @@ class Diagnosis {
   }
 
   v1::OverviewResponse& overview_;
-  std::set<std::string> of_cluster_;
   std::set<uint64_t> running_;
   std::set<uint64_t> working_;  // voters that are known to count towards a quorum
 };
@@ -160,18 +165,14 @@ std::string AsDetail(std::string_view text) {
 void AddCondition(base::ConditionKind kind, uint64_t member_id, std::string_view detail,
                   ConditionList* list) {
   const base::ConditionText& text = base::ConditionTexts()[static_cast<size_t>(kind)];
-  for (v1::Condition& earlier : *list) {
-    if (earlier.name() != text.name || earlier.member_id() != member_id) continue;
-    if (earlier.detail().find(detail) != std::string::npos) return;
-    return earlier.set_detail(AsDetail((earlier.detail() + "; ").append(detail)));
-  }
-  v1::Condition& added = *list->Add();
+  v1::Condition added;
   added.set_name(std::string(text.name));
   added.set_severity(static_cast<v1::Condition::Severity>(text.severity));
   added.set_member_id(member_id);
   added.set_cause(std::string(text.cause));
   added.set_detail(AsDetail(detail));
   added.set_remedy(std::string(text.remedy));
+  Merge(added, list);
 }
 
 void Diagnose(uint64_t due_index, v1::OverviewResponse* overview) {

@@ -1,6 +1,7 @@
 #include "server/net/tls/tls_context.h"
 
 #include <openssl/err.h>
+#include <openssl/x509v3.h>
 
 #include <algorithm>
 #include <utility>
@@ -205,15 +206,26 @@ void TlsContext::Files::Refresh() {
   for (const absl::Status& each : {ca_status_, crl_status_, build_status_}) failure_.Update(each);
 }
 
-// Each certificate that is shown, and the last authority to expire: a bundle may keep old ones.
+// Each certificate that is shown, and its issuer. A bundle may hold past and future authorities
+// too, so without the issuer it counts as valid while any of them is.
 std::vector<TlsContext::Files::Validity> TlsContext::Files::Validities() const {
   std::vector<Validity> all;
   const auto add = [&all](const std::string& path, const X509Ptr& certificate) {
     const auto parsed = ParseCertificate(certificate.get());
     if (parsed.ok()) all.push_back({path, (*parsed)->not_before, (*parsed)->not_after});
   };
-  for (const X509Ptr& each : authorities_) add(ca_.path, each);
-  if (!all.empty()) all = {std::ranges::max(all, {}, &Validity::end)};
+  X509* const top = (own_.intermediates.empty() ? own_.leaf : own_.intermediates.back()).get();
+  const auto is_issuer = [top](const X509Ptr& authority) {
+    return top != nullptr && X509_check_issued(authority.get(), top) == X509_V_OK;
+  };
+  const bool has_issuer = std::ranges::any_of(authorities_, is_issuer);
+  for (const X509Ptr& each : authorities_) {
+    if (!has_issuer || is_issuer(each)) add(ca_.path, each);
+  }
+  if (!all.empty()) {
+    all = {{ca_.path, std::ranges::min(all, {}, &Validity::begin).begin,
+            std::ranges::max(all, {}, &Validity::end).end}};
+  }
   if (own_.leaf != nullptr) add(cert_.path, own_.leaf);
   for (const X509Ptr& each : own_.intermediates) add(cert_.path, each);
   return all;

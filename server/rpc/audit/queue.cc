@@ -144,7 +144,9 @@ void Queue::Report(base::Conditions* conditions) const {
       "The audit log ", writer_->options().path,
       failure_.ok() ? " is written too slowly" : " cannot be written: ", failure_.message(), ".");
   if (!HasRoom()) conditions->push_back({base::ConditionKind::kAuditLogRefusesRequests, cause});
-  if (!failure_.ok() || dropped_ > 0 || parts_.clock->Monotonic() - dropped_at_ < 2 * kSyncDelay) {
+  const bool drops = dropped_ > 0 || parts_.clock->Monotonic() - dropped_at_ < 2 * kSyncDelay;
+  // With `delay`, requests wait for the disk, and their lines are not lost.
+  if (drops || (is_behind_ && !options_.delays)) {
     conditions->push_back({base::ConditionKind::kAuditLogLosesLines, cause});
   }
 }

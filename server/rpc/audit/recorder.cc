@@ -116,6 +116,11 @@ bool IsChangeBesideKeys(RequestKind kind) {
          0;
 }
 
+// A Txn may succeed without one, and an empty one needs no login.
+bool IsChangeOfState(const server::ApplyLoop::Observer::Applied& applied) {
+  return applied.changed || (applied.happened && IsChangeBesideKeys(applied.request.kind));
+}
+
 void AddUse(rpc::Keys keys, const rpc::KeyUse& use, Event* event) {
   const bool shows_act = keys == rpc::Keys::kTxn;
   event->AddKey({shows_act ? kActNames[static_cast<size_t>(use.act)] : std::string_view(), use.key,
@@ -327,7 +332,7 @@ void Recorder::OnApplied(const Applied& applied) {
   proposal.call->admission().has_line = true;
   Begin(*proposal.call);
   event_.facts.changed = applied.changed;
-  event_.is_anonymous = !applied.happened && IsAnonymous(event_.user);
+  event_.is_anonymous = !IsChangeOfState(applied) && IsAnonymous(event_.user);
   FinishEntry(applied);
 }
 
@@ -346,7 +351,7 @@ bool Recorder::IsSurelyOwn(server::ProposalId id) const {
 void Recorder::RecordWithoutCall(const Applied& applied) {
   const apply::InternalRequest& request = applied.request;
   const RequestKind kind = request.kind;
-  if (!applied.changed && !(applied.happened && IsChangeBesideKeys(kind))) return;
+  if (!IsChangeOfState(applied)) return;
   const bool is_revocation = kind == RequestKind::kLeaseRevoke;
   const bool is_members = server_->proposals().ids().Gave(request.id) &&
                           (is_revocation ? request.marked
@@ -384,7 +389,8 @@ void Recorder::FinishEntry(const Applied& applied) {
   }
   event_.facts.outcome = happened ? Outcome::kOk : OutcomeOf(applied.status);
   event_.error = MessageOf(applied.status);
-  happened ? PushEntry(applied.index, applied.revision) : queue_->Push(event_);
+  event_.facts.revision = happened ? applied.revision : 0;
+  IsChangeOfState(applied) ? PushEntry(applied.index, applied.revision) : queue_->Push(event_);
 }
 
 void Recorder::OnMembersChanged(uint64_t index, const raft::ConfChange& change) {

@@ -1,6 +1,7 @@
 """Real faults: `etcddutl doctor` names each one first, and is silent after the remedy it prints."""
 
 import os
+import pathlib
 import random
 import shutil
 import signal
@@ -313,6 +314,17 @@ class FaultsTest(DoctorCase):
     def test_an_audit_log_that_drops_lines(self):
         self.lose_audit_volume("drop", "audit_log_loses_lines")
 
+    def test_an_audit_log_whose_disk_hangs(self):
+        m = self.member()
+        disk = FaultyDisk(m)
+        m.args += ["--audit-log-path", disk.root + "/audit.log"]
+        disk.launch(None)
+        self.is_silent(m)
+        with disk.stall("write *audit.log"):
+            self.client(m).put(b"k", b"v")
+            self.names_first("audit_log_loses_lines", "mend its disk", m)
+        self.is_silent(m)
+
     def test_a_backup_whose_volume_is_gone(self):
         m = self.member()
         store = os.path.join(m.scratch, "store")
@@ -356,6 +368,20 @@ class FaultsTest(DoctorCase):
 
     def test_a_certificate_that_was_cut_short(self):
         self.spoil_certificate("certificate_unreadable", lambda _, path: os.truncate(path, 100))
+
+    def test_an_issuer_that_expires_beside_other_authorities(self):
+        m = self.member()
+        old, present, future = (Authority(m.scratch, f"ca{hours}", hours) for hours in (47, 0, -9))
+        bundle = pathlib.Path(m.scratch, "bundle")
+        bundle.write_text("".join(pathlib.Path(ca.ca).read_text() for ca in (old, present, future)))
+        certificate, key = old.issue("peer")
+        m.args += ["--peer-cert-file", certificate, "--peer-key-file", key,
+                   "--peer-trusted-ca-file", str(bundle)]
+        report = self.names_first("certificate_expires_soon", "Replace the file", m.start())
+        self.assertIn(str(bundle), report["conditions"][0]["detail"])
+        for new, path in zip(present.issue("peer"), (certificate, key)):
+            os.replace(new, path)
+        self.is_silent(m)
 
 
 class HealthyLoadTest(DoctorCase):

@@ -4,6 +4,9 @@ import pathlib
 import re
 import unittest
 
+import grpc
+
+import api
 import logins
 import member
 import released
@@ -33,6 +36,32 @@ class DoctorTest(DoctorCase):
         self.assertRegex(done.stdout, "^The cluster needs attention; no member may fail.\n\n"
                          f"WARNING member_unreachable on m2 since {condition['since']}\n"
                          "  Cause:  .*\n  Detail: .*refused\n  Remedy: .*\n$")
+
+    def test_a_quota_that_only_one_member_has_seen_refuse(self):
+        members = self.started(3).members
+        for limits in (("/trial/", "--keys", "1", "--warn-only"), ("/t/", "--bytes", "100")):
+            self.until("a quota", lambda: utl("quota", "set", *limits, "--endpoints",
+                                              members[0].endpoint).returncode == 0)
+        self.clients[members[0]].put(b"/trial/a", b"")
+        for number, m in enumerate(members):
+            def names_the_refusal(report):
+                self.assertRaises(grpc.RpcError, self.clients[m].put, b"/t/a", b"x" * 200)
+                return any('"/t/"' in each["detail"] for each in report["conditions"])
+            self.report_where(names_the_refusal, members[0])
+            utl("quota", "set", "/t/", "--bytes", str(101 + number), "--endpoints", m.endpoint)
+            self.report_where(lambda report: '"/t/"' not in report["conditions"][0]["detail"], m)
+
+    def test_transfers_of_the_leader_are_no_fault(self):
+        cluster = self.started(3)
+        self.is_silent(cluster.members[0])
+        for _ in range(25):
+            leader = self.leader_of(cluster)
+            for _ in range(20):
+                self.clients[leader].grant(2)
+            target = next(m for m in cluster.members if m is not leader)
+            self.clients[leader].MoveLeader(api.message("MoveLeaderRequest")(
+                targetID=self.clients[target].status().header.member_id), timeout=20)
+            self.assertNotIn("requests_time_out", names(self.doctor(leader)))
 
     def test_nobody_answers(self):
         report = self.doctor(self.member())

@@ -6,21 +6,22 @@ import tempfile
 
 
 def _openssl(*arguments, hours_ago=0):
-    past = ["faketime", "-f", f"-{hours_ago}h"] if hours_ago else []
+    past = ["faketime", "-f", f"{-hours_ago:+}h"] if hours_ago else []
     subprocess.run([*past, "openssl", *arguments], check=True, capture_output=True)
 
 
 class Authority:
     """Issues certificates into a folder that lasts as long as `scratch` does."""
 
-    def __init__(self, scratch, name="authority"):
+    def __init__(self, scratch, name="authority", hours_ago=0):
         self.folder = tempfile.mkdtemp(prefix=name, dir=scratch)
         self.ca = os.path.join(self.folder, "ca.crt")
         self._key = os.path.join(self.folder, "ca.key")
         # Python 3.13 trusts no authority without a key usage.
         _openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                  "-addext", "keyUsage=critical,keyCertSign,cRLSign",
-                 "-days", "2", "-subj", f"/CN={name}", "-keyout", self._key, "-out", self.ca)
+                 "-days", "2", "-subj", f"/CN={name}", "-keyout", self._key, "-out", self.ca,
+                 hours_ago=hours_ago)
 
     def issue(self, name, names="DNS:localhost,IP:127.0.0.1", hours_ago=0):
         """A certificate for both ends of a connection; returns the paths (certificate, key)."""

@@ -223,6 +223,21 @@ class AuditLogTest(ProcessesTest):
         self.assertEqual(failed[-1]["keys"], ["foreign"])
         self.assertEqual(len(failed) + omitted, 401)
 
+    def test_a_request_that_changes_nothing_displaces_nothing_and_has_no_index(self):
+        m = with_log(self.member("--bcrypt-cost=4"), "--audit-log-max-bytes=65536",
+                     "--audit-log-max-files=1").start()
+        client = self.client(m)
+        client.delete(b"missing")
+        logins.turn_on(client, "alice")
+        for _ in range(1000):
+            client.txn([{"request_txn": {}}])
+        m.terminate()
+        verdict = self.verdict(m)
+        self.assertEqual((verdict["first_seq"], verdict["files"]), (1, 1))
+        self.assertGreater(verdict["omitted_lines"], 900)
+        self.assertEqual([line.get("index") for line in lines_of(m)
+                          if line.get("keys") == ["missing"]], [None])
+
     def test_logrotate(self):
         m, disk, client = self.on_faulty_disk()
         old_files = []

@@ -388,6 +388,18 @@ TEST_F(PrefixQuotasTest, AllKeysTogetherGrowByAStatedAmountAcrossCompactionsAndR
   }
 }
 
+TEST_F(PrefixQuotasTest, ARenewedReserveIsNoLargerThanTheFirst) {
+  ASSERT_EQ(WriteAll(200, Live(100)), 200);
+  const uint64_t held = Use("/a/").bytes;
+  for (uint64_t round = 1; round < 5; ++round) {
+    ASSERT_TRUE(Set("/a/", {.bytes = 1000}).ok());
+    WriteAll(200, Terminating(2000 * round));
+    const uint64_t most = held + round * (held + (64 << 10));
+    EXPECT_LE(Use("/a/").bytes, most);
+    EXPECT_GT(Use("/a/").bytes, most - 3000 * round);
+  }
+}
+
 TEST_F(PrefixQuotasTest, TheKeyThatHasFilledTheHistoryCanBeDeleted) {
   for (const auto& [busy, marked, more] :
        {std::tuple{Live(100), Terminating(100), 4}, {Encrypted(100), Encrypted(116), 8}}) {

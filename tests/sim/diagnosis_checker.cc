@@ -52,10 +52,10 @@ std::vector<std::string> DiagnosisChecker::Check(const History& history, int64_t
     if (first == nullptr || first->member_life != operation.member_life) first = &operation;
     std::vector<Sample> between = samples_.at(operation.member);
     std::erase_if(between, [&](const Sample& sample) {
-      return sample.life != operation.member_life || sample.time < first->call ||
+      return sample.life != operation.member_life || sample.time < first->end ||
              sample.time > operation.end;
     });
-    if (between.empty() || operation.call - first->call < between.front().limit) continue;
+    if (between.empty() || operation.end - first->end < between.front().limit) continue;
     ++*judged;
     if (std::ranges::all_of(between, &Sample::says_all_is_well)) {
       texts.push_back(absl::StrCat("all is well, says the member, from ", first->Describe(), " to ",

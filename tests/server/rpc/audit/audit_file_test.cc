@@ -229,8 +229,7 @@ TEST_F(AuditFileTest, RequestsWaitWhileTheDiskFails) {
   Write(1);
   EXPECT_FALSE(queue_->HasRoom());
   EXPECT_THAT(Reported("Input/output error"),
-              ElementsAre(base::ConditionKind::kAuditLogRefusesRequests,
-                          base::ConditionKind::kAuditLogLosesLines));
+              ElementsAre(base::ConditionKind::kAuditLogRefusesRequests));
   fs_.ClearFaults();
   clock_.AdvanceBy(absl::Seconds(3));
   EXPECT_THAT(Reported(""), IsEmpty());

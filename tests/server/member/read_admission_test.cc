@@ -90,7 +90,7 @@ TEST_F(ReadAdmissionTest, WithPlentyOfMemoryOnlyAsManyReadsRunAsKeepTheReadersBu
     admission_ = std::make_unique<ReadAdmission>(&strand_, &clients_, &budget_, processors);
     std::vector<ReadPointer> lists(200);
     for (ReadPointer& list : lists) list = Ask(greedy_, 5 * kMB);
-    EXPECT_EQ(admission_->running_bytes(), (processors + 2) * 5 * kMB);
+    EXPECT_EQ(admission_->running_bytes(), 5 * kMB * (processors + 2));
     const ReadPointer other = Ask(modest_, 5 * kMB);
     lists[0]->permit.reset();
     lists[1]->permit.reset();

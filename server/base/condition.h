@@ -2,7 +2,7 @@
 
 // A condition is something that makes the cluster refuse, stall or lose something, or soon will.
 // Each part that can do so has a method Report, which adds what holds at this moment. The member
-// calls it on the loop about once a second, so it must not block.
+// calls it on the loop whenever it is asked for its vitals, so it must not block.
 
 #include <cstdint>
 #include <string>

@@ -64,6 +64,7 @@ void StreamReader::OnBody(std::string_view piece) {
       return Retry(absl::UnavailableError("the peer must be verified again"));
     }
   }
+  host_->OnActive();  // another connection may have failed since this one was established
   host_->metrics().received_bytes->Add(piece.size());
   const absl::Status status = decoder_->Feed(piece, [this](raft::Message message) {
     return host_->OnReceived(std::move(message)) && !stopped_;

@@ -204,6 +204,13 @@ etcdd_e2e_test(NAME install_test TIMEOUT 60)
 etcdd_e2e_test(NAME lintian_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME package_test TIMEOUT 1200 LABELS docker)
 
+# ../chart/
+set(chart ${PROJECT_SOURCE_DIR}/tests/chart)
+etcdd_e2e_test(NAME ${chart}/render_test.py AS chart_render TIMEOUT 1200 LABELS long)
+etcdd_e2e_test(NAME ${chart}/cluster_test.py AS chart_short WITH ShortTest TIMEOUT 1200
+               LABELS docker)
+etcdd_e2e_test(NAME ${chart}/cluster_test.py AS chart_slow WITH WholeTest TIMEOUT 3600 LABELS slow)
+
 # The long forms; an hour together.
 etcdd_e2e_test(NAME chaos_test AS chaos_slow WITH --slow TIMEOUT 3600 LABELS slow)
 etcdd_e2e_test(NAME doctor_faults_test AS doctor_faults_slow WITH --slow TIMEOUT 1800 LABELS slow)

@@ -31,6 +31,7 @@ done
 ./build_etcd.sh 3.6.4 etcdutl
 ./build_versitygw.sh
 otlp_collector/build.sh
+../chart/render/build.sh
 (cd ../ecosystem && python3 -B -c 'import ground; print(ground.go_test_program("kubernetes"))')
 # Without Docker its tests say that they are skipped.
 if docker info >/dev/null 2>&1; then

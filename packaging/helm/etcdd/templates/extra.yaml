@@ -1,0 +1,4 @@
+{{- range .Values.extraDeploy }}
+---
+{{ include "etcdd.render" (list $ .) }}
+{{- end }}

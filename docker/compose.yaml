@@ -26,8 +26,12 @@ x-environment: &environment
   ETCD_ENABLE_CONSOLE: "true"
   # One volume for all three.
   ETCD_BACKUP_URL: file:///var/backups/etcd
+  # If all three members are empty and the archive is not, they wait, unless this is true.
+  ETCD_BACKUP_RESTORE_IF_EMPTY: ${ETCDD_RESTORE:-false}
   ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
+  # A member finds out by itself whether to found the cluster, to restart or to replace itself.
+  ETCD_INITIAL_CLUSTER_STATE: auto
   ETCD_INITIAL_CLUSTER_TOKEN: ${COMPOSE_PROJECT_NAME}
   # Names that exist on the network `peers` only: who is cut off it reaches no other member.
   ETCD_INITIAL_CLUSTER: "etcdd1=http://etcdd1.peers:2380,\

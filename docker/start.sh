@@ -3,13 +3,46 @@
 # variables change it as they change any member; only what none of them says is filled in here.
 set -eu
 
-if [ -n "${ETCD_ROOT_PASSWORD:-}${ETCD_ROOT_PASSWORD_FILE:-}" ]; then
-  echo "etcdd-start: this image does not set ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE, and" \
-    "would serve without a password. Leave them out, start the member, and run:" \
-    "etcdctl user add root; etcdctl auth enable" >&2
+refuse() {
+  echo "etcdd-start: $*" >&2
   exit 1
+}
+
+# is_on NAME: whether that variable says yes, in one of the ways that Bitnami's image knows.
+is_on() {
+  case $(printenv "$1") in
+    1 | [Yy][Ee][Ss] | [Tt][Rr][Uu][Ee]) ;;
+    *) return 1 ;;
+  esac
+}
+
+# Settings of Bitnami's image that the member would ignore. Their defaults pass.
+for name in ETCD_START_FROM_SNAPSHOT ETCD_DISASTER_RECOVERY; do
+  ! is_on $name || refuse "$name is not supported. Use etcdutl snapshot restore, or" \
+    "ETCD_BACKUP_URL with ETCD_BACKUP_RESTORE_IF_EMPTY."
+done
+! is_on ETCD_ON_K8S || refuse "ETCD_ON_K8S is not supported. Use etcdd's Helm chart."
+for name in $(env | sed -n 's/^\([A-Z0-9_]*\)=..*/\1/p'); do
+  case $name in
+    ETCD_CFG_*) refuse "$name is not supported. Set ETCD_${name#ETCD_CFG_}." ;;
+    ETCD_CONF_FILE) refuse "$name is not supported. Set ETCD_CONFIG_FILE." ;;
+    # That image reads each of its variables from a file, if NAME_FILE is set.
+    ALLOW_NONE_AUTHENTICATION_FILE | ETCD_NAME_FILE | ETCD_LOG_LEVEL_FILE | ETCD_*_URLS_FILE | \
+      ETCD_INITIAL_CLUSTER*_FILE | ETCD_*AUTO_TLS_FILE | ETCD_CLIENT_CERT_AUTH_FILE | \
+      ETCD_*_FILE_FILE | ETCD_START_FROM_SNAPSHOT_FILE | ETCD_DISASTER_RECOVERY_FILE | \
+      ETCD_ON_K8S_FILE)
+      refuse "$name is not supported. Set ${name%_FILE}."
+      ;;
+  esac
+done
+if [ -n "${ALLOW_NONE_AUTHENTICATION:-}" ] && ! is_on ALLOW_NONE_AUTHENTICATION &&
+  [ -z "${ETCD_ROOT_PASSWORD:-}${ETCD_ROOT_PASSWORD_FILE:-}" ]; then
+  refuse "ALLOW_NONE_AUTHENTICATION forbids a member without a password. Set ETCD_ROOT_PASSWORD."
 fi
+
 if [ -z "${ETCD_CONFIG_FILE:-}" ]; then
+  file=/opt/bitnami/etcd/conf/etcd.yaml
+  [ ! -e $file ] || refuse "$file would be ignored. Set ETCD_CONFIG_FILE to it."
   # Where Bitnami's image has its volume, if there is one.
   data=/var/lib/etcd
   [ ! -d /bitnami/etcd ] || data=/bitnami/etcd/data

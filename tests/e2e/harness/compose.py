@@ -60,12 +60,13 @@ class Compose:
     def build(self):
         image.build(self.project)
 
-    def compose(self, *arguments):
+    def compose(self, *arguments, **variables):
         file = str(image.ROOT / "docker" / "compose.yaml")
-        return run(*image.compose_command(), "--file", file, *arguments, env=self._environment)
+        return run(*image.compose_command(), "--file", file, *arguments,
+                   env={**self._environment, **variables})
 
-    def up(self):
-        self.compose("up", "--detach", "--no-build")
+    def up(self, **variables):
+        self.compose("up", "--detach", "--no-build", **variables)
 
     def halt(self):
         """Stops the containers in order, as SIGTERM does."""

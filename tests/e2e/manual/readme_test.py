@@ -8,7 +8,8 @@ from manual import machine, page, reader
 
 class ReadmeTest(reader.PageTest):
     page = "README.md"
-    not_run = {"make test": "it runs this test", "make compose": "compose_test starts that file"}
+    not_run = {"make test": "it runs this test", "make compose": "compose_test starts that file",
+               "docker ": "compose_test runs it", "etcdctl member list": "compose_test runs it"}
 
     def test_one_member(self):
         m = self.clone()
@@ -20,7 +21,7 @@ class ReadmeTest(reader.PageTest):
                       and "PUT\ngreeting\nagain\n" in seen.read_text())
 
     def test_a_cluster(self):
-        cluster, _, _, *session = self.below("A cluster")
+        cluster, _, _, *session = self.below("A cluster")[:5]
         self.follow([cluster, *session], self.clone())
         compose = page.read("docker/compose.yaml")
         for number, port in enumerate(re.findall(r":(\d+)", session[0].text), 1):

@@ -2,10 +2,14 @@
 """The image and the compose file: a cluster in containers whose members are killed, cut off the
 network and returned. Nothing acknowledged is lost, and no linearizable read is stale."""
 
+import json
 import os
+import re
+import shlex
 import shutil
 import subprocess
 import sys
+import tempfile
 import threading
 
 import grpc
@@ -14,6 +18,7 @@ import case
 import compose
 import image
 import member
+from manual import page
 
 # A member that is cut off answers an error or nothing; both within this time.
 _CUT_OFF_SECONDS = 3
@@ -55,6 +60,18 @@ class ComposeTest(case.ClusterTest):
         cls.cluster = compose.Compose()
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.build()
+        # The volumes are those of a cluster that was founded without `auto`.
+        old = {"environment": {"ETCD_INITIAL_CLUSTER_STATE": "new"}}
+        with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
+            json.dump({"services": {f"etcdd{number}": old for number in (1, 2, 3)}}, file)
+            file.flush()
+            cls.cluster.compose("--file", file.name, "up", "--detach", "--no-build")
+        test = cls()
+        try:
+            test.setUp()
+            test.clients[test.members[0]].put(b"founded", b"without auto")
+        finally:
+            test.doCleanups()
         cls.cluster.up()
 
     def setUp(self):
@@ -151,6 +168,62 @@ class ComposeTest(case.ClusterTest):
             victim.start()
             self.more_answers(writers, self.members)
             self.assert_nothing_lost(writers)
+
+    def follow(self, commands):
+        """Types commands of the manual, with this project's names and ports."""
+        endpoints = ",".join(m.endpoint for m in self.members)
+        for command in commands:
+            text = re.sub(r"\betcdd(?=\d|_data)", self.cluster.project, command.text)
+            words = shlex.split(text, comments=True)
+            if words == ["make", "compose"]:  # it would compile the image
+                self.cluster.up()
+            elif words[0] == "etcdctl":
+                self.until(text, lambda command=command, words=words: not command.fault(
+                    0, subprocess.run([*words, f"--endpoints={endpoints}"], capture_output=True,
+                                      text=True, check=False).stdout))
+            elif "compose" in words:
+                at = words.index("docker")
+                self.cluster.compose(*words[at + 2:], **dict(w.split("=") for w in words[:at]))
+            else:
+                image.run(*words)
+
+    def member_id(self, m):
+        return self.until("a status", self.clients[m].status).header.member_id
+
+    def test_deleted_member_returns_as_the_readme_says(self):
+        *_, remove, remove_volume, start, look = (
+            each for each in page.parse(page.read("README.md")) if each.heading == "A cluster")
+        deleted = self.members[1]
+        former = self.member_id(deleted)
+        writers = self.writers()
+        self.more_answers(writers, self.members)
+        self.follow([remove, remove_volume, start])
+        # Until then the list shows the former member, in the same words.
+        self.until("a new id", lambda: self.member_id(deleted) != former)
+        self.follow([look])
+        self.more_answers(writers, self.members)
+        self.assert_nothing_lost(writers)
+        self.assertEqual(self.clients[deleted].value(b"founded"), b"without auto")
+
+    def test_lost_volumes_wait_for_a_restore(self):
+        *lose, restore = (each for each in page.parse(page.read("docker/README.md"))
+                          if each.heading == "Lose volumes")
+        revision = self.clients[self.members[0]].put(b"archived", b"v").header.revision
+        self.until("the archive has it", lambda: any(
+            int(end) >= revision for end in re.findall(r"to revision (\d+)", image.run(
+                "docker", "exec", self.members[0].container, "etcddutl", "backup", "list",
+                "file:///var/backups/etcd"))))
+        self.follow(lose)
+        self.cluster.up()
+        for m in self.members:
+            self.until("doctor says why it waits", lambda m=m: m.execute(
+                "sh", "-c", "etcddutl doctor 2>&1 | grep -q restore-if-empty") == 0)
+            self.assertNotEqual(m.execute("etcdd-ready"), 0)
+        self.follow([restore])
+        self.addCleanup(self.cluster.up)  # without the variable
+        self.all_serve()
+        for m in self.members:
+            self.assertEqual(self.clients[m].value(b"archived"), b"v")
 
     def test_follower_cut_off_and_returned(self):
         writers = self.writers()

@@ -68,10 +68,53 @@ class ImageTest(backup_case.BackupTest):
         saved = "etcdctl snapshot save /tmp/b >/dev/null 2>&1 && etcdutl snapshot status /tmp/b"
         self.assertIn(", 3, 1, ", self.in_container(name, "sh", "-c", saved))
 
-    def test_password_that_would_not_count_is_refused(self):
-        for variable in "ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE":
-            with self.assertRaisesRegex(AssertionError, "does not set ETCD_ROOT_PASSWORD"):
-                image.run("docker", "run", "--rm", "--env", f"{variable}=x", self.name)
+    def assert_start_refused(self, text, *options):
+        name = self.container(options=options)
+        self.assertNotEqual(image.run("docker", "wait", name, timeout=member.PATIENCE_SECONDS), "0")
+        self.assertIn(text, image.run("sh", "-c", f"docker logs {name} 2>&1"))
+
+    def test_bitnami_s_settings_that_would_not_count_are_refused(self):
+        for setting in ("ETCD_START_FROM_SNAPSHOT=yes", "ETCD_DISASTER_RECOVERY=True",
+                        "ETCD_ON_K8S=1", "ETCD_CFG_CLIENT_CERT_AUTH=true", "ETCD_CONF_FILE=/c",
+                        "ETCD_CLIENT_CERT_AUTH_FILE=/c", "ALLOW_NONE_AUTHENTICATION=no",
+                        "ETCD_ROOT_PASSWORD_FILE=/dev/null", "ETCD_ROOT_PASSWORD_FILE=/missing"):
+            self.assert_start_refused(setting.split("=")[0], "--env", setting)
+        self.assert_start_refused("etcd.yaml", "--volume=/opt/bitnami/etcd/conf/etcd.yaml")
+
+    def assert_needs_password(self, name):
+        self.put_and_get(name, "--user=root:secret")
+        with self.assertRaisesRegex(AssertionError, "user name is empty"):
+            self.in_container(name, "etcdctl", "get", "k")
+
+    def test_compose_file_for_bitnami_with_passwords(self):
+        """One member alone with a file, and three with the variable and harmless defaults."""
+        project = "etcdd-test-" + uuid.uuid4().hex[:8]
+        three = ["etcd1", "etcd2", "etcd3"]
+        with open(self.path("password"), "w", encoding="ascii") as file:
+            file.write("secret\n")
+        services = {"alone": {
+            "image": self.name, "environment": ["ETCD_ROOT_PASSWORD_FILE=/run/password"],
+            "volumes": ["alone:/bitnami/etcd", f"{self.path('password')}:/run/password:ro"]}}
+        for name in three:
+            services[name] = {"image": self.name, "volumes": [f"{name}:/bitnami/etcd"]}
+            services[name]["environment"] = [
+                "ETCD_ROOT_PASSWORD=secret", "ALLOW_NONE_AUTHENTICATION=no", "BITNAMI_DEBUG=true",
+                "ETCD_ON_K8S=no", "ETCD_START_FROM_SNAPSHOT=no", "ETCD_SNAPSHOTS_DIR=/snapshots",
+                f"ETCD_NAME={name}", f"ETCD_INITIAL_ADVERTISE_PEER_URLS=http://{name}:2380",
+                "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380", "ETCD_INITIAL_CLUSTER_STATE=new",
+                f"ETCD_ADVERTISE_CLIENT_URLS=http://{name}:2379", "ETCD_INITIAL_CLUSTER_TOKEN=t",
+                "ETCD_INITIAL_CLUSTER=" + ",".join(f"{n}=http://{n}:2380" for n in three)]
+        with open(self.path("compose.yaml"), "w", encoding="ascii") as file:
+            json.dump({"services": services, "volumes": {name: {} for name in services}}, file)
+        compose = [*image.compose_command(), "--project-name", project, "--file", file.name]
+        try:
+            image.run(*compose, "up", "--detach")
+            for name in image.run(*compose, "ps", "--quiet").split():
+                self.await_healthy(name)
+                self.assert_needs_password(name)
+                self.assertEqual(self.in_container(name, "ls", "/bitnami/etcd/data"), "member")
+        finally:
+            image.run(*compose, "down", "--volumes", "--timeout", "0")
 
     def test_other_users_and_root_without_capabilities(self):
         for name in [self.container(options=[option])

@@ -17,7 +17,6 @@ etcdd_library(
     watch_load.cc
   HEADERS
     client.h
-    fields.h
     histogram.h
     journal.h
     keepalive_load.h

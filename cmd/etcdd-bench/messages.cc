@@ -4,12 +4,33 @@
 #include <cstring>
 #include <utility>
 
-#include "cmd/etcdd-bench/fields.h"
 #include "proto/rpc.pb.h"
 #include "server/base/check.h"
+#include "server/base/strict_fields.h"
 
 namespace etcdd::bench {
 namespace {
+
+using base::Field;
+
+// The content of the first occurrence of length-delimited field `number`; nullopt when absent.
+std::optional<std::string_view> FindContent(std::string_view message, uint64_t number) {
+  while (const auto field = base::TakeField(&message)) {
+    if (field->number == number) return field->content;
+  }
+  return std::nullopt;
+}
+
+// Calls `visit` with each field. False when the message is malformed.
+template <typename Visit>
+bool VisitFields(std::string_view message, Visit visit) {
+  while (!message.empty()) {
+    const auto field = base::TakeField(&message);
+    if (!field.has_value()) return false;
+    visit(*field);
+  }
+  return true;
+}
 
 bool ParseEvent(std::string_view event, WatchEvent* out) {
   const auto kv = FindContent(event, 2);

@@ -109,11 +109,7 @@ class HistoryCheckerTest : public ::testing::Test {
     store_.events.clear();
   }
 
-  TxnResponse Apply(const std::vector<Write>& writes) {
-    std::string request;
-    AppendTxn(Pods(), writes, &request);
-    return store_.Txn(request);
-  }
+  TxnResponse Apply(const std::vector<Write>& writes) { return store_.Txn(Pods().TxnOf(writes)); }
   Write Begin() { return checker_.Begin(Pods().WriteAt(begun_++)); }
   absl::Status Reply(const Write& write, const TxnResponse& reply, bool repeated = false) {
     return checker_.OnReply(write, repeated, reply.SerializeAsString());
@@ -125,7 +121,7 @@ class HistoryCheckerTest : public ::testing::Test {
     }
   }
   absl::Status Tell(size_t watcher, const mvccpb::Event& event) {
-    return checker_.OnEvent(watcher, event.SerializeAsString()).status();
+    return checker_.OnEvent(watcher, event).status();
   }
   absl::Status Tell(size_t watcher, size_t event) { return Tell(watcher, store_.events[event]); }
   void TellAll(size_t watcher) {
@@ -212,8 +208,7 @@ TEST_F(HistoryCheckerTest, CatchesEachWrongPartOfAnEvent) {
     HistoryChecker checker = checker_;
     mvccpb::Event update = store_.events[1];
     lie(update);
-    EXPECT_THAT(checker.OnEvent(0, update.SerializeAsString()).status(), IsWrong(""))
-        << &lie - lies;
+    EXPECT_THAT(checker.OnEvent(0, update).status(), IsWrong("")) << &lie - lies;
   }
   EXPECT_TRUE(Tell(0, 1).ok());
 }

@@ -11,7 +11,6 @@ etcdd_library(
     resource.cc
     run.cc
     timeline.cc
-    wire.cc
   HEADERS
     api_server.h
     compactor.h
@@ -23,5 +22,4 @@ etcdd_library(
     resource.h
     run.h
     timeline.h
-    wire.h
   DEPENDS etcdd_bench_client)

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/etcdd-bench/fields.h"
+#include "proto/parse.h"
 #include "proto/rpc.pb.h"
 #include "server/base/status_macros.h"
 
@@ -85,22 +85,19 @@ void ApiServer::Storage::OnEnd(net::RequestEnd end) {
 }
 
 absl::Status ApiServer::OnWatchReply(Storage* storage, std::string_view message) {
-  using Reply = etcdserverpb::WatchResponse;
   const uint64_t run_ns = RunTime();
-  while (!message.empty()) {
-    const std::optional<Field> field = TakeField(&message);
-    if (!field.has_value()) return absl::DataLossError("a watch's reply is malformed");
-    if (field->number == Reply::kCreatedFieldNumber) storage->watching = true;
-    if (field->number == Reply::kCanceledFieldNumber) {
-      const std::string what =
-          absl::StrCat("the watch of ", std::string(storage->checker->resource().prefix()));
-      return storage->checker->ResumeRevision(number_) <= parts_.compactor->revision()
-                 ? absl::DeadlineExceededError(what + " fell behind a compaction")
-                 : absl::DataLossError(what + " was canceled");
-    }
-    if (field->number != Reply::kEventsFieldNumber) continue;
-    ETCDD_ASSIGN_OR_RETURN(const uint64_t planned_ns,
-                           storage->checker->OnEvent(number_, field->content));
+  etcdserverpb::WatchResponse reply;
+  if (!proto::Parse(message, &reply)) return absl::DataLossError("a watch's reply is malformed");
+  if (reply.created()) storage->watching = true;
+  if (reply.canceled()) {
+    const std::string what =
+        absl::StrCat("the watch of ", std::string(storage->checker->resource().prefix()));
+    return storage->checker->ResumeRevision(number_) <= parts_.compactor->revision()
+               ? absl::DeadlineExceededError(what + " fell behind a compaction")
+               : absl::DataLossError(what + " was canceled");
+  }
+  for (const mvccpb::Event& event : reply.events()) {
+    ETCDD_ASSIGN_OR_RETURN(const uint64_t planned_ns, storage->checker->OnEvent(number_, event));
     parts_.timeline->Record(Timeline::kEvent, planned_ns, run_ns);
   }
   return absl::OkStatus();
@@ -113,9 +110,7 @@ void ApiServer::SendWrites(Storage* storage, uint64_t run_ns) {
     const PlannedWrite planned = resource.WriteAt(storage->next_write);
     if (planned.time_ns > run_ns || checker->IsBusy(planned.slot)) return;
     const Write write = checker->Begin(planned);
-    request_.clear();
-    AppendTxn(resource, {&write, 1}, &request_);
-    storage->connection.Ask(kMethodTxn, request_,
+    storage->connection.Ask(kMethodTxn, resource.TxnOf({&write, 1}),
                             [this, checker, write, planned](const Connection::Answer& answer) {
                               ETCDD_RETURN_IF_ERROR(answer.status);
                               parts_.timeline->Record(Timeline::kWrite, planned.time_ns, RunTime());

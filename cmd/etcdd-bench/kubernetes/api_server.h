@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
-#include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
@@ -68,7 +67,6 @@ class ApiServer {
   const Parts parts_;
   std::deque<Storage> storages_;
   uint64_t began_ns_ = UINT64_MAX;
-  std::string request_;  // scratch
 
   uint64_t page_interval_ns_ = 0;
   uint64_t planned_pages_ = 0;

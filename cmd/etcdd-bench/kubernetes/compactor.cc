@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "cmd/etcdd-bench/kubernetes/wire.h"
+#include "proto/parse.h"
 #include "proto/rpc.pb.h"
 #include "server/base/status_macros.h"
 
@@ -41,12 +41,12 @@ void Compactor::NoteRevision() {
   txn.add_failure()->mutable_request_range()->set_key(kCompactKey);
   connection_.Ask(kMethodTxn, txn.SerializeAsString(), [this](const Connection::Answer& answer) {
     ETCDD_RETURN_IF_ERROR(answer.status);
-    const std::optional<TxnReply> reply = ParseTxnReply(answer.message);
-    if (!reply.has_value() || !(reply->succeeded || answer.repeated) ||
-        reply->revision <= noted_revision_) {
+    etcdserverpb::TxnResponse reply;
+    if (!proto::Parse(answer.message, &reply) || !(reply.succeeded() || answer.repeated) ||
+        reply.header().revision() <= noted_revision_) {
       return absl::DataLossError("the Txn before a compaction has a wrong reply");
     }
-    noted_revision_ = reply->revision;
+    noted_revision_ = reply.header().revision();
     return FinishStep();
   });
 }

@@ -4,15 +4,17 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "proto/parse.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::bench::kubernetes {
 
-bool IsObject(const Resource& resource, uint32_t slot, const Object& object, const KeyValue& kv) {
-  return resource.SlotOf(kv.key) == slot && kv.create_revision == object.create_revision &&
-         kv.mod_revision == object.mod_revision && kv.version == object.version &&
-         kv.lease == resource.LeaseOf(slot) && resource.IsValue(slot, object.serial, kv.value);
+bool IsObject(const Resource& resource, uint32_t slot, const Object& object,
+              const mvccpb::KeyValue& kv) {
+  return resource.SlotOf(kv.key()) == slot && kv.create_revision() == object.create_revision &&
+         kv.mod_revision() == object.mod_revision && kv.version() == object.version &&
+         kv.lease() == resource.LeaseOf(slot) && resource.IsValue(slot, object.serial, kv.value());
 }
 
 HistoryChecker::HistoryChecker(const Resource* resource, int64_t* store_revision)
@@ -67,12 +69,11 @@ absl::Status HistoryChecker::OnReply(const Write& write, bool repeated, std::str
   return absl::OkStatus();
 }
 
-absl::StatusOr<uint64_t> HistoryChecker::OnEvent(size_t watcher, std::string_view message) {
-  const std::optional<Event> event = ParseEvent(message);
-  if (!event.has_value()) return absl::DataLossError("an event is malformed");
-  if (cursors_[watcher] == history_.size()) ETCDD_RETURN_IF_ERROR(AddToHistory(*event));
+absl::StatusOr<uint64_t> HistoryChecker::OnEvent(size_t watcher, const mvccpb::Event& event) {
+  if (!event.has_kv()) return absl::DataLossError("an event is malformed");
+  if (cursors_[watcher] == history_.size()) ETCDD_RETURN_IF_ERROR(AddToHistory(event));
   const Change& change = history_[cursors_[watcher]++];
-  ETCDD_RETURN_IF_ERROR(Compare(change, *event));
+  ETCDD_RETURN_IF_ERROR(Compare(change, event));
   const uint64_t planned_ns = change.planned_ns;
   if (*std::min_element(cursors_.begin(), cursors_.end()) > 0) {
     history_.pop_front();
@@ -101,32 +102,35 @@ uint64_t HistoryChecker::OldestOpenTime() const {
 absl::StatusOr<int64_t> HistoryChecker::RevisionOf(std::span<const Write> writes, bool repeated,
                                                    std::string_view message) {
   const Write& write = writes.front();
-  const std::optional<TxnReply> reply = ParseTxnReply(message);
-  if (!reply.has_value()) return Wrong(write.slot, 0, "the reply is malformed");
-  const auto wrong = [&](std::string_view what) {
-    return Wrong(write.slot, reply->revision, what);
+  etcdserverpb::TxnResponse reply;
+  if (!proto::Parse(message, &reply) || !reply.has_header()) {
+    return Wrong(write.slot, 0, "the reply is malformed");
+  }
+  const int64_t revision = reply.header().revision();
+  const auto wrong = [&](std::string_view what) { return Wrong(write.slot, revision, what); };
+  *store_revision_ = std::max(*store_revision_, revision);
+  const auto fits = [&](const etcdserverpb::ResponseOp& op) {
+    if (!reply.succeeded()) return op.has_response_range();
+    return write.remove ? op.response_delete_range().deleted() == 1 : op.has_response_put();
   };
-  *store_revision_ = std::max(*store_revision_, reply->revision);
-  const size_t written = reply->succeeded ? writes.size() : 0;
-  if (reply->puts != (write.remove ? 0 : written) ||
-      reply->removed_keys != (write.remove ? written : 0) ||
-      reply->gets != (reply->succeeded ? 0 : 1)) {
+  if (reply.responses_size() != (reply.succeeded() ? std::ssize(writes) : 1) ||
+      !std::all_of(reply.responses().begin(), reply.responses().end(), fits)) {
     return wrong("the reply does not fit the request");
   }
-  if (reply->succeeded) return reply->revision;
+  if (reply.succeeded()) return revision;
   if (!repeated) return wrong("the compare failed, though nobody else writes this key");
-  if (write.remove && !reply->found.has_value()) return 0;
-  if (write.remove || !reply->found.has_value() ||
-      resource_->SlotOf(reply->found->key) != write.slot ||
-      !resource_->IsValue(write.slot, write.serial, reply->found->value)) {
+  const auto& found = reply.responses(0).response_range().kvs();
+  if (write.remove && found.empty()) return 0;
+  if (write.remove || found.empty() || resource_->SlotOf(found[0].key()) != write.slot ||
+      !resource_->IsValue(write.slot, write.serial, found[0].value())) {
     return wrong("the key is neither as before the write nor as after it");
   }
-  return reply->found->mod_revision;
+  return found[0].mod_revision();
 }
 
-absl::Status HistoryChecker::AddToHistory(const Event& event) {
-  const int64_t revision = event.kv.mod_revision;
-  const std::optional<uint32_t> slot = resource_->SlotOf(event.kv.key);
+absl::Status HistoryChecker::AddToHistory(const mvccpb::Event& event) {
+  const int64_t revision = event.kv().mod_revision();
+  const std::optional<uint32_t> slot = resource_->SlotOf(event.kv().key());
   if (!slot.has_value()) return absl::DataLossError("an event has an unknown key");
   if (revision <= complete_revision_) {
     return Wrong(*slot, revision, "the event came twice or out of order");
@@ -163,22 +167,22 @@ absl::Status HistoryChecker::AddToHistory(const Event& event) {
   return absl::OkStatus();
 }
 
-absl::Status HistoryChecker::Compare(const Change& change, const Event& event) const {
+absl::Status HistoryChecker::Compare(const Change& change, const mvccpb::Event& event) const {
   const auto wrong = [&](std::string_view what) {
     return Wrong(change.slot, change.after.mod_revision, what);
   };
-  if (event.kv.mod_revision != change.after.mod_revision) {
-    return wrong(absl::StrCat("another watch has revision ", event.kv.mod_revision, " here"));
+  const mvccpb::KeyValue& kv = event.kv();
+  if (kv.mod_revision() != change.after.mod_revision) {
+    return wrong(absl::StrCat("another watch has revision ", kv.mod_revision(), " here"));
   }
+  const bool removed = event.type() != mvccpb::Event::PUT;
   const bool right =
       change.after.exists()
-          ? !event.removed && IsObject(*resource_, change.slot, change.after, event.kv)
-          : event.removed && resource_->SlotOf(event.kv.key) == change.slot &&
-                event.kv.value.empty();
+          ? !removed && IsObject(*resource_, change.slot, change.after, kv)
+          : removed && resource_->SlotOf(kv.key()) == change.slot && kv.value().empty();
   if (!right) return wrong("the event is not what was written");
-  if (event.previous.has_value() != change.before.exists() ||
-      (event.previous.has_value() &&
-       !IsObject(*resource_, change.slot, change.before, *event.previous))) {
+  if (event.has_prev_kv() != change.before.exists() ||
+      (event.has_prev_kv() && !IsObject(*resource_, change.slot, change.before, event.prev_kv()))) {
     return wrong("the event has a wrong previous value");
   }
   return absl::OkStatus();

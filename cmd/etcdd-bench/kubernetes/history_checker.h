@@ -17,7 +17,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/etcdd-bench/kubernetes/plan.h"
 #include "cmd/etcdd-bench/kubernetes/resource.h"
-#include "cmd/etcdd-bench/kubernetes/wire.h"
+#include "proto/rpc.pb.h"
 
 namespace etcdd::bench::kubernetes {
 
@@ -32,7 +32,8 @@ struct Object {
 };
 
 // Whether `kv` matches this object in every field and byte.
-bool IsObject(const Resource& resource, uint32_t slot, const Object& object, const KeyValue& kv);
+bool IsObject(const Resource& resource, uint32_t slot, const Object& object,
+              const mvccpb::KeyValue& kv);
 
 class HistoryChecker {
  public:
@@ -52,7 +53,7 @@ class HistoryChecker {
   Write Begin(const PlannedWrite& planned);
   absl::Status OnReply(const Write& write, bool repeated, std::string_view message);
   // Returns the planned time of the event's write.
-  absl::StatusOr<uint64_t> OnEvent(size_t watcher, std::string_view message);
+  absl::StatusOr<uint64_t> OnEvent(size_t watcher, const mvccpb::Event& event);
 
   // The newest revision up to which the history is complete, and the slots at that revision.
   int64_t CompleteRevision();
@@ -89,8 +90,8 @@ class HistoryChecker {
   // The revision at which the writes took effect; 0 for a deletion that an earlier copy made.
   absl::StatusOr<int64_t> RevisionOf(std::span<const Write> writes, bool repeated,
                                      std::string_view message);
-  absl::Status AddToHistory(const Event& event);
-  absl::Status Compare(const Change& change, const Event& event) const;
+  absl::Status AddToHistory(const mvccpb::Event& event);
+  absl::Status Compare(const Change& change, const mvccpb::Event& event) const;
   absl::Status Wrong(uint32_t slot, int64_t revision, std::string_view what) const;
 
   const Resource* const resource_;

@@ -4,8 +4,7 @@
 #include <functional>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/etcdd-bench/fields.h"
-#include "cmd/etcdd-bench/messages.h"
+#include "proto/parse.h"
 #include "proto/rpc.pb.h"
 
 namespace etcdd::bench::kubernetes {
@@ -32,41 +31,34 @@ std::string Listing::NextRequest() const {
 }
 
 absl::Status Listing::OnPage(std::string_view message) {
-  using Reply = etcdserverpb::RangeResponse;
   const uint64_t remaining_before = remaining_;
   const uint32_t first_slot = next_slot_;
-  bool objects_right = true;
-  bool more = false;
-  uint64_t count = 0;
-  const bool whole = VisitFields(message, [&](const Field& field) {
-    if (field.number == Reply::kKvsFieldNumber) {
-      objects_right = objects_right && TakeObject(field.content);
-    }
-    if (field.number == Reply::kMoreFieldNumber) more = field.varint != 0;
-    if (field.number == Reply::kCountFieldNumber) count = field.varint;
-  });
   const auto wrong = [&](const char* what) {
     return absl::DataLossError(absl::StrCat("the page of ", std::string(resource_.prefix()),
                                             " from number ", first_slot, " at revision ", revision_,
                                             " ", what));
   };
-  if (!whole) return wrong("is malformed");
-  if (HeaderRevision(message).value_or(0) < revision_) return wrong("has an older header");
-  if (!objects_right) return wrong("has a wrong object, or lacks one");
+  etcdserverpb::RangeResponse page;
+  if (!proto::Parse(message, &page)) return wrong("is malformed");
+  if (page.header().revision() < revision_) return wrong("has an older header");
+  for (const mvccpb::KeyValue& kv : page.kvs()) {
+    if (!TakeObject(kv)) return wrong("has a wrong object, or lacks one");
+  }
   if (remaining_before - remaining_ != std::min<uint64_t>(remaining_before, kPageObjects)) {
     return wrong("has a wrong length");
   }
-  if (count != remaining_before || more == done()) return wrong("is wrong about what follows");
+  if (static_cast<uint64_t>(page.count()) != remaining_before || page.more() == done()) {
+    return wrong("is wrong about what follows");
+  }
   return absl::OkStatus();
 }
 
-bool Listing::TakeObject(std::string_view message) {
-  const std::optional<KeyValue> kv = ParseKeyValue(message);
-  if (!kv.has_value() || done()) return false;
+bool Listing::TakeObject(const mvccpb::KeyValue& kv) {
+  if (done()) return false;
   while (!objects_[next_slot_].exists()) ++next_slot_;
   const uint32_t slot = next_slot_++;
   --remaining_;
-  return IsObject(resource_, slot, objects_[slot], *kv);
+  return IsObject(resource_, slot, objects_[slot], kv);
 }
 
 }  // namespace etcdd::bench::kubernetes

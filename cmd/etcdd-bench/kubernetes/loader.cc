@@ -62,15 +62,13 @@ class Loader {
   absl::Status PutObjects(HistoryChecker* checker) {
     const Resource& resource = checker->resource();
     const size_t puts = std::min(kPutsPerTxnMax, kValueBytesPerTxnMax / resource.value_bytes());
-    std::string request;
     for (uint32_t slot = 0; slot < resource.slots();) {
       std::vector<Write> writes;
       for (; slot < resource.slots() && writes.size() < puts; ++slot) {
         if (resource.IsLoaded(slot)) writes.push_back({.slot = slot});
       }
       if (writes.empty()) break;
-      request.clear();
-      AppendTxn(resource, writes, &request);
+      const std::string request = resource.TxnOf(writes);
       ETCDD_RETURN_IF_ERROR(
           Send(kMethodTxn, request, [checker, writes](const Connection::Answer& answer) {
             if (!answer.status.ok()) return answer.status;

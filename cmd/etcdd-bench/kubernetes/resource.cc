@@ -4,6 +4,8 @@
 #include <cmath>
 #include <numeric>
 
+#include "proto/rpc.pb.h"
+
 namespace etcdd::bench::kubernetes {
 namespace {
 
@@ -110,6 +112,26 @@ int64_t Resource::leases() const {
 
 int64_t Resource::LeaseOf(uint32_t slot) const {
   return objects_per_lease_ == 0 ? 0 : positions_[slot] / objects_per_lease_ + 1;
+}
+
+std::string Resource::TxnOf(std::span<const Write> writes) const {
+  etcdserverpb::TxnRequest txn;
+  etcdserverpb::Compare& compare = *txn.add_compare();
+  compare.set_target(etcdserverpb::Compare::MOD);
+  compare.set_mod_revision(writes.front().mod_revision);
+  AppendKey(writes.front().slot, compare.mutable_key());
+  for (const Write& write : writes) {
+    if (write.remove) {
+      AppendKey(write.slot, txn.add_success()->mutable_request_delete_range()->mutable_key());
+      continue;
+    }
+    etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
+    AppendKey(write.slot, put.mutable_key());
+    AppendValue(write.slot, write.serial, put.mutable_value());
+    put.set_lease(LeaseOf(write.slot));
+  }
+  txn.add_failure()->mutable_request_range()->set_key(compare.key());
+  return txn.SerializeAsString();
 }
 
 }  // namespace etcdd::bench::kubernetes

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,6 +24,13 @@ struct PlannedWrite {
   uint32_t slot = 0;
   bool remove = false;
   uint64_t time_ns = 0;  // from the beginning of the run
+};
+
+struct Write {
+  uint32_t slot = 0;
+  uint32_t serial = 0;
+  int64_t mod_revision = 0;  // 0: the object is new
+  bool remove = false;
 };
 
 class Resource {
@@ -51,6 +59,10 @@ class Resource {
   // Leases have the ids 1 to leases(); 0 is none.
   int64_t leases() const;
   int64_t LeaseOf(uint32_t slot) const;
+
+  // A TxnRequest as kube-apiserver sends it: if the mod revision is as expected then write, else
+  // get. Several writes make one Txn, which compares and gets the key of the first.
+  std::string TxnOf(std::span<const Write> writes) const;
 
  private:
   struct Shape {

@@ -79,11 +79,11 @@ absl::StatusOr<std::unique_ptr<Journal>> OpenJournal(const Options& options) {
 }
 
 absl::StatusOr<Report> RunUnaryOp(const Options& options) {
-  ETCDD_ASSIGN_OR_RETURN(const auto source, NewOpSource(options));
+  ETCDD_ASSIGN_OR_RETURN(RequestSource source, NewOpSource(options));
   ETCDD_ASSIGN_OR_RETURN(const auto client, Client::New(options));
   Meter meter(options.server_pid);
   ETCDD_ASSIGN_OR_RETURN(const auto journal, OpenJournal(options));
-  UnaryLoad load(client.get(), source.get(), &meter, journal.get());
+  UnaryLoad load(client.get(), &source, &meter, journal.get());
   ETCDD_RETURN_IF_ERROR(load.Begin(options));
   ETCDD_RETURN_IF_ERROR(RunMeasured(*client, options, &meter, NothingToDo, Never, NothingToDo));
   load.Stop();
@@ -199,11 +199,11 @@ absl::StatusOr<Report> RunOp(const Options& options) {
 
 absl::StatusOr<Report> RunFill(const Options& options) {
   ETCDD_RETURN_IF_ERROR(CheckOptions(options));
-  const auto source = NewFillSource(options);
+  RequestSource source = NewFillSource(options);
   ETCDD_ASSIGN_OR_RETURN(const auto journal, OpenJournal(options));
   ETCDD_ASSIGN_OR_RETURN(const auto client, Client::New(options));
   Meter meter(options.server_pid);
-  UnaryLoad load(client.get(), source.get(), &meter, journal.get());
+  UnaryLoad load(client.get(), &source, &meter, journal.get());
   meter.Begin(MonotonicNow());
   ETCDD_RETURN_IF_ERROR(load.Begin(options));
   ETCDD_RETURN_IF_ERROR(client->RunUntil([&] { return load.idle(); }, UINT64_MAX));

@@ -21,7 +21,7 @@ absl::Status UnaryLoad::Begin(const Options& options) {
 
 void UnaryLoad::Issue(Slot* slot, uint64_t now_ns) {
   std::optional<Request> request;
-  if (!stopping_) request = source_->Next();
+  if (!stopping_) request = (*source_)();
   if (!request.has_value()) {
     --busy_;
     return;

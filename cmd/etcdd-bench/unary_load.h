@@ -4,11 +4,11 @@
 // and was found to be right. Slot s uses connection s modulo their number.
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "cmd/etcdd-bench/client.h"
 #include "cmd/etcdd-bench/journal.h"
@@ -27,21 +27,16 @@ struct Request {
   uint64_t put_key = kNoKey;  // number of the key that this puts, for the journal
 };
 
-// Where requests come from.
-class RequestSource {
- public:
-  virtual ~RequestSource() = default;
-  // nullopt: there are no more.
-  virtual std::optional<Request> Next() = 0;
-};
+// Makes the next request; nullopt: there are no more.
+using RequestSource = absl::AnyInvocable<std::optional<Request>()>;
 
 // put, range, range1000, page, count, txn, lease-grant, mixed and echo, with keys uniformly drawn
 // from options.keys by options.seed; delete, each key once; lease. Error for another op or a key
 // space too small for it.
-absl::StatusOr<std::unique_ptr<RequestSource>> NewOpSource(const Options& options);
+absl::StatusOr<RequestSource> NewOpSource(const Options& options);
 // Puts every key options.times times, all of them once before any again, in number order or
 // shuffled.
-std::unique_ptr<RequestSource> NewFillSource(const Options& options);
+RequestSource NewFillSource(const Options& options);
 
 class UnaryLoad {
  public:

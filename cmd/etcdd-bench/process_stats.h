@@ -6,7 +6,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <string_view>
 
 namespace etcdd::bench {
 
@@ -18,11 +17,6 @@ struct ProcessStats {
 
 // nullopt when there is no such process.
 std::optional<ProcessStats> ReadProcessStats(pid_t pid);
-
-// CPU clock ticks (utime + stime) out of the text of /proc/PID/stat; nullopt when malformed.
-std::optional<uint64_t> ParseCpuTicks(std::string_view stat);
-// The number after "name:" in the text of /proc/PID/status; 0 when absent.
-uint64_t ParseStatusKib(std::string_view status, std::string_view name);
 
 // CPU seconds of this process so far.
 double OwnCpuSeconds();

@@ -24,6 +24,7 @@ etcdd_library(
     reply_pieces.cc
     seccomp.cc
     text/json_string.cc
+    text/kernel_files.cc
     text/pem.cc
     text/utf8.cc
     threads/arenas.cc
@@ -67,6 +68,7 @@ etcdd_library(
     strand.h
     strict_fields.h
     text/json_string.h
+    text/kernel_files.h
     text/pem.h
     text/percent.h
     text/utf8.h

@@ -19,33 +19,20 @@
 #include "server/base/log/log_queue.h"
 #include "server/base/metrics.h"
 #include "server/base/seccomp.h"
+#include "server/base/text/kernel_files.h"
 #include "server/os/fresh_reading.h"
 
 namespace etcdd::os {
 namespace {
 
-// Files of /proc have no size: read until they end.
 std::string ReadProc(const std::string& path) {
-  std::string content;
-  const auto files = base::NewPosixFileSystem();
-  auto file = files->Open(path, base::OpenMode::kRead);
-  if (!file.ok()) return content;
-  constexpr size_t kBytesMax = 1 << 20;
-  if (!(*file)->ReadAt(0, kBytesMax, &content).ok()) content.clear();
-  return content;
+  return base::ReadKernelFile(*base::NewPosixFileSystem(), path);
 }
 
-// Field `number` of /proc/self/stat as proc(5) counts them, 0 when unreadable. The second field,
-// the command in parentheses, may hold blanks, so counting starts behind it.
+// Field `number` of /proc/self/stat; 0 when unreadable.
 double StatField(size_t number) {
-  const std::string stat = ReadProc("/proc/self/stat");
-  const size_t command_end = stat.rfind(')');
-  if (command_end == std::string::npos) return 0;
-  const std::vector<std::string> fields =
-      absl::StrSplit(stat.substr(command_end + 1), ' ', absl::SkipEmpty());
   double value = 0;
-  if (number < 3 || number - 3 >= fields.size()) return 0;
-  return absl::SimpleAtod(fields[number - 3], &value) ? value : 0;
+  return absl::SimpleAtod(base::StatField(ReadProc("/proc/self/stat"), number), &value) ? value : 0;
 }
 
 double TicksPerSecond() { return static_cast<double>(sysconf(_SC_CLK_TCK)); }
@@ -60,15 +47,8 @@ double CpuSeconds() {
 }
 
 double StartTimeSeconds() {
-  for (const absl::string_view line : absl::StrSplit(ReadProc("/proc/stat"), '\n')) {
-    constexpr absl::string_view kBootTime = "btime ";
-    double boot = 0;
-    if (line.substr(0, kBootTime.size()) == kBootTime &&
-        absl::SimpleAtod(line.substr(kBootTime.size()), &boot)) {
-      return boot + StatField(22) / TicksPerSecond();
-    }
-  }
-  return 0;
+  const uint64_t boot = base::NumberBehind("btime", ReadProc("/proc/stat"));
+  return boot == 0 ? 0 : static_cast<double>(boot) + StatField(22) / TicksPerSecond();
 }
 
 double OpenFiles() {

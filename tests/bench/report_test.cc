@@ -6,22 +6,23 @@
 #include "cmd/etcdd-bench/options.h"
 #include "cmd/etcdd-bench/process_stats.h"
 #include "cmd/etcdd-bench/run.h"
+#include "server/base/text/kernel_files.h"
 
 namespace etcdd::bench {
 namespace {
 
-TEST(ProcessStats, CpuTicksAreFields14And15WhateverTheName) {
-  EXPECT_EQ(ParseCpuTicks("12 (etcd) S 1 2 3 4 5 6 7 8 9 10 700 33 0 0 20"), 733u);
-  EXPECT_EQ(ParseCpuTicks("12 (a) b) S 1 2 3 4 5 6 7 8 9 10 1 2 0 0 20"), 3u);
-  EXPECT_EQ(ParseCpuTicks("12 (etcd) S 1 2 3"), std::nullopt);
-  EXPECT_EQ(ParseCpuTicks(""), std::nullopt);
+TEST(ProcessStats, FieldsAreCountedWhateverTheName) {
+  EXPECT_EQ(base::StatField("12 (etcd) S 1 2 3 4 5 6 7 8 9 10 700 33 0 0 20", 14), "700");
+  EXPECT_EQ(base::StatField("12 (a) b) S 1 2 3 4 5 6 7 8 9 10 1 2 0 0 20", 15), "2");
+  EXPECT_EQ(base::StatField("12 (etcd) S 1 2 3", 14), "");
+  EXPECT_EQ(base::StatField("", 3), "");
 }
 
 TEST(ProcessStats, StatusLinesAreFoundByWholeName) {
-  const std::string_view status = "VmRSSx:\t 9 kB\nVmRSS:\t    1234 kB\nRssAnon:\t  1000 kB\n";
-  EXPECT_EQ(ParseStatusKib(status, "VmRSS"), 1234u);
-  EXPECT_EQ(ParseStatusKib(status, "RssAnon"), 1000u);
-  EXPECT_EQ(ParseStatusKib(status, "RssFile"), 0u);
+  const std::string status = "VmRSSx:\t 9 kB\nVmRSS:\t    1234 kB\nRssAnon:\t  1000 kB\n";
+  EXPECT_EQ(base::NumberBehind("VmRSS:", status), 1234u);
+  EXPECT_EQ(base::NumberBehind("RssAnon:", status), 1000u);
+  EXPECT_EQ(base::NumberBehind("RssFile:", status), 0u);
 }
 
 TEST(ProcessStats, ThisProcessRunsAndUsesMemory) {

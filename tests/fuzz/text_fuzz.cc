@@ -6,7 +6,6 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "cmd/etcdd-bench/process_stats.h"
 #include "cmd/etcdd-bench/values.h"
 #include "cmd/etcdd/flag_values.h"
 #include "server/auth/token_options.h"
@@ -14,6 +13,7 @@
 #include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/base/text/json_string.h"
+#include "server/base/text/kernel_files.h"
 #include "server/base/text/utf8.h"
 #include "server/config/config.h"
 #include "server/config/url.h"
@@ -103,8 +103,8 @@ bool FuzzValues(std::string_view input) {
   auth::ParseTokenOptions(input).IgnoreError();
   cmd::ParseFeatureGates(input).IgnoreError();
   bench::ParseValueSizes(input).IgnoreError();
-  bench::ParseCpuTicks(input);
-  bench::ParseStatusKib(input, "VmRSS");
+  base::StatField(std::string(input), 14);
+  base::NumberBehind("VmRSS:", std::string(input));
   if (const auto number = cmd::ParseUint(input, INT64_MAX); number.ok()) {
     ETCDD_CHECK(cmd::ParseInt(input) == absl::StatusOr<int64_t>(static_cast<int64_t>(*number)));
   }

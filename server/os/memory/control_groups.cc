@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "server/base/text/kernel_files.h"
 
 namespace etcdd::server {
 namespace {
@@ -11,18 +13,7 @@ namespace {
 // In mountinfo a blank in a path is \040, and so on.
 std::string Unescaped(absl::string_view path) {
   std::string result;
-  for (size_t i = 0; i < path.size(); ++i) {
-    const auto is_octal = [&](size_t at) { return path[at] >= '0' && path[at] <= '7'; };
-    if (path[i] == '\\' && i + 3 < path.size() && is_octal(i + 1) && is_octal(i + 2) &&
-        is_octal(i + 3)) {
-      result.push_back(static_cast<char>((path[i + 1] - '0') * 64 + (path[i + 2] - '0') * 8 +
-                                         (path[i + 3] - '0')));
-      i += 3;
-    } else {
-      result.push_back(path[i]);
-    }
-  }
-  return result;
+  return absl::CUnescape(path, &result) ? result : std::string(path);
 }
 
 struct Mount {
@@ -70,20 +61,6 @@ std::string DirectoryOf(const std::string& group, const Mount& mount) {
 
 }  // namespace
 
-// Files of the kernel have no size: read until they end.
-std::string ReadKernelFile(base::FileSystem& fs, const std::string& path) {
-  constexpr size_t kPieceBytes = 16 << 10;
-  constexpr size_t kBytesMax = 4 << 20;
-  auto file = fs.Open(path, base::OpenMode::kRead);
-  std::string content;
-  std::string piece(kPieceBytes, '\0');
-  while (file.ok() && piece.size() == kPieceBytes && content.size() < kBytesMax) {
-    if (!(*file)->ReadAt(content.size(), kPieceBytes, &piece).ok()) return {};
-    content += piece;
-  }
-  return content;
-}
-
 std::vector<std::string> ControlGroup::Upwards() const {
   std::vector<std::string> all = {directory};
   while (all.back().size() > top.size()) all.push_back(all.back().substr(0, all.back().rfind('/')));
@@ -110,8 +87,8 @@ std::vector<ControlGroup> FindControlGroups(const char* controller, std::string_
 }
 
 std::vector<ControlGroup> OwnControlGroups(const char* controller, base::FileSystem& fs) {
-  return FindControlGroups(controller, ReadKernelFile(fs, "/proc/self/cgroup"),
-                           ReadKernelFile(fs, "/proc/self/mountinfo"));
+  return FindControlGroups(controller, base::ReadKernelFile(fs, "/proc/self/cgroup"),
+                           base::ReadKernelFile(fs, "/proc/self/mountinfo"));
 }
 
 }  // namespace etcdd::server

@@ -27,7 +27,4 @@ std::vector<ControlGroup> OwnControlGroups(const char* controller, base::FileSys
 std::vector<ControlGroup> FindControlGroups(const char* controller, std::string_view cgroup,
                                             std::string_view mounts);
 
-// Empty when there is no such file.
-std::string ReadKernelFile(base::FileSystem& fs, const std::string& path);
-
 }  // namespace etcdd::server

@@ -7,6 +7,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
+#include "server/base/text/kernel_files.h"
 #include "server/os/memory/control_groups.h"
 
 namespace etcdd::server {
@@ -16,7 +17,7 @@ int ProcessorsWithinQuota(int processors, base::FileSystem& fs) {
   for (const ControlGroup& group : OwnControlGroups("cpu", fs)) {
     for (const std::string& directory : group.Upwards()) {
       const auto read = [&](const char* name) {
-        return ReadKernelFile(fs, base::JoinPath(directory, name));
+        return base::ReadKernelFile(fs, base::JoinPath(directory, name));
       };
       // QUOTA PERIOD, in microseconds. No quota is "max", or -1 in version 1.
       const std::string text =

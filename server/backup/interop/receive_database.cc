@@ -32,17 +32,15 @@ absl::StatusOr<std::unique_ptr<const mvcc::View>> WithOwnClusterRecords(
   return mvcc::WithBucket(std::move(view), mvcc::Bucket::kCluster, std::move(cluster));
 }
 
-class DatabaseSink final : public consensus::ImageSink {
+// Takes an image as it is. A database of etcd goes to a file first, and becomes an image at Commit.
+class StateSink final : public consensus::ImageSink {
  public:
-  DatabaseSink(base::FileSystem& fs, std::string path, std::unique_ptr<base::File> file,
-               snap::DbFiles& files, raft::Snapshot snapshot)
-      : fs_(fs),
-        path_(std::move(path)),
-        file_(std::move(file)),
-        files_(files),
-        snapshot_(std::move(snapshot)) {}
+  StateSink(base::FileSystem& fs, std::string snap_dir, snap::DbFiles& files,
+            const raft::Snapshot& snapshot)
+      : fs_(fs), snap_dir_(std::move(snap_dir)), files_(files), snapshot_(snapshot) {}
 
-  ~DatabaseSink() override {
+  ~StateSink() override {
+    if (file_ == nullptr) return;
     file_.reset();
     // The next start removes what stays.
     if (absl::Status removed = fs_.RemoveFile(path_); !removed.ok()) {
@@ -52,12 +50,28 @@ class DatabaseSink final : public consensus::ImageSink {
   }
 
   absl::Status Append(std::string_view piece) override {
-    ETCDD_RETURN_IF_ERROR(file_->WriteAt(bytes_, piece));
-    bytes_ += piece.size();
-    return absl::OkStatus();
+    if (image_ != nullptr) return image_->Append(piece);
+    if (file_ != nullptr) {
+      ETCDD_RETURN_IF_ERROR(file_->WriteAt(bytes_, piece));
+      bytes_ += piece.size();
+      return absl::OkStatus();
+    }
+    begin_.append(piece);
+    if (begin_.size() < mvcc::kImageMagic.size()) return absl::OkStatus();
+    if (begin_.starts_with(mvcc::kImageMagic)) {
+      ETCDD_ASSIGN_OR_RETURN(image_, server::ReceiveImage(files_, snapshot_.index));
+    } else {
+      static std::atomic<uint64_t> received = 0;  // tells the names apart
+      path_ = base::JoinPath(
+          snap_dir_, absl::StrCat("tmp-etcd.", snapshot_.index, ".", received.fetch_add(1)));
+      ETCDD_ASSIGN_OR_RETURN(file_, fs_.Open(path_, base::OpenMode::kTruncate));
+    }
+    return Append(std::exchange(begin_, {}));
   }
 
   absl::Status Commit() override {
+    if (image_ != nullptr) return image_->Commit();
+    if (file_ == nullptr) return absl::DataLossError("the received database is empty");
     ETCDD_ASSIGN_OR_RETURN(auto database, bolt::FileReader::Open(fs_, path_));
     std::unique_ptr<const mvcc::View> view =
         std::make_unique<bolt::FileView>(std::move(database), bolt::OwnBuckets::kHidden);
@@ -78,54 +92,14 @@ class DatabaseSink final : public consensus::ImageSink {
 
  private:
   base::FileSystem& fs_;
-  const std::string path_;
-  std::unique_ptr<base::File> file_;
-  snap::DbFiles& files_;
-  const raft::Snapshot snapshot_;
-  uint64_t bytes_ = 0;
-};
-
-absl::StatusOr<std::unique_ptr<consensus::ImageSink>> ReceiveDatabase(base::FileSystem& fs,
-                                                                      const std::string& snap_dir,
-                                                                      snap::DbFiles& files,
-                                                                      raft::Snapshot snapshot) {
-  static std::atomic<uint64_t> received = 0;  // tells the names apart
-  std::string path = base::JoinPath(
-      snap_dir, absl::StrCat("tmp-etcd.", snapshot.index, ".", received.fetch_add(1)));
-  ETCDD_ASSIGN_OR_RETURN(auto file, fs.Open(path, base::OpenMode::kTruncate));
-  return std::make_unique<DatabaseSink>(fs, std::move(path), std::move(file), files,
-                                        std::move(snapshot));
-}
-
-// Becomes the sink for what the first bytes say.
-class StateSink final : public consensus::ImageSink {
- public:
-  StateSink(base::FileSystem& fs, std::string snap_dir, snap::DbFiles& files,
-            const raft::Snapshot& snapshot)
-      : fs_(fs), snap_dir_(std::move(snap_dir)), files_(files), snapshot_(snapshot) {}
-
-  absl::Status Append(std::string_view piece) override {
-    if (sink_ != nullptr) return sink_->Append(piece);
-    begin_.append(piece);
-    if (begin_.size() < mvcc::kImageMagic.size()) return absl::OkStatus();
-    ETCDD_ASSIGN_OR_RETURN(sink_, begin_.starts_with(mvcc::kImageMagic)
-                                      ? server::ReceiveImage(files_, snapshot_.index)
-                                      : ReceiveDatabase(fs_, snap_dir_, files_, snapshot_));
-    return sink_->Append(std::exchange(begin_, {}));
-  }
-
-  absl::Status Commit() override {
-    if (sink_ == nullptr) return absl::DataLossError("the received database is empty");
-    return sink_->Commit();
-  }
-
- private:
-  base::FileSystem& fs_;
   const std::string snap_dir_;
   snap::DbFiles& files_;
   const raft::Snapshot snapshot_;
-  std::string begin_;
-  std::unique_ptr<consensus::ImageSink> sink_;
+  std::string begin_;  // until it tells which of the two comes
+  std::unique_ptr<consensus::ImageSink> image_;
+  std::string path_;
+  std::unique_ptr<base::File> file_;
+  uint64_t bytes_ = 0;
 };
 
 }  // namespace

@@ -2,12 +2,13 @@
 
 #include <netdb.h>
 #include <netinet/tcp.h>
+#include <openssl/err.h>
 #include <poll.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <cstring>
 
 #include "absl/cleanup/cleanup.h"
@@ -27,72 +28,14 @@ absl::Status SystemError(const char* what, int error) {
   return absl::UnavailableError(absl::StrCat(what, ": ", strerror(error)));
 }
 
-class TcpStream final : public ByteStream {
- public:
-  // Takes over the non-blocking socket.
-  TcpStream(int fd, const base::Clock& clock) : fd_(fd), clock_(clock) {}
-  ~TcpStream() override { close(fd_); }
-
-  absl::StatusOr<size_t> Read(char* buffer, size_t size, absl::Duration deadline) override {
-    ETCDD_CHECK(size > 0);
-    for (;;) {
-      const ssize_t got = recv(fd_, buffer, size, 0);
-      if (got >= 0) return static_cast<size_t>(got);
-      if (errno == EINTR) continue;
-      if (errno != EAGAIN && errno != EWOULDBLOCK) return SystemError("read", errno);
-      ETCDD_RETURN_IF_ERROR(Await(POLLIN, deadline));
-    }
-  }
-
-  absl::Status WriteAll(std::string_view bytes, absl::Duration deadline) override {
-    while (!bytes.empty()) {
-      const ssize_t sent = send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
-      if (sent >= 0) {
-        bytes.remove_prefix(static_cast<size_t>(sent));
-        continue;
-      }
-      if (errno == EINTR) continue;
-      if (errno != EAGAIN && errno != EWOULDBLOCK) return SystemError("write", errno);
-      ETCDD_RETURN_IF_ERROR(Await(POLLOUT, deadline));
-    }
-    return absl::OkStatus();
-  }
-
-  int socket() const override { return fd_; }
-
-  // Waits until a connect that is under way has come to its end.
-  absl::Status FinishConnect(absl::Duration deadline) {
-    ETCDD_RETURN_IF_ERROR(Await(POLLOUT, deadline));
-    int error = 0;
-    socklen_t size = sizeof error;
-    ETCDD_CHECK(getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) == 0);
-    return error == 0 ? absl::OkStatus() : SystemError("connect", error);
-  }
-
- private:
-  // OK when the socket is ready, or broken: the next call on it tells which.
-  absl::Status Await(short events, absl::Duration deadline) {
-    for (;;) {
-      const absl::Duration left = deadline - clock_.Monotonic();
-      if (left <= absl::ZeroDuration()) return absl::DeadlineExceededError("deadline exceeded");
-      pollfd waiting{fd_, events, 0};
-      const auto milliseconds = absl::ToInt64Milliseconds(std::min(left, kPollMax));
-      const int ready = poll(&waiting, 1, static_cast<int>(milliseconds) + 1);
-      if (ready > 0) return absl::OkStatus();
-      if (ready < 0 && errno != EINTR) return SystemError("poll", errno);
-    }
-  }
-
-  const int fd_;
-  const base::Clock& clock_;
-};
+int IntSize(size_t size) { return static_cast<int>(std::min<size_t>(size, INT_MAX)); }
 
 absl::StatusOr<std::unique_ptr<ByteStream>> DialAddress(const addrinfo& address,
                                                         const base::Clock& clock,
                                                         absl::Duration deadline) {
   const int fd = socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return SystemError("socket", errno);
-  auto stream = std::make_unique<TcpStream>(fd, clock);
+  auto stream = std::make_unique<ByteStream>(fd, clock);
   const int on = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);  // optional
   if (connect(fd, address.ai_addr, address.ai_addrlen) == 0) return stream;
@@ -103,8 +46,95 @@ absl::StatusOr<std::unique_ptr<ByteStream>> DialAddress(const addrinfo& address,
 
 }  // namespace
 
-std::unique_ptr<ByteStream> StreamOfSocket(int fd, const base::Clock& clock) {
-  return std::make_unique<TcpStream>(fd, clock);
+absl::Status ByteStream::FinishConnect(absl::Duration deadline) {
+  ETCDD_RETURN_IF_ERROR(Await(POLLOUT, deadline));
+  int error = 0;
+  socklen_t size = sizeof error;
+  ETCDD_CHECK(getsockopt(socket(), SOL_SOCKET, SO_ERROR, &error, &size) == 0);
+  return error == 0 ? absl::OkStatus() : SystemError("connect", error);
+}
+
+absl::Status ByteStream::Handshake(net::TlsClientContext& tls, const std::string& host,
+                                   absl::Duration deadline) {
+  ssl_.reset(SSL_new(tls.Current()->context.get()));
+  ETCDD_CHECK(ssl_ != nullptr);
+  BIO* const bio = socket_.NewBio();
+  SSL_set_bio(ssl_.get(), bio, bio);
+  facts_.config = &tls.config();
+  net::SetHandshakeFacts(ssl_.get(), &facts_);
+  net::ConnectTo(host, ssl_.get(), &facts_);
+  return RunTls([this] { return SSL_connect(ssl_.get()); }, deadline).status();
+}
+
+absl::StatusOr<size_t> ByteStream::Read(char* buffer, size_t size, absl::Duration deadline) {
+  ETCDD_CHECK(size > 0);
+  if (ssl_ != nullptr) {
+    return RunTls([&] { return SSL_read(ssl_.get(), buffer, IntSize(size)); }, deadline);
+  }
+  for (size_t count = 0;;) {
+    const net::IoResult result = socket_.Receive(buffer, size, &count);
+    if (result == net::IoResult::kFailed) return SystemError("read", socket_.broken());
+    if (result != net::IoResult::kWouldBlock) return count;
+    ETCDD_RETURN_IF_ERROR(Await(POLLIN, deadline));
+  }
+}
+
+absl::Status ByteStream::WriteAll(std::string_view bytes, absl::Duration deadline) {
+  if (ssl_ == nullptr) {
+    if (socket_.Send(bytes) != net::IoResult::kFailed) return Flush(deadline);
+    return SystemError("write", socket_.broken());
+  }
+  const auto write = [&] { return SSL_write(ssl_.get(), bytes.data(), IntSize(bytes.size())); };
+  while (!bytes.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(const size_t written, RunTls(write, deadline));
+    if (written == 0) return absl::UnavailableError("TLS: closed by the server");
+    bytes.remove_prefix(written);
+  }
+  return absl::OkStatus();
+}
+
+// Calls `operation` until it needs no more of the other side. Returns what it returned, 0 when the
+// other side has closed.
+absl::StatusOr<size_t> ByteStream::RunTls(absl::FunctionRef<int()> operation,
+                                          absl::Duration deadline) {
+  for (;;) {
+    ERR_clear_error();
+    const int result = operation();
+    const int error = SSL_get_error(ssl_.get(), result);
+    if (socket_.ended()) return absl::UnavailableError("TLS: the connection was closed");
+    const bool broken = socket_.broken() != 0;
+    if (broken && error == SSL_ERROR_SYSCALL) return SystemError("read", socket_.broken());
+    const std::string why = error == SSL_ERROR_SSL ? net::HandshakeErrorText(facts_.refusal) : "";
+    // Also the alert that says why. After a write has failed, that of the server can still be read.
+    if (!broken) ETCDD_RETURN_IF_ERROR(Flush(deadline));
+    if (result > 0) return static_cast<size_t>(result);
+    if (error == SSL_ERROR_ZERO_RETURN) return size_t{0};
+    if (error == SSL_ERROR_SSL) return absl::UnavailableError(why);
+    if (error != SSL_ERROR_WANT_READ) return absl::UnavailableError("TLS: broken connection");
+    ETCDD_RETURN_IF_ERROR(Await(POLLIN, deadline));
+  }
+}
+
+absl::Status ByteStream::Flush(absl::Duration deadline) {
+  for (;;) {
+    const net::IoResult result = socket_.Flush();
+    if (result == net::IoResult::kOk) return absl::OkStatus();
+    if (result == net::IoResult::kFailed) return SystemError("write", socket_.broken());
+    ETCDD_RETURN_IF_ERROR(Await(POLLOUT, deadline));
+  }
+}
+
+// OK when the socket is ready, or broken: the next call on it tells which.
+absl::Status ByteStream::Await(short events, absl::Duration deadline) {
+  for (;;) {
+    const absl::Duration left = deadline - clock_.Monotonic();
+    if (left <= absl::ZeroDuration()) return absl::DeadlineExceededError("deadline exceeded");
+    pollfd waiting{socket(), events, 0};
+    const auto milliseconds = absl::ToInt64Milliseconds(std::min(left, kPollMax));
+    const int ready = poll(&waiting, 1, static_cast<int>(milliseconds) + 1);
+    if (ready > 0) return absl::OkStatus();
+    if (ready < 0 && errno != EINTR) return SystemError("poll", errno);
+  }
 }
 
 absl::StatusOr<std::unique_ptr<ByteStream>> DialTcp(const std::string& host, uint16_t port,

@@ -1,7 +1,7 @@
 #pragma once
 
 // A blocking connection to a server, with deadlines: what a channel (channel.h) reads from and
-// writes to. Two kinds: a socket, and TLS on top of one (tls.h).
+// writes to. A socket, with TLS on it after a Handshake.
 //
 // Deadlines are in the clock's steady time. An error other than DeadlineExceeded is Unavailable and
 // says what the system said. A Read may be repeated after its deadline; after any other error the
@@ -14,26 +14,46 @@
 #include <string>
 #include <string_view>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "server/base/clock.h"
+#include "server/net/tls/tls_context.h"
+#include "server/net/tls/tls_socket.h"
+#include "server/net/tls/tls_verify.h"
 
 namespace etcdd::client {
 
 class ByteStream {
  public:
-  virtual ~ByteStream() = default;
+  // Takes over a non-blocking socket. `clock` must outlive the stream.
+  ByteStream(int fd, const base::Clock& clock) : socket_(fd), clock_(clock) {}
+
+  // Waits until a connect that is under way has come to its end.
+  absl::Status FinishConnect(absl::Duration deadline);
+  // As a client of the server `host`, a name or an IP address. Unavailable when the two sides do
+  // not come to terms. The stream may outlive `tls`.
+  absl::Status Handshake(net::TlsClientContext& tls, const std::string& host,
+                         absl::Duration deadline);
+
   // Waits for bytes and returns how many came; 0 when the other side has closed.
   // Requires: size > 0.
-  virtual absl::StatusOr<size_t> Read(char* buffer, size_t size, absl::Duration deadline) = 0;
-  virtual absl::Status WriteAll(std::string_view bytes, absl::Duration deadline) = 0;
+  absl::StatusOr<size_t> Read(char* buffer, size_t size, absl::Duration deadline);
+  absl::Status WriteAll(std::string_view bytes, absl::Duration deadline);
   // For poll(2) and shutdown(2), from any thread. A stream may hold bytes that poll does not show.
-  virtual int socket() const = 0;
-};
+  int socket() const { return socket_.fd(); }
 
-// Takes over a connected, non-blocking socket. `clock` must outlive the stream.
-std::unique_ptr<ByteStream> StreamOfSocket(int fd, const base::Clock& clock);
+ private:
+  absl::StatusOr<size_t> RunTls(absl::FunctionRef<int()> operation, absl::Duration deadline);
+  absl::Status Flush(absl::Duration deadline);
+  absl::Status Await(short events, absl::Duration deadline);
+
+  net::TlsSocket socket_;
+  const base::Clock& clock_;
+  net::TlsHandshakeFacts facts_;  // ssl_ refers to them
+  net::SslPtr ssl_;               // null: plain text
+};
 
 // Connects to the first address of `host` that answers. The deadline holds for the look-up of the
 // name, too. `clock` must outlive the stream.

@@ -46,7 +46,8 @@ absl::StatusOr<std::unique_ptr<Channel>> Channel::Open(std::unique_ptr<ByteStrea
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0) {
     return absl::UnavailableError(absl::StrCat("socketpair: ", strerror(errno)));
   }
-  std::unique_ptr<Channel> channel(new Channel(std::move(stream), StreamOfSocket(pair[0], clock)));
+  std::unique_ptr<Channel> channel(
+      new Channel(std::move(stream), std::make_unique<ByteStream>(pair[0], clock)));
   grpc::ChannelArguments arguments;
   arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, authority);
   arguments.SetString(GRPC_ARG_HTTP2_SCHEME, secure ? "https" : "http");

@@ -61,7 +61,7 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Make(const ClientOptions& option
     client->endpoints_.push_back(std::move(endpoint));
   }
   if (secure) {
-    ETCDD_ASSIGN_OR_RETURN(client->tls_, TlsClient::Make(options.tls));
+    ETCDD_ASSIGN_OR_RETURN(client->tls_, NewTlsContext(options.tls));
   }
   return client;
 }
@@ -150,7 +150,7 @@ absl::StatusOr<std::unique_ptr<Channel>> Client::Dial(const Endpoint& endpoint) 
   ETCDD_ASSIGN_OR_RETURN(auto stream, DialTcp(endpoint.host, endpoint.port, clock_, deadline));
   if (endpoint.secure) {
     const std::string& name = options_.server_name.empty() ? endpoint.host : options_.server_name;
-    ETCDD_ASSIGN_OR_RETURN(stream, tls_->Handshake(std::move(stream), name, deadline));
+    ETCDD_RETURN_IF_ERROR(stream->Handshake(*tls_, name, deadline));
   }
   return Channel::Open(std::move(stream), endpoint.secure, endpoint.authority, clock_,
                        options_.channel);

@@ -157,8 +157,8 @@ class Client {
   // Fixed after construction.
   const ClientOptions options_;
   const base::Clock& clock_;
-  std::vector<Endpoint> endpoints_;  // not empty
-  std::unique_ptr<TlsClient> tls_;   // null when no endpoint is secure
+  std::vector<Endpoint> endpoints_;             // not empty
+  std::unique_ptr<net::TlsClientContext> tls_;  // null when no endpoint is secure
 
   size_t current_ = 0;                // the endpoint that answered last
   std::unique_ptr<Channel> channel_;  // to it; null when broken

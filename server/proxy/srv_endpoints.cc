@@ -1,7 +1,6 @@
 #include "server/proxy/srv_endpoints.h"
 
 #include <memory>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
@@ -27,11 +26,11 @@ std::vector<std::string> Urls(const std::vector<SrvEndpoint>& endpoints) {
 
 // Whether the member shows a certificate for the domain.
 absl::Status AskForCertificate(const Endpoint& endpoint, const std::string& domain,
-                               client::TlsClient* tls, const base::Clock& clock) {
+                               net::TlsClientContext* tls, const base::Clock& clock) {
   const absl::Duration deadline = clock.Monotonic() + kAskWaitMax;
   ETCDD_ASSIGN_OR_RETURN(auto stream,
                          client::DialTcp(endpoint.host, endpoint.port, clock, deadline));
-  return tls->Handshake(std::move(stream), domain, deadline).status();
+  return stream->Handshake(*tls, domain, deadline);
 }
 
 }  // namespace
@@ -62,11 +61,11 @@ absl::StatusOr<std::vector<SrvEndpoint>> AskSrv(discovery::SrvResolver& resolver
   ETCDD_LOG(kInfo, "discovered cluster from SRV",
             {{"srv-server", question.domain}, {"endpoints", Urls(found)}});
   if (question.insecure) return found;
-  std::unique_ptr<client::TlsClient> tls;
+  std::unique_ptr<net::TlsClientContext> tls;
   if (!question.trusted_ca_file.empty()) {
     client::TlsOptions options;
     options.ca_file = question.trusted_ca_file;
-    ETCDD_ASSIGN_OR_RETURN(tls, client::TlsClient::Make(options));
+    ETCDD_ASSIGN_OR_RETURN(tls, client::NewTlsContext(options));
   }
   std::vector<SrvEndpoint> good;
   for (const SrvEndpoint& each : found) {

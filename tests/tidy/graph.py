@@ -60,8 +60,8 @@ OURS = {
         "raft/", "server/consensus/transport.h", "server/http/amended_exchange.h",
         "server/membership/peer_client.h", "server/membership/peer_identity.h", "server/net/"],
     "server/client/": _FLOOR + [
-        "server/config/url.h", "server/net/tls/tls_context.h", "server/net/tls/tls_verify.h",
-        "server/os/"],
+        "server/config/url.h", "server/net/tls/tls_context.h", "server/net/tls/tls_socket.h",
+        "server/net/tls/tls_verify.h", "server/os/"],
     "server/discovery/": _FLOOR + [
         "server/client/", "server/config/", "server/membership/", "server/os/"],
     "server/http/": _FLOOR + [

@@ -5,36 +5,25 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
-#include "server/base/coding.h"
+#include "server/base/strict_fields.h"
 
 namespace etcdd::undo {
 namespace {
 
 using Json = nlohmann::json;
 
-// Each occurrence of a protobuf field: its bytes, or those of its varint. Kubernetes' metadata has
-// no other wire types.
-std::vector<std::string_view> Fields(std::string_view message, uint32_t number) {
-  std::vector<std::string_view> found;
-  while (const std::optional<uint64_t> tag = base::TakeVarint(&message)) {
-    const std::string_view rest = message;
-    const std::optional<uint64_t> varint = base::TakeVarint(&message);
-    if (!varint.has_value()) break;
-    std::string_view content = rest.substr(0, rest.size() - message.size());
-    const auto field = static_cast<uint32_t>(*tag >> 3);
-    if (*tag != base::VarintTag(field)) {
-      if (*tag != base::BytesTag(field) || *varint > message.size()) break;
-      content = message.substr(0, *varint);
-      message.remove_prefix(*varint);
-    }
-    if (field == number) found.push_back(content);
+// Each occurrence of a protobuf field. Kubernetes' metadata has only bytes and varints.
+std::vector<base::Field> Fields(std::string_view message, uint32_t number) {
+  std::vector<base::Field> found;
+  while (const std::optional<base::Field> field = base::TakeField(&message)) {
+    if (field->number == number) found.push_back(*field);
   }
   return found;
 }
 
 std::string_view Field(std::string_view message, uint32_t number) {
-  const std::vector<std::string_view> found = Fields(message, number);
-  return found.empty() ? std::string_view() : found.back();
+  const std::vector<base::Field> found = Fields(message, number);
+  return found.empty() ? std::string_view() : found.back().content;
 }
 
 Metadata FromProtobuf(std::string_view envelope, bool is_volume) {
@@ -44,9 +33,11 @@ Metadata FromProtobuf(std::string_view envelope, bool is_volume) {
   Metadata read;
   read.uid = text(metadata, 5);
   read.is_terminating = !Field(metadata, 9).empty();
-  for (const std::string_view owner : Fields(metadata, 13)) {
+  for (const base::Field& reference : Fields(metadata, 13)) {
+    const std::string_view owner = reference.content;
     read.owners.push_back({text(owner, 1), text(owner, 3), text(owner, 4)});
-    read.has_controller |= Field(owner, 6) == "\x01";
+    const std::vector<base::Field> controller = Fields(owner, 6);
+    read.has_controller |= !controller.empty() && controller.back().varint == 1;
   }
   if (const auto claim = is_volume ? Field(Field(object, 2), 4) : ""; !claim.empty()) {
     read.claim_namespace = text(claim, 2);

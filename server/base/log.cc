@@ -15,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_replace.h"
 #include "absl/time/clock.h"
 #include "server/base/log/journal.h"
 #include "server/base/log/log_queue.h"
@@ -332,40 +333,18 @@ std::string LogTime(absl::Time time) {
 }
 
 std::string LogDuration(absl::Duration duration) {
-  const int64_t total = absl::ToInt64Nanoseconds(duration);
-  if (total == 0) return "0s";
-  uint64_t rest = total < 0 ? uint64_t{0} - static_cast<uint64_t>(total)
-                            : static_cast<uint64_t>(total);
-  std::string text = total < 0 ? "-" : "";
-  // `rest` in units of `unit` nanoseconds, without trailing zeros.
-  const auto append_decimal = [&text](uint64_t value, uint64_t unit) {
-    absl::StrAppend(&text, value / unit);
-    uint64_t fraction = value % unit;
-    if (fraction == 0) return;
-    text.push_back('.');
-    for (uint64_t digit = unit / 10; fraction != 0; digit /= 10) {
-      text.push_back(static_cast<char>('0' + fraction / digit));
-      fraction %= digit;
-    }
-  };
-  constexpr uint64_t kSecond = 1'000'000'000;
-  if (rest < 1000) {
-    absl::StrAppend(&text, rest, "ns");
-  } else if (rest < 1'000'000) {
-    append_decimal(rest, 1000);
-    text.append("µs");
-  } else if (rest < kSecond) {
-    append_decimal(rest, 1'000'000);
-    text.append("ms");
-  } else {
-    const uint64_t minutes = rest / (60 * kSecond);
-    rest %= 60 * kSecond;
-    if (minutes >= 60) absl::StrAppend(&text, minutes / 60, "h");
-    if (minutes > 0) absl::StrAppend(&text, minutes % 60, "m");
-    append_decimal(rest, kSecond);
-    text.push_back('s');
-  }
-  return text;
+  duration = absl::Nanoseconds(absl::ToInt64Nanoseconds(duration));  // Go has no others
+  if (duration == absl::ZeroDuration()) return "0s";
+  const int64_t minutes = absl::ToInt64Minutes(absl::AbsDuration(duration));
+  if (minutes == 0) return absl::StrReplaceAll(absl::FormatDuration(duration), {{"us", "µs"}});
+  // Unlike Abseil, Go also writes the lesser units that are 0.
+  const absl::Duration rest = absl::AbsDuration(duration) % absl::Minutes(1);
+  std::string seconds = absl::StrFormat("%.9f", absl::ToDoubleSeconds(rest));
+  seconds.resize(seconds.find_last_not_of('0') + 1);
+  if (seconds.back() == '.') seconds.pop_back();
+  return absl::StrCat(duration < absl::ZeroDuration() ? "-" : "",
+                      minutes >= 60 ? absl::StrCat(minutes / 60, "h") : "", minutes % 60, "m",
+                      seconds, "s");
 }
 
 std::string ShortSize(uint64_t bytes) {

@@ -157,7 +157,8 @@ class ReleaseTest(unittest.TestCase):
             self.assertEqual([(each.name, each.isLearner) for each in self.members(pod)],
                              [(each.name, False) for each in pods])
             acknowledged = set(self.writer.acknowledged)
-            self.assertEqual(acknowledged - self.stored(pod), set(), pod.name)
+            lost = acknowledged - self.stored(pod)
+            self.assertEqual(lost, set(), f"{pod.name} has lost writes")
 
     def start_writer(self):
         self.writer = Writer(self.cluster)
@@ -311,6 +312,26 @@ class WholeTest(ReleaseTest):
         self.lose_volume(1)
         self.roll("demand certificates", setting("auth.client.enableAuthentication", True))
         self.resize(1, 3)
+
+    def test_tls_from_secrets(self):
+        """The values name no CA for the client port, so the hook has none."""
+        name, authority = f"{self.cluster.name}-client-tls", self.cluster.authority
+        hosts = f"DNS:*.{self.cluster.network},DNS:{self.cluster.name}.{helm.NAMESPACE}.svc"
+        cert, key, ca = (pathlib.Path(path).read_text()
+                         for path in (*authority.issue("member", hosts), authority.ca))
+        self.cluster.objects["Secret", name] = bitnami.secret(
+            name, {"tls.crt": cert, "tls.key": key, "cert.pem": cert, "key.pem": key, "ca.crt": ca})
+        own = {"secureTransport": True, "existingSecret": name}
+        self.install(QUICK, {"auth": {"client": own, "peer": {**own, "caFilename": "ca.crt"}}})
+        self.resize(2, 3)
+
+    def test_the_check_notices_lost_writes(self):
+        """A single member without a backup starts empty, as the manual warns."""
+        self.install(QUICK, {"replicaCount": 1})
+        self.cluster.delete_pods([0], lose_volumes=True)
+        self.cluster.await_rollout()
+        with self.assertRaisesRegex(AssertionError, "has lost writes"):
+            self.check()
 
     def test_security_comes_later(self):
         self.install(QUICK, {"auth": {"rbac": {"create": False},

@@ -113,8 +113,8 @@ class Cluster:
         assert service["clusterIP"] == "None" and service["publishNotReadyAddresses"]
         assert helm.selects(service["selector"], spec["template"]["metadata"]["labels"])
         claims = [claim["metadata"]["name"] for claim in spec.get("volumeClaimTemplates", [])]
-        alias = f"{name}.{spec['serviceName']}.{helm.NAMESPACE}.svc.cluster.local"
-        self.pods[ordinal] = Pod(self, name, spec["template"], claims, [alias])
+        domain = f"{spec['serviceName']}.{helm.NAMESPACE}.svc.cluster.local"
+        self.pods[ordinal] = Pod(self, name, spec["template"], claims, domain)
         self.all_pods.append(self.pods[ordinal])
 
     def _reconcile(self):

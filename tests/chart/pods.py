@@ -37,14 +37,14 @@ def _give_to_group(folder, group, mode):
 class Pod:
     """`cluster` has the objects, the claims and the network (kubernetes.py)."""
 
-    def __init__(self, cluster, name, template, claims=(), aliases=()):
+    def __init__(self, cluster, name, template, claims=(), domain=None):
         self.name, self.template = name, template
         self.ip = cluster.new_address()
         self.ready = False
         self.restarts = 0
         self.exit_code = None
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix=name, dir=cluster.folder))
-        self._cluster, self._spec, self._aliases = cluster, template["spec"], aliases
+        self._cluster, self._spec, self._domain = cluster, template["spec"], domain
         self.container, = self._spec["containers"]
         self._stop = None  # the command that ends the container
         self._error = None
@@ -116,7 +116,9 @@ class Pod:
                    f"--name={self.name}", f"--hostname={self.name}", f"--entrypoint={program}",
                    f"--user={user}:{context.get('runAsGroup', 0)}",
                    f"--workdir={container.get('workingDir', '')}"]
-        options += [f"--network-alias={alias}" for alias in self._aliases]
+        if self._domain:
+            options += [f"--domainname={self._domain}",
+                        f"--network-alias={self.name}.{self._domain}"]
         options += [f"--env={name}={value}" for name, value in variables.items()]
         options += [f"--cap-drop={name}"
                     for name in context.get("capabilities", {}).get("drop", [])]

@@ -30,6 +30,7 @@ add_subdirectory(backup/archive)
 add_subdirectory(backup/replay)
 
 # lifecycle
+add_subdirectory(lifecycle/joining)
 add_subdirectory(lifecycle/repair)
 add_subdirectory(lifecycle)
 

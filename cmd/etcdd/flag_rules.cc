@@ -141,6 +141,7 @@ absl::Status FillBackup(const FlagValues& values, server::BackupConfig* backup) 
   backup->url = values.Text("backup-url");
   backup->key_file = values.Text("backup-key-file");
   backup->scratch_dir = values.Text("backup-scratch-dir");
+  backup->restores_if_empty = values.Bool("backup-restore-if-empty");
   backup->retention = values.Duration("backup-retention");
   backup->base_interval = values.Duration("backup-base-interval");
   backup->proof_interval = values.Duration("backup-proof-interval");

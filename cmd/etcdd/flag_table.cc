@@ -96,8 +96,9 @@ constexpr FlagRow kFlags[] = {
     {"initial-cluster", T::kString, "default=http://localhost:2380", "", G::kClustering, S::kWorks,
      "members of a new cluster, as NAME=URL,NAME=URL; by default this member alone; not together "
      "with discovery"},
-    {"initial-cluster-state", T::kChoice, "new", "new|existing", G::kClustering, S::kWorks,
-     "new: make a cluster; existing: join one; no effect once the member has data"},
+    {"initial-cluster-state", T::kChoice, "new", "new|existing|auto", G::kClustering, S::kWorks,
+     "new: make a cluster; existing: join one; auto: found, join or rejoin one as needed, without "
+     "commands"},
     {"initial-cluster-token", T::kString, "etcd-cluster", "", G::kClustering, S::kWorks,
      "text from which the ids of cluster and members are made; use another one for each cluster"},
     {"strict-reconfig-check", T::kBool, "true", "", G::kClustering, S::kWorks,
@@ -255,6 +256,8 @@ constexpr FlagRow kFlags[] = {
      "the machine's memory"},
     {"backup-url", T::kString, "", "", G::kOwn, S::kWorks,
      "back up all writes to file:///PATH or s3://BUCKET/PREFIX; the same on all members"},
+    {"backup-restore-if-empty", T::kBool, "false", "", G::kOwn, S::kWorks,
+     "with --initial-cluster-state=auto: when all members are empty, restore the newest backup"},
     {"backup-retention", T::kDuration, "7d", "", G::kOwn, S::kWorks,
      "how far back the backup can restore; such as 7d or 36h"},
     {"backup-key-file", T::kString, "", "", G::kOwn, S::kWorks,
@@ -270,6 +273,9 @@ constexpr FlagRow kFlags[] = {
      "directory for trial restores, with room for twice the database; empty: the data directory"},
     {"backup-backlog-bytes", T::kUint, "1073741824", "", G::kOwn, S::kWorks,
      "log that a member keeps while the backup's store fails; beyond it the backup gets a gap"},
+    {"join-secret-file", T::kString, "", "", G::kOwn, S::kWorks,
+     "with --initial-cluster-state=auto: file with a secret of 16 bytes or more that a member "
+     "needs to join; the same on all members"},
     {"auto-repair", T::kBool, "true", "", G::kOwn, S::kWorks,
      "repair damaged files with the help of the other members; false: stop and say what to run"},
     {"auto-disarm-nospace", T::kBool, "true", "", G::kOwn, S::kWorks,

@@ -18,6 +18,7 @@
 #include "cmd/etcdd/config_file.h"
 #include "cmd/etcdd/old_flags.h"
 #include "cmd/etcdd/unit_advice.h"
+#include "server/auth/password_hash.h"
 #include "server/backup/objects/object_store.h"
 #include "server/base/check.h"
 #include "server/base/log/journal.h"
@@ -64,7 +65,18 @@ constexpr char kShadowed[] =
     "conflicting environment variable is shadowed by corresponding command-line flag (either unset "
     "environment variable or disable flag))";
 
-constexpr std::string_view kConfigFileVariable = "ETCD_CONFIG_FILE=";
+// Bitnami's image has these two. They are no flags, and count beside a config file too.
+constexpr char kRootPassword[] = "ETCD_ROOT_PASSWORD";
+constexpr char kRootPasswordFile[] = "ETCD_ROOT_PASSWORD_FILE";
+constexpr size_t kJoinSecretBytesMin = 16;
+
+// Empty: it is not set.
+std::string VariableIn(const std::vector<std::string>& environment, const std::string& name) {
+  for (const std::string& each : environment) {
+    if (each.starts_with(name + "=")) return each.substr(name.size() + 1);
+  }
+  return "";
+}
 
 std::string Quoted(const std::string& text) {
   return absl::StrCat("\"", absl::Utf8SafeCEscape(text), "\"");
@@ -196,11 +208,8 @@ absl::Status AddOldVariables(const std::vector<std::string>& environment, FlagVa
                              std::vector<Notice>* notices) {
   for (const OldFlag& old : OldFlags()) {
     const std::string name = VariableName(old.name);
-    const auto found = std::find_if(
-        environment.begin(), environment.end(),
-        [&name](const std::string& each) { return absl::StartsWith(each, name + "="); });
-    if (found == environment.end() || found->size() == name.size() + 1) continue;
-    const std::string text = found->substr(name.size() + 1);
+    const std::string text = VariableIn(environment, name);
+    if (text.empty()) continue;
     if (const absl::Status status = TakeOldFlag(old, text, values); !status.ok()) {
       return absl::InvalidArgumentError(ValueError(false, text, name, status) +
                                         UnitAdvice(". ", FindFlag(old.flag), text));
@@ -221,11 +230,7 @@ absl::StatusOr<std::string> AddVariables(const std::vector<std::string>& environ
   for (const FlagRow* row : rows) {
     const std::string name = VariableName(row->name);
     known.push_back(name + "=");
-    const auto found = std::find_if(
-        environment.begin(), environment.end(),
-        [&](const std::string& each) { return absl::StartsWith(each, known.back()); });
-    if (found == environment.end()) continue;
-    const std::string text = found->substr(known.back().size());
+    const std::string text = VariableIn(environment, name);
     // ETCD_VERSION is a common variable of images and scripts, not a wish to see the version.
     if (row->name == "version" || text.empty()) continue;
     if (values->Given(row->name)) return name;
@@ -239,7 +244,7 @@ absl::StatusOr<std::string> AddVariables(const std::vector<std::string>& environ
   for (const std::string& each : environment) {
     if (!absl::StartsWith(each, "ETCD_")) continue;
     const std::string name = each.substr(0, each.find('='));
-    if (IsOldVariable(name)) continue;
+    if (IsOldVariable(name) || name == kRootPassword || name == kRootPasswordFile) continue;
     const bool is_known =
         std::any_of(known.begin(), known.end(), [&each](const std::string& prefix) {
           return absl::StartsWith(each, prefix) && prefix != "ETCD_VERSION=";
@@ -324,13 +329,10 @@ std::string VersionText() {
 // The file that replaces flags and variables; empty: none.
 std::string ConfigPath(const FlagValues& values, const std::vector<std::string>& environment) {
   if (std::string path = values.Text("config-file"); !path.empty()) return path;
-  for (const std::string& each : environment) {
-    if (each.starts_with(kConfigFileVariable)) return each.substr(kConfigFileVariable.size());
-  }
-  return "";
+  return VariableIn(environment, "ETCD_CONFIG_FILE");
 }
 
-absl::StatusOr<ConfigFile> ReadConfigFile(const std::string& path) {
+absl::StatusOr<std::string> ReadSmallFile(const std::string& path) {
   std::FILE* const file = std::fopen(path.c_str(), "r");
   if (file == nullptr) {
     return absl::NotFoundError(absl::StrCat("open ", path, ": ",
@@ -347,6 +349,35 @@ absl::StatusOr<ConfigFile> ReadConfigFile(const std::string& path) {
   const bool failed = std::ferror(file) != 0;
   std::fclose(file);
   if (failed) return absl::UnavailableError(absl::StrCat("read ", path, ": input/output error"));
+  return text;
+}
+
+// Without the line ends after it.
+absl::StatusOr<std::string> ReadSecret(const char* source, const std::string& path, size_t min) {
+  absl::StatusOr<std::string> text = ReadSmallFile(path);
+  if (!text.ok()) return Invalid(absl::StrCat(source, ": ", text.status().message()));
+  text->erase(text->find_last_not_of("\r\n") + 1);
+  if (text->size() >= min && text->size() <= kConfigFileBytesMax) return text;
+  return Invalid(absl::StrCat(source, ": ", path, " must hold ", min, " to ", kConfigFileBytesMax,
+                              " bytes"));
+}
+
+absl::Status AddSecrets(const FlagValues& values, const std::vector<std::string>& environment,
+                        server::Config* config) {
+  if (const std::string path = values.Text("join-secret-file"); !path.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(config->join_secret,
+                           ReadSecret("--join-secret-file", path, kJoinSecretBytesMin));
+  }
+  config->root_password = VariableIn(environment, kRootPassword);
+  if (const std::string path = VariableIn(environment, kRootPasswordFile); !path.empty()) {
+    ETCDD_ASSIGN_OR_RETURN(config->root_password, ReadSecret(kRootPasswordFile, path, 1));
+  }
+  if (config->root_password.size() <= auth::kPasswordBytesMax) return absl::OkStatus();
+  return Invalid(absl::StrCat(kRootPassword, " has more than ", auth::kPasswordBytesMax, " bytes"));
+}
+
+absl::StatusOr<ConfigFile> ReadConfigFile(const std::string& path) {
+  ETCDD_ASSIGN_OR_RETURN(const std::string text, ReadSmallFile(path));
   ETCDD_ASSIGN_OR_RETURN(ConfigFile read, ParseConfigFile(text));
   // In a file, unlike on the command line, one of these may stand without the other.
   if (!read.values.Given("advertise-client-urls")) {
@@ -396,7 +427,7 @@ void Conclude(const std::vector<std::string>& arguments,
   if (status.ok()) status = CheckFlagRules(values);
   if (status.ok()) {
     config = MakeConfig(values);
-    status = config.status();
+    status = config.ok() ? AddSecrets(values, environment, &*config) : config.status();
   }
   if (!status.ok()) {
     AddRunning(arguments, &parsed->notices);

@@ -2,8 +2,8 @@
 
 // From the command line and ETCD_* variables, or a config file, to a checked Config, as etcd does
 // it: the same flags, the same texts for mistakes, the same exit codes (behaviour BOOT-010 to
-// BOOT-016). Pure but for the config file: the arguments and the environment come in, texts and log
-// lines go out, and the caller prints them.
+// BOOT-016). Pure but for the config file and secrets: the arguments and the environment come in,
+// texts and log lines go out, and the caller prints them.
 //
 // Thread-safe: no state.
 

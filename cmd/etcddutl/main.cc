@@ -23,6 +23,7 @@
 #include "cmd/etcddutl/member_settings.h"
 #include "cmd/etcddutl/migrate/migrate_cluster.h"
 #include "cmd/etcddutl/rescue_commands.h"
+#include "cmd/etcddutl/resize_command.h"
 #include "cmd/etcddutl/top_command.h"
 #include "cmd/etcddutl/undo/undo_command.h"
 #include "cmd/etcddutl/usage/commands.h"
@@ -200,6 +201,7 @@ int Main(int argc, char** argv) {
   AddQuotaCommands(app, run);
   AddMigrateCluster(app, run);
   AddDoctorCommand(app, run, verdict);
+  AddResizeCommand(app, run);
   AddTopCommand(app, run);
   AddConsoleCommand(app, run);
   AddAuditCommand(app, flags.form, run);

@@ -45,7 +45,8 @@ absl::Status CheckEmpty(base::FileSystem& fs, const server::DataDir& target,
     if (path == base::JoinPath(target.root(), kDraftName) || path == target.LockFile()) continue;
     if (name == server::kKeptMemberName) continue;
     if (name.starts_with(server::kReplacedMemberPrefix)) continue;
-    if (path == target.MemberDir() && IsUnfinished(fs, target)) continue;
+    // A member with --auto-tls has made its certificates before it restores.
+    if ((path == target.MemberDir() || name == "fixtures") && IsUnfinished(fs, target)) continue;
     const bool of_layout = path == target.MemberDir() || path == target.SnapDir() ||
                            (target.WalDir() + "/").starts_with(path + "/") ||
                            base::IsVolume(fs, path);

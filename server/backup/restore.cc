@@ -38,6 +38,8 @@ server::BootstrapOptions NewCluster(const RestoreOptions& options, mvcc::Feature
   bootstrap.peer_urls = options.peer_urls;
   bootstrap.others = options.others;
   bootstrap.cluster_token = options.cluster_token;
+  bootstrap.member_id = options.member_id;
+  bootstrap.is_restored = true;
   // Other programs restore this backup without etcdd's own state. With other ids, their members and
   // this one never take each other for one cluster.
   if (level > 0) absl::StrAppend(&bootstrap.cluster_token, "/etcdd-feature-level-", level);

@@ -25,6 +25,8 @@ struct RestoreOptions {
   std::vector<std::string> peer_urls;
   std::vector<membership::Member> others;
   std::string cluster_token;
+  // Not 0: no id is derived, `others` have theirs, and they join this member with empty logs.
+  uint64_t member_id = 0;
 
   // Raises the store's revision by this, so that no client sees a revision twice that it has seen
   // in the time behind the backup; and gives up the history up to there. 0: off.

@@ -163,10 +163,22 @@ std::string Config::PeerLocalAddress() const {
   return "";
 }
 
+std::string Config::JoinKey() const {
+  // The words in front keep the key long enough for OpenSSL's FIPS provider.
+  return absl::StrCat("etcdd join key ", initial_cluster_token.size(), " ", initial_cluster_token,
+                      join_secret);
+}
+
 absl::Status Config::Validate() const {
   ETCDD_RETURN_IF_ERROR(CheckUrls(*this));
-  if (initial_cluster_state != "new" && initial_cluster_state != "existing") {
+  if (initial_cluster_state != "new" && initial_cluster_state != "existing" && !IsAuto()) {
     return Invalid("unexpected clusterState \"", initial_cluster_state, "\"");
+  }
+  if (IsAuto() && (discovery.UsesRegistry() || discovery.UsesDns())) {
+    return Invalid("--initial-cluster-state=auto needs --initial-cluster, not discovery");
+  }
+  if (backup.restores_if_empty && (!IsAuto() || backup.url.empty())) {
+    return Invalid("--backup-restore-if-empty needs --backup-url and --initial-cluster-state=auto");
   }
   if (io_threads < -1 || io_threads > kIoThreadsMax) {
     return Invalid("--io-threads must be from -1 to ", kIoThreadsMax, " (set to ", io_threads, ")");

@@ -31,6 +31,7 @@ struct BackupConfig {
   absl::Duration proof_interval = absl::Hours(6);
   absl::Duration upload_interval = absl::Milliseconds(500);
   uint64_t backlog_bytes_max = uint64_t{1} << 30;
+  bool restores_if_empty = false;  // with `auto`, when all members are empty
 };
 
 // One entry of --initial-cluster.
@@ -169,6 +170,7 @@ struct Config {
   std::string auth_token = "simple";  // the kind of tokens: see auth/token_options.h
   absl::Duration auth_token_ttl = absl::Seconds(300);  // of an unused simple token
   uint64_t bcrypt_cost = 10;
+  std::string root_password;  // not empty: the member turns authentication on before it serves
 
   // --- what clients get over HTTP/1.1
   bool console = false;
@@ -193,6 +195,7 @@ struct Config {
   std::vector<InitialMember> initial_cluster = {{"default", {DefaultUrl(2380)}}};  // by name
   std::string initial_cluster_state = "new";
   std::string initial_cluster_token = "etcd-cluster";
+  std::string join_secret;  // the content of --join-secret-file; empty: none
   DiscoveryConfig discovery;
   // How long a connection to or from a peer may be silent, or take nothing.
   absl::Duration raft_read_timeout = kRaftTimeoutMin;
@@ -225,6 +228,9 @@ struct Config {
 
   // Raft ticks (heartbeats) until an election starts, at least 5 in a valid config.
   int ElectionTicks() const;
+  bool IsAuto() const { return initial_cluster_state == "auto"; }
+  // What members with `auto` show each other that they know (membership/join_key.h).
+  std::string JoinKey() const;
   Timeouts timeouts() const { return {absl::Milliseconds(election_timeout_ms)}; }
   // The address peers are dialled from: with the gate SetMemberLocalAddr the first one among
   // --initial-advertise-peer-urls that is an IP address others can see. Empty: the system chooses.

@@ -118,6 +118,10 @@ raft::ConfState RaftLoop::ApplyConfChange(uint64_t index, const raft::ConfChange
   entry.data = raft::Encode(change);
   const absl::StatusOr<raft::ConfState> state = node_->ApplyConfChange(entry);
   ETCDD_CHECK_MSG(state.ok(), std::string(state.status().message()));
+  // If the last voter forgot that this is committed, it would wait for the removed one's vote.
+  if (change.type == raft::ConfChangeType::kRemoveNode && state->voters.size() == 1) {
+    writer_.RequestSync();
+  }
   // A leader of etcd or of an earlier release removes itself and names no successor.
   if (change.type == raft::ConfChangeType::kRemoveNode && change.node_id == node_->leader()) {
     parts_.strand->Post(lifetime_.Guard([this, removed = change.node_id] {

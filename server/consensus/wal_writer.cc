@@ -29,6 +29,11 @@ void WalWriter::Add(raft::Message append) {
   waiting_.push_back(std::move(append));
 }
 
+void WalWriter::RequestSync() {
+  sync_requested_ = true;
+  Add({});
+}
+
 void WalWriter::Start(std::optional<Mark> mark, bool may_be_quick) {
   ETCDD_CHECK(!busy_);
   ETCDD_CHECK(!mark.has_value() || !has_snapshot_);
@@ -39,6 +44,7 @@ void WalWriter::Start(std::optional<Mark> mark, bool may_be_quick) {
   auto job = std::make_unique<Job>();
   job->appends = std::exchange(waiting_, {});
   job->mark = std::move(mark);
+  job->synced = std::exchange(sync_requested_, false);
   waiting_entries_ = 0;
   first_waiting_ = UINT64_MAX;
   waiting_bytes_ = 0;

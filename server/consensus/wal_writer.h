@@ -81,6 +81,8 @@ class WalWriter {
 
   // Queues a MsgStorageAppend for the next job.
   void Add(raft::Message append);
+  // The next job syncs, also if its appends change only the commit index.
+  void RequestSync();
   // Begins a job, unless there is nothing to write. `may_be_quick`: the strand can spare its thread
   // for the length of a healthy sync. Requires: not busy; no mark while a snapshot waits.
   void Start(std::optional<Mark> mark, bool may_be_quick);
@@ -120,6 +122,7 @@ class WalWriter {
   uint64_t first_waiting_ = UINT64_MAX;
   uint64_t waiting_bytes_ = 0;
   bool has_snapshot_ = false;
+  bool sync_requested_ = false;
   bool busy_ = false;
   absl::Duration began_;
   absl::Duration last_sync_;

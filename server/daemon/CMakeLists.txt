@@ -1,6 +1,7 @@
 etcdd_library(
   NAME etcdd_daemon
   SOURCES
+    archive_start.cc
     backup.cc
     clients.cc
     daemon.cc
@@ -8,6 +9,8 @@ etcdd_library(
     disk_space.cc
     host.cc
     memory.cc
+    probe_server.cc
+    root_user.cc
     start_line.cc
     take_over.cc
     threads.cc
@@ -17,6 +20,7 @@ etcdd_library(
     vitals.cc
     audit_log.cc
   HEADERS
+    archive_start.h
     backup.h
     audit_log.h
     clients.h
@@ -25,6 +29,8 @@ etcdd_library(
     disk_space.h
     host.h
     memory.h
+    probe_server.h
+    root_user.h
     start_line.h
     take_over.h
     threads.h

@@ -18,10 +18,6 @@ namespace {
 
 // Allowance above max-request-bytes for what gRPC takes in (KV-084).
 constexpr uint64_t kReceiveAllowanceBytes = 512 << 10;
-// Out of the reserve of descriptors: monitoring gets through when clients have taken all of theirs.
-constexpr size_t kMonitoringConnectionsMax = 32;
-constexpr int64_t kMonitoringConnectionsBytesMax = 8 << 20;
-constexpr int64_t kMonitoringRequestsBytesMax = 1 << 20;
 
 uint64_t ReceivedBytesMax(const Config& config) {
   return std::min(config.request_bytes_max, UINT64_MAX - kReceiveAllowanceBytes) +
@@ -90,15 +86,7 @@ absl::Status DaemonClients::ListenOn(const Url& url, const net::ListenOptions& o
 }
 
 absl::Status DaemonClients::ListenForMonitoring() {
-  net::FrontDoorOptions options;
-  options.connections_max = kMonitoringConnectionsMax;
-  options.reuse_port = config_.socket_reuse_port;
-  // All connections stay newcomers, so that idle ones make way for a probe.
-  monitoring_memory_.open_bytes_max = 0;
-  monitoring_memory_.newcomer_bytes_max = kMonitoringConnectionsBytesMax;
-  monitoring_memory_.requests_bytes_max = kMonitoringRequestsBytesMax;
-  monitoring_memory_.reserve_bytes = 4 * kMonitoringRequestsBytesMax;
-  options.client_memory = &monitoring_memory_;
+  net::FrontDoorOptions options = SmallDoorOptions(config_, &monitoring_memory_);
   options.http1.handler = &monitoring_handler_;
   monitoring_door_.emplace(loop_, options);
   net::ListenOptions listen;

@@ -21,10 +21,10 @@
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
 #include "server/config/config.h"
+#include "server/daemon/probe_server.h"
 #include "server/http/client_site.h"
 #include "server/http/console/site.h"
 #include "server/http/pages.h"
-#include "server/http/response.h"
 #include "server/net/event_loop.h"
 #include "server/net/front_door.h"
 #include "server/net/health_service.h"
@@ -97,7 +97,7 @@ class DaemonClients {
   net::Http1Handler serve_monitoring_ = [this](auto exchange) {
     // While the others are asked who they are, the loop turns already.
     if (monitoring_pages_.has_value()) return monitoring_pages_->Serve(std::move(exchange));
-    exchange->Respond(http::ErrorText(503, "this member is starting"));
+    exchange->Respond(AnswerWithoutServer(exchange->request(), "this member is starting"));
   };
   // Stands in for the services: the listeners exist before them.
   class LateDispatcher final : public rpc::Dispatcher {

@@ -25,6 +25,7 @@
 #include "server/base/strand.h"
 #include "server/config/data_dir.h"
 #include "server/config/own_dir.h"
+#include "server/daemon/archive_start.h"
 #include "server/daemon/audit_log.h"
 #include "server/daemon/backup.h"
 #include "server/daemon/clients.h"
@@ -32,6 +33,8 @@
 #include "server/daemon/disk_space.h"
 #include "server/daemon/host.h"
 #include "server/daemon/memory.h"
+#include "server/daemon/probe_server.h"
+#include "server/daemon/root_user.h"
 #include "server/daemon/start_line.h"
 #include "server/daemon/take_over.h"
 #include "server/daemon/threads.h"
@@ -164,9 +167,14 @@ class Daemon {
       return backup::ReceiveState(*fs_, dir_.SnapDir(), files, snapshot);
     };
     parts.take_over = [this, open_backend = parts.open_backend] {
-      return TakeOverDataDir(host_, config_, open_backend);
+      return TakeOverDataDir(host_, config_, open_backend, &probes_);
+    };
+    parts.read_archive = [this] { return ReadArchive(host_, config_.backup); };
+    parts.restore = [this](const BootstrapOptions& cluster) {
+      return RestoreArchive(host_, config_, cluster, memory_.budget().limit_bytes);
     };
     parts.listen = [this] {
+      probes_.Close();
       return clients_.Listen(fs_.get(), config_, connections_max_, &memory_.clients());
     };
     if (discovery::Wanted(config_)) parts.discover = [this] { return Discover(); };
@@ -246,6 +254,7 @@ class Daemon {
     // An image from the leader arrives beside the old storage.
     data_space_.Report(server_->Status().db_size_bytes, out);
     host_.Report(out);
+    run_->Report(out);
     clients_.Report(out);
     audit_log_.Report(out);
     if (const auto backup = backup_.status()) ReportBackup(*backup, config_.backup, out);
@@ -261,16 +270,22 @@ class Daemon {
       ETCDD_LOG(kInfo, "serving peer traffic", {{"address", url.ToString()}});
     }
     run_->Start([this] {
-      if (stop_signal_ != 0) return;  // asked to stop before it was ready
-      ETCDD_LOG(kInfo, "ready to serve client requests");
-      WarnIfAlone();
-      auto_compactor_->Start();
-      corruption_checker_->Start();
-      clients_.Serve();
-      TellReady();
+      if (config_.root_password.empty()) return ServeClients();
+      EnableAuthentication(server_, &server_->users(), config_.root_password,
+                           [this] { ServeClients(); });
     });
     serving_ = true;
     loop_.Run();
+  }
+
+  void ServeClients() {
+    if (stop_signal_ != 0) return;  // asked to stop before it was ready
+    ETCDD_LOG(kInfo, "ready to serve client requests");
+    WarnIfAlone();
+    auto_compactor_->Start();
+    corruption_checker_->Start();
+    clients_.Serve();
+    TellReady();
   }
 
   // At once: a write that is acknowledged now is lost at the next start.
@@ -353,7 +368,9 @@ class Daemon {
   std::unique_ptr<base::Strand> passwords_ = NewPatientStrand("etcdd-passwords", kMostPatientNice);
   const std::unique_ptr<net::IoThreads> io_threads_ =
       StartIoThreads(config_.io_threads, &loop_, &metrics_);
-  DaemonHost host_{{fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_, io_threads_.get()}};
+  ProbeServer probes_{&config_, system_clock_.get()};
+  DaemonHost host_{
+      {fs_.get(), &clock_, &loop_, &metrics_, &stop_signal_, &probes_, io_threads_.get()}};
   DiskSpace wal_space_{&loop_, dir_.WalDir()};
   DiskSpace data_space_{&loop_, dir_.SnapDir()};
   DirectoryWatch directory_watch_{&loop_, held_, [this] { OnDirectoryLost(); }};
@@ -378,7 +395,9 @@ absl::StatusOr<DamagedPart> RepairFiles(const Config& config, const repair::Dama
   const std::unique_ptr<base::FileSystem> fs = base::NewPosixFileSystem(held);
   base::Metrics metrics;
   net::EventLoop loop(&clock);
-  DaemonHost host({fs.get(), &clock, &loop, &metrics, stop_signal});
+  ProbeServer probes(&config, &clock);
+  probes.Show("this member checks its files");
+  DaemonHost host({fs.get(), &clock, &loop, &metrics, stop_signal, &probes});
   const DirectoryWatch watch(&loop, held, [&] { StopIfLost(held->lost(), stop_signal); });
   return repair::Repair(host, config, damage);
 }

@@ -42,6 +42,8 @@ DaemonHost::DaemonHost(const Parts& parts)
       client_(&dialer_),
       handler_([this](std::shared_ptr<net::Http1Exchange> exchange) {
         if (raft_pages_.has_value()) return (*raft_pages_->handler())(std::move(exchange));
+        const std::string_view cluster = exchange->request().header(membership::kClusterIdHeader);
+        if (!cluster.empty()) calling_cluster_ = membership::MemberIdFromText(cluster);
         net::Http1Response response = http::ErrorText(503, starting_text_);
         response.headers.emplace_back(membership::kPeerIdentityHeader,
                                       membership::EncodePeerIdentity(client_.IdentityFor(0)));
@@ -110,6 +112,14 @@ absl::Status DaemonHost::Listen(const Config& config) {
     ETCDD_RETURN_IF_ERROR(door_->Listen(url.ToString(), options));
   }
   return absl::OkStatus();
+}
+
+void DaemonHost::RefuseWith(std::string_view text) {
+  starting_text_ = text;
+  // The ids and proofs between the first comma and the reason are for peers alone.
+  const size_t reason = std::min(text.find(": "), text.size());
+  std::string shown(text.substr(0, std::min(text.find(", "), reason)));
+  parts_.probes->Show(shown.append(text.substr(reason)));
 }
 
 absl::StatusOr<PeerReply> DaemonHost::Ask(std::vector<std::string> urls, PeerRequest request,

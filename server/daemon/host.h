@@ -19,6 +19,7 @@
 #include "server/base/metrics.h"
 #include "server/base/strand.h"
 #include "server/config/config.h"
+#include "server/daemon/probe_server.h"
 #include "server/daemon/threads.h"
 #include "server/http/peer_pages.h"
 #include "server/membership/peer_client.h"
@@ -45,7 +46,8 @@ class DaemonHost final : public Host {
     const base::Clock* clock = nullptr;
     net::EventLoop* loop = nullptr;
     base::Metrics* metrics = nullptr;
-    int* stop_signal = nullptr;            // the one that asked the process to stop; 0: none has
+    int* stop_signal = nullptr;  // the one that asked the process to stop; 0: none has
+    ProbeServer* probes = nullptr;
     net::IoThreads* io_threads = nullptr;  // may be null
   };
   explicit DaemonHost(const Parts& parts);
@@ -53,11 +55,13 @@ class DaemonHost final : public Host {
   base::FileSystem& fs() override { return *parts_.fs; }
   Location Locate(const std::string& path) override;
   const base::Clock& clock() override { return *parts_.clock; }
+  base::Random& random() override { return *random_; }
   bool Wait(absl::Duration duration) override;
   // Also reads what peer URLs need of TLS.
   absl::Status Listen(const Config& config) override;
-  // Others hear `text` until Connect, whatever they ask.
-  void RefuseWith(std::string_view text) override { starting_text_ = text; }
+  // Others hear `text` until Connect, whatever they ask, and so do probes.
+  void RefuseWith(std::string_view text) override;
+  uint64_t TakeCallingCluster() override { return std::exchange(calling_cluster_, 0); }
   absl::StatusOr<PeerReply> Ask(std::vector<std::string> urls, PeerRequest request,
                                 absl::Duration timeout) override;
   bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) override;
@@ -93,6 +97,8 @@ class DaemonHost final : public Host {
   net::CallerNames caller_names_;
   transport::StreamTimeouts timeouts_;
   std::string starting_text_ = "this member is starting";
+  uint64_t calling_cluster_ = 0;
+  const std::unique_ptr<base::Random> random_ = base::NewSystemRandom();
   std::unique_ptr<net::TlsServerContext> listen_tls_;  // null: plain
   std::unique_ptr<net::TlsClientContext> dial_tls_;
   net::Dialer dialer_;

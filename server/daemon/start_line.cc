@@ -91,6 +91,7 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"console-allow-changes", config.console_allows_changes},
        {"audit-log-path", config.audit_log.path},
        {"auto-repair", config.auto_repair},
+       {"backup-restore-if-empty", config.backup.restores_if_empty},
        {"auto-disarm-nospace", config.auto_disarm_nospace},
        {"allow-etcd34-clients", config.allow_etcd34_clients},
        {"experimental-join-etcd-cluster", config.join_etcd_cluster}});

@@ -12,7 +12,7 @@
 namespace etcdd::server {
 
 absl::StatusOr<std::optional<membership::Release>> TakeOverDataDir(
-    Host& host, const Config& config, const BackendOpener& open_backend) {
+    Host& host, const Config& config, const BackendOpener& open_backend, ProbeServer* probes) {
   const DataDir dir(config.data_dir, config.wal_dir);
   const bool restored = backup::IsFreshlyRestored(host.fs(), dir);
   if (!config.take_over_etcd_data && !restored) return std::nullopt;
@@ -33,6 +33,7 @@ absl::StatusOr<std::optional<membership::Release>> TakeOverDataDir(
         release, ReleaseToTakeOver(config, cluster, restored, InCluster(self.cluster_id, ask),
                                    [&host] { return WaitForRelease(host); }));
   }
+  probes->Show("this member converts the data of etcd");
   const absl::Duration begin = host.clock().Monotonic();
   ETCDD_LOG(kInfo, "taking over an etcd data directory", {{"data-dir", dir.root()}});
   backup::Offline offline;

@@ -113,12 +113,13 @@ void WarnOfPlainUrls(const Side& side) {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<net::TlsServerContext>> NewClientListenerTls(
-    base::FileSystem* fs, const Config& config, absl::Time now) {
+    base::FileSystem* fs, const Config& config, absl::Time now, bool http2) {
   const Side side = ClientSide(config);
   WarnOfPlainUrls(side);
   if (!AnyTls(side.urls)) return nullptr;
   ETCDD_ASSIGN_OR_RETURN(net::TlsConfig tls, MakeTlsConfig(fs, config, side, now));
   tls.alpn_protocols = {"h2", "http/1.1"};
+  if (!http2) tls.alpn_protocols = {"http/1.1"};
   LogStart("starting with client TLS", tls);
   return net::TlsServerContext::Create(fs, std::move(tls));
 }

@@ -22,7 +22,7 @@ namespace etcdd::server {
 
 // For --listen-client-urls and --listen-metrics-urls.
 absl::StatusOr<std::unique_ptr<net::TlsServerContext>> NewClientListenerTls(
-    base::FileSystem* fs, const Config& config, absl::Time now);
+    base::FileSystem* fs, const Config& config, absl::Time now, bool http2 = true);
 
 // For --listen-peer-urls. Callers are held to the SAN of their certificates unless
 // --peer-skip-client-san-verification is set.

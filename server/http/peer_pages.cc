@@ -94,8 +94,9 @@ void PeerPages::Serve(Exchange exchange) const {
                            path == "/downgrade/enabled" || path == "/members/hashkv" ||
                            path == server::kStorageHealthPath || path == server::kIdentityPath ||
                            path == server::kVitalsPath;
-  const bool is_help = path == "/etcdd/image" || path == "/etcdd/replace" ||
-                       path == server::kRejoinPath || path == "/etcdd/own-version";
+  const bool is_replacement = path == server::kRejoinPath || path == server::kJoinPath;
+  const bool is_help = path == "/etcdd/image" || path == "/etcdd/replace" || is_replacement ||
+                       path == "/etcdd/own-version";
   if (!is_lease && !is_promotion && !is_question && !is_help) return exchange->Respond(NotFound());
   const char* const allowed = is_question ? "GET" : "POST";
   if (method != allowed) return exchange->Respond(MethodNotAllowed(allowed));
@@ -123,7 +124,7 @@ void PeerPages::Serve(Exchange exchange) const {
   }
   if (path == "/etcdd/image") return ServeImageRequest(std::move(exchange));
   if (path == "/etcdd/replace") return exchange->Respond(ErrorText(503, kAskerIsTooOld));
-  if (path == server::kRejoinPath) return ServeReplacement(std::move(exchange));
+  if (is_replacement) return ServeReplacement(std::move(exchange));
   if (path == "/etcdd/own-version") return ServeOwnVersion(std::move(exchange));
   if (path == "/leases") return ServeLeaseRenewal(std::move(exchange));
   if (path == server::kKeepAlivesPath) return ServeKeepAlives(std::move(exchange));

@@ -13,11 +13,12 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/restored_mark.h"
+#include "server/config/unfinished_mark.h"
+#include "server/lifecycle/joining/directory_id.h"
 #include "server/lifecycle/options.h"
-#include "server/lifecycle/repair/added_again.h"
 #include "server/lifecycle/repair/hidden_files.h"
 #include "server/lifecycle/repair/member_log.h"
-#include "server/lifecycle/repair/rejoin.h"
+#include "server/lifecycle/repair/old_files.h"
 #include "server/member/cluster/members.h"
 #include "server/membership/cluster.h"
 #include "server/start/bootstrap_id_file.h"
@@ -60,6 +61,19 @@ absl::Status ReadAllRecords(const mvcc::View& view) {
   return absl::OkStatus();
 }
 
+// A founder that was killed before its log was complete has told nobody of it, and begins again.
+// With the directory id, the mark is a founder's and not that of etcddutl.
+absl::Status DropUnfinishedLog(base::FileSystem& fs, const DataDir& dir) {
+  if (!fs.Exists(UnfinishedMarkPath(dir)) || !fs.Exists(joining::DirectoryIdPath(dir)) ||
+      fs.Exists(repair::OwnerPath(dir))) {
+    return absl::OkStatus();
+  }
+  ETCDD_ASSIGN_OR_RETURN(const auto lock, TryLockDataDir(fs, dir));
+  if (lock == nullptr) return absl::OkStatus();
+  ETCDD_RETURN_IF_ERROR(repair::RemoveMemberFiles(fs, dir));
+  return base::RemoveDurably(fs, UnfinishedMarkPath(dir));
+}
+
 // False if an operator has put the files of another member beside the note.
 bool IsAbout(const repair::Damage& note, const std::optional<repair::Owner>& owner) {
   if (!owner.has_value()) return true;
@@ -88,9 +102,12 @@ absl::Status MemberRun::Open() {
   ETCDD_ASSIGN_OR_RETURN(owner_, repair::FindOwner(fs_, dir_));
   ETCDD_RETURN_IF_ERROR(ReadDamageNote());
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
-  if (parts_.listen) ETCDD_RETURN_IF_ERROR(parts_.listen());
+  const bool may_wait = !HadWal() && (config_.IsAuto() || rejoins_.has_value());
+  if (parts_.listen && !may_wait) ETCDD_RETURN_IF_ERROR(parts_.listen());
   ETCDD_RETURN_IF_ERROR(NoteDamage(OpenStorage()));
   ETCDD_RETURN_IF_ERROR(CheckNoTwin());
+  if (may_wait) ETCDD_RETURN_IF_ERROR(NoteDamage(FindPlace()));
+  if (parts_.listen && may_wait) ETCDD_RETURN_IF_ERROR(parts_.listen());
   ETCDD_RETURN_IF_ERROR(NoteDamage(OpenServer()));
   place_ = repair::FindPlace(host_, dir_);
   if (!doubted_note_.has_value()) return absl::OkStatus();
@@ -104,11 +121,11 @@ void MemberRun::Start(absl::AnyInvocable<void()> on_ready) {
     served_ = true;
     RecordOwner();
     on_ready();
-    // A learner that an operator has added is the operator's to promote.
+    // Without `auto`, a learner that an operator has added is the operator's to promote.
     if (rejoins_ && (rejoins_->added_again || rejoins_->stays_learner.value_or(false))) {
       EndRejoin([] {});
     }
-    if (rejoins_.has_value()) AskForVote();
+    if (rejoins_.has_value() || (config_.IsAuto() && server_->is_learner())) AskForVote();
   });
 }
 
@@ -117,10 +134,15 @@ void MemberRun::Stop(const absl::Status& status) {
   storage_.GiveUpInstalling();
 }
 
+void MemberRun::Report(base::Conditions* out) const {
+  if (!vote_delay_.empty()) out->push_back({base::ConditionKind::kLearnerWaits, vote_delay_});
+}
+
 // --- The start -----------------------------------------------------------------------------------
 
 absl::Status MemberRun::OpenDataDir() {
   ETCDD_RETURN_IF_ERROR(repair::CheckNoHiddenFiles(fs_, dir_));
+  ETCDD_RETURN_IF_ERROR(DropUnfinishedLog(fs_, dir_));
   ETCDD_RETURN_IF_ERROR(storage_.RepairVersionFile());
   ETCDD_ASSIGN_OR_RETURN(DataDirFindings findings, InspectDataDir(fs_, dir_));
   if (findings.kind == DataDirKind::kEtcd && parts_.take_over) {
@@ -136,7 +158,7 @@ absl::Status MemberRun::OpenDataDir() {
   ETCDD_LOG(kInfo,
             empty ? "Initialize and start etcd server" : "server has already been initialized",
             {{"data-dir", dir_.root()}, {"dir-type", empty ? "empty" : "member"}});
-  if (!HadWal() && !parts_.discover && !fs_.Exists(repair::NotePath(dir_))) {
+  if (!HadWal() && !parts_.discover && (config_.IsAuto() || !fs_.Exists(repair::NotePath(dir_)))) {
     ETCDD_RETURN_IF_ERROR(CheckInitialCluster(config_));
   }
   ETCDD_RETURN_IF_ERROR(InitDataDir(fs_, dir_));
@@ -202,11 +224,76 @@ absl::Status MemberRun::CheckNoTwin() {
   if (const auto own = stored.urls.find(self.member_id); own != stored.urls.end()) {
     self.peer_urls = stored.urls.size() > 1 ? own->second : std::vector<std::string>();
   }
+  // The member that these files belong to may be down now, and come back beside its copy.
+  for (const membership::Member& other : OtherMembers(config_)) {
+    if (!config_.IsAuto() || !other.HasAnyOf(self.peer_urls)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        config_.data_dir, " holds the files of ", other.name, ", not of ", config_.name,
+        ". Mount the right disk. If this is a copy, empty the directory"));
+  }
   return repair::CheckNoTwin(host_, config_, self);
 }
 
 bool MemberRun::HadWal() const {
   return wal::Wal::Exists(fs_, dir_.WalDir()) || fs_.Exists(dir_.WalEndFile());
+}
+
+absl::Status MemberRun::FindPlace() {
+  ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ReadConsistentIndex(*storage_.backend()));
+  // With signs of a lost log the directory is not empty; OpenLog says so.
+  if (applied > 0 || owner_.has_value() || doubted_note_.has_value()) return absl::OkStatus();
+  joining::Self self;
+  if (rejoins_.has_value()) {
+    if (!config_.IsAuto()) self.cluster_id = rejoins_->cluster_id;
+    self.former_id = rejoins_->member_id;
+    self.id = rejoins_->new_id;
+    self.id_is_from_repair = self.id != 0;
+    self.others = rejoins_->others;
+  }
+  if (self.id_is_from_repair && config_.force_new_cluster) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "a repair has made this member ", base::LogId(self.id),
+        ", which has no data yet. Start it ",
+        "without --force-new-cluster. If the majority is lost, give that flag to another member"));
+  }
+  ETCDD_ASSIGN_OR_RETURN(new_place_, joining::FindPlace(host_, config_, std::move(self),
+                                                        {parts_.read_archive, nullptr, nullptr}));
+  if (const auto& cluster = new_place_->cluster) {
+    if (new_place_->id_is_from_repair) return absl::OkStatus();
+    const auto& release = cluster->release;
+    return SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : "");
+  }
+  host_.RefuseWith(new_place_->restores ? "this member restores the backup: the others wait for it"
+                                        : "this member founds its cluster");
+  ETCDD_RETURN_IF_ERROR(SetClusterRelease(fs_, dir_, ""));
+  ETCDD_RETURN_IF_ERROR(base::WriteDurably(fs_, UnfinishedMarkPath(dir_), ""));
+  return new_place_->restores ? Restore() : absl::OkStatus();
+}
+
+absl::Status MemberRun::Restore() {
+  storage_.Close();
+  lock_.reset();  // a restore takes it
+  ETCDD_RETURN_IF_ERROR(parts_.restore(NewLogOptions()));
+  ETCDD_RETURN_IF_ERROR(LockDataDir());
+  return storage_.Open();
+}
+
+BootstrapOptions MemberRun::NewLogOptions() const {
+  BootstrapOptions options = LogOptions(config_, parts_.memory, parts_.server.metrics);
+  if (!new_place_.has_value()) return options;
+  options.force_new_cluster = false;
+  options.join = new_place_->cluster;
+  for (const membership::Member& founder : new_place_->founders) {
+    if (founder.id != new_place_->id) {
+      options.others.push_back(founder);
+      continue;
+    }
+    // All founders must write the same entries.
+    options.member_id = founder.id;
+    options.name = founder.name;
+    options.peer_urls = founder.peer_urls;
+  }
+  return options;
 }
 
 absl::Status MemberRun::DiscoverCluster() {
@@ -224,20 +311,13 @@ absl::Status MemberRun::DiscoverCluster() {
 
 absl::Status MemberRun::AskOthers(BootstrapOptions* bootstrap) {
   const auto ask = absl::bind_front(&Host::Ask, &host_);
-  if (rejoins_.has_value() && !rejoins_->added_again) {
-    ETCDD_ASSIGN_OR_RETURN(bootstrap->join, repair::FindClusterAgain(host_, config_, *rejoins_));
-    return absl::OkStatus();
-  }
   if (owner_.has_value() || doubted_note_.has_value()) {
     return LogDamage(absl::NotFoundError(
         absl::StrCat("there is no WAL in ", dir_.WalDir(), ", but this member had one")));
   }
-  if (rejoins_.has_value() || config_.initial_cluster_state == "existing") {
-    ETCDD_ASSIGN_OR_RETURN(
-        bootstrap->join,
-        rejoins_.has_value()
-            ? repair::FindNewMembership(host_, config_, *rejoins_)
-            : JoinCluster(config_, ask, absl::bind_front(&Host::SameUrls, &host_)));
+  if (config_.initial_cluster_state == "existing") {
+    ETCDD_ASSIGN_OR_RETURN(bootstrap->join,
+                           JoinCluster(config_, ask, absl::bind_front(&Host::SameUrls, &host_)));
     const auto& release = bootstrap->join->release;
     return SetClusterRelease(fs_, dir_, release ? membership::ReleaseText(*release) : "");
   }
@@ -248,7 +328,7 @@ absl::Status MemberRun::AskOthers(BootstrapOptions* bootstrap) {
 
 absl::StatusOr<Bootstrapped> MemberRun::OpenLog() {
   ETCDD_RETURN_IF_ERROR(DiscoverCluster());
-  BootstrapOptions bootstrap = LogOptions(config_, parts_.memory, parts_.server.metrics);
+  BootstrapOptions bootstrap = NewLogOptions();
   bootstrap.backend_existed = storage_.backend_existed();
   bootstrap.backend_path = storage_.backend_path();
   bootstrap.wal.clock = &host_.clock();
@@ -256,8 +336,12 @@ absl::StatusOr<Bootstrapped> MemberRun::OpenLog() {
   if (parts_.tune_log) parts_.tune_log(&bootstrap);
   // With data and no log there is nothing to ask: Bootstrap says what is wrong.
   ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ReadConsistentIndex(*storage_.backend()));
-  if (!HadWal() && applied == 0) ETCDD_RETURN_IF_ERROR(AskOthers(&bootstrap));
-  return Bootstrap(fs_, bootstrap, *storage_.backend());
+  if (!HadWal() && applied == 0 && !new_place_) ETCDD_RETURN_IF_ERROR(AskOthers(&bootstrap));
+  ETCDD_ASSIGN_OR_RETURN(Bootstrapped member, Bootstrap(fs_, bootstrap, *storage_.backend()));
+  for (const std::string& path : {UnfinishedMarkPath(dir_), joining::DirectoryIdPath(dir_)}) {
+    if (fs_.Exists(path)) ETCDD_RETURN_IF_ERROR(base::RemoveDurably(fs_, path));
+  }
+  return member;
 }
 
 absl::Status MemberRun::OpenServer() {
@@ -296,7 +380,10 @@ absl::Status MemberRun::OpenServer() {
   parts.save_identity = [this](const auto& self) { return WriteIdentity(fs_, dir_, self); };
   parts.on_removed = [this] {
     // A member that has served stops: whoever replaces it may still be about to empty its disk.
-    if (!served_) NoteDamage(absl::FailedPreconditionError(kRemovedText)).IgnoreError();
+    // With `auto` it waits instead, and keeps its files until it is added again.
+    if (!served_ || config_.IsAuto()) {
+      NoteDamage(absl::FailedPreconditionError(kRemovedText)).IgnoreError();
+    }
     parts_.server.on_removed();
   };
   parts.on_fatal = [this](const absl::Status& status) {
@@ -359,21 +446,38 @@ void MemberRun::RecordOwner() {
   });
 }
 
-// This member had a vote before its log was damaged.
-void MemberRun::AskForVote() {
+// Two voters survive no loss. So the only voter gets a second one only if a third can follow.
+void MemberRun::AskForVote(size_t next) {
+  if (server_->stopped()) return;
+  const std::vector<membership::Member> others = OtherMembers(config_);
+  if (config_.IsAuto() && server_->cluster().Voters().size() == 1 && next < others.size()) {
+    return host_.peer_client()->Ask(
+        others[next].peer_urls, {"GET", kIdentityPath, {}, {}, {}}, config_.timeouts().Question(),
+        [this, next, name = others[next].name](const absl::StatusOr<PeerReply>& reply) {
+          if (reply.ok()) return AskForVote(next + 1);
+          AskForVoteLater(name + " does not answer, and a cluster of two voters survives no loss");
+        });
+  }
   const uint64_t id = server_->identity().member_id;
   server_->members().Promote(id, [this, id](const absl::Status& status, const base::Reply&) {
     if (server_->stopped()) return;
     if (!status.ok() && !base::IsApiError(status, base::ErrorId::kMemberNotLearner)) {
-      parts_.server.strand->PostAfter(kRejoinInterval, [this] {
-        if (!server_->stopped()) AskForVote();
-      });
-      return;
+      return AskForVoteLater(std::string(status.message()));
     }
-    EndRejoin([id] {
-      ETCDD_LOG(kInfo, "this member has its vote again", {{"local-member-id", base::LogId(id)}});
-    });
+    vote_delay_.clear();
+    const char* const text =
+        rejoins_.has_value() ? "this member has its vote again" : "this member is a voter";
+    EndRejoin([id, text] { ETCDD_LOG(kInfo, text, {{"local-member-id", base::LogId(id)}}); });
   });
+}
+
+void MemberRun::AskForVoteLater(std::string reason) {
+  if (server_->stopped()) return;
+  if (reason != vote_delay_) {
+    ETCDD_LOG(kWarn, "this learner waits for its vote", {{"error", reason}});
+  }
+  vote_delay_ = std::move(reason);
+  parts_.server.strand->PostAfter(kRejoinInterval, [this] { AskForVote(); });
 }
 
 void MemberRun::EndRejoin(base::Task then) {

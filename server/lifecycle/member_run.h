@@ -5,7 +5,7 @@
 //
 //   1. the data directory is inspected, made and locked;
 //   2. the files must be of one member; damage that a note names is checked again;
-//   3. the listeners are bound;
+//   3. the listeners are bound; those for clients only after step 5 if that may wait;
 //   4. the storage is opened, and an image that a crash left is installed; a copy of a member
 //      that runs ends here;
 //   5. a member without a log asks the others; the log is made or opened;
@@ -28,8 +28,10 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "server/auth/token_provider.h"
+#include "server/base/condition.h"
 #include "server/config/config.h"
 #include "server/config/data_dir.h"
+#include "server/lifecycle/joining/joiner.h"
 #include "server/lifecycle/repair/damage_note.h"
 #include "server/lifecycle/repair/owner.h"
 #include "server/lifecycle/storage.h"
@@ -59,6 +61,10 @@ class MemberRun {
     std::function<absl::Status()> listen;
     // Finds the cluster of a member without a log, in place of --initial-cluster.
     std::function<absl::StatusOr<Config>()> discover;
+    // For `auto`. The first is joining::Hooks::read_archive. The second fills the unfinished data
+    // directory from the archive, for the member and the cluster of these options.
+    std::function<absl::Status()> read_archive;
+    std::function<absl::Status(const BootstrapOptions&)> restore;
     // Change sizes that no flag sets.
     std::function<void(BootstrapOptions*)> tune_log;
     std::function<void(EtcdServerOptions*)> tune_server;
@@ -68,7 +74,7 @@ class MemberRun {
 
   // Blocks until there is a server, which has not started. Cancelled: the process is to stop.
   absl::Status Open();
-  // Starts the server. A member that has joined again after a repair asks for its vote.
+  // Starts the server. A learner asks for its vote after a repair, and with `auto`.
   void Start(absl::AnyInvocable<void()> on_ready);
   // Stops the server with `status` for all who wait. Requires: there is one.
   void Stop(const absl::Status& status);
@@ -77,6 +83,9 @@ class MemberRun {
 
   // As MemberStorage::KeepWalFrom.
   void KeepWalFrom(uint64_t index) { storage_.KeepWalFrom(index); }
+
+  // Whether this learner waits for its vote, and why.
+  void Report(base::Conditions* out) const;
 
   // Null before Open has made it, and after Close.
   EtcdServer* server() const { return server_.get(); }
@@ -93,7 +102,11 @@ class MemberRun {
   absl::Status CheckNoTwin();
   // Also if the log is lost: such a member must not start as a new one.
   bool HadWal() const;
+  // Finds the cluster of an empty member that has `auto`, or has given up its files.
+  absl::Status FindPlace();
+  absl::Status Restore();
   absl::Status DiscoverCluster();
+  BootstrapOptions NewLogOptions() const;
   // What a member without a log has to learn from the others first.
   absl::Status AskOthers(BootstrapOptions* bootstrap);
   absl::StatusOr<Bootstrapped> OpenLog();
@@ -105,7 +118,9 @@ class MemberRun {
   absl::Status NoteDamage(absl::Status status);
   // Writes down that the member has served from these files.
   void RecordOwner();
-  void AskForVote();
+  // Asks once the listed members from `next` on have answered.
+  void AskForVote(size_t next = 0);
+  void AskForVoteLater(std::string reason);
   // Removes the note on the background strand, and runs `then` there.
   void EndRejoin(base::Task then);
 
@@ -126,6 +141,8 @@ class MemberRun {
   std::optional<repair::Damage> doubted_note_;
   // This member is a learner in place of the one it was; until it has its vote again.
   std::optional<repair::Damage> rejoins_;
+  std::optional<joining::Place> new_place_;
+  std::string vote_delay_;  // why this learner has no vote yet; empty: it does not wait
   MemberStorage storage_;
   std::unique_ptr<auth::TokenProvider> tokens_;
   std::unique_ptr<EtcdServer> server_;

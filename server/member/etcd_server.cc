@@ -103,7 +103,7 @@ absl::Status EtcdServer::Restore(Bootstrapped bootstrapped) {
                      own_.metrics, this},
       Members::Options{options_.name, options_.client_urls, options_.strict_reconfig_check,
                        options_.tick_interval, options_.RequestTimeout(), options_.joined_release,
-                       options_.learners_max});
+                       options_.learners_max, options_.join_rules.has_value()});
   own_.leadership = std::make_unique<Leadership>(
       Leadership::Parts{parts_.strand, parts_.clock, &cluster(), &own_.network, own_.metrics, this,
                         [this](auto done) { own_.leases->WhenTimesAreHandedOver(std::move(done)); },

@@ -25,6 +25,7 @@
 #include "server/consensus/transport.h"
 #include "server/images/snapshot_policy.h"
 #include "server/membership/etcd_release.h"
+#include "server/membership/join_key.h"
 #include "server/membership/peer_identity.h"
 #include "server/metrics/server_metrics.h"
 #include "server/os/memory/memory_budget.h"
@@ -40,6 +41,7 @@ struct EtcdServerOptions {
   bool initial_election_tick_advance = true;
   size_t learners_max = 1;
   bool strict_reconfig_check = true;
+  std::optional<membership::JoinRules> join_rules;  // with --initial-cluster-state=auto
   uint64_t snapshot_count = 10000;
   uint64_t snapshot_catchup_entries = 5000;
   int64_t quota_bytes = 0;

@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
+#include "server/base/status_macros.h"
 #include "server/member/cluster/members.h"
 #include "server/member/cluster/versions.h"
 #include "server/member/local_member.h"
@@ -20,11 +21,19 @@
 namespace etcdd::server {
 namespace {
 
-constexpr std::array<std::pair<absl::StatusCode, int>, 4> kRefusalStatuses = {
+constexpr std::array<std::pair<absl::StatusCode, int>, 5> kRefusalStatuses = {
     {{absl::StatusCode::kUnimplemented, 421},
      {absl::StatusCode::kNotFound, 410},
      {absl::StatusCode::kAlreadyExists, 409},
+     {absl::StatusCode::kAborted, 406},
      {absl::StatusCode::kFailedPrecondition, 412}}};
+
+std::string SignedText(const ReplacementRequest& request) {
+  return absl::StrCat(request.cluster_id, " ", membership::MemberToJson(*request.joiner),
+                      request.token);
+}
+
+std::string NameOf(uint64_t id) { return absl::StrCat("member ", base::LogId(id)); }
 
 // One request. Each step judges the cluster anew, since anything may have changed in its wait.
 class Replacement : public std::enable_shared_from_this<Replacement> {
@@ -36,7 +45,6 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
         members_(*members),
         versions_(*versions),
         request_(std::move(request)),
-        name_(absl::StrCat("member ", base::LogId(request_.member_id))),
         done_(std::move(done)) {}
 
   void Start() {
@@ -45,8 +53,9 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
           absl::StrCat("it is of cluster ", base::LogId(cluster_.cluster_id()), ", not of ",
                        base::LogId(request_.cluster_id))));
     }
+    if (absl::Status may = CheckJoiner(); !may.ok()) return done_(std::move(may));
     if (NeedsItsVote()) {  // no read would end
-      return CallBack(*cluster_.member(request_.member_id), [this] { done_(NoMajorityWithout()); });
+      return CallBack(*Former(), [this, id = Former()->id] { done_(NoMajorityWithout(id)); });
     }
     server_.LinearizableRead([this, self = shared_from_this()](const absl::Status& read) {
       if (!read.ok()) {
@@ -67,19 +76,77 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
                          request_.cluster_id));
   }
 
+  absl::Status CheckJoiner() const {
+    if (!request_.joiner.has_value()) return absl::OkStatus();
+    const std::optional<membership::JoinRules>& rules = server_.options().join_rules;
+    if (!rules.has_value()) {
+      return absl::UnimplementedError("it does not run with --initial-cluster-state=auto");
+    }
+    if (!membership::IsJoinProof(request_.proof, rules->key, SignedText(request_))) {
+      return absl::UnimplementedError("it has another --initial-cluster-token or join secret");
+    }
+    if (rules->has_secret || rules->verifies_certificates) return absl::OkStatus();
+    if (!rules->has_tls && !server_.auth().enabled()) return absl::OkStatus();
+    return absl::FailedPreconditionError(absl::StrCat(
+        rules->has_tls ? "its peer port has TLS" : "authentication is on",
+        ", and nothing shows that the new member belongs here. Give all members the same "
+        "--join-secret-file, or peer certificates and --peer-trusted-ca-file"));
+  }
+
+  // The listed member whose place the asker wants; null: there is none.
+  const membership::Member* Former() const {
+    if (!request_.joiner.has_value()) return cluster_.member(request_.member_id);
+    for (const membership::Member& member : cluster_.members()) {
+      if (member.HasAnyOf(request_.joiner->peer_urls)) return cluster_.member(member.id);
+    }
+    return nullptr;
+  }
+
+  // Whether the asker can start under this member's id. Only a joiner's own id has a name before it
+  // has started.
+  bool IsSuccessor(const membership::Member& place) const {
+    if (!request_.joiner.has_value()) return place.id != request_.member_id;
+    return cluster_.member(place.id) != nullptr && place.client_urls.empty() &&
+           (place.id == request_.joiner->id || place.name.empty());
+  }
+
   bool NeedsItsVote() const {
-    const membership::Member* former = cluster_.member(request_.member_id);
+    const membership::Member* former = Former();
     return former != nullptr && !former->is_learner && cluster_.Voters().size() <= 2;
   }
 
-  absl::Status NoMajorityWithout() const {
+  absl::Status NoMajorityWithout(uint64_t id) const {
     return absl::FailedPreconditionError(absl::StrCat(
-        "the cluster has no majority without ", name_,
+        "the cluster has no majority without ", NameOf(id),
         ". Start the other member once with --force-new-cluster, which removes this one"));
   }
 
-  // Whose URLs the asker must have: the former member's, or those of its successor.
+  absl::StatusOr<membership::Member> FindJoinersPlace(const membership::Member& joiner) const {
+    ETCDD_RETURN_IF_ERROR(CheckJoiner());
+    const membership::Member* const same_id = cluster_.member(joiner.id);
+    if (cluster_.IsRemoved(joiner.id) || (same_id != nullptr && !same_id->client_urls.empty())) {
+      return absl::AbortedError("its id has been used");
+    }
+    for (const membership::Member& member : cluster_.members()) {
+      if (std::ranges::is_permutation(member.peer_urls, joiner.peer_urls)) return member;
+    }
+    for (const membership::Member& member : cluster_.members()) {
+      if (member.name != joiner.name && !member.HasAnyOf(joiner.peer_urls)) continue;
+      return absl::FailedPreconditionError(
+          absl::StrCat(NameOf(member.id), " has this name or URL, with the peer URLs ",
+                       absl::StrJoin(member.peer_urls, ","),
+                       ". Run `etcdctl member update` or `etcdctl member remove` for it"));
+    }
+    if (!cluster_.KeepsOut(joiner.peer_urls)) return joiner;
+    return absl::NotFoundError(absl::StrCat(
+        "an operator has removed this member. To admit it again, run `etcdctl member add ",
+        joiner.name, " --learner --peer-urls=", absl::StrJoin(joiner.peer_urls, ","), "`"));
+  }
+
+  // Whose URLs the asker must have: the former member's, its successor's, or its own.
   absl::StatusOr<membership::Member> FindPlace() const {
+    if (request_.joiner.has_value()) return FindJoinersPlace(*request_.joiner);
+    const std::string name = NameOf(request_.member_id);
     for (const bool was_learner : {false, true}) {
       const uint64_t id = SuccessorId(was_learner);
       if (cluster_.IsRemoved(id)) return Removed();
@@ -87,7 +154,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
       if (successor == nullptr) continue;
       if (successor->client_urls.empty()) return *successor;
       return absl::AlreadyExistsError(
-          absl::StrCat(name_, " was repaired before, and is member ", base::LogId(id), " now"));
+          absl::StrCat(name, " was repaired before, and is member ", base::LogId(id), " now"));
     }
     const membership::Member* former = cluster_.member(request_.member_id);
     if (former == nullptr) former = members_.Vacancy(request_.member_id);
@@ -95,7 +162,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     // A restore with the same names, URLs and token makes the same ids.
     if (former->client_urls.empty() || request_.applied_index > server_.applied_index()) {
       return absl::FailedPreconditionError(
-          absl::StrCat("the cluster has not seen ", name_,
+          absl::StrCat("the cluster has not seen ", name,
                        " run with these files; it may have been restored from a backup"));
     }
     return *former;
@@ -103,7 +170,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
 
   absl::Status Removed() const {
     return absl::NotFoundError(
-        absl::StrCat(name_, " has been permanently removed from the cluster"));
+        absl::StrCat(NameOf(request_.member_id), " has been permanently removed from the cluster"));
   }
 
   // Runs `then` if the asker is who answers at the URLs of `place`. Silence proves nothing: the
@@ -114,17 +181,17 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     peers->Ask(place.peer_urls, {"GET", kIdentityPath, {}, {}, {}},
                server_.options().timeouts().Question(),
                [this, self = shared_from_this(), at = absl::StrJoin(place.peer_urls, ","),
-                identity = IdentityText(request_.cluster_id, place.id),
+                identity = IdentityText(request_.cluster_id, place.id), name = NameOf(place.id),
                 then = std::move(then)](const absl::StatusOr<PeerReply>& reply) mutable {
                  if (reply.ok() && reply->status == 200 && reply->body == identity) {
                    return done_(absl::AlreadyExistsError(
-                       absl::StrCat("another process runs at ", at, ", the address of ", name_)));
+                       absl::StrCat("another process runs at ", at, ", the address of ", name)));
                  }
                  if (reply.ok() && absl::StripAsciiWhitespace(reply->body) == request_.token) {
                    return then();
                  }
                  done_(absl::UnavailableError(
-                     absl::StrCat("this process is not reached at ", at, ", the address of ", name_,
+                     absl::StrCat("this process is not reached at ", at, ", the address of ", name,
                                   ". If it runs on a copy of that member's directory, stop it")));
                });
   }
@@ -156,7 +223,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
 
   // Whether all steps can be taken: the removal, the addition, and the promotion.
   absl::Status CheckCanFinish(const membership::Member& former) const {
-    if (NeedsItsVote()) return NoMajorityWithout();
+    if (NeedsItsVote()) return NoMajorityWithout(former.id);
     if (!former.is_learner && versions_.beside_etcd() && server_.auth().enabled()) {
       return absl::FailedPreconditionError(
           "authentication is on, and members of etcd promote a learner only for a user");
@@ -164,7 +231,8 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
     if (absl::Status room = CheckRoomForLearner(former); !room.ok()) return room;
     if (cluster_.member(former.id) == nullptr) return absl::OkStatus();
     if (members_.network().ActiveSince(former.id).has_value()) {
-      return absl::UnavailableError(absl::StrCat("another process is connected as ", name_));
+      return absl::UnavailableError(
+          absl::StrCat("another process is connected as ", NameOf(former.id)));
     }
     const absl::Status may = members_.CheckReplace(former.id);
     return may.ok() ? may : absl::UnavailableError(may.message());
@@ -174,13 +242,16 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
   void Act(const std::vector<std::string>& urls) {
     const absl::StatusOr<membership::Member> place = FindPlace();
     if (!place.ok()) return done_(place.status());
-    if (place->peer_urls != urls) return done_(absl::UnavailableError("its URLs have changed"));
-    if (place->id != request_.member_id) {
+    if (!std::ranges::is_permutation(place->peer_urls, urls))
+      return done_(absl::UnavailableError("its URLs have changed"));
+    if (IsSuccessor(*place)) {
       return done_(Successor{place->id, place->id == SuccessorId(/*was_learner=*/true)});
     }
     if (absl::Status may = CheckCanFinish(*place); !may.ok()) return done_(std::move(may));
     if (cluster_.member(place->id) == nullptr) return AddSuccessor(*place);
-    ETCDD_LOG(kWarn, "replacing a member whose log is damaged",
+    ETCDD_LOG(kWarn,
+              request_.joiner.has_value() ? "replacing a member that has lost its data"
+                                          : "replacing a member whose log is damaged",
               {{"member-id", base::LogId(place->id)}, {"peer-urls", urls}});
     members_.RemoveForRepair(place->id, [this, self = shared_from_this(), urls](
                                             const absl::Status& removed, const base::Reply&) {
@@ -190,11 +261,9 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
   }
 
   void AddSuccessor(const membership::Member& former) {
-    ETCDD_CHECK(cluster_.IsRemoved(former.id));
-    membership::Member learner;
-    learner.id = SuccessorId(former.is_learner);
-    learner.peer_urls = former.peer_urls;
-    learner.is_learner = true;
+    ETCDD_CHECK(request_.joiner.has_value() || cluster_.IsRemoved(former.id));
+    const membership::Member learner = request_.joiner.value_or(
+        membership::Member{SuccessorId(former.is_learner), "", former.peer_urls, {}, true});
     members_.ProposeAddition(learner,
                              [this, self = shared_from_this(),
                               was_learner = former.is_learner](absl::StatusOr<uint64_t> id) {
@@ -209,7 +278,6 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
   Members& members_;
   const Versions& versions_;
   const ReplacementRequest request_;
-  const std::string name_;
   ReplacementDone done_;
 };
 
@@ -230,14 +298,19 @@ std::string IdentityText(uint64_t cluster_id, uint64_t member_id) {
   return absl::StrCat("member ", base::LogId(member_id), " of cluster ", base::LogId(cluster_id));
 }
 
-PeerRequest ReplacementQuestion(const ReplacementRequest& request) {
+PeerRequest ReplacementQuestion(const ReplacementRequest& request, std::string_view join_key) {
   nlohmann::json body;
   body["cluster"] = base::LogId(request.cluster_id);
   body["member"] = base::LogId(request.member_id);
   body["applied-index"] = request.applied_index;
   body["token"] = request.token;
-  return {"POST", kRejoinPath,         "application/json", body.dump(),
-          {},     /*repeatable=*/true, request.cluster_id};
+  if (request.joiner.has_value()) {
+    body["joiner"] = membership::MemberToJson(*request.joiner);
+    body["proof"] = membership::JoinProof(join_key, SignedText(request));
+  }
+  const char* const path = request.joiner.has_value() ? kJoinPath : kRejoinPath;
+  return {
+      "POST", path, "application/json", body.dump(), {}, /*repeatable=*/true, request.cluster_id};
 }
 
 std::optional<ReplacementRequest> ParseReplacementRequest(std::string_view body) {
@@ -247,6 +320,15 @@ std::optional<ReplacementRequest> ParseReplacementRequest(std::string_view body)
   ReplacementRequest request{membership::MemberIdFromText(TextField(object, "cluster")),
                              membership::MemberIdFromText(TextField(object, "member")),
                              index->get<uint64_t>(), TextField(object, "token")};
+  if (object.contains("joiner")) {
+    const auto joiner = membership::MemberFromJson(TextField(object, "joiner"));
+    if (!joiner.ok() || joiner->id == 0 || joiner->name.empty() || joiner->peer_urls.empty()) {
+      return std::nullopt;
+    }
+    request.joiner = membership::Member{joiner->id, joiner->name, joiner->peer_urls, {}, true};
+    request.proof = TextField(object, "proof");
+    return request;
+  }
   // Every member that starts answers with some text; only a repair answers with such a one.
   const bool has_token = request.token.starts_with(kRepairTokenPrefix);
   if (request.cluster_id == 0 || request.member_id == 0 || !has_token) return std::nullopt;

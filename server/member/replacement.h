@@ -1,7 +1,8 @@
 #pragma once
 
-// How the cluster gives a member with a damaged log a new id: it removes the former id, and adds a
-// learner at the same URLs. Why that does no harm: server/lifecycle/repair/README.md.
+// How the cluster gives a member without a usable log a new id: it removes the former id, if there
+// is one, and adds a learner at the same URLs. Why that is safe:
+// server/lifecycle/joining/README.md.
 //
 // Confined to the loop; the text forms are thread-safe.
 
@@ -22,6 +23,7 @@ class Versions;
 
 inline constexpr char kIdentityPath[] = "/etcdd/identity";
 inline constexpr char kRejoinPath[] = "/etcdd/rejoin";
+inline constexpr char kJoinPath[] = "/etcdd/join";
 inline constexpr char kRepairTokenPrefix[] = "this member repairs its log, attempt ";
 
 struct ReplacementRequest {
@@ -30,6 +32,10 @@ struct ReplacementRequest {
   uint64_t applied_index = 0;  // of its storage; 0: not known
   // What the process that asks answers on its peer URLs. No other process does.
   std::string token;
+  // With `auto`: the learner to add. The former member is the one at its URLs, whatever `member_id`
+  // says.
+  std::optional<membership::Member> joiner = std::nullopt;
+  std::string proof = {};  // of all the above, by the asker's join key
 };
 
 struct Successor {
@@ -41,6 +47,7 @@ struct Successor {
 //   Unimplemented       this member is of another cluster;
 //   NotFound            the member is none any more, and no repair has made it so;
 //   AlreadyExists       another process is that member;
+//   Aborted             the joiner's id has been used;
 //   FailedPrecondition  only an operator can replace it;
 //   any other           not now.
 using ReplacementDone = absl::AnyInvocable<void(absl::StatusOr<Successor>)>;
@@ -52,9 +59,9 @@ void ReplaceMember(LocalMember* server, Members* members, const Versions* versio
 // What a member that serves says there. Members of etcd and of etcdd 6f185a9 answer 404.
 std::string IdentityText(uint64_t cluster_id, uint64_t member_id);
 
-// --- POST /etcdd/rejoin ---
+// --- POST /etcdd/rejoin, and /etcdd/join for a joiner ---
 
-PeerRequest ReplacementQuestion(const ReplacementRequest& request);
+PeerRequest ReplacementQuestion(const ReplacementRequest& request, std::string_view join_key);
 std::optional<ReplacementRequest> ParseReplacementRequest(std::string_view body);
 PeerReply ReplacementReply(const absl::StatusOr<Successor>& answer);
 // Unimplemented also for members of etcd and of etcdd 6f185a9, which do not know the path.

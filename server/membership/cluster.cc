@@ -16,6 +16,7 @@ namespace {
 constexpr std::string_view kClusterVersionKey = "clusterVersion";
 constexpr std::string_view kDowngradeKey = "downgrade";
 constexpr std::string_view kRefusedLearnersKey = "etcdd_refused_learners";
+constexpr char kRemoved[] = "removed";
 constexpr size_t kRefusedLearnersMax = 64;
 
 using Json = nlohmann::ordered_json;
@@ -38,6 +39,7 @@ absl::StatusOr<Downgrade> DowngradeFromJson(const std::string& text) {
 absl::Status Cluster::Restore(const mvcc::View& view) {
   members_.clear();
   removed_.clear();
+  kept_out_.clear();
   ETCDD_ASSIGN_OR_RETURN(feature_level_, mvcc::ReadFeatureLevel(view));
   ETCDD_ASSIGN_OR_RETURN(const auto members, mvcc::ReadBucket(view, mvcc::Bucket::kMembers));
   for (const auto& [key, json] : members) {
@@ -45,7 +47,10 @@ absl::Status Cluster::Restore(const mvcc::View& view) {
     members_.emplace(member.id, member);
   }
   ETCDD_ASSIGN_OR_RETURN(const auto removed, mvcc::ReadBucket(view, mvcc::Bucket::kMembersRemoved));
-  for (const auto& [key, value] : removed) removed_.insert(MemberIdFromText(key));
+  for (const auto& [key, value] : removed) {
+    removed_.insert(MemberIdFromText(key));
+    if (auto member = MemberFromJson(value); member.ok()) kept_out_.push_back(*std::move(member));
+  }
   ETCDD_ASSIGN_OR_RETURN(const auto records, mvcc::ReadBucket(view, mvcc::Bucket::kCluster));
   const auto record = [&records](std::string_view key, const char* absent) {
     const auto found = records.find(key);
@@ -119,15 +124,30 @@ absl::Status Cluster::CheckPromote(uint64_t id) const {
 
 void Cluster::Add(Member member, mvcc::Batch& batch) {
   ETCDD_CHECK(!members_.contains(member.id));
+  LetIn(member.peer_urls, batch);
   Write(member, batch);
   members_.emplace(member.id, std::move(member));
 }
 
-void Cluster::Remove(uint64_t id, mvcc::Batch& batch) {
+void Cluster::Remove(uint64_t id, mvcc::Batch& batch, bool keep_out) {
+  if (keep_out) kept_out_.push_back(members_.at(id));
   ETCDD_CHECK(members_.erase(id) == 1);
   removed_.insert(id);
   batch.Delete(mvcc::Bucket::kMembers, base::LogId(id));
-  batch.Put(mvcc::Bucket::kMembersRemoved, base::LogId(id), "removed");
+  batch.Put(mvcc::Bucket::kMembersRemoved, base::LogId(id),
+            keep_out ? MemberToJson(kept_out_.back()) : kRemoved);
+}
+
+bool Cluster::KeepsOut(const std::vector<std::string>& peer_urls) const {
+  return std::ranges::any_of(kept_out_, [&](const Member& one) { return one.HasAnyOf(peer_urls); });
+}
+
+void Cluster::LetIn(const std::vector<std::string>& peer_urls, mvcc::Batch& batch) {
+  std::erase_if(kept_out_, [&](const Member& one) {
+    if (!one.HasAnyOf(peer_urls)) return false;
+    batch.Put(mvcc::Bucket::kMembersRemoved, base::LogId(one.id), kRemoved);
+    return true;
+  });
 }
 
 void Cluster::Promote(uint64_t id, mvcc::Batch& batch) {
@@ -139,6 +159,7 @@ void Cluster::Promote(uint64_t id, mvcc::Batch& batch) {
 void Cluster::UpdatePeerUrls(uint64_t id, std::vector<std::string> peer_urls, mvcc::Batch& batch) {
   Member& member = members_.at(id);
   member.peer_urls = std::move(peer_urls);
+  LetIn(member.peer_urls, batch);
   Write(member, batch);
 }
 
@@ -204,15 +225,9 @@ void Cluster::Write(const Member& member, mvcc::Batch& batch) const {
 }
 
 bool Cluster::PeerUrlInUse(const Member& by) const {
-  for (const auto& [id, member] : members_) {
-    if (id == by.id) continue;
-    for (const auto& url : member.peer_urls) {
-      if (std::find(by.peer_urls.begin(), by.peer_urls.end(), url) != by.peer_urls.end()) {
-        return true;
-      }
-    }
-  }
-  return false;
+  return std::ranges::any_of(members_, [&by](const auto& one) {
+    return one.first != by.id && one.second.HasAnyOf(by.peer_urls);
+  });
 }
 
 }  // namespace etcdd::membership

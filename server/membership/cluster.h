@@ -48,6 +48,9 @@ class Cluster {
   const Member* member(uint64_t id) const;
   bool IsRemoved(uint64_t id) const { return removed_.contains(id); }
   std::vector<uint64_t> removed_ids() const { return {removed_.begin(), removed_.end()}; }
+  // Whether an operator has removed a member with one of these peer URLs through a member that runs
+  // with `auto`, and has added none there since.
+  bool KeepsOut(const std::vector<std::string>& peer_urls) const;
   std::vector<uint64_t> Voters() const;
   std::vector<uint64_t> Learners() const;
   // "3.7.0"; empty until decided.
@@ -73,7 +76,7 @@ class Cluster {
 
   // --- Changes; records go into `batch`. Requires: the check above passed. ---
   void Add(Member member, mvcc::Batch& batch);
-  void Remove(uint64_t id, mvcc::Batch& batch);
+  void Remove(uint64_t id, mvcc::Batch& batch, bool keep_out = false);
   void Promote(uint64_t id, mvcc::Batch& batch);
   void UpdatePeerUrls(uint64_t id, std::vector<std::string> peer_urls, mvcc::Batch& batch);
   // Unknown members are ignored: the entry may be older than a removal.
@@ -94,12 +97,16 @@ class Cluster {
 
  private:
   void Write(const Member& member, mvcc::Batch& batch) const;
+  void LetIn(const std::vector<std::string>& peer_urls, mvcc::Batch& batch);
   bool PeerUrlInUse(const Member& by) const;
 
   const uint64_t cluster_id_;
   const uint64_t local_member_id_;
   std::map<uint64_t, Member> members_;
   std::set<uint64_t> removed_;
+  // Of those, the ones for KeepsOut. Their records hold the member in place of etcd's word, which
+  // no program reads.
+  std::vector<Member> kept_out_;
   std::vector<Member> refused_learners_;  // oldest first
   std::string version_;
   Downgrade downgrade_;

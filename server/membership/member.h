@@ -5,6 +5,7 @@
 //
 // Values; free functions are thread-safe.
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -22,6 +23,10 @@ struct Member {
   std::vector<std::string> peer_urls;
   std::vector<std::string> client_urls;  // empty until the member has published itself
   bool is_learner = false;
+
+  bool HasAnyOf(const std::vector<std::string>& urls) const {
+    return std::ranges::find_first_of(urls, peer_urls) != urls.end();
+  }
 };
 
 // First 8 bytes, big-endian, of SHA-1 over the sorted URLs and `suffix`: the cluster token at
@@ -29,6 +34,9 @@ struct Member {
 uint64_t MakeMemberId(std::vector<std::string> peer_urls, std::string_view suffix);
 // The same over the ascending member ids.
 uint64_t MakeClusterId(std::vector<uint64_t> member_ids);
+// Of a cluster whose first member was restored alone. The others must not write a first log like
+// that member's: they would seem to have its data.
+inline uint64_t RestoredClusterId(uint64_t founded) { return ~founded; }
 
 // etcd's member JSON, the value in the members bucket and the context of a conf change entry:
 // {"id":1,"peerURLs":["http://..."],"isLearner":true,"name":"a","clientURLs":["http://..."]}.

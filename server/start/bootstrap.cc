@@ -133,9 +133,11 @@ std::vector<membership::Member> InitialMembers(const BootstrapOptions& options) 
   membership::Member self;
   self.peer_urls = options.peer_urls;
   self.name = options.name;
+  self.id = options.member_id;
   std::vector<membership::Member> members = options.others;
   members.push_back(std::move(self));
   for (membership::Member& member : members) {
+    if (options.member_id != 0) break;
     member.id = membership::MakeMemberId(member.peer_urls, options.cluster_token);
   }
   std::sort(members.begin(), members.end(),
@@ -149,6 +151,10 @@ absl::Status CreateFirstLog(base::FileSystem& fs, const BootstrapOptions& option
   if (options.join.has_value()) {
     metadata.set_nodeid(options.join->member_id);
     metadata.set_clusterid(options.join->cluster_id);
+  } else if (options.member_id != 0) {
+    metadata.set_nodeid(options.member_id);
+    const uint64_t founded = ClusterIdOf(members);
+    metadata.set_clusterid(options.is_restored ? membership::RestoredClusterId(founded) : founded);
   } else {
     metadata.set_nodeid(membership::MakeMemberId(options.peer_urls, options.cluster_token));
     metadata.set_clusterid(ClusterIdOf(members));

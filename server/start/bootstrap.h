@@ -41,6 +41,8 @@ struct BootstrapOptions {
   // A new cluster's other members: name and peer URLs, ids are derived.
   std::vector<membership::Member> others;
   std::string cluster_token;
+  uint64_t member_id = 0;  // not 0: no member id is derived, and `others` have theirs
+  bool is_restored = false;  // with `member_id`: only this member has the new cluster's data
   // Set: without a WAL the member joins this cluster instead of making a new one.
   std::optional<JoinedCluster> join;
   // Restart as the only member, under the same ids (force_new_cluster.h).

@@ -11,6 +11,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
+#include "server/config/restored_mark.h"
 #include "server/config/version.h"
 #include "server/membership/cluster_version.h"
 #include "server/membership/peer_version.h"
@@ -192,7 +193,9 @@ absl::StatusOr<std::optional<membership::Release>> ReleaseAtStart(
   ETCDD_RETURN_IF_ERROR(cluster.Restore(storage));
   const auto ask_anyone = absl::bind_front(&Host::Ask, &host);
   const auto ask = InCluster(member.cluster_id, ask_anyone);
-  ETCDD_ASSIGN_OR_RETURN(auto release, ReleaseToFollow(fs, config, cluster, member.restarted, ask,
+  // The peers of a member that `auto` has restored are empty, and wait for this one.
+  const bool has_peers = member.restarted && !(config.IsAuto() && fs.Exists(RestoredMarkPath(dir)));
+  ETCDD_ASSIGN_OR_RETURN(auto release, ReleaseToFollow(fs, config, cluster, has_peers, ask,
                                                        [&host] { return WaitForRelease(host); }));
   // A note in the log would come behind all that etcd has written while this member was away.
   const bool may_meet_etcd = !release.has_value() && !cluster.met_etcd() &&

@@ -16,6 +16,7 @@
 #include "absl/time/time.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"
+#include "server/base/random.h"
 #include "server/config/config.h"
 #include "server/consensus/transport.h"
 #include "server/membership/peer_client.h"
@@ -42,6 +43,7 @@ class Host {
   virtual base::FileSystem& fs() = 0;
   virtual Location Locate(const std::string& path) = 0;
   virtual const base::Clock& clock() = 0;
+  virtual base::Random& random() = 0;
   // Lets so much time pass, which may be none. False: the process is asked to stop.
   virtual bool Wait(absl::Duration duration) = 0;
 
@@ -49,6 +51,8 @@ class Host {
   virtual absl::Status Listen(const Config& config) = 0;
   // The text that goes with that status from now on.
   virtual void RefuseWith(std::string_view text) = 0;
+  // The cluster of a member that has dialled these URLs since the last call; 0: none has.
+  virtual uint64_t TakeCallingCluster() = 0;
   // Asks at the first of `urls` that answers, and waits for it. Requires: Listen.
   virtual absl::StatusOr<PeerReply> Ask(std::vector<std::string> urls, PeerRequest request,
                                         absl::Duration timeout) = 0;

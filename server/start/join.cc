@@ -87,17 +87,6 @@ std::optional<bool> AskDowngradeAt(const std::vector<std::string>& urls, absl::D
   return reply->body == "true";
 }
 
-// From a peer that does not lag.
-absl::StatusOr<RemoteCluster> FetchPresentCluster(const std::vector<std::string>& urls,
-                                                  Timeouts timeouts, AskPeer ask) {
-  for (const std::string& url : urls) {
-    if (!AskDowngradeAt({url}, JoinTimeout(timeouts), ask).has_value()) continue;
-    auto cluster = AskMembers(url, JoinTimeout(timeouts), ask);
-    if (cluster.ok()) return cluster;
-  }
-  return absl::UnavailableError("no member has caught up with its cluster");
-}
-
 // Gives every listed member the id it has in the cluster. Returns this member's.
 absl::StatusOr<uint64_t> MatchMembers(const Config& config, const RemoteCluster& cluster,
                                       SameUrls same) {
@@ -397,17 +386,6 @@ absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, Sam
   });
   if (release.level != membership::kOwnLevel || beside_etcd) joined.release = release;
   return joined;
-}
-
-absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, uint64_t id,
-                                        Timeouts timeouts, AskPeer ask) {
-  ETCDD_ASSIGN_OR_RETURN(RemoteCluster cluster, FetchCluster(urls, JoinTimeout(timeouts), ask, id));
-  if (!cluster.Lists(id)) {
-    ETCDD_ASSIGN_OR_RETURN(cluster, FetchPresentCluster(urls, timeouts, ask));
-  }
-  if (cluster.Lists(id)) return JoinedCluster{cluster.cluster_id, id, std::move(cluster.members)};
-  return absl::FailedPreconditionError(
-      absl::StrCat("member ", base::LogId(id), " is not in the cluster any more"));
 }
 
 absl::StatusOr<std::optional<Release>> FindRunningRelease(const std::vector<Member>& others,

@@ -52,11 +52,6 @@ absl::Status CheckFormerClusterStopped(const Config& config, uint64_t member_id,
 // or belong to another cluster.
 absl::StatusOr<JoinedCluster> JoinCluster(const Config& config, AskPeer ask, SameUrls same);
 
-// The cluster of which some members have these URLs, for one that they have given `id` in place of
-// another: what --initial-cluster says is of an earlier time.
-absl::StatusOr<JoinedCluster> JoinAgain(const std::vector<std::string>& urls, uint64_t id,
-                                        Timeouts timeouts, AskPeer ask);
-
 // A restart on what may be etcd's data: the etcd by whose rules `others` live. An error when one of
 // them runs an etcd with which etcdd cannot be: what this member says in their log would end them
 // for good. Others that do not answer count as stopped; nullopt: none answers.

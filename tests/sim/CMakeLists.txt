@@ -128,6 +128,7 @@ etcdd_test(NAME sim_scenarios_test
     simulation_test.cc
     identity_scenarios_test.cc
   DEPENDS etcdd_audit etcdd_sim_cluster)
+add_subdirectory(auto)
 add_subdirectory(backup)
 
 # Each seed is 45 simulated seconds.

@@ -19,6 +19,8 @@ base::FileSystem& SimHost::fs() { return member_->disk(); }
 
 const base::Clock& SimHost::clock() { return member_->clock(); }
 
+base::Random& SimHost::random() { return member_->random(); }
+
 // After a kill the loop does not run again, so what was posted here may refer to the stack.
 bool SimHost::Wait(absl::Duration duration) {
   if (member_->killed() || member_->disk().without_power()) return false;

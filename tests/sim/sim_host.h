@@ -26,9 +26,11 @@ class SimHost final : public server::Host {
   base::FileSystem& fs() override;
   Location Locate(const std::string& path) override { return {path, 1}; }
   const base::Clock& clock() override;
+  base::Random& random() override;
   bool Wait(absl::Duration duration) override;
   absl::Status Listen(const server::Config& config) override;
   void RefuseWith(std::string_view text) override { endpoint_->RefuseWith(text); }
+  uint64_t TakeCallingCluster() override { return network_->CallingCluster(*endpoint_); }
   absl::StatusOr<server::PeerReply> Ask(std::vector<std::string> urls, server::PeerRequest request,
                                         absl::Duration timeout) override;
   bool SameUrls(const std::vector<std::string>& a, const std::vector<std::string>& b) override;

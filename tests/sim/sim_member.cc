@@ -71,6 +71,8 @@ struct SimMember::Run {
     parts.receive_state = [](snap::DbFiles& files, const raft::Snapshot& snapshot) {
       return server::ReceiveImage(files, snapshot.index);
     };
+    parts.read_archive = settings.read_archive;
+    parts.restore = settings.restore;
     parts.tune_log = [this](server::BootstrapOptions* options) {
       options->wal.segment_bytes = settings.segment_bytes;
       options->log = settings.log;

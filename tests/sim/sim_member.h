@@ -62,7 +62,10 @@ struct MemberSettings {
   absl::Duration compaction_pause_max = server::EtcdServerOptions().compaction_pause_max;
   uint64_t pool_bytes = server::MemoryBudget().pool_bytes;
   int64_t drift_ppm = 0;
-  std::function<std::unique_ptr<Attachment>(SimMember*)> attach;  // may be empty
+  // These may be empty. The last two are those of MemberRun::Parts.
+  std::function<std::unique_ptr<Attachment>(SimMember*)> attach;
+  std::function<absl::Status()> read_archive;
+  std::function<absl::Status(const server::BootstrapOptions&)> restore;
 };
 
 // How a process ends.
@@ -131,6 +134,7 @@ class SimMember {
   SimStrand& strand() { return *strand_; }
   SimDisk& disk() { return disk_; }
   SimClock& clock() { return clock_; }
+  base::Random& random() { return *random_; }
 
   // Where clients send their requests. Requires: running().
   RequestSide& requests() { return requests_; }

@@ -132,6 +132,17 @@ void SimNetwork::Dial(Endpoint* endpoint) {
   });
 }
 
+uint64_t SimNetwork::CallingCluster(const Endpoint& endpoint) const {
+  for (const auto& [index, other] : endpoints_) {
+    if (other->pages_ == nullptr || IsCut(index, endpoint.index())) continue;
+    for (const auto& [id, urls] : other->peers_) {
+      if (!Resolves(*other, urls) || Route(urls) != &endpoint) continue;
+      return other->IdentityFor(id).cluster_id;
+    }
+  }
+  return 0;
+}
+
 SimNetwork::Endpoint* SimNetwork::Find(const std::vector<std::string>& urls) const {
   for (const auto& [index, endpoint] : endpoints_) {
     const auto& own = endpoint->member_->peer_urls();

@@ -82,6 +82,8 @@ class SimNetwork {
   // Both live until Detach.
   std::unique_ptr<Endpoint> Attach(SimMember* member, SimStrand* loop, SimStrand* blocking);
   void Detach(Endpoint* endpoint);
+  // The cluster of a server that lists the URLs of `endpoint` and reaches them; 0: there is none.
+  uint64_t CallingCluster(const Endpoint& endpoint) const;
 
  private:
   friend class Endpoint;

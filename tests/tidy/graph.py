@@ -47,8 +47,9 @@ OURS = {
     "server/concurrency/": _MEMBER,
     "server/backup/replay/": _MEMBER + [
         "server/backup/archive/", "server/backup/", "server/backup/objects/"],
-    "server/lifecycle/repair/": _MEMBER,
-    "server/lifecycle/": _MEMBER + ["server/lifecycle/repair/"],
+    "server/lifecycle/joining/": _MEMBER,
+    "server/lifecycle/repair/": _MEMBER + ["server/lifecycle/joining/"],
+    "server/lifecycle/": _MEMBER + ["server/lifecycle/joining/", "server/lifecycle/repair/"],
     "server/rpc/": _MEMBER + ["server/backup/", "server/concurrency/", "server/metrics/top/"],
     "server/rpc/audit/": _MEMBER + ["server/rpc/"],
     "server/rpc/tracing/": _FLOOR + [

@@ -16,10 +16,6 @@
 
 namespace etcdd::utl {
 
-// A raised revision is a multiple of this, and at least so far above the archive's highest. So it
-// is also above the writes that never reached the archive, and stays the same while that grows.
-inline constexpr int64_t kRaiseStep = 1'000'000'000;
-
 struct ArchiveFlags {
   std::string url;
   std::string key_file;

@@ -2,9 +2,7 @@
 
 #include "server/backup/restore.h"
 
-#include <algorithm>
 #include <cstdio>
-#include <limits>
 #include <memory>
 #include <string>
 #include <utility>
@@ -17,56 +15,22 @@
 #include "cmd/etcddutl/restore_target.h"
 #include "cmd/etcddutl/source.h"
 #include "cmd/etcddutl/terminal.h"
-#include "server/backup/archive/local_record.h"
 #include "server/backup/backup_file.h"
-#include "server/backup/replay/rebuild.h"
+#include "server/backup/replay/restore_member.h"
 #include "server/base/status_macros.h"
 #include "server/start/applied_revision.h"
 
 namespace etcdd::utl {
 namespace {
 
-struct RestoreRequest {
-  const BackupFlags* flags;
-  const archive::Timeline* timeline;
-  replay::RecoveryTarget target;
-  int64_t raise_to;  // 0: the revision is kept
+struct RestoreRequest : replay::RestorePoint {
+  const BackupFlags* flags = nullptr;
 };
 
 absl::StatusOr<int64_t> RaisedRevision(const BackupFlags& flags, const archive::Catalog& catalog) {
   if (flags.keep_revision) return 0;
   if (flags.raise_to.has_value()) return *flags.raise_to;
-  int64_t highest = 0;
-  for (const archive::Timeline& timeline : catalog.timelines) {
-    highest = std::max(highest, timeline.newest.revision);
-  }
-  if (highest > std::numeric_limits<int64_t>::max() - 3 * kRaiseStep) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("revision ", highest, " is too high to be raised; use --keep-revision"));
-  }
-  return (highest / kRaiseStep + 2) * kRaiseStep;
-}
-
-// Makes the storage of the moment in `path`. `finish` gets it, with the number by which to raise
-// its revision. It is closed afterwards, and the result has no state.
-absl::StatusOr<replay::Rebuilt> RebuildIn(
-    const RestoreRequest& request, const replay::ReplayOptions& place, const std::string& path,
-    absl::FunctionRef<absl::Status(const std::shared_ptr<mvcc::Backend>&, const archive::Position&,
-                                   uint64_t raise_by)>
-        finish) {
-  ETCDD_ASSIGN_OR_RETURN(
-      replay::Rebuilt rebuilt,
-      replay::Rebuild(place, *request.timeline, replay::ChainsTo(*request.timeline, request.target),
-                      {request.target, path, !request.flags->member.skip_hash_check}));
-  if (request.raise_to != 0 && request.raise_to <= rebuilt.end.revision) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--raise-to must be above the restored revision, ", rebuilt.end.revision));
-  }
-  const std::shared_ptr<mvcc::Backend> backend = rebuilt.state->store().backend();
-  rebuilt.state.reset();
-  const int64_t raise_by = request.raise_to == 0 ? 0 : request.raise_to - rebuilt.end.revision;
-  ETCDD_RETURN_IF_ERROR(finish(backend, rebuilt.end, static_cast<uint64_t>(raise_by)));
-  return rebuilt;
+  return replay::RaisedRevision(catalog);
 }
 
 // With these, every restore has the same result.
@@ -91,29 +55,13 @@ absl::StatusOr<replay::Rebuilt> MakeDataDir(const RestoreRequest& request,
                                             const replay::ReplayOptions& place,
                                             std::string* aside) {
   ETCDD_RETURN_IF_ERROR(CheckClusterIsNamed(request.flags->member));
-  ETCDD_ASSIGN_OR_RETURN(backup::RestoreOptions options, OptionsOf(request.flags->member));
+  ETCDD_ASSIGN_OR_RETURN(const backup::RestoreOptions options, OptionsOf(request.flags->member));
   backup::Offline offline = ThisMachine({});
   absl::StatusOr<replay::Rebuilt> rebuilt;
-  const auto make_backend = [&](const std::string& path, backup::MakeMember make_member) {
-    const auto finish = [&](const std::shared_ptr<mvcc::Backend>& backend,
-                            const archive::Position& end, uint64_t raise_by) {
-      options.bump_revisions = raise_by;
-      // Members that were restored to different states get different ids, and never form a cluster.
-      absl::StrAppend(&options.cluster_token, "/", request.timeline->id.Name(), "/", end.index, "/",
-                      request.raise_to);
-      ETCDD_RETURN_IF_ERROR(
-          archive::WriteLocalRecord(*offline.fs, base::ParentOf(path),
-                                    archive::RestoredFrom(request.timeline->id, end, raise_by)));
-      ETCDD_RETURN_IF_ERROR(backup::ForgetMigration(*backend));
-      ETCDD_RETURN_IF_ERROR(make_member(options, *backend));
-      return backend->Flush();
-    };
-    rebuilt = RebuildIn(request, place, path, finish);
-    return rebuilt.ok() ? offline.fs->SyncDir(path) : rebuilt.status();
-  };
   const auto make = [&](base::FileSystem& fs, const server::DataDir& dir) {
     offline.fs = &fs;
-    return backup::RestoreWith(offline, dir, make_backend);
+    rebuilt = replay::RestoreMember(request, place, offline, options, dir);
+    return rebuilt.status();
   };
   ETCDD_ASSIGN_OR_RETURN(*aside, RestoreInto(request.flags->member, make));
   return rebuilt;
@@ -152,7 +100,7 @@ absl::StatusOr<replay::Rebuilt> MakeBackupFile(const RestoreRequest& request,
     backup::BackupStream stream(backend, std::move(view));
     return backup::SaveBackup(*place.fs, stream, flags.to_file, place.progress);
   };
-  return RebuildIn(request, place, scratch->PathOf("db"), finish);
+  return replay::RebuildIn(request, place, scratch->PathOf("db"), finish);
 }
 
 std::vector<std::string> WarningsOf(const RestoreRequest& request, const OpenedArchive& opened,
@@ -227,7 +175,9 @@ std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& reb
 absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
   const base::Clock& clock = *ThisMachine({}).clock;
-  RestoreRequest request{&flags, nullptr, {}, 0};
+  RestoreRequest request;
+  request.flags = &flags;
+  request.compare_hash = !flags.member.skip_hash_check;
   ETCDD_ASSIGN_OR_RETURN(request.target, RecoveryTargetOf(flags.target, clock.Wall()));
   ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));

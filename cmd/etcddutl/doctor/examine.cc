@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -76,6 +77,10 @@ absl::StatusOr<std::string> GetMetrics(const client::ClientOptions& options) {
   ETCDD_ASSIGN_OR_RETURN(server::PeerReply reply,
                          http->GetPage(member, "/metrics", endpoints * options.dial_timeout));
   if (reply.status == 200) return std::move(reply.body);
+  // server/daemon/probe_server.h
+  if (reply.status == 503 && reply.body.starts_with("this member ")) {
+    return absl::FailedPreconditionError(absl::StripAsciiWhitespace(reply.body));
+  }
   return absl::UnavailableError(absl::StrCat("/metrics has the status ", reply.status));
 }
 
@@ -83,7 +88,8 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
   Findings findings{{}, absl::StrCat("The request failed: ", refusal.message())};
   v1::OverviewResponse& overview = findings.overview;
   server::ConditionList& conditions = *overview.mutable_conditions();
-  const std::string page = GetMetrics(options).value_or("");
+  const absl::StatusOr<std::string> metrics = GetMetrics(options);
+  const std::string page = metrics.value_or("");
   const auto texts = base::ConditionTexts();
   for (const MetricLine& line : LinesOf(page, "etcdd_condition_since_timestamp_seconds")) {
     const std::string name = line.Label("condition");
@@ -99,6 +105,9 @@ Findings FromMetrics(const client::ClientOptions& options, const absl::Status& r
   if (const auto tolerated = ValueOf(page, "etcdd_failures_tolerated")) {
     overview.set_failures_tolerated(static_cast<uint32_t>(*tolerated));
     findings.note += ". The conditions are those of /metrics, which has no details.";
+  } else if (absl::StartsWith(metrics.status().message(), "this member ")) {
+    AddCondition(kMemberWaits, 0, std::string(metrics.status().message()), &conditions);
+    findings.note.clear();
   } else if (ValueOf(page, "etcd_server_has_leader") == 0) {
     AddCondition(kNoLeader, 0, "", &conditions);
   } else {

@@ -1,8 +1,9 @@
 # Targets of server/backup/replay/; see README.md there.
 etcdd_library(NAME etcdd_replay
   SOURCES base_load.cc cancellable_backend.cc check_files.cc rebuild.cc recovery_target.cc
-    read_chain.cc replayer.cc time_target.cc timeline_choice.cc verify.cc
+    read_chain.cc replayer.cc restore_member.cc time_target.cc timeline_choice.cc verify.cc
   HEADERS base_load.h cancellable_backend.h check_files.h rebuild.h recovery_target.h
-    read_chain.h replay_options.h replayer.h time_target.h timeline_choice.h verify.h
-  DEPENDS etcdd_archive etcdd_bolt etcdd_member etcdd_objects
+    read_chain.h replay_options.h replayer.h restore_member.h time_target.h
+    timeline_choice.h verify.h
+  DEPENDS etcdd_archive etcdd_backup etcdd_bolt etcdd_member etcdd_objects
   PRIVATE_DEPENDS etcdd_backup_stream etcdd_rocks_backend)

@@ -44,7 +44,7 @@ struct Damage {
   std::optional<bool> stays_learner;  // it had no vote before the damage
   uint64_t new_id = 0;                // 0: the others have not given it one
   bool cleared = false;               // nothing of the former member's files is left
-  bool added_again = false;           // by an operator; the files are set aside (added_again.h)
+  bool added_again = false;           // after a removal; the files are set aside (old_files.h)
 };
 
 std::string NotePath(const server::DataDir& dir);

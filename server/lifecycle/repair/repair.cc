@@ -14,11 +14,11 @@
 #include "server/config/backend_dir.h"
 #include "server/config/restored_mark.h"
 #include "server/config/version.h"
-#include "server/lifecycle/repair/added_again.h"
-#include "server/lifecycle/repair/log_rate_limiter.h"
+#include "server/lifecycle/joining/log_rate_limiter.h"
+#include "server/lifecycle/joining/next_step.h"
 #include "server/lifecycle/repair/member_log.h"
+#include "server/lifecycle/repair/old_files.h"
 #include "server/lifecycle/repair/owner.h"
-#include "server/lifecycle/repair/rejoin.h"
 #include "server/lifecycle/repair/snapshot_receiver.h"
 #include "server/membership/member.h"
 #include "server/start/bootstrap_id_file.h"
@@ -27,6 +27,7 @@
 namespace etcdd::repair {
 namespace {
 
+using joining::HowToReplace;
 using server::Config;
 using server::DamagedPart;
 
@@ -66,9 +67,7 @@ class Repairer {
   DamagedPart part() const { return damage_.part; }
 
  private:
-  absl::Status RepairFiles();
   absl::Status RepairStorage();
-  absl::Status RepairLog();
   // Adds the other members that older snapshots and the flags name; some may have gone.
   void AddFormerOthers();
   // There is no member to get the state from.
@@ -111,23 +110,22 @@ absl::Status Repairer::Run() {
   if (!damage_.removed && !config_.auto_repair) return TurnedOff();
   ETCDD_ASSIGN_OR_RETURN(lock_, TryLockDataDir(fs_, dir_));
   if (lock_ == nullptr) return absl::UnavailableError("another process has the data directory");
-  absl::Status status =
-      damage_.removed ? absl::FailedPreconditionError(damage_.found) : RepairFiles();
-  if (!damage_.removed && !SaysRemoved(status)) return status;
-  AddFormerOthers();
-  ETCDD_ASSIGN_OR_RETURN(const bool joins, SetAsideIfAddedAgain(host_, config_, damage_));
-  return joins ? absl::OkStatus() : status;
-}
-
-absl::Status Repairer::RepairFiles() {
-  if (damage_.part == DamagedPart::kStorage) {
+  if (!damage_.removed && damage_.part == DamagedPart::kStorage) {
     absl::Status healed = RepairStorage();
-    if (server::PartDamagedBy(healed) != DamagedPart::kLog) return healed;
-    damage_.part = DamagedPart::kLog;
-    damage_.cleared = false;
-    absl::StrAppend(&damage_.found, "; ", healed.message());
+    if (SaysRemoved(healed)) {
+      damage_.removed = true;
+      damage_.found = std::string(healed.message());
+    } else if (server::PartDamagedBy(healed) == DamagedPart::kLog) {
+      damage_.part = DamagedPart::kLog;
+      damage_.cleared = false;
+      absl::StrAppend(&damage_.found, "; ", healed.message());
+    } else {
+      return healed;
+    }
   }
-  return RepairLog();
+  AddFormerOthers();
+  if (!damage_.removed && damage_.others.empty()) return Alone();
+  return GiveUpFiles(host_, config_, damage_);
 }
 
 void Repairer::AddFormerOthers() {
@@ -208,11 +206,12 @@ absl::Status Repairer::RepairStorage() {
 absl::Status Repairer::ReceiveState(const LogFacts& log) {
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
   ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, log.cluster_id, log.member_id));
+  host_.RefuseWith("this member repairs its storage: it waits for the state of another member");
   receiver_.emplace(&images_, log.begin_index);
   host_.Connect({log.member_id, log.cluster_id, UrlTexts(config_.initial_advertise_peer_urls),
                  std::string(server::kEtcdVersion)});
   host_.Receive(&*receiver_);
-  LogRateLimiter log_limiter(clock_);
+  joining::LogRateLimiter log_limiter(clock_);
   while (true) {
     ETCDD_ASSIGN_OR_RETURN(const PeerUrls senders, FindSenders(log));
     // The leader's is the newest, and it keeps the entries behind it.
@@ -232,7 +231,7 @@ absl::Status Repairer::ReceiveState(const LogFacts& log) {
       ETCDD_LOG(kWarn, "no other member can send its state now; trying again",
                 {{"others", damage_.others.size()}, {"error", refusal_}});
     }
-    ETCDD_RETURN_IF_ERROR(Pause(kRetryInterval));
+    ETCDD_RETURN_IF_ERROR(Pause(joining::kRetryInterval));
   }
 }
 
@@ -299,14 +298,6 @@ void Repairer::WaitForState() {
     bytes = receiver_->bytes();
     grew = clock_.Monotonic();
   }
-}
-
-// --- The log -------------------------------------------------------------------------------------
-
-absl::Status Repairer::RepairLog() {
-  AddFormerOthers();
-  if (damage_.others.empty()) return Alone();
-  return LeaveCluster(host_, config_, damage_);
 }
 
 }  // namespace

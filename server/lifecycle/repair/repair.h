@@ -9,10 +9,9 @@
 //            member.
 //   log      What the member acknowledged and voted for may be forgotten, so it must not go on
 //            under its id. The others remove it and add it again as a learner; it begins with
-//            nothing, and gets its vote back when it has caught up (rejoin.h).
+//            nothing, and gets its vote back when it has caught up (old_files.h).
 //
-// A removed member joins with nothing if it was added again (added_again.h). If it was not, and
-// Damage::removed is set, the error's text is Damage::found.
+// A removed member joins with nothing once it was added again.
 //
 // Meanwhile it serves no client and takes no part in raft. A kill at any point is harmless: the
 // next start finds the damage again, with the help of the note (damage_note.h).

@@ -27,6 +27,8 @@ constexpr int kLearnerWaitTicks = 10;
 constexpr absl::Duration kLearnerLookInterval = absl::Milliseconds(5);
 // The context of a removal by a repair. Members of etcd and of etcdd 6f185a9 do not read it.
 constexpr char kRemovalForRepair[] = R"({"etcddRepair":true})";
+// That of an operator's removal under `auto`. Older releases do not read it either.
+constexpr char kRemovalKeepsOut[] = R"({"etcddKeepOut":true})";
 
 // What a peer answers to a promotion it refused, back as the error it was (http-endpoints.md).
 absl::Status PromotionStatus(const PeerReply& reply) {
@@ -54,9 +56,7 @@ uint64_t UnusedMemberId(const membership::Cluster& cluster,
 std::vector<uint64_t> LearnersAt(const membership::Cluster& cluster,
                                  const std::vector<std::string>& urls) {
   std::vector<uint64_t> ids = cluster.Learners();
-  std::erase_if(ids, [&](uint64_t id) {
-    return std::ranges::find_first_of(urls, cluster.member(id)->peer_urls) == urls.end();
-  });
+  std::erase_if(ids, [&](uint64_t id) { return !cluster.member(id)->HasAnyOf(urls); });
   return ids;
 }
 
@@ -205,7 +205,9 @@ absl::Status Members::CheckRemove(uint64_t id) const {
 
 void Members::Remove(uint64_t id, Done done) {
   if (absl::Status may = CheckRemove(id); !may.ok()) return done(std::move(may), {});
-  parts_.member->ProposeMemberChange(raft::ConfChangeType::kRemoveNode, id, {}, std::move(done));
+  parts_.member->ProposeMemberChange(raft::ConfChangeType::kRemoveNode, id,
+                                     options_.keeps_removed_out ? kRemovalKeepsOut : "",
+                                     std::move(done));
 }
 
 void Members::Update(uint64_t id, std::vector<std::string> peer_urls, Done done) {
@@ -245,9 +247,7 @@ void Members::TrackVacancies(const raft::ConfChange& removal) {
 }
 
 void Members::FillVacancies(const std::vector<std::string>& peer_urls) {
-  std::erase_if(vacancies_, [&](const membership::Member& one) {
-    return std::ranges::find_first_of(peer_urls, one.peer_urls) != peer_urls.end();
-  });
+  std::erase_if(vacancies_, [&](const auto& one) { return one.HasAnyOf(peer_urls); });
 }
 
 // --- Promotion -----------------------------------------------------------------------------------
@@ -342,7 +342,7 @@ void Members::PromoteOnceReady(uint64_t id, absl::Duration at_latest, Done answe
 absl::Status Members::Apply(const raft::ConfChange& change, mvcc::Batch& batch) {
   if (change.type == raft::ConfChangeType::kRemoveNode) {
     TrackVacancies(change);
-    return ApplyRemoval(change.node_id, batch);
+    return ApplyRemoval(change.node_id, batch, change.context.view() == kRemovalKeepsOut);
   }
   ETCDD_ASSIGN_OR_RETURN(membership::MemberChange context,
                          membership::MemberChangeFromJson(change.context.view()));
@@ -358,11 +358,11 @@ absl::Status Members::Apply(const raft::ConfChange& change, mvcc::Batch& batch) 
   return ApplyAddition(std::move(context), batch);
 }
 
-absl::Status Members::ApplyRemoval(uint64_t id, mvcc::Batch& batch) {
+absl::Status Members::ApplyRemoval(uint64_t id, mvcc::Batch& batch, bool keep_out) {
   parts_.cluster->TakeRefusedLearner(id, batch);
   ETCDD_RETURN_IF_ERROR(parts_.cluster->CheckRemove(id));
   const membership::Member member = *parts_.cluster->member(id);
-  parts_.cluster->Remove(id, batch);
+  parts_.cluster->Remove(id, batch, keep_out);
   ETCDD_LOG(kInfo, "removed member",
             {{"cluster-id", base::LogId(parts_.cluster->cluster_id())},
              {"local-member-id", base::LogId(self())},

@@ -50,6 +50,7 @@ class Members {
     absl::Duration request_timeout;
     std::optional<membership::Release> joined_release = std::nullopt;  // as EtcdServerOptions
     uint64_t learners_max = 1;
+    bool keeps_removed_out = false;  // as Cluster::KeepsOut
   };
 
   Members(const Parts& parts, Options options) : parts_(parts), options_(std::move(options)) {}
@@ -115,7 +116,7 @@ class Members {
   void PromoteOnceReady(uint64_t id, absl::Duration at_latest, Done answer);
   void TrackVacancies(const raft::ConfChange& removal);
   void FillVacancies(const std::vector<std::string>& peer_urls);
-  absl::Status ApplyRemoval(uint64_t id, mvcc::Batch& batch);
+  absl::Status ApplyRemoval(uint64_t id, mvcc::Batch& batch, bool keep_out = false);
   absl::Status ApplyUpdate(membership::Member member, mvcc::Batch& batch);
   absl::Status ApplyPromotion(uint64_t id, mvcc::Batch& batch);
   absl::Status ApplyAddition(membership::MemberChange change, mvcc::Batch& batch);

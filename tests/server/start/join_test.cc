@@ -103,16 +103,10 @@ TEST_F(JoinTest, AsksTheNextPeerWhenOneHasNotAppliedTheAddition) {
   Serve("http://h:1", "/members",
         absl::StrCat("[", MemberJson(11, 1), ",", MemberJson(12, 2), "]"));
   answers_.erase("http://h:1/downgrade/enabled");
-  const auto join_again = [this](uint64_t id) {
-    return JoinAgain({"http://h:1", "http://h:2"}, id, Timeouts(),
-                     [this](auto urls, auto request, auto) { return Ask(urls, request); });
-  };
-  for (const auto& joined : {Join(), join_again(13)}) {
-    ASSERT_TRUE(joined.ok()) << joined.status();
-    EXPECT_EQ(joined->member_id, 13u);
-    EXPECT_EQ(joined->members.size(), 3u);
-  }
-  EXPECT_EQ(join_again(14).status().message(), "member e is not in the cluster any more");
+  const auto joined = Join();
+  ASSERT_TRUE(joined.ok()) << joined.status();
+  EXPECT_EQ(joined->member_id, 13u);
+  EXPECT_EQ(joined->members.size(), 3u);
 
   answers_.erase("http://h:2/members");
   EXPECT_TRUE(absl::StrContains(Join().status().message(), "member count is unequal"));

@@ -236,6 +236,16 @@ TEST_P(TransportTest, AnImageThatIsNotWantedIsRefused) {
   EXPECT_THAT(a_.events.sent, ElementsAre(Pair(2, false)));
 }
 
+TEST_P(TransportTest, APeerWhoseStreamsStandIsActiveAgainAfterAnotherConnectionFails) {
+  ConnectBoth();
+  b_.events.image_result = absl::ResourceExhaustedError("too many");
+  a_.transport->SendSnapshot(SnapshotMessage(1, 2, 77), std::make_unique<PatternSource>(1000));
+  ASSERT_TRUE(net_.Await([&] { return !a_.events.sent.empty(); }));
+  b_.transport->Send(Heartbeat(2, 1, 4));
+  ASSERT_TRUE(net_.Await([&] { return !a_.events.messages.empty(); }));
+  EXPECT_TRUE(a_.transport->ActiveSince(2).has_value());
+}
+
 TEST_P(TransportTest, AStoppedTransportIsSilent) {
   ConnectBoth();
   a_.transport->SendSnapshot(SnapshotMessage(1, 2, 77),

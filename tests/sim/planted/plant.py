@@ -16,6 +16,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 # By the folder of the patch.
 SIMULATORS = {"tests/sim/planted": "tests/sim/etcdd_sim",
+              "tests/sim/auto/planted": "tests/sim/auto/etcdd_auto_sim",
               "tests/sim/backup/planted": "tests/sim/backup/etcdd_backup_sim"}
 
 

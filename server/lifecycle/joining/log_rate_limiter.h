@@ -1,13 +1,13 @@
 #pragma once
 
-// How often a repair retries and logs while it waits for the other members.
+// How often a member retries and logs while it waits for the others.
 //
-// Confined to the thread of the repair.
+// Confined to one thread.
 
 #include "absl/time/time.h"
 #include "server/base/clock.h"
 
-namespace etcdd::repair {
+namespace etcdd::joining {
 
 inline constexpr absl::Duration kRetryInterval = absl::Seconds(1);
 
@@ -29,4 +29,4 @@ class LogRateLimiter {
   absl::Duration due_ = -absl::InfiniteDuration();
 };
 
-}  // namespace etcdd::repair
+}  // namespace etcdd::joining

@@ -1,0 +1,72 @@
+#include "server/daemon/archive_start.h"
+
+#include <memory>
+
+#include "absl/strings/str_cat.h"
+#include "server/backup/progress.h"
+#include "server/backup/replay/check_files.h"
+#include "server/backup/replay/restore_member.h"
+#include "server/backup/replay/timeline_choice.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/os/memory/memory_budget.h"
+
+namespace etcdd::server {
+
+absl::Status ReadArchive(DaemonHost& host, const BackupConfig& config) {
+  if (config.url.empty()) return absl::OkStatus();
+  const auto is_empty = host.Await<bool>([config]() -> absl::StatusOr<bool> {
+    const objects::StoreOptions options{.key_file = config.key_file,
+                                        .retry_time = absl::ZeroDuration()};
+    ETCDD_ASSIGN_OR_RETURN(const auto store, objects::OpenObjectStore(config.url, options));
+    // Only this check creates the directory of a new archive.
+    ETCDD_RETURN_IF_ERROR(store->Check(objects::Access::kWrite));
+    ETCDD_ASSIGN_OR_RETURN(const archive::Catalog catalog, archive::ReadCatalog(*store));
+    return catalog.timelines.empty();
+  });
+  if (!is_empty.ok()) return absl::UnavailableError(is_empty.status().message());
+  return *is_empty ? absl::OkStatus() : absl::AlreadyExistsError("the archive holds a backup");
+}
+
+absl::Status RestoreArchive(DaemonHost& host, const Config& config, const BootstrapOptions& cluster,
+                            uint64_t memory_limit_bytes) {
+  ETCDD_ASSIGN_OR_RETURN(const auto store,
+                         objects::OpenObjectStore(config.backup.url, {config.backup.key_file}));
+  ETCDD_ASSIGN_OR_RETURN(const archive::Catalog catalog, replay::ReadSteadyCatalog(*store));
+  replay::Timelines timelines;
+  for (const archive::Timeline& timeline : catalog.timelines) timelines.push_back(&timeline);
+  if (timelines.empty()) return absl::NotFoundError("the backup is gone; start the member again");
+  const auto timeline = replay::ChooseTimeline(timelines, {}, host.clock().Wall());
+  if (!timeline.ok()) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        timeline.status().message(), ". Restore each member with `etcddutl backup restore`"));
+  }
+  replay::RestorePoint point;
+  point.timeline = *timeline;
+  ETCDD_ASSIGN_OR_RETURN(point.raise_to, replay::RaisedRevision(catalog));
+  replay::ReplayOptions place;
+  place.store = store.get();
+  place.fs = &host.fs();
+  place.clock = &host.clock();
+  place.memory_bytes = memory_limit_bytes > 0 ? UsableBytes(memory_limit_bytes) : UINT64_MAX;
+  place.progress = backup::LogProgress(host.clock(), "restoring the backup",
+                                       [&host] { return !host.Wait(absl::ZeroDuration()); });
+  backup::Offline offline;
+  offline.fs = place.fs;
+  offline.clock = place.clock;
+  backup::RestoreOptions options;
+  options.name = cluster.name;
+  options.peer_urls = cluster.peer_urls;
+  options.others = cluster.others;
+  options.member_id = cluster.member_id;
+  ETCDD_ASSIGN_OR_RETURN(const replay::Rebuilt rebuilt,
+                         replay::RestoreMember(point, place, offline, options,
+                                               DataDir(config.data_dir, config.wal_dir)));
+  ETCDD_LOG(kWarn, "all members were empty; restored the backup",
+            {{"timeline", point.timeline->id.Name()},
+             {"restored", replay::PositionText(rebuilt.end)},
+             {"raised-revision", point.raise_to}});
+  return absl::OkStatus();
+}
+
+}  // namespace etcdd::server

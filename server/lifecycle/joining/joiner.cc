@@ -1,0 +1,352 @@
+#include "server/lifecycle/joining/joiner.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/functional/bind_front.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/base/text/utf8.h"
+#include "server/lifecycle/joining/directory_id.h"
+#include "server/lifecycle/joining/log_rate_limiter.h"
+#include "server/membership/join_key.h"
+#include "server/start/join.h"
+
+namespace etcdd::joining {
+namespace {
+
+using membership::Member;
+using enum Action;
+
+// To replace a member is to remove one and to add one.
+constexpr int kRequestsToReplace = 2;
+// The name of a new pod may need some time to resolve to its address.
+constexpr absl::Duration kOwnUrlWaitMax = absl::Seconds(30);
+// A listing of the archive may cost money.
+constexpr absl::Duration kArchiveInterval = absl::Seconds(5);
+constexpr size_t kReasonBytesMax = 2000;
+constexpr char kEmptyPrefix[] = "this member is empty, id ";
+
+class Joiner {
+ public:
+  Joiner(server::Host& host, const server::Config& config, Self self, Hooks hooks)
+      : host_(host), config_(config), hooks_(std::move(hooks)), self_(std::move(self)) {}
+
+  absl::StatusOr<Place> Run() {
+    while (true) {
+      if (config_.IsAuto() && self_.id == 0 && self_.files != OldFiles::kDamagedLog) {
+        ETCDD_RETURN_IF_ERROR(TakeDirectoryId());
+      }
+      Announce();
+      ETCDD_ASSIGN_OR_RETURN(View view, Look());
+      ETCDD_ASSIGN_OR_RETURN(std::optional<Place> place, Act(view));
+      if (!place.has_value()) continue;
+      place->id_is_from_repair =
+          self_.id_is_from_repair && place->cluster && place->cluster->member_id == self_.id;
+      return *std::move(place);
+    }
+  }
+
+ private:
+  // nullopt: another round follows.
+  absl::StatusOr<std::optional<Place>> Act(View& view) {
+    while (true) {
+      ETCDD_RETURN_IF_ERROR(Pause(absl::ZeroDuration()));
+      Step step = NextStep(config_, view);
+      switch (step.action) {
+        case kStop:
+          return absl::FailedPreconditionError(step.reason);
+        case kWait:
+          ETCDD_RETURN_IF_ERROR(Wait(step.reason, view.archive.has_value()));
+          return std::nullopt;
+        case kAsk: {
+          ETCDD_ASSIGN_OR_RETURN(const bool added, AskToBeAdded(&view));
+          if (added) return std::nullopt;
+          break;
+        }
+        case kReadArchive:
+          view.archive = hooks_.read_archive ? hooks_.read_archive() : absl::OkStatus();
+          break;
+        case kTakeNewId:
+          ETCDD_RETURN_IF_ERROR(TakeDirectoryId());
+          return std::nullopt;
+        case kTakeAsRemoved:
+          self_.files = OldFiles::kRemoved;
+          self_.removal = std::move(step.reason);
+          return std::nullopt;
+        case kFound:
+        case kRestore:
+          return Place{std::nullopt, std::move(step.members), step.action == kRestore, self_.id};
+        case kJoin: {
+          Peer& peer = view.peers[step.peer];
+          return Place{{{peer.cluster_id, self_.id, std::move(peer.members)}}};
+        }
+        case kJoinAsAdded: {
+          Peer& peer = view.peers[step.peer];
+          absl::StatusOr<server::JoinedCluster> cluster = Confirm(peer);
+          if (cluster.ok()) return Place{*std::move(cluster)};
+          if (!config_.IsAuto()) {
+            ETCDD_LOG(kWarn, "this member was added again, but cannot join",
+                      {base::LogField(cluster.status())});
+          }
+          peer.members.clear();
+          peer.unused_id = 0;
+          peer.problem = std::string(cluster.status().message());
+        }
+      }
+    }
+  }
+
+  absl::Status Pause(absl::Duration duration) {
+    return host_.Wait(duration) ? absl::OkStatus() : absl::CancelledError("asked to stop");
+  }
+
+  absl::Status Wait(const std::string& reason, bool for_archive) {
+    const std::string earlier = reason_;
+    reason_ = reason.substr(0, std::min(reason.find_last_not_of("; ") + 1, kReasonBytesMax));
+    if (!base::IsUtf8(reason_)) reason_ = absl::CHexEscape(reason_);
+    absl::StripAsciiWhitespace(&reason_);
+    Announce();
+    if (log_limiter_.IsDue() || (config_.IsAuto() && reason_ != earlier)) {
+      if (self_.id_is_from_repair) {
+        ETCDD_LOG(kWarn, "this member cannot find its cluster to join it again; trying again",
+                  {{"peer-urls", AllUrls()}, {"error", reason_}});
+      } else if (self_.files == OldFiles::kDamagedLog) {
+        ETCDD_LOG(kWarn, "the other members cannot add this member again now; trying again",
+                  {{"error", reason_}});
+      } else {
+        ETCDD_LOG(kWarn, "this member waits to join or found a cluster", {{"error", reason_}});
+      }
+    }
+    ETCDD_RETURN_IF_ERROR(Pause(for_archive ? kArchiveInterval : kRetryInterval));
+    return hooks_.check_files ? hooks_.check_files() : absl::OkStatus();
+  }
+
+  std::vector<std::string> AllUrls() const {
+    std::vector<std::string> urls;
+    for (const Peer& peer : Peers()) urls.insert(urls.end(), peer.urls.begin(), peer.urls.end());
+    return urls;
+  }
+
+  absl::Status TakeDirectoryId() {
+    ETCDD_ASSIGN_OR_RETURN(self_.id,
+                           OpenDirectoryId(host_.fs(), config_, host_.random(), self_.id));
+    self_.id_is_from_repair = false;
+    return absl::OkStatus();
+  }
+
+  // --- What this member says ---
+
+  // The first words of an empty member. Only a member with the same flags makes the same proof.
+  std::string EmptyText(const std::string& name, uint64_t id) const {
+    const std::string signed_text =
+        absl::StrCat(kEmptyPrefix, id, " ", name, " ", InitialClusterText(config_.initial_cluster));
+    return absl::StrCat(kEmptyPrefix, base::LogId(id), ", proof ",
+                        membership::JoinProof(config_.JoinKey(), signed_text));
+  }
+
+  // No other process answers with this text, so a peer that calls back learns who has the URLs.
+  void Announce() {
+    if (self_.files == OldFiles::kDamagedLog) {
+      token_ = server::kRepairTokenPrefix;
+    } else if (self_.files == OldFiles::kNone && config_.IsAuto()) {
+      token_ = EmptyText(config_.name, self_.id) + ", attempt ";
+    } else {
+      token_ = "this member waits to be added again, attempt ";
+    }
+    absl::StrAppend(&token_, base::LogId(attempt_), ": ", reason_);
+    host_.RefuseWith(token_);
+  }
+
+  // --- What it sees ---
+
+  absl::StatusOr<server::PeerReply> Get(const std::vector<std::string>& urls, const char* path,
+                                        uint64_t cluster_id) {
+    server::PeerRequest question{"GET", path, {}, {}, {}};
+    question.cluster_id = cluster_id;
+    return host_.Ask(urls, std::move(question), config_.timeouts().Question());
+  }
+
+  // After --force-new-cluster the flags may name the members of another cluster. A repair has
+  // added them to `others` where that is safe.
+  std::vector<Peer> Peers() const {
+    std::vector<Peer> peers;
+    const bool is_repair = self_.files == OldFiles::kDamagedLog || self_.id_is_from_repair;
+    if (config_.IsAuto() || !is_repair) {
+      for (Member& other : server::OtherMembers(config_)) {
+        peers.emplace_back().name = std::move(other.name);
+        peers.back().urls = std::move(other.peer_urls);
+      }
+    }
+    for (const std::vector<std::string>& urls : self_.others) {
+      if (std::ranges::count(peers, urls, &Peer::urls) == 0) peers.emplace_back().urls = urls;
+    }
+    return peers;
+  }
+
+  absl::StatusOr<View> Look() {
+    View view;
+    view.self = self_;
+    view.peers = Peers();
+    std::vector<uint64_t> empty_ids;
+    for (Peer& peer : view.peers) {
+      LookAt(&peer);
+      ETCDD_RETURN_IF_ERROR(Pause(absl::ZeroDuration()));
+      // At once: while this member asks the rest, it would still say that it is empty.
+      if (std::ranges::count(peer.members, self_.id, &Member::id) > 0) break;
+      empty_ids.push_back(peer.empty_id);
+    }
+    view.dialled_by = host_.TakeCallingCluster();
+    view.is_unchanged = std::exchange(empty_ids_, empty_ids) == empty_ids;
+    return view;
+  }
+
+  void LookAt(Peer* peer) {
+    // A peer answers this only after a linearizable read.
+    const bool needs_proof = self_.id_is_from_repair && !config_.IsAuto() && empty_ids_.has_value();
+    const auto read = needs_proof ? Get(peer->urls, "/downgrade/enabled", self_.cluster_id)
+                                  : absl::UnknownError("not asked");
+    const auto reply = Get(peer->urls, "/members", self_.cluster_id);
+    if (!reply.ok()) {
+      peer->problem = absl::StrCat("no answer (", reply.status().message(), ")");
+      return;
+    }
+    if (reply->status != 200) return ReadRefusal(reply->body, peer);
+    peer->members = membership::MembersFromJson(reply->body).value_or(std::vector<Member>());
+    if (!peer->members.empty()) peer->cluster_id = membership::MemberIdFromText(reply->cluster_id);
+    if (peer->cluster_id == 0) peer->problem = "it names no members of its cluster yet";
+    peer->is_current = peer->cluster_id != 0 && read.ok() && read->status == 200;
+    if (std::ranges::count(peer->members, self_.former_id, &Member::id) > 0) return;
+    for (const Member& member : peer->members) {
+      if (member.name.empty() && HasOwnUrls(member)) peer->unused_id = member.id;
+    }
+  }
+
+  // A member that waits gives its reason after a colon. If members repeated each other's reasons,
+  // the texts would grow without end.
+  void ReadRefusal(const std::string& body, Peer* peer) const {
+    const std::string text(absl::StripAsciiWhitespace(body));
+    const size_t colon = text.find(": ");
+    peer->problem = text.substr(0, colon);
+    if (!text.starts_with(kEmptyPrefix) || colon == std::string::npos) return;
+    const std::string rest = text.substr(sizeof(kEmptyPrefix) - 1);
+    const uint64_t id = membership::MemberIdFromText(rest.substr(0, rest.find(',')));
+    if (!text.starts_with(EmptyText(peer->name, id))) {
+      peer->problem =
+          "it is empty, but has another --name, --initial-cluster, token or join secret than this "
+          "member expects";
+      return;
+    }
+    peer->empty_id = id;
+    peer->problem = text.substr(colon + 2);
+  }
+
+  bool HasOwnUrls(const Member& member) {
+    return std::ranges::is_permutation(member.peer_urls, own_urls_) ||
+           host_.SameUrls(member.peer_urls, own_urls_);
+  }
+
+  // --- What it asks for ---
+
+  // Asks all, since one may know more than another. False: the view has their refusals.
+  absl::StatusOr<bool> AskToBeAdded(View* view) {
+    view->has_asked = true;
+    const bool by_id = self_.id == 0;
+    for (Peer& peer : view->peers) {
+      if (!by_id && peer.cluster_id == 0) continue;
+      server::ReplacementRequest request{by_id ? self_.cluster_id : peer.cluster_id,
+                                         self_.former_id, self_.applied_index, token_};
+      if (!by_id) request.joiner = Member{self_.id, config_.name, own_urls_, {}, true};
+      const auto reply =
+          host_.Ask(peer.urls, server::ReplacementQuestion(request, config_.JoinKey()),
+                    config_.timeouts().QuestionWithRequests(kRequestsToReplace));
+      ETCDD_RETURN_IF_ERROR(Pause(absl::ZeroDuration()));
+      absl::StatusOr<server::Successor> answer = absl::UnavailableError("no answer");
+      if (reply.ok()) answer = server::ParseReplacementReply(*reply);
+      // A member of another cluster or history can never help.
+      if (absl::IsFailedPrecondition(reply.status())) {
+        answer = absl::UnimplementedError(reply.status().message());
+      }
+      peer.refusal = answer.status();
+      if (!answer.ok()) continue;
+      // The next round has seen this id before, and could not use it.
+      if (std::exchange(added_as_, answer->id) == answer->id) {
+        ETCDD_RETURN_IF_ERROR(Wait(Problem(*view), /*for_archive=*/false));
+      }
+      self_.id_is_from_repair = by_id || (self_.id_is_from_repair && answer->id == self_.id);
+      self_.id = answer->id;
+      if (by_id && hooks_.save_successor) ETCDD_RETURN_IF_ERROR(hooks_.save_successor(*answer));
+      return true;
+    }
+    return false;
+  }
+
+  static std::string Problem(const View& view) {
+    const auto has_problem = [](const Peer& peer) {
+      return peer.cluster_id != 0 && !peer.problem.empty();
+    };
+    const auto found = std::ranges::find_if(view.peers, has_problem);
+    return "it was added, but cannot join yet; " +
+           (found == view.peers.end() ? "" : found->problem);
+  }
+
+  // Checks as for --initial-cluster-state=existing that the member which `peer` lists at the own
+  // URLs has never started, and learns by which rules the cluster lives.
+  absl::StatusOr<server::JoinedCluster> Confirm(const Peer& peer) {
+    const uint64_t id = peer.unused_id != 0 ? peer.unused_id : self_.id;
+    // --initial-cluster may be as old as the cluster. This is what `member add` prints.
+    server::Config added = config_;
+    added.initial_cluster.clear();
+    for (const Member& one : peer.members) {
+      ETCDD_ASSIGN_OR_RETURN(auto at, server::ParseUrlList(absl::StrJoin(one.peer_urls, ",")));
+      added.initial_cluster.push_back(
+          {one.id == id ? config_.name : base::LogId(one.id), std::move(at)});
+    }
+    const auto ask = absl::bind_front(&server::Host::Ask, &host_);
+    ETCDD_ASSIGN_OR_RETURN(server::JoinedCluster cluster,
+                           server::JoinCluster(added, server::InCluster(peer.cluster_id, ask),
+                                               absl::bind_front(&server::Host::SameUrls, &host_)));
+    if (cluster.member_id != id) return absl::UnavailableError("the peers list different members");
+    if (self_.files != OldFiles::kNone) ETCDD_RETURN_IF_ERROR(CheckAnswersAtOwnUrls());
+    return cluster;
+  }
+
+  // A copy of the directory must not take the id that is meant for another process.
+  absl::Status CheckAnswersAtOwnUrls() {
+    const absl::Duration end = host_.clock().Monotonic() + kOwnUrlWaitMax;
+    do {
+      const auto reply = Get(own_urls_, server::kIdentityPath, /*cluster_id=*/0);
+      if (reply.ok() && absl::StripAsciiWhitespace(reply->body) == token_) return absl::OkStatus();
+    } while (host_.clock().Monotonic() < end && host_.Wait(kRetryInterval));
+    return absl::FailedPreconditionError(
+        "this process is not reached at its peer URLs. If it is the member that was added, start "
+        "it "
+        "with an empty data directory");
+  }
+
+  server::Host& host_;
+  const server::Config& config_;
+  const Hooks hooks_;
+  const std::vector<std::string> own_urls_ = UrlTexts(config_.initial_advertise_peer_urls);
+  const uint64_t attempt_ = host_.random().Next();
+  Self self_;
+  std::string reason_ = "it asks its peers";
+  std::string token_;
+  uint64_t added_as_ = 0;
+  std::optional<std::vector<uint64_t>> empty_ids_;  // of the last round
+  LogRateLimiter log_limiter_{host_.clock()};
+};
+
+}  // namespace
+
+absl::StatusOr<Place> FindPlace(server::Host& host, const server::Config& config, Self self,
+                                Hooks hooks) {
+  return Joiner(host, config, std::move(self), std::move(hooks)).Run();
+}
+
+}  // namespace etcdd::joining

@@ -1,0 +1,194 @@
+#include "server/lifecycle/joining/next_step.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "server/base/log.h"
+
+namespace etcdd::joining {
+namespace {
+
+using membership::Member;
+using server::Config;
+using enum Action;
+
+std::string OwnUrls(const Config& config) {
+  return absl::StrJoin(UrlTexts(config.initial_advertise_peer_urls), ",");
+}
+
+std::string HowToAdd(const Config& config) {
+  return absl::StrCat("move ", config.data_dir, config.wal_dir.empty() ? "" : " and ",
+                      config.wal_dir, " away, run `etcdctl member add ", config.name,
+                      " --peer-urls=", OwnUrls(config),
+                      "`, and start the member with the variables that it prints");
+}
+
+// What each peer has said that does not help.
+std::string Problems(const View& view) {
+  std::vector<std::string> texts;
+  for (const Peer& peer : view.peers) {
+    const std::string text(peer.refusal.ok() ? peer.problem : peer.refusal.message());
+    if (text.empty() || peer.empty_id != 0) continue;
+    texts.push_back(absl::StrCat(absl::StrJoin(peer.urls, ","), ": ", text));
+  }
+  return absl::StrJoin(texts, "; ");
+}
+
+// The first refusal with this code; null: there is none.
+const absl::Status* Refusal(const View& view, absl::StatusCode code) {
+  const auto has_code = [code](const Peer& peer) { return peer.refusal.code() == code; };
+  const auto found = std::ranges::find_if(view.peers, has_code);
+  return found == view.peers.end() ? nullptr : &found->refusal;
+}
+
+// With `auto` a member stays up, so that it goes on once the operator has acted.
+Step GiveUp(const Config& config, std::string reason) {
+  return {config.IsAuto() ? kWait : kStop, std::move(reason)};
+}
+
+// A cluster lists this member's id.
+Step AsListed(const Config& config, const View& view, size_t at, const Member& listed) {
+  const Peer& peer = view.peers[at];
+  if (!listed.client_urls.empty()) {
+    if (config.IsAuto()) return {kTakeNewId};
+    return {kStop, absl::StrCat("member ", base::LogId(listed.id),
+                                " has run with other files than those in ", config.data_dir,
+                                ". If this is a copy, do not start it. ",
+                                HowToReplace(config, listed.id))};
+  }
+  if (view.self.id_is_from_repair || view.self.files != OldFiles::kNone) return {kJoin, "", {}, at};
+  if (listed.is_learner || listed.name.empty()) return {kJoinAsAdded, "", {}, at};
+  std::vector<uint64_t> ids;
+  std::vector<Member> founders;
+  for (const Member& member : peer.members) {
+    ids.push_back(member.id);
+    founders.push_back({member.id, member.name, member.peer_urls, {}});
+  }
+  const uint64_t founded = membership::MakeClusterId(ids);
+  if (peer.cluster_id == founded) return {kFound, "", founders};
+  const auto has_served = [](const Member& member) { return !member.client_urls.empty(); };
+  if (peer.cluster_id == membership::RestoredClusterId(founded) ||
+      std::ranges::any_of(peer.members, has_served)) {
+    return {kJoin, "", {}, at};
+  }
+  return {kWait, "the founder has not applied its list of members yet"};
+}
+
+// The files name the former member, so the cluster can replace it without `auto`.
+Step ReplaceDamaged(const Config& config, const View& view) {
+  if (!view.has_asked) return {kAsk};
+  const auto why = [](const absl::Status* refusal) {
+    return absl::StrCat("It is not repaired: ", refusal->message(), ". ");
+  };
+  const std::string how_to_replace = HowToReplace(config, view.self.former_id);
+  if (const auto* removed = Refusal(view, absl::StatusCode::kNotFound)) {
+    return {kTakeAsRemoved, absl::StrCat(why(removed), "To add it again, ", HowToAdd(config))};
+  }
+  if (const auto* taken = Refusal(view, absl::StatusCode::kAlreadyExists)) {
+    return {config.IsAuto() ? kTakeAsRemoved : kStop,
+            absl::StrCat(why(taken), config.data_dir,
+                         " is a copy; do not start it. If the member's own directory is lost, use "
+                         "`etcdctl member remove` and `etcdctl member add`")};
+  }
+  if (const auto* refused = Refusal(view, absl::StatusCode::kFailedPrecondition)) {
+    return GiveUp(config, why(refused) + how_to_replace);
+  }
+  const auto is_unable = [](const Peer& peer) { return absl::IsUnimplemented(peer.refusal); };
+  if (!std::ranges::all_of(view.peers, is_unable)) return {kWait, Problems(view)};
+  return GiveUp(config, absl::StrCat("No other member can replace this one (", Problems(view),
+                                     "). ", how_to_replace));
+}
+
+// Without `auto`, a repair's id that no cluster lists.
+Step AwaitRepairedId(const Config& config, const View& view) {
+  if (std::ranges::none_of(view.peers, &Peer::is_current)) {
+    return {kWait, absl::StrCat("no member has caught up with its cluster; ", Problems(view))};
+  }
+  return {kStop, absl::StrCat("a repair has made this member ", base::LogId(view.self.id),
+                              ", which has been permanently removed from the cluster. To add it ",
+                              "again, ", HowToAdd(config))};
+}
+
+// No peer runs in a cluster.
+Step Found(const Config& config, const View& view) {
+  std::vector<Member> founders = {
+      {view.self.id, config.name, UrlTexts(config.initial_advertise_peer_urls), {}}};
+  for (const Peer& peer : view.peers) {
+    if (peer.name.empty()) continue;
+    if (peer.empty_id == 0) {
+      return {kWait, absl::StrCat("it finds no cluster, and founds none until all members of ",
+                                  "--initial-cluster say that they are empty; ", Problems(view))};
+    }
+    founders.push_back({peer.empty_id, peer.name, peer.urls, {}});
+  }
+  if (view.dialled_by != 0) {
+    return {kWait, absl::StrCat("a member of cluster ", base::LogId(view.dialled_by),
+                                " dials this one. Add it to --initial-cluster, or stop it")};
+  }
+  const std::string& first = std::ranges::min_element(founders, {}, &Member::name)->name;
+  if (first != config.name) {
+    return {kWait, absl::StrCat("it waits for ", first, " to found the cluster; ", first, " says: ",
+                                std::ranges::find(view.peers, first, &Peer::name)->problem)};
+  }
+  if (!view.is_unchanged) return {kWait, "it checks again that all members are empty"};
+  if (!view.archive.has_value()) return {kReadArchive};
+  if (view.archive->ok()) return {kFound, "", founders};
+  if (!absl::IsAlreadyExists(*view.archive)) {
+    return {kWait, absl::StrCat("it cannot tell whether --backup-url holds a backup: ",
+                                view.archive->message())};
+  }
+  if (config.backup.restores_if_empty) return {kRestore, "", founders};
+  return {kWait,
+          "all members are empty, but --backup-url holds a backup. Mount their disks again. If "
+          "those are lost, give --backup-restore-if-empty. For an empty cluster, give another URL"};
+}
+
+}  // namespace
+
+Step NextStep(const Config& config, const View& view) {
+  const Self& self = view.self;
+  std::set<std::string> clusters;
+  for (size_t at = 0; at < view.peers.size(); ++at) {
+    const Peer& peer = view.peers[at];
+    if (peer.cluster_id == 0) continue;
+    const auto listed = std::ranges::find(peer.members, self.id, &Member::id);
+    if (listed != peer.members.end()) return AsListed(config, view, at, *listed);
+    clusters.insert(base::LogId(peer.cluster_id));
+  }
+  if (self.files == OldFiles::kDamagedLog && self.id == 0) return ReplaceDamaged(config, view);
+  if (self.id_is_from_repair && !config.IsAuto()) return AwaitRepairedId(config, view);
+  if (clusters.size() > 1) {
+    return {kWait,
+            absl::StrCat("its peers are of different clusters: ", absl::StrJoin(clusters, " and "),
+                         ". Check DNS, or stop the members of the wrong one")};
+  }
+  if (config.IsAuto() && !clusters.empty() && !view.has_asked) return {kAsk};
+  if (Refusal(view, absl::StatusCode::kAborted) != nullptr) return {kTakeNewId};
+  for (size_t at = 0; at < view.peers.size(); ++at) {
+    const Peer& peer = view.peers[at];
+    if (peer.cluster_id != 0 && peer.unused_id != 0) return {kJoinAsAdded, "", {}, at};
+  }
+  if (!config.IsAuto()) {
+    if (self.files == OldFiles::kRemoved) return {kStop, self.removal};
+    return {kStop, absl::StrCat("no member of cluster ", base::LogId(self.cluster_id),
+                                " lists a new member at ", OwnUrls(config),
+                                ". Start the other members, and see `etcdctl member list`; ",
+                                Problems(view))};
+  }
+  if (!clusters.empty()) return {kWait, "the cluster has not added it; " + Problems(view)};
+  if (self.files == OldFiles::kNone) return Found(config, view);
+  return {kWait, absl::StrCat("no member of its cluster answers. If that was forced or restored, ",
+                              "move ", config.data_dir, " away; it may hold newer writes. ",
+                              Problems(view))};
+}
+
+std::string HowToReplace(const Config& config, uint64_t id) {
+  return absl::StrCat("To replace the member, run `etcdctl member remove ",
+                      id == 0 ? "ID` (see `etcdctl member list`)" : base::LogId(id) + "`", ", ",
+                      HowToAdd(config));
+}
+
+}  // namespace etcdd::joining

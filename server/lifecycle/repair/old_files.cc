@@ -1,0 +1,263 @@
+#include "server/lifecycle/repair/old_files.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "server/base/disk/directories.h"
+#include "server/base/log.h"
+#include "server/base/status_macros.h"
+#include "server/config/aside_dir.h"
+#include "server/config/backend_dir.h"
+#include "server/config/restored_mark.h"
+#include "server/lifecycle/joining/joiner.h"
+#include "server/lifecycle/repair/member_log.h"
+#include "server/lifecycle/repair/owner.h"
+#include "server/start/bootstrap_id_file.h"
+#include "wal/wal.h"
+
+namespace etcdd::repair {
+namespace {
+
+using joining::HowToReplace;
+
+// The names in the WAL's directory that the WAL has made.
+absl::StatusOr<std::vector<std::string>> WalFiles(base::FileSystem& fs,
+                                                  const server::DataDir& dir) {
+  ETCDD_ASSIGN_OR_RETURN(std::vector<std::string> names, base::Contents(fs, dir.WalDir()));
+  std::erase_if(names, [](const std::string& name) {
+    return !name.ends_with(".wal") && !name.ends_with(".wal.broken") && !name.ends_with(".tmp");
+  });
+  return names;
+}
+
+absl::Status MoveMemberFiles(base::FileSystem& fs, const server::DataDir& dir,
+                             const std::string& aside) {
+  const std::string snap = base::JoinPath(aside, "snap");
+  ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, aside));
+  ETCDD_ASSIGN_OR_RETURN(const std::string version, base::ReadFile(fs, dir.VersionFile()));
+  ETCDD_RETURN_IF_ERROR(base::WriteDurably(fs, base::JoinPath(aside, "etcdd.version"), version));
+  // The operator may keep other files on the WAL's disk, and the next copy replaces this one.
+  const std::string wal = base::JoinPath(aside, "wal");
+  ETCDD_RETURN_IF_ERROR(base::CreateDirsDurably(fs, wal));
+  ETCDD_ASSIGN_OR_RETURN(const auto names, WalFiles(fs, dir));
+  for (const std::string& name : names) {
+    ETCDD_RETURN_IF_ERROR(
+        base::MoveFile(fs, base::JoinPath(dir.WalDir(), name), base::JoinPath(wal, name)));
+  }
+  if (fs.Exists(dir.WalDir())) ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir.WalDir()));
+  const std::string home = server::BackendHome(fs, dir.SnapDir());
+  ETCDD_RETURN_IF_ERROR(base::MoveContents(fs, home, snap + home.substr(dir.SnapDir().size())));
+  return base::MoveContents(fs, dir.SnapDir(), snap);
+}
+
+class OldFiles {
+ public:
+  OldFiles(server::Host& host, const server::Config& config, Damage damage)
+      : host_(host),
+        fs_(host.fs()),
+        config_(config),
+        dir_(config.data_dir, config.wal_dir),
+        damage_(std::move(damage)) {}
+
+  absl::Status GiveUp() {
+    if (damage_.added_again) return SetAside();  // a crash has interrupted that
+    if (damage_.removed) {
+      ETCDD_RETURN_IF_ERROR(ReadOwner());
+    } else if (damage_.new_id == 0) {
+      ETCDD_RETURN_IF_ERROR(BeginRepair());
+    }
+    // With `auto` the cluster adds the member for the asking, so it must be able to follow.
+    if (damage_.removed && config_.IsAuto()) ETCDD_RETURN_IF_ERROR(CheckMaySetAside());
+    ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
+    // Only the cluster of these files can take their place: a restored or forced one may lack their
+    // writes.
+    ETCDD_RETURN_IF_ERROR(IdentifyFromFile(host_, dir_, damage_.cluster_id, damage_.member_id));
+    const absl::StatusOr<joining::Place> place =
+        joining::FindPlace(host_, config_, Self(), Hooks());
+    if (!place.ok()) {
+      const bool is_refusal = absl::IsFailedPrecondition(place.status()) &&
+                              !absl::StartsWith(place.status().message(), damage_.found);
+      if (!is_refusal) return place.status();
+      return absl::FailedPreconditionError(
+          absl::StrCat(damage_.found, ". ", place.status().message()));
+    }
+    if (!place->cluster.has_value()) return absl::InternalError("a member with files founds");
+    ETCDD_RETURN_IF_ERROR(CheckReplaced(*place->cluster));
+    return place->id_is_from_repair ? Remove() : BeginToSetAside();
+  }
+
+ private:
+  absl::Status Refusal(absl::string_view why, absl::string_view remedy) const {
+    return absl::FailedPreconditionError(absl::StrCat(damage_.found, ". ", why, ". ", remedy));
+  }
+
+  // Who this member is, if its files prove both that and the damage.
+  absl::StatusOr<Owner> CheckFiles() const {
+    ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> owner, FindOwner(fs_, dir_));
+    const absl::Status log = CheckLogAgain(fs_, dir_, damage_);
+    if (log.ok())
+      return Refusal("The log is whole when it is read again", "Start the member again");
+    if (!server::PartDamagedBy(log).has_value()) return log;
+    if (!wal::Wal::Exists(fs_, dir_.WalDir())) {
+      return Refusal(
+          absl::StrCat("If the disk of ", dir_.WalDir(), " is not mounted, or --wal-dir is wrong, ",
+                       "mend that and start the member again: nothing was changed"),
+          HowToReplace(config_, owner.has_value() ? owner->member_id : 0));
+    }
+    if (!owner.has_value()) {
+      return Refusal("No readable file says which member this is", HowToReplace(config_, 0));
+    }
+    const std::string& last_dir = owner->place.data_dir;
+    if (!last_dir.empty() && last_dir != host_.Locate(dir_.root()).path) {
+      return Refusal(absl::StrCat("This may be a copy: member ", base::LogId(owner->member_id),
+                                  " last ran in ", last_dir),
+                     absl::StrCat("If you have moved the directory, run `rm ", OwnerPath(dir_),
+                                  "` and start the member again"));
+    }
+    const absl::Status place = CheckLogPlace(host_, dir_, *owner);
+    if (!place.ok()) return Refusal("Nothing was changed", place.message());
+    return *owner;
+  }
+
+  absl::Status ReadOwner() {
+    ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> owner, FindOwner(fs_, dir_));
+    if (!owner.has_value()) return absl::OkStatus();
+    damage_.member_id = owner->member_id;
+    damage_.cluster_id = owner->cluster_id;
+    return absl::OkStatus();
+  }
+
+  absl::Status BeginRepair() {
+    ETCDD_ASSIGN_OR_RETURN(const Owner owner, CheckFiles());
+    damage_.member_id = owner.member_id;
+    damage_.cluster_id = owner.cluster_id;
+    ETCDD_LOG(kWarn,
+              "the log is damaged; this member leaves its cluster and joins it again, since it may "
+              "have forgotten what it acknowledged",
+              {{"error", damage_.found}});
+    return damage_.found_while_running ? WriteNote(fs_, dir_, damage_) : absl::OkStatus();
+  }
+
+  joining::Self Self() const {
+    joining::Self self;
+    self.files = damage_.removed ? joining::OldFiles::kRemoved : joining::OldFiles::kDamagedLog;
+    self.cluster_id = damage_.cluster_id;
+    self.former_id = damage_.member_id;
+    self.applied_index = damage_.applied_index;
+    self.id = damage_.removed ? 0 : damage_.new_id;
+    self.id_is_from_repair = self.id != 0;
+    self.removal = damage_.found;
+    self.others = damage_.others;
+    return self;
+  }
+
+  joining::Hooks Hooks() {
+    joining::Hooks hooks;
+    hooks.save_successor = [this](const server::Successor& successor) {
+      damage_.new_id = successor.id;
+      // A learner of an unfinished repair had a vote, or had none, before that.
+      if (!damage_.stays_learner.has_value()) damage_.stays_learner = successor.was_learner;
+      return WriteNote(fs_, dir_, damage_);
+    };
+    // The operator may have put the right files in place meanwhile.
+    hooks.check_files = [this]() -> absl::Status {
+      if (damage_.removed || damage_.new_id != 0) return absl::OkStatus();
+      ETCDD_ASSIGN_OR_RETURN(const Owner present, CheckFiles());
+      if (present.member_id == damage_.member_id && present.cluster_id == damage_.cluster_id) {
+        return absl::OkStatus();
+      }
+      return Refusal("The files were exchanged meanwhile", "Start the member again");
+    };
+    return hooks;
+  }
+
+  // The note may be old, or lie beside other files.
+  absl::Status CheckReplaced(const server::JoinedCluster& cluster) const {
+    ETCDD_ASSIGN_OR_RETURN(const std::optional<Owner> owner, FindOwner(fs_, dir_));
+    if (!owner.has_value()) return absl::OkStatus();
+    const bool listed =
+        std::ranges::count(cluster.members, owner->member_id, &membership::Member::id) > 0;
+    if (!listed && owner->cluster_id == cluster.cluster_id) return absl::OkStatus();
+    return Refusal(absl::StrCat("The files are of member ", base::LogId(owner->member_id),
+                                ", which no repair has replaced"),
+                   absl::StrCat("Run `rm ", NotePath(dir_), "` and start the member again"));
+  }
+
+  absl::Status Remove() {
+    ETCDD_RETURN_IF_ERROR(RemoveMemberFiles(fs_, dir_));
+    damage_.cleared = true;
+    ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
+    ETCDD_LOG(kInfo, "this member joins its cluster again; its old files are removed",
+              {{"local-member-id", base::LogId(damage_.new_id)}});
+    return absl::OkStatus();
+  }
+
+  absl::Status CheckMaySetAside() const {
+    const std::string mark = server::RestoredMarkPath(dir_);
+    if (fs_.Exists(mark)) {
+      return Refusal("Its data was restored and has not served yet",
+                     absl::StrCat("To set it aside, run `rm ", mark, "`"));
+    }
+    if (config_.auto_repair) return absl::OkStatus();
+    return Refusal("Its data stays", "To set it aside, give --auto-repair=true");
+  }
+
+  absl::Status BeginToSetAside() {
+    ETCDD_RETURN_IF_ERROR(CheckMaySetAside());
+    // The note says that whatever is set aside belongs to this copy, so the older one goes first.
+    const std::string older = AsideDir(fs_, dir_, server::kRemovedMemberName);
+    ETCDD_RETURN_IF_ERROR(fs_.RemoveTree(older));
+    ETCDD_RETURN_IF_ERROR(fs_.SyncDir(base::ParentOf(older)));
+    damage_.part = server::DamagedPart::kLog;
+    damage_.stays_learner.reset();
+    damage_.new_id =
+        0;  // the operator may remove and add the member once more before it has joined
+    damage_.cleared = false;
+    damage_.added_again = true;
+    ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
+    return SetAside();
+  }
+
+  absl::Status SetAside() {
+    const std::string aside = AsideDir(fs_, dir_, server::kRemovedMemberName);
+    ETCDD_RETURN_IF_ERROR(MoveMemberFiles(fs_, dir_, aside));
+    damage_.cleared = true;
+    ETCDD_RETURN_IF_ERROR(WriteNote(fs_, dir_, damage_));
+    ETCDD_LOG(kWarn, "this member was removed and added again; its old data is set aside",
+              {{"former-member-id", base::LogId(damage_.member_id)}, {"path", aside}});
+    return absl::OkStatus();
+  }
+
+  server::Host& host_;
+  base::FileSystem& fs_;
+  const server::Config& config_;
+  const server::DataDir dir_;
+  Damage damage_;
+};
+
+}  // namespace
+
+bool SaysRemoved(const absl::Status& status) {
+  return absl::StrContains(status.message(), "has been permanently removed from the cluster");
+}
+
+absl::Status GiveUpFiles(server::Host& host, const server::Config& config, Damage damage) {
+  return OldFiles(host, config, std::move(damage)).GiveUp();
+}
+
+absl::Status RemoveMemberFiles(base::FileSystem& fs, const server::DataDir& dir) {
+  ETCDD_ASSIGN_OR_RETURN(const auto names, WalFiles(fs, dir));
+  for (const std::string& name : names) {
+    ETCDD_RETURN_IF_ERROR(fs.RemoveTree(base::JoinPath(dir.WalDir(), name)));
+  }
+  if (fs.Exists(dir.WalDir())) ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir.WalDir()));
+  ETCDD_RETURN_IF_ERROR(server::RemoveBackendDirs(fs, dir.SnapDir()));
+  return base::RemoveContents(fs, dir.SnapDir());
+}
+
+}  // namespace etcdd::repair

@@ -1,0 +1,27 @@
+#pragma once
+
+// The files of a member that cannot go on under its id, since its log is damaged or it was removed.
+// They stay until the cluster has a new place for it (server/lifecycle/joining). Then damaged files
+// are deleted, and those of a removed member are set aside (docs/membership.md).
+//
+// Blocks; no member runs on the directory. Requires: this process has locked it.
+
+#include "absl/status/status.h"
+#include "server/config/config.h"
+#include "server/lifecycle/repair/damage_note.h"
+#include "server/start/host.h"
+
+namespace etcdd::repair {
+
+// Whether this error reports a committed removal of this member.
+bool SaysRemoved(const absl::Status& status);
+
+// OK: the files are gone, and the note tells the next start to join. Cancelled: the process was
+// asked to stop. Other errors say what an operator can do; for a removed member that stays out, the
+// text is Damage::found.
+absl::Status GiveUpFiles(server::Host& host, const server::Config& config, Damage damage);
+
+// Deletes the log and the storage.
+absl::Status RemoveMemberFiles(base::FileSystem& fs, const server::DataDir& dir);
+
+}  // namespace etcdd::repair

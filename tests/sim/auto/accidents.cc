@@ -1,0 +1,398 @@
+#include "tests/sim/auto/accidents.h"
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "server/lifecycle/repair/owner.h"
+
+namespace etcdd::sim {
+namespace {
+
+constexpr int kAutoAccidents = 12;
+constexpr absl::Duration kFullStrengthMax = absl::Seconds(120);
+// More than a founding, a join or a restore takes.
+constexpr uint64_t kWritesToPowerLossMax = 120;
+
+class AutoAccidents {
+ public:
+  explicit AutoAccidents(Fleet* fleet) : fleet_(*fleet), random_(fleet->random()) {}
+
+  void Play() {
+    const int first_size = 1 + 2 * static_cast<int>(random_.Uniform(3));
+    for (int index = 0; index < first_size; ++index) Want(&fleet_.machine(index), first_size);
+    using Accident = void (AutoAccidents::*)();
+    constexpr Accident kAll[] = {
+        &AutoAccidents::Crash,          &AutoAccidents::Crash,     &AutoAccidents::Wipe,
+        &AutoAccidents::Wipe,           &AutoAccidents::Unmount,   &AutoAccidents::Remount,
+        &AutoAccidents::Copy,           &AutoAccidents::RollBack,  &AutoAccidents::DamageLog,
+        &AutoAccidents::Partition,      &AutoAccidents::Partition, &AutoAccidents::SwapAddresses,
+        &AutoAccidents::MendNetwork,    &AutoAccidents::Grow,      &AutoAccidents::Shrink,
+        &AutoAccidents::Impostor,       &AutoAccidents::Stranger,  &AutoAccidents::LoseAll,
+        &AutoAccidents::UnmountMajority};
+    for (int i = 0; i < kAutoAccidents && fleet_.failures().empty(); ++i) {
+      Wait(OneIn(2) ? 1 : 5);
+      (this->*kAll[random_.Uniform(std::size(kAll))])();
+    }
+    if (Settle()) fleet_.CheckWrites();
+  }
+
+ private:
+  bool OneIn(uint64_t count) { return random_.Uniform(count) == 0; }
+  void Wait(int seconds_max) { fleet_.RunFor(UpTo(absl::Seconds(seconds_max), random_)); }
+  int size() { return static_cast<int>(fleet_.Wanted().size()); }
+  Machine* Any() { return fleet_.Wanted()[random_.Uniform(fleet_.Wanted().size())]; }
+
+  void Want(Machine* machine, int list_size) {
+    fleet_.SetList(machine, list_size);
+    machine->is_wanted = true;
+    machine->is_started = true;
+    MayLosePower(machine);
+  }
+
+  // So each step of a start meets a crash in some seed.
+  void MayLosePower(Machine* machine) {
+    if (machine->member->alive() || !OneIn(2)) return;
+    machine->member->disk().LosePowerAfter(random_.Uniform(kWritesToPowerLossMax));
+  }
+
+  // Mends everything. The cluster must return to full strength.
+  bool Settle() {
+    MendNetwork();
+    for (Machine* const one : fleet_.Wanted()) {
+      if (!one->member->disk().without_power()) one->member->disk().Repair();
+      // A founder waits until all have the same list.
+      if (!fleet_.has_served() && Differs(one)) Roll(one);
+    }
+    if (fleet_.RunUntil(kFullStrengthMax, [this] { return fleet_.IsAtFullStrength(); }))
+      return true;
+    fleet_.Fail("the cluster does not return to full strength");
+    return false;
+  }
+
+  bool Differs(Machine* machine) {
+    return std::ssize(machine->member->settings().flags.initial_cluster) != size();
+  }
+
+  void Roll(Machine* machine) {
+    fleet_.SetList(machine, size());
+    fleet_.Crash(machine, CrashKind::kKill);
+  }
+
+  // --- Processes and the network ---
+
+  void Crash() {
+    Machine* const one = Any();
+    const bool all = OneIn(4);
+    fleet_.Note(all ? "all crash" : "crash", all ? nullptr : one);
+    for (Machine* const each : all ? fleet_.Wanted() : std::vector{one}) {
+      fleet_.Crash(each, OneIn(2) ? CrashKind::kKill : CrashKind::kPowerOff);
+      if (OneIn(2)) fleet_.SetList(each, size());
+      MayLosePower(each);
+    }
+  }
+
+  void Isolate(const Machine* machine) {
+    for (int other = 0; other <= Fleet::kMachines; ++other) {
+      if (other == machine->member->index()) continue;
+      fleet_.network().Cut(machine->member->index(), other, true);
+      fleet_.network().Cut(other, machine->member->index(), true);
+    }
+  }
+
+  void Partition() {
+    Machine* const one = Any();
+    fleet_.Note("partition", one);
+    if (OneIn(2)) return Isolate(one);
+    Machine* const other = Any();
+    if (other != one) fleet_.network().Cut(one->member->index(), other->member->index(), true);
+  }
+
+  void SwapAddresses() {
+    const SimMember& one = *Any()->member;
+    const SimMember& other = *Any()->member;
+    fleet_.Note("swapped addresses");
+    // Null is a foreign server.
+    fleet_.network().Misroute(one, &one == &other ? nullptr : &other);
+    if (&one != &other) fleet_.network().Misroute(other, &one);
+  }
+
+  void MendNetwork() {
+    fleet_.network().RestoreAll();
+    fleet_.network().RestoreRoutes();
+  }
+
+  // --- Disks ---
+
+  // A machine whose disk may go while a quorum keeps theirs; null: there is none now.
+  Machine* Victim() {
+    Machine* const one = Any();
+    const auto weak = std::ranges::count_if(
+        fleet_.Wanted(), [one](const Machine* each) { return each == one || each->is_weak; });
+    if (weak > (size() - 1) / 2) return nullptr;
+    // A list of one cannot tell a lost disk from a first start.
+    if (one->member->settings().flags.initial_cluster.size() == 1) fleet_.SetList(one, size());
+    return one;
+  }
+
+  // Its files can be read, and are those of a voter that has served among others.
+  bool IsPlain(Machine* machine) {
+    SimDisk& disk = machine->member->disk();
+    return fleet_.IsAtFullStrength() && size() > 1 && !disk.troubled() &&
+           !machine->member->has_damage_note() &&
+           disk.Exists(repair::OwnerPath(server::DataDir(kDataDir)));
+  }
+
+  static SimDisk::Files NoFiles() { return {kDataDir, {}, {}, {}}; }
+
+  // Returns what the disk has held.
+  SimDisk::Files Exchange(Machine* machine, const SimDisk::Files& files) {
+    fleet_.Crash(machine, CrashKind::kKill);
+    SimDisk& disk = machine->member->disk();
+    disk.Repair();
+    disk.KillProcess();
+    SimDisk::Files held = disk.CopyFiles(kDataDir);
+    disk.PutFiles(files);
+    disk.ForgetDamage(/*of_log_too=*/true);
+    return held;
+  }
+
+  SimDisk::Files Lose(Machine* machine, const SimDisk::Files& files) {
+    fleet_.LoseMember(machine);
+    SimDisk::Files held = Exchange(machine, files);
+    MayLosePower(machine);
+    return held;
+  }
+
+  void Wipe() {
+    Machine* const one = Victim();
+    if (one == nullptr) return;
+    fleet_.Note(fleet_.has_served() ? "wiped disk" : "wiped disk while founding", one);
+    Lose(one, NoFiles());
+  }
+
+  void Unmount() {
+    Machine* const one = Victim();
+    if (one == nullptr || !IsPlain(one)) return;
+    fleet_.Note("unmounted disk", one);
+    unmounted_[one->member->index()] = Lose(one, NoFiles());
+    if (!OneIn(2)) return;
+    Wait(3);
+    Remount(one);
+  }
+
+  void Remount() {
+    if (Machine* const one = Victim()) Remount(one);
+  }
+
+  void Remount(Machine* machine) {
+    const auto files = unmounted_.extract(machine->member->index());
+    if (files.empty()) return;
+    fleet_.Note("disk is mounted again", machine);
+    Lose(machine, files.mapped());
+  }
+
+  // Another member's files, whose owner may be down. The operator notices and empties the disk.
+  void Copy() {
+    Machine* const one = Victim();
+    Machine* const original = Any();
+    if (one == nullptr || one == original || !IsPlain(original)) return;
+    fleet_.Note("copied disk", one);
+    const uint64_t life = one->member->life();
+    if (OneIn(2)) fleet_.Crash(original, CrashKind::kKill);
+    one->may_stop = true;
+    fleet_.LoseMember(one);
+    fleet_.SetList(one, size());
+    Exchange(one, original->member->disk().CopyFiles(kDataDir));
+    Wait(4);
+    if (one->member->life() != life) fleet_.Fail("a copy runs as " + original->member->name());
+    Lose(one, NoFiles());
+    one->may_stop = false;
+  }
+
+  // Nothing in the directory shows that it is old, so the member votes as if it had forgotten
+  // nothing. That is safe only if all others have what it acknowledged, and know who won its vote.
+  void RollBack() {
+    Machine* const one = Victim();
+    if (one == nullptr || !IsPlain(one)) return;
+    const SimDisk::Files old = one->member->disk().CopyFiles(kDataDir);
+    Wait(4);
+    if (!IsPlain(one)) return;
+    const raft::NodeStatus had = one->member->server().RaftStatus();
+    one->is_started = false;
+    fleet_.Crash(one, CrashKind::kKill);
+    const auto has_all = [&](const Machine* other) {
+      SimMember& member = *other->member;
+      return other == one || (member.ready() && member.server().has_leader() &&
+                              member.server().raft_term() >= had.hard_state.term &&
+                              member.server().applied_index() >= had.last_index);
+    };
+    if (fleet_.RunUntil(absl::Seconds(4),
+                        [&] { return std::ranges::all_of(fleet_.Wanted(), has_all); })) {
+      fleet_.Note("rolled-back disk", one);
+      Lose(one, old);
+    }
+    one->is_started = true;
+  }
+
+  void DamageLog() {
+    Machine* const one = Victim();
+    if (one == nullptr || !IsPlain(one)) return;
+    fleet_.Note("damaged log", one);
+    fleet_.LoseMember(one);
+    one->member->disk().LoseLogEnd();
+    MayLosePower(one);
+  }
+
+  // The empty ones must wait, also if the rest is silent. Without an archive one disk stays.
+  void UnmountMajority() {
+    if (size() == 1 && !fleet_.has_archive()) return;
+    if (!Settle()) return;
+    fleet_.Note("a majority is unmounted");
+    Machine* const stays = fleet_.has_archive() && OneIn(2) ? nullptr : Any();
+    std::vector<std::pair<Machine*, SimDisk::Files>> held;
+    for (Machine* const one : fleet_.Wanted()) {
+      fleet_.SetList(one, size());
+      if (one != stays) held.emplace_back(one, Exchange(one, NoFiles()));
+    }
+    if (stays != nullptr && OneIn(2)) Isolate(stays);
+    Wait(20);
+    for (const auto& [one, files] : held) fleet_.Crash(one, CrashKind::kKill);
+    for (const auto& [one, files] : held) Exchange(one, files);
+  }
+
+  void LoseAll() {
+    if (!fleet_.has_archive() || !Settle()) return;
+    fleet_.CheckWrites();
+    fleet_.Note("all disks are lost");
+    unmounted_.clear();
+    for (int index = 0; index < Fleet::kMachines; ++index) {
+      Machine& one = fleet_.machine(index);
+      fleet_.SetList(&one, size());
+      fleet_.LoseMember(&one);
+      Exchange(&one, NoFiles());
+      one.is_started = one.is_wanted;
+      one.removed_id = 0;
+    }
+    fleet_.ExpectRestore();
+    Wait(10);
+    for (Machine* const one : fleet_.Wanted()) {
+      if (one->member->running()) fleet_.Fail("a member does not wait for the flag to restore");
+      fleet_.Crash(one, CrashKind::kKill);
+      one->member->settings().flags.backup.restores_if_empty = true;
+      MayLosePower(one);
+    }
+    Wait(5);
+    Crash();
+    Settle();
+    for (Machine* const one : fleet_.Wanted()) {
+      one->member->settings().flags.backup.restores_if_empty = false;
+    }
+  }
+
+  // --- The operator ---
+
+  // Repeats `change` on the leader until `done` holds there.
+  template <typename Change, typename Done>
+  void Command(const Change& change, const Done& done) {
+    const auto is_done = [&] {
+      return fleet_.Leader() != nullptr && done(fleet_.Leader()->server().cluster());
+    };
+    for (int tries = 0; tries < 60; ++tries) {
+      if (SimMember* const leader = fleet_.Leader()) {
+        leader->strand().Post([change, leader] { change(leader->server().members()); });
+      }
+      if (fleet_.RunUntil(absl::Seconds(2), is_done)) return;
+    }
+    fleet_.Fail("an operator's command does not succeed");
+  }
+
+  // Two at once. The others keep their shorter lists for a while.
+  void Grow() {
+    if (size() == Fleet::kMachines || !Settle()) return;
+    fleet_.Note(size() == 1 ? "growth from one to three" : "growth from three to five");
+    unmounted_.clear();
+    const int from = size();
+    for (int index = from; index < from + 2; ++index) {
+      Machine& one = fleet_.machine(index);
+      one.is_weak = true;
+      fleet_.Crash(&one, CrashKind::kKill);
+      Want(&one, from + 2);
+      if (std::exchange(one.removed_id, 0) == 0) continue;
+      fleet_.Note("a removed member is admitted again", &one);
+      const std::vector<std::string> urls = one.member->peer_urls();
+      // With room for one learner, that one needs the next machine for its vote.
+      Machine& next = fleet_.machine(from + 1);
+      fleet_.SetList(&next, from + 2);
+      next.is_started = true;
+      Command([urls](server::Members& members) { members.Add(urls, true, [](auto) {}); },
+              [&](const membership::Cluster& cluster) { return !cluster.KeepsOut(urls); });
+    }
+  }
+
+  // The removed ones go on running with their old lists, some on empty disks.
+  void Shrink() {
+    if (size() == 1 || !Settle()) return;
+    fleet_.Note("shrinking");
+    unmounted_.clear();
+    for (int index = size() - 1, left = size() - 2; index >= left; --index) {
+      Machine& one = fleet_.machine(index);
+      const uint64_t id = one.member->id();
+      fleet_.SetList(&one, Fleet::kMachines);
+      fleet_.AllowRemoval(id);
+      Command([id](server::Members& members) { members.Remove(id, [](auto, auto) {}); },
+              [id](const membership::Cluster& cluster) { return cluster.IsRemoved(id); });
+      one.is_wanted = false;
+      one.removed_id = id;
+      if (OneIn(2)) Exchange(&one, NoFiles());
+    }
+    // Until the others have applied the removals, they count on the removed ones.
+    Settle();
+  }
+
+  // --- Machines that do not belong ---
+
+  void RunSpare(const server::Config& flags) {
+    Machine& spare = fleet_.spare();
+    const server::Config own = std::exchange(spare.member->settings().flags, flags);
+    spare.is_stranger = true;
+    spare.member->Start();
+    Wait(8);
+    Exchange(&spare, NoFiles());
+    spare.member->settings().flags = own;
+  }
+
+  // An empty machine with the flags of a member that is down.
+  void Impostor() {
+    if (size() == 1 || !fleet_.has_served()) return;
+    Machine* const one = Any();
+    fleet_.Note("an impostor", one);
+    one->is_started = false;
+    fleet_.Crash(one, CrashKind::kKill);
+    fleet_.SetList(one, size());
+    RunSpare(one->member->settings().flags);
+    one->is_started = true;
+  }
+
+  void Stranger() {
+    Machine& spare = fleet_.spare();
+    fleet_.Note("a stranger");
+    fleet_.SetList(&spare, size());
+    server::Config flags = spare.member->settings().flags;
+    flags.initial_cluster.push_back({flags.name, flags.initial_advertise_peer_urls});
+    (OneIn(2) ? flags.initial_cluster_token : flags.join_secret) += "x";
+    RunSpare(flags);
+  }
+
+  Fleet& fleet_;
+  base::Random& random_;
+  std::map<int, SimDisk::Files> unmounted_;  // by machine
+};
+
+}  // namespace
+
+void PlayAccidents(Fleet& fleet) { AutoAccidents(&fleet).Play(); }
+
+}  // namespace etcdd::sim

@@ -1,0 +1,98 @@
+#pragma once
+
+// Simulated machines that run with --initial-cluster-state=auto, a supervisor that restarts them, a
+// writer, and the checks of README.md.
+//
+// Confined to the simulator's thread.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tests/sim/scheduler.h"
+#include "tests/sim/sim_member.h"
+#include "tests/sim/sim_network.h"
+#include "tests/sim/trace.h"
+
+namespace etcdd::sim {
+
+struct Machine {
+  std::unique_ptr<SimMember> member;
+  bool is_wanted = false;    // the operator wants it in the cluster
+  bool is_started = false;   // the supervisor keeps its process running
+  bool is_weak = false;      // no quorum may count on its disk
+  bool is_stranger = false;  // it must never be added
+  bool may_stop = false;     // it has files with which it must refuse to run
+  uint64_t removed_id = 0;   // the operator has removed it, and not admitted it again
+};
+
+class Fleet {
+ public:
+  static constexpr int kMachines = 5;
+
+  Fleet(uint64_t seed, bool is_verbose);
+  ~Fleet();
+
+  base::Random& random() { return scheduler_.random(); }
+  SimNetwork& network() { return network_; }
+  const Trace& trace() const { return trace_; }
+  const std::vector<std::string>& failures() const { return failures_; }
+  void Fail(const std::string& text);
+  void Note(const std::string& what, const Machine* machine = nullptr);
+
+  // The first kMachines have the names m0, m1, ...; the last one is spare.
+  Machine& machine(int index) { return machines_[static_cast<size_t>(index)]; }
+  Machine& spare() { return machines_.back(); }
+  std::vector<Machine*> Wanted();
+  // Its next start lists the first `size` machines.
+  void SetList(Machine* machine, int size);
+  // A ready member of the cluster that leads; null: there is none.
+  SimMember* Leader();
+
+  void RunFor(absl::Duration duration);
+  // False: the time was up, or a check has failed.
+  bool RunUntil(absl::Duration at_most, const std::function<bool()>& done);
+
+  // The supervisor starts it again.
+  void Crash(Machine* machine, CrashKind kind);
+  // Its process ends, and the cluster may replace the member that it was.
+  void LoseMember(Machine* machine);
+  void AllowRemoval(uint64_t id) { lost_ids_.insert(id); }
+
+  bool has_archive() const { return has_archive_; }
+  bool has_served() const { return cluster_id_ != 0; }
+  // All disks are lost. The next cluster must have the archive's data.
+  void ExpectRestore();
+  // The wanted machines are all the members, and all vote and serve.
+  bool IsAtFullStrength();
+  // Each wanted machine must have every acknowledged write.
+  void CheckWrites();
+
+ private:
+  Machine MakeMachine(int index, MemberSettings settings);
+  absl::Status Restore(SimMember* member, const server::BootstrapOptions& cluster);
+  void Tick();
+  void Write();
+  void CheckMember(SimMember* member);
+  bool IsKnownAsVoter(const Machine& machine);
+  void OnExit(SimMember* member, const absl::Status& status);
+
+  Scheduler scheduler_;
+  SimStrand world_{&scheduler_, nullptr};
+  Trace trace_;
+  SimNetwork network_;
+  const bool has_archive_;
+  std::vector<Machine> machines_;
+  std::vector<std::string> failures_;
+  uint64_t cluster_id_ = 0;  // of the one cluster that may serve; 0: none has yet
+  bool is_restored_ = false;
+  std::set<uint64_t> run_ids_;
+  std::set<uint64_t> lost_ids_;
+  uint64_t writes_ = 0;
+  std::set<std::string> acknowledged_;
+};
+
+}  // namespace etcdd::sim

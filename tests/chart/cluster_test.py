@@ -232,7 +232,7 @@ class ReleaseTest(unittest.TestCase):
             cluster.delete_pods(everyone, lose_volumes=True)
             self.writer.stop()
             cluster.until("the members say that they wait for a restore", lambda: all(
-                "restore-if-empty" in pod.log() for pod in cluster.pods.values()))
+                "restore-if-empty" in pod.probe("readiness")[1] for pod in cluster.pods.values()))
             for pod in cluster.pods.values():
                 self.assertEqual((pod.passes("liveness"), pod.passes("readiness")), (True, False))
             self.assertIn("restore-if-empty", self.as_the_manual_says("etcddutl doctor").stdout)

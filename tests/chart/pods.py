@@ -142,18 +142,22 @@ class Pod:
         return next(port["containerPort"] for port in self.container["ports"]
                     if port["name"] == name)
 
-    def passes(self, kind):
-        """Asks the probe "startup", "liveness" or "readiness" once."""
+    def probe(self, kind):
+        """Status and text for the probe "startup", "liveness" or "readiness"; 0 is no answer."""
         probe = self.container[f"{kind}Probe"]
         connection = http.client.HTTPConnection(self.ip, self.port(probe["httpGet"]["port"]),
                                                 timeout=probe["timeoutSeconds"])
         try:
             connection.request("GET", probe["httpGet"]["path"])
-            return 200 <= connection.getresponse().status < 400
+            response = connection.getresponse()
+            return response.status, response.read().decode()
         except (OSError, http.client.HTTPException):
-            return False
+            return 0, ""
         finally:
             connection.close()
+
+    def passes(self, kind):
+        return 200 <= self.probe(kind)[0] < 400
 
     def _watch(self, process):
         """Probes until the container ends, is to end, or has failed too often."""

@@ -554,7 +554,7 @@ bool Http1Session::wants_input() const {
 }
 
 void Http1Session::OnConnectionLost() {
-  successor_.reset();
+  if (successor_ != nullptr) std::exchange(successor_, nullptr)->OnConnectionLost();
   closing_ = true;
   request_timer_.Cancel();
   stall_timer_.Cancel();

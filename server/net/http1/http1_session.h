@@ -119,7 +119,7 @@ class Http1Session final : public ProtocolSession, private TurnHook {
   std::string input_;   // received, not parsed yet
   OutputBuffer output_;  // to be produced
   std::shared_ptr<Exchange> exchange_;  // the request being handled; handlers hold it too
-  std::unique_ptr<ProtocolSession> successor_;  // after an upgrade, everything is its business
+  std::shared_ptr<ProtocolSession> successor_;  // after an upgrade, everything is its business
   bool advancing_ = false;
   bool reads_head_ = false;  // input_ is a line of a header, and has not ended
   bool keep_alive_ = true;   // of the request being handled

@@ -172,7 +172,9 @@ Handshake HandshakeOf(const Http1Request& upgrade) {
 }
 
 // The conversation; lives as long as its connection or its handler.
-class Conversation final : public Http1Exchange, public std::enable_shared_from_this<Conversation> {
+class Conversation final : public Http1Exchange,
+                           public ProtocolSession,
+                           public std::enable_shared_from_this<Conversation> {
  public:
   Conversation(const Http1Options* options, SessionHost* host, const Http1Request& upgrade,
                const Http1BodyRule& rule)
@@ -206,16 +208,22 @@ class Conversation final : public Http1Exchange, public std::enable_shared_from_
   void HoldBody(bool hold) override;
 
   // --- for the connection
-  void Receive(std::string_view bytes);
-  void Produce(OutputBuffer* out);
-  bool wants_input() const {
+  void Receive(std::string_view bytes) override;
+  void Produce(OutputBuffer* out) override;
+  void SetOutputBlocked(bool) override {}
+  InputThrottle::Requests requests() const override { return InputThrottle::Requests::kFew; }
+  bool wants_input() const override {
     // Pings are answered: a client that reads no answers may not send more of them.
     return socket_ != nullptr && socket_->next_layer().received() <= kPieceBytesMax &&
            socket_->next_layer().output.size() <= Http1QueueBytesHigh(host_->client_memory());
   }
-  bool finished() const { return over_ && socket_->next_layer().output.empty(); }
+  bool finished() const override { return over_ && socket_->next_layer().output.empty(); }
   // Nothing is sent or received any more.
-  void Lose();
+  void OnConnectionLost() override;
+  void Drain() override {
+    Close(websocket::close_code::going_away);
+    Receive({});
+  }
   void Close(const websocket::close_reason& reason);
 
  private:
@@ -481,7 +489,7 @@ void Conversation::Produce(OutputBuffer* out) {
   if (Answering() && !on_writable_) on_writable_ = std::move(callback);
 }
 
-void Conversation::Lose() {
+void Conversation::OnConnectionLost() {
   close_timer_.Cancel();
   over_ = true;
   host_ = nullptr;
@@ -493,35 +501,11 @@ void Conversation::Lose() {
   socket_.reset();
 }
 
-class WebSocketSession final : public ProtocolSession {
- public:
-  explicit WebSocketSession(std::shared_ptr<Conversation> conversation)
-      : conversation_(std::move(conversation)) {}
-  ~WebSocketSession() override { OnConnectionLost(); }
-
-  void Receive(std::string_view bytes) override { conversation_->Receive(bytes); }
-  void Produce(OutputBuffer* out) override { conversation_->Produce(out); }
-  void SetOutputBlocked(bool) override {}
-  bool wants_input() const override { return conversation_->wants_input(); }
-  InputThrottle::Requests requests() const override { return InputThrottle::Requests::kFew; }
-  bool finished() const override { return conversation_->finished(); }
-  void OnConnectionLost() override {
-    if (conversation_ != nullptr) std::exchange(conversation_, nullptr)->Lose();
-  }
-  void Drain() override {
-    conversation_->Close(websocket::close_code::going_away);
-    conversation_->Receive({});
-  }
-
- private:
-  std::shared_ptr<Conversation> conversation_;
-};
-
 }  // namespace
 
 bool AsksForWebSocket(const Http1Request& head) { return websocket::is_upgrade(HandshakeOf(head)); }
 
-std::unique_ptr<ProtocolSession> NewWebSocketSession(const Http1Options* options, SessionHost* host,
+std::shared_ptr<ProtocolSession> NewWebSocketSession(const Http1Options* options, SessionHost* host,
                                                      const Http1Request& request,
                                                      const Http1BodyRule& rule) {
   std::shared_ptr<Conversation> conversation;
@@ -532,7 +516,7 @@ std::unique_ptr<ProtocolSession> NewWebSocketSession(const Http1Options* options
     return nullptr;
   }
   conversation->Start(request);
-  return std::make_unique<WebSocketSession>(std::move(conversation));
+  return conversation;
 }
 
 }  // namespace etcdd::net

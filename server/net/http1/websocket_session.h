@@ -19,8 +19,9 @@ namespace etcdd::net {
 bool AsksForWebSocket(const Http1Request& head);
 
 // Answers the upgrade that `request` asks for; what follows on the connection is the session's.
-// Null when the system has no descriptors left. `options` and `host` must outlive the session.
-std::unique_ptr<ProtocolSession> NewWebSocketSession(const Http1Options* options, SessionHost* host,
+// Null when the system has no descriptors left. `options` and `host` must last until the
+// owner calls OnConnectionLost, which it does before it lets go: a handler may keep the session.
+std::shared_ptr<ProtocolSession> NewWebSocketSession(const Http1Options* options, SessionHost* host,
                                                      const Http1Request& request,
                                                      const Http1BodyRule& rule);
 

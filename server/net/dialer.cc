@@ -21,7 +21,6 @@
 #include "server/base/check.h"
 #include "server/base/lifetime.h"
 #include "server/net/limits.h"
-#include "server/net/socket_address.h"
 #include "server/net/timer_queue.h"
 
 namespace etcdd::net {
@@ -129,16 +128,12 @@ absl::StatusOr<DialTarget> ParseDialUrl(std::string_view url) {
   return target;
 }
 
-struct Dialer::Source {
-  SocketAddress address;
-};
-
 class Dialer::Connecting final : public Attempt, private IoHandler {
  public:
-  Connecting(const Options* options, std::shared_ptr<const Source> source, DialTarget target,
+  Connecting(const Options* options, const std::optional<SocketAddress>& source, DialTarget target,
              absl::Duration wait_max, Done done)
       : options_(options),
-        source_(std::move(source)),
+        source_(source),
         target_(std::move(target)),
         deadline_(options->loop->now() + wait_max),
         done_(std::move(done)),
@@ -194,8 +189,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
         CloseSocket();
         continue;
       }
-      const auto* const where = reinterpret_cast<const sockaddr*>(&address.storage);
-      if (::connect(fd_, where, address.size) == 0) return Finish();
+      if (::connect(fd_, address.get(), address.size) == 0) return Finish();
       if (errno == EINPROGRESS) {
         const auto left = static_cast<int64_t>(found_.addresses.size() - next_);
         timer_.Schedule(&loop().timers(), loop().now() + (deadline_ - loop().now()) / left);
@@ -211,13 +205,11 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
   }
 
   bool BindToSource(const SocketAddress& target) const {
-    if (source_ == nullptr) return true;
-    const SocketAddress& source = source_->address;
-    if (source.storage.ss_family != target.storage.ss_family) return true;
+    if (!source_ || source_->storage.ss_family != target.storage.ss_family) return true;
     // The port is chosen when the connection is made: more of them fit so.
     const int one = 1;
     ::setsockopt(fd_, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &one, sizeof one);
-    return ::bind(fd_, reinterpret_cast<const sockaddr*>(&source.storage), source.size) == 0;
+    return ::bind(fd_, source_->get(), source_->size) == 0;
   }
 
   void OnReady(uint32_t events) override {
@@ -269,7 +261,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
   }
 
   const Options* const options_;
-  const std::shared_ptr<const Source> source_;
+  const std::optional<SocketAddress> source_;
   const DialTarget target_;
   const absl::Duration deadline_;
   Done done_;
@@ -295,11 +287,11 @@ Dialer::~Dialer() {
 }
 
 void Dialer::SetLocalAddress(const std::string& address) {
-  source_ = nullptr;
+  source_.reset();
   if (address.empty()) return;
   const Lookup found = NumericAddresses({address}, /*port=*/0);
   ETCDD_CHECK_MSG(!found.addresses.empty(), found.error);
-  source_ = std::make_shared<Source>(Source{found.addresses.front()});
+  source_ = found.addresses.front();
 }
 
 std::unique_ptr<Dialer::Attempt> Dialer::Dial(DialTarget target, absl::Duration wait_max,

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -18,6 +19,7 @@
 #include "server/net/event_loop.h"
 #include "server/net/receive_buffer.h"
 #include "server/net/resolver.h"
+#include "server/net/socket_address.h"
 #include "server/net/threaded_stream.h"
 
 namespace etcdd::net {
@@ -78,11 +80,10 @@ class Dialer {
 
  private:
   class Connecting;
-  struct Source;
 
   const Options options_;
   Resolver resolver_;
-  std::shared_ptr<const Source> source_;  // null: the system chooses; shared with attempts
+  std::optional<SocketAddress> source_;  // none: the system chooses
   const ReceiveBuffer receive_buffer_;
 };
 

@@ -99,11 +99,10 @@ class TlsContext::Files {
   // The name of a file, and what it looked like when it was last seen.
   struct Watched {
     std::string path;
-    FileStamp stamp;
-    // True when the file differs from what was seen last.
-    bool TakeChange();
+    FileStamp stamp{};
   };
 
+  // True when a file differs from what was seen last.
   bool AnyChange();
   absl::Status ReadKey(base::FileSystem& fs);
   absl::Status ReadCa(base::FileSystem& fs);
@@ -141,14 +140,6 @@ class TlsContext::Files {
   absl::Status failure_ ABSL_GUARDED_BY(state_mu_);              // of the last Refresh
 };
 
-bool TlsContext::Files::Watched::TakeChange() {
-  if (path.empty()) return false;
-  const FileStamp now = StampOf(path);
-  if (now == stamp) return false;
-  stamp = now;
-  return true;
-}
-
 TlsContext::Files::Files(TlsConfig config, Role role)
     : config_(std::move(config)), role_(role), alpn_(AlpnWire(config_.alpn_protocols)) {
   const bool own_client_cert = role == Role::kClient && !config_.client_cert_file.empty();
@@ -175,7 +166,11 @@ absl::Status TlsContext::Files::Open(base::FileSystem& fs) {
 
 bool TlsContext::Files::AnyChange() {
   bool any = false;
-  for (Watched* file : {&cert_, &key_, &ca_, &crl_}) any |= file->TakeChange();
+  for (Watched* file : {&cert_, &key_, &ca_, &crl_}) {
+    if (file->path.empty()) continue;
+    const FileStamp now = StampOf(file->path);
+    any |= std::exchange(file->stamp, now) != now;
+  }
   return any;
 }
 

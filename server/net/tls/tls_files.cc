@@ -119,14 +119,13 @@ absl::StatusOr<KeyPtr> LoadKey(base::FileSystem& fs, const std::string& path) {
 FileStamp StampOf(const std::string& path) {
   struct stat info {};
   if (::stat(path.c_str(), &info) != 0) return {};
-  constexpr int64_t kNanosecondsPerSecond = 1'000'000'000;
-  FileStamp stamp;
-  stamp.device = info.st_dev;
-  stamp.inode = info.st_ino;
-  stamp.bytes = info.st_size;
-  stamp.modified_ns = info.st_mtim.tv_sec * kNanosecondsPerSecond + info.st_mtim.tv_nsec;
-  stamp.changed_ns = info.st_ctim.tv_sec * kNanosecondsPerSecond + info.st_ctim.tv_nsec;
-  return stamp;
+  return {static_cast<int64_t>(info.st_dev),
+          static_cast<int64_t>(info.st_ino),
+          info.st_size,
+          info.st_mtim.tv_sec,
+          info.st_mtim.tv_nsec,
+          info.st_ctim.tv_sec,
+          info.st_ctim.tv_nsec};
 }
 
 absl::StatusOr<CertificateAndKey> LoadCertificateAndKey(base::FileSystem& fs,

@@ -8,6 +8,7 @@
 //
 // Thread-safe: no state.
 
+#include <array>
 #include <cstdint>
 #include <set>
 #include <string>
@@ -22,14 +23,7 @@ namespace etcdd::net {
 
 // A file's identity as far as the system tells without reading it. All zero: it cannot be looked
 // at, which differs from every file that can.
-struct FileStamp {
-  uint64_t device = 0;
-  uint64_t inode = 0;
-  int64_t bytes = 0;
-  int64_t modified_ns = 0;
-  int64_t changed_ns = 0;
-  friend bool operator==(const FileStamp& a, const FileStamp& b) = default;
-};
+using FileStamp = std::array<int64_t, 7>;
 
 // Of the file a link leads to: orchestrators replace secrets by turning a link.
 FileStamp StampOf(const std::string& path);

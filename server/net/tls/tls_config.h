@@ -14,7 +14,8 @@
 
 namespace etcdd::net {
 
-enum class TlsVersion { kDefault, k12, k13 };
+// The numbers of the protocol, which OpenSSL takes as they are.
+enum class TlsVersion { kDefault = 0, k12 = 0x0303, k13 = 0x0304 };
 
 struct TlsConfig {
   // --- files (PEM); an empty name: none

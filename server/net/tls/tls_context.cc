@@ -39,15 +39,6 @@ absl::Status OpensslFailure(const char* what) {
   return absl::InvalidArgumentError(absl::StrCat("tls: ", what, ": ", TakeOpensslError()));
 }
 
-int VersionNumber(TlsVersion version) {
-  switch (version) {
-    case TlsVersion::kDefault: return 0;
-    case TlsVersion::k12: return TLS1_2_VERSION;
-    case TlsVersion::k13: return TLS1_3_VERSION;
-  }
-  return 0;
-}
-
 // ALPN's form of a list: each name behind its length.
 std::string AlpnWire(const std::vector<std::string>& protocols) {
   std::string wire;
@@ -325,12 +316,12 @@ absl::Status TlsContext::Files::Build(base::FileSystem& fs) {
 }
 
 absl::Status TlsContext::Files::UseVersions(SSL_CTX* context) const {
-  int min = VersionNumber(config_.min_version);
+  int min = static_cast<int>(config_.min_version);
   if (min == 0) min = TLS1_2_VERSION;
   // All chosen suites are TLS 1.3's: nothing is left for 1.2.
   if (ciphers_.empty()) min = TLS1_3_VERSION;
   if (SSL_CTX_set_min_proto_version(context, min) != 1 ||
-      SSL_CTX_set_max_proto_version(context, VersionNumber(config_.max_version)) != 1) {
+      SSL_CTX_set_max_proto_version(context, static_cast<int>(config_.max_version)) != 1) {
     return OpensslFailure("cannot set the versions");
   }
   if (SSL_CTX_set_ciphersuites(context, kTls13Suites) != 1 ||

@@ -7,7 +7,6 @@
 #include "server/backup/objects/messages.h"
 #include "server/backup/objects/object_store.h"
 #include "server/base/status_macros.h"
-#include "server/base/text/percent.h"
 
 namespace etcdd::objects {
 namespace {
@@ -124,12 +123,6 @@ absl::StatusOr<Endpoint> ParseEndpoint(std::string_view url) {
   }
   if (port == (endpoint.scheme == "http" ? "80" : "443")) endpoint.host.resize(colon);
   return endpoint;
-}
-
-bool IsMadeOf(std::string_view text, std::string_view others) {
-  return std::all_of(text.begin(), text.end(), [others](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || others.find(c) != others.npos;
-  });
 }
 
 std::string RedactUrl(std::string_view url) {

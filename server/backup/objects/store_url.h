@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "server/base/text/percent.h"
 
 namespace etcdd::objects {
 
@@ -39,7 +40,6 @@ struct Endpoint {
 
 absl::StatusOr<Endpoint> ParseEndpoint(std::string_view url);
 
-// Whether `text` has only letters, digits and the characters of `others`.
-bool IsMadeOf(std::string_view text, std::string_view others);
+using base::IsMadeOf;
 
 }  // namespace etcdd::objects

@@ -1,13 +1,24 @@
 // "%2F" for a byte, as in URLs and in gRPC's messages. Thread-safe.
 #pragma once
 
+#include <algorithm>
 #include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 
+#include "absl/strings/ascii.h"
+
 namespace etcdd::base {
+
+// Whether `text` has only letters, digits and `marks`. `Text` is a string of either library.
+template <typename Text>
+bool IsMadeOf(const Text& text, std::string_view marks) {
+  return std::all_of(text.begin(), text.end(), [marks](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || marks.find(c) != marks.npos;
+  });
+}
 
 // Escapes each byte for which `is_kept(char)` is false.
 template <typename IsKept>

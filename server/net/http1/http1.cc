@@ -20,13 +20,7 @@ bool BeginsWithScheme(std::string_view target) {
   const std::string_view scheme = target.substr(0, target.find("://"));
   return scheme.size() < target.size() && !scheme.empty() &&
          absl::ascii_isalpha(static_cast<unsigned char>(scheme.front())) &&
-         std::all_of(scheme.begin(), scheme.end(),
-                     [](char c) { return IsAlphanumeric(c) || c == '+' || c == '-' || c == '.'; });
-}
-
-bool IsMadeOf(std::string_view text, std::string_view marks) {
-  return std::all_of(text.begin(), text.end(),
-                     [marks](char c) { return IsAlphanumeric(c) || marks.find(c) != marks.npos; });
+         base::IsMadeOf(scheme, "+-.");
 }
 
 // A colon and a number, which may be missing.
@@ -39,7 +33,7 @@ bool IsPort(std::string_view text) {
 bool IsAuthority(std::string_view text) {
   if (!base::HasWholeEscapes(text)) return false;
   if (const size_t at = text.rfind('@'); at != text.npos) {
-    if (!IsMadeOf(text.substr(0, at), "-._:~!$&'()*+,;=%@")) return false;
+    if (!base::IsMadeOf(text.substr(0, at), "-._:~!$&'()*+,;=%@")) return false;
     text.remove_prefix(at + 1);
   }
   if (text.find('[') != text.npos) {
@@ -73,10 +67,7 @@ bool IsRequestTarget(std::string_view target) {
   return IsAuthority(target.substr(0, path)) && base::HasWholeEscapes(target.substr(path));
 }
 
-bool IsHostField(std::string_view host) {
-  constexpr std::string_view kMarks = "!$%&()*+,-.:;=['_]~";
-  return IsMadeOf(host, kMarks);
-}
+bool IsHostField(std::string_view host) { return base::IsMadeOf(host, "!$%&()*+,-.:;=['_]~"); }
 
 std::string_view FindHeader(const Http1Headers& headers, std::string_view name) {
   const absl::string_view wanted(name.data(), name.size());

@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
 #include "server/base/abseil.h"
+#include "server/base/text/percent.h"
 #include "server/net/limits.h"
 
 namespace etcdd::net {
@@ -16,10 +17,7 @@ namespace {
 constexpr size_t kFirstLookBytes = 16;
 
 bool IsToken(std::string_view text) {
-  constexpr std::string_view kMarks = "!#$%&'*+-.^_`|~";
-  return !text.empty() && std::all_of(text.begin(), text.end(), [kMarks](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || kMarks.find(c) != kMarks.npos;
-  });
+  return !text.empty() && base::IsMadeOf(text, "!#$%&'*+-.^_`|~");
 }
 
 bool HasControl(std::string_view text) {

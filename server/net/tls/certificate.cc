@@ -5,10 +5,10 @@
 #include <optional>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "server/base/text/percent.h"
 #include "server/base/text/utf8.h"
 #include "server/net/tls/der.h"
 #include "server/net/tls/name_syntax.h"
@@ -42,12 +42,6 @@ std::optional<std::string> TextOfBmp(absl::string_view bytes) {
   return text;
 }
 
-// Go allows '*' and '&', too.
-bool IsPrintableCharacter(char c) {
-  return absl::ascii_isalnum(static_cast<unsigned char>(c)) ||
-         absl::StrContains(" '()+,-./:=?*&", c);
-}
-
 // An attribute's value in UTF-8.
 std::optional<std::string> TextOfAttribute(const DerElement& value) {
   const absl::string_view bytes = value.content;
@@ -62,8 +56,8 @@ std::optional<std::string> TextOfAttribute(const DerElement& value) {
     case kUtf8String:
       valid = base::IsUtf8({bytes.data(), bytes.size()});
       break;
-    case kPrintableString:
-      valid = std::all_of(bytes.begin(), bytes.end(), IsPrintableCharacter);
+    case kPrintableString:  // Go allows '*' and '&', too
+      valid = base::IsMadeOf(bytes, " '()+,-./:=?*&");
       break;
     case kIa5String:
       valid = IsAscii(bytes);

@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <optional>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "server/base/text/percent.h"
 #include "server/net/tls/name_syntax.h"
 
 namespace etcdd::net {
@@ -24,10 +24,7 @@ std::string AddressText(absl::string_view bytes) {
 }
 
 bool IsLabel(absl::string_view label) {
-  return !label.empty() && label.front() != '-' &&
-         std::all_of(label.begin(), label.end(), [](char c) {
-           return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-' || c == '_';
-         });
+  return !label.empty() && label.front() != '-' && base::IsMadeOf(label, "-_");
 }
 
 // `labels` of a name in a certificate, or of a host to look for, which has no wildcard.

@@ -16,18 +16,10 @@ namespace {
 constexpr size_t kNowhere = absl::string_view::npos;
 
 // What these parts may hold besides letters and digits.
-constexpr absl::string_view kAtomMarks = "!#$%&'*+-/=?^_`{|}~.";
-constexpr absl::string_view kSchemeMarks = "+-.";
-constexpr absl::string_view kUserMarks = "-._:~!$&'()*+,;=%@";
-constexpr absl::string_view kHostMarks = "-._:~!$&'()*+,;=[]<>\"";
-
-bool IsAlnumOr(absl::string_view marks, char c) {
-  return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains(marks, c);
-}
-
-bool IsAllAlnumOr(absl::string_view marks, absl::string_view text) {
-  return std::all_of(text.begin(), text.end(), [marks](char c) { return IsAlnumOr(marks, c); });
-}
+constexpr std::string_view kAtomMarks = "!#$%&'*+-/=?^_`{|}~.";
+constexpr std::string_view kSchemeMarks = "+-.";
+constexpr std::string_view kUserMarks = "-._:~!$&'()*+,;=%@";
+constexpr std::string_view kHostMarks = "-._:~!$&'()*+,;=[]<>\"";
 
 // Both take the local part of a mailbox from the front of `text`.
 bool TakeQuotedPart(absl::string_view* text, std::string* local) {
@@ -43,7 +35,8 @@ bool TakeQuotedPart(absl::string_view* text, std::string* local) {
 }
 
 bool TakePlainPart(absl::string_view* text, std::string* local) {
-  while (absl::ConsumePrefix(text, "\\") || (!text->empty() && IsAlnumOr(kAtomMarks, (*text)[0]))) {
+  while (absl::ConsumePrefix(text, "\\") ||
+         (!text->empty() && base::IsMadeOf(text->substr(0, 1), kAtomMarks))) {
     if (text->empty()) return false;
     local->push_back(text->front());
     text->remove_prefix(1);
@@ -63,7 +56,7 @@ bool IsZone(absl::string_view text) {
   for (std::string_view rest(text.data(), text.size()); !rest.empty();) {
     const std::optional<char> escaped = base::TakePercentEscape(&rest);
     const char c = escaped ? *escaped : rest.front();
-    if (c != '%' && !IsAlnumOr(kHostMarks, c)) return false;
+    if (c != '%' && !base::IsMadeOf(std::string(1, c), kHostMarks)) return false;
     if (!escaped) rest.remove_prefix(1);
   }
   return true;
@@ -87,7 +80,7 @@ std::optional<std::string> BracketedHost(absl::string_view host) {
 std::optional<std::string> HostOfAuthority(absl::string_view scheme, absl::string_view host) {
   if (const size_t at = host.rfind('@'); at != kNowhere) {
     const absl::string_view user = host.substr(0, at);
-    if (!IsAllAlnumOr(kUserMarks, user) || !base::HasWholeEscapes(user)) return std::nullopt;
+    if (!base::IsMadeOf(user, kUserMarks) || !base::HasWholeEscapes(user)) return std::nullopt;
     host.remove_prefix(at + 1);
   }
   if (const size_t bracket = host.rfind('['); bracket != kNowhere) {
@@ -99,7 +92,7 @@ std::optional<std::string> HostOfAuthority(absl::string_view scheme, absl::strin
   const size_t colon = web ? host.find(':') : host.rfind(':');
   if (colon != kNowhere && !IsOptionalPort(host.substr(colon))) return std::nullopt;
   // Of ASCII, a host may escape the percent sign alone.
-  if (!IsAllAlnumOr(kHostMarks, absl::StrReplaceAll(host, {{"%25", ""}}))) return std::nullopt;
+  if (!base::IsMadeOf(absl::StrReplaceAll(host, {{"%25", ""}}), kHostMarks)) return std::nullopt;
   return absl::StrReplaceAll(host, {{"%25", "%"}});
 }
 
@@ -109,7 +102,7 @@ absl::string_view TakeScheme(absl::string_view* uri) {
   const absl::string_view scheme = uri->substr(0, colon);
   if (colon == kNowhere || colon == 0 ||
       !absl::ascii_isalpha(static_cast<unsigned char>(scheme[0])) ||
-      !IsAllAlnumOr(kSchemeMarks, scheme)) {
+      !base::IsMadeOf(scheme, kSchemeMarks)) {
     return {};
   }
   uri->remove_prefix(colon + 1);

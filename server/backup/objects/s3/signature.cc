@@ -9,7 +9,8 @@ namespace etcdd::objects {
 namespace {
 
 std::string PercentEncode(std::string_view text, std::string_view kept) {
-  return base::PercentEncode(text, [kept](char c) { return IsMadeOf({&c, 1}, kept); });
+  return base::PercentEncode(text,
+                             [kept](char c) { return IsMadeOf(std::string_view(&c, 1), kept); });
 }
 
 std::string HexSha256(std::string_view bytes) { return absl::BytesToHexString(Sha256(bytes)); }

@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "server/base/check.h"
+#include "server/base/disk/descriptor.h"
 #include "server/net/byte_stream.h"
 
 namespace etcdd::net {
@@ -19,16 +20,11 @@ class SocketStream final : public ByteStream {
   bool encrypted() const override { return false; }
 
   IoResult Read(char* into, size_t capacity, size_t* count) override {
-    for (;;) {
-      const ssize_t got = ::recv(fd_, into, capacity, 0);
-      if (got > 0) {
-        *count = static_cast<size_t>(got);
-        return IoResult::kOk;
-      }
-      if (got == 0) return IoResult::kClosed;
-      if (errno == EINTR) continue;
-      return errno == EAGAIN || errno == EWOULDBLOCK ? IoResult::kWouldBlock : IoResult::kFailed;
-    }
+    const ssize_t got = base::Retry([&] { return ::recv(fd_, into, capacity, 0); });
+    if (got < 0) return errno == EAGAIN ? IoResult::kWouldBlock : IoResult::kFailed;
+    if (got == 0) return IoResult::kClosed;
+    *count = static_cast<size_t>(got);
+    return IoResult::kOk;
   }
 
   IoResult Write(OutputBuffer* output) override {
@@ -37,13 +33,9 @@ class SocketStream final : public ByteStream {
       msghdr message{};
       message.msg_iov = vectors;
       message.msg_iovlen = static_cast<size_t>(output->Vectors(vectors, kVectorsPerWrite));
-      const ssize_t sent = ::sendmsg(fd_, &message, MSG_NOSIGNAL);
-      if (sent >= 0) {
-        output->Consume(static_cast<size_t>(sent));
-        continue;
-      }
-      if (errno == EINTR) continue;
-      return errno == EAGAIN || errno == EWOULDBLOCK ? IoResult::kWouldBlock : IoResult::kFailed;
+      const ssize_t sent = base::Retry([&] { return ::sendmsg(fd_, &message, MSG_NOSIGNAL); });
+      if (sent < 0) return errno == EAGAIN ? IoResult::kWouldBlock : IoResult::kFailed;
+      output->Consume(static_cast<size_t>(sent));
     }
     return IoResult::kOk;
   }

@@ -1,7 +1,6 @@
 #include "server/net/tls/tls_socket.h"
 
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -16,8 +15,6 @@ TlsSocket* SocketOf(BIO* bio) { return static_cast<TlsSocket*>(BIO_get_data(bio)
 }  // namespace
 
 TlsSocket::TlsSocket(int fd) : fd_(fd) { ETCDD_CHECK(fd >= 0); }
-
-TlsSocket::~TlsSocket() { ::close(fd_); }
 
 BIO* TlsSocket::NewBio() {
   static const BIO_METHOD* const kMethod = [] {
@@ -36,10 +33,7 @@ BIO* TlsSocket::NewBio() {
 }
 
 IoResult TlsSocket::Receive(char* into, size_t capacity, size_t* count) {
-  ssize_t got = 0;
-  do {
-    got = ::recv(fd_, into, capacity, 0);
-  } while (got < 0 && errno == EINTR);
+  const ssize_t got = base::Retry([&] { return ::recv(fd(), into, capacity, 0); });
   *count = got > 0 ? static_cast<size_t>(got) : 0;
   drained_ = *count < capacity;
   if (got > 0) return IoResult::kOk;
@@ -98,7 +92,7 @@ long TlsSocket::OnBioControl(BIO* bio, int command, long, void*) {
 
 IoResult TlsSocket::SendSome(std::string_view* bytes, int flags) {
   while (!bytes->empty()) {
-    const ssize_t sent = ::send(fd_, bytes->data(), bytes->size(), flags | MSG_NOSIGNAL);
+    const ssize_t sent = ::send(fd(), bytes->data(), bytes->size(), flags | MSG_NOSIGNAL);
     if (sent >= 0) {
       bytes->remove_prefix(static_cast<size_t>(sent));
     } else if (errno == EAGAIN) {

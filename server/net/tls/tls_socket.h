@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "server/base/disk/descriptor.h"
 #include "server/net/byte_stream.h"
 #include "server/net/tls/openssl.h"
 
@@ -19,9 +20,6 @@ class TlsSocket {
  public:
   // Takes ownership of a non-blocking socket.
   explicit TlsSocket(int fd);
-  ~TlsSocket();
-  TlsSocket(const TlsSocket&) = delete;
-  TlsSocket& operator=(const TlsSocket&) = delete;
 
   // A BIO on this socket, which it must not outlive. What it writes waits for Flush.
   BIO* NewBio();
@@ -47,7 +45,7 @@ class TlsSocket {
   bool drained() const { return drained_; }  // the last Receive took all that was there
   bool ended() const { return ended_; }
   int broken() const { return broken_; }  // errno of the socket's failure; 0: none
-  int fd() const { return fd_; }
+  int fd() const { return fd_.get(); }
 
  private:
   static int OnBioRead(BIO* bio, char* into, int capacity);
@@ -56,7 +54,7 @@ class TlsSocket {
   // Removes from `bytes` what the kernel takes.
   IoResult SendSome(std::string_view* bytes, int flags);
 
-  const int fd_;
+  const base::Descriptor fd_;
   std::string waiting_;  // records; the first sent_ bytes are with the kernel
   size_t sent_ = 0;
   std::string* batch_ = nullptr;

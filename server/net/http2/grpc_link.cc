@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/container/inlined_vector.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -20,13 +21,6 @@ namespace {
 // Reads in a turn before other connections get theirs.
 constexpr int kReadsPerTurnMax = 4;
 constexpr int64_t kTimeoutDigitsMax = 99'999'999;
-
-struct Free {
-  void operator()(nghttp2_session_callbacks* callbacks) const {
-    nghttp2_session_callbacks_del(callbacks);
-  }
-  void operator()(nghttp2_option* option) const { nghttp2_option_del(option); }
-};
 
 std::string_view Text(const uint8_t* data, size_t size) {
   return {reinterpret_cast<const char*>(data), size};
@@ -186,14 +180,14 @@ GrpcLink::GrpcLink(EventLoop* loop, const ReceiveBuffer* buffer, Owner* owner,
       silence_timer_([this] { OnSilence(); }) {
   nghttp2_session_callbacks* made = nullptr;
   ETCDD_CHECK(nghttp2_session_callbacks_new(&made) == 0);
-  const std::unique_ptr<nghttp2_session_callbacks, Free> callbacks(made);
+  const absl::Cleanup free_callbacks = [made] { nghttp2_session_callbacks_del(made); };
   nghttp2_session_callbacks_set_on_header_callback(made, &Callbacks::OnHeader);
   nghttp2_session_callbacks_set_on_data_chunk_recv_callback(made, &Callbacks::OnData);
   nghttp2_session_callbacks_set_on_frame_recv_callback(made, &Callbacks::OnFrame);
   nghttp2_session_callbacks_set_on_stream_close_callback(made, &Callbacks::OnClose);
   nghttp2_option* option = nullptr;
   ETCDD_CHECK(nghttp2_option_new(&option) == 0);
-  const std::unique_ptr<nghttp2_option, Free> options_of_session(option);
+  const absl::Cleanup free_option = [option] { nghttp2_option_del(option); };
   nghttp2_option_set_no_auto_window_update(option, 1);
   nghttp2_option_set_peer_max_concurrent_streams(option, UINT32_MAX);
   // What a member takes and says passes through: a long token, an error that ends in a blank.

@@ -21,31 +21,29 @@ std::string BasePacker::Finish() {
   return std::exchange(out_, {});
 }
 
-absl::StatusOr<std::unique_ptr<BaseReader>> BaseReader::Open(objects::ObjectStore& store,
-                                                             const File& base) {
+absl::Status ReadBasePieces(objects::ObjectStore& store, const File& base,
+                            absl::FunctionRef<absl::Status(std::string_view piece)> take) {
   ETCDD_ASSIGN_OR_RETURN(OpenedFile opened, OpenFile(store, base, 0));
-  return std::unique_ptr<BaseReader>(new BaseReader(base, std::move(opened)));
-}
-
-BaseReader::BaseReader(const File& file, OpenedFile opened)
-    : file_(file), opened_(std::move(opened)), input_(opened_.rest) {}
-
-absl::StatusOr<std::string_view> BaseReader::Next() {
-  piece_.clear();
-  while (true) {
-    const absl::StatusOr<size_t> taken = decompressor_.Take(&input_, kBasePieceBytes, &piece_);
-    if (!taken.ok()) return Damaged(file_, taken.status().message());
-    bytes_ += *taken;
-    if (bytes_ > file_.bytes) break;
-    if (*taken > 0) return piece_;
-    if (!input_.empty()) return Damaged(file_, "it has bytes behind its end");
-    if (opened_.reader == nullptr) break;
-    ETCDD_ASSIGN_OR_RETURN(input_, opened_.reader->Next());
-    if (input_.empty()) opened_.reader = nullptr;
+  std::string_view input = opened.rest;
+  Decompressor decompressor;
+  uint64_t bytes = 0;
+  for (std::string piece;; piece.clear()) {
+    const absl::StatusOr<size_t> taken = decompressor.Take(&input, kBasePieceBytes, &piece);
+    if (!taken.ok()) return Damaged(base, taken.status().message());
+    bytes += *taken;
+    if (bytes > base.bytes) break;
+    if (*taken > 0) {
+      ETCDD_RETURN_IF_ERROR(take(piece));
+      continue;
+    }
+    if (!input.empty()) return Damaged(base, "it has bytes behind its end");
+    if (opened.reader == nullptr) break;
+    ETCDD_ASSIGN_OR_RETURN(input, opened.reader->Next());
+    if (input.empty()) opened.reader = nullptr;
   }
-  if (bytes_ <= file_.bytes && !decompressor_.finished()) return Damaged(file_, "it is cut short");
-  if (bytes_ != file_.bytes) return Damaged(file_, "its length is not the one in its name");
-  return std::string_view();
+  if (bytes <= base.bytes && !decompressor.finished()) return Damaged(base, "it is cut short");
+  if (bytes != base.bytes) return Damaged(base, "its length is not the one in its name");
+  return absl::OkStatus();
 }
 
 }  // namespace etcdd::archive

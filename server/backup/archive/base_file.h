@@ -2,14 +2,13 @@
 
 // Bases: a backup of etcd (server/backup/backup_stream.h) with its checksum, packed by zstd.
 //
-// Each object is used by one thread at a time. A reader blocks on the store.
+// A packer is used by one thread at a time. Reading blocks on the store.
 
-#include <cstdint>
-#include <memory>
 #include <string>
 #include <string_view>
 
-#include "absl/status/statusor.h"
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
 #include "server/backup/archive/header.h"
 #include "server/backup/archive/names.h"
 #include "server/backup/archive/zstd_stream.h"
@@ -31,26 +30,9 @@ class BasePacker {
   std::string out_;
 };
 
-// Gives the backup in a base, with its checksum, in pieces of at most a MiB.
-class BaseReader {
- public:
-  // Fails as OpenFile does. The store must outlive the reader.
-  static absl::StatusOr<std::unique_ptr<BaseReader>> Open(objects::ObjectStore& store,
-                                                          const File& base);
-
-  // Valid until the next call; empty at the end. Only the end shows that all was whole.
-  // DataLoss names the file.
-  absl::StatusOr<std::string_view> Next();
-
- private:
-  BaseReader(const File& file, OpenedFile opened);
-
-  const File file_;
-  OpenedFile opened_;
-  std::string_view input_;
-  Decompressor decompressor_;
-  std::string piece_;
-  uint64_t bytes_ = 0;  // given so far
-};
+// Gives `take` the backup in a base, with its checksum, in pieces of at most a MiB. Only OK shows
+// that all was whole. DataLoss names the file. Other errors are those of OpenFile and of `take`.
+absl::Status ReadBasePieces(objects::ObjectStore& store, const File& base,
+                            absl::FunctionRef<absl::Status(std::string_view piece)> take);
 
 }  // namespace etcdd::archive

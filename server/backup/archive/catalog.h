@@ -5,7 +5,7 @@
 //   ETCDD_ASSIGN_OR_RETURN(const Catalog catalog, ReadCatalog(store));
 //   const Timeline& timeline = catalog.timelines.back();
 //   const Chain& chain = timeline.chains.back();
-//   ...BaseReader::Open(store, chain.base), then ChainReader(&store, timeline, chain)...
+//   ...ReadBasePieces(store, chain.base, take), then ChainReader(&store, timeline, chain)...
 //
 // Values; free functions are thread-safe.
 

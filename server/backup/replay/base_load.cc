@@ -79,20 +79,17 @@ class MeasuredBase final : public bolt::FileView {
 
 absl::Status ReadBase(objects::ObjectStore& store, const archive::File& base,
                       absl::FunctionRef<absl::Status(std::string_view piece)> take) {
-  ETCDD_ASSIGN_OR_RETURN(const auto reader, archive::BaseReader::Open(store, base));
   uint64_t left = base.bytes - std::min<uint64_t>(base.bytes, backup::kSha256Bytes);
   backup::Sha256 hash;
   std::string checksum;
-  while (true) {
-    ETCDD_ASSIGN_OR_RETURN(const std::string_view piece, reader->Next());
-    if (piece.empty()) break;
+  // The pieces have no more than `base.bytes`, so what follows the data fits the checksum.
+  ETCDD_RETURN_IF_ERROR(archive::ReadBasePieces(store, base, [&](std::string_view piece) {
     const std::string_view data = piece.substr(0, left);
     left -= data.size();
     hash.Add(data);
     checksum.append(piece.substr(data.size()));
-    if (checksum.size() > backup::kSha256Bytes) break;
-    if (!data.empty()) ETCDD_RETURN_IF_ERROR(take(data));
-  }
+    return data.empty() ? absl::OkStatus() : take(data);
+  }));
   if (hash.Finish() == checksum) return absl::OkStatus();
   return archive::Damaged(base, "the backup in it has a wrong checksum");
 }

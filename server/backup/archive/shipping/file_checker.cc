@@ -57,12 +57,8 @@ absl::Status FileChecker::Read(const File& file, const std::atomic<bool>& cancel
   const auto stop = [] { return absl::CancelledError("the check of the files was stopped"); };
   if (cancelled) return stop();
   if (file.kind == FileKind::kLog) return ReadLog(store_, file).status();
-  ETCDD_ASSIGN_OR_RETURN(const auto reader, BaseReader::Open(store_, file));
-  while (!cancelled) {
-    ETCDD_ASSIGN_OR_RETURN(const std::string_view piece, reader->Next());
-    if (piece.empty()) return absl::OkStatus();
-  }
-  return stop();
+  return ReadBasePieces(store_, file,
+                        [&](std::string_view) { return cancelled ? stop() : absl::OkStatus(); });
 }
 
 }  // namespace etcdd::archive

@@ -20,13 +20,12 @@ class Format : public ::testing::Test {
  protected:
   absl::StatusOr<std::string> ReadBase(const File& file, size_t piece_bytes = 100) {
     const auto store = bucket_.Open(piece_bytes);
-    ETCDD_ASSIGN_OR_RETURN(const auto reader, BaseReader::Open(*store, file));
     std::string all;
-    while (true) {
-      ETCDD_ASSIGN_OR_RETURN(const std::string_view piece, reader->Next());
-      if (piece.empty()) return all;
+    ETCDD_RETURN_IF_ERROR(ReadBasePieces(*store, file, [&](std::string_view piece) {
       all += piece;
-    }
+      return absl::OkStatus();
+    }));
+    return all;
   }
   File WriteBase(const std::string& content) {
     File file = history_.Base(5);

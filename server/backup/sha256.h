@@ -16,16 +16,13 @@ inline constexpr size_t kSha256Bytes = 32;
 class Sha256 {
  public:
   Sha256();
-  ~Sha256();
-  Sha256(const Sha256&) = delete;
-  Sha256& operator=(const Sha256&) = delete;
 
   void Add(std::string_view bytes);
   // The 32 bytes of the digest. Requires: called once, nothing is added afterwards.
   std::string Finish();
 
  private:
-  evp_md_ctx_st* const context_;
+  const std::unique_ptr<evp_md_ctx_st, void (*)(evp_md_ctx_st*)> context_;
 };
 
 }  // namespace etcdd::backup

@@ -28,31 +28,27 @@ size_t CompressStep(ZSTD_CCtx* context, ZSTD_inBuffer* in, ZSTD_EndDirective dir
 
 }  // namespace
 
-Compressor::Compressor() : context_(ZSTD_createCCtx()) {
+Compressor::Compressor() : context_(ZSTD_createCCtx(), ZSTD_freeCCtx) {
   ETCDD_CHECK(context_ != nullptr);
-  CheckZstd(ZSTD_CCtx_setParameter(context_, ZSTD_c_compressionLevel, kZstdLevel));
-  CheckZstd(ZSTD_CCtx_setParameter(context_, ZSTD_c_checksumFlag, 1));
+  CheckZstd(ZSTD_CCtx_setParameter(context_.get(), ZSTD_c_compressionLevel, kZstdLevel));
+  CheckZstd(ZSTD_CCtx_setParameter(context_.get(), ZSTD_c_checksumFlag, 1));
 }
-
-Compressor::~Compressor() { ZSTD_freeCCtx(context_); }
 
 void Compressor::Add(std::string_view bytes, std::string* out) {
   ZSTD_inBuffer in{bytes.data(), bytes.size(), 0};
-  while (in.pos < in.size) CompressStep(context_, &in, ZSTD_e_continue, out);
+  while (in.pos < in.size) CompressStep(context_.get(), &in, ZSTD_e_continue, out);
 }
 
 void Compressor::Finish(std::string* out) {
   ZSTD_inBuffer in{nullptr, 0, 0};
-  while (CompressStep(context_, &in, ZSTD_e_end, out) > 0) {
+  while (CompressStep(context_.get(), &in, ZSTD_e_end, out) > 0) {
   }
 }
 
-Decompressor::Decompressor() : context_(ZSTD_createDCtx()) {
+Decompressor::Decompressor() : context_(ZSTD_createDCtx(), ZSTD_freeDCtx) {
   ETCDD_CHECK(context_ != nullptr);
-  CheckZstd(ZSTD_DCtx_setParameter(context_, ZSTD_d_windowLogMax, kZstdWindowLogMax));
+  CheckZstd(ZSTD_DCtx_setParameter(context_.get(), ZSTD_d_windowLogMax, kZstdWindowLogMax));
 }
-
-Decompressor::~Decompressor() { ZSTD_freeDCtx(context_); }
 
 absl::StatusOr<size_t> Decompressor::Take(std::string_view* in, size_t bytes_max,
                                           std::string* out) {
@@ -63,7 +59,7 @@ absl::StatusOr<size_t> Decompressor::Take(std::string_view* in, size_t bytes_max
   ZSTD_outBuffer to{out->data() + before, bytes_max, 0};
   size_t result = 0;
   do {
-    result = ZSTD_decompressStream(context_, &to, &from);
+    result = ZSTD_decompressStream(context_.get(), &to, &from);
   } while (!ZSTD_isError(result) && result > 0 && from.pos < from.size && to.pos < to.size);
   in->remove_prefix(from.pos);
   out->resize(before + to.pos);

@@ -3,6 +3,7 @@
 // One zstd frame with a checksum, in pieces. Each object is used by one thread at a time.
 
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -16,24 +17,18 @@ namespace etcdd::archive {
 class Compressor {
  public:
   Compressor();
-  ~Compressor();
-  Compressor(const Compressor&) = delete;
-  Compressor& operator=(const Compressor&) = delete;
 
   // Both append to `out`.
   void Add(std::string_view bytes, std::string* out);
   void Finish(std::string* out);
 
  private:
-  ZSTD_CCtx_s* const context_;
+  const std::unique_ptr<ZSTD_CCtx_s, size_t (*)(ZSTD_CCtx_s*)> context_;
 };
 
 class Decompressor {
  public:
   Decompressor();
-  ~Decompressor();
-  Decompressor(const Decompressor&) = delete;
-  Decompressor& operator=(const Decompressor&) = delete;
 
   // Takes bytes off the front of `in`, and appends at most `bytes_max` to `out`. Returns how many;
   // none means that it needs more input, or has finished. DataLoss: the frame is damaged.
@@ -42,7 +37,7 @@ class Decompressor {
   bool finished() const { return finished_; }
 
  private:
-  ZSTD_DCtx_s* const context_;
+  const std::unique_ptr<ZSTD_DCtx_s, size_t (*)(ZSTD_DCtx_s*)> context_;
   bool finished_ = false;
 };
 

@@ -19,14 +19,9 @@
 namespace etcdd::utl {
 namespace {
 
-struct RestoredChain {
-  archive::File base;
-  replay::Verified verified;
-};
-
 // Of one timeline.
 struct Findings {
-  std::vector<RestoredChain> restored;  // the newest first
+  std::vector<replay::Verified> restored;  // the newest first
   std::vector<std::string> problems;
   std::vector<std::string> notes;
 
@@ -55,7 +50,7 @@ absl::Status RestoreChains(const BackupFlags& flags, objects::ObjectStore* store
     }
     ETCDD_RETURN_IF_ERROR(verified.status());
     for (const absl::Status& status : verified->bypassed) findings->AddProblem(status);
-    findings->restored.push_back({chain.base, *std::move(verified)});
+    findings->restored.push_back(*std::move(verified));
     if (!flags.all_chains) break;
     covered_from = &one->base.end;
   }
@@ -87,8 +82,8 @@ absl::StatusOr<Findings> Examine(const BackupFlags& flags, const OpenedArchive& 
 std::string FindingsText(const archive::Timeline& timeline, const Findings& findings) {
   std::string text = absl::StrCat("timeline ", timeline.id.Name(), "\n  read        ",
                                   GroupedNumber(timeline.files), " files\n");
-  for (const auto& [base, verified] : findings.restored) {
-    absl::StrAppend(&text, "  restored    from ", replay::PositionText(base.end), " to ",
+  for (const replay::Verified& verified : findings.restored) {
+    absl::StrAppend(&text, "  restored    from ", replay::PositionText(verified.base.end), " to ",
                     replay::PositionText(verified.end), "\n  hash        ");
     if (verified.compared_at.has_value()) {
       absl::StrAppend(&text, "equals the live cluster's at revision ",
@@ -106,16 +101,15 @@ std::string FindingsText(const archive::Timeline& timeline, const Findings& find
 }
 
 std::string FindingsJson(const archive::Timeline& timeline, const Findings& findings) {
-  const auto append_chain = [](std::string* out, const RestoredChain& chain) {
-    const std::optional<archive::Position>& compared_at = chain.verified.compared_at;
-    absl::StrAppend(out, R"({"base":)", JsonText(chain.base.Name()), R"(,"from":)",
-                    PositionJson(chain.base.end), R"(,"to":)", PositionJson(chain.verified.end),
-                    R"(,"entries":)", chain.verified.entries, R"(,"hashComparedAt":)",
-                    compared_at.has_value() ? PositionJson(*compared_at) : "null", "}");
+  const auto chain_json = [](const replay::Verified& chain) {
+    return absl::StrCat(R"({"base":)", JsonText(chain.base.Name()), R"(,"from":)",
+                        PositionJson(chain.base.end), R"(,"to":)", PositionJson(chain.end),
+                        R"(,"entries":)", chain.entries(), R"(,"hashComparedAt":)",
+                        chain.compared_at ? PositionJson(*chain.compared_at) : "null", "}");
   };
   return absl::StrCat(R"({"name":)", JsonText(timeline.id.Name()), R"(,"files":)", timeline.files,
-                      R"(,"restored":[)", absl::StrJoin(findings.restored, ",", append_chain),
-                      R"(],"notes":)", JsonList(findings.notes, JsonText), R"(,"problems":)",
+                      R"(,"restored":)", JsonList(findings.restored, chain_json), R"(,"notes":)",
+                      JsonList(findings.notes, JsonText), R"(,"problems":)",
                       JsonList(findings.problems, JsonText), "}");
 }
 
@@ -124,10 +118,6 @@ std::string FindingsJson(const archive::Timeline& timeline, const Findings& find
 absl::Status BackupVerify(const BackupFlags& flags, const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
   ETCDD_ASSIGN_OR_RETURN(const OpenedArchive opened, OpenArchive(flags.archive));
-  std::vector<std::string> foreign;
-  for (const objects::ObjectInfo& file : opened.catalog.foreign) {
-    foreign.push_back(file.name);
-  }
   if (!is_json) std::fputs(ForeignFilesText(opened).c_str(), stdout);
   ETCDD_RETURN_IF_ERROR(CheckNotEmpty(opened));
   std::vector<std::string> as_json;
@@ -140,10 +130,11 @@ absl::Status BackupVerify(const BackupFlags& flags, const std::string& form) {
     std::fflush(stdout);
   }
   if (is_json) {
+    const auto name_json = [](const objects::ObjectInfo& file) { return JsonText(file.name); };
     std::printf(R"({"whole":%s,"timelines":[%s],"foreignFiles":%s})"
                 "\n",
                 problems == 0 ? "true" : "false", absl::StrJoin(as_json, ",").c_str(),
-                JsonList(foreign, JsonText).c_str());
+                JsonList(opened.catalog.foreign, name_json).c_str());
   } else if (problems == 0) {
     std::puts("the archive is whole");
   }

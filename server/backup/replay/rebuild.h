@@ -25,6 +25,8 @@ struct Rebuilt {
   std::optional<archive::Position> compared_at;  // nothing: no hash lay on the way
   // What is wrong with files that it could do without.
   std::vector<absl::Status> bypassed;
+
+  uint64_t entries() const { return end.index - base.end.index; }
 };
 
 struct RebuildOptions {

@@ -1,8 +1,5 @@
 #include "server/backup/replay/verify.h"
 
-#include <utility>
-
-#include "server/backup/replay/rebuild.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::replay {
@@ -19,8 +16,8 @@ absl::StatusOr<Verified> VerifyIn(const ReplayOptions& place, const archive::Tim
       !rebuilt.bypassed.empty()) {
     return absl::DataLossError(rebuilt.bypassed.front().message());
   }
-  return Verified{rebuilt.end, rebuilt.compared_at, rebuilt.end.index - chain.base.end.index,
-                  std::move(rebuilt.bypassed)};
+  rebuilt.state.reset();
+  return rebuilt;
 }
 
 }  // namespace

@@ -6,26 +6,18 @@
 // Blocks for as long as a restore takes, and does the work on the calling thread: give it one of
 // low priority. It writes nothing to the archive or to the log.
 
-#include <cstdint>
-#include <optional>
 #include <string>
-#include <vector>
 
 #include "absl/status/statusor.h"
 #include "server/backup/archive/catalog.h"
+#include "server/backup/replay/rebuild.h"
 #include "server/backup/replay/replay_options.h"
 
 namespace etcdd::replay {
 
-struct Verified {
-  archive::Position end;  // of the last entry that was replayed, with the store's own revision
-  // Where the newest hash of the chain was compared. Nothing: the chain has none, so it restores,
-  // but that proves no more than its checksums.
-  std::optional<archive::Position> compared_at;
-  uint64_t entries = 0;
-  // What is wrong with files for which others stood in.
-  std::vector<absl::Status> bypassed;
-};
+// Without a state. If no hash was compared, the chain has none: it restores, but that proves no
+// more than its checksums.
+using Verified = Rebuilt;
 
 // Replays `chain` up to `chain.end`, which a caller may lower to the position of a hash.
 // `scratch_dir` is removed first and last; it needs room for twice the unpacked base.

@@ -33,7 +33,7 @@ struct DuRow {
 };
 
 // The asked prefix first, and behind each prefix what is below it.
-absl::StatusOr<std::vector<DuRow>> CollectRows(const DuFlags& flags, Levels& levels) {
+absl::StatusOr<std::vector<DuRow>> CollectRows(const DuFlags& flags, const Levels& levels) {
   int depth_max = flags.depth < 0 ? 1 : flags.depth;
   std::vector<DuRow> rows;
   std::vector<DuRow> left = {{{flags.prefix}, 0}};
@@ -42,7 +42,7 @@ absl::StatusOr<std::vector<DuRow>> CollectRows(const DuFlags& flags, Levels& lev
     DuRow& row = rows.emplace_back(std::move(left.back()));
     left.pop_back();
     if (!is_first && (row.entry.is_key || row.depth >= depth_max)) continue;
-    ETCDD_ASSIGN_OR_RETURN(Level level, levels.Read(row.entry.name, row.depth < depth_max));
+    ETCDD_ASSIGN_OR_RETURN(Level level, levels(row.entry.name, row.depth < depth_max));
     row.entry.usage = level.total;
     if (is_first && level.partial) {
       std::fputs("only the keys that you may read are counted\n", stderr);
@@ -91,7 +91,7 @@ absl::Status Du(const DuFlags& flags, const Connection& connection, bool is_offl
   ETCDD_ASSIGN_OR_RETURN(const auto levels, is_offline ? LevelsOfFile(path, flags.level)
                                                        : LevelsOfMember(connection, flags.level,
                                                                         flags.consistency == "s"));
-  ETCDD_ASSIGN_OR_RETURN(const std::vector<DuRow> rows, CollectRows(flags, *levels));
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<DuRow> rows, CollectRows(flags, levels));
   json ? PrintDuAsJson(rows) : PrintDuInColumns(rows);
   return absl::OkStatus();
 }

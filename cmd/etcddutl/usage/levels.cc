@@ -32,7 +32,7 @@ mvcc::LevelEntry EntryOf(const v1::UsageEntry& entry) {
   return {entry.name(), entry.is_key(), {entry.keys(), entry.bytes(), entry.history_bytes()}};
 }
 
-class MemberLevels final : public Levels {
+class MemberLevels {
  public:
   MemberLevels(std::unique_ptr<client::Client> client, LevelOptions options, bool serializable,
                absl::Duration timeout)
@@ -42,7 +42,7 @@ class MemberLevels final : public Levels {
         timeout_(timeout) {}
 
   // Each page of the largest entries costs a walk through the level, so all of them come by name.
-  absl::StatusOr<Level> Read(const std::string& prefix, bool with_entries) override {
+  absl::StatusOr<Level> Read(const std::string& prefix, bool with_entries) {
     v1::UsageListRequest request;
     request.set_prefix(prefix);
     request.set_separator(options_.separator);
@@ -114,57 +114,49 @@ class MemberLevels final : public Levels {
   bool told_of_compaction_ = false;
 };
 
-class FileLevels final : public Levels {
- public:
-  FileLevels(std::unique_ptr<mvcc::TreeIndex> index, LevelOptions options)
-      : index_(std::move(index)), options_(std::move(options)) {}
-
-  absl::StatusOr<Level> Read(const std::string& prefix, bool with_entries) override {
-    mvcc::LevelQuery query{.prefix = prefix,
-                           .separator = options_.separator,
-                           .spans = {mvcc::KeySpan::OfPrefix(prefix)},
-                           .with_keys = options_.with_keys,
-                           .limit = kPageEntries};
-    Level level;
-    level.total = mvcc::UsageOfPrefix(*index_, query.spans, prefix);
-    for (bool more = with_entries; more;) {
-      mvcc::LevelWalk walk(query);
-      while (walk.Step(*index_)) {
-      }
-      for (mvcc::LevelEntry& entry : walk.page()) level.entries.push_back(std::move(entry));
-      more = walk.more();
-      if (more) query.after = level.entries.back();
+absl::StatusOr<Level> LevelOfIndex(const std::shared_ptr<mvcc::TreeIndex>& index,
+                                   const LevelOptions& options, const std::string& prefix,
+                                   bool with_entries) {
+  mvcc::LevelQuery query{.prefix = prefix,
+                         .separator = options.separator,
+                         .spans = {mvcc::KeySpan::OfPrefix(prefix)},
+                         .with_keys = options.with_keys,
+                         .limit = kPageEntries};
+  Level level;
+  level.total = mvcc::UsageOfPrefix(*index, query.spans, prefix);
+  for (bool more = with_entries; more;) {
+    mvcc::LevelWalk walk(query);
+    while (walk.Step(*index)) {
     }
-    SortLargestFirst(&level.entries);
-    if (options_.limit > 0 && level.entries.size() > options_.limit) {
-      level.entries.resize(options_.limit);
-    }
-    return level;
+    for (mvcc::LevelEntry& entry : walk.page()) level.entries.push_back(std::move(entry));
+    more = walk.more();
+    if (more) query.after = level.entries.back();
   }
-
- private:
-  const std::unique_ptr<mvcc::TreeIndex> index_;
-  const LevelOptions options_;
-};
+  SortLargestFirst(&level.entries);
+  if (options.limit > 0 && level.entries.size() > options.limit) {
+    level.entries.resize(options.limit);
+  }
+  return level;
+}
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<Levels>> LevelsOfMember(const Connection& connection,
-                                                       const LevelOptions& options,
-                                                       bool serializable) {
+absl::StatusOr<Levels> LevelsOfMember(const Connection& connection, const LevelOptions& options,
+                                      bool serializable) {
   ETCDD_ASSIGN_OR_RETURN(auto client, connection.Connect());
   const absl::Duration timeout =
       connection.IsGiven("command-timeout") ? client->options().request_timeout : kLevelTimeout;
-  return std::make_unique<MemberLevels>(std::move(client), options, serializable, timeout);
+  return std::bind_front(
+      &MemberLevels::Read,
+      std::make_shared<MemberLevels>(std::move(client), options, serializable, timeout));
 }
 
-absl::StatusOr<std::unique_ptr<Levels>> LevelsOfFile(const std::string& path,
-                                                     const LevelOptions& options) {
+absl::StatusOr<Levels> LevelsOfFile(const std::string& path, const LevelOptions& options) {
   ETCDD_ASSIGN_OR_RETURN(
       const Source source,
       OpenSource(ThisMachine({}), path, "ask it with --endpoints in place of --data-dir"));
-  ETCDD_ASSIGN_OR_RETURN(auto index, mvcc::IndexOf(*source.view));
-  return std::make_unique<FileLevels>(std::move(index), options);
+  ETCDD_ASSIGN_OR_RETURN(std::shared_ptr<mvcc::TreeIndex> index, mvcc::IndexOf(*source.view));
+  return std::bind_front(LevelOfIndex, std::move(index), options);
 }
 
 absl::Status ExplainMissingService(const absl::Status& status, const char* remedy) {

@@ -6,7 +6,7 @@
 // Confined to one thread.
 
 #include <cstddef>
-#include <memory>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -28,20 +28,14 @@ struct Level {
   bool partial = false;                   // the user may not read all of the prefix
 };
 
-class Levels {
- public:
-  virtual ~Levels() = default;
-  // Without `with_entries` only the total.
-  virtual absl::StatusOr<Level> Read(const std::string& prefix, bool with_entries) = 0;
-};
+// Without `with_entries` only the total.
+using Levels = std::function<absl::StatusOr<Level>(const std::string& prefix, bool with_entries)>;
 
 // Waits while the member measures its values, and a moment for a compaction; it says so on stderr.
-absl::StatusOr<std::unique_ptr<Levels>> LevelsOfMember(const Connection& connection,
-                                                       const LevelOptions& options,
-                                                       bool serializable);
+absl::StatusOr<Levels> LevelsOfMember(const Connection& connection, const LevelOptions& options,
+                                      bool serializable);
 // Reads all records of `path`. Errors as OpenSource.
-absl::StatusOr<std::unique_ptr<Levels>> LevelsOfFile(const std::string& path,
-                                                     const LevelOptions& options);
+absl::StatusOr<Levels> LevelsOfFile(const std::string& path, const LevelOptions& options);
 
 // Adds a remedy to the error of a server that lacks the services of usage.proto.
 absl::Status ExplainMissingService(const absl::Status& status, const char* remedy);

@@ -1,5 +1,6 @@
 // etcddutl backup list: what the names of an archive's files say can be restored.
 
+#include <array>
 #include <cstdio>
 #include <string>
 
@@ -17,32 +18,17 @@ namespace {
 using replay::PositionText;
 using replay::TimeText;
 
-const char* WhyBegun(archive::Cause cause) {
-  switch (cause) {
-    case archive::Cause::kFirst:
-      return "with this cluster's first backup";
-    case archive::Cause::kGap:
-      return "after a gap";
-    case archive::Cause::kFork:
-      return "beside a timeline with another history";
-    case archive::Cause::kForced:
-      return "by --force-new-cluster";
-    case archive::Cause::kClock:
-      return "after a jump of the clock";
-  }
-  return "";
-}
+// By archive::Cause.
+constexpr std::array kCauseTexts = {"with this cluster's first backup", "after a gap",
+                                    "beside a timeline with another history",
+                                    "by --force-new-cluster", "after a jump of the clock"};
 
 const char* WhyBegun(const archive::Timeline& timeline) {
   using Reason = archive::Origin::Reason;
-  switch (timeline.origins.empty() ? Reason::kFirst : timeline.origins.front().reason) {
-    case Reason::kRestore:
-      return "by a restore";
-    case Reason::kCopy:
-      return "from a copied or moved directory";
-    default:
-      return WhyBegun(timeline.cause);
-  }
+  const Reason reason = timeline.origins.empty() ? Reason::kFirst : timeline.origins.front().reason;
+  if (reason == Reason::kRestore) return "by a restore";
+  if (reason == Reason::kCopy) return "from a copied or moved directory";
+  return kCauseTexts.at(static_cast<size_t>(timeline.cause));
 }
 
 std::string ProofText(const std::optional<archive::File>& proof) {

@@ -221,7 +221,6 @@ absl::Status FileReader::ReadPage(uint64_t id, std::string* page) {
 
 absl::Status FileReader::Check() {
   used_.assign(meta_.pages, false);
-  checking_ = true;
   buckets_.clear();
   absl::Status status = Use(0, 2);
   if (status.ok()) status = ReadBuckets();
@@ -230,7 +229,6 @@ absl::Status FileReader::Check() {
     status = ScanBucket(bucket, {}, [](std::string_view, std::string_view) { return true; });
   }
   if (status.ok()) status = CheckFreelist();
-  checking_ = false;
   used_ = {};
   return status;
 }
@@ -263,7 +261,7 @@ absl::Status FileReader::CheckFreelist() {
 }
 
 absl::Status FileReader::Use(uint64_t id, uint64_t count) {
-  if (!checking_) return absl::OkStatus();
+  if (used_.empty()) return absl::OkStatus();
   for (; count > 0; --count, ++id) {
     if (used_[id]) return Damaged(id, "it is in use twice");
     used_[id] = true;

@@ -104,9 +104,7 @@ class FileReader {
   std::map<std::string, Bucket, std::less<>> buckets_;
   uint64_t bytes_read_ = 0;
   std::vector<std::string> pages_;  // by depth; their memory is used again
-  // During Check.
-  bool checking_ = false;
-  std::vector<bool> used_;
+  std::vector<bool> used_;          // empty outside of Check
 };
 
 }  // namespace etcdd::bolt

@@ -24,19 +24,18 @@ absl::StatusOr<bool> FileStream::Measure() {
   ETCDD_RETURN_IF_ERROR(Advance(measuring_, [&] {
     return ++records == kMeasuredRecords || measuring_.read_bytes >= end;
   }));
-  meta_ = measuring_.meta;
   return measuring_.done;
 }
 
 absl::StatusOr<std::string> FileStream::Next() {
   ETCDD_CHECK(measuring_.done);
-  if (!std::exchange(begun_, true)) AppendMetas(meta_, &piece_);
+  if (!std::exchange(begun_, true)) AppendMetas(measuring_.meta, &piece_);
   if (!writing_.done) {
     piece_.reserve(kPieceBytes + 2 * kWrittenPageBytes);
     ETCDD_RETURN_IF_ERROR(Advance(writing_, [this] { return piece_.size() >= kPieceBytes; }));
     // Equal records give equal pages.
-    ETCDD_CHECK(!writing_.done || (writing_.meta.pages == meta_.pages &&
-                                   writing_.meta.root == meta_.root));
+    ETCDD_CHECK(!writing_.done || (writing_.meta.pages == measuring_.meta.pages &&
+                                   writing_.meta.root == measuring_.meta.root));
   }
   return std::exchange(piece_, std::string());
 }

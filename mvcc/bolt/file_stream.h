@@ -40,7 +40,7 @@ class FileStream {
   // Does a part of the counting. True: done; false: call again. An error is final.
   absl::StatusOr<bool> Measure();
   // Of the whole file, a multiple of the page size. Requires: Measure said true.
-  uint64_t bytes() const { return meta_.pages * meta_.page_bytes; }
+  uint64_t bytes() const { return measuring_.meta.pages * measuring_.meta.page_bytes; }
   // The next piece; empty at the end. An error is final. Requires: Measure said true.
   absl::StatusOr<std::string> Next();
 
@@ -63,7 +63,6 @@ class FileStream {
   std::string piece_;
   Pass measuring_{nullptr};
   Pass writing_{&piece_};
-  Meta meta_;  // once measured
   bool begun_ = false;
 };
 

@@ -50,7 +50,11 @@ class RescuedTables final : public Rescue {
 
   absl::Status Read() {
     ETCDD_RETURN_IF_ERROR(ListFiles());
-    ReadManifest();
+    // The files that belong to the store are those that the manifest names, or all.
+    if (!UseManifest().empty()) {
+      for (const auto& [number, bytes] : found_tables_) wanted_tables_[number] = {.bytes = bytes};
+      for (const auto& [number, bytes] : found_blobs_) wanted_blobs_[number] = {.bytes = bytes};
+    }
     for (const auto& [number, wanted] : wanted_blobs_) CheckBlob(number, wanted);
     for (const auto& [number, wanted] : wanted_tables_) CheckTable(number, wanted);
     // Whole tables are read together, a damaged one alone, so that it hides no other's entries.
@@ -145,14 +149,6 @@ class RescuedTables final : public Rescue {
     }
     if (!found_tables_.empty() || !newest_manifest_.empty()) return absl::OkStatus();
     return absl::NotFoundError(absl::StrCat(directory_, " holds no storage"));
-  }
-
-  // Finds out which files belong to the store: those that the manifest names, or all.
-  void ReadManifest() {
-    const std::string damage = UseManifest();
-    if (damage.empty()) return;
-    for (const auto& [number, bytes] : found_tables_) wanted_tables_[number] = {.bytes = bytes};
-    for (const auto& [number, bytes] : found_blobs_) wanted_blobs_[number] = {.bytes = bytes};
   }
 
   // What is wrong, in words; empty: it could be used.

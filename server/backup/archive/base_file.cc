@@ -1,7 +1,7 @@
 #include "server/backup/archive/base_file.h"
 
-#include <utility>
-
+#include "server/backup/archive/header.h"
+#include "server/backup/archive/zstd_stream.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::archive {
@@ -10,16 +10,6 @@ namespace {
 constexpr size_t kBasePieceBytes = 256 << 10;
 
 }  // namespace
-
-std::string BasePacker::Add(std::string_view piece) {
-  compressor_.Add(piece, &out_);
-  return std::exchange(out_, {});
-}
-
-std::string BasePacker::Finish() {
-  compressor_.Finish(&out_);
-  return std::exchange(out_, {});
-}
 
 absl::Status ReadBasePieces(objects::ObjectStore& store, const File& base,
                             absl::FunctionRef<absl::Status(std::string_view piece)> take) {

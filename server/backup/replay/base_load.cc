@@ -10,6 +10,7 @@
 #include "mvcc/bolt/file_view.h"
 #include "mvcc/record.h"
 #include "server/backup/archive/base_file.h"
+#include "server/backup/archive/header.h"
 #include "server/backup/replay/replayer.h"
 #include "server/backup/sha256.h"
 #include "server/base/status_macros.h"

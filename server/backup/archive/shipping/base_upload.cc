@@ -1,9 +1,9 @@
 #include "server/backup/archive/shipping/base_upload.h"
 
-#include <optional>
 #include <utility>
 
-#include "server/backup/archive/base_file.h"
+#include "server/backup/archive/header.h"
+#include "server/backup/archive/zstd_stream.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::archive {
@@ -16,7 +16,8 @@ constexpr absl::Duration kBaseStepTimeout = absl::Minutes(5);
 
 struct BaseUpload::Reading {
   std::unique_ptr<backup::BackupStream> stream;
-  std::optional<BasePacker> packer;
+  std::string header;  // until the first piece takes it
+  Compressor compressor;
 };
 
 BaseUpload::BaseUpload(const Context* context, WalArchiver* wal_archiver, uint32_t level, Done done)
@@ -51,7 +52,7 @@ void BaseUpload::Measure() {
         if (!GoesOn(measured.status())) return;
         if (!*measured) return Measure();
         file_.bytes = reading_->stream->bytes() + backup::kSha256Bytes;
-        reading_->packer.emplace(file_);
+        reading_->header = EncodeHeader(file_, {});
         ReadPiece();
       });
 }
@@ -60,11 +61,12 @@ void BaseUpload::ReadPiece() {
   context_.Run(
       context_.bulk, lifetime_,
       [reading = reading_]() -> absl::StatusOr<Piece> {
-        ETCDD_ASSIGN_OR_RETURN(const std::string bytes, reading->stream->Next());
-        if (!bytes.empty()) return Piece{reading->packer->Add(bytes), false};
-        std::string rest = reading->packer->Add(reading->stream->Checksum());
-        rest += reading->packer->Finish();
-        return Piece{std::move(rest), true};
+        ETCDD_ASSIGN_OR_RETURN(std::string bytes, reading->stream->Next());
+        Piece piece{std::exchange(reading->header, {}), bytes.empty()};
+        if (piece.is_last) bytes = reading->stream->Checksum();
+        reading->compressor.Add(bytes, &piece.bytes);
+        if (piece.is_last) reading->compressor.Finish(&piece.bytes);
+        return piece;
       },
       [this](absl::StatusOr<Piece> piece) {
         if (GoesOn(piece.status())) StorePiece(*std::move(piece));

@@ -6,7 +6,9 @@
 
 #include "absl/strings/str_replace.h"
 #include "server/backup/archive/base_file.h"
+#include "server/backup/archive/header.h"
 #include "server/backup/archive/state_hash.h"
+#include "server/backup/archive/zstd_stream.h"
 #include "server/base/crc32c.h"
 #include "server/base/status_macros.h"
 #include "tests/server/backup/archive/history.h"
@@ -30,9 +32,11 @@ class Format : public ::testing::Test {
   File WriteBase(const std::string& content) {
     File file = history_.Base(5);
     file.bytes = content.size();
-    BasePacker packer(file);
-    std::string bytes = packer.Add(content);
-    bucket_.Set(file.Name(), bytes + packer.Finish());
+    std::string bytes = EncodeHeader(file, {});
+    Compressor compressor;
+    compressor.Add(content, &bytes);
+    compressor.Finish(&bytes);
+    bucket_.Set(file.Name(), bytes);
     return file;
   }
 

@@ -10,8 +10,9 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "server/backup/archive/base_file.h"
+#include "server/backup/archive/header.h"
 #include "server/backup/archive/state_hash.h"
+#include "server/backup/archive/zstd_stream.h"
 #include "server/backup/backup_stream.h"
 #include "server/backup/replay/rebuild.h"
 #include "server/member/state/applied_stream.h"
@@ -89,11 +90,14 @@ class ArchivedMemberTest : public server::AuthServiceTest {
     while (!stream.Measure().value()) {
     }
     file.bytes = stream.bytes() + backup::kSha256Bytes;
-    archive::BasePacker packer(file);
-    std::string bytes;
-    for (std::string piece; !(piece = stream.Next().value()).empty();) bytes += packer.Add(piece);
-    bytes += packer.Add(stream.Checksum());
-    bucket_.Set(file.Name(), bytes + packer.Finish());
+    std::string bytes = archive::EncodeHeader(file, {});
+    archive::Compressor compressor;
+    for (std::string piece; !(piece = stream.Next().value()).empty();) {
+      compressor.Add(piece, &bytes);
+    }
+    compressor.Add(stream.Checksum(), &bytes);
+    compressor.Finish(&bytes);
+    bucket_.Set(file.Name(), bytes);
     return file.Name();
   }
 

@@ -15,24 +15,32 @@
 
 namespace etcdd::objects {
 
+#define ETCDD_CURL_FUNCTION(name) \
+  decltype(&curl_##name) name = reinterpret_cast<decltype(name)>(Find("curl_" #name))
+
 // The functions of the loaded library.
 struct Curl {
-  decltype(&curl_global_init) global_init;
-  decltype(&curl_easy_init) easy_init;
-  decltype(&curl_easy_reset) easy_reset;
-  decltype(&curl_easy_setopt) easy_setopt;
-  decltype(&curl_easy_getinfo) easy_getinfo;
-  decltype(&curl_easy_strerror) easy_strerror;
-  decltype(&curl_easy_cleanup) easy_cleanup;
-  decltype(&curl_multi_init) multi_init;
-  decltype(&curl_multi_add_handle) multi_add_handle;
-  decltype(&curl_multi_perform) multi_perform;
-  decltype(&curl_multi_poll) multi_poll;
-  decltype(&curl_multi_info_read) multi_info_read;
-  decltype(&curl_multi_remove_handle) multi_remove_handle;
-  decltype(&curl_multi_cleanup) multi_cleanup;
-  decltype(&curl_slist_append) slist_append;
-  decltype(&curl_slist_free_all) slist_free_all;
+  // Nothing is looked up after the first failure, so dlerror() tells of that one.
+  void* Find(const char* name) { return last = last == nullptr ? nullptr : dlsym(library, name); }
+
+  void* library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
+  void* last = library;  // null: something is missing
+  ETCDD_CURL_FUNCTION(global_init);
+  ETCDD_CURL_FUNCTION(easy_init);
+  ETCDD_CURL_FUNCTION(easy_reset);
+  ETCDD_CURL_FUNCTION(easy_setopt);
+  ETCDD_CURL_FUNCTION(easy_getinfo);
+  ETCDD_CURL_FUNCTION(easy_strerror);
+  ETCDD_CURL_FUNCTION(easy_cleanup);
+  ETCDD_CURL_FUNCTION(multi_init);
+  ETCDD_CURL_FUNCTION(multi_add_handle);
+  ETCDD_CURL_FUNCTION(multi_perform);
+  ETCDD_CURL_FUNCTION(multi_poll);
+  ETCDD_CURL_FUNCTION(multi_info_read);
+  ETCDD_CURL_FUNCTION(multi_remove_handle);
+  ETCDD_CURL_FUNCTION(multi_cleanup);
+  ETCDD_CURL_FUNCTION(slist_append);
+  ETCDD_CURL_FUNCTION(slist_free_all);
 };
 
 namespace {
@@ -41,27 +49,8 @@ constexpr size_t kAnswerBytesMax = size_t{16} << 20;
 constexpr int kCancelPollMilliseconds = 50;
 
 absl::StatusOr<Curl> LoadCurl() {
-  void* const library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-  Curl curl{};
-  const auto find = [library]<typename Function>(const char* name, Function* function) {
-    *function = reinterpret_cast<Function>(dlsym(library, name));
-    return *function != nullptr;
-  };
-  if (library == nullptr || !find("curl_global_init", &curl.global_init) ||
-      !find("curl_easy_init", &curl.easy_init) || !find("curl_easy_reset", &curl.easy_reset) ||
-      !find("curl_easy_setopt", &curl.easy_setopt) ||
-      !find("curl_easy_getinfo", &curl.easy_getinfo) ||
-      !find("curl_easy_strerror", &curl.easy_strerror) ||
-      !find("curl_easy_cleanup", &curl.easy_cleanup) ||
-      !find("curl_multi_init", &curl.multi_init) ||
-      !find("curl_multi_add_handle", &curl.multi_add_handle) ||
-      !find("curl_multi_perform", &curl.multi_perform) ||
-      !find("curl_multi_poll", &curl.multi_poll) ||
-      !find("curl_multi_info_read", &curl.multi_info_read) ||
-      !find("curl_multi_remove_handle", &curl.multi_remove_handle) ||
-      !find("curl_multi_cleanup", &curl.multi_cleanup) ||
-      !find("curl_slist_append", &curl.slist_append) ||
-      !find("curl_slist_free_all", &curl.slist_free_all)) {
+  Curl curl;
+  if (curl.last == nullptr) {
     return absl::FailedPreconditionError(
         absl::StrCat("S3 needs libcurl; install the package libcurl4 and start again: ",
                      absl::NullSafeStringView(dlerror())));

@@ -134,7 +134,7 @@ class PieceCipher {
 };
 
 // Cuts the pieces of a reader to the lengths that its caller wants.
-class ExactReader {
+class ExactReader final : public ObjectReader {
  public:
   explicit ExactReader(std::unique_ptr<ObjectReader> reader) : reader_(std::move(reader)) {}
 
@@ -142,14 +142,23 @@ class ExactReader {
   absl::Status Read(size_t size, std::string* out) {
     out->clear();
     while (out->size() < size) {
-      ETCDD_ASSIGN_OR_RETURN(const std::string_view piece, Next(size - out->size()));
+      ETCDD_ASSIGN_OR_RETURN(const std::string_view piece, Take(size - out->size()));
       if (piece.empty()) break;
       out->append(piece);
     }
     return absl::OkStatus();
   }
 
-  absl::StatusOr<std::string_view> Next(size_t size_max) {
+  // Next gives back the beginning of an object, which was read to look for the magic, and then the
+  // rest.
+  void PutBack(std::string beginning) { beginning_ = std::move(beginning); }
+  absl::StatusOr<std::string_view> Next() override {
+    if (!std::exchange(begun_, true)) return std::string_view(beginning_);
+    return Take(std::string_view::npos);
+  }
+
+ private:
+  absl::StatusOr<std::string_view> Take(size_t size_max) {
     if (rest_.empty() && !ended_) {
       ETCDD_ASSIGN_OR_RETURN(rest_, reader_->Next());
       ended_ = rest_.empty();
@@ -159,27 +168,11 @@ class ExactReader {
     return piece;
   }
 
- private:
   std::unique_ptr<ObjectReader> reader_;
+  std::string beginning_;
+  bool begun_ = false;
   std::string_view rest_;
   bool ended_ = false;
-};
-
-// Gives back the beginning of an object, which was read to look for the magic, and then the rest.
-class PlainReader final : public ObjectReader {
- public:
-  PlainReader(ExactReader reader, std::string beginning)
-      : reader_(std::move(reader)), beginning_(std::move(beginning)) {}
-
-  absl::StatusOr<std::string_view> Next() override {
-    if (!std::exchange(begun_, true)) return std::string_view(beginning_);
-    return reader_.Next(std::string_view::npos);
-  }
-
- private:
-  ExactReader reader_;
-  const std::string beginning_;
-  bool begun_ = false;
 };
 
 class OpeningReader final : public ObjectReader {
@@ -305,7 +298,8 @@ class EncryptedStore final : public ObjectStore {
           absl::StrCat("missing key: the object ", Printable(name),
                        " is encrypted; name the key file that it was written with"));
     }
-    return std::make_unique<PlainReader>(std::move(reader), std::move(header));
+    reader.PutBack(std::move(header));
+    return std::make_unique<ExactReader>(std::move(reader));
   }
 
   absl::StatusOr<std::unique_ptr<ObjectWriter>> NewWriter(std::string_view name) override {

@@ -10,14 +10,9 @@
 namespace etcdd::net {
 namespace {
 
-// Go's texts quote lists like this: ["a" "b"].
+// Go's texts quote lists like this: ["a" "b"]. Requires: there is a name.
 std::string Quoted(const std::vector<std::string>& names) {
-  return absl::StrCat("[",
-                      absl::StrJoin(names, " ",
-                                    [](std::string* out, const std::string& name) {
-                                      absl::StrAppend(out, "\"", name, "\"");
-                                    }),
-                      "]");
+  return absl::StrCat("[\"", absl::StrJoin(names, "\" \""), "\"]");
 }
 
 // The suites etcd knows: Go's. Those of TLS 1.3 have no second name, since they cannot be chosen;

@@ -237,14 +237,11 @@ void TlsContext::Files::Report(absl::Time now, base::Conditions* out) {
 // etcd's two texts: "peer" for what is shown when accepting, "client" when dialing.
 void TlsContext::Files::LogKeyError(const absl::Status& status) const {
   const bool server = role_ == Role::kServer;
-  if (status.code() == absl::StatusCode::kNotFound) {
-    ETCDD_LOG(kWarn,
-              server ? "failed to find peer cert files" : "failed to find client cert files",
-              {{"cert-file", cert_.path}, {"key-file", key_.path}, base::LogField(status)});
-    return;
-  }
-  ETCDD_LOG(kWarn,
-            server ? "failed to create peer certificate" : "failed to create client certificate",
+  const char* const absent =
+      server ? "failed to find peer cert files" : "failed to find client cert files";
+  const char* const bad =
+      server ? "failed to create peer certificate" : "failed to create client certificate";
+  ETCDD_LOG(kWarn, absl::IsNotFound(status) ? absent : bad,
             {{"cert-file", cert_.path}, {"key-file", key_.path}, base::LogField(status)});
 }
 

@@ -6,15 +6,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 
 namespace etcdd::utl {
 namespace {
-
-std::string Repeated(std::string_view piece, size_t count) {
-  std::string result;
-  for (; count > 0; --count) result.append(piece);
-  return result;
-}
 
 // A box of light lines: the header centred, the row to the right.
 std::string Table(const std::vector<Fact>& facts) {
@@ -24,7 +19,7 @@ std::string Table(const std::vector<Fact>& facts) {
     const size_t width = std::max(fact.column.size(), fact.brief.size());
     const size_t left = (width - fact.column.size()) / 2;
     const bool last = i + 1 == facts.size();
-    const std::string line = Repeated("─", width + 2);
+    const std::string line = absl::StrReplaceAll(std::string(width + 2, '-'), {{"-", "─"}});
     absl::StrAppend(&top, line, last ? "┐" : "┬");
     absl::StrAppend(&middle, line, last ? "┤" : "┼");
     absl::StrAppend(&bottom, line, last ? "┘" : "┴");

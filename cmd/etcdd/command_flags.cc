@@ -78,8 +78,7 @@ CommandFlags::CommandFlags(std::vector<CommandFlag> flags) : flags_(std::move(fl
 }
 
 const CommandFlag* CommandFlags::Find(std::string_view name) const {
-  const auto found = std::find_if(flags_.begin(), flags_.end(),
-                                  [name](const CommandFlag& flag) { return flag.name == name; });
+  const auto found = std::ranges::find(flags_, name, &CommandFlag::name);
   return found == flags_.end() ? nullptr : &*found;
 }
 

@@ -326,11 +326,9 @@ class KeyReader {
 }  // namespace
 
 const FlagRow* FlagOfKey(std::string_view key) {
-  const auto* const nested = std::find_if(std::begin(kNestedKeys), std::end(kNestedKeys),
-                                          [key](const NestedKey& each) { return each.key == key; });
+  const auto* const nested = std::ranges::find(kNestedKeys, key, &NestedKey::key);
   if (nested != std::end(kNestedKeys)) return FindFlag(nested->flag);
-  const bool is_nested = std::any_of(std::begin(kNestedKeys), std::end(kNestedKeys),
-                                     [key](const NestedKey& each) { return each.flag == key; });
+  const bool is_nested = std::ranges::count(kNestedKeys, key, &NestedKey::flag) > 0;
   // etcd's sample file has the last one, with a value that the flag may not have.
   if (is_nested || key == "config-file" || key == "version" || key == "discovery-fallback") {
     return nullptr;

@@ -187,13 +187,11 @@ absl::Status CheckText(const FlagRow& row, std::string_view text) {
       return server::ParseUrlList(text).status();
     case FlagType::kFeatureGates:
       return ParseFeatureGates(text).status();
-    case FlagType::kChoice: {
-      const std::vector<std::string> choices = absl::StrSplit(Abseil(row.choices), '|');
-      const bool known = std::find(choices.begin(), choices.end(), text) != choices.end();
-      return known ? absl::OkStatus() : absl::InvalidArgumentError("invalid value");
-    }
+    case FlagType::kChoice:
     case FlagType::kChoices: {
       const std::vector<std::string> choices = absl::StrSplit(Abseil(row.choices), '|');
+      if (std::find(choices.begin(), choices.end(), text) != choices.end()) return absl::OkStatus();
+      if (row.type == FlagType::kChoice) return absl::InvalidArgumentError("invalid value");
       for (const std::string& item : std::vector<std::string>(absl::StrSplit(Abseil(text), ','))) {
         if (std::find(choices.begin(), choices.end(), item) != choices.end()) continue;
         return absl::InvalidArgumentError(absl::StrCat("invalid value \"", item, "\""));

@@ -62,8 +62,7 @@ constexpr OldFlag kOldFlags[] = {
 absl::Span<const OldFlag> OldFlags() { return kOldFlags; }
 
 const OldFlag* FindOldFlag(std::string_view name) {
-  const auto* old = std::find_if(std::begin(kOldFlags), std::end(kOldFlags),
-                                 [name](const OldFlag& each) { return each.name == name; });
+  const auto* old = std::ranges::find(kOldFlags, name, &OldFlag::name);
   return old == std::end(kOldFlags) ? nullptr : old;
 }
 

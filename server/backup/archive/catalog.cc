@@ -186,8 +186,7 @@ absl::Time Generation::LastSeenAt(const Position& position) const {
 }
 
 const Generation& Timeline::GenerationOf(const File& file) const {
-  const auto found = std::find_if(generations.begin(), generations.end(),
-                                  [&](const Generation& one) { return one.id == file.generation; });
+  const auto found = std::ranges::find(generations, file.generation, &Generation::id);
   ETCDD_CHECK(found != generations.end());
   return *found;
 }
@@ -213,8 +212,7 @@ bool Timeline::IsSupersededBy(const Origin& child) const {
 }
 
 const Timeline* Catalog::Find(const TimelineId& id) const {
-  const auto found = std::find_if(timelines.begin(), timelines.end(),
-                                  [&](const Timeline& one) { return one.id == id; });
+  const auto found = std::ranges::find(timelines, id, &Timeline::id);
   return found == timelines.end() ? nullptr : &*found;
 }
 

@@ -68,7 +68,8 @@ constexpr char kShadowed[] =
 // Bitnami's image has these two. They are no flags, and count beside a config file too.
 constexpr char kRootPassword[] = "ETCD_ROOT_PASSWORD";
 constexpr char kRootPasswordFile[] = "ETCD_ROOT_PASSWORD_FILE";
-constexpr size_t kJoinSecretBytesMin = 16;
+constexpr size_t kSecretBytesMin = 16;
+constexpr size_t kSecretBytesMax = 4096;
 
 // Empty: it is not set.
 std::string VariableIn(const std::vector<std::string>& environment, const std::string& name) {
@@ -353,24 +354,25 @@ absl::StatusOr<std::string> ReadSmallFile(const std::string& path) {
 }
 
 // Without the line ends after it.
-absl::StatusOr<std::string> ReadSecret(const char* source, const std::string& path, size_t min) {
+absl::StatusOr<std::string> ReadSecret(const char* source, const std::string& path, size_t min,
+                                       size_t max) {
   absl::StatusOr<std::string> text = ReadSmallFile(path);
   if (!text.ok()) return Invalid(absl::StrCat(source, ": ", text.status().message()));
   text->erase(text->find_last_not_of("\r\n") + 1);
-  if (text->size() >= min && text->size() <= kConfigFileBytesMax) return text;
-  return Invalid(absl::StrCat(source, ": ", path, " must hold ", min, " to ", kConfigFileBytesMax,
-                              " bytes"));
+  if (text->size() >= min && text->size() <= max) return text;
+  return Invalid(absl::StrCat(source, ": ", path, " must hold ", min, " to ", max, " bytes"));
 }
 
 absl::Status AddSecrets(const FlagValues& values, const std::vector<std::string>& environment,
                         server::Config* config) {
   if (const std::string path = values.Text("join-secret-file"); !path.empty()) {
-    ETCDD_ASSIGN_OR_RETURN(config->join_secret,
-                           ReadSecret("--join-secret-file", path, kJoinSecretBytesMin));
+    ETCDD_ASSIGN_OR_RETURN(config->join_secret, ReadSecret("--join-secret-file", path,
+                                                           kSecretBytesMin, kSecretBytesMax));
   }
   config->root_password = VariableIn(environment, kRootPassword);
   if (const std::string path = VariableIn(environment, kRootPasswordFile); !path.empty()) {
-    ETCDD_ASSIGN_OR_RETURN(config->root_password, ReadSecret(kRootPasswordFile, path, 1));
+    ETCDD_ASSIGN_OR_RETURN(config->root_password,
+                           ReadSecret(kRootPasswordFile, path, 1, auth::kPasswordBytesMax));
   }
   if (config->root_password.size() <= auth::kPasswordBytesMax) return absl::OkStatus();
   return Invalid(absl::StrCat(kRootPassword, " has more than ", auth::kPasswordBytesMax, " bytes"));

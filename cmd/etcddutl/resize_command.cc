@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,11 +28,8 @@ struct ResizeFlags {
   std::string timeout = "2m";
 };
 
-// A member that has never started has no name.
 bool IsSame(const etcdserverpb::Member& member, const server::InitialMember& wanted) {
-  const std::vector<std::string> urls = server::UrlTexts(wanted.peer_urls);
-  return member.name() == wanted.name ||
-         std::ranges::find_first_of(urls, member.peerurls()) != urls.end();
+  return std::ranges::is_permutation(server::UrlTexts(wanted.peer_urls), member.peerurls());
 }
 
 // Makes one change. True: the list fits. InvalidArgument: no other try can help.
@@ -47,6 +45,15 @@ absl::StatusOr<bool> ResizeOnce(client::Client& client,
   const auto stays_voter = [&](const auto& member) { return stays(member) && !member.islearner(); };
   if (std::ranges::none_of(listed.members(), stays_voter)) {
     return absl::InvalidArgumentError("--members names no voter of this cluster");
+  }
+  for (const etcdserverpb::Member& member : listed.members()) {
+    if (stays(member) ||
+        std::ranges::count(wanted, member.name(), &server::InitialMember::name) == 0) {
+      continue;
+    }
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--members gives ", ForTerminal(member.name()), " other peer URLs than the cluster has. ",
+        "Correct them, or run `etcdctl member update` first"));
   }
   // A member that runs cannot go while the quorum needs it, so the next one is tried.
   absl::Status refused;
@@ -83,6 +90,12 @@ absl::Status Resize(const ResizeFlags& flags, const Connection& connection) {
   if (!wanted.ok() || wanted->empty() || !timeout.has_value()) {
     return absl::InvalidArgumentError(
         "resize needs --members NAME=PEER_URL,NAME=PEER_URL, and a --timeout such as 2m");
+  }
+  std::set<std::string> urls;
+  for (const server::InitialMember& one : *wanted) {
+    for (const std::string& url : server::UrlTexts(one.peer_urls)) {
+      if (!urls.insert(url).second) return absl::InvalidArgumentError("--members repeats " + url);
+    }
   }
   ETCDD_ASSIGN_OR_RETURN(const auto client, connection.Connect());
   const std::unique_ptr<base::Clock> clock = base::NewSystemClock();

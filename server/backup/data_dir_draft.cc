@@ -45,8 +45,6 @@ absl::Status CheckEmpty(base::FileSystem& fs, const server::DataDir& target,
     if (path == base::JoinPath(target.root(), kDraftName) || path == target.LockFile()) continue;
     if (name == server::kKeptMemberName) continue;
     if (name.starts_with(server::kReplacedMemberPrefix)) continue;
-    // A member with --auto-tls has made its certificates before it restores.
-    if ((path == target.MemberDir() || name == "fixtures") && IsUnfinished(fs, target)) continue;
     const bool of_layout = path == target.MemberDir() || path == target.SnapDir() ||
                            (target.WalDir() + "/").starts_with(path + "/") ||
                            base::IsVolume(fs, path);
@@ -131,7 +129,8 @@ absl::Status CheckFree(base::FileSystem& fs, const char* flag, const server::Dat
         absl::StrCat(name, " \"", path, "\" not empty or could not be read: ", empty.message(),
                      ", or name a new directory"));
   };
-  ETCDD_RETURN_IF_ERROR(check(flag, target.root()));
+  // Whoever has set the mark has chosen this directory, and nothing beside the member is touched.
+  if (!IsUnfinished(fs, target)) ETCDD_RETURN_IF_ERROR(check(flag, target.root()));
   return HasUsualWalDir(target) ? absl::OkStatus() : check("wal-dir", target.WalDir());
 }
 

@@ -18,8 +18,13 @@ using AuthChanges = std::vector<std::pair<AuthRequestKind, std::string>>;
 constexpr char kRoot[] = "root";
 constexpr absl::Duration kAuthRetryInterval = absl::Milliseconds(200);
 
-// The user may exist with another password.
-AuthChanges RootChanges(const std::string& hash) {
+// The user may exist with another password. One that was made without a password cannot get one.
+AuthChanges RootChanges(const auth::AuthStore& auth, const std::string& hash) {
+  if (auth.UserGet(kRoot).ok() && !auth.HasPassword(kRoot)) {
+    etcdserverpb::AuthUserDeleteRequest deletion;
+    deletion.set_name(kRoot);
+    return {{AuthRequestKind::kUserDelete, deletion.SerializeAsString()}};
+  }
   etcdserverpb::AuthUserAddRequest user;
   user.set_name(kRoot);
   user.set_hashedpassword(hash);
@@ -59,14 +64,16 @@ void EnableAuthentication(LocalMember* server, Users* users, const std::string& 
   const auto finish = [=](const absl::Status& status) {
     if (server->stopped()) return;
     if (server->auth().enabled()) return done();
-    ETCDD_LOG(kWarn, "failed to enable authentication for ETCD_ROOT_PASSWORD; trying again",
-              {base::LogField(status)});
+    if (!status.ok()) {
+      ETCDD_LOG(kWarn, "failed to enable authentication for ETCD_ROOT_PASSWORD; trying again",
+                {base::LogField(status)});
+    }
     server->strand().PostAfter(kAuthRetryInterval,
                                [=] { EnableAuthentication(server, users, password, done); });
   };
   users->HashPassword(kRoot, password, [=](const absl::StatusOr<std::string>& hash) {
     if (!hash.ok()) return finish(hash.status());
-    ChangeInTurn(users, RootChanges(*hash), finish);
+    ChangeInTurn(users, RootChanges(server->auth(), *hash), finish);
   });
 }
 

@@ -63,9 +63,12 @@ absl::Status ReadAllRecords(const mvcc::View& view) {
 
 // A founder that was killed before its log was complete has told nobody of it, and begins again.
 // With the directory id, the mark is a founder's and not that of etcddutl.
-absl::Status DropUnfinishedLog(base::FileSystem& fs, const DataDir& dir) {
-  if (!fs.Exists(UnfinishedMarkPath(dir)) || !fs.Exists(joining::DirectoryIdPath(dir)) ||
-      fs.Exists(repair::OwnerPath(dir))) {
+absl::Status DropUnfinishedLog(base::FileSystem& fs, const Config& config, const DataDir& dir) {
+  if (!fs.Exists(UnfinishedMarkPath(dir))) return absl::OkStatus();
+  const uint64_t id = joining::ReadDirectoryId(fs, config);
+  // A disk with another log may have been mounted since.
+  const auto owner = repair::FindOwner(fs, dir);
+  if (id == 0 || !owner.ok() || (owner->has_value() && (*owner)->member_id != id)) {
     return absl::OkStatus();
   }
   ETCDD_ASSIGN_OR_RETURN(const auto lock, TryLockDataDir(fs, dir));
@@ -102,7 +105,7 @@ absl::Status MemberRun::Open() {
   ETCDD_ASSIGN_OR_RETURN(owner_, repair::FindOwner(fs_, dir_));
   ETCDD_RETURN_IF_ERROR(ReadDamageNote());
   ETCDD_RETURN_IF_ERROR(host_.Listen(config_));
-  const bool may_wait = !HadWal() && (config_.IsAuto() || rejoins_.has_value());
+  const bool may_wait = HadWal() ? HasEmptyLog() : config_.IsAuto() || rejoins_.has_value();
   if (parts_.listen && !may_wait) ETCDD_RETURN_IF_ERROR(parts_.listen());
   ETCDD_RETURN_IF_ERROR(NoteDamage(OpenStorage()));
   ETCDD_RETURN_IF_ERROR(CheckNoTwin());
@@ -142,7 +145,7 @@ void MemberRun::Report(base::Conditions* out) const {
 
 absl::Status MemberRun::OpenDataDir() {
   ETCDD_RETURN_IF_ERROR(repair::CheckNoHiddenFiles(fs_, dir_));
-  ETCDD_RETURN_IF_ERROR(DropUnfinishedLog(fs_, dir_));
+  ETCDD_RETURN_IF_ERROR(DropUnfinishedLog(fs_, config_, dir_));
   ETCDD_RETURN_IF_ERROR(storage_.RepairVersionFile());
   ETCDD_ASSIGN_OR_RETURN(DataDirFindings findings, InspectDataDir(fs_, dir_));
   if (findings.kind == DataDirKind::kEtcd && parts_.take_over) {
@@ -221,9 +224,8 @@ absl::Status MemberRun::CheckNoTwin() {
   repair::Owner self = *owner_;
   // The owner's file is as old as the last start of this release.
   const repair::KnownMembers stored = MembersIn(storage_.backend().get());
-  if (const auto own = stored.urls.find(self.member_id); own != stored.urls.end()) {
-    self.peer_urls = stored.urls.size() > 1 ? own->second : std::vector<std::string>();
-  }
+  const auto own = stored.urls.find(self.member_id);
+  if (own != stored.urls.end()) self.peer_urls = own->second;
   // The member that these files belong to may be down now, and come back beside its copy.
   for (const membership::Member& other : OtherMembers(config_)) {
     if (!config_.IsAuto() || !other.HasAnyOf(self.peer_urls)) continue;
@@ -231,6 +233,7 @@ absl::Status MemberRun::CheckNoTwin() {
         config_.data_dir, " holds the files of ", other.name, ", not of ", config_.name,
         ". Mount the right disk. If this is a copy, empty the directory"));
   }
+  if (own != stored.urls.end() && stored.urls.size() == 1) self.peer_urls.clear();
   return repair::CheckNoTwin(host_, config_, self);
 }
 
@@ -238,11 +241,19 @@ bool MemberRun::HadWal() const {
   return wal::Wal::Exists(fs_, dir_.WalDir()) || fs_.Exists(dir_.WalEndFile());
 }
 
+// Such a log names no peer that could tell the member of its removal.
+bool MemberRun::HasEmptyLog() const {
+  if (!config_.IsAuto() || fs_.Exists(repair::OwnerPath(dir_))) return false;
+  const absl::StatusOr<repair::LogFacts> log = repair::ReadLogFacts(fs_, dir_);
+  return log.ok() && log->begin_index == 0 && log->last_index == 0;
+}
+
 absl::Status MemberRun::FindPlace() {
   ETCDD_ASSIGN_OR_RETURN(const uint64_t applied, ReadConsistentIndex(*storage_.backend()));
   // With signs of a lost log the directory is not empty; OpenLog says so.
-  if (applied > 0 || owner_.has_value() || doubted_note_.has_value()) return absl::OkStatus();
+  if (applied > 0 || (owner_ && !HadWal()) || doubted_note_.has_value()) return absl::OkStatus();
   joining::Self self;
+  if (owner_.has_value()) self.empty_log_id = owner_->member_id;
   if (rejoins_.has_value()) {
     if (!config_.IsAuto()) self.cluster_id = rejoins_->cluster_id;
     self.former_id = rejoins_->member_id;
@@ -258,6 +269,18 @@ absl::Status MemberRun::FindPlace() {
   }
   ETCDD_ASSIGN_OR_RETURN(new_place_, joining::FindPlace(host_, config_, std::move(self),
                                                         {parts_.read_archive, nullptr, nullptr}));
+  if (new_place_->keeps_log) {
+    new_place_.reset();
+    return absl::OkStatus();
+  }
+  if (owner_.has_value()) {
+    // The wait was long enough for a disk to be mounted.
+    if (!HasEmptyLog()) return absl::FailedPreconditionError("the log has changed; start again");
+    storage_.Close();
+    ETCDD_RETURN_IF_ERROR(repair::RemoveMemberFiles(fs_, dir_));
+    ETCDD_RETURN_IF_ERROR(InitDataDir(fs_, dir_));
+    ETCDD_RETURN_IF_ERROR(storage_.Open());
+  }
   if (const auto& cluster = new_place_->cluster) {
     if (new_place_->id_is_from_repair) return absl::OkStatus();
     const auto& release = cluster->release;

@@ -102,6 +102,8 @@ class MemberRun {
   absl::Status CheckNoTwin();
   // Also if the log is lost: such a member must not start as a new one.
   bool HadWal() const;
+  // With `auto`: it has joined, and has not received an entry yet.
+  bool HasEmptyLog() const;
   // Finds the cluster of an empty member that has `auto`, or has given up its files.
   absl::Status FindPlace();
   absl::Status Restore();

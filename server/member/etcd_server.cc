@@ -393,10 +393,12 @@ void EtcdServer::StopAsRemoved() {
     if (own_.stopped) return;
     ETCDD_LOG(kWarn, "server error",
               {{"error", "the member has been permanently removed from the cluster"}});
-    ETCDD_LOG(kWarn, "data-dir used by this member must be removed",
-              {{"advice",
-                "or add the member again. If another member was started with "
-                "--force-new-cluster, keep a copy: this data may be newer"}});
+    if (!options_.join_rules.has_value()) {  // with `auto` it waits, and keeps its files
+      ETCDD_LOG(kWarn, "data-dir used by this member must be removed",
+                {{"advice",
+                  "or add the member again. If another member was started with "
+                  "--force-new-cluster, keep a copy: this data may be newer"}});
+    }
     Stop(ApiError(ErrorId::kStopped));
     parts_.on_removed();
   });

@@ -21,11 +21,12 @@
 namespace etcdd::server {
 namespace {
 
-constexpr std::array<std::pair<absl::StatusCode, int>, 5> kRefusalStatuses = {
+constexpr std::array<std::pair<absl::StatusCode, int>, 6> kRefusalStatuses = {
     {{absl::StatusCode::kUnimplemented, 421},
      {absl::StatusCode::kNotFound, 410},
      {absl::StatusCode::kAlreadyExists, 409},
      {absl::StatusCode::kAborted, 406},
+     {absl::StatusCode::kPermissionDenied, 403},
      {absl::StatusCode::kFailedPrecondition, 412}}};
 
 std::string SignedText(const ReplacementRequest& request) {
@@ -83,7 +84,7 @@ class Replacement : public std::enable_shared_from_this<Replacement> {
       return absl::UnimplementedError("it does not run with --initial-cluster-state=auto");
     }
     if (!membership::IsJoinProof(request_.proof, rules->key, SignedText(request_))) {
-      return absl::UnimplementedError("it has another --initial-cluster-token or join secret");
+      return absl::PermissionDeniedError("it has another --initial-cluster-token or join secret");
     }
     if (rules->has_secret || rules->verifies_certificates) return absl::OkStatus();
     if (!rules->has_tls && !server_.auth().enabled()) return absl::OkStatus();

@@ -47,6 +47,7 @@ struct Successor {
 //   Unimplemented       this member is of another cluster;
 //   NotFound            the member is none any more, and no repair has made it so;
 //   AlreadyExists       another process is that member;
+//   PermissionDenied    the joiner has another token or secret;
 //   Aborted             the joiner's id has been used;
 //   FailedPrecondition  only an operator can replace it;
 //   any other           not now.

@@ -31,6 +31,22 @@ TEST_F(Scenario, ClusterShrinksToOne) {
   Finish();
 }
 
+// No later entry makes the commit index of the removal durable.
+TEST_F(Scenario, LastVoterDoesNotWaitForTheRemovedOneAfterAPowerFailure) {
+  for (int round = 0; round < 8 && !HasFailure(); ++round) {
+    Start(2);
+    SimMember* const last = Leader();
+    last->disk().NeverFlushUnasked();
+    PutMany(last, round);
+    RemoveAndWait(Follower());
+    RunFor(absl::Milliseconds(100));
+    Crash(last, CrashKind::kPowerOff);
+    Restart(last);
+    ASSERT_TRUE(RunUntil(absl::Seconds(20), [last] { return last->ready(); }));
+    Finish();
+  }
+}
+
 // TestAddMemberAfterClusterFullRotation, Issue2681, Issue3699: all members replaced, one by one.
 TEST_F(Scenario, FullRotation) {
   Start(3, [](MemberSettings* settings) {

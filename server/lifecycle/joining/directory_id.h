@@ -24,19 +24,24 @@ inline std::string DirectoryIdPath(const server::DataDir& dir) {
   return base::JoinPath(dir.MemberDir(), "etcdd.id");
 }
 
-// Chooses another id if the file is missing or corrupt, was made for another --name, or holds
-// `spent`.
+// 0: the file is missing or corrupt, or was made for another --name.
+inline uint64_t ReadDirectoryId(base::FileSystem& fs, const server::Config& config) {
+  const auto file = base::ReadFile(fs, DirectoryIdPath(server::DataDir(config.data_dir)));
+  const std::string text = base::WithoutChecksum(file.value_or("")).value_or("");
+  const uint64_t id = membership::MemberIdFromText(text.substr(0, text.find(' ')));
+  return text == absl::StrCat(absl::Hex(id), " ", config.name) ? id : 0;
+}
+
+// Chooses another id if there is none, or it is `spent`.
 inline absl::StatusOr<uint64_t> OpenDirectoryId(base::FileSystem& fs, const server::Config& config,
                                                 base::Random& random, uint64_t spent) {
-  const std::string path = DirectoryIdPath(server::DataDir(config.data_dir));
-  const auto text_of = [&](uint64_t id) { return absl::StrCat(absl::Hex(id), " ", config.name); };
-  const std::string text =
-      base::WithoutChecksum(base::ReadFile(fs, path).value_or("")).value_or("");
-  uint64_t id = membership::MemberIdFromText(text.substr(0, text.find(' ')));
-  if (id != 0 && id != spent && text == text_of(id)) return id;
+  uint64_t id = ReadDirectoryId(fs, config);
+  if (id != 0 && id != spent) return id;
   // Raft reserves 0 and the highest ids.
   id = 1 + random.Uniform(UINT64_MAX - 3);
-  ETCDD_RETURN_IF_ERROR(base::WriteDurably(fs, path, base::WithChecksum(text_of(id))));
+  const std::string text = base::WithChecksum(absl::StrCat(absl::Hex(id), " ", config.name));
+  ETCDD_RETURN_IF_ERROR(
+      base::WriteDurably(fs, DirectoryIdPath(server::DataDir(config.data_dir)), text));
   return id;
 }
 

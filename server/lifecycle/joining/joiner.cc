@@ -30,6 +30,7 @@ constexpr absl::Duration kOwnUrlWaitMax = absl::Seconds(30);
 // A listing of the archive may cost money.
 constexpr absl::Duration kArchiveInterval = absl::Seconds(5);
 constexpr size_t kReasonBytesMax = 2000;
+constexpr char kThisMember[] = "this member";
 constexpr char kEmptyPrefix[] = "this member is empty, id ";
 
 class Joiner {
@@ -79,6 +80,8 @@ class Joiner {
           self_.files = OldFiles::kRemoved;
           self_.removal = std::move(step.reason);
           return std::nullopt;
+        case kKeepEmptyLog:
+          return Place{.cluster = std::nullopt, .keeps_log = true};
         case kFound:
         case kRestore:
           return Place{std::nullopt, std::move(step.members), step.action == kRestore, self_.id};
@@ -145,7 +148,8 @@ class Joiner {
   // The first words of an empty member. Only a member with the same flags makes the same proof.
   std::string EmptyText(const std::string& name, uint64_t id) const {
     const std::string signed_text =
-        absl::StrCat(kEmptyPrefix, id, " ", name, " ", InitialClusterText(config_.initial_cluster));
+        absl::StrCat(kEmptyPrefix, id, " ", name, " ", InitialClusterText(config_.initial_cluster),
+                     config_.backup.url.empty() ? "" : " with a backup");
     return absl::StrCat(kEmptyPrefix, base::LogId(id), ", proof ",
                         membership::JoinProof(config_.JoinKey(), signed_text));
   }
@@ -201,16 +205,20 @@ class Joiner {
       if (std::ranges::count(peer.members, self_.id, &Member::id) > 0) break;
       empty_ids.push_back(peer.empty_id);
     }
-    view.dialled_by = host_.TakeCallingCluster();
+    // With a list of one, nothing can show later that this cluster is gone.
+    const uint64_t caller = host_.TakeCallingCluster();
+    if (caller != 0 || config_.initial_cluster.size() > 1) dialled_by_ = caller;
+    view.dialled_by = dialled_by_;
     view.is_unchanged = std::exchange(empty_ids_, empty_ids) == empty_ids;
+    needs_proof_ = config_.IsAuto() ? std::ranges::any_of(view.peers, &Peer::unused_id)
+                                    : self_.id_is_from_repair;
     return view;
   }
 
   void LookAt(Peer* peer) {
     // A peer answers this only after a linearizable read.
-    const bool needs_proof = self_.id_is_from_repair && !config_.IsAuto() && empty_ids_.has_value();
-    const auto read = needs_proof ? Get(peer->urls, "/downgrade/enabled", self_.cluster_id)
-                                  : absl::UnknownError("not asked");
+    const auto read = needs_proof_ ? Get(peer->urls, "/downgrade/enabled", self_.cluster_id)
+                                   : absl::UnknownError("not asked");
     const auto reply = Get(peer->urls, "/members", self_.cluster_id);
     if (!reply.ok()) {
       peer->problem = absl::StrCat("no answer (", reply.status().message(), ")");
@@ -232,14 +240,15 @@ class Joiner {
   void ReadRefusal(const std::string& body, Peer* peer) const {
     const std::string text(absl::StripAsciiWhitespace(body));
     const size_t colon = text.find(": ");
-    peer->problem = text.substr(0, colon);
+    peer->problem = text.substr(0, std::min(colon, text.find(", ")));
+    if (text.starts_with(kThisMember)) peer->problem.replace(0, sizeof(kThisMember) - 1, "it");
     if (!text.starts_with(kEmptyPrefix) || colon == std::string::npos) return;
     const std::string rest = text.substr(sizeof(kEmptyPrefix) - 1);
     const uint64_t id = membership::MemberIdFromText(rest.substr(0, rest.find(',')));
     if (!text.starts_with(EmptyText(peer->name, id))) {
       peer->problem =
           "it is empty, but has another --name, --initial-cluster, token or join secret than this "
-          "member expects";
+          "member expects, or only one of the two has --backup-url";
       return;
     }
     peer->empty_id = id;
@@ -273,6 +282,8 @@ class Joiner {
         answer = absl::UnimplementedError(reply.status().message());
       }
       peer.refusal = answer.status();
+      // A peer that ran an older release then has no record of an operator's removal.
+      if (!by_id && absl::IsNotFound(peer.refusal)) break;
       if (!answer.ok()) continue;
       // The next round has seen this id before, and could not use it.
       if (std::exchange(added_as_, answer->id) == answer->id) {
@@ -338,6 +349,8 @@ class Joiner {
   std::string reason_ = "it asks its peers";
   std::string token_;
   uint64_t added_as_ = 0;
+  uint64_t dialled_by_ = 0;
+  bool needs_proof_ = false;  // of Peer::is_current, which takes long without a quorum
   std::optional<std::vector<uint64_t>> empty_ids_;  // of the last round
   LogRateLimiter log_limiter_{host_.clock()};
 };

@@ -33,8 +33,9 @@ struct Place {
   // The cluster that lists this member. nullopt: it founds one with `founders`, itself among them.
   std::optional<server::JoinedCluster> cluster;
   std::vector<membership::Member> founders = {};
-  bool restores = false;  // the founder begins with the archive's data
-  uint64_t id = 0;        // a founder's own
+  bool restores = false;   // the founder begins with the archive's data
+  uint64_t id = 0;         // a founder's own
+  bool keeps_log = false;  // instead of all that: the cluster lists Self::empty_log_id
   // The id is that of Hooks::save_successor, or the one that Self had from a repair.
   bool id_is_from_repair = false;
 };

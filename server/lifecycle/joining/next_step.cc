@@ -112,6 +112,16 @@ Step AwaitRepairedId(const Config& config, const View& view) {
                               "again, ", HowToAdd(config))};
 }
 
+// With `auto` no operator says that this is the id's first start. A peer that lags may have missed
+// one, and the lost disk may have acknowledged writes. But one of two voters has missed nothing.
+bool MayTakeUnusedId(const Config& config, const View& view, const Peer& peer) {
+  if (peer.cluster_id == 0 || peer.unused_id == 0) return false;
+  if (Refusal(view, absl::StatusCode::kPermissionDenied) != nullptr) return false;
+  const bool is_voter = !std::ranges::find(peer.members, peer.unused_id, &Member::id)->is_learner;
+  return !config.IsAuto() || peer.is_current ||
+         (is_voter && std::ranges::count(peer.members, false, &Member::is_learner) == 2);
+}
+
 // No peer runs in a cluster.
 Step Found(const Config& config, const View& view) {
   std::vector<Member> founders = {
@@ -126,7 +136,8 @@ Step Found(const Config& config, const View& view) {
   }
   if (view.dialled_by != 0) {
     return {kWait, absl::StrCat("a member of cluster ", base::LogId(view.dialled_by),
-                                " dials this one. Add it to --initial-cluster, or stop it")};
+                                " dials this one. Add it to --initial-cluster, or stop it; then "
+                                "restart this member")};
   }
   const std::string& first = std::ranges::min_element(founders, {}, &Member::name)->name;
   if (first != config.name) {
@@ -155,6 +166,8 @@ Step NextStep(const Config& config, const View& view) {
     const Peer& peer = view.peers[at];
     if (peer.cluster_id == 0) continue;
     const auto listed = std::ranges::find(peer.members, self.id, &Member::id);
+    const auto logged = std::ranges::find(peer.members, self.empty_log_id, &Member::id);
+    if (logged != peer.members.end() && logged->client_urls.empty()) return {kKeepEmptyLog};
     if (listed != peer.members.end()) return AsListed(config, view, at, *listed);
     clusters.insert(base::LogId(peer.cluster_id));
   }
@@ -168,8 +181,7 @@ Step NextStep(const Config& config, const View& view) {
   if (config.IsAuto() && !clusters.empty() && !view.has_asked) return {kAsk};
   if (Refusal(view, absl::StatusCode::kAborted) != nullptr) return {kTakeNewId};
   for (size_t at = 0; at < view.peers.size(); ++at) {
-    const Peer& peer = view.peers[at];
-    if (peer.cluster_id != 0 && peer.unused_id != 0) return {kJoinAsAdded, "", {}, at};
+    if (MayTakeUnusedId(config, view, view.peers[at])) return {kJoinAsAdded, "", {}, at};
   }
   if (!config.IsAuto()) {
     if (self.files == OldFiles::kRemoved) return {kStop, self.removal};

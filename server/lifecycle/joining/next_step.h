@@ -28,7 +28,8 @@ struct Self {
   uint64_t applied_index = 0;  // of the storage beside a damaged log; 0: not known
   uint64_t id = 0;             // under which it may start a log; 0: it has none yet
   bool id_is_from_repair = false;
-  std::string removal;  // with OldFiles::kRemoved, the error that has reported the removal
+  uint64_t empty_log_id = 0;  // it has a log under this id, with no entry yet; 0: none
+  std::string removal;        // with OldFiles::kRemoved, the error that has reported the removal
   std::vector<std::vector<std::string>> others;  // peer URLs from its files
 };
 
@@ -67,6 +68,7 @@ enum class Action {
   kReadArchive,    // and decide again
   kTakeNewId,      // the present one must never start a log
   kTakeAsRemoved,  // the damaged files are those of a removed member
+  kKeepEmptyLog,   // and restart with it
   kFound,          // with a log that adds `members`
   kRestore,        // from the archive, for `members`
   kJoin,           // with an empty log, in the cluster of `peer`; old files go first

@@ -144,17 +144,33 @@ std::optional<Scheme> PssScheme(absl::string_view parameters) {
 }
 
 std::optional<Scheme> SchemeOf(const Algorithm& algorithm) {
-  const int nid = NidOf(algorithm.id);
-  if (nid == NID_rsassaPss) return PssScheme(algorithm.parameters);
-  if (nid == NID_ED25519 && algorithm.parameters.empty()) {
-    return Scheme{EVP_PKEY_ED25519, NID_undef};
+  switch (NidOf(algorithm.id)) {
+    case NID_md5WithRSAEncryption:
+      return Scheme{EVP_PKEY_RSA, NID_md5};
+    case NID_sha1WithRSAEncryption:
+      return Scheme{EVP_PKEY_RSA, NID_sha1};
+    case NID_sha256WithRSAEncryption:
+      return Scheme{EVP_PKEY_RSA, NID_sha256};
+    case NID_sha384WithRSAEncryption:
+      return Scheme{EVP_PKEY_RSA, NID_sha384};
+    case NID_sha512WithRSAEncryption:
+      return Scheme{EVP_PKEY_RSA, NID_sha512};
+    case NID_rsassaPss:
+      return PssScheme(algorithm.parameters);
+    case NID_ecdsa_with_SHA1:
+      return Scheme{EVP_PKEY_EC, NID_sha1};
+    case NID_ecdsa_with_SHA256:
+      return Scheme{EVP_PKEY_EC, NID_sha256};
+    case NID_ecdsa_with_SHA384:
+      return Scheme{EVP_PKEY_EC, NID_sha384};
+    case NID_ecdsa_with_SHA512:
+      return Scheme{EVP_PKEY_EC, NID_sha512};
+    case NID_ED25519:
+      if (!algorithm.parameters.empty()) return std::nullopt;
+      return Scheme{EVP_PKEY_ED25519, NID_undef};
+    default:
+      return std::nullopt;
   }
-  // OpenSSL knows more pairs of key and hash than Go.
-  Scheme scheme{NID_undef, NID_undef};
-  OBJ_find_sigid_algs(nid, &scheme.hash, &scheme.key);
-  if (scheme.key != EVP_PKEY_RSA && scheme.key != EVP_PKEY_EC) return std::nullopt;
-  if (IsStrongHash(scheme.hash) || scheme.hash == NID_sha1 || scheme.hash == NID_md5) return scheme;
-  return std::nullopt;
 }
 
 bool Verifies(const Scheme& scheme, absl::string_view message, absl::string_view signature,

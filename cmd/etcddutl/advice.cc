@@ -20,7 +20,7 @@ using membership::Version;
 constexpr Version kOldestMigration{3, 5};
 
 absl::Status CheckHoldsMember(const std::string& data_dir) {
-  const backup::Offline offline = ThisMachine({});
+  const backup::Offline offline = ThisMachine();
   const server::DataDir dir(data_dir);
   ETCDD_ASSIGN_OR_RETURN(const auto findings, server::InspectDataDir(*offline.fs, dir));
   ETCDD_RETURN_IF_ERROR(server::CheckUsable(findings, dir));

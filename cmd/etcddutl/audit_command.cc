@@ -1,5 +1,3 @@
-#include "cmd/etcddutl/audit_command.h"
-
 #include <algorithm>
 #include <cstdio>
 #include <memory>
@@ -7,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "cmd/etcddutl/subcommands.h"
 #include "server/base/log/log_rotation.h"
 #include "server/base/status_macros.h"
 #include "server/rpc/audit/verify.h"

@@ -92,7 +92,7 @@ std::string Describe(const wal::EntryView& entry) {
 }  // namespace
 
 absl::Status SnapshotStatus(const std::string& path, const std::string& form) {
-  const backup::Offline offline = ThisMachine({});
+  const backup::Offline offline = ThisMachine();
   ETCDD_ASSIGN_OR_RETURN(const Source source, OpenSource(offline, path));
   ETCDD_ASSIGN_OR_RETURN(const Totals totals, Total(*source.view));
   ETCDD_ASSIGN_OR_RETURN(const int64_t revision, mvcc::LastRevision(*source.view));
@@ -111,7 +111,7 @@ absl::Status SnapshotStatus(const std::string& path, const std::string& form) {
 }
 
 absl::Status HashKv(const std::string& path, int64_t revision, const std::string& form) {
-  const backup::Offline offline = ThisMachine({});
+  const backup::Offline offline = ThisMachine();
   ETCDD_ASSIGN_OR_RETURN(const Source source, OpenSource(offline, path));
   ETCDD_ASSIGN_OR_RETURN(const mvcc::HashKvResult result, mvcc::HashKvOf(*source.view, revision));
   return Print(
@@ -123,7 +123,7 @@ absl::Status HashKv(const std::string& path, int64_t revision, const std::string
 }
 
 absl::Status DumpWal(const std::string& data_dir, const std::string& wal_dir) {
-  const backup::Offline offline = ThisMachine({});
+  const backup::Offline offline = ThisMachine();
   const std::string dir = server::DataDir(data_dir, wal_dir).WalDir();
   ETCDD_ASSIGN_OR_RETURN(const auto marks, wal::ValidSnapshotRecords(*offline.fs, dir));
   const wal::SnapshotRecord start = marks.empty() ? wal::SnapshotRecord() : marks.front();

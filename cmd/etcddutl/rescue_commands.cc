@@ -1,5 +1,3 @@
-#include "cmd/etcddutl/rescue_commands.h"
-
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
@@ -9,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/source.h"
+#include "cmd/etcddutl/subcommands.h"
 #include "mvcc/store/record_facts.h"
 #include "server/backup/check_dir.h"
 #include "server/backup/damaged_store.h"
@@ -65,7 +64,7 @@ void PrintJson(const Json& reply) {
 
 // Fills `report`; says whether the file has a checksum.
 absl::StatusOr<bool> ReadBackup(const std::string& path, backup::DirReport* report) {
-  ETCDD_ASSIGN_OR_RETURN(const Source source, OpenSource(ThisMachine({}), path));
+  ETCDD_ASSIGN_OR_RETURN(const Source source, OpenSource(ThisMachine(), path));
   const mvcc::View& view = *source.view;
   ETCDD_RETURN_IF_ERROR(mvcc::CountLiveKeys(view).status());  // reads each record
   ETCDD_ASSIGN_OR_RETURN(report->revision, mvcc::LastRevision(view));
@@ -109,8 +108,8 @@ absl::Status Check(const DirFlags& flags, const std::string& form) {
   }
   if (!error && !std::filesystem::is_directory(kind)) return CheckBackup(flags.dir, form);
   const server::DataDir dir(flags.dir, flags.wal_dir);
-  ETCDD_RETURN_IF_ERROR(repair::CheckNoHiddenFiles(*ThisMachine({}).fs, dir));
-  ETCDD_ASSIGN_OR_RETURN(backup::DirReport report, backup::CheckDir(ThisMachine({}), dir));
+  ETCDD_RETURN_IF_ERROR(repair::CheckNoHiddenFiles(*ThisMachine().fs, dir));
+  ETCDD_ASSIGN_OR_RETURN(backup::DirReport report, backup::CheckDir(ThisMachine(), dir));
   ETCDD_ASSIGN_OR_RETURN(const auto note, repair::ReadNote(*base::NewPosixFileSystem(), dir));
   if (note.has_value()) {
     report.findings.push_back(
@@ -150,7 +149,7 @@ absl::StatusOr<uint64_t> FreeBytes(const std::string& path) {
 
 absl::Status Salvage(const DirFlags& flags, const std::string& form) {
   ETCDD_RETURN_IF_ERROR(CheckForm(form));
-  backup::Offline offline = ThisMachine({});
+  backup::Offline offline = ThisMachine();
   offline.progress = backup::LogProgress(*offline.clock, "saving what is whole", {});
   const auto fs = base::NewPosixFileSystem(server::HoldDataDir(server::DataDir(flags.to)));
   offline.fs = fs.get();

@@ -1,5 +1,3 @@
-#include "cmd/etcddutl/resize_command.h"
-
 #include <algorithm>
 #include <cstdio>
 #include <memory>
@@ -11,6 +9,7 @@
 #include "absl/time/clock.h"
 #include "cmd/etcddutl/archive/open_archive.h"
 #include "cmd/etcddutl/connection.h"
+#include "cmd/etcddutl/subcommands.h"
 #include "cmd/etcddutl/terminal.h"
 #include "proto/rpc.grpc.pb.h"
 #include "server/base/api_error.h"

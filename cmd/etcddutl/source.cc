@@ -63,14 +63,13 @@ absl::StatusOr<Source> OpenMember(const backup::Offline& offline, const server::
 
 }  // namespace
 
-backup::Offline ThisMachine(backup::Progress progress) {
+backup::Offline ThisMachine() {
   static base::FileSystem* const fs = base::NewPosixFileSystem().release();
   static base::Clock* const clock = base::NewSystemClock().release();
   backup::Offline offline;
   offline.fs = fs;
   offline.clock = clock;
   offline.open_backend = [](const std::string& path) { return mvcc::OpenRocksBackend(path, {}); };
-  if (progress) offline.progress = std::move(progress);
   return offline;
 }
 

@@ -14,8 +14,8 @@
 
 namespace etcdd::utl {
 
-// The world of a command: the machine's disk and clock, RocksDB. `progress` as of Offline.
-backup::Offline ThisMachine(backup::Progress progress);
+// The world of a command: the machine's disk and clock, RocksDB.
+backup::Offline ThisMachine();
 
 struct Source {
   std::shared_ptr<const void> owner;  // outlives the view

@@ -1,5 +1,3 @@
-#include "cmd/etcddutl/top_command.h"
-
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -14,6 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "cmd/etcddutl/connection.h"
 #include "cmd/etcddutl/number_flags.h"
+#include "cmd/etcddutl/subcommands.h"
 #include "cmd/etcddutl/terminal.h"
 #include "cmd/etcddutl/top_view.h"
 #include "proto/top.grpc.pb.h"

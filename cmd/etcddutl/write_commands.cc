@@ -23,7 +23,7 @@ namespace etcdd::utl {
 namespace {
 
 backup::Offline Telling(const char* message) {
-  backup::Offline offline = ThisMachine({});
+  backup::Offline offline = ThisMachine();
   offline.progress = backup::LogProgress(*offline.clock, message, {});
   return offline;
 }

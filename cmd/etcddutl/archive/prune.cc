@@ -46,7 +46,7 @@ absl::StatusOr<const archive::Chain*> KeptChain(objects::ObjectStore& store,
 
 absl::StatusOr<std::vector<Deletion>> PlanExpired(const BackupFlags& flags,
                                                   const OpenedArchive& opened) {
-  const absl::Time now = ThisMachine({}).clock->Wall();
+  const absl::Time now = ThisMachine().clock->Wall();
   std::vector<Deletion> plan;
   for (const Timeline* timeline : opened.timelines) {
     const bool is_named = !flags.archive.timeline.empty();

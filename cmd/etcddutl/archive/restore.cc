@@ -56,7 +56,7 @@ absl::StatusOr<replay::Rebuilt> MakeDataDir(const RestoreRequest& request,
                                             std::string* aside) {
   ETCDD_RETURN_IF_ERROR(CheckClusterIsNamed(request.flags->member));
   ETCDD_ASSIGN_OR_RETURN(const backup::RestoreOptions options, OptionsOf(request.flags->member));
-  backup::Offline offline = ThisMachine({});
+  backup::Offline offline = ThisMachine();
   absl::StatusOr<replay::Rebuilt> rebuilt;
   const auto make = [&](base::FileSystem& fs, const server::DataDir& dir) {
     offline.fs = &fs;
@@ -174,7 +174,7 @@ std::string ResultJson(const RestoreRequest& request, const replay::Rebuilt& reb
 
 absl::Status BackupRestore(const BackupFlags& flags, const std::string& form) {
   ETCDD_ASSIGN_OR_RETURN(const bool is_json, IsJson(form));
-  const base::Clock& clock = *ThisMachine({}).clock;
+  const base::Clock& clock = *ThisMachine().clock;
   RestoreRequest request;
   request.flags = &flags;
   request.compare_hash = !flags.member.skip_hash_check;

@@ -27,7 +27,7 @@ void NoteInterruption(int /*signal*/) { is_interrupted.store(true); }
 
 Work::Work(objects::ObjectStore* store, const std::string& label)
     : bar_(label, ProgressBar::Unit::kBytes) {
-  const backup::Offline machine = ThisMachine({});
+  const backup::Offline machine = ThisMachine();
   place_.store = store;
   place_.fs = machine.fs;
   place_.clock = machine.clock;
@@ -70,7 +70,7 @@ absl::StatusOr<std::unique_ptr<ScratchDir>> ScratchDir::Make(const std::string& 
 }
 
 ScratchDir::~ScratchDir() {
-  const absl::Status removed = ThisMachine({}).fs->RemoveTree(path_);
+  const absl::Status removed = ThisMachine().fs->RemoveTree(path_);
   if (!removed.ok()) {
     ETCDD_LOG(kWarn, "failed to remove scratch space", {{"path", path_}, base::LogField(removed)});
   }

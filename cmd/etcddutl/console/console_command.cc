@@ -1,5 +1,3 @@
-#include "cmd/etcddutl/console/console_command.h"
-
 #include <openssl/rand.h>
 
 #include <cstdint>
@@ -13,6 +11,7 @@
 #include "cmd/etcddutl/connection.h"
 #include "cmd/etcddutl/console/relay.h"
 #include "cmd/etcddutl/number_flags.h"
+#include "cmd/etcddutl/subcommands.h"
 #include "server/base/client_memory.h"
 #include "server/base/clock.h"
 #include "server/base/status_macros.h"

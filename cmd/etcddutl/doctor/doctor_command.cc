@@ -1,5 +1,3 @@
-#include "cmd/etcddutl/doctor/doctor_command.h"
-
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -9,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/connection.h"
 #include "cmd/etcddutl/doctor/examine.h"
+#include "cmd/etcddutl/subcommands.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"

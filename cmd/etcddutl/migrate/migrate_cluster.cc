@@ -1,5 +1,3 @@
-#include "cmd/etcddutl/migrate/migrate_cluster.h"
-
 #include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -16,6 +14,7 @@
 #include "cmd/etcddutl/migrate/migration_facts.h"
 #include "cmd/etcddutl/migrate/migration_plan.h"
 #include "cmd/etcddutl/migrate/migration_run.h"
+#include "cmd/etcddutl/subcommands.h"
 #include "cmd/etcddutl/terminal.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"

@@ -208,7 +208,7 @@ absl::StatusOr<Comparison> CompareWithArchive(const Flags& flags, replay::Recove
 }  // namespace
 
 absl::StatusOr<Comparison> CompareWithThen(const Flags& flags, Cluster& cluster) {
-  const base::Clock& clock = *utl::ThisMachine({}).clock;
+  const base::Clock& clock = *utl::ThisMachine().clock;
   ETCDD_ASSIGN_OR_RETURN(const replay::RecoveryTarget target,
                          utl::RecoveryTargetOf(flags.target, clock.Wall()));
   const bool has_archive = !flags.archive.url.empty();

@@ -1,9 +1,8 @@
-#include "cmd/etcddutl/undo/undo_command.h"
-
 #include <memory>
 
 #include "cmd/etcddutl/archive/archive_commands.h"
 #include "cmd/etcddutl/connection.h"
+#include "cmd/etcddutl/subcommands.h"
 #include "cmd/etcddutl/undo/kubernetes/object.h"
 #include "cmd/etcddutl/undo/undo.h"
 #include "server/base/status_macros.h"

@@ -154,7 +154,7 @@ absl::StatusOr<Levels> LevelsOfMember(const Connection& connection, const LevelO
 absl::StatusOr<Levels> LevelsOfFile(const std::string& path, const LevelOptions& options) {
   ETCDD_ASSIGN_OR_RETURN(
       const Source source,
-      OpenSource(ThisMachine({}), path, "ask it with --endpoints in place of --data-dir"));
+      OpenSource(ThisMachine(), path, "ask it with --endpoints in place of --data-dir"));
   ETCDD_ASSIGN_OR_RETURN(std::shared_ptr<mvcc::TreeIndex> index, mvcc::IndexOf(*source.view));
   return std::bind_front(LevelOfIndex, std::move(index), options);
 }

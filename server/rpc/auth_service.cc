@@ -25,9 +25,8 @@ void Propose(const RequestTo<AuthParts>& request, AuthRequestKind kind, std::str
 
 // One that goes into the log as it came.
 template <typename Message, AuthRequestKind kKind>
-void Change(const RequestTo<AuthParts>& request) {
-  Message message;
-  if (request.Parse(&message)) Propose(request, kKind, request.body());
+void Change(const RequestTo<AuthParts>& request, const Message& /*valid*/) {
+  Propose(request, kKind, request.body());
 }
 
 // One whose password is replaced by its hash. Only who may make the change may ask for that work.
@@ -45,9 +44,7 @@ void ChangeWithHash(const RequestTo<AuthParts>& request, AuthRequestKind kind, M
                              });
 }
 
-void UserAdd(const RequestTo<AuthParts>& request) {
-  etcdserverpb::AuthUserAddRequest add;
-  if (!request.Parse(&add)) return;
+void UserAdd(const RequestTo<AuthParts>& request, etcdserverpb::AuthUserAddRequest& add) {
   add.clear_hashedpassword();  // the client's word is no hash
   if (!add.options().no_password()) {
     return ChangeWithHash(request, AuthRequestKind::kUserAdd, std::move(add));
@@ -57,9 +54,8 @@ void UserAdd(const RequestTo<AuthParts>& request) {
 }
 
 // AUTH-012: a password wins over a hash.
-void UserChangePassword(const RequestTo<AuthParts>& request) {
-  etcdserverpb::AuthUserChangePasswordRequest change;
-  if (!request.Parse(&change)) return;
+void UserChangePassword(const RequestTo<AuthParts>& request,
+                        etcdserverpb::AuthUserChangePasswordRequest& change) {
   constexpr auto kKind = AuthRequestKind::kUserChangePassword;
   if (!change.password().empty()) return ChangeWithHash(request, kKind, std::move(change));
   const AuthParts* const parts = request.Admit(Effect::kChange);
@@ -70,9 +66,7 @@ void UserChangePassword(const RequestTo<AuthParts>& request) {
   Propose(request, kKind, change.SerializeAsString());
 }
 
-void Authenticate(RequestTo<AuthParts> request) {
-  etcdserverpb::AuthenticateRequest asked;
-  if (!request.Parse(&asked)) return;
+void Authenticate(RequestTo<AuthParts> request, etcdserverpb::AuthenticateRequest& asked) {
   const AuthParts* const parts = request.Admit(Effect::kRead);
   if (parts == nullptr) return;
   server::Login login;
@@ -141,32 +135,28 @@ absl::Status RoleGet(const auth::AuthStore& store, const etcdserverpb::AuthRoleG
 
 void RegisterAuth(const AuthParts& parts, ServiceDispatcher* dispatcher) {
   using Kind = AuthRequestKind;
-  const struct {
-    const char* method;
-    std::function<void(RequestTo<AuthParts>)> handler;
-  } handlers[] = {
-      {"AuthEnable", Change<etcdserverpb::AuthEnableRequest, Kind::kEnable>},
-      {"AuthDisable", Change<etcdserverpb::AuthDisableRequest, Kind::kDisable>},
-      {"AuthStatus", Ask(AuthStatus)},
-      {"Authenticate", Authenticate},
-      {"UserAdd", UserAdd},
-      {"UserGet", Ask(UserGet)},
-      {"UserList", Ask(UserList)},
-      {"UserDelete", Change<etcdserverpb::AuthUserDeleteRequest, Kind::kUserDelete>},
-      {"UserChangePassword", UserChangePassword},
-      {"UserGrantRole", Change<etcdserverpb::AuthUserGrantRoleRequest, Kind::kUserGrantRole>},
-      {"UserRevokeRole", Change<etcdserverpb::AuthUserRevokeRoleRequest, Kind::kUserRevokeRole>},
-      {"RoleAdd", Change<etcdserverpb::AuthRoleAddRequest, Kind::kRoleAdd>},
-      {"RoleGet", Ask(RoleGet)},
-      {"RoleList", Ask(RoleList)},
-      {"RoleDelete", Change<etcdserverpb::AuthRoleDeleteRequest, Kind::kRoleDelete>},
-      {"RoleGrantPermission",
-       Change<etcdserverpb::AuthRoleGrantPermissionRequest, Kind::kRoleGrantPermission>},
-      {"RoleRevokePermission",
-       Change<etcdserverpb::AuthRoleRevokePermissionRequest, Kind::kRoleRevokePermission>}};
-  for (const auto& [method, handler] : handlers) {
+  const auto serve = [&](const char* method, auto handler) {
     dispatcher->Serve(std::string("/etcdserverpb.Auth/") + method, parts, handler);
-  }
+  };
+  serve("AuthEnable", Change<etcdserverpb::AuthEnableRequest, Kind::kEnable>);
+  serve("AuthDisable", Change<etcdserverpb::AuthDisableRequest, Kind::kDisable>);
+  serve("AuthStatus", Ask(AuthStatus));
+  serve("Authenticate", Authenticate);
+  serve("UserAdd", UserAdd);
+  serve("UserGet", Ask(UserGet));
+  serve("UserList", Ask(UserList));
+  serve("UserDelete", Change<etcdserverpb::AuthUserDeleteRequest, Kind::kUserDelete>);
+  serve("UserChangePassword", UserChangePassword);
+  serve("UserGrantRole", Change<etcdserverpb::AuthUserGrantRoleRequest, Kind::kUserGrantRole>);
+  serve("UserRevokeRole", Change<etcdserverpb::AuthUserRevokeRoleRequest, Kind::kUserRevokeRole>);
+  serve("RoleAdd", Change<etcdserverpb::AuthRoleAddRequest, Kind::kRoleAdd>);
+  serve("RoleGet", Ask(RoleGet));
+  serve("RoleList", Ask(RoleList));
+  serve("RoleDelete", Change<etcdserverpb::AuthRoleDeleteRequest, Kind::kRoleDelete>);
+  serve("RoleGrantPermission",
+        Change<etcdserverpb::AuthRoleGrantPermissionRequest, Kind::kRoleGrantPermission>);
+  serve("RoleRevokePermission",
+        Change<etcdserverpb::AuthRoleRevokePermissionRequest, Kind::kRoleRevokePermission>);
 }
 
 }  // namespace etcdd::rpc

@@ -38,9 +38,7 @@ std::string MemberListReply(const LocalMember& server) {
   return response.SerializeAsString();
 }
 
-void MemberList(RequestTo<ClusterParts> request) {
-  etcdserverpb::MemberListRequest list;
-  if (!request.Parse(&list)) return;
+void MemberList(RequestTo<ClusterParts> request, const etcdserverpb::MemberListRequest& list) {
   const ClusterParts* const parts =
       request.Admit(list.linearizable() ? Effect::kRead : Effect::kLocalRead);
   if (parts == nullptr) return;
@@ -80,9 +78,7 @@ const ClusterParts* AdmitChange(const RequestTo<ClusterParts>& request, const Ch
   return nullptr;
 }
 
-void MemberAdd(RequestTo<ClusterParts> request) {
-  etcdserverpb::MemberAddRequest add;
-  if (!request.Parse(&add)) return;
+void MemberAdd(RequestTo<ClusterParts> request, const etcdserverpb::MemberAddRequest& add) {
   auto urls = PeerUrls(add);
   if (!urls.ok()) return request.Finish(urls.status());
   const ClusterParts* const parts = AdmitChange(request, [&](const ClusterParts& cluster) {
@@ -115,9 +111,8 @@ server::Done FinishWithMembers(const ClusterParts* parts, Request request, uint6
   };
 }
 
-void MemberRemove(RequestTo<ClusterParts> request) {
-  etcdserverpb::MemberRemoveRequest remove;
-  if (!request.Parse(&remove)) return;
+void MemberRemove(RequestTo<ClusterParts> request,
+                  const etcdserverpb::MemberRemoveRequest& remove) {
   const ClusterParts* const parts = AdmitChange(request, [&](const ClusterParts& cluster) {
     return cluster.members->CheckRemove(remove.id());
   });
@@ -126,9 +121,8 @@ void MemberRemove(RequestTo<ClusterParts> request) {
                                           parts, std::move(request), remove.id()));
 }
 
-void MemberUpdate(RequestTo<ClusterParts> request) {
-  etcdserverpb::MemberUpdateRequest update;
-  if (!request.Parse(&update)) return;
+void MemberUpdate(RequestTo<ClusterParts> request,
+                  const etcdserverpb::MemberUpdateRequest& update) {
   auto urls = PeerUrls(update);
   if (!urls.ok()) return request.Finish(urls.status());
   const ClusterParts* const parts = request.Admit(Effect::kChange);
@@ -138,9 +132,8 @@ void MemberUpdate(RequestTo<ClusterParts> request) {
       FinishWithMembers<etcdserverpb::MemberUpdateResponse>(parts, std::move(request)));
 }
 
-void MemberPromote(RequestTo<ClusterParts> request) {
-  etcdserverpb::MemberPromoteRequest promote;
-  if (!request.Parse(&promote)) return;
+void MemberPromote(RequestTo<ClusterParts> request,
+                   const etcdserverpb::MemberPromoteRequest& promote) {
   const ClusterParts* const parts = AdmitChange(request, [](const ClusterParts& cluster) {
     return cluster.member->expects_leader() ? absl::OkStatus()
                                             : base::ApiError(base::ErrorId::kNoLeader);

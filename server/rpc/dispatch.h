@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <unordered_map>
 #include <unordered_set>
 #include <vector>
@@ -39,6 +40,14 @@ class ServiceDispatcher final : public Dispatcher, private CallObserver {
   template <typename Parts, typename Handler>
   void Serve(std::string_view method, const Parts& parts, Handler handler) {
     Serve(method, [parts, handler](Request request) { handler({std::move(request), &parts}); });
+  }
+  // The same for one that takes the parsed message too. It does not see a malformed request.
+  template <typename Parts, typename To, typename Message>
+  void Serve(std::string_view method, const Parts& parts, void (*handler)(To, Message&)) {
+    Serve(method, [parts, handler](Request request) {
+      std::remove_const_t<Message> message;
+      if (request.Parse(&message)) handler({std::move(request), &parts}, message);
+    });
   }
   void ServeStream(std::string_view method, AuthorizedStream::Handler handler);
   // The same for a handler that does not use the server. Requires: anyone may call the method.

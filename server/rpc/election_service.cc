@@ -74,9 +74,8 @@ void Resign(const RequestTo<concurrency::Parts>& request) {
                       FinishWith<v3electionpb::ResignResponse>(request));
 }
 
-void Leader(const RequestTo<concurrency::Parts>& request) {
-  v3electionpb::LeaderRequest question;
-  if (!request.Parse(&question)) return;
+void Leader(const RequestTo<concurrency::Parts>& request,
+            const v3electionpb::LeaderRequest& question) {
   const concurrency::Parts* const parts = request.Admit(Effect::kRead);
   if (parts == nullptr) return;
   concurrency::Leader(*parts, question.name(), FinishWith<v3electionpb::LeaderResponse>(request));

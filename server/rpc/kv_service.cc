@@ -96,9 +96,7 @@ void Txn(RequestTo<KvParts> request) {
       });
 }
 
-void Compact(RequestTo<KvParts> request) {
-  etcdserverpb::CompactionRequest compaction;
-  if (!request.Parse(&compaction)) return;
+void Compact(RequestTo<KvParts> request, const etcdserverpb::CompactionRequest& /*valid*/) {
   const KvParts* const parts = request.Admit(Effect::kChange);
   if (parts == nullptr) return;
   const std::string_view body = request.body();

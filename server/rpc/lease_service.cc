@@ -12,9 +12,7 @@ namespace {
 
 using server::LocalMember;
 
-void Grant(RequestTo<LeaseParts> request) {
-  etcdserverpb::LeaseGrantRequest grant;
-  if (!request.Parse(&grant)) return;
+void Grant(RequestTo<LeaseParts> request, const etcdserverpb::LeaseGrantRequest& grant) {
   const LeaseParts* const parts = request.Admit(Effect::kChange);
   if (parts == nullptr) return;
   const auth::AuthInfo& who = request.who();
@@ -24,9 +22,7 @@ void Grant(RequestTo<LeaseParts> request) {
 }
 
 // Apply checks the lease's keys, but lets anybody revoke a lease that has none.
-void Revoke(RequestTo<LeaseParts> request) {
-  etcdserverpb::LeaseRevokeRequest revoke;
-  if (!request.Parse(&revoke)) return;
+void Revoke(RequestTo<LeaseParts> request, const etcdserverpb::LeaseRevokeRequest& revoke) {
   const LeaseParts* const parts = request.Admit(Effect::kChange);
   if (parts == nullptr) return;
   const auth::AuthInfo& who = request.who();
@@ -54,9 +50,8 @@ absl::Status MayRead(const LocalMember& server, const auth::AuthInfo& who,
   });
 }
 
-void TimeToLive(RequestTo<LeaseParts> request) {
-  etcdserverpb::LeaseTimeToLiveRequest question;
-  if (!request.Parse(&question)) return;
+void TimeToLive(RequestTo<LeaseParts> request,
+                const etcdserverpb::LeaseTimeToLiveRequest& question) {
   const LeaseParts* const parts = request.Admit(Effect::kRead);
   if (parts == nullptr) return;
   if (question.keys()) request.ChargeKeysOf(question.id());

@@ -29,9 +29,7 @@ void Lock(const std::shared_ptr<Claims>& claims, const RequestTo<concurrency::Pa
   });
 }
 
-void Unlock(const RequestTo<concurrency::Parts>& request) {
-  v3lockpb::UnlockRequest unlock;
-  if (!request.Parse(&unlock)) return;
+void Unlock(const RequestTo<concurrency::Parts>& request, const v3lockpb::UnlockRequest& unlock) {
   if (unlock.key().empty()) {
     return request.Finish(concurrency::AsUnknown(base::ApiError(base::ErrorId::kEmptyKey)));
   }

@@ -48,9 +48,7 @@ void Status(RequestTo<MaintenanceParts> request) {
   request.Finish(absl::OkStatus(), response.SerializeAsString());
 }
 
-void Alarm(RequestTo<MaintenanceParts> request) {
-  etcdserverpb::AlarmRequest asked;
-  if (!request.Parse(&asked)) return;
+void Alarm(RequestTo<MaintenanceParts> request, const etcdserverpb::AlarmRequest& asked) {
   if (asked.action() < 0 || asked.action() > 2) {  // MAINT-001
     return request.Finish(absl::InvalidArgumentError(
         absl::StrCat("etcdserver: unknown alarm action ", asked.action())));
@@ -75,9 +73,7 @@ void Hash(RequestTo<MaintenanceParts> request) {
   });
 }
 
-void HashKv(RequestTo<MaintenanceParts> request) {
-  etcdserverpb::HashKVRequest asked;
-  if (!request.Parse(&asked)) return;
+void HashKv(RequestTo<MaintenanceParts> request, const etcdserverpb::HashKVRequest& asked) {
   const MaintenanceParts* const parts = request.Admit(Effect::kLocalRead);
   if (parts == nullptr) return;
   parts->maintenance->HashKv(asked.revision(), [parts, request = std::move(request)](
@@ -114,9 +110,7 @@ void Defragment(RequestTo<MaintenanceParts> request) {
                            [request](absl::Status status) { request.Finish(std::move(status)); });
 }
 
-void MoveLeader(RequestTo<MaintenanceParts> request) {
-  etcdserverpb::MoveLeaderRequest asked;
-  if (!request.Parse(&asked)) return;
+void MoveLeader(RequestTo<MaintenanceParts> request, const etcdserverpb::MoveLeaderRequest& asked) {
   // Other members refuse it at once, also without a leader.
   const MaintenanceParts* const parts =
       request.Admit(request.is_cut_off() ? Effect::kLocalRead : Effect::kRead);
@@ -125,9 +119,7 @@ void MoveLeader(RequestTo<MaintenanceParts> request) {
   parts->member->leadership().Move(asked.targetid(), std::move(request).Answer());
 }
 
-void Downgrade(RequestTo<MaintenanceParts> request) {
-  etcdserverpb::DowngradeRequest asked;
-  if (!request.Parse(&asked)) return;
+void Downgrade(RequestTo<MaintenanceParts> request, const etcdserverpb::DowngradeRequest& asked) {
   const MaintenanceParts* const parts = request.Admit(Effect::kChange);
   if (parts == nullptr) return;
   using Action = etcdserverpb::DowngradeRequest;

@@ -21,9 +21,7 @@ void TrimForClient(bool is_root, v1::OverviewResponse* overview) {
   for (v1::Condition& condition : *overview->mutable_conditions()) condition.clear_detail();
 }
 
-void ServeOverview(const RequestTo<OverviewParts>& request) {
-  v1::OverviewRequest asked;
-  if (!request.Parse(&asked)) return;
+void ServeOverview(const RequestTo<OverviewParts>& request, const v1::OverviewRequest& asked) {
   const OverviewParts* const parts = request.Admit(Effect::kLocalRead);
   if (parts == nullptr) return;
   parts->overview->Ask(asked, [parts, request](absl::Status status, v1::OverviewResponse overview) {

@@ -8,9 +8,7 @@
 namespace etcdd::rpc {
 namespace {
 
-void ServeTop(const RequestTo<TopParts>& request) {
-  v1::TopRequest question;
-  if (!request.Parse(&question)) return;
+void ServeTop(const RequestTo<TopParts>& request, const v1::TopRequest& question) {
   const TopParts* const parts = request.Admit(Effect::kLocalRead);
   if (parts == nullptr) return;
   parts->top->Ask(question, [parts, request](absl::Status status, const v1::TopResponse& top) {

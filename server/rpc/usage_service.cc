@@ -135,9 +135,7 @@ void ListUsage(const RequestTo<UsageParts>& request) {
   });
 }
 
-void SearchUsage(const RequestTo<UsageParts>& request) {
-  v1::UsageSearchRequest search;
-  if (!request.Parse(&search)) return;
+void SearchUsage(const RequestTo<UsageParts>& request, v1::UsageSearchRequest& search) {
   if (search.text().size() > kSearchedBytesMax) {
     return request.Finish(TooLongField("searched text", kSearchedBytesMax));
   }
@@ -161,9 +159,7 @@ void SearchUsage(const RequestTo<UsageParts>& request) {
   });
 }
 
-void SetQuota(RequestTo<UsageParts> request) {
-  v1::QuotaSetRequest set;
-  if (!request.Parse(&set)) return;
+void SetQuota(RequestTo<UsageParts> request, const v1::QuotaSetRequest& set) {
   absl::Status status = apply::CheckQuota(set.prefix(), set.limits());
   if (!status.ok()) return request.Finish(std::move(status));
   const UsageParts* const parts = request.Admit(Effect::kChange);
@@ -172,18 +168,14 @@ void SetQuota(RequestTo<UsageParts> request) {
   parts->quota_changes->Set(set, std::move(request).Answer(), who);
 }
 
-void RemoveQuota(RequestTo<UsageParts> request) {
-  v1::QuotaRemoveRequest remove;
-  if (!request.Parse(&remove)) return;
+void RemoveQuota(RequestTo<UsageParts> request, const v1::QuotaRemoveRequest& remove) {
   const UsageParts* const parts = request.Admit(Effect::kChange);
   if (parts == nullptr) return;
   const auth::AuthInfo who = request.who();
   parts->quota_changes->Remove(remove.prefix(), std::move(request).Answer(), who);
 }
 
-void ListQuotas(const RequestTo<UsageParts>& request) {
-  v1::QuotaListRequest list;
-  if (!request.Parse(&list)) return;
+void ListQuotas(const RequestTo<UsageParts>& request, const v1::QuotaListRequest& /*list*/) {
   WhenReadable(request, Effect::kRead, [request](const UsageParts* parts) {
     v1::QuotaListResponse response;
     response.set_feature_level(parts->member->cluster().feature_level());

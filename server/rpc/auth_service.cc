@@ -87,12 +87,9 @@ auto Ask(absl::Status (*answer)(const auth::AuthStore&, const Question&, Respons
     const AuthParts* const parts = request.Admit(Effect::kRead);
     if (parts == nullptr) return;
     parts->member->LinearizableRead([parts, answer, request, question](absl::Status status) {
-      std::string reply;
-      parts->member->AppendHeader(&reply);
       Response response;
       if (status.ok()) status = answer(parts->member->auth(), question, &response);
-      response.AppendToString(&reply);
-      request.Finish(std::move(status), std::move(reply));
+      request.FinishWithHeader(std::move(status), response);
     });
   };
 }

@@ -16,21 +16,11 @@
 namespace etcdd::rpc {
 namespace {
 
-using server::LocalMember;
-
-void FillHeader(const LocalMember& server, int64_t revision, etcdserverpb::ResponseHeader* header) {
-  header->set_cluster_id(server.identity().cluster_id);
-  header->set_member_id(server.identity().member_id);
-  header->set_revision(revision);
-  header->set_raft_term(server.applied_term());
-}
-
 void Status(RequestTo<MaintenanceParts> request) {
   const MaintenanceParts* const parts = request.Admit(Effect::kLocalRead);
   if (parts == nullptr) return;
   const server::MemberStatus status = parts->member->Status();
   etcdserverpb::StatusResponse response;
-  FillHeader(*parts->member, parts->member->store().revision(), response.mutable_header());
   response.set_version(std::string(server::kEtcdVersion));
   response.set_dbsize(static_cast<int64_t>(status.db_size_bytes));
   response.set_dbsizeinuse(static_cast<int64_t>(status.db_size_in_use_bytes));
@@ -45,7 +35,7 @@ void Status(RequestTo<MaintenanceParts> request) {
   const membership::Downgrade& downgrade = parts->member->cluster().downgrade();
   response.mutable_downgradeinfo()->set_enabled(downgrade.enabled);
   response.mutable_downgradeinfo()->set_targetversion(downgrade.target_version);
-  request.Finish(absl::OkStatus(), response.SerializeAsString());
+  request.FinishWithHeader(absl::OkStatus(), response);
 }
 
 void Alarm(RequestTo<MaintenanceParts> request, const etcdserverpb::AlarmRequest& asked) {
@@ -64,28 +54,26 @@ void Alarm(RequestTo<MaintenanceParts> request, const etcdserverpb::AlarmRequest
 void Hash(RequestTo<MaintenanceParts> request) {
   const MaintenanceParts* const parts = request.Admit(Effect::kLocalRead);
   if (parts == nullptr) return;
-  parts->maintenance->Hash([parts, request](absl::StatusOr<uint32_t> hash) {
+  parts->maintenance->Hash([request](absl::StatusOr<uint32_t> hash) {
     if (!hash.ok()) return request.Finish(hash.status());
     etcdserverpb::HashResponse response;
-    FillHeader(*parts->member, parts->member->store().revision(), response.mutable_header());
     response.set_hash(*hash);
-    request.Finish(absl::OkStatus(), response.SerializeAsString());
+    request.FinishWithHeader(absl::OkStatus(), response);
   });
 }
 
 void HashKv(RequestTo<MaintenanceParts> request, const etcdserverpb::HashKVRequest& asked) {
   const MaintenanceParts* const parts = request.Admit(Effect::kLocalRead);
   if (parts == nullptr) return;
-  parts->maintenance->HashKv(asked.revision(), [parts, request = std::move(request)](
-                                                   absl::StatusOr<mvcc::HashKvResult> result) {
-    if (!result.ok()) return request.Finish(result.status());
-    etcdserverpb::HashKVResponse response;
-    FillHeader(*parts->member, result->revision, response.mutable_header());
-    response.set_hash(result->hash);
-    response.set_compact_revision(result->compact_revision);
-    response.set_hash_revision(result->hash_revision);
-    request.Finish(absl::OkStatus(), response.SerializeAsString());
-  });
+  parts->maintenance->HashKv(
+      asked.revision(), [request = std::move(request)](absl::StatusOr<mvcc::HashKvResult> result) {
+        if (!result.ok()) return request.Finish(result.status());
+        etcdserverpb::HashKVResponse response;
+        response.set_hash(result->hash);
+        response.set_compact_revision(result->compact_revision);
+        response.set_hash_revision(result->hash_revision);
+        request.FinishWithHeader(absl::OkStatus(), response, result->revision);
+      });
 }
 
 // Chaos tools stop etcd in the middle of it.
@@ -123,12 +111,11 @@ void Downgrade(RequestTo<MaintenanceParts> request, const etcdserverpb::Downgrad
   const MaintenanceParts* const parts = request.Admit(Effect::kChange);
   if (parts == nullptr) return;
   using Action = etcdserverpb::DowngradeRequest;
-  auto done = [parts, request](absl::StatusOr<std::string> version) {
+  auto done = [request](absl::StatusOr<std::string> version) {
     if (!version.ok()) return request.Finish(version.status());
     etcdserverpb::DowngradeResponse response;
-    FillHeader(*parts->member, parts->member->store().revision(), response.mutable_header());
     response.set_version(*std::move(version));
-    request.Finish(absl::OkStatus(), response.SerializeAsString());
+    request.FinishWithHeader(absl::OkStatus(), response);
   };
   switch (asked.action()) {
     case Action::VALIDATE:

@@ -1,4 +1,3 @@
-#include <string>
 #include <utility>
 
 #include "proto/overview.pb.h"
@@ -26,10 +25,7 @@ void ServeOverview(const RequestTo<OverviewParts>& request, const v1::OverviewRe
   if (parts == nullptr) return;
   parts->overview->Ask(asked, [parts, request](absl::Status status, v1::OverviewResponse overview) {
     TrimForClient(parts->member->auth().CheckAdmin(request.who()).ok(), &overview);
-    std::string reply;
-    parts->member->AppendHeader(&reply);
-    overview.AppendToString(&reply);
-    request.Finish(std::move(status), std::move(reply));
+    request.FinishWithHeader(std::move(status), overview);
   });
 }
 

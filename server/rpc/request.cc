@@ -136,6 +136,15 @@ void Request::Finish(absl::Status status, base::Reply reply) const {
   authorizer().Answer(*call_, std::move(status), std::move(reply));
 }
 
+void Request::FinishWithHeader(absl::Status status, const google::protobuf::MessageLite& rest,
+                               std::optional<int64_t> revision) const {
+  const server::LocalMember& server = *authorizer().server();
+  std::string reply;
+  server.AppendHeader(revision.value_or(server.store().revision()), &reply);
+  rest.AppendToString(&reply);
+  Finish(std::move(status), std::move(reply));
+}
+
 void Request::ChargeKeysOf(int64_t lease) const {
   const auto keys = authorizer().server()->lessor().KeyBounds(lease);
   if (!keys.has_value()) return;

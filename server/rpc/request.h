@@ -25,6 +25,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -79,6 +80,9 @@ class Request {
 
   // Requires: the request was admitted, or `status` is an error.
   void Finish(absl::Status status, base::Reply reply = {}) const;
+  // The same with a response that lacks its header. `revision`: the store's, unless it is given.
+  void FinishWithHeader(absl::Status status, const google::protobuf::MessageLite& rest,
+                        std::optional<int64_t> revision = std::nullopt) const;
   // Finishes the request with whatever the server says.
   server::Done Answer() && {
     return [request = std::move(*this)](absl::Status status, base::Reply reply) {

@@ -19,7 +19,7 @@ std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts) {
   RegisterCluster({server, &server->members()}, services.get());
   RegisterAuth({server, &server->users()}, services.get());
   RegisterUsage({server, &server->key_usage(), &server->quota_changes()}, services.get());
-  RegisterTop({server, &server->top()}, services.get());
+  RegisterTop({&server->top()}, services.get());
   RegisterOverview({server, &server->overview()}, services.get());
   const concurrency::Parts recipes{server, &server->leases(), &server->reads(), &server->writes(),
                                    &server->watch_hub()};

@@ -75,7 +75,6 @@ struct UsageParts {
 void RegisterUsage(const UsageParts& parts, ServiceDispatcher* dispatcher);
 
 struct TopParts {
-  server::LocalMember* member;
   server::Top* top;
 };
 void RegisterTop(const TopParts& parts, ServiceDispatcher* dispatcher);

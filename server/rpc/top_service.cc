@@ -1,4 +1,3 @@
-#include <string>
 #include <utility>
 
 #include "proto/top.pb.h"
@@ -11,11 +10,8 @@ namespace {
 void ServeTop(const RequestTo<TopParts>& request, const v1::TopRequest& question) {
   const TopParts* const parts = request.Admit(Effect::kLocalRead);
   if (parts == nullptr) return;
-  parts->top->Ask(question, [parts, request](absl::Status status, const v1::TopResponse& top) {
-    std::string reply;
-    parts->member->AppendHeader(&reply);
-    top.AppendToString(&reply);
-    request.Finish(std::move(status), std::move(reply));
+  parts->top->Ask(question, [request](absl::Status status, const v1::TopResponse& top) {
+    request.FinishWithHeader(std::move(status), top);
   });
 }
 

@@ -36,14 +36,6 @@ void FillEntry(const mvcc::LevelEntry& entry, v1::UsageEntry* message) {
   message->set_history_bytes(entry.usage.history_bytes);
 }
 
-void FinishWithHeader(const LocalMember& server, const Request& request,
-                      const google::protobuf::Message& rest) {
-  std::string reply;
-  server.AppendHeader(&reply);
-  rest.AppendToString(&reply);
-  request.Finish(absl::OkStatus(), std::move(reply));
-}
-
 // Runs `then` in a state that is as new as `effect` asks, with no batch open, and with the caller
 // admitted in that state.
 void WhenReadable(const RequestTo<UsageParts>& request, Effect effect,
@@ -103,7 +95,7 @@ void AnswerLevel(const LocalMember& server, const Request& request, const mvcc::
   response.set_partial(IsPartial(query.spans, query.prefix));
   response.set_measuring(was_measuring);
   response.set_compacting(server.store().has_compacted_history());
-  FinishWithHeader(server, request, response);
+  request.FinishWithHeader(absl::OkStatus(), response);
 }
 
 void ListUsage(const RequestTo<UsageParts>& request) {
@@ -155,7 +147,7 @@ void SearchUsage(const RequestTo<UsageParts>& request, v1::UsageSearchRequest& s
     for (const mvcc::LevelEntry& key : found.keys) FillEntry(key, response.add_keys());
     response.set_next(std::move(found.next));
     response.set_partial(IsPartial(spans, search.prefix()));
-    FinishWithHeader(*parts->member, request, response);
+    request.FinishWithHeader(absl::OkStatus(), response);
   });
 }
 
@@ -188,7 +180,7 @@ void ListQuotas(const RequestTo<UsageParts>& request, const v1::QuotaListRequest
       status->set_bytes(bytes.use);
       status->set_history_bytes(history.use);
     }
-    FinishWithHeader(*parts->member, request, response);
+    request.FinishWithHeader(absl::OkStatus(), response);
   });
 }
 

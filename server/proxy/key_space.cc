@@ -17,63 +17,105 @@ std::string EndOf(std::string prefix) {
   return prefix;
 }
 
-// --- requests
-
-template <typename Request>
-void EnterRange(const KeySpace& space, Request* request) {
-  if (!request->key().empty()) space.Enter(request->mutable_key(), request->mutable_range_end());
-}
+// --- requests: Translate puts their keys into the namespace
 
 void EnterKey(const KeySpace& space, std::string* key) {
   std::string none;
   if (!key->empty()) space.Enter(key, &none);
 }
 
-void EnterAll(const KeySpace& space, etcdserverpb::TxnRequest* txn);
+// An empty prefix is the whole namespace.
+void EnterPrefix(const KeySpace& space, std::string* prefix) {
+  std::string no_end;
+  space.Enter(prefix, &no_end);
+}
 
-void EnterAll(const KeySpace& space, RepeatedPtrField<etcdserverpb::RequestOp>* ops) {
-  for (etcdserverpb::RequestOp& op : *ops) {
-    if (op.has_request_range()) EnterRange(space, op.mutable_request_range());
-    if (op.has_request_delete_range()) EnterRange(space, op.mutable_request_delete_range());
-    if (op.has_request_put()) EnterKey(space, op.mutable_request_put()->mutable_key());
-    if (op.has_request_txn()) EnterAll(space, op.mutable_request_txn());
+// A range, a deletion or a compare; or else a change of a quota.
+template <typename Request>
+void Translate(const KeySpace& space, Request* request) {
+  if constexpr (requires { request->range_end(); }) {
+    if (!request->key().empty()) space.Enter(request->mutable_key(), request->mutable_range_end());
+  } else {
+    EnterPrefix(space, request->mutable_prefix());
   }
 }
-
-void EnterAll(const KeySpace& space, etcdserverpb::TxnRequest* txn) {
-  for (etcdserverpb::Compare& compare : *txn->mutable_compare()) EnterRange(space, &compare);
-  EnterAll(space, txn->mutable_success());
-  EnterAll(space, txn->mutable_failure());
+void Translate(const KeySpace& space, etcdserverpb::PutRequest* put) {
+  EnterKey(space, put->mutable_key());
+}
+void Translate(const KeySpace& space, etcdserverpb::TxnRequest* txn) {
+  for (etcdserverpb::Compare& compare : *txn->mutable_compare()) Translate(space, &compare);
+  for (auto* ops : {txn->mutable_success(), txn->mutable_failure()}) {
+    for (etcdserverpb::RequestOp& op : *ops) {
+      if (op.has_request_range()) Translate(space, op.mutable_request_range());
+      if (op.has_request_delete_range()) Translate(space, op.mutable_request_delete_range());
+      if (op.has_request_put()) Translate(space, op.mutable_request_put());
+      if (op.has_request_txn()) Translate(space, op.mutable_request_txn());
+    }
+  }
+}
+void Translate(const KeySpace& space, v1::UsageListRequest* list) {
+  EnterPrefix(space, list->mutable_prefix());
+  if (list->has_after()) EnterPrefix(space, list->mutable_after()->mutable_name());
+}
+void Translate(const KeySpace& space, v1::UsageSearchRequest* search) {
+  EnterPrefix(space, search->mutable_prefix());
+  EnterKey(space, search->mutable_from());
 }
 
-// --- replies
+// --- replies: Translate takes their keys out of it
 
-void LeavePairs(const KeySpace& space, RepeatedPtrField<mvccpb::KeyValue>* pairs) {
-  for (mvccpb::KeyValue& pair : *pairs) space.Leave(pair.mutable_key());
+void Translate(const KeySpace& space, etcdserverpb::PutResponse* put) {
+  if (put->has_prev_kv()) space.Leave(put->mutable_prev_kv()->mutable_key());
 }
-
-void LeaveAll(const KeySpace& space, etcdserverpb::TxnResponse* txn) {
+void Translate(const KeySpace& space, etcdserverpb::RangeResponse* range) {
+  for (mvccpb::KeyValue& pair : *range->mutable_kvs()) space.Leave(pair.mutable_key());
+}
+void Translate(const KeySpace& space, etcdserverpb::RangeStreamResponse* piece) {
+  Translate(space, piece->mutable_range_response());
+}
+void Translate(const KeySpace& space, etcdserverpb::DeleteRangeResponse* deleted) {
+  for (mvccpb::KeyValue& pair : *deleted->mutable_prev_kvs()) space.Leave(pair.mutable_key());
+}
+void Translate(const KeySpace& space, etcdserverpb::TxnResponse* txn) {
   for (etcdserverpb::ResponseOp& op : *txn->mutable_responses()) {
-    if (op.has_response_range()) LeavePairs(space, op.mutable_response_range()->mutable_kvs());
-    if (op.has_response_delete_range()) {
-      LeavePairs(space, op.mutable_response_delete_range()->mutable_prev_kvs());
-    }
-    if (op.has_response_put() && op.response_put().has_prev_kv()) {
-      space.Leave(op.mutable_response_put()->mutable_prev_kv()->mutable_key());
-    }
-    if (op.has_response_txn()) LeaveAll(space, op.mutable_response_txn());
+    if (op.has_response_range()) Translate(space, op.mutable_response_range());
+    if (op.has_response_delete_range()) Translate(space, op.mutable_response_delete_range());
+    if (op.has_response_put()) Translate(space, op.mutable_response_put());
+    if (op.has_response_txn()) Translate(space, op.mutable_response_txn());
   }
+}
+void Translate(const KeySpace& space, etcdserverpb::LeaseTimeToLiveResponse* lease) {
+  RepeatedPtrField<std::string> inside;
+  for (std::string& key : *lease->mutable_keys()) {
+    if (space.Leave(&key)) inside.Add(std::move(key));
+  }
+  lease->mutable_keys()->Swap(&inside);
+}
+void Translate(const KeySpace& space, v1::UsageListResponse* level) {
+  space.Leave(level->mutable_total()->mutable_name());
+  for (v1::UsageEntry& entry : *level->mutable_entries()) space.Leave(entry.mutable_name());
+}
+void Translate(const KeySpace& space, v1::UsageSearchResponse* found) {
+  space.Leave(found->mutable_next());
+  for (v1::UsageEntry& key : *found->mutable_keys()) space.Leave(key.mutable_name());
+}
+void Translate(const KeySpace& space, v1::QuotaListResponse* list) {
+  RepeatedPtrField<v1::QuotaStatus> inside;
+  for (v1::QuotaStatus& quota : *list->mutable_quotas()) {
+    if (space.Leave(quota.mutable_prefix())) inside.Add(std::move(quota));
+  }
+  list->mutable_quotas()->Swap(&inside);
 }
 
 // --- by method
 
 using Change = bool (*)(const KeySpace& space, std::string* body);
 
-template <typename Message, void (*change)(const KeySpace&, Message*)>
+template <typename Message>
 bool Apply(const KeySpace& space, std::string* body) {
   Message message;
   if (!proto::Parse(*body, &message)) return false;
-  change(space, &message);
+  Translate(space, &message);
   return message.SerializeToString(body);
 }
 
@@ -82,96 +124,32 @@ struct Changes {
   Change reply = nullptr;
 };
 
-void EnterPut(const KeySpace& space, etcdserverpb::PutRequest* put) {
-  EnterKey(space, put->mutable_key());
-}
-void LeavePut(const KeySpace& space, etcdserverpb::PutResponse* put) {
-  if (put->has_prev_kv()) space.Leave(put->mutable_prev_kv()->mutable_key());
-}
-void LeaveRange(const KeySpace& space, etcdserverpb::RangeResponse* range) {
-  LeavePairs(space, range->mutable_kvs());
-}
-void LeaveRangeStream(const KeySpace& space, etcdserverpb::RangeStreamResponse* piece) {
-  LeavePairs(space, piece->mutable_range_response()->mutable_kvs());
-}
-void LeaveDelete(const KeySpace& space, etcdserverpb::DeleteRangeResponse* deleted) {
-  LeavePairs(space, deleted->mutable_prev_kvs());
-}
-void LeaveLease(const KeySpace& space, etcdserverpb::LeaseTimeToLiveResponse* lease) {
-  RepeatedPtrField<std::string> inside;
-  for (std::string& key : *lease->mutable_keys()) {
-    if (space.Leave(&key)) inside.Add(std::move(key));
-  }
-  lease->mutable_keys()->Swap(&inside);
-}
-
-// An empty prefix is the whole namespace.
-template <typename Request>
-void EnterPrefix(const KeySpace& space, Request* request) {
-  std::string no_end;
-  space.Enter(request->mutable_prefix(), &no_end);
-}
-void EnterLevel(const KeySpace& space, v1::UsageListRequest* list) {
-  EnterPrefix(space, list);
-  std::string no_end;
-  if (list->has_after()) space.Enter(list->mutable_after()->mutable_name(), &no_end);
-}
-void LeaveLevel(const KeySpace& space, v1::UsageListResponse* level) {
-  space.Leave(level->mutable_total()->mutable_name());
-  for (v1::UsageEntry& entry : *level->mutable_entries()) space.Leave(entry.mutable_name());
-}
-void EnterSearch(const KeySpace& space, v1::UsageSearchRequest* search) {
-  EnterPrefix(space, search);
-  EnterKey(space, search->mutable_from());
-}
-void LeaveSearch(const KeySpace& space, v1::UsageSearchResponse* found) {
-  space.Leave(found->mutable_next());
-  for (v1::UsageEntry& key : *found->mutable_keys()) space.Leave(key.mutable_name());
-}
-void LeaveQuotas(const KeySpace& space, v1::QuotaListResponse* list) {
-  RepeatedPtrField<v1::QuotaStatus> inside;
-  for (v1::QuotaStatus& quota : *list->mutable_quotas()) {
-    if (space.Leave(quota.mutable_prefix())) inside.Add(std::move(quota));
-  }
-  list->mutable_quotas()->Swap(&inside);
-}
-
 Changes UsageChangesOf(std::string_view method) {
   if (method == "/etcdd.v1.Usage/List") {
-    return {Apply<v1::UsageListRequest, EnterLevel>, Apply<v1::UsageListResponse, LeaveLevel>};
+    return {Apply<v1::UsageListRequest>, Apply<v1::UsageListResponse>};
   }
   if (method == "/etcdd.v1.Usage/Search") {
-    return {Apply<v1::UsageSearchRequest, EnterSearch>,
-            Apply<v1::UsageSearchResponse, LeaveSearch>};
+    return {Apply<v1::UsageSearchRequest>, Apply<v1::UsageSearchResponse>};
   }
-  if (method == "/etcdd.v1.Quota/Set") {
-    return {Apply<v1::QuotaSetRequest, EnterPrefix<v1::QuotaSetRequest>>, nullptr};
-  }
-  if (method == "/etcdd.v1.Quota/Remove") {
-    return {Apply<v1::QuotaRemoveRequest, EnterPrefix<v1::QuotaRemoveRequest>>, nullptr};
-  }
-  return {nullptr, Apply<v1::QuotaListResponse, LeaveQuotas>};
+  if (method == "/etcdd.v1.Quota/Set") return {Apply<v1::QuotaSetRequest>, nullptr};
+  if (method == "/etcdd.v1.Quota/Remove") return {Apply<v1::QuotaRemoveRequest>, nullptr};
+  return {nullptr, Apply<v1::QuotaListResponse>};
 }
 
 Changes ChangesOf(std::string_view method) {
   switch (rpc::MethodAt(method).keys) {
     case rpc::Keys::kRange:
-      return {Apply<etcdserverpb::RangeRequest, EnterRange<etcdserverpb::RangeRequest>>,
-              Apply<etcdserverpb::RangeResponse, LeaveRange>};
+      return {Apply<etcdserverpb::RangeRequest>, Apply<etcdserverpb::RangeResponse>};
     case rpc::Keys::kRangeStream:
-      return {Apply<etcdserverpb::RangeRequest, EnterRange<etcdserverpb::RangeRequest>>,
-              Apply<etcdserverpb::RangeStreamResponse, LeaveRangeStream>};
+      return {Apply<etcdserverpb::RangeRequest>, Apply<etcdserverpb::RangeStreamResponse>};
     case rpc::Keys::kPut:
-      return {Apply<etcdserverpb::PutRequest, EnterPut>,
-              Apply<etcdserverpb::PutResponse, LeavePut>};
+      return {Apply<etcdserverpb::PutRequest>, Apply<etcdserverpb::PutResponse>};
     case rpc::Keys::kDeleteRange:
-      return {Apply<etcdserverpb::DeleteRangeRequest, EnterRange<etcdserverpb::DeleteRangeRequest>>,
-              Apply<etcdserverpb::DeleteRangeResponse, LeaveDelete>};
+      return {Apply<etcdserverpb::DeleteRangeRequest>, Apply<etcdserverpb::DeleteRangeResponse>};
     case rpc::Keys::kTxn:
-      return {Apply<etcdserverpb::TxnRequest, EnterAll>,
-              Apply<etcdserverpb::TxnResponse, LeaveAll>};
+      return {Apply<etcdserverpb::TxnRequest>, Apply<etcdserverpb::TxnResponse>};
     case rpc::Keys::kLeaseTimeToLive:
-      return {nullptr, Apply<etcdserverpb::LeaseTimeToLiveResponse, LeaveLease>};
+      return {nullptr, Apply<etcdserverpb::LeaseTimeToLiveResponse>};
     case rpc::Keys::kUsage:
       return UsageChangesOf(method);
     case rpc::Keys::kNone:

@@ -10,16 +10,8 @@ namespace etcdd::http {
 GatewayCall::GatewayCall(const GatewayParts& parts, const GatewayRoute& route,
                          GatewayRequest request, std::string message,
                          std::shared_ptr<net::Http1Exchange> exchange)
-    : parts_(parts), route_(route), request_(std::move(request)), message_(std::move(message)),
-      exchange_(std::move(exchange)) {
-  if (request_.timeout != absl::InfiniteDuration()) {
-    deadline_ = parts_.clock->Monotonic() + request_.timeout;
-  }
-}
-
-GatewayCall::~GatewayCall() {
-  if (timer_ != 0) parts_.strand->Cancel(timer_);
-}
+    : GatewayContext(parts, route, std::move(request), std::move(exchange)),
+      message_(std::move(message)) {}
 
 void GatewayCall::Start() {
   exchange_->OnCancel([self = shared_from_this()] { self->OnClientGone(); });
@@ -34,7 +26,7 @@ void GatewayCall::OnCancel(absl::AnyInvocable<void()> callback) {
 }
 
 std::shared_ptr<net::Http1Exchange> GatewayCall::TakeExchange() {
-  if (timer_ != 0) parts_.strand->Cancel(std::exchange(timer_, 0));
+  CancelTimer();
   return std::exchange(exchange_, nullptr);
 }
 

@@ -35,15 +35,11 @@ struct GatewayParts {
 // Longer replies take long to encode: about a millisecond for each 100 KB.
 inline constexpr size_t kShortReplyBytesMax = 64 << 10;
 
-class GatewayCall final : public rpc::Call, public std::enable_shared_from_this<GatewayCall> {
+// What a call and a stream have in common.
+template <typename CallOrStream>
+class GatewayContext : public CallOrStream {
  public:
-  // `message` is the serialized request.
-  GatewayCall(const GatewayParts& parts, const GatewayRoute& route, GatewayRequest request,
-              std::string message, std::shared_ptr<net::Http1Exchange> exchange);
-  ~GatewayCall() override;
-  // Begins to listen to the client and the clock. Once, before the call is dispatched.
-  void Start();
-
+  ~GatewayContext() override { CancelTimer(); }
   std::string_view method() const override { return route_.method; }
   std::optional<std::string_view> metadata(std::string_view name) const override {
     return request_.Find(name);
@@ -51,6 +47,36 @@ class GatewayCall final : public rpc::Call, public std::enable_shared_from_this<
   std::string_view peer() const override { return request_.peer; }
   base::MemoryOwner* memory_owner() const override { return request_.owner.get(); }
   absl::Duration deadline() const override { return deadline_; }
+
+ protected:
+  GatewayContext(const GatewayParts& parts, const GatewayRoute& route, GatewayRequest request,
+                 std::shared_ptr<net::Http1Exchange> exchange)
+      : parts_(parts), route_(route), request_(std::move(request)), exchange_(std::move(exchange)) {
+    if (request_.timeout != absl::InfiniteDuration()) {
+      deadline_ = parts_.clock->Monotonic() + request_.timeout;
+    }
+  }
+  void CancelTimer() {
+    if (timer_ != 0) parts_.strand->Cancel(std::exchange(timer_, 0));
+  }
+
+  const GatewayParts parts_;
+  const GatewayRoute& route_;
+  const GatewayRequest request_;
+  absl::Duration deadline_ = absl::InfiniteDuration();
+  std::shared_ptr<net::Http1Exchange> exchange_;  // null once ended or gone
+  base::TimerId timer_ = 0;
+};
+
+class GatewayCall final : public GatewayContext<rpc::Call>,
+                          public std::enable_shared_from_this<GatewayCall> {
+ public:
+  // `message` is the serialized request.
+  GatewayCall(const GatewayParts& parts, const GatewayRoute& route, GatewayRequest request,
+              std::string message, std::shared_ptr<net::Http1Exchange> exchange);
+  // Begins to listen to the client and the clock. Once, before the call is dispatched.
+  void Start();
+
   std::string_view request() const override { return message_; }
   bool cancelled() const override { return cancelled_; }
   void OnCancel(absl::AnyInvocable<void()> callback) override;
@@ -64,13 +90,7 @@ class GatewayCall final : public rpc::Call, public std::enable_shared_from_this<
   // Ends the deadline's timer; returns the exchange to answer on, null when there is no need.
   std::shared_ptr<net::Http1Exchange> TakeExchange();
 
-  const GatewayParts parts_;
-  const GatewayRoute& route_;
-  const GatewayRequest request_;
   const std::string message_;
-  absl::Duration deadline_ = absl::InfiniteDuration();
-  std::shared_ptr<net::Http1Exchange> exchange_;  // null once answered or gone
-  base::TimerId timer_ = 0;
   bool cancelled_ = false;
   absl::AnyInvocable<void()> on_cancel_;
 };

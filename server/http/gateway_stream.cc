@@ -20,20 +20,9 @@ absl::StatusOr<std::string> ResultLine(std::string_view message, const GatewayRo
 GatewayStream::GatewayStream(const GatewayParts& parts, const GatewayRoute& route,
                              GatewayRequest request, Limits limits,
                              std::shared_ptr<net::Http1Exchange> exchange)
-    : parts_(parts),
-      route_(route),
-      request_(std::move(request)),
+    : GatewayContext(parts, route, std::move(request), std::move(exchange)),
       limits_(limits),
-      exchange_(std::move(exchange)),
-      splitter_(limits.json_bytes_max) {
-  if (request_.timeout != absl::InfiniteDuration()) {
-    deadline_ = parts_.clock->Monotonic() + request_.timeout;
-  }
-}
-
-GatewayStream::~GatewayStream() {
-  if (timer_ != 0) parts_.strand->Cancel(timer_);
-}
+      splitter_(limits.json_bytes_max) {}
 
 void GatewayStream::Start() {
   const auto self = shared_from_this();
@@ -181,7 +170,7 @@ void GatewayStream::Close() {
   arriving_.Set(0);
   queued_.clear();
   queued_bytes_.Set(0);
-  if (timer_ != 0) parts_.strand->Cancel(std::exchange(timer_, 0));
+  CancelTimer();
 }
 
 void GatewayStream::TellDone() {

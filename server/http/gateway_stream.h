@@ -20,7 +20,7 @@
 
 namespace etcdd::http {
 
-class GatewayStream final : public rpc::Stream,
+class GatewayStream final : public GatewayContext<rpc::Stream>,
                             public std::enable_shared_from_this<GatewayStream> {
  public:
   // `json_bytes_max` bounds one object of the body, `message_bytes_max` what it becomes.
@@ -31,17 +31,9 @@ class GatewayStream final : public rpc::Stream,
 
   GatewayStream(const GatewayParts& parts, const GatewayRoute& route, GatewayRequest request,
                 Limits limits, std::shared_ptr<net::Http1Exchange> exchange);
-  ~GatewayStream() override;
   // Dispatches the stream and begins to read the body. Once.
   void Start();
 
-  std::string_view method() const override { return route_.method; }
-  std::optional<std::string_view> metadata(std::string_view name) const override {
-    return request_.Find(name);
-  }
-  std::string_view peer() const override { return request_.peer; }
-  base::MemoryOwner* memory_owner() const override { return request_.owner.get(); }
-  absl::Duration deadline() const override { return deadline_; }
   void SetEvents(Events events) override { events_ = std::move(events); }
   using rpc::Stream::Send;
   bool Send(std::string head, const base::Bytes& tail) override;
@@ -68,13 +60,7 @@ class GatewayStream final : public rpc::Stream,
   // The last callback. Not from within another one.
   void TellDone();
 
-  const GatewayParts parts_;
-  const GatewayRoute& route_;
-  const GatewayRequest request_;
   const Limits limits_;
-  absl::Duration deadline_ = absl::InfiniteDuration();
-  std::shared_ptr<net::Http1Exchange> exchange_;  // null once ended or gone
-  base::TimerId timer_ = 0;
   Events events_;
   MessageSplitter splitter_;
   base::MemoryAccount arriving_{&parts_.clients->arriving, request_.owner.get()};  // in it

@@ -125,24 +125,25 @@ void Users::IssueToken(const std::string& name, Done done) {
                   std::move(done));
   }
   // Signed tokens need nothing of the log. To sign may take as long as to hash.
-  struct Signing {
-    absl::StatusOr<std::string> token = std::string();
-    Done done;
+  const auth::AuthInfo info{name, parts_.auth->revision(), parts_.auth->PasswordStamp(name)};
+  auto sign = [info, tokens = &parts_.auth->tokens()] { return tokens->Sign(info); };
+  auto answer = [this, done = std::move(done)](absl::StatusOr<std::string> token) mutable {
+    if (!token.ok()) return done(token.status(), {});
+    done(absl::OkStatus(), Reply(*parts_.member, *token));
   };
-  auto signing = std::make_shared<Signing>();
-  signing->done = std::move(done);
+  Compute(name, std::move(sign), std::move(answer));
+}
+
+void Users::Compute(const std::string& user, absl::AnyInvocable<absl::StatusOr<std::string>()> work,
+                    HashDone done) {
+  const auto result = std::make_shared<absl::StatusOr<std::string>>();
   BcryptQueue::Job job;
   job.wanted = [] { return true; };
-  const auth::AuthInfo info{name, parts_.auth->revision(), parts_.auth->PasswordStamp(name)};
-  job.work = [signing, info, tokens = &parts_.auth->tokens()] {
-    signing->token = tokens->Sign(info);
+  job.work = [result, work = std::move(work)]() mutable { *result = work(); };
+  job.done = [result, done = std::move(done)](absl::Status status) mutable {
+    status.ok() ? done(std::move(*result)) : done(std::move(status));
   };
-  job.done = [this, signing](absl::Status status) {
-    if (status.ok()) status = signing->token.status();
-    if (!status.ok()) return signing->done(std::move(status), {});
-    signing->done(absl::OkStatus(), Reply(*parts_.member, *signing->token));
-  };
-  bcrypt_.Add(name, std::move(job));
+  bcrypt_.Add(user, std::move(job));
 }
 
 // --- Changes -------------------------------------------------------------------------------------
@@ -165,29 +166,13 @@ absl::StatusOr<std::string> Users::GivenHash(std::string_view user,
 // AUTH-011: the password itself goes no further than this member.
 void Users::HashPassword(const std::string& user, std::string password, HashDone done) {
   if (parts_.member->stopped()) return done(ApiError(ErrorId::kStopped));
-  struct Hashing {
-    std::string password;
-    std::string salt;
-    absl::StatusOr<std::string> hash = std::string();
-    HashDone done;
+  std::string salt;
+  while (salt.size() < auth::kSaltBytes) base::AppendBigEndian64(parts_.random->Next(), &salt);
+  auto work = [password = std::move(password), salt, cost = bcrypt_cost_] {
+    const absl::StatusOr<std::string> hash = auth::HashPassword(password, cost, salt);
+    return hash.ok() ? absl::StatusOr<std::string>(apply::EncodePasswordHash(*hash)) : hash;
   };
-  auto hashing = std::make_shared<Hashing>();
-  hashing->password = std::move(password);
-  while (hashing->salt.size() < auth::kSaltBytes) {
-    base::AppendBigEndian64(parts_.random->Next(), &hashing->salt);
-  }
-  hashing->done = std::move(done);
-  BcryptQueue::Job job;
-  job.wanted = [] { return true; };
-  job.work = [hashing, cost = bcrypt_cost_] {
-    hashing->hash = auth::HashPassword(hashing->password, cost, hashing->salt);
-  };
-  job.done = [hashing](absl::Status worked) {
-    if (!worked.ok()) return hashing->done(std::move(worked));
-    if (!hashing->hash.ok()) return hashing->done(hashing->hash.status());
-    hashing->done(apply::EncodePasswordHash(*hashing->hash));
-  };
-  bcrypt_.Add(user, std::move(job));
+  Compute(user, std::move(work), std::move(done));
 }
 
 }  // namespace etcdd::server

@@ -79,6 +79,9 @@ class Users {
   void Compare(const std::shared_ptr<Comparison>& comparison);
   void FinishLogin(WaitingLogin waiting, const std::string& hash, bool matches);
   void IssueToken(const std::string& name, Done done);
+  // Runs `work` on the thread for passwords, in a turn of `user`.
+  void Compute(const std::string& user, absl::AnyInvocable<absl::StatusOr<std::string>()> work,
+               HashDone done);
 
   const Parts parts_;
   const int bcrypt_cost_;

@@ -128,6 +128,19 @@ void Set(const FieldReader& in, std::string_view* out) {
   if (in.is_bytes()) *out = in.bytes();
 }
 
+// `kMembers` take the fields with the numbers kFirst, kFirst + 1 and so on. Others are skipped.
+template <typename View, uint32_t kFirst, auto... kMembers>
+std::optional<View> ParseView(std::string_view bytes) {
+  View view;
+  FieldReader in(bytes);
+  while (in.Next()) {
+    uint32_t number = kFirst;
+    (void)((in.field() == number++ && (Set(in, &(view.*kMembers)), true)) || ...);
+  }
+  if (!in.ok()) return std::nullopt;
+  return view;
+}
+
 constexpr uint32_t kHeaderField = 100;
 constexpr uint32_t kMarkField = 1000;  // of the header
 constexpr uint32_t kV2Field = 2;
@@ -163,71 +176,25 @@ char* WriteBytesField(uint32_t field, std::string_view value, char* out) {
 }  // namespace
 
 std::string_view FirstComparedKey(std::string_view txn) {
-  const auto first = [](std::string_view message, uint32_t field) {
-    for (FieldReader in(message); in.Next();) {
-      if (in.field() == field && in.is_bytes()) return in.bytes();
-    }
-    return std::string_view();
-  };
-  return first(first(txn, /*field=*/1), /*field=*/3);
+  return BytesField(BytesField(txn, /*number=*/1), /*number=*/3);
 }
 
 std::optional<PutView> ParsePut(std::string_view bytes) {
-  PutView put;
-  FieldReader in(bytes);
-  while (in.Next()) {
-    switch (in.field()) {
-      case 1: Set(in, &put.key); break;
-      case 2: Set(in, &put.value); break;
-      case 3: Set(in, &put.lease); break;
-      case 4: Set(in, &put.prev_kv); break;
-      case 5: Set(in, &put.ignore_value); break;
-      case 6: Set(in, &put.ignore_lease); break;
-      default: break;
-    }
-  }
-  if (!in.ok()) return std::nullopt;
-  return put;
+  return ParseView<PutView, 1, &PutView::key, &PutView::value, &PutView::lease, &PutView::prev_kv,
+                   &PutView::ignore_value, &PutView::ignore_lease>(bytes);
 }
 
 std::optional<RangeView> ParseRange(std::string_view bytes) {
-  RangeView range;
-  FieldReader in(bytes);
-  while (in.Next()) {
-    switch (in.field()) {
-      case 1: Set(in, &range.key); break;
-      case 2: Set(in, &range.range_end); break;
-      case 3: Set(in, &range.limit); break;
-      case 4: Set(in, &range.revision); break;
-      case 5: Set(in, &range.sort_order); break;
-      case 6: Set(in, &range.sort_target); break;
-      case 7: Set(in, &range.serializable); break;
-      case 8: Set(in, &range.keys_only); break;
-      case 9: Set(in, &range.count_only); break;
-      case 10: Set(in, &range.min_mod_revision); break;
-      case 11: Set(in, &range.max_mod_revision); break;
-      case 12: Set(in, &range.min_create_revision); break;
-      case 13: Set(in, &range.max_create_revision); break;
-      default: break;
-    }
-  }
-  if (!in.ok()) return std::nullopt;
-  return range;
+  return ParseView<RangeView, 1, &RangeView::key, &RangeView::range_end, &RangeView::limit,
+                   &RangeView::revision, &RangeView::sort_order, &RangeView::sort_target,
+                   &RangeView::serializable, &RangeView::keys_only, &RangeView::count_only,
+                   &RangeView::min_mod_revision, &RangeView::max_mod_revision,
+                   &RangeView::min_create_revision, &RangeView::max_create_revision>(bytes);
 }
 
 std::optional<DeleteRangeView> ParseDeleteRange(std::string_view bytes) {
-  DeleteRangeView request;
-  FieldReader in(bytes);
-  while (in.Next()) {
-    switch (in.field()) {
-      case 1: Set(in, &request.key); break;
-      case 2: Set(in, &request.range_end); break;
-      case 3: Set(in, &request.prev_kv); break;
-      default: break;
-    }
-  }
-  if (!in.ok()) return std::nullopt;
-  return request;
+  return ParseView<DeleteRangeView, 1, &DeleteRangeView::key, &DeleteRangeView::range_end,
+                   &DeleteRangeView::prev_kv>(bytes);
 }
 
 base::Bytes EncodeInternalRequest(const RequestHeader& header, RequestKind kind,
@@ -292,18 +259,8 @@ std::optional<InternalRequest> ParseInternalRequest(std::string_view bytes) {
 }
 
 std::optional<V2RequestView> ParseV2Request(std::string_view bytes) {
-  V2RequestView request;
-  FieldReader in(bytes);
-  while (in.Next()) {
-    switch (in.field()) {
-      case 2: Set(in, &request.method); break;
-      case 3: Set(in, &request.path); break;
-      case 4: Set(in, &request.value); break;
-      default: break;
-    }
-  }
-  if (!in.ok()) return std::nullopt;
-  return request;
+  return ParseView<V2RequestView, 2, &V2RequestView::method, &V2RequestView::path,
+                   &V2RequestView::value>(bytes);
 }
 
 base::Bytes EncodeV2Put(uint64_t id, std::string_view path, std::string_view value) {

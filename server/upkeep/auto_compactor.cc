@@ -7,6 +7,15 @@
 #include "server/base/log.h"
 
 namespace etcdd::server {
+namespace {
+
+base::LogField RetentionField(const AutoCompactionOptions& options) {
+  return options.mode == CompactionMode::kPeriodic
+             ? base::LogField("compact-period", base::LogDuration(options.period))
+             : base::LogField("revision-compaction-retention", options.revisions);
+}
+
+}  // namespace
 
 absl::Duration AutoCompactor::Interval() const {
   if (options_.mode == CompactionMode::kRevision) return kRevisionCompactionInterval;
@@ -57,13 +66,10 @@ int64_t AutoCompactor::DueRevision(absl::Duration now) {
 
 void AutoCompactor::Compact(int64_t revision) {
   running_ = true;
-  if (options_.mode == CompactionMode::kPeriodic) {
-    ETCDD_LOG(kInfo, "starting auto periodic compaction",
-              {{"revision", revision}, {"compact-period", base::LogDuration(options_.period)}});
-  } else {
-    ETCDD_LOG(kInfo, "starting auto revision compaction",
-              {{"revision", revision}, {"revision-compaction-retention", options_.revisions}});
-  }
+  const bool periodic = options_.mode == CompactionMode::kPeriodic;
+  ETCDD_LOG(kInfo,
+            periodic ? "starting auto periodic compaction" : "starting auto revision compaction",
+            {{"revision", revision}, RetentionField(options_)});
   parts_.compact(
       revision,
       lifetime_.Guard([this, revision, began = parts_.clock->Monotonic()](absl::Status status) {
@@ -75,38 +81,24 @@ void AutoCompactor::OnCompacted(int64_t revision, absl::Duration began,
                                 const absl::Status& status) {
   running_ = false;
   const bool periodic = options_.mode == CompactionMode::kPeriodic;
-  const std::string period = base::LogDuration(options_.period);
   // Somebody else may have compacted further already.
   if (!status.ok() && !base::IsApiError(status, base::ErrorId::kCompacted)) {
     const std::string retry = base::LogDuration(SampleInterval());
-    if (periodic) {
-      ETCDD_LOG(kWarn, "failed auto periodic compaction",
-                {{"revision", revision},
-                 {"compact-period", period},
-                 {"retry-interval", retry},
-                 base::LogField(status)});
-    } else {
-      ETCDD_LOG(kWarn, "failed auto revision compaction",
-                {{"revision", revision},
-                 {"revision-compaction-retention", options_.revisions},
-                 {"retry-interval", retry},
-                 base::LogField(status)});
-    }
+    ETCDD_LOG(kWarn,
+              periodic ? "failed auto periodic compaction" : "failed auto revision compaction",
+              {{"revision", revision},
+               RetentionField(options_),
+               {"retry-interval", retry},
+               base::LogField(status)});
     return;  // the next sample tries again
   }
   last_revision_ = revision;
   const absl::Duration now = parts_.clock->Monotonic();
   next_ = now + Interval();
   const std::string took = base::LogDuration(now - began);
-  if (periodic) {
-    ETCDD_LOG(kInfo, "completed auto periodic compaction",
-              {{"revision", revision}, {"compact-period", period}, {"took", took}});
-  } else {
-    ETCDD_LOG(kInfo, "completed auto revision compaction",
-              {{"revision", revision},
-               {"revision-compaction-retention", options_.revisions},
-               {"took", took}});
-  }
+  ETCDD_LOG(kInfo,
+            periodic ? "completed auto periodic compaction" : "completed auto revision compaction",
+            {{"revision", revision}, RetentionField(options_), {"took", took}});
 }
 
 }  // namespace etcdd::server

@@ -8,6 +8,7 @@
 
 #include "absl/container/btree_set.h"
 #include "proto/rpc.pb.h"
+#include "server/apply/txn_ops.h"
 #include "server/base/api_error.h"
 #include "server/base/status_macros.h"
 
@@ -174,21 +175,11 @@ absl::Status CheckTxn(const etcdserverpb::TxnRequest& txn, int ops_max) {
 }
 
 bool IsReadOnlyTxn(const etcdserverpb::TxnRequest& txn) {
-  for (const auto* ops : {&txn.success(), &txn.failure()}) {
-    for (const RequestOp& op : *ops) {
-      if (!op.has_request_range()) return false;
-    }
-  }
-  return true;
+  return !apply::AnyOp(txn, [](const RequestOp& op) { return !op.has_request_range(); });
 }
 
 bool IsSerializableTxn(const etcdserverpb::TxnRequest& txn) {
-  for (const auto* ops : {&txn.success(), &txn.failure()}) {
-    for (const RequestOp& op : *ops) {
-      if (!op.has_request_range() || !op.request_range().serializable()) return false;
-    }
-  }
-  return true;
+  return !apply::AnyOp(txn, [](const RequestOp& op) { return !op.request_range().serializable(); });
 }
 
 }  // namespace etcdd::rpc

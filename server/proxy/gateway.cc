@@ -63,8 +63,8 @@ void Gateway::OnDialled(uint64_t id, net::Dialer::Result result) {
   Waiting& waiting = waiting_[id];
   SetWorking(waiting.endpoint, result.status());
   if (!result.ok()) return Connect(id);
-  Relay::Owner* const owner = this;
-  auto relay = std::make_unique<Relay>(&loop(), &dialer_->receive_buffer(), owner,
+  auto relay = std::make_unique<Relay>(&loop(), &dialer_->receive_buffer(),
+                                       std::bind_front(&Gateway::OnRelayOver, this),
                                        std::move(waiting.client), *std::move(result));
   waiting_.erase(id);
   Relay* const key = relay.get();

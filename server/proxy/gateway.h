@@ -36,7 +36,7 @@ struct GatewayOptions {
   size_t connections_max = 10'000;  // of clients; more wait in the kernel's queue
 };
 
-class Gateway final : private net::Listener::Owner, private Relay::Owner, private net::TurnHook {
+class Gateway final : private net::Listener::Owner, private net::TurnHook {
  public:
   // `dialer` (which names the loop) and `random` must outlive the gateway.
   Gateway(net::Dialer* dialer, base::Random* random, GatewayOptions options);
@@ -61,7 +61,7 @@ class Gateway final : private net::Listener::Owner, private Relay::Owner, privat
 
   bool MayAccept() override { return connections() < options_.connections_max; }
   void OnAccepted(net::Listener* listener, int fd, std::string peer) override;
-  void OnRelayOver(Relay* relay) override;
+  void OnRelayOver(Relay* relay);
   void OnTurn() override;
 
   std::unique_ptr<net::Dialer::Attempt> Dial(size_t endpoint, net::Dialer::Done done);

@@ -8,11 +8,11 @@ using net::IoResult;
 
 void Relay::End::OnReady(uint32_t /*events*/) { relay->OnTurn(); }
 
-Relay::Relay(net::EventLoop* loop, const net::ReceiveBuffer* buffer, Owner* owner,
+Relay::Relay(net::EventLoop* loop, const net::ReceiveBuffer* buffer, OnOver on_over,
              std::unique_ptr<net::ByteStream> client, std::unique_ptr<net::ByteStream> server)
     : loop_(loop),
       buffer_(buffer),
-      owner_(owner),
+      on_over_(std::move(on_over)),
       client_(this, std::move(client)),
       server_(this, std::move(server)) {
   client_.stream->Watch(loop_, &client_);
@@ -80,7 +80,7 @@ void Relay::Close() {
   over_ = true;
   client_.stream->Unwatch(loop_, &client_);
   server_.stream->Unwatch(loop_, &server_);
-  owner_->OnRelayOver(this);
+  on_over_(this);
 }
 
 }  // namespace etcdd::proxy

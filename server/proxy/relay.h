@@ -9,6 +9,7 @@
 // Confined to the loop.
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 
 #include "server/net/byte_stream.h"
@@ -24,17 +25,11 @@ inline constexpr int kRelayedPiecesPerTurnMax = 8;
 
 class Relay final : private net::TurnHook {
  public:
-  class Owner {
-   public:
-    // Both connections are over; the owner destroys the relay, but not within this call.
-    virtual void OnRelayOver(Relay* relay) = 0;
+  // Both connections are over; the owner destroys the relay, but not within this call.
+  using OnOver = std::function<void(Relay* relay)>;
 
-   protected:
-    ~Owner() = default;
-  };
-
-  // `loop`, `buffer` (scratch of the loop) and `owner` must outlive the relay.
-  Relay(net::EventLoop* loop, const net::ReceiveBuffer* buffer, Owner* owner,
+  // `loop` and `buffer` (scratch of the loop) must outlive the relay.
+  Relay(net::EventLoop* loop, const net::ReceiveBuffer* buffer, OnOver on_over,
         std::unique_ptr<net::ByteStream> client, std::unique_ptr<net::ByteStream> server);
   ~Relay();
   Relay(const Relay&) = delete;
@@ -62,7 +57,7 @@ class Relay final : private net::TurnHook {
 
   net::EventLoop* const loop_;
   const net::ReceiveBuffer* const buffer_;
-  Owner* const owner_;
+  const OnOver on_over_;
   End client_;
   End server_;
   Direction up_{&client_, &server_, {}};

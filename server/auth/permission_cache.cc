@@ -6,39 +6,22 @@
 #include "proto/auth.pb.h"
 
 namespace etcdd::auth {
-namespace {
-
-// The first key after `key`.
-std::string Successor(std::string_view key) {
-  std::string next(key);
-  next.push_back('\0');
-  return next;
-}
-
-}  // namespace
 
 void RangeSet::Add(const KeyRange& range) {
-  Range added{std::string(range.key), {}, range.range_end == kToTheEnd};
-  if (!added.open) {
-    added.end = range.range_end.empty() ? Successor(range.key) : std::string(range.range_end);
-    if (added.end <= added.begin) return;  // holds no key; old members stored such
-  }
+  mvcc::KeySpan added = mvcc::KeySpan::OfRange(range.key, range.range_end);
+  if (added.empty()) return;  // holds no key; old members stored such
   ranges_.push_back(std::move(added));
 }
 
 void RangeSet::Merge() {
-  std::sort(ranges_.begin(), ranges_.end(),
-            [](const Range& a, const Range& b) { return a.begin < b.begin; });
-  std::vector<Range> merged;
-  for (Range& range : ranges_) {
-    if (merged.empty() || (!merged.back().open && merged.back().end < range.begin)) {
+  std::ranges::sort(ranges_, {}, &mvcc::KeySpan::begin);
+  std::vector<mvcc::KeySpan> merged;
+  for (mvcc::KeySpan& range : ranges_) {
+    if (merged.empty() || (!merged.back().end.empty() && merged.back().end < range.begin)) {
       merged.push_back(std::move(range));
-      continue;
+    } else if (range.end.empty() || merged.back().EndsBefore(range.end)) {
+      merged.back().end = std::move(range.end);
     }
-    Range& last = merged.back();
-    if (last.open) continue;
-    last.open = range.open;
-    if (last.end < range.end) last.end = std::move(range.end);
   }
   ranges_ = std::move(merged);
 }
@@ -47,20 +30,20 @@ bool RangeSet::Covers(const KeyRange& range) const {
   // The last range that begins at or before the key is the only one that can hold it.
   auto after = std::upper_bound(
       ranges_.begin(), ranges_.end(), range.key,
-      [](std::string_view key, const Range& candidate) { return key < candidate.begin; });
+      [](std::string_view key, const mvcc::KeySpan& candidate) { return key < candidate.begin; });
   if (after == ranges_.begin()) return false;
-  const Range& holder = *std::prev(after);
-  if (holder.open) return true;
+  const mvcc::KeySpan& holder = *std::prev(after);
+  if (holder.end.empty()) return true;
   if (range.range_end == kToTheEnd) return false;
   return range.key < holder.end && range.range_end <= holder.end;
 }
 
 std::vector<mvcc::KeySpan> RangeSet::PartsOf(const mvcc::KeySpan& span) const {
   std::vector<mvcc::KeySpan> parts;
-  for (const Range& range : ranges_) {
+  for (const mvcc::KeySpan& range : ranges_) {
     // No key is empty, so a range from "\0" on has the first one.
-    mvcc::KeySpan part = span.Within(
-        {range.begin == std::string_view("\0", 1) ? "" : range.begin, range.open ? "" : range.end});
+    mvcc::KeySpan part =
+        span.Within({range.begin == std::string_view("\0", 1) ? "" : range.begin, range.end});
     if (!part.empty()) parts.push_back(std::move(part));
   }
   return parts;

@@ -47,12 +47,7 @@ class RangeSet {
   size_t size() const { return ranges_.size(); }
 
  private:
-  struct Range {
-    std::string begin;
-    std::string end;    // exclusive; meaningless when open
-    bool open = false;  // to the end of all keys
-  };
-  std::vector<Range> ranges_;  // by begin
+  std::vector<mvcc::KeySpan> ranges_;  // by begin
 };
 
 // What a user's roles add up to.

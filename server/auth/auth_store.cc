@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/parse.h"
+#include "server/base/abseil.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
 #include "server/base/coding.h"
@@ -65,7 +66,7 @@ absl::Status AuthStore::Restore(const mvcc::View& view) {
   revision_ = kFirstAuthRevision;
   users_.clear();
   roles_.clear();
-  cache_.Clear();
+  cache_.clear();
   tokens_->InvalidateAll();
   auto enabled = view.Get(Bucket::kAuth, kEnabledKey);
   if (!enabled.ok() && !absl::IsNotFound(enabled.status())) return enabled.status();
@@ -125,7 +126,7 @@ absl::Status AuthStore::UserDelete(std::string_view name, mvcc::Batch& batch) {
   if (found == users_.end()) return ApiError(ErrorId::kUserNotFound);
   users_.erase(found);
   batch.Delete(Bucket::kAuthUsers, name);
-  cache_.Drop(name);
+  cache_.erase(Abseil(name));
   tokens_->InvalidateUser(name);
   NextRevision(batch);
   ETCDD_LOG(kInfo, "deleted a user", {{"user-name", name}});
@@ -157,7 +158,7 @@ absl::Status AuthStore::UserGrantRole(std::string_view name, std::string_view ro
   roles.Add(std::string(role));
   std::sort(roles.begin(), roles.end());
   WriteUser(name, batch);
-  cache_.Drop(name);
+  cache_.erase(Abseil(name));
   NextRevision(batch);
   ETCDD_LOG(kInfo, "granted a role to a user", {{"user-name", name}, {"added-role-name", role}});
   return absl::OkStatus();
@@ -174,7 +175,7 @@ absl::Status AuthStore::UserRevokeRole(std::string_view name, std::string_view r
   auto& roles = *found->second.mutable_roles();
   roles.erase(std::remove(roles.begin(), roles.end(), role), roles.end());
   WriteUser(name, batch);
-  cache_.Drop(name);
+  cache_.erase(Abseil(name));
   NextRevision(batch);
   ETCDD_LOG(kInfo, "revoked a role from a user",
             {{"user-name", name}, {"revoked-role-name", role}});
@@ -205,7 +206,7 @@ absl::Status AuthStore::RoleDelete(std::string_view name, mvcc::Batch& batch) {
     roles.erase(std::remove(roles.begin(), roles.end(), name), roles.end());
     WriteUser(user_name, batch);
   }
-  cache_.Clear();
+  cache_.clear();
   NextRevision(batch);
   ETCDD_LOG(kInfo, "deleted a role", {{"role-name", name}});
   return absl::OkStatus();
@@ -232,7 +233,7 @@ absl::Status AuthStore::RoleGrantPermission(std::string_view name,
                      [](const auto& a, const auto& b) { return a.key() < b.key(); });
   }
   WriteRole(name, batch);
-  cache_.Clear();
+  cache_.clear();
   NextRevision(batch);
   ETCDD_LOG(kInfo, "granted/updated a permission to a user",
             {{"user-name", name},
@@ -252,7 +253,7 @@ absl::Status AuthStore::RoleRevokePermission(std::string_view name, const KeyRan
   if (kept == permissions.end()) return ApiError(ErrorId::kPermissionNotGranted);
   permissions.erase(kept, permissions.end());
   WriteRole(name, batch);
-  cache_.Clear();
+  cache_.clear();
   NextRevision(batch);
   ETCDD_LOG(kInfo, "revoked a permission on range",
             {{"role-name", name}, {"key", range.key}, {"range-end", range.range_end}});
@@ -403,7 +404,7 @@ bool AuthStore::IsRoot(const authpb::User& user) const {
 
 const MergedPermissions& AuthStore::PermissionsOf(std::string_view name,
                                                   const authpb::User& user) {
-  if (const MergedPermissions* known = cache_.Find(name)) return *known;
+  if (const auto known = cache_.find(Abseil(name)); known != cache_.end()) return known->second;
   MergedPermissions merged;
   for (const std::string& role : user.roles()) {
     auto found = roles_.find(role);
@@ -413,7 +414,7 @@ const MergedPermissions& AuthStore::PermissionsOf(std::string_view name,
     }
   }
   merged.Merge();
-  return cache_.Insert(name, std::move(merged));
+  return cache_.emplace(name, std::move(merged)).first->second;
 }
 
 void AuthStore::WriteUser(std::string_view name, mvcc::Batch& batch) const {

@@ -9,11 +9,9 @@
 
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
-#include "absl/strings/string_view.h"
 #include "mvcc/read_options.h"
 #include "mvcc/usage.h"
 
@@ -64,23 +62,6 @@ struct MergedPermissions {
 };
 
 // The merged permissions of the users that were asked about since the last change.
-class PermissionCache {
- public:
-  // Null when it has to be made: see Insert. Valid until the next change of the cache.
-  const MergedPermissions* Find(std::string_view user) const {
-    auto found = by_user_.find(Key(user));
-    return found == by_user_.end() ? nullptr : &found->second;
-  }
-  const MergedPermissions& Insert(std::string_view user, MergedPermissions merged) {
-    return by_user_.insert_or_assign(Key(user), std::move(merged)).first->second;
-  }
-  void Drop(std::string_view user) { by_user_.erase(Key(user)); }
-  void Clear() { by_user_.clear(); }
-
- private:
-  static absl::string_view Key(std::string_view user) { return {user.data(), user.size()}; }
-
-  absl::flat_hash_map<std::string, MergedPermissions> by_user_;
-};
+using PermissionCache = absl::flat_hash_map<std::string, MergedPermissions>;
 
 }  // namespace etcdd::auth

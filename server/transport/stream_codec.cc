@@ -98,18 +98,6 @@ absl::Status Broken(std::string_view what) {
   return absl::InvalidArgumentError(absl::StrCat("broken stream: ", std::string(what)));
 }
 
-class MessageEncoder final : public StreamEncoder {
- public:
-  void Encode(const raft::Message& message, net::OutputBuffer* out) override {
-    AppendFrame({}, message, out);
-  }
-  void EncodeLinkHeartbeat(net::OutputBuffer* out) override {
-    raft::Message heartbeat;
-    heartbeat.type = raft::MessageType::kHeartbeat;
-    AppendFrame({}, heartbeat, out);
-  }
-};
-
 class MessageDecoder final : public StreamDecoder {
  public:
   absl::Status Feed(std::string_view bytes, Sink sink) override {
@@ -136,38 +124,16 @@ class MessageDecoder final : public StreamDecoder {
   std::optional<uint64_t> length_;
 };
 
-class MsgAppEncoder final : public StreamEncoder {
- public:
-  void Encode(const raft::Message& m, net::OutputBuffer* out) override {
-    ETCDD_CHECK(m.type == raft::MessageType::kApp);
-    if (m.index == index_ && m.log_term == term_ && m.term == term_) {
-      EncodeEntries(m, out);
-      index_ += m.entries.size();
-      return;
-    }
-    AppendFrame(std::string(1, kApp), m, out);
-    term_ = m.term;
-    index_ = m.entries.empty() ? m.index : m.entries.back().index;
+void EncodeEntries(const raft::Message& m, net::OutputBuffer* out) {
+  std::string small(1, kAppEntries);
+  base::AppendBigEndian64(m.entries.size(), &small);
+  for (const raft::Entry& entry : m.entries) {
+    base::AppendBigEndian64(raft::EncodedSize(entry), &small);
+    AppendEntry(entry, &small, out);
   }
-  void EncodeLinkHeartbeat(net::OutputBuffer* out) override {
-    out->Append(std::string_view(&kLinkHeartbeat, 1));
-  }
-
- private:
-  static void EncodeEntries(const raft::Message& m, net::OutputBuffer* out) {
-    std::string small(1, kAppEntries);
-    base::AppendBigEndian64(m.entries.size(), &small);
-    for (const raft::Entry& entry : m.entries) {
-      base::AppendBigEndian64(raft::EncodedSize(entry), &small);
-      AppendEntry(entry, &small, out);
-    }
-    base::AppendBigEndian64(m.commit, &small);
-    out->Append(small);
-  }
-
-  uint64_t term_ = 0;
-  uint64_t index_ = 0;
-};
+  base::AppendBigEndian64(m.commit, &small);
+  out->Append(small);
+}
 
 class MsgAppDecoder final : public StreamDecoder {
  public:
@@ -296,9 +262,24 @@ void AppendMessage(const raft::Message& message, net::OutputBuffer* out) {
   AppendWithPrefix({}, EncodedHead(message), message, out);
 }
 
-std::unique_ptr<StreamEncoder> NewStreamEncoder(StreamKind kind) {
-  if (kind == StreamKind::kMessage) return std::make_unique<MessageEncoder>();
-  return std::make_unique<MsgAppEncoder>();
+void StreamEncoder::Encode(const raft::Message& m, net::OutputBuffer* out) {
+  if (kind_ == StreamKind::kMessage) return AppendFrame({}, m, out);
+  ETCDD_CHECK(m.type == raft::MessageType::kApp);
+  if (m.index == index_ && m.log_term == term_ && m.term == term_) {
+    EncodeEntries(m, out);
+    index_ += m.entries.size();
+    return;
+  }
+  AppendFrame(std::string(1, kApp), m, out);
+  term_ = m.term;
+  index_ = m.entries.empty() ? m.index : m.entries.back().index;
+}
+
+void StreamEncoder::EncodeLinkHeartbeat(net::OutputBuffer* out) const {
+  if (kind_ == StreamKind::kMsgApp) return out->Append(std::string_view(&kLinkHeartbeat, 1));
+  raft::Message heartbeat;
+  heartbeat.type = raft::MessageType::kHeartbeat;
+  AppendFrame({}, heartbeat, out);
 }
 
 std::unique_ptr<StreamDecoder> NewStreamDecoder(StreamKind kind, raft::NodeId self,

@@ -33,10 +33,15 @@ void AppendMessage(const raft::Message& message, net::OutputBuffer* out);
 
 class StreamEncoder {
  public:
-  virtual ~StreamEncoder() = default;
+  explicit StreamEncoder(StreamKind kind) : kind_(kind) {}
   // Appends one frame. Requires: a message of this stream (MsgApp only on msgapp).
-  virtual void Encode(const raft::Message& message, net::OutputBuffer* out) = 0;
-  virtual void EncodeLinkHeartbeat(net::OutputBuffer* out) = 0;
+  void Encode(const raft::Message& m, net::OutputBuffer* out);
+  void EncodeLinkHeartbeat(net::OutputBuffer* out) const;
+
+ private:
+  const StreamKind kind_;
+  uint64_t term_ = 0;
+  uint64_t index_ = 0;
 };
 
 class StreamDecoder {
@@ -49,7 +54,6 @@ class StreamDecoder {
   virtual absl::Status Feed(std::string_view bytes, Sink sink) = 0;
 };
 
-std::unique_ptr<StreamEncoder> NewStreamEncoder(StreamKind kind);
 // For the stream from `remote` to `self`.
 std::unique_ptr<StreamDecoder> NewStreamDecoder(StreamKind kind, raft::NodeId self,
                                                 raft::NodeId remote);

@@ -25,7 +25,7 @@ StreamWriter::~StreamWriter() { Detach(); }
 void StreamWriter::Attach(std::shared_ptr<net::Http1Exchange> exchange) {
   Stop();
   exchange_ = std::move(exchange);
-  encoder_ = NewStreamEncoder(kind_);
+  encoder_ = std::make_unique<StreamEncoder>(kind_);
   exchange_->OnCancel([this] { Lose("connection closed by the remote peer"); });
   exchange_->OnWritable([this] { OnWritable(); });
   net::Http1Response head;

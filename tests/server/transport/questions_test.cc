@@ -195,7 +195,7 @@ TEST_F(PartsTest, AReaderDropsABrokenStreamAndDialsAgain) {
   EXPECT_EQ(host_.inactive[0], "broken stream: unknown frame type");
   EXPECT_EQ(host_.url_failures, 0);
   net::OutputBuffer out;
-  NewStreamEncoder(StreamKind::kMsgApp)->Encode(Append(2, 1, 3, 4, {"x"}), &out);
+  StreamEncoder(StreamKind::kMsgApp).Encode(Append(2, 1, 3, 4, {"x"}), &out);
   held_[1]->WriteChunk(&out);
   ASSERT_TRUE(net_.Await([&] { return host_.messages.size() == 1; }));
   held_[1]->End();

@@ -30,7 +30,7 @@ std::vector<raft::Message> Appends() {
 }
 
 std::string Written(StreamKind kind, const std::vector<raft::Message>& messages) {
-  const auto encoder = NewStreamEncoder(kind);
+  const auto encoder = std::make_unique<StreamEncoder>(kind);
   net::OutputBuffer out;
   for (const raft::Message& message : messages) {
     encoder->EncodeLinkHeartbeat(&out);
@@ -130,7 +130,7 @@ TEST(MsgAppStream, EntriesThatDoNotFollowAreRefused) {
 
 TEST(MessageStream, ALinkHeartbeatIsAHeartbeatOfNobody) {
   net::OutputBuffer out;
-  NewStreamEncoder(StreamKind::kMessage)->EncodeLinkHeartbeat(&out);
+  StreamEncoder(StreamKind::kMessage).EncodeLinkHeartbeat(&out);
   EXPECT_EQ(out.ToString(), std::string("\0\0\0\0\0\0\0\x02\x08\x08", 10));
   // As members up to 3.6 write it: all zeros written out.
   const std::string older(
@@ -146,7 +146,7 @@ TEST(StreamCodec, LongPayloadsAreNotCopied) {
   const raft::Message message = Append(1, 2, 5, 10, {std::string(100'000, 'x'), "short"});
   for (const StreamKind kind : {StreamKind::kMessage, StreamKind::kMsgApp}) {
     net::OutputBuffer out;
-    NewStreamEncoder(kind)->Encode(message, &out);
+    StreamEncoder(kind).Encode(message, &out);
     iovec vectors[8];
     const int count = out.Vectors(vectors, 8);
     bool found = false;

@@ -14,11 +14,8 @@ constexpr char kNotLeader[] = "election: not leader";
 
 }  // namespace
 
-Contender::Contender(const Parts& parts, std::shared_ptr<Claims> claims, Options options, Done done)
-    : parts_(parts),
-      claims_(std::move(claims)),
-      options_(std::move(options)),
-      done_(std::move(done)) {}
+Contender::Contender(const Parts& parts, Options options, Done done)
+    : parts_(parts), options_(std::move(options)), done_(std::move(done)) {}
 
 void Contender::Start() {
   EnsureLease(parts_, options_.lease, options_.who,
@@ -34,7 +31,7 @@ void Contender::OnLease(absl::StatusOr<int64_t> lease) {
   if (!lease.ok()) return Fail(lease.status());
   place_.lease = *lease;
   place_.key = QueueKey(options_.name, *lease);
-  claim_ = std::make_unique<Claim>(claims_, place_.key);
+  claim_ = std::make_unique<Claim>(parts_.claims, place_.key);
   Enter();
 }
 

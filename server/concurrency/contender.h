@@ -47,7 +47,7 @@ class Contender : public std::enable_shared_from_this<Contender> {
   // `done` runs once the first place is reached or cannot be, unless Cancel comes first; perhaps
   // before Start returns. Errors have the code Unknown. The caller keeps the contender in a
   // shared_ptr until then, and what `parts` points to longer.
-  Contender(const Parts& parts, std::shared_ptr<Claims> claims, Options options, Done done);
+  Contender(const Parts& parts, Options options, Done done);
   void Start();
 
   // Nobody waits any more: the key leaves the queue, also when it is only being entered now
@@ -75,7 +75,6 @@ class Contender : public std::enable_shared_from_this<Contender> {
   void Withdraw(int tries_left);
 
   const Parts parts_;
-  const std::shared_ptr<Claims> claims_;
   const Options options_;
   Done done_;
 

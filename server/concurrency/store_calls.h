@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string_view>
 
 #include "absl/functional/any_invocable.h"
@@ -18,6 +19,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "proto/rpc.pb.h"
+#include "server/concurrency/claims.h"
 #include "server/member/local_member.h"
 
 namespace etcdd::concurrency {
@@ -34,6 +36,8 @@ struct Parts {
   server::Reads* reads;
   server::Writes* writes;
   mvcc::WatchHub* watch_hub;
+  // A lock and an election of one name are the same queue, so they share this.
+  std::shared_ptr<Claims> claims;
 };
 
 // The same text under the code Unknown; OK and a quota's refusal stay as they are.

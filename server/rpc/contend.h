@@ -26,7 +26,6 @@ inline Effect EffectWithLease(int64_t lease) {
 }
 
 inline void Contend(const RequestTo<concurrency::Parts>& request,
-                    std::shared_ptr<concurrency::Claims> claims,
                     concurrency::Contender::Options options,
                     std::function<std::string(const concurrency::Contender::Place&)> make_reply) {
   using concurrency::Contender;
@@ -41,7 +40,7 @@ inline void Contend(const RequestTo<concurrency::Parts>& request,
   // Holds the request until the contender ends, so that its connection counts it after a cancel.
   options.request = std::make_shared<Request>(request);
   auto contender =
-      std::make_shared<Contender>(*parts, std::move(claims), std::move(options),
+      std::make_shared<Contender>(*parts, std::move(options),
                                   [request, counted, make_reply = std::move(make_reply)](
                                       absl::StatusOr<Contender::Place> place) {
                                     counted->Set(0);

@@ -12,7 +12,6 @@
 namespace etcdd::rpc {
 namespace {
 
-using concurrency::Claims;
 using concurrency::Contender;
 using concurrency::Observer;
 
@@ -35,25 +34,23 @@ bool ParseWithLeader(const Request& request, Message* message) {
   return status.ok();
 }
 
-void Campaign(const std::shared_ptr<Claims>& claims, const RequestTo<concurrency::Parts>& request) {
-  v3electionpb::CampaignRequest campaign;
-  if (!request.Parse(&campaign)) return;
+void Campaign(const RequestTo<concurrency::Parts>& request,
+              v3electionpb::CampaignRequest& campaign) {
   Contender::Options options;
   options.kind = Contender::Kind::kCampaign;
   options.name = campaign.name();
   options.lease = campaign.lease();
   options.value = std::move(*campaign.mutable_value());
-  Contend(request, claims, std::move(options),
-          [name = campaign.name()](const Contender::Place& place) {
-            v3electionpb::CampaignResponse response;
-            *response.mutable_header() = place.header;
-            v3electionpb::LeaderKey& leader = *response.mutable_leader();
-            leader.set_name(name);
-            leader.set_key(place.key);
-            leader.set_rev(place.create_revision);
-            leader.set_lease(place.lease);
-            return response.SerializeAsString();
-          });
+  Contend(request, std::move(options), [name = campaign.name()](const Contender::Place& place) {
+    v3electionpb::CampaignResponse response;
+    *response.mutable_header() = place.header;
+    v3electionpb::LeaderKey& leader = *response.mutable_leader();
+    leader.set_name(name);
+    leader.set_key(place.key);
+    leader.set_rev(place.create_revision);
+    leader.set_lease(place.lease);
+    return response.SerializeAsString();
+  });
 }
 
 void Proclaim(const RequestTo<concurrency::Parts>& request) {
@@ -105,11 +102,8 @@ void Observe(const concurrency::Parts& parts, const std::shared_ptr<AuthorizedSt
 
 }  // namespace
 
-void RegisterElection(const concurrency::Parts& parts, const std::shared_ptr<Claims>& claims,
-                      ServiceDispatcher* dispatcher) {
-  dispatcher->Serve(
-      "/v3electionpb.Election/Campaign", parts,
-      [claims](const RequestTo<concurrency::Parts>& request) { Campaign(claims, request); });
+void RegisterElection(const concurrency::Parts& parts, ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/v3electionpb.Election/Campaign", parts, Campaign);
   dispatcher->Serve("/v3electionpb.Election/Proclaim", parts, Proclaim);
   dispatcher->Serve("/v3electionpb.Election/Resign", parts, Resign);
   dispatcher->Serve("/v3electionpb.Election/Leader", parts, Leader);

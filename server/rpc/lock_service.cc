@@ -11,17 +11,14 @@
 namespace etcdd::rpc {
 namespace {
 
-using concurrency::Claims;
 using concurrency::Contender;
 
-void Lock(const std::shared_ptr<Claims>& claims, const RequestTo<concurrency::Parts>& request) {
-  v3lockpb::LockRequest lock;
-  if (!request.Parse(&lock)) return;
+void Lock(const RequestTo<concurrency::Parts>& request, v3lockpb::LockRequest& lock) {
   Contender::Options options;
   options.kind = Contender::Kind::kLock;
   options.name = std::move(*lock.mutable_name());
   options.lease = lock.lease();
-  Contend(request, claims, std::move(options), [](const Contender::Place& place) {
+  Contend(request, std::move(options), [](const Contender::Place& place) {
     v3lockpb::LockResponse response;
     *response.mutable_header() = place.header;
     response.set_key(place.key);
@@ -46,11 +43,8 @@ void Unlock(const RequestTo<concurrency::Parts>& request, const v3lockpb::Unlock
 
 }  // namespace
 
-void RegisterLock(const concurrency::Parts& parts, const std::shared_ptr<Claims>& claims,
-                  ServiceDispatcher* dispatcher) {
-  dispatcher->Serve(
-      "/v3lockpb.Lock/Lock", parts,
-      [claims](const RequestTo<concurrency::Parts>& request) { Lock(claims, request); });
+void RegisterLock(const concurrency::Parts& parts, ServiceDispatcher* dispatcher) {
+  dispatcher->Serve("/v3lockpb.Lock/Lock", parts, Lock);
   dispatcher->Serve("/v3lockpb.Lock/Unlock", parts, Unlock);
 }
 

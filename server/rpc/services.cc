@@ -21,11 +21,14 @@ std::unique_ptr<ServiceDispatcher> MakeServices(const ServiceParts& parts) {
   RegisterUsage({server, &server->key_usage(), &server->quota_changes()}, services.get());
   RegisterTop({&server->top()}, services.get());
   RegisterOverview({server, &server->overview()}, services.get());
-  const concurrency::Parts recipes{server, &server->leases(), &server->reads(), &server->writes(),
-                                   &server->watch_hub()};
-  const auto claims = std::make_shared<concurrency::Claims>();
-  RegisterLock(recipes, claims, services.get());
-  RegisterElection(recipes, claims, services.get());
+  const concurrency::Parts recipes{server,
+                                   &server->leases(),
+                                   &server->reads(),
+                                   &server->writes(),
+                                   &server->watch_hub(),
+                                   std::make_shared<concurrency::Claims>()};
+  RegisterLock(recipes, services.get());
+  RegisterElection(recipes, services.get());
   return services;
 }
 

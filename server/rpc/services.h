@@ -10,7 +10,6 @@
 
 #include "server/base/clock.h"
 #include "server/base/strand.h"
-#include "server/concurrency/claims.h"
 #include "server/concurrency/store_calls.h"
 #include "server/rpc/dispatch.h"
 
@@ -86,12 +85,7 @@ struct OverviewParts {
 void RegisterOverview(const OverviewParts& parts, ServiceDispatcher* dispatcher);
 
 void RegisterWatch(server::LocalMember* server, mvcc::WatchHub* hub, ServiceDispatcher* dispatcher);
-// A lock and an election of one name are the same queue, so they share `claims`.
-void RegisterLock(const concurrency::Parts& parts,
-                  const std::shared_ptr<concurrency::Claims>& claims,
-                  ServiceDispatcher* dispatcher);
-void RegisterElection(const concurrency::Parts& parts,
-                      const std::shared_ptr<concurrency::Claims>& claims,
-                      ServiceDispatcher* dispatcher);
+void RegisterLock(const concurrency::Parts& parts, ServiceDispatcher* dispatcher);
+void RegisterElection(const concurrency::Parts& parts, ServiceDispatcher* dispatcher);
 
 }  // namespace etcdd::rpc

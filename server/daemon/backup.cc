@@ -126,7 +126,7 @@ archive::Options DaemonBackup::MakeOptions() const {
   options.backlog_bytes_max = config.backlog_bytes_max;
   options.is_encrypted = !config.key_file.empty();
   options.forced_new_cluster = parts_.config->force_new_cluster;
-  options.earlier_run = {source_->last_log_index(), server_->Status().raft_term, log_written_};
+  options.earlier_run = {source_->last_log_index(), server_->raft_term(), log_written_};
   // A file exists about three times while it is shipped or merged, and both happen at once.
   if (const uint64_t limit = parts_.memory->budget().limit_bytes; limit > 0) {
     options.file_bytes = std::min(options.file_bytes, limit / 128);

@@ -252,7 +252,7 @@ class Daemon {
   void Report(base::Conditions* out) {
     wal_space_.Report(/*spare_bytes=*/0, out);
     // An image from the leader arrives beside the old storage.
-    data_space_.Report(server_->Status().db_size_bytes, out);
+    data_space_.Report(server_->backend().SizeBytes(), out);
     host_.Report(out);
     run_->Report(out);
     clients_.Report(out);

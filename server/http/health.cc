@@ -97,9 +97,8 @@ class CheckRun : public std::enable_shared_from_this<CheckRun> {
                         : std::nullopt);
     }
     if (name == kNonLearner) {
-      return End(i, server_->Status().is_learner
-                        ? std::optional<std::string>("not supported for learner")
-                        : std::nullopt);
+      return End(i, server_->is_learner() ? std::optional<std::string>("not supported for learner")
+                                          : std::nullopt);
     }
     if (name == kDisk) return End(i, server_->disk().Stall());
     ETCDD_CHECK(name == kSerializableRead || name == kLinearizableRead);

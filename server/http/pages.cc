@@ -45,7 +45,7 @@ net::Http1Response Pages::Metrics() const {
 
 net::Http1Response VersionPage(const server::LocalMember& server, std::string_view release,
                                const std::string& cluster) {
-  const std::string storage = server.Status().storage_version;
+  const std::string storage = server.storage_version();
   net::Http1Response response;
   response.content_type = "application/json";
   response.body = absl::StrCat(

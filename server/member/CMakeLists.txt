@@ -53,7 +53,6 @@ etcdd_library(
     local_member.h
     member_core.h
     member_events.h
-    member_status.h
     memory_accounting.h
     network.h
     proposals.h

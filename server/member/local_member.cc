@@ -3,10 +3,8 @@
 #include <string>
 #include <utility>
 
-#include "server/apply/quota.h"
 #include "server/base/api_error.h"
 #include "server/member/proposals.h"
-#include "server/membership/cluster_version.h"
 
 namespace etcdd::server {
 
@@ -23,27 +21,6 @@ ProposalId LocalMember::ProposeWithinQuota(apply::RequestKind kind, std::string_
 void LocalMember::ProposeMemberChange(raft::ConfChangeType type, uint64_t id, std::string context,
                                       Done done) {
   own_.proposals->ProposeMemberChange(type, id, std::move(context), std::move(done));
-}
-
-MemberStatus LocalMember::Status() const {
-  const raft::RawNode& node = own_.raft->node();
-  MemberStatus status;
-  status.leader = leader();
-  status.raft_index = node.committed();
-  status.raft_term = node.term();
-  status.applied_index = applied_index();
-  status.db_size_bytes = own_.state->backend()->SizeBytes();
-  status.db_size_in_use_bytes = own_.state->backend()->SizeInUseBytes();
-  status.db_size_quota_bytes = own_.quota->limit_bytes();
-  status.is_learner = node.IsLearner();
-  status.storage_version = membership::StorageVersion(cluster());
-  if (!has_leader()) {
-    status.errors.emplace_back(base::ApiErrorText(base::ErrorId::kNoLeader));
-  }
-  for (const apply::Alarm& alarm : alarms().List(apply::kAlarmNone)) {
-    status.errors.push_back(apply::AlarmText(alarm));
-  }
-  return status;
 }
 
 void LocalMember::WhenApplied(uint64_t index, LinearizableReader::Ready done) {

@@ -13,7 +13,7 @@
 
 #include "server/member/components.h"
 #include "server/member/member_core.h"
-#include "server/member/member_status.h"
+#include "server/membership/cluster_version.h"
 
 namespace etcdd::server {
 
@@ -31,6 +31,9 @@ class LocalMember : public MemberCore {
 
   // --- The replicated state ---
 
+  const mvcc::Backend& backend() const { return *own_.state->backend(); }
+  std::string storage_version() const { return membership::StorageVersion(cluster()); }
+  const apply::Quota& quota() const { return *own_.quota; }
   mvcc::Store& store() const { return own_.state->store(); }
   auth::AuthStore& auth() const { return own_.state->auth(); }
   const lease::Lessor& lessor() const { return own_.state->lessor(); }
@@ -53,7 +56,7 @@ class LocalMember : public MemberCore {
   // --- Its role in the cluster ---
 
   const apply::Identity& identity() const { return own_.identity; }
-  MemberStatus Status() const;
+  uint64_t committed_index() const { return own_.raft->node().committed(); }
   raft::NodeStatus RaftStatus() const { return own_.raft->Status(); }
   Leadership& leadership() const { return *own_.leadership; }
   uint64_t leader() const { return own_.leadership->leader(); }

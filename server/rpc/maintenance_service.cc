@@ -3,6 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
+#include "server/apply/quota.h"
 #include "server/base/api_error.h"
 #include "server/base/failpoint.h"
 #include "server/base/log.h"
@@ -19,20 +20,25 @@ namespace {
 void Status(RequestTo<MaintenanceParts> request) {
   const MaintenanceParts* const parts = request.Admit(Effect::kLocalRead);
   if (parts == nullptr) return;
-  const server::MemberStatus status = parts->member->Status();
+  const server::LocalMember& member = *parts->member;
   etcdserverpb::StatusResponse response;
   response.set_version(std::string(server::kEtcdVersion));
-  response.set_dbsize(static_cast<int64_t>(status.db_size_bytes));
-  response.set_dbsizeinuse(static_cast<int64_t>(status.db_size_in_use_bytes));
-  response.set_leader(status.leader);
-  response.set_raftindex(status.raft_index);
-  response.set_raftterm(status.raft_term);
-  response.set_raftappliedindex(status.applied_index);
-  for (const std::string& error : status.errors) response.add_errors(error);
-  response.set_islearner(status.is_learner);
-  response.set_storageversion(status.storage_version);
-  response.set_dbsizequota(status.db_size_quota_bytes);
-  const membership::Downgrade& downgrade = parts->member->cluster().downgrade();
+  response.set_dbsize(static_cast<int64_t>(member.backend().SizeBytes()));
+  response.set_dbsizeinuse(static_cast<int64_t>(member.backend().SizeInUseBytes()));
+  response.set_leader(member.leader());
+  response.set_raftindex(member.committed_index());
+  response.set_raftterm(member.raft_term());
+  response.set_raftappliedindex(member.applied_index());
+  if (!member.has_leader()) {
+    response.add_errors(std::string(base::ApiErrorText(base::ErrorId::kNoLeader)));
+  }
+  for (const apply::Alarm& alarm : member.alarms().List(apply::kAlarmNone)) {
+    response.add_errors(apply::AlarmText(alarm));
+  }
+  response.set_islearner(member.is_learner());
+  response.set_storageversion(member.storage_version());
+  response.set_dbsizequota(member.quota().limit_bytes());
+  const membership::Downgrade& downgrade = member.cluster().downgrade();
   response.mutable_downgradeinfo()->set_enabled(downgrade.enabled);
   response.mutable_downgradeinfo()->set_targetversion(downgrade.target_version);
   request.FinishWithHeader(absl::OkStatus(), response);

@@ -22,7 +22,7 @@ bool QuorumWait::Has(Need need) const {
 
 bool QuorumWait::HasAppliedOwnLog() const {
   // Entries that are still to be applied may take a caller's permissions away.
-  return !server_->has_leader() && server_->applied_index() >= server_->Status().raft_index;
+  return !server_->has_leader() && server_->applied_index() >= server_->committed_index();
 }
 
 void QuorumWait::Await(Need need, Done done) {

@@ -95,7 +95,7 @@ class SnapshotSession final : public std::enable_shared_from_this<SnapshotSessio
   void OnStored(const absl::Status& status) {
     if (done_ || !status.ok()) return Finish(status);
     began_at_ = clock_->Monotonic();
-    version_ = server_->Status().storage_version;
+    version_ = server_->storage_version();
     source_ = std::make_unique<BackupStream>(server_->store().backend());
     ReadOn();
   }

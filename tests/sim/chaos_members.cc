@@ -170,7 +170,7 @@ bool Chaos::ResolveMembers() {
   }
   if (!decided || best->server().leader() == 0 ||
       scheduler_->Now() < last_change_ + kChangeTimeout * pace_ ||
-      best->server().applied_index() < best->server().Status().raft_index) {
+      best->server().applied_index() < best->server().committed_index()) {
     return false;
   }
   for (SimMember* const machine : undecided_) machine->Retire();

@@ -107,7 +107,7 @@ void Chaos::RollBackAll(SimMember* member, const SimDisk::Files& files) {
   Await([this, member, files, had, looks = 0]() mutable {
     const bool safe = std::ranges::all_of(cluster_->Active(), [&](SimMember* other) {
       return other == member || (other->ready() && other->server().has_leader() &&
-                                 other->server().Status().raft_term >= had.hard_state.term &&
+                                 other->server().raft_term() >= had.hard_state.term &&
                                  other->server().applied_index() >= had.last_index);
     });
     if (!safe && ++looks < kLooksMax) return false;

@@ -70,13 +70,13 @@ bool ProgressEqual(SimCluster& cluster) {
   const std::vector<SimMember*> members = cluster.Active();
   for (SimMember* const member : members) {
     if (!member->running()) return false;
-    highest = std::max(highest, member->server().Status().raft_index);
+    highest = std::max(highest, member->server().committed_index());
   }
-  const uint64_t leader = members.front()->server().Status().leader;
+  const uint64_t leader = members.front()->server().leader();
   return leader != 0 &&
          std::all_of(members.begin(), members.end(), [&](SimMember* member) {
-           const server::MemberStatus status = member->server().Status();
-           return status.applied_index == highest && status.leader == leader &&
+           const server::LocalMember& local = member->server();
+           return local.applied_index() == highest && local.leader() == leader &&
                   BootstrapIdOf(*member).known();
          });
 }
@@ -88,9 +88,10 @@ std::string DescribeProgress(SimCluster& cluster) {
       absl::StrAppend(&text, member->name(), member->alive() ? " waits; " : " is down; ");
       continue;
     }
-    const server::MemberStatus status = member->server().Status();
-    absl::StrAppend(&text, member->name(), " term ", status.raft_term, " leader ", status.leader,
-                    " committed ", status.raft_index, " applied ", status.applied_index, "; ");
+    const server::LocalMember& local = member->server();
+    absl::StrAppend(&text, member->name(), " term ", local.raft_term(), " leader ", local.leader(),
+                    " committed ", local.committed_index(), " applied ", local.applied_index(),
+                    "; ");
   }
   return text;
 }

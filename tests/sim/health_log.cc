@@ -24,14 +24,14 @@ uint64_t NewestSnapshot(SimDisk& disk) {
 
 // The term in which all follow one of them; 0: they do not.
 uint64_t CommonTerm(const std::vector<SimMember*>& members) {
-  const server::MemberStatus first = members.front()->server().Status();
+  const server::LocalMember& first = members.front()->server();
   bool has_leader = false;
   for (SimMember* const member : members) {
-    const server::MemberStatus status = member->server().Status();
-    if (status.leader != first.leader || status.raft_term != first.raft_term) return 0;
-    has_leader |= IdOf(member) == first.leader;
+    const server::LocalMember& local = member->server();
+    if (local.leader() != first.leader() || local.raft_term() != first.raft_term()) return 0;
+    has_leader |= IdOf(member) == first.leader();
   }
-  return has_leader ? first.raft_term : 0;
+  return has_leader ? first.raft_term() : 0;
 }
 
 }  // namespace

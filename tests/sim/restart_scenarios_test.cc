@@ -164,7 +164,7 @@ TEST_F(Scenario, EachMemberPausedAndRestarted) {
 TEST_F(Scenario, FiveMembersWithTheLeaderInTheMajority) {
   Start(5);
   SimMember* const leader = Leader();
-  const uint64_t term = leader->server().Status().raft_term;
+  const uint64_t term = leader->server().raft_term();
   SimMember* const cut[] = {Follower(0), Follower(1)};
   for (SimMember* const member : cut) Cut(member, true);
   PutMany(leader, 5);
@@ -172,7 +172,7 @@ TEST_F(Scenario, FiveMembersWithTheLeaderInTheMajority) {
   for (SimMember* const member : cut) Cut(member, false);
   PutMany(leader, 5);
   EXPECT_EQ(Leader(), leader);
-  EXPECT_EQ(leader->server().Status().raft_term, term);
+  EXPECT_EQ(leader->server().raft_term(), term);
   Finish();
 }
 

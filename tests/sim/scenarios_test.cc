@@ -149,7 +149,7 @@ TEST_F(Scenario, IsolatedMemberAnswersNothingAndReturnsInPeace) {
   Start(3, [](MemberSettings* settings) { settings->flags.pre_vote = true; });
   SimMember* const leader = Leader();
   SimMember* const alone = Follower();
-  const uint64_t term = leader->server().Status().raft_term;
+  const uint64_t term = leader->server().raft_term();
   Cut(alone, true);
   Put(leader, "k", "behind its back");
   const Operation put = sim_->Ask(alone, Client::Put("k", "alone"), absl::Seconds(12));
@@ -159,7 +159,7 @@ TEST_F(Scenario, IsolatedMemberAnswersNothingAndReturnsInPeace) {
   Cut(alone, false);
   RunFor(absl::Seconds(5));
   EXPECT_EQ(Leader(), leader);
-  EXPECT_EQ(leader->server().Status().raft_term, term);
+  EXPECT_EQ(leader->server().raft_term(), term);
   Finish();
 }
 

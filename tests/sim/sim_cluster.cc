@@ -239,7 +239,7 @@ void SimCluster::Observe(SimStrand* strand) {
     const bool leads = member->server().is_leader();
     bool& led = seen_[member->index()].led;
     if (leads && !led) {
-      const uint64_t term = member->server().Status().raft_term;
+      const uint64_t term = member->server().raft_term();
       world_.trace->Add(world_.scheduler->Now(),
                         absl::StrCat(member->name(), " leads in term ", term));
       world_.trace->Count("leader elected");
@@ -260,7 +260,7 @@ SimMember* SimCluster::Leader() {
   uint64_t highest = 0;
   for (const auto& member : members_) {
     if (!member->running() || !member->server().is_leader()) continue;
-    const uint64_t term = member->server().Status().raft_term;
+    const uint64_t term = member->server().raft_term();
     if (term > highest) {
       highest = term;
       leader = member.get();
@@ -270,9 +270,9 @@ SimMember* SimCluster::Leader() {
 }
 
 bool SimCluster::KnowsAll(SimMember* member) const {
-  const server::MemberStatus status = member->server().Status();
-  return status.applied_index == status.raft_index &&
-         status.applied_index >= states_.rbegin()->first &&
+  const server::LocalMember& local = member->server();
+  return local.applied_index() == local.committed_index() &&
+         local.applied_index() >= states_.rbegin()->first &&
          leaders_.rbegin()->second == member->index();
 }
 

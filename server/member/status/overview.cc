@@ -8,6 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "proto/parse.h"
+#include "server/apply/quota.h"
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/config/version.h"
@@ -108,19 +109,19 @@ void Overview::TakeSample(absl::Duration now) {
   sample.set_time(absl::ToUnixSeconds(server_->clock().Wall()));
   sample.set_requests_per_second(static_cast<float>(added / seconds));
   sample.set_write_seconds(static_cast<float>(write_latency_.Take().value_or(0)));
-  sample.set_size_bytes(server_->Status().db_size_bytes);
+  sample.set_size_bytes(server_->backend().SizeBytes());
   sync_seconds_ = sync_latency_.Take().value_or(0);
 }
 
 v1::Vitals Overview::Own(const v1::OverviewRequest& request) {
-  const MemberStatus status = server_->Status();
   v1::Vitals vitals;
   vitals.set_member_id(server_->identity().member_id);
   vitals.set_version(std::string(kEtcddVersion));
-  vitals.set_commit_index(status.raft_index);
-  vitals.set_applied_index(status.applied_index);
-  vitals.set_size_bytes(status.db_size_bytes);
-  vitals.set_quota_bytes(static_cast<uint64_t>(std::max<int64_t>(status.db_size_quota_bytes, 0)));
+  vitals.set_commit_index(server_->committed_index());
+  vitals.set_applied_index(server_->applied_index());
+  vitals.set_size_bytes(server_->backend().SizeBytes());
+  vitals.set_quota_bytes(
+      static_cast<uint64_t>(std::max<int64_t>(server_->quota().limit_bytes(), 0)));
   vitals.set_sync_seconds(static_cast<float>(sync_seconds_));
   vitals.set_disk_is_stalled(server_->disk().Stall().has_value());
   if (request.samples()) vitals.mutable_samples()->Add(samples_.begin(), samples_.end());

@@ -76,7 +76,7 @@ class GatewayTest : public ::testing::Test {
     const auto& identity = member_.server->identity();
     return absl::StrCat(R"("header":{"cluster_id":")", identity.cluster_id, R"(","member_id":")",
                         identity.member_id, R"(","revision":")", revision, R"(","raft_term":")",
-                        member_.server->Status().raft_term, R"("})");
+                        member_.server->raft_term(), R"("})");
   }
 
   MemberFixture member_;

@@ -94,7 +94,7 @@ class HeldEntriesTest : public ::testing::Test {
     answer.type = raft::MessageType::kAppResp;
     answer.from = joiner_;
     answer.to = member_.server->identity().member_id;
-    answer.term = member_.server->Status().raft_term;
+    answer.term = member_.server->raft_term();
     answer.index = last_;
     member_.server->events().OnMessage(std::move(answer));
     member_.Run();

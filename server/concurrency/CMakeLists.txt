@@ -2,7 +2,6 @@ etcdd_library(NAME etcdd_concurrency
   SOURCES
     claims.cc
     contender.cc
-    election.cc
     hub_watch.cc
     key_queue.cc
     observer.cc
@@ -10,7 +9,6 @@ etcdd_library(NAME etcdd_concurrency
   HEADERS
     claims.h
     contender.h
-    election.h
     hub_watch.h
     key_queue.h
     observer.h

@@ -51,4 +51,13 @@ inline void Contend(const RequestTo<concurrency::Parts>& request,
   contender->Start();
 }
 
+// Answers with a Response that holds nothing but the header of `step`, the recipe's last.
+template <typename Response, typename Step>
+void FinishWithHeaderOf(const Request& request, const absl::StatusOr<Step>& step) {
+  if (!step.ok()) return request.Finish(step.status());
+  Response response;
+  *response.mutable_header() = step->header();
+  request.Finish(absl::OkStatus(), response.SerializeAsString());
+}
+
 }  // namespace etcdd::rpc

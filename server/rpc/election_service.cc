@@ -3,8 +3,9 @@
 #include <utility>
 
 #include "proto/v3election.pb.h"
+#include "server/base/api_error.h"
 #include "server/concurrency/contender.h"
-#include "server/concurrency/election.h"
+#include "server/concurrency/key_queue.h"
 #include "server/concurrency/observer.h"
 #include "server/rpc/contend.h"
 #include "server/rpc/services.h"
@@ -15,23 +16,14 @@ namespace {
 using concurrency::Contender;
 using concurrency::Observer;
 
-// Answers the request with whatever the recipe says.
-template <typename Response>
-auto FinishWith(const Request& request) {
-  return [request](const absl::StatusOr<Response>& response) {
-    if (!response.ok()) return request.Finish(response.status());
-    request.Finish(absl::OkStatus(), response->SerializeAsString());
-  };
-}
-
-// False: the request has been answered.
+// What Proclaim and Resign require of their request. False: it has been answered.
 template <typename Message>
-bool ParseWithLeader(const Request& request, Message* message) {
-  if (!request.Parse(message)) return false;
-  const absl::Status status =
-      concurrency::CheckLeader(message->has_leader() ? &message->leader() : nullptr);
-  if (!status.ok()) request.Finish(status);
-  return status.ok();
+bool HasLeader(const Request& request, const Message& message) {
+  if (!message.leader().key().empty()) return true;
+  request.Finish(message.has_leader()
+                     ? concurrency::AsUnknown(base::ApiError(base::ErrorId::kEmptyKey))
+                     : absl::UnknownError("\"leader\" field must be provided"));
+  return false;
 }
 
 void Campaign(const RequestTo<concurrency::Parts>& request,
@@ -53,29 +45,56 @@ void Campaign(const RequestTo<concurrency::Parts>& request,
   });
 }
 
-void Proclaim(const RequestTo<concurrency::Parts>& request) {
-  v3electionpb::ProclaimRequest proclaim;
-  if (!ParseWithLeader(request, &proclaim)) return;
-  const concurrency::Parts* const parts = request.Admit(EffectWithLease(proclaim.leader().lease()));
+// What a leader says and what others ask (ELEC-003..005). Errors have the code Unknown.
+void Proclaim(const RequestTo<concurrency::Parts>& request,
+              const v3electionpb::ProclaimRequest& proclaim) {
+  if (!HasLeader(request, proclaim)) return;
+  const v3electionpb::LeaderKey& leader = proclaim.leader();
+  const concurrency::Parts* const parts = request.Admit(EffectWithLease(leader.lease()));
   if (parts == nullptr) return;
-  concurrency::Proclaim(*parts, request.who(), proclaim,
-                        FinishWith<v3electionpb::ProclaimResponse>(request));
+  etcdserverpb::TxnRequest txn = concurrency::IfCreatedAt(leader.key(), leader.rev());
+  auto* put = txn.add_success()->mutable_request_put();
+  put->set_key(leader.key());
+  put->set_value(proclaim.value());
+  auto run = [request, parts, who = request.who(),
+              txn = std::move(txn)](absl::StatusOr<int64_t> lease) mutable {
+    if (!lease.ok()) return request.Finish(lease.status());
+    txn.mutable_success(0)->mutable_request_put()->set_lease(*lease);
+    concurrency::RunTxn(*parts, who, txn, [request](absl::StatusOr<etcdserverpb::TxnResponse> ran) {
+      if (ran.ok() && !ran->succeeded()) ran = absl::UnknownError("election: not leader");
+      FinishWithHeaderOf<v3electionpb::ProclaimResponse>(request, ran);
+    });
+  };
+  concurrency::EnsureLease(*parts, leader.lease(), request.who(), std::move(run));
 }
 
-void Resign(const RequestTo<concurrency::Parts>& request) {
-  v3electionpb::ResignRequest resign;
-  if (!ParseWithLeader(request, &resign)) return;
+// OK also when the leadership has ended before.
+void Resign(const RequestTo<concurrency::Parts>& request,
+            const v3electionpb::ResignRequest& resign) {
+  if (!HasLeader(request, resign)) return;
   const concurrency::Parts* const parts = request.Admit(Effect::kWrite);
   if (parts == nullptr) return;
-  concurrency::Resign(*parts, request.who(), resign,
-                      FinishWith<v3electionpb::ResignResponse>(request));
+  const v3electionpb::LeaderKey& leader = resign.leader();
+  etcdserverpb::TxnRequest txn = concurrency::IfCreatedAt(leader.key(), leader.rev());
+  txn.add_success()->mutable_request_delete_range()->set_key(leader.key());
+  concurrency::RunTxn(*parts, request.who(), txn, [request](const auto& resigned) {
+    FinishWithHeaderOf<v3electionpb::ResignResponse>(request, resigned);
+  });
 }
 
 void Leader(const RequestTo<concurrency::Parts>& request,
             const v3electionpb::LeaderRequest& question) {
   const concurrency::Parts* const parts = request.Admit(Effect::kRead);
   if (parts == nullptr) return;
-  concurrency::Leader(*parts, question.name(), FinishWith<v3electionpb::LeaderResponse>(request));
+  const auto answer = [request](absl::StatusOr<etcdserverpb::RangeResponse> oldest) {
+    if (!oldest.ok()) return request.Finish(oldest.status());
+    if (oldest->kvs_size() == 0) return request.Finish(absl::UnknownError("election: no leader"));
+    v3electionpb::LeaderResponse response;
+    *response.mutable_header() = std::move(*oldest->mutable_header());
+    *response.mutable_kv() = std::move(*oldest->mutable_kvs(0));
+    request.Finish(absl::OkStatus(), response.SerializeAsString());
+  };
+  concurrency::ReadRange(*parts, concurrency::OldestKey(question.name()), answer);
 }
 
 // The events of the stream own its observer.

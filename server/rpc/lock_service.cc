@@ -32,13 +32,9 @@ void Unlock(const RequestTo<concurrency::Parts>& request, const v3lockpb::Unlock
   }
   const concurrency::Parts* const parts = request.Admit(Effect::kWrite);
   if (parts == nullptr) return;
-  const auto answer = [request](absl::StatusOr<etcdserverpb::DeleteRangeResponse> deleted) {
-    if (!deleted.ok()) return request.Finish(deleted.status());
-    v3lockpb::UnlockResponse response;
-    *response.mutable_header() = deleted->header();
-    request.Finish(absl::OkStatus(), response.SerializeAsString());
-  };
-  concurrency::DeleteKey(*parts, request.who(), unlock.key(), answer);
+  concurrency::DeleteKey(*parts, request.who(), unlock.key(), [request](const auto& deleted) {
+    FinishWithHeaderOf<v3lockpb::UnlockResponse>(request, deleted);
+  });
 }
 
 }  // namespace

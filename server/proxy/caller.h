@@ -9,11 +9,11 @@
 #include <utility>
 #include <vector>
 
-#include "absl/status/status.h"
 #include "server/rpc/call.h"
 
 namespace etcdd::proxy {
 
+using rpc::MalformedRequest;
 using Metadata = std::vector<std::pair<std::string, std::string>>;
 
 // The fields that mean something to a member: the token, under both its names, and whether the
@@ -25,12 +25,6 @@ inline Metadata MetadataOf(const rpc::CallContext& context) {
     if (value.has_value()) metadata.emplace_back(name, *value);
   }
   return metadata;
-}
-
-// What a member answers to a request that is no message of its kind (ERR-011).
-inline absl::Status MalformedRequest() {
-  return absl::InternalError(
-      "grpc: error unmarshalling request: cannot parse invalid wire-format data");
 }
 
 inline bool HasToken(const Metadata& metadata) {

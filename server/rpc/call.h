@@ -212,4 +212,10 @@ class Dispatcher {
   virtual void Dispatch(std::shared_ptr<Stream> stream) = 0;
 };
 
+// What a member answers to a request that is no message of its kind (ERR-011).
+inline absl::Status MalformedRequest() {
+  return absl::InternalError(
+      "grpc: error unmarshalling request: cannot parse invalid wire-format data");
+}
+
 }  // namespace etcdd::rpc

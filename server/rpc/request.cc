@@ -36,11 +36,6 @@ absl::Status DiskStalled() {
 
 }  // namespace
 
-absl::Status MalformedRequest() {
-  return absl::InternalError(
-      "grpc: error unmarshalling request: cannot parse invalid wire-format data");
-}
-
 bool Request::Admit(Effect effect) const {
   Admission& admission = call_->admission();
   Authorizer& authorizer = this->authorizer();

@@ -49,9 +49,6 @@ struct Route {
   std::function<void(Request)> handler;  // of a unary method
 };
 
-// Code and text of a request that is no protobuf message (ERR-011).
-absl::Status MalformedRequest();
-
 class Request {
  public:
   // Requires: the call's admission has its route.

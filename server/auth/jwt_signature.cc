@@ -10,6 +10,7 @@
 #include <openssl/rsa.h>
 #include <openssl/x509.h>
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -57,13 +58,6 @@ constexpr std::array kMethods = {
     Method{"HS512", EVP_PKEY_HMAC, EVP_sha512},
     Method{"EdDSA", EVP_PKEY_ED25519, NoDigest},
 };
-
-const Method* FindMethod(std::string_view name) {
-  for (const Method& method : kMethods) {
-    if (method.name == name) return &method;
-  }
-  return nullptr;
-}
 
 const unsigned char* Bytes(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());
@@ -245,8 +239,8 @@ absl::Status CheckKey(const Method& method, const EVP_PKEY* key) {
 
 absl::StatusOr<std::unique_ptr<JwtSignature>> JwtSignature::Load(std::string_view name,
                                                                  const JwtKeys& keys) {
-  const Method* method = FindMethod(name);
-  if (method == nullptr) {
+  const auto method = std::ranges::find(kMethods, name, &Method::name);
+  if (method == kMethods.end()) {
     return absl::InvalidArgumentError("auth: invalid auth signature method");
   }
   if (method->key_type == EVP_PKEY_HMAC) {

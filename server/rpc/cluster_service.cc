@@ -19,9 +19,6 @@ using server::LocalMember;
 template <typename Response>
 void Fill(const LocalMember& server, Response* response) {
   // KV-008: revision 0.
-  response->mutable_header()->set_cluster_id(server.identity().cluster_id);
-  response->mutable_header()->set_member_id(server.identity().member_id);
-  response->mutable_header()->set_raft_term(server.applied_term());
   for (const membership::Member& member : server.cluster().members()) {
     auto* out = response->add_members();
     out->set_id(member.id);
@@ -32,21 +29,20 @@ void Fill(const LocalMember& server, Response* response) {
   }
 }
 
-std::string MemberListReply(const LocalMember& server) {
+void FinishWithList(const LocalMember& server, const Request& request) {
   etcdserverpb::MemberListResponse response;
   Fill(server, &response);
-  return response.SerializeAsString();
+  request.FinishWithHeader(absl::OkStatus(), response, /*revision=*/0);
 }
 
 void MemberList(RequestTo<ClusterParts> request, const etcdserverpb::MemberListRequest& list) {
   const ClusterParts* const parts =
       request.Admit(list.linearizable() ? Effect::kRead : Effect::kLocalRead);
   if (parts == nullptr) return;
-  if (!list.linearizable())
-    return request.Finish(absl::OkStatus(), MemberListReply(*parts->member));
+  if (!list.linearizable()) return FinishWithList(*parts->member, request);
   parts->member->LinearizableRead([parts, request = std::move(request)](absl::Status status) {
     if (!status.ok()) return request.Finish(std::move(status));
-    request.Finish(absl::OkStatus(), MemberListReply(*parts->member));
+    FinishWithList(*parts->member, request);
   });
 }
 
@@ -93,7 +89,7 @@ void MemberAdd(RequestTo<ClusterParts> request, const etcdserverpb::MemberAddReq
                         for (const auto& member : response.members()) {
                           if (member.id() == *id) *response.mutable_member() = member;
                         }
-                        request.Finish(absl::OkStatus(), response.SerializeAsString());
+                        request.FinishWithHeader(absl::OkStatus(), response, /*revision=*/0);
                       });
 }
 
@@ -107,7 +103,7 @@ server::Done FinishWithMembers(const ClusterParts* parts, Request request, uint6
     auto& members = *response.mutable_members();
     const auto is_removed = [removed](const auto& member) { return member.id() == removed; };
     members.erase(std::remove_if(members.begin(), members.end(), is_removed), members.end());
-    request.Finish(absl::OkStatus(), response.SerializeAsString());
+    request.FinishWithHeader(absl::OkStatus(), response, /*revision=*/0);
   };
 }
 

@@ -48,9 +48,7 @@ std::pair<std::string_view, std::string_view> DescribeOp(const RequestOp& op) {
   return {op.has_request_txn() ? "txn" : "", ""};
 }
 
-Described DescribeTxn(std::string_view message) {
-  etcdserverpb::TxnRequest txn;
-  if (!proto::Parse(message, &txn)) return std::nullopt;
+Described Describe(const etcdserverpb::TxnRequest& txn) {
   std::string_view compared;
   for (const etcdserverpb::Compare& compare : txn.compare()) {
     if (compared.empty()) compared = compare.key();
@@ -74,34 +72,25 @@ Described DescribeTxn(std::string_view message) {
                      {"read_only", rpc::IsReadOnlyTxn(txn)}}}};
 }
 
-Described DescribeCompaction(std::string_view message) {
-  etcdserverpb::CompactionRequest compaction;
-  if (!proto::Parse(message, &compaction)) return std::nullopt;
+Described Describe(const etcdserverpb::CompactionRequest& compaction) {
   return Operation{
       {"compact", {{"is_physical", compaction.physical()}, {"rev", compaction.revision()}}}};
 }
 
-Described DescribeGrant(std::string_view message) {
-  etcdserverpb::LeaseGrantRequest grant;
-  if (!proto::Parse(message, &grant)) return std::nullopt;
+Described Describe(const etcdserverpb::LeaseGrantRequest& grant) {
   return Operation{{"lease_grant", {{"id", grant.id()}, {"ttl", grant.ttl()}}}};
 }
 
-Described DescribeRevocation(std::string_view message) {
-  etcdserverpb::LeaseRevokeRequest revoke;
-  if (!proto::Parse(message, &revoke)) return std::nullopt;
+Described Describe(const etcdserverpb::LeaseRevokeRequest& revoke) {
   return Operation{{"lease_revoke", {{"id", revoke.id()}}}};
 }
 
-Described DescribeRenewal(std::string_view message) {
-  etcdserverpb::LeaseKeepAliveRequest renewal;
-  if (!proto::Parse(message, &renewal)) return std::nullopt;
+Described Describe(const etcdserverpb::LeaseKeepAliveRequest& renewal) {
   return Operation{{"lease_renew", {{"id", renewal.id()}}}, Operation::Ends::kWithAnswer};
 }
 
-Described DescribeWatch(std::string_view message) {
-  etcdserverpb::WatchRequest request;
-  if (!proto::Parse(message, &request) || !request.has_create_request()) return std::nullopt;
+Described Describe(const etcdserverpb::WatchRequest& request) {
+  if (!request.has_create_request()) return std::nullopt;
   const etcdserverpb::WatchCreateRequest& create = request.create_request();
   return Operation{{"watch",
                     {{"key", AsText(create.key())},
@@ -113,6 +102,12 @@ Described DescribeWatch(std::string_view message) {
                    Operation::Ends::kWithHandler};
 }
 
+template <typename Request>
+Described Read(std::string_view message) {
+  Request request;
+  return proto::Parse(message, &request) ? Describe(request) : std::nullopt;
+}
+
 }  // namespace
 
 std::optional<Operation> DescribeOperation(std::string_view method, std::string_view message) {
@@ -120,12 +115,15 @@ std::optional<Operation> DescribeOperation(std::string_view method, std::string_
   if (method == "/etcdserverpb.KV/RangeStream") return DescribeRange(message, /*streams=*/true);
   if (method == "/etcdserverpb.KV/Put") return DescribePut(message);
   if (method == "/etcdserverpb.KV/DeleteRange") return DescribeDeleteRange(message);
-  if (method == "/etcdserverpb.KV/Txn") return DescribeTxn(message);
-  if (method == "/etcdserverpb.KV/Compact") return DescribeCompaction(message);
-  if (method == "/etcdserverpb.Lease/LeaseGrant") return DescribeGrant(message);
-  if (method == "/etcdserverpb.Lease/LeaseRevoke") return DescribeRevocation(message);
-  if (method == "/etcdserverpb.Lease/LeaseKeepAlive") return DescribeRenewal(message);
-  if (method == "/etcdserverpb.Watch/Watch") return DescribeWatch(message);
+  if (method == "/etcdserverpb.KV/Txn") return Read<etcdserverpb::TxnRequest>(message);
+  if (method == "/etcdserverpb.KV/Compact") return Read<etcdserverpb::CompactionRequest>(message);
+  if (method == "/etcdserverpb.Lease/LeaseGrant")
+    return Read<etcdserverpb::LeaseGrantRequest>(message);
+  if (method == "/etcdserverpb.Lease/LeaseRevoke")
+    return Read<etcdserverpb::LeaseRevokeRequest>(message);
+  if (method == "/etcdserverpb.Lease/LeaseKeepAlive")
+    return Read<etcdserverpb::LeaseKeepAliveRequest>(message);
+  if (method == "/etcdserverpb.Watch/Watch") return Read<etcdserverpb::WatchRequest>(message);
   return std::nullopt;
 }
 

@@ -9,72 +9,15 @@
 
 namespace etcdd::proxy {
 
-// --- many clients, one stream
-
-void JoinedRenewals::Forget(Client* client) {
-  // The lease stays: its answer is on the way.
-  size_t abandoned = 0;
-  for (PendingRenewal& pending : pending_) {
-    if (pending.client == client) pending.client = nullptr;
-    if (pending.client == nullptr) ++abandoned;
-  }
-  if (abandoned <= std::max(kAbandonedRenewalsMax, pending_.size() / 2)) return;
-  request_ = nullptr;
-  for (const PendingRenewal& pending : std::exchange(pending_, {})) {
-    if (pending.client != nullptr) Renew(pending.client, pending.lease);
-  }
-}
-
-void JoinedRenewals::Renew(Client* client, int64_t lease) {
-  if (request_ == nullptr) {
-    answered_ = false;
-    request_ = upstream_->Start(start_, this);
-  }
-  pending_.push_back({client, lease});
-  etcdserverpb::LeaseKeepAliveRequest request;
-  request.set_id(lease);
-  request_->Send(request.SerializeAsString());
-}
-
-void JoinedRenewals::OnMessage(std::string_view message) {
-  etcdserverpb::LeaseKeepAliveResponse response;
-  if (!response.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
-  answered_ = true;
-  // A member answers the first one. Another proxy may answer in any order.
-  const auto pending = std::ranges::find(pending_, response.id(), &PendingRenewal::lease);
-  if (pending == pending_.end()) return;
-  Client* const client = pending->client;
-  pending_.erase(pending);
-  if (client != nullptr) client->OnRenewed(message);
-}
-
-void JoinedRenewals::OnEnd(RequestEnd end) {
-  request_ = nullptr;
-  const std::deque<PendingRenewal> pending = std::exchange(pending_, {});
-  if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
-  const bool lost = absl::IsUnavailable(end.status) && answered_;
-  // A member answers in order: it refused the first one. Where none can be reached, all fail.
-  const size_t refused = lost ? 0 : absl::IsUnavailable(end.status) ? pending.size() : 1;
-  std::set<Client*> failed;
-  for (size_t i = 0; i < pending.size(); ++i) {
-    const auto [client, lease] = pending[i];
-    if (client == nullptr) continue;
-    if (i < refused) failed.insert(client);
-    if (!failed.contains(client)) Renew(client, lease);
-  }
-  for (Client* const client : failed) client->OnFailed(end.status);
-}
-
 // --- a client's stream
 
-class LeaseService::Session final : public JoinedRenewals::Client,
-                                    public std::enable_shared_from_this<Session> {
+class KeepAliveSession final : public std::enable_shared_from_this<KeepAliveSession> {
  public:
-  Session(LeaseService* service, std::shared_ptr<rpc::Stream> stream)
+  KeepAliveSession(LeaseService* service, std::shared_ptr<rpc::Stream> stream)
       : service_(service), stream_(std::move(stream)), metadata_(MetadataOf(*stream_)) {}
 
   void Begin() {
-    Joined& joined = service_->joined_[metadata_];
+    LeaseService::Joined& joined = service_->joined_[metadata_];
     if (joined.renewals == nullptr) {
       RequestStart start;
       start.method = "/etcdserverpb.Lease/LeaseKeepAlive";
@@ -95,13 +38,13 @@ class LeaseService::Session final : public JoinedRenewals::Client,
     stream_->SetEvents(std::move(events));
   }
 
-  void OnRenewed(std::string_view response) override {
+  void OnRenewed(std::string_view response) {
     --waiting_;
     stream_->Send(std::string(response));
     FinishIfDone();
   }
 
-  void OnFailed(const absl::Status& status) override { stream_->Finish(status); }
+  void OnFailed(const absl::Status& status) { stream_->Finish(status); }
 
  private:
   void OnMessage(std::string_view message) {
@@ -135,8 +78,64 @@ class LeaseService::Session final : public JoinedRenewals::Client,
   bool half_closed_ = false;
 };
 
+// --- many clients, one stream
+
+void JoinedRenewals::Forget(KeepAliveSession* client) {
+  // The lease stays: its answer is on the way.
+  size_t abandoned = 0;
+  for (PendingRenewal& pending : pending_) {
+    if (pending.client == client) pending.client = nullptr;
+    if (pending.client == nullptr) ++abandoned;
+  }
+  if (abandoned <= std::max(kAbandonedRenewalsMax, pending_.size() / 2)) return;
+  request_ = nullptr;
+  for (const PendingRenewal& pending : std::exchange(pending_, {})) {
+    if (pending.client != nullptr) Renew(pending.client, pending.lease);
+  }
+}
+
+void JoinedRenewals::Renew(KeepAliveSession* client, int64_t lease) {
+  if (request_ == nullptr) {
+    answered_ = false;
+    request_ = upstream_->Start(start_, this);
+  }
+  pending_.push_back({client, lease});
+  etcdserverpb::LeaseKeepAliveRequest request;
+  request.set_id(lease);
+  request_->Send(request.SerializeAsString());
+}
+
+void JoinedRenewals::OnMessage(std::string_view message) {
+  etcdserverpb::LeaseKeepAliveResponse response;
+  if (!response.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
+  answered_ = true;
+  // A member answers the first one. Another proxy may answer in any order.
+  const auto pending = std::ranges::find(pending_, response.id(), &PendingRenewal::lease);
+  if (pending == pending_.end()) return;
+  KeepAliveSession* const client = pending->client;
+  pending_.erase(pending);
+  if (client != nullptr) client->OnRenewed(message);
+}
+
+void JoinedRenewals::OnEnd(RequestEnd end) {
+  request_ = nullptr;
+  const std::deque<PendingRenewal> pending = std::exchange(pending_, {});
+  if (end.status.ok()) end.status = absl::UnavailableError("the member ended the stream");
+  const bool lost = absl::IsUnavailable(end.status) && answered_;
+  // A member answers in order: it refused the first one. Where none can be reached, all fail.
+  const size_t refused = lost ? 0 : absl::IsUnavailable(end.status) ? pending.size() : 1;
+  std::set<KeepAliveSession*> failed;
+  for (size_t i = 0; i < pending.size(); ++i) {
+    const auto [client, lease] = pending[i];
+    if (client == nullptr) continue;
+    if (i < refused) failed.insert(client);
+    if (!failed.contains(client)) Renew(client, lease);
+  }
+  for (KeepAliveSession* const client : failed) client->OnFailed(end.status);
+}
+
 void LeaseService::DispatchKeepAlive(std::shared_ptr<rpc::Stream> stream) {
-  std::make_shared<Session>(this, std::move(stream))->Begin();
+  std::make_shared<KeepAliveSession>(this, std::move(stream))->Begin();
 }
 
 }  // namespace etcdd::proxy

@@ -25,33 +25,26 @@ inline constexpr size_t kWaitingRenewalsMax = 100'000;
 // others move to a new stream.
 inline constexpr size_t kAbandonedRenewalsMax = 10'000;
 
+// A client's stream.
+class KeepAliveSession;
+
 // One stream at a member.
 class JoinedRenewals final : private AnswerHandler {
  public:
-  // A client's stream.
-  class Client {
-   public:
-    virtual void OnRenewed(std::string_view response) = 0;
-    virtual void OnFailed(const absl::Status& status) = 0;
-
-   protected:
-    ~Client() = default;
-  };
-
   // `upstream` must outlive it.
   JoinedRenewals(Upstream* upstream, RequestStart start)
       : upstream_(upstream), start_(std::move(start)) {}
 
   // Leads to one call of OnRenewed, or to OnFailed for all of the client; not from within this one.
-  void Renew(Client* client, int64_t lease);
-  void Forget(Client* client);
+  void Renew(KeepAliveSession* client, int64_t lease);
+  void Forget(KeepAliveSession* client);
 
  private:
   void OnMessage(std::string_view message) override;
   void OnEnd(RequestEnd end) override;
 
   struct PendingRenewal {
-    Client* client;  // null: it has gone
+    KeepAliveSession* client;  // null: it has gone
     int64_t lease;
   };
 
@@ -68,7 +61,7 @@ class LeaseService {
   void DispatchKeepAlive(std::shared_ptr<rpc::Stream> stream);
 
  private:
-  class Session;
+  friend class KeepAliveSession;
   struct Joined {
     std::unique_ptr<JoinedRenewals> renewals;
     size_t clients = 0;

@@ -8,16 +8,6 @@
 
 namespace etcdd::audit {
 
-Counters::Counters(base::Metrics* metrics)
-    : lines(metrics->AddCounter("etcdd_audit_log_lines_total",
-                                "Lines that were queued for the audit log.")),
-      dropped(metrics->AddCounter("etcdd_audit_log_dropped_lines_total",
-                                  "Lines of the audit log that were dropped.")),
-      failures(metrics->AddCounter("etcdd_audit_log_failures_total",
-                                   "Writes and syncs of the audit log that failed.")),
-      omitted(metrics->AddCounter("etcdd_audit_log_omitted_lines_total",
-                                  "Lines of callers without a login that were only counted.")) {}
-
 Queue::Queue(Parts parts, const Options& options, std::unique_ptr<Writer> writer)
     : parts_(std::move(parts)),
       options_(options),

@@ -38,12 +38,18 @@ inline constexpr absl::Duration kOmittedInterval = absl::Minutes(1);
 
 // They exist also on a member without an audit log, so that alerts find them.
 struct Counters {
-  explicit Counters(base::Metrics* metrics);
+  explicit Counters(base::Metrics* metrics) : registry(*metrics) {}
 
-  base::Counter& lines;
-  base::Counter& dropped;
-  base::Counter& failures;
-  base::Counter& omitted;
+  base::Metrics& registry;
+  base::Counter& lines = registry.AddCounter("etcdd_audit_log_lines_total",
+                                             "Lines that were queued for the audit log.");
+  base::Counter& dropped = registry.AddCounter("etcdd_audit_log_dropped_lines_total",
+                                               "Lines of the audit log that were dropped.");
+  base::Counter& failures = registry.AddCounter("etcdd_audit_log_failures_total",
+                                                "Writes and syncs of the audit log that failed.");
+  base::Counter& omitted =
+      registry.AddCounter("etcdd_audit_log_omitted_lines_total",
+                          "Lines of callers without a login that were only counted.");
 };
 
 class Queue {

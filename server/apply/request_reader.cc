@@ -1,5 +1,6 @@
 #include "server/apply/request_reader.h"
 
+#include <algorithm>
 #include <climits>
 #include <map>
 #include <utility>
@@ -8,6 +9,7 @@
 #include "proto/parse.h"
 #include "proto/raft_internal.pb.h"
 #include "proto/usage.pb.h"
+#include "server/apply/txn_ops.h"
 #include "server/membership/member.h"
 
 namespace etcdd::apply {
@@ -98,20 +100,15 @@ std::optional<std::string> Rewritten(RequestKind kind, const Kind& known, std::s
 }
 
 bool HasEmptyKey(const TxnRequest& txn) {
-  for (const auto& compare : txn.compare()) {
-    if (compare.key().empty()) return true;
-  }
-  for (const auto* ops : {&txn.success(), &txn.failure()}) {
-    for (const RequestOp& op : *ops) {
-      if ((op.has_request_range() && op.request_range().key().empty()) ||
-          (op.has_request_put() && op.request_put().key().empty()) ||
-          (op.has_request_delete_range() && op.request_delete_range().key().empty()) ||
-          (op.has_request_txn() && HasEmptyKey(op.request_txn()))) {
-        return true;
-      }
-    }
-  }
-  return false;
+  const auto compares_one = [](const TxnRequest& each) {
+    return std::ranges::any_of(each.compare(), [](const auto& one) { return one.key().empty(); });
+  };
+  return compares_one(txn) || AnyOp(txn, [&](const RequestOp& op) {
+           return (op.has_request_range() && op.request_range().key().empty()) ||
+                  (op.has_request_put() && op.request_put().key().empty()) ||
+                  (op.has_request_delete_range() && op.request_delete_range().key().empty()) ||
+                  (op.has_request_txn() && compares_one(op.request_txn()));
+         });
 }
 
 bool KnowsAllOperations(const TxnRequest& txn) {

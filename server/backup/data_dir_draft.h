@@ -44,8 +44,8 @@ class DataDirDraft {
   bool was_marked_ = false;
 };
 
-// FailedPrecondition if `target` holds more than a member's empty directories and lost+found, unless
-// its member is an unfinished draft. `flag` names the data directory in the error.
+// FailedPrecondition if `target` holds more than a member's empty directories and lost+found,
+// unless its member is an unfinished draft. `flag` names the data directory in the error.
 absl::Status CheckFree(base::FileSystem& fs, const char* flag, const server::DataDir& target);
 
 }  // namespace etcdd::backup

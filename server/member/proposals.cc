@@ -26,16 +26,37 @@ using base::ApiError;
 using base::ErrorId;
 
 int TimedKind(RequestKind kind) {
-  using enum RequestKind;
-  // In the order of TimedRequest.
-  static constexpr RequestKind kTimed[] = {
-      kPut,         kDeleteRange,     kTxn,   kCompaction,        kLeaseGrant,
-      kLeaseRevoke, kLeaseCheckpoint, kAlarm, kClusterVersionSet, kClusterMemberAttrSet};
-  static_assert(std::size(kTimed) == kTimedRequestCount);
-  const auto* const timed = std::ranges::find(kTimed, kind);
-  if (timed != std::end(kTimed)) return static_cast<int>(timed - kTimed);
-  if (kind == kDowngradeInfoSet || kind == kQuotaChange || apply::IsAuthRequest(kind))
-    return kNotTimed;
+  const auto timed = [](TimedRequest request) { return static_cast<int>(request); };
+  switch (kind) {
+    case RequestKind::kPut:
+      return timed(TimedRequest::kPut);
+    case RequestKind::kDeleteRange:
+      return timed(TimedRequest::kDeleteRange);
+    case RequestKind::kTxn:
+      return timed(TimedRequest::kTxn);
+    case RequestKind::kCompaction:
+      return timed(TimedRequest::kCompaction);
+    case RequestKind::kLeaseGrant:
+      return timed(TimedRequest::kLeaseGrant);
+    case RequestKind::kLeaseRevoke:
+      return timed(TimedRequest::kLeaseRevoke);
+    case RequestKind::kLeaseCheckpoint:
+      return timed(TimedRequest::kLeaseCheckpoint);
+    case RequestKind::kAlarm:
+      return timed(TimedRequest::kAlarm);
+    case RequestKind::kClusterVersionSet:
+      return timed(TimedRequest::kClusterVersionSet);
+    case RequestKind::kClusterMemberAttrSet:
+      return timed(TimedRequest::kClusterMemberAttrSet);
+    case RequestKind::kDowngradeInfoSet:
+    case RequestKind::kQuotaChange:
+      return kNotTimed;
+    case RequestKind::kV2:
+    case RequestKind::kRange:
+    case RequestKind::kNone:
+      break;
+  }
+  if (apply::IsAuthRequest(kind)) return kNotTimed;
   ETCDD_CHECK_MSG(false, "this server does not propose such requests");
 }
 

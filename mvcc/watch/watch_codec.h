@@ -27,7 +27,7 @@ struct WatchHead {
   bool created = false;
   bool canceled = false;
   int64_t compact_revision = 0;
-  std::string_view cancel_reason;
+  std::string_view cancel_reason = {};
   bool fragment = false;
 };
 

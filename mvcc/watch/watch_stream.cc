@@ -89,10 +89,7 @@ std::optional<int64_t> WatchStream::Create(const WatchCreate& create) {
   watcher->progress_notify = create.progress_notify;
   watcher->fragment = create.fragment;
 
-  WatchHead head;
-  head.watch_id = watcher->id;
-  head.created = true;
-  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
+  Answer({.watch_id = watcher->id, .created = true});
   Watcher* const started = watcher.get();
   Count(*started, +1);
   watchers_.emplace(started->id, std::move(watcher));
@@ -142,12 +139,7 @@ int64_t WatchStream::TakeAutomaticId() {
 
 void WatchStream::RejectCreate(std::string_view reason) {
   LimitDeferred();
-  WatchHead head;
-  head.watch_id = kNoWatchId;
-  head.created = true;
-  head.canceled = true;
-  head.cancel_reason = reason;
-  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
+  Answer({.watch_id = kNoWatchId, .created = true, .canceled = true, .cancel_reason = reason});
 }
 
 void WatchStream::Cancel(int64_t watch_id, std::string_view reason) {
@@ -158,11 +150,7 @@ void WatchStream::Cancel(int64_t watch_id, std::string_view reason) {
   Stop(it->second.get());
   Count(*it->second, -1);
   watchers_.erase(it);
-  WatchHead head;
-  head.watch_id = watch_id;
-  head.canceled = true;
-  head.cancel_reason = reason;
-  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
+  Answer({.watch_id = watch_id, .canceled = true, .cancel_reason = reason});
   if (was_in_parts) EndParts();
 }
 
@@ -211,9 +199,7 @@ void WatchStream::RequestProgress() {
     any = true;
   }
   if (!any || !writable()) return;
-  WatchHead head;
-  head.watch_id = kNoWatchId;
-  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
+  Answer({.watch_id = kNoWatchId});
 }
 
 void WatchStream::OnWritable() {
@@ -271,6 +257,10 @@ void WatchStream::LimitDeferred() {
                       "revision ", in_parts_->next_revision, "; watch again from that revision"));
 }
 
+void WatchStream::Answer(const WatchHead& head) {
+  Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
+}
+
 void WatchStream::Send(std::string response) {
   if (in_parts_ != nullptr) return deferred_.push_back(std::move(response));
   Send(std::move(response), base::Reply());
@@ -310,9 +300,7 @@ void WatchStream::OnProgressTick() {
     any = true;
     const bool quiet = !std::exchange(watcher->had_event, false);
     if (!quiet || !writable() || !watcher->MayProgress(state_->current_revision)) continue;
-    WatchHead head;
-    head.watch_id = id;
-    Send(EncodeWatchHead(state_->HeaderField(state_->current_revision), head));
+    Answer({.watch_id = id});
   }
   if (any) ArmProgressTimer();
 }

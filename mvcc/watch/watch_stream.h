@@ -27,6 +27,7 @@ class CatchUp;
 struct EventsSize;
 struct OutgoingEvents;
 struct Watcher;
+struct WatchHead;
 struct WatchState;
 
 // The way to the client. Must not call back into the stream from within Send.
@@ -120,6 +121,7 @@ class WatchStream {
   void EndParts();
   void LimitDeferred();
   // A response without events.
+  void Answer(const WatchHead& head);
   void Send(std::string response);
   void Send(std::string head, const base::Reply& body);
   void ArmProgressTimer();

@@ -15,9 +15,8 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
-#include "absl/hash/hash.h"
-#include "absl/strings/string_view.h"
 #include "mvcc/watch/interval_tree.h"
+#include "server/base/abseil.h"
 #include "server/base/check.h"
 
 namespace etcdd::mvcc {
@@ -72,7 +71,7 @@ class WatcherGroup {
   // The same with one call for all members of a key or range: visit(const std::vector<Member*>&).
   template <typename Visit>
   void VisitLists(std::string_view key, Visit&& visit) {
-    if (const auto it = keys_.find(key); it != keys_.end()) visit(it->second);
+    if (const auto it = keys_.find(Abseil(key)); it != keys_.end()) visit(it->second);
     if (!ranges_.empty()) ranges_.VisitHolding(key, visit);
   }
 
@@ -81,16 +80,6 @@ class WatcherGroup {
 
  private:
   using List = std::vector<Member*>;
-  struct KeyHash {
-    using is_transparent = void;
-    size_t operator()(std::string_view key) const {
-      return absl::Hash<absl::string_view>()(absl::string_view(key.data(), key.size()));
-    }
-  };
-  struct KeyEqual {
-    using is_transparent = void;
-    bool operator()(std::string_view a, std::string_view b) const { return a == b; }
-  };
 
   static void RemoveFrom(List* list, Member* member) {
     const size_t index = member->group_index;
@@ -100,7 +89,7 @@ class WatcherGroup {
     list->pop_back();
   }
 
-  absl::flat_hash_map<std::string, List, KeyHash, KeyEqual> keys_;
+  absl::flat_hash_map<std::string, List> keys_;
   IntervalTree<List> ranges_;
   size_t size_ = 0;
 };

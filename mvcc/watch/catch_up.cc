@@ -55,57 +55,42 @@ void HalveSharers(std::vector<Watcher*>* watchers) {
 
 CatchUp::CatchUp(WatchState* state) : state_(state) {}
 
-CatchUp::~CatchUp() = default;
-
 void CatchUp::Add(Watcher* watcher) {
   ETCDD_CHECK(watcher->next_revision <= state_->current_revision);
-  std::list<Watcher*>* queue = &recent_;
   if (!watcher->stream->WritableFor(*watcher)) {
     watcher->place = Place::kParked;
-    queue = &watcher->stream->parked();
   } else if (watcher->next_revision >= state_->ring.first() && !watcher->needs_history &&
              !watcher->reads_apart) {
     watcher->place = Place::kRecent;
   } else if (watcher->next_revision > state_->history_end) {
     watcher->place = Place::kHeld;
-    queue = &held_;
   } else {
     watcher->place = Place::kOld;
-    queue = &old_;
   }
+  std::list<Watcher*>* const queue = QueueOf(*watcher);
   watcher->queue_place = queue->insert(queue->end(), watcher);
   if (queue == &recent_ || queue == &old_) SchedulePump();
 }
 
+std::list<Watcher*>* CatchUp::QueueOf(const Watcher& watcher) {
+  if (watcher.place == Place::kParked) return &watcher.stream->parked();
+  if (watcher.place == Place::kRecent) return &recent_;
+  if (watcher.place == Place::kOld) return &old_;
+  ETCDD_CHECK_MSG(watcher.place == Place::kHeld, "the watcher is not behind");
+  return &held_;
+}
+
 void CatchUp::Remove(Watcher* watcher) {
-  switch (watcher->place) {
-    case Place::kParked:
-      watcher->stream->parked().erase(watcher->queue_place);
-      return;
-    case Place::kRecent:
-      recent_.erase(watcher->queue_place);
-      return;
-    case Place::kOld:
-      old_.erase(watcher->queue_place);
-      return;
-    case Place::kHeld:
-      held_.erase(watcher->queue_place);
-      return;
-    case Place::kReading:
-      ETCDD_CHECK(reading_[watcher->reading_index] == watcher);
-      reading_[watcher->reading_index] = nullptr;
-      return;
-    case Place::kSynced:
-    case Place::kDead:
-      break;
+  if (watcher->place == Place::kReading) {
+    ETCDD_CHECK(reading_[watcher->reading_index] == watcher);
+    reading_[watcher->reading_index] = nullptr;
+  } else {
+    QueueOf(*watcher)->erase(watcher->queue_place);
   }
-  ETCDD_CHECK_MSG(false, "the watcher is not behind");
 }
 
 void CatchUp::OnWritable(WatchStream* stream) {
-  std::list<Watcher*> parked = std::move(stream->parked());
-  stream->parked().clear();
-  for (Watcher* watcher : parked) Add(watcher);
+  for (Watcher* watcher : std::exchange(stream->parked(), {})) Add(watcher);
 }
 
 void CatchUp::OnHistoryEnd() {

@@ -39,7 +39,6 @@ class CatchUp {
  public:
   // `state` must outlive it.
   explicit CatchUp(WatchState* state);
-  ~CatchUp();
   CatchUp(const CatchUp&) = delete;
   CatchUp& operator=(const CatchUp&) = delete;
 
@@ -72,6 +71,7 @@ class CatchUp {
   // Ends what is in flight when the owner goes.
   // How many watches a piece of work may serve; 0: it has to wait.
   size_t WatchersMax();
+  std::list<Watcher*>* QueueOf(const Watcher& watcher);
   void SchedulePump();
   void Pump();
   void ServeFromRing(size_t watchers_max);

@@ -18,6 +18,7 @@
 #include "mvcc/backend/backend.h"
 #include "mvcc/index/key_slot.h"
 #include "mvcc/revision.h"
+#include "server/base/random.h"
 
 namespace etcdd::mvcc {
 
@@ -40,16 +41,11 @@ struct Inventory {
   friend bool operator==(const Inventory&, const Inventory&) = default;
 
  private:
-  // The finisher of splitmix64.
-  static uint64_t Mix(uint64_t x) {
-    x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
-    x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
-    return x ^ (x >> 31);
-  }
   static uint64_t DigestOf(const KeyRevision& record) {
     const uint64_t change =
         2 * static_cast<uint64_t>(record.revision.sub) + (record.tombstone ? 1 : 0);
-    return Mix(Mix(static_cast<uint64_t>(record.revision.main)) + 0x9e3779b97f4a7c15 * change);
+    const uint64_t main = base::MixBits(static_cast<uint64_t>(record.revision.main));
+    return base::MixBits(main + 0x9e3779b97f4a7c15 * change);
   }
 };
 

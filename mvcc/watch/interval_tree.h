@@ -17,6 +17,8 @@
 #include <string_view>
 #include <utility>
 
+#include "server/base/random.h"
+
 namespace etcdd::mvcc {
 
 template <typename Value>
@@ -85,12 +87,7 @@ class IntervalTree {
     }
   }
   // Well mixed numbers, the same in every run.
-  uint64_t NextPriority() {
-    uint64_t x = (priorities_ += 0x9e3779b97f4a7c15);
-    x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
-    x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
-    return x ^ (x >> 31);
-  }
+  uint64_t NextPriority() { return base::MixBits(priorities_ += 0x9e3779b97f4a7c15); }
 
   Value* Insert(Link* link, std::string_view begin, std::string_view end) {
     if (*link == nullptr) {

@@ -3,10 +3,10 @@
 #include <sys/random.h>
 
 #include <array>
-#include <cerrno>
 #include <cstddef>
 
 #include "server/base/check.h"
+#include "server/base/disk/descriptor.h"
 
 namespace etcdd::base {
 namespace {
@@ -15,13 +15,7 @@ namespace {
 class SeededRandom final : public Random {
  public:
   explicit SeededRandom(uint64_t seed) : state_(seed) {}
-  uint64_t Next() override {
-    state_ += 0x9e3779b97f4a7c15u;
-    uint64_t mixed = state_;
-    mixed = (mixed ^ (mixed >> 30)) * 0xbf58476d1ce4e5b9u;
-    mixed = (mixed ^ (mixed >> 27)) * 0x94d049bb133111ebu;
-    return mixed ^ (mixed >> 31);
-  }
+  uint64_t Next() override { return MixBits(state_ += 0x9e3779b97f4a7c15u); }
 
  private:
   uint64_t state_;
@@ -39,11 +33,8 @@ class SystemRandom final : public Random {
 
  private:
   void Refill() {
-    ssize_t got = 0;
-    do {
-      // Up to 256 bytes come whole and uninterrupted once the pool is ready, getrandom(2).
-      got = getrandom(block_.data(), sizeof block_, 0);
-    } while (got < 0 && errno == EINTR);
+    // Up to 256 bytes come whole and uninterrupted once the pool is ready, getrandom(2).
+    const ssize_t got = Retry([this] { return getrandom(block_.data(), sizeof block_, 0); });
     ETCDD_CHECK(got == static_cast<ssize_t>(sizeof block_));
     used_ = 0;
   }

@@ -8,6 +8,13 @@
 
 namespace etcdd::base {
 
+// The finisher of SplitMix64. Stored digests depend on it.
+inline uint64_t MixBits(uint64_t x) {
+  x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
+  x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
+  return x ^ (x >> 31);
+}
+
 class Random {
  public:
   virtual ~Random() = default;

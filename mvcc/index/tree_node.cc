@@ -183,11 +183,9 @@ uint32_t InnerNode::ChildFor(std::string_view key) const {
 void InnerNode::InsertAfter(uint32_t position, std::string separator, void* child,
                             const Summary& summary) {
   ETCDD_CHECK(count < kCapacity && position < count);
-  for (uint32_t i = count - 1; i > position; --i) separators[i] = std::move(separators[i - 1]);
-  for (uint32_t i = count; i > position + 1; --i) {
-    children[i] = children[i - 1];
-    below[i] = below[i - 1];
-  }
+  std::shift_right(separators + position, separators + count, 1);
+  std::shift_right(children + position + 1, children + count + 1, 1);
+  std::shift_right(below + position + 1, below + count + 1, 1);
   separators[position] = std::move(separator);
   children[position + 1] = child;
   below[position + 1] = summary;
@@ -197,14 +195,10 @@ void InnerNode::InsertAfter(uint32_t position, std::string separator, void* chil
 
 void InnerNode::Remove(uint32_t position) {
   ETCDD_CHECK(position < count);
-  for (uint32_t i = position; i + 1 < count; ++i) {
-    children[i] = children[i + 1];
-    below[i] = below[i + 1];
-  }
+  std::shift_left(children + position, children + count, 1);
+  std::shift_left(below + position, below + count, 1);
   if (count > 1) {
-    for (uint32_t i = position == 0 ? 0 : position - 1; i + 2 < count; ++i) {
-      separators[i] = std::move(separators[i + 1]);
-    }
+    std::shift_left(separators + (position == 0 ? 0 : position - 1), separators + count - 1, 1);
     separators[count - 2].clear();
   }
   --count;
@@ -215,14 +209,9 @@ std::string InnerNode::Split(uint32_t from, InnerNode* to) {
   ETCDD_CHECK(from >= 1 && from < count && to->count == 0);
   std::string middle = std::move(separators[from - 1]);
   separators[from - 1].clear();
-  for (uint32_t i = from; i < count; ++i) {
-    to->children[i - from] = children[i];
-    to->below[i - from] = below[i];
-    if (i + 1 < count) {
-      to->separators[i - from] = std::move(separators[i]);
-      separators[i].clear();
-    }
-  }
+  std::copy(children + from, children + count, to->children);
+  std::copy(below + from, below + count, to->below);
+  std::swap_ranges(separators + from, separators + count - 1, to->separators);
   to->count = count - from;
   count = from;
   Reindex();

@@ -25,19 +25,17 @@ uint32_t CountLeading(const Head* heads, uint32_t size, Predicate is_before) {
 
 }  // namespace
 
-void LeafNode::HeadRange(uint16_t head, uint32_t* first, uint32_t* last) const {
-  uint32_t low = CountLeading(heads, count, [head](uint16_t other) { return other < head; });
-  *first = low;
-  while (low < count && heads[low] == head) ++low;
-  *last = low;
+std::pair<uint32_t, uint32_t> LeafNode::HeadRange(uint16_t head) const {
+  const uint32_t low = CountLeading(heads, count, [head](uint16_t other) { return other < head; });
+  uint32_t high = low;
+  while (high < count && heads[high] == head) ++high;
+  return {low, high};
 }
 
 uint32_t LeafNode::LowerBound(std::string_view key, bool* found) const {
   *found = false;
   if (count == 0) return 0;
-  uint32_t first;
-  uint32_t last;
-  HeadRange(HeadOf(key), &first, &last);
+  auto [first, last] = HeadRange(HeadOf(key));
   const std::string_view probe = slots[std::min<uint32_t>(first, count - 1u)].key();
   if (CommonPrefix(key, probe) < prefix) return key < probe ? 0 : count;
   while (first < last) {
@@ -58,9 +56,7 @@ uint32_t LeafNode::LowerBound(std::string_view key, bool* found) const {
 
 uint32_t LeafNode::Find(std::string_view key) const {
   // Were the key here, it would share the prefix: no need to look at it before.
-  uint32_t first;
-  uint32_t last;
-  HeadRange(HeadOf(key), &first, &last);
+  auto [first, last] = HeadRange(HeadOf(key));
   for (; first < last; ++first) {
     if (slots[first].key() == key) return first;
   }
@@ -68,9 +64,7 @@ uint32_t LeafNode::Find(std::string_view key) const {
 }
 
 absl::Span<const KeySlot> LeafNode::Guess(std::string_view key) const {
-  uint32_t first;
-  uint32_t last;
-  HeadRange(HeadOf(key), &first, &last);
+  auto [first, last] = HeadRange(HeadOf(key));
   return {slots + first, last - first};
 }
 

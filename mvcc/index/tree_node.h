@@ -11,6 +11,7 @@
 #include <cstring>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/types/span.h"
 #include "mvcc/index/key_slot.h"
@@ -116,7 +117,7 @@ struct LeafNode {
     return KeyHead<uint32_t>(key, prefix) >= head_base && HeadOf(key) < kHeadMax;
   }
   // Positions with this head: [first, last).
-  void HeadRange(uint16_t head, uint32_t* first, uint32_t* last) const;
+  std::pair<uint32_t, uint32_t> HeadRange(uint16_t head) const;
 };
 
 struct InnerNode {

@@ -33,21 +33,9 @@ std::atomic<LogLevel> level_min{LogLevel::kInfo};
 std::atomic<LogFormat> format_now{LogFormat::kJson};
 
 std::string_view LevelText(LogLevel level) {
-  switch (level) {
-    case LogLevel::kDebug:
-      return "debug";
-    case LogLevel::kInfo:
-      return "info";
-    case LogLevel::kWarn:
-      return "warn";
-    case LogLevel::kError:
-      return "error";
-    case LogLevel::kPanic:
-      return "panic";
-    case LogLevel::kFatal:
-      return "fatal";
-  }
-  return "unknown";
+  static constexpr std::array kTexts = {"debug", "info", "warn", "error", "panic", "fatal"};
+  static_assert(kTexts.size() == static_cast<size_t>(LogLevel::kFatal) + 1);
+  return kTexts.at(static_cast<size_t>(level));
 }
 
 // etcd's log writes U+FFFD as an escape.

@@ -200,21 +200,9 @@ class PosixFileSystem final : public FileSystem, public Volumes {
   explicit PosixFileSystem(std::shared_ptr<HeldPaths> held) : held_(std::move(held)) {}
 
   absl::StatusOr<std::unique_ptr<File>> Open(const std::string& path, OpenMode mode) override {
-    int flags = O_CLOEXEC;
-    switch (mode) {
-      case OpenMode::kRead:
-        flags |= O_RDONLY;
-        break;
-      case OpenMode::kReadWrite:
-        flags |= O_RDWR;
-        break;
-      case OpenMode::kCreate:
-        flags |= O_RDWR | O_CREAT;
-        break;
-      case OpenMode::kTruncate:
-        flags |= O_RDWR | O_CREAT | O_TRUNC;
-        break;
-    }
+    int flags = O_CLOEXEC | (mode == OpenMode::kRead ? O_RDONLY : O_RDWR);
+    if (mode == OpenMode::kCreate) flags |= O_CREAT;
+    if (mode == OpenMode::kTruncate) flags |= O_CREAT | O_TRUNC;
     const int fd = held_->Open(path, flags);
     ETCDD_RETURN_IF_ERROR(StatusOf(fd, "open", path));
     return std::make_unique<PosixFile>(Descriptor(fd), path, held_);

@@ -4,20 +4,18 @@
 #include <prometheus/text_serializer.h>
 
 #include <algorithm>
+#include <tuple>
 
 #include "server/base/check.h"
+#include "server/base/text/percent.h"
 
 namespace etcdd::base {
 namespace {
 
 // [a-zA-Z_:][a-zA-Z0-9_:]*, Prometheus data model; labels have no colon.
 bool IsName(std::string_view name, bool label) {
-  const auto good = [label](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           c == '_' || (c == ':' && !label);
-  };
   return !name.empty() && !(name.front() >= '0' && name.front() <= '9') &&
-         std::all_of(name.begin(), name.end(), good);
+         IsMadeOf(name, label ? "_" : "_:");
 }
 
 }  // namespace
@@ -135,12 +133,7 @@ Metrics::Metric& Metrics::FindOrAdd(Type type, std::string_view name, std::strin
 std::string Metrics::TextPage() const {
   std::vector<prometheus::MetricFamily> page;
   // Where to put what a function says, once the lock is given back.
-  struct Question {
-    std::function<double()> read;
-    size_t family;
-    size_t metric;
-  };
-  std::vector<Question> questions;
+  std::vector<std::tuple<size_t, size_t, std::function<double()>>> questions;
   std::vector<std::pair<size_t, ReadSamples>> family_questions;
   {
     absl::MutexLock lock(&mutex_);
@@ -154,7 +147,7 @@ std::string Metrics::TextPage() const {
       if (family->read != nullptr) family_questions.emplace_back(page.size() - 1, family->read);
       for (const auto& [labels, metric] : family->metrics) {
         if (metric->read != nullptr) {
-          questions.push_back({metric->read, page.size() - 1, out.metric.size()});
+          questions.emplace_back(page.size() - 1, out.metric.size(), metric->read);
         }
         prometheus::ClientMetric& line = out.metric.emplace_back();
         for (const auto& [label, value] : labels) line.label.push_back({label, value});
@@ -173,11 +166,9 @@ std::string Metrics::TextPage() const {
       }
     }
   }
-  for (const Question& question : questions) {
-    const double value = question.read();
-    prometheus::ClientMetric& line = page[question.family].metric[question.metric];
-    line.counter.value = value;
-    line.gauge.value = value;
+  for (const auto& [family, metric, read] : questions) {
+    prometheus::ClientMetric& line = page[family].metric[metric];
+    line.counter.value = line.gauge.value = read();
   }
   for (const auto& [family, read] : family_questions) {
     for (const Sample& sample : read()) {

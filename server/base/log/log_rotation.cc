@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "server/base/status_macros.h"
@@ -91,20 +92,14 @@ absl::Status Compress(FileSystem& fs, const std::string& path) {
       Z_OK) {
     return absl::ResourceExhaustedError("zlib: no memory");
   }
-  absl::Status status;
+  const absl::Cleanup end = [&stream] { deflateEnd(&stream); };
   uint64_t written = 0;
   std::string piece;
-  for (uint64_t offset = 0; status.ok(); offset += piece.size()) {
-    status = from->ReadAt(offset, kPieceBytes, &piece);
-    if (!status.ok()) break;
-    const bool last = piece.size() < kPieceBytes;
-    const size_t size = piece.size();
-    status = Deflate(&stream, &piece, last ? Z_FINISH : Z_NO_FLUSH, to.get(), &written);
-    piece.resize(size);
-    if (last) break;
+  for (uint64_t offset = 0; offset == 0 || piece.size() == kPieceBytes; offset += kPieceBytes) {
+    ETCDD_RETURN_IF_ERROR(from->ReadAt(offset, kPieceBytes, &piece));
+    const int flush = piece.size() < kPieceBytes ? Z_FINISH : Z_NO_FLUSH;
+    ETCDD_RETURN_IF_ERROR(Deflate(&stream, &piece, flush, to.get(), &written));
   }
-  deflateEnd(&stream);
-  ETCDD_RETURN_IF_ERROR(status);
   ETCDD_RETURN_IF_ERROR(to->Sync());
   ETCDD_RETURN_IF_ERROR(fs.Rename(unfinished, target));
   return fs.RemoveFile(path);

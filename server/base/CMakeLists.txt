@@ -54,7 +54,6 @@ etcdd_library(
     log/journal.h
     log/log_queue.h
     log/log_rotation.h
-    log/log_time.h
     log/quiet_thread.h
     log/repeated_lines.h
     memory_account.h

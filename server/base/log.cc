@@ -20,7 +20,6 @@
 #include "server/base/log/journal.h"
 #include "server/base/log/log_queue.h"
 #include "server/base/log/log_rotation.h"
-#include "server/base/log/log_time.h"
 #include "server/base/log/quiet_thread.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/json_string.h"

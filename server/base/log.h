@@ -67,6 +67,8 @@ absl::Status SetLogOutputs(const std::vector<std::string>& outputs);
 void Log(LogLevel level, std::string_view logger, const char* file, int line, std::string_view msg,
          std::initializer_list<LogField> fields = {});
 
+// As in a line's "ts": local time, six digits of the second, "Z" or an offset.
+std::string LogTime(absl::Time time);
 // Go's duration text: "1.5s", "100ms", "2.34µs", "1m0s", "0s".
 std::string LogDuration(absl::Duration duration);
 // Lower-case hex without padding, etcd's text form of member, cluster and lease ids.

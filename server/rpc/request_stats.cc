@@ -8,7 +8,6 @@
 #include "proto/rpc.pb.h"
 #include "server/base/coding.h"
 #include "server/base/log.h"
-#include "server/base/log/log_time.h"
 #include "server/rpc/methods.h"
 
 namespace etcdd::rpc {

@@ -27,7 +27,6 @@ etcdd_library(
     run.h
     unary_load.h
     values.h
-    verify.h
     watch_load.h
   DEPENDS
     etcdd_base etcdd_grpc_link etcdd_os etcdd_proto etcdd_tls

@@ -10,7 +10,6 @@
 #include "cmd/etcdd-bench/options.h"
 #include "cmd/etcdd-bench/run.h"
 #include "cmd/etcdd-bench/values.h"
-#include "cmd/etcdd-bench/verify.h"
 #include "server/os/uncaught.h"
 
 namespace etcdd::bench {

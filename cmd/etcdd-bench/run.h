@@ -16,6 +16,11 @@ absl::Status CheckOptions(const Options& options);
 absl::StatusOr<Report> RunOp(const Options& options);
 // Writes every key options.times times.
 absl::StatusOr<Report> RunFill(const Options& options);
+// Reads every key that a journal knows and compares.
+// An error of the report is a key whose latest acknowledged put is lost: the key is not there, is
+// older than that put, or holds another value than the one that was sent. Requires options as they
+// were when the keys were written, --journal among them.
+absl::StatusOr<Report> RunVerify(const Options& options);
 // Physical compaction at the current revision.
 absl::StatusOr<Report> RunCompact(const Options& options);
 // Waits until a linearizable get is answered.

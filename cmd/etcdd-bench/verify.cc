@@ -1,4 +1,3 @@
-#include "cmd/etcdd-bench/verify.h"
 
 #include <cstring>
 

@@ -1,7 +1,5 @@
 // Journal and verify: what was acknowledged must be there again, and is missed when it is not.
 
-#include "cmd/etcdd-bench/verify.h"
-
 #include <gtest/gtest.h>
 #include <unistd.h>
 

@@ -10,8 +10,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/aside_dir.h"
 #include "server/config/backend_dir.h"
-#include "server/config/restored_mark.h"
-#include "server/config/unfinished_mark.h"
+#include "server/config/data_dir.h"
 
 namespace etcdd::backup {
 namespace {

@@ -3,7 +3,7 @@
 // A data directory that is being filled. No member starts on it until it is complete.
 //
 // A new member directory is built in DATA-DIR/draft and renamed. One that the operator has prepared
-// may consist of volumes, so it is filled in place, under the mark of unfinished_mark.h.
+// may consist of volumes, so it is filled in place, under the mark of UnfinishedMarkPath.
 
 #include <memory>
 #include <string>

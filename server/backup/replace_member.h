@@ -3,7 +3,7 @@
 // Puts a new member in the place of a stopped one, whose files are set aside (docs/volumes.md).
 //
 // The new member is complete before an old file moves. While files move, the mark of
-// unfinished_mark.h lets no member start. After a crash or an error, call ReplaceMember again.
+// UnfinishedMarkPath lets no member start. After a crash or an error, call ReplaceMember again.
 //
 // Blocks.
 

@@ -12,11 +12,9 @@ etcdd_library(
     backend_dir.h
     config.h
     data_dir.h
-    restored_mark.h
     own_dir.h
     resolve.h
     timeouts.h
-    unfinished_mark.h
     url.h
     version.h
   DEPENDS

@@ -10,7 +10,6 @@
 #include "server/base/status_macros.h"
 #include "server/config/aside_dir.h"
 #include "server/config/backend_dir.h"
-#include "server/config/unfinished_mark.h"
 #include "server/config/version.h"
 
 namespace etcdd::server {

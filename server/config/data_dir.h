@@ -66,6 +66,20 @@ class DataDir {
   std::string dedicated_wal_dir_;
 };
 
+
+// The empty file that says that etcddutl has made this data directory, and that no member has
+// served from it yet. Its files differ from the cluster's on purpose, so no repair may replace
+// them.
+inline std::string RestoredMarkPath(const DataDir& dir) {
+  return base::JoinPath(dir.SnapDir(), "etcdd.restored");
+}
+
+// The empty file that says that etcddutl has not finished filling this member directory. No member
+// starts on it, and the next restore, import or salvage may empty it.
+inline std::string UnfinishedMarkPath(const DataDir& dir) {
+  return base::JoinPath(dir.SnapDir(), "member.unfinished");
+}
+
 using base::ParentOf;
 
 enum class DataDirKind {

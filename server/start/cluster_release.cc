@@ -11,7 +11,6 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/data_dir.h"
-#include "server/config/restored_mark.h"
 #include "server/config/version.h"
 #include "server/membership/cluster_version.h"
 #include "server/membership/peer_version.h"

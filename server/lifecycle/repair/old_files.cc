@@ -13,7 +13,7 @@
 #include "server/base/status_macros.h"
 #include "server/config/aside_dir.h"
 #include "server/config/backend_dir.h"
-#include "server/config/restored_mark.h"
+#include "server/config/data_dir.h"
 #include "server/lifecycle/joining/joiner.h"
 #include "server/lifecycle/repair/member_log.h"
 #include "server/lifecycle/repair/owner.h"

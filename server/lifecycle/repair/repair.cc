@@ -12,7 +12,7 @@
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/config/backend_dir.h"
-#include "server/config/restored_mark.h"
+#include "server/config/data_dir.h"
 #include "server/config/version.h"
 #include "server/lifecycle/joining/log_rate_limiter.h"
 #include "server/lifecycle/joining/next_step.h"

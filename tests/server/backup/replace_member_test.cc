@@ -9,7 +9,7 @@
 #include "server/backup/data_dir_draft.h"
 #include "server/base/disk/directories.h"
 #include "server/base/status_macros.h"
-#include "server/config/unfinished_mark.h"
+#include "server/config/data_dir.h"
 #include "tests/support/fault_file_system.h"
 
 namespace etcdd::backup {

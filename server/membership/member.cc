@@ -8,6 +8,7 @@
 
 #include "server/base/coding.h"
 #include "server/base/log.h"
+#include "server/base/status_macros.h"
 
 namespace etcdd::membership {
 namespace {
@@ -24,14 +25,17 @@ uint64_t Sha1Prefix(std::string_view bytes) {
   return base::ReadBigEndian64(reinterpret_cast<const char*>(digest));
 }
 
-// Reads a list of strings; an absent or null field is an empty list.
-bool TakeStrings(const Json& object, const char* key, std::vector<std::string>* out) {
+// Reads a list of strings or of ids; an absent or null field is an empty list.
+template <typename Item>
+bool TakeList(const Json& object, const char* key, std::vector<Item>* out) {
   auto found = object.find(key);
   if (found == object.end() || found->is_null()) return true;
   if (!found->is_array()) return false;
-  for (const auto& element : *found) {
-    if (!element.is_string()) return false;
-    out->push_back(element.get<std::string>());
+  for (const Json& element : *found) {
+    if (std::is_integral_v<Item> ? !element.is_number_integer() : !element.is_string()) {
+      return false;
+    }
+    out->push_back(element.get<Item>());
   }
   return true;
 }
@@ -93,8 +97,8 @@ absl::StatusOr<MemberChange> ChangeFromJson(const Json& object) {
     if (!limit->is_number_unsigned()) return error;
     change.learners_max = limit->get<uint64_t>();
   }
-  if (!TakeStrings(object, "peerURLs", &member.peer_urls)) return error;
-  if (!TakeStrings(object, "clientURLs", &member.client_urls)) return error;
+  if (!TakeList(object, "peerURLs", &member.peer_urls)) return error;
+  if (!TakeList(object, "clientURLs", &member.client_urls)) return error;
   return change;
 }
 
@@ -127,9 +131,8 @@ absl::StatusOr<std::vector<Member>> MembersFromJson(std::string_view text) {
   if (!array.is_array()) return absl::DataLossError("this is not the JSON of a list of members");
   std::vector<Member> members;
   for (const Json& object : array) {
-    auto change = ChangeFromJson(object);
-    if (!change.ok()) return change.status();
-    members.push_back(std::move(change->member));
+    ETCDD_ASSIGN_OR_RETURN(MemberChange change, ChangeFromJson(object));
+    members.push_back(std::move(change.member));
   }
   return members;
 }
@@ -139,9 +142,8 @@ absl::StatusOr<MemberChange> MemberChangeFromJson(std::string_view text) {
 }
 
 absl::StatusOr<Member> MemberFromJson(std::string_view json) {
-  auto change = MemberChangeFromJson(json);
-  if (!change.ok()) return change.status();
-  return std::move(change->member);
+  ETCDD_ASSIGN_OR_RETURN(MemberChange change, MemberChangeFromJson(json));
+  return std::move(change.member);
 }
 
 std::string AttributesPath(uint64_t id) {
@@ -166,9 +168,8 @@ std::optional<uint64_t> MemberIdFromAttributesPath(std::string_view path) {
 absl::StatusOr<Member> AttributesFromJson(std::string_view text) {
   Json object = Json::parse(text, nullptr, /*allow_exceptions=*/false);
   if (object.is_object()) object["id"] = 0;
-  auto change = ChangeFromJson(object);
-  if (!change.ok()) return change.status();
-  return std::move(change->member);
+  ETCDD_ASSIGN_OR_RETURN(MemberChange change, ChangeFromJson(object));
+  return std::move(change.member);
 }
 
 uint64_t MemberIdFromText(std::string_view text) {
@@ -192,15 +193,8 @@ absl::StatusOr<ConfStateIds> ConfStateFromJson(std::string_view text) {
   const auto error = absl::DataLossError("the record of who votes is not the JSON of one");
   if (!object.is_object()) return error;
   ConfStateIds ids;
-  for (const auto& [key, list] : {std::pair("voters", &ids.voters), {"learners", &ids.learners}}) {
-    const auto found = object.find(key);
-    if (found == object.end() || found->is_null()) continue;
-    if (!found->is_array()) return error;
-    for (const Json& id : *found) {
-      if (!id.is_number_integer()) return error;
-      list->push_back(id.get<uint64_t>());
-    }
-  }
+  if (!TakeList(object, "voters", &ids.voters)) return error;
+  if (!TakeList(object, "learners", &ids.learners)) return error;
   return ids;
 }
 

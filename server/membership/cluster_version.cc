@@ -65,14 +65,8 @@ std::optional<mvcc::FeatureLevel> ParseFeatureLevel(std::string_view text) {
 std::optional<std::string> DecideClusterVersion(
     std::string_view current, const Downgrade& downgrade,
     const std::vector<std::optional<Version>>& server_versions) {
-  std::optional<Version> lowest;
-  for (const auto& version : server_versions) {
-    if (!version.has_value()) {
-      lowest.reset();
-      break;
-    }
-    lowest = lowest.has_value() ? std::min(*lowest, *version) : *version;
-  }
+  // An unknown version is below all others.
+  const auto lowest = server_versions.empty() ? std::nullopt : std::ranges::min(server_versions);
   if (current.empty()) return ClusterVersionText(lowest.value_or(kMinClusterVersion));
   const auto now = ParseVersion(current);
   if (!now.has_value()) return std::nullopt;

@@ -33,15 +33,6 @@ size_t ConnectedVoters(const Cluster& cluster, const Connections& connections) {
   return connected;
 }
 
-// Never fails with one voter: nobody else has to agree.
-absl::Status CheckConnectedMajority(const Cluster& cluster, const Connections& connections) {
-  const size_t voters = cluster.Voters().size();
-  if (voters == 1 || ConnectedVoters(cluster, connections) >= Majority(voters + 1)) {
-    return absl::OkStatus();
-  }
-  return ApiError(ErrorId::kUnhealthy);
-}
-
 }  // namespace
 
 absl::Status MayAddVoter(const Cluster& cluster, const Connections& connections) {
@@ -51,11 +42,16 @@ absl::Status MayAddVoter(const Cluster& cluster, const Connections& connections)
   if (!lone && started < Majority(voters + 1)) {
     return ApiError(ErrorId::kMemberNotEnoughStarted);
   }
-  return CheckConnectedMajority(cluster, connections);
+  return MayAddLearner(cluster, connections);
 }
 
+// Never fails with one voter: nobody else has to agree.
 absl::Status MayAddLearner(const Cluster& cluster, const Connections& connections) {
-  return CheckConnectedMajority(cluster, connections);
+  const size_t voters = cluster.Voters().size();
+  if (voters == 1 || ConnectedVoters(cluster, connections) >= Majority(voters + 1)) {
+    return absl::OkStatus();
+  }
+  return ApiError(ErrorId::kUnhealthy);
 }
 
 absl::Status MayRemove(const Cluster& cluster, const Connections& connections, uint64_t id) {

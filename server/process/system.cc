@@ -32,6 +32,13 @@ constexpr uint64_t kReservedDescriptorsMax = kReservedDescriptorsMin + 512;
 
 std::atomic<bool> memory_is_locked = false;
 
+rlimit RaiseLimit(int resource) {
+  rlimit limit{};
+  ETCDD_CHECK(getrlimit(resource, &limit) == 0);
+  const rlimit raised{limit.rlim_max, limit.rlim_max};
+  return limit.rlim_cur < limit.rlim_max && setrlimit(resource, &raised) == 0 ? raised : limit;
+}
+
 // Whether the process may lock more memory than its limit says.
 bool MayLockAnything() {
   __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
@@ -67,12 +74,7 @@ absl::Status SendToServiceManager(const std::string& message, int flags) {
 }  // namespace
 
 absl::StatusOr<size_t> MakeRoomForConnections() {
-  rlimit limit{};
-  ETCDD_CHECK(getrlimit(RLIMIT_NOFILE, &limit) == 0);
-  if (limit.rlim_cur < limit.rlim_max) {
-    const rlimit raised{limit.rlim_max, limit.rlim_max};
-    if (setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
-  }
+  const rlimit limit = RaiseLimit(RLIMIT_NOFILE);
   const uint64_t descriptors = limit.rlim_cur;
   if (descriptors <= kReservedDescriptorsMin) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -85,12 +87,7 @@ absl::StatusOr<size_t> MakeRoomForConnections() {
 }
 
 absl::Status LockMemory() {
-  rlimit limit{};
-  ETCDD_CHECK(getrlimit(RLIMIT_MEMLOCK, &limit) == 0);
-  if (limit.rlim_cur < limit.rlim_max) {
-    const rlimit raised{limit.rlim_max, limit.rlim_max};
-    if (setrlimit(RLIMIT_MEMLOCK, &raised) == 0) limit = raised;
-  }
+  const rlimit limit = RaiseLimit(RLIMIT_MEMLOCK);
   if (limit.rlim_cur != RLIM_INFINITY && !MayLockAnything()) {
     return absl::FailedPreconditionError(absl::StrCat(
         "--memory-mlock needs an unlimited RLIMIT_MEMLOCK (ulimit -l, or LimitMEMLOCK=infinity of "

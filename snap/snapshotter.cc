@@ -26,13 +26,6 @@ absl::Status Snapshotter::Save(const Snapshot& snapshot) {
         dir_, ": snapshot ", snapshot.id.index, " without index, term or conf state"));
   }
   const absl::Duration begin = clock_.Monotonic();
-  ETCDD_RETURN_IF_ERROR(WriteFile(snapshot));
-  Report(hooks_.on_save, clock_.Monotonic() - begin);
-  return absl::OkStatus();
-}
-
-absl::Status Snapshotter::WriteFile(const Snapshot& snapshot) {
-  const absl::Duration begin = clock_.Monotonic();
   const std::string content = EncodeSnapshotFile(snapshot);
   Report(hooks_.on_encode, clock_.Monotonic() - begin);
   // What is written must be what a reader accepts.
@@ -44,7 +37,9 @@ absl::Status Snapshotter::WriteFile(const Snapshot& snapshot) {
   DbFileWriter writer(fs_, {&clock_, hooks_.on_sync, nullptr}, draft, base::JoinPath(dir_, name),
                       std::move(file));
   ETCDD_RETURN_IF_ERROR(writer.Append(content));
-  return writer.Commit();
+  ETCDD_RETURN_IF_ERROR(writer.Commit());
+  Report(hooks_.on_save, clock_.Monotonic() - begin);
+  return absl::OkStatus();
 }
 
 absl::StatusOr<std::vector<std::string>> Snapshotter::Purge(size_t max_snapshots) {

@@ -48,8 +48,6 @@ class Snapshotter {
   absl::Status RemoveLeftovers();
 
  private:
-  absl::Status WriteFile(const Snapshot& snapshot);
-
   base::FileSystem& fs_;
   const base::Clock& clock_;
   const std::string dir_;

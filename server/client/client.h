@@ -9,6 +9,7 @@
 // Confined to one thread at a time.
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -63,20 +64,16 @@ class Client {
   // token that the cluster refuses, once for each call.
   //
   // Requires: the request may be executed twice, even by two servers, without harm.
+  //
+  // `timeout` replaces that of the options, and may be infinite.
   template <typename Stub, typename Request, typename Response>
   absl::Status Call(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
-                    const Request& request, Response* response) {
-    return Call(method, request, response, options_.request_timeout);
-  }
-
-  // The same with a timeout of its own, which may be infinite.
-  template <typename Stub, typename Request, typename Response>
-  absl::Status Call(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
-                    const Request& request, Response* response, absl::Duration timeout) {
+                    const Request& request, Response* response,
+                    std::optional<absl::Duration> timeout = std::nullopt) {
     const auto run = [&](const Channel& channel, grpc::ClientContext* context) {
       return (Stub(channel.grpc()).*method)(context, request, response);
     };
-    return CallAsUser({run, timeout});
+    return CallAsUser({run, timeout.value_or(options_.request_timeout)});
   }
 
   // For a request that must not be executed twice. The client looks for an endpoint that takes a

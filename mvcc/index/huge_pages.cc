@@ -9,10 +9,7 @@
 #include <string>
 
 #include "server/base/check.h"
-
-// Null where jemalloc is not linked.
-extern "C" int mallctl(const char* name, void* old_value, size_t* old_size, void* new_value,
-                       size_t new_size) __attribute__((weak));
+#include "server/base/threads/arenas.h"
 
 namespace etcdd::mvcc {
 namespace {
@@ -49,11 +46,9 @@ std::string HooksName(unsigned arena) { return "arena." + std::to_string(arena) 
 }  // namespace
 
 HugePages::HugePages() {
-  if (mallctl == nullptr) return;
-  size_t size = sizeof(arena_);
-  if (mallctl("thread.arena", &arena_, &size, nullptr, 0) != 0) return;
+  if (!base::ReadThreadArena(&arena_)) return;
   extent_hooks_t* before = nullptr;
-  size = sizeof(before);
+  size_t size = sizeof(before);
   const std::string name = HooksName(arena_);
   if (mallctl(name.c_str(), &before, &size, nullptr, 0) != 0 || before == nullptr) return;
   static const bool copied = [before] {

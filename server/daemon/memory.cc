@@ -11,12 +11,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "server/base/log.h"
+#include "server/base/threads/arenas.h"
 #include "server/member/memory_accounting.h"
 #include "server/process/processors.h"
-
-// jemalloc's, null where it is not linked.
-extern "C" int mallctl(const char* name, void* old_value, size_t* old_size, void* new_value,
-                       size_t new_size) __attribute__((weak));
 
 namespace etcdd::server {
 namespace {

@@ -7,12 +7,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/base/log.h"
+#include "server/base/threads/arenas.h"
 #include "server/base/threads/low_priority.h"
 #include "server/process/processors.h"
-
-// jemalloc's, null where it is not linked.
-extern "C" int mallctl(const char* name, void* old_value, size_t* old_size, void* new_value,
-                       size_t new_size) __attribute__((weak));
 
 namespace etcdd::server {
 
@@ -30,10 +27,8 @@ constexpr uint64_t kLimitBytesPerReader = uint64_t{64} << 20;
 constexpr ssize_t kReadersDecayMilliseconds = 100;
 
 void ReturnFreedSoon() {
-  if (mallctl == nullptr) return;
   unsigned arena = 0;
-  size_t size = sizeof(arena);
-  if (mallctl("thread.arena", &arena, &size, nullptr, 0) != 0) return;
+  if (!base::ReadThreadArena(&arena)) return;
   ssize_t decay = kReadersDecayMilliseconds;
   const std::string name = absl::StrCat("arena.", arena, ".dirty_decay_ms");
   if (mallctl(name.c_str(), nullptr, nullptr, &decay, sizeof(decay)) != 0) {
@@ -81,10 +76,8 @@ std::unique_ptr<net::IoThreads> StartIoThreads(int64_t flag, net::EventLoop* loo
 }
 
 void ShareHeapWith(base::Strand& strand) {
-  if (mallctl == nullptr) return;
   unsigned arena = 0;
-  size_t size = sizeof(arena);
-  if (mallctl("thread.arena", &arena, &size, nullptr, 0) != 0) return;
+  if (!base::ReadThreadArena(&arena)) return;
   strand.Post([arena]() mutable {
     if (mallctl("thread.arena", nullptr, nullptr, &arena, sizeof(arena)) != 0) {
       ETCDD_LOG(kDebug, "failed to share the loop's part of the heap");

@@ -3,10 +3,6 @@
 #include <atomic>
 #include <cstddef>
 
-// Null where jemalloc is not linked.
-extern "C" int mallctl(const char* name, void* old_value, size_t* old_size, void* new_value,
-                       size_t new_size) __attribute__((weak));
-
 namespace etcdd::base {
 namespace {
 

@@ -6,6 +6,12 @@
 //
 // Thread-safe. Without jemalloc this has no effect.
 
+#include <cstddef>
+
+// Null where jemalloc is not linked.
+extern "C" int mallctl(const char* name, void* old_value, size_t* old_size, void* new_value,
+                       size_t new_size) __attribute__((weak));
+
 namespace etcdd::base {
 
 // Threads that start from here on share as many arenas as jemalloc makes for so many processors.
@@ -13,5 +19,11 @@ void LimitArenas(int processors);
 
 // Moves the calling thread into one of them.
 void JoinArena();
+
+// False: the arena of the calling thread cannot be told.
+inline bool ReadThreadArena(unsigned* arena) {
+  size_t size = sizeof(*arena);
+  return mallctl != nullptr && mallctl("thread.arena", arena, &size, nullptr, 0) == 0;
+}
 
 }  // namespace etcdd::base

@@ -170,12 +170,10 @@ absl::StatusOr<std::unique_ptr<Wal>> Wal::Create(base::FileSystem& fs, Options o
   if (!options.unsafe_no_fsync) ETCDD_RETURN_IF_ERROR(file->Sync());
   ETCDD_RETURN_IF_ERROR(fs.Rename(draft, path));
 
-  Position position;
-  position.segments.push_back({{}, path, std::move(file)});
-  position.offset = encoder.bytes();
-  position.crc = encoder.crc();
-  std::unique_ptr<Wal> wal(
-      new Wal(fs, std::move(options), dir, std::string(metadata), std::move(position)));
+  std::vector<Segment> segments;
+  segments.push_back({{}, path, std::move(file)});
+  std::unique_ptr<Wal> wal(new Wal(fs, std::move(options), dir, std::string(metadata),
+                                   std::move(segments), encoder.bytes(), encoder.crc()));
   absl::Status status = fs.SyncDir(dir);
   if (status.ok()) status = wal->StartBackgroundWork();
   if (status.ok()) {
@@ -199,21 +197,16 @@ absl::StatusOr<Wal::Opened> Wal::Open(base::FileSystem& fs, Options options,
                                       EntryVisitor visit) {
   CheckOptions(options);
   const std::string dir = base::WithoutLastSlashes(wal_dir);
-  Position position;
-  ETCDD_ASSIGN_OR_RETURN(position.segments,
-                         OpenFrom(fs, dir, start.index, SegmentAccess::kAppend));
+  ETCDD_ASSIGN_OR_RETURN(auto segments, OpenFrom(fs, dir, start.index, SegmentAccess::kAppend));
   ETCDD_ASSIGN_OR_RETURN(Replayed replayed,
-                         ReplayAndRepair(fs, options, dir, start, position.segments, visit));
-  ETCDD_RETURN_IF_ERROR(
-      PrepareTail(options, *position.segments.back().file, replayed.end.offset));
-  position.offset = replayed.end.offset;
-  position.crc = replayed.end.crc;
-  position.last_index = replayed.last_index;
-  position.hard_state = replayed.summary.hard_state;
+                         ReplayAndRepair(fs, options, dir, start, segments, visit));
+  ETCDD_RETURN_IF_ERROR(PrepareTail(options, *segments.back().file, replayed.end.offset));
 
   Opened opened;
   opened.wal.reset(new Wal(fs, std::move(options), dir, replayed.summary.metadata,
-                           std::move(position)));
+                           std::move(segments), replayed.end.offset, replayed.end.crc));
+  opened.wal->last_index_ = replayed.last_index;
+  opened.wal->hard_state_ = replayed.summary.hard_state;
   ETCDD_RETURN_IF_ERROR(opened.wal->OpenSyncedEnd());
   ETCDD_RETURN_IF_ERROR(opened.wal->StartBackgroundWork());
   opened.summary = std::move(replayed.summary);

@@ -24,16 +24,14 @@ constexpr uint64_t kPrewriteNextPart = 4;
 }  // namespace
 
 Wal::Wal(base::FileSystem& fs, Options options, std::string dir, std::string metadata,
-         Position position)
+         std::vector<Segment> segments, uint64_t offset, uint32_t crc)
     : fs_(fs),
       options_(std::move(options)),
       dir_(std::move(dir)),
       metadata_(std::move(metadata)),
-      segments_(std::move(position.segments)),
-      position_(position.offset),
-      last_index_(position.last_index),
-      hard_state_(position.hard_state),
-      encoder_(std::make_unique<RecordEncoder>(position.crc)) {
+      segments_(std::move(segments)),
+      position_(offset),
+      encoder_(std::make_unique<RecordEncoder>(crc)) {
   ETCDD_CHECK(!segments_.empty());
 }
 

@@ -138,16 +138,8 @@ class Wal {
   const std::string& metadata() const { return metadata_; }
 
  private:
-  // Where a log stands when it is made or opened.
-  struct Position {
-    std::vector<Segment> segments;
-    uint64_t offset = 0;
-    uint32_t crc = 0;
-    uint64_t last_index = 0;
-    HardState hard_state;
-  };
   Wal(base::FileSystem& fs, Options options, std::string dir, std::string metadata,
-      Position position);
+      std::vector<Segment> segments, uint64_t offset, uint32_t crc);
 
   absl::Status StartBackgroundWork();
   absl::Status StopBackgroundWork();

@@ -20,14 +20,6 @@ struct SegmentPipeline::State {
     kClosed,
   };
 
-  State(base::FileSystem& fs_in, std::string dir_in, base::Strand* strand_in,
-        uint64_t segment_bytes_in, PrewriteOptions prewrite_in)
-      : fs(fs_in),
-        dir(std::move(dir_in)),
-        strand(strand_in),
-        segment_bytes(segment_bytes_in),
-        prewrite(prewrite_in) {}
-
   // Makes the file if it is wanted and nobody is at it.
   void Make();
   absl::StatusOr<Prepared> Create(uint64_t number);
@@ -38,7 +30,7 @@ struct SegmentPipeline::State {
   const uint64_t segment_bytes;
   const PrewriteOptions prewrite;
 
-  absl::Mutex mutex;
+  absl::Mutex mutex{};
   Phase phase ABSL_GUARDED_BY(mutex) = Phase::kIdle;
   uint64_t made ABSL_GUARDED_BY(mutex) = 0;  // files made so far
   absl::StatusOr<Prepared> result ABSL_GUARDED_BY(mutex) = absl::UnavailableError("not made");
@@ -72,7 +64,7 @@ absl::StatusOr<SegmentPipeline::Prepared> SegmentPipeline::State::Create(uint64_
 
 SegmentPipeline::SegmentPipeline(base::FileSystem& fs, std::string dir, base::Strand* strand,
                                  uint64_t segment_bytes, PrewriteOptions prewrite)
-    : state_(std::make_shared<State>(fs, std::move(dir), strand, segment_bytes, prewrite)) {}
+    : state_(new State{fs, std::move(dir), strand, segment_bytes, prewrite}) {}
 
 SegmentPipeline::~SegmentPipeline() {
   State& state = *state_;

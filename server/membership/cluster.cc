@@ -77,18 +77,10 @@ const Member* Cluster::member(uint64_t id) const {
   return found == members_.end() ? nullptr : &found->second;
 }
 
-std::vector<uint64_t> Cluster::Voters() const {
+std::vector<uint64_t> Cluster::Ids(bool of_learners) const {
   std::vector<uint64_t> ids;
   for (const auto& [id, member] : members_) {
-    if (!member.is_learner) ids.push_back(id);
-  }
-  return ids;
-}
-
-std::vector<uint64_t> Cluster::Learners() const {
-  std::vector<uint64_t> ids;
-  for (const auto& [id, member] : members_) {
-    if (member.is_learner) ids.push_back(id);
+    if (member.is_learner == of_learners) ids.push_back(id);
   }
   return ids;
 }

@@ -51,8 +51,8 @@ class Cluster {
   // Whether an operator has removed a member with one of these peer URLs through a member that runs
   // with `auto`, and has added none there since.
   bool KeepsOut(const std::vector<std::string>& peer_urls) const;
-  std::vector<uint64_t> Voters() const;
-  std::vector<uint64_t> Learners() const;
+  std::vector<uint64_t> Voters() const { return Ids(/*of_learners=*/false); }
+  std::vector<uint64_t> Learners() const { return Ids(/*of_learners=*/true); }
   // "3.7.0"; empty until decided.
   const std::string& version() const { return version_; }
   const Downgrade& downgrade() const { return downgrade_; }
@@ -96,6 +96,7 @@ class Cluster {
   std::optional<Member> TakeRefusedLearner(uint64_t id, mvcc::Batch& batch);
 
  private:
+  std::vector<uint64_t> Ids(bool of_learners) const;
   void Write(const Member& member, mvcc::Batch& batch) const;
   void LetIn(const std::vector<std::string>& peer_urls, mvcc::Batch& batch);
   bool PeerUrlInUse(const Member& by) const;

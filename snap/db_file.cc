@@ -48,16 +48,13 @@ DbFileWriter::~DbFileWriter() {
 absl::Status DbFileWriter::Append(std::string_view piece) {
   ETCDD_RETURN_IF_ERROR(status_);
   ETCDD_CHECK(file_ != nullptr);
-  status_ = Write(piece);
-  return status_;
-}
-
-absl::Status DbFileWriter::Write(std::string_view piece) {
-  ETCDD_RETURN_IF_ERROR(file_->WriteAt(bytes_, piece));
+  status_ = file_->WriteAt(bytes_, piece);
+  ETCDD_RETURN_IF_ERROR(status_);
   bytes_ += piece.size();
   if (bytes_ - synced_bytes_ < kSyncStepBytes) return absl::OkStatus();
   synced_bytes_ = bytes_;
-  return Sync();
+  status_ = Sync();
+  return status_;
 }
 
 absl::Duration DbFileWriter::Now() const {

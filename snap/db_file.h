@@ -51,7 +51,6 @@ class DbFileWriter {
   absl::Status Commit();
 
  private:
-  absl::Status Write(std::string_view piece);
   absl::Status Sync();
   absl::Status Publish();
   absl::Duration Now() const;

@@ -59,24 +59,23 @@ struct NewestOfKey {
 
 class ContentLoader {
  public:
-  explicit ContentLoader(uint64_t resident_bytes_max, uint64_t room_bytes = UINT64_MAX)
-      : resident_bytes_max_(resident_bytes_max),
+  ContentLoader(StoreContent* content, uint64_t resident_bytes_max, uint64_t room_bytes)
+      : content_(*content),
+        resident_bytes_max_(resident_bytes_max),
         room_bytes_(room_bytes),
         newest_(0, HashOfKey(), SameKey{&loaded_}) {}
 
   absl::Status Scan(const View& view) {
-    absl::Status status;
-    const absl::Status scanned = view.Scan(
-        Bucket::kKey, {}, {}, [&](std::string_view key, std::string_view value) {
-          status = Add(key, value);
-          return status.ok();
-        });
-    return scanned.ok() ? status : scanned;
+    const auto add = [this](const DecodedRevision& decoded, std::string_view,
+                            std::string_view value) -> absl::StatusOr<bool> {
+      ETCDD_RETURN_IF_ERROR(Add(decoded, value));
+      return true;
+    };
+    return ScanRevisions(view, {}, {}, add);
   }
 
-  // Builds the slots in key order. `attach` hears of live keys with a lease.
-  template <typename Attach>
-  std::vector<KeySlot> Build(Attach&& attach) {
+  // Builds the slots in key order. The content gets the live keys with a lease.
+  std::vector<KeySlot> Build() {
     std::vector<SortEntry> order = Sorted();
     std::vector<KeySlot> slots;
     slots.reserve(order.size());
@@ -96,12 +95,12 @@ class ContentLoader {
         revisions.push_back({{loaded.main, loaded.sub}, loaded.tombstone, loaded.value_bytes});
       }
       Loaded& last = loaded_[order[end - 1].index];
-      stub_bytes_ += StubHeapBytes(last.record.view());
+      content_.stub_bytes += StubHeapBytes(last.record.view());
       if (!last.tombstone) {
-        resident_ += last.resident ? HeapBytes(last.record.size()) : 0;
-        evicted_ += last.resident ? 0 : 1;
+        content_.resident_bytes += last.resident ? HeapBytes(last.record.size()) : 0;
+        content_.evicted += last.resident ? 0 : 1;
         const auto fields = DecodeRecord(last.record.view());
-        if (fields->lease != 0) attach(fields->lease, last.record);
+        if (fields->lease != 0) content_.leased.emplace_back(fields->lease, last.record);
       }
       slots.push_back(KeySlot::Make(std::move(last.record), revisions, last.resident));
       for (; at < end; ++at) loaded_[order[at].index].record = Bytes();
@@ -109,29 +108,21 @@ class ContentLoader {
     return slots;
   }
 
-  int64_t main_max() const { return main_max_; }
-  uint64_t resident_bytes() const { return resident_; }
-  uint64_t evicted() const { return evicted_; }
-  uint64_t stub_bytes() const { return stub_bytes_; }
-  std::vector<KeyRevision>& orphans() { return orphans_; }
-  const Inventory& inventory() const { return inventory_; }
-
  private:
-  absl::Status Add(std::string_view key, std::string_view value) {
-    const auto decoded = DecodeRevision(key);
-    if (!decoded || !KeyRevision{decoded->revision, decoded->tombstone}.fits_index()) {
+  absl::Status Add(const DecodedRevision& decoded, std::string_view value) {
+    if (!KeyRevision{decoded.revision, decoded.tombstone}.fits_index()) {
       return absl::DataLossError("mvcc: a record's key is no revision");
     }
-    const Revision revision = decoded->revision;
-    main_max_ = std::max(main_max_, revision.main);
-    inventory_.Add({revision, decoded->tombstone});
+    const Revision revision = decoded.revision;
+    content_.revision = std::max(content_.revision, revision.main);
+    content_.inventory.Add({revision, decoded.tombstone});
     if (value.empty()) {
       // Written by a restore that raises the revision; it stands for no key.
-      orphans_.push_back({revision, decoded->tombstone});
+      content_.orphans.push_back({revision, decoded.tombstone});
       return absl::OkStatus();
     }
-    Loaded loaded{{}, revision.main, revision.sub, decoded->tombstone, true};
-    if (decoded->tombstone) {
+    Loaded loaded{{}, revision.main, revision.sub, decoded.tombstone, true};
+    if (decoded.tombstone) {
       const auto fields = DecodeRecord(value);
       if (!fields || fields->key.empty()) {
         return absl::DataLossError(absl::StrCat("mvcc: the deletion at revision ", revision.main,
@@ -210,17 +201,12 @@ class ContentLoader {
     return order;
   }
 
+  StoreContent& content_;
   const uint64_t resident_bytes_max_;
   const uint64_t room_bytes_;
   std::vector<Loaded> loaded_;
   absl::flat_hash_set<NewestOfKey, HashOfKey, SameKey> newest_;
-  std::vector<KeyRevision> orphans_;
-  Inventory inventory_;
   uint64_t loaded_bytes_ = 0;
-  uint64_t resident_ = 0;
-  uint64_t evicted_ = 0;
-  uint64_t stub_bytes_ = 0;
-  int64_t main_max_ = 1;  // KV-001
   size_t shared_prefix_ = 0;
   bool ascending_ = true;
 };
@@ -275,26 +261,20 @@ absl::Status StoreContent::ReadIndex(const View& view) {
 
 absl::Status StoreContent::ReadKeyBucket(const View& view, uint64_t resident_bytes_max,
                                          uint64_t room_bytes) {
-  ContentLoader loader(resident_bytes_max, room_bytes);
+  ContentLoader loader(this, resident_bytes_max, room_bytes);
   ETCDD_RETURN_IF_ERROR(loader.Scan(view));
-  index->BuildSorted(loader.Build([&](int64_t lease, const Bytes& record) {
-    leased.emplace_back(lease, record);
-  }));
-  revision = std::max({loader.main_max(), finished_compact, scheduled_compact});
-  resident_bytes = loader.resident_bytes();
-  evicted = loader.evicted();
-  stub_bytes = loader.stub_bytes();
-  orphans = std::move(loader.orphans());
-  inventory = loader.inventory();
+  index->BuildSorted(loader.Build());
+  revision = std::max({revision, finished_compact, scheduled_compact});
   ETCDD_ASSIGN_OR_RETURN(indexed.stale, IndexRecordNames(view));
   return absl::OkStatus();
 }
 
 absl::StatusOr<std::unique_ptr<TreeIndex>> IndexOf(const View& view) {
-  ContentLoader loader(/*resident_bytes_max=*/0);
+  StoreContent content;
+  ContentLoader loader(&content, /*resident_bytes_max=*/0, /*room_bytes=*/UINT64_MAX);
   ETCDD_RETURN_IF_ERROR(loader.Scan(view));
   auto index = std::make_unique<TreeIndex>();
-  index->BuildSorted(loader.Build([](int64_t /*lease*/, const Bytes& /*record*/) {}));
+  index->BuildSorted(loader.Build());
   return index;
 }
 

@@ -81,7 +81,7 @@ class StoreContent {
 
   std::shared_ptr<VisibleBackend> backend;
   std::unique_ptr<TreeIndex> index;
-  int64_t revision = 1;
+  int64_t revision = 1;  // KV-001
   int64_t finished_compact = -1;
   int64_t scheduled_compact = -1;
   uint64_t resident_bytes = 0;

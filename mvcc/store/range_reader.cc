@@ -181,12 +181,16 @@ Pair RangeReader::MakePair(const KeySlot& slot, const KeyRevision& revision, boo
   return pair;
 }
 
-absl::Status RangeReader::Complete(std::vector<Pair>* pairs, bool stubs_do) {
-  for (absl::Span<Pair> rest = absl::MakeSpan(*pairs); !rest.empty();) {
-    ETCDD_ASSIGN_OR_RETURN(const size_t complete, CompleteFirst(rest, stubs_do));
-    rest.remove_prefix(complete);
-  }
-  return absl::OkStatus();
+absl::StatusOr<Bytes> RangeReader::ReadOne(bool stubs_do) {
+  std::optional<Pair> pair;
+  ETCDD_RETURN_IF_ERROR(NextSlice([&](const KeySlot& slot, const KeyRevision& revision,
+                                      bool current) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    pair = MakePair(slot, revision, current);
+    return true;
+  }));
+  if (!pair.has_value()) return Bytes();
+  ETCDD_RETURN_IF_ERROR(CompleteFirst({&*pair, 1}, stubs_do).status());
+  return std::move(pair->record);
 }
 
 absl::StatusOr<size_t> RangeReader::CompleteFirst(absl::Span<Pair> pairs, bool stubs_do,

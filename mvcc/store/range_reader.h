@@ -66,9 +66,9 @@ class RangeReader {
   // missing.
   Pair MakePair(const KeySlot& slot, const KeyRevision& revision, bool current)
       ABSL_SHARED_LOCKS_REQUIRED(state_->mu_);
-  // Between slices: reads what is missing. With `stubs_do` a stub is enough. For a few pairs only.
-  absl::Status Complete(std::vector<Pair>* pairs, bool stubs_do);
-  // The same for the first ones of any number: as many as take a few megabytes, or about
+  // The record of a reader of one key; empty when it is absent. With `stubs_do` a stub is enough.
+  absl::StatusOr<base::Bytes> ReadOne(bool stubs_do);
+  // Between slices: reads what the first pairs lack: as many as take a few megabytes, or about
   // `bytes_wanted` if that is less. Returns how many are complete; at least one, if there is any.
   absl::StatusOr<size_t> CompleteFirst(absl::Span<Pair> pairs, bool stubs_do,
                                        uint64_t bytes_wanted = UINT64_MAX);

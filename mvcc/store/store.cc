@@ -230,16 +230,7 @@ absl::StatusOr<base::Bytes> Store::GetAt(std::string_view key, int64_t rev,
                                          const HistoryHold* hold) const {
   if (rev <= 0) rev = revision();
   if (rev > revision()) return base::ApiError(base::ErrorId::kFutureRev);
-  RangeReader reader(state_.get(), key, {}, EndOf(rev), hold);
-  std::vector<Pair> pairs;
-  ETCDD_RETURN_IF_ERROR(reader.NextSlice(
-      [&](const KeySlot& slot, const KeyRevision& revision, bool current)
-          ABSL_NO_THREAD_SAFETY_ANALYSIS {
-        pairs.push_back(reader.MakePair(slot, revision, current));
-        return true;
-      }));
-  ETCDD_RETURN_IF_ERROR(reader.Complete(&pairs, /*stubs_do=*/false));
-  return pairs.empty() ? base::Bytes() : std::move(pairs[0].record);
+  return RangeReader(state_.get(), key, {}, EndOf(rev), hold).ReadOne(/*stubs_do=*/false);
 }
 
 std::vector<HashKvResult> Store::compaction_hashes() const {

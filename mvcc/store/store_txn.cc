@@ -47,18 +47,9 @@ absl::StatusOr<RangeResult> ReadTxn::Range(const RangeOptions& options, base::Re
 
 absl::StatusOr<KeyLookup> ReadTxn::Lookup(std::string_view key, bool want_value) const {
   RangeReader reader(state_, key, {}, read_at_, hold_.get(), budget_);
-  std::vector<Pair> pairs;
-  ETCDD_RETURN_IF_ERROR(reader.NextSlice(
-      [&](const KeySlot& slot, const KeyRevision& revision, bool current)
-          ABSL_NO_THREAD_SAFETY_ANALYSIS {
-        pairs.push_back(reader.MakePair(slot, revision, current));
-        return true;
-      }));
-  ETCDD_RETURN_IF_ERROR(reader.Complete(&pairs, /*stubs_do=*/!want_value));
   KeyLookup lookup;
-  if (pairs.empty()) return lookup;
-  lookup.record = std::move(pairs[0].record);
-  lookup.state = StateOf(lookup.record.view());
+  ETCDD_ASSIGN_OR_RETURN(lookup.record, reader.ReadOne(/*stubs_do=*/!want_value));
+  if (!lookup.record.empty()) lookup.state = StateOf(lookup.record.view());
   return lookup;
 }
 

@@ -139,7 +139,6 @@ bool Compaction::RemoveStep(Batch* batch) {
     const KeyRevision& r = garbage_[garbage_next_++];
     batch->Delete(Bucket::kKey, EncodeRevision(r.revision, r.tombstone));
     not_taken_off_.Add(r);
-    ++removed_;
   }
   batch->Put(Bucket::kMeta, kFinishedCompactKey, EncodeRevision({revision_, 0}));
   phase_ = Phase::kWritten;

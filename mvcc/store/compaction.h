@@ -52,7 +52,7 @@ class Compaction {
   // the hash (MAINT-029), and tells the backend that space can be given back.
   void Finish();
 
-  uint64_t removed() const { return removed_; }
+  uint64_t removed() const { return garbage_next_; }
 
  private:
   friend class Store;
@@ -79,7 +79,6 @@ class Compaction {
   bool keep_any_ = false;             // some key has a revision that stays
   std::string hash_from_;             // next record to look at
   RevisionHasher hasher_;
-  uint64_t removed_ = 0;
   Inventory not_taken_off_;  // the removed records that the store's inventory still has
 };
 

@@ -46,7 +46,6 @@ class RangeRun {
     ETCDD_CHECK(o_.pair_field < 16);
     pair_tag_ = static_cast<char>(base::BytesTag(o_.pair_field));
     key_order_ = o_.sort_target == SortTarget::kKey && o_.sort_order != SortOrder::kDescend;
-    filters_ = o_.has_filters();
     limit_ = o_.limit > 0 ? static_cast<uint64_t>(o_.limit) : ~uint64_t{0};
   }
 
@@ -54,7 +53,7 @@ class RangeRun {
     absl::Status status;
     if (o_.count_only) {
       status = CountOnly();
-    } else if (key_order_ && !filters_) {
+    } else if (key_order_ && !o_.has_filters()) {
       status = InKeyOrder();
     } else {
       status = Gather();
@@ -305,7 +304,6 @@ class RangeRun {
   RangeReader reader_;
   RangeResult result_;
   bool key_order_;
-  bool filters_;
   uint64_t limit_;
   size_t kvs_begin_;
   char pair_tag_;

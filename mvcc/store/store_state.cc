@@ -145,19 +145,15 @@ absl::StatusOr<Bytes> NormalRecord(std::string_view stored, Revision revision) {
   return IsCanonicalRecord(stored, *fields) ? Bytes::Copy(stored) : EncodeRecord(*fields);
 }
 
-void StoreState::SetResident(TreeIndex::Path* path, Bytes record) {
-  resident_bytes_ += HeapBytes(record.size());
-  --evicted_;
-  index_->Update(path, [&](KeySlot& slot) { slot.ReplaceRecord(std::move(record), true); });
-}
-
 void StoreState::AdmitLocked(absl::Span<const std::pair<Revision, Bytes>> records, bool touch) {
   for (const auto& [revision, record] : records) {
     TreeIndex::Path path;
     if (!index_->Locate(RecordKey(record.view()), &path)) continue;
     const KeySlot& slot = path.slot();
     if (slot.dead() || slot.resident() || slot.current().revision != revision) continue;
-    SetResident(&path, record);
+    resident_bytes_ += HeapBytes(record.size());
+    --evicted_;
+    index_->Update(&path, [&whole = record](KeySlot& stub) { stub.ReplaceRecord(whole, true); });
     passed_in_vain_ = 0;
     if (touch) path.slot().Touch();
   }

@@ -241,7 +241,6 @@ class StoreState {
   void NoteHeld(const IndexChange& change) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void SweepKey(DeferredDelete* deferred, TreeIndex::Path* path, std::vector<base::Bytes>* deleted)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  void SetResident(TreeIndex::Path* path, base::Bytes record) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Passes some of `*keys_left` keys; what it frees is to be released after the lock.
   void EvictSlice(uint64_t* keys_left, std::vector<base::Bytes>* freed)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);

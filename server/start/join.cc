@@ -28,10 +28,6 @@ absl::Duration JoinTimeout(Timeouts timeouts) { return timeouts.QuestionWithRequ
 struct RemoteCluster {
   uint64_t cluster_id = 0;
   std::vector<Member> members;
-
-  bool Lists(uint64_t id) const {
-    return std::ranges::find(members, id, &Member::id) != members.end();
-  }
 };
 
 // Every peer URL but this member's own, sorted: they are asked in this order.
@@ -61,19 +57,6 @@ absl::StatusOr<RemoteCluster> AskMembers(const std::string& url, absl::Duration 
     return absl::UnavailableError(absl::StrCat(url, " names no members of its cluster yet"));
   }
   return RemoteCluster{cluster_id, *std::move(members)};
-}
-
-// The answer of the first peer that lists the member with this id, else the first answer of all. A
-// peer that lags does not list a member that was just added, nor does one of another cluster.
-absl::StatusOr<RemoteCluster> FetchCluster(const std::vector<std::string>& urls,
-                                           absl::Duration timeout, AskPeer ask, uint64_t id) {
-  absl::StatusOr<RemoteCluster> first = absl::UnavailableError("no peer URL to ask");
-  for (const std::string& url : urls) {
-    auto cluster = AskMembers(url, timeout, ask);
-    if (cluster.ok() && cluster->Lists(id)) return cluster;
-    if (!first.ok()) first = std::move(cluster);
-  }
-  return first;
 }
 
 // A peer answers this only after a linearizable read. So one that answers does not lag.
@@ -346,9 +329,15 @@ std::vector<Member> OtherMembers(const Config& config) {
 absl::Status CheckNotBootstrapped(const Config& config, AskPeer ask) {
   const uint64_t own = membership::MakeMemberId(UrlTexts(config.initial_advertise_peer_urls),
                                                 config.initial_cluster_token);
-  const auto cluster =
-      FetchCluster(OtherPeerUrls(config), config.timeouts().QuestionAtStart(), ask, own);
-  return cluster.ok() ? CheckNeverStarted(config, *cluster, own) : absl::OkStatus();
+  // The first peer that lists this member decides. A peer that lags does not list a member that was
+  // just added, nor does one of another cluster.
+  for (const std::string& url : OtherPeerUrls(config)) {
+    const auto cluster = AskMembers(url, config.timeouts().QuestionAtStart(), ask);
+    if (cluster.ok() && std::ranges::count(cluster->members, own, &Member::id) > 0) {
+      return CheckNeverStarted(config, *cluster, own);
+    }
+  }
+  return absl::OkStatus();
 }
 
 absl::Status CheckFormerClusterStopped(const Config& config, uint64_t member_id, AskPeer ask) {

@@ -17,7 +17,6 @@
 #include "server/membership/cluster.h"
 #include "server/start/applied_revision.h"
 #include "server/start/bootstrap.h"
-#include "server/start/first_log.h"
 #include "snap/membership_json.h"
 #include "snap/snapshotter.h"
 #include "wal/wal.h"

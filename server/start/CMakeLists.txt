@@ -16,7 +16,6 @@ etcdd_library(
     cluster_release.h
     damage.h
     downgrade_in_log.h
-    first_log.h
     force_new_cluster.h
     host.h
     join.h

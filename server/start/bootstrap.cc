@@ -13,7 +13,6 @@
 #include "server/base/status_macros.h"
 #include "server/membership/cluster.h"
 #include "server/start/damage.h"
-#include "server/start/first_log.h"
 #include "server/start/force_new_cluster.h"
 
 namespace etcdd::server {

@@ -78,4 +78,12 @@ absl::StatusOr<uint64_t> ReadConsistentIndex(const mvcc::Backend& backend);
 absl::StatusOr<Bootstrapped> Bootstrap(base::FileSystem& fs, const BootstrapOptions& options,
                                        const mvcc::Backend& backend);
 
+// The members of a new cluster with their ids, ascending: every one of them writes the same first
+// entries.
+std::vector<membership::Member> InitialMembers(const BootstrapOptions& options);
+
+// Makes the log: with one committed conf change entry per member of a new cluster, without entries
+// for a member that joins one. Blocks; no member runs on the directory.
+absl::Status CreateFirstLog(base::FileSystem& fs, const BootstrapOptions& options);
+
 }  // namespace etcdd::server

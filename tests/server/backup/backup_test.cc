@@ -19,7 +19,6 @@
 #include "server/config/backend_dir.h"
 #include "server/membership/cluster.h"
 #include "server/start/bootstrap.h"
-#include "server/start/first_log.h"
 #include "tests/mvcc/bolt_fixture.h"
 #include "tests/mvcc/mem_backend.h"
 #include "tests/server/images/backend_disks.h"

@@ -23,7 +23,8 @@ absl::Status DamagedAt(const RecordPlace& place, std::string_view what) {
 
 class Replayer {
  public:
-  Replayer(const SnapshotRecord& start, EntryVisitor visit) : start_(start), visit_(visit) {
+  Replayer(const SnapshotRecord& start, EntryVisitor visit, Replayed* out)
+      : start_(start), visit_(visit), summary_(out->summary), last_index_(out->last_index) {
     summary_.last_index = start.index;
   }
 
@@ -52,8 +53,6 @@ class Replayer {
   }
 
   bool matched() const { return matched_; }
-  uint64_t last_index() const { return last_index_; }
-  Summary&& TakeSummary() { return std::move(summary_); }
 
  private:
   absl::Status VisitMetadata(const Record& record, const RecordPlace& place) {
@@ -105,11 +104,11 @@ class Replayer {
 
   const SnapshotRecord& start_;
   const EntryVisitor visit_;
-  Summary summary_;
+  Summary& summary_;
   bool has_metadata_ = false;
   bool matched_ = false;
   uint64_t term_at_start_ = 0;  // of the entry at that index; 0 when it is not in the log
-  uint64_t last_index_ = 0;
+  uint64_t& last_index_;
 };
 
 }  // namespace
@@ -152,8 +151,8 @@ absl::StatusOr<LogEnd> ScanSegments(
 
 absl::StatusOr<Replayed> ReplaySegments(std::vector<Segment>& segments, const std::string& dir,
                                         const SnapshotRecord& start, EntryVisitor visit) {
-  Replayer replayer(start, visit);
   Replayed replayed;
+  Replayer replayer(start, visit, &replayed);
   ETCDD_ASSIGN_OR_RETURN(
       replayed.end, ScanSegments(absl::MakeSpan(segments), /*ends_log=*/true,
                                  [&](const Record& record, const RecordPlace& at) {
@@ -162,8 +161,6 @@ absl::StatusOr<Replayed> ReplaySegments(std::vector<Segment>& segments, const st
   if (!replayer.matched()) {
     return absl::NotFoundError(absl::StrCat(dir, ": no snapshot mark at index ", start.index));
   }
-  replayed.last_index = replayer.last_index();
-  replayed.summary = replayer.TakeSummary();
   replayed.summary.end = {segments.back().name, replayed.end.offset, replayed.end.crc};
   return replayed;
 }

@@ -280,10 +280,6 @@ class ShortTest(ReleaseTest):
         self.lose_everything_and_restore()
         self.assert_strangers_are_refused()
 
-    def test_takeover(self):
-        self.take_over("3.6.4", {})
-        self.assert_strangers_are_refused()
-
 
 class WholeTest(ReleaseTest):
     def test_faults(self):

@@ -110,7 +110,7 @@ package-arm64: deps-arm64
 	cpack --config build/arm64/CPackConfig.cmake -B build/packages
 
 test-arm64: deps-arm64
-	$(call install_missing,curl openssl python3 python3-grpcio)
+	$(call install_missing,curl git openssl python3 python3-grpcio)
 	@$(call configure,arm64)
 	cmake --build --preset arm64 -j $(JOBS)
 	@$(REPORT) arm64 '-j $(JOBS)'

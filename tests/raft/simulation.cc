@@ -484,8 +484,14 @@ void Simulation::Heal() {
     const auto last = history_.rbegin();
     proposed = last != history_.rend() && last->second.entry.data.view() == last_words;
     if (!proposed) continue;
+    // With neither option a node ignores a leader of an older term, and a learner cannot campaign to
+    // raise that term (R6). The server always checks the quorum.
+    const auto is_unreachable = [&](const Node& node) {
+      return !node.config.check_quorum && !node.config.pre_vote && node.raft != nullptr &&
+             node.raft->IsLearner() && node.raft->term() > leader->raft->term();
+    };
     const bool all_there = std::all_of(nodes_.begin(), nodes_.end(), [&](const auto& node) {
-      return !member(node->id) || node->applied == last->first;
+      return !member(node->id) || node->applied == last->first || is_unreachable(*node);
     });
     if (all_there) {
       CheckLogs();

@@ -65,4 +65,6 @@ set_target_properties(grpcpp_client PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 target_compile_options(grpcpp_client PRIVATE -fno-sanitize=all)
 target_link_options(grpcpp_client PRIVATE -fno-sanitize=all)
 add_dependencies(net_test grpcpp_client)
-target_compile_definitions(net_test PRIVATE ETCDD_GRPCPP_CLIENT="$<TARGET_FILE:grpcpp_client>")
+list(JOIN CMAKE_CROSSCOMPILING_EMULATOR " " emulator)
+target_compile_definitions(net_test PRIVATE
+  ETCDD_GRPCPP_CLIENT="${emulator} $<TARGET_FILE:grpcpp_client>")

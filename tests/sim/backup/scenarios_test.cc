@@ -82,6 +82,7 @@ class Backups : public Scenario {
     Start(members, [this](MemberSettings* settings) {
       settings->flags.snapshot_count_entries = 20;
       settings->flags.snapshot_catchup_entries = 2;
+      settings->segment_bytes = 16 << 10;
       Attach(settings);
     });
   }

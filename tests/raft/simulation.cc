@@ -484,8 +484,8 @@ void Simulation::Heal() {
     const auto last = history_.rbegin();
     proposed = last != history_.rend() && last->second.entry.data.view() == last_words;
     if (!proposed) continue;
-    // With neither option a node ignores a leader of an older term, and a learner cannot campaign to
-    // raise that term (R6). The server always checks the quorum.
+    // With neither option a node ignores a leader of an older term, and a learner cannot campaign
+    // to raise that term (R6). The server always checks the quorum.
     const auto is_unreachable = [&](const Node& node) {
       return !node.config.check_quorum && !node.config.pre_vote && node.raft != nullptr &&
              node.raft->IsLearner() && node.raft->term() > leader->raft->term();

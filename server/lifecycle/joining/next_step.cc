@@ -166,8 +166,9 @@ Step NextStep(const Config& config, const View& view) {
     const Peer& peer = view.peers[at];
     if (peer.cluster_id == 0) continue;
     const auto listed = std::ranges::find(peer.members, self.id, &Member::id);
-    const auto logged = std::ranges::find(peer.members, self.empty_log_id, &Member::id);
-    if (logged != peer.members.end() && logged->client_urls.empty()) return {kKeepEmptyLog};
+    if (std::ranges::count(peer.members, self.empty_log_id, &Member::id) > 0) {
+      return {kKeepEmptyLog};
+    }
     if (listed != peer.members.end()) return AsListed(config, view, at, *listed);
     clusters.insert(base::LogId(peer.cluster_id));
   }

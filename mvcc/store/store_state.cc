@@ -25,8 +25,12 @@ IndexChange StoreState::ApplyPut(std::string_view key, std::string_view value, i
                                  Revision rev) {
   IndexChange change;
   change.revision = {rev, false};
-  RecordFields fields{.key = key, .create_revision = rev.main, .mod_revision = rev.main,
-                      .version = 1, .value = value, .lease = lease};
+  RecordFields fields{.key = key,
+                      .create_revision = rev.main,
+                      .mod_revision = rev.main,
+                      .version = 1,
+                      .value = value,
+                      .lease = lease};
   absl::MutexLock lock(&mu_);
   TreeIndex::Path path;
   const bool known = index_->Locate(key, &path);

@@ -8,7 +8,7 @@ namespace etcdd::server {
 namespace {
 
 constexpr std::string_view kTimedRequestNames[kTimedRequestCount] = {
-    "Put",        "DeleteRange",     "Txn",   "Compaction",        "LeaseGrant",
+    "Put",         "DeleteRange",     "Txn",   "Compaction",        "LeaseGrant",
     "LeaseRevoke", "LeaseCheckpoint", "Alarm", "ClusterVersionSet", "ClusterMemberAttrSet"};
 
 }  // namespace
@@ -34,23 +34,28 @@ void ServerMetrics::SetClusterVersion(std::string_view former, std::string_view 
   const auto set = [this](std::string_view text, double value) {
     // etcd's label has major and minor only.
     const std::string label(text.substr(0, text.rfind('.')));
-    registry.AddGauge("etcd_cluster_version", "1 for the version the cluster runs at, else 0.",
-                      {{"cluster_version", label}}).Set(value);
+    registry
+        .AddGauge("etcd_cluster_version", "1 for the version the cluster runs at, else 0.",
+                  {{"cluster_version", label}})
+        .Set(value);
   };
   if (!former.empty()) set(former, 0);
   if (!version.empty()) set(version, 1);
 }
 
 void ServerMetrics::SetAlarm(uint64_t member_id, std::string_view alarm_type, bool active) {
-  registry.AddGauge("etcd_debugging_server_alarms", "1 for an alarm that is in force, else 0.",
-                    {{"server_id", base::LogId(member_id)},
-                     {"alarm_type", std::string(alarm_type)}}).Set(active ? 1 : 0);
+  registry
+      .AddGauge("etcd_debugging_server_alarms", "1 for an alarm that is in force, else 0.",
+                {{"server_id", base::LogId(member_id)}, {"alarm_type", std::string(alarm_type)}})
+      .Set(active ? 1 : 0);
 }
 
 void ServerMetrics::CountRefusedPromotion(std::string_view reason) {
-  registry.AddCounter("etcd_server_learner_promote_failures",
-                      "Promotions refused while this member was leader.",
-                      {{"Reason", std::string(reason)}}).Add();
+  registry
+      .AddCounter("etcd_server_learner_promote_failures",
+                  "Promotions refused while this member was leader.",
+                  {{"Reason", std::string(reason)}})
+      .Add();
 }
 
 void ServerMetrics::SetKnownPeer(uint64_t local_id, uint64_t peer_id, bool known) {
@@ -62,11 +67,13 @@ void ServerMetrics::SetKnownPeer(uint64_t local_id, uint64_t peer_id, bool known
 
 void ServerMetrics::CountHealthCheck(std::string_view page, std::string_view check, bool ok) {
   base::Metrics::Labels labels = {{"type", std::string(page)}, {"name", std::string(check)}};
-  registry.AddGauge("etcd_server_healthcheck", "The last result of a check: 1 passed, 0 failed.",
-                    labels).Set(ok ? 1 : 0);
+  registry
+      .AddGauge("etcd_server_healthcheck", "The last result of a check: 1 passed, 0 failed.",
+                labels)
+      .Set(ok ? 1 : 0);
   labels.emplace_back("status", ok ? "success" : "error");
-  registry.AddCounter("etcd_server_healthchecks_total", "Checks run, by their result.",
-                      labels).Add();
+  registry.AddCounter("etcd_server_healthchecks_total", "Checks run, by their result.", labels)
+      .Add();
 }
 
 }  // namespace etcdd::server

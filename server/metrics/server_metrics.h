@@ -22,8 +22,18 @@
 namespace etcdd::server {
 
 // Requests whose time from receipt to reply is measured, and their label values.
-enum class TimedRequest { kPut, kDeleteRange, kTxn, kCompaction, kLeaseGrant, kLeaseRevoke,
-                          kLeaseCheckpoint, kAlarm, kClusterVersionSet, kClusterMemberAttrSet };
+enum class TimedRequest {
+  kPut,
+  kDeleteRange,
+  kTxn,
+  kCompaction,
+  kLeaseGrant,
+  kLeaseRevoke,
+  kLeaseCheckpoint,
+  kAlarm,
+  kClusterVersionSet,
+  kClusterMemberAttrSet
+};
 inline constexpr int kTimedRequestCount = 10;
 
 struct ServerMetrics {

@@ -54,10 +54,10 @@ std::string AlpnWire(const std::vector<std::string>& protocols) {
 int ChooseProtocol(SSL*, const unsigned char** chosen, unsigned char* chosen_size,
                    const unsigned char* offered, unsigned offered_size, void* our_protocols) {
   const auto& ours = *static_cast<const std::string*>(our_protocols);
-  const int outcome = SSL_select_next_proto(
-      const_cast<unsigned char**>(chosen), chosen_size,
-      reinterpret_cast<const unsigned char*>(ours.data()), static_cast<unsigned>(ours.size()),
-      offered, offered_size);
+  const int outcome =
+      SSL_select_next_proto(const_cast<unsigned char**>(chosen), chosen_size,
+                            reinterpret_cast<const unsigned char*>(ours.data()),
+                            static_cast<unsigned>(ours.size()), offered, offered_size);
   return outcome == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 

@@ -184,7 +184,11 @@ class Run:
         """Sends it to that member of both clusters; the answers must be equal. Returns them."""
         def on(side):
             answer = side.clients[to].call(name, side.request(request))
-            if name.startswith("Member") and name != "MemberList" and answer.ok:
+            is_change = name.startswith("Member") and name != "MemberList"
+            # etcd's leader drops a change that comes just after another one, and gives no answer.
+            if is_change and side is self._sides[0] and answer.code == "DeadlineExceeded":
+                answer = side.clients[to].call(name, side.request(request))
+            if is_change and answer.ok:
                 side.settle(answer.reply)
             if name == "MoveLeader" and answer.ok:
                 side.take_office()

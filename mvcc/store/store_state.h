@@ -215,8 +215,8 @@ class StoreState {
   Store::SweptListener on_swept_;        // may be null
   size_t sweeps_begun_ = 0;              // since HoldWrites
   std::vector<Tombstones> swept_;        // of finished sweeps, oldest first
-  bool make_events_ = false;  // in the open batch
   Batch* batch_ = nullptr;
+  bool make_events_ = false;    // in the open batch
   bool writes_hidden_ = false;  // of the open batch, by backend_
   bool txn_open_ = false;
   int64_t latest_ = 1;

@@ -15,8 +15,10 @@
 
 namespace etcdd::objects {
 
+// NOLINTBEGIN(bugprone-macro-parentheses): the argument is the name of a declaration.
 #define ETCDD_CURL_FUNCTION(name) \
   decltype(&curl_##name) name = reinterpret_cast<decltype(name)>(Find("curl_" #name))
+// NOLINTEND(bugprone-macro-parentheses)
 
 // The functions of the loaded library.
 struct Curl {

@@ -192,7 +192,7 @@ void InnerNode::Remove(uint32_t position) {
   std::shift_left(children + position, children + count, 1);
   std::shift_left(below + position, below + count, 1);
   if (count > 1) {
-    std::shift_left(separators + (position == 0 ? 0 : position - 1), separators + count - 1, 1);
+    std::shift_left(separators + (position == 0 ? 0 : position - 1), separators + (count - 1), 1);
     separators[count - 2].clear();
   }
   --count;
@@ -205,7 +205,7 @@ std::string InnerNode::Split(uint32_t from, InnerNode* to) {
   separators[from - 1].clear();
   std::copy(children + from, children + count, to->children);
   std::copy(below + from, below + count, to->below);
-  std::swap_ranges(separators + from, separators + count - 1, to->separators);
+  std::swap_ranges(separators + from, separators + (count - 1), to->separators);
   to->count = count - from;
   count = from;
   Reindex();

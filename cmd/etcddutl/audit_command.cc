@@ -84,16 +84,16 @@ absl::Status VerifyAuditLog(const AuditFlags& flags, const std::string& form) {
 }  // namespace
 
 void AddAuditCommand(CLI::App& app, const std::string& form, std::function<absl::Status()>& run) {
-  CLI::App& verify = *app.add_subcommand("audit", "Check an audit log")
-                          ->add_subcommand("verify", "Check the hash chain of an audit log");
+  CLI::App& verify = *app.add_subcommand("audit", "Verify an audit log")
+                          ->add_subcommand("verify", "Verify the hash chain of an audit log");
   const auto flags = std::make_shared<AuditFlags>();
   verify
       .add_option(
           "FILE", flags->paths,
-          "The log, with the old files beside it; or several files of one member, oldest first")
+          "Audit log, read with its rotated files; or several files of one member, oldest first")
       ->required()
       ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
-  verify.add_option("--hash", flags->hash, "A last hash of an earlier check, which must be there");
+  verify.add_option("--hash", flags->hash, "Require this hash, printed by an earlier verify");
   verify.callback(
       [&run, &form, flags] { run = [&form, flags] { return VerifyAuditLog(*flags, form); }; });
 }

@@ -83,8 +83,7 @@ std::vector<std::string> Complete(const CLI::App& app, std::string_view line) {
 }
 
 void AddCompletionCommands(CLI::App& app, std::function<absl::Status()>& run) {
-  CLI::App& completion = *app.add_subcommand(
-      "completion", "Print a script that completes commands and flags in a shell");
+  CLI::App& completion = *app.add_subcommand("completion", "Print a shell completion script");
   // For the name that the program was called by.
   const auto named = [&app](const char* text) {
     return absl::StrReplaceAll(text, {{"etcddutl", app.get_name()}});

@@ -62,11 +62,12 @@ Command WithOneFile(const Flags& flags, std::string command,
 }
 
 void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
-  CLI::App& snapshot = *app.add_subcommand("snapshot", "Check, restore and write backups");
+  CLI::App& snapshot =
+      *app.add_subcommand("snapshot", "Inspect, restore and export snapshot files");
 
   CLI::App& status = *snapshot.add_subcommand(
-      "status", "Print hash, revision, number of keys and size of a backup");
-  status.add_option("FILE", flags.paths, "Backup, database file or data directory")
+      "status", "Print the hash, revision, key count and size of a snapshot file");
+  status.add_option("FILE", flags.paths, "Snapshot file, database file or data directory")
       ->option_text(" ");
   status.callback([&] {
     run = WithOneFile(flags, "status",
@@ -74,19 +75,19 @@ void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
   });
 
   CLI::App& restore =
-      *snapshot.add_subcommand("restore", "Restore a backup as the data directory of a new member");
+      *snapshot.add_subcommand("restore", "Restore a snapshot file to a new data directory");
   RestoreFlags& to = flags.restore;
-  restore.add_option("FILE", flags.paths, "Backup of etcd or etcdd")->option_text(" ");
+  restore.add_option("FILE", flags.paths, "Snapshot file from etcd or etcdd")->option_text(" ");
   AddSettingsFlags(restore);
   AddMemberFlags(restore, to);
   restore.add_flag("--skip-hash-check", to.skip_hash_check,
-                   "Do not check the file's checksum; a copied database has none");
+                   "Ignore a missing or wrong checksum. Needed for a copy of member/snap/db");
   restore.add_option("--bump-revision", to.bump_revision,
-                     "Raise the revision by this number, above any that clients have seen");
+                     "Bump the revision by this amount. Needs --mark-compacted");
   restore.add_flag("--mark-compacted", to.mark_compacted,
-                   "Mark the history up to the raised revision as compacted");
+                   "Mark the bumped revision as compacted, so that watchers list again");
   restore.add_option("--initial-memory-map-size", flags.ignored,
-                     "No effect: files are not mapped into memory");
+                     "No effect; accepted for compatibility with etcdutl");
   restore.callback([&] {
     run = WithOneFile(flags, "restore", [&](const std::string& path) {
       ETCDD_RETURN_IF_ERROR(ApplySettings(restore));
@@ -97,11 +98,11 @@ void AddSnapshotCommands(CLI::App& app, Flags& flags, Command& run) {
   });
 
   CLI::App& out = *snapshot.add_subcommand(
-      "export", "Write a backup of a stopped member, or one for an older etcd");
-  out.add_option("SOURCE", flags.path, "Data directory or backup")->required();
-  out.add_option("FILE", flags.export_path, "Backup to write")->required();
+      "export", "Write a snapshot file from a stopped member, or convert one for an older etcd");
+  out.add_option("SOURCE", flags.path, "Data directory or snapshot file")->required();
+  out.add_option("FILE", flags.export_path, "Snapshot file to write")->required();
   out.add_option("--target-version", flags.target_version,
-                 "Version of the etcd that will read the backup, such as 3.5");
+                 "Write the file for this version of etcd, such as 3.5");
   out.callback([&] {
     run = [&] { return SnapshotExport(flags.path, flags.export_path, flags.target_version); };
   });
@@ -111,28 +112,27 @@ void AddImportFlags(CLI::App& command, ImportFlags& flags) {
   command.add_option("--data-dir", flags.from, "Data directory of a stopped etcd")->required();
   command.add_option("--wal-dir", flags.from_wal_dir,
                      "WAL directory of that etcd, if it is separate");
-  command.add_option("--to", flags.to, "Directory to make");
-  command.add_option("--to-wal-dir", flags.to_wal_dir, "Separate WAL directory to make");
+  command.add_option("--to", flags.to, "Data directory to create");
+  command.add_option("--to-wal-dir", flags.to_wal_dir, "Separate WAL directory to create");
 }
 
 void AddOtherCommands(CLI::App& app, Flags& flags, Command& run) {
-  CLI::App& hash =
-      *app.add_subcommand("hashkv", "Print the hash of the keys, which members compare");
-  hash.add_option("FILE", flags.path, "Backup, database file or data directory")->required();
-  hash.add_option("--rev", flags.revision, "Hash up to this revision; 0: the newest");
+  CLI::App& hash = *app.add_subcommand("hashkv", "Print the hash of the keys and values");
+  hash.add_option("FILE", flags.path, "Snapshot file, database file or data directory")->required();
+  hash.add_option("--rev", flags.revision, "Hash up to this revision; 0 means the latest");
   hash.callback([&] { run = [&] { return HashKv(flags.path, flags.revision, flags.form); }; });
 
   CLI::App& importing =
-      *app.add_subcommand("import", "Convert a data directory of etcd, which is not changed");
+      *app.add_subcommand("import", "Convert an etcd data directory into a new one for etcdd");
   AddImportFlags(importing, flags.import);
   importing.get_option("--to")->required();
   importing.callback([&] { run = [&] { return Import(flags.import); }; });
 
   // etcdutl's command, and with --to a former name of `import`.
   CLI::App& migrate =
-      *app.add_subcommand("migrate", "Print how to move the data to another version of etcd");
+      *app.add_subcommand("migrate", "Print how to convert the data for an older etcd");
   AddImportFlags(migrate, flags.import);
-  migrate.add_option("--target-version", flags.target_version, "Version of that etcd, such as 3.5");
+  migrate.add_option("--target-version", flags.target_version, "Version of etcd, such as 3.5");
   migrate.add_flag("--force", flags.is_ignored, "No effect");
   migrate.callback([&] {
     run = [&] {
@@ -141,18 +141,18 @@ void AddOtherCommands(CLI::App& app, Flags& flags, Command& run) {
     };
   });
 
-  CLI::App& wal = *app.add_subcommand("wal", "Read the write-ahead log");
-  CLI::App& dump = *wal.add_subcommand("dump", "Print the records of the write-ahead log");
+  CLI::App& wal = *app.add_subcommand("wal", "Inspect the write-ahead log (WAL)");
+  CLI::App& dump = *wal.add_subcommand("dump", "Print the records of the WAL");
   dump.add_option("DATA-DIR", flags.data_dir, "Data directory of etcd or etcdd")->required();
   dump.add_option("--wal-dir", flags.wal_dir, "WAL directory, if it is separate");
   dump.callback([&] { run = [&] { return DumpWal(flags.data_dir, flags.wal_dir); }; });
 
   CLI::App& defrag =
-      *app.add_subcommand("defrag", "No effect: the storage needs no defragmentation");
+      *app.add_subcommand("defrag", "No effect: a running member frees disk space by itself");
   defrag.add_option("--data-dir", flags.data_dir, "Data directory");
   defrag.callback([&] { run = [&] { return Defrag(flags.data_dir); }; });
 
-  app.add_subcommand("version", "Print the versions")->callback([&] {
+  app.add_subcommand("version", "Print the version")->callback([&] {
     run = [&] {
       std::printf("etcdutl version: %s\nAPI version: 3.7\n",
                   std::string(server::kEtcdVersion).c_str());
@@ -178,12 +178,12 @@ int Main(int argc, char** argv) {
   Command run;
   int verdict = 0;  // the exit code of a command that has done its work
   const std::string name = CalledAs(argv[0]);
-  CLI::App app("Work on backups and data directories of etcdd and etcd.", name);
+  CLI::App app("Back up, restore, inspect and manage etcdd. Replaces etcdutl.", name);
   app.fallthrough();
   app.option_defaults()->take_last();
-  app.add_option("-w,--write-out", flags.form, "simple, json, fields or table")
+  app.add_option("-w,--write-out", flags.form, "Output format: simple, json, fields or table")
       ->capture_default_str();
-  app.add_option("--timeout", flags.ignored, "No effect: a locked directory is refused at once");
+  app.add_option("--timeout", flags.ignored, "No effect: a locked data directory fails at once");
   AddSnapshotCommands(app, flags, run);
   AddArchiveCommands(app, flags.form, run);
   AddUndo(app, run);

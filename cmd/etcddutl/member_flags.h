@@ -10,19 +10,19 @@ namespace etcdd::utl {
 
 // `to` must outlive `command`.
 inline void AddMemberFlags(CLI::App& command, RestoreFlags& to) {
-  command.add_option("--data-dir", to.data_dir, "Directory to make; NAME.etcd when not given");
-  command.add_option("--wal-dir", to.wal_dir, "Separate directory for the WAL");
+  command.add_option("--data-dir", to.data_dir, "Data directory to create (default: NAME.etcd)");
+  command.add_option("--wal-dir", to.wal_dir, "Separate WAL directory to create");
   command.add_option("--name", to.name, "Name of the member")->capture_default_str();
-  command.add_option("--initial-cluster", to.initial_cluster, "All members: NAME=URL,NAME=URL")
+  command.add_option("--initial-cluster", to.initial_cluster, "All members: NAME=PEER_URL,...")
       ->capture_default_str();
   command
       .add_option("--initial-cluster-token", to.initial_cluster_token,
-                  "Text from which the ids of cluster and members are made")
+                  "Token that determines the cluster ID and the member IDs")
       ->capture_default_str();
   command.add_option("--initial-advertise-peer-urls", to.peer_urls, "Peer URLs of this member")
       ->capture_default_str();
   command.add_flag("--set-aside-old-data", to.set_aside_old_data,
-                   "Replace a stopped member once the restore has succeeded, and keep its files");
+                   "Restore over a stopped member, and keep its old data in member.replaced.N");
 }
 
 }  // namespace etcdd::utl

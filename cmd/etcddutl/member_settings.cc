@@ -92,11 +92,11 @@ void AddSettingsFlags(CLI::App& command) {
   const auto is_named = [](const std::string& text) { return text.empty() ? "name a file" : ""; };
   command
       .add_option("--env-file",
-                  "Take settings and S3 credentials from the service's environment file, such as "
-                  "/etc/default/etcdd. Other flags win")
+                  "Read settings and S3 credentials from the service's environment file, such as "
+                  "/etc/default/etcdd. Flags override it")
       ->type_name("FILE")
       ->check(is_named);
-  command.add_option("--config-file", "Take settings from the member's YAML file. Other flags win")
+  command.add_option("--config-file", "Read settings from the member's YAML; flags override it")
       ->type_name("FILE")
       ->check(is_named);
 }

@@ -185,21 +185,21 @@ absl::Status Salvage(const DirFlags& flags, const std::string& form) {
 void AddRescueCommands(CLI::App& app, const std::string& form, std::function<absl::Status()>& run) {
   const auto flags = std::make_shared<DirFlags>();
   CLI::App& check = *app.add_subcommand(
-      "check", "Look for damage in a data directory or a backup; exit code 0: there is none");
+      "check", "Check a data directory or snapshot file for corruption; exits with 0 if intact");
   check
       .add_option("DATA-DIR", flags->dir,
-                  "Data directory of a stopped member, or a backup; it is not changed")
+                  "Data directory of a stopped member, or a snapshot file; it is not changed")
       ->required();
   check.add_option("--wal-dir", flags->wal_dir, "WAL directory, if it is separate");
   check.callback([&form, &run, flags] { run = [&form, flags] { return Check(*flags, form); }; });
 
-  CLI::App& salvage =
-      *app.add_subcommand("salvage", "Save the undamaged data of a data directory to a new one");
+  CLI::App& salvage = *app.add_subcommand(
+      "salvage", "Copy the intact data of a corrupt data directory to a new one");
   salvage
       .add_option("DATA-DIR", flags->dir, "Data directory of a stopped member; it is not changed")
       ->required();
   salvage.add_option("--wal-dir", flags->wal_dir, "WAL directory, if it is separate");
-  salvage.add_option("--to", flags->to, "Directory to make")->required();
+  salvage.add_option("--to", flags->to, "Data directory to create")->required();
   salvage.callback(
       [&form, &run, flags] { run = [&form, flags] { return Salvage(*flags, form); }; });
 }

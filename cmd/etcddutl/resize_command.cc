@@ -117,11 +117,11 @@ absl::Status Resize(const ResizeFlags& flags, const Connection& connection) {
 
 void AddResizeCommand(CLI::App& app, std::function<absl::Status()>& run) {
   CLI::App& command = *app.add_subcommand(
-      "resize", "Remove the members that a list lacks, and add its missing ones as learners");
+      "resize", "Remove members and add learners until the cluster matches --members");
   const auto flags = std::make_shared<ResizeFlags>();
   command.add_option("--members", flags->members, "All members, as NAME=PEER_URL,NAME=PEER_URL")
       ->required();
-  command.add_option("--timeout", flags->timeout, "How long to repeat a change that fails")
+  command.add_option("--timeout", flags->timeout, "How long to retry failed membership changes")
       ->capture_default_str();
   command.callback([&run, flags, connection = Connection(command)] {
     run = [flags, connection] { return Resize(*flags, connection); };

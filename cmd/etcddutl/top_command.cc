@@ -124,20 +124,19 @@ absl::Status RunTop(const TopFlags& flags, const Connection& connection) {
 
 void AddTopCommand(CLI::App& app, std::function<absl::Status()>& run) {
   CLI::App& command =
-      *app.add_subcommand("top", "Show the callers, prefixes and keys that load a cluster most");
+      *app.add_subcommand("top", "Show the clients, prefixes and keys that cause the most load");
   const auto flags = std::make_shared<TopFlags>();
-  command.add_flag("--once", flags->once, "Print once and end, as without a terminal");
-  command.add_option("--window", flags->window, "How far to look back, up to 1h")
+  command.add_flag("--once", flags->once, "Print once and exit (the default without a terminal)");
+  command.add_option("--window", flags->window, "Time window to report, up to 1h")
       ->capture_default_str();
-  command.add_option("--sort", flags->sort, "What the tables are sorted by")
+  command.add_option("--sort", flags->sort, "Column to sort by")
       ->check(CLI::IsMember({"requests", "bytes", "time"}))
       ->capture_default_str();
-  command.add_option("--limit", flags->limit, "Rows of each table; 10, or what fits the terminal")
+  command.add_option("--limit", flags->limit, "Rows per table (default: 10, or what fits)")
       ->transform(Decimal())
       ->check(CLI::Range(1U, top::kRowsMax));
-  command.add_option("--interval", flags->interval, "Time between two pictures")
-      ->capture_default_str();
-  command.add_flag("--local", flags->local, "Show only the member that answers");
+  command.add_option("--interval", flags->interval, "Refresh interval")->capture_default_str();
+  command.add_flag("--local", flags->local, "Show only the member at the endpoint");
   command.callback([&run, flags, connection = Connection(command)] {
     run = [flags, connection] { return RunTop(*flags, connection); };
   });

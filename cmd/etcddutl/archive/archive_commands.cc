@@ -17,68 +17,68 @@ void AddArchiveRestoreFlags(CLI::App& command, BackupFlags& flags) {
   command
       .add_option_function<uint64_t>(
           "--log-index", [&flags](uint64_t index) { flags.target.log_index = index; },
-          "The state behind this entry of the log, as another member's restore has printed it")
+          "Restore up to this raft index. Use the value that the first member's restore printed")
       ->transform(Decimal())
       ->excludes("--revision", "--time");
   AddMemberFlags(command, flags.member);
   command.add_flag("--keep-revision", flags.keep_revision,
-                   "Keep revision and history. Without it the revision is raised above all in the "
-                   "archive and marked as compacted, as Kubernetes needs");
+                   "Keep the revision and history. By default the revision is bumped past all in "
+                   "the archive and marked as compacted, as Kubernetes needs");
   command
       .add_option_function<int64_t>(
           "--raise-to", [&flags](int64_t revision) { flags.raise_to = revision; },
-          "Raise the revision to this one")
+          "Bump the revision to this value. Use the value that the first member's restore printed")
       ->transform(Decimal())
       ->check(CLI::Range(int64_t{1}, std::numeric_limits<int64_t>::max() / 2).description(""))
       ->excludes("--keep-revision");
   command.add_flag("--skip-hash-check", flags.member.skip_hash_check,
-                   "Do not compare with the live cluster's hash; the files are still checked");
+                   "Do not compare with the cluster's recorded hash. Checksums are still verified");
   command
-      .add_option("--to-file", flags.to_file, "Write a backup file of etcd, not a data directory")
+      .add_option("--to-file", flags.to_file, "Write a snapshot file instead of a data directory")
       ->check([](const std::string& text) { return text.empty() ? "the name is empty" : ""; })
       ->excludes("--data-dir", "--wal-dir", "--name", "--initial-cluster",
                  "--initial-cluster-token", "--initial-advertise-peer-urls",
                  "--set-aside-old-data");
   command
       .add_option("--target-version", flags.target_version,
-                  "Version of the etcd that will read the file, such as 3.5")
+                  "Write the snapshot file for this version of etcd, such as 3.5")
       ->needs("--to-file");
   command
       .add_option("--scratch-dir", flags.scratch_dir,
-                  "Where to replay for the file; beside it when not given")
+                  "Directory for temporary files (default: the directory of --to-file)")
       ->needs("--to-file");
 }
 
 }  // namespace
 
 void AddArchiveFlags(CLI::App& command, ArchiveFlags& flags) {
-  command.add_option("--key-file", flags.key_file, "File with the key of an encrypted archive");
+  command.add_option("--key-file", flags.key_file, "Key file of an encrypted archive");
   command.add_option("--timeline", flags.timeline,
-                     "Use this timeline alone: its name in `backup list`, or the beginning of it");
+                     "Use only this timeline. Give its name from `backup list`, or a prefix of it");
 }
 
 void AddRecoveryTargetFlags(CLI::App& command, RecoveryTargetFlags& flags) {
   command
       .add_option_function<int64_t>(
           "--revision", [&flags](int64_t revision) { flags.revision = revision; },
-          "The state right after this revision was written")
+          "Go back to the state right after this revision")
       ->transform(Decimal());
   command
       .add_option_function<std::string>(
           "--time", [&flags](const std::string& time) { flags.time = time; },
-          "The state at this time: 2026-12-26T10:15:00Z, or -10m for ten minutes ago")
+          "Go back to this time: -10m for ten minutes ago, or 2026-12-26T10:15:00Z")
       ->excludes("--revision");
 }
 
 void AddArchiveCommands(CLI::App& app, const std::string& form,
                         std::function<absl::Status()>& run) {
   CLI::App& backup =
-      *app.add_subcommand("backup", "List, verify, restore and prune the archive of --backup-url");
+      *app.add_subcommand("backup", "Point-in-time recovery from the archive at --backup-url");
   const auto flags = std::make_shared<BackupFlags>();
   const auto add = [&](const char* name, const char* help,
                        absl::Status (*work)(const BackupFlags&, const std::string&)) -> CLI::App& {
     CLI::App& command = *backup.add_subcommand(name, help);
-    command.add_option("URL", flags->archive.url, "file:///PATH or s3://BUCKET/PREFIX");
+    command.add_option("URL", flags->archive.url, "Archive: file:///PATH or s3://BUCKET/PREFIX");
     AddSettingsFlags(command);
     AddArchiveFlags(command, flags->archive);
     const auto with_settings = [flags, work, &form, &command] {
@@ -91,28 +91,28 @@ void AddArchiveCommands(CLI::App& app, const std::string& form,
     command.callback([with_settings, &run] { run = with_settings; });
     return command;
   };
-  add("list", "Print what can be restored, from when to when", BackupList);
+  add("list", "List the revisions and times that can be restored", BackupList);
 
   CLI::App& verify =
-      add("verify", "Read all files, and restore the newest chain in scratch space", BackupVerify);
-  verify.add_flag("--all-chains", flags->all_chains, "Restore the older chains, too");
+      add("verify", "Check all files, and test a restore of the latest base backup", BackupVerify);
+  verify.add_flag("--all-chains", flags->all_chains, "Also test the older base backups");
   verify.add_option("--scratch-dir", flags->scratch_dir,
-                    "Where to restore; $TMPDIR or /var/tmp when not given");
+                    "Directory for temporary files (default: $TMPDIR or /var/tmp)");
 
-  CLI::App& prune = add("prune", "Delete expired files, or all of the --timeline", BackupPrune);
+  CLI::App& prune = add("prune", "Delete expired backups, or a whole timeline", BackupPrune);
   prune.add_flag("--dry-run", flags->dry_run, "Print what would be deleted");
-  prune.add_flag("--yes", flags->yes, "Confirm that all of the --timeline is deleted");
+  prune.add_flag("--yes", flags->yes, "Confirm deleting the whole --timeline");
   prune
       .add_option_function<std::string>(
           "--retention", [flags](const std::string& text) { flags->retention = ParseAge(text); },
-          "Keep this much time restorable; by default the longest --backup-retention that it has "
-          "had")
+          "Keep this period restorable, such as 1d (default: the longest --backup-retention that "
+          "the timeline has had)")
       ->check([](const std::string& text) {
         return ParseAge(text).has_value() ? "" : "give a time with its unit, such as 7d or 12h";
       });
 
   AddArchiveRestoreFlags(
-      add("restore", "Restore a moment, by default the newest, as the directory of a new member",
+      add("restore", "Restore a point in time (default: the latest) to a new data directory",
           BackupRestore),
       *flags);
 }

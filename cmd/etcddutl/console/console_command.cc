@@ -87,12 +87,12 @@ absl::Status ServeConsole(const Connection& connection, const ConsoleFlags& flag
 }  // namespace
 
 void AddConsoleCommand(CLI::App& app, std::function<absl::Status()>& run) {
-  CLI::App& command = *app.add_subcommand("console", "Serve the console on a loopback port");
+  CLI::App& command = *app.add_subcommand("console", "Serve the web console on 127.0.0.1");
   const auto flags = std::make_shared<ConsoleFlags>();
-  command.add_option("--port", flags->port, "Port on 127.0.0.1; a free one when not given")
+  command.add_option("--port", flags->port, "Port to listen on (default: a free port)")
       ->transform(Decimal());
   command.add_flag("--console-allow-changes", flags->allows_changes,
-                   "Let the page edit and delete keys, and set quotas");
+                   "Allow the console to edit and delete keys and to set quotas");
   command.callback([&run, flags, connection = Connection(command)] {
     run = [flags, connection] { return ServeConsole(connection, *flags); };
   });

@@ -89,10 +89,9 @@ absl::Status RunDoctor(const Connection& connection, int* exit_code) {
 
 void AddDoctorCommand(CLI::App& app, std::function<absl::Status()>& run, int& exit_code) {
   CLI::App& command =
-      *app.add_subcommand("doctor", "Show what is wrong with a cluster, and what to do about it");
+      *app.add_subcommand("doctor", "Diagnose a cluster, and print how to fix each problem");
   command.footer(
-      "-w json prints JSON. Exit codes: 0 all is well, 1 warning, 2 critical, 3 unknown or an "
-      "error.");
+      "-w json prints JSON. Exit codes: 0 healthy, 1 warning, 2 critical, 3 unknown or an error.");
   command.callback([&run, &exit_code, connection = Connection(command)] {
     run = [&exit_code, connection] { return RunDoctor(connection, &exit_code); };
   });

@@ -165,55 +165,53 @@ void AddMigrateCluster(CLI::App& app, std::function<absl::Status()>& run) {
   auto flags = std::make_shared<MigrationFlags>();
   flags->peer_tls.for_peers = true;
   flags->peer_tls.alpn_protocols = {"http/1.1"};
-  CLI::App& command = *app.add_subcommand(
-      "migrate-cluster",
-      "Check a running cluster of etcd, and change it to etcdd member by member");
-  command
-      .add_option("--peer-urls", flags->peer_urls, "Peer URLs of members, such as http://h:2380")
+  CLI::App& command = *app.add_subcommand("migrate-cluster",
+                                          "Check and guide a rolling migration from etcd to etcdd");
+  command.add_option("--peer-urls", flags->peer_urls, "Peer URLs of members, comma-separated")
       ->delimiter(',')
       ->required();
   command.add_option("--data-dir", flags->data_dir,
-                     "Data directory of the next member: check that its disk has room");
+                     "Data directory of the next member, to check its free disk space");
   command.add_option("--wal-dir", flags->wal_dir, "That member's --wal-dir, if it has one")
       ->needs("--data-dir");
   command
       .add_option("--run", flags->run,
-                  "Shell command that restarts the member $MEMBER_NAME ($MEMBER_PEER_URL) as "
-                  "etcdd. Without it, the next step is only printed")
+                  "Migrate each member with this shell command, which must restart $MEMBER_NAME "
+                  "($MEMBER_PEER_URL) as etcdd. By default the next step is only printed")
       ->check([](const std::string& text) { return text.empty() ? "the command is empty" : ""; })
       ->excludes("--data-dir");
   command
       .add_option("--step-timeout", flags->step_timeout_seconds,
-                  "With --run: seconds to wait for a member after the command has ended")
+                  "With --run: seconds to wait for a member after the command exits")
       ->check(CLI::Range(1, 86400))
       ->capture_default_str();
-  command.add_option("--cert", flags->peer_tls.cert_file, "Certificate to show to members");
-  command.add_option("--key", flags->peer_tls.key_file, "Key of --cert");
+  command.add_option("--cert", flags->peer_tls.cert_file, "TLS client certificate file");
+  command.add_option("--key", flags->peer_tls.key_file, "Private key of --cert");
   command.add_option("--cacert", flags->peer_tls.trusted_ca_file,
-                     "CA certificates that sign member certificates");
+                     "CA bundle to verify the members' certificates");
   CLI::Option* const client_cert = command.add_option("--client-cert", flags->client_tls.cert_file,
-                                                      "Takes the place of --cert on client URLs");
+                                                      "Overrides --cert for client URLs");
   client_cert->needs(
       command.add_option("--client-key", flags->client_tls.key_file, "Key of --client-cert")
           ->needs(client_cert));
   command.add_option("--client-cacert", flags->client_tls.trusted_ca_file,
-                     "Takes the place of --cacert on client URLs");
+                     "Overrides --cacert for client URLs");
   command
       .add_option("--health-urls", flags->health_urls,
-                  "Where members with --listen-client-http-urls serve HTTP, such as "
-                  "m1=http://h:2381")
+                  "HTTP endpoints of members that use --listen-client-http-urls, such as "
+                  "m1=http://10.0.0.1:2381")
       ->delimiter(',')
       ->check([](const std::string& text) {
         return absl::StrContains(text, '=') ? "" : "NAME=URL is expected";
       });
   command
       .add_flag("--finish", flags->finish,
-                "Take etcdd's own version, once all members run etcdd. Members of an older etcd "
-                "cannot come back then. Asks first")
+                "Raise the cluster version once all members run etcdd. Members of an older etcd "
+                "can then no longer join. Asks for confirmation")
       ->excludes("--run");
-  command.add_flag("--back", flags->back, "Print the next step of the way from etcdd back to etcd")
+  command.add_flag("--back", flags->back, "Print the next step of a rollback to etcd")
       ->excludes("--run", "--finish", "--data-dir");
-  command.add_flag("--yes", flags->yes, "With --finish: do not ask");
+  command.add_flag("--yes", flags->yes, "With --finish: do not ask for confirmation");
   command.callback([flags, &run] { run = [flags] { return Run(*flags); }; });
 }
 

@@ -12,12 +12,13 @@ namespace etcdd::utl {
 void AddUndo(CLI::App& app, std::function<absl::Status()>& run) {
   const auto flags = std::make_shared<undo::Flags>();
   CLI::App& command = *app.add_subcommand(
-      "undo", "Put the keys under a prefix back to an earlier moment, while the cluster runs");
-  command.add_option("--prefix", flags->prefix, "The keys that begin with this; '' for all");
+      "undo", "Roll back a prefix or a Kubernetes namespace while the cluster runs");
+  command.add_option("--prefix", flags->prefix,
+                     "Roll back the keys with this prefix; '' for all keys");
   command
       .add_option("--namespace", flags->namespace_name,
-                  "Bring back this Kubernetes namespace, by default as it was before its last "
-                  "deletion. Objects that were created since stay")
+                  "Restore this Kubernetes namespace, by default as it was before its last "
+                  "deletion. Implies --keep-new")
       ->check([](const std::string& name) {
         const bool is_name = !name.empty() && name.find('/') == std::string::npos;
         return is_name ? "" : "give the name of a namespace, such as shop";
@@ -25,18 +26,18 @@ void AddUndo(CLI::App& app, std::function<absl::Status()>& run) {
       ->excludes("--prefix");
   AddRecoveryTargetFlags(command, flags->target);
   command.add_option("--from", flags->archive.url,
-                     "URL of the cluster's archive, for --time and for a compacted revision");
+                     "URL of the backup archive. Needed for --time and for a compacted revision");
   AddArchiveFlags(command, flags->archive);
   command.get_option("--key-file")->needs("--from");
   command.get_option("--timeline")->needs("--from");
-  command.add_flag("--dry-run", flags->dry_run, "Only show what differs");
-  command.add_flag("--yes", flags->yes, "Do not ask")->excludes("--dry-run");
+  command.add_flag("--dry-run", flags->dry_run, "Print the changes without making them");
+  command.add_flag("--yes", flags->yes, "Do not ask for confirmation")->excludes("--dry-run");
   command.add_flag("--keep-new", flags->keep_new,
-                   "Keep keys that were created since, also in the place of deleted ones");
+                   "Keep keys that were created or re-created after the recovery target");
   command.add_flag("--without-lease", flags->without_lease,
-                   "Put back keys whose lease is gone. They get none, and never expire");
+                   "Also restore keys whose lease is gone. They get no lease and never expire");
   command.add_option("--scratch-dir", flags->scratch_dir,
-                     "For the differences and the replay; $TMPDIR or /var/tmp when not given");
+                     "Directory for temporary files (default: $TMPDIR or /var/tmp)");
   const Connection connection(command);
   command.callback([flags, connection, &command, &run] {
     if (!flags->namespace_name.empty()) {

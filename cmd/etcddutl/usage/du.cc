@@ -100,25 +100,25 @@ absl::Status Du(const DuFlags& flags, const Connection& connection, bool is_offl
 
 void AddDuCommand(CLI::App& app, std::function<absl::Status()>& run) {
   const auto flags = std::make_shared<DuFlags>();
-  CLI::App& du =
-      *app.add_subcommand("du", "Print the keys, bytes and history of a prefix and those below it");
+  CLI::App& du = *app.add_subcommand("du", "Show the key count, size and history size by prefix");
   const CLI::Range not_negative(0, INT32_MAX);
-  du.add_option("PREFIX", flags->prefix, "All keys when not given");
-  du.add_option("--depth", flags->depth, "Levels below the prefix; 1 when not given")
+  du.add_option("PREFIX", flags->prefix, "Key prefix (default: all keys)");
+  du.add_option("--depth", flags->depth, "Levels to show below the prefix (default: 1)")
       ->transform(Decimal())
       ->check(not_negative);
-  du.add_option("--limit", flags->level.limit, "Only so many of the largest in each level; 0: all")
+  du.add_option("--limit", flags->level.limit, "Show only the N largest of each level; 0 shows all")
       ->transform(Decimal())
       ->check(not_negative);
-  du.add_flag("-a,--all", flags->level.with_keys, "List single keys too");
-  du.add_option("--separator", flags->level.separator, "What ends a level")->capture_default_str();
+  du.add_flag("-a,--all", flags->level.with_keys, "Also list individual keys");
+  du.add_option("--separator", flags->level.separator, "Separator of levels")
+      ->capture_default_str();
   du.add_option("--consistency", flags->consistency,
-                "l: linearizable; s: serializable, also without a majority")
+                "l: linearizable; s: serializable, which works without a quorum")
       ->check(CLI::IsMember({"l", "s"}));
   CLI::Option* const data_dir = du.add_option(
-      "--data-dir", flags->data_dir, "Read the data directory of a stopped etcdd or etcd instead");
+      "--data-dir", flags->data_dir, "Read this data directory of a stopped etcdd or etcd member");
   CLI::Option* const backup =
-      du.add_option("--backup", flags->backup, "Read a backup file of etcdd or etcd instead")
+      du.add_option("--backup", flags->backup, "Read this snapshot file of etcdd or etcd")
           ->excludes(data_dir);
   const Connection connection(du);
   du.callback([=, &run] {

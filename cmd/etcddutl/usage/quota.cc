@@ -200,35 +200,36 @@ absl::Status QuotaList(const Connection& connection) {
 
 void AddQuotaCommands(CLI::App& app, std::function<absl::Status()>& run) {
   const auto flags = std::make_shared<QuotaFlags>();
-  CLI::App& quota = *app.add_subcommand("quota", "Limit the keys and bytes of prefixes");
+  CLI::App& quota = *app.add_subcommand("quota", "Manage the quotas of key prefixes");
   const Connection connection(quota);
   const auto positive = CLI::Range(int64_t{1}, int64_t{INT64_MAX}).description("");
   const auto size = DecimalSize();
 
-  CLI::App& set = *quota.add_subcommand("set", "Give a prefix a quota, or replace all its limits");
-  set.add_option("PREFIX", flags->prefix, "Prefix of the keys; '' for all")->required();
-  set.add_option("--bytes", flags->bytes, "Live keys and values, such as 2GiB or 500MB")
+  CLI::App& set = *quota.add_subcommand("set", "Set a prefix's quota, replacing all its limits");
+  set.add_option("PREFIX", flags->prefix, "Key prefix; '' for all keys")->required();
+  set.add_option("--bytes", flags->bytes, "Maximum size of keys and values, such as 2GiB or 500MB")
       ->transform(size)
       ->check(positive)
       ->type_name("SIZE");
-  set.add_option("--keys", flags->keys, "Number of live keys")
+  set.add_option("--keys", flags->keys, "Maximum number of keys")
       ->transform(Decimal())
       ->check(positive);
   set.add_option("--history-bytes", flags->history_bytes,
-                 "Replaced and deleted pairs; at the limit puts are refused until a compaction")
+                 "Maximum size of old revisions. At the limit, puts fail until a compaction")
       ->transform(size)
       ->check(positive)
       ->type_name("SIZE");
-  set.add_flag("--warn-only", flags->warn_only, "Refuse nothing; tell in the log and in metrics");
-  set.add_flag("--yes", flags->yes, "Do not ask before the feature level rises");
+  set.add_flag("--warn-only", flags->warn_only,
+               "Only warn in the log and metrics; allow all writes");
+  set.add_flag("--yes", flags->yes, "Do not ask before raising the cluster's feature level");
   set.callback([=, &run] { run = [=] { return QuotaSet(*flags, connection); }; });
 
-  quota.add_subcommand("list", "Print the quotas and their use")->callback([=, &run] {
+  quota.add_subcommand("list", "List the quotas and their usage")->callback([=, &run] {
     run = [=] { return QuotaList(connection); };
   });
 
   CLI::App& remove = *quota.add_subcommand("remove", "Remove the quota of a prefix");
-  remove.add_option("PREFIX", flags->prefix, "As it was set")->required();
+  remove.add_option("PREFIX", flags->prefix, "Key prefix of the quota")->required();
   remove.callback([=, &run] { run = [=] { return QuotaRemove(*flags, connection); }; });
 }
 

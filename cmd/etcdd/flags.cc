@@ -32,19 +32,19 @@ namespace {
 constexpr char kUsage[] = R"(Usage:
 
   etcdd [flags]
-    Start a member. It speaks etcd's API and takes etcd's flags and ETCD_* variables.
+    Start a cluster member. It serves etcd's v3 API and takes etcd's flags and ETCD_* variables.
 
   etcdd gateway start [flags]
-    Pass TCP connections on to the members of a cluster.
+    Start a TCP proxy that forwards client connections to the members.
 
   etcdd grpc-proxy start [flags]
-    Serve the API in front of a cluster, for many clients with few watches.
+    Start a gRPC proxy that coalesces watches and lease keepalives, and caches reads.
 
   etcdd --version
-    Show the versions.
+    Print the versions.
 
   etcdd -h | --help
-    Show the flags.
+    List the flags.
 )";
 
 #if defined(__clang__)
@@ -180,7 +180,7 @@ std::string TypeLabel(const FlagRow& row) {
 
 // CLI11 only lays out the text; it cannot read a line by Go's rules.
 std::string HelpText() {
-  CLI::App app("etcdd: a key-value store that speaks etcd's API.", "etcdd");
+  CLI::App app("etcdd: a drop-in replacement for the etcd server.", "etcdd");
   app.set_help_flag();
   app.get_formatter()->column_width(51);
   for (const FlagRow& row : AllFlags()) {

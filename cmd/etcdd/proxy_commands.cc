@@ -16,17 +16,15 @@ namespace {
 
 CommandFlags GatewayFlags(proxy::GatewayCommand& to) {
   return CommandFlags({
-      {"discovery-srv", &to.srv.domain, "", "DNS domain whose SRV records name the members"},
-      {"discovery-srv-name", &to.srv.service_name, "",
-       "suffix of the service names to ask the DNS for"},
-      {"endpoints", &to.endpoints, "127.0.0.1:2379",
-       "addresses of the members, separated by commas"},
-      {"insecure-discovery", &to.srv.insecure, "false", "take SRV records of members without TLS"},
+      {"discovery-srv", &to.srv.domain, "", "DNS domain whose SRV records list the members"},
+      {"discovery-srv-name", &to.srv.service_name, "", "suffix of the SRV service name"},
+      {"endpoints", &to.endpoints, "127.0.0.1:2379", "comma-separated member endpoints"},
+      {"insecure-discovery", &to.srv.insecure, "false", "also accept SRV records without TLS"},
       {"listen-addr", &to.listen_address, "127.0.0.1:23790", "address to listen on"},
       {"retry-delay", &to.retry_delay, "1m0s",
-       "time until a member that could not be reached is tried again; 0: five minutes"},
+       "time before an unreachable member is tried again; 0: 5m"},
       {"trusted-ca-file", &to.srv.trusted_ca_file, "",
-       "CA certificates that sign the certificates of members found by SRV records"},
+       "CA file for verifying the members found by SRV records"},
   });
 }
 
@@ -45,65 +43,63 @@ struct GrpcProxyLine : proxy::GrpcProxyCommand {
 CommandFlags GrpcProxyFlags(GrpcProxyLine& to) {
   return CommandFlags({
       {"advertise-client-url", &to.advertised, "127.0.0.1:23790",
-       "address that clients are told when they ask for the members; empty: those of the members"},
-      {"auto-tls", &to.auto_tls, "false",
-       "serve TLS with a certificate that the proxy makes itself"},
-      {"cacert", &to.member_ca_file, "", "CA certificates that sign member certificates"},
+       "address to return to clients in the member list; empty: the members' own URLs"},
+      {"auto-tls", &to.auto_tls, "false", "serve TLS with a generated, self-signed certificate"},
+      {"cacert", &to.member_ca_file, "", "CA file for verifying the members"},
       {"cert", &to.member_cert_file, "",
-       "certificate to show to members; must have no common name"},
-      {"cert-file", &to.cert_file, "", "certificate to show to clients"},
-      {"client-crl-file", &to.crl_file, "", "revoked client certificates"},
-      {"data-dir", &to.data_dir, "default.proxy", "folder for the certificate of --auto-tls"},
-      {"debug", &to.debug, "false", "log at level debug"},
+       "client certificate file for connections to members; must have no Common Name"},
+      {"cert-file", &to.cert_file, "", "TLS certificate file to present to clients"},
+      {"client-crl-file", &to.crl_file, "", "certificate revocation list (CRL) for clients"},
+      {"data-dir", &to.data_dir, "default.proxy", "directory for the --auto-tls certificate"},
+      {"debug", &to.debug, "false", "enable debug logging"},
       {"dial-keepalive-time", &to.ping_after, "0s",
-       "time without traffic after which a member is pinged; 0: never"},
+       "idle time after which the proxy sends a keepalive ping to a member; 0: never"},
       {"dial-keepalive-timeout", &to.ping_wait_max, "20s",
-       "time to wait for a member to answer a ping"},
-      {"discovery-srv", &to.srv.domain, "", "DNS domain whose SRV records name the members"},
-      {"discovery-srv-name", &to.srv.service_name, "",
-       "suffix of the service names to ask the DNS for"},
+       "timeout for a member's reply to a keepalive ping"},
+      {"discovery-srv", &to.srv.domain, "", "DNS domain whose SRV records list the members"},
+      {"discovery-srv-name", &to.srv.service_name, "", "suffix of the SRV service name"},
       {"enable-pprof", &to.pprof, "false", "no effect: etcdd has no Go profiles"},
-      {"endpoints", &to.endpoints, "127.0.0.1:2379",
-       "addresses of the members, separated by commas"},
+      {"endpoints", &to.endpoints, "127.0.0.1:2379", "comma-separated member endpoints"},
       {"endpoints-auto-sync-interval", &to.sync_interval, "0s",
-       "interval at which the members are asked for their addresses; 0: never"},
+       "time between updates of the endpoints from the member list; 0: never"},
       {"experimental-enable-grpc-logging", &to.log_requests, "false", "log every unary request"},
       {"experimental-leasing-prefix", &to.leasing_prefix, "",
-       "not supported: keys below which etcd's proxies note which of them owns a key"},
+       "not supported: the proxy does not start if this is set"},
       {"experimental-serializable-ordering", &to.ordered_reads, "false",
-       "serializable reads never go back to an earlier revision"},
+       "never let a serializable read return an older revision than an earlier one"},
       {"grpc-keepalive-interval", &to.keepalive_interval, "2h0m0s",
-       "time without traffic after which a client is pinged; 0: never"},
+       "idle time after which the proxy sends a keepalive ping to a client; 0: never"},
       {"grpc-keepalive-min-time", &to.ping_interval_min, "5s",
-       "shortest interval between pings of a client"},
+       "minimum time between a client's keepalive pings"},
       {"grpc-keepalive-timeout", &to.keepalive_timeout, "20s",
-       "time to wait for a client to answer a ping"},
-      {"insecure-discovery", &to.srv.insecure, "false", "take SRV records of members without TLS"},
+       "timeout for a client's reply to a keepalive ping"},
+      {"insecure-discovery", &to.srv.insecure, "false", "also accept SRV records without TLS"},
       {"insecure-skip-tls-verify", &to.skip_verify, "false",
-       "do not verify the certificates of members; for tests only"},
-      {"key", &to.member_key_file, "", "key of --cert"},
-      {"key-file", &to.key_file, "", "key of --cert-file"},
+       "do not verify the members' certificates; for testing only"},
+      {"key", &to.member_key_file, "", "private key file for --cert"},
+      {"key-file", &to.key_file, "", "private key file for --cert-file"},
       {"listen-addr", &to.listen_address, "127.0.0.1:23790", "address to listen on"},
       {"listen-cipher-suites", &to.cipher_suites, "", "TLS 1.2 cipher suites for clients"},
       {"max-concurrent-streams", &to.streams_max, "4294967295",
-       "requests that a client may have open on a connection"},
+       "maximum number of concurrent HTTP/2 streams on one client connection"},
       {"max-recv-bytes", &to.received_bytes_max, "2147483647",
-       "longest reply of a member, in bytes"},
-      {"max-send-bytes", &to.sent_bytes_max, "1572864", "longest request of a client, in bytes"},
-      {"metrics-addr", &to.metrics_address, "", "URL to listen on for /metrics and /health alone"},
-      {"namespace", &to.key_prefix, "", "prefix of all keys, which clients do not see"},
+       "maximum size of a member's response, in bytes"},
+      {"max-send-bytes", &to.sent_bytes_max, "1572864",
+       "maximum size of a client request, in bytes"},
+      {"metrics-addr", &to.metrics_address, "", "additional URL for /metrics and /health"},
+      {"namespace", &to.key_prefix, "", "prefix to add to all keys; clients do not see it"},
       {"permit-without-stream", &to.ping_without_requests, "false",
-       "also ping members that have no request to answer"},
+       "send keepalive pings to members even with no request in flight"},
       {"resolver-prefix", &to.resolver_prefix, "",
-       "key below which proxies register, for clients that ask for the members"},
-      {"resolver-ttl", &to.resolver_seconds, "0", "seconds that a registration outlives its proxy"},
+       "key prefix under which proxies register, to appear in each other's member list"},
+      {"resolver-ttl", &to.resolver_seconds, "0", "TTL of the proxy's registration, in seconds"},
       {"self-signed-cert-validity", &to.self_signed_years, "1",
-       "years for which the certificate of --auto-tls is valid"},
+       "validity of the --auto-tls certificate, in years"},
       {"tls-max-version", &to.tls_max_version, "",
-       "highest TLS version for clients; empty: the highest there is"},
-      {"tls-min-version", &to.tls_min_version, "TLS1.2", "lowest TLS version for clients"},
+       "maximum TLS version for clients; empty: the highest supported"},
+      {"tls-min-version", &to.tls_min_version, "TLS1.2", "minimum TLS version for clients"},
       {"trusted-ca-file", &to.trusted_ca_file, "",
-       "CA certificates that sign client certificates; clients must then have one"},
+       "CA file for verifying clients; if set, clients must present a certificate"},
   });
 }
 
@@ -118,14 +114,14 @@ absl::Status StartGrpcProxy(GrpcProxyLine command) {
 }
 
 std::string CommandHelp(const std::string& name, const char* start_help) {
-  return absl::StrCat(name, " related command\n\nUsage:\n  etcd ", name,
+  return absl::StrCat(name, " commands\n\nUsage:\n  etcdd ", name,
                       " [command]\n\nAvailable Commands:\n  start       ", start_help,
-                      "\n\nFlags:\n  -h, --help   help for ", name, "\n\nUse \"etcd ", name,
+                      "\n\nFlags:\n  -h, --help   help for ", name, "\n\nUse \"etcdd ", name,
                       " [command] --help\" for more information about a command.\n");
 }
 
 std::string StartUsage(const std::string& name, const CommandFlags& flags) {
-  return absl::StrCat("Usage:\n  etcd ", name, " start [flags]\n\nFlags:\n", flags.Help());
+  return absl::StrCat("Usage:\n  etcdd ", name, " start [flags]\n\nFlags:\n", flags.Help());
 }
 
 // `start` is called once `flags` have written their values.
@@ -163,11 +159,11 @@ bool IsProxyCommand(const std::vector<std::string>& arguments) {
 int RunProxyCommand(const std::vector<std::string>& arguments) {
   if (arguments[1] == "gateway") {
     proxy::GatewayCommand command;
-    return ParseAndStart(arguments, "start the gateway", GatewayFlags(command),
+    return ParseAndStart(arguments, "start the TCP gateway", GatewayFlags(command),
                          [&command] { return StartGateway(command); });
   }
   GrpcProxyLine command;
-  return ParseAndStart(arguments, "start the grpc proxy", GrpcProxyFlags(command),
+  return ParseAndStart(arguments, "start the gRPC proxy", GrpcProxyFlags(command),
                        [&command] { return StartGrpcProxy(command); });
 }
 

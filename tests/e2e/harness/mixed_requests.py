@@ -89,7 +89,7 @@ class Source:
         self.store = generator.Store()
         self._shapes = shapes.Shapes(rng, self.store)
         self._accounts = auth_differential.Generator(rng)
-        # With both types 3.5 forgets one (docs/compatibility.md, "Beside members of etcd").
+        # With both types 3.5 forgets one (docs/compatibility.md, "Mixed clusters").
         minor, patch = release.rsplit(".", 1)
         self._alarms_together = minor != "3.5"
         self._alarms_let_all_pass = minor == "3.5" and int(patch) < 36

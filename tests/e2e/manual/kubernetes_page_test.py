@@ -80,7 +80,7 @@ class KubernetesPageTest(reader.PageTest):
 
     def change_to_etcdd(self):
         for node in self.nodes:
-            self.follow(self.below("Change to etcdd")[:-1], node)
+            self.follow(self.below("Migrate to etcdd")[:-1], node)
         self.await_all("first", "etcdd")
 
     def test_there_and_back_member_by_member(self):
@@ -89,7 +89,7 @@ class KubernetesPageTest(reader.PageTest):
         self.follow(replace, self.nodes[0])
         self.await_all("first", "etcdd")
         self.nodes[0].insist(f"etcdctl put {KEY} later")
-        self.follow(self.below("Back to etcd"), *self.nodes)
+        self.follow(self.below("Roll back to etcd"), *self.nodes)
         check, as_etcd = self.below("Member by member")
         for node in self.nodes:
             self.follow([check, *replace[:3], as_etcd, *replace[3:]], node)
@@ -152,12 +152,12 @@ class KubernetesPageTest(reader.PageTest):
     def test_final_change_restore_and_back_by_a_backup(self):
         first = self.nodes[0]
         self.change_to_etcdd()
-        self.follow([self.below("Change to etcdd")[-1], *self.below("Back up")], first)
+        self.follow([self.below("Migrate to etcdd")[-1], *self.below("Back up")], first)
         for node in self.nodes[1:]:
             shutil.copy(first.path("/var/lib/etcd-backup.db"), node.path("/var/lib"))
         restore = self.below("Restore")
-        self.follow(self.below("Back to etcd"), *self.nodes)
-        with_etcd = [*restore[:4], *self.below("By a backup"), *restore[5:]]
+        self.follow(self.below("Roll back to etcd"), *self.nodes)
+        with_etcd = [*restore[:4], *self.below("With a snapshot"), *restore[5:]]
         for steps, runs in (restore, "etcdd"), (with_etcd, "etcd"):
             first.insist(f"etcdctl put {KEY} later")
             self.follow(steps, *self.nodes)

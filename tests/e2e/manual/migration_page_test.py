@@ -33,14 +33,14 @@ class MigrationPageTest(reader.PageTest):
     def test_live_there_and_back(self):
         machines = self.three()
         self.start_etcd(machines)
-        ask, *change = self.below("Live, member by member")
+        ask, *change = self.below("Rolling migration")
         self.follow(ask, machines[0])
         # One member stays with etcd, to save time: test_in_one_go changes all.
         for changed, m in enumerate(machines[:2], 1):
             m.end()
             self.follow(change, m)
             self.await_step(m, f"{3 - changed} of 3 members run etcd.")
-        ask, *replace = self.below("The way back")
+        ask, *replace = self.below("Roll back to etcd")
         for m in machines[:2]:
             self.follow(ask, m)
             m.end()
@@ -55,7 +55,8 @@ class MigrationPageTest(reader.PageTest):
             m.write("switch-to-etcdd", SWITCH, 0o755)
         desk = self.machine("desk")
         self.await_step(machines[0], "3 of 3 members run etcd.")
-        self.follow(self.below("All members in one go") + self.below("The end"), desk)
+        self.follow(self.below("Migrate all members with one command"), desk)
+        self.follow(self.below("Finish the migration"), desk)
         self.await_step(machines[0], "All members run etcdd. It is done")
         self.assert_value(desk, "greeting", "hello", "m1:2379")
 
@@ -63,15 +64,15 @@ class MigrationPageTest(reader.PageTest):
         m = self.machine("m1")
         m.serve("etcd")
         m.do("etcdctl put greeting hello")
-        before, start, after, convert = self.below("Stop and take over")
+        before, start, after, convert = self.below("Offline migration")
         self.follow(before, m)
         old_hash = re.search(r", \d+", m.do(before.text))[0]
         m.end()
         self.follow([convert, start, after], m)
         self.assertIn(old_hash, m.do(after.text))
         m.do("etcdctl put greeting later && etcdctl snapshot save backup.db")
-        for heading, value in (("Back to etcd by a backup", "later"),
-                               ("Back to etcd's files", "hello")):
+        for heading, value in (("Roll back with a snapshot", "later"),
+                               ("Roll back to etcd's old files", "hello")):
             m.end()
             self.follow(self.below(heading), m)
             self.assert_value(m, "greeting", value)
@@ -86,7 +87,7 @@ class MigrationPageTest(reader.PageTest):
         for m in machines:
             m.install("etcd", member.installed("etcd"))
         self.start_etcd(machines)
-        self.follow(self.below("Beside etcd 3.4"), fourth)
+        self.follow(self.below("Join a cluster of etcd 3.4"), fourth)
 
 
 if __name__ == "__main__":

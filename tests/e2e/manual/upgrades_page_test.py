@@ -15,7 +15,7 @@ class UpgradesPageTest(reader.PageTest):
         self.start_services(machines)
         for m in machines:
             m.write("etcdd_1.deb", "")
-            self.follow(self.below("Install a newer etcdd"), m)
+            self.follow(self.below("Upgrade a cluster"), m)
             self.follow(self.below("Upgrades and versions"), m)
             self.assert_value(m, "greeting", "hello", f"{m.ip}:2379")
 

@@ -1,4 +1,4 @@
-"""The procedure of docs/migration.md, "Live, member by member", with authentication on and under
+"""The procedure of docs/migration.md, "Rolling migration", with authentication on and under
 load: three members of etcd become members of etcdd in place, and are replaced by etcd again. Users
 and roles change after each member.
 

@@ -16,7 +16,7 @@ class UpgradesPageTest(reader.PageTest):
         for m in machines:
             m.write("etcdd_1.deb", "")
             self.follow(self.below("Upgrade a cluster"), m)
-            self.follow(self.below("Upgrades and versions"), m)
+            self.follow(self.below("Versions"), m)
             self.assert_value(m, "greeting", "hello", f"{m.ip}:2379")
 
     def test_downgrade(self):

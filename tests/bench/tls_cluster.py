@@ -2,15 +2,18 @@
 their processes use. For etcd and etcdd alike."""
 
 import argparse
+import contextlib
 import os
 import pathlib
 import shlex
 import shutil
 import signal
+import ssl
 import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 from typing import Callable, NamedTuple
 
 import grpc
@@ -24,7 +27,7 @@ import member        # noqa: E402
 
 BENCH = os.environ.get("BENCH", str(_ROOT / "build/release/cmd/etcdd-bench/etcdd-bench"))
 _QUOTA_BYTES = 64 << 30
-_IDLE_CORES = 0.15
+_IDLE_CORES = 0.1
 
 
 class Server(NamedTuple):
@@ -58,6 +61,13 @@ def seconds(text: str) -> float:
     return float(text)
 
 
+def fill(text: str, **values: object) -> str:
+    """Replaces {name} by its value, and leaves other braces alone."""
+    for name, value in values.items():
+        text = text.replace("{" + name + "}", str(value))
+    return text
+
+
 def exit_with(main: Callable[[], int | None]) -> None:
     """Runs a script. If a program fails, it says why and exits with 1: that is no result."""
     try:
@@ -72,7 +82,8 @@ def new_parser(description: str) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description=description,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("servers", nargs="+", metavar="NAME=PROGRAM", type=_parse_server,
-                        help="flags may follow the program, in the same word")
+                        help="flags may follow the program, in the same word; in them, {shared} is "
+                             "a temporary folder of all members, and {own} one of each")
     parser.add_argument("--dir", default=os.environ.get("BENCH_DIR", "/var/tmp"),
                         type=_parse_folder, help="where the data directories go [%(default)s]")
     return parser
@@ -98,6 +109,14 @@ def usage(pid: int) -> Usage:
                  int(stat[7]), (resident - shared) * page, resident * page)
 
 
+def _waits_for_disk(pid: int) -> bool:
+    for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(OSError):  # it has ended
+            if (thread / "stat").read_text().rpartition(")")[2].split()[0] == "D":
+                return True
+    return False
+
+
 class _Client(api.Client):
     def __init__(self, endpoint: str, credentials: grpc.ChannelCredentials) -> None:
         self._credentials = credentials
@@ -111,19 +130,24 @@ class TlsCluster:
     """Runs inside a `with`; its data is removed afterwards."""
 
     def __init__(self, server: Server, folder: str) -> None:
-        self._scratch = tempfile.TemporaryDirectory(prefix="etcdd-bench-", dir=folder)
+        self.name = server.name
+        self._scratch = tempfile.TemporaryDirectory(prefix="etcdd-bench-",
+                                                    dir=os.path.abspath(folder))
         authority = certificates.Authority(self._scratch.name)
         certificate, key = authority.issue("member")
         self._client_files = (authority.ca, *authority.issue("client"))
-        flags = ["--logger", "zap", "--quota-backend-bytes", str(_QUOTA_BYTES)]
+        flags = ["--quota-backend-bytes", str(_QUOTA_BYTES)]
         for side in ("--", "--peer-"):
             flags += [side + "cert-file", certificate, side + "key-file", key,
                       side + "trusted-ca-file", authority.ca, side + "client-cert-auth"]
         place = {"program": server.program, "scratch_in": self._scratch.name}
-        self._cluster = member.Cluster(3, *flags, *server.flags, places=[place] * 3, scheme="https")
+        self._cluster = member.Cluster(3, *flags, places=[place] * 3, scheme="https")
         self.members = self._cluster.members
         for m in self.members:
+            m.args += [fill(flag, shared=self._scratch.name, own=m.scratch)
+                       for flag in server.flags]
             m.client_scheme = "https"
+            m.environment["ETCD_LOGGER"] = "zap"  # the default, except in etcd 3.4
             m.ready = "serving client traffic securely"  # every release of etcd says this
 
     def __enter__(self) -> "TlsCluster":
@@ -146,6 +170,15 @@ class TlsCluster:
         with _Client(of.endpoint, grpc.ssl_channel_credentials(ca, key, certificate)) as client:
             return client.status()
 
+    def metrics(self, of: member.Member) -> str:
+        ca, certificate, key = self._client_files
+        context = ssl.create_default_context(cafile=ca)
+        context.load_cert_chain(certificate, key)
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
+                                             urllib.request.HTTPSHandler(context=context))
+        with opener.open(f"https://{of.endpoint}/metrics", timeout=member.PATIENCE_SECONDS) as page:
+            return page.read().decode()
+
     def leader(self) -> member.Member:
         over = member.deadline()
         while not over():
@@ -164,15 +197,18 @@ class TlsCluster:
         def read() -> dict:
             return {m: usage(m.process.pid) for m in self.members}
 
-        step, after = 0.2, read()
+        step, after, idle_steps = 0.2, read(), 0
         for _ in range(round(seconds_max / step)):
             time.sleep(step)
             before, after = after, read()
-            if sum(after[m].cpu_s - before[m].cpu_s for m in after) <= _IDLE_CORES * step:
+            cores = sum(after[m].cpu_s - before[m].cpu_s for m in after) / step
+            busy = cores > _IDLE_CORES or any(_waits_for_disk(m.process.pid) for m in after)
+            idle_steps = 0 if busy else idle_steps + 1
+            if idle_steps == 2:
                 break
         return after
 
-    def bench_command(self, *words: object) -> list:
-        """etcdd-bench with these words and the client's certificate."""
+    def bench_command(self, *words: object, program: str = BENCH) -> list:
+        """The load generator with these words and the client's certificate."""
         ca, certificate, key = self._client_files
-        return [BENCH, *map(str, words), "--cacert", ca, "--cert", certificate, "--key", key]
+        return [program, *map(str, words), "--cacert", ca, "--cert", certificate, "--key", key]

@@ -9,7 +9,7 @@ class ConfigurationPageTest(reader.PageTest):
 
     def test_flags_and_variables(self):
         m = self.machine("m1")
-        for command in self.below("Where options come from")[:2]:
+        for command in self.below("Set options")[:2]:
             self.follow(command, m)
             self.assertIn(", m1, ", m.do("etcdctl member list"))
             m.end()
@@ -17,7 +17,7 @@ class ConfigurationPageTest(reader.PageTest):
 
     def test_the_file_closes_both_ports(self):
         m = self.machine("m1")
-        start, file = self.below("Where options come from")[2:4]
+        start, file = self.below("Set options")[2:4]
         reader.give_certificates(m, "/etc/etcdd")
         m.write("/etc/etcdd.yaml", self.content(file))
         self.follow(start, m)
@@ -30,11 +30,11 @@ class ConfigurationPageTest(reader.PageTest):
         m = self.machine("m1")
         m.write("etcdd.yaml", "quota_backend_bytes: 1000000000\n")
         log = m.serve("etcdd --config-file etcdd.yaml")
-        self.assert_logged(self.below("Where options come from")[4:], log)
+        self.assert_logged(self.below("Set options")[4:], log)
 
     def test_a_cluster(self):
         machines = self.three()
-        self.follow(self.below("A cluster"), *machines)
+        self.follow(self.below("Bootstrap a cluster"), *machines)
         machines[0].insist("etcdctl --endpoints 10.0.0.1:2379 put k v")
         self.assert_value(machines[0], "k", "v", "10.0.0.3:2379")
 

@@ -9,7 +9,7 @@ class ConsolePageTest(reader.PageTest):
 
     def test_open_it(self):
         m = self.machine("m1")
-        serve, tool = self.below("Open it")
+        serve, tool = self.below("Open the console")
         self.follow(serve, m)
         m.insist("curl -sf http://127.0.0.1:2379/console/")
         m.do(f"{tool.text} >tool.out 2>&1 &")

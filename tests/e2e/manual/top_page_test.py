@@ -10,7 +10,7 @@ class TopPageTest(reader.PageTest):
     def test_one_member(self):
         m = self.machine("m1")
         m.serve("etcdd")
-        self.follow(self.below("Who loads the cluster") + self.below("For programs"), m)
+        self.follow(self.below("Find the source of load") + self.below("JSON output and API"), m)
 
 
 if __name__ == "__main__":

@@ -10,8 +10,7 @@ class UsagePageTest(reader.PageTest):
     def test_from_top_to_bottom(self):
         m = self.machine("m1")
         m.serve("etcdd")
-        for heading in ("What fills the store", "Limit a prefix", "Limit its history",
-                        "For programs"):
+        for heading in "Show usage by prefix", "Limit a prefix", "Limit its history", "API":
             self.follow(self.below(heading), m)
 
 

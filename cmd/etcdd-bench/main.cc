@@ -109,6 +109,8 @@ void AddKubernetesFlags(CLI::App* app, kubernetes::Plan* plan) {
   app->add_option("--kill-at", plan->kill_at_s, "second at which somebody kills the leader")
       ->check(is_time);
   add_seconds("--failover-seconds", &plan->failover_s, "after the kill, left out of the p99");
+  app->add_option("--slow-ms", plan->slow_ms, "longer writes are reported")->capture_default_str();
+  app->add_flag("--end-when-lost", plan->end_when_lost, "end once a p99 is sure to miss its limit");
   app->add_flag("--wait", plan->wait, "after loading, wait for a line on standard input");
 }
 

@@ -22,6 +22,8 @@ struct Plan {
   double give_up_s = 20;
   std::optional<double> kill_at_s;
   double failover_s = 10;
+  uint32_t slow_ms = 500;
+  bool end_when_lost = false;
   bool wait = false;
 };
 

@@ -117,6 +117,7 @@ class Cluster {
       check_ns = run_ns + kLagCheckInterval_ns;
       const uint64_t oldest_ns = OldestOpenTime();
       if (oldest_ns == UINT64_MAX) break;
+      if (plan_.end_when_lost && timeline_.Lost()) return absl::AbortedError("too slow");
       if (run_ns > oldest_ns + Nanoseconds(plan_.give_up_s)) {
         return absl::DeadlineExceededError(
             absl::StrCat("a reply or an event is more than ", plan_.give_up_s, " s late"));

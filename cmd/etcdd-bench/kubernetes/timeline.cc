@@ -21,6 +21,7 @@ double Milliseconds(uint64_t ns) { return static_cast<double>(ns) / 1e6; }
 
 Timeline::Timeline(const Plan& plan)
     : end_ns_(Nanoseconds(plan.seconds)),
+      slow_ns_(uint64_t{plan.slow_ms} * 1'000'000),
       kill_ns_(plan.kill_at_s.has_value() ? Nanoseconds(*plan.kill_at_s) : UINT64_MAX),
       failover_end_ns_(plan.kill_at_s.has_value() ? kill_ns_ + Nanoseconds(plan.failover_s) : 0) {
   seconds_.reserve(static_cast<size_t>(plan.seconds + plan.give_up_s) + 2);
@@ -35,10 +36,17 @@ Timeline::Second& Timeline::SecondAt(uint64_t time_ns) {
 void Timeline::Record(Work work, uint64_t planned_ns, uint64_t done_ns) {
   const uint64_t latency_ns = done_ns - planned_ns;
   ++SecondAt(done_ns).done[work];
-  SecondAt(planned_ns).latency[work].Record(latency_ns);
+  Second& second = SecondAt(planned_ns);
+  second.latency[work].Record(latency_ns);
   if (done_ns <= end_ns_) ++totals_[work].reached;
   if (done_ns < kill_ns_ || planned_ns >= failover_end_ns_) {
     totals_[work].latency.Record(latency_ns);
+    if (latency_ns > kLatencyLimits_ns[work]) ++totals_[work].late;
+    if (work == kWrite && latency_ns > slow_ns_) {
+      ++second.slow_writes;
+      if (latency_ns > second.slowest_ns) second.slowest_planned_ns = planned_ns;
+      second.slowest_ns = std::max(second.slowest_ns, latency_ns);
+    }
   } else if (latency_ns > kLatencyLimits_ns[work]) {
     recovery_ns_ = std::max(recovery_ns_, done_ns - kill_ns_);
   }
@@ -61,8 +69,17 @@ std::vector<Report> Timeline::Seconds() const {
         reports[i].Add(name + "_p99_ms", Milliseconds(latency.Percentile(99)));
       }
     }
+    if (seconds_[i].slow_writes == 0) continue;
+    reports[i].Add("slow_writes", static_cast<double>(seconds_[i].slow_writes));
+    reports[i].Add("slowest_write_ms", Milliseconds(seconds_[i].slowest_ns));
+    reports[i].Add("slowest_write_at_s", InSeconds(seconds_[i].slowest_planned_ns));
   }
   return reports;
+}
+
+bool Timeline::Lost() const {
+  return std::any_of(totals_.begin(), totals_.end(),
+                     [](const Total& total) { return total.late * 100 > total.offered; });
 }
 
 bool Timeline::Held() const {

@@ -22,26 +22,34 @@ class Timeline {
   void Offer(Work work, uint64_t count) { totals_[work].offered += count; }
   void Record(Work work, uint64_t planned_ns, uint64_t done_ns);
 
-  // For each second: how much was done in it, and the p99 of what was planned for it.
+  // For each second: how much was done in it, and the p99 and the slow writes of what was planned
+  // for it.
   std::vector<Report> Seconds() const;
   // Whether the offered rates were reached, and the p99 outside of the failover are within limits.
   bool Held() const;
+  // Whether a p99 misses its limit even if all further work is fast.
+  bool Lost() const;
   void AppendTo(Report* report) const;
 
  private:
   struct Second {
     std::array<uint64_t, kWorks> done{};
     std::array<Histogram, kWorks> latency;
+    uint64_t slow_writes = 0;  // outside of the failover, as is the slowest of them
+    uint64_t slowest_ns = 0;
+    uint64_t slowest_planned_ns = 0;
   };
   struct Total {
     uint64_t offered = 0;
     uint64_t reached = 0;  // done before the planned end
     Histogram latency;     // outside of the failover
+    uint64_t late = 0;     // of these, above the limit
   };
 
   Second& SecondAt(uint64_t time_ns);
 
   const uint64_t end_ns_;
+  const uint64_t slow_ns_;
   const uint64_t kill_ns_;          // UINT64_MAX: there is no failover
   const uint64_t failover_end_ns_;  // 0 then
   std::vector<Second> seconds_;

@@ -49,7 +49,7 @@ class BackupPageTest(reader.PageTest):
         self.await_archive(m, 2)
         self.follow(self.below("A restore drill"), m)
         self.assert_value(m, "/registry/secrets/a", "hush", "127.0.0.1:12379")
-        self.assertIn("revision 2", m.do("etcddutl check moment.db"))
+        self.assertIn("revision 2", m.do("etcddutl check restored.db"))
         self.follow(self.below("Delete old backups"), m)
 
     def s3_settings(self):
@@ -79,6 +79,51 @@ class BackupPageTest(reader.PageTest):
         self.assertIn(reason, output)
         self.assertEqual(m.servers(), [])
 
+    def make_a_mistake(self, m, endpoint, archive):
+        """Overwrites `greeting`; returns a time before that, to stand for ten minutes ago."""
+        self.await_archive(m, 2, archive)
+        before = m.do("date -u +%FT%T.%NZ").strip()
+        m.do(f"etcdctl --endpoints {endpoint} put greeting mistake")
+        self.await_archive(m, 3, archive)
+        return before
+
+    def test_a_cluster_to_ten_minutes_ago(self):
+        machines = self.three()
+        self.share_mount(*machines)
+        self.start_services(machines, more=f"ETCD_BACKUP_URL={URL}\n")
+        before = self.make_a_mistake(machines[0], "m1:2379", SETTINGS)
+        look, stop, first, others, health = self.below("Restore to ten minutes ago")
+        self.follow(look, machines[0])
+        self.follow(stop, *machines)
+        # As printed, it asks for a time before this cluster existed.
+        self.assert_fails_and_starts_nothing(first, machines[0], "nearest moment")
+        first.text = first.text.replace("-10m", before)
+        self.restore_first_member(first, others, machines[0])
+        self.follow(others, *machines[1:])
+        self.follow(health, machines[0])
+        for m in machines:
+            self.assert_value(m, "greeting", "hello", f"{m.ip}:2379")
+
+    def test_one_member_to_ten_minutes_ago(self):
+        m = self.machine("m1")
+        self.share_mount(m)
+        restore, start = self.below("Without systemd")
+        m.serve(start.text)
+        self.await_archive(m, 1)
+        m.do("etcdctl put greeting hello")
+        restore.text = restore.text.replace("-10m", self.make_a_mistake(m, "127.0.0.1:2379", URL))
+        m.end()
+        self.follow([restore, start], m)
+        self.assert_value(m, "greeting", "hello")
+
+    def restore_first_member(self, first, others, m):
+        """Runs `first`, and writes the flags that it prints into `others`."""
+        code, output = m.run(first.text)
+        self.assertIsNone(first.fault(code, output), output)
+        first.used = True
+        pinned = re.search("other members with: (.*)", output)[1]
+        others.text = re.sub("--timeline .* REVISION", pinned, others.text)
+
     def test_a_cluster_from_its_archive(self):
         machines = self.three()
         for m in machines:
@@ -96,34 +141,31 @@ class BackupPageTest(reader.PageTest):
             self.assert_fails_and_starts_nothing(first, m, "wrong key")
             m.write(KEY_FILE, KEY)
 
-        code, output = machines[0].run(first.text)
-        self.assertIsNone(first.fault(code, output), output)
-        first.used = True
-        pinned = re.search("other members with: (.*)", output)[1]
-        others.text = re.sub("--timeline .* REVISION", pinned, others.text)
+        self.restore_first_member(first, others, machines[0])
         self.follow(others, machines[1])
         # The last machine comes when the archive has a newer timeline.
         self.await_archive(machines[0], 2_000_000_000, SETTINGS)
         self.follow(others, machines[2])
         for m in machines:
             self.assert_value(m, "greeting", "hello", f"{m.ip}:2379")
+        for m in machines:
+            m.do("systemctl stop etcdd")  # a running member deletes files while find reads them
             self.assertEqual(m.do(f"find {DATA} ! -user etcdd ! -name lost+found"), "")
         machines[1].do(f"test -d {DATA}/member.replaced.1/wal")
-        self.follow(self.below("What a restore takes from the member's settings"), machines[2])
 
     def test_one_member(self):
         m = self.machine("m1")
         m.serve("etcdd")
         m.do("etcdctl put greeting hello")
-        *live, export = self.below("Back up")
-        self.follow(live + self.below("Check a backup"), m)
+        *live, export = self.below("Take a snapshot")
+        self.follow(live + self.below("Check a snapshot"), m)
         m.do("etcdctl put greeting later")
         m.end()
-        self.follow(self.below("Restore one member"), m)
+        self.follow(self.below("Restore a snapshot on one member"), m)
         self.assert_restored(m)
         m.end()
-        self.follow([export, *self.below("Check a directory"), *self.below("Save what is left")], m)
-        self.assert_value(m, "greeting", "later")
+        self.follow(export, m)
+        self.assertIn("revision 3", m.do("etcddutl check backup.db"))
 
     def test_a_cluster(self):
         machines = self.three()
@@ -131,7 +173,7 @@ class BackupPageTest(reader.PageTest):
         first = machines[0]
         first.do("etcdctl --endpoints m1:2379 snapshot save backup.db && scp backup.db m2: && "
                  "scp backup.db m3: && etcdctl --endpoints m1:2379 put greeting later")
-        stop, restore, health = self.below("Restore a cluster")
+        stop, restore, health = self.below("Restore a snapshot on a cluster")
         self.follow(stop, *machines)
         first.do("mv backup.db whole.db && head -c 9000 whole.db >backup.db")
         self.assert_fails_and_starts_nothing(restore, first, "backup.db")

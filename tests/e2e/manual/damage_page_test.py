@@ -44,7 +44,7 @@ class DamagePageTest(reader.PageTest):
             m.do("systemctl start etcdd")
             self.assert_logged(lines, m.path("/run/etcdd.log"))
             self.assert_value(m, "greeting", "hello", "m3:2379")
-        self.follow(self.below("Find out what happens"), m)
+        self.follow(self.below("Find out what happened"), m)
 
     def test_replace_by_hand(self):
         m = self.cluster()
@@ -60,12 +60,14 @@ class DamagePageTest(reader.PageTest):
 
     def test_a_single_member(self):
         m = self.machine("m1")
-        m.do("systemctl start etcdd && etcdctl put greeting hello")
+        m.do("systemctl start etcdd && etcdctl put greeting hello && systemctl stop etcdd")
+        check, = self.below("Check a data directory")
+        self.follow(check, m)
         damage_storage(m)
-        check, salvage = self.below("A single member")
-        self.follow([*self.below("Repair only on request"), check], m, may_fail=True)
-        self.assertIn("is damaged", m.run(check.text)[1])
-        self.follow(salvage, m)
+        code, output = m.run(check.text)
+        self.assertNotEqual(code, 0)
+        self.assertIn("is damaged", output)
+        self.follow(self.below("A single member"), m)
         m.serve("etcdd --data-dir /var/lib/saved")
         self.assert_value(m, "greeting", "hello")
 

@@ -13,13 +13,13 @@ class MemoryPageTest(reader.PageTest):
     def test_the_page(self):
         m = self.machine("m1")
         log = m.serve("etcdd --memory-limit-bytes 1073741824")
-        line, = self.below("Give a member its memory")
+        line, = self.below("Set the memory limit")
         line.text = re.sub(r'"processors":\d+', '"processors":...', line.text)
         self.assert_logged([line], log)
         m.do("etcdctl put k v")
-        self.follow(self.below("See what takes the memory"), m)
+        self.follow(self.below("See what uses the memory"), m)
         self.follow(self.below("Change the limit of a running member")[1], m)
-        self.follow(self.below("Make room for keys"), m)
+        self.follow(self.below("Free memory for keys"), m)
         self.assertIn("has been compacted", m.run("etcdctl get k --rev 1")[1])
 
 

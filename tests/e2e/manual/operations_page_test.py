@@ -14,12 +14,12 @@ class OperationsPageTest(reader.PageTest):
         machine.until("a full database", lambda: "space exceeded" in m.run(put)[1])
         self.follow(self.below("A full database"), m)
 
-    def test_look_inside(self):
+    def test_inspect_files(self):
         m = self.machine("m1")
         m.serve("etcdd")
         m.do("etcdctl put k v && etcdctl snapshot save backup.db")
         m.end()
-        self.follow(self.below("Look inside"), m)
+        self.follow(self.below("Inspect a member's files"), m)
         self.assertIn("etcddutl", m.do("complete -p etcddutl"))
 
 

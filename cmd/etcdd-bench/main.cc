@@ -132,35 +132,32 @@ int Main(int argc, char** argv) {
   AddOpFlags(&app, &options);
   std::function<absl::StatusOr<Report>(const Options&)> run = RunOp;
 
-  CLI::App* load = app.add_subcommand("load", "put every key, as fast as possible");
-  AddCommonFlags(load, &options);
+  const auto add_command = [&](const char* name, auto* function, const char* meaning) {
+    CLI::App* const command = app.add_subcommand(name, meaning);
+    AddCommonFlags(command, &options);
+    return command->callback([&run, function] { run = function; });
+  };
+  CLI::App* load = add_command("load", RunFill, "put every key, as fast as possible");
   AddLoadFlags(load, &options);
   load->add_flag("--random", options.random_order, "in shuffled instead of ascending order");
   load->add_option("--times", options.times, "how often to put every key")->capture_default_str();
-  load->callback([&] { run = RunFill; });
 
-  CLI::App* verify = app.add_subcommand(
-      "verify", "compare all keys with what --journal says was acknowledged");
-  AddCommonFlags(verify, &options);
+  CLI::App* verify = add_command("verify", RunVerify,
+                                 "compare all keys with what --journal says was acknowledged");
   AddLoadFlags(verify, &options);
   verify->add_option("--page-keys", options.page_keys, "keys of a request")->capture_default_str();
   verify->add_option("--timeout", options.timeout_s, "seconds to wait for a page")
       ->capture_default_str();
-  verify->callback([&] { run = RunVerify; });
 
-  CLI::App* compact =
-      app.add_subcommand("compact", "compact physically at the current revision");
-  AddCommonFlags(compact, &options);
-  compact->add_option("--timeout", options.timeout_s, "seconds")->capture_default_str();
-  compact->callback([&] { run = RunCompact; });
+  add_command("compact", RunCompact, "compact physically at the current revision")
+      ->add_option("--timeout", options.timeout_s, "seconds")
+      ->capture_default_str();
 
   CLI::App* probe =
-      app.add_subcommand("restart-probe", "poll until a linearizable get is answered");
-  AddCommonFlags(probe, &options);
+      add_command("restart-probe", RunRestartProbe, "poll until a linearizable get is answered");
   probe->add_option("--timeout", options.timeout_s, "seconds")->capture_default_str();
   probe->add_option("--since", options.since_epoch_ns,
                     "measure from this time, in ns since 1970 (date +%s%N)");
-  probe->callback([&] { run = RunRestartProbe; });
 
   kubernetes::Plan plan;
   CLI::App* cluster =

@@ -6,7 +6,6 @@
 
 #include "proto/rpc.pb.h"
 #include "server/base/check.h"
-#include "server/base/strict_fields.h"
 
 namespace etcdd::bench {
 namespace {
@@ -19,17 +18,6 @@ std::optional<std::string_view> FindContent(std::string_view message, uint64_t n
     if (field->number == number) return field->content;
   }
   return std::nullopt;
-}
-
-// Calls `visit` with each field. False when the message is malformed.
-template <typename Visit>
-bool VisitFields(std::string_view message, Visit visit) {
-  while (!message.empty()) {
-    const auto field = base::TakeField(&message);
-    if (!field.has_value()) return false;
-    visit(*field);
-  }
-  return true;
 }
 
 bool ParseEvent(std::string_view event, WatchEvent* out) {
@@ -207,11 +195,8 @@ bool ReplyMatches(const Expectation& expected, std::string_view message) {
 
 std::optional<int64_t> HeaderRevision(std::string_view message) {
   const auto header = FindContent(message, 1);
-  int64_t revision = 0;
-  const bool whole = header.has_value() && VisitFields(*header, [&revision](const Field& field) {
-    if (field.number == 3) revision = static_cast<int64_t>(field.varint);
-  });
-  return whole ? std::optional(revision) : std::nullopt;
+  const auto fields = header.has_value() ? LastFields<3>(*header) : std::nullopt;
+  return fields.has_value() ? std::optional<int64_t>(fields->back().varint) : std::nullopt;
 }
 
 bool ParseWatchReply(std::string_view message, WatchReply* reply) {

@@ -8,6 +8,7 @@
 // Keys are `key_bytes` long: 'k' and the key's number in decimal, zero-filled, so that number order
 // is byte order.
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -16,6 +17,7 @@
 
 #include "cmd/etcdd-bench/options.h"
 #include "cmd/etcdd-bench/values.h"
+#include "server/base/strict_fields.h"
 
 namespace etcdd::bench {
 
@@ -126,6 +128,27 @@ struct Expectation {
 };
 // Looks at the top level of one message. Only a kStreamedReply may have several.
 bool ReplyMatches(const Expectation& expected, std::string_view message);
+
+// Calls `visit` with each field. False when the message is malformed.
+template <typename Visit>
+bool VisitFields(std::string_view message, Visit visit) {
+  while (!message.empty()) {
+    const auto field = base::TakeField(&message);
+    if (!field.has_value()) return false;
+    visit(*field);
+  }
+  return true;
+}
+
+// The last fields with the numbers 1 to N; an absent one is all zeros. nullopt when malformed.
+template <size_t N>
+std::optional<std::array<base::Field, N>> LastFields(std::string_view message) {
+  std::array<base::Field, N> fields;
+  const bool whole = VisitFields(message, [&fields](const base::Field& field) {
+    if (field.number - 1 < N) fields[field.number - 1] = field;
+  });
+  return whole ? std::optional(fields) : std::nullopt;
+}
 
 // header.revision of any etcd reply message; nullopt without a header.
 std::optional<int64_t> HeaderRevision(std::string_view message);

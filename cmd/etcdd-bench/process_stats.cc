@@ -1,11 +1,8 @@
 #include "cmd/etcdd-bench/process_stats.h"
 
-#include <unistd.h>
-
 #include <ctime>
 #include <string>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "server/base/text/kernel_files.h"
 
@@ -19,17 +16,12 @@ std::string ReadProcFile(pid_t pid, const char* name) {
 }  // namespace
 
 std::optional<ProcessStats> ReadProcessStats(pid_t pid) {
-  const std::string stat = ReadProcFile(pid, "stat");
-  uint64_t user = 0;
-  uint64_t system = 0;
-  // utime and stime, in clock ticks.
-  if (!absl::SimpleAtoi(base::StatField(stat, 14), &user) ||
-      !absl::SimpleAtoi(base::StatField(stat, 15), &system)) {
-    return std::nullopt;
-  }
+  clockid_t clock = 0;
+  timespec cpu{};
+  if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &cpu) != 0) return std::nullopt;
   const std::string status = ReadProcFile(pid, "status");
   ProcessStats stats;
-  stats.cpu_s = static_cast<double>(user + system) / static_cast<double>(sysconf(_SC_CLK_TCK));
+  stats.cpu_s = static_cast<double>(cpu.tv_sec) + static_cast<double>(cpu.tv_nsec) / 1e9;
   stats.rss_kib = base::NumberBehind("VmRSS:", status);
   stats.rss_anon_kib = base::NumberBehind("RssAnon:", status);
   return stats;

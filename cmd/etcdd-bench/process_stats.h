@@ -1,6 +1,6 @@
 #pragma once
 
-// What a process has used so far, from /proc (man 5 proc).
+// What a process has used so far, from its CPU clock and /proc (man 5 proc).
 
 #include <sys/types.h>
 
@@ -10,7 +10,7 @@
 namespace etcdd::bench {
 
 struct ProcessStats {
-  double cpu_s = 0;  // user and system; in steps of one clock tick, normally 10 ms
+  double cpu_s = 0;  // user and system
   uint64_t rss_kib = 0;
   uint64_t rss_anon_kib = 0;
 };

@@ -121,7 +121,7 @@ class HistoryCheckerTest : public ::testing::Test {
     }
   }
   absl::Status Tell(size_t watcher, const mvccpb::Event& event) {
-    return checker_.OnEvent(watcher, event).status();
+    return checker_.OnEvent(watcher, event.SerializeAsString()).status();
   }
   absl::Status Tell(size_t watcher, size_t event) { return Tell(watcher, store_.events[event]); }
   void TellAll(size_t watcher) {
@@ -208,9 +208,19 @@ TEST_F(HistoryCheckerTest, CatchesEachWrongPartOfAnEvent) {
     HistoryChecker checker = checker_;
     mvccpb::Event update = store_.events[1];
     lie(update);
-    EXPECT_THAT(checker.OnEvent(0, update).status(), IsWrong("")) << &lie - lies;
+    EXPECT_THAT(checker.OnEvent(0, update.SerializeAsString()).status(), IsWrong(""))
+        << &lie - lies;
   }
+  std::string cut = store_.events[1].SerializeAsString();
+  cut.pop_back();
+  EXPECT_THAT(checker_.OnEvent(0, cut).status(), IsWrong("malformed"));
   EXPECT_TRUE(Tell(0, 1).ok());
+}
+
+TEST_F(HistoryCheckerTest, CatchesAnEmptyPreviousValueOfANewObject) {
+  Acknowledge(1);
+  store_.events[0].mutable_prev_kv();
+  EXPECT_THAT(Tell(0, 0), IsWrong("previous value"));
 }
 
 TEST_F(HistoryCheckerTest, CatchesWrongReplies) {
@@ -283,6 +293,10 @@ TEST_F(HistoryCheckerTest, CatchesEachWrongPartOfAPage) {
     lie(page);
     EXPECT_THAT(listing.OnPage(page.SerializeAsString()), IsWrong("page")) << &lie - lies;
   }
+  Listing listing(&checker_);
+  std::string cut = store_.Range(listing.NextRequest()).SerializeAsString();
+  cut.pop_back();
+  EXPECT_THAT(listing.OnPage(cut), IsWrong("malformed"));
 }
 
 TEST(ResourceTest, TheLargestClusterHasItsPublishedSize) {
@@ -328,6 +342,29 @@ TEST(TimelineTest, OnlyTheFailoverIsLeftOut) {
   EXPECT_NEAR(report.Find("failover_recovery_s").value_or(0), 3, 1e-6);
   EXPECT_TRUE(stalled_until(60'000).Held());
   EXPECT_FALSE(stalled_until(62'000).Held());
+}
+
+TEST(TimelineTest, SlowWritesOutsideOfTheFailoverAreReported) {
+  const std::map<uint64_t, uint64_t> latencies = {
+      {7'100, 501}, {7'250, 900}, {7'300, 600}, {8'000, 500}, {51'000, 900}};
+  const std::vector<Report> seconds = TimelineOf([&](auto, uint64_t ms) {
+                                        return latencies.contains(ms) ? latencies.at(ms) : 1;
+                                      }).Seconds();
+  EXPECT_EQ(seconds[7].Find("slow_writes"), 3);
+  EXPECT_EQ(seconds[7].Find("slowest_write_ms"), 900);
+  EXPECT_EQ(seconds[7].Find("slowest_write_at_s"), 7.25);
+  EXPECT_EQ(seconds[8].Find("slow_writes"), std::nullopt);
+  EXPECT_EQ(seconds[51].Find("slow_writes"), std::nullopt);
+}
+
+TEST(TimelineTest, ARunIsLostWhenMoreThanAHundredthIsLate) {
+  const auto late = [](uint64_t from_ms, uint64_t to_ms) {
+    return TimelineOf([=](auto, uint64_t ms) { return ms >= from_ms && ms < to_ms ? 101 : 1; });
+  };
+  EXPECT_FALSE(late(0, 1000).Lost());
+  EXPECT_TRUE(late(0, 1010).Lost());
+  EXPECT_FALSE(late(0, 1010).Held());
+  EXPECT_FALSE(late(50'000, 60'000).Lost());
 }
 
 TEST(TimelineTest, EachLimitDecides) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "proto/parse.h"
 #include "proto/rpc.pb.h"
 #include "server/base/status_macros.h"
 
@@ -86,21 +85,23 @@ void ApiServer::Storage::OnEnd(net::RequestEnd end) {
 
 absl::Status ApiServer::OnWatchReply(Storage* storage, std::string_view message) {
   const uint64_t run_ns = RunTime();
-  etcdserverpb::WatchResponse reply;
-  if (!proto::Parse(message, &reply)) return absl::DataLossError("a watch's reply is malformed");
-  if (reply.created()) storage->watching = true;
-  if (reply.canceled()) {
-    const std::string what =
-        absl::StrCat("the watch of ", std::string(storage->checker->resource().prefix()));
-    return storage->checker->ResumeRevision(number_) <= parts_.compactor->revision()
-               ? absl::DeadlineExceededError(what + " fell behind a compaction")
-               : absl::DataLossError(what + " was canceled");
-  }
-  for (const mvccpb::Event& event : reply.events()) {
-    ETCDD_ASSIGN_OR_RETURN(const uint64_t planned_ns, storage->checker->OnEvent(number_, event));
-    parts_.timeline->Record(Timeline::kEvent, planned_ns, run_ns);
-  }
-  return absl::OkStatus();
+  absl::Status status;
+  bool canceled = false;
+  const bool whole = VisitFields(message, [&](const base::Field& field) {  // of a WatchResponse
+    if (field.number == 3 && field.varint != 0) storage->watching = true;
+    if (field.number == 4) canceled = field.varint != 0;
+    if (field.number != 11 || !status.ok()) return;
+    const absl::StatusOr<uint64_t> planned_ns = storage->checker->OnEvent(number_, field.content);
+    if (planned_ns.ok()) parts_.timeline->Record(Timeline::kEvent, *planned_ns, run_ns);
+    status = planned_ns.status();
+  });
+  if (!whole) return absl::DataLossError("a watch's reply is malformed");
+  if (!canceled || !status.ok()) return status;
+  const std::string what =
+      absl::StrCat("the watch of ", std::string(storage->checker->resource().prefix()));
+  return storage->checker->ResumeRevision(number_) <= parts_.compactor->revision()
+             ? absl::DeadlineExceededError(what + " fell behind a compaction")
+             : absl::DataLossError(what + " was canceled");
 }
 
 void ApiServer::SendWrites(Storage* storage, uint64_t run_ns) {

@@ -41,13 +41,13 @@ net::GrpcLink* Connection::link() const {
   return link_ != nullptr && link_->ready() ? link_ : nullptr;
 }
 
-void Connection::Ask(Method method, std::string_view request, Done done) {
+void Connection::Ask(Method method, std::string request, Done done) {
   if (idle_calls_.empty()) idle_calls_.push_back(&calls_.emplace_back());
   Call* const call = idle_calls_.back();
   idle_calls_.pop_back();
   call->connection = this;
   call->method = method;
-  call->request = request;
+  call->request = std::move(request);
   call->done = std::move(done);
   call->repetitions = 0;
   if (link() != nullptr) return Send(call);

@@ -50,7 +50,7 @@ class Connection final : private net::GrpcLink::Owner {
   // Null while there is no connection.
   net::GrpcLink* link() const;
 
-  void Ask(Method method, std::string_view request, Done done);
+  void Ask(Method method, std::string request, Done done);
 
  private:
   struct Call final : net::AnswerHandler {
@@ -72,7 +72,7 @@ class Connection final : private net::GrpcLink::Owner {
 
   Network* const network_;
   size_t member_;
-  std::deque<Call> calls_;  // used again and again, with the memory of their requests
+  std::deque<Call> calls_;  // used again and again
   std::vector<Call*> idle_calls_;
   std::multimap<uint64_t, Call*> waiting_calls_;  // by the time of their next try
   uint64_t dial_ns_ = 0;                          // UINT64_MAX while it dials or has a link

@@ -2,19 +2,27 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/etcdd-bench/messages.h"
 #include "proto/parse.h"
+#include "proto/rpc.pb.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::bench::kubernetes {
 
 bool IsObject(const Resource& resource, uint32_t slot, const Object& object,
-              const mvccpb::KeyValue& kv) {
-  return resource.SlotOf(kv.key()) == slot && kv.create_revision() == object.create_revision &&
-         kv.mod_revision() == object.mod_revision && kv.version() == object.version &&
-         kv.lease() == resource.LeaseOf(slot) && resource.IsValue(slot, object.serial, kv.value());
+              std::string_view message) {
+  const auto kv = LastFields<6>(message);
+  if (!kv.has_value()) return false;
+  const auto& [key, created, modified, version, value, lease] = *kv;
+  return resource.SlotOf(key.content) == slot && version.varint == object.version &&
+         std::cmp_equal(created.varint, object.create_revision) &&
+         std::cmp_equal(modified.varint, object.mod_revision) &&
+         std::cmp_equal(lease.varint, resource.LeaseOf(slot)) &&
+         resource.IsValue(slot, object.serial, value.content);
 }
 
 HistoryChecker::HistoryChecker(const Resource* resource, int64_t* store_revision)
@@ -69,11 +77,31 @@ absl::Status HistoryChecker::OnReply(const Write& write, bool repeated, std::str
   return absl::OkStatus();
 }
 
-absl::StatusOr<uint64_t> HistoryChecker::OnEvent(size_t watcher, const mvccpb::Event& event) {
-  if (!event.has_kv()) return absl::DataLossError("an event is malformed");
-  if (cursors_[watcher] == history_.size()) ETCDD_RETURN_IF_ERROR(AddToHistory(event));
+absl::StatusOr<uint64_t> HistoryChecker::OnEvent(size_t watcher, std::string_view message) {
+  const auto event = LastFields<3>(message);
+  const auto kv = event.has_value() ? LastFields<5>((*event)[1].content) : std::nullopt;
+  if (!event.has_value() || !kv.has_value()) return absl::DataLossError("an event is malformed");
+  const auto& [type, after, before] = *event;
+  const std::string_view key = (*kv)[0].content, value = (*kv)[4].content;
+  const auto revision = static_cast<int64_t>((*kv)[2].varint);
+  if (cursors_[watcher] == history_.size()) ETCDD_RETURN_IF_ERROR(AddToHistory(key, revision));
   const Change& change = history_[cursors_[watcher]++];
-  ETCDD_RETURN_IF_ERROR(Compare(change, event));
+  const auto wrong = [&](std::string_view what) {
+    return Wrong(change.slot, change.after.mod_revision, what);
+  };
+  if (revision != change.after.mod_revision) {
+    return wrong(absl::StrCat("another watch has revision ", revision, " here"));
+  }
+  const bool removed = type.varint != mvccpb::Event::PUT;
+  const bool right =
+      change.after.exists()
+          ? !removed && IsObject(*resource_, change.slot, change.after, after.content)
+          : removed && resource_->SlotOf(key) == change.slot && value.empty();
+  if (!right) return wrong("the event is not what was written");
+  if (change.before.exists() ? !IsObject(*resource_, change.slot, change.before, before.content)
+                             : before.number != 0) {
+    return wrong("the event has a wrong previous value");
+  }
   const uint64_t planned_ns = change.planned_ns;
   if (*std::min_element(cursors_.begin(), cursors_.end()) > 0) {
     history_.pop_front();
@@ -128,9 +156,8 @@ absl::StatusOr<int64_t> HistoryChecker::RevisionOf(std::span<const Write> writes
   return found[0].mod_revision();
 }
 
-absl::Status HistoryChecker::AddToHistory(const mvccpb::Event& event) {
-  const int64_t revision = event.kv().mod_revision();
-  const std::optional<uint32_t> slot = resource_->SlotOf(event.kv().key());
+absl::Status HistoryChecker::AddToHistory(std::string_view key, int64_t revision) {
+  const std::optional<uint32_t> slot = resource_->SlotOf(key);
   if (!slot.has_value()) return absl::DataLossError("an event has an unknown key");
   if (revision <= complete_revision_) {
     return Wrong(*slot, revision, "the event came twice or out of order");
@@ -164,27 +191,6 @@ absl::Status HistoryChecker::AddToHistory(const mvccpb::Event& event) {
   open.seen = true;
   open.revision = revision;
   if (open.replied) open_.erase(found);
-  return absl::OkStatus();
-}
-
-absl::Status HistoryChecker::Compare(const Change& change, const mvccpb::Event& event) const {
-  const auto wrong = [&](std::string_view what) {
-    return Wrong(change.slot, change.after.mod_revision, what);
-  };
-  const mvccpb::KeyValue& kv = event.kv();
-  if (kv.mod_revision() != change.after.mod_revision) {
-    return wrong(absl::StrCat("another watch has revision ", kv.mod_revision(), " here"));
-  }
-  const bool removed = event.type() != mvccpb::Event::PUT;
-  const bool right =
-      change.after.exists()
-          ? !removed && IsObject(*resource_, change.slot, change.after, kv)
-          : removed && resource_->SlotOf(kv.key()) == change.slot && kv.value().empty();
-  if (!right) return wrong("the event is not what was written");
-  if (event.has_prev_kv() != change.before.exists() ||
-      (event.has_prev_kv() && !IsObject(*resource_, change.slot, change.before, event.prev_kv()))) {
-    return wrong("the event has a wrong previous value");
-  }
   return absl::OkStatus();
 }
 

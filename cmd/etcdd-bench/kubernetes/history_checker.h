@@ -17,7 +17,6 @@
 #include "absl/status/statusor.h"
 #include "cmd/etcdd-bench/kubernetes/plan.h"
 #include "cmd/etcdd-bench/kubernetes/resource.h"
-#include "proto/rpc.pb.h"
 
 namespace etcdd::bench::kubernetes {
 
@@ -31,9 +30,10 @@ struct Object {
   uint32_t version = 0;
 };
 
-// Whether `kv` matches this object in every field and byte.
+// Whether `message` is a KeyValue that matches this object in every field and byte. Events and
+// pages are read in place: parsing would copy every value.
 bool IsObject(const Resource& resource, uint32_t slot, const Object& object,
-              const mvccpb::KeyValue& kv);
+              std::string_view message);
 
 class HistoryChecker {
  public:
@@ -52,8 +52,8 @@ class HistoryChecker {
   bool IsBusy(uint32_t slot) const { return writers_[slot].busy; }
   Write Begin(const PlannedWrite& planned);
   absl::Status OnReply(const Write& write, bool repeated, std::string_view message);
-  // Returns the planned time of the event's write.
-  absl::StatusOr<uint64_t> OnEvent(size_t watcher, const mvccpb::Event& event);
+  // `message` is an Event. Returns the planned time of its write.
+  absl::StatusOr<uint64_t> OnEvent(size_t watcher, std::string_view message);
 
   // The newest revision up to which the history is complete, and the slots at that revision.
   int64_t CompleteRevision();
@@ -90,8 +90,7 @@ class HistoryChecker {
   // The revision at which the writes took effect; 0 for a deletion that an earlier copy made.
   absl::StatusOr<int64_t> RevisionOf(std::span<const Write> writes, bool repeated,
                                      std::string_view message);
-  absl::Status AddToHistory(const mvccpb::Event& event);
-  absl::Status Compare(const Change& change, const mvccpb::Event& event) const;
+  absl::Status AddToHistory(std::string_view key, int64_t revision);
   absl::Status Wrong(uint32_t slot, int64_t revision, std::string_view what) const;
 
   const Resource* const resource_;

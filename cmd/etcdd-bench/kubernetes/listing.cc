@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "absl/strings/str_cat.h"
-#include "proto/parse.h"
+#include "cmd/etcdd-bench/messages.h"
 #include "proto/rpc.pb.h"
 
 namespace etcdd::bench::kubernetes {
@@ -38,22 +38,23 @@ absl::Status Listing::OnPage(std::string_view message) {
                                             " from number ", first_slot, " at revision ", revision_,
                                             " ", what));
   };
-  etcdserverpb::RangeResponse page;
-  if (!proto::Parse(message, &page)) return wrong("is malformed");
-  if (page.header().revision() < revision_) return wrong("has an older header");
-  for (const mvccpb::KeyValue& kv : page.kvs()) {
-    if (!TakeObject(kv)) return wrong("has a wrong object, or lacks one");
-  }
+  const auto page = LastFields<4>(message);
+  if (!page.has_value()) return wrong("is malformed");
+  const auto& [header, last_kv, more, count] = *page;
+  if (HeaderRevision(message).value_or(0) < revision_) return wrong("has an older header");
+  bool right = true;
+  VisitFields(message, [&](const base::Field& field) {
+    if (field.number == 2) right = right && TakeObject(field.content);
+  });
+  if (!right) return wrong("has a wrong object, or lacks one");
   if (remaining_before - remaining_ != std::min<uint64_t>(remaining_before, kPageObjects)) {
     return wrong("has a wrong length");
   }
-  if (static_cast<uint64_t>(page.count()) != remaining_before || page.more() == done()) {
-    return wrong("is wrong about what follows");
-  }
-  return absl::OkStatus();
+  const bool knows_rest = count.varint == remaining_before && (more.varint == 0) == done();
+  return knows_rest ? absl::OkStatus() : wrong("is wrong about what follows");
 }
 
-bool Listing::TakeObject(const mvccpb::KeyValue& kv) {
+bool Listing::TakeObject(std::string_view kv) {
   if (done()) return false;
   while (!objects_[next_slot_].exists()) ++next_slot_;
   const uint32_t slot = next_slot_++;

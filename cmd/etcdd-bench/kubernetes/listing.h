@@ -26,7 +26,7 @@ class Listing {
   absl::Status OnPage(std::string_view message);
 
  private:
-  bool TakeObject(const mvccpb::KeyValue& kv);
+  bool TakeObject(std::string_view kv);
 
   const Resource& resource_;
   const int64_t revision_;

@@ -30,11 +30,9 @@ class Loader {
     ETCDD_RETURN_IF_ERROR(
         Send(kMethodRange, request.SerializeAsString(), [](const Connection::Answer& answer) {
           if (!answer.status.ok()) return answer.status;
-          etcdserverpb::RangeResponse reply;
-          if (!reply.ParseFromString(std::string(answer.message))) {
-            return absl::DataLossError("a get has a malformed reply");
-          }
-          if (reply.header().revision() == 1) return absl::OkStatus();
+          const std::optional<int64_t> revision = HeaderRevision(answer.message);
+          if (!revision.has_value()) return absl::DataLossError("a get has a malformed reply");
+          if (*revision == 1) return absl::OkStatus();
           return absl::FailedPreconditionError(
               "the store has been written to, and the run would compact its history; start "
               "members with empty data directories");
@@ -68,9 +66,8 @@ class Loader {
         if (resource.IsLoaded(slot)) writes.push_back({.slot = slot});
       }
       if (writes.empty()) break;
-      const std::string request = resource.TxnOf(writes);
       ETCDD_RETURN_IF_ERROR(
-          Send(kMethodTxn, request, [checker, writes](const Connection::Answer& answer) {
+          Send(kMethodTxn, resource.TxnOf(writes), [checker, writes](const auto& answer) {
             if (!answer.status.ok()) return answer.status;
             return checker->OnLoaded(writes, answer.repeated, answer.message);
           }));
@@ -79,9 +76,9 @@ class Loader {
   }
 
  private:
-  absl::Status Send(Method method, std::string_view request, Connection::Done done) {
+  absl::Status Send(Method method, std::string request, Connection::Done done) {
     ++under_way_;
-    connection_.Ask(method, request,
+    connection_.Ask(method, std::move(request),
                     [this, check = std::move(done)](const Connection::Answer& answer) mutable {
                       --under_way_;
                       answered_ns_ = MonotonicNow();

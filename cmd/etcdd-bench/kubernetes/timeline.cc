@@ -44,8 +44,7 @@ void Timeline::Record(Work work, uint64_t planned_ns, uint64_t done_ns) {
     if (latency_ns > kLatencyLimits_ns[work]) ++totals_[work].late;
     if (work == kWrite && latency_ns > slow_ns_) {
       ++second.slow_writes;
-      if (latency_ns > second.slowest_ns) second.slowest_planned_ns = planned_ns;
-      second.slowest_ns = std::max(second.slowest_ns, latency_ns);
+      second.slowest = std::max(second.slowest, {latency_ns, planned_ns});
     }
   } else if (latency_ns > kLatencyLimits_ns[work]) {
     recovery_ns_ = std::max(recovery_ns_, done_ns - kill_ns_);
@@ -71,8 +70,8 @@ std::vector<Report> Timeline::Seconds() const {
     }
     if (seconds_[i].slow_writes == 0) continue;
     reports[i].Add("slow_writes", static_cast<double>(seconds_[i].slow_writes));
-    reports[i].Add("slowest_write_ms", Milliseconds(seconds_[i].slowest_ns));
-    reports[i].Add("slowest_write_at_s", InSeconds(seconds_[i].slowest_planned_ns));
+    reports[i].Add("slowest_write_ms", Milliseconds(seconds_[i].slowest.first));
+    reports[i].Add("slowest_write_at_s", InSeconds(seconds_[i].slowest.second));
   }
   return reports;
 }

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "cmd/etcdd-bench/histogram.h"
@@ -35,9 +36,8 @@ class Timeline {
   struct Second {
     std::array<uint64_t, kWorks> done{};
     std::array<Histogram, kWorks> latency;
-    uint64_t slow_writes = 0;  // outside of the failover, as is the slowest of them
-    uint64_t slowest_ns = 0;
-    uint64_t slowest_planned_ns = 0;
+    uint64_t slow_writes = 0;               // outside of the failover
+    std::pair<uint64_t, uint64_t> slowest;  // of these: its latency and its planned time
   };
   struct Total {
     uint64_t offered = 0;

@@ -46,13 +46,19 @@ _METRICS = {"--backup-url": ["etcdd_backup_shipped_bytes_total", "etcdd_backup_l
                                  "etcdd_audit_log_dropped_lines_total"]}
 
 
-def _disk_bytes(folder):
+def _disk_bytes(member):
+    """With the files that the member has deleted but keeps open, as etcdd does with old log."""
     total = 0
-    for parent, _, names in os.walk(folder):
+    for parent, _, names in os.walk(member.data_dir):
         for name in names:
             with contextlib.suppress(FileNotFoundError):
                 total += os.stat(os.path.join(parent, name)).st_blocks * 512
-    return total
+    deleted = {}
+    for descriptor in os.scandir(f"/proc/{member.process.pid}/fd") if member.alive() else ():
+        with contextlib.suppress(FileNotFoundError):
+            if (file := descriptor.stat()).st_nlink == 0:
+                deleted[file.st_ino] = file.st_blocks * 512
+    return total + sum(deleted.values())
 
 
 def _machine_cpu_s():
@@ -98,8 +104,7 @@ class Sampler:
                                 for name, cpu_s in self._last_others.items()},
                              "member_anonymous_bytes": max(anonymous),
                              "member_resident_bytes": max(resident),
-                             "member_disk_bytes": max(_disk_bytes(m.data_dir)
-                                                      for m in self._members)})
+                             "member_disk_bytes": max(map(_disk_bytes, self._members))})
 
     def summary(self):
         """Means of the CPU, and peaks of the largest member's memory and disk."""

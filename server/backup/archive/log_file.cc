@@ -125,16 +125,13 @@ Tail StartOf(const GenerationId& generation) {
   return {generation, {.index = generation.first_index - 1}, {}};
 }
 
-PackedLog PackLog(const Tail& previous, absl::Span<ArchivedEntry> entries, const LogLabel& label) {
+absl::StatusOr<WrittenLog> WriteLog(objects::ObjectStore& store, const Tail& previous,
+                                    absl::Span<ArchivedEntry> entries, const LogLabel& label) {
   ETCDD_CHECK(!entries.empty());
-  PackedLog packed{.file = {}, .tail = previous, .bytes = {}};
-  Position& end = packed.tail.position;
-  Compressor compressor;
+  WrittenLog log{.file = {}, .tail = previous};
+  File& file = log.file;
+  Position& end = log.tail.position;
   std::string records;
-  const auto compress = [&](std::string_view bytes) {
-    compressor.Add(bytes, &packed.bytes);
-    packed.file.bytes += bytes.size();
-  };
   const ArchivedEntry* before = nullptr;
   for (ArchivedEntry& one : entries) {
     ETCDD_CHECK(one.entry.index == end.index + 1);
@@ -142,37 +139,47 @@ PackedLog PackLog(const Tail& previous, absl::Span<ArchivedEntry> entries, const
     end.digest = one.digest = NextDigest(end.digest, one.entry);
     end.time = one.time = std::max(end.time, WholeMicroseconds(one.time));
     AppendRecordHead(one, std::exchange(before, &one), &records);
-    const std::string_view data = one.entry.data.view();
-    if (records.size() + data.size() < kRecordsPieceBytes) {
-      records += data;
-      continue;
-    }
-    compress(records);
-    compress(data);
+    file.bytes += records.size() + one.entry.data.size();
     records.clear();
   }
-  compress(records);
-  compressor.Finish(&packed.bytes);
   end.revision = std::max(end.revision, label.revision);
+  UniqueEntry& unique = log.tail.unique_entry;
   for (size_t i = entries.size(); i-- > 0;) {
     if (!HasRequestId(entries[i].entry)) continue;
-    packed.tail.unique_entry = {entries[i].entry.index,
-                                i > 0 ? entries[i - 1].digest : previous.position.digest};
+    unique = {entries[i].entry.index, i > 0 ? entries[i - 1].digest : previous.position.digest};
     break;
   }
-  File& file = packed.file;
   file.generation = previous.generation;
   file.end = end;
   file.previous_index = previous.position.index;
   file.previous_digest = previous.position.digest;
   file.level = label.level;
   file.tag = label.tag;
-  const UniqueEntry& unique_entry = packed.tail.unique_entry;
-  std::vector<uint64_t> numbers = {unique_entry.index, unique_entry.digest_before};
+  std::vector<uint64_t> numbers = {unique.index, unique.digest_before};
   if (previous.keys.has_value()) numbers.push_back(*previous.keys);
-  packed.bytes.insert(0, EncodeHeader(file, numbers));
-  file.stored_bytes = packed.bytes.size();
-  return packed;
+  ETCDD_ASSIGN_OR_RETURN(const auto writer, store.NewWriter(file.Name()));
+  // Merges are rare and run at a low priority. All files of a low rate get there.
+  Compressor compressor(label.level == 0 ? kQuickEffort : kUsualEffort);
+  // The file goes in pieces: memory for all of it would be fresh pages each time.
+  std::string piece = EncodeHeader(file, numbers);
+  before = nullptr;
+  for (const ArchivedEntry& one : entries) {
+    AppendRecordHead(one, std::exchange(before, &one), &records);
+    const std::string_view data = one.entry.data.view();
+    if (records.size() + data.size() < kRecordsPieceBytes && one.entry.index < end.index) {
+      records += data;
+      continue;
+    }
+    compressor.Add(records, &piece);
+    compressor.Add(data, &piece);
+    if (one.entry.index == end.index) compressor.Finish(&piece);
+    ETCDD_RETURN_IF_ERROR(writer->Append(piece));
+    file.stored_bytes += piece.size();
+    records.clear();
+    piece.clear();
+  }
+  ETCDD_RETURN_IF_ERROR(writer->Commit());
+  return log;
 }
 
 absl::StatusOr<std::vector<ArchivedEntry>> UnpackLog(const File& file, std::string_view bytes) {

@@ -69,10 +69,9 @@ struct Tail {
 // What the first file of a generation follows.
 Tail StartOf(const GenerationId& generation);
 
-struct PackedLog {
+struct WrittenLog {
   File file;
   Tail tail;
-  std::string bytes;
 };
 struct LogLabel {
   int64_t revision = 0;  // behind the last entry
@@ -81,7 +80,8 @@ struct LogLabel {
 };
 // Sets the entries' digests, and raises times that are before their predecessor's.
 // Requires: there are entries, and they follow `previous` one by one.
-PackedLog PackLog(const Tail& previous, absl::Span<ArchivedEntry> entries, const LogLabel& label);
+absl::StatusOr<WrittenLog> WriteLog(objects::ObjectStore& store, const Tail& previous,
+                                    absl::Span<ArchivedEntry> entries, const LogLabel& label);
 
 // All entries of a file, or none. DataLoss: it is damaged, cut, or not the file that its name says.
 // FailedPrecondition: a newer etcdd wrote it.

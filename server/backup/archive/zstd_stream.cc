@@ -8,9 +8,7 @@
 namespace etcdd::archive {
 namespace {
 
-// The fastest regular level: the shipper shares the machine with the member.
-constexpr int kZstdLevel = 1;
-// A damaged frame cannot ask for more memory than this; the level above needs 2^19.
+// A damaged frame cannot ask for more memory than this; each Effort needs 2^19.
 constexpr int kZstdWindowLogMax = 23;
 
 void CheckZstd(size_t result) { ETCDD_CHECK_MSG(!ZSTD_isError(result), ZSTD_getErrorName(result)); }
@@ -28,9 +26,9 @@ size_t CompressStep(ZSTD_CCtx* context, ZSTD_inBuffer* in, ZSTD_EndDirective dir
 
 }  // namespace
 
-Compressor::Compressor() : context_(ZSTD_createCCtx(), ZSTD_freeCCtx) {
+Compressor::Compressor(Effort effort) : context_(ZSTD_createCCtx(), ZSTD_freeCCtx) {
   ETCDD_CHECK(context_ != nullptr);
-  CheckZstd(ZSTD_CCtx_setParameter(context_.get(), ZSTD_c_compressionLevel, kZstdLevel));
+  CheckZstd(ZSTD_CCtx_setParameter(context_.get(), ZSTD_c_compressionLevel, effort));
   CheckZstd(ZSTD_CCtx_setParameter(context_.get(), ZSTD_c_checksumFlag, 1));
 }
 

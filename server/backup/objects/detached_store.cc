@@ -132,6 +132,7 @@ class DetachedStore final : public ObjectStore {
       if (store_->cancelled_) return CancelledCall();
       while (status_.ok() && !bytes.empty()) {
         const std::string_view piece = bytes.substr(0, kGatheredBytesMax - gathered_.size());
+        gathered_.reserve(kGatheredBytesMax);
         gathered_.append(piece);
         bytes.remove_prefix(piece.size());
         if (gathered_.size() == kGatheredBytesMax) status_ = HandOver(/*commit=*/false);

@@ -16,6 +16,8 @@ constexpr absl::Duration kBulkPauseMin = absl::Seconds(1);
 constexpr absl::Duration kBulkPauseMax = absl::Minutes(10);
 // Listings of a large archive take at most this part of the time.
 constexpr int kListingTimePart = 20;
+// Bases for the amount of log, with their restore tests, take about a twentieth of the time.
+constexpr absl::Duration kRestPerBusyTick = absl::Seconds(20);
 // No upload takes that long.
 constexpr absl::Duration kAbandonedAfter = absl::Hours(24);
 constexpr absl::Duration kSweepInterval = absl::Hours(1);
@@ -25,6 +27,15 @@ absl::Status DeleteFiles(objects::ObjectStore& store, const std::vector<std::str
   ETCDD_LOG(kInfo, "deleted backups that are older than --backup-retention",
             {{"files", uint64_t{names.size()}}});
   return absl::OkStatus();
+}
+
+// An estimate of what a new base saves a restore: history that is not compacted is in the base too.
+uint64_t CompactedLogBytes(const Chain& chain, int64_t compact_revision) {
+  const int64_t first = chain.base.end.revision;
+  const int64_t last = std::max(chain.end.revision, first);
+  const double part = static_cast<double>(std::clamp(compact_revision, first, last) - first + 1) /
+                      static_cast<double>(last - first + 1);
+  return static_cast<uint64_t>(part * static_cast<double>(chain.log_bytes));
 }
 
 // An empty timeline if the catalog lacks it.
@@ -93,6 +104,7 @@ void BackupScheduler::Tick() {
   timer_ = 0;
   if (!wal_archiver_.ships()) return;
   timer_ = context_.loop->PostAfter(kSchedulerTick, [this] { Tick(); });
+  if (IsBusy()) rests_until_ = std::max(rests_until_, context_.now()) + kRestPerBusyTick;
   const bool bulk_is_due = !IsBusy() && (BaseIsDue() || FileCheckIsDue() || RestoreTestIsDue());
   const bool may_list = context_.now() - listed_at_ >= list_pause_;
   if (bulk_is_due || (may_list && (is_stale_ || !Expired().empty()))) List();
@@ -118,8 +130,9 @@ bool BackupScheduler::BaseIsDue() const {
   // Without a proof of the last base, retention could not follow the new ones.
   if (!chain->proof.has_value() && proof_failure_.ok()) return false;
   if (wal_archiver_.tail()->position.index <= chain->base.end.index) return false;
-  return context_.clock->Wall() - chain->base.end.time >= options_.base_interval ||
-         chain->log_bytes >= std::max(options_.base_log_bytes, 2 * chain->base.bytes);
+  if (context_.clock->Wall() - chain->base.end.time >= options_.base_interval) return true;
+  const uint64_t saved = CompactedLogBytes(*chain, context_.source->compact_revision());
+  return now >= rests_until_ && saved >= std::max(options_.base_log_bytes, 2 * chain->base.bytes);
 }
 
 bool BackupScheduler::RestoreTestIsDue() const {

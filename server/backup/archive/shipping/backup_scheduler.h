@@ -123,6 +123,7 @@ class BackupScheduler {
   std::optional<Position> restorable_from_;
   absl::Duration listed_at_ = -absl::InfiniteDuration();
   absl::Duration list_pause_;
+  absl::Duration rests_until_ = -absl::InfiniteDuration();  // no base for the amount of log
   absl::Duration swept_at_ = -absl::InfiniteDuration();
 
   std::unique_ptr<BaseUpload> base_;

@@ -28,8 +28,8 @@ namespace etcdd::archive {
 
 struct Options {
   absl::Duration retention = absl::Hours(7 * 24);
-  // A base follows after this time if anything was written, or after this much log if that is
-  // twice the last base as well.
+  // A base follows after this time if anything was written, or when the member has compacted this
+  // much log since the last base, and twice that base.
   absl::Duration base_interval = absl::Hours(24);
   uint64_t base_log_bytes = uint64_t{1} << 30;
   absl::Duration proof_interval = absl::Hours(6);

@@ -64,9 +64,9 @@ absl::StatusOr<UploadedLog> UploadLog(objects::ObjectStore& store, LogUpload upl
   }
   const LogLabel label{.revision = RevisionAtLeast(upload.marks, entries.back().entry.index),
                        .tag = upload.tag};
-  const PackedLog packed = PackLog(upload.previous, absl::MakeSpan(entries), label);
-  ETCDD_RETURN_IF_ERROR(store.Put(packed.file.Name(), packed.bytes));
-  return UploadedLog{packed.tail, packed.file, upload.last_step};
+  ETCDD_ASSIGN_OR_RETURN(const WrittenLog log,
+                         WriteLog(store, upload.previous, absl::MakeSpan(entries), label));
+  return UploadedLog{log.tail, log.file, upload.last_step};
 }
 
 }  // namespace etcdd::archive

@@ -64,6 +64,7 @@ Rules MemberSource::rules() const {
 
 uint64_t MemberSource::index() const { return server_.applied_index(); }
 int64_t MemberSource::revision() const { return server_.store().revision(); }
+int64_t MemberSource::compact_revision() const { return server_.store().compact_revision(); }
 uint64_t MemberSource::keys() const { return server_.store().stats().keys; }
 bool MemberSource::ready() const { return server_.ready() && !server_.stopped(); }
 uint64_t MemberSource::term() const { return server_.applied_term(); }

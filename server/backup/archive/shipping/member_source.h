@@ -35,6 +35,7 @@ class MemberSource final : public Source {
   Rules rules() const override;
   uint64_t index() const override;
   int64_t revision() const override;
+  int64_t compact_revision() const override;
   uint64_t keys() const override;
   bool ready() const override;
   bool keeps_up() const override;

@@ -81,9 +81,8 @@ absl::Status Merger::Merge(absl::Span<const File> files, uint32_t tag) {
     std::move(entries->begin() + static_cast<std::ptrdiff_t>(known), entries->end(),
               std::back_inserter(merged));
   }
-  const PackedLog packed =
-      PackLog(previous, absl::MakeSpan(merged), {files.back().end.revision, first.level + 1, tag});
-  return store_.Put(packed.file.Name(), packed.bytes);
+  const LogLabel label{files.back().end.revision, first.level + 1, tag};
+  return WriteLog(store_, previous, absl::MakeSpan(merged), label).status();
 }
 
 // A file is deleted only in favour of one that the catalog prefers, and every catalog prefers the

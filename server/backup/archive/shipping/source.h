@@ -28,6 +28,7 @@ class Source {
   // The last entry that is applied, and the store's revision behind it.
   virtual uint64_t index() const = 0;
   virtual int64_t revision() const = 0;
+  virtual int64_t compact_revision() const = 0;
   virtual uint64_t keys() const = 0;  // that exist at this revision
   // It has caught up with its cluster since its start.
   virtual bool ready() const = 0;

@@ -87,6 +87,9 @@ bool WalArchiver::HasBacklog() const {
   return !tail_.has_value() || tail_->position.index < source_.index();
 }
 
+// Early enough that one file takes all entries, and no short one follows.
+bool WalArchiver::IsFileFull() const { return source_.held_bytes() >= options_.file_bytes / 4 * 3; }
+
 bool WalArchiver::IsItsTurn() const {
   return source_.leads() ||
          context_.now() - still_since_ >= options_.stall_timeout * (2 + source_.rank()) / 2;
@@ -103,6 +106,8 @@ bool WalArchiver::OthersMayFillGap() {
 void WalArchiver::OnApplied() {
   marks_.Add({source_.index(), source_.revision(), context_.clock->Wall(), !source_.keeps_up()});
   Wake();
+  // By the next tick a fast cluster's entries would have to be read back from the WAL's files.
+  if (ships_ && !busy_since_.has_value() && IsFileFull()) Step();
 }
 
 void WalArchiver::Wake() {
@@ -166,7 +171,7 @@ void WalArchiver::StepAsShipper() {
   }
   if (!HasBacklog()) return UploadHeartbeat();
   if (now - shipped_at_ >= options_.ship_interval || waiter_ || finish_at_ ||
-      tail_->position.index < due_index_ || source_.held_bytes() >= options_.file_bytes) {
+      tail_->position.index < due_index_ || IsFileFull()) {
     Ship();
   }
 }

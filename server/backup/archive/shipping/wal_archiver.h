@@ -67,6 +67,7 @@ class WalArchiver {
   };
 
   bool HasBacklog() const;
+  bool IsFileFull() const;
   bool IsItsTurn() const;
   // Whether to keep waiting for another member, which may have the entries that this one lacks.
   bool OthersMayFillGap();

@@ -65,6 +65,7 @@ class FakeMember final : public Source {
   Rules rules() const override { return {}; }
   uint64_t index() const override { return log.size(); }
   int64_t revision() const override { return static_cast<int64_t>(log.size()); }
+  int64_t compact_revision() const override { return compacted; }
   uint64_t keys() const override { return log.size(); }
   bool ready() const override { return true; }
   bool keeps_up() const override { return true; }
@@ -106,6 +107,7 @@ class FakeMember final : public Source {
   std::vector<raft::Entry> log = {RequestEntry(1)};
   uint64_t log_first = 1;  // entries before it are lost
   uint64_t held_from = 1;
+  int64_t compacted = -1;
   testing::FaultFileSystem disk;
   uint64_t fingerprint = 1;
   uint64_t cluster = 0xc1;

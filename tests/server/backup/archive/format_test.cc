@@ -10,6 +10,7 @@
 #include "server/backup/archive/state_hash.h"
 #include "server/backup/archive/zstd_stream.h"
 #include "server/base/crc32c.h"
+#include "server/base/random.h"
 #include "server/base/status_macros.h"
 #include "tests/server/backup/archive/history.h"
 
@@ -75,13 +76,34 @@ TEST_F(Format, LogKeepsTypesTermsRulesAndTimesThatDoNotGoBack) {
   entries[2].time_is_late = true;
   entries[3].entry = {raft::EntryType::kConfChange, 2, 4, {}};
   entries[4].entry = {raft::EntryType::kNormal, 3, 5, {}};
-  const PackedLog packed =
-      PackLog(StartOf(history_.Base(1).generation), absl::MakeSpan(entries), {.revision = 7});
-  EXPECT_EQ(entries[2].time, Second(2));
-  EXPECT_EQ(packed.tail.unique_entry, (UniqueEntry{3, entries[1].digest}));
-  EXPECT_EQ(UnpackLog(packed.file, packed.bytes).value(), entries);
-  bucket_.Set(packed.file.Name(), packed.bytes);
-  EXPECT_EQ(ReadTail(*bucket_.Open(7), packed.file).value(), packed.tail);
+  const auto store = bucket_.Open(7);
+  for (const uint32_t level : {0u, 1u}) {
+    const LogLabel label{.revision = 7, .level = level};
+    const Tail start = StartOf(history_.Base(1).generation);
+    const WrittenLog log = WriteLog(*store, start, absl::MakeSpan(entries), label).value();
+    EXPECT_EQ(entries[2].time, Second(2));
+    EXPECT_EQ(log.tail.unique_entry, (UniqueEntry{3, entries[1].digest}));
+    EXPECT_EQ(log.file.stored_bytes, bucket_.Objects().at(log.file.Name()).size());
+    EXPECT_EQ(ReadLog(*store, log.file).value(), entries);
+    EXPECT_EQ(ReadTail(*store, log.file).value(), log.tail);
+  }
+}
+
+TEST_F(Format, OnlyAMergeSpendsTimeOnRandomText) {
+  const auto random = base::NewSeededRandom(1);
+  std::string text(100'000, '\0');
+  for (char& letter : text) letter = static_cast<char>('0' + random->Next() % 64);
+  const auto stored_bytes = [&](const std::string& data, uint32_t level) {
+    std::vector<ArchivedEntry> entries = history_.Entries(1, 1);
+    entries[0].entry.data = base::Bytes::Copy(data);
+    const Tail start = StartOf(history_.Base(1).generation);
+    return WriteLog(*bucket_.Open(), start, absl::MakeSpan(entries), {.level = level})
+        .value()
+        .file.stored_bytes;
+  };
+  EXPECT_GT(stored_bytes(text, 0), 100'000u);
+  EXPECT_LT(stored_bytes(text, 1), 80'000u);
+  EXPECT_LT(stored_bytes(text + text, 0), 110'000u);
 }
 
 TEST_F(Format, LogThatIsCutChangedOrLongerIsNamed) {

@@ -57,10 +57,13 @@ class History {
   }
   File Log(uint64_t first, uint64_t last, uint32_t level = 0) {
     std::vector<ArchivedEntry> entries = Entries(first, last);
-    const PackedLog packed = PackLog({generation_, At(first - 1), {}}, absl::MakeSpan(entries),
-                                     {static_cast<int64_t>(last), level, ++tag_});
-    bucket_->Set(packed.file.Name(), packed.bytes);
-    return packed.file;
+    objects::MemoryBucket own;  // without the faults and counts of `bucket_`
+    const WrittenLog log =
+        WriteLog(*own.Open(), {generation_, At(first - 1), {}}, absl::MakeSpan(entries),
+                 {static_cast<int64_t>(last), level, ++tag_})
+            .value();
+    bucket_->Set(log.file.Name(), own.Objects().at(log.file.Name()));
+    return log.file;
   }
   // Only its name is right.
   File Base(uint64_t index, bool proved = false) {

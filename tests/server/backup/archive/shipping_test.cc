@@ -408,12 +408,56 @@ TEST_F(Shipping, BasesFollowByAmountOfLogAndAfterAMissingFile) {
   Start(options);
   Write(static_cast<int>(Only().chains[0].base.bytes / 10), 0);
   Wait(15);
+  EXPECT_EQ(Only().chains.size(), 1u);  // a base would hold all of that log
+  a_.compacted = a_.revision();
+  Wait(2);
   ASSERT_EQ(Only().chains.size(), 2u);
   Write(2, 1);
   bucket_.Erase(Only().generations[0].logs.rbegin()[1].Name());
   Wait(15);
   EXPECT_EQ(Only().chains.size(), 3u);
   EXPECT_TRUE(Only().spans.back().is_open);
+}
+
+TEST_F(Shipping, ALongBaseDelaysTheNextOneForTheAmountOfLogButNotForTheInterval) {
+  Options options;
+  options.base_log_bytes = 1;
+  options.base_interval = absl::Seconds(1000);
+  Start(options);
+  const auto write_and_compact = [&] {
+    Write(static_cast<int>(Only().chains[0].base.bytes / 10), 0);
+    a_.compacted = a_.revision();
+  };
+  const auto save_base_in = [&](double seconds) {
+    a_.bulk.Hold(true);
+    write_and_compact();
+    Wait(seconds);
+    a_.bulk.Hold(false);
+    Wait(1);
+    write_and_compact();
+  };
+  save_base_in(30);
+  Wait(300);
+  EXPECT_EQ(Only().chains.size(), 2u);
+  Wait(400);
+  EXPECT_EQ(Only().chains.size(), 3u);
+  save_base_in(200);
+  Wait(700);
+  EXPECT_EQ(Only().chains.size(), 4u);
+  Wait(200);
+  EXPECT_EQ(Only().chains.size(), 5u);
+}
+
+TEST_F(Shipping, AFullFileGoesAtOnce) {
+  Options options;
+  options.file_bytes = 4000;  // FakeMember counts 100 bytes for an entry
+  Start(options);
+  Write(1, 0.06);  // the interval begins anew
+  const uint64_t shipped = Only().newest.index;
+  Write(28, 0.0001);
+  EXPECT_EQ(Only().newest.index, shipped);
+  Write(1, 0.0001);
+  EXPECT_EQ(Only().newest.index, a_.index());
 }
 
 TEST_F(Shipping, NothingIsDeletedWhileListingsOrProofsFail) {

@@ -78,10 +78,9 @@ class ArchivedMemberTest : public server::AuthServiceTest {
       member_.Run();
     }
     if (entries.empty()) return "";
-    const archive::PackedLog packed = PackLog(tail_, absl::MakeSpan(entries), {revision()});
-    tail_ = packed.tail;
-    bucket_.Set(packed.file.Name(), packed.bytes);
-    return packed.file.Name();
+    const auto log = WriteLog(*store_, tail_, absl::MakeSpan(entries), {revision()}).value();
+    tail_ = log.tail;
+    return log.file.Name();
   }
 
   std::string ShipBase() {

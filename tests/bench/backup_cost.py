@@ -1,17 +1,22 @@
 #!/usr/bin/python3
 """Puts on a member with --backup-url and on one without, in many alternating turns.
 
-    backup_cost.py [--turns 9] [--seconds 5] [--sizes 256 10000] PROGRAM
+    backup_cost.py PROGRAM [--turns 6] [--seconds 2] [--sizes 256 10000] [--texts random objects]
 
-Prints a Markdown table with the medians of the turns' ratios, with backups to without. The archive
-is a directory on the members' disk. Each turn waits until the backup has caught up, so its work
-never slows the other member; bases and proofs that are due run during the turns.
+Prints a Markdown table that compares the sums of all turns, with backups to without. The archive
+is a directory on the members' disk, unless --archive-parent names another place.
+
+The backup must keep up: the run fails if a write waits more than a second for the archive. A turn
+ends when the member is idle, and its CPU counts until then. Bases and restore tests that become due
+count too. With default flags none does, since nothing is compacted; --flags can change that.
 """
 
 import argparse
+import collections
 import json
+import os
 import pathlib
-import statistics
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -24,6 +29,8 @@ import member  # noqa: E402
 from http_pages import fetch, metric  # noqa: E402
 
 _FLAGS = ("--quota-backend-bytes", str(64 << 30))
+_TEXTS = {"random": [], "objects": ["--object-text"]}
+_LAG_SECONDS_MAX = 1
 
 
 def _cpu_ticks(of: member.Member) -> int:
@@ -38,45 +45,73 @@ def _await_rest(of: member.Member) -> None:
         time.sleep(0.6)
 
 
-def _puts(at: member.Member, size: int, args: argparse.Namespace) -> dict[str, float]:
-    report = subprocess.check_output(
-        [args.bench, "--op", "put", "--outstanding", "64", "--keys", "10000", "--value-size",
-         str(size), "--warmup", "0.5", "--seconds", str(args.seconds), "--endpoint", at.endpoint,
-         "--json", "--server-pid", str(at.process.pid)])
+def _backup_metric(of: member.Member, name: str) -> float:
+    return metric(fetch(of.port, "/metrics")[2], "etcdd_backup_" + name)
+
+
+def _turn(at: member.Member, backed: member.Member, command: list[str]) -> tuple[dict, float]:
+    """Returns what to add to the member's sums, and the backup's longest lag."""
+    ticks, lag = _cpu_ticks(at), 0.0
+    with subprocess.Popen([*command, "--endpoint", at.endpoint], stdout=subprocess.PIPE) as bench:
+        while bench.poll() is None:
+            time.sleep(0.25)
+            lag = max(lag, _backup_metric(backed, "lag_seconds"))
+        report = bench.stdout.read()
+    if bench.returncode != 0:
+        sys.exit("the load generator has failed")
     _await_rest(at)
-    return json.loads(report)
+    return {"rate": json.loads(report)["rate"], "ticks": _cpu_ticks(at) - ticks}, lag
 
 
-def _row(size: int, args: argparse.Namespace) -> str:
-    with tempfile.TemporaryDirectory(prefix="etcdd-bench-") as folder, \
-            member.Member(*_FLAGS, program=args.program) as plain, \
-            member.Member(*_FLAGS, "--backup-url", f"file://{folder}",
+def _row(size: int, text: str, args: argparse.Namespace) -> str:
+    command = [args.bench, "--op", "put", "--outstanding", "64", "--keys", "10000", "--value-size",
+               str(size), *_TEXTS[text], "--warmup", "0", "--seconds", str(args.seconds), "--json"]
+    flags = [*_FLAGS, *shlex.split(args.flags)]
+    with tempfile.TemporaryDirectory(prefix="etcdd-bench-", dir=args.archive_parent) as folder, \
+            member.Member(*flags, program=args.program) as plain, \
+            member.Member(*flags, "--backup-url", f"file://{folder}",
                           program=args.program) as backed:
         order = [plain.start(), backed.start()]
-        turns = []
+        while _backup_metric(backed, "last_proof_timestamp_seconds") == 0:
+            time.sleep(0.1)
+        for one in order:  # a new member spends its first seconds on page faults
+            _turn(one, backed, command)
+        sums = {one: collections.Counter() for one in order}
+        lag = 0.0
         for _ in range(args.turns):
             order.reverse()
-            reports = {one: _puts(one, size, args) for one in order}
-            turns.append([reports[backed][field] / reports[plain][field]
-                          for field in ("rate", "server_cpu_s_per_100k")])
-        page = fetch(backed.port, "/metrics")[2]
+            for one in order:
+                counts, turn_lag = _turn(one, backed, command)
+                sums[one].update(counts)
+                lag = max(lag, turn_lag)
         for name in ("gaps_total", "failures_total", "lag_seconds"):
-            assert metric(page, "etcdd_backup_" + name) == 0, f"the backup did not keep up: {name}"
-    rate, cpu = map(statistics.median, zip(*turns))
-    return f"| {size} | {rate:.2f} | {cpu:.2f} |"
+            if _backup_metric(backed, name) != 0:
+                sys.exit(f"the backup did not keep up: {name}")
+        if lag > _LAG_SECONDS_MAX:
+            sys.exit(f"the backup did not keep up: a write waited {lag:.1f} s")
+    rates = [sums[one]["rate"] / args.turns for one in (plain, backed)]
+    micros = [1e6 * sums[one]["ticks"] / os.sysconf("SC_CLK_TCK") / sums[one]["rate"] / args.seconds
+              for one in (plain, backed)]
+    return (f"| {size} | {text} | {rates[0]:.0f} / {rates[1]:.0f} | {rates[1] / rates[0]:.2f} "
+            f"| {micros[0]:.1f} / {micros[1]:.1f} | {lag:.2f} |")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--turns", type=int, default=9)
-    parser.add_argument("--seconds", type=float, default=5)
+    parser.add_argument("--turns", type=int, default=6)
+    parser.add_argument("--seconds", type=float, default=2)
     parser.add_argument("--sizes", type=int, nargs="+", default=[256, 10000])
+    parser.add_argument("--texts", nargs="+", choices=_TEXTS, default=list(_TEXTS))
+    parser.add_argument("--flags", default="", help="more flags for both members")
+    parser.add_argument("--archive-parent", help="a directory, such as one on another disk")
     parser.add_argument("--bench", default=str(_ROOT / "build/release/cmd/etcdd-bench/etcdd-bench"))
     parser.add_argument("program", metavar="PROGRAM")
     args = parser.parse_args()
-    print("| bytes of a value | rate | server CPU a request |\n|---|---|---|")
+    print("| bytes of a value | text | puts/s without / with | ratio "
+          "| server CPU a put without / with, µs | longest lag s |\n" + "|---" * 6 + "|")
     for size in args.sizes:
-        print(_row(size, args), flush=True)
+        for text in args.texts:
+            print(_row(size, text, args), flush=True)
 
 
 if __name__ == "__main__":

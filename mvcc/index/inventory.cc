@@ -77,19 +77,6 @@ absl::StatusOr<std::string> ReadMeta(const View& view, std::string_view key) {
   return value;
 }
 
-absl::Status ScanRevisions(const View& view, std::string_view begin, std::string_view end,
-                           VisitRevision visit) {
-  absl::StatusOr<bool> goes_on = true;
-  ETCDD_RETURN_IF_ERROR(
-      view.Scan(Bucket::kKey, begin, end, [&](std::string_view key, std::string_view value) {
-        const auto decoded = DecodeRevision(key);
-        goes_on = decoded ? visit(*decoded, key, value)
-                          : absl::DataLossError("mvcc: a record's key is no revision");
-        return goes_on.value_or(false);
-      }));
-  return goes_on.status();
-}
-
 std::string Progress::Encode() const {
   std::string value;
   value.reserve(kProgressBytes);

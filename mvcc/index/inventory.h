@@ -83,7 +83,18 @@ absl::StatusOr<std::string> ReadMeta(const View& view, std::string_view key);
 // View::Scan of the key bucket. An error of `visit` ends it, and so does a key that is no revision.
 using VisitRevision = absl::FunctionRef<absl::StatusOr<bool>(
     const DecodedRevision& decoded, std::string_view key, std::string_view value)>;
-absl::Status ScanRevisions(const View& view, std::string_view begin, std::string_view end,
-                           VisitRevision visit);
+template <typename ViewOrBackend>
+absl::Status ScanRevisions(const ViewOrBackend& source, std::string_view begin,
+                           std::string_view end, VisitRevision visit) {
+  absl::StatusOr<bool> goes_on = true;
+  const absl::Status status =
+      source.Scan(Bucket::kKey, begin, end, [&](std::string_view key, std::string_view value) {
+        const auto decoded = DecodeRevision(key);
+        goes_on = decoded ? visit(*decoded, key, value)
+                          : absl::DataLossError("mvcc: a record's key is no revision");
+        return goes_on.value_or(false);
+      });
+  return status.ok() ? goes_on.status() : status;
+}
 
 }  // namespace etcdd::mvcc

@@ -18,6 +18,14 @@ constexpr uint32_t kPlainKeysPerPruned = 16;
 constexpr uint32_t kPlainKeysPerTightened = 256;
 // A step hashes about so much. The caller's pauses are short, and would not slow longer steps down.
 constexpr size_t kHashStepBytes = 1 << 20;
+// To give space back writes all table files anew, so it waits until this part of them is removed.
+constexpr uint64_t kPartsPerHint = 20;
+constexpr uint64_t kRecordOverheadBytes = 32;  // beside key and value, about
+
+std::shared_ptr<Backend> BackendOf(const StoreState& state) {
+  absl::ReaderMutexLock lock(&state.mu_);
+  return state.backend_;
+}
 
 }  // namespace
 
@@ -51,6 +59,10 @@ absl::StatusOr<bool> Compaction::Step(Batch* batch) {
   if (more) return true;
   std::sort(garbage_.begin(), garbage_.end());
   hasher_.set_skip(keep_any_);
+  if (deferred_ != nullptr) {  // older garbage does not count (MAINT-027)
+    const auto is_old = [&](const KeyRevision& r) { return r.revision.main <= previous_revision_; };
+    garbage_seen_ = static_cast<size_t>(std::ranges::count_if(garbage_, is_old));
+  }
   phase_ = keep_hash_ ? Phase::kHash : Phase::kRemove;
   return true;
 }
@@ -67,6 +79,7 @@ bool Compaction::PruneSlice(std::vector<KeyRevision>* found) {
     orphans.erase(due, orphans.end());
   }
   TreeIndex& index = *state_->index_;
+  const uint64_t bytes_before = index.UsageOf({}, {}).all_bytes();
   uint32_t left = state_->options_.compaction_step_keys_max * kPlainKeysPerPruned;
   TreeIndex::Path path;
   bool valid = index.Seek(prune_from_, &path);
@@ -96,40 +109,49 @@ bool Compaction::PruneSlice(std::vector<KeyRevision>* found) {
     state_->stub_bytes_ -= StubHeapBytes(path.slot().record());
     index.Erase(&path);
   }
+  const uint64_t bytes = index.UsageOf({}, {}).all_bytes();
+  state_->unhinted_bytes_ += bytes_before - bytes + found->size() * kRecordOverheadBytes;
+  if (!valid && keep_hash_ && keep_any_ && bytes > state_->options_.whole_hash_bytes_max) {
+    deferred_ = std::make_shared<DeferredHash>();
+  }
   return valid;
 }
 
 absl::StatusOr<bool> Compaction::HashStep() {
-  const std::shared_ptr<Backend> backend = [this] {
-    absl::ReaderMutexLock lock(&state_->mu_);
-    return state_->backend_;
-  }();
+  const std::shared_ptr<Backend> backend = BackendOf(*state_);
   uint32_t seen = 0;
   size_t bytes = 0;
+  int kept_in_a_row = 1;
   bool stopped = false;
-  absl::Status status;
-  ETCDD_RETURN_IF_ERROR(backend->Scan(
-      Bucket::kKey, hash_from_, EncodeRevision({revision_ + 1, 0}),
-      [&](std::string_view key, std::string_view value) {
-        if (seen++ == state_->options_.compaction_step_scan_max || bytes >= kHashStepBytes) {
-          hash_from_ = key;
-          stopped = true;
-          return false;
-        }
-        const auto decoded = DecodeRevision(key);
-        if (!decoded) {
-          status = absl::DataLossError("mvcc: a record's key is no revision");
-          return false;
-        }
-        const bool garbage = garbage_seen_ < garbage_.size() &&
-                             garbage_[garbage_seen_].revision == decoded->revision;
-        hasher_.Add(*decoded, !garbage, key, value);
-        if (garbage) ++garbage_seen_;
-        bytes += value.size();
-        return true;
-      }));
-  if (!status.ok()) return status;
-  ETCDD_CHECK(stopped || garbage_seen_ == garbage_.size());
+  const auto visit = [&](const auto& decoded, std::string_view key, std::string_view value) {
+    if (seen++ == state_->options_.compaction_step_scan_max || bytes >= kHashStepBytes) {
+      hash_from_ = key;
+      stopped = true;
+      return false;
+    }
+    const bool garbage =
+        garbage_seen_ < garbage_.size() && garbage_[garbage_seen_].revision == decoded.revision;
+    if (garbage) ++garbage_seen_;
+    bytes += value.size();
+    if (deferred_ == nullptr) {
+      hasher_.Add(decoded, !garbage, key, value);
+      return true;
+    }
+    if (!garbage) return ++kept_in_a_row < 2;  // to pass one costs about as much as to seek
+    if (std::exchange(kept_in_a_row, 0) > 0) deferred_->removed.push_back({decoded.revision});
+    RemovedRun& run = deferred_->removed.back();
+    run.crc = base::Crc32c(base::Crc32c(run.crc, key), value);
+    run.bytes += static_cast<uint32_t>(key.size() + value.size());
+    return true;
+  };
+  do {
+    const size_t seen_min = deferred_ == nullptr ? garbage_.size() : garbage_seen_ + 1;
+    if (seen_min > garbage_.size()) return false;
+    if (deferred_ != nullptr) hash_from_ = EncodeRevision(garbage_[garbage_seen_].revision);
+    ETCDD_RETURN_IF_ERROR(
+        ScanRevisions(*backend, hash_from_, EncodeRevision({revision_ + 1, 0}), visit));
+    ETCDD_CHECK(stopped || garbage_seen_ >= seen_min);
+  } while (deferred_ != nullptr && !stopped);
   return stopped;
 }
 
@@ -148,20 +170,24 @@ bool Compaction::RemoveStep(Batch* batch) {
 void Compaction::Finish() {
   ETCDD_CHECK(phase_ == Phase::kWritten);
   phase_ = Phase::kFinished;
-  std::shared_ptr<Backend> backend;
+  const std::shared_ptr<Backend> backend = BackendOf(*state_);
+  const uint64_t bytes_min = backend->SizeInUseBytes() / kPartsPerHint;
   {
     absl::MutexLock lock(&state_->mu_);
     state_->finished_compact_ = std::max(state_->finished_compact_, revision_);
-    if (keep_hash_) {
-      auto& hashes = state_->compaction_hashes_;
-      hashes.push_back({.hash = hasher_.hash(), .compact_revision = previous_revision_,
-                        .hash_revision = revision_});
-      if (hashes.size() > kCompactionHashesMax) hashes.pop_front();
+    auto& hashes = state_->compaction_hashes_;
+    if (keep_hash_ && hashes.size() == kCompactionHashesMax) hashes.pop_front();
+    const HashKvResult result{hasher_.hash(), previous_revision_, revision_};
+    if (deferred_ != nullptr) {
+      deferred_->result = result;
+      state_->deferred_hash_ = std::move(deferred_);
+    } else if (keep_hash_) {
+      hashes.push_back(result);
     }
-    backend = state_->backend_;
+    if (state_->unhinted_bytes_ < bytes_min) return;
+    state_->unhinted_bytes_ = 0;
   }
-  backend->CompactHint(
-      EncodeRevision({revision_, std::numeric_limits<int64_t>::max()}));
+  backend->CompactHint(EncodeRevision({revision_, std::numeric_limits<int64_t>::max()}));
 }
 
 }  // namespace etcdd::mvcc

@@ -19,6 +19,7 @@
 // Confined to one thread at a time (a worker); the store's own methods may run meanwhile.
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -49,7 +50,7 @@ class Compaction {
   bool removes_next() const { return phase_ == Phase::kRemove; }
 
   // Requires: Step said false and its batch was written. Publishes finished_compact_revision and
-  // the hash (MAINT-029), and tells the backend that space can be given back.
+  // the hash (MAINT-029), and has the backend give space back if that is worth it.
   void Finish();
 
   uint64_t removed() const { return garbage_next_; }
@@ -79,6 +80,7 @@ class Compaction {
   bool keep_any_ = false;             // some key has a revision that stays
   std::string hash_from_;             // next record to look at
   RevisionHasher hasher_;
+  std::shared_ptr<DeferredHash> deferred_;  // instead of hasher_, unless null
   Inventory not_taken_off_;  // the removed records that the store's inventory still has
 };
 

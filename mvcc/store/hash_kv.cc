@@ -29,6 +29,12 @@ void RevisionHasher::Add(const DecodedRevision& decoded, bool kept, std::string_
   hash_ = base::Crc32c(base::Crc32c(hash_, key), value);
 }
 
+// A CRC is linear: as many zeros carry the hash so far to the end of the run.
+void RevisionHasher::Add(const RemovedRun& run) {
+  const std::string zeros(run.bytes, '\0');
+  hash_ = base::Crc32c(hash_, zeros) ^ base::Crc32c(0, zeros) ^ run.crc;
+}
+
 absl::StatusOr<uint32_t> HashBackend(const View& view) {
   uint32_t hash = 0;
   ETCDD_ASSIGN_OR_RETURN(const std::vector<Bucket> buckets, ReplicatedBucketsByName(view));
@@ -139,6 +145,7 @@ class KeptRevisions {
 absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
   HashKvResult result;
   std::unique_ptr<View> view;
+  std::shared_ptr<const DeferredHash> deferred;
   {
     absl::ReaderMutexLock lock(&state_->mu_);
     result.revision = state_->StoredRevision();
@@ -151,28 +158,42 @@ absl::StatusOr<HashKvResult> Store::HashKv(int64_t rev) const {
       result.compact_revision = stored.compact_revision;
       return result;
     }
-    rev = result.hash_revision;
-    if (rev > 0 && rev < state_->visible_compact_) {
-      return base::ApiError(base::ErrorId::kCompacted);
+    if (state_->deferred_hash_ != nullptr && state_->deferred_hash_->result.hash_revision == rev) {
+      deferred = state_->deferred_hash_;
+      result.compact_revision = deferred->result.compact_revision;
     }
+    rev = result.hash_revision;
+    if (rev > 0 && rev < result.compact_revision) return base::ApiError(base::ErrorId::kCompacted);
     if (rev > result.revision) return base::ApiError(base::ErrorId::kFutureRev);
     view = state_->backend_->NewView();
   }
   RevisionHasher hasher(rev, result.compact_revision);
   KeptRevisions kept(*state_, rev, result.compact_revision);
-  if (rev >= 0 && result.compact_revision > 0) {
-    ETCDD_RETURN_IF_ERROR(kept.Fill());
-    hasher.set_skip(kept.any());
-  }
+  // All that a compaction has left counts for its hash.
+  if (!deferred && rev >= 0 && result.compact_revision > 0) ETCDD_RETURN_IF_ERROR(kept.Fill());
+  hasher.set_skip(kept.any());
+  size_t run = 0;
+  const auto add_removed = [&](const Revision& before) {
+    while (deferred && run < deferred->removed.size() && deferred->removed[run].first < before) {
+      hasher.Add(deferred->removed[run++]);
+    }
+  };
   const std::string end = rev < 0 ? std::string(1, '\0') : EncodeRevision({rev + 1, 0});
   const auto add = [&](const DecodedRevision& decoded, std::string_view key,
                        std::string_view value) -> absl::StatusOr<bool> {
     ETCDD_ASSIGN_OR_RETURN(const bool is_kept, kept.Contains(decoded.revision));
+    add_removed(decoded.revision);
     hasher.Add(decoded, is_kept, key, value);
     return true;
   };
   ETCDD_RETURN_IF_ERROR(ScanRevisions(*view, {}, end, add));
+  add_removed({rev + 1, 0});
   result.hash = hasher.hash();
+  absl::MutexLock lock(&state_->mu_);
+  if (deferred != nullptr && deferred == state_->deferred_hash_) {
+    state_->compaction_hashes_.push_back(result);
+    state_->deferred_hash_ = nullptr;
+  }
   return result;
 }
 

@@ -4,6 +4,7 @@
 // (backend-schema.md section 4, MAINT-025..030).
 
 #include <cstdint>
+#include <deque>
 #include <string_view>
 
 #include "absl/status/statusor.h"
@@ -16,7 +17,19 @@ struct HashKvResult {
   uint32_t hash = 0;
   int64_t compact_revision = -1;  // the one the hash was made with
   int64_t hash_revision = 0;
-  int64_t revision = 0;  // of the store, for the header; 0 in stored hashes
+  int64_t revision = 0;  // of the store, for the header; unused in stored hashes
+};
+
+// Neighbouring records that a compaction has removed. These and the records that it has left make
+// up its hash (ADR 0030).
+struct RemovedRun {
+  Revision first;
+  uint32_t crc = 0;
+  uint32_t bytes = 0;
+};
+struct DeferredHash {
+  HashKvResult result;  // without the hash
+  std::deque<RemovedRun> removed;
 };
 
 // The running hash and the rule which records count (MAINT-027), for a hash revision R and a
@@ -32,6 +45,7 @@ class RevisionHasher {
   // (only looked at when main <= C).
   void Add(const DecodedRevision& decoded, bool kept, std::string_view key,
            std::string_view value);
+  void Add(const RemovedRun& run);
 
   uint32_t hash() const { return hash_; }
 

@@ -248,6 +248,7 @@ std::unique_ptr<Compaction> Store::NewCompaction() {
   // Members are in different places: a hash of a part, or of the rest, would tell them apart.
   if (revision < pending.revision) pending.keep_hash = false;
   state_->begun_compact_ = std::max(state_->begun_compact_, revision);
+  state_->deferred_hash_ = nullptr;
   return std::unique_ptr<Compaction>(new Compaction(
       state_.get(), revision, pending.previous_revision, pending.keep_hash));
 }

@@ -83,6 +83,8 @@ struct StoreOptions {
   uint32_t compaction_step_revisions_max = 1000;
   uint32_t compaction_step_scan_max = 10000;
   uint32_t compaction_step_keys_max = 500;
+  // A compaction that leaves more keys and values than this hashes only what it removes.
+  uint64_t whole_hash_bytes_max = 16 << 20;
   // So many sweeps may begin while writes are held once. A step passes so many keys.
   uint32_t sweeps_max = 128;
   uint32_t sweep_step_keys_max = 512;
@@ -243,7 +245,7 @@ class Store {
   // HashKV of MAINT-026..030; rev 0 = the store's revision. Scans the key bucket: call it on a
   // worker. kCompacted, kFutureRev. While writes are held it knows no later revision.
   absl::StatusOr<HashKvResult> HashKv(int64_t rev) const;
-  // Hashes made by compactions, oldest first, at most 10 (MAINT-029).
+  // Hashes made by compactions, oldest first, at most 10 (MAINT-029). No deferred one.
   std::vector<HashKvResult> compaction_hashes() const;
 
   // The pending removal, if records wait for it (also after a restart in the middle of one), else

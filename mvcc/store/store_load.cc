@@ -311,6 +311,9 @@ void StoreState::Load(StoreContent* content) {
     knows_sizes_.store(content->indexed.head.has_sizes, std::memory_order_release);
     orphans_ = std::move(content->orphans);
     compaction_hashes_.clear();
+    deferred_hash_ = nullptr;
+    // Where it is not known, the next compaction gives a hint.
+    unhinted_bytes_ = compact > 0 || !content->indexed.head.has_sizes ? INT64_MAX : 0;
     held_.clear();
     removed_early_ = {};
     ++loads_;

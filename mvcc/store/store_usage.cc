@@ -31,26 +31,20 @@ absl::StatusOr<MeasuredPart> MeasureFrom(const View& view, Revision from) {
   MeasuredPart part;
   size_t bytes = 0;
   size_t records = 0;
-  absl::Status status;
-  const auto measure = [&](std::string_view name, std::string_view value) {
-    const auto decoded = DecodeRevision(name);
+  const auto measure = [&](const auto& decoded, auto /*name*/, auto value) -> absl::StatusOr<bool> {
     const auto fields = DecodeRecord(value);
-    if (!decoded || !fields) {
-      status = absl::DataLossError("mvcc: a record is no key-value pair of a revision");
-      return false;
-    }
+    if (!fields) return absl::DataLossError("mvcc: a record is no key-value pair of a revision");
     if (bytes >= kMeasuredBytesPerStep || records++ == kMeasuredRecordsPerStep) {
-      part.next = decoded->revision;
+      part.next = decoded.revision;
       return false;
     }
     bytes += value.size();
     if (fields->value.empty()) return true;
     part.pairs.push_back({std::string(fields->key),
-                          {decoded->revision, false, static_cast<uint32_t>(fields->value.size())}});
+                          {decoded.revision, false, static_cast<uint32_t>(fields->value.size())}});
     return true;
   };
-  ETCDD_RETURN_IF_ERROR(view.Scan(Bucket::kKey, EncodeRevision(from), {}, measure));
-  ETCDD_RETURN_IF_ERROR(status);
+  ETCDD_RETURN_IF_ERROR(ScanRevisions(view, EncodeRevision(from), {}, measure));
   return part;
 }
 

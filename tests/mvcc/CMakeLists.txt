@@ -32,6 +32,7 @@ etcdd_test(NAME mvcc_store_test
   SOURCES store_test.cc compaction_test.cc hash_kv_test.cc record_facts_test.cc tree_index_test.cc
           store_threads_test.cc cancelled_range_test.cc later_read_test.cc index_load_test.cc
           read_budget_test.cc gathered_pairs_test.cc deletion_test.cc page_counts_test.cc
+          compaction_cost_test.cc
   DEPENDS etcdd_inspect_store
           etcdd_mem_backend etcdd_mvcc etcdd_backend absl::str_format)
 etcdd_test(OPTIMISED NAME mvcc_store_property_test

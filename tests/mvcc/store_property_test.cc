@@ -40,6 +40,7 @@ class ModelRun : private RandomRequests {
     options_.compaction_step_revisions_max = static_cast<uint32_t>(1 + Pick(20));
     options_.compaction_step_scan_max = static_cast<uint32_t>(1 + Pick(60));
     options_.compaction_step_keys_max = 1;
+    if (seed % 2 == 0) options_.whole_hash_bytes_max = 0;
     // Half of them start from the index's own records.
     if (Chance(50)) options_.full_scan_bytes_max = 0;
     options_.index_changes_max = Pick(200);
@@ -494,8 +495,11 @@ class ModelRun : private RandomRequests {
       }
     }
     const auto newest = static_cast<uint64_t>(model_.revision());
-    const int64_t rev = static_cast<int64_t>(newest - Pick(newest));
+    int64_t rev = static_cast<int64_t>(newest - Pick(newest));
+    if (rev % 2 == 0) rev = std::max<int64_t>(store_->finished_compact_revision(), 1);
     const auto result = store_->HashKv(rev);
+    // The call has finished a deferred hash, if there was one.
+    for (const auto& stored : store_->compaction_hashes()) kept.insert(stored.hash_revision);
     if (held_ != nullptr && rev > held_above_) {
       ASSERT_TRUE(IsApiError(result.status(), ErrorId::kFutureRev));
       return;

@@ -20,7 +20,6 @@ using server::Config;
 using server::Url;
 
 constexpr uint64_t kDefaultSnapshotCount = 10000;
-constexpr uint64_t kDefaultCatchupEntries = 5000;
 constexpr absl::Duration kWatchProgressMin = absl::Milliseconds(100);
 
 bool HasTls(const std::vector<Url>& urls) {
@@ -178,7 +177,7 @@ void FillMember(const FlagValues& values, Config* config) {
   config->snapshot_count_entries =
       OrDefault(values.Uint("snapshot-count"), kDefaultSnapshotCount);
   config->snapshot_catchup_entries =
-      OrDefault(values.Uint("snapshot-catchup-entries"), kDefaultCatchupEntries);
+      values.Given("snapshot-catchup-entries") ? values.Uint("snapshot-catchup-entries") : 0;
   config->snapshot_files_max = values.Uint("max-snapshots");
   config->wal_files_max = values.Uint("max-wals");
   config->heartbeat_interval_ms = values.Uint("heartbeat-interval");

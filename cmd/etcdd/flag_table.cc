@@ -27,7 +27,7 @@ constexpr FlagRow kFlags[] = {
     {"snapshot-count", T::kUint, "10000", "", G::kMember, S::kWorks,
      "number of applied entries that triggers a raft snapshot; 0: 10000"},
     {"snapshot-catchup-entries", T::kUint, "5000", "", G::kMember, S::kWorks,
-     "entries that a snapshot leaves in the log for slow followers; 0 means 5000"},
+     "entries kept for slow followers; unset or 0: as much log as a snapshot takes, 5000 or more"},
     {"heartbeat-interval", T::kUint, "100", "", G::kMember, S::kWorks,
      "time between leader heartbeats, in milliseconds"},
     {"election-timeout", T::kUint, "1000", "", G::kMember, S::kWorks,

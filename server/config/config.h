@@ -114,13 +114,16 @@ struct TracingConfig {
   int64_t samples_per_million = 0;  // of the calls that have no parent
 };
 
+// How many entries stay behind a snapshot at least, by Config::snapshot_catchup_entries.
+inline uint64_t CatchUpEntries(uint64_t given) { return given > 0 ? given : 5000; }
+
 struct Config {
   // --- the member
   std::string name = "default";
   std::string data_dir = "default.etcd";
   std::string wal_dir;  // empty: inside data_dir
   uint64_t snapshot_count_entries = 10000;
-  uint64_t snapshot_catchup_entries = 5000;
+  uint64_t snapshot_catchup_entries = 0;  // 0: not given; the log stays by its size (ADR 0009)
   uint64_t snapshot_files_max = 5;  // 0: keep all
   uint64_t wal_files_max = 5;       // 0: keep all
   uint64_t heartbeat_interval_ms = 100;  // one raft tick

@@ -24,11 +24,11 @@ struct LogLimits {
   // A raft snapshot is due when the log has grown by so much since the last one: a start reads all
   // of it.
   uint64_t snapshot_bytes = 128 << 20;
-  // What the entries behind a snapshot that are kept for members that lag may take on disk.
+  // What the entries that are kept by count for members that lag may take on disk.
   uint64_t catch_up_bytes = 512 << 20;
   // The places of entries in the files are remembered once for so many bytes; reading one entry
   // means reading up to so many before it.
-  uint64_t piece_bytes = 64 << 10;
+  uint64_t piece_bytes = 256 << 10;
 };
 
 // Limits with which the entries in memory, with those on their way in and out, take about

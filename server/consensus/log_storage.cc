@@ -168,6 +168,12 @@ void LogStorage::Append(absl::Span<const raft::Entry> entries, const wal::Place&
 void LogStorage::Shrink(uint64_t applied) {
   while (tail_bytes_ > limits_.memory_bytes &&
          (tail_.front().index <= applied || tail_bytes_ > 2 * limits_.memory_bytes)) {
+    ShrinkTo(tail_.front().index + 1);
+  }
+}
+
+void LogStorage::ShrinkTo(uint64_t first) {
+  while (!tail_.empty() && tail_.front().index < first) {
     tail_bytes_ -= tail_.front().data.size();
     tail_.pop_front();
   }
@@ -201,10 +207,7 @@ absl::Status LogStorage::Compact(uint64_t index) {
   if (index < FirstIndex()) return raft::CompactedError();
   if (index > last_) return raft::UnavailableError();
   first_ = index + 1;
-  while (!tail_.empty() && tail_.front().index < first_) {
-    tail_bytes_ -= tail_.front().data.size();
-    tail_.pop_front();
-  }
+  ShrinkTo(first_);
   saved_.DropBefore(first_);
   while (terms_.size() > 1 && terms_[1].first <= index) terms_.pop_front();
   return absl::OkStatus();

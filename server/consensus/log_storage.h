@@ -83,6 +83,8 @@ class LogStorage final : public raft::Storage {
   // Gives up memory beyond the limit. Entries behind `applied` are about to be needed: they may
   // take as much again.
   void Shrink(uint64_t applied);
+  // Entries before `first` leave the memory, and stay in the log.
+  void ShrinkTo(uint64_t first);
 
   // The whole log is replaced by the snapshot. SnapshotOutOfDateError() when it is not newer than
   // the last one; one that only carries a configuration has index 0.
@@ -109,8 +111,8 @@ class LogStorage final : public raft::Storage {
   uint64_t BytesSinceSnapshot(uint64_t index) const {
     return saved_.BytesBetween(snapshot_->index + 1, index);
   }
-  // The first entry that members which lag behind may get, so that the files stay within the limit.
-  uint64_t FirstForCatchUp() const { return saved_.FirstWithin(limits_.catch_up_bytes); }
+  // From which entry on the files take at most so much; UINT64_MAX: from none.
+  uint64_t FirstWithin(uint64_t bytes) const { return saved_.FirstWithin(bytes); }
 
  private:
   // Entries from `first` on are of `term`, up to the next run.

@@ -132,9 +132,8 @@ raft::ConfState RaftLoop::ApplyConfChange(uint64_t index, const raft::ConfChange
 }
 
 void RaftLoop::SaveSnapshotMark(wal::SnapshotRecord record, raft::ConfState conf_state,
-                                uint64_t catch_up_entries, absl::AnyInvocable<void()> done) {
-  waiting_marks_.push_back(
-      {std::move(record), std::move(conf_state), catch_up_entries, std::move(done)});
+                                absl::AnyInvocable<void()> done) {
+  waiting_marks_.push_back({std::move(record), std::move(conf_state), std::move(done)});
   ScheduleDrive();
 }
 
@@ -261,7 +260,7 @@ void RaftLoop::FinishWalJob(WalJob& job) {
   wait_before_commit_ = absl::ZeroDuration();
   if (!job.appends.empty()) FinishAppends(job);
   if (stopped_) return;
-  if (job.mark.has_value()) FinishMark(*job.mark, job.disk_free_bytes);
+  if (job.mark.has_value()) FinishMark(*job.mark);
   Drive();
 }
 
@@ -323,18 +322,22 @@ std::vector<raft::Message> RaftLoop::TakeVotes(std::vector<raft::Message> respon
   return votes;
 }
 
-void RaftLoop::FinishMark(WalWriter::Mark& mark, uint64_t disk_free_bytes) {
+void RaftLoop::FinishMark(WalWriter::Mark& mark) {
   const uint64_t index = mark.record.index;
   const absl::Status status = storage_->CreateSnapshot(index, mark.conf_state);
   // Refused only when a newer one is there already, which then serves as well.
   if (!status.ok()) {
     ETCDD_LOG(kDebug, "snapshot mark is older than the newest one", {base::LogField(status)});
   }
-  const uint64_t by_count = index - std::min(index, mark.catch_up_entries);
-  droppable_before_ = std::max(by_count, std::min(index, storage_->FirstForCatchUp()));
-  std::erase_if(holds_, [&](const auto& hold) {
-    return !MayHold(hold.first, hold.second, disk_free_bytes);
-  });
+  const uint64_t by_count = index - std::min(index, options_.catch_up_entries);
+  const uint64_t by_limit = storage_->FirstWithin(storage_->limits().catch_up_bytes);
+  droppable_before_ = std::max(by_count, std::min(index, by_limit));
+  const uint64_t free = parts_.disk_free_bytes ? parts_.disk_free_bytes() : UINT64_MAX;
+  if (parts_.image_bytes != nullptr) {
+    files_kept_from_ = storage_->FirstWithin(
+        std::min({parts_.image_bytes(), kKeptFileBytesMax, free / kFreeBytesPerKeptByte}));
+  }
+  std::erase_if(holds_, [&](const auto& hold) { return !MayHold(hold.first, hold.second, free); });
   DropEntries();
   if (mark.done) mark.done();
 }
@@ -371,12 +374,16 @@ bool RaftLoop::MayHold(const std::string& holder, uint64_t first, uint64_t disk_
 void RaftLoop::DropEntries() {
   uint64_t index = droppable_before_;  // of the first entry that stays
   for (const auto& [holder, first] : holds_) index = std::min(index, first);
-  index = std::max(index, std::min(withheld_last_, node_->applied()) + 1);
-  const uint64_t step = std::min(index, storage_->FirstIndex() + kReleasedEntriesMax);
-  if (step <= storage_->FirstIndex()) return;
-  const absl::Status compacted = storage_->Compact(step - 1);
-  ETCDD_CHECK_MSG(compacted.ok(), std::string(compacted.message()));
-  CloseDroppedFiles();
+  const uint64_t behind_withheld = std::min(withheld_last_, node_->applied()) + 1;
+  index = std::max(index, behind_withheld);
+  const uint64_t step = std::min(index, storage_->memory_first() + kReleasedEntriesMax);
+  storage_->ShrinkTo(step);
+  const uint64_t first = std::min(step, std::max(files_kept_from_, behind_withheld));
+  if (first > storage_->FirstIndex()) {
+    const absl::Status compacted = storage_->Compact(first - 1);
+    ETCDD_CHECK_MSG(compacted.ok(), std::string(compacted.message()));
+    CloseDroppedFiles();
+  }
   if (step == index) return;
   parts_.strand->Post(lifetime_.Guard([this] {
     if (!stopped_) DropEntries();

@@ -44,6 +44,9 @@ namespace etcdd::consensus {
 // Held entries (HoldEntries) are given up when they take so much of the disk, or more than is left
 // free of it: the log and the backend have to go on.
 inline constexpr uint64_t kHeldFileBytesMax = uint64_t{16} << 30;
+// Limits of the log that stays because it is smaller than an image (ADR 0009).
+inline constexpr uint64_t kKeptFileBytesMax = uint64_t{8} << 30;
+inline constexpr uint64_t kFreeBytesPerKeptByte = 4;
 // Entries dropped in one turn: freeing a million would hold up everything else.
 inline constexpr uint64_t kReleasedEntriesMax = 50'000;
 // A leader's tick that fires later than this many intervals after it was due is reported.
@@ -76,6 +79,7 @@ struct RaftLoopOptions {
   absl::Duration request_timeout = absl::Seconds(7);
   // A write or sync of the WAL that takes longer counts as stalled.
   absl::Duration stall_timeout = absl::Seconds(1);
+  uint64_t catch_up_entries = 0;  // stay behind a snapshot, for members that lag
 };
 
 class RaftLoop final : public LogRetention {
@@ -90,6 +94,10 @@ class RaftLoop final : public LogRetention {
     base::Executor* reader = nullptr;
     base::Counter* late_ticks = nullptr;  // may be null
     ProgressObserver* progress = nullptr;  // may be null
+    // Of the WAL's disk; null: there is always room.
+    std::function<uint64_t()> disk_free_bytes = nullptr;
+    // What an image would take: so much log stays in the files. Null: only `catch_up_entries` do.
+    std::function<uint64_t()> image_bytes = nullptr;
   };
   RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::RawNode> node,
            std::unique_ptr<LogStorage> storage, std::unique_ptr<wal::Wal> wal);
@@ -129,11 +137,10 @@ class RaftLoop final : public LogRetention {
   raft::ConfState ApplyConfChange(uint64_t index, const raft::ConfChange& change);
 
   // Records that everything up to `index` is durable in a snapshot, then gives up WAL segments and
-  // keeps `catch_up_entries` entries for members that lag behind, or more while HoldEntries says
-  // so. `done` runs once the mark is synced. Overtaken by a received snapshot, the mark is left
-  // out.
+  // the entries that are neither kept for members that lag nor held. `done` runs once the mark is
+  // synced. Overtaken by a received snapshot, the mark is left out.
   void SaveSnapshotMark(wal::SnapshotRecord record, raft::ConfState conf_state,
-                        uint64_t catch_up_entries, absl::AnyInvocable<void()> done);
+                        absl::AnyInvocable<void()> done);
 
   // Drops the entries up to `last` once they are applied: members that lack them get an image.
   // Nobody may apply them again, so no hold keeps them.
@@ -194,7 +201,7 @@ class RaftLoop final : public LogRetention {
   bool installing() const { return install_running_ || next_to_install_ != nullptr; }
   // What may leave while a snapshot is being installed; the rest is held.
   std::vector<raft::Message> TakeVotes(std::vector<raft::Message> responses);
-  void FinishMark(WalWriter::Mark& mark, uint64_t disk_free_bytes);
+  void FinishMark(WalWriter::Mark& mark);
   // Whether there is room for the entries of a hold; logs why not.
   bool MayHold(const std::string& holder, uint64_t first, uint64_t disk_free_bytes) const;
   // Drops entries that neither a restart, a holder nor, as far as is known, another member needs,
@@ -229,6 +236,7 @@ class RaftLoop final : public LogRetention {
   bool campaigned_ = false;
   std::map<std::string, uint64_t> holds_;  // the first entry of each holder
   uint64_t droppable_before_ = 0;          // by the last snapshot mark; held or not
+  uint64_t files_kept_from_ = UINT64_MAX;  // likewise, by Parts::image_bytes
   uint64_t withheld_last_ = 0;             // WithholdEntries
   bool stopped_ = false;
   base::TimerId tick_timer_ = 0;

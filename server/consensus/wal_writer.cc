@@ -75,9 +75,6 @@ void WalWriter::Run(Job& job) {
   job.status = Write(job);
   job.took = parts_.clock->Monotonic() - begin;
   if (parts_.job_seconds != nullptr) parts_.job_seconds->Observe(absl::ToDoubleSeconds(job.took));
-  if (job.mark.has_value() && parts_.disk_free_bytes != nullptr) {
-    job.disk_free_bytes = parts_.disk_free_bytes();
-  }
 }
 
 // A mark counts only once a commit index at or behind it is durable. For a mark of this member's

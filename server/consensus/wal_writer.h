@@ -39,7 +39,6 @@ class WalWriter {
   struct Mark {
     wal::SnapshotRecord record;
     raft::ConfState conf_state;
-    uint64_t catch_up_entries = 0;
     absl::AnyInvocable<void()> done;
   };
   // Entries of an append, and where they went.
@@ -55,7 +54,6 @@ class WalWriter {
     // The outcome.
     absl::Status status;
     std::vector<Saved> saved;
-    uint64_t disk_free_bytes = UINT64_MAX;  // measured with a mark
     bool synced = false;
     absl::Duration took;
   };
@@ -69,8 +67,6 @@ class WalWriter {
     const base::Clock* clock = nullptr;
     // Makes the .snap file of a received snapshot durable, before its mark is put into the WAL.
     std::function<absl::Status(const raft::Snapshot&)> save_snapshot;
-    // Of the disk with the WAL; null: there is always room.
-    std::function<uint64_t()> disk_free_bytes;
     base::Histogram* job_seconds = nullptr;  // may be null
   };
   // `on_done` gets each job back on the strand. The executors are joined before the writer goes.

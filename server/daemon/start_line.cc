@@ -46,7 +46,7 @@ void LogStartLine(const Config& config, const DataDir& dir) {
        {"snapshot-count", config.snapshot_count_entries},
        {"max-wals", config.wal_files_max},
        {"max-snapshots", config.snapshot_files_max},
-       {"snapshot-catchup-entries", config.snapshot_catchup_entries},
+       {"snapshot-catchup-entries", CatchUpEntries(config.snapshot_catchup_entries)},
        {"initial-advertise-peer-urls", UrlTexts(config.initial_advertise_peer_urls)},
        {"listen-peer-urls", UrlTexts(config.listen_peer_urls)},
        {"advertise-client-urls", UrlTexts(config.advertise_client_urls)},

@@ -10,12 +10,8 @@
 
 namespace etcdd::server {
 
-SnapshotPolicy::SnapshotPolicy(Parts parts, uint64_t count, uint64_t catch_up_entries,
-                               uint64_t last_index)
-    : parts_(std::move(parts)),
-      count_(count),
-      catch_up_entries_(catch_up_entries),
-      last_index_(last_index) {}
+SnapshotPolicy::SnapshotPolicy(Parts parts, uint64_t count, uint64_t last_index)
+    : parts_(std::move(parts)), count_(count), last_index_(last_index) {}
 
 void SnapshotPolicy::Start(SnapshotPoint point) {
   ETCDD_CHECK(!running_);
@@ -46,7 +42,7 @@ void SnapshotPolicy::OnSaved(SnapshotPoint point, const absl::Status& status) {
   }
   wal::SnapshotRecord record{point.index, point.term, raft::EncodeConfState(point.conf_state)};
   const uint64_t index = point.index;
-  loop_->SaveSnapshotMark(std::move(record), std::move(point.conf_state), catch_up_entries_,
+  loop_->SaveSnapshotMark(std::move(record), std::move(point.conf_state),
                           lifetime_.Guard([this, index] {
                             last_index_ = std::max(last_index_, index);
                             running_ = false;

@@ -47,9 +47,8 @@ class SnapshotPolicy {
     std::function<void(const absl::Status&)> on_fatal;
   };
 
-  // `last_index`: of the newest snapshot on disk. `count`, `catch_up_entries`: --snapshot-count and
-  // --snapshot-catchup-entries.
-  SnapshotPolicy(Parts parts, uint64_t count, uint64_t catch_up_entries, uint64_t last_index);
+  // `last_index`: of the newest snapshot on disk. `count`: --snapshot-count.
+  SnapshotPolicy(Parts parts, uint64_t count, uint64_t last_index);
 
   // The loop marks go to; set before the first OnApplied.
   void set_raft_loop(consensus::RaftLoop* loop) { loop_ = loop; }
@@ -75,7 +74,6 @@ class SnapshotPolicy {
 
   const Parts parts_;
   const uint64_t count_;
-  const uint64_t catch_up_entries_;
   consensus::RaftLoop* loop_ = nullptr;
   uint64_t last_index_;
   bool running_ = false;

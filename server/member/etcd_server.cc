@@ -10,6 +10,7 @@
 #include "server/base/api_error.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/config/config.h"
 #include "server/config/version.h"
 #include "server/member/admission/no_space_alarm.h"
 #include "server/member/cluster/bootstrap_agreement.h"
@@ -162,19 +163,18 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
     return save({snapshot.index, snapshot.term, snapshot.conf_state,
                  std::string(snapshot.data.view()), nullptr});
   };
-  const consensus::WalWriter::Parts writer{parts_.strand,
-                                           parts_.wal_strand,
-                                           parts_.quick_wal,
-                                           parts_.clock,
-                                           save_snapshot,
-                                           parts_.disk_free_bytes,
+  const consensus::WalWriter::Parts writer{parts_.strand, parts_.wal_strand, parts_.quick_wal,
+                                           parts_.clock, save_snapshot,
                                            &own_.metrics->wal_write_seconds};
+  std::function<uint64_t()> image_bytes = [this] { return store().UsageOf({}).all_bytes(); };
+  if (options_.snapshot_catchup_entries > 0) image_bytes = nullptr;
   own_.raft = std::make_unique<consensus::RaftLoop>(
       consensus::RaftLoop::Parts{parts_.strand, parts_.clock, own_.events.get(), writer,
                                  parts_.cold_reader, &own_.metrics->late_heartbeats,
-                                 parts_.progress},
+                                 parts_.progress, parts_.disk_free_bytes, image_bytes},
       consensus::RaftLoopOptions{options_.tick_interval, own_.request_timeout,
-                                 options_.timeouts().election},
+                                 options_.timeouts().election,
+                                 CatchUpEntries(options_.snapshot_catchup_entries)},
       std::move(node), std::move(bootstrapped.storage), std::move(bootstrapped.wal));
   return absl::OkStatus();
 }
@@ -272,7 +272,7 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
       SnapshotPolicy::Parts{parts_.strand, parts_.background, parts_.save_snapshot,
                             parts_.purge_files,
                             [this](const absl::Status& status) { Fail(status); }},
-      options_.snapshot_count, options_.snapshot_catchup_entries, snapshot_index);
+      options_.snapshot_count, snapshot_index);
   own_.snapshots->set_raft_loop(own_.raft.get());
   const auto state_to_send = [this]() -> absl::StatusOr<SnapshotPoint> {
     if (!own_.stopped && !own_.installer->installing() && !store().holds_writes())
@@ -282,7 +282,7 @@ void EtcdServer::MakePolicies(uint64_t snapshot_index) {
   own_.images = std::make_unique<SnapshotProvider>(
       SnapshotProvider::Parts{parts_.strand, parts_.clock, &cluster(), own_.raft.get(),
                               state_to_send},
-      options_.snapshot_catchup_entries, options_.timeouts());
+      CatchUpEntries(options_.snapshot_catchup_entries), options_.timeouts());
   own_.events->MakeCompactionRunner();
   own_.defragmenter = std::make_unique<Defragmenter>(
       Defragmenter::Parts{parts_.strand, &store(), [this] { return has_leader(); },

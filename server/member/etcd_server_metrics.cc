@@ -42,6 +42,8 @@ void EtcdServer::AddGauges() {
   gauge("etcd_server_snapshot_apply_in_progress_total",
         "1 while a snapshot from the leader is being taken in, else 0.",
         [=, this] { return number(own_.installer->installing()); });
+  gauge("etcdd_wal_kept_bytes", "Log that this member can still send, also from purged WAL files.",
+        [=, this] { return number(own_.raft->FileBytesFrom(0)); });
 
   gauge("etcd_debugging_auth_revision", "How often users, roles or permissions have changed.",
         [=, this] { return number(auth().revision()); });

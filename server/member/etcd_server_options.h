@@ -43,7 +43,7 @@ struct EtcdServerOptions {
   bool strict_reconfig_check = true;
   std::optional<membership::JoinRules> join_rules;  // with --initial-cluster-state=auto
   uint64_t snapshot_count = 10000;
-  uint64_t snapshot_catchup_entries = 5000;
+  uint64_t snapshot_catchup_entries = 0;  // as in Config
   int64_t quota_bytes = 0;
   // A NOSPACE alarm that a member raised ends when there is room again.
   bool auto_disarm_nospace = true;

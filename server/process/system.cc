@@ -26,9 +26,9 @@ namespace etcdd::server {
 namespace {
 
 // File descriptors that clients cannot take: a member that finds none for its WAL or its storage
-// has to stop. etcd's figure; and on top of it, while there is room, what the storage keeps open.
+// has to stop. etcd's figure; and on top of it, while there is room, what storage and log keep.
 constexpr uint64_t kReservedDescriptorsMin = 150;
-constexpr uint64_t kReservedDescriptorsMax = kReservedDescriptorsMin + 512;
+constexpr uint64_t kReservedDescriptorsMax = kReservedDescriptorsMin + 512 + 128;
 
 std::atomic<bool> memory_is_locked = false;
 

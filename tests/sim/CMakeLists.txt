@@ -110,6 +110,7 @@ etcdd_test(NAME sim_checkers_test
 etcdd_test(NAME sim_scenarios_test
   SOURCES
     audit_scenarios_test.cc
+    catch_up_scenarios_test.cc
     diagnosis_scenarios_test.cc
     disk_scenarios_test.cc
     far_scenarios_test.cc

@@ -8,6 +8,8 @@ bool OneIn(uint64_t count, base::Random& random) { return random.Uniform(count) 
 void DrawUpkeepFlags(base::Random& random, server::Config* flags) {
   flags->snapshot_count_entries = OneIn(4, random) ? 1000 : 20 + random.Uniform(180);
   flags->snapshot_catchup_entries = OneIn(3, random) ? 1 : 1 + random.Uniform(100);
+  // Not given. With little memory, the size of the store then decides what the log keeps.
+  if (flags->snapshot_catchup_entries > 70) flags->snapshot_catchup_entries = 0;
   flags->pre_vote = !OneIn(4, random);
   flags->features.lease_checkpoint = OneIn(3, random);
   flags->features.lease_checkpoint_persist = flags->features.lease_checkpoint && OneIn(2, random);
@@ -26,6 +28,7 @@ void GiveLittleMemory(base::Random& random, MemberSettings* settings) {
   settings->log.piece_bytes = 1 + random.Uniform(1000);
   settings->store.resident_bytes_max = random.Uniform(400);
   settings->store.full_scan_bytes_max = 0;
+  settings->store.whole_hash_bytes_max = 0;
   settings->store.index_changes_max = 1 + random.Uniform(200);
   settings->store.index_record_bytes = 1 + random.Uniform(500);
 }

@@ -243,14 +243,14 @@ TEST_F(LogStorageTest, TellsHowMuchLogASnapshotWouldSave) {
 
 TEST_F(LogStorageTest, EntriesForMembersThatLagTakeALimitedPartOfTheDisk) {
   for (uint64_t index = 1; index <= 1000; index += 10) Append(index, 10, 1);
-  const uint64_t first = storage_->FirstForCatchUp();
+  const uint64_t first = storage_->FirstWithin(kLimits.catch_up_bytes);
   ASSERT_TRUE(storage_->Compact(first - 1).ok());
   EXPECT_LE(storage_->file_bytes(), kLimits.catch_up_bytes);
   EXPECT_GE(storage_->file_bytes(), kLimits.catch_up_bytes / 2);
   // One entry is larger than the limit.
   Append(1001, 1, 1, 2 * kLimits.catch_up_bytes);
   Append(1002, 1, 1);
-  EXPECT_GT(storage_->FirstForCatchUp(), 1001u);
+  EXPECT_GT(storage_->FirstWithin(kLimits.catch_up_bytes), 1001u);
 }
 
 TEST_F(LogStorageTest, AnotherThreadReadsAndWhatWasReplacedMeanwhileIsReadAgain) {

@@ -216,6 +216,22 @@ TEST_F(AppliedStreamTest, AFullDiskEndsOnlyTheHoldThatTakesTooMuch) {
   EXPECT_EQ(Read(*near), Keys(100));
 }
 
+TEST_F(AppliedStreamTest, TheLogThatIsKeptBySizeLeavesRoomOnASmallDisk) {
+  member_.Crash();
+  member_.options.snapshot_catchup_entries = 0;
+  member_.bootstrap.log.catch_up_bytes = 5000;
+  ASSERT_TRUE(member_.Start().ok());
+  Put(kPuts);
+  const uint64_t first = Next();
+  Put(100);
+  EXPECT_EQ(Read(*Open("much room", first)), Keys(100));
+  disk_free_bytes_ = 400'000;
+  const uint64_t second = Next();
+  Put(60);
+  EXPECT_EQ(Read(*Open("beyond a quarter of it", first)), std::nullopt);
+  EXPECT_EQ(Read(*Open("within", second)), Keys(60));
+}
+
 TEST_F(AppliedStreamTest, AfterARestartItGoesOnFromWhatTheLogHas) {
   const uint64_t first = Next();
   Put(3);

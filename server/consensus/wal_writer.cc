@@ -38,8 +38,10 @@ void WalWriter::Start(std::optional<Mark> mark, bool may_be_quick) {
   ETCDD_CHECK(!busy_);
   ETCDD_CHECK(!mark.has_value() || !has_snapshot_);
   if (waiting_.empty() && !mark.has_value()) return;
-  const bool quick = may_be_quick && parts_.quick != nullptr && !mark.has_value() &&
-                     !has_snapshot_ && waiting_entries_ <= kQuickJobEntriesMax &&
+  // A new commit index alone needs no sync, and costs less to write than to wake a thread for.
+  const bool is_short = may_be_quick ? waiting_entries_ <= kQuickJobEntriesMax
+                                     : waiting_entries_ == 0 && !sync_requested_;
+  const bool quick = is_short && parts_.quick != nullptr && !mark.has_value() && !has_snapshot_ &&
                      last_sync_ <= kQuickSyncMax;
   auto job = std::make_unique<Job>();
   job->appends = std::exchange(waiting_, {});

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "server/base/random.h"
+#include "server/consensus/wal_writer.h"
 #include "tests/raft/memory_storage.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fault_file_system.h"
@@ -274,6 +275,31 @@ TEST_F(LogStorageTest, AnotherThreadReadsAndWhatWasReplacedMeanwhileIsReadAgain)
   ASSERT_TRUE(status.ok()) << status;
   ASSERT_FALSE(read.empty());
   for (const raft::Entry& entry : read) EXPECT_EQ(entry.term, entry.index <= 20 ? 1u : 2u);
+}
+
+TEST_F(LogStorageTest, ALeaderWakesTheWalThreadOnlyForASync) {
+  testing::FakeStrand loop(&clock_);
+  testing::FakeStrand thread(&clock_);
+  testing::FakeStrand quick(&clock_);
+  WalWriter writer({&loop, &thread, &quick, &clock_, nullptr}, std::move(wal_), storage_.get(),
+                   [](WalWriter::Job& job) { EXPECT_TRUE(job.status.ok()) << job.status; });
+  const auto wakes_thread = [&] {
+    writer.Start(std::nullopt, /*may_be_quick=*/false);
+    const bool woken = thread.posted_count() == 1;
+    EXPECT_EQ(clock_.RunReady(), 2u);
+    return woken;
+  };
+  raft::Message append;
+  append.term = 1;
+  append.entries.push_back({raft::EntryType::kNormal, 1, 1, base::Bytes::Copy("put")});
+  writer.Add(append);
+  EXPECT_TRUE(wakes_thread());
+  append.entries.clear();
+  append.commit = 1;
+  writer.Add(append);
+  EXPECT_FALSE(wakes_thread());
+  writer.RequestSync();
+  EXPECT_TRUE(wakes_thread());
 }
 
 }  // namespace

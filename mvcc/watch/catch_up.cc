@@ -184,20 +184,24 @@ void CatchUp::ServeFromRing(size_t watchers_max) {
   const int64_t next =
       std::min(from + static_cast<int64_t>(state_->options.catch_up_revisions_max), ring.next());
   std::vector<const RevisionEvents*> revisions;
-  bool lacks_prev = false;
+  std::vector<std::string_view> without_prev;
   for (int64_t revision = from; revision < next; ++revision) {
     const EventRing::Entry& entry = ring.At(revision);
     revisions.push_back(&entry.events);
-    lacks_prev |= entry.lacks_prev;
+    if (!entry.lacks_prev) continue;
+    for (const Event& event : entry.events.events) without_prev.push_back(event.key);
   }
-  if (lacks_prev) {
-    std::erase_if(watchers, [this](Watcher* watcher) {
-      if (!watcher->filter.prev_kv) return false;
-      watcher->needs_history = true;
-      Add(watcher);
-      return true;
-    });
-  }
+  std::ranges::sort(without_prev);
+  // History costs a read for each event, so only those go there who watch such a key.
+  std::erase_if(watchers, [&](Watcher* watcher) {
+    const auto key = std::ranges::lower_bound(without_prev, std::string_view(watcher->range.key));
+    if (!watcher->filter.prev_kv || key == without_prev.end() || !watcher->range.Holds(*key)) {
+      return false;
+    }
+    watcher->needs_history = true;
+    Add(watcher);
+    return true;
+  });
   Deliver(revisions, next, watchers);
 }
 

@@ -42,6 +42,28 @@ TEST_F(WatchHubTest, SlowConsumerFallsBackAndLosesNothing) {  // WATCH-042
   EXPECT_EQ(hub->stats().slow_watchers, 0u);
 }
 
+TEST_F(WatchHubTest, AMissingPreviousPairOfAnotherKeyCausesNoReadOfHistory) {
+  auto watch = WatchKey("b");
+  watch.prev_kv = true;
+  auto other = NewClient();
+  Watch(*other, WatchKey("z"));
+  for (const char* key : {"a", "b", "c"}) Put(key, "1");
+  watch.start_revision = Txn({{"a", "2"}}, /*prev_in_memory=*/false);
+  Put("b", "2");
+  Txn({{"c", "2"}}, /*prev_in_memory=*/false);
+  auto client = NewClient();
+  Watch(*client, watch);
+  RunAll();
+  EXPECT_THAT(EventsOf(client->Read()), ElementsAre("PUT b=2@6 was 1"));
+  EXPECT_EQ(store.scans(), 0);
+
+  watch.key = "c";
+  Watch(*client, watch);
+  RunAll();
+  EXPECT_THAT(EventsOf(client->Read()), ElementsAre("PUT c=2@7 was 1"));
+  EXPECT_GT(store.scans(), 0);
+}
+
 TEST_F(WatchHubTest, ParkedWatchCostsNoWork) {
   auto slow = NewClient(1);
   Watch(*slow, WatchKey("a"));

@@ -57,7 +57,8 @@ MemoryBudget DivideMemory(uint64_t limit_bytes, uint64_t values_bytes_max) {
   budget.requests_bytes_max = share(24, 4 * kMiB, plenty.requests_bytes_max);
   budget.request_bytes_max = limit / LimitForRequest(1);
   budget.replies_bytes_max = share(24, 4 * kMiB, plenty.replies_bytes_max);
-  budget.watch_ring_bytes_max = share(64, 2 * kMiB, plenty.watch_ring_bytes_max);
+  // A watch that drops out of the ring reads the storage, which a busy member can least afford.
+  budget.watch_ring_bytes_max = share(256, share(64, 2 * kMiB, 8 * kMiB), 64 * kMiB);
   budget.newcomer_bytes = share(32, 6 * kMiB, plenty.newcomer_bytes);
   const uint64_t pool = UsableBytes(limit) - kProgramBytes - StorageBytesMax(budget) -
                         budget.raft_entries_bytes_max - kApplyCopies * budget.apply_bytes_max -

@@ -211,7 +211,13 @@ TEST(MemoryBudgetTest, WithPlentyNothingIsLessThanWithoutALimit) {
   EXPECT_EQ(budget.apply_bytes_max, plenty.apply_bytes_max);
   EXPECT_EQ(budget.requests_bytes_max, plenty.requests_bytes_max);
   EXPECT_EQ(budget.replies_bytes_max, plenty.replies_bytes_max);
-  EXPECT_EQ(budget.watch_ring_bytes_max, plenty.watch_ring_bytes_max);
+  EXPECT_GE(budget.watch_ring_bytes_max, plenty.watch_ring_bytes_max);
+}
+
+TEST(MemoryBudgetTest, TheRingOfEventsGrowsOnlyWithMuchMemory) {
+  EXPECT_EQ(DivideMemory(256 * kMiB).watch_ring_bytes_max, 4 * kMiB);
+  EXPECT_EQ(DivideMemory(2 * kGiB).watch_ring_bytes_max, 8 * kMiB);
+  EXPECT_EQ(DivideMemory(64 * kGiB).watch_ring_bytes_max, 64 * kMiB);
 }
 
 TEST(MemoryBudgetTest, LessThanTheLeastIsDividedAsTheLeast) {

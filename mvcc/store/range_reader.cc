@@ -116,7 +116,7 @@ absl::Status RangeReader::NextSlice(Visit visit, int64_t* count) {
   ETCDD_RETURN_IF_ERROR(Pin());
   missing_ = 0;
   together_max_ = SIZE_MAX;
-  room_ = state_->resident_bytes_ < state_->resident_bytes_max_;
+  room_ = state_->HasRoom();
   const TreeIndex& index = *state_->index_;
   if (point_) {
     done_ = true;

@@ -98,7 +98,7 @@ void Store::FinishBatch(base::Executor* disposer) {
     if (s.accepted_.revision >= 0) s.pending_compaction_ = s.accepted_;
     s.spare_superseded_.swap(s.superseded_);
     s.spare_live_changes_.swap(s.live_changes_);
-    over_limit = s.resident_bytes_ > s.resident_bytes_max_;
+    over_limit = s.resident_.all > s.resident_bytes_max_;
   }
   s.accepted_ = {};
   s.batch_ = nullptr;
@@ -294,7 +294,7 @@ StoreStats Store::stats() const {
   stats.index_keys = state_->index_->size();
   stats.index_bytes = state_->index_->bytes();
   stats.key_bytes = stats.index_bytes + state_->stub_bytes_;
-  stats.resident_bytes = state_->resident_bytes_;
+  stats.resident_bytes = state_->resident_.all;
   stats.evicted_values = state_->evicted_;
   return stats;
 }

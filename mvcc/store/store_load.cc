@@ -97,7 +97,7 @@ class ContentLoader {
       Loaded& last = loaded_[order[end - 1].index];
       content_.stub_bytes += StubHeapBytes(last.record.view());
       if (!last.tombstone) {
-        content_.resident_bytes += last.resident ? HeapBytes(last.record.size()) : 0;
+        if (last.resident) content_.resident.Add(last.record.view());
         content_.evicted += last.resident ? 0 : 1;
         const auto fields = DecodeRecord(last.record.view());
         if (fields->lease != 0) content_.leased.emplace_back(fields->lease, last.record);
@@ -249,7 +249,7 @@ absl::Status StoreContent::ReadIndex(const View& view) {
   index->BuildSorted(loaded.slots);
   loaded.slots.clear();
   revision = std::max(loaded.revision, compact);
-  resident_bytes = loaded.resident_bytes;
+  resident.all = loaded.resident_bytes;
   evicted = loaded.evicted;
   stub_bytes = loaded.stub_bytes;
   orphans = loaded.state.head.orphans;
@@ -295,7 +295,7 @@ void StoreState::Load(StoreContent* content) {
     visible_compact_ = compact;
     visible_keys_ = index_->live_keys();
     index_revision_ = content->revision;
-    resident_bytes_ = content->resident_bytes;
+    resident_ = content->resident;
     evicted_ = content->evicted;
     stub_bytes_ = content->stub_bytes;
     passed_in_vain_ = 0;

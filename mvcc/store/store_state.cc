@@ -60,12 +60,12 @@ IndexChange StoreState::ApplyPut(std::string_view key, std::string_view value, i
     index_->Insert(&path, KeySlot::Make(change.record, change.revision));
   }
   index_revision_ = rev.main;
-  resident_bytes_ += HeapBytes(change.record.size());
+  resident_.Add(change.record.view());
   if (value.size() > kEvictedBytesMin) passed_in_vain_ = 0;
   if (!change.had_pair) {
     live_changes_.emplace_back(change.record, 1);
   } else if (change.old_resident) {
-    resident_bytes_ -= HeapBytes(change.old_record.size());
+    resident_.Remove(change.old_record.view());
     superseded_.emplace_back(rev, change.old_record);
   } else {
     --evicted_;
@@ -125,7 +125,7 @@ Bytes StoreState::Bury(TreeIndex::Path* path, Revision rev) {
   stub_bytes_ += HeapBytes(record.size());
   stub_bytes_ -= StubHeapBytes(slot.record());
   if (slot.resident()) {
-    resident_bytes_ -= HeapBytes(slot.record().size());
+    resident_.Remove(slot.record());
   } else {
     --evicted_;
   }
@@ -155,7 +155,7 @@ void StoreState::AdmitLocked(absl::Span<const std::pair<Revision, Bytes>> record
     if (!index_->Locate(RecordKey(record.view()), &path)) continue;
     const KeySlot& slot = path.slot();
     if (slot.dead() || slot.resident() || slot.current().revision != revision) continue;
-    resident_bytes_ += HeapBytes(record.size());
+    resident_.Add(record.view());
     --evicted_;
     index_->Update(&path, [&whole = record](KeySlot& stub) { stub.ReplaceRecord(whole, true); });
     passed_in_vain_ = 0;
@@ -168,7 +168,7 @@ void StoreState::TryAdmit(const std::vector<std::pair<Revision, Bytes>>& records
   if (!mu_.TryLock()) return;
   mu_.AssertHeld();
   // A slice of eviction frees nothing among tiny values, so reads of large ones could outrun it.
-  const uint64_t over = resident_bytes_ - std::min<uint64_t>(resident_bytes_, resident_bytes_max_);
+  const uint64_t over = resident_.all - std::min<uint64_t>(resident_.all, resident_bytes_max_);
   if (over < kAdmitOverBytesMax) AdmitLocked(records, /*touch=*/true);
   uint64_t keys = kEvictSliceKeys;
   if (CanEvict()) EvictSlice(&keys, &freed);
@@ -187,13 +187,14 @@ void StoreState::EvictSlice(uint64_t* keys_left, std::vector<Bytes>* freed) {
     const KeySlot& slot = path.slot();
     if (!slot.resident() || slot.dead()) continue;
     ++values;
+    if (resident_.large > resident_bytes_max_ / 2 && !IsLarge(slot.record())) continue;
     if (slot.current().revision.main > StoredRevision()) continue;
     index_->Update(&path, [&](KeySlot& changed) ABSL_NO_THREAD_SAFETY_ANALYSIS {  // holds mu_
       if (changed.TestAndClearTouched()) return;
       const SplitRecord split = SplitValue(changed.record());
       if (split.size() + kEvictedBytesMin > changed.record().size()) return;
       Bytes old = changed.ReplaceRecord(MakeStub(split), false);
-      resident_bytes_ -= HeapBytes(old.size());
+      resident_.Remove(old.view());
       ++evicted_;
       passed_in_vain_ = 0;
       freed->push_back(std::move(old));

@@ -67,6 +67,27 @@ struct PendingCompaction {
   bool keep_hash = false;
 };
 
+// Large values leave memory first. Each frees much, for about the same cost of a later read.
+inline bool IsLarge(std::string_view record) {
+  constexpr size_t kLargeBytes = 4 << 10;
+  return record.size() > kLargeBytes && SplitValue(record).value_bytes >= kLargeBytes;
+}
+
+// The heap that the records of live keys take, of those whose values are in memory.
+struct ResidentBytes {
+  uint64_t all = 0;
+  uint64_t large = 0;
+
+  void Add(std::string_view record) {
+    all += HeapBytes(record.size());
+    if (IsLarge(record)) large += HeapBytes(record.size());
+  }
+  void Remove(std::string_view record) {
+    all -= HeapBytes(record.size());
+    if (IsLarge(record)) large -= HeapBytes(record.size());
+  }
+};
+
 // A stored pair in the form record.h promises; DataLoss when it is not the pair of that revision.
 absl::StatusOr<base::Bytes> NormalRecord(std::string_view stored, Revision revision);
 
@@ -84,7 +105,7 @@ class StoreContent {
   int64_t revision = 1;  // KV-001
   int64_t finished_compact = -1;
   int64_t scheduled_compact = -1;
-  uint64_t resident_bytes = 0;
+  ResidentBytes resident;
   uint64_t evicted = 0;
   uint64_t stub_bytes = 0;
   std::vector<KeyRevision> orphans;
@@ -173,8 +194,8 @@ class StoreState {
   std::vector<std::unique_ptr<DeferredDelete>> deferred_deletes_ ABSL_GUARDED_BY(mu_);
   // All that was put since HoldWrites, by its own revision: ascending.
   std::deque<std::pair<Revision, base::Bytes>> unwritten_ ABSL_GUARDED_BY(mu_);
-  uint64_t resident_bytes_ ABSL_GUARDED_BY(mu_) = 0;  // heap for records of live resident keys
-  uint64_t evicted_ ABSL_GUARDED_BY(mu_) = 0;         // live keys that are not resident
+  ResidentBytes resident_ ABSL_GUARDED_BY(mu_);
+  uint64_t evicted_ ABSL_GUARDED_BY(mu_) = 0;  // live keys that are not resident
   // Heap that all records would take without their values: with the tree, what has to fit.
   uint64_t stub_bytes_ ABSL_GUARDED_BY(mu_) = 0;
   std::string clock_hand_ ABSL_GUARDED_BY(mu_);       // next key the eviction looks at
@@ -236,6 +257,11 @@ class StoreState {
   Inventory inventory_;
   int64_t inventory_compact_ = -1;
 
+  // Scans leave an eighth to what clients ask for by key, and so evict nothing.
+  bool HasRoom() const ABSL_SHARED_LOCKS_REQUIRED(mu_) {
+    return resident_.all < resident_bytes_max_ - resident_bytes_max_ / 8;
+  }
+
  private:
   void DeleteAt(TreeIndex::Path* path, Revision rev, std::vector<IndexChange>* changes)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
@@ -250,7 +276,7 @@ class StoreState {
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Two rounds without success: the first one takes the marks of use away.
   bool CanEvict() const ABSL_SHARED_LOCKS_REQUIRED(mu_) {
-    return resident_bytes_ > resident_bytes_max_ && passed_in_vain_ <= 2 * index_->size();
+    return resident_.all > resident_bytes_max_ && passed_in_vain_ <= 2 * index_->size();
   }
 };
 

@@ -47,10 +47,7 @@ bool ValuePrefetch::Admit(const std::vector<std::pair<Revision, base::Bytes>>& r
   const auto all = absl::MakeConstSpan(records);
   for (size_t at = 0; at < all.size(); at += kRecordsPerLock) {
     absl::MutexLock lock(&state_->mu_);
-    if (state_->loads_ != load_ || state_->evicted_ == 0) return false;
-    // What clients ask for needs room as well.
-    const uint64_t room = state_->resident_bytes_max_ - state_->resident_bytes_max_ / 8;
-    if (state_->resident_bytes_ >= room) return false;
+    if (state_->loads_ != load_ || state_->evicted_ == 0 || !state_->HasRoom()) return false;
     state_->AdmitLocked(all.subspan(at, kRecordsPerLock), /*touch=*/false);
   }
   return true;

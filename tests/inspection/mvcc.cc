@@ -72,7 +72,7 @@ void StoreState::CheckInvariants() const {
   ETCDD_CHECK(live == static_cast<int64_t>(LiveKeys()));
   ETCDD_CHECK(holds_writes() || (deferred_deletes_.empty() && unwritten_.empty()));
   uint64_t alive = 0;
-  uint64_t resident = 0;
+  ResidentBytes resident;
   uint64_t evicted = 0;
   uint64_t stubs = 0;
   TreeIndex::Path path;
@@ -82,9 +82,11 @@ void StoreState::CheckInvariants() const {
     stubs += StubHeapBytes(slot.record());
     if (slot.dead()) continue;
     if (IsAlive(slot)) ++alive;
-    (slot.resident() ? resident : evicted) += slot.resident() ? HeapBytes(slot.record().size()) : 1;
+    if (slot.resident()) resident.Add(slot.record());
+    if (!slot.resident()) ++evicted;
   }
-  ETCDD_CHECK(resident == resident_bytes_ && evicted == evicted_ && stubs == stub_bytes_);
+  ETCDD_CHECK(resident.all == resident_.all && resident.large == resident_.large);
+  ETCDD_CHECK(evicted == evicted_ && stubs == stub_bytes_);
   ETCDD_CHECK(alive == LiveKeys());
 }
 

@@ -412,6 +412,23 @@ TEST_F(EvictionTest, StaysWithinTheLimitAndAnswersTheSame) {
   EXPECT_EQ(All().pairs.size(), 300u);
 }
 
+TEST_F(EvictionTest, LargeValuesLeaveFirst) {
+  for (int i = 0; i < 20; ++i) Put("small" + std::to_string(i), std::string(200, 'v'));
+  for (int i = 0; i < 50; ++i) Put("large" + std::to_string(i), std::string(5000, 'v'));
+  // Two large values fit beside the small ones.
+  EXPECT_EQ(store_->stats().evicted_values, 48u);
+  EXPECT_LE(store_->stats().resident_bytes, 20000u);
+  store_->CheckInvariants();
+}
+
+// They cannot be evicted, so they must not take the turn of values that can.
+TEST_F(EvictionTest, LongKeysAreNotLargeValues) {
+  for (int i = 0; i < 3; ++i) Put(std::string(5000, 'a') + std::to_string(i), "v");
+  Fill();
+  EXPECT_LE(store_->stats().resident_bytes, 20000u + 300u);
+  store_->CheckInvariants();
+}
+
 // Former values take no memory while a store is loaded, so its newest ones have room.
 TEST_F(EvictionTest, ALongHistoryDoesNotKeepCurrentValuesOut) {
   for (int i = 0; i < 1000; ++i) Put("k" + std::to_string(i % 10), std::string(200, 'v'));

@@ -40,7 +40,7 @@ namespace etcdd::mvcc {
 namespace {
 
 // RocksDB's own figures are asked for after this many written bytes.
-constexpr uint64_t kSizeRefreshBytes = 64ull << 10;
+constexpr uint64_t kSizeRefreshBytes = 256ull << 10;
 
 class RocksBatch : public Batch {
  public:

@@ -41,6 +41,8 @@ constexpr int kSpareLevel0Files = 8;
 constexpr uint64_t kArenaBlockBytes = 64ull << 10;
 // Files are handed to the disk in steps while they are written, not all at the end.
 constexpr uint64_t kSyncStepBytes = 1ull << 20;
+// Each new file gets a buffer of this size. A larger one grows by copies, into fresh pages.
+constexpr size_t kFileBufferBytes = 64 << 10;
 constexpr uint64_t kOneLevelBytesMax = 2ull << 30;
 constexpr size_t kLogLineBytesMax = 1024;
 // A part of the cache must have room for the index of a large file.
@@ -92,6 +94,7 @@ rocksdb::DBOptions MakeDbOptions(const BackendMemory& ours,
   // each value of a scan alone.
   options.advise_random_on_open = false;
   options.bytes_per_sync = kSyncStepBytes;
+  options.writable_file_max_buffer_size = kFileBufferBytes;
   options.avoid_unnecessary_blocking_io = true;  // no reader or writer deletes files
   options.info_log = std::make_shared<MembersLog>();
   options.stats_dump_period_sec = 0;

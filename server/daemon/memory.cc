@@ -203,9 +203,12 @@ void DaemonMemory::ShrinkCaches(LocalMember* server, base::Strand* loop, base::S
   const uint64_t others = server->memory().Reconcile(process, HeapBytes);
   const bool has_grown = others > std::exchange(other_bytes_, others) + now.replies_bytes_max / 2;
   // The allocator gives memory back only while it is used, and clients that have left use none.
+  // A short dip does not count: the next requests would fault the same pages in again.
   other_bytes_peak_ = std::max(other_bytes_peak_, others);
-  if (other_bytes_peak_ - others > std::max(kWorthReturningBytes, other_bytes_peak_ / 4) ||
-      process > usable / 8 * 7) {
+  const bool is_low =
+      other_bytes_peak_ - others > std::max(kWorthReturningBytes, other_bytes_peak_ / 4);
+  low_rounds_ = is_low ? low_rounds_ + 1 : 0;
+  if (low_rounds_ >= kRoundsPerSecond || process > usable / 8 * 7) {
     other_bytes_peak_ = others;
     ReturnFreedMemory();
     process = AnonymousBytes(fs_);

@@ -68,6 +68,7 @@ class DaemonMemory {
   base::ClientMemory clients_;
   uint64_t other_bytes_ = 0;       // of the pool, beside values, in the last round
   uint64_t other_bytes_peak_ = 0;  // since freed memory was given back
+  int low_rounds_ = 0;             // in a row, far below that peak
   std::atomic<bool> stopped_ = false;
   std::unique_ptr<base::Strand> strand_;
 };

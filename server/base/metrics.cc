@@ -1,11 +1,11 @@
 #include "server/base/metrics.h"
 
-#include <prometheus/metric_family.h>
-#include <prometheus/text_serializer.h>
-
 #include <algorithm>
-#include <tuple>
+#include <cmath>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_replace.h"
 #include "server/base/check.h"
 #include "server/base/text/percent.h"
 
@@ -16,6 +16,44 @@ namespace {
 bool IsName(std::string_view name, bool label) {
   return !name.empty() && !(name.front() >= '0' && name.front() <= '9') &&
          IsMadeOf(name, label ? "_" : "_:");
+}
+
+// The digits must not change: a bucket's bound is a label, and another text is another series.
+std::string NumberText(double value) {
+  if (std::isinf(value)) return value < 0 ? "-Inf" : "+Inf";
+  return std::isnan(value) ? "NaN" : absl::StrFormat("%.16g", value);
+}
+
+std::string Line(const std::string& name, const Metrics::Labels& labels, double number) {
+  std::string text = name;
+  for (const auto& [label, value] : labels) {
+    absl::StrAppend(&text, text.size() == name.size() ? "{" : ",", label, "=\"",
+                    absl::StrReplaceAll(value, {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}}),
+                    "\"");
+  }
+  return absl::StrCat(text, labels.empty() ? " " : "} ", NumberText(number), "\n");
+}
+
+std::string SampleLines(const std::string& name, const Metrics::ReadSamples& read) {
+  std::string text;
+  for (const auto& [labels, value] : read()) text += Line(name, labels, value);
+  return text;
+}
+
+std::string HistogramLines(const std::string& name, const Metrics::Labels& labels,
+                           const Histogram& histogram) {
+  const std::vector<double>& bounds = histogram.bounds();
+  Metrics::Labels with_bound = labels;
+  with_bound.emplace_back("le", "");
+  std::string buckets;
+  double count = 0;
+  for (size_t i = 0; i <= bounds.size(); ++i) {
+    count += static_cast<double>(histogram.count(i));
+    with_bound.back().second = i < bounds.size() ? NumberText(bounds[i]) : "+Inf";
+    buckets += Line(name + "_bucket", with_bound, count);
+  }
+  return Line(name + "_count", labels, count) + Line(name + "_sum", labels, histogram.sum()) +
+         buckets;
 }
 
 }  // namespace
@@ -131,54 +169,31 @@ Metrics::Metric& Metrics::FindOrAdd(Type type, std::string_view name, std::strin
 }
 
 std::string Metrics::TextPage() const {
-  std::vector<prometheus::MetricFamily> page;
-  // Where to put what a function says, once the lock is given back.
-  std::vector<std::tuple<size_t, size_t, std::function<double()>>> questions;
-  std::vector<std::pair<size_t, ReadSamples>> family_questions;
+  // Each function gives its lines once the lock is released. The text beside it follows them.
+  std::vector<std::pair<std::function<std::string()>, std::string>> pieces(1);
   {
     absl::MutexLock lock(&mutex_);
     for (const auto& [name, family] : families_) {
-      prometheus::MetricFamily& out = page.emplace_back();
-      out.name = name;
-      out.help = family->help;
-      out.type = family->type == Type::kCounter ? prometheus::MetricType::Counter
-                 : family->type == Type::kGauge ? prometheus::MetricType::Gauge
-                                                : prometheus::MetricType::Histogram;
-      if (family->read != nullptr) family_questions.emplace_back(page.size() - 1, family->read);
+      const bool is_counter = family->type == Type::kCounter;
+      const char* const other_type = family->type == Type::kGauge ? "gauge" : "histogram";
+      absl::StrAppend(&pieces.back().second, "# HELP ", name, " ", family->help, "\n# TYPE ", name,
+                      " ", is_counter ? "counter" : other_type, "\n");
+      if (family->read) pieces.emplace_back(std::bind_front(SampleLines, name, family->read), "");
       for (const auto& [labels, metric] : family->metrics) {
-        if (metric->read != nullptr) {
-          questions.emplace_back(page.size() - 1, out.metric.size(), metric->read);
+        if (metric->histogram != nullptr) {
+          pieces.back().second += HistogramLines(name, labels, *metric->histogram);
+        } else if (const auto& read = metric->read) {
+          pieces.emplace_back([n = name, l = labels, read] { return Line(n, l, read()); }, "");
+        } else {
+          const auto count = static_cast<double>(metric->counter.value());
+          pieces.back().second += Line(name, labels, is_counter ? count : metric->gauge.value());
         }
-        prometheus::ClientMetric& line = out.metric.emplace_back();
-        for (const auto& [label, value] : labels) line.label.push_back({label, value});
-        line.counter.value = static_cast<double>(metric->counter.value());
-        line.gauge.value = metric->gauge.value();
-        if (metric->histogram == nullptr) continue;
-        uint64_t cumulative = 0;
-        for (size_t i = 0; i < metric->histogram->bounds().size(); ++i) {
-          cumulative += metric->histogram->count(i);
-          line.histogram.bucket.push_back({cumulative, metric->histogram->bounds()[i]});
-        }
-        // The serializer adds the +Inf bucket, which holds them all.
-        line.histogram.sample_count =
-            cumulative + metric->histogram->count(metric->histogram->bounds().size());
-        line.histogram.sample_sum = metric->histogram->sum();
       }
     }
   }
-  for (const auto& [family, metric, read] : questions) {
-    prometheus::ClientMetric& line = page[family].metric[metric];
-    line.counter.value = line.gauge.value = read();
-  }
-  for (const auto& [family, read] : family_questions) {
-    for (const Sample& sample : read()) {
-      prometheus::ClientMetric& line = page[family].metric.emplace_back();
-      for (const auto& [label, value] : sample.labels) line.label.push_back({label, value});
-      line.counter.value = sample.value;
-      line.gauge.value = sample.value;
-    }
-  }
-  return prometheus::TextSerializer().Serialize(page);
+  std::string page;
+  for (const auto& [read, text] : pieces) absl::StrAppend(&page, read ? read() : "", text);
+  return page;
 }
 
 }  // namespace etcdd::base

@@ -94,7 +94,6 @@ _RIM = ["server/net/", "server/http/", "server/transport/", "server/client/", "s
 # Header name pattern -> where it may be included, and what to do instead.
 THIRD_PARTY = [
     (r"spdlog/|fmt/", ["server/base/log.cc"], "log with server/base/log.h"),
-    (r"prometheus/", ["server/base/metrics.cc"], "count with server/base/metrics.h"),
     (r"curl/|pugixml", ["server/backup/objects/s3/"], "use server/backup/objects/object_store.h"),
     (r"rocksdb/", ["mvcc/backend/rocks_*", "tests/mvcc/"], "use mvcc/backend/backend.h"),
     (r"boost/context/", ["server/base/threads/pausable_work.cc"], "use base::PausableWork"),

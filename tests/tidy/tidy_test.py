@@ -62,7 +62,7 @@ class IncludeTest(unittest.TestCase):
         self.refused("server/base/log.cc", "raft/raft.h", "proto/rpc.pb.h",
                      "server/config/config.h",
                      "<rocksdb/db.h>", "<google/protobuf/message.h>")
-        self.refused("server/base/strand.cc", "<spdlog/logger.h>", "<prometheus/counter.h>")
+        self.refused("server/base/strand.cc", "<spdlog/logger.h>")
 
     def test_siblings_do_not_see_each_other(self):
         for path in ("raft/a.cc", "wal/a.cc", "snap/a.cc"):

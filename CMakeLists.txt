@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(etcdd VERSION 0.1.0 LANGUAGES CXX)
+project(etcdd VERSION 1.0.0 LANGUAGES CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -37,7 +37,6 @@ find_package(Boost 1.81 REQUIRED COMPONENTS context)
 find_package(OpenSSL REQUIRED)
 find_package(PkgConfig REQUIRED)
 find_package(RocksDB REQUIRED)
-find_package(prometheus-cpp REQUIRED COMPONENTS core)
 find_package(CLI11 REQUIRED)
 find_package(yaml-cpp REQUIRED)
 find_package(ZLIB REQUIRED)
@@ -50,6 +49,8 @@ option(BUILD_TESTING "The tests as well" ON)
 enable_testing()
 include(cmake/precompiled.cmake)
 include(cmake/etcdd.cmake)
+include(cmake/version.cmake)
+include(cmake/static.cmake)
 
 # Bottom-up: a folder may depend only on folders listed above it.
 add_subdirectory(server/base)

@@ -10,10 +10,18 @@ SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 JOBS ?= $(shell nproc)
 # ON: a compiler warning fails the build.
 WERROR ?= OFF
+# OFF: the binaries load the system's libraries, as they always do on Debian 13.
+STATIC ?= ON
 # Where `make run` and `make cluster` keep their data.
 DATA_DIR ?= default.etcd
 CLUSTER_DIR ?= cluster.etcd
-VERSION = $(word 3,$(shell grep '^project.etcdd ' CMakeLists.txt))
+# With the commit, and without.
+BUILD_VERSION = $(firstword $(shell packaging/version.sh))
+VERSION = $(firstword $(subst +, ,$(BUILD_VERSION)))
+ON_DEBIAN = $(shell grep -sx ID=debian /etc/os-release)
+ON_DEBIAN_12 = $(and $(ON_DEBIAN),$(shell grep -x 'VERSION_ID="12"' /etc/os-release))
+# The binaries of this machine's tarball. They are always built on Debian 12.
+BUNDLE = build$(if $(ON_DEBIAN_12),,/bookworm)/release/bundle
 PREFIX ?= /usr/local
 # How long `make fuzz` runs each target, and which ones; none: all.
 FUZZ_SECONDS ?= 300
@@ -27,7 +35,8 @@ COMPOSE = $$(docker compose version >/dev/null 2>&1 && echo docker compose || \
 # install_missing(packages): installs those that are not there.
 IS_INSTALLED = dpkg-query -W -f='$${Status}' $$p 2>/dev/null | grep -q 'install ok installed'
 # configure(preset): quiet unless it fails.
-configure = out=$$(cmake --preset $(1) -DETCDD_WERROR=$(WERROR) 2>&1) || { echo "$$out"; exit 1; }
+configure = out=$$(cmake --preset $(1) -DETCDD_WERROR=$(WERROR) -DETCDD_STATIC=$(STATIC) 2>&1) || \
+            { echo "$$out"; exit 1; }
 define install_missing
 	@missing=$$(for p in $(1); do $(IS_INSTALLED) || printf '%s ' $$p; done); \
 	if [ -n "$$missing" ]; then \
@@ -41,6 +50,7 @@ endef
 .PHONY: lint test-long test-ecosystem deps deps-test build release image
 .PHONY: install install-names package deps-arm64 package-arm64 test-arm64 fuzz
 .PHONY: sanitize-build deps-go test-outside-ci test-in-arm64
+.PHONY: dist tarball bundle bundle-arm64 deps-dist test-dist test-tarball-arm64
 
 help:
 	@echo 'make run       build and start a member on port 2379, data in ./$(DATA_DIR)'
@@ -48,12 +58,14 @@ help:
 	@echo 'make compose   the same in Docker; make compose-down removes all of it, data too'
 	@echo 'make install   PREFIX=$(PREFIX): programs, service, manual pages (docs/install.md)'
 	@echo 'make package   Debian packages of the same, in build/packages'
+	@echo 'make tarball   binaries for any Linux with glibc 2.34, in build/dist'
+	@echo 'make dist      the same for amd64 and arm64; needs Docker'
 	@echo 'make build     the programs and all tests, into build/release'
 	@echo 'make test      build, and run the short tests'
 	@echo 'make test-long the long ones: Docker, beside etcd and earlier releases, many faults'
 	@echo 'make image     the container image etcdd:$(VERSION)'
 	@echo 'make lint      the usual linters on newer files'
-	@echo 'make test-outside-ci  hours: test-slow, test-ecosystem, mutation, and the tests on arm64'
+	@echo 'make test-outside-ci  hours: test-slow, test-ecosystem, mutation, test-dist, arm64'
 	@echo 'make bench     compare with Debian'"'"'s etcd (about 15 minutes)'
 	@echo 'make sanitize  the fast tests under ASan and UBSan, real members under TSan'
 	@echo 'make fuzz      each parser under libFuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS)'
@@ -115,9 +127,48 @@ test-arm64: deps-arm64
 	cmake --build --preset arm64 -j $(JOBS)
 	@$(REPORT) arm64 '-j $(JOBS)'
 
-image:
+# mmdebstrap is for docker/base-image.sh, where no registry is in reach.
+deps-dist: deps-go
+	$(call install_missing,binutils mmdebstrap python3)
+
+bundle: override STATIC = ON
+bundle: deps-dist $(if $(ON_DEBIAN_12),deps)
+ifeq ($(ON_DEBIAN_12),)
+	packaging/in_debian.sh bookworm release JOBS=$(JOBS)
+else
+	@$(call configure,release)
+	cmake --build --preset release --target etcdd_bundle -j $(JOBS)
+endif
+
+bundle-arm64: deps-arm64
+	@$(call configure,arm64)
+	cmake --build --preset arm64 --target etcdd_bundle -j $(JOBS)
+
+tarball: bundle
+	packaging/tarball.py build/dist $(BUNDLE)
+
+dist: bundle
+	@[ "$$(uname -m)" = x86_64 ] || { echo 'make dist needs amd64; use make tarball'; exit 1; }
+	packaging/in_debian.sh bookworm bundle-arm64 JOBS=$(JOBS)
+	packaging/tarball.py build/dist $(BUNDLE) build/bookworm/arm64/bundle
+
+# The tarballs of `make dist`; that of arm64 under qemu.
+test-dist: dist deps-test
+	ETCDD_TARBALL=build/dist/etcdd-v$(VERSION)-linux-amd64.tar.gz tests/e2e/run.py tarball_test
+	cp build/dist/etcdd-v$(VERSION)-linux-arm64.tar.gz build/bookworm/arm64.tar.gz
+	packaging/in_debian.sh bookworm test-tarball-arm64
+
+test-tarball-arm64:
+	$(call install_missing,binutils libc6-arm64-cross libgcc-s1-arm64-cross openssl python3 qemu-user)
+	ETCDD_TARBALL=build/arm64.tar.gz tests/e2e/run.py tarball_test
+
+# On other systems than Debian, the Dockerfile builds the tarball.
+image: $(if $(ON_DEBIAN),bundle)
+	$(if $(ON_DEBIAN),rm -rf build/image && packaging/tarball.py build/image $(BUNDLE))
 	base=$$(docker/base-image.sh) && docker build --build-arg BASE_IMAGE="$$base" \
-	  --build-arg JOBS=$(JOBS) --label org.opencontainers.image.version=$(VERSION) \
+	  $(if $(ON_DEBIAN),--build-arg TARBALL=$$(echo build/image/*.tar.gz)) \
+	  --build-arg JOBS=$(JOBS) --build-arg ETCDD_SOURCE_STAMP="$$(packaging/version.sh)" \
+	  --label org.opencontainers.image.version=$(BUILD_VERSION) \
 	  -f docker/Dockerfile -t etcdd:$(VERSION) -t etcdd:latest .
 
 compose: image
@@ -135,7 +186,7 @@ test: build
 
 FOUND_GO = $(shell command -v go || ls /usr/local/go/bin/go 2>/dev/null)
 deps-go:
-	$(call install_missing,$(if $(FOUND_GO),,golang-go))
+	$(call install_missing,ca-certificates $(if $(FOUND_GO),,golang-go))
 
 # What takes minutes, Docker, or programs that must be built first: etcd and earlier releases.
 test-long: build deps-go
@@ -148,7 +199,8 @@ lint: build
 
 # The tests that .ci/run leaves out. A part that fails does not stop the others.
 test-outside-ci: build
-	$(MAKE) --no-print-directory --keep-going -j1 test-slow test-ecosystem mutation test-in-arm64
+	$(MAKE) --no-print-directory --keep-going -j1 test-slow test-ecosystem mutation test-in-arm64 \
+	  test-dist
 
 # The long forms of tests, and tests that depend on the machine's speed.
 test-slow: build deps-go

@@ -13,7 +13,7 @@ function(etcdd_manual name program)
   set(page ${pages}/${name}.1)
   add_custom_command(
     OUTPUT ${page}.gz
-    COMMAND ${packaging}/manual/manual.sh ${packaging}/manual/${name}.1.in ${PROJECT_VERSION}
+    COMMAND ${packaging}/manual/manual.sh ${packaging}/manual/${name}.1.in ${ETCDD_BUILD_VERSION}
             ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${program}> ${ARGN} > ${page}
     COMMAND gzip -9nf ${page}
     DEPENDS ${program} ${packaging}/manual/manual.sh ${packaging}/manual/${name}.1.in
@@ -54,6 +54,21 @@ install(FILES ${top_pages} DESTINATION ${manual} COMPONENT etcdd)
 install(FILES docker/README.md DESTINATION ${manual}/docker COMPONENT etcdd)
 install(DIRECTORY docs DESTINATION ${manual} COMPONENT etcdd)
 install(DIRECTORY docker/monitoring DESTINATION ${manual}/docker COMPONENT etcdd)
+# Static binaries come with the licenses and versions of the libraries in them.
+if(ETCDD_STATIC)
+  set(bundle ${CMAKE_BINARY_DIR}/bundle)
+  add_custom_command(
+    OUTPUT ${bundle}/sbom.cdx.json
+    COMMAND ${packaging}/bundle.py --version ${ETCDD_BUILD_VERSION} --time ${ETCDD_SOURCE_TIME}
+            --compiler ${CMAKE_CXX_COMPILER} --strip ${CMAKE_STRIP} ${bundle}
+            $<TARGET_FILE:etcdd> $<TARGET_FILE:etcddutl>
+    DEPENDS etcdd etcddutl ${packaging}/bundle.py ${packaging}/NOTICE
+    VERBATIM)
+  add_custom_target(etcdd_bundle DEPENDS ${bundle}/sbom.cdx.json)
+  add_dependencies(etcdd_pages etcdd_bundle)
+  install(FILES ${bundle}/NOTICE ${bundle}/sbom.cdx.json DESTINATION ${manual} COMPONENT etcdd)
+  install(DIRECTORY ${bundle}/licenses DESTINATION ${manual} COMPONENT etcdd)
+endif()
 install(FILES ${packaging}/etcdd.sysusers DESTINATION lib/sysusers.d RENAME etcdd.conf
         COMPONENT etcdd)
 # What depends on the prefix, which is known only then: the unit names the program, and Debian's zsh

@@ -25,10 +25,10 @@ set(CPACK_COMPONENT_DEBIAN_GROUP etcdd)
 set(CPACK_COMPONENT_NAMES_GROUP names)
 set(CPACK_COMPONENT_DEBIAN_NAMES_GROUP names)
 
-# apt skips a package whose version is installed already, so each build has its own. The variable
-# SOURCE_DATE_EPOCH sets the time.
+# apt skips a package whose version is installed already, so each build between releases has its
+# own. The time comes first because commits have no order; the variable SOURCE_DATE_EPOCH sets it.
 string(TIMESTAMP built "%Y%m%d%H%M%S" UTC)
-set(CPACK_DEBIAN_PACKAGE_VERSION "${PROJECT_VERSION}+${built}")
+string(REPLACE "+" "+${built}." CPACK_DEBIAN_PACKAGE_VERSION ${ETCDD_BUILD_VERSION})
 # One release of Debian has libraries that the next one has not, so a package says for which it is;
 # the later one is the newer package.
 cmake_host_system_information(RESULT release QUERY DISTRIB_VERSION_ID)

@@ -1,39 +1,18 @@
-# The image of a member, on Debian bookworm or trixie; it takes the place of etcd's own. Stages:
-# `system` is a small Debian with the libraries, `runtime` is all but the programs, `builder`
-# compiles them, the last one puts them in. docker/base-image.sh finds or makes a BASE_IMAGE.
+# The image of a member: the binaries of the tarball, a shell and libcurl. It replaces etcd's image.
+# Stages: `system` collects Debian's files, `runtime` is all but the binaries, `builder` unpacks the
+# tarball. BASE_IMAGE must be a Debian 12; docker/base-image.sh finds or makes one.
 #
 #   docker build --build-arg BASE_IMAGE="$(docker/base-image.sh)" -f docker/Dockerfile -t etcdd .
 ARG BASE_IMAGE=debian:bookworm-slim
 
 FROM ${BASE_IMAGE} AS system
-# The libraries that the programs name, which bring theirs, and etcdctl. Then what a running member
-# has no use for goes.
-COPY docker/libraries.txt packaging/packages.sh /tmp/
-RUN apt-get update -qq \
- && /tmp/packages.sh /tmp/libraries.txt | DEBIAN_FRONTEND=noninteractive xargs \
-      apt-get install -y -qq --no-install-recommends \
- && rm /tmp/libraries.txt /tmp/packages.sh \
- && dpkg --purge --force-depends --force-remove-essential --force-remove-protected \
-      adduser apt debconf debian-archive-keyring gpgv libapt-pkg6.0 libapt-pkg7.0 login \
-      passwd perl-base sqv >/dev/null 2>&1 \
- && rm -rf /usr/lib/*/gconv /var/lib/apt /var/cache/* /var/log/* \
- # gRPC's packages bring other forms of the library, and the compiler of Protobuf.
- && rm -f /usr/lib/*/libgrpc_* /usr/lib/*/libgrpc++_* /usr/lib/*/libgrpcpp_* \
-      /usr/lib/*/libprotoc.* \
- && echo 'etcdd:x:2379:2379:etcdd:/var/lib/etcd:/usr/sbin/nologin' >> /etc/passwd \
- && echo 'etcdd:x:2379:' >> /etc/group \
- # Group 0 is that of root without capabilities, and of users that the image does not know.
- && install -d -o 2379 -g 0 -m 770 /var/lib/etcd /var/backups/etcd \
- # Where members of earlier images kept their data.
- && ln -s etcd /var/lib/etcdd \
- && ln -s /usr/bin/etcdctl /usr/local/bin/etcdctl \
- && ln -s etcdd /usr/local/bin/etcd \
- && ln -s etcddutl /usr/local/bin/etcdutl
-COPY docker/ready.sh /usr/local/bin/etcdd-ready
-COPY docker/start.sh /usr/local/bin/etcdd-start
+COPY docker/root.sh /
+RUN /root.sh /image
+COPY docker/ready.sh /image/usr/local/bin/etcdd-ready
+COPY docker/start.sh /image/usr/local/bin/etcdd-start
 
 FROM scratch AS runtime
-COPY --from=system / /
+COPY --from=system /image /
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 LABEL org.opencontainers.image.title="etcdd" \
       org.opencontainers.image.description="Key-value store that speaks etcd's API" \
@@ -47,17 +26,22 @@ CMD ["etcdd-start"]
 
 FROM ${BASE_IMAGE} AS builder
 WORKDIR /src
-COPY packages.txt packaging/packages.sh ./
-RUN apt-get update -qq \
- && ./packages.sh packages.txt | DEBIAN_FRONTEND=noninteractive xargs \
-      apt-get install -y -qq --no-install-recommends
 COPY . .
-# How many compilers at a time; each takes up to 1 GiB. Empty: one per processor.
+# A tarball in the build context. Empty: it is built here, which needs the Go module proxy.
+ARG TARBALL=
+# How many compilers at a time; each takes up to 1 GiB. Empty: one per CPU.
 ARG JOBS=
-RUN cmake --preset release -DBUILD_TESTING=OFF \
- && cmake --build --preset release --target etcdd etcddutl -j "${JOBS:-$(nproc)}" \
- && strip -o /etcdd build/release/cmd/etcdd/etcdd \
- && strip -o /etcddutl build/release/cmd/etcddutl/etcddutl
+# What packaging/version.sh prints in the clone.
+ARG ETCDD_SOURCE_STAMP=
+RUN if [ -z "$TARBALL" ]; then \
+      apt-get update -qq && apt-get install -y -qq --no-install-recommends make \
+      && make tarball JOBS="${JOBS:-$(nproc)}" && TARBALL=$(echo build/dist/*.tar.gz); fi \
+ && mkdir -p /unpacked /image/bin /image/share/doc/etcdd \
+ && tar -xzf "$TARBALL" --strip-components=1 -C /unpacked \
+ && cd /unpacked \
+ && mv etcdd etcddutl etcdctl /image/bin \
+ && mv LICENSE NOTICE licenses sbom.cdx.json /image/share/doc/etcdd \
+ && rm -r /unpacked
 
 FROM runtime
-COPY --from=builder /etcdd /etcddutl /usr/local/bin/
+COPY --from=builder /image /usr/local

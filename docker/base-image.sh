@@ -32,6 +32,7 @@ trap 'rm -rf "$scratch"' EXIT
 mmdebstrap --variant=apt --components=main \
   --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr --include=usr-is-merged \
   --dpkgopt='path-exclude=/usr/share/doc/*' \
+  --dpkgopt='path-include=/usr/share/doc/*/copyright' \
   --dpkgopt='path-exclude=/usr/share/info/*' \
   --dpkgopt='path-exclude=/usr/share/locale/*' \
   --dpkgopt='path-exclude=/usr/share/man/*' \

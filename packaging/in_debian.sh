@@ -23,6 +23,7 @@ volumes=(--volume "$root:/src/etcdd:ro" --volume "$root/build/$release:/src/etcd
 
 exec docker run --rm --init "${volumes[@]}" --workdir /src/etcdd \
   --env CCACHE_DIR=/src/etcdd/build/ccache --env DEBIAN_FRONTEND=noninteractive \
+  --env ETCDD_SOURCE_STAMP="$("$root/packaging/version.sh")" \
   --env OWNER="$(id -u):$(id -g)" "$image" sh -ec '
     trap "chown -hR $OWNER build" EXIT
     apt-get update -qq

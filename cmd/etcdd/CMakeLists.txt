@@ -46,6 +46,8 @@ etcdd_binary(
     etcdd_flags
     etcdd_process
     etcdd_proxy)
+etcdd_define_version(etcdd ${ETCDD_BUILD_VERSION})
+etcdd_link_statically(etcdd)
 if(NOT ETCDD_SANITIZE)
   target_link_libraries(etcdd PRIVATE PkgConfig::jemalloc)  # ADR 0003
 endif()

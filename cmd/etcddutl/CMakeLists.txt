@@ -33,3 +33,5 @@ etcdd_binary(NAME etcddutl
   DEPENDS etcdd_audit_file etcdd_client etcdd_config etcdd_console etcdd_discovery etcdd_repair
     etcdd_member etcdd_membership etcdd_mvcc etcdd_net etcdd_stubs etcdd_top etcdd_transport
     etcdd_utl etcdd_flags etcdd_utl_archive CLI11::CLI11 OpenSSL::Crypto)
+etcdd_define_version(etcddutl ${ETCDD_BUILD_VERSION})
+etcdd_link_statically(etcddutl)

@@ -87,11 +87,10 @@ etcdd_library(
     absl::strings
     absl::synchronization
     absl::time
-    prometheus-cpp::core
     Threads::Threads
   PRIVATE_DEPENDS
     Boost::context
-    spdlog::spdlog
+    fmt::fmt-header-only  # for spdlog, also as headers: Debian has no static archive of either
     ZLIB::ZLIB)
 
 # Lets ThreadSanitizer see the locks of an Abseil that was built without it.

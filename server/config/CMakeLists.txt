@@ -24,4 +24,5 @@ etcdd_library(
     absl::time
     etcdd_base etcdd_os
     etcdd_memory)
-target_compile_definitions(etcdd_config PUBLIC ETCDD_VERSION="${PROJECT_VERSION}")
+etcdd_define_version(etcdd_config ${PROJECT_VERSION})
+target_compile_definitions(etcdd_config PUBLIC ETCDD_VERSION="0.1.0")  # unused

@@ -21,7 +21,7 @@ inline constexpr std::string_view kTestedEtcd36 = "3.6.17";
 // The key under which members of etcdd give their own version at GET /version among peers.
 inline constexpr std::string_view kEtcddKey = "etcdd";
 
-// etcdd's own version, from the top CMakeLists.txt.
-inline constexpr std::string_view kEtcddVersion = ETCDD_VERSION;
+// etcdd's own version: "1.0.0", or "1.0.0+COMMIT" between releases (cmake/version.cmake).
+extern const std::string_view kEtcddVersion;
 
 }  // namespace etcdd::server

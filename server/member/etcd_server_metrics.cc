@@ -78,6 +78,10 @@ void EtcdServer::AddGauges() {
                 {{"server_version", std::string(kEtcdVersion)}})
       .Set(1);
   registry
+      .AddGauge("etcdd_build_info", "1 for the version of etcdd that this member runs.",
+                {{"version", std::string(kEtcddVersion)}})
+      .Set(1);
+  registry
       .AddGauge("etcd_server_id", "1 for the id of this member.",
                 {{"server_id", base::LogId(own_.identity.member_id)}})
       .Set(1);

@@ -2,3 +2,8 @@ etcdd_library(NAME etcdd_os
   SOURCES detached.cc fresh_reading.cc host_lookup.cc process_metrics.cc stacks.cc uncaught.cc
   HEADERS detached.h fresh_reading.h host_lookup.h process_metrics.h stacks.h uncaught.h
   DEPENDS etcdd_base)
+
+# An object: only the system's archives refer to it, and they come last (cmake/static.cmake).
+add_library(etcdd_old_glibc OBJECT old_glibc.cc)
+target_link_libraries(etcdd_old_glibc PUBLIC etcdd_base)
+target_compile_options(etcdd_old_glibc PRIVATE ${ETCDD_WARNINGS})

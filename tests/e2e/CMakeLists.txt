@@ -210,6 +210,9 @@ etcdd_e2e_test(NAME image_test TIMEOUT 1200 LABELS docker)
 etcdd_e2e_test(NAME install_test TIMEOUT 60)
 etcdd_e2e_test(NAME lintian_test TIMEOUT 600 LABELS long)
 etcdd_e2e_test(NAME package_test TIMEOUT 1200 LABELS docker)
+etcdd_e2e_test(NAME tarball_test TIMEOUT 1200 LABELS long)
+etcdd_e2e_test(NAME tarball_build_test TIMEOUT 1200 LABELS long)
+etcdd_e2e_test(NAME version_test TIMEOUT 120)
 
 # ../chart/
 set(chart ${PROJECT_SOURCE_DIR}/tests/chart)

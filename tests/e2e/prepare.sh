@@ -13,9 +13,8 @@ flock 8
 
 # The stages of the image that hold no program of ours. The tag keeps them in Docker's cache.
 image() {
-  local base release
-  release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
-  base=$("$root/docker/base-image.sh" "${ETCDD_DEBIAN:-$release}")
+  local base
+  base=$("$root/docker/base-image.sh")
   docker build --quiet --target runtime --build-arg BASE_IMAGE="$base" \
     --file "$root/docker/Dockerfile" --tag etcdd-runtime "$root"
 }
@@ -28,6 +27,8 @@ for release in 3.7.4 3.6.17 3.6.4 3.5.36; do
   ./build_etcd.sh "$release"
 done
 ./build_etcd.sh 3.7.4 etcdctl
+# Fills Go's cache for the etcdctl of the tarball.
+(cd "$root/packaging/etcdctl" && "$root/tests/go.sh" build -o /dev/null go.etcd.io/etcd/etcdctl/v3)
 ./build_etcd.sh 3.6.4 etcdutl
 ./build_versitygw.sh
 otlp_collector/build.sh

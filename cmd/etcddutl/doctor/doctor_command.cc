@@ -35,6 +35,13 @@ std::string SinceOf(const v1::Condition& condition) {
 std::string FindingsAsText(const Findings& findings) {
   std::string text = findings.note.empty() ? "" : ForTerminal(findings.note) + "\n";
   text += ForTerminal(findings.overview.summary()) + "\n";
+  std::string versions;
+  for (const v1::MemberOverview& each : findings.overview.members()) {
+    if (each.vitals().version().empty()) continue;
+    absl::StrAppend(&versions, versions.empty() ? "etcdd versions: " : ", ",
+                    server::NameIn(findings.overview, each.id()), " ", each.vitals().version());
+  }
+  if (!versions.empty()) text += ForTerminal(versions) + "\n";
   const auto add = [&text](const char* before, const std::string& value) {
     if (!value.empty()) absl::StrAppend(&text, before, ForTerminal(value));
   };

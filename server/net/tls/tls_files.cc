@@ -164,6 +164,12 @@ absl::StatusOr<std::vector<X509Ptr>> LoadAuthorities(base::FileSystem& fs,
 void LoadSystemDirectories(base::FileSystem& fs, X509_STORE* store) {
   std::set<std::string> known;
   const STACK_OF(X509_OBJECT)* const objects = X509_STORE_get0_objects(store);
+  // The linked OpenSSL knows only Debian's path. These are RHEL's, SUSE's and that of most others.
+  for (const char* bundle : {"/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
+                             "/etc/ssl/certs/ca-certificates.crt"}) {
+    if (sk_X509_OBJECT_num(objects) > 0 || std::getenv(X509_get_default_cert_file_env())) break;
+    X509_STORE_load_file(store, bundle);
+  }
   for (int i = 0; i < sk_X509_OBJECT_num(objects); ++i) {
     X509* const certificate = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i));
     if (certificate == nullptr) continue;

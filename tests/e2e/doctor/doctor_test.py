@@ -23,7 +23,8 @@ class DoctorTest(DoctorCase):
         asked, _, lost = self.started(3).members
         self.is_silent(asked)
         done = utl("doctor", "--endpoints", asked.endpoint)
-        self.assertEqual((done.returncode, done.stdout), (0, "All is well; 1 member may fail.\n"))
+        self.assertEqual(done.returncode, 0)
+        self.assertRegex(done.stdout, "^All is well; 1 member may fail.\netcdd versions: .*\n$")
         lost.kill()
         report = self.report_where(lambda report: names(report) == ["member_unreachable"], asked)
         condition = report["conditions"][0]
@@ -33,7 +34,8 @@ class DoctorTest(DoctorCase):
         self.assertIn("\netcdd_failures_tolerated 0\n", fetch(asked.port, "/metrics")[2])
         done = utl("doctor", "--endpoints", f"{lost.endpoint},{asked.endpoint}")
         self.assertEqual(done.returncode, 1)
-        self.assertRegex(done.stdout, "^The cluster needs attention; no member may fail.\n\n"
+        self.assertRegex(done.stdout, "^The cluster needs attention; no member may fail.\n"
+                         "etcdd versions: m[01] [^ ]+, m[01] [^ ]+\n\n"
                          f"WARNING member_unreachable on m2 since {condition['since']}\n"
                          "  Cause:  .*\n  Detail: .*refused\n  Remedy: .*\n$")
 

@@ -3,15 +3,13 @@
 import os
 import pathlib
 import platform
-import re
 import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
 
-import backup_case
-import member
+import tarball
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 OWN_RELEASE = platform.freedesktop_os_release()["VERSION_CODENAME"]
@@ -41,33 +39,19 @@ def compose_command():
     return None
 
 
-def base():
+def base(release=RELEASE):
     """The image of that Debian. Raises AssertionError where none can be had."""
-    return run(str(ROOT / "docker" / "base-image.sh"), RELEASE)
-
-
-def _dockerfile(programs):
-    """docker/Dockerfile, with the image `programs` in the place of the stage that compiles."""
-    text, count = re.subn(r"^FROM \S+ AS builder\n.*?(?=^FROM )", f"FROM {programs} AS builder\n",
-                          (ROOT / "docker" / "Dockerfile").read_text(), flags=re.M | re.S)
-    assert count == 1, "docker/Dockerfile has no stage `builder`"
-    return text
+    return run(str(ROOT / "docker" / "base-image.sh"), release)
 
 
 def build(tag):
-    """Makes the image that users get, with the binaries under test. Raises AssertionError without a
+    """Makes the image that users get, from the tarball under test. Raises AssertionError without a
     base image."""
-    programs = f"{tag}-programs"
-    with tempfile.TemporaryDirectory(prefix="etcdd-image-") as scratch:
-        run("strip", "-o", "etcdd", os.path.abspath(member.etcdd_binary()), cwd=scratch)
-        run("strip", "-o", "etcddutl", os.path.abspath(backup_case.utl_binary()), cwd=scratch)
-        run("tar", "--owner=0", "--group=0", "-cf", "all.tar", "etcdd", "etcddutl", cwd=scratch)
-        run("docker", "import", "all.tar", programs, cwd=scratch)
-    try:
-        run("docker", "build", "--build-arg", f"BASE_IMAGE={base()}", "--file", "-", "--tag", tag,
-            ".", cwd=ROOT, input=_dockerfile(programs))
-    finally:
-        remove(programs)
+    with tempfile.TemporaryDirectory(prefix="etcdd-image-") as context:
+        shutil.copytree(ROOT / "docker", f"{context}/docker")
+        shutil.copy(tarball.path(), f"{context}/etcdd.tar.gz")
+        run("docker", "build", "--build-arg", f"BASE_IMAGE={base('bookworm')}", "--build-arg",
+            "TARBALL=etcdd.tar.gz", "--file", "docker/Dockerfile", "--tag", tag, ".", cwd=context)
 
 
 def remove(tag):

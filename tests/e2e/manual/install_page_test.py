@@ -14,7 +14,8 @@ def flags(help_text):
 
 class InstallPageTest(reader.PageTest):
     page = "docs/install.md"
-    not_run = {"make package": _PACKAGES, "apt install": _PACKAGES,
+    not_run = {"make tarball": "tarball_build_test does it", "make dist": "it builds all for arm64",
+               "make package": _PACKAGES, "apt install": _PACKAGES,
                "packaging/in_debian.sh": "it builds everything anew",
                "make install": "install_test does it", "systemd-sysusers": _PACKAGES,
                "make image": "image_test does it", "docker run": "image_test does it"}
@@ -32,8 +33,9 @@ class InstallPageTest(reader.PageTest):
         return missing
 
     def test_what_debian_s_etcdctl_lacks(self):
-        for command in self.below("From Debian's `etcd-server`"):
-            command.used = True  # package_test reads them from the page
+        for heading in "From the tarball", "Run it under systemd", "From Debian's `etcd-server`":
+            for command in self.below(heading):
+                command.used = not command.text.startswith("make")  # package_test runs them
         m = self.machine("m1")
         versions = m.run("/usr/bin/etcdctl version; etcdctl version")[1]
         if re.findall(r"API version: (\S+)", versions) != ["3.4", "3.7"]:

@@ -12,6 +12,7 @@ import backup_case
 import certificates
 import image
 import member
+import tarball
 
 # Of docker/Dockerfile; what a registry would store is less.
 _MAX_BYTES = 130_000_000
@@ -49,6 +50,20 @@ class ImageTest(backup_case.BackupTest):
         self.assertEqual(facts["Config"]["User"], "")
         self.assertEqual(sorted(facts["Config"]["ExposedPorts"]), ["2379/tcp", "2380/tcp"])
         self.assertEqual(facts["Config"]["Labels"]["org.opencontainers.image.title"], "etcdd")
+
+    def test_the_binaries_are_those_of_the_tarball(self):
+        names = "etcd", "etcdd", "etcdctl", "etcddutl", "etcdutl"
+        inside = image.run("docker", "run", "--rm", "--workdir=/usr/local/bin", self.name,
+                           "sha256sum", *names)
+        self.assertEqual(inside, image.run("sha256sum", *names, cwd=tarball.unpack(self.path(""))))
+
+    def test_the_server_can_be_copied_into_another_image(self):
+        copy = f"{self.name}-copy"
+        self.addCleanup(image.remove, copy)
+        image.run("docker", "build", "--tag", copy, "-", input=(
+            f"FROM {image.base()}\nCOPY --from={self.name} /usr/local/bin/etcd /etcd\n"))
+        self.assertIn("etcdd Version",
+                      image.run("docker", "run", "--rm", copy, "/etcd", "--version"))
 
     def test_it_has_what_backups_to_s3_need(self):
         # No program links libcurl, so a start does not show what is missing.

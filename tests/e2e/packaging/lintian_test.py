@@ -22,7 +22,9 @@ class LintianTest(unittest.TestCase):
     def test_no_error(self):
         packages = list(self.folder.glob("*.deb"))
         self.assertEqual(len(packages), 2)
-        image.run("lintian", "--no-override", "--fail-on", "error", *packages)
+        # The packages hold the tarball's binaries, which contain their libraries on purpose.
+        image.run("lintian", "--no-override", "--suppress-tags", "embedded-library", "--fail-on",
+                  "error", *packages)
 
     def test_the_manual_is_whole_and_its_links_work(self):
         image.run("dpkg-deb", "--extract", *self.folder.glob("etcdd_*.deb"), self.folder / "root")

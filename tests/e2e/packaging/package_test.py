@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The Debian packages on a fresh machine: a container of Debian with nothing but its package
-manager and systemd."""
+"""The Debian packages and the tarball on a fresh machine: a container of Debian with nothing but
+its package manager and systemd."""
 
 import os
 import pathlib
@@ -13,6 +13,8 @@ import case
 import image
 import member
 import released
+import tarball
+from manual import page
 
 # The first process of the machine. systemd needs to write to the container's own control group.
 _BOOT = """
@@ -29,7 +31,10 @@ exec /lib/systemd/systemd
 _FOR_SYSTEMD = ("--cap-add", "SYS_ADMIN", "--security-opt", "apparmor=unconfined", "--cgroupns",
                 "private", "--tmpfs", "/run", "--env", "container=docker", "--stop-signal",
                 "SIGRTMIN+3")
-_OLD_VERSION = "0.1.0-1~deb12"
+# The packages of the libraries that a binary loads.
+_LIBRARIES = """ldd "$1" | awk '/=>/ { print "*-linux-gnu/" $1 }' | xargs dpkg -S | cut -d: -f1 |
+                sort -u"""
+_OLD_VERSION = "0.1.0+20991231235959-1~deb12"  # earlier releases added the time of the build
 
 
 class PackageTest(case.ClusterTest):
@@ -52,8 +57,10 @@ class PackageTest(case.ClusterTest):
         pathlib.Path(tree, "usr/bin/etcdd").write_bytes(
             pathlib.Path(released.program("6f185a9")).read_bytes())
         control = pathlib.Path(tree, "DEBIAN", "control")
-        control.write_text(re.sub("(?m)^Version: .*", f"Version: {_OLD_VERSION}",
-                                  control.read_text("utf-8")), "utf-8")
+        libraries = image.run("sh", "-c", _LIBRARIES, "sh", f"{tree}/usr/bin/etcdd").split()
+        text = re.sub("(?m)^Version: .*", f"Version: {_OLD_VERSION}", control.read_text("utf-8"))
+        control.write_text(text.replace("\nDepends: ", f"\nDepends: {', '.join(libraries)}, "),
+                           "utf-8")
         with open(os.path.join(tree, "etc/default/etcdd"), "a", encoding="utf-8") as settings:
             settings.write("# of an earlier version\n")
         image.run("dpkg-deb", "--root-owner-group", "-b", tree, os.path.join(cls.folder, "old.deb"))
@@ -114,13 +121,27 @@ class PackageTest(case.ClusterTest):
         self.apt("install etcd-server etcd-client")
         self.on_machine("etcdctl put k v")
         self.apt("install /packages/etcdd.deb")
-        page = pathlib.Path(__file__).parents[3].joinpath("docs/install.md").read_text("utf-8")
-        commands = re.search(r"### From Debian's.*?\n\n(    .*?)\n\n", page, re.DOTALL).group(1)
+        commands = re.search(r"### From Debian's.*?\n\n(    .*?)\n\n", page.read("docs/install.md"),
+                             re.DOTALL).group(1)
         self.on_machine(commands)
         image.run("docker", "restart", self.machine)
         self.wait_for_boot()
         self.on_machine("systemctl is-active etcdd && ! systemctl is-active etcd")
         self.assertEqual(self.on_machine("etcdctl get k"), "k\nv")
+
+    def test_the_page_s_way_from_the_tarball(self):
+        for path in tarball.path(), tarball.path().with_name("SHA256SUMS"):
+            shutil.copy(path, self.folder)
+        self.on_machine("cp /packages/*.tar.gz /packages/SHA256SUMS .")
+        architecture = self.on_machine("dpkg --print-architecture")
+        for command in page.parse(page.read("docs/install.md")):
+            if (command.heading in ("From the tarball", "Run it under systemd")
+                    and not command.text.startswith("make")):
+                output = self.on_machine(command.text.replace("amd64", architecture))
+                self.assertIsNone(command.fault(0, output), command.text)
+        image.run("docker", "restart", self.machine)
+        self.wait_for_boot()
+        self.assertEqual(self.on_machine("etcdctl get greeting"), "greeting\nhello")
 
     def test_names_of_etcd_and_the_unit(self):
         self.apt("install /packages/etcdd.deb etcd-server")

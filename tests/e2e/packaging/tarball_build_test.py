@@ -1,0 +1,92 @@
+#!/usr/bin/env python3
+"""How the tarball is made, and that its binaries take over from earlier releases."""
+
+import os
+import pathlib
+import shutil
+import subprocess
+import tarfile
+import tempfile
+import unittest
+
+import backup_case
+import case
+import image
+import member
+import released
+import tarball
+
+_BINARIES = ("etcd", "etcdctl", "etcdd", "etcddutl", "etcdutl")
+
+
+class TarballBuildTest(case.ProcessesTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.unpacked = tarball.unpack(cls.enterClassContext(tempfile.TemporaryDirectory()))
+
+    def setUp(self):
+        self.scratch = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def test_one_folder_with_five_regular_binaries(self):
+        with tarfile.open(tarball.path()) as archive:
+            entries = archive.getmembers()
+        self.assertRegex(self.unpacked.name, r"^etcdd-v\d+\.\d+\.\d+-linux-(amd64|arm64)$")
+        self.assertEqual({each.name.split("/")[0] for each in entries}, {self.unpacked.name})
+        self.assertEqual([each.name for each in entries if each.isreg() and each.mode == 0o755],
+                         [f"{self.unpacked.name}/{name}" for name in _BINARIES])
+
+    def test_the_binaries_are_those_that_all_tests_and_benchmarks_run(self):
+        for built, names in ((member.etcdd_binary(), ("etcdd", "etcd")),
+                             (backup_case.utl_binary(), ("etcddutl", "etcdutl"))):
+            image.run("strip", "-R", ".note.gnu.build-id", "-o", self.scratch / "stripped", built)
+            for name in names:
+                image.run("cmp", self.scratch / "stripped", self.unpacked / name)
+
+    def test_packing_again_gives_the_same_bytes(self):
+        first = tarball.write(self.scratch / "first")
+        self.addCleanup(os.umask, os.umask(0o077))
+        image.run("cmp", first, tarball.write(self.scratch / "second"))
+        image.run("sha256sum", "--check", "SHA256SUMS", cwd=first.parent)
+
+    def test_libcurl_cannot_bind_to_the_bundled_openssl(self):
+        for name in "etcdd", "etcddutl":
+            exported = image.run("nm", "--dynamic", "--defined-only", self.unpacked / name)
+            self.assertNotRegex(exported, r" (SSL_|EVP_|OPENSSL_|nghttp2_|ZSTD_|inflate|_Z)")
+
+    def test_jemalloc_also_serves_the_libraries_that_are_loaded(self):
+        exported = image.run("nm", "--dynamic", "--defined-only", self.unpacked / "etcdd").split()
+        self.assertLessEqual({"malloc", "calloc", "realloc", "free", "posix_memalign"},
+                             set(exported))
+
+    def test_a_binary_that_needs_more_than_glibc_2_34_is_refused(self):
+        bundle = shutil.copytree(tarball.bundle(), self.scratch / "bundle")
+        for body, flags, need in (("return arc4random();", [], "GLIBC_2.36"),
+                                  ("", ["-Wl,--no-as-needed", "-lz"], "libz.so.1")):
+            image.run("gcc", "-xc", "-", "-o", bundle / "etcddutl", *flags,
+                      input=f"#include <stdlib.h>\nint main() {{ {body} }}")
+            done = subprocess.run([tarball.ROOT / "packaging/tarball.py", self.scratch, bundle],
+                                  capture_output=True, text=True, check=False)
+            self.assertIn(f"would not run on RHEL 9: it needs {need}\n", done.stderr)
+            self.assertEqual((done.returncode, list(self.scratch.glob("*.gz"))), (1, []))
+
+    def test_data_of_all_earlier_releases_opens(self):
+        image.run(tarball.ROOT / "tests/e2e/run.py", "released_test", env={
+            **os.environ, "ETCDD_BINARY": self.unpacked / "etcdd",
+            "ETCDDUTL_BINARY": self.unpacked / "etcddutl"})
+
+    def test_a_cluster_of_the_last_release_upgrades_member_by_member(self):
+        old = released.program(released.COMMITS[-1])
+        members = self.started(3, kind=lambda: member.Member(program=old)).members
+        for m in members:
+            self.put_somewhere(members, m.name.encode(), b"before its upgrade")
+            self.assertEqual(m.terminate(), 0)
+            m.program = str(self.unpacked / "etcdd")
+            m.start()
+        self.put_somewhere(members, b"all", b"upgraded")
+        self.same_hashes(members)
+        for m in members:
+            self.assertEqual(self.clients[m].get(b"\0", range_end=b"\0").count, 4)
+
+
+if __name__ == "__main__":
+    unittest.main()

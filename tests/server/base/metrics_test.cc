@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 #include <set>
 #include <thread>
@@ -75,6 +76,32 @@ TEST(Metrics, HistogramsAreCumulativeOnThePage) {
   EXPECT_EQ(values.at(name + "_bucket{le=\"+Inf\"}"), 4);
   EXPECT_EQ(values.at(name + "_count"), 4);
   EXPECT_DOUBLE_EQ(values.at(name + "_sum"), 105.0025);
+}
+
+// Dashboards select buckets by the text of `le`, so it stays as releases have written it.
+TEST(Metrics, TheTextOfNumbersAndLabels) {
+  Metrics metrics;
+  metrics.AddHistogram("h", "H.", {0.00001, 0.1 * 3, 1048576}, {{"to", "a"}}).Observe(0.25);
+  metrics.AddCounter("n_total", "N.").Add(123456789012);
+  metrics.AddGaugeFamily("s", "S.", [] {
+    return std::vector<Metrics::Sample>{{{{"a", "1"}, {"b", "2"}}, -HUGE_VAL}, {{}, NAN}};
+  });
+  EXPECT_EQ(metrics.TextPage(), R"(# HELP h H.
+# TYPE h histogram
+h_count{to="a"} 1
+h_sum{to="a"} 0.25
+h_bucket{to="a",le="1e-05"} 0
+h_bucket{to="a",le="0.3"} 1
+h_bucket{to="a",le="1048576"} 1
+h_bucket{to="a",le="+Inf"} 1
+# HELP n_total N.
+# TYPE n_total counter
+n_total 123456789012
+# HELP s S.
+# TYPE s gauge
+s{a="1",b="2"} -Inf
+s NaN
+)");
 }
 
 TEST(Metrics, FunctionsAreAskedWhenThePageIsMade) {

@@ -104,7 +104,10 @@ void BackupScheduler::Tick() {
   timer_ = 0;
   if (!wal_archiver_.ships()) return;
   timer_ = context_.loop->PostAfter(kSchedulerTick, [this] { Tick(); });
-  if (IsBusy()) rests_until_ = std::max(rests_until_, context_.now()) + kRestPerBusyTick;
+  // Later restore tests do not count: they grow with the log, which only a new base shortens.
+  if (base_ != nullptr || (IsBusy() && NewestChain() != nullptr && !NewestChain()->proof)) {
+    rests_until_ = std::max(rests_until_, context_.now()) + kRestPerBusyTick;
+  }
   const bool bulk_is_due = !IsBusy() && (BaseIsDue() || FileCheckIsDue() || RestoreTestIsDue());
   const bool may_list = context_.now() - listed_at_ >= list_pause_;
   if (bulk_is_due || (may_list && (is_stale_ || !Expired().empty()))) List();

@@ -448,6 +448,22 @@ TEST_F(Shipping, ALongBaseDelaysTheNextOneForTheAmountOfLogButNotForTheInterval)
   EXPECT_EQ(Only().chains.size(), 5u);
 }
 
+TEST_F(Shipping, ALongPeriodicRestoreTestDelaysNoBase) {
+  Options options;
+  options.base_log_bytes = 1;
+  options.proof_interval = absl::Seconds(100);
+  Start(options);
+  Write(static_cast<int>(Only().chains[0].base.bytes / 10), 0);
+  a_.bulk.Hold(true);
+  Wait(130);
+  a_.bulk.Hold(false);
+  Wait(5);
+  ASSERT_EQ(a_.proofs, 2);
+  a_.compacted = a_.revision();
+  Wait(15);
+  EXPECT_EQ(Only().chains.size(), 2u);
+}
+
 TEST_F(Shipping, AFullFileGoesAtOnce) {
   Options options;
   options.file_bytes = 4000;  // FakeMember counts 100 bytes for an entry

@@ -171,7 +171,8 @@ void Compaction::Finish() {
   ETCDD_CHECK(phase_ == Phase::kWritten);
   phase_ = Phase::kFinished;
   const std::shared_ptr<Backend> backend = BackendOf(*state_);
-  const uint64_t bytes_min = backend->SizeInUseBytes() / kPartsPerHint;
+  const bool is_almost_full = backend->SizeBytes() > state_->options_.almost_full_bytes;
+  const uint64_t bytes_min = is_almost_full ? 0 : backend->SizeInUseBytes() / kPartsPerHint;
   {
     absl::MutexLock lock(&state_->mu_);
     state_->finished_compact_ = std::max(state_->finished_compact_, revision_);

@@ -32,6 +32,8 @@ EtcdServerOptions ServerOptions(const Config& config, const MemoryBudget& memory
   options.snapshot_count = config.snapshot_count_entries;
   options.snapshot_catchup_entries = config.snapshot_catchup_entries;
   options.quota_bytes = config.quota_backend_bytes;
+  const int64_t quota = options.quota_bytes == 0 ? kDefaultQuotaBytes : options.quota_bytes;
+  if (quota > 0) options.store.almost_full_bytes = static_cast<uint64_t>(quota / 8 * 7);
   options.auto_disarm_nospace = config.auto_disarm_nospace;
   options.request_bytes_max = config.request_bytes_max;
   options.txn_ops_max = static_cast<int>(std::min<uint64_t>(config.txn_ops_max, INT_MAX));

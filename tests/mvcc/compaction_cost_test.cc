@@ -105,6 +105,16 @@ TEST_F(CompactionCostTest, SpaceIsAskedForWhenATwentiethIsRemoved) {
   }
 }
 
+TEST_F(CompactionCostTest, AStoreThatIsAlmostFullAsksForSpaceEachTime) {
+  options_.almost_full_bytes = counts_->SizeBytes() / 2;
+  Open();
+  for (int round = 1; round <= 3; ++round) {
+    Replace(1);
+    CompactAll();
+    EXPECT_EQ(counts_->hints, round);
+  }
+}
+
 TEST_F(CompactionCostTest, SpaceThatAnEarlierRunHasLeftIsAskedFor) {
   Replace(1);
   CompactAll();

@@ -67,6 +67,17 @@ class NoSpaceTest(case.ProcessesTest, backup_case.BackupTest):
                 client.put(b"k", os.urandom(500_000))
         self.until("a put", lambda: client.put(b"k", b"v"))
 
+    def test_near_the_quota_a_small_compaction_gives_space_back(self):
+        quota = 4 * QUOTA
+        client = self.client(
+            self.member("--quota-backend-bytes", str(quota), "--unsafe-no-fsync").start())
+        while (full := client.status().dbSize) < quota * 0.92:
+            client.put(os.urandom(8), os.urandom(200_000))
+        for _ in range(5):
+            revision = client.put(b"k", os.urandom(200_000)).header.revision
+        client.compact(revision)
+        self.until("the space", lambda: client.status().dbSize < full + 600_000, seconds=20)
+
     def test_what_a_backup_has_kept_is_given_back_when_it_ends(self):
         m = self.member("--quota-backend-bytes", str(QUOTA), "--unsafe-no-fsync").start()
         client = self.client(m)

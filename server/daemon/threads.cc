@@ -23,8 +23,8 @@ constexpr uint64_t kReaderThreadsMin = 2;
 constexpr uint64_t kLimitBytesPerReader = uint64_t{64} << 20;
 
 // Readers pass through much more than they keep, in pieces of many lengths. jemalloc uses little of
-// what they have freed for the next one, and would hold the rest for ten seconds. But each page that
-// it returns costs the next list a fault, so a member with more memory waits longer.
+// what they have freed for the next one, and would hold the rest for ten seconds. But each page
+// that it returns costs the next list a fault, so a member with more memory waits longer.
 void ReturnFreedSoon(uint64_t limit_bytes) {
   unsigned arena = 0;
   if (!base::ReadThreadArena(&arena)) return;

@@ -70,8 +70,4 @@ bool IsSnapshotTemporarilyUnavailable(const absl::Status& status) {
   return status.code() == absl::StatusCode::kUnavailable;
 }
 
-bool IsDropped(const absl::Status& status) {
-  return status.code() == absl::StatusCode::kAborted;
-}
-
 }  // namespace etcdd::raft

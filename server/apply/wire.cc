@@ -294,11 +294,7 @@ std::string EncodeHeader(const Identity& identity, int64_t revision, uint64_t ra
 }
 
 void AppendRevisionHeader(int64_t revision, std::string* out) {
-  char buffer[16];
-  char* end = WriteVarintField(3, static_cast<uint64_t>(revision), buffer + 2);
-  buffer[0] = static_cast<char>(base::BytesTag(1));
-  buffer[1] = static_cast<char>(end - buffer - 2);
-  out->append(buffer, static_cast<size_t>(end - buffer));
+  AppendHeader(Identity(), revision, /*raft_term=*/0, out);
 }
 
 std::string_view BytesField(std::string_view message, uint32_t number) {

@@ -31,8 +31,6 @@ class JsonReader {
 
   // What comes next, after white space.
   Kind Next();
-  // Bytes read so far.
-  size_t position() const { return at_; }
 
   // Calls `member` behind the name of each member; it reads the value.
   absl::Status ReadObject(absl::FunctionRef<absl::Status(std::string_view name)> member);

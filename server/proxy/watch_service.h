@@ -24,8 +24,7 @@ class WatchService {
 
   void Dispatch(std::shared_ptr<rpc::Stream> stream);
 
-  // Watches of clients, and what they need of the members.
-  size_t watchers() const { return watchers_; }
+  // The watches on the members that those of the clients need.
   size_t watches() const;
 
  private:

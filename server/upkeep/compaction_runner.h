@@ -59,7 +59,6 @@ class CompactionRunner {
   void WhenFinished(int64_t revision, absl::AnyInvocable<void()> done);
 
   bool awaited() const { return !waiting_.empty(); }
-  bool running() const { return compaction_ != nullptr; }
   // Lets go of the compaction in progress: the store is about to be closed, or its content
   // replaced. Afterwards the background strand must have had a turn, or be joined, before that
   // happens.

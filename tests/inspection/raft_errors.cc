@@ -13,6 +13,10 @@ const absl::Status& SnapshotTemporarilyUnavailableError() {
   return *status;
 }
 
+bool IsDropped(const absl::Status& status) {
+  return status.code() == absl::StatusCode::kAborted;
+}
+
 std::string DropReason(const absl::Status& status) {
   const auto payload = status.GetPayload(kReasonUrl);
   return payload.has_value() ? std::string(*payload) : std::string();

@@ -10,6 +10,7 @@
 #include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/crc32c.h"
+#include "server/base/random.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::archive {
@@ -26,13 +27,6 @@ constexpr size_t kUniqueEntryNumbers = 2;
 constexpr uint64_t kUnpackedBytesMax = (uint64_t{2} << 30) + 2 * kLogFileBytes;
 // Records go to zstd in pieces of this size; longer data goes from where it is.
 constexpr size_t kRecordsPieceBytes = 4 << 10;
-
-// The finalizer of SplitMix64, a bijection.
-uint64_t Scramble(uint64_t x) {
-  x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
-  x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
-  return x ^ (x >> 31);
-}
 
 bool HasRequestId(const raft::Entry& entry) {
   if (entry.type == raft::EntryType::kConfChange) {
@@ -116,7 +110,7 @@ absl::StatusOr<std::string> UnpackRecords(const File& file, std::string_view pac
 uint64_t NextDigest(uint64_t digest, const raft::Entry& entry) {
   const uint64_t data = uint64_t{entry.data.size()} << 32 | base::Crc32c(0, entry.data.view());
   for (const uint64_t part : {entry.index, entry.term, static_cast<uint64_t>(entry.type), data}) {
-    digest = Scramble(digest ^ part);
+    digest = base::MixBits(digest ^ part);
   }
   return digest;
 }

@@ -20,6 +20,12 @@ class ReadmeTest(reader.PageTest):
         machine.until("an event", lambda: m.do("etcdctl put greeting again")
                       and "PUT\ngreeting\nagain\n" in seen.read_text())
 
+    def test_the_installation_is_the_one_that_the_install_page_tests(self):
+        tested = [command.text for command in page.parse(page.read("docs/install.md"))]
+        for command in self.below("Install"):
+            self.assertIn(command.text, tested)
+            command.used = True
+
     def test_a_cluster(self):
         cluster, _, _, *session = self.below("A cluster")[:5]
         self.follow([cluster, *session], self.clone())

@@ -22,10 +22,6 @@ using server::Url;
 constexpr uint64_t kDefaultSnapshotCount = 10000;
 constexpr absl::Duration kWatchProgressMin = absl::Milliseconds(100);
 
-bool HasTls(const std::vector<Url>& urls) {
-  return std::any_of(urls.begin(), urls.end(), [](const Url& url) { return url.IsTls(); });
-}
-
 absl::Status CheckBootstrapFlags(const FlagValues& values) {
   if (values.Text("discovery-fallback") == "proxy") {
     return Invalid(
@@ -73,7 +69,7 @@ absl::Status CheckTlsFlags(const FlagValues& values) {
                                   url.ToString(), " with HTTPS scheme"));
     }
   }
-  if (HasTls(values.Urls("listen-metrics-urls"))) {
+  if (std::ranges::any_of(values.Urls("listen-metrics-urls"), &Url::IsTls)) {
     return Invalid(
         "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
   }

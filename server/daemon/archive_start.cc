@@ -1,7 +1,5 @@
 #include "server/daemon/archive_start.h"
 
-#include <memory>
-
 #include "absl/strings/str_cat.h"
 #include "server/backup/progress.h"
 #include "server/backup/replay/check_files.h"

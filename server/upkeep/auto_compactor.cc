@@ -1,7 +1,6 @@
 #include "server/upkeep/auto_compactor.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "server/base/api_error.h"
 #include "server/base/log.h"

@@ -3,7 +3,6 @@
 #include "server/backup/replay/verify.h"
 
 #include <cstdio>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>

@@ -4,7 +4,6 @@
 // This member may lag, and in its state a change may seem to grow that does not. So it refuses only
 // what it still finds too much after it has caught up, as for a linearizable read.
 
-#include <memory>
 #include <string>
 #include <utility>
 

@@ -1,6 +1,5 @@
 #include "server/member/status/top.h"
 
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>

@@ -1,6 +1,5 @@
 #include "server/net/http2/grpc_stream.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"

@@ -1,6 +1,5 @@
 #include "server/rpc/audit/verify.h"
 
-#include <memory>
 #include <optional>
 
 #include "absl/strings/numbers.h"

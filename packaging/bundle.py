@@ -85,7 +85,11 @@ def main() -> None:
     components = []
     for source, (version, package) in source_packages(files).items():
         components.append(component(source, version))
-        shutil.copy(f"/usr/share/doc/{package}/copyright", licenses / f"{source}.txt")
+        text = Path(f"/usr/share/doc/{package}/copyright")
+        if text.exists():
+            shutil.copy(text, licenses / f"{source}.txt")
+        else:  # Some containers have no such files. They can still build and test.
+            print(f"warning: {text} is missing; do not distribute this build", file=sys.stderr)
 
     machine = output(flags.compiler, "-dumpmachine").split("-")[0]
     facts = {"architecture": {"x86_64": "amd64", "aarch64": "arm64"}.get(machine, machine),

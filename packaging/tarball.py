@@ -99,6 +99,10 @@ def write_tarball(bundle: Path, out: Path) -> Path:
     architecture = facts["etcdd:architecture"]
     release = sbom["metadata"]["component"]["version"].split("+")[0]
     name = f"etcdd-v{release}-linux-{architecture}"
+    for each in sbom["components"]:
+        if not (bundle / f"licenses/{each['name']}.txt").exists():
+            sys.exit(f"{bundle} lacks the license of {each['name']}: build it on a system whose "
+                     "dpkg keeps /usr/share/doc/*/copyright")
     with tempfile.TemporaryDirectory(dir=out) as scratch:
         folder = Path(scratch, name)
         shutil.copytree(bundle, folder)

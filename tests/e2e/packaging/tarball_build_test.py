@@ -69,6 +69,12 @@ class TarballBuildTest(case.ProcessesTest):
             self.assertIn(f"would not run on RHEL 9: it needs {need}\n", done.stderr)
             self.assertEqual((done.returncode, list(self.scratch.glob("*.gz"))), (1, []))
 
+    def test_a_missing_license_is_refused(self):
+        bundle = shutil.copytree(tarball.bundle(), self.scratch / "bundle")
+        (bundle / "licenses/openssl.txt").unlink()
+        with self.assertRaisesRegex(AssertionError, "lacks the license of openssl"):
+            image.run(tarball.ROOT / "packaging/tarball.py", self.scratch, bundle)
+
     def test_data_of_all_earlier_releases_opens(self):
         image.run(tarball.ROOT / "tests/e2e/run.py", "released_test", env={
             **os.environ, "ETCDD_BINARY": self.unpacked / "etcdd",

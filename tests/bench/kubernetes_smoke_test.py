@@ -73,6 +73,11 @@ class KubernetesSmokeTest(unittest.TestCase):
                          [("m7", "main", 0)])
         self.assertEqual({state[0] for _, state in threads[0]["states"]}, {"T"})
 
+    def test_a_stall_names_the_cpu_of_other_processes(self):
+        series = [{"second": second, "members_cores": 1, "client_cores": 0.25, "idle_cores": idle}
+                  for second, idle in enumerate([0, 0.75, 0.25, 0.5, 0])]
+        self.assertEqual(stalls.other_cores({"second": 1.5, "longest_ms": 2000}, series, 2), 0.5)
+
     def test_a_stall_gets_what_was_seen_in_its_time(self):
         def probe(notes):
             return {"notes": notes, "cpu_s": 0, "real_time": True}

@@ -31,8 +31,11 @@ std::shared_ptr<Backend> BackendOf(const StoreState& state) {
 
 Compaction::Compaction(StoreState* state, int64_t revision, int64_t previous_revision,
                        bool keep_hash)
-    : state_(state), revision_(revision), previous_revision_(previous_revision),
-      keep_hash_(keep_hash), hasher_(revision, previous_revision) {}
+    : state_(state),
+      revision_(revision),
+      previous_revision_(previous_revision),
+      keep_hash_(keep_hash),
+      hasher_(revision, previous_revision) {}
 
 Compaction::~Compaction() {
   if (phase_ == Phase::kFinished) return;
@@ -40,8 +43,7 @@ Compaction::~Compaction() {
   absl::MutexLock lock(&state_->mu_);
   state_->removed_early_.Add(not_taken_off_);
   state_->orphans_.insert(state_->orphans_.end(),
-                          garbage_.begin() + static_cast<ptrdiff_t>(garbage_next_),
-                          garbage_.end());
+                          garbage_.begin() + static_cast<ptrdiff_t>(garbage_next_), garbage_.end());
 }
 
 absl::StatusOr<bool> Compaction::Step(Batch* batch) {

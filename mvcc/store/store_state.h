@@ -52,8 +52,8 @@ inline constexpr size_t kDeletesPerLock = 64;
 // A change of one key as the index saw it.
 struct IndexChange {
   KeyRevision revision;
-  base::Bytes record;      // the new one; of a deletion: key and mod revision
-  bool had_pair = false;   // there was a live pair before
+  base::Bytes record;     // the new one; of a deletion: key and mod revision
+  bool had_pair = false;  // there was a live pair before
   KeyRevision old_revision;
   base::Bytes old_record;  // of the live pair before; a stub when !old_resident
   bool old_resident = false;
@@ -218,8 +218,8 @@ class StoreState {
   // Without knows_sizes_, the index may lack the sizes of values between these two.
   Revision measured_below_ ABSL_GUARDED_BY(mu_);
   int64_t loaded_revision_ ABSL_GUARDED_BY(mu_) = 1;
-  std::multiset<int64_t> held_ ABSL_GUARDED_BY(mu_);  // HistoryHold
-  uint64_t loads_ ABSL_GUARDED_BY(mu_) = 0;           // how often the content was replaced
+  std::multiset<int64_t> held_ ABSL_GUARDED_BY(mu_);    // HistoryHold
+  uint64_t loads_ ABSL_GUARDED_BY(mu_) = 0;             // how often the content was replaced
   bool index_is_written_ ABSL_GUARDED_BY(mu_) = false;  // an IndexWriter is alive
 
   PageCounts page_counts_;

@@ -163,9 +163,9 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
     return save({snapshot.index, snapshot.term, snapshot.conf_state,
                  std::string(snapshot.data.view()), nullptr});
   };
-  const consensus::WalWriter::Parts writer{parts_.strand, parts_.wal_strand, parts_.quick_wal,
-                                           parts_.clock, save_snapshot,
-                                           &own_.metrics->wal_write_seconds};
+  const consensus::WalWriter::Parts writer{parts_.strand,    parts_.wal_strand,
+                                           parts_.quick_wal, parts_.clock,
+                                           save_snapshot,    &own_.metrics->wal_write_seconds};
   std::function<uint64_t()> image_bytes = [this] { return store().UsageOf({}).all_bytes(); };
   if (options_.snapshot_catchup_entries > 0) image_bytes = nullptr;
   own_.raft = std::make_unique<consensus::RaftLoop>(

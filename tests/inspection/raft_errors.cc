@@ -13,9 +13,7 @@ const absl::Status& SnapshotTemporarilyUnavailableError() {
   return *status;
 }
 
-bool IsDropped(const absl::Status& status) {
-  return status.code() == absl::StatusCode::kAborted;
-}
+bool IsDropped(const absl::Status& status) { return status.code() == absl::StatusCode::kAborted; }
 
 std::string DropReason(const absl::Status& status) {
   const auto payload = status.GetPayload(kReasonUrl);

@@ -26,6 +26,13 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   add_compile_options(-msse4.2)
 endif()
 
+# __FILE__ is the same in every checkout, so two builds are identical. ccache turns the paths into
+# relative ones. The last option that matches wins.
+file(RELATIVE_PATH sources_from_build ${PROJECT_BINARY_DIR} ${PROJECT_SOURCE_DIR}/)
+foreach(prefix ${sources_from_build} ${PROJECT_SOURCE_DIR}/ ${PROJECT_BINARY_DIR}/)
+  add_compile_options(-fmacro-prefix-map=${prefix}=)
+endforeach()
+
 include(cmake/sanitizers.cmake)
 
 find_package(Threads REQUIRED)

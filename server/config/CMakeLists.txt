@@ -25,4 +25,3 @@ etcdd_library(
     etcdd_base etcdd_os
     etcdd_memory)
 etcdd_define_version(etcdd_config ${PROJECT_VERSION})
-target_compile_definitions(etcdd_config PUBLIC ETCDD_VERSION="0.1.0")  # unused

@@ -99,6 +99,15 @@ TEST_F(MigrationPlanTest, TheWayBack) {
   EXPECT_TRUE(says("m2 has the only vote"));
 }
 
+TEST_F(MigrationPlanTest, AFeatureLevelEndsTheRollback) {
+  for (size_t i = 0; i < 3; ++i) Run(i, "3.6.17", true);
+  ASSERT_TRUE(PlanStepBack(facts_).may_go_on);
+  facts_.members[2].version->feature_level = 3;
+  EXPECT_FALSE(PlanStepBack(facts_).may_go_on);
+  EXPECT_TRUE(absl::StrContains(PlanStepBack(facts_).text, "so etcd cannot join"));
+  Expect(true, "members of etcd 3.6 can no longer join");
+}
+
 TEST_F(MigrationPlanTest, StopsAtTheFirstDoubt) {
   const ClusterFacts good = facts_;
   const auto doubt = [&](const char* text, auto spoil) {

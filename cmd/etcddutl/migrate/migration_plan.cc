@@ -158,6 +158,11 @@ membership::Version LevelOf(const ClusterFacts& cluster) {
   return membership::ParseRelease(cluster.members.front().version->release)->level;
 }
 
+// One member is enough: the others have yet to apply it. Requires: FindDoubt found none.
+bool HasFeatureLevel(const ClusterFacts& cluster) {
+  return std::ranges::any_of(cluster.members, [](auto& m) { return m.version->feature_level > 0; });
+}
+
 NextStep PlanTakeOver(const ClusterFacts& cluster, const std::vector<membership::Member>& of_etcd) {
   for (const MemberFacts& one : cluster.members) {
     if (!one.serves_v2) continue;
@@ -203,7 +208,8 @@ NextStep PlanNextStep(const ClusterFacts& cluster) {
   const std::string etcd = absl::StrCat("etcd ", membership::ShortText(LevelOf(cluster)));
   return {true, true,
           absl::StrCat(LearnerNotes(cluster), "All members run etcdd, and members of ", etcd,
-                       " can still come back. To make the change final, add --finish"),
+                       HasFeatureLevel(cluster) ? " can no longer join" : " can still come back",
+                       ". To make the change final, add --finish"),
           absl::StrCat("This cannot be undone: no member of ", etcd,
                        " can join this cluster again. The only way back to ", etcd,
                        " will be a backup, restored into a new cluster")};
@@ -215,6 +221,11 @@ NextStep PlanStepBack(const ClusterFacts& cluster) {
   std::string text = LearnerNotes(cluster);
   if (ours.empty()) {
     return {.may_go_on = true, .text = text + "All members run etcd. It is done", .is_done = true};
+  }
+  if (HasFeatureLevel(cluster)) {
+    return Stop(
+        "a prefix quota has raised the feature level, so etcd cannot join this cluster. Roll back "
+        "with a snapshot instead: see docs/migration.md");
   }
   const membership::Member& next = ours.front();
   const std::string etcd = absl::StrCat(

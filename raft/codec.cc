@@ -13,17 +13,11 @@ namespace {
 
 enum WireType : uint32_t { kVarint = 0, kFixed64 = 1, kBytes = 2, kFixed32 = 5 };
 
-// Also a zero, which AppendVarintField leaves out.
-void AppendNumber(uint32_t field, uint64_t value, std::string* out) {
-  base::AppendVarint(base::VarintTag(field), out);
-  base::AppendVarint(value, out);
-}
-
 std::string EncodeSnapshot(const Snapshot& snapshot) {
   std::string metadata;
   base::AppendBytesField(1, EncodeConfState(snapshot.conf_state), &metadata);
-  AppendNumber(2, snapshot.index, &metadata);
-  AppendNumber(3, snapshot.term, &metadata);
+  base::AppendNumberField(2, snapshot.index, &metadata);
+  base::AppendNumberField(3, snapshot.term, &metadata);
   std::string out;
   if (!snapshot.data.empty()) base::AppendBytesField(1, snapshot.data.view(), &out);
   base::AppendBytesField(2, metadata, &out);
@@ -152,24 +146,24 @@ absl::Status SetField(const Field& field, Message* message) {
 
 std::string EncodeConfState(const ConfState& state) {
   std::string out;
-  for (NodeId id : state.voters) AppendNumber(1, id, &out);
-  for (NodeId id : state.learners) AppendNumber(2, id, &out);
-  for (NodeId id : state.voters_outgoing) AppendNumber(3, id, &out);
-  for (NodeId id : state.learners_next) AppendNumber(4, id, &out);
-  AppendNumber(5, state.auto_leave ? 1 : 0, &out);
+  for (NodeId id : state.voters) base::AppendNumberField(1, id, &out);
+  for (NodeId id : state.learners) base::AppendNumberField(2, id, &out);
+  for (NodeId id : state.voters_outgoing) base::AppendNumberField(3, id, &out);
+  for (NodeId id : state.learners_next) base::AppendNumberField(4, id, &out);
+  base::AppendNumberField(5, state.auto_leave ? 1 : 0, &out);
   return out;
 }
 
 void AppendEncoded(const Entry& entry, std::string* out) {
-  AppendNumber(1, static_cast<uint64_t>(entry.type), out);
-  AppendNumber(2, entry.term, out);
-  AppendNumber(3, entry.index, out);
+  base::AppendNumberField(1, static_cast<uint64_t>(entry.type), out);
+  base::AppendNumberField(2, entry.term, out);
+  base::AppendNumberField(3, entry.index, out);
   if (!entry.data.empty()) base::AppendBytesField(4, entry.data.view(), out);
 }
 
 void AppendEncoded(const Message& m, std::string* out) {
   ETCDD_CHECK(m.responses.empty());
-  AppendNumber(1, static_cast<uint64_t>(m.type), out);
+  base::AppendNumberField(1, static_cast<uint64_t>(m.type), out);
   base::AppendVarintField(2, m.to, out);
   base::AppendVarintField(3, m.from, out);
   base::AppendVarintField(4, m.term, out);

@@ -15,12 +15,6 @@ namespace {
 
 constexpr size_t kDigits = 16;
 
-// Appends the number also when it is zero, as etcd up to 3.6 does.
-void AppendNumber(uint32_t field, uint64_t value, std::string* out) {
-  base::AppendVarint(base::VarintTag(field), out);
-  base::AppendVarint(value, out);
-}
-
 }  // namespace
 
 std::string FormatSnapshotName(const SnapshotId& id) {
@@ -36,13 +30,13 @@ std::string EncodeSnapshotFile(const Snapshot& snapshot) {
   ETCDD_CHECK(snapshot.id.index > 0);
   std::string metadata;
   base::AppendBytesField(1, snapshot.conf_state, &metadata);
-  AppendNumber(2, snapshot.id.index, &metadata);
-  AppendNumber(3, snapshot.id.term, &metadata);
+  base::AppendNumberField(2, snapshot.id.index, &metadata);
+  base::AppendNumberField(3, snapshot.id.term, &metadata);
   std::string message;
   if (!snapshot.data.empty()) base::AppendBytesField(1, snapshot.data, &message);
   base::AppendBytesField(2, metadata, &message);
   std::string content;
-  AppendNumber(1, base::Crc32c(0, message), &content);
+  base::AppendNumberField(1, base::Crc32c(0, message), &content);
   base::AppendBytesField(2, message, &content);
   return content;
 }

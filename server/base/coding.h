@@ -64,11 +64,14 @@ inline std::optional<uint64_t> TakeVarint(std::string_view* in) {
 inline constexpr uint32_t VarintTag(uint32_t field) { return field << 3; }
 inline constexpr uint32_t BytesTag(uint32_t field) { return (field << 3) | 2; }
 
-// Appends field `field` when it is not zero, as proto3 does.
-inline void AppendVarintField(uint32_t field, uint64_t value, std::string* out) {
-  if (value == 0) return;
+// Appends field `field` also when it is zero, as etcd up to 3.6 does in raft's messages and files.
+inline void AppendNumberField(uint32_t field, uint64_t value, std::string* out) {
   AppendVarint(VarintTag(field), out);
   AppendVarint(value, out);
+}
+// Appends it when it is not zero, as proto3 does.
+inline void AppendVarintField(uint32_t field, uint64_t value, std::string* out) {
+  if (value != 0) AppendNumberField(field, value, out);
 }
 // Appends a bytes or message field, also when empty.
 inline void AppendBytesField(uint32_t field, std::string_view value, std::string* out) {

@@ -29,7 +29,7 @@ net::FrontDoorOptions SmallDoorOptions(const Config& config, base::ClientMemory*
 }
 
 net::Http1Response AnswerWithoutServer(const net::Http1Request& request, std::string_view reason) {
-  const bool is_livez = request.target.substr(0, request.target.find('?')) == "/livez";
+  const bool is_livez = request.path() == "/livez";
   return is_livez ? http::ErrorText(200, "ok") : http::ErrorText(503, reason);
 }
 

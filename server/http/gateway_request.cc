@@ -10,6 +10,7 @@
 #include "server/base/abseil.h"
 #include "server/base/status_macros.h"
 #include "server/http/base64.h"
+#include "server/rpc/call.h"
 
 namespace etcdd::http {
 namespace {
@@ -19,21 +20,10 @@ constexpr char kMetadataPrefix[] = "grpc-metadata-";
 // "3S": a number and one unit of H M S m u n.
 absl::StatusOr<absl::Duration> ReadTimeout(std::string_view text) {
   int64_t count = 0;
-  const auto error = [text] {
-    return absl::InvalidArgumentError(absl::StrCat("invalid grpc-timeout: ", Abseil(text)));
-  };
-  if (text.size() < 2 || !absl::SimpleAtoi(Abseil(text.substr(0, text.size() - 1)), &count)) {
-    return error();
+  if (text.size() >= 2 && absl::SimpleAtoi(Abseil(text.substr(0, text.size() - 1)), &count)) {
+    if (const auto timeout = rpc::TimeoutOf(count, text.back())) return *timeout;
   }
-  switch (text.back()) {
-    case 'H': return absl::Hours(count);
-    case 'M': return absl::Minutes(count);
-    case 'S': return absl::Seconds(count);
-    case 'm': return absl::Milliseconds(count);
-    case 'u': return absl::Microseconds(count);
-    case 'n': return absl::Nanoseconds(count);
-    default: return error();
-  }
+  return absl::InvalidArgumentError(absl::StrCat("invalid grpc-timeout: ", Abseil(text)));
 }
 
 // Texts of metadata are printable ASCII; others are left out.

@@ -14,7 +14,6 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -31,18 +30,9 @@ struct Lookup {
   std::string error;  // where there are none
 };
 
-std::string ErrorText(int error) { return absl::AsciiStrToLower(std::strerror(error)); }
-
 Lookup UnixSocket(const std::string& path) {
-  SocketAddress address;
-  auto* const unix_address = reinterpret_cast<sockaddr_un*>(&address.storage);
-  if (path.size() >= sizeof unix_address->sun_path) {
-    return {{}, absl::StrCat("dial unix ", path, ": ", ErrorText(ENAMETOOLONG))};
-  }
-  unix_address->sun_family = AF_UNIX;
-  std::memcpy(unix_address->sun_path, path.c_str(), path.size() + 1);
-  address.size = sizeof(sockaddr_un);
-  return {{address}, ""};
+  if (const auto address = UnixAddress(path)) return {{*address}, ""};
+  return {{}, absl::StrCat("dial unix ", path, ": ", ErrnoText(ENAMETOOLONG))};
 }
 
 // Those of `hosts` that are numeric addresses. Asks no resolver.
@@ -178,14 +168,14 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
       const SocketAddress& address = found_.addresses[next_];
       fd_ = ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
       if (fd_ < 0) {
-        if (error_.empty()) Note(address, "socket", ErrorText(errno));
+        if (error_.empty()) Note(address, "socket", ErrnoText(errno));
         continue;
       }
       const int one = 1;
       ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
       ::setsockopt(fd_, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof one);
       if (!BindToSource(address)) {
-        Note(address, "bind", ErrorText(errno));
+        Note(address, "bind", ErrnoText(errno));
         CloseSocket();
         continue;
       }
@@ -198,7 +188,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
         return;
       }
       // An address family that this host cannot use must not hide the error of one that it can.
-      if (error_.empty() || errno == ECONNREFUSED) Note(address, "connect", ErrorText(errno));
+      if (error_.empty() || errno == ECONNREFUSED) Note(address, "connect", ErrnoText(errno));
       CloseSocket();
     }
     Tell(absl::UnavailableError(error_));
@@ -218,7 +208,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
     socklen_t size = sizeof error;
     if (::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
     if (error == 0) return Finish();
-    Note(found_.addresses[next_], "connect", ErrorText(error));
+    Note(found_.addresses[next_], "connect", ErrnoText(error));
     CloseSocket();
     ++next_;
     TryNext();
@@ -276,7 +266,7 @@ class Dialer::Connecting final : public Attempt, private IoHandler {
 };
 
 bool IsRefusal(const absl::Status& status) {
-  return absl::EndsWith(status.message(), absl::StrCat("connect: ", ErrorText(ECONNREFUSED)));
+  return absl::EndsWith(status.message(), absl::StrCat("connect: ", ErrnoText(ECONNREFUSED)));
 }
 
 Dialer::Dialer(Options options)

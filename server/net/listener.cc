@@ -5,10 +5,8 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
-#include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -23,13 +21,6 @@
 
 namespace etcdd::net {
 namespace {
-
-// The system's text as etcd's users know it: "address already in use".
-std::string ErrnoText(int error) {
-  std::string text = std::strerror(error);
-  if (!text.empty()) text[0] = static_cast<char>(std::tolower(static_cast<uint8_t>(text[0])));
-  return text;
-}
 
 absl::Status ListenError(std::string_view network, std::string_view address, std::string_view call,
                          int error) {
@@ -68,16 +59,9 @@ absl::StatusOr<SocketAddress> ResolveTcp(const ListenUrl& url) {
   return address;
 }
 
-absl::StatusOr<SocketAddress> UnixAddress(const std::string& path) {
-  SocketAddress address;
-  auto* unix_address = reinterpret_cast<sockaddr_un*>(&address.storage);
-  if (path.size() >= sizeof unix_address->sun_path) {
-    return ListenError("unix", path, "bind", ENAMETOOLONG);
-  }
-  unix_address->sun_family = AF_UNIX;
-  std::memcpy(unix_address->sun_path, path.c_str(), path.size() + 1);
-  address.size = sizeof(sockaddr_un);
-  return address;
+absl::StatusOr<SocketAddress> ResolveUnix(const std::string& path) {
+  if (const auto address = UnixAddress(path)) return *address;
+  return ListenError("unix", path, "bind", ENAMETOOLONG);
 }
 
 // Removes what a dead server left; a live one keeps its socket, and bind then fails.
@@ -167,7 +151,7 @@ absl::StatusOr<std::unique_ptr<Listener>> Listener::Open(EventLoop* loop, Owner*
                                                          const ListenUrl& url, bool reuse_port) {
   const char* network = url.unix_socket ? "unix" : "tcp";
   ETCDD_ASSIGN_OR_RETURN(SocketAddress address,
-                         url.unix_socket ? UnixAddress(url.path) : ResolveTcp(url));
+                         url.unix_socket ? ResolveUnix(url.path) : ResolveTcp(url));
   std::string text = url.unix_socket ? url.path : address.Text();
   if (url.unix_socket) RemoveStaleSocket(address, url.path);
   const auto [fd, call, error] = address.IsWildcard() ? ListenOnAllAddresses(address, reuse_port)

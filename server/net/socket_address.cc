@@ -2,10 +2,12 @@
 
 #include <netdb.h>
 #include <netinet/in.h>
+#include <sys/un.h>
 
 #include <array>
 #include <cstring>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 
 namespace etcdd::net {
@@ -56,6 +58,15 @@ std::string SocketAddress::Text() const {
   return storage.ss_family == AF_INET6 ? absl::StrCat("[", host.data(), "]:", port.data())
                                        : absl::StrCat(host.data(), ":", port.data());
 }
+
+std::optional<SocketAddress> UnixAddress(const std::string& path) {
+  sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
+  if (path.size() >= sizeof address.sun_path) return std::nullopt;
+  path.copy(address.sun_path, path.size());
+  return ToSocketAddress(address);
+}
+
+std::string ErrnoText(int error) { return absl::AsciiStrToLower(std::strerror(error)); }
 
 std::string UnescapeZone(std::string_view host) {
   std::string plain(host);

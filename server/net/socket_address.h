@@ -4,6 +4,7 @@
 
 #include <sys/socket.h>
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -25,6 +26,11 @@ struct SocketAddress {
   sockaddr_storage storage{};
   socklen_t size = 0;
 };
+
+// nullopt: the path is too long.
+std::optional<SocketAddress> UnixAddress(const std::string& path);
+// The system's text as etcd's users know it: "address already in use".
+std::string ErrnoText(int error);
 
 // A URL writes the address fe80::1%eth0 as fe80::1%25eth0 (RFC 6874).
 std::string UnescapeZone(std::string_view host);

@@ -72,8 +72,7 @@ class Fetch final : public net::Http1AnswerHandler {
 }  // namespace
 
 void Pages::Serve(std::shared_ptr<net::Http1Exchange> exchange) {
-  const std::string& target = exchange->request().target;
-  const std::string path = target.substr(0, target.find('?'));
+  const std::string path(exchange->request().path());
   const bool health = path == "/health" || path == "/proxy/health";
   const bool metrics = path == "/metrics" || path == "/proxy/metrics";
   if (!health && !metrics) return Answer(*exchange, 404, "404 page not found\n");

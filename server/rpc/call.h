@@ -33,6 +33,19 @@ namespace etcdd::rpc {
 class CallContext;
 struct Route;
 
+// A timeout in one of the units of the header "grpc-timeout"; nullopt for any other unit.
+inline std::optional<absl::Duration> TimeoutOf(int64_t count, char unit) {
+  switch (unit) {
+    case 'H': return absl::Hours(count);
+    case 'M': return absl::Minutes(count);
+    case 'S': return absl::Seconds(count);
+    case 'm': return absl::Milliseconds(count);
+    case 'u': return absl::Microseconds(count);
+    case 'n': return absl::Nanoseconds(count);
+    default: return std::nullopt;
+  }
+}
+
 // Hears of the end of every request that reached the dispatcher, once.
 class CallObserver {
  public:

@@ -20,11 +20,6 @@ constexpr std::string_view kSnapshotPath = "/raft/snapshot";
 constexpr std::string_view kProbePath = "/raft/probing";
 constexpr std::string_view kStreamPrefix = "/raft/stream/";
 
-std::string_view PathOf(const net::Http1Request& request) {
-  const std::string_view target = request.target;
-  return target.substr(0, target.find('?'));
-}
-
 std::optional<StreamKind> KindOf(std::string_view name) {
   for (const StreamKind kind : {StreamKind::kMessage, StreamKind::kMsgApp}) {
     if (name == StreamPathName(kind)) return kind;
@@ -43,7 +38,7 @@ PeerHttp::PeerHttp(Transport* transport, net::Http1Handler* others)
       policy_(&PeerHttp::BodyRule) {}
 
 net::Http1BodyRule PeerHttp::BodyRule(const net::Http1Request& head) {
-  const std::string_view path = PathOf(head);
+  const std::string_view path = head.path();
   net::Http1BodyRule rule;
   if (path == kMessagePath) rule.bytes_max = kPostedMessageBytesMax;
   if (path == kSnapshotPath && head.method == "POST") {
@@ -55,7 +50,7 @@ net::Http1BodyRule PeerHttp::BodyRule(const net::Http1Request& head) {
 
 void PeerHttp::Serve(std::shared_ptr<net::Http1Exchange> exchange) {
   const net::Http1Request& request = exchange->request();
-  const std::string_view path = PathOf(request);
+  const std::string_view path = request.path();
   const Identity& self = transport_->self();
   const auto caller =
       membership::ParsePeerIdentity(request.header(membership::kPeerIdentityHeader));

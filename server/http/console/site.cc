@@ -72,23 +72,18 @@ const char* ContentType(std::string_view name) {
   return name.ends_with(".svg") ? "image/svg+xml" : "text/html; charset=utf-8";
 }
 
-// Not decoded: no name of ours needs an escape.
-std::string_view PathOf(const net::Http1Request& request) {
-  return std::string_view(request.target).substr(0, request.target.find('?'));
-}
-
 }  // namespace
 
 Site::Site(const http::GatewayParts& parts, SiteOptions options)
     : options_(std::move(options)), gateway_(parts, options_.message_bytes_max) {}
 
 bool Site::Owns(const net::Http1Request& request) {
-  const std::string_view path = PathOf(request);
+  const std::string_view path = request.path();
   return path == "/console" || path.starts_with(kRoot);
 }
 
 net::Http1BodyRule Site::BodyRule(const net::Http1Request& head) const {
-  const std::string_view path = PathOf(head);
+  const std::string_view path = head.path();
   if (!path.starts_with(kCalls) || !http::Gateway::Owns(path.substr(kCalls.size()))) return {};
   net::Http1BodyRule rule = gateway_.BodyRule(path.substr(kCalls.size()));
   rule.websocket = false;
@@ -99,7 +94,7 @@ void Site::Serve(std::shared_ptr<net::Http1Exchange> exchange) const {
   exchange = std::make_shared<http::AmendedExchange>(std::move(exchange), AddProtection);
   const net::Http1Request& request = exchange->request();
   if (auto refusal = Refusal(request)) return exchange->Respond(*std::move(refusal));
-  const std::string_view path = PathOf(request);
+  const std::string_view path = request.path();
   if (path.starts_with(kCalls) && path.substr(kCalls.size()).starts_with('/')) {
     return ServeCall(path.substr(kCalls.size()), std::move(exchange));
   }

@@ -37,6 +37,8 @@ struct Http1Request {
   std::shared_ptr<base::MemoryOwner> owner = nullptr;  // its connection
 
   std::string_view header(std::string_view name) const { return FindHeader(headers, name); }
+  // The target without its query. Escapes are not decoded.
+  std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
 };
 
 // Whether it is the target of a request, by the rules of Go's net/url: a path or a URL, without

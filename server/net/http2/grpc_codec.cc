@@ -9,6 +9,7 @@
 #include "absl/strings/string_view.h"
 #include "server/base/abseil.h"
 #include "server/base/text/percent.h"
+#include "server/rpc/call.h"
 
 namespace etcdd::net {
 
@@ -19,22 +20,7 @@ std::optional<absl::Duration> ParseGrpcTimeout(std::string_view text) {
     if (digit < '0' || digit > '9') return std::nullopt;
     count = count * 10 + (digit - '0');
   }
-  switch (text.back()) {
-    case 'H':
-      return absl::Hours(count);
-    case 'M':
-      return absl::Minutes(count);
-    case 'S':
-      return absl::Seconds(count);
-    case 'm':
-      return absl::Milliseconds(count);
-    case 'u':
-      return absl::Microseconds(count);
-    case 'n':
-      return absl::Nanoseconds(count);
-    default:
-      return std::nullopt;
-  }
+  return rpc::TimeoutOf(count, text.back());
 }
 
 std::string PercentEncode(std::string_view text) {

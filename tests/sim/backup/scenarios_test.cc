@@ -152,6 +152,29 @@ TEST_F(Backups, KillsAndPausesOfLeadersMakeNoGap) {
   ExpectOneWholeTimeline();
 }
 
+TEST_F(Backups, BasesFollowCompactedLogWhoeverLeads) {
+  world_.options.base_interval = absl::Hours(1);
+  world_.options.base_log_bytes = 1;
+  StartWithSmallLogs(3);
+  const auto bases = [this] {
+    return archive::ReadCatalog(*world_.bucket.Open()).value().timelines.at(0).chains.size();
+  };
+  RunFor(absl::Seconds(5));
+  for (size_t round = 1; round <= 3; ++round) {
+    for (int i = 0; i < 400; ++i) Put(Leader(), "k", std::string(1000, 'v'));
+    RunFor(absl::Seconds(30));
+    EXPECT_EQ(bases(), round) << "a base would hold all of that log";
+    SimMember* const leader = Leader();
+    Compact(leader, leader->server().store().revision());
+    Crash(leader);
+    Leader(leader);
+    Restart(leader);
+    RunFor(absl::Seconds(30));
+    EXPECT_EQ(bases(), round + 1);
+  }
+  ExpectOneWholeTimeline();
+}
+
 TEST_F(Backups, KillOfTheOnlyMemberBehindASnapshotMakesNoGap) {
   StartWithSmallLogs(1);
   for (int round = 0; round < 3; ++round) {

@@ -42,9 +42,8 @@ absl::Status Snapshotter::Save(const Snapshot& snapshot) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::vector<std::string>> Snapshotter::Purge(size_t max_snapshots) {
-  std::vector<std::string> purged;
-  if (max_snapshots == 0) return purged;
+absl::Status Snapshotter::Purge(size_t max_snapshots) {
+  if (max_snapshots == 0) return absl::OkStatus();
   // The names are sorted, and so the oldest snapshot comes first.
   ETCDD_ASSIGN_OR_RETURN(std::vector<std::string> names, fs_.List(dir_));
   std::erase_if(names, [](const std::string& name) { return !ParseSnapshotName(name); });
@@ -52,9 +51,8 @@ absl::StatusOr<std::vector<std::string>> Snapshotter::Purge(size_t max_snapshots
     const std::string path = base::JoinPath(dir_, names[i]);
     ETCDD_RETURN_IF_ERROR(fs_.RemoveFile(path));
     ETCDD_LOG(kInfo, "purged", {{"path", path}});
-    purged.push_back(names[i]);
   }
-  return purged;
+  return absl::OkStatus();
 }
 
 absl::Status Snapshotter::RemoveLeftovers() {

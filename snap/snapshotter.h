@@ -11,7 +11,6 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -41,8 +40,8 @@ class Snapshotter {
   absl::Status Save(const Snapshot& snapshot);
 
   // Deletes the oldest snapshots while there are more than `max_snapshots` (0: unlimited). Broken
-  // ones are kept. Returns the deleted names.
-  absl::StatusOr<std::vector<std::string>> Purge(size_t max_snapshots);
+  // ones are kept.
+  absl::Status Purge(size_t max_snapshots);
 
   // Deletes what interrupted work left: names that begin with "tmp" or "db.tmp". For the start.
   absl::Status RemoveLeftovers();

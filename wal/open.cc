@@ -252,7 +252,8 @@ absl::StatusOr<Summary> ReadLog(base::FileSystem& fs, const std::string& dir,
 }
 
 absl::StatusOr<std::vector<std::string>> PurgeSegments(base::FileSystem& fs,
-                                                       const std::string& dir, size_t max_wals) {
+                                                       const std::string& dir, size_t max_wals,
+                                                       uint64_t kept_seq) {
   std::vector<std::string> purged;
   if (max_wals == 0) return purged;
   ETCDD_ASSIGN_OR_RETURN(const std::vector<SegmentName> names, ListSegments(fs, dir));
@@ -262,12 +263,24 @@ absl::StatusOr<std::vector<std::string>> PurgeSegments(base::FileSystem& fs,
     ETCDD_ASSIGN_OR_RETURN(auto file, fs.Open(path, base::OpenMode::kReadWrite));
     ETCDD_ASSIGN_OR_RETURN(const bool unused, file->TryLock());
     if (!unused) break;
-    ETCDD_RETURN_IF_ERROR(fs.RemoveFile(path));
+    ETCDD_RETURN_IF_ERROR(names[i].seq < kept_seq ? fs.RemoveFile(path)
+                                                  : fs.Rename(path, path + kKeptSuffix));
     ETCDD_LOG(kInfo, "purged", {{"path", path}});
     purged.push_back(name);
   }
   if (!purged.empty()) ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir));
   return purged;
+}
+
+absl::Status RemoveKeptSegments(base::FileSystem& fs, const std::string& dir, uint64_t kept_seq) {
+  ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs.List(dir));
+  for (const std::string& name : names) {
+    if (!name.ends_with(std::string(".wal") + kKeptSuffix)) continue;
+    if (base::HexAt(name, 0) >= kept_seq) break;
+    const absl::Status removed = fs.RemoveFile(base::JoinPath(dir, name));
+    if (!absl::IsNotFound(removed)) ETCDD_RETURN_IF_ERROR(removed);  // its reader deletes it too
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace etcdd::wal

@@ -20,6 +20,10 @@
 
 namespace etcdd::wal {
 
+// Marks a purged segment that this process still reads. If it were deleted, the kernel would free
+// it when the process is killed, and would close the sockets only after that.
+inline constexpr char kKeptSuffix[] = ".kept";
+
 std::string FormatSegmentName(const SegmentName& name);
 std::optional<SegmentName> ParseSegmentName(std::string_view file_name);
 

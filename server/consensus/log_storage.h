@@ -103,7 +103,8 @@ class LogStorage final : public raft::Storage {
   uint64_t memory_first() const { return last_ + 1 - tail_.size(); }
   // The log from its first entry on, in the WAL's files.
   uint64_t file_bytes() const { return saved_.bytes(); }
-  // Of these, what begins with the entry at `index`.
+  uint64_t first_segment_seq() const { return saved_.first_seq(); }
+  // Of these bytes, what begins with the entry at `index`.
   uint64_t FileBytesFrom(uint64_t index) const {
     return file_bytes() - saved_.BytesBetween(first_, index);
   }

@@ -11,10 +11,15 @@
 
 namespace etcdd::consensus {
 
+// After an error, the next purge tries again and reports it.
+SavedEntries::OpenSegment::~OpenSegment() {
+  if (fs.Exists(path + wal::kKeptSuffix)) fs.RemoveFile(path + wal::kKeptSuffix).IgnoreError();
+}
+
 SavedEntries::Segment SavedEntries::Open(const wal::SegmentName& name) const {
   std::string path = base::JoinPath(wal_dir_, wal::FormatSegmentName(name));
   auto file = fs_.Open(path, base::OpenMode::kRead);
-  return std::make_shared<const OpenSegment>(OpenSegment{name, std::move(path), std::move(file)});
+  return Segment(new OpenSegment{fs_, name, std::move(path), std::move(file)});
 }
 
 void SavedEntries::Add(const wal::Place& place, Segment segment, uint64_t first, uint64_t last,

@@ -26,11 +26,13 @@ namespace etcdd::consensus {
 class SavedEntries {
  public:
   struct OpenSegment {
+    ~OpenSegment();  // deletes the file if the purge has kept it
+    base::FileSystem& fs;
     wal::SegmentName name;
     std::string path;
     absl::StatusOr<std::unique_ptr<base::File>> file;  // an error waits for whoever reads
   };
-  // Shared by the pieces in it and by readings. Closing a purged file waits for the disk.
+  // Shared by the pieces in it and by readings. Destroying it waits for the disk.
   using Segment = std::shared_ptr<const OpenSegment>;
   // All that it takes to read some entries, on any thread.
   struct Reading {
@@ -64,6 +66,8 @@ class SavedEntries {
   // The files that these two have let go of.
   std::vector<Segment> TakeDropped() { return std::exchange(dropped_, {}); }
 
+  // SEQ of the oldest segment that is held open; UINT64_MAX: none.
+  uint64_t first_seq() const { return pieces_.empty() ? UINT64_MAX : pieces_[0].place.segment.seq; }
   // What the log has grown by since the first known entry.
   uint64_t bytes() const { return pieces_.empty() ? 0 : end_ - pieces_.front().begin; }
   // What it grew by from one entry to another, as far as they are known; to a piece.

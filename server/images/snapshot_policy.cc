@@ -42,13 +42,13 @@ void SnapshotPolicy::OnSaved(SnapshotPoint point, const absl::Status& status) {
   }
   wal::SnapshotRecord record{point.index, point.term, raft::EncodeConfState(point.conf_state)};
   const uint64_t index = point.index;
-  loop_->SaveSnapshotMark(std::move(record), std::move(point.conf_state),
-                          lifetime_.Guard([this, index] {
-                            last_index_ = std::max(last_index_, index);
-                            running_ = false;
-                            ETCDD_LOG(kInfo, "saved snapshot", {{"snapshot-index", index}});
-                            parts_.background->Post([purge = parts_.purge] { purge(); });
-                          }));
+  auto on_marked = lifetime_.Guard([this, index] {
+    last_index_ = std::max(last_index_, index);
+    running_ = false;
+    ETCDD_LOG(kInfo, "saved snapshot", {{"snapshot-index", index}});
+    parts_.background->Post([f = parts_.purge, seq = loop_->first_segment_seq()] { f(seq); });
+  });
+  loop_->SaveSnapshotMark(std::move(record), std::move(point.conf_state), std::move(on_marked));
 }
 
 }  // namespace etcdd::server

@@ -43,7 +43,7 @@ class SnapshotPolicy {
     // Writes the .snap file durably. Called on `background`, after the backend was flushed.
     std::function<absl::Status(const SnapshotPoint&)> save_snapshot;
     // Deletes files that are no longer needed. Called on `background`, after the mark.
-    std::function<void()> purge;
+    std::function<void(uint64_t kept_segment_seq)> purge;
     std::function<void(const absl::Status&)> on_fatal;
   };
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <functional>
 #include <utility>
-#include <vector>
 
 #include "raft/codec.h"
 #include "server/base/failpoint.h"
@@ -62,6 +61,8 @@ absl::Status MemberStorage::RepairVersionFile() const {
 }
 
 absl::Status MemberStorage::Open() {
+  // First, since the disk may be full. A purge tries again, and reports an error.
+  wal::RemoveKeptSegments(fs_, dir_.WalDir(), UINT64_MAX).IgnoreError();
   ETCDD_RETURN_IF_ERROR(NewSnapshotter().RemoveLeftovers());
   ETCDD_RETURN_IF_ERROR(RemoveStaleBackendDirs(fs_, dir_.SnapDir()));
   ETCDD_ASSIGN_OR_RETURN(const BackendDir current, CurrentBackendDir(fs_, dir_.SnapDir()));
@@ -111,8 +112,8 @@ void MemberStorage::AddTo(EtcdServerParts* parts) {
     return parts_.receive_state(images_, snapshot);
   };
   parts->install_image = [this](uint64_t index) { return InstallImage(index); };
-  parts->purge_files = [this, free_bytes = parts->disk_free_bytes] {
-    PurgeFiles(free_bytes ? free_bytes() : UINT64_MAX);
+  parts->purge_files = [this, free_bytes = parts->disk_free_bytes](uint64_t kept_seq) {
+    PurgeFiles(free_bytes ? free_bytes() : UINT64_MAX, kept_seq);
   };
 }
 
@@ -170,18 +171,14 @@ size_t MemberStorage::WalFilesToKeep(uint64_t disk_free_bytes) const {
   return std::max<size_t>(config_.wal_files_max, count + 1);
 }
 
-void MemberStorage::PurgeFiles(uint64_t disk_free_bytes) {
-  std::vector<std::string> all;
-  const auto take = [&all](absl::StatusOr<std::vector<std::string>> names) {
-    if (!names.ok()) {
-      ETCDD_LOG(kWarn, "failed to purge files", {base::LogField(names.status())});
-      return;
-    }
-    all.insert(all.end(), names->begin(), names->end());
-  };
-  take(wal::PurgeSegments(fs_, dir_.WalDir(), WalFilesToKeep(disk_free_bytes)));
-  take(NewSnapshotter().Purge(config_.snapshot_files_max));
-  for (const std::string& name : all) ETCDD_LOG(kInfo, "purged", {{"path", name}});
+void MemberStorage::PurgeFiles(uint64_t disk_free_bytes, uint64_t kept_seq) {
+  const std::string wal_dir = dir_.WalDir();
+  for (const absl::Status& status :
+       {wal::PurgeSegments(fs_, wal_dir, WalFilesToKeep(disk_free_bytes), kept_seq).status(),
+        wal::RemoveKeptSegments(fs_, wal_dir, kept_seq),
+        NewSnapshotter().Purge(config_.snapshot_files_max)}) {
+    if (!status.ok()) ETCDD_LOG(kWarn, "failed to purge files", {base::LogField(status)});
+  }
 }
 
 }  // namespace etcdd::server

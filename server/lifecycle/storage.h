@@ -72,7 +72,7 @@ class MemberStorage {
   absl::StatusOr<std::shared_ptr<mvcc::Backend>> InstallImage(uint64_t index);
   // Deletes segments of the WAL, snapshots and images beyond what is to be kept. Failures are
   // logged.
-  void PurgeFiles(uint64_t disk_free_bytes);
+  void PurgeFiles(uint64_t disk_free_bytes, uint64_t kept_seq);
   // 0: all.
   size_t WalFilesToKeep(uint64_t disk_free_bytes) const;
   absl::StatusOr<std::unique_ptr<mvcc::Backend>> OpenBackend(const std::string& path) const;

@@ -116,7 +116,7 @@ struct EtcdServerParts {
       save_image;
   // Makes a received image the member's backend, durably. Called on `background`.
   std::function<absl::StatusOr<std::shared_ptr<mvcc::Backend>>(uint64_t index)> install_image;
-  std::function<void()> purge_files;
+  std::function<void(uint64_t kept_segment_seq)> purge_files;
   // Makes the bootstrap id durable. Called on `background`.
   std::function<absl::Status(const membership::PeerIdentity&)> save_identity;
   // Of the disk with the WAL; null: there is always room. Called on any thread; must not block.

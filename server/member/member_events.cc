@@ -75,7 +75,7 @@ void MemberEvents::InstallSnapshot(std::shared_ptr<const raft::Snapshot> snapsho
                                    absl::AnyInvocable<void()> done) {
   own_.compactions->Stop();
   own_.apply->Install(std::move(snapshot), [this, done = std::move(done)]() mutable {
-    own_.host.background->Post([purge = own_.host.purge_files] { purge(); });
+    own_.host.background->Post([purge = own_.host.purge_files] { purge(UINT64_MAX); });
     done();
     own_.bootstrap->OnLeader();
   });

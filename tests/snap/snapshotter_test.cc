@@ -133,9 +133,11 @@ TEST_F(SnapshotterTest, IncompleteSnapshotsAreRefused) {
 TEST_F(SnapshotterTest, PurgeKeepsTheNewestAndTheBroken) {
   for (uint64_t index = 1; index <= 5; ++index) Save(1, index);
   ASSERT_EQ(fs_.Rename(PathOf({1, 1}), PathOf({1, 1}) + ".broken"), absl::OkStatus());
-  EXPECT_THAT(*snapshotter_.Purge(0), IsEmpty()) << "unlimited";
-  EXPECT_THAT(*snapshotter_.Purge(4), IsEmpty());
-  EXPECT_THAT(*snapshotter_.Purge(3), ElementsAre("0000000000000001-0000000000000002.snap"));
+  EXPECT_EQ(snapshotter_.Purge(0), absl::OkStatus());  // unlimited
+  EXPECT_EQ(snapshotter_.Purge(4), absl::OkStatus());
+  EXPECT_EQ(Names().size(), 5u);
+  EXPECT_EQ(snapshotter_.Purge(3), absl::OkStatus());
+  EXPECT_FALSE(fs_.Exists(PathOf({1, 2})));
   EXPECT_THAT(Names(), Contains("0000000000000001-0000000000000001.snap.broken"));
   EXPECT_EQ(Names().size(), 4u);
 }

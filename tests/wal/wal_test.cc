@@ -250,6 +250,30 @@ TEST_F(WalSegmentsTest, TheLastIndexNamesTheSegmentEvenWhenItWentDown) {
   EXPECT_EQ(contents_.entries.size(), 2u);
 }
 
+TEST_F(WalSegmentsTest, KeptSegmentsHaveANameButAreNoPartOfTheLog) {
+  const auto is_kept = [this](const char* name) {
+    return fs_.Exists(base::JoinPath(kDir, name) + ".wal.kept");
+  };
+  Create();
+  Fill(17);  // segments begin at 0, 5, 9, 13, 17
+  ASSERT_EQ(wal_->SaveSnapshot({14, 1, "conf"}), absl::OkStatus());
+  ASSERT_EQ(wal_->ReleaseTo(14), absl::OkStatus());
+  EXPECT_EQ(PurgeSegments(fs_, kDir, 1, /*kept_seq=*/1)->size(), 3u);
+  EXPECT_FALSE(is_kept("0000000000000000-0000000000000000"));
+  EXPECT_TRUE(is_kept("0000000000000001-0000000000000005"));
+  EXPECT_TRUE(is_kept("0000000000000002-0000000000000009"));
+  Crash();
+  ASSERT_EQ(Reopen({14, 1, ""}), absl::OkStatus());
+  EXPECT_EQ(contents_.entries, MakeEntries(15, 17, 1, 200));
+
+  ASSERT_EQ(RemoveKeptSegments(fs_, kDir, 2), absl::OkStatus());
+  EXPECT_FALSE(is_kept("0000000000000001-0000000000000005"));
+  EXPECT_TRUE(is_kept("0000000000000002-0000000000000009"));
+  ASSERT_EQ(RemoveKeptSegments(fs_, kDir, UINT64_MAX), absl::OkStatus());
+  EXPECT_FALSE(is_kept("0000000000000002-0000000000000009"));
+  EXPECT_EQ(ListSegments(fs_, kDir)->size(), 2u);
+}
+
 TEST_F(WalSegmentsTest, ReleasedSegmentsArePurgedHeldOnesNever) {
   Create();
   Fill(17);  // segments begin at 0, 5, 9, 13, 17

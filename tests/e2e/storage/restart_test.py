@@ -1,5 +1,7 @@
 """Crashes at the moments that need care: starting, compacting, taking snapshots."""
 
+import glob
+import os
 import random
 import signal
 import time
@@ -8,6 +10,7 @@ import unittest
 import grpc
 
 import api
+import member
 from case import MemberTest
 
 
@@ -53,6 +56,32 @@ class RestartTest(MemberTest):
         client = self.client(m)
         self.assertEqual(client.get(b"k", range_end=b"l").kvs, before)
         self.assertEqual(client.hash_kv().hash, hashed)
+
+    def test_wal_files_kept_for_other_members(self):
+        """They have a name, or a killed member would close its sockets late. None is left over."""
+        m = self.member("--max-wals", "1", "--snapshot-count", "10")
+
+        def kept():
+            return glob.glob(os.path.join(m.wal_dir(), "*.wal.kept"))
+
+        def fill():
+            with api.Client(m.endpoint) as client:
+                for i in range(100):
+                    client.put(f"k{i}".encode(), os.urandom(1 << 20))
+            over = member.deadline(member.PATIENCE_SECONDS)
+            while not kept():
+                self.assertFalse(over(), os.listdir(m.wal_dir()))
+                time.sleep(0.05)
+
+        m.start()
+        fill()
+        m.kill()
+        self.assertTrue(kept())
+        m.start()
+        self.assertEqual(kept(), [])
+        fill()
+        self.assertEqual(m.terminate(), 0)
+        self.assertEqual(kept(), [])
 
     def test_signal_while_starting(self):
         """Ends by the signal before it is heard (as etcd does before it is ready), and with exit

@@ -78,7 +78,7 @@ class LogStorageTest : public ::testing::Test {
   void Purge(uint64_t index) {
     ASSERT_TRUE(wal_->SaveSnapshot({index, 1, "state"}).ok());
     ASSERT_TRUE(wal_->ReleaseTo(index).ok());
-    ASSERT_TRUE(wal::PurgeSegments(fs_, kWalDir, 1).ok());
+    ASSERT_TRUE(wal::PurgeSegments(fs_, kWalDir, 1, storage_->first_segment_seq()).ok());
   }
 
   // Both ways to read the log say the same, from `low` on.
@@ -187,6 +187,18 @@ TEST_F(LogStorageTest, FilesAreGivenUpWithTheirEntries) {
   // Up to a segment's more.
   EXPECT_LT(storage_->file_bytes(), 40'000u);
   EXPECT_EQ(storage_->FirstIndex(), 2901u);
+}
+
+TEST_F(LogStorageTest, APurgedFileKeepsANameUntilItsEntriesAreDropped) {
+  for (uint64_t index = 1; index <= 1000; index += 10) Append(index, 10, 1);
+  storage_->Shrink(1000);
+  Purge(900);
+  const std::string kept = SegmentPath(0, 0) + ".kept";
+  EXPECT_TRUE(fs_.Exists(kept));
+  ASSERT_TRUE(storage_->Compact(900).ok());
+  EXPECT_TRUE(fs_.Exists(kept)) << "the loop does not wait for the disk";
+  storage_->TakeDroppedFiles();
+  EXPECT_FALSE(fs_.Exists(kept));
 }
 
 // Nobody may wait for entries that do not come back: an image takes their place.

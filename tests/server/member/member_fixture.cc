@@ -50,7 +50,9 @@ absl::Status MemberFixture::Start(bool wait_until_ready) {
   parts.tokens = tokens.get();
   parts.metrics = metrics.get();
   parts.save_snapshot = save_snapshot;
-  parts.purge_files = [this] { wal::PurgeSegments(fs, bootstrap.wal_dir, 1).IgnoreError(); };
+  parts.purge_files = [this](uint64_t kept_seq) {
+    wal::PurgeSegments(fs, bootstrap.wal_dir, 1, kept_seq).IgnoreError();
+  };
   parts.on_fatal = [this](const absl::Status& status) { fatal = status; };
   parts.on_removed = [this] { removed = true; };
   parts.install_image = install_image;

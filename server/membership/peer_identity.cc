@@ -139,7 +139,8 @@ absl::Status VerifyPeer(const PeerIdentity& own, const PeerIdentity& other) {
   if (other.cluster_id != own.cluster_id) {
     return absl::FailedPreconditionError(
         absl::StrCat(Abseil(kClusterMismatch), ": it is of cluster ", base::LogId(other.cluster_id),
-                     ", not of ", base::LogId(own.cluster_id), "; check the peer URLs and DNS"));
+                     ", not of ", base::LogId(own.cluster_id),
+                     "; check the peer URLs and DNS. Restored members need the same backup"));
   }
   absl::Status status = VerifyHistory(own, other);
   status.Update(VerifyAddressee(own.to, other.member_id));

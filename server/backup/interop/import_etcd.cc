@@ -94,12 +94,12 @@ absl::StatusOr<Source> OpenSource(base::FileSystem& fs, const DataDir& dir) {
         absl::StrCat(dir.root(), " is no data directory of etcd: there is no ", dir.EtcdDbFile()));
   }
   if (!wal::Wal::Exists(fs, dir.WalDir())) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("there is no WAL in ", dir.WalDir(),
-                     ". If it is elsewhere, name its directory; if it is "
-                     "lost, make a new cluster of the database with `etcddutl snapshot restore "
-                     "--skip-hash-check ",
-                     dir.EtcdDbFile(), "`"));
+    return absl::FailedPreconditionError(absl::StrCat(
+        "there is no WAL in ", dir.WalDir(),
+        ". If it is elsewhere, name its directory. If it is lost and the other members have a "
+        "quorum, replace this member (docs/membership.md). Otherwise make a new cluster of the "
+        "database with `etcddutl snapshot restore --skip-hash-check ",
+        dir.EtcdDbFile(), "`"));
   }
   Source source;
   ETCDD_ASSIGN_OR_RETURN(const auto marks, wal::ValidSnapshotRecords(fs, dir.WalDir()));

@@ -198,7 +198,7 @@ class FaultsTest(DoctorCase):
         self.is_silent(healthy)
         with disk.stall("sync *.wal"):
             client = self.client(healthy)
-            self.names_first("disk_stalled", "Mend the disk", healthy, of=stalled,
+            self.names_first("disk_stalled", "Repair the disk", healthy, of=stalled,
                              meanwhile=lambda: is_refused(client.put, b"k", b"v", timeout=1))
         self.is_silent(healthy)
 
@@ -303,7 +303,7 @@ class FaultsTest(DoctorCase):
         shutil.rmtree(folder)
         os.symlink("/nonexistent", folder)
         any(is_refused(client.put, b"k" * 1000, b"", timeout=1) for _ in range(100))
-        self.names_first(name, "mend its disk", m)
+        self.names_first(name, "repair its disk", m)
         os.remove(folder)
         os.mkdir(folder)
         self.is_silent(m)
@@ -322,7 +322,7 @@ class FaultsTest(DoctorCase):
         self.is_silent(m)
         with disk.stall("write *audit.log"):
             self.client(m).put(b"k", b"v")
-            self.names_first("audit_log_loses_lines", "mend its disk", m)
+            self.names_first("audit_log_loses_lines", "repair its disk", m)
         self.is_silent(m)
 
     def test_a_backup_whose_volume_is_gone(self):
@@ -336,7 +336,7 @@ class FaultsTest(DoctorCase):
         os.rename(store, store + ".away")
         os.symlink("/dev/null", store)
         client.put(b"k", b"v")
-        self.names_first("backup_fails", "Mend the store", m)
+        self.names_first("backup_fails", "Check the permissions", m)
         os.remove(store)
         os.rename(store + ".away", store)
         self.is_silent(m)

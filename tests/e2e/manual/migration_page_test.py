@@ -6,13 +6,6 @@ import re
 import member
 from manual import machine, reader
 
-SWITCH = """#!/bin/sh -e
-systemctl stop etcd
-mv /var/lib/etcd /var/lib/etcdd
-echo ETCD_TAKE_OVER_ETCD_DATA=true | cat /etc/default/etcd - > /etc/default/etcdd
-systemctl start etcdd
-"""
-
 
 class MigrationPageTest(reader.PageTest):
     page = "docs/migration.md"
@@ -51,8 +44,9 @@ class MigrationPageTest(reader.PageTest):
     def test_in_one_go(self):
         machines = self.three()
         self.start_services(machines, "etcd")
+        script, = self.below("Under systemd")
         for m in machines:
-            m.write("switch-to-etcdd", SWITCH, 0o755)
+            m.write("switch-to-etcdd", self.content(script), 0o755)
         desk = self.machine("desk")
         self.await_step(machines[0], "3 of 3 members run etcd.")
         self.follow(self.below("Migrate all members with one command"), desk)

@@ -64,6 +64,8 @@ class Service:
 
 def systemctl(verb, *words):
     *options, name = words
+    if options == ["--now"]:
+        verb, options = {"enable": "start", "disable": "stop"}[verb], []
     assert verb in ("start", "stop", "restart") and options in ([], ["--no-block"])
     if name == "kubelet":  # its restart leaves the pods alone
         assert verb == "restart"

@@ -116,9 +116,8 @@ std::string DbFiles::PathOf(uint64_t index) const {
   return base::JoinPath(dir_, FormatDbName(index));
 }
 
-absl::StatusOr<std::vector<std::string>> DbFiles::RemoveUpTo(uint64_t last) {
+absl::Status DbFiles::RemoveUpTo(uint64_t last) {
   ETCDD_ASSIGN_OR_RETURN(const std::vector<std::string> names, fs_.List(dir_));
-  std::vector<std::string> removed;
   for (const std::string& name : names) {
     const std::optional<uint64_t> index = ParseDbName(name);
     if (!index || *index > last) continue;
@@ -126,9 +125,8 @@ absl::StatusOr<std::vector<std::string>> DbFiles::RemoveUpTo(uint64_t last) {
     if (absl::IsNotFound(status)) continue;  // another thread was faster
     ETCDD_RETURN_IF_ERROR(status);
     ETCDD_LOG(kInfo, "purged", {{"path", PathOf(*index)}});
-    removed.push_back(name);
   }
-  return removed;
+  return absl::OkStatus();
 }
 
 }  // namespace etcdd::snap

@@ -15,7 +15,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -99,8 +98,8 @@ class DbFiles {
   absl::StatusOr<DbFileReader> Open(uint64_t index) const;
   std::string PathOf(uint64_t index) const;
 
-  // Deletes images of this index and below: the backend contains them. Returns the deleted names.
-  absl::StatusOr<std::vector<std::string>> RemoveUpTo(uint64_t last);
+  // Deletes images of this index and below: the backend contains them.
+  absl::Status RemoveUpTo(uint64_t last);
 
  private:
   base::FileSystem& fs_;

@@ -5,7 +5,9 @@
 //
 // Thread-safe apart from the backend pointer, which the loop sets.
 
+#include <algorithm>
 #include <cstdint>
+#include <utility>
 
 #include "mvcc/backend/backend.h"
 
@@ -36,9 +38,10 @@ class Quota {
   void SetBackend(const mvcc::Backend& backend) { backend_ = &backend; }
 
   // Cost 0 always passes.
-  bool Available(int64_t cost) const {
-    if (cost == 0 || limit_bytes_ < 0) return true;
-    return used_bytes() + cost < limit_bytes_;
+  bool Available(int64_t cost) const { return cost == 0 || std::cmp_less(cost, free_bytes()); }
+  uint64_t free_bytes() const {
+    if (limit_bytes_ < 0) return UINT64_MAX;
+    return static_cast<uint64_t>(std::max<int64_t>(limit_bytes_ - used_bytes(), 0));
   }
   int64_t used_bytes() const { return static_cast<int64_t>(backend_->SizeBytes()); }
   int64_t limit_bytes() const { return limit_bytes_; }

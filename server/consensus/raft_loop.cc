@@ -329,14 +329,13 @@ void RaftLoop::FinishMark(WalWriter::Mark& mark) {
   if (!status.ok()) {
     ETCDD_LOG(kDebug, "snapshot mark is older than the newest one", {base::LogField(status)});
   }
-  const uint64_t by_count = index - std::min(index, options_.catch_up_entries);
-  const uint64_t by_limit = storage_->FirstWithin(storage_->limits().catch_up_bytes);
-  droppable_before_ = std::max(by_count, std::min(index, by_limit));
   const uint64_t free = parts_.disk_free_bytes ? parts_.disk_free_bytes() : UINT64_MAX;
-  if (parts_.image_bytes != nullptr) {
-    files_kept_from_ = storage_->FirstWithin(
-        std::min({parts_.image_bytes(), kKeptFileBytesMax, free / kFreeBytesPerKeptByte}));
-  }
+  const uint64_t room = std::min(kKeptFileBytesMax, free / kFreeBytesPerKeptByte);
+  const uint64_t by_count = index - std::min(index, options_.catch_up_entries);
+  const uint64_t by_size = storage_->FirstWithin(std::min(storage_->limits().catch_up_bytes, room));
+  droppable_before_ = std::max(by_count, std::min(index, by_size));
+  const uint64_t kept = IsAlone() ? 0 : std::min(parts_.kept_bytes(), room);
+  files_kept_from_ = kept == 0 ? UINT64_MAX : storage_->FirstWithin(kept);
   std::erase_if(holds_, [&](const auto& hold) { return !MayHold(hold.first, hold.second, free); });
   DropEntries();
   if (mark.done) mark.done();

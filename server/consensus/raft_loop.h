@@ -44,7 +44,7 @@ namespace etcdd::consensus {
 // Held entries (HoldEntries) are given up when they take so much of the disk, or more than is left
 // free of it: the log and the backend have to go on.
 inline constexpr uint64_t kHeldFileBytesMax = uint64_t{16} << 30;
-// Limits of the log that stays because it is smaller than an image (ADR 0009).
+// Limits of the log that stays for members that were away (ADR 0009).
 inline constexpr uint64_t kKeptFileBytesMax = uint64_t{8} << 30;
 inline constexpr uint64_t kFreeBytesPerKeptByte = 4;
 // Entries dropped in one turn: freeing a million would hold up everything else.
@@ -96,8 +96,8 @@ class RaftLoop final : public LogRetention {
     ProgressObserver* progress = nullptr;  // may be null
     // Of the WAL's disk; null: there is always room.
     std::function<uint64_t()> disk_free_bytes = nullptr;
-    // What an image would take: so much log stays in the files. Null: only `catch_up_entries` do.
-    std::function<uint64_t()> image_bytes = nullptr;
+    // So much log stays in the files for other members, even beyond `catch_up_entries`.
+    std::function<uint64_t()> kept_bytes = [] { return uint64_t{0}; };
   };
   RaftLoop(Parts parts, RaftLoopOptions options, std::unique_ptr<raft::RawNode> node,
            std::unique_ptr<LogStorage> storage, std::unique_ptr<wal::Wal> wal);
@@ -237,7 +237,7 @@ class RaftLoop final : public LogRetention {
   bool campaigned_ = false;
   std::map<std::string, uint64_t> holds_;  // the first entry of each holder
   uint64_t droppable_before_ = 0;          // by the last snapshot mark; held or not
-  uint64_t files_kept_from_ = UINT64_MAX;  // likewise, by Parts::image_bytes
+  uint64_t files_kept_from_ = UINT64_MAX;  // likewise, by Parts::kept_bytes
   uint64_t withheld_last_ = 0;             // WithholdEntries
   bool stopped_ = false;
   base::TimerId tick_timer_ = 0;

@@ -102,7 +102,7 @@ absl::Status MemberStorage::Open() {
   backend_ = *std::move(recovered);
   // What is on disk now contains them.
   ETCDD_ASSIGN_OR_RETURN(const uint64_t consistent_index, ReadConsistentIndex(*backend_));
-  return images_.RemoveUpTo(consistent_index).status();
+  return images_.RemoveUpTo(consistent_index);
 }
 
 void MemberStorage::AddTo(EtcdServerParts* parts) {
@@ -145,10 +145,8 @@ absl::Status MemberStorage::SaveSnapshot(const SnapshotPoint& point) const {
 
 absl::StatusOr<std::shared_ptr<mvcc::Backend>> MemberStorage::InstallImage(uint64_t index) {
   ETCDD_ASSIGN_OR_RETURN(auto backend, server::InstallImage(Installing(), index));
-  const auto removed = images_.RemoveUpTo(index);
-  if (!removed.ok()) {
-    ETCDD_LOG(kWarn, "failed to purge files", {base::LogField(removed.status())});
-  }
+  const absl::Status removed = images_.RemoveUpTo(index);
+  if (!removed.ok()) ETCDD_LOG(kWarn, "failed to purge files", {base::LogField(removed)});
   return backend;
 }
 

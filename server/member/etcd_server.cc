@@ -166,12 +166,15 @@ absl::Status EtcdServer::MakeRaft(Bootstrapped bootstrapped) {
   const consensus::WalWriter::Parts writer{parts_.strand,    parts_.wal_strand,
                                            parts_.quick_wal, parts_.clock,
                                            save_snapshot,    &own_.metrics->wal_write_seconds};
-  std::function<uint64_t()> image_bytes = [this] { return store().UsageOf({}).all_bytes(); };
-  if (options_.snapshot_catchup_entries > 0) image_bytes = nullptr;
+  const auto kept_bytes = [this]() -> uint64_t {
+    if (options_.snapshot_catchup_entries > 0) return 0;
+    // A member that catches up applies faster than it compacts, and must stay within the quota.
+    return std::min(store().UsageOf({}).all_bytes(), own_.quota->free_bytes() / 2);
+  };
   own_.raft = std::make_unique<consensus::RaftLoop>(
       consensus::RaftLoop::Parts{parts_.strand, parts_.clock, own_.events.get(), writer,
                                  parts_.cold_reader, &own_.metrics->late_heartbeats,
-                                 parts_.progress, parts_.disk_free_bytes, image_bytes},
+                                 parts_.progress, parts_.disk_free_bytes, kept_bytes},
       consensus::RaftLoopOptions{options_.tick_interval, own_.request_timeout,
                                  options_.timeouts().election,
                                  CatchUpEntries(options_.snapshot_catchup_entries)},

@@ -17,8 +17,9 @@ class CatchUpScenario : public Scenario {
   static constexpr uint64_t kValueBytes = 1000;
 
   // Fills the store. Snapshots are frequent, and a limit of bytes leaves few entries by count.
-  void StartWith(uint64_t catch_up_entries) {
-    Start(3, [catch_up_entries](MemberSettings* settings) {
+  void StartWith(uint64_t catch_up_entries, int64_t quota_bytes = 0) {
+    Start(3, [=](MemberSettings* settings) {
+      settings->flags.quota_backend_bytes = quota_bytes;
       settings->flags.snapshot_count_entries = 10;
       settings->flags.snapshot_catchup_entries = catch_up_entries;
       settings->flags.wal_files_max = 1;
@@ -62,6 +63,13 @@ TEST_F(CatchUpScenario, AKilledLeaderGetsTheLogFromItsSuccessor) {
 TEST_F(CatchUpScenario, AnImageIsSentWhenTheLogIsLarger) {
   StartWith(/*catch_up_entries=*/0);
   EXPECT_EQ(ImagesAfterAnAbsenceOf(kKeys * 2), 1);
+  Finish();
+}
+
+// Until its compactions are done, the member that catches up holds the store and that log.
+TEST_F(CatchUpScenario, AnImageIsSentWhenTheLogMayNotFitIntoTheQuota) {
+  StartWith(/*catch_up_entries=*/0, /*quota_bytes=*/kKeys * kValueBytes * 7 / 4);
+  EXPECT_EQ(ImagesAfterAnAbsenceOf(kKeys * 3 / 4), 1);
   Finish();
 }
 

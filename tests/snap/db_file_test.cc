@@ -190,9 +190,9 @@ TEST_F(DbFileTest, ThoseTheBackendContainsAreRemoved) {
   for (const uint64_t index : {8, 9, 10, 200}) {
     ASSERT_EQ(Receive(index, {"x."}), absl::OkStatus());
   }
-  EXPECT_THAT(*files_.RemoveUpTo(7), IsEmpty());
-  EXPECT_THAT(*files_.RemoveUpTo(9),
-              ElementsAre("0000000000000008.snap.db", "0000000000000009.snap.db"));
+  EXPECT_EQ(files_.RemoveUpTo(7), absl::OkStatus());
+  EXPECT_EQ(Names().size(), 4u);
+  EXPECT_EQ(files_.RemoveUpTo(9), absl::OkStatus());
   EXPECT_THAT(Names(), ElementsAre("000000000000000a.snap.db", "00000000000000c8.snap.db"));
 }
 
@@ -202,9 +202,7 @@ TEST_F(DbFileTest, RemovalKeepsNewerImagesAndEverythingElse) {
   }
   ASSERT_TRUE(fs_.Open("/snap/0000000000000001-0000000000000001.snap", base::OpenMode::kCreate)
                   .ok());
-  EXPECT_THAT(*files_.RemoveUpTo(199),
-              ElementsAre("0000000000000008.snap.db", "0000000000000009.snap.db",
-                          "000000000000000a.snap.db"));
+  EXPECT_EQ(files_.RemoveUpTo(199), absl::OkStatus());
   EXPECT_THAT(Names(),
               ElementsAre("0000000000000001-0000000000000001.snap", "00000000000000c8.snap.db"));
 }

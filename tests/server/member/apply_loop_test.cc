@@ -216,12 +216,30 @@ TEST_F(AppliedStreamTest, AFullDiskEndsOnlyTheHoldThatTakesTooMuch) {
   EXPECT_EQ(Read(*near), Keys(100));
 }
 
-TEST_F(AppliedStreamTest, TheLogThatIsKeptBySizeLeavesRoomOnASmallDisk) {
+TEST_F(AppliedStreamTest, EntriesThatAreKeptByCountLeaveRoomOnASmallDisk) {
+  member_.Crash();
+  member_.options.snapshot_catchup_entries = 5000;
+  ASSERT_TRUE(member_.Start().ok());
+  const uint64_t first = Next();
+  Put(200);
+  EXPECT_EQ(Read(*Open("much room", first)), Keys(200));
+  disk_free_bytes_ = 400'000;
+  Put(60);
+  EXPECT_EQ(Read(*Open("beyond a quarter of it", first)), std::nullopt);
+}
+
+TEST_F(AppliedStreamTest, LogIsKeptBySizeOnlyForOthersAndLeavesRoomOnASmallDisk) {
   member_.Crash();
   member_.options.snapshot_catchup_entries = 0;
   member_.bootstrap.log.catch_up_bytes = 5000;
   ASSERT_TRUE(member_.Start().ok());
   Put(kPuts);
+  const uint64_t alone = Next();
+  Put(100);
+  EXPECT_EQ(Read(*Open("no other member", alone)), std::nullopt);
+  member_.server->members().Add({"http://joiner:2380"}, /*is_learner=*/true,
+                                [](const absl::StatusOr<uint64_t>& id) { EXPECT_TRUE(id.ok()); });
+  member_.Run();
   const uint64_t first = Next();
   Put(100);
   EXPECT_EQ(Read(*Open("much room", first)), Keys(100));

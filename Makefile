@@ -155,12 +155,12 @@ dist: bundle
 # The tarballs of `make dist`; that of arm64 under qemu.
 test-dist: dist deps-test
 	ETCDD_TARBALL=build/dist/etcdd-v$(VERSION)-linux-amd64.tar.gz tests/e2e/run.py tarball_test
-	cp build/dist/etcdd-v$(VERSION)-linux-arm64.tar.gz build/bookworm/arm64.tar.gz
+	cp build/dist/etcdd-v$(VERSION)-linux-arm64.tar.gz build/bookworm/
 	packaging/in_debian.sh bookworm test-tarball-arm64
 
 test-tarball-arm64:
 	$(call install_missing,binutils libc6-arm64-cross libgcc-s1-arm64-cross openssl python3 qemu-user)
-	ETCDD_TARBALL=build/arm64.tar.gz tests/e2e/run.py tarball_test
+	ETCDD_TARBALL=build/etcdd-v$(VERSION)-linux-arm64.tar.gz tests/e2e/run.py tarball_test
 
 # On other systems than Debian, the Dockerfile builds the tarball.
 image: $(if $(ON_DEBIAN),bundle)

@@ -1,6 +1,6 @@
 #pragma once
 
-// The server side of one HTTP/1.1 connection: Boost.Beast parses the headers, answers are written
+// The server side of one HTTP/1.1 connection: http1_head.h parses the headers, answers are written
 // in the order of the requests, one request is handled at a time. A handler gets a request when all
 // of it has arrived or, if the body policy says so, at its header. Limits: header and body size,
 // and the time a request may take to arrive (slow-loris).

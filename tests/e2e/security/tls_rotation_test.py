@@ -3,6 +3,7 @@ and no request fails."""
 
 import os
 import pathlib
+import re
 import shutil
 import tempfile
 import threading
@@ -19,6 +20,9 @@ from chaos_case import STEADY_TICKS
 
 # Requests that each client makes at least in every state of the files.
 REQUESTS = 20
+# Debian's gRPC can overwrite the errno of connect() before it reads it (grpc/grpc#35064). No server
+# can make connect() fail in this way.
+CLIENT_FAULT = re.compile(r"failed to connect to all addresses; .*:\d+: Invalid argument")
 
 
 def read(path):
@@ -62,7 +66,8 @@ class Client(threading.Thread):
                 else:
                     self.ask(kept)
             except grpc.RpcError as error:
-                self.failures.append(error)
+                if not CLIENT_FAULT.fullmatch(error.details()):
+                    self.failures.append(error)
         kept.close()
 
 

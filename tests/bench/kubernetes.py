@@ -47,7 +47,7 @@ _METRICS = {"--backup-url": ["etcdd_backup_shipped_bytes_total", "etcdd_backup_l
 
 
 def _disk_bytes(member):
-    """With the files that the member has deleted but keeps open, as etcdd does with old log."""
+    """With the files that the member has deleted but keeps open."""
     total = 0
     for parent, _, names in os.walk(member.data_dir):
         for name in names:

@@ -214,8 +214,11 @@ class AuthTest(ProcessesTest):
     # --- secrets
 
     def test_no_secret_is_written_down(self):  # AUTH-011
-        m = self.member("--log-level", "debug").start()
-        client = self.client(m)
+        m = self.member("--log-level", "debug")
+        # Freed memory keeps its content until it is used again (SECURITY.md). With this setting,
+        # only a copy that the member still holds shows in the core file.
+        m.environment["MALLOC_CONF"] = "junk:free"
+        client = self.client(m.start())
         turn_on(client, "alice")
         token = log_in(client, "alice")
         self.put(client, b"alice", token)
@@ -226,9 +229,9 @@ class AuthTest(ProcessesTest):
                            metadata=token)
         self.denied("invalid auth token", client, b"k", [("token", token[0][1][:-1] + "0")])
         metrics = urllib.request.urlopen(f"http://{m.endpoint}/metrics", timeout=20).read()
-        for _ in range(1000):  # their memory is used again
+        for _ in range(1000):  # buffers that the member keeps are used again
             self.put(client, b"alice" + bytes(50), token)
-        self.assertNotIn(PASSWORD.encode(), core_of(m.process.pid))
+        self.assertEqual(core_of(m.process.pid).count(PASSWORD.encode()), 0)
         m.terminate()
         texts = {"log": m.log_text().encode(), "metrics": metrics}
         self.assertIn(b"invalid password", texts["log"])

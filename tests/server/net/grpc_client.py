@@ -83,7 +83,9 @@ for i, future in enumerate(futures):
     expect(future.result() == b"%d" % i, "concurrent call %d" % i)
 release.set()
 expect(next(open_stream) == b"last", "open stream after the calls")
+expect(list(open_stream) == [], "end of the open stream")
 
 health = channel.unary_unary("/grpc.health.v1.Health/Check")
 expect(health(b"", timeout=20) == b"\x08\x01", "health")
+channel.close()  # no thread of gRPC may outlive the interpreter
 print("all passed")

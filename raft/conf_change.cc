@@ -4,7 +4,6 @@
 
 #include "absl/status/status.h"
 #include "proto/raft.pb.h"
-#include "server/base/check.h"
 
 namespace etcdd::raft {
 namespace {

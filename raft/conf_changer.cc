@@ -5,7 +5,6 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "server/base/check.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::raft {

@@ -6,7 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "server/base/check.h"
 #include "server/base/text/utf8.h"
 
 namespace etcdd::raft {

@@ -1,7 +1,6 @@
 // Campaigning, and counting votes.
 
 #include <algorithm>
-#include <string>
 #include <utility>
 
 #include "raft/describe.h"

@@ -1,7 +1,5 @@
 #include "snap/snapshot_file.h"
 
-#include <utility>
-
 #include "absl/status/status.h"
 #include "absl/strings/str_format.h"
 #include "server/base/check.h"

@@ -4,7 +4,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/mutex.h"
-#include "server/base/check.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "wal/segment.h"

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "server/base/check.h"
 #include "server/base/crc32c.h"
 #include "server/base/status_macros.h"
 

@@ -8,7 +8,6 @@
 #include <memory>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "cmd/etcdd-bench/client.h"
 #include "cmd/etcdd-bench/journal.h"

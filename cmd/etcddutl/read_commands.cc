@@ -1,7 +1,6 @@
 // Commands that only read: status, hashkv, wal dump.
 
 #include <cstdio>
-#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"

@@ -1,10 +1,8 @@
 // Commands that make something: restore, export, import.
 
-#include <memory>
 #include <optional>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "cmd/etcddutl/commands.h"
 #include "cmd/etcddutl/lowered_view.h"
 #include "cmd/etcddutl/restore_target.h"

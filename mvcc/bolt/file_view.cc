@@ -1,7 +1,5 @@
 #include "mvcc/bolt/file_view.h"
 
-#include <utility>
-
 #include "absl/strings/str_cat.h"
 #include "mvcc/backend/buckets.h"
 #include "server/base/status_macros.h"

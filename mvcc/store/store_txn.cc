@@ -8,7 +8,6 @@
 #include "mvcc/store/store_state.h"
 #include "server/base/api_error.h"
 #include "server/base/check.h"
-#include "server/base/coding.h"
 #include "server/base/status_macros.h"
 #include "server/base/threads/pausable_work.h"
 

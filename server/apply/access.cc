@@ -3,7 +3,6 @@
 #include <string>
 
 #include "proto/rpc.pb.h"
-#include "server/base/api_error.h"
 #include "server/base/status_macros.h"
 
 namespace etcdd::apply {

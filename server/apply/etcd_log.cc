@@ -11,7 +11,6 @@
 #include "server/apply/auth_requests.h"
 #include "server/apply/txn_ops.h"
 #include "server/base/api_error.h"
-#include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/base/text/utf8.h"
 #include "server/membership/etcd_release.h"

@@ -7,7 +7,6 @@
 #include "proto/parse.h"
 #include "server/base/abseil.h"
 #include "server/base/api_error.h"
-#include "server/base/check.h"
 #include "server/base/coding.h"
 #include "server/base/crc32c.h"
 #include "server/base/log.h"

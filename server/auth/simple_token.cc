@@ -1,7 +1,5 @@
 #include "server/auth/simple_token.h"
 
-#include <utility>
-
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 

@@ -11,7 +11,6 @@
 #include "server/backup/data_dir_draft.h"
 #include "server/backup/new_members.h"
 #include "server/base/coding.h"
-#include "server/base/log.h"
 #include "server/base/status_macros.h"
 #include "server/consensus/raft_loop.h"
 #include "server/membership/cluster.h"

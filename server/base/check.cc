@@ -1,7 +1,6 @@
 #include "server/base/check.h"
 
 #include <cstdlib>
-#include <string>
 
 #include "server/base/log.h"
 

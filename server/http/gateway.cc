@@ -3,7 +3,6 @@
 #include <limits>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "server/http/gateway_answer.h"
 #include "server/http/gateway_routes.h"
 

@@ -1,6 +1,5 @@
 #include "server/http/gateway_answer.h"
 
-#include <climits>
 #include <memory>
 #include <utility>
 

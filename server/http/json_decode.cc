@@ -1,4 +1,3 @@
-#include <limits>
 #include <optional>
 #include <unordered_set>
 #include <utility>

@@ -6,7 +6,6 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "server/base/abseil.h"
 #include "server/base/text/json_string.h"
 #include "server/http/json_codec.h"
 

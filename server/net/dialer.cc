@@ -19,7 +19,6 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/check.h"
 #include "server/base/lifetime.h"
-#include "server/net/limits.h"
 #include "server/net/timer_queue.h"
 
 namespace etcdd::net {

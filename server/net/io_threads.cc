@@ -3,7 +3,6 @@
 #include <pthread.h>
 
 #include <algorithm>
-#include <cstring>
 
 #include "absl/synchronization/notification.h"
 #include "server/base/check.h"

@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "proto/rpc.pb.h"
 #include "server/base/log.h"
-#include "server/proxy/caller.h"
 
 namespace etcdd::proxy {
 namespace {

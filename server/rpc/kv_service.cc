@@ -1,6 +1,5 @@
 #include <atomic>
 #include <memory>
-#include <string>
 #include <utility>
 
 #include "proto/rpc.pb.h"

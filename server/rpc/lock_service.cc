@@ -1,5 +1,3 @@
-#include <memory>
-#include <string>
 #include <utility>
 
 #include "proto/v3lock.pb.h"

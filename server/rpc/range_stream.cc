@@ -7,7 +7,6 @@
 
 #include "server/apply/txn.h"
 #include "server/base/api_error.h"
-#include "server/base/coding.h"
 #include "server/base/failpoint.h"
 #include "server/member/requests/reads.h"
 #include "server/rpc/range_chunks.h"

@@ -1,9 +1,7 @@
 #include "server/rpc/validation.h"
 
 #include <algorithm>
-#include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "absl/container/btree_set.h"

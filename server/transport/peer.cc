@@ -5,7 +5,6 @@
 #include "raft/describe.h"
 #include "server/base/check.h"
 #include "server/base/log.h"
-#include "server/transport/limits.h"
 
 namespace etcdd::transport {
 

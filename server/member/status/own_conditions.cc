@@ -1,7 +1,6 @@
 #include "server/member/status/own_conditions.h"
 
 #include <algorithm>
-#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"

@@ -5,8 +5,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/string_view.h"
-#include "absl/time/clock.h"
 #include "boost/beast/http/status.hpp"
 #include "server/base/abseil.h"
 #include "server/net/http1/websocket_session.h"

@@ -6,7 +6,6 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/string_view.h"
 #include "server/base/abseil.h"
 #include "server/base/text/percent.h"
 #include "server/rpc/call.h"

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -28,10 +29,6 @@ absl::StatusOr<std::vector<std::string>> NamesIn(base::FileSystem& fs, const std
                                                             names.status().message()));
   }
   return names;
-}
-
-bool Contains(const std::vector<std::string>& names, const char* name) {
-  return std::find(names.begin(), names.end(), name) != names.end();
 }
 
 // The number behind "format" of the one JSON object that the file holds. Other keys may follow in
@@ -126,8 +123,8 @@ absl::StatusOr<DataDirFindings> InspectDataDir(base::FileSystem& fs, const DataD
     if (name.starts_with(kReplacedMemberPrefix)) continue;
     findings.unknown_names.push_back(name);
   }
-  const bool member = Contains(names, "member");
-  if (Contains(names, "proxy")) {
+  const bool member = absl::c_linear_search(names, "member");
+  if (absl::c_linear_search(names, "proxy")) {
     findings.kind = member ? DataDirKind::kMemberAndProxy : DataDirKind::kProxy;
     return findings;
   }

@@ -1,9 +1,9 @@
 #include "server/http/client_site.h"
 
-#include <algorithm>
 #include <functional>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "server/http/amended_exchange.h"
@@ -16,12 +16,8 @@
 namespace etcdd::http {
 namespace {
 
-bool Contains(const std::vector<std::string>& list, std::string_view text) {
-  return std::find(list.begin(), list.end(), text) != list.end();
-}
-
 void AllowAll(std::vector<std::string>* list) {
-  if (Contains(*list, "*")) list->clear();
+  if (absl::c_linear_search(*list, "*")) list->clear();
 }
 
 // What scripts of another origin need in every answer.
@@ -67,13 +63,13 @@ net::Http1BodyRule ClientSite::BodyRule(const net::Http1Request& head) const {
 }
 
 bool ClientSite::KnowsHost(std::string_view host) const {
-  return options_.host_whitelist.empty() || Contains(options_.host_whitelist, host);
+  return options_.host_whitelist.empty() || absl::c_linear_search(options_.host_whitelist, host);
 }
 
 std::string ClientSite::AllowedOrigin(const net::Http1Request& request) const {
   if (options_.cors_origins.empty()) return "*";
   const std::string_view origin = request.header("Origin");
-  return Contains(options_.cors_origins, origin) ? std::string(origin) : std::string();
+  return absl::c_linear_search(options_.cors_origins, origin) ? std::string(origin) : std::string();
 }
 
 bool ClientSite::IsLoginByCertificate(const net::Http1Request& request) const {

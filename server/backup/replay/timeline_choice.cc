@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 
 namespace etcdd::replay {
@@ -11,10 +12,6 @@ namespace {
 using archive::Origin;
 using archive::Timeline;
 using Kind = RecoveryTarget::Kind;
-
-bool Contains(const Timelines& timelines, const Timeline* one) {
-  return std::ranges::find(timelines, one) != timelines.end();
-}
 
 bool Restores(const Timeline& timeline, const RecoveryTarget& target) {
   return !ChainsTo(timeline, target).empty();
@@ -62,7 +59,7 @@ const Timeline* Find(const Timelines& timelines, const Timeline& timeline,
   const Timeline* found = MayHaveHad(timeline, target) ? &timeline : nullptr;
   for (const Origin& origin : timeline.origins) {
     const Timeline* parent = ParentOf(timelines, origin);
-    if (parent == nullptr || Contains(*seen, parent)) continue;
+    if (parent == nullptr || absl::c_linear_search(*seen, parent)) continue;
     const bool is_twin = origin.reason == Origin::Reason::kMerge && target.kind == Kind::kTime &&
                          target.time <= parent->last_seen;
     if (!is_twin && !IsInParent(timeline, origin, target)) continue;
@@ -94,7 +91,7 @@ Timelines TimelinesMeant(const Timelines& timelines, const RecoveryTarget& targe
     const Timeline* found = Find(timelines, *one, target, &seen);
     if (found == nullptr) continue;
     for (const Timeline* each : {ParentWithTheSameTime(timelines, *found, target), found}) {
-      if (each != nullptr && !Contains(meant, each)) meant.push_back(each);
+      if (each != nullptr && !absl::c_linear_search(meant, each)) meant.push_back(each);
     }
   }
   return meant;

@@ -23,6 +23,12 @@ int64_t MainOf(std::string_view key) {
   return static_cast<int64_t>(base::ReadBigEndian64(bytes.data()));
 }
 
+// "revisions 5 to 9", "revision 5".
+std::string Revisions(int64_t first, int64_t last) {
+  return first == last ? absl::StrCat("revision ", first)
+                       : absl::StrCat("revisions ", first, " to ", last);
+}
+
 std::string LostKeys(const mvcc::Damage& damage) {
   if (!damage.after.empty() && damage.after == damage.before) {
     return Revisions(MainOf(damage.after), MainOf(damage.after));
@@ -94,11 +100,6 @@ Finding Describe(const mvcc::Damage& damage, const std::string& directory) {
   if (damage.hides == mvcc::Damage::Hides::kKeys) finding.lost = LostKeys(damage);
   if (damage.hides == mvcc::Damage::Hides::kOthers) finding.lost = LostOthers(damage);
   return finding;
-}
-
-std::string Revisions(int64_t first, int64_t last) {
-  return first == last ? absl::StrCat("revision ", first)
-                       : absl::StrCat("revisions ", first, " to ", last);
 }
 
 }  // namespace etcdd::backup

@@ -46,7 +46,4 @@ absl::StatusOr<StoreFacts> ReadFacts(const mvcc::View& view);
 // `directory` is where the damaged files are.
 Finding Describe(const mvcc::Damage& damage, const std::string& directory);
 
-// "revisions 5 to 9", "revision 5".
-std::string Revisions(int64_t first, int64_t last);
-
 }  // namespace etcdd::backup

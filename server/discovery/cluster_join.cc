@@ -27,6 +27,23 @@ std::string TextOf(const InitialMember& member) {
   });
 }
 
+// True for failures that the same request would meet again: PermissionDenied and the like.
+bool IsLasting(const absl::Status& status) {
+  switch (status.code()) {
+    case absl::StatusCode::kInvalidArgument:
+    case absl::StatusCode::kNotFound:
+    case absl::StatusCode::kAlreadyExists:
+    case absl::StatusCode::kPermissionDenied:
+    case absl::StatusCode::kUnauthenticated:
+    case absl::StatusCode::kFailedPrecondition:
+    case absl::StatusCode::kOutOfRange:
+    case absl::StatusCode::kUnimplemented:
+      return true;
+    default:
+      return false;
+  }
+}
+
 absl::Status InvalidPeerUrl() {
   return absl::InvalidArgumentError("discovery: invalid peer URL");
 }
@@ -202,22 +219,6 @@ class Joiner {
 };
 
 }  // namespace
-
-bool IsLasting(const absl::Status& status) {
-  switch (status.code()) {
-    case absl::StatusCode::kInvalidArgument:
-    case absl::StatusCode::kNotFound:
-    case absl::StatusCode::kAlreadyExists:
-    case absl::StatusCode::kPermissionDenied:
-    case absl::StatusCode::kUnauthenticated:
-    case absl::StatusCode::kFailedPrecondition:
-    case absl::StatusCode::kOutOfRange:
-    case absl::StatusCode::kUnimplemented:
-      return true;
-    default:
-      return false;
-  }
-}
 
 absl::StatusOr<std::vector<InitialMember>> JoinCluster(Registry& registry,
                                                        const JoinOptions& options) {

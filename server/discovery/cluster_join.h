@@ -50,7 +50,4 @@ inline constexpr uint32_t kRetryExponentMax = 8;
 absl::StatusOr<std::vector<server::InitialMember>> JoinCluster(Registry& registry,
                                                                const JoinOptions& options);
 
-// True for failures that the same request would meet again: PermissionDenied and the like.
-bool IsLasting(const absl::Status& status);
-
 }  // namespace etcdd::discovery

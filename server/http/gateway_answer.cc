@@ -14,6 +14,14 @@ namespace {
 
 constexpr char kJson[] = "application/json";
 
+// {"code":5,"message":"..."}
+std::string ErrorJson(const absl::Status& status) {
+  std::string body = absl::StrCat("{\"code\":", static_cast<int>(status.code()), ",\"message\":");
+  base::AppendJsonString({status.message().data(), status.message().size()}, &body);
+  body.push_back('}');
+  return body;
+}
+
 }  // namespace
 
 int HttpStatusOf(absl::StatusCode code) {
@@ -37,13 +45,6 @@ int HttpStatusOf(absl::StatusCode code) {
     case absl::StatusCode::kDataLoss:
     default: return 500;
   }
-}
-
-std::string ErrorJson(const absl::Status& status) {
-  std::string body = absl::StrCat("{\"code\":", static_cast<int>(status.code()), ",\"message\":");
-  base::AppendJsonString({status.message().data(), status.message().size()}, &body);
-  body.push_back('}');
-  return body;
 }
 
 std::string ErrorLine(const absl::Status& status) {

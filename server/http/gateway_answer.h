@@ -17,8 +17,6 @@ namespace etcdd::http {
 
 int HttpStatusOf(absl::StatusCode code);
 
-// {"code":5,"message":"..."}
-std::string ErrorJson(const absl::Status& status);
 // {"error":{"code":5,"message":"..."}} and a line end: the last line of a stream.
 std::string ErrorLine(const absl::Status& status);
 

@@ -184,18 +184,18 @@ absl::Status CheckLogAgain(base::FileSystem& fs, const server::DataDir& dir, con
                                                     log.last_index, ", not at ", had)));
 }
 
-FormerMembers MembersInDamagedFiles(base::FileSystem& fs, const server::DataDir& dir,
-                                    const std::vector<std::string>& own_urls,
-                                    const KnownMembers& stored) {
+std::optional<PeerUrls> MembersInDamagedFiles(base::FileSystem& fs, const server::DataDir& dir,
+                                              const std::vector<std::string>& own_urls,
+                                              const KnownMembers& stored) {
   KnownMembers known = MembersInNewestSnapshot(fs, dir);
   if (stored.index > known.index) known = stored;
   const uint64_t self = FollowDamagedLog(fs, dir, &known);
-  if (known.urls.empty()) return {self, std::nullopt};
+  if (known.urls.empty()) return std::nullopt;
   std::erase_if(known.urls, [&](const auto& member) {
     return self == 0 && std::is_permutation(member.second.begin(), member.second.end(),
                                             own_urls.begin(), own_urls.end());
   });
-  return {self, Without(std::move(known.urls), self)};
+  return Without(std::move(known.urls), self);
 }
 
 absl::Status ContinueLogBehind(base::FileSystem& fs, const base::Clock& clock,

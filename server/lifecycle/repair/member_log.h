@@ -40,17 +40,12 @@ absl::StatusOr<LogFacts> ReadLogFacts(base::FileSystem& fs, const server::DataDi
 // entries that `damage` shows this member to have had. Otherwise as ReadLogFacts.
 absl::Status CheckLogAgain(base::FileSystem& fs, const server::DataDir& dir, const Damage& damage);
 
-struct FormerMembers {
-  uint64_t self = 0;               // this member's id; 0: not known
-  std::optional<PeerUrls> others;  // nullopt: no member is known at all
-};
-
-// As far as damaged files tell: `stored` or the members of the newest whole .snap file, and the
-// later changes in the readable parts of the log. `own_urls` identify this member if its id is
-// lost.
-FormerMembers MembersInDamagedFiles(base::FileSystem& fs, const server::DataDir& dir,
-                                    const std::vector<std::string>& own_urls,
-                                    const KnownMembers& stored);
+// The other members, as far as damaged files tell: `stored` or the members of the newest whole
+// .snap file, and the later changes in the readable parts of the log. `own_urls` identify this
+// member if its id is lost. nullopt: no member is known at all.
+std::optional<PeerUrls> MembersInDamagedFiles(base::FileSystem& fs, const server::DataDir& dir,
+                                              const std::vector<std::string>& own_urls,
+                                              const KnownMembers& stored);
 
 // Records that the state as of `snapshot`, which is committed, is on the disk: from the next start
 // on the log counts behind it. What the log has beyond stays, unless it contradicts the snapshot;

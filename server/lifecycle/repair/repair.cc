@@ -131,9 +131,9 @@ absl::Status Repairer::Run() {
 void Repairer::AddFormerOthers() {
   const std::vector<std::string> own = UrlTexts(config_.initial_advertise_peer_urls);
   const auto known = MembersInDamagedFiles(fs_, dir_, own, damage_.stored);
-  if (known.others.has_value()) AddNew(*known.others, {}, &damage_.others);
+  if (known.has_value()) AddNew(*known, {}, &damage_.others);
   // After --force-new-cluster the flags may name the members of another cluster.
-  const bool known_alone = known.others.has_value() && damage_.others.empty();
+  const bool known_alone = known.has_value() && damage_.others.empty();
   if (!known_alone) AddNew(OthersIn(config_), own, &damage_.others);
 }
 

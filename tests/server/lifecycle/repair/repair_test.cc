@@ -263,9 +263,9 @@ TEST_F(MemberLogTest, TheLogKnowsTheMembers) {
   EXPECT_EQ(facts->begin_index, 15u);
   const PeerUrls others = {{"http://a:1"}, {"http://b:1", "http://b:2"}};
   EXPECT_EQ(facts->others, others);
-  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}).others, others);
+  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}), others);
   const KnownMembers alone{{{kSelf, {"http://self:1"}}}, 16};
-  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, alone).others, PeerUrls())
+  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, alone), PeerUrls())
       << "the storage is newer";
 }
 
@@ -281,11 +281,11 @@ TEST_F(MemberLogTest, ALogCutAmongTheFoundersDoesNotProveTheMemberAlone) {
                              change.view()};
   ASSERT_TRUE((*wal)->Save({}, {&entry, 1}).ok());
   ASSERT_TRUE((*wal)->Sync().ok());
-  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}).others, std::nullopt);
+  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}), std::nullopt);
 
   ASSERT_TRUE((*wal)->Save({1, 0, 1}, {}).ok());
   ASSERT_TRUE((*wal)->Close().ok());
-  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}).others, PeerUrls()) << "the list is whole";
+  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}), PeerUrls()) << "the list is whole";
 }
 
 TEST_F(MemberLogTest, ALogIsWholeAgainOnceItHasWhatWasAcknowledged) {

@@ -55,7 +55,6 @@ class Raft {
 
   NodeId id() const { return config_.id; }
   uint64_t term() const { return term_; }
-  NodeId vote() const { return vote_; }
   NodeId leader() const { return leader_; }
   StateType state() const { return state_; }
   NodeId transfer_target() const { return transfer_target_; }

@@ -135,7 +135,6 @@ class Wal {
   // The last entry appended, or the last snapshot mark if that is larger.
   uint64_t last_index() const { return last_index_; }
   const HardState& hard_state() const { return hard_state_; }
-  const std::string& metadata() const { return metadata_; }
 
  private:
   Wal(base::FileSystem& fs, Options options, std::string dir, std::string metadata,

@@ -60,10 +60,9 @@ class SnapshotPolicy {
     return !running_ && applied > last_index_ &&
            (applied > last_index_ + count_ || IsForced(applied) || loop_->IsSnapshotDue(applied));
   }
-  // Takes a snapshot at `point`, which is applied and written to the backend. Requires: not
-  // running().
+  // Takes a snapshot at `point`, which is applied and written to the backend. Requires: none is
+  // being taken.
   void Start(SnapshotPoint point);
-  bool running() const { return running_; }
   // A snapshot of another member's was installed: what is applied is durable up to `index`.
   void OnInstalled(uint64_t index) { last_index_ = std::max(last_index_, index); }
   uint64_t last_index() const { return last_index_; }

@@ -41,13 +41,12 @@ class Replayer {
                                                         std::shared_ptr<mvcc::Backend> backend,
                                                         const archive::File& base);
 
-  // Requires: the entry follows index().
+  // Requires: the entry follows the last one, or the base.
   absl::Status Apply(const archive::ArchivedEntry& archived);
   // Writes what was applied, and removes what was compacted. Then store() shows all of it.
   absl::Status Settle();
 
   // Of the last entry that was applied.
-  uint64_t index() const { return index_; }
   int64_t revision() { return store().latest_revision(); }
   mvcc::Store& store() { return state_.store(); }
 

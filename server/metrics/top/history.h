@@ -16,7 +16,6 @@ namespace etcdd::top {
 
 inline constexpr int64_t kHistorySeconds = 3600;
 inline constexpr int64_t kShortestIntervalSeconds = 10;
-inline constexpr size_t kIntervalsMax = 26;
 
 class History {
  public:

@@ -95,6 +95,7 @@ TEST(SamplerTest, NamesOneOf200WithAThirdOfTheLoadWithinTheStatedError) {
 }
 
 TEST(HistoryTest, HoldsAnHourInFewIntervals) {
+  constexpr size_t kIntervalsMax = 26;
   History history(absl::Seconds(77));
   for (int64_t second = 0; second < 3 * kHistorySeconds; second += 5) {
     const absl::Duration now = absl::Seconds(77 + second);

@@ -251,25 +251,22 @@ absl::StatusOr<Summary> ReadLog(base::FileSystem& fs, const std::string& dir,
   return std::move(replayed.summary);
 }
 
-absl::StatusOr<std::vector<std::string>> PurgeSegments(base::FileSystem& fs,
-                                                       const std::string& dir, size_t max_wals,
-                                                       uint64_t kept_seq) {
-  std::vector<std::string> purged;
-  if (max_wals == 0) return purged;
+absl::Status PurgeSegments(base::FileSystem& fs, const std::string& dir, size_t max_wals,
+                           uint64_t kept_seq) {
+  if (max_wals == 0) return absl::OkStatus();
+  bool purged = false;
   ETCDD_ASSIGN_OR_RETURN(const std::vector<SegmentName> names, ListSegments(fs, dir));
   for (size_t i = 0; i + max_wals < names.size(); ++i) {
-    const std::string name = FormatSegmentName(names[i]);
-    const std::string path = base::JoinPath(dir, name);
+    const std::string path = base::JoinPath(dir, FormatSegmentName(names[i]));
     ETCDD_ASSIGN_OR_RETURN(auto file, fs.Open(path, base::OpenMode::kReadWrite));
     ETCDD_ASSIGN_OR_RETURN(const bool unused, file->TryLock());
     if (!unused) break;
     ETCDD_RETURN_IF_ERROR(names[i].seq < kept_seq ? fs.RemoveFile(path)
                                                   : fs.Rename(path, path + kKeptSuffix));
     ETCDD_LOG(kInfo, "purged", {{"path", path}});
-    purged.push_back(name);
+    purged = true;
   }
-  if (!purged.empty()) ETCDD_RETURN_IF_ERROR(fs.SyncDir(dir));
-  return purged;
+  return purged ? fs.SyncDir(dir) : absl::OkStatus();
 }
 
 absl::Status RemoveKeptSegments(base::FileSystem& fs, const std::string& dir, uint64_t kept_seq) {

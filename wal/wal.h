@@ -199,11 +199,10 @@ absl::StatusOr<Summary> ReadLog(base::FileSystem& fs, const std::string& dir,
                                 const SnapshotRecord& start, EntryVisitor visit);
 
 // Deletes the oldest segments while there are more than `max_wals` (0: unlimited), stopping at the
-// first one that is locked. Those from SEQ `kept_seq` on get kKeptSuffix instead. Returns the names
-// that are gone. Thread-safe; may run beside an open Wal.
-absl::StatusOr<std::vector<std::string>> PurgeSegments(base::FileSystem& fs, const std::string& dir,
-                                                       size_t max_wals,
-                                                       uint64_t kept_seq = UINT64_MAX);
+// first one that is locked. Those from SEQ `kept_seq` on get kKeptSuffix instead. Thread-safe; may
+// run beside an open Wal.
+absl::Status PurgeSegments(base::FileSystem& fs, const std::string& dir, size_t max_wals,
+                           uint64_t kept_seq = UINT64_MAX);
 // Deletes the files with kKeptSuffix whose SEQ is below `kept_seq`.
 absl::Status RemoveKeptSegments(base::FileSystem& fs, const std::string& dir, uint64_t kept_seq);
 

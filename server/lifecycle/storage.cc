@@ -172,7 +172,7 @@ size_t MemberStorage::WalFilesToKeep(uint64_t disk_free_bytes) const {
 void MemberStorage::PurgeFiles(uint64_t disk_free_bytes, uint64_t kept_seq) {
   const std::string wal_dir = dir_.WalDir();
   for (const absl::Status& status :
-       {wal::PurgeSegments(fs_, wal_dir, WalFilesToKeep(disk_free_bytes), kept_seq).status(),
+       {wal::PurgeSegments(fs_, wal_dir, WalFilesToKeep(disk_free_bytes), kept_seq),
         wal::RemoveKeptSegments(fs_, wal_dir, kept_seq),
         NewSnapshotter().Purge(config_.snapshot_files_max)}) {
     if (!status.ok()) ETCDD_LOG(kWarn, "failed to purge files", {base::LogField(status)});

@@ -99,6 +99,14 @@ class LogTest : public ::testing::Test {
     wal_.reset();
   }
 
+  // Returns the names of the segments that are gone afterwards.
+  std::vector<std::string> Purge(size_t max_wals, uint64_t kept_seq = UINT64_MAX) {
+    std::vector<std::string> gone = Segments();
+    EXPECT_EQ(PurgeSegments(fs_, kDir, max_wals, kept_seq), absl::OkStatus());
+    for (const std::string& name : Segments()) std::erase(gone, name);
+    return gone;
+  }
+
   std::vector<std::string> Segments() {
     std::vector<std::string> names = fs_.List(kDir).value_or(std::vector<std::string>());
     names.erase(std::remove_if(names.begin(), names.end(),

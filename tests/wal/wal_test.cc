@@ -258,7 +258,7 @@ TEST_F(WalSegmentsTest, KeptSegmentsHaveANameButAreNoPartOfTheLog) {
   Fill(17);  // segments begin at 0, 5, 9, 13, 17
   ASSERT_EQ(wal_->SaveSnapshot({14, 1, "conf"}), absl::OkStatus());
   ASSERT_EQ(wal_->ReleaseTo(14), absl::OkStatus());
-  EXPECT_EQ(PurgeSegments(fs_, kDir, 1, /*kept_seq=*/1)->size(), 3u);
+  EXPECT_EQ(Purge(1, /*kept_seq=*/1).size(), 3u);
   EXPECT_FALSE(is_kept("0000000000000000-0000000000000000"));
   EXPECT_TRUE(is_kept("0000000000000001-0000000000000005"));
   EXPECT_TRUE(is_kept("0000000000000002-0000000000000009"));
@@ -278,14 +278,14 @@ TEST_F(WalSegmentsTest, ReleasedSegmentsArePurgedHeldOnesNever) {
   Create();
   Fill(17);  // segments begin at 0, 5, 9, 13, 17
   ASSERT_EQ(Segments().size(), 5u);
-  EXPECT_THAT(*PurgeSegments(fs_, kDir, 1), IsEmpty()) << "all are held";
+  EXPECT_THAT(Purge(1), IsEmpty()) << "all are held";
   ASSERT_EQ(wal_->SaveSnapshot({10, 1, "conf"}), absl::OkStatus());
   ASSERT_EQ(wal_->ReleaseTo(10), absl::OkStatus());
-  EXPECT_THAT(*PurgeSegments(fs_, kDir, 5), IsEmpty()) << "not too many";
-  EXPECT_THAT(*PurgeSegments(fs_, kDir, 0), IsEmpty()) << "unlimited";
-  EXPECT_THAT(*PurgeSegments(fs_, kDir, 4),
+  EXPECT_THAT(Purge(5), IsEmpty()) << "not too many";
+  EXPECT_THAT(Purge(0), IsEmpty()) << "unlimited";
+  EXPECT_THAT(Purge(4),
               ElementsAre("0000000000000000-0000000000000000.wal"));
-  EXPECT_THAT(*PurgeSegments(fs_, kDir, 1),
+  EXPECT_THAT(Purge(1),
               ElementsAre("0000000000000001-0000000000000005.wal"));
   EXPECT_EQ(Segments().front(), "0000000000000002-0000000000000009.wal") << "may hold entry 10";
   Crash();
@@ -343,11 +343,11 @@ TEST_F(WalSegmentsTest, ReleaseAtASegmentsFirstIndexKeepsTheOneBefore) {
   Create();
   Fill(10);
   ASSERT_EQ(wal_->ReleaseTo(5), absl::OkStatus());
-  EXPECT_THAT(*PurgeSegments(fs_, kDir, 1), IsEmpty());
+  EXPECT_THAT(Purge(1), IsEmpty());
   ASSERT_EQ(wal_->ReleaseTo(6), absl::OkStatus());
-  EXPECT_EQ(PurgeSegments(fs_, kDir, 1)->size(), 1u);
+  EXPECT_EQ(Purge(1).size(), 1u);
   ASSERT_EQ(wal_->ReleaseTo(1000), absl::OkStatus());
-  EXPECT_EQ(PurgeSegments(fs_, kDir, 1)->size(), 1u);
+  EXPECT_EQ(Purge(1).size(), 1u);
   EXPECT_EQ(Segments().size(), 1u);
 }
 

@@ -159,8 +159,7 @@ std::string Raft::ConfChangeRefusal(const ConfChangeV2& change,
 }
 
 bool Raft::IncreaseUncommitted(const std::vector<Entry>& entries) {
-  uint64_t bytes = 0;
-  for (const Entry& entry : entries) bytes += entry.data.size();
+  const uint64_t bytes = PayloadBytes(entries);
   // Something is always let in when nothing is under way, and empty payloads (a leader's first
   // entry, leaving a joint configuration) are never refused (R16).
   if (uncommitted_bytes_ > 0 && bytes > 0 &&

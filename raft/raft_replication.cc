@@ -52,8 +52,7 @@ bool Raft::MaybeSendAppend(NodeId to, Progress* progress, bool even_if_empty) {
     ETCDD_CHECK_MSG(status.ok(), std::string(status.message()));
   }
   if (m.entries.empty() && !even_if_empty) return false;
-  uint64_t payload_bytes = 0;
-  for (const Entry& entry : m.entries) payload_bytes += entry.data.size();
+  const uint64_t payload_bytes = PayloadBytes(m.entries);
   m.type = MessageType::kApp;
   m.to = to;
   m.index = previous;

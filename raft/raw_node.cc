@@ -233,11 +233,7 @@ StateType RawNode::state() const { return raft_->state(); }
 uint64_t RawNode::committed() const { return raft_->log().committed(); }
 uint64_t RawNode::applied() const { return raft_->log().applied(); }
 uint64_t RawNode::last_index() const { return raft_->log().LastIndex(); }
-uint64_t RawNode::UnstableBytes() const {
-  uint64_t bytes = 0;
-  for (const Entry& entry : raft_->log().unstable().entries()) bytes += entry.data.size();
-  return bytes;
-}
+uint64_t RawNode::UnstableBytes() const { return PayloadBytes(raft_->log().unstable().entries()); }
 NodeId RawNode::transfer_target() const { return raft_->transfer_target(); }
 bool RawNode::MayHavePendingConfChange() const { return raft_->MayHavePendingConfChange(); }
 bool RawNode::IsLearner() const { return raft_->learner(); }

@@ -24,6 +24,12 @@ size_t EncodedSize(const Entry& entry) {
   return size;
 }
 
+uint64_t PayloadBytes(absl::Span<const Entry> entries) {
+  uint64_t bytes = 0;
+  for (const Entry& entry : entries) bytes += entry.data.size();
+  return bytes;
+}
+
 bool Equivalent(const ConfState& a, const ConfState& b) {
   return SameIds(a.voters, b.voters) && SameIds(a.learners, b.learners) &&
          SameIds(a.voters_outgoing, b.voters_outgoing) &&

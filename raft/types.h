@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/types/span.h"
 #include "server/base/bytes.h"
 
 namespace etcdd::raft {
@@ -45,6 +46,7 @@ struct Entry {
 
 // Size of the entry as raftpb.Entry, in bytes. The unit of message and apply limits.
 size_t EncodedSize(const Entry& entry);
+uint64_t PayloadBytes(absl::Span<const Entry> entries);
 
 // What must be durable besides entries and snapshot. All zero = "nothing to store".
 struct HardState {

@@ -5,15 +5,6 @@
 #include <utility>
 
 namespace etcdd::consensus {
-namespace {
-
-uint64_t PayloadBytes(const raft::Message& message) {
-  uint64_t bytes = 0;
-  for (const raft::Entry& entry : message.entries) bytes += entry.data.size();
-  return bytes;
-}
-
-}  // namespace
 
 void ProposalQueue::Add(uint64_t id, base::Bytes data, bool as_leader) {
   const uint64_t term = as_leader && leads() ? node_->term() : 0;
@@ -31,7 +22,7 @@ void ProposalQueue::AddForwarded(raft::Message message) {
   if (Step(forwarded)) return;
   if (held_.size() >= kHeldMessagesMax || held_bytes_ >= limits_.held_bytes_max) return;
   forwarded.held_until = clock_->Monotonic() + limits_.held_for_max;
-  held_bytes_ += PayloadBytes(forwarded.message);
+  held_bytes_ += raft::PayloadBytes(forwarded.message.entries);
   held_.push_back(std::move(forwarded));
 }
 
@@ -124,7 +115,7 @@ bool ProposalQueue::FlushForwarded() {
   held_bytes_ = 0;
   for (Forwarded& forwarded : std::exchange(held_, {})) {
     if (Step(forwarded)) continue;
-    held_bytes_ += PayloadBytes(forwarded.message);
+    held_bytes_ += raft::PayloadBytes(forwarded.message.entries);
     held_.push_back(std::move(forwarded));
   }
   return held_.size() < count;
@@ -184,7 +175,7 @@ void ProposalQueue::OnTick() {
   const absl::Duration now = clock_->Monotonic();
   std::erase_if(held_, [this, now](const Forwarded& forwarded) {
     if (now < forwarded.held_until) return false;
-    held_bytes_ -= PayloadBytes(forwarded.message);
+    held_bytes_ -= raft::PayloadBytes(forwarded.message.entries);
     return true;
   });
 }

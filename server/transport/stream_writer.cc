@@ -7,15 +7,6 @@
 #include "server/transport/limits.h"
 
 namespace etcdd::transport {
-namespace {
-
-size_t EntryBytes(const raft::Message& message) {
-  size_t total = 0;
-  for (const raft::Entry& entry : message.entries) total += entry.data.size();
-  return total;
-}
-
-}  // namespace
 
 StreamWriter::StreamWriter(Context* context, PeerHost* host, StreamKind kind)
     : context_(context), host_(host), kind_(kind), timer_([this] { OnTimer(); }) {}
@@ -47,7 +38,7 @@ bool StreamWriter::Write(raft::Message message) {
     Encode(message);
     return true;
   }
-  const size_t bytes = EntryBytes(message);
+  const size_t bytes = raft::PayloadBytes(message.entries);
   if (queue_.size() >= kStreamQueueMessagesMax || queue_bytes_ + bytes > kStreamQueueBytesMax) {
     return false;
   }
@@ -73,7 +64,7 @@ void StreamWriter::OnWritable() {
   while (attached() && !blocked_ && !queue_.empty()) {
     const raft::Message message = std::move(queue_.front());
     queue_.pop_front();
-    queue_bytes_ -= EntryBytes(message);
+    queue_bytes_ -= raft::PayloadBytes(message.entries);
     Encode(message);
   }
 }

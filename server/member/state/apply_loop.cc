@@ -411,8 +411,7 @@ void ApplyLoop::Measure(absl::Span<const raft::Entry> entries, absl::Duration no
   if (took <= expected) return;
   parts_.metrics->slow_applies.Add();
   // One line for the batch: entries of a batch are not timed one by one.
-  uint64_t bytes = 0;
-  for (const raft::Entry& entry : entries) bytes += entry.data.size();
+  const uint64_t bytes = raft::PayloadBytes(entries);
   ETCDD_LOG(kWarn, "apply request took too long",
             {{"took", base::LogDuration(took)},
              {"expected-duration", base::LogDuration(expected)},

@@ -7,8 +7,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <string>
-#include <utility>
 
 #include "raft/progress.h"
 #include "raft/quorum.h"

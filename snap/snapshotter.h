@@ -8,12 +8,10 @@
 //
 // Confined to one thread at a time.
 
-#include <cstdint>
 #include <functional>
 #include <string>
 
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "server/base/clock.h"
 #include "server/base/file_system.h"

@@ -11,7 +11,6 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "server/base/file_system.h"
-#include "wal/segment.h"
 #include "wal/types.h"
 
 namespace etcdd::wal {

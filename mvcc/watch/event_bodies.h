@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "absl/types/span.h"
-#include "mvcc/event.h"
 #include "mvcc/watch/event_matcher.h"
 #include "server/base/bytes.h"
 #include "server/base/reply.h"

@@ -11,7 +11,6 @@
 // Confined to the loop. The caller opens the store's batch and writes it (mvcc/store/store.h).
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 #include <vector>

@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "mvcc/lease_attacher.h"
 #include "mvcc/read_options.h"
 #include "mvcc/store/read_budget.h"

@@ -5,7 +5,6 @@
 //
 // Confined to the loop, except where said otherwise.
 
-#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>

@@ -10,7 +10,6 @@
 #include <memory>
 #include <string>
 
-#include "absl/status/statusor.h"
 #include "server/client/client.h"
 #include "server/discovery/registry.h"
 

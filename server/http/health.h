@@ -5,7 +5,6 @@
 // Confined to the loop.
 
 #include <memory>
-#include <string>
 #include <string_view>
 #include <vector>
 

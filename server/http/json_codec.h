@@ -10,7 +10,6 @@
 // Free functions, thread-safe. Messages have no maps, and requests no floating point fields;
 // asking for one is a bug of ours.
 
-#include <cstddef>
 #include <string>
 #include <string_view>
 

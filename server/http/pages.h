@@ -10,7 +10,6 @@
 #include <memory>
 #include <string_view>
 
-#include "server/config/version.h"
 #include "server/http/target.h"
 #include "server/net/http1/http1.h"
 

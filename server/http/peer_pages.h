@@ -10,7 +10,6 @@
 
 #include <memory>
 
-#include "server/http/target.h"
 #include "server/member/local_member.h"
 #include "server/net/http1/http1.h"
 

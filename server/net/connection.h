@@ -17,7 +17,6 @@
 #include "server/net/http1/http1_session.h"
 #include "server/net/http2/http2_session.h"
 #include "server/net/input_throttle.h"
-#include "server/net/limits.h"
 #include "server/net/protocol_session.h"
 #include "server/net/push_queue.h"
 #include "server/net/receive_buffer.h"

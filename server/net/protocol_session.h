@@ -7,7 +7,6 @@
 // Confined to one loop.
 
 #include <memory>
-#include <string>
 #include <string_view>
 
 #include "server/base/client_memory.h"

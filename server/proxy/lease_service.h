@@ -12,7 +12,6 @@
 #include <memory>
 #include <string_view>
 
-#include "absl/status/status.h"
 #include "server/proxy/caller.h"
 #include "server/proxy/upstream.h"
 #include "server/rpc/call.h"

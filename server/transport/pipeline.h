@@ -6,10 +6,8 @@
 //
 // Confined to the loop.
 
-#include <cstddef>
 #include <deque>
 #include <memory>
-#include <string>
 #include <vector>
 
 #include "raft/types.h"

@@ -25,7 +25,6 @@
 #include "server/base/strand.h"
 #include "server/consensus/transport.h"
 #include "server/net/dialer.h"
-#include "server/net/http1/http1.h"
 #include "server/transport/context.h"
 #include "server/transport/peer.h"
 #include "server/transport/snapshot_inbox.h"

@@ -13,7 +13,6 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <memory>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"

@@ -7,7 +7,6 @@
 //
 // Confined to the connection's loop.
 
-#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>

@@ -5,7 +5,6 @@
 //
 // Confined to one loop. Must outlive the sessions that use it.
 
-#include <cstddef>
 #include <memory>
 #include <utility>
 #include <vector>

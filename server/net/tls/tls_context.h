@@ -15,7 +15,6 @@
 // Thread-safe, but for SetCallerNames.
 
 #include <memory>
-#include <string>
 #include <string_view>
 #include <vector>
 

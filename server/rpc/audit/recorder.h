@@ -21,7 +21,6 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
-#include "absl/time/time.h"
 #include "server/base/lifetime.h"
 #include "server/member/state/apply_loop.h"
 #include "server/rpc/audit/event.h"

@@ -61,12 +61,14 @@ std::string EncodeHeaderField(std::string_view header) {
   return field;
 }
 
+char* WriteWatchId(int64_t watch_id, char* out) {
+  if (watch_id == 0) return out;
+  *out++ = static_cast<char>(base::VarintTag(kResponseWatchId));
+  return base::WriteVarint(static_cast<uint64_t>(watch_id), out);
+}
+
 std::string EncodeWatchHead(std::string_view header_field, const WatchHead& head) {
-  // Room for the id alone, which is all that most responses have.
-  constexpr size_t kIdBytesMax = 11;
-  std::string out;
-  out.reserve(header_field.size() + kIdBytesMax);
-  out.append(header_field);
+  std::string out(header_field);
   base::AppendVarintField(kResponseWatchId, static_cast<uint64_t>(head.watch_id), &out);
   base::AppendVarintField(kResponseCreated, head.created ? 1 : 0, &out);
   base::AppendVarintField(kResponseCanceled, head.canceled ? 1 : 0, &out);

@@ -31,6 +31,10 @@ struct WatchHead {
   bool fragment = false;
 };
 
+// Writes field 2 alone, which is all that most responses have, and returns where it ended.
+inline constexpr size_t kWatchIdBytesMax = 11;
+char* WriteWatchId(int64_t watch_id, char* out);
+
 // `header_field` is EncodeHeaderField's.
 std::string EncodeWatchHead(std::string_view header_field, const WatchHead& head);
 

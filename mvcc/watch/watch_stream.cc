@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/fixed_array.h"
 #include "absl/strings/str_cat.h"
 #include "mvcc/record.h"
 #include "mvcc/watch/catch_up.h"
@@ -212,16 +213,17 @@ void WatchStream::SendEvents(Watcher* watcher, std::string_view header_field,
                              const OutgoingEvents& events) {
   watcher->had_event = true;
   state_->events_sent += events.size.count;
-  WatchHead head;
-  head.watch_id = watcher->id;
-  std::string encoded = EncodeWatchHead(header_field, head);
+  // On the stack: an allocation for each watcher would be a sixth of an event's cost.
+  absl::FixedArray<char> buffer(header_field.size() + kWatchIdBytesMax);
+  char* const id = std::copy(header_field.begin(), header_field.end(), buffer.data());
+  const std::string_view head(buffer.data(), WriteWatchId(watcher->id, id));
   if (watcher->fragment && (events.more || IsInParts(*watcher) ||
-                            encoded.size() + events.size.bytes >= state_->options.fragment_bytes)) {
+                            head.size() + events.size.bytes >= state_->options.fragment_bytes)) {
     SendFragments(watcher, header_field, events);
     return;
   }
-  if (events.encoded != nullptr) return Send(std::move(encoded), *events.encoded);
-  Send(std::move(encoded),
+  if (events.encoded != nullptr) return Send(head, *events.encoded);
+  Send(head,
        state_->bodies.Encode(events.runs, {watcher->filter, events.compact_revision}).front());
 }
 
@@ -263,19 +265,20 @@ void WatchStream::Answer(const WatchHead& head) {
 
 void WatchStream::Send(std::string response) {
   if (in_parts_ != nullptr) return deferred_.push_back(std::move(response));
-  Send(std::move(response), base::Reply());
+  Send(response, base::Reply());
 }
 
-void WatchStream::Send(std::string head, const base::Reply& body) {
+void WatchStream::Send(std::string_view head, const base::Reply& body) {
   const std::vector<base::Reply::Record>& records = body.records();
   sending_ = true;
   if (records.empty()) {
-    writable_ &= sink_->Send(std::move(head), {});
+    writable_ &= sink_->Send(head, {});
   } else if (records.size() == 1 && records.front().at == body.text().size()) {
-    if (!body.text().empty()) head.append(body.text());
-    writable_ &= sink_->Send(std::move(head), records.front().bytes);
+    const base::Bytes& record = records.front().bytes;
+    writable_ &= body.text().empty() ? sink_->Send(head, record)
+                                     : sink_->Send(std::string(head).append(body.text()), record);
   } else {
-    base::Reply response(std::move(head));
+    base::Reply response = std::string(head);
     response.Append(body);
     writable_ &= sink_->SendReply(std::move(response));
   }

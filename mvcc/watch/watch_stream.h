@@ -37,9 +37,9 @@ class WatchSink {
   // Queues one WatchResponse made of `head` followed by `events` (often empty), which is shared and
   // not copied. Returns false when enough is queued: the message is queued all the same, but the
   // sender should call again only after WatchStream::OnWritable, small control responses excepted.
-  virtual bool Send(std::string head, const base::Bytes& events) = 0;
+  virtual bool Send(std::string_view head, const base::Bytes& events) = 0;
   // The same for a response of any number of pieces.
-  virtual bool SendReply(base::Reply response) { return Send(std::move(response), {}); }
+  virtual bool SendReply(base::Reply reply) { return Send(std::string(std::move(reply)), {}); }
   // How many times the length of a response it takes to send one.
   virtual size_t copies() const { return 1; }
   // The memory of the stream's watches has changed by so many bytes.
@@ -123,7 +123,7 @@ class WatchStream {
   // A response without events.
   void Answer(const WatchHead& head);
   void Send(std::string response);
-  void Send(std::string head, const base::Reply& body);
+  void Send(std::string_view head, const base::Reply& body);
   void ArmProgressTimer();
   void OnProgressTick();
 

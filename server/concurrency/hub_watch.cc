@@ -11,10 +11,9 @@ HubWatch::HubWatch(mvcc::WatchHub* hub, const mvcc::WatchCreate& create, OnRespo
   stream_->Create(create);
 }
 
-bool HubWatch::Send(std::string head, const base::Bytes& events) {
-  head.append(events.view());
+bool HubWatch::Send(std::string_view head, const base::Bytes& events) {
   etcdserverpb::WatchResponse response;
-  ETCDD_CHECK(response.ParseFromString(head));
+  ETCDD_CHECK(response.ParseFromString(std::string(head).append(events.view())));
   if (response.events_size() == 0 && !response.canceled()) return true;
   return on_response_(response);
 }

@@ -26,7 +26,7 @@ class HubWatch final : private mvcc::WatchSink {
   void OnWritable() { stream_->OnWritable(); }
 
  private:
-  bool Send(std::string head, const base::Bytes& events) override;
+  bool Send(std::string_view head, const base::Bytes& events) override;
 
   const OnResponse on_response_;
   const std::unique_ptr<mvcc::WatchStream> stream_;

@@ -87,7 +87,7 @@ void AuthorizedStream::CountReceived(std::string_view message) {
   awaited_since_ns_ = authorizer_->load().now_ns();
 }
 
-bool AuthorizedStream::CountSent(CallLoad::Sample sample) {
+bool AuthorizedStream::CountSent(CallLoad::Sample&& sample) {
   if (over_) return false;
   CallLoad& load = authorizer_->load();
   const auto [head, tail] = sample.pieces;

@@ -44,8 +44,8 @@ class AuthorizedStream final : public OpenRequest,
   bool Send(std::string head, const base::Bytes& tail = {}) {
     return CountSent({.pieces = {head, tail.view()}}) && inner_->Send(std::move(head), tail);
   }
-  bool Push(std::string head, const base::Bytes& tail) {
-    return CountSent({.pieces = {head, tail.view()}}) && inner_->Push(std::move(head), tail);
+  bool Push(std::string_view head, const base::Bytes& tail) {
+    return CountSent({.pieces = {head, tail.view()}}) && inner_->Push(head, tail);
   }
   bool SendReply(base::Reply message) {
     return CountSent({.reply = &message}) && inner_->SendReply(std::move(message));
@@ -91,7 +91,7 @@ class AuthorizedStream final : public OpenRequest,
  private:
   struct StreamOwner;
   // Counts a message to the client in the load statistics. Returns false if the stream has ended.
-  bool CountSent(CallLoad::Sample sample);
+  bool CountSent(CallLoad::Sample&& sample);
   void CountReceived(std::string_view message);
   void AwaitLogin();
   void OnMessage(std::string_view message);

@@ -197,8 +197,8 @@ class Stream : public CallContext {
   virtual bool Send(std::string head, const base::Bytes& tail) = 0;
   // The same for what the client has not just asked for, such as an event: it may leave a little
   // later than replies.
-  virtual bool Push(std::string head, const base::Bytes& tail) {
-    return Send(std::move(head), tail);
+  virtual bool Push(std::string_view head, const base::Bytes& tail) {
+    return Send(std::string(head), tail);
   }
   bool Send(std::string message) { return Send(std::move(message), base::Bytes()); }
   // The same for a message of any number of pieces.

@@ -53,10 +53,9 @@ class WatchSession final : public mvcc::WatchSink,
          [this](const auto& who) { EndForbiddenWatches(who); }});
   }
 
-  bool Send(std::string head, const base::Bytes& events) override {
+  bool Send(std::string_view head, const base::Bytes& events) override {
     ETCDD_FAILPOINT(beforeSendWatchResponse);
-    return events.empty() ? stream_->Send(std::move(head))
-                          : stream_->Push(std::move(head), events);
+    return events.empty() ? stream_->Send(std::string(head)) : stream_->Push(head, events);
   }
   bool SendReply(base::Reply response) override {
     ETCDD_FAILPOINT(beforeSendWatchResponse);

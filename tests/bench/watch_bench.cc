@@ -24,7 +24,7 @@ constexpr size_t kValueBytes = 256;
 
 class CountingSink : public WatchSink {
  public:
-  bool Send(std::string head, const base::Bytes& events) override {
+  bool Send(std::string_view head, const base::Bytes& events) override {
     out_.append(head);
     held_.push_back(events);
     if (held_.size() >= 64) {  // as if written to the socket

@@ -173,10 +173,9 @@ class Client : public WatchSink {
  public:
   explicit Client(size_t room = 1u << 30) : room_(room) {}
 
-  bool Send(std::string head, const base::Bytes& events) override {
+  bool Send(std::string_view head, const base::Bytes& events) override {
     etcdserverpb::WatchResponse response;
-    head.append(events.view());
-    EXPECT_TRUE(response.ParseFromString(head));
+    EXPECT_TRUE(response.ParseFromString(std::string(head).append(events.view())));
     EXPECT_EQ(response.header().member_id(), 7u);
     queue_.push_back(std::move(response));
     queue_max_ = std::max(queue_max_, queue_.size());

@@ -33,8 +33,8 @@ constexpr size_t kResponseBytes = 50'000;
 // Keeps what it is sent as it comes.
 class PieceSink : public WatchSink {
  public:
-  bool Send(std::string head, const base::Bytes& events) override {
-    base::Reply response(std::move(head));
+  bool Send(std::string_view head, const base::Bytes& events) override {
+    base::Reply response = std::string(head);
     if (!events.empty()) response.AppendPiece(events);
     return SendReply(std::move(response));
   }

@@ -16,10 +16,9 @@ Recorder::Recorder(mvcc::WatchHub* hub, int64_t from_revision,
   stream_->Create(everything);
 }
 
-bool Recorder::Send(std::string head, const base::Bytes& events) {
-  head.append(events.view());
+bool Recorder::Send(std::string_view head, const base::Bytes& events) {
   etcdserverpb::WatchResponse response;
-  ETCDD_CHECK(response.ParseFromString(head));
+  ETCDD_CHECK(response.ParseFromString(std::string(head).append(events.view())));
   on_response_(response);
   return true;
 }

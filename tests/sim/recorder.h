@@ -22,7 +22,7 @@ class Recorder final : public mvcc::WatchSink {
            std::function<void(const etcdserverpb::WatchResponse&)> on_response);
 
  private:
-  bool Send(std::string head, const base::Bytes& events) override;
+  bool Send(std::string_view head, const base::Bytes& events) override;
 
   const std::function<void(const etcdserverpb::WatchResponse&)> on_response_;
   const std::unique_ptr<mvcc::WatchStream> stream_;

@@ -226,17 +226,20 @@ bool StreamCall::BeginSend(size_t size) {
   return true;
 }
 
-bool StreamCall::Send(std::string head, const base::Bytes& tail) {
+template <typename Text>
+bool StreamCall::SendPieces(Text& head, const base::Bytes& tail) {
   const size_t size = head.size() + tail.size();
   if (!BeginSend(size)) return false;
   if (session_->MayWriteNow(this, size)) {
     session_->WriteMessage(this, head, tail);
     return !send_blocked_;
   }
-  base::Reply message(std::move(head));
+  base::Reply message = std::string(std::move(head));
   message.Append(tail);
   return Enqueue(std::move(message));
 }
+
+bool StreamCall::Send(std::string head, const base::Bytes& tail) { return SendPieces(head, tail); }
 
 bool StreamCall::SendReply(base::Reply message) {
   if (!BeginSend(message.size())) return false;
@@ -254,11 +257,11 @@ bool StreamCall::Enqueue(base::Reply message) {
   return writable();
 }
 
-bool StreamCall::Push(std::string head, const base::Bytes& tail) {
+bool StreamCall::Push(std::string_view head, const base::Bytes& tail) {
   Http2Session* const session = session_;
   if (session == nullptr) return false;
   session->set_pushing(true);
-  const bool more = Send(std::move(head), tail);
+  const bool more = SendPieces(head, tail);
   session->set_pushing(false);
   return more;
 }

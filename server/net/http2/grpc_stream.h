@@ -215,7 +215,7 @@ class StreamCall final : public GrpcStream, public rpc::Stream {
   void SetEvents(Events events) override;
   bool Send(std::string head, const base::Bytes& tail) override;
   bool SendReply(base::Reply message) override;
-  bool Push(std::string head, const base::Bytes& tail) override;
+  bool Push(std::string_view head, const base::Bytes& tail) override;
   bool PushReply(base::Reply message) override;
   bool writable() const override;
   void Finish(absl::Status status) override;
@@ -233,6 +233,9 @@ class StreamCall final : public GrpcStream, public rpc::Stream {
   void OnClosing() override;
   // Whether a message of so many bytes is to be sent.
   bool BeginSend(size_t size);
+  // A `head` that must be queued is moved if it is a string, and copied if it is a view.
+  template <typename Text>
+  bool SendPieces(Text& head, const base::Bytes& tail);
   bool Enqueue(base::Reply message);
   // True while the handler may be given input.
   bool Accepting() const { return !closed() && !finish_set_ && !send_blocked_; }

@@ -34,9 +34,9 @@ class AuthOrderTest : public ::testing::Test, public mvcc::WatchSink {
     ASSERT_TRUE(stream_->Create(all).has_value());
   }
 
-  bool Send(std::string head, const base::Bytes& events) override {
+  bool Send(std::string_view head, const base::Bytes& events) override {
     etcdserverpb::WatchResponse response;
-    EXPECT_TRUE(response.ParseFromString(head.append(events.view())));
+    EXPECT_TRUE(response.ParseFromString(std::string(head).append(events.view())));
     for (const auto& event : response.events()) Note(event.kv().key());
     return true;
   }

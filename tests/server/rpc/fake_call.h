@@ -95,9 +95,9 @@ class FakeStream final : public Stream {
     sent.push_back(std::move(head));
     return writable_;
   }
-  bool Push(std::string head, const base::Bytes& tail) override {
+  bool Push(std::string_view head, const base::Bytes& tail) override {
     ++pushes;
-    return Send(std::move(head), tail);
+    return Send(std::string(head), tail);
   }
   bool PushReply(base::Reply message) override {
     ++pushes;

@@ -162,8 +162,6 @@ def _observations(report, series, findings, log, options):
         found.append({"second": round(report["ran_s"] - options.give_up_seconds, 2),
                       "longest_ms": 1000 * options.give_up_seconds})
     stalls.explain(found, findings, log)
-    for stall in found:
-        stall["other_cores"] = stalls.other_cores(stall, series, os.cpu_count())
     for second in series:
         second.update(findings.machine(second["second"], second["second"] + 1))
     return {"stalls": found, **findings.machine(0, report["ran_s"]),

@@ -51,6 +51,8 @@ class KubernetesSmokeTest(unittest.TestCase):
         self.assertEqual(max(stall["longest_ms"] for stall in run["stalls"]), run["write_max_ms"])
         self.assertRegex(report, r"- Second [\d.]+: \d+ slow writes.* longest sync")
         self.assertIn("etcdd-wal", run["cpu_s_by_thread"])
+        others = {name for stall in run["stalls"] for name in stall["others_cpu_ms"]}
+        self.assertTrue(others, "the probe saw no other process")
         self.assertIn("client_cores", run["series"][0])
         self.assertGreater(run["metrics"]["etcdd_audit_log_lines_total"], 0)
 
@@ -73,21 +75,19 @@ class KubernetesSmokeTest(unittest.TestCase):
                          [("m7", "main", 0)])
         self.assertEqual({state[0] for _, state in threads[0]["states"]}, {"T"})
 
-    def test_a_stall_names_the_cpu_of_other_processes(self):
-        series = [{"second": second, "members_cores": 1, "client_cores": 0.25, "idle_cores": idle}
-                  for second, idle in enumerate([0, 0.75, 0.25, 0.5, 0])]
-        self.assertEqual(stalls.other_cores({"second": 1.5, "longest_ms": 2000}, series, 2), 0.5)
-
     def test_a_stall_gets_what_was_seen_in_its_time(self):
         def probe(notes):
             return {"notes": notes, "cpu_s": 0, "real_time": True}
 
         def thread(name, *samples):
-            return {"member": "m0", "thread": name, "samples": samples}
+            return {"member": "m0", "thread": name, "id": 7, "samples": samples}
 
         threads = [thread("etcdd-wal", (100, 5, 0, 0, 0, "S futex"), (103, 9, 0, 7, 1, "D fsync")),
                    thread("idle", (100, 5, 0, 0, 0, "S futex"))]
+        looks = [(101, {}), (102, {"9": ["early", 50]}), (103, {"7": ["etcdd", 90]}),
+                 (104, {"8": ["hog", 40]}), (105, {"8": ["hog", 2]}), (106, {"9": ["late", 50]})]
         findings = probes.Findings(100, probe({"ticks": range(100, 110), "threads": threads}),
+                                   probe(looks),
                                    probe([(100, 101), (102.75, 103.5), (107, 109)]),
                                    probe([(103, 103.25)]), probe([(108, 109)]))
         found = stalls.find([{"second": second, "slow_writes": 2, "slowest_write_ms": ms,
@@ -102,6 +102,7 @@ class KubernetesSmokeTest(unittest.TestCase):
         self.assertEqual(found[0]["threads"], [
             {"member": "m0", "thread": "etcdd-wal", "cpu_ms": 4, "queued_ms": 0, "minor_faults": 7,
              "major_faults": 1, "states": [[3, "D fsync"], [4, "D fsync"]]}])
+        self.assertEqual(found[0]["others_cpu_ms"], {"hog": 420})
         self.assertEqual([line["second"] for line in found[0]["log"]], [3])
         self.assertEqual(stalls.count_warnings(log), {"slow": 2})
 

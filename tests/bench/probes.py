@@ -4,6 +4,7 @@
   disk:    overwrites 4 KiB and calls fdatasync, five times a second
   timer:   one for each processor; wakes ten times a second, and notes how late
   threads: reads from /proc what the members' threads do, ten times a second
+  others:  reads from /proc the CPU time of every process and kernel thread, twice a second
 
 Each is a process of its own, so that none waits for another. It keeps its notes in memory, and
 prints them as JSON when its standard input ends. Times are those of time.monotonic().
@@ -123,6 +124,22 @@ def _probe_threads() -> dict:
     return {"ticks": ticks, "threads": [thread for thread in notes if thread["samples"]]}
 
 
+def _probe_others() -> list:
+    """[time, {process id: [name, CPU ticks since the last look]}]"""
+    looks, totals = [], {}
+    for _ in _ticks(0.5, []):
+        used = {}
+        for pid in filter(str.isdigit, os.listdir("/proc")):
+            with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as file:
+                name, _, rest = file.read().partition(b"(")[2].rpartition(b")")
+                total = sum(map(int, rest.split()[11:13]))
+                if (ticks := total - totals.get(pid, 0 if looks else total)) > 0:
+                    used[pid] = [name.decode(errors="replace"), ticks]
+                totals[pid] = total
+        looks.append([time.monotonic(), used])
+    return looks
+
+
 def _main(kind: str, *words: str) -> None:
     # With this priority, a late timer is the machine's fault and not that of busy members.
     with contextlib.suppress(PermissionError):
@@ -130,7 +147,8 @@ def _main(kind: str, *words: str) -> None:
     real_time = os.sched_getscheduler(0) == os.SCHED_FIFO
     print(flush=True)
     cpu_s = time.process_time()
-    notes = {"disk": _probe_disk, "timer": _probe_timer, "threads": _probe_threads}[kind](*words)
+    notes = {"disk": _probe_disk, "timer": _probe_timer, "threads": _probe_threads,
+             "others": _probe_others}[kind](*words)
     cpu_s = time.process_time() - cpu_s
     os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
     print(json.dumps({"notes": notes, "cpu_s": cpu_s, "real_time": real_time}))
@@ -153,10 +171,12 @@ def _growth(samples: list, begin: float, end: float) -> Sample:
 class Findings:
     """What the probes saw. Its methods take and give seconds since `began`."""
 
-    def __init__(self, began: float, threads: dict, disk: dict, *timers: dict) -> None:
+    def __init__(self, began: float, threads: dict, others: dict, disk: dict,
+                 *timers: dict) -> None:
         def waits(probe: dict) -> list:
             return [(a - began, b - began) for a, b in probe["notes"]]
 
+        self._looks = [(at - began, used) for at, used in others["notes"]]
         self._syncs = waits(disk)
         self._wakeups = list(map(waits, timers))
         self._ticks = [at - began for at in threads["notes"]["ticks"]]
@@ -164,12 +184,23 @@ class Findings:
             {**thread, "ended": thread.get("ended", float("inf")) - began,
              "samples": [Sample(at - began, *rest) for at, *rest in thread["samples"]]}
             for thread in threads["notes"]["threads"]]
-        self.cpu_s = sum(probe["cpu_s"] for probe in (threads, disk, *timers))
+        self.cpu_s = sum(probe["cpu_s"] for probe in (threads, others, disk, *timers))
         self.real_time = all(timer["real_time"] for timer in timers)
 
     def machine(self, begin: float, end: float) -> dict:
         return {"probe_sync_max_ms": _longest_ms(self._syncs, begin, end),
                 "probe_late_max_ms": [_longest_ms(waits, begin, end) for waits in self._wakeups]}
+
+    def others_cpu_ms(self, begin: float, end: float) -> dict:
+        """Of the three busiest programs that are no members, from the look before `begin` to the
+        one after `end`."""
+        members = {str(thread["id"]) for thread in self._threads}
+        sums = collections.Counter()
+        for (before, _), (at, used) in zip(self._looks, self._looks[1:]):
+            for pid in used.keys() - members if before < end and at > begin else ():
+                name, ticks = used[pid]
+                sums[name] += ticks * 1000 // os.sysconf("SC_CLK_TCK")
+        return dict(sums.most_common(3))
 
     def cpu_s_by_thread(self, end: float) -> dict:
         """Of all members. Up to half a second of a new thread is missed."""
@@ -209,7 +240,7 @@ class Probes:
     """They run inside a `with`. `folder` is on the members' file system."""
 
     def __init__(self, folder: str) -> None:
-        self._commands = [["threads"], ["disk", folder],
+        self._commands = [["threads"], ["others"], ["disk", folder],
                           *(["timer", str(cpu)] for cpu in sorted(os.sched_getaffinity(0)))]
 
     def __enter__(self) -> "Probes":

@@ -47,7 +47,7 @@ def explain(stalls: list, findings: probes.Findings, log: list) -> None:
     for rank, stall in enumerate(sorted(stalls, key=lambda stall: -stall["longest_ms"])):
         begin = stall["second"]
         end = begin + stall["longest_ms"] / 1000
-        stall.update(findings.machine(begin, end))
+        stall.update(findings.machine(begin, end), others_cpu_ms=findings.others_cpu_ms(begin, end))
         if rank >= _DETAILED_STALLS:
             continue
         # A short stall may lie between two samples.
@@ -65,21 +65,13 @@ def machine_text(figures: dict) -> str:
             f"latest timer of each processor {late} ms")
 
 
-def other_cores(stall: dict, series: list, cpus: int) -> float:
-    """The most CPU that went neither to the members nor to the client, in a second of the stall."""
-    began, ended = stall["second"] - 1, stall["second"] + stall["longest_ms"] / 1000
-    rests = [cpus - s["members_cores"] - s["client_cores"] - s["idle_cores"]
-             for s in series if began < s["second"] < ended and "members_cores" in s]
-    return round(max([0.0, *rests]), 2)
-
-
 def describe(stall: dict) -> list:
     """Lines of a Markdown list."""
     what = (f"{stall['writes']:,} slow writes, the longest" if "writes" in stall
             else "work was still open after")
+    others = ", ".join(f"{name} {ms}" for name, ms in stall["others_cpu_ms"].items())
     lines = [f"- Second {stall['second']:.1f}: {what} {stall['longest_ms']:,.0f} ms. "
-             f"Probes: {machine_text(stall)}. "
-             f"Cores of other processes: {stall.get('other_cores', 0):.2f}."]
+             f"Probes: {machine_text(stall)}. CPU of other processes, ms: {others or 0}."]
     for t in stall.get("threads", ()):
         states = collections.Counter(state for _, state in t["states"]).most_common(3)
         lines.append(f"  - {t['member']} {t['thread']}: ran {t['cpu_ms']} ms, queued "

@@ -87,7 +87,7 @@ base::Bytes EncodeRecord(const RecordFields& fields) {
   const size_t size = BytesFieldSize(fields.key) + IntFieldSize(fields.create_revision) +
                       IntFieldSize(fields.mod_revision) + IntFieldSize(fields.version) +
                       BytesFieldSize(fields.value) + IntFieldSize(fields.lease);
-  return base::Bytes::Build(size, [&](char* out) {
+  const auto fill = [&](char* out) {
     const char* const begin = out;
     out = WriteBytesField(kKeyTag, fields.key, out);
     out = WriteIntField(kCreateTag, fields.create_revision, out);
@@ -96,7 +96,8 @@ base::Bytes EncodeRecord(const RecordFields& fields) {
     out = WriteBytesField(kValueTag, fields.value, out);
     out = WriteIntField(kLeaseTag, fields.lease, out);
     ETCDD_CHECK(static_cast<size_t>(out - begin) == size);
-  });
+  };
+  return base::Bytes::Build(size, fill, base::Bytes::Use::kStoredValue);
 }
 
 std::optional<RecordFields> DecodeRecord(std::string_view bytes) {

@@ -146,7 +146,8 @@ absl::StatusOr<Bytes> NormalRecord(std::string_view stored, Revision revision) {
     return absl::DataLossError(absl::StrCat("mvcc: record of revision ", revision.main, ".",
                                             revision.sub, " is not a key-value pair of it"));
   }
-  return IsCanonicalRecord(stored, *fields) ? Bytes::Copy(stored) : EncodeRecord(*fields);
+  if (!IsCanonicalRecord(stored, *fields)) return EncodeRecord(*fields);
+  return Bytes::Copy(stored, Bytes::Use::kStoredValue);
 }
 
 void StoreState::AdmitLocked(absl::Span<const std::pair<Revision, Bytes>> records, bool touch) {

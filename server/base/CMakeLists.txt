@@ -3,6 +3,7 @@ etcdd_library(
   NAME etcdd_base
   SOURCES
     api_error.cc
+    bytes.cc
     check.cc
     client_memory.cc
     clock.cc

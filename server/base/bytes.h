@@ -34,20 +34,24 @@ class Bytes {
   }
   ~Bytes() { Unref(); }
 
-  static Bytes Copy(std::string_view content) {
-    return Build(content.size(), [content](char* out) {
+  // Long stored values have their own arena. Each one that is replaced leaves a hole, and holes
+  // would spread the small, busy objects over the whole heap (ADR 0003).
+  enum class Use : uint8_t { kAny, kStoredValue };
+
+  static Bytes Copy(std::string_view content, Use use = Use::kAny) {
+    const auto fill = [content](char* out) {
       if (!content.empty()) std::memcpy(out, content.data(), content.size());
-    });
+    };
+    return Build(content.size(), fill, use);
   }
 
   // Allocates `size` bytes and lets `fill(char* out)` write all of them, exactly once.
   template <typename Fill>
-  static Bytes Build(size_t size, Fill&& fill) {
+  static Bytes Build(size_t size, Fill&& fill, Use use = Use::kAny) {
     Bytes result;
     if (size == 0) return result;
     ETCDD_CHECK(size <= UINT32_MAX);
-    void* memory = ::operator new(sizeof(Block) + size);
-    result.block_ = new (memory) Block{{1}, static_cast<uint32_t>(size)};
+    result.block_ = new (Allocate(size, use)) Block{{1}, static_cast<uint32_t>(size)};
     fill(result.block_->data());
     return result;
   }
@@ -67,13 +71,15 @@ class Bytes {
     char* data() { return reinterpret_cast<char*>(this + 1); }
   };
 
+  static void* Allocate(size_t size, Use use);
+  static void Free(Block* block);
+
   void Ref() const {
     if (block_ != nullptr) block_->references.fetch_add(1, std::memory_order_relaxed);
   }
   void Unref() {
     if (block_ != nullptr && block_->references.fetch_sub(1, std::memory_order_acq_rel) == 1) {
-      block_->~Block();
-      ::operator delete(block_);
+      Free(block_);
     }
   }
 

@@ -33,6 +33,16 @@ void ReturnFreedMemory() {
   }
 }
 
+// The allocator returns an arena's free pages only while that arena is used. Puts of long values
+// may end for good.
+void AgeFreedValues() {
+  if (base::ValuesArena() == 0) return;
+  const std::string name = "arena." + std::to_string(base::ValuesArena()) + ".decay";
+  if (mallctl(name.c_str(), nullptr, nullptr, nullptr, 0) != 0) {
+    ETCDD_LOG(kDebug, "failed to give freed memory back");
+  }
+}
+
 // The pages that hold live allocations, and the allocator's own. Some may never have been touched.
 uint64_t HeapBytes() {
 #if defined(ABSL_HAVE_ADDRESS_SANITIZER) || defined(ABSL_HAVE_THREAD_SANITIZER)
@@ -197,6 +207,7 @@ void DaemonMemory::Govern(LocalMember* server, base::Strand* loop) {
 void DaemonMemory::ShrinkCaches(LocalMember* server, base::Strand* loop, base::Strand* strand,
                                 uint64_t round) {
   if (round % kRoundsPerSecond == 0) Renew(server, loop);
+  AgeFreedValues();
   const MemoryBudget now = budget();
   const uint64_t usable = UsableBytes(now.sized_for_bytes());
   uint64_t process = AnonymousBytes(fs_);

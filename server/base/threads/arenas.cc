@@ -30,4 +30,13 @@ void JoinArena() {
   mallctl("thread.arena", nullptr, nullptr, &arena, sizeof(arena));
 }
 
+unsigned ValuesArena() {
+  static const unsigned kArena = [] {
+    unsigned made = 0;
+    size_t size = sizeof(made);
+    return mallctl != nullptr && mallctl("arenas.create", &made, &size, nullptr, 0) == 0 ? made : 0;
+  }();
+  return kArena;
+}
+
 }  // namespace etcdd::base

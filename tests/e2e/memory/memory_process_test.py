@@ -1,4 +1,4 @@
-"""The memory limit with locked memory, on a large machine, and for the end of a large lease."""
+"""Memory that is locked, freed by a delete or a large lease, or used on a large machine."""
 
 import os
 import pathlib
@@ -53,6 +53,18 @@ class LockedMemoryTest(ProcessesTest):
         value = random.Random(1).randbytes(1_000_000)
         client.put(b"k", value)
         self.assertEqual(client.value(b"k"), value)
+
+
+class DeletedValuesTest(ProcessesTest):
+    def test_their_memory_goes_back_without_further_requests(self):
+        running = self.member("--memory-limit-bytes", str(4096 * MIB)).start()
+        client = self.client(running)
+        for number in range(200):
+            client.put(b"k%d" % number, bytes(1_000_000))
+        full = anonymous_bytes(running.process.pid)
+        client.KV.DeleteRange(api.DeleteRangeRequest(key=b"k", range_end=b"l"))
+        self.until("the memory is back",
+                   lambda: anonymous_bytes(running.process.pid) < full - 170 * MIB)
 
 
 def _may_mount():

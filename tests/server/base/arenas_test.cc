@@ -4,10 +4,12 @@
 
 #include <latch>
 #include <set>
+#include <string>
 #include <thread>
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "server/base/bytes.h"
 #include "server/base/threads/thread.h"
 
 // As on a large machine.
@@ -42,6 +44,29 @@ TEST(ArenasTest, ThreadsShareFourForEachProcessor) {
   LimitArenas(2);
   // The first one stays with the loop.
   EXPECT_EQ(ArenasOfManyThreads(), (std::set<unsigned>{1, 2, 3, 4, 5, 6, 7}));
+}
+
+unsigned ArenaOf(const Bytes& bytes) {
+  const char* content = bytes.view().data() - sizeof(uint64_t);  // where its block begins
+  unsigned arena = 0;
+  size_t size = sizeof(arena);
+  EXPECT_EQ(mallctl("arenas.lookup", &arena, &size, static_cast<void*>(&content), sizeof(content)),
+            0);
+  return arena;
+}
+
+TEST(ArenasTest, LongStoredValuesShareTheirArenaWithNothingElse) {
+  ASSERT_NE(ValuesArena(), 0);
+  for (const size_t size : {4096, 10'000, 20'000, 1'000'000}) {
+    const std::string content(size, 'v');
+    // Each block is freed before the next one is made, which could take its place.
+    for (int round = 0; round < 100; ++round) {
+      ASSERT_EQ(ArenaOf(Bytes::Copy(content, Bytes::Use::kStoredValue)), ValuesArena()) << size;
+      ASSERT_NE(ArenaOf(Bytes::Copy(content)), ValuesArena()) << size;
+    }
+    EXPECT_EQ(Bytes::Copy(content, Bytes::Use::kStoredValue).view(), content);
+  }
+  EXPECT_NE(ArenaOf(Bytes::Copy(std::string(4095, 'v'), Bytes::Use::kStoredValue)), ValuesArena());
 }
 
 }  // namespace

@@ -25,7 +25,9 @@ constexpr uint64_t kLimitBytesPerReader = uint64_t{64} << 20;
 // Readers pass through much more than they keep, in pieces of many lengths. jemalloc uses little of
 // what they have freed for the next one, and would hold the rest for ten seconds. But each page
 // that it returns costs the next list a fault, so a member with more memory waits longer.
-void ReturnFreedSoon(unsigned arena, uint64_t limit_bytes) {
+void ReturnFreedSoon(uint64_t limit_bytes) {
+  unsigned arena = 0;
+  if (!base::ReadThreadArena(&arena)) return;
   auto decay = static_cast<ssize_t>(std::clamp<uint64_t>(limit_bytes >> 23, 100, 2000));  // ms
   const std::string name = absl::StrCat("arena.", arena, ".dirty_decay_ms");
   if (mallctl(name.c_str(), nullptr, nullptr, &decay, sizeof(decay)) != 0) {
@@ -54,12 +56,8 @@ Readers::Readers(const MemoryBudget& memory)
       patient_("etcdd-reader", {LongReadsMax(memory), LongReadsMax(memory), 1, 1},
                [limit_bytes = memory.limit_bytes] {
                  base::LowerThreadPriority(kPatientNice);
-                 unsigned arena = 0;
-                 if (base::ReadThreadArena(&arena)) ReturnFreedSoon(arena, limit_bytes);
-               }) {
-  // The long values that readers fetch are there.
-  if (base::ValuesArena() != 0) ReturnFreedSoon(base::ValuesArena(), memory.limit_bytes);
-}
+                 ReturnFreedSoon(limit_bytes);
+               }) {}
 
 std::unique_ptr<net::IoThreads> StartIoThreads(int64_t flag, net::EventLoop* loop,
                                                base::Metrics* metrics) {

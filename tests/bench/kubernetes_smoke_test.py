@@ -52,7 +52,7 @@ class KubernetesSmokeTest(unittest.TestCase):
         self.assertRegex(report, r"- Second [\d.]+: \d+ slow writes.* longest sync")
         self.assertIn("etcdd-wal", run["cpu_s_by_thread"])
         others = {name for stall in run["stalls"] for name in stall["others_cpu_ms"]}
-        self.assertTrue(others, "the probe saw no other process")
+        self.assertTrue(others, "the probe saw no other process, not even the generator")
         self.assertIn("client_cores", run["series"][0])
         self.assertGreater(run["metrics"]["etcdd_audit_log_lines_total"], 0)
 

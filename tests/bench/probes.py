@@ -134,7 +134,8 @@ def _probe_others() -> list:
                 name, _, rest = file.read().partition(b"(")[2].rpartition(b")")
                 total = sum(map(int, rest.split()[11:13]))
                 if (ticks := total - totals.get(pid, 0 if looks else total)) > 0:
-                    used[pid] = [name.decode(errors="replace"), ticks]
+                    # The kernel's workers have their task in their name, behind a slash.
+                    used[pid] = [name.partition(b"/")[0].decode(errors="replace"), ticks]
                 totals[pid] = total
         looks.append([time.monotonic(), used])
     return looks
@@ -142,8 +143,10 @@ def _probe_others() -> list:
 
 def _main(kind: str, *words: str) -> None:
     # With this priority, a late timer is the machine's fault and not that of busy members.
-    with contextlib.suppress(PermissionError):
-        os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
+    # To read all processes takes milliseconds, for which no member shall wait.
+    if kind != "others":
+        with contextlib.suppress(PermissionError):
+            os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
     real_time = os.sched_getscheduler(0) == os.SCHED_FIFO
     print(flush=True)
     cpu_s = time.process_time()
@@ -192,7 +195,7 @@ class Findings:
                 "probe_late_max_ms": [_longest_ms(waits, begin, end) for waits in self._wakeups]}
 
     def others_cpu_ms(self, begin: float, end: float) -> dict:
-        """Of the three busiest programs that are no members, from the look before `begin` to the
+        """Of the five busiest programs that are no members, from the look before `begin` to the
         one after `end`."""
         members = {str(thread["id"]) for thread in self._threads}
         sums = collections.Counter()
@@ -200,7 +203,7 @@ class Findings:
             for pid in used.keys() - members if before < end and at > begin else ():
                 name, ticks = used[pid]
                 sums[name] += ticks * 1000 // os.sysconf("SC_CLK_TCK")
-        return dict(sums.most_common(3))
+        return dict(sums.most_common(5))
 
     def cpu_s_by_thread(self, end: float) -> dict:
         """Of all members. Up to half a second of a new thread is missed."""

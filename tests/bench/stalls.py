@@ -71,7 +71,8 @@ def describe(stall: dict) -> list:
             else "work was still open after")
     others = ", ".join(f"{name} {ms}" for name, ms in stall["others_cpu_ms"].items())
     lines = [f"- Second {stall['second']:.1f}: {what} {stall['longest_ms']:,.0f} ms. "
-             f"Probes: {machine_text(stall)}. CPU of other processes, ms: {others or 0}."]
+             f"Probes: {machine_text(stall)}. "
+             f"CPU of other processes, with up to 0.5 s before and after, ms: {others or 0}."]
     for t in stall.get("threads", ()):
         states = collections.Counter(state for _, state in t["states"]).most_common(3)
         lines.append(f"  - {t['member']} {t['thread']}: ran {t['cpu_ms']} ms, queued "

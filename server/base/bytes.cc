@@ -2,6 +2,8 @@
 
 #include <jemalloc/jemalloc.h>
 
+#include <new>
+
 #include "server/base/threads/arenas.h"
 
 // Null where jemalloc is not linked.
@@ -11,23 +13,24 @@
 namespace etcdd::base {
 namespace {
 
-// From this size on, a block has pages of its own.
-constexpr size_t kLongBytes = 4 << 10;
+// A long block comes from mallocx and goes to dallocx, even if a tool has replaced operator new.
+bool IsLong(size_t size) { return size >= (4 << 10) && mallocx != nullptr; }
 
 }  // namespace
 
-// Long blocks bypass the thread's cache, which would mix those of different arenas.
+// The thread's cache is bypassed where it would mix the blocks of different arenas.
 void* Bytes::Allocate(size_t size, Use use) {
-  if (size >= kLongBytes && use == Use::kStoredValue && ValuesArena() != 0) {
-    const int flags = MALLOCX_ARENA(ValuesArena()) | MALLOCX_TCACHE_NONE;
-    if (void* const memory = mallocx(sizeof(Block) + size, flags)) return memory;
-  }
-  return ::operator new(sizeof(Block) + size);
+  if (!IsLong(size)) return ::operator new(sizeof(Block) + size);
+  const unsigned arena = use == Use::kStoredValue ? ValuesArena() : 0;
+  void* const memory =
+      mallocx(sizeof(Block) + size, arena == 0 ? 0 : MALLOCX_ARENA(arena) | MALLOCX_TCACHE_NONE);
+  if (memory == nullptr) throw std::bad_alloc();
+  return memory;
 }
 
 void Bytes::Free(Block* block) {
-  if (block->size >= kLongBytes && ValuesArena() != 0) return dallocx(block, MALLOCX_TCACHE_NONE);
-  ::operator delete(block);
+  if (!IsLong(block->size)) return ::operator delete(block);
+  dallocx(block, ValuesArena() == 0 ? 0 : MALLOCX_TCACHE_NONE);
 }
 
 }  // namespace etcdd::base

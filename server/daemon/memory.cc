@@ -25,6 +25,9 @@ constexpr char kPurgeAll[] = "arena.4096.purge";
 constexpr uint64_t kKeysPerStep = 4096;
 constexpr int kRoundsPerSecond = 10;
 constexpr uint64_t kWorthReturningBytes = uint64_t{4} << 20;
+// In a small heap, values and buffers keep taking each other's pages. Between arenas, each such
+// page would cost a fault (ADR 0003).
+constexpr uint64_t kValuesArenaLimitBytesMin = uint64_t{2} << 30;
 
 void ReturnFreedMemory() {
   if (mallctl == nullptr) return;
@@ -90,6 +93,7 @@ DaemonMemory::DaemonMemory(base::FileSystem& fs, const Config& config)
       found_(OrPartOfMachine(Find())),
       budget_(Divide(found_.bytes)) {
   ReturnFreedMemory();  // of an earlier run in this process
+  if (found_.bytes >= kValuesArenaLimitBytesMin) base::MakeValuesArena();
 }
 
 MemoryLimit DaemonMemory::Find() const {

@@ -10,6 +10,7 @@ constexpr unsigned kArenasPerProcessor = 4;
 
 std::atomic<unsigned> shared_arenas = 0;  // 0: jemalloc's own number is low enough
 std::atomic<unsigned> threads_in_arenas = 0;
+std::atomic<unsigned> values_arena = 0;
 
 }  // namespace
 
@@ -30,13 +31,13 @@ void JoinArena() {
   mallctl("thread.arena", nullptr, nullptr, &arena, sizeof(arena));
 }
 
-unsigned ValuesArena() {
-  static const unsigned kArena = [] {
-    unsigned made = 0;
-    size_t size = sizeof(made);
-    return mallctl != nullptr && mallctl("arenas.create", &made, &size, nullptr, 0) == 0 ? made : 0;
-  }();
-  return kArena;
+void MakeValuesArena() {
+  unsigned made = 0;
+  size_t size = sizeof(made);
+  if (mallctl == nullptr || values_arena != 0) return;
+  if (mallctl("arenas.create", &made, &size, nullptr, 0) == 0) values_arena = made;
 }
+
+unsigned ValuesArena() { return values_arena; }
 
 }  // namespace etcdd::base

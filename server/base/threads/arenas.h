@@ -20,7 +20,9 @@ void LimitArenas(int processors);
 // Moves the calling thread into one of them.
 void JoinArena();
 
-// The arena of long stored values, which no thread has as its own. 0: there is none.
+// Long stored values get an arena that no thread has as its own. Not for two threads at a time.
+void MakeValuesArena();
+// 0: there is none.
 unsigned ValuesArena();
 
 // False: the arena of the calling thread cannot be told.

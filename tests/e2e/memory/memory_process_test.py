@@ -62,7 +62,7 @@ class DeletedValuesTest(ProcessesTest):
         for number in range(200):
             client.put(b"k%d" % number, bytes(1_000_000))
         full = anonymous_bytes(running.process.pid)
-        client.KV.DeleteRange(api.DeleteRangeRequest(key=b"k", range_end=b"l"))
+        client.DeleteRange(api.DeleteRangeRequest(key=b"k", range_end=b"l"))
         self.until("the memory is back",
                    lambda: anonymous_bytes(running.process.pid) < full - 170 * MIB)
 

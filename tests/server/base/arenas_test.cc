@@ -56,7 +56,10 @@ unsigned ArenaOf(const Bytes& bytes) {
 }
 
 TEST(ArenasTest, LongStoredValuesShareTheirArenaWithNothingElse) {
+  const Bytes earlier = Bytes::Copy(std::string(10'000, 'v'), Bytes::Use::kStoredValue);
+  MakeValuesArena();
   ASSERT_NE(ValuesArena(), 0);
+  EXPECT_NE(ArenaOf(earlier), ValuesArena());
   for (const size_t size : {4096, 10'000, 20'000, 1'000'000}) {
     const std::string content(size, 'v');
     // Each block is freed before the next one is made, which could take its place.

@@ -23,6 +23,7 @@ namespace {
 constexpr uint64_t kPartBytesWithoutQuota = 64 << 20;
 // A proof leaves the member this much of the disk.
 constexpr uint64_t kDiskReserveBytes = 256 << 20;
+constexpr uint64_t kProofUnsyncedBytesMax = 8 << 20;
 
 absl::Time ModificationTime(const std::string& path) {
   struct stat info {};
@@ -148,6 +149,7 @@ absl::StatusOr<archive::Tested> DaemonBackup::Prove(const archive::Timeline& tim
   if (const uint64_t limit = parts_.memory->budget().limit_bytes; limit > 0) {
     place.memory_bytes = std::min(place.memory_bytes, limit / 2);
   }
+  place.unsynced_bytes_max = kProofUnsyncedBytesMax;
   place.cancelled = &cancelled;
   place.check_memory = absl::bind_front(&DaemonBackup::CheckMemory, this);
   place.progress = [&](uint64_t, uint64_t) {

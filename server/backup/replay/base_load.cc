@@ -102,9 +102,14 @@ absl::StatusOr<std::unique_ptr<bolt::FileReader>> UnpackBase(
   // The open file keeps its bytes, and no crash leaves them behind.
   ETCDD_RETURN_IF_ERROR(place.fs->RemoveFile(path));
   uint64_t written = 0;
+  uint64_t synced = 0;
   const auto write = [&](std::string_view piece) {
     ETCDD_RETURN_IF_ERROR(unpacked->WriteAt(written, piece));
     written += piece.size();
+    if (written - synced >= place.unsynced_bytes_max) {
+      ETCDD_RETURN_IF_ERROR(unpacked->Sync());
+      synced = written;
+    }
     return progress(written);
   };
   ETCDD_RETURN_IF_ERROR(ReadBase(*place.store, base, write));

@@ -9,6 +9,7 @@
 #include "server/backup/replay/read_chain.h"
 #include "server/backup/replay/verify.h"
 #include "tests/server/backup/replay/archived_member.h"
+#include "tests/support/fault_file_system.h"
 
 namespace etcdd::replay {
 namespace {
@@ -316,6 +317,28 @@ TEST_F(ReplayTest, ReadingAChainFindsEachDamagedOrMissingFileAndAnotherLog) {
   ++chain.end.digest;
   EXPECT_TRUE(absl::IsDataLoss(read()));
   EXPECT_FALSE(fs_->Exists(scratch_.Path("b")));
+}
+
+TEST_F(ReplayTest, TheUnpackedBaseIsSyncedInStepsOnlyWhereThatIsAskedFor) {
+  for (int i = 0; i < 16; ++i) Write(absl::StrCat(i), std::string(1 << 20, 'v'));
+  ShipBase();
+  const archive::Timeline timeline = Timeline();
+  testing::FaultFileSystem disk;
+  ASSERT_EQ(disk.CreateDirs("/scratch"), absl::OkStatus());
+  place_.fs = &disk;
+  const auto read = [&] {
+    return ReadChain(place_, timeline, timeline.chains.back(), "/scratch/base").status();
+  };
+  EXPECT_EQ(read(), absl::OkStatus());
+  EXPECT_EQ(disk.Count(testing::FileOp::kSync), 0);
+
+  place_.unsynced_bytes_max = 4 << 20;
+  EXPECT_EQ(read(), absl::OkStatus());
+  EXPECT_THAT(disk.Count(testing::FileOp::kSync), AllOf(::testing::Ge(3), ::testing::Le(4)));
+
+  // A failed sync of the scratch disk must not count as damage of the archive.
+  disk.Inject({.op = testing::FileOp::kSync});
+  EXPECT_THAT(read().ToString(), AllOf(HasSubstr("INTERNAL"), HasSubstr("injected")));
 }
 
 }  // namespace

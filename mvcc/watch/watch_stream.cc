@@ -213,7 +213,7 @@ void WatchStream::SendEvents(Watcher* watcher, std::string_view header_field,
                              const OutgoingEvents& events) {
   watcher->had_event = true;
   state_->events_sent += events.size.count;
-  // On the stack: an allocation for each watcher would be a sixth of an event's cost.
+  // On the stack, since this runs for each watcher of each event.
   absl::FixedArray<char> buffer(header_field.size() + kWatchIdBytesMax);
   char* const id = std::copy(header_field.begin(), header_field.end(), buffer.data());
   const std::string_view head(buffer.data(), WriteWatchId(watcher->id, id));

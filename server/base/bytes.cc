@@ -2,13 +2,11 @@
 
 #include <jemalloc/jemalloc.h>
 
-#include <new>
-
 #include "server/base/threads/arenas.h"
 
 // Null where jemalloc is not linked.
-#pragma weak mallocx
-#pragma weak dallocx
+extern "C" decltype(mallocx) mallocx __attribute__((weak));
+extern "C" decltype(dallocx) dallocx __attribute__((weak));
 
 namespace etcdd::base {
 namespace {
@@ -24,7 +22,7 @@ void* Bytes::Allocate(size_t size, Use use) {
   const unsigned arena = use == Use::kStoredValue ? ValuesArena() : 0;
   void* const memory =
       mallocx(sizeof(Block) + size, arena == 0 ? 0 : MALLOCX_ARENA(arena) | MALLOCX_TCACHE_NONE);
-  if (memory == nullptr) throw std::bad_alloc();
+  ETCDD_CHECK_MSG(memory != nullptr, "out of memory");
   return memory;
 }
 

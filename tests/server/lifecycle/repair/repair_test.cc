@@ -265,8 +265,7 @@ TEST_F(MemberLogTest, TheLogKnowsTheMembers) {
   EXPECT_EQ(facts->others, others);
   EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, {}), others);
   const KnownMembers alone{{{kSelf, {"http://self:1"}}}, 16};
-  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, alone), PeerUrls())
-      << "the storage is newer";
+  EXPECT_EQ(MembersInDamagedFiles(fs_, dir_, {}, alone), PeerUrls()) << "the storage is newer";
 }
 
 TEST_F(MemberLogTest, ALogCutAmongTheFoundersDoesNotProveTheMemberAlone) {

@@ -12,6 +12,7 @@ etcdd_library(
     held_call.h
     hex.h
     memory_file.h
+    reserved_port.h
     temp_dir.h
   DEPENDS
     etcdd_base)

@@ -1,11 +1,8 @@
 #include "tests/wal/etcd_process.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <signal.h>
 #include <spawn.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -18,19 +15,6 @@
 
 namespace etcdd::wal {
 namespace {
-
-// A port that was free a moment ago.
-int FreePort() {
-  const int fd = socket(AF_INET, SOCK_STREAM, 0);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof address;
-  ETCDD_CHECK(bind(fd, reinterpret_cast<sockaddr*>(&address), size) == 0);
-  ETCDD_CHECK(getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0);
-  close(fd);
-  return ntohs(address.sin_port);
-}
 
 std::string RunShell(const std::string& command) {
   FILE* const pipe = popen(command.c_str(), "r");
@@ -67,10 +51,7 @@ struct EtcdProcess::Output {
 };
 
 EtcdProcess::EtcdProcess(std::string data_dir, std::string program)
-    : data_dir_(std::move(data_dir)),
-      program_(std::move(program)),
-      client_url_(absl::StrCat("http://127.0.0.1:", FreePort())),
-      peer_url_(absl::StrCat("http://127.0.0.1:", FreePort())) {}
+    : data_dir_(std::move(data_dir)), program_(std::move(program)) {}
 
 EtcdProcess::~EtcdProcess() { Kill(); }
 

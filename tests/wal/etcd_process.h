@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/synchronization/notification.h"
+#include "tests/support/reserved_port.h"
 
 namespace etcdd::wal {
 
@@ -39,8 +40,10 @@ class EtcdProcess {
 
   const std::string data_dir_;
   const std::string program_;
-  const std::string client_url_;
-  const std::string peer_url_;
+  const testing::ReservedPort client_port_;
+  const testing::ReservedPort peer_port_;
+  const std::string client_url_ = client_port_.url();
+  const std::string peer_url_ = peer_port_.url();
   int pid_ = -1;
   struct Output;
   std::unique_ptr<Output> output_;  // of the running server

@@ -11,7 +11,6 @@
 #include <memory>
 #include <string>
 #include <thread>
-#include <utility>
 #include <vector>
 
 #include <gmock/gmock.h>
@@ -25,6 +24,7 @@
 #include "server/base/clock.h"
 #include "server/client/client.h"
 #include "server/discovery/discovery.h"
+#include "tests/support/reserved_port.h"
 #include "tests/support/temp_dir.h"
 #include "tests/wal/etcd_process.h"
 
@@ -67,11 +67,7 @@ class SilentServer {
     ETCDD_CHECK(getsockname(fd_, reinterpret_cast<sockaddr*>(&address), &size) == 0);
     url_ = absl::StrCat("http://127.0.0.1:", ntohs(address.sin_port));
   }
-  ~SilentServer() { Close(); }
-  // From now on nobody listens on the port.
-  void Close() {
-    if (fd_ >= 0) close(std::exchange(fd_, -1));
-  }
+  ~SilentServer() { close(fd_); }
   const std::string& url() const { return url_; }
 
  private:
@@ -141,8 +137,7 @@ TEST_F(RealRegistry, WithoutASizeNothingIsRegistered) {
 TEST_F(RealRegistry, EndpointsThatDoNotAnswerArePassedOver) {
   SetSize("1");
   SilentServer silent;
-  SilentServer gone;
-  gone.Close();
+  const testing::ReservedPort gone;
   Config config = ConfigOf("m0");
   config.discovery.endpoints = {gone.url(), silent.url(), etcd_.client_url() + "/ignored"};
   config.discovery.request_timeout = absl::Milliseconds(500);

@@ -16,6 +16,7 @@
 #include "gtest/gtest.h"
 #include "server/base/check.h"
 #include "server/base/clock.h"
+#include "tests/support/reserved_port.h"
 
 namespace etcdd::proxy {
 namespace {
@@ -209,9 +210,8 @@ TEST_F(GatewayTest, ASlowReaderSlowsItsServer) {
 }
 
 TEST_F(GatewayTest, OnlyServersThatAnswerGetConnections) {
-  auto gone = std::make_unique<Server>();
-  const uint16_t port = gone->port();
-  gone = nullptr;
+  const testing::ReservedPort reserved;
+  const uint16_t port = reserved.number();
   const Server other;
   Open({port, other.port()}, absl::Milliseconds(50));
   for (int i = 0; i < 4; ++i) {
@@ -232,9 +232,8 @@ TEST_F(GatewayTest, OnlyServersThatAnswerGetConnections) {
 }
 
 TEST_F(GatewayTest, WhereNoServerAnswersTheClientIsLetGoAndTheNextOneTriesAgain) {
-  auto gone = std::make_unique<Server>();
-  const uint16_t port = gone->port();
-  gone = nullptr;
+  const testing::ReservedPort reserved;
+  const uint16_t port = reserved.number();
   Open({port});
   ExpectEnd(Connect());
   const Server back(port);

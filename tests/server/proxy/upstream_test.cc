@@ -6,6 +6,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,6 +19,7 @@
 #include "server/base/clock.h"
 #include "server/net/front_door.h"
 #include "tests/server/net/echo_service.h"
+#include "tests/support/reserved_port.h"
 
 namespace {
 int32_t first_stream_id = 1;
@@ -66,8 +68,9 @@ class UpstreamTest : public ::testing::Test {
   void TearDown() override { first_stream_id = 1; }
 
   std::string Start() {
-    members_.push_back(std::make_unique<Member>(&loop_, "127.0.0.1:0"));
-    return members_.back()->door->addresses().front();
+    std::string address = ports_.emplace_back().address();
+    members_.push_back(std::make_unique<Member>(&loop_, address));
+    return address;
   }
 
   void Connect(const std::vector<std::string>& addresses) {
@@ -106,6 +109,7 @@ class UpstreamTest : public ::testing::Test {
   const std::unique_ptr<base::Clock> clock_ = base::NewSystemClock();
   net::EventLoop loop_{clock_.get()};
   net::Dialer dialer_{{&loop_}};
+  std::list<testing::ReservedPort> ports_;
   std::vector<std::unique_ptr<Member>> members_;
   std::unique_ptr<Upstream> upstream_;
 };

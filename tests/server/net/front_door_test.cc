@@ -33,6 +33,7 @@
 #include "server/net/health_service.h"
 #include "tests/server/net/echo_service.h"
 #include "tests/server/net/http2_fixture.h"
+#include "tests/support/reserved_port.h"
 
 namespace etcdd::net {
 namespace {
@@ -431,7 +432,8 @@ TEST_P(FrontDoorTest, ALargeReplyToASlowReaderArrivesWhole) {
 }
 
 TEST_P(FrontDoorTest, DrainWaitsForCallsThenCloses) {
-  Start();
+  const testing::ReservedPort reserved;
+  Start({}, {reserved.url()});
   PlainSocket grpc(port());
   TestClient client;
   const int32_t id = client.Call("/test.Echo/Hold", "last words");

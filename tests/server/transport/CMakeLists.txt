@@ -6,7 +6,7 @@ etcdd_library(
   NAME transport_test_support
   SOURCES transport_fixture.cc
   HEADERS transport_fixture.h
-  DEPENDS etcdd_fake_exchange etcdd_transport absl::statusor absl::time)
+  DEPENDS etcdd_fake_exchange etcdd_test_support etcdd_transport absl::statusor absl::time)
 etcdd_test(
   NAME transport_test
   SOURCES

@@ -98,8 +98,8 @@ TEST(EtcdInterop, AFakeFollowerIsFedOverStreams) {
   };
   net::ListenOptions options;
   options.http1_handler = &none;
-  ASSERT_TRUE(door->Listen("http://127.0.0.1:0", options).ok());
-  const std::string url = "http://" + door->addresses().at(0);
+  const std::string url = net.ports.emplace_back().url();
+  ASSERT_TRUE(door->Listen(url, options).ok());
   const std::string added =
       etcd.Ctl(absl::StrCat("member add fake --learner --peer-urls=", url));
   const uint64_t id = HexAfter(added, "Member ");

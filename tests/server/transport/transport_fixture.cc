@@ -71,7 +71,8 @@ Network::~Network() {
 }
 
 Member& Network::Add(raft::NodeId id, uint64_t cluster_id, const std::string& version,
-                     const std::string& url) {
+                     std::string url) {
+  if (url.empty()) url = ports.emplace_back().url();
   Identity identity;
   identity.id = id;
   identity.cluster_id = cluster_id;

@@ -4,6 +4,7 @@
 // chooses. What the transport tells its server is written down.
 
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <string>
@@ -21,6 +22,7 @@
 #include "server/net/front_door.h"
 #include "server/transport/peer_http.h"
 #include "server/transport/transport.h"
+#include "tests/support/reserved_port.h"
 
 namespace etcdd::transport {
 
@@ -83,10 +85,9 @@ class Network {
   explicit Network(int io_thread_count = 0);
   ~Network();
 
-  // A member that listens and is started; it knows nobody.
+  // A member that listens and is started; it knows nobody. Without a URL it gets a reserved port.
   Member& Add(raft::NodeId id, uint64_t cluster_id = kClusterId,
-              const std::string& version = "3.7.1",
-              const std::string& url = "http://127.0.0.1:0");
+              const std::string& version = "3.7.1", std::string url = "");
   // Makes two members each other's peers.
   static void Connect(Member& a, Member& b);
   // Runs turns until `done`; false after 20 s.
@@ -100,6 +101,7 @@ class Network {
   std::unique_ptr<base::Strand> blocking = base::NewThreadStrand("blocking");
   std::unique_ptr<net::IoThreads> io_threads;  // may be null
   net::Dialer dialer{{.loop = &loop, .streams = {.threads = io_threads.get(), .peers = true}}};
+  std::list<testing::ReservedPort> ports;
   std::vector<std::unique_ptr<Member>> members;
 };
 

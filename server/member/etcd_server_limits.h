@@ -9,7 +9,7 @@
 namespace etcdd::server {
 
 // A proposal is refused with `too many requests` while so many committed entries wait for apply
-// (SRV-022).
+// (SRV-022), beside as many as this member's clients wait for.
 inline constexpr uint64_t kUnappliedEntriesMax = 5000;
 // Requests waiting for consensus are refused above so many shares of what requests may take.
 // Clients wait at a single one already (net/input_throttle.h).

@@ -70,7 +70,10 @@ ProposalId Proposals::Propose(RequestKind kind, std::string_view body, Done done
   };
   if (own_.stopped) return refuse(ErrorId::kStopped);
   const raft::RawNode& node = own_.raft->node();
-  const bool behind = node.committed() > member_.applied_index() + kUnappliedEntriesMax;
+  // Memory limits the writes that wait here. If they counted, one client of this member could get
+  // its other clients refused.
+  const bool behind =
+      node.committed() > member_.applied_index() + kUnappliedEntriesMax + waiter_.size();
   const uint64_t shares = kWaitingProposalShares + (body.size() <= kSmallProposalBytesMax ? 1 : 0);
   if ((behind && !own_.apply->suspended()) ||
       waiter_.waiting_bytes() > shares * own_.budget.requests_bytes_max) {

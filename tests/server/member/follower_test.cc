@@ -324,6 +324,7 @@ TEST_F(FollowerTest, WhoIsFarBehindTakesNoMore) {
   for (uint64_t i = 0; i < kUnappliedEntriesMax; ++i) Append();
   const OutcomePointer taken = member_.PutLater("k", "v");
   EXPECT_FALSE(taken->done);
+  Append();  // allowed for the write that waits
   Append();
   const OutcomePointer refused = member_.PutLater("k", "v");
   ASSERT_TRUE(refused->done);

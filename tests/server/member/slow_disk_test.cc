@@ -5,11 +5,13 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "server/apply/etcd_log.h"
+#include "server/member/etcd_server_limits.h"
 #include "tests/server/member/follower_fixture.h"
 
 namespace etcdd::server {
@@ -126,6 +128,23 @@ TEST(SlowDiskTest, NothingIsWrittenToAStorageWithoutRoom) {
   EXPECT_TRUE(put->ok());
   EXPECT_EQ(member.server->store().finished_compact_revision(), revision);
   EXPECT_EQ(member.server->disk().Stall(), std::nullopt);
+}
+
+TEST(SlowDiskTest, ManyWritesThatWaitForRoomDoNotLockOutTheNext) {
+  MemberFixture member;
+  const auto backend = std::make_shared<CrampedBackend>();
+  member.backend = backend;
+  ASSERT_TRUE(member.Start().ok());
+  backend->has_room = false;
+  std::vector<OutcomePointer> puts;
+  for (uint64_t i = 0; i < kUnappliedEntriesMax + 200; ++i) {
+    puts.push_back(member.PutLater("k", "v"));
+    if (i % 100 == 0) member.Run();
+  }
+  EXPECT_FALSE(puts.front()->done);
+  backend->has_room = true;
+  member.clock.AdvanceBy(absl::Seconds(1));
+  for (const OutcomePointer& put : puts) ASSERT_TRUE(put->ok()) << put->status;
 }
 
 TEST(SlowDiskTest, EveryStepOfACompactionAndOfTheIndexWaitsForRoom) {

@@ -58,7 +58,8 @@ void WatchHub::Distribute(const RevisionEvents& revision, bool lacks_prev) {
     Watcher* const watcher = found.member;
     WatchStream* const stream = watcher->stream;
     const EventMatch& match = matcher_->match(found);
-    const EventsSize size = match.SizeFor(watcher->filter);
+    const OutgoingEvents events{match.runs(), match.SizeFor(watcher->filter)};
+    const EventsSize& size = events.size;
     if (size.count == 0 || watcher->next_revision > revision.revision) continue;
     const bool is_long = size.bytes >= std::min(kLongResponseBytes, state_->options.fragment_bytes);
     const bool must_wait = !stream->writable() || (watcher->filter.prev_kv && lacks_prev) ||
@@ -73,7 +74,7 @@ void WatchHub::Distribute(const RevisionEvents& revision, bool lacks_prev) {
       }
       FallBehind(watcher, revision.revision);
     } else {
-      stream->SendEvents(watcher, header_field, {match.runs(), size});
+      stream->SendEvents(watcher, header_field, events);
     }
   }
   state_->bodies.Forget();

@@ -17,8 +17,8 @@ constexpr size_t kLastMessageCopies = 6;
 AuthorizedStream::AuthorizedStream(Authorizer* authorizer, const Method* method,
                                    std::shared_ptr<Stream> inner)
     : authorizer_(authorizer),
-      method_(method),
       inner_(std::move(inner)),
+      method_(method),
       memory_(authorizer->server()->client_memory()),
       last_message_bytes_(&memory_->open, inner_->memory_owner()),
       held_bytes_(&memory_->arriving, inner_->memory_owner()) {}

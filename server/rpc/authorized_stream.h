@@ -105,23 +105,24 @@ class AuthorizedStream final : public OpenRequest,
   // Keeps `message` for later checks. If memory is short, ends the stream and returns false.
   bool Remember(std::string_view message);
 
+  // Each watch event reads the first five, so they lie together.
   Authorizer* const authorizer_;
-  const Method* const method_;
   const std::shared_ptr<Stream> inner_;
+  int64_t awaited_since_ns_ = 0;  // the next message to the client; 0: none is due
+  bool over_ = false;
+  std::optional<std::string> last_message_;  // unused with on_verdict_ or parts_
+  const Method* const method_;
   base::ClientMemory* const memory_;
   Stream::Events events_;  // the handler's
   OnVerdict on_verdict_;
   std::optional<Parts> parts_;
-  std::optional<std::string> last_message_;  // unused with on_verdict_ or parts_
   base::MemoryAccount last_message_bytes_;
   std::list<std::string> held_;
   base::MemoryAccount held_bytes_;
-  size_t caught_up_for_ = 0;      // this many next messages need no further catch-up
-  int64_t awaited_since_ns_ = 0;  // the next message to the client; 0: none is due
+  size_t caught_up_for_ = 0;  // this many next messages need no further catch-up
   bool paused_ = false;
   bool delivering_ = false;
   bool half_close_held_ = false;
-  bool over_ = false;
 };
 
 }  // namespace etcdd::rpc

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/base/abseil.h"
 #include "server/base/text/percent.h"
+#include "server/net/http2/http2_frame.h"
 #include "server/rpc/call.h"
 
 namespace etcdd::net {
@@ -63,17 +64,13 @@ std::string_view StatusCodeText(absl::StatusCode code) {
 }
 
 std::optional<MessagePrefix> ReadMessagePrefix(const char* in) {
-  const auto byte = [in](int i) { return static_cast<uint32_t>(static_cast<uint8_t>(in[i])); };
-  if (byte(0) > 1) return std::nullopt;
-  return MessagePrefix{byte(0) == 1, byte(1) << 24 | byte(2) << 16 | byte(3) << 8 | byte(4)};
+  if (in[0] != 0 && in[0] != 1) return std::nullopt;
+  return MessagePrefix{in[0] == 1, ReadBigEndian32(in + 1)};
 }
 
 void WriteMessagePrefix(size_t size, char* out) {
   out[0] = 0;
-  out[1] = static_cast<char>(size >> 24);
-  out[2] = static_cast<char>(size >> 16);
-  out[3] = static_cast<char>(size >> 8);
-  out[4] = static_cast<char>(size);
+  WriteBigEndian32(static_cast<uint32_t>(size), out + 1);
 }
 
 std::optional<MethodPath> ParseMethodPath(std::string_view path) {

@@ -3,6 +3,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include <algorithm>
+#include <cstring>
 
 #include "server/net/limits.h"
 
@@ -20,8 +21,9 @@ uint32_t ReadBigEndian32(const char* in) {
 }
 
 char* WriteBigEndian32(uint32_t value, char* out) {
-  for (const int shift : {24, 16, 8, 0}) *out++ = static_cast<char>(value >> shift);
-  return out;
+  value = __builtin_bswap32(value);
+  std::memcpy(out, &value, sizeof value);
+  return out + sizeof value;
 }
 
 FrameHeader ReadFrameHeader(const char* in) {

@@ -137,15 +137,13 @@ void Http2Session::WriteResponseHeaders(GrpcStream* stream) {
   WriteHeaderBlock(stream->id(), NGHTTP2_FLAG_NONE, header_block_);
 }
 
-void Http2Session::WriteDataHeader(GrpcStream* stream, size_t bytes) {
+char* Http2Session::BeginData(GrpcStream* stream, size_t bytes, char* header) {
   send_window_ -= static_cast<int64_t>(bytes);
   last_reply_bytes_ = loop().now();
   stream->wire().granted_bytes -= static_cast<int64_t>(bytes);
   sent_since_ping_ = true;
-  char header[kFrameHeaderBytes];
-  WriteFrameHeader({static_cast<uint32_t>(bytes), NGHTTP2_DATA, NGHTTP2_FLAG_NONE, stream->id()},
-                   header);
-  Out().Append({header, sizeof header});
+  return WriteFrameHeader(
+      {static_cast<uint32_t>(bytes), NGHTTP2_DATA, NGHTTP2_FLAG_NONE, stream->id()}, header);
 }
 
 void Http2Session::WriteTrailersOnly(int32_t id, bool input_ended, std::string_view http_status,
@@ -206,18 +204,18 @@ bool Http2Session::MayWriteNow(GrpcStream* stream, size_t message_bytes) const {
          (out == nullptr || out->size() < kWriteBytesMax);
 }
 
-void Http2Session::WriteMessageHead(GrpcStream* stream, size_t bytes) {
+OutputBuffer& Http2Session::WriteMessageHead(GrpcStream* stream, size_t bytes) {
   WriteResponseHeaders(stream);
-  WriteDataHeader(stream, kMessagePrefixBytes + bytes);
-  char prefix[kMessagePrefixBytes];
-  WriteMessagePrefix(bytes, prefix);
-  Out().Append({prefix, sizeof prefix});
+  char head[kFrameHeaderBytes + kMessagePrefixBytes];
+  WriteMessagePrefix(bytes, BeginData(stream, kMessagePrefixBytes + bytes, head));
+  OutputBuffer& out = Out();
+  out.Append({head, sizeof head});
+  return out;
 }
 
 void Http2Session::WriteMessage(GrpcStream* stream, std::string_view head,
                                 const base::Bytes& tail) {
-  WriteMessageHead(stream, head.size() + tail.size());
-  OutputBuffer& out = Out();
+  OutputBuffer& out = WriteMessageHead(stream, head.size() + tail.size());
   out.Append(head);
   if (tail.size() < kSharedPieceBytesMin) {
     out.Append(tail.view());
@@ -227,8 +225,7 @@ void Http2Session::WriteMessage(GrpcStream* stream, std::string_view head,
 }
 
 void Http2Session::WriteMessage(GrpcStream* stream, const base::Reply& message) {
-  WriteMessageHead(stream, message.size());
-  OutputBuffer& out = Out();
+  OutputBuffer& out = WriteMessageHead(stream, message.size());
   if (message.records().empty()) {
     out.Append(message.text());
   } else {
@@ -271,7 +268,8 @@ void Http2Session::WriteQueued(GrpcStream* stream) {
     }
     const size_t bytes =
         std::min({stream->queued(), static_cast<size_t>(window), frame_bytes_max_});
-    WriteDataHeader(stream, bytes);
+    char header[kFrameHeaderBytes];
+    Out().Append({header, BeginData(stream, bytes, header)});
     stream->Take(bytes, producing_);
     if (stream->queued() > 0 &&
         (list == &sharing_ || producing_->size() >= kWriteBytesMax)) {

@@ -236,9 +236,10 @@ class Http2Session final : public ProtocolSession {
   void BoundOutput();
   void WriteHeaderBlock(int32_t id, uint8_t flags, std::string_view block);
   void WriteResponseHeaders(GrpcStream* stream);
-  void WriteDataHeader(GrpcStream* stream, size_t bytes);
-  // All of a message of so many bytes that comes before its content.
-  void WriteMessageHead(GrpcStream* stream, size_t bytes);
+  // Takes so many bytes off the send windows. Fills the frame's `header`, and returns its end.
+  char* BeginData(GrpcStream* stream, size_t bytes, char* header);
+  // All of a message of so many bytes that comes before its content. Returns Out().
+  OutputBuffer& WriteMessageHead(GrpcStream* stream, size_t bytes);
   // The whole reply is one header block.
   void WriteTrailersOnly(int32_t id, bool input_ended, std::string_view http_status,
                          const absl::Status& status, bool name_encodings);

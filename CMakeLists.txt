@@ -34,6 +34,7 @@ foreach(prefix ${sources_from_build} ${PROJECT_SOURCE_DIR}/ ${PROJECT_BINARY_DIR
 endforeach()
 
 include(cmake/sanitizers.cmake)
+include(cmake/hardening.cmake)
 
 find_package(Threads REQUIRED)
 find_package(Protobuf REQUIRED)

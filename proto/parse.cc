@@ -171,7 +171,8 @@ const PlainCheck::Shape* PlainCheck::Add(const Descriptor* type) {
     shape.by_number.resize(std::max(shape.by_number.size(), number + 1));
     shape.by_number[number] = {number << 3 | WireTypeOf(field),
                                field.is_repeated() ? 0 : uint64_t{1} << bit,
-                               field.message_type() ? Add(field.message_type()) : nullptr};
+                               field.message_type() ? Add(field.message_type()) : nullptr,
+                               field.is_repeated() || field.has_presence()};
   }
   return &shape;
 }
@@ -201,6 +202,7 @@ int PlainCheck::Depth(const Shape& shape, std::string_view bytes, int depth_max)
     if (!TakeVarint(&bytes, &number, kShortVarintBytesMax) || !TakeBytes(&bytes, number, &value)) {
       return 0;
     }
+    if (value.empty() && !rule.may_be_empty) return 0;
     if (rule.inner == nullptr) continue;
     const int depth = Depth(*rule.inner, value, depth_max - 1);
     if (depth == 0) return 0;

@@ -33,7 +33,9 @@ bool Parse(std::string_view bytes, google::protobuf::Message* message);
 bool ParseKnownFields(std::string_view bytes, google::protobuf::Message* message);
 
 // Tells plain bytes, which all of these parsers read alike, from others: with unknown fields, a
-// wrong wire type, a field that comes twice, or a tag, length or number in too many bytes.
+// wrong wire type, a field that comes twice, a tag, length or number in too many bytes, or an empty
+// string that an encoder would leave out. etcd up to 3.6 tells that from an absent one: an empty
+// range_end means all following keys.
 class PlainCheck {
  public:
   explicit PlainCheck(const google::protobuf::Descriptor* type) : root_(Add(type)) {}
@@ -50,6 +52,7 @@ class PlainCheck {
     uint64_t tag = 0;   // 0: there is no such field
     uint64_t once = 0;  // a bit of its own, or of its oneof; 0 for a repeated field
     const Shape* inner = nullptr;
+    bool may_be_empty = false;
   };
   struct Shape {
     std::vector<Rule> by_number;

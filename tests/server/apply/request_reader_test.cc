@@ -62,5 +62,14 @@ TEST(RequestReaderTest, ApplyReadsEveryTxnThatIsProposed) {
   EXPECT_GT(rewritten, 1000);
 }
 
+TEST(RequestReaderTest, AnExplicitEmptyRangeEndStaysOutOfTheLog) {
+  const std::string key = "\x0a\x01k";
+  EXPECT_EQ(BodyForLog(RequestKind::kDeleteRange, key)->rewritten, std::nullopt);
+  const std::string sent = key + std::string("\x12\x00", 2);
+  EXPECT_EQ(BodyForLog(RequestKind::kDeleteRange, sent)->rewritten, key);
+  EXPECT_EQ(BodyForLog(RequestKind::kTxn, "\x12\x07\x1a\x05" + sent)->rewritten,
+            "\x12\x05\x1a\x03" + key);
+}
+
 }  // namespace
 }  // namespace etcdd::apply

@@ -300,7 +300,7 @@ const HistoryReader* CatchUp::HistoryFor(const Watcher& watcher) const {
 
 void CatchUp::BeginPiece(const Watcher& first) {
   has_sent_ = false;
-  header_field_ = state_->HeaderField(state_->current_revision);
+  header_revision_ = 0;
   compact_revision_ = HistoryFor(first)->CompactRevision();
 }
 
@@ -312,8 +312,10 @@ void CatchUp::DeliverPart(const HistoryChunk& chunk, absl::Span<Watcher* const> 
   }
   const OutgoingEvents events{match.runs(), match.SizeFor(watchers.front()->filter),
                               compact_revision_, chunk.cut()};
+  // All fragments have the header of the joined response.
+  const int64_t header_revision = chunk.cut() ? chunk.next.main : chunk.next.main - 1;
   for (Watcher* watcher : watchers) {
-    if (TrySend(watcher, events)) {
+    if (TrySend(watcher, events, header_revision)) {
       watcher->next_revision = chunk.next.main;
       watcher->next_sub = chunk.next.sub;
       watcher->needs_history = false;
@@ -333,7 +335,7 @@ void CatchUp::DeliverEncoded(const HistoryChunk& chunk, absl::Span<Watcher* cons
       watcher->stream->EndTooLong(watcher, chunk.encoded->revision, events.size.bytes);
       continue;
     }
-    if (TrySend(watcher, events)) watcher->next_revision = chunk.next.main;
+    if (TrySend(watcher, events, chunk.next.main - 1)) watcher->next_revision = chunk.next.main;
     Settle(watcher);
   }
 }
@@ -369,7 +371,7 @@ void CatchUp::Deliver(absl::Span<const RevisionEvents* const> revisions, int64_t
       watcher->stream->EndTooLong(watcher, participant.next, participant.too_long_bytes);
       continue;
     }
-    Flush(&participant);
+    Flush(&participant, next - 1);
     watcher->next_revision =
         participant.stopped ? participant.next : std::max(participant.next, next);
     Settle(watcher);
@@ -386,7 +388,7 @@ size_t CatchUp::Collect(Participant* participant, int64_t revision, const EventM
   const EventsSize size = match.SizeFor(filter);
   if (size.count == 0) return 0;
   if (watcher.stream->IsTooLong(watcher, size)) {
-    Flush(participant);
+    Flush(participant, revision - 1);
     if (participant->stopped) return 0;
     participant->stopped = true;
     participant->next = revision;
@@ -398,22 +400,22 @@ size_t CatchUp::Collect(Participant* participant, int64_t revision, const EventM
   participant->pending_size.bytes += size.bytes;
   // Between two revisions only: the events of one stay together (WATCH-026).
   if (participant->pending_size.bytes >= state_->options.catch_up_response_bytes_max) {
-    Flush(participant);
+    Flush(participant, revision);
     if (!participant->stopped) participant->next = revision + 1;
   }
   return size.bytes;
 }
 
 // Sends what is pending, or drops it and stops.
-void CatchUp::Flush(Participant* participant) {
+void CatchUp::Flush(Participant* participant, int64_t header_revision) {
   if (participant->pending.empty()) return;
-  participant->stopped = !TrySend(
-      participant->watcher, {participant->pending, participant->pending_size, compact_revision_});
+  const OutgoingEvents events{participant->pending, participant->pending_size, compact_revision_};
+  participant->stopped = !TrySend(participant->watcher, events, header_revision);
   participant->pending.clear();
   participant->pending_size = {};
 }
 
-bool CatchUp::TrySend(Watcher* watcher, const OutgoingEvents& events) {
+bool CatchUp::TrySend(Watcher* watcher, const OutgoingEvents& events, int64_t header_revision) {
   if (!watcher->stream->WritableFor(*watcher)) return false;
   // The first response of a piece goes without room, so that no watch waits for ever. A long
   // revision does not: a few clients that do not read would take all memory that way.
@@ -421,6 +423,9 @@ bool CatchUp::TrySend(Watcher* watcher, const OutgoingEvents& events) {
       !watcher->fragment && events.size.count > 1 && events.size.bytes > 2 * state_->PartBytes();
   if ((has_sent_ || long_revision) && !state_->HasRoom()) return false;
   has_sent_ = true;
+  if (std::exchange(header_revision_, header_revision) != header_revision) {
+    header_field_ = state_->HeaderField(header_revision);
+  }
   watcher->stream->SendEvents(watcher, header_field_, events);
   return true;
 }

@@ -90,12 +90,13 @@ class CatchUp {
   void DeliverEncoded(const HistoryChunk& chunk, absl::Span<Watcher* const> watchers);
   // Returns the bytes that the participant gets of the revision.
   size_t Collect(Participant* participant, int64_t revision, const EventMatch& match);
-  void Flush(Participant* participant);
+  void Flush(Participant* participant, int64_t header_revision);
   const HistoryReader* HistoryFor(const Watcher& watcher) const;
   // For watchers that read the same history as `first`.
   void BeginPiece(const Watcher& first);
-  // False when the stream takes no more, or there is no memory.
-  bool TrySend(Watcher* watcher, const OutgoingEvents& events);
+  // False when the stream takes no more, or there is no memory. Clients resume after
+  // `header_revision`, so the watcher must then have all of its events up to that revision.
+  bool TrySend(Watcher* watcher, const OutgoingEvents& events, int64_t header_revision);
   // Where the watcher goes next.
   void Settle(Watcher* watcher);
 
@@ -114,6 +115,7 @@ class CatchUp {
   // Of the present piece of work.
   bool has_sent_ = false;
   std::string header_field_;
+  int64_t header_revision_ = 0;  // of header_field_; 0: none is encoded
   int64_t compact_revision_ = 0;
   base::Lifetime lifetime_;
 };

@@ -179,6 +179,7 @@ TEST_F(SmallWatchHubTest, HistoryComesInPieces) {  // WATCH-027
     const WatchResponse response = client->Read();
     sizes.push_back(response.events_size());
     for (const int64_t revision : RevisionsOf(response)) EXPECT_EQ(revision, next++);
+    EXPECT_EQ(response.header().revision(), next - 1);
   }
   EXPECT_EQ(next, 14);
   EXPECT_THAT(sizes, ElementsAre(5, 5, 2));

@@ -185,6 +185,8 @@ class CheckedClient {
     }
     EXPECT_LE(revisions.size(), options_.catch_up_revisions_max);
     EXPECT_GE(response.header().revision(), *revisions.rbegin());
+    // A client may resume after the header's revision.
+    SkipUnwanted(&watch, response.header().revision() + 1);
   }
 
   // All wanted changes of one revision must stand at `from`, in order. Returns their number.

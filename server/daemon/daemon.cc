@@ -365,7 +365,7 @@ class Daemon {
   std::unique_ptr<base::Strand> wal_background_ = base::NewThreadStrand("etcdd-walnext");
   std::unique_ptr<base::Strand> background_ = NewPatientStrand("etcdd-backgrnd");
   std::unique_ptr<Readers> readers_ = std::make_unique<Readers>(memory_.budget());
-  std::unique_ptr<base::Strand> passwords_ = NewPatientStrand("etcdd-passwords", kMostPatientNice);
+  std::unique_ptr<base::Strand> passwords_ = base::NewThreadStrand("etcdd-passwords");
   const std::unique_ptr<net::IoThreads> io_threads_ =
       StartIoThreads(config_.io_threads, &loop_, &metrics_);
   ProbeServer probes_{&config_, system_clock_.get()};

@@ -126,10 +126,17 @@ void Users::IssueToken(const std::string& name, Done done) {
   }
   // Signed tokens need nothing of the log. To sign may take as long as to hash.
   const auth::AuthInfo info{name, parts_.auth->revision(), parts_.auth->PasswordStamp(name)};
+  for (auto [each, end] = signings_.equal_range(name); each != end; ++each) {
+    if (each->second.claims == info) return each->second.logins.push_back(std::move(done));
+  }
+  const auto listed = signings_.emplace(name, Signing{info, {}});
+  listed->second.logins.push_back(std::move(done));
   auto sign = [info, tokens = &parts_.auth->tokens()] { return tokens->Sign(info); };
-  auto answer = [this, done = std::move(done)](absl::StatusOr<std::string> token) mutable {
-    if (!token.ok()) return done(token.status(), {});
-    done(absl::OkStatus(), Reply(*parts_.member, *token));
+  auto answer = [this, listed](const absl::StatusOr<std::string>& token) {
+    const auto signing = signings_.extract(listed);
+    for (Done& login : signing.mapped().logins) {
+      login(token.status(), token.ok() ? Reply(*parts_.member, *token) : std::string());
+    }
   };
   Compute(name, std::move(sign), std::move(answer));
 }

@@ -74,6 +74,11 @@ class Users {
     std::deque<WaitingLogin> logins;  // never empty; the thread reads the first one's password
     bool matches = false;
   };
+  // A signed token that is being made. Logins with the same claims share it.
+  struct Signing {
+    auth::AuthInfo claims;
+    std::deque<Done> logins;
+  };
 
   void CheckPassword(Login login, std::string hash, Done done);
   void Compare(const std::shared_ptr<Comparison>& comparison);
@@ -86,7 +91,8 @@ class Users {
   const Parts parts_;
   const int bcrypt_cost_;
   std::multimap<std::string, std::shared_ptr<Comparison>> comparisons_;  // by name
-  size_t sharing_ = 0;  // logins that have joined a comparison
+  size_t sharing_ = 0;                            // logins that have joined a comparison
+  std::multimap<std::string, Signing> signings_;  // by name
   BcryptQueue bcrypt_;
 };
 

@@ -20,7 +20,7 @@ using HostAnswer = absl::StatusOr<std::vector<std::string>>;
 
 // The numeric addresses of a name or of an address, the best one first.
 HostAnswer LookUpAddresses(const std::string& host);
-// The names of a numeric address, with all aliases.
+// The names of a numeric address, as in Go: from all its lines in /etc/hosts, or all PTR records.
 HostAnswer LookUpNames(const std::string& address);
 
 }  // namespace etcdd::os

@@ -15,6 +15,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/synchronization/mutex.h"
+#include "server/base/clock.h"
 #include "server/base/file_system.h"
 #include "server/base/log/log_queue.h"
 #include "server/base/metrics.h"
@@ -35,8 +36,6 @@ double StatField(size_t number) {
   return absl::SimpleAtod(base::StatField(ReadProc("/proc/self/stat"), number), &value) ? value : 0;
 }
 
-double TicksPerSecond() { return static_cast<double>(sysconf(_SC_CLK_TCK)); }
-
 double CpuSeconds() {
   rusage usage{};
   if (!base::MayCall(SYS_getrusage) || getrusage(RUSAGE_SELF, &usage) != 0) return 0;
@@ -46,10 +45,8 @@ double CpuSeconds() {
   return seconds(usage.ru_utime) + seconds(usage.ru_stime);
 }
 
-double StartTimeSeconds() {
-  const uint64_t boot = base::NumberBehind("btime", ReadProc("/proc/stat"));
-  return boot == 0 ? 0 : static_cast<double>(boot) + StatField(22) / TicksPerSecond();
-}
+// Taken when the program loads: ProcSubset=pid hides the boot time in /proc/stat.
+const absl::Time kStartTime = base::NewSystemClock()->Wall();
 
 double OpenFiles() {
   const auto names = base::NewPosixFileSystem()->List("/proc/self/fd");
@@ -161,7 +158,7 @@ void AddProcessMetrics(base::Metrics* metrics) {
                             Sampled(&ProcSample::open_files));
   metrics->AddGaugeFunction("os_fd_limit", "Maximum number of open file descriptors.", {},
                             [] { return Limit(RLIMIT_NOFILE); });
-  const double start = StartTimeSeconds();
+  const double start = absl::ToDoubleSeconds(kStartTime - absl::UnixEpoch());
   metrics->AddGaugeFunction("process_start_time_seconds",
                             "Start time of the process since unix epoch in seconds.", {},
                             [start] { return start; });

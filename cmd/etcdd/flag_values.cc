@@ -8,6 +8,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "server/base/abseil.h"
@@ -49,10 +50,47 @@ constexpr Gate kGates[] = {
     {"PriorityRequest", &FeatureGates::priority_request, false},
 };
 
+bool IsGateGroup(const std::string& name) { return name == "AllAlpha" || name == "AllBeta"; }
+
 bool IsGate(const std::string& name) {
-  return name == "AllAlpha" || name == "AllBeta" ||
+  return IsGateGroup(name) ||
          std::any_of(std::begin(kGates), std::end(kGates),
                      [&name](const Gate& gate) { return name == gate.name; });
+}
+
+using NamedGates = std::map<std::string, bool>;
+
+absl::StatusOr<NamedGates> ParseNamedGates(std::string_view text) {
+  NamedGates named;
+  for (const auto& item : absl::StrSplit(Abseil(text), ',', absl::SkipWhitespace())) {
+    const std::pair<std::string, std::string> parts =
+        absl::StrSplit(absl::StripAsciiWhitespace(item), absl::MaxSplits('=', 1));
+    const std::string name(absl::StripAsciiWhitespace(parts.first));
+    const std::string value(absl::StripAsciiWhitespace(parts.second));
+    if (item.find('=') == absl::string_view::npos) {
+      return absl::InvalidArgumentError(absl::StrCat("missing bool value for ", name));
+    }
+    if (!IsGate(name)) {
+      return absl::InvalidArgumentError(absl::StrCat("unrecognized feature gate: ", name));
+    }
+    const absl::StatusOr<bool> on = ParseBool(value);
+    if (!on.ok()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("invalid value of ", name, ": ", value, ", err: parse error"));
+    }
+    named[name] = *on;
+  }
+  return named;
+}
+
+// A group sets only the gates that no earlier flag has set, so its first value stays.
+std::string MergeGates(std::string_view earlier, std::string_view later) {
+  NamedGates merged = *ParseNamedGates(earlier);
+  const NamedGates added = *ParseNamedGates(later);
+  for (const auto& [name, on] : added) {
+    if (!IsGateGroup(name) || !merged.contains(name)) merged[name] = on;
+  }
+  return absl::StrJoin(merged, ",", absl::PairFormatter("="));
 }
 
 }  // namespace
@@ -130,25 +168,7 @@ absl::StatusOr<absl::Duration> ParseDurationOf(const FlagRow& row, std::string_v
 }
 
 absl::StatusOr<FeatureGates> ParseFeatureGates(std::string_view text) {
-  std::map<std::string, bool> named;
-  for (const auto& item : absl::StrSplit(Abseil(text), ',', absl::SkipWhitespace())) {
-    const std::pair<std::string, std::string> parts =
-        absl::StrSplit(absl::StripAsciiWhitespace(item), absl::MaxSplits('=', 1));
-    const std::string name(absl::StripAsciiWhitespace(parts.first));
-    const std::string value(absl::StripAsciiWhitespace(parts.second));
-    if (item.find('=') == absl::string_view::npos) {
-      return absl::InvalidArgumentError(absl::StrCat("missing bool value for ", name));
-    }
-    if (!IsGate(name)) {
-      return absl::InvalidArgumentError(absl::StrCat("unrecognized feature gate: ", name));
-    }
-    const absl::StatusOr<bool> on = ParseBool(value);
-    if (!on.ok()) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("invalid value of ", name, ": ", value, ", err: parse error"));
-    }
-    named[name] = *on;
-  }
+  ETCDD_ASSIGN_OR_RETURN(const NamedGates named, ParseNamedGates(text));
   FeatureGates gates;
   for (const Gate& gate : kGates) {
     const auto own = named.find(gate.name);
@@ -203,8 +223,20 @@ absl::Status CheckText(const FlagRow& row, std::string_view text) {
 }
 
 void FlagValues::Set(const FlagRow& row, std::string_view text) {
-  if (text.empty() && row.type == FlagType::kUrls && Given(row.name)) return;
   given_.insert_or_assign(std::string(row.name), std::string(text));
+}
+
+void FlagValues::Add(const FlagRow& row, std::string_view text) {
+  if (!Given(row.name)) return Set(row, text);
+  const std::string earlier = Text(row.name);
+  if (row.type == FlagType::kFeatureGates) return Set(row, MergeGates(earlier, text));
+  if (row.type == FlagType::kUrls && text.empty()) return;
+  if (row.type == FlagType::kUrls || row.type == FlagType::kUrlsOrAll) {
+    for (const absl::string_view url : absl::StrSplit(earlier, ',')) {
+      if (absl::StripAsciiWhitespace(url) == Abseil(text)) return;
+    }
+  }
+  Set(row, text);
 }
 
 bool FlagValues::Given(std::string_view name) const { return given_.find(name) != given_.end(); }

@@ -45,9 +45,11 @@ absl::Status CheckText(const FlagRow& row, std::string_view text);
 // What was given, by flag name; each text was checked. Getters return the default otherwise.
 class FlagValues {
  public:
-  // Requires: CheckText(row, text) is OK. A later call replaces an earlier one; only an empty list
-  // of URLs leaves the former in force, as in etcd.
+  // Both require that CheckText(row, text) is OK. Set replaces an earlier text.
   void Set(const FlagRow& row, std::string_view text);
+  // For a command line, which may repeat a flag. As in etcd, feature gates add up, a list of URLs
+  // stays if `text` is empty or one of them, and for all other flags the last text counts.
+  void Add(const FlagRow& row, std::string_view text);
 
   bool Given(std::string_view name) const;
   std::string Text(std::string_view name) const;

@@ -24,6 +24,7 @@
 #include "server/base/log/journal.h"
 #include "server/base/log/log_queue.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/typed_text.h"
 #include "server/config/version.h"
 
 namespace etcdd::cmd {
@@ -151,7 +152,7 @@ ScannedLine ScanLine(const std::vector<std::string>& arguments) {
       return scanned;
     }
     if (old == nullptr) {
-      scanned.values.Set(*row, *value);
+      scanned.values.Add(*row, *value);
     } else {
       // The last one first: it counts.
       scanned.old.insert(scanned.old.begin(), {old, *std::move(value)});
@@ -353,26 +354,58 @@ absl::StatusOr<std::string> ReadSmallFile(const std::string& path) {
   return text;
 }
 
-// Without the line ends after it.
-absl::StatusOr<std::string> ReadSecret(const char* source, const std::string& path, size_t min,
-                                       size_t max) {
+struct SecretFile {
+  const char* source;
+  size_t bytes_min;
+  size_t bytes_max;
+  bool may_be_binary;
+  const char* remedy;
+};
+constexpr SecretFile kJoinSecret{
+    "--join-secret-file", kSecretBytesMin, kSecretBytesMax, true,
+    "Give all members identical files, or save the file without that on all of them"};
+constexpr SecretFile kRootSecret{
+    kRootPasswordFile, 1, auth::kPasswordBytesMax, false,
+    "A typed password does not match. Set another one with "
+    "`etcdctl user passwd root`, as docs/security.md shows, and correct the file"};
+
+// Final line ends do not count. Other invisible bytes stay in a secret that works with them.
+absl::StatusOr<std::string> ReadSecret(const SecretFile& file, const std::string& path,
+                                       std::vector<Notice>* notices) {
   absl::StatusOr<std::string> text = ReadSmallFile(path);
-  if (!text.ok()) return Invalid(absl::StrCat(source, ": ", text.status().message()));
+  if (!text.ok()) return Invalid(absl::StrCat(file.source, ": ", text.status().message()));
   text->erase(text->find_last_not_of("\r\n") + 1);
-  if (text->size() >= min && text->size() <= max) return text;
-  return Invalid(absl::StrCat(source, ": ", path, " must hold ", min, " to ", max, " bytes"));
+  const std::string name = absl::StrCat(file.source, ": ", path);
+  const bool is_utf16 = base::IsUtf16(*text);
+  if (text->size() > file.bytes_max || (is_utf16 && !file.may_be_binary)) {
+    const size_t characters = (text->size() - 1) / 2;
+    const auto zeros = static_cast<size_t>(std::ranges::count(*text, '\0'));
+    *text = std::string(absl::StripAsciiWhitespace(base::WithoutByteOrderMark(*text)));
+    if (is_utf16 && (zeros != characters || !std::ranges::all_of(*text, absl::ascii_isascii))) {
+      return Invalid(name + " is UTF-16 with characters outside ASCII; save it as UTF-8");
+    }
+  }
+  if (text->size() < file.bytes_min || text->size() > file.bytes_max) {
+    return Invalid(
+        absl::StrCat(name, " must hold ", file.bytes_min, " to ", file.bytes_max, " bytes"));
+  }
+  if (const std::string part = base::InvisiblePartOf(*text); !part.empty()) {
+    notices->push_back(
+        {base::LogLevel::kWarn,
+         absl::StrCat(file.source, ": the secret includes ", part, ". ", file.remedy),
+         {base::LogField("path", path)}});
+  }
+  return text;
 }
 
 absl::Status AddSecrets(const FlagValues& values, const std::vector<std::string>& environment,
-                        server::Config* config) {
+                        server::Config* config, std::vector<Notice>* notices) {
   if (const std::string path = values.Text("join-secret-file"); !path.empty()) {
-    ETCDD_ASSIGN_OR_RETURN(config->join_secret, ReadSecret("--join-secret-file", path,
-                                                           kSecretBytesMin, kSecretBytesMax));
+    ETCDD_ASSIGN_OR_RETURN(config->join_secret, ReadSecret(kJoinSecret, path, notices));
   }
   config->root_password = VariableIn(environment, kRootPassword);
   if (const std::string path = VariableIn(environment, kRootPasswordFile); !path.empty()) {
-    ETCDD_ASSIGN_OR_RETURN(config->root_password,
-                           ReadSecret(kRootPasswordFile, path, 1, auth::kPasswordBytesMax));
+    ETCDD_ASSIGN_OR_RETURN(config->root_password, ReadSecret(kRootSecret, path, notices));
   }
   if (config->root_password.size() <= auth::kPasswordBytesMax) return absl::OkStatus();
   return Invalid(absl::StrCat(kRootPassword, " has more than ", auth::kPasswordBytesMax, " bytes"));
@@ -429,7 +462,8 @@ void Conclude(const std::vector<std::string>& arguments,
   if (status.ok()) status = CheckFlagRules(values);
   if (status.ok()) {
     config = MakeConfig(values);
-    status = config.ok() ? AddSecrets(values, environment, &*config) : config.status();
+    status = config.status();
+    if (status.ok()) status = AddSecrets(values, environment, &*config, &parsed->notices);
   }
   if (!status.ok()) {
     AddRunning(arguments, &parsed->notices);

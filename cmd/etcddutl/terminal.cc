@@ -17,6 +17,7 @@
 #include "server/backup/progress.h"
 #include "server/base/abseil.h"
 #include "server/base/text/json_string.h"
+#include "server/base/text/typed_text.h"
 #include "server/base/text/utf8.h"
 
 namespace etcdd::utl {
@@ -99,6 +100,11 @@ std::optional<std::string> AskForSecret(const char* prompt) {
   const bool is_read = static_cast<bool>(std::getline(std::cin, line));
   if (is_terminal) tcsetattr(STDIN_FILENO, TCSANOW, &before);
   if (!is_read) return std::nullopt;
+  if (base::IsUtf16(line)) line = base::WithoutByteOrderMark(line);
+  if (line.ends_with('\r')) line.pop_back();
+  if (const std::string part = base::InvisiblePartOf(line); !part.empty()) {
+    std::fprintf(stderr, "Warning: the password includes %s\n", part.c_str());
+  }
   return line;
 }
 

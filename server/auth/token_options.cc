@@ -10,6 +10,7 @@
 #include "server/auth/simple_token.h"
 #include "server/base/log.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/typed_text.h"
 
 namespace etcdd::auth {
 namespace {
@@ -80,6 +81,12 @@ absl::StatusOr<std::unique_ptr<TokenProvider>> MakeTokenProvider(const TokenOpti
                            base::ReadFile(*parts.files, options.private_key_file));
   }
   ETCDD_ASSIGN_OR_RETURN(auto signature, JwtSignature::Load(options.sign_method, keys));
+  if (const std::string part = base::InvisiblePartOf(keys.private_key);
+      !part.empty() && options.sign_method.starts_with("HS")) {
+    ETCDD_LOG(kWarn,
+              "the JWT secret includes invisible bytes, as in etcd; all members need the same",
+              {{"path", options.private_key_file}, {"includes", part}});
+  }
   if (signature->can_sign()) {
     // Not refused: etcd starts with such a key, which does no harm without authentication.
     const absl::Status signs = signature->Sign("").status();

@@ -27,6 +27,7 @@ etcdd_library(
     text/json_string.cc
     text/kernel_files.cc
     text/pem.cc
+    text/typed_text.cc
     text/utf8.cc
     threads/arenas.cc
     threads/low_priority.cc
@@ -71,6 +72,7 @@ etcdd_library(
     text/kernel_files.h
     text/pem.h
     text/percent.h
+    text/typed_text.h
     text/utf8.h
     threads/arenas.h
     threads/low_priority.h

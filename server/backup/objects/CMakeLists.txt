@@ -41,7 +41,6 @@ etcdd_library(
     s3/signature.h
     s3/transfers.h
     store_url.h
-    typed_text.h
   DEPENDS
     etcdd_base
   PRIVATE_DEPENDS

@@ -15,9 +15,9 @@
 #include "absl/strings/str_split.h"
 #include "server/backup/objects/digests.h"
 #include "server/backup/objects/messages.h"
-#include "server/backup/objects/typed_text.h"
 #include "server/base/check.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/typed_text.h"
 
 namespace etcdd::objects {
 namespace {
@@ -327,7 +327,7 @@ class EncryptedStore final : public ObjectStore {
 // The lines of a key of text, without what an editor or a paste adds. In a key of raw bytes every
 // byte counts, so that gives nothing.
 std::string TrimmedKey(std::string_view text) {
-  const std::string plain = WithoutByteOrderMark(text);
+  const std::string plain = base::WithoutByteOrderMark(text);
   std::string key;
   for (absl::string_view line : absl::StrSplit(plain, '\n', absl::SkipWhitespace())) {
     line = absl::StripAsciiWhitespace(line);

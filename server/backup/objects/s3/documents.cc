@@ -8,8 +8,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "server/backup/objects/typed_text.h"
 #include "server/base/abseil.h"
+#include "server/base/text/typed_text.h"
 
 namespace etcdd::objects {
 namespace {
@@ -167,7 +167,7 @@ absl::StatusOr<TemporaryCredentials> ParseRoleJson(std::string_view json) {
 Credentials ParseSharedFile(std::string_view text, std::string_view profile) {
   Credentials credentials;
   bool inside = false;
-  const std::string plain = WithoutByteOrderMark(text);
+  const std::string plain = base::WithoutByteOrderMark(text);
   for (absl::string_view line : absl::StrSplit(plain, '\n')) {
     line = absl::StripAsciiWhitespace(line);
     if (!line.empty() && line[0] == '[') {

@@ -9,6 +9,7 @@
 #include "server/backup/objects/messages.h"
 #include "server/backup/objects/s3/refusal.h"
 #include "server/base/status_macros.h"
+#include "server/base/text/typed_text.h"
 
 namespace etcdd::objects {
 namespace {
@@ -21,7 +22,7 @@ absl::StatusOr<std::string> ReadToken(const RoleService& service, base::FileSyst
   if (service.token_file.empty()) return service.token;
   const absl::StatusOr<std::string> text = ReadCredentialFile(fs, service.token_file);
   if (!text.ok()) return absl::PermissionDeniedError(text.status().message());
-  return std::string(absl::StripAsciiWhitespace(*text));
+  return std::string(absl::StripAsciiWhitespace(base::WithoutByteOrderMark(*text)));
 }
 
 absl::StatusOr<TemporaryCredentials> AskSts(const RoleService& service, const std::string& token,
